@@ -48,6 +48,7 @@ type body struct {
 	order      []uint64 // posts not yet settled and released, in order
 	held       map[uint64]map[uint64][]byte
 	heldBytes  int
+	offered    int               // the largest window that it has offered to a peer
 	frames     map[uint64][]byte // payload of the frames of this step
 	inFrames   map[uint64][]byte // of the frames in the inbox
 	plains     map[uint64]*plain

@@ -188,9 +188,12 @@ func (b *body) checkFrame(e *engine.Transmit, f []byte) {
 		b.w.fail("valid-frames", "%s: %v", b.name, err)
 	case len(f) > maxFrame:
 		b.w.fail("valid-frames", "%s: a frame of %d bytes", b.name, len(f))
+	case h.Hello.Window > maxWindow:
+		b.w.fail("bounded", "%s: offers a window of %d bytes", b.name, h.Hello.Window)
 	case len(h.Chunks) > 0 && b.marked[e.Stub]:
 		b.w.fail("blocked-is-heeded", "%s: chunks by stub %d, which is blocked", b.name, e.Stub)
 	}
+	b.offered = max(b.offered, int(h.Hello.Window))
 	for _, c := range h.Chunks {
 		most := maxChunk
 		if whole := frame.Begin | frame.End; c.Flags&whole == whole {

@@ -15,7 +15,8 @@ const (
 	maxFrame        = 60 << 10
 	maxChunk        = 16_000 // of a message that is cut
 	maxWhole        = 60_000 // of one that is not
-	maxWindow       = 1 << 20
+	firstWindow     = 1 << 20
+	maxWindow       = 16 << 20
 	maxMessage      = 16<<20 + session.Preface
 	maxStubs        = 16 + 2*64
 	maxAtRest       = 16 << 10 // of the state of a machine at rest that knows a handful of others
@@ -70,7 +71,8 @@ func (b *body) checkStep(now engine.Instant, events []engine.Event) {
 	for _, a := range w.plan.Actions {
 		largest = max(largest, a.Size)
 	}
-	if limit := max(1, len(b.held)) * (maxWindow + 2*largest + 2*maxWhole); b.heldBytes > limit {
+	window := max(firstWindow, b.offered)
+	if limit := max(1, len(b.held)) * (window + 2*largest + 2*maxWhole); b.heldBytes > limit {
 		w.fail("bounded", "%s: the body holds %d bytes of %d sessions", b.name, b.heldBytes, len(b.held))
 	}
 	if len(b.stubs) > maxStubs {
