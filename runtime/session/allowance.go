@@ -54,6 +54,15 @@ func (c *carrier) allowance() *allowance {
 // one, so that the body can say in between that the carrier is blocked.
 func (c *carrier) spent(t *Table, n int) {
 	if c.allowance().spend(t, n) {
+		c.park(t)
+	}
+}
+
+// park has the peer continue in a later Step.
+func (c *carrier) park(t *Table) {
+	if c.relay != nil {
+		c.relay.waiting.add(c)
+	} else {
 		t.park(c.peer)
 	}
 }

@@ -19,6 +19,7 @@ type carrier struct {
 	stub        uint64 // of a data channel
 	state       carrierState
 	blocked     bool
+	queued      bool // in its relay's queue
 	given       allowance
 	flight      flight
 	pausedUntil uint64 // relay: after a NOTICE

@@ -39,6 +39,9 @@ func (t *Table) forget(s *Session) {
 		}
 	}
 	if len(p.sessions) == 0 && len(p.channels) == 0 {
+		for _, c := range p.relays {
+			c.relay.waiting.remove(c)
+		}
 		delete(t.peers, p.url)
 		t.latest = nil
 	}
@@ -76,6 +79,9 @@ func (t *Table) tooManyDormant(n int) bool { return t.numbers.Dormant > 0 && n >
 // limitDormant forgets the oldest sessions of peers that left. A peer that has been silent for a day counts too,
 // because the node reports a departure only on a socket that has used the peer.
 func (t *Table) limitDormant() {
+	if !t.tooManyDormant(t.sessions.Len()) {
+		return
+	}
 	var dormant []*Session
 	for _, s := range t.sessions.Values() {
 		left := s.peer.absent && t.now >= s.lastUse+dormantAfter || t.now >= s.lastUse+shrinkAfter

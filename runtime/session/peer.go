@@ -258,6 +258,9 @@ func (p *peer) conclude(t *Table) {
 	// Probes come last: they find out whether what was just sent gets through.
 	for _, c := range p.relays {
 		c.pingRelay(t)
+		if c.relay.blocked {
+			c.park(t)
+		}
 	}
 	for _, c := range p.channels {
 		c.ping(t)

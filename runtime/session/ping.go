@@ -69,7 +69,8 @@ func (c *carrier) newPing(t *Table, large bool) (nonce uint32) {
 // pingRelay measures the round trip of the relay while it is preferred and something is unseen. Where there is another relay to go to, it
 // also proves it, as PINGs prove a channel.
 func (c *carrier) pingRelay(t *Table) {
-	if due := c.relayPingDue(t); due == 0 || due > t.now || !c.writable(t) {
+	// It ignores the allowance: every peer with an overdue PING would be visited again in each Step.
+	if due := c.relayPingDue(t); due == 0 || due > t.now {
 		return
 	}
 	c.sendPing(t, false)

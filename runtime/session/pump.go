@@ -43,7 +43,7 @@ func (s *Session) pump(t *Table) bool {
 		case c.allowance().left(t):
 			moved = s.sendRun(t, c) || moved
 		case max(s.cursor(c).at, s.seen)+1 < s.next || s.waits(t):
-			t.park(s.peer) // others had all that this carrier gets in one Step
+			c.park(t) // others had all that this carrier gets in one Step
 		}
 	}
 	return moved

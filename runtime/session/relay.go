@@ -11,6 +11,7 @@ type relay struct {
 	live    bool
 	blocked bool
 	given   allowance
+	waiting relayQueue
 	next    uint64
 	last    uint64 // handle that was asked for
 	out     map[address.Address]uint64
@@ -142,11 +143,12 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	if blocked {
 		r.given.blocked(t)
 	} else {
-		for _, p := range t.behind(stub) {
-			t.touch(p)
-		}
+		r.waiting.resume(t)
 	}
 }
+
+// resumable reports whether peers wait only for the next Step.
+func (r *relay) resumable() bool { return !r.blocked && len(r.waiting.carriers) > 0 }
 
 // addressee is the peer that our handle means on that socket, or nil.
 func (t *Table) addressee(stub, handle uint64) *peer {

@@ -31,23 +31,29 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 		}
 		t.snapshotPeer(c, *p)
 	})
-	parked := len(t.parked)
-	n := c.Length(parked)
-	for i := range n {
-		var url address.Address
-		if !c.Reading() {
-			url = t.parked[i].url
-		}
-		c.Address(&url)
-		if c.Reading() {
-			p := t.peers[url]
-			if p == nil {
-				c.Fail(errReference)
-				return
-			}
-			t.park(p)
-		}
+	for _, p := range t.snapshotPeerList(c, t.parked) {
+		t.park(p)
 	}
+	for _, r := range t.relays {
+		r.waiting.snapshot(c, t, r)
+	}
+}
+
+// snapshotPeerList writes references to peers, or returns those that it reads.
+func (t *Table) snapshotPeerList(c *snapshot.Codec, peers []*peer) (read []*peer) {
+	for i := range c.Length(len(peers)) {
+		if !c.Reading() {
+			c.Address(&peers[i].url)
+			continue
+		}
+		var url address.Address
+		if c.Address(&url); t.peers[url] == nil {
+			c.Fail(errReference)
+			return nil
+		}
+		read = append(read, t.peers[url])
+	}
+	return read
 }
 
 func (r *relay) snapshot(c *snapshot.Codec) {

@@ -45,7 +45,7 @@ type Table struct {
 	channels  map[uint64]*carrier
 	dirty     []*peer
 	sweepDue  bool    // sessions that were not used for long are looked for in the next Flush
-	parked    []*peer // had all that a carrier gets in one Step
+	parked    []*peer // had all that a data channel gets in one Step
 	wakes     agenda.Agenda[*peer]
 	deadlines agenda.Agenda[*message]
 	asked     uint64       // the wake told last; 0: none
@@ -118,6 +118,11 @@ func (t *Table) Advance(now uint64) {
 		t.touch(p)
 	}
 	t.parked = t.parked[:0]
+	for _, r := range t.relays {
+		if r.resumable() {
+			r.waiting.resume(t)
+		}
+	}
 	late := t.asked != 0 && now > t.asked+t.numbers.LateWake
 	t.sweepDue = t.sweepDue || now/sweepEvery > t.now/sweepEvery
 	t.now = max(t.now, now)
@@ -300,6 +305,11 @@ func (t *Table) Wake() uint64 {
 func (t *Table) nextWake() uint64 {
 	if len(t.dirty) > 0 || len(t.parked) > 0 {
 		return t.now
+	}
+	for _, r := range t.relays {
+		if r.resumable() {
+			return t.now
+		}
 	}
 	next := uint64(0)
 	for {

@@ -1,0 +1,85 @@
+package session
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/snapshot"
+)
+
+const fanOutPeers, fanOutSize = 500, 12_000
+
+func newSender() *Table {
+	return New(address.MustParse("runtime://d/sender"), 1_700_000_000_000, random.New(1), DefaultNumbers())
+}
+
+// blockedFanOut has one message for each of many peers behind a blocked relay.
+func blockedFanOut() *Table {
+	table := newSender()
+	table.Advance(1)
+	table.RelayOpened(relayStub)
+	table.Blocked(relayStub, true)
+	for i := range uint64(fanOutPeers) {
+		to := address.MustParse(fmt.Sprint("runtime://d/peer", i))
+		m := Message{Msg: i + 1, From: table.self, To: to, Size: fanOutSize, Deadline: 30_000}
+		table.Post(to, Key{Set: Relay}, relayStub, m)
+	}
+	table.Flush()
+	return table
+}
+
+func reloaded(t *testing.T, table *Table, version uint64) *Table {
+	t.Helper()
+	w := snapshot.Writer()
+	w.Version(&version)
+	table.Snapshot(w)
+	r, read := snapshot.Reader(w.Bytes()), newSender()
+	r.Version(&version)
+	if read.Snapshot(r); r.Err() != nil {
+		t.Fatal(r.Err())
+	}
+	return read
+}
+
+func TestFanOutVisitsFewPeersInEachStep(t *testing.T) {
+	for name, table := range map[string]*Table{
+		"running": blockedFanOut(), "format 9": reloaded(t, blockedFanOut(), 9), "format 10": reloaded(t, blockedFanOut(), 10),
+	} {
+		if table.Wake() == 1 {
+			t.Fatalf("%s: asks for a Step while the relay is blocked", name)
+		}
+		sent := 0
+		for step := 0; step == 0 || table.Wake() == 1; step++ {
+			if table.Advance(1); step%3 == 0 {
+				table.Blocked(relayStub, true)
+				table.Blocked(relayStub, false)
+			}
+			if len(table.dirty) > 2*minResumed || step > fanOutPeers {
+				t.Fatalf("%s: step %d visits %d peers", name, step, len(table.dirty))
+			}
+			table.Flush()
+			for _, a := range table.Actions() {
+				if frame, ok := a.(*Transmit); ok {
+					for _, part := range frame.Parts {
+						sent += part.Length
+					}
+				}
+			}
+		}
+		if sent != fanOutPeers*fanOutSize {
+			t.Errorf("%s: sent %d of %d bytes", name, sent, fanOutPeers*fanOutSize)
+		}
+	}
+}
+
+func TestAForgottenPeerLeavesTheRelayQueue(t *testing.T) {
+	table := blockedFanOut()
+	table.Advance(2 * shrinkAfter)
+	table.Flush()
+	table.sweep()
+	if left := len(reloaded(t, table, 10).relays[0].waiting.carriers); left != 0 {
+		t.Errorf("%d peers still wait", left)
+	}
+}
