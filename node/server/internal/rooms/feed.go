@@ -7,13 +7,14 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 )
 
-// Records that arrive while a member has maxInFlight packets unacknowledged share the next one. Packets are copies,
-// so their size shrinks as the room grows.
+// Records that arrive while a member's window is full share the next packet. Packets are copies, so the members divide
+// roomWindow among them. A large room gets fewer packets in flight rather than small ones, because a packet costs about
+// the same whatever it carries.
 const (
-	maxInFlight    = 4
-	roomPacketSize = 8 << 20
-	minPacketSize  = 8 << 10
-	maxPacketSize  = 256 << 10
+	maxInFlight   = 4
+	roomWindow    = 32 << 20
+	minPacketSize = 48 << 10
+	maxPacketSize = 256 << 10
 )
 
 // A feed is the stream of records to one member.
@@ -65,11 +66,22 @@ func (f *feed) probe() {
 // lag returns about how many bytes the member is behind the fastest one.
 func (f *feed) lag() int { return f.queue.bytes - f.member.room.unreached }
 
+// window returns the bytes in flight from which the member gets no further packet.
+func (f *feed) window() int { return roomWindow / len(f.member.room.members) }
+
+func (f *feed) windowOpen() bool {
+	bytes := 0
+	for _, p := range f.inFlight {
+		bytes += p.charged
+	}
+	return len(f.inFlight) < maxInFlight && bytes < f.window()
+}
+
 // next returns the next packet, or nil if none is due. The error means that memory is short.
 func (f *feed) next(epoch uint64) (*packet, error) {
-	m, open := f.member, len(f.inFlight) < maxInFlight
+	m := f.member
 	waiting := f.index == 0 || len(f.roster) > 0 || len(f.queue.entries) > 0 || m.sent.changed
-	if !f.probing && !(open && waiting) {
+	if !f.probing && !(waiting && f.windowOpen()) {
 		return nil, nil
 	}
 	p := &packet{member: m, index: f.index, data: roomwire.StartFeed(epoch, f.index)}
@@ -87,7 +99,7 @@ func (f *feed) next(epoch uint64) (*packet, error) {
 
 func (f *feed) fill(p *packet) error {
 	m := f.member
-	limit := min(max(roomPacketSize/len(m.room.members), minPacketSize), maxPacketSize)
+	limit := min(max(f.window()/maxInFlight, minPacketSize), maxPacketSize)
 	size, listed, queued := 0, 0, 0
 	for ; listed < len(f.roster) && size < limit; listed++ {
 		size += len(f.roster[listed].record)
