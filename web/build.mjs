@@ -53,7 +53,7 @@ const exported = new Map(
 async function buildLibrary() {
   const external = [...Object.keys(manifest.peerDependencies), "cloudflare:*", "*.wasm"];
   const options = { ...common, external, splitting: true, metafile: true, chunkNames: "chunk-[hash]" };
-  const found = await build({ ...options, entryPoints: [...exported.keys()], write: false });
+  const found = await build({ ...options, entryPoints: [...exported.keys()], write: false, ignoreAnnotations: true });
   const entryPoints = Object.values(found.metafile.outputs)
     .flatMap((output) => output.entryPoint ?? [])
     .filter((source) => source.startsWith("src/"))

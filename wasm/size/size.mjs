@@ -62,6 +62,11 @@ report("hyroute.wasm", ["hyroute.wasm"], moduleBudget);
 if (flags.baseline) reportBaseline();
 const first = withImports(firstScripts);
 report("JavaScript before the first message", first, scriptBudget);
+const late = first.filter((name) => ![...firstScripts, ...withImports(["hyroute.js"])].includes(name));
+if (late.length > 0) {
+  console.error(`${late.join(", ")}: found only after a lazy file has loaded, which costs start-up a round trip`);
+  process.exitCode = 1;
+}
 for (const name of readdirSync(dist)) {
   if (!name.endsWith(".js") || /^(chunk-|page\.js)/.test(name) || first.includes(name)) continue;
   const added = withImports([name]).filter((file) => !first.includes(file));

@@ -10,6 +10,9 @@ import { NodeStub, type NodeStubOptions } from "./node-stub.ts";
 import type { Peers } from "./peers.ts";
 import { FrameBuffers } from "./transport/frame-buffers.ts";
 
+// A module that has not started after so many ms is still downloading, which leaves time to initialize WebRTC.
+const slowModule = 50;
+
 /** What the carriers need. */
 export interface CarrierOptions {
   runtime: string;
@@ -108,7 +111,11 @@ export class Carriers {
       accepted: (state) => readiness.nodeChanged(domain, state),
       revoked: (peer) => options.RTCPeerConnection && this.#ask((peers) => void peers.revoke(peer)),
     };
-    if (options.RTCPeerConnection) this.#load().catch(() => (this.#loading = undefined)); // it is tried again when it is needed
+    if (!options.RTCPeerConnection) return;
+    this.#load().then(
+      (peer) => setTimeout(() => this.#first && peer.prepare(), slowModule),
+      () => (this.#loading = undefined), // it is tried again when it is needed
+    );
   }
 
   /** Direct connections are enabled, but have no STUN or TURN server. */

@@ -1,6 +1,7 @@
 import { base32, base64url, utf8, type Bytes } from "./bytes.ts";
 import type { Warning } from "./errors.ts";
 import { HyrouteError } from "./errors.ts";
+import "./lock.ts"; // in the main chunk, or keystore.js would need another round trip for it
 import { makeKey, type KeyPair, type Scheme, type Secret } from "./scheme.ts";
 import { KeyLease } from "./storage/key-lease.ts";
 
