@@ -46,12 +46,20 @@ func (g *roomRegistration) run(ctx context.Context) {
 			g.poll(ctx, events)
 		case nodeIsAway(failed):
 			sleep(ctx, roomRetryDelay)
-		case wasMember && failed.Reason != "forbidden": // it also waits for limits, its name and its login
+		case wasMember && !g.isFinal(failed): // it also waits for limits, its name and its login
 			sleep(ctx, 4*roomRetryDelay)
 		default:
 			g.m.end(failed)
 		}
 	}
+}
+
+// isFinal reports whether trying again cannot bring a member back.
+func (g *roomRegistration) isFinal(failed *Error) bool {
+	if failed.Code == Unauthorized {
+		return g.m.runtime.options.TokenFunc == nil
+	}
+	return failed.Code == Superseded || failed.Reason == "forbidden"
 }
 
 func nodeIsAway(failed *Error) bool {
@@ -118,7 +126,7 @@ func (g *roomRegistration) poll(ctx context.Context, events <-chan Event) {
 				stateChanged = g.stateChanged
 			case failed.Reason == roomwire.NotMember:
 				return
-			case failed.Code == Superseded:
+			case g.isFinal(failed):
 				g.m.end(failed)
 			default:
 				timer.Reset(roomRetryDelay)

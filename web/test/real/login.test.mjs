@@ -36,7 +36,7 @@ function mint(user, seconds = 600) {
   const claims = {
     sub: user,
     exp: Math.ceil(Date.now() / 1000) + seconds,
-    rights: [{ pattern: "work.#", send: true, consume: true, createAddress: true }],
+    rights: ["work.#", "rooms.#"].map((pattern) => ({ pattern, send: true, consume: true, createAddress: true })),
   };
   const text = [{ alg: "HS256" }, claims]
     .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
@@ -129,4 +129,11 @@ test("a bad token is still unauthorized beyond the limit on failed logins", asyn
     await assert.rejects(login(t, mint("alice", -600)), { code: "unauthorized", message: /expired/ });
   }
   await login(t, mint("alice"));
+});
+
+test("a room closes when a token that cannot be renewed expires", async (t) => {
+  const room = await (await login(t, mint("carol", 5))).join("expiring");
+  const { error } = await new Promise((resolve) => room.on("close", resolve));
+  assert.equal(error.code, "unauthorized");
+  await assert.rejects(room.broadcast("late"), { code: "unauthorized" });
 });

@@ -1,6 +1,7 @@
 package rooms_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,6 +56,23 @@ func TestPermissions(t *testing.T) {
 		}
 		wantError(t, b.Err(), host.Refused, "forbidden")
 	})
+}
+
+func TestARefusedLoginEndsTheRoomUnlessItCanBeRenewed(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, longGrace, withTokens)
+	login := as("alice", destinations.Right{Pattern: "#", Send: true, Consume: true})
+	fixed := s.join("fixed", 0, login)
+	renew := func(context.Context) (string, error) { return login.Token, nil }
+	renewing := s.join("renewing", 0, host.Options{TokenFunc: renew})
+	s.stop()
+	s.configure(strings.Replace(withTokens, secret, secret+"-rotated", 1))
+	s.start()
+	wantError(t, fixed.SetState(s.ctx, 1), host.Unauthorized, "")
+	wantError(t, fixed.Broadcast(s.ctx, "late"), host.Unauthorized, "")
+	s.configure(withTokens)
+	check(t, s.node.Load().Reload())
+	check(t, renewing.SetState(s.ctx, 1))
 }
 
 func TestOnlyMembersAreHeard(t *testing.T) {

@@ -108,7 +108,7 @@ export class Registration {
       if (this.#stopped) return;
       // A member that was in the room also waits for limits, its name and its login.
       const passing = temporary.test(error.reason ?? error.code);
-      if (passing || (this.epoch !== 0 && error.reason !== "forbidden"))
+      if (passing || (this.epoch !== 0 && !this.#isFinal(error)))
         this.#timer = setTimeout(() => void this.#join(), passing ? retryDelay : 4 * retryDelay);
       else this.#hooks.refused(error);
     }
@@ -127,9 +127,15 @@ export class Registration {
       if (admission !== this.#admission || this.#stopped) return;
       if (error.reason !== "rate-limit") this.#setConnected(false);
       if (error.reason === "not-member") void this.#join();
-      else if (error.code === "superseded") this.#hooks.refused(error);
+      else if (this.#isFinal(error)) this.#hooks.refused(error);
       else this.#syncIn(retryDelay);
     }
+  }
+
+  /** Whether trying again cannot bring a member back. */
+  #isFinal({ code, reason }: HyrouteError): boolean {
+    if (code === "unauthorized") return !this.#client.options.first.stub.login.renewable;
+    return code === "superseded" || reason === "forbidden";
   }
 
   #answered(): void {
