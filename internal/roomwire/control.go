@@ -90,6 +90,7 @@ type Event struct {
 	Reason  string          `json:"reason,omitempty"`
 	Reached uint64          `json:"reached,omitempty"` // the receiver's highest batch that any member has
 	Settled uint64          `json:"settled,omitempty"` // all members have its batches up to this one
+	Wait    int64           `json:"wait,omitempty"`    // ms in which members from before a restart may return
 }
 
 // CheckName returns why a room cannot have this name, or nil.

@@ -131,6 +131,23 @@ test("providers wait for a node that is down, and end with their runtime", async
   await until(a, "status", () => a.status === "disconnected");
 });
 
+test("a newcomer that reaches a restarted node first waits for the former members", async (t) => {
+  const port = await freePort();
+  let own = await startNode(port);
+  t.after(() => own.stop());
+  const start = async () => provide(t, await open(t, own.url), "restart");
+  const [a, b] = [await start(), await start()];
+  await Promise.all([a.whenSynced, b.whenSynced]);
+  a.text.insert(0, "before");
+  await reads(b, "before");
+  await b.destroy();
+  await own.stop();
+  own = await startNode(port);
+  const newcomer = await start();
+  await newcomer.whenSynced;
+  assert.equal(newcomer.text.toString(), "before");
+});
+
 test("mistakes are named, and a borrowed awareness outlives the provider", async (t) => {
   const me = await node.join(t);
   const doc = new Y.Doc();

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/budget"
@@ -86,7 +87,9 @@ func (f *feed) next(epoch uint64) (*packet, error) {
 	}
 	p := &packet{member: m, index: f.index, data: roomwire.StartFeed(epoch, f.index)}
 	if f.index == 0 {
-		p.data = append(p.data, roomwire.Event{Type: roomwire.Welcome, Number: m.number, User: m.user}.Record()...)
+		wait := max(reconnectTime-time.Since(m.room.service.started), 0).Milliseconds()
+		welcome := roomwire.Event{Type: roomwire.Welcome, Number: m.number, User: m.user, Wait: wait}
+		p.data = append(p.data, welcome.Record()...)
 	}
 	if !f.probing {
 		if err := f.fill(p); err != nil {

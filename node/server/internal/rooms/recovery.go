@@ -7,6 +7,8 @@ import (
 )
 
 const (
+	// After a short outage, clients are back within this time. Until then, a room may only seem empty.
+	reconnectTime = 4 * time.Second
 	// After a long outage, clients try to reconnect only every 20 s.
 	longOutage = 25 * time.Second
 	// Returning members extend a recovery only during this time.

@@ -44,6 +44,7 @@ type Stats struct {
 // A Service serves the rooms of one domain.
 type Service struct {
 	options  Options
+	started  time.Time
 	gate     *gate
 	feeder   *feeder
 	endpoint *host.Endpoint
@@ -66,7 +67,7 @@ func Start(runtime *host.Runtime, o Options) (*Service, error) {
 	o.Grace, o.MaxMembers = cmp.Or(o.Grace, defaultGrace), cmp.Or(o.MaxMembers, defaultMaxMembers)
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{
-		options: o, gate: newGate(o), endpoint: endpoint, stop: stop,
+		options: o, started: time.Now(), gate: newGate(o), endpoint: endpoint, stop: stop,
 		rooms: map[string]*room{}, members: map[string]*member{}, byRuntime: map[string][]*member{},
 	}
 	s.feeder = newFeeder(s, runtime)

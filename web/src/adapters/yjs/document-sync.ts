@@ -30,9 +30,8 @@ export class DocumentSync {
       // Asking one member first avoids downloading the document from each of them.
       this.pull(this.#oldest);
       this.#timer = setTimeout(() => this.pull(), firstAnswerTimeout);
-    } else {
-      this.#setSynced();
     }
+    this.#syncIfOldest();
   }
 
   stop(): void {
@@ -51,7 +50,7 @@ export class DocumentSync {
    */
   repair(): void {
     this.#channel.send(Kind.exchange, encodeStateVector(this.#doc), this.#oldest);
-    if (!this.#oldest) this.#setSynced();
+    this.#syncIfOldest();
   }
 
   receive({ kind, payload, member, broadcast }: Packet): void {
@@ -76,12 +75,23 @@ export class DocumentSync {
     if (origin !== this.#origin || this.#forwarding) this.#channel.send(Kind.update, update);
   };
 
+  /** The oldest member has nobody to load from, unless an older one is still reconnecting to a restarted node. */
+  #syncIfOldest(): void {
+    if (this.#oldest || this.#synced) return;
+    const wait = this.#room.incompleteUntil - performance.now();
+    clearTimeout(this.#timer);
+    if (wait > 0) this.#timer = setTimeout(() => this.#syncIfOldest(), wait);
+    else this.#setSynced();
+  }
+
   #setSynced(): void {
     if (this.#synced) return;
     this.#synced = true;
     clearTimeout(this.#timer);
     // Others may have edits that were still on their way to the member that answered.
     this.pull();
+    // Younger members may be waiting for this one. An exchange makes them ask again.
+    if (!this.#oldest) this.#channel.send(Kind.exchange, encodeStateVector(this.#doc));
     this.#onSynced();
   }
 }

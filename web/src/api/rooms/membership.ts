@@ -26,6 +26,8 @@ export class Membership implements Layer {
   encoding: Promise<unknown> | undefined;
   /** Why the room takes no more calls. */
   ended: HyrouteError | undefined;
+  /** See `Room.incompleteUntil`. */
+  incompleteUntil = 0;
   readonly #client: Client;
   readonly #name: string;
   readonly #inbox: Inbox;
@@ -176,6 +178,7 @@ export class Membership implements Layer {
         break;
       case "welcome": {
         const renumbered = roster.welcome(record.number, record.user);
+        this.incompleteUntil = performance.now() + (record.wait ?? 0);
         if (!this.#joined) break;
         if (renumbered) this.events.push("gap", { member: undefined });
         publisher.restart(renumbered);

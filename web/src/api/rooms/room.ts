@@ -97,6 +97,10 @@ class JoinedRoom implements Room {
     return this.#membership.publisher.direct ? "direct" : "node";
   }
 
+  get incompleteUntil(): number {
+    return this.#membership.incompleteUntil;
+  }
+
   broadcast(value: unknown, options?: RoomSendOptions): Promise<void> {
     return this.#send(0, value, options);
   }

@@ -77,6 +77,8 @@ export interface Room<State = unknown> {
   readonly status: "joined" | "reconnecting" | "closed";
   /** Who copies this member's messages for the others: the member itself, or the node. */
   readonly fanout: "direct" | "node";
+  /** Until this `performance.now()`, members from before a restart of the node may be missing. @internal */
+  readonly incompleteUntil: number;
   /**
    * Sends a value of at most 1 MiB to all of `others`. Resolves when it is queued and the fastest member is within
    * 1 MiB of it, so awaiting it gives back-pressure but no receipt.

@@ -39,7 +39,7 @@ export interface MemberEvent {
 
 export type FeedRecord =
   | MemberEvent
-  | { type: "welcome"; number: number; user?: string }
+  | { type: "welcome"; number: number; user?: string; wait?: number }
   | { type: "leave"; number: number; reason: LeaveReason }
   | { type: "progress"; reached?: number; settled?: number }
   | { type: "complete" | "ready" }
