@@ -71,8 +71,8 @@ func (o StreamOptions) offer(source io.Reader) (offer streamwire.Offer, body []b
 		return offer, nil, badOption("the source of a stream must not be nil")
 	case o.Size < -1 || o.Size > streamwire.MaxSize:
 		return offer, nil, badOption("StreamOptions.Size must be between -1 and 2^53-1, got %d", o.Size)
-	case o.Timeout < 0 || o.Timeout > streamwire.MaxTimeout:
-		return offer, nil, badOption("the timeout of a stream must be between 0 and 1h, got %v", o.Timeout)
+	case o.Timeout != 0 && o.Timeout < time.Millisecond || o.Timeout > streamwire.MaxTimeout:
+		return offer, nil, badOption("the timeout of a stream must be between 1ms and 1h, got %v", o.Timeout)
 	}
 	name, size := describeSource(source)
 	offer = streamwire.Offer{

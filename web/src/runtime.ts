@@ -1,7 +1,7 @@
 import { canonical } from "./address.ts";
 import type { Client } from "./api/client.ts";
 import { DestinationHandles } from "./api/destination-handles.ts";
-import type { ListenOptions, RequestOptions, SendOptions, Sent } from "./api/options.ts";
+import { badOption, type ListenOptions, type RequestOptions, type SendOptions, type Sent } from "./api/options.ts";
 import type { StreamOptions, StreamSent, StreamSource } from "./api/streams/types.ts";
 import { warnIfUnknown } from "./api/unknown-names.ts";
 import { encodeValue } from "./api/value.ts";
@@ -93,9 +93,11 @@ export class Runtime implements AsyncIterable<Message> {
    * Offers a file or other bytes of any size to the `stream` handler at `to` (docs/streams.md). Resolves when the
    * receiver has read everything. Rejects like `send`, and with `declined` or `interrupted`.
    */
-  async sendStream(to: string, source: StreamSource, { ...options }: StreamOptions = {}): Promise<StreamSent> {
+  async sendStream(to: string, source: StreamSource, given: StreamOptions = {}): Promise<StreamSent> {
     // A Node.js Readable that fails before it is read would end the process. Reading it reports the error.
     (source as { on?(event: string, handler: () => void): void })?.on?.("error", () => {});
+    if (typeof given !== "object") throw badOption("options", "an object such as { name, progress }", given);
+    const options = { ...given };
     const metadata = encodeValue({ metadata: options.metadata });
     return (await this.#client.streams()).send(this.address, to, source, options, metadata);
   }

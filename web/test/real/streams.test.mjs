@@ -12,6 +12,7 @@ import { promisify } from "node:util";
 import { root } from "../corpus.mjs";
 import { collect, open, sharedNode } from "./clients.mjs";
 import { freePort, startNode } from "./message-node.mjs";
+import { stage } from "./stage.mjs";
 
 const node = sharedNode();
 const run = promisify(execFile);
@@ -143,7 +144,7 @@ test("a bad source fails both ends", async (t) => {
 test("a destination that fails fails the sender", async (t) => {
   const [a, b] = await pair(t);
   for (const step of ["write", "close"]) {
-    const { sent, stream } = await offer(a, b, new Blob(["hello"]));
+    const { sent, stream } = await offer(a, b, content);
     await assert.rejects(
       stream.pipeTo(new WritableStream({ [step]: () => Promise.reject(new Error("full")) })),
       /full/,
@@ -161,6 +162,27 @@ test("closing one end fails the other, without an unhandled rejection", async (t
     code: "closed",
   });
   assert.deepEqual(await warned, ["peer-lost"]);
+});
+
+test("a page that unloads tells the other end", async (t) => {
+  const here = await stage();
+  t.after(() => here.close());
+  const [page, receiver] = [await here.open(), await node.join(t)];
+  const offered = new Promise((resolve) => receiver.on("stream", resolve));
+  await page.evaluate(
+    async ([url, to]) => {
+      const me = await globalThis.hyroute.connect(url);
+      const source = new ReadableStream({ start: (controller) => controller.enqueue(new Uint8Array(1)) });
+      void globalThis.told(me.sendStream(to, source));
+    },
+    [node.url, receiver.address],
+  );
+  const reader = (await offered).accept().getReader();
+  await reader.read();
+  const failed = assert.rejects(reader.read(), { ...interrupted("peer-lost"), message: /it was closed/ });
+  // Not a real unload, in which the browser may drop the last write.
+  await page.evaluate(() => dispatchEvent(new PageTransitionEvent("pagehide")));
+  await failed;
 });
 
 test("a stream survives a node restart", async (t) => {
@@ -183,6 +205,8 @@ test("mistakes are named", async (t) => {
   for (const [source, options, code, message] of [
     ["file.txt", {}, "unsupported-payload", /String/],
     [undefined, {}, "unsupported-payload", /Undefined/],
+    [content, () => {}, "bad-option", /an object such as/],
+    [content, "name.txt", "bad-option", /an object such as/],
     [content, { size: -1 }, "bad-option", /size/],
     [content, { onProgress() {} }, "bad-option", /onProgress/],
     [content, { metadata: { id: 1n } }, "unsupported-payload", /metadata\.id/],

@@ -44,7 +44,7 @@ export function incomingStream(link: Link, buffer: ReceiveBuffer, user: string |
       throw badOption("destination", "an unlocked WritableStream (in Node.js, see Writable.toWeb)", destination);
     const readable = open(options);
     try {
-      await readable.pipeTo(destination);
+      await readable.pipeTo(destination, { preventCancel: true }); // the abort below tells the sender why
     } catch (cause) {
       link.abort("cancelled", "the receiver cannot store it", link.error("cancelled", messageOf(cause), cause));
       throw cause;

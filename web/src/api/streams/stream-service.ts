@@ -33,7 +33,15 @@ export class StreamService implements Layer {
   constructor(client: Client) {
     this.#client = client;
     client.layers.add(this);
+    globalThis.document?.defaultView?.addEventListener("pagehide", this.#unload);
   }
+
+  // Spares the other ends their timeout.
+  readonly #unload = ({ persisted }: PageTransitionEvent): void => {
+    if (persisted) return;
+    void this.stop(new HyrouteError("closed", "the page is unloading"));
+    this.#client.loop.hurry();
+  };
 
   /** `captured` is `{ metadata }` as it was at the call. */
   send(from: string, to: string, given: StreamSource, options: StreamOptions, captured: Body): Promise<StreamSent> {
@@ -74,6 +82,7 @@ export class StreamService implements Layer {
 
   /** Fails all open streams. Resolves when their peers know. */
   stop({ code, message }: HyrouteError): Promise<unknown> {
+    globalThis.document?.defaultView?.removeEventListener("pagehide", this.#unload);
     const links = [...this.#outgoing.values(), ...this.#incoming.values()];
     for (const link of links)
       link.abort("peer-lost", "it was closed", new HyrouteError(code, message, { maybe: link.inDoubt }));
