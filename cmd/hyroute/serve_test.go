@@ -65,6 +65,10 @@ func TestTokenLogsInUnderTheShippedConfiguration(t *testing.T) {
 		len(u.Rights) != 1 || !u.Rights[0].Send || u.Rights[0].Consume {
 		t.Errorf("%+v", u)
 	}
+	code, _, log = once("", "token", "--config", file, "--user", "alice", "--room", "a/b")
+	if code != exitUsage || !strings.Contains(log, "in the room's name") {
+		t.Errorf("--room a/b: %d %q", code, log)
+	}
 }
 
 func TestServeRefusesShellMistakesInTheDataFlag(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -89,6 +90,10 @@ func (o *tokenOptions) sign() (string, error) {
 	for _, room := range o.rooms {
 		if err := roomwire.CheckName(room); err != nil {
 			return "", usageError{fmt.Errorf("--room %q: %w", room, err)}
+		}
+		if strings.Contains(room, "/") && syntax.Separator != '/' {
+			const text = `--room %q: permissions cannot name a room with "/"; use %q here and in the room's name`
+			return "", usageError{fmt.Errorf(text, room, string(syntax.Separator))}
 		}
 		o.grant([]string{roomwire.Topic(syntax, room)}, destinations.Right{Type: "multicast", Send: true, Consume: true})
 	}

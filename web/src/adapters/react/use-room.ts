@@ -1,4 +1,5 @@
 import { useCallback, useEffect, useState, useSyncExternalStore } from "react";
+import { badOption } from "../../api/options.ts";
 import type { HyrouteError, JoinOptions, Member, Room, Runtime } from "../../index.ts";
 import { useRoomEvent } from "./use-event.ts";
 import { useLatest } from "./use-latest.ts";
@@ -48,6 +49,7 @@ export function useRoom<State = unknown>(
 
 /** Outlasts the failures that `useRuntime` reports and recovers from. */
 async function join<State>(runtime: Runtime, name: string, options: JoinOptions<State>): Promise<Room<State>> {
+  if (typeof runtime.join !== "function") throw badOption("runtime", "useRuntime(url).runtime", runtime);
   for (;;) {
     try {
       return await runtime.join(name, options);
