@@ -15,9 +15,8 @@ export async function join({ room: name, host, port }, { receive }) {
 }
 
 export async function open({ role, room, host, port, peer, direct, keep, bulk, named = true }, { receive, event, file }) {
-  // On a long link more must be in flight, and on a lossy one that takes long.
-  const most = { messages: 1024, bytes: bulk ? 4e6 : 1 << 20 }
-  const options = bulk ? { deadline: 600_000 } : undefined
+  const most = { messages: 1024, bytes: 1 << 20 }
+  const options = bulk ? { deadline: 600_000 } : undefined // a lossy link takes long to move the queue
   const me = await connect(`ws://${host}:${port}/ws`, { direct, keep, module, name: named ? `${room}-${role}` : undefined })
   let isDirect
   const moved = new Promise((done) => (isDirect = done))
@@ -52,11 +51,20 @@ export async function open({ role, room, host, port, peer, direct, keep, bulk, n
     post(bytes).then(() => arrived(bytes.length))
     if (way.messages >= most.messages || way.bytes >= most.bytes) return new Promise((done) => (wake = done))
   }
+  // A long link needs more in flight. Like the bare subjects, this limits only what has not left (docs/guarantees.md).
+  let queued = 0
+  const sendBulk = async (bytes) => {
+    post(bytes)
+    if ((queued += bytes.length) < 3e6) return
+    while ((queued = (await me.stats()).sessions.reduce((sum, session) => sum + session.queued, 0)) > 2e6) {
+      await new Promise((done) => setTimeout(done, 10))
+    }
+  }
   const move = async () => {
     await post(new Uint8Array(0))
     if (direct) await moved
   }
   if (role === 'b') await me.explain(me.address) // answered by the module, once it is there
   const sendStream = (source) => me.sendStream(other, source)
-  return { address: me.address, send, post, move, sendStream, sendFile: sendStream }
+  return { address: me.address, send: bulk ? sendBulk : send, post, move, sendStream, sendFile: sendStream }
 }
