@@ -73,7 +73,7 @@ test: build needs ## run all tests, including real browsers
 	@$(MAKE) package SHORT=1
 
 quick: build ## run the short Go tests and the web unit tests (about two minutes)
-	go test -short -timeout 5m ./...
+	go test -short -timeout 5m -p 4 . $(portable) ./scenarios/...
 	cd web && npm run --silent check && node --import ./test/typescript.mjs --test test/unit/*.test.ts
 
 check: $(STATICCHECK) web/node_modules/.package-lock.json bin/hyroute.wasm web/dist/.built ## run formatters, linters, type checks, size budgets and the race detector
