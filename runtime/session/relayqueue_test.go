@@ -45,7 +45,9 @@ func reloaded(t *testing.T, table *Table, version uint64) *Table {
 
 func TestFanOutVisitsFewPeersInEachStep(t *testing.T) {
 	for name, table := range map[string]*Table{
-		"running": blockedFanOut(), "format 9": reloaded(t, blockedFanOut(), 9), "format 10": reloaded(t, blockedFanOut(), 10),
+		"running":   blockedFanOut(),
+		"format 9":  reloaded(t, blockedFanOut(), 9),
+		"format 10": reloaded(t, blockedFanOut(), 10),
 	} {
 		if table.Wake() == 1 {
 			t.Fatalf("%s: asks for a Step while the relay is blocked", name)
