@@ -203,6 +203,9 @@ func (x *index) judgeForgotten(m *message, at life, t *taken, o Options) {
 	if !forgotten || !ok || r.Outcome != OutcomeDelivered {
 		return
 	}
+	if later, ok := x.outcome(t.message); ok && later.Reason == "session-reset" {
+		return // this outcome tells the sender, just before the reset event does
+	}
 	before := len(x.records)
 	if len(t.message.settled) > 0 {
 		before = t.message.settled[0]
