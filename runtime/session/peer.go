@@ -258,7 +258,7 @@ func (p *peer) conclude(t *Table) {
 	// Probes come last: they find out whether what was just sent gets through.
 	for _, c := range p.relays {
 		c.pingRelay(t)
-		if c.relay.blocked {
+		if c.relay.blocked && t.peers[p.url] == p { // it may have been forgotten in this Step
 			c.park(t)
 		}
 	}

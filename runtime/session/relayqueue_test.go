@@ -80,7 +80,9 @@ func TestAForgottenPeerLeavesTheRelayQueue(t *testing.T) {
 	table := blockedFanOut()
 	table.Advance(2 * shrinkAfter)
 	table.Flush()
+	table.touch(table.inOrder()[0])
 	table.sweep()
+	table.Flush()
 	if left := len(reloaded(t, table, 10).relays[0].waiting.carriers); left != 0 {
 		t.Errorf("%d peers still wait", left)
 	}
