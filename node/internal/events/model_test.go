@@ -94,7 +94,7 @@ func newRun(t *testing.T, seed int, tally map[string]int) *run {
 		r.nodes = append(r.nodes, r.network.startNode())
 	}
 	if seed%10 != 1 {
-		r.disk = &journaltest.Log{Slack: 4 << 20} // as on a node
+		r.disk = &journaltest.Log{}
 	}
 	return r
 }

@@ -14,7 +14,7 @@ func TestAWaveSharesFewRecordsAndLeavesNothingBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 4 * maxBatch
 		config := destinations.Config{Events: destinations.Events{Publish: []string{"users"}}}
-		u, disk := &users{online: map[Subject]bool{}}, &journaltest.Log{Slack: 4 << 20}
+		u, disk := &users{online: map[Subject]bool{}}, &journaltest.Log{}
 		o := startOwner(t, config, (*network)(nil).startNode(), u, disk)
 		defer o.crash()
 		for _, online := range []bool{true, false} {

@@ -57,8 +57,9 @@ func (c *compactor) room(t *table, s diskSpace) int64 {
 func (c *compactor) short(t *table) bool { return c.refused || c.room(t, c.space(t, 0)) < c.slack/16 }
 
 // wasteful reports whether the log from a segment on has more garbage than it costs to write all live entries again.
-// So a backlog that stays is rewritten at most once for each time that other traffic has written as much.
-func (c *compactor) wasteful(t *table, from *segment) bool {
+// So a backlog that stays is rewritten at most once for each time that other traffic has written as much. more is what
+// the log will have grown by.
+func (c *compactor) wasteful(t *table, from *segment, more int64) bool {
 	tolerated, s := t.live+c.slack, c.space(t, 0)
 	if c.short(t) {
 		tolerated /= 8
@@ -68,8 +69,8 @@ func (c *compactor) wasteful(t *table, from *segment) bool {
 	if used := s.reserve - s.free; used > s.margin/2 { // garbage must not take the room of consumers, or of compaction
 		tolerated = min(tolerated, used/2, s.free/4)
 	}
-	// Writing a segment again takes a record. If that overhead counted as garbage, compaction could go on for ever.
-	return t.end-from.offset-t.live > max(tolerated, int64(len(t.closed)+1)*recordOverhead)
+	// Writing a segment again takes up to two records. If their overhead were garbage, compaction could go on for ever.
+	return t.end+more-from.offset-t.live > max(tolerated, int64(len(t.closed)+1)*2*recordOverhead)
 }
 
 // pinned reports whether a few entries hold back much garbage, as a queue's own entry does while its backlog drains.
@@ -88,7 +89,7 @@ func (c *compactor) pinned(t *table) bool {
 }
 
 func (c *compactor) due(t *table) bool {
-	return c.movable(t) && (c.wasteful(t, t.oldest) || c.pinned(t))
+	return c.movable(t) && (c.wasteful(t, t.oldest, 0) || c.pinned(t))
 }
 
 // movable reports whether the oldest segment may be written again. It is freed only when all of it has moved, and that
@@ -116,12 +117,12 @@ func (c *compactor) plan(t *table) (segments []*segment) {
 	if !c.due(t) {
 		return nil
 	}
-	left := int64(c.stepSize(t))
+	left, record := int64(c.stepSize(t)), int64(len(t.pending))+recordOverhead
 	for s := t.oldest; s != t.current && left > 0; s = s.next {
-		if s != t.oldest && !c.wasteful(t, s) {
+		if s != t.oldest && !c.wasteful(t, s, record) {
 			break
 		}
-		if left -= s.live; s.paged > 0 {
+		if left, record = left-s.live, record+s.live; s.paged > 0 {
 			segments, left = append(segments, s), left-t.segmentSize/8
 		}
 	}
@@ -154,14 +155,17 @@ func (c *compactor) step(t *table) error {
 		c.logger.Debug("compacting the journal", "liveBytes", t.live, "logBytes", t.span())
 	}
 	c.running = due
-	// A step goes on once it has begun, or the overhead of its record could outweigh what it frees, for ever.
-	whole, limit := due && c.wasteful(t, t.oldest), len(t.pending)+c.stepSize(t)
-	for due && len(t.pending) < limit && c.movable(t) && (whole || c.pinned(t)) {
+	for limit := len(t.pending) + c.stepSize(t); due && len(t.pending) < limit && c.movable(t); {
+		// Compaction makes garbage too, which must not keep it going for ever. So it judges the log as this record will
+		// leave it, and anew for each segment: what it has moved out of one is no reason to begin the next.
 		s := t.oldest
-		if s.entries > s.paged {
-			t.put(t.first)
-		} else if changes, ok := c.read[s]; !ok {
+		if !c.wasteful(t, s, int64(len(t.pending))+recordOverhead) && !c.pinned(t) {
 			break
+		}
+		if changes, ok := c.read[s]; !ok && s.paged > 0 {
+			break
+		} else if s.entries > s.paged {
+			t.put(t.first)
 		} else if c.read[s] = t.move(s, changes, limit); len(c.read[s]) == 0 && s.paged > 0 {
 			return errIncomplete(s.first)
 		}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -184,4 +186,67 @@ func TestConcurrentRequestsDoNotGetTheSameRoom(t *testing.T) {
 			t.Errorf("%d tenths of the disk were admitted before any was written", admitted)
 		}
 	})
+}
+
+// A limitedLog has the free space that a test sets, and fails once it has too many records.
+type limitedLog struct {
+	journaltest.Log
+	free, reserve, most atomic.Int64
+}
+
+func (l *limitedLog) Space() (free, reserve int64) { return l.free.Load(), l.reserve.Load() }
+
+func (l *limitedLog) Append(ctx context.Context, record []byte, keep uint64) (uint64, error) {
+	if int64(l.Len()) > l.most.Load() {
+		return 0, errors.New("compaction does not end")
+	}
+	return l.Log.Append(ctx, record, keep)
+}
+
+// However little room is left, a journal that nobody changes stops writing.
+func TestCompactionComesToRest(t *testing.T) {
+	for seed := range uint64(300) {
+		synctest.Test(t, func(t *testing.T) {
+			random, log := rand.New(rand.NewPCG(seed, 0)), &limitedLog{}
+			slack := []int64{4 << 10, 64 << 10, 1 << 20}[seed%3]
+			j, err := journal.Open(t.Context(), log, slack, slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer j.Close()
+			s := store{j, journaltest.Admission(j), t}
+			var removers []func()
+			for range 8 {
+				log.most.Store(int64(log.Len()) + 2000)
+				log.free.Store(1 << 30)
+				log.reserve.Store(0)
+				for range random.IntN(20) {
+					if size := random.IntN(int(slack) / 64); random.IntN(4) == 0 {
+						r := s.add(1, size, false)[0]
+						removers = append(removers, func() { s.Drop(r) })
+					} else {
+						s.Begin()
+						ticket, _ := s.admission.Admit(journal.Request{Disk: size})
+						e := ticket.AddValue(journal.Queue, zeros(size))
+						s.Release()
+						removers = append(removers, func() { s.Delete(e) })
+					}
+				}
+				reserve := slack << random.IntN(3)
+				log.reserve.Store(reserve)
+				log.free.Store(reserve - random.Int64N(reserve*7/8))
+				removers = slices.DeleteFunc(removers, func(remove func()) bool {
+					gone := random.IntN(3) == 0
+					if gone {
+						remove()
+						synctest.Wait()
+					}
+					return gone
+				})
+				if synctest.Wait(); s.Err() != nil {
+					t.Fatalf("seed %d: %v: %+v", seed, s.Err(), s.Stats())
+				}
+			}
+		})
+	}
 }
