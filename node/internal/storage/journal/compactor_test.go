@@ -205,7 +205,11 @@ func (l *limitedLog) Append(ctx context.Context, record []byte, keep uint64) (ui
 
 // However little room is left, a journal that nobody changes stops writing.
 func TestCompactionComesToRest(t *testing.T) {
+	seeds := []uint64{2466} // every segment that it writes again takes two records
 	for seed := range uint64(300) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
 			random, log := rand.New(rand.NewPCG(seed, 0)), &limitedLog{}
 			slack := []int64{4 << 10, 64 << 10, 1 << 20}[seed%3]
@@ -226,7 +230,10 @@ func TestCompactionComesToRest(t *testing.T) {
 						removers = append(removers, func() { s.Drop(r) })
 					} else {
 						s.Begin()
-						ticket, _ := s.admission.Admit(journal.Request{Disk: size})
+						ticket, err := s.admission.Admit(journal.Request{Disk: size})
+						if err != nil {
+							t.Fatalf("seed %d: %v", seed, err)
+						}
 						e := ticket.AddValue(journal.Queue, zeros(size))
 						s.Release()
 						removers = append(removers, func() { s.Delete(e) })
