@@ -93,7 +93,11 @@ func (o StreamOptions) offer(r *Runtime, source io.Reader, seeks bool) (offer st
 			return offer, nil, err
 		}
 	}
-	if body, err = json.Marshal(offer); err != nil {
+	if body, err = json.Marshal(offer); len(body) > streams.MaxBody && offer.Resumable {
+		offer.Resumable = false // a name and metadata that fit only without this field are still accepted
+		body, err = json.Marshal(offer)
+	}
+	if err != nil {
 		err = &Error{Code: UnsupportedPayload, Err: fmt.Errorf("a stream's metadata: %w", err)}
 	} else if len(body) > streams.MaxBody {
 		err = fmt.Errorf("a stream's name and metadata take %d bytes: the limit is %d", len(body), streams.MaxBody)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -205,4 +206,18 @@ func TestStreamOptionsAreChecked(t *testing.T) {
 		_, err := a.SendStream(testContext(t), b.Address(), endlessBytes(), o)
 		wantError(t, err, want)
 	}
+}
+
+// The limit is for what the caller gives, whatever the source.
+func TestTheLongestNameFitsAResumableStream(t *testing.T) {
+	a, b := streamPair(t, discardStreams(make(chan error, 2)))
+	content := make([]byte, streams.BlockSize+1)
+	longest := streams.MaxBody - len(fmt.Appendf(nil, `{"name":"","size":%d,"timeout":30000}`, len(content)))
+	send := func(length int) error {
+		o := StreamOptions{Name: strings.Repeat("n", length)}
+		_, err := a.SendStream(testContext(t), b.Address(), bytes.NewReader(content), o)
+		return err
+	}
+	check(t, send(longest))
+	wantError(t, send(longest+1), TooBig)
 }
