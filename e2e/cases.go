@@ -34,7 +34,7 @@ var (
 var every = []pair{chromes, mixed, natives, foxChrome, foxes, foxNative}
 
 var cases = []testCase{
-	{"main-job", every, []pair{chromes, natives, foxChrome}, mainJob},
+	{"main-job", every, []pair{chromes, natives}, mainJob}, // `make test` runs foxChrome
 	{"close", every, []pair{mixed}, closedConnection},
 	{"first-message", []pair{chromes, natives}, []pair{chromes, natives}, firstMessage},
 	{"send-before-load", []pair{chromes}, []pair{chromes}, sendBeforeLoad},

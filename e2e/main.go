@@ -126,6 +126,8 @@ type job struct {
 	run        func(context.Context, *lan.LAN) (line, error)
 	// slots is shared by jobs that may run side by side, as many as it has room for. Without it a job runs alone.
 	slots chan struct{}
+	// background jobs do not hold up the jobs after them.
+	background bool
 }
 
 // outcome is the result of a job.
@@ -134,20 +136,27 @@ type outcome struct {
 	err  error
 }
 
-// inTurn runs the jobs and yields their outcomes in order.
+// inTurn runs the jobs and yields their outcomes in order, those of the background last.
 func inTurn(ctx context.Context, network *lan.LAN, jobs []job) iter.Seq[outcome] {
 	return func(yield func(outcome) bool) {
+		var background []chan outcome
 		for len(jobs) > 0 {
 			n, slots := 1, jobs[0].slots
 			for slots != nil && n < len(jobs) && jobs[n].slots == slots {
 				n++
 			}
-			for _, done := range startAll(ctx, network, jobs[:n], cmp.Or(slots, make(chan struct{}, 1))) {
+			due := startAll(ctx, network, jobs[:n], cmp.Or(slots, make(chan struct{}, 1)))
+			if jobs[0].background {
+				background, due = append(background, due...), nil
+			}
+			if jobs = jobs[n:]; len(jobs) == 0 {
+				due = append(due, background...)
+			}
+			for _, done := range due {
 				if !yield(<-done) {
 					return
 				}
 			}
-			jobs = jobs[n:]
 		}
 	}
 }
@@ -223,14 +232,16 @@ func choose(s settings) ([]job, error) {
 	return chosen, nil
 }
 
-// waiting are the cases whose native pairs need little processor time, the longest first.
+// waiting are the cases whose native pairs need little processor time.
 var waiting = []string{
 	"no-udp", "saturated", "kubernetes", "udp", "loss", "large-lost", "two-domains", "reconnects", "wait-in-vain",
 }
 
-// overlapWaiting moves the native pairs of those cases to the end, where they run side by side.
+// overlapWaiting runs the native pairs of those cases in the background, one at a time. They begin after main-job and
+// first-message, whose limits are a few round trips.
 func overlapWaiting(jobs []job) []job {
-	slots := make(chan struct{}, 3)
+	slots := make(chan struct{}, 1)
+	var moved []job
 	for _, name := range waiting {
 		i := slices.IndexFunc(jobs, func(j job) bool { return j.name == name && strings.HasPrefix(j.pair, "native") })
 		j := jobs[i]
@@ -239,10 +250,10 @@ func overlapWaiting(jobs []job) []job {
 				return runElsewhere(ctx, line{Case: j.name, Pair: j.pair}, false)
 			}
 		}
-		j.slots = slots
-		jobs = append(slices.Delete(jobs, i, i+1), j)
+		j.slots, j.background = slots, true
+		jobs, moved = slices.Delete(jobs, i, i+1), append(moved, j)
 	}
-	return jobs
+	return slices.Insert(jobs, slices.IndexFunc(jobs, func(j job) bool { return j.name == "send-before-load" }), moved...)
 }
 
 // selects says whether -pair admits a pair.

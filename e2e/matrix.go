@@ -54,7 +54,7 @@ func (m matrix) jobs(s settings) (jobs []job) {
 			st.noteStatus()
 			return st.finish(l, err)
 		}
-		jobs = append(jobs, job{m.name, c.name, run, slots})
+		jobs = append(jobs, job{name: m.name, pair: c.name, run: run, slots: slots})
 	}
 	return jobs
 }
