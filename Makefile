@@ -7,6 +7,8 @@ SHELL := /bin/bash
 MAKEFLAGS += --no-print-directory
 # For all Go commands, so that builds, tests and linters share one compilation.
 export GOFLAGS := $(sort $(shell go env GOFLAGS 2>/dev/null) -trimpath)
+# As in a release, which then shares that compilation too.
+export CGO_ENABLED := 0
 
 STATICCHECK := bin/staticcheck-v0.8.2
 ACTIONLINT := bin/actionlint-v1.7.12
@@ -29,12 +31,14 @@ web_sources := $(call sources,web,-name '*.ts' -o -name '*.mjs' -o -name '*.js' 
 portable := $(patsubst %,./%/...,cmd host identity internal node p2p runtime stubs wasm web)
 # The core, its simulator and the module tools run on one goroutine, so the race detector has nothing to find there.
 concurrent := $(patsubst %,./%/...,cmd e2e host identity internal node p2p stubs)
-# These take half of the race detector's time. The tests of the server and the client run most of the same code.
-slow_under_race := /(e2e/.*|host/machine|node/broker|storage/durable|conservationtest)$$
+# These are slow under the race detector. The tests of the server and the client run most of the same code.
+slow_under_race := /(e2e/.*|host/machine|node/broker|storage/durable|conservationtest|relaycrypt|roomlog)$$
+# So are the tests that move bulk data or walk through a model.
+bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
 # Seeded runs in virtual time, which only compute.
 simulations := ./scenarios/world ./runtime/session
 # A static binary with the demo page inside.
-build_release := CGO_ENABLED=0 go build -tags release -ldflags="-s -w"
+build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
@@ -107,8 +111,8 @@ bin/image/index.json: deploy/Containerfile $(go_sources) web/dist/.built
 ## What is checked
 
 test: build needs ## run the unit and integration tests, and the main job in real browsers
-	go test -timeout 15m -p 4 $$(go list ./... | grep -vxF "$$(go list $(simulations))")
-	go test -count=1 .
+	go test -vet=off -timeout 15m -p 4 $$(go list ./... | grep -vxF "$$(go list . $(simulations))")
+	go test -vet=off -count=1 .
 	cd web && npm run --silent test:unit
 	@$(MAKE) e2e SHORT=1 CASE=main-job PAIR=firefox-chromium
 
@@ -120,22 +124,26 @@ test-rest: build needs
 	@$(MAKE) -j3 test-web test-simulations test-setup
 	@$(MAKE) scenarios
 	@$(MAKE) -j2 edge compat
-	@$(MAKE) -j2 interop MODE=durable package SHORT=1
-	@$(MAKE) race SHORT=1
+	@$(MAKE) -j2 package interop race MODE=durable SHORT=1
 	@$(MAKE) e2e SHORT=1
 
 test-web:
 	cd web && npm run --silent test:real
 
+# `make sim` runs more seeds.
 test-simulations:
-	nice -n 19 go test -timeout 30m $(simulations)
-	cd bench && nice -n 19 go test ./...
+	nice -n 19 go test -vet=off -timeout 30m ./scenarios/world -seeds 400
+	nice -n 19 go test -vet=off -timeout 30m ./runtime/session -walks 400
+	cd bench && nice -n 19 go test -vet=off ./...
 
 # What the later steps would otherwise wait for.
 test-setup:
 	@for tools in compiler clients containers; do nice -n 19 .ci/needs $$tools; done
 	for version in $$(cut -d' ' -f1 compat/releases); do nice -n 19 compat/release $$version; done
-	nice -n 19 go build -race $(concurrent)
+	CGO_ENABLED=1 nice -n 19 go build -race ./cmd/hyroute
+
+# These allocate much and keep little.
+check test-simulations test-setup: export GOGC = 400
 
 quick: build ## run the short Go tests and the web unit tests (about two minutes)
 	@$(MAKE) -j2 quick-go quick-web
@@ -164,9 +172,10 @@ check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy web/node_modules/.packa
 	cd bench && go vet ./... && ../$(STATICCHECK) ./...
 	cd interop && go vet ./... && ../$(STATICCHECK) ./...
 
-race: build ## run the short Go tests with the race detector; SHORT=1 leaves out the slowest packages
+race: build ## run the short Go tests with the race detector; SHORT=1 leaves out the slowest
 	@.ci/needs compiler
-	go test -race -short -timeout 10m $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
+	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m $(if $(SHORT),-skip '$(bulk_tests)') \
+	  $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
 
 $(STATICCHECK):
 	GOBIN="$(CURDIR)/bin" go install honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK:bin/staticcheck-%=%)
@@ -187,8 +196,9 @@ scenarios: ## replay the scenario corpus on all seven hosts and compare the trac
 	@$(MAKE) build needs e2e/workerd/node_modules/.package-lock.json >&2
 	@go run ./scenarios/run
 
-sim: ## run the simulator with SEEDS=2000 seeds, and shrink any that fails
+sim: ## run the simulator and the session's model with SEEDS=2000 seeds, and shrink a world that fails
 	go test -count=1 -timeout 60m -run '^TestSeeds$$' ./scenarios/world -seeds $(SEEDS)
+	go test -count=1 -timeout 60m -run '^TestModel' ./runtime/session -walks $(SEEDS)
 
 fuzz: ## run each fuzz target for FUZZTIME=20s
 	@go list -f '{{.Dir}} {{join .TestGoFiles " "}} {{join .XTestGoFiles " "}}' ./... | while read -r dir files; do \
