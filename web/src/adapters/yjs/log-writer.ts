@@ -1,6 +1,6 @@
 import { type Timer, waitAtMost } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
-import type { Room, RoomLog } from "../../index.ts";
+import type { Member, Room, RoomLog } from "../../index.ts";
 import { Compactor } from "./compactor.ts";
 import { isCounted, type Pending, type Unsaved } from "./unsaved.ts";
 import { lacksRoom, Upload } from "./upload.ts";
@@ -29,6 +29,15 @@ interface Refusal {
   readonly error: HyrouteError | undefined;
 }
 
+/**
+ * Returns a factor from 1 to 2. The more members may write, the rarer low ones are, so that the first member to save is
+ * well ahead of the second however many there are.
+ */
+export function randomStretch(members: readonly Pick<Member, "readOnly">[], random = Math.random): number {
+  const writers = Math.max(1, members.filter(({ readOnly }) => !readOnly).length);
+  return 1 + Math.log1p(writers * random()) / Math.log1p(writers);
+}
+
 /** Decides when to store what a log lacks, for the duration of one membership. */
 export class LogWriter {
   readonly #room: Room;
@@ -42,7 +51,7 @@ export class LogWriter {
   #timer: Timer | undefined;
   #due = Infinity;
   #lastEntry = -Infinity;
-  #stretch = 1 + Math.random();
+  #stretch: number;
   #refusal: Refusal | undefined;
   #wrote = false;
   #leaving = false;
@@ -53,6 +62,7 @@ export class LogWriter {
     this.#log = log;
     this.#unsaved = unsaved;
     this.#hooks = hooks;
+    this.#stretch = randomStretch(room.members);
     this.#compactor = new Compactor(log, unsaved.doc, (error) => {
       if (!lacksRoom(error)) this.#report(error as HyrouteError);
     });
@@ -74,7 +84,7 @@ export class LogWriter {
   /** The log has a new entry, which probably has this member's edits too. */
   sawEntry(): void {
     this.#lastEntry = performance.now();
-    this.#stretch = 1 + Math.random();
+    this.#stretch = randomStretch(this.#room.members);
     this.#cancel();
     this.schedule();
   }
