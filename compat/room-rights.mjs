@@ -103,6 +103,12 @@ successor.awareness.setLocalState({ cursor: "new" });
 editor.awareness.setLocalState({ cursor: "released" });
 await Promise.all([sees(editor, successor, "new"), sees(successor, editor, "released")]);
 
+// It gets the renewals of an unchanged state, without which 0.2.0 drops that after 30 s.
+successor.awareness.setLocalState(successor.awareness.getLocalState());
+const clockAt = ({ awareness }) => awareness.meta.get(successor.doc.clientID).clock;
+const renewed = clockAt(successor);
+while (clockAt(editor) < renewed) await next(editor.awareness, "update");
+
 // A released provider gets a stored document from a current one, which stores the released one's edits.
 const storing = () => current.provide("sara", writer, undefined, { name: "stored", store: true });
 const founder = await storing();

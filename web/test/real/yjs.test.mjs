@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { HyrouteProvider } from "hyroute/yjs";
-import { Awareness, encodeAwarenessUpdate } from "y-protocols/awareness";
+import { Awareness, applyAwarenessUpdate, encodeAwarenessUpdate } from "y-protocols/awareness";
 import * as Y from "yjs";
 import { until } from "../../../internal/testbed/until.mjs";
 import { open, sharedNode } from "./clients.mjs";
@@ -91,6 +91,68 @@ test("a member's state does not time out, since a hidden tab may not renew it", 
     dropOutdated();
     assert.deepEqual(awareness.getStates().get(hidden.doc.clientID), { cursor });
   }
+});
+
+test("an unchanged state is renewed only while a member needs that", async (t) => {
+  const [author, watcher] = [await editor(t, "renewals"), await editor(t, "renewals")];
+  const { awareness } = author;
+  const renew = () => awareness.setLocalState(awareness.getLocalState());
+  // An edit follows the sender's earlier messages.
+  async function flush(from, to) {
+    from.text.insert(0, "x");
+    await reads(to, from.text.toString());
+  }
+  // The watcher's clock alone would not tell, because the answer to a pull has the state too.
+  const broadcast = t.mock.method(author.room, "broadcast");
+  const clockAt = (provider) => provider.awareness.meta.get(awareness.clientID).clock;
+  async function arrives(action) {
+    await flush(watcher, author);
+    const before = broadcast.mock.callCount();
+    action();
+    if (broadcast.mock.callCount() === before) return false;
+    await flush(author, watcher);
+    assert.equal(clockAt(watcher), clockAt(author));
+    return true;
+  }
+  const present = (count) => until(author.room, "change", () => author.room.others.length === count);
+  watcher.awareness.setLocalState({ cursor: 0 });
+  await sees(author, watcher, 0);
+
+  assert.equal(await arrives(() => awareness.setLocalState({ cursor: 1 })), true);
+  assert.equal(await arrives(renew), false);
+  assert.equal(await arrives(() => awareness.setLocalStateField("cursor", 1)), true, "the application sets it again");
+  awareness.getLocalState().cursor = 2;
+  assert.equal(await arrives(renew), true, "it was changed in place");
+
+  broadcast.mock.mockImplementationOnce(() => Promise.reject(new Error("full")));
+  const failed = new Promise((resolve) => author.on("error", resolve));
+  awareness.setLocalState({ cursor: 3 });
+  await failed;
+  assert.equal(await arrives(renew), true, "the last change was not sent");
+
+  const doc = new Y.Doc();
+  t.after(() => doc.destroy());
+  const borrowed = new Awareness(doc);
+  borrowed.setLocalState({ cursor: "other" });
+  const newcomers = {
+    "a member that says nothing": async () => (await node.join(t)).join("renewals.yjs"),
+    "a provider with a borrowed awareness": async () => {
+      const provider = new HyrouteProvider(await node.join(t), "renewals", doc, { awareness: borrowed });
+      await Promise.all([sees(author, provider, "other"), sees(provider, author, 3)]);
+      return { leave: () => provider.destroy() };
+    },
+  };
+  for (const [who, join] of Object.entries(newcomers)) {
+    const member = await join();
+    await present(2);
+    assert.equal(await arrives(renew), true, who);
+    await member.leave();
+    await present(1);
+    assert.equal(await arrives(renew), false, `${who} has left`);
+  }
+
+  applyAwarenessUpdate(watcher.awareness, encodeAwarenessUpdate(borrowed, [doc.clientID]), "another provider");
+  assert.equal(await arrives(renew), true, "another provider uses the watcher's awareness");
 });
 
 test("of two members with one client ID, the one that stays is shown, whatever their clocks", async (t) => {

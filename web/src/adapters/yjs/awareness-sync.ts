@@ -1,7 +1,7 @@
 import { type Awareness, encodeAwarenessUpdate } from "y-protocols/awareness";
 import type { Doc } from "yjs";
-import type { Member } from "../../index.ts";
-import { type Channel, Kind, type Packet } from "./channel.ts";
+import type { Member, Room } from "../../index.ts";
+import { type Channel, concat, Kind, type Packet } from "./channel.ts";
 import { RemoteStates } from "./remote-states.ts";
 
 type Changes = Record<"added" | "updated" | "removed", number[]>;
@@ -9,18 +9,32 @@ type Changes = Record<"added" | "updated" | "removed", number[]>;
 // The highest clock sent for each document. Version 0.2.0 ignores a state with a lower one, even from a new provider.
 const clocks = new WeakMap<Doc, number>();
 
-/** Exchanges awareness states with the other members, for the duration of one membership. */
+// Follows an update, whose JSON never ends in this byte. Its sender keeps the others' states without renewals.
+const needsNoRenewals = 1;
+
+/**
+ * Exchanges awareness states with the other members, for the duration of one membership. An Awareness renews its state
+ * every 15 s. That costs the square of the room's size, so it is sent only if a member needs it.
+ */
 export class AwarenessSync {
+  readonly #room: Room;
   readonly #channel: Channel;
   readonly #awareness: Awareness;
   readonly #remote: RemoteStates;
   readonly #origin: unknown;
+  /** The IDs of the members that need no renewals. */
+  readonly #keepers = new Set<string>();
+  /** Another provider may pass the states on to peers where they time out, or remove them when it disconnects. */
+  #shared: boolean;
+  #lastBroadcast: { state: unknown; json: string } | undefined;
 
-  constructor(channel: Channel, awareness: Awareness, origin: unknown) {
+  constructor(room: Room, channel: Channel, awareness: Awareness, origin: unknown, shared: boolean) {
+    this.#room = room;
     this.#channel = channel;
     this.#awareness = awareness;
     this.#remote = RemoteStates.of(awareness);
     this.#origin = origin;
+    this.#shared = shared;
   }
 
   start(): void {
@@ -42,24 +56,44 @@ export class AwarenessSync {
     this.#channel.send(Kind.awareness, this.#encode(), member);
   }
 
-  /** Removes the states of the members that are `gone`. */
-  forget(gone: (member: Member) => boolean): void {
-    this.#remote.remove(this.#origin, gone);
+  /** Removes the states of the members whose IDs are `gone`. */
+  forget(gone: (id: string) => boolean): void {
+    for (const id of this.#keepers) if (gone(id)) this.#keepers.delete(id);
+    this.#remote.remove(this.#origin, ({ id }) => gone(id));
   }
 
   receive({ kind, payload, member }: Packet): void {
     if (kind === Kind.pull) this.show(member);
-    if (kind === Kind.awareness) this.#remote.set(this.#origin, member, payload);
+    if (kind !== Kind.awareness) return;
+    if (payload.at(-1) === needsNoRenewals) this.#keepers.add(member.id);
+    else this.#keepers.delete(member.id);
+    this.#remote.set(this.#origin, member, payload);
   }
 
-  readonly #updated = ({ added, updated, removed }: Changes): void => {
+  readonly #updated = ({ added, updated, removed }: Changes, origin: unknown): void => {
     const { clientID, doc, meta } = this.#awareness;
-    if (![...added, ...updated, ...removed].includes(clientID)) return;
+    const clients = [...added, ...updated, ...removed];
+    const nowShared = !this.#shared && origin !== this.#origin && clients.some((client) => client !== clientID);
+    this.#shared ||= nowShared;
+    if (!nowShared && !clients.includes(clientID)) return;
     clocks.set(doc, Math.max(clocks.get(doc) ?? 0, meta.get(clientID)?.clock ?? 0));
-    this.#channel.sendLatest(Kind.awareness, this.#encode());
+    this.#broadcast(origin === "local" && !this.#shared);
   };
 
+  #broadcast(mayBeRenewal: boolean): void {
+    // A renewal sets the same object again. An application may have changed that in place.
+    const [state, last] = [this.#awareness.getLocalState(), this.#lastBroadcast];
+    const json = JSON.stringify(state);
+    const isRenewal = mayBeRenewal && state === last?.state && json === last.json;
+    if (isRenewal && this.#room.others.every(({ id }) => this.#keepers.has(id))) return;
+    this.#lastBroadcast = { state, json };
+    this.#channel.sendLatest(Kind.awareness, this.#encode(), () => {
+      this.#lastBroadcast = undefined;
+    });
+  }
+
   #encode(): Uint8Array {
-    return encodeAwarenessUpdate(this.#awareness, [this.#awareness.clientID]);
+    const update = encodeAwarenessUpdate(this.#awareness, [this.#awareness.clientID]);
+    return this.#shared ? update : concat([update, [needsNoRenewals]]);
   }
 }

@@ -60,8 +60,11 @@ export class Channel {
   }
 
   /** Broadcasts a small packet that supersedes undelivered ones. */
-  sendLatest(kind: number, payload: Uint8Array): void {
-    this.#room.broadcast(concat([[kind, firstPart | lastPart], payload]), { latest: true }).catch(this.#fail);
+  sendLatest(kind: number, payload: Uint8Array, failed: () => void): void {
+    this.#room.broadcast(concat([[kind, firstPart | lastPart], payload]), { latest: true }).catch((error) => {
+      failed();
+      this.#fail(error);
+    });
   }
 
   /** Resolves when all packets so far have been handed to the room. */
@@ -118,7 +121,7 @@ export class Channel {
   }
 }
 
-function concat(parts: ArrayLike<number>[]): Uint8Array {
+export function concat(parts: ArrayLike<number>[]): Uint8Array {
   const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let offset = 0;
   for (const part of parts) {

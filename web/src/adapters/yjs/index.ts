@@ -283,6 +283,7 @@ export class HyrouteProvider {
     }
     const progress = { changes: this.#changes, unsaved: this.#unsaved };
     this.#session = new Session(room, this, progress, {
+      sharesAwareness: !this.#ownsAwareness,
       initialContent: () => this.#initialContent && this.#makeInitialContent(),
       synced: () => this.#setSynced(!signal.aborted),
       changed: () => {

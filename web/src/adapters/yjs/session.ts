@@ -11,6 +11,8 @@ import { Storage, type StorageHooks } from "./storage.ts";
 import type { Unsaved } from "./unsaved.ts";
 
 export interface SessionHooks extends Pick<StorageHooks, "initialContent"> {
+  /** The application has brought the Awareness, so other providers may use it too. */
+  readonly sharesAwareness: boolean;
   synced(): void;
   /** The room's `status` or `readOnly` may have changed. */
   changed(): void;
@@ -48,7 +50,7 @@ export class Session {
     this.#hooks = hooks;
     this.#channel = new Channel(room, (error) => hooks.failed(error as HyrouteError));
     this.#delivery = new Delivery(room, this.#channel, provider.doc, changes, !unsaved);
-    this.#awareness = new AwarenessSync(this.#channel, provider.awareness, provider);
+    this.#awareness = new AwarenessSync(room, this.#channel, provider.awareness, provider, hooks.sharesAwareness);
     this.#document = new DocumentSync(room, this.#channel, provider.doc, provider, {
       synced: hooks.synced,
       keptLocal: (transaction) => transaction.local && changes.counts(transaction) && hooks.editKeptLocal(),
@@ -117,14 +119,14 @@ export class Session {
         this.#delivery.forget(member);
         this.#document.left(member);
         if (member.reason !== "left") this.storage?.refresh();
-        this.#awareness.forget(({ id }) => id === member.id);
+        this.#awareness.forget((id) => id === member.id);
       }),
       room.on("gap", ({ member }) => {
         this.#document.pull(member);
         this.storage?.refresh();
         // A gap can stand for leave events too.
         const present = new Set(room.others.map(({ id }) => id));
-        this.#awareness.forget(({ id }) => !present.has(id));
+        this.#awareness.forget((id) => !present.has(id));
       }),
     ];
   }
