@@ -106,6 +106,9 @@ func (l *lookup) apply(a *RegistryAnswered) {
 	if a.Code != codeOK && !l.offline.IsZero() && !t.senders.awaits(l.entity) && l.draining.IsZero() {
 		// The entity is only being watched. A restarted registry does not know it yet, so keep the cached entry.
 		if known, _ := t.resolver.Known(l.entity); known.Runtime == l.offline || l.outgoing.empty() {
+			if a.Code == 0 || a.Code >= codeServerError { // it may have a new owner already, which nobody would report
+				l.retryLater()
+			}
 			l.release()
 			return
 		}
@@ -140,9 +143,14 @@ func (l *lookup) apply(a *RegistryAnswered) {
 		if !l.outgoing.empty() && l.code == codeNotFound {
 			l.watch()
 		}
-		t.timers.set(l, t.now+backoff(t.numbers.Again, l.tries, t.numbers.AgainMost))
-		l.tries++
+		l.retryLater()
 	}
+}
+
+func (l *lookup) retryLater() {
+	t := l.table
+	t.timers.set(l, t.now+backoff(t.numbers.Again, l.tries, t.numbers.AgainMost))
+	l.tries++
 }
 
 func (l *lookup) answerExplains() {
