@@ -6,6 +6,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
 // The timing of docs/internals/protocol.md, Dead sockets. web/src/transport/watchdog.ts has the same values.
@@ -40,9 +42,10 @@ func (e *SilenceError) Error() string {
 // A watchdog tells a dead socket from a slow one. When there is a reason for doubt it probes the node, and opens a
 // spare socket beside the old one. The old one is dead if the spare works while the probe stays unanswered.
 type watchdog struct {
-	probe func()
-	dial  func(context.Context) (*Socket, error)
-	idle  time.Duration // silence after which the node is probed without any other reason
+	probe  func()
+	dial   func(context.Context) (*Socket, error)
+	unread func() bool   // the system has bytes from the node that the reader has not taken yet
+	idle   time.Duration // silence after which the node is probed without any other reason
 	// heartbeats is set if the node sends them, so that silence itself is evidence.
 	heartbeats bool
 
@@ -67,6 +70,7 @@ const notReading = math.MaxInt64
 // newWatchdog starts from the delay that the previous socket's watchdog learned.
 func newWatchdog(s *Socket, delay time.Duration) *watchdog {
 	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay}
+	d.unread = func() bool { return nonblocking.Pending(s.wire.Conn) }
 	d.sends, d.alarms, d.answers = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	if s.silence > 0 {
 		d.idle, d.heartbeats = min(idleProbe, max(s.silence-urgentProbeWait, s.silence*3/4)), true
@@ -234,7 +238,10 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 			case d.readingFrom.Load() == notReading:
 				return spare, false
 			case d.now() < due:
-			case !final:
+			case final && func() bool {
+				return false
+			}():
+			case !final, d.unread(), len(d.answers) > 0: // in a busy process, the reader or this goroutine may be late
 				due, final = d.now()+lastChance, true
 			default:
 				if d.silentSince() < shortLife { // perhaps every socket on this network stalls for so long

@@ -29,6 +29,7 @@ type timeline struct {
 	Refused        int // the time until the re-open was refused
 	Events         [][3]any
 	Answers, Dials []int
+	readerIsLate   bool // answers have arrived at once, and their times say when they are read
 	outcome
 }
 
@@ -53,6 +54,7 @@ func (line timeline) play(t *testing.T, delay time.Duration) (got outcome, learn
 		d.heard()
 		d.reading()
 	}
+	d.unread = func() bool { return line.readerIsLate }
 	d.probe = func() {
 		if after := line.Answers[min(len(got.Probes), len(line.Answers)-1)]; after >= 0 {
 			time.AfterFunc(ms(after), hear)
@@ -147,6 +149,21 @@ func TestWatchdogTellsSlowFromDead(t *testing.T) {
 				t.Errorf("seed %d: the verdict took %d ms at a round trip of %d", seed, took, trip)
 			}
 		})
+	}
+}
+
+// In a busy process, a spare socket's goroutine may run long before the reader of the old one.
+func TestAnAnswerThatWaitsToBeReadKeepsTheSocket(t *testing.T) {
+	for _, dial := range []int{120, -1} {
+		for _, late := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				line := timeline{Events: [][3]any{{100.0, "frame", 200.0}}, Answers: []int{11_000}, Dials: []int{dial}}
+				line.Until, line.readerIsLate = 12_000, late
+				if got, _ := line.play(t, 0); (got.Dead == 0) != late {
+					t.Errorf("dial %d, unread bytes %v: got %+v", dial, late, got)
+				}
+			})
+		}
 	}
 }
 
