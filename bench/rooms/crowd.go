@@ -71,7 +71,7 @@ func (c *crowd) listen(room *host.Room) {
 				c.arrived <- struct{}{}
 			}
 		default:
-			c.fail(fmt.Errorf("unexpected event %T", e))
+			c.fail(fmt.Errorf("unexpected event %T: %+[1]v", e))
 		}
 	}
 }
