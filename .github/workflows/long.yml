@@ -19,7 +19,7 @@ jobs:
           - sim api access
           - conservation documents secrets
           - pages soak
-          - openapi package race
+          - openapi package race release
           - interop MODE=memory
           - interop MODE=clustered
           - e2e
