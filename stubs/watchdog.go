@@ -238,9 +238,6 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 			case d.readingFrom.Load() == notReading:
 				return spare, false
 			case d.now() < due:
-			case final && func() bool {
-				return false
-			}():
 			case !final, d.unread(), len(d.answers) > 0: // in a busy process, the reader or this goroutine may be late
 				due, final = d.now()+lastChance, true
 			default:
