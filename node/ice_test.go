@@ -12,10 +12,12 @@ import (
 // issuer numbers what it gives out.
 type issuer struct {
 	lifetime time.Duration
+	delay    time.Duration // how long issuing takes
 	issued   atomic.Int64
 }
 
 func (i *issuer) Issue(user string) (ICEServer, time.Duration) {
+	time.Sleep(i.delay)
 	name := strconv.FormatInt(i.issued.Add(1), 10) + ":" + user
 	return ICEServer{URLs: []string{"turn:turn.a.example"}, Username: name, Credential: "secret of " + name}, i.lifetime
 }
@@ -53,9 +55,10 @@ func TestRuntimesGetCredentialsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// Credentials are renewed after half of their life by the node's clock, and not before.
+// Credentials are renewed after half of their life by the node's clock, not before, and once, even if issuing takes
+// longer than a tick.
 func TestCredentialsAreRenewedInTime(t *testing.T) {
-	given := &issuer{lifetime: time.Hour}
+	given := &issuer{lifetime: time.Hour, delay: 5 * time.Millisecond}
 	w := newWorld(t, func(c *Config) {
 		c.Limits.PingEvery, c.Limits.PingLimit = time.Millisecond, patience // a tick of it looks whether it is time
 		c.Issuer = given

@@ -187,8 +187,8 @@ func (s *socket) tick() {
 		return
 	}
 	defer c.node.tasks.leave()
+	c.settings.renew() // before the next tick can start, which would renew the same again
 	s.ticker.Reset(c.node.config.Limits.PingEvery)
-	c.settings.renew()
 	if s.heard.Swap(false) {
 		return
 	}
