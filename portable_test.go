@@ -1,23 +1,19 @@
 package hyroute_test
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// The end-to-end tests need Linux.
-const portable = "./cmd/... ./host/... ./identity/... ./internal/... ./node/... ./p2p/... ./runtime/... ./stubs/... " +
-	"./wasm/... ./web/..."
+// These start browsers in network namespaces.
+var linuxOnly = []string{"compat", "e2e", "scenarios"}
 
 type importerFunc func(path string) (*types.Package, error)
 
@@ -28,30 +24,21 @@ func TestCodeAndTestsTypeCheckOnOtherSystems(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+	arguments := []string{"-test"}
+	for importPath := range listPackages(t, "linux", "amd64", "./...") {
+		if name, ok := ours(importPath); ok && !slices.Contains(linuxOnly, strings.Split(name, "/")[0]) {
+			arguments = append(arguments, importPath)
+		}
+	}
 	fset, parsed := token.NewFileSet(), map[string]*ast.File{}
 	for _, system := range []string{"windows", "darwin"} {
-		arguments := "list -deps -test -json=ImportPath,ImportMap,Dir,GoFiles,DepOnly " + portable
-		list := exec.Command("go", strings.Fields(arguments)...)
-		list.Env, list.Stderr = append(os.Environ(), "GOOS="+system, "GOARCH=amd64", "CGO_ENABLED=0"), os.Stderr
-		out, err := list.Output()
-		if err != nil {
-			t.Fatal(err)
-		}
 		checked := map[string]*types.Package{"unsafe": types.Unsafe}
-		for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); { // imports come first
-			var p struct {
-				ImportPath, Dir string
-				ImportMap       map[string]string
-				GoFiles         []string
-				DepOnly         bool
-			}
-			if err := decoder.Decode(&p); err != nil {
-				t.Fatal(err)
-			}
+		for _, p := range goList(t, system, "amd64", arguments...) {
 			if p.ImportPath == "unsafe" || strings.HasSuffix(p.ImportPath, ".test") {
 				continue
 			}
 			var files []*ast.File
+			var err error
 			for _, name := range p.GoFiles {
 				if name = filepath.Join(p.Dir, name); parsed[name] == nil {
 					if parsed[name], err = parser.ParseFile(fset, name, nil, parser.SkipObjectResolution); err != nil {

@@ -103,23 +103,25 @@ var heavy = []string{
 
 type goPackage struct {
 	ImportPath, Dir, Doc string
-	Standard             bool
+	Standard, DepOnly    bool
 	Deps                 []string
 	GoFiles              []string
+	ImportMap            map[string]string
 	Module               *struct{ Path string }
 }
 
-// listPackages asks the go command about the packages of this module and all that they reach, for a system.
-func listPackages(t *testing.T, goos, goarch string, patterns ...string) map[string]goPackage {
+// goList runs `go list -deps` for a system. A package stands after those that it imports.
+func goList(t *testing.T, goos, goarch string, arguments ...string) []goPackage {
 	t.Helper()
-	command := exec.Command("go", append([]string{"list", "-e", "-deps", "-json=ImportPath,Dir,Doc,Standard,Deps,GoFiles,Module"}, patterns...)...)
+	const fields = "-json=ImportPath,Dir,Doc,Standard,DepOnly,Deps,GoFiles,ImportMap,Module"
+	command := exec.Command("go", append([]string{"list", "-deps", fields}, arguments...)...)
 	command.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
 	command.Stderr = os.Stderr
 	out, err := command.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
-	packages := map[string]goPackage{}
+	var packages []goPackage
 	for decoder := json.NewDecoder(strings.NewReader(string(out))); ; {
 		var p goPackage
 		if err := decoder.Decode(&p); errors.Is(err, io.EOF) {
@@ -127,8 +129,18 @@ func listPackages(t *testing.T, goos, goarch string, patterns ...string) map[str
 		} else if err != nil {
 			t.Fatalf("go list: %v", err)
 		}
+		packages = append(packages, p)
+	}
+}
+
+// listPackages asks the go command about the packages of this module and all that they reach, for a system.
+func listPackages(t *testing.T, goos, goarch, pattern string) map[string]goPackage {
+	t.Helper()
+	packages := map[string]goPackage{}
+	for _, p := range goList(t, goos, goarch, "-e", pattern) {
 		packages[p.ImportPath] = p
 	}
+	return packages
 }
 
 // ours cuts the module's path off, and says whether the package is of this module.
