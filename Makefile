@@ -124,7 +124,7 @@ test-rest: build needs
 	@$(MAKE) -j3 test-web test-simulations test-setup
 	@$(MAKE) scenarios
 	@$(MAKE) -j2 edge compat
-	@$(MAKE) -j2 package interop race MODE=durable SHORT=1
+	@$(MAKE) -j2 race interop package MODE=durable SHORT=1
 	@$(MAKE) e2e SHORT=1
 
 test-web:
