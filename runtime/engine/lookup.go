@@ -88,6 +88,7 @@ func (l *lookup) answered(a *RegistryAnswered) {
 		l.table.window(l.node).done()
 		l.apply(a)
 		l.answerExplains()
+		l.pollIfOffline()
 		return
 	}
 	// The subscription is confirmed. The entity may have registered just before it took effect.
@@ -106,9 +107,6 @@ func (l *lookup) apply(a *RegistryAnswered) {
 	if a.Code != codeOK && !l.offline.IsZero() && !t.senders.awaits(l.entity) && l.draining.IsZero() {
 		// The entity is only being watched. A restarted registry does not know it yet, so keep the cached entry.
 		if known, _ := t.resolver.Known(l.entity); known.Runtime == l.offline || l.outgoing.empty() {
-			if a.Code == 0 || a.Code >= codeServerError { // it may have a new owner already, which nobody would report
-				l.retryLater()
-			}
 			l.release()
 			return
 		}
@@ -143,6 +141,14 @@ func (l *lookup) apply(a *RegistryAnswered) {
 		if !l.outgoing.empty() && l.code == codeNotFound {
 			l.watch()
 		}
+		l.retryLater()
+	}
+}
+
+// pollIfOffline keeps asking while messages are in flight to an offline owner. The subscription reports a new owner
+// sooner, but it or its notification can be lost.
+func (l *lookup) pollIfOffline() {
+	if l.table.byEntity[l.entity] == l && !l.offline.IsZero() && l.job == 0 && l.due == 0 {
 		l.retryLater()
 	}
 }

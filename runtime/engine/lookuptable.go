@@ -110,6 +110,9 @@ func (t *lookupTable) watchOffline(entity, owner address.Address) *lookup {
 	}
 	l.offline = owner
 	l.watch()
+	if l.job == 0 && l.due == 0 {
+		t.timers.set(l, t.now+t.numbers.Read) // in case the subscription is never confirmed
+	}
 	return l
 }
 
@@ -188,6 +191,9 @@ func (t *lookupTable) drained(entity, peer address.Address) {
 	}
 	if l.draining == peer {
 		l.draining = address.Address{}
+		if l.job == 0 {
+			l.stopTimer() // the messages that were held do not wait for the next poll
+		}
 		l.release()
 	}
 }
