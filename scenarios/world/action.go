@@ -16,6 +16,7 @@ const (
 	Kill       Verb = "kill"       // Who dies with all its memory, and starts anew after For. Mode 1: its sockets stay half open
 	Crash      Verb = "crash"      // Who dies, and comes back after For with what it had stored. Mode 0: by commit, dying Size-1 effects into its next step; 1: by last act; 2: an old save; 3: it does not die, and a second one begins from its state. Count 1: its sockets stay half open. Every: its clock is so many ms behind
 	Close      Verb = "close"      // Who closes, and starts anew after For
+	Replace    Verb = "replace"    // like Kill, but a runtime with another URL starts with the endpoints of Who
 	Trap       Verb = "trap"       // the machine of Who is replaced, from its last snapshot and the journal since
 	Freeze     Verb = "freeze"     // Who does nothing for a while, then gets all at once
 	Stall      Verb = "stall"      // the clock of Who stands still

@@ -3,6 +3,7 @@ package world
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
+	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // handlers do the actions of a plan.
@@ -10,7 +11,7 @@ var handlers = map[Verb]func(w *World, a Action){
 	Post: doPost, Plain: doPlain, Kill: doKill, Crash: doCrash, Close: doClose, Trap: doTrap, Freeze: doFreeze, Stall: doStall, Cut: doCut, Restart: doRestart,
 	Noise: doNoise, Answers: doAnswers, Stop: doStop, Break: doBreak, NoPath: doNoPath, Roam: doRoam, Slow: doSlow, Narrow: doNarrow, Block: doBlock,
 	Move: doMove, Unregister: doUnregister, Lie: doLie, Stray: doStray, Explain: doExplain, Rules: doRules,
-	Silence: doSilence,
+	Silence: doSilence, Replace: doReplace,
 }
 
 // end is when a fault that begins now is over.
@@ -73,6 +74,33 @@ func doKill(w *World, a Action) {
 			b.start()
 		}
 	})
+}
+
+func doReplace(w *World, a Action) {
+	b := w.bodies[a.Who]
+	if !b.alive {
+		return
+	}
+	b.perish(a.Mode == 1)
+	w.during(a, func() {
+		w.log(history.Record{End: b.url.String(), Kind: history.Started}) // so that the old life counts as ended
+		next := b.successor(b.life)
+		next.url = address.MustParse(b.url.String() + "n")
+		next.start()
+	})
+}
+
+// successor puts a new body with the same endpoints and network in this one's place.
+func (b *body) successor(life int) *body {
+	next := newBody(b.w, b.index)
+	next.url, next.life, next.offline, next.rate = b.url, life, b.offline, b.rate
+	next.endpoints = nil
+	for _, e := range b.endpoints {
+		copied := *e
+		next.endpoints = append(next.endpoints, &copied)
+	}
+	b.w.bodies[b.index] = next
+	return next
 }
 
 // perish ends a body. Nobody learns for a while that its sockets and channels are dead if they are half open.

@@ -124,20 +124,13 @@ func (b *body) double(a Action) {
 		return
 	}
 	b.w.rewound = true
-	younger := newBody(b.w, b.index)
-	younger.life, younger.started, younger.clock = b.life+1, b.started, b.clock
-	younger.offline, younger.rate = b.offline, b.rate
-	younger.endpoints = nil
-	for _, e := range b.endpoints {
-		copied := *e
-		younger.endpoints = append(younger.endpoints, &copied)
-	}
+	younger := b.successor(b.life + 1)
+	younger.started, younger.clock = b.started, b.clock
 	memory := b.remember()
 	for _, p := range b.told {
 		delete(memory.posts, p.event.Msg)
 		memory.order = slices.DeleteFunc(memory.order, func(m uint64) bool { return m == p.event.Msg })
 	}
-	b.w.bodies[b.index] = younger
 	younger.comeBack(stored{snapshot: snapshot, memory: memory}, a.Every)
 	b.w.during(a, func() {
 		if b.alive {

@@ -43,6 +43,9 @@ func Generate(seed uint64) *Plan {
 	if bulk := (generator{newChance(seed, "bulk"), p}); bulk.c.percent(6) {
 		bulk.transfer()
 	}
+	if takeover := (generator{newChance(seed, "takeover"), p}); takeover.c.percent(15) {
+		takeover.takeover()
+	}
 	slices.SortStableFunc(p.Actions, func(a, b Action) int { return int(a.At) - int(b.At) })
 	return p
 }
@@ -125,6 +128,27 @@ func (g *generator) transfer() {
 	file := first
 	file.At, file.Count, file.Size, file.Lane = at, c.between(20, 40), 59_000, pick(c, "", "files")
 	g.p.Actions = append(g.p.Actions, first, file)
+}
+
+// takeover replaces a runtime, often while its node restarts or loses answers. Another one keeps sending to it, and
+// so must find the new owner without ever being idle.
+func (g *generator) takeover() {
+	c := g.c
+	who, whom := g.two()
+	at, every := g.when(), uint64(pick(c, 1500, 4000, 11_000))
+	begin := uint64(c.below(int(at) + 1))
+	g.add(Action{
+		At: begin, Do: Post, Who: who, From: g.endpointOf(who), To: g.p.Bodies[whom].Endpoints[0], Size: 40,
+		Count: int((g.p.Until - begin + calmTime) / every), Every: every,
+	})
+	g.add(Action{At: at, Do: Replace, Who: whom, Mode: c.below(2), For: uint64(pick(c, 50, 500, 5000))})
+	node := slices.Index(g.p.domains(), g.p.Bodies[whom].Domain)
+	if c.percent(60) {
+		g.add(Action{At: at, Do: Restart, Node: node, Mode: c.below(2), For: uint64(pick(c, 50, 2000))})
+	}
+	if c.percent(60) {
+		g.add(Action{At: at, Do: Answers, Node: node, Mode: c.below(2), Count: c.between(20, 100), For: 12_000})
+	}
 }
 
 // oddTarget is a target that is no endpoint of a body.

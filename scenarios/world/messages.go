@@ -56,6 +56,7 @@ func (b *body) settle(e *engine.Settle) {
 		e.Outcome == history.OutcomeRejected && !slices.Contains(reasons, e.Reason) {
 		b.w.fail("known-words", "%s: message %d settled as %q, reason %q", b.name, e.Msg, e.Outcome, e.Reason)
 	}
+	b.checkOwnerFound(p, e.Reason)
 	p.settled, p.outcome, p.reason = true, e.Outcome, e.Reason
 	b.w.log(history.Record{End: b.url.String(), Kind: history.Settled, Message: p.id.String(), Outcome: e.Outcome, Reason: e.Reason, Maybe: e.Maybe})
 	if e.Outcome != history.OutcomeRejected && p.event.Answer > 0 {

@@ -54,6 +54,9 @@ func olderEndpoint(domain string) string { return "hyperty://" + domain + "/olde
 
 // forget is a restart: sockets are gone, and, without its memory, everything that lived in it.
 func (n *node) forget(keep bool) {
+	for _, url := range n.sortedAttached() { // their sockets are half open
+		n.markAwayLater(url)
+	}
 	n.attached = map[string]*socket{}
 	if keep {
 		return
@@ -111,6 +114,10 @@ func (n *node) detach(s *socket) {
 			n.refuse(to, handle, frame.NoticeNoRuntime, nil)
 		}
 	}
+	n.markAwayLater(url)
+}
+
+func (n *node) markAwayLater(url string) {
 	n.w.after(awayLimit, func() {
 		if n.attached[url] != nil {
 			return

@@ -97,6 +97,20 @@ func (b *body) checkPutOut(stub uint64) {
 	}
 }
 
+// checkOwnerFound fails if a message found no recipient although the faults were long over and its name has a live
+// owner. The probes cannot show that, because a message from the owner corrects what the sender knows.
+func (b *body) checkOwnerFound(p *post, reason string) {
+	w, name := b.w, p.event.To.Entity().String()
+	if reason != "no-such-runtime" && reason != "not-found" || w.now < w.plan.Until+findTime+deadlineOf(p) {
+		return
+	}
+	for _, owner := range w.bodies {
+		if e := owner.endpoint(name); e != nil && e.present && owner.alive && !owner.putOut && !w.orphaned(e) {
+			w.fail("owner-found", "%s: a message to %s ends as %s, and %s has that name", b.name, name, reason, owner.url)
+		}
+	}
+}
+
 // checkWaits asks whether everything that waits has a deadline, and whether the timer covers it.
 func (b *body) checkWaits(now engine.Instant) {
 	for _, msg := range b.order {

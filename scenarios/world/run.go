@@ -52,6 +52,9 @@ const (
 	restTime  = 26 * 3600_000
 )
 
+// findTime is how long after the last fault a sender may still miss the new owner of a name, in ms.
+const findTime = awayLimit + 20_000
+
 // Run plays a plan. trace, if it is not nil, gets each step as text.
 func Run(p *Plan, kit Kit, trace func(step []byte)) Result {
 	w := newWorld(p, kit)
