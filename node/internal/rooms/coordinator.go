@@ -13,9 +13,11 @@ import (
 
 const moveInterval = 250 * time.Millisecond // between the moves of partitions that have members
 
-// settleTime is how long a new node waits for rooms that have members, and how long a partition stays with the queue
-// owner after its last immovable member. Tests shorten it.
-var settleTime = 30 * time.Second
+// Tests shorten these.
+var (
+	settleTime = 30 * time.Second // until a new node gets rooms that have members
+	holdTime   = 30 * time.Second // that a partition stays with the queue owner after its last immovable member
+)
 
 // A place is a service that can have partitions.
 type place struct {
@@ -214,7 +216,7 @@ func (c *coordinator) staying(immovable partitionSet) (stay partitionSet) {
 		if (immovable | c.recalled).has(p) {
 			c.held[p] = time.Now()
 		}
-		if time.Since(c.held[p]) < settleTime {
+		if time.Since(c.held[p]) < holdTime {
 			stay.add(p)
 		}
 	}

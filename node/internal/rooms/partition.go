@@ -12,7 +12,7 @@ import (
 const Partitions = 64
 
 // returnHold is how long newcomers to a room that has moved wait for its members.
-const returnHold = 2 * time.Second
+var returnHold = 2 * time.Second
 
 var errMoving = &refusal{503, "unavailable", "the room is moving to another node"}
 
