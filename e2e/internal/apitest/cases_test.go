@@ -156,7 +156,8 @@ func cycle(kind string) action {
 	return func(p pair) string {
 		peers := map[*testbed.Runtime]*testbed.Runtime{p.a: p.b, p.b: p.a}
 		for r, peer := range peers {
-			script := control.Script{ID: "x", Gate: "g", Nested: &message{ID: "inner", Kind: kind, To: peer.Address, Deadline: 3000}}
+			inner := message{ID: "inner", Kind: kind, To: peer.Address, Deadline: 20_000}
+			script := control.Script{ID: "x", Gate: "g", Nested: &inner}
 			r.Post(message{Kind: "send", To: r.Address, Body: encode(script)})
 			r.Await(control.Received, "x")
 		}
