@@ -55,7 +55,11 @@ func TestMessagesOfAllSizesArriveUnchanged(t *testing.T) {
 		}
 		alice, bob := joined(t, ctx, o, path)
 		random := rand.NewChaCha8([32]byte{1})
-		for _, size := range []int{0, 1, 15_997, 15_998, 15_999, 16_000, 65_536, 190_000, 262_145, 1 << 20, 16 << 20} {
+		largest := 16 << 20
+		if testing.Short() { // the race detector makes a data channel too slow for that
+			largest = 2 << 20
+		}
+		for _, size := range []int{0, 1, 15_997, 15_998, 15_999, 16_000, 65_536, 190_000, 262_145, 1 << 20, largest} {
 			value := make([]byte, size)
 			random.Read(value)
 			sent := alice.Post(Draft{To: bob.Address(), Value: value})

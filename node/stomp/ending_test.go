@@ -9,9 +9,12 @@ import (
 // An ERROR is the last that a client gets, also where more waits for it, and that stays for others.
 func TestNothingFollowsAnError(t *testing.T) {
 	at := serve(t, &Server{}, "")
-	const messages = 50_000
+	const messages, batch = 50_000, 1000
 	sender := login(t, at, V12)
-	sender.write(strings.Repeat("SEND\ndestination:/queue/q\n\nx\x00", messages))
+	for range messages / batch { // a receipt for each, so that no single wait is long on a slow machine
+		sender.write(strings.Repeat("SEND\ndestination:/queue/q\n\nx\x00", batch-1))
+		sender.do("SEND", "x", "destination:/queue/q")
+	}
 	sender.do("DISCONNECT", "")
 	c := login(t, at, V12)
 	c.write("SUBSCRIBE\nid:1\ndestination:/queue/q\n\n\x00" + "JUMP\n\n\x00")
