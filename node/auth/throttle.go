@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"errors"
 	"hash/maphash"
 	"net/netip"
 	"sync"
@@ -51,7 +52,7 @@ func mayBeGuess(p proof, refusal error) bool {
 	if p.token == "" {
 		return p.runtime != noRuntime
 	}
-	return refusal == errUnknownKey || refusal == errMalformed || refusal == errAlgorithm
+	return errors.As(refusal, new(unverifiedError))
 }
 
 // sourceOf reduces host:port to what one client is likely to control: an IPv4 address or an IPv6 /64.

@@ -21,11 +21,18 @@ const (
 )
 
 var (
-	errMalformed = invalidToken("it is not a well-formed JWT")
-	errAlgorithm = invalidToken("the algorithm (alg) must be one of " + strings.Join(algorithms, ", "))
+	errMalformed = unverified(invalidToken("it is not a well-formed JWT"))
+	errAlgorithm = unverified(invalidToken("the algorithm (alg) must be one of " + strings.Join(algorithms, ", ")))
 	// errUnknownKey may mean that the issuer has rotated its keys.
-	errUnknownKey = invalidToken("it is not signed by a key that this node trusts")
+	errUnknownKey = unverified(invalidToken("it is not signed by a key that this node trusts"))
 )
+
+// An unverifiedError refuses a token that no trusted key has signed, so that it may be forged.
+type unverifiedError struct{ error }
+
+func (e unverifiedError) Unwrap() error { return e.error }
+
+func unverified(refusal error) error { return unverifiedError{refusal} }
 
 // looksLikeToken tells a JWT from a passcode. Base64 of a JSON object starts with "ey" or "ew".
 func looksLikeToken(password string) bool {
@@ -87,11 +94,11 @@ func (v *verifier) verify(text string) (*verifiedToken, error) {
 	case !slices.Contains(algorithms, signed.header.text("alg")):
 		return nil, errAlgorithm
 	case v.config.Algorithm != "" && signingMethod(signed.header.text("alg")) != signingMethod(v.config.Algorithm):
-		return nil, invalidToken("the algorithm (alg) must be " + v.config.Algorithm)
+		return nil, unverified(invalidToken("the algorithm (alg) must be " + v.config.Algorithm))
 	case !v.keys.signed(signed):
 		var expires *jwt.NumericDate
 		if json.Unmarshal(signed.claims["exp"], &expires) == nil && expires != nil && expires.Before(time.Now()) {
-			return nil, ErrExpired // its key may have been retired since
+			return nil, unverified(ErrExpired) // its key may have been retired since
 		}
 		return nil, errUnknownKey
 	case signed.header.find("crit") != nil:
