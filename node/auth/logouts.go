@@ -4,17 +4,33 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 )
 
-var errLoggedOut = fmt.Errorf("%w: the user was logged out, and needs a token with a later iat", ErrRevoked)
+var (
+	errLoggedOut = fmt.Errorf("%w: the user was logged out, and needs a token with a later iat", ErrRevoked)
+	errUndated   = invalidToken("this node has forgotten old logouts, and needs a time of issue (iat) in seconds " +
+		"that is not in the future")
+)
+
+// keptLogouts is how many logouts stay although auth.jwt.maxAge refuses their tokens. Only a user's own logout can
+// refuse a token without iat once maxAge is removed, and leave such tokens of other users alone.
+const keptLogouts = 4096
 
 // ForgottenLogouts stands in place of a user for the latest logout that has expired. No user can have this name. All
 // earlier tokens had expired by then, and stay expired if auth.jwt.maxAge is raised or removed.
 const ForgottenLogouts = "\x00"
+
+// undatedTokens is another such name. It is present if tokens without iat are refused, since any of them may belong to
+// a forgotten logout. ForgottenLogouts does not imply it: 0.4.0 stored that, and went on admitting these tokens.
+const undatedTokens = "\x00iat"
+
+// isMarker reports whether a name in Logouts stands for forgotten logouts, and not for a user.
+func isMarker(name string) bool { return name == ForgottenLogouts || name == undatedTokens }
 
 // Logouts has the time of each user's last logout, and refuses the tokens from before it. It stores nothing, and is
 // safe for concurrent use.
@@ -86,8 +102,8 @@ func (t *Logouts) All() map[string]time.Time {
 	return maps.Clone(t.times)
 }
 
-// Expire forgets the logouts whose tokens auth.jwt.maxAge refuses by now, and returns their users. It moves the
-// time of ForgottenLogouts up to the latest of them.
+// Expire forgets the logouts whose tokens auth.jwt.maxAge refuses by now, except the latest 4,096, and returns their
+// users. In their place it sets markers such as ForgottenLogouts, whose names begin with ForgottenLogouts.
 func (t *Logouts) Expire(now time.Time) (users []string) {
 	config := t.auth.rules.Load().auth.JWT
 	if config == nil || config.MaxAge == 0 {
@@ -96,15 +112,38 @@ func (t *Logouts) Expire(now time.Time) (users []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for user, at := range t.times {
-		if user != ForgottenLogouts && now.Sub(ValidFrom(at)) > config.MaxAge+clockSkew {
-			if at.After(t.times[ForgottenLogouts]) {
-				t.times[ForgottenLogouts] = at
-			}
-			delete(t.times, user)
+		if !isMarker(user) && now.Sub(ValidFrom(at)) > config.MaxAge+clockSkew {
 			users = append(users, user)
 		}
 	}
+	if len(users) <= keptLogouts {
+		return nil
+	}
+	slices.SortFunc(users, func(a, b string) int { return t.times[a].Compare(t.times[b]) })
+	users = users[:len(users)-keptLogouts]
+	latest := t.times[users[len(users)-1]]
+	for _, marker := range []string{ForgottenLogouts, undatedTokens} {
+		if latest.After(t.times[marker]) {
+			t.times[marker] = latest
+		}
+	}
+	for _, user := range users {
+		delete(t.times, user)
+	}
 	return users
+}
+
+// check returns why a logout refuses a token, or nil.
+func (t *Logouts) check(user string, issued *jwt.NumericDate) error {
+	switch {
+	case t.expired(issued):
+		return ErrExpired
+	case t.refuses(user, issued):
+		return errLoggedOut
+	case !credible(issued) && !t.At(undatedTokens).IsZero():
+		return errUndated
+	}
+	return nil
 }
 
 // refuses reports whether a token may be older than its user's logout.

@@ -189,9 +189,6 @@ func (r *Rules) evaluateToken(g *grant) error {
 	if err != nil {
 		return err
 	}
-	if r.logouts != nil && r.logouts.expired(t.issued) {
-		return ErrExpired
-	}
 	return r.applyClaims(g, t)
 }
 
@@ -200,8 +197,10 @@ func (r *Rules) applyClaims(g *grant, t *verifiedToken) error {
 	if at, removed := r.removed[t.User]; removed && (t.issued == nil || !t.issued.After(at)) {
 		return ErrRevoked
 	}
-	if r.logouts != nil && r.logouts.refuses(t.User, t.issued) {
-		return errLoggedOut
+	if r.logouts != nil {
+		if err := r.logouts.check(t.User, t.issued); err != nil {
+			return err
+		}
 	}
 	g.user = &destinations.User{Name: t.User, Names: t.Names, Rights: t.Rights, FromToken: true}
 	g.expires, g.ignored = t.Expires, t.ignored

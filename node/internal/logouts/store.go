@@ -103,7 +103,7 @@ func (s *Store) Run(ctx context.Context) {
 }
 
 // reconcile stores the logouts that found no room, and deletes those that have expired. Deleting comes last, because
-// auth.ForgottenLogouts must be stored in their place.
+// the markers must be stored in their place.
 func (s *Store) reconcile() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,6 +2,9 @@ package logouts
 
 import (
 	"errors"
+	"maps"
+	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,7 +59,22 @@ func (n node) admits(token string) bool {
 	return err == nil
 }
 
-func TestAnOldTokenNeverWorksAgainAndALogoutIsKeptNoLonger(t *testing.T) {
+// kept is how many logouts outlast auth.jwt.maxAge.
+const kept = 4096
+
+// logOutOthers displaces the earlier logouts from those that are kept.
+func (n node) logOutOthers() {
+	for i := range kept {
+		n.table.add(strconv.Itoa(i), time.Now())
+	}
+}
+
+func signed(claims jwt.MapClaims) string {
+	claims["exp"] = time.Now().Add(1000 * time.Hour).Unix()
+	return must(jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret)))
+}
+
+func TestAnOldTokenNeverWorksAgainAndOldLogoutsAreBounded(t *testing.T) {
 	for _, maxAge := range []time.Duration{0, 10 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &journaltest.Log{}
@@ -69,6 +87,7 @@ func TestAnOldTokenNeverWorksAgainAndALogoutIsKeptNoLonger(t *testing.T) {
 				}
 				time.Sleep(499 * time.Millisecond)
 			}
+			n.logOutOthers()
 			for range 30 {
 				restarted := start(t, log.Crash(), maxAge)
 				for _, token := range old {
@@ -79,40 +98,66 @@ func TestAnOldTokenNeverWorksAgainAndALogoutIsKeptNoLonger(t *testing.T) {
 				time.Sleep(30 * time.Second)
 			}
 			known := start(t, log.Crash(), 0).table.known.All()
-			delete(known, auth.ForgottenLogouts)
-			stored, memory := len(known), n.memory.UsedBy(budget.API)
-			if kept := maxAge == 0; stored > 1 || (stored == 1) != kept || (memory > 0) != kept {
-				t.Errorf("with maxAge %v, %d logouts are stored, and take %d bytes", maxAge, stored, memory)
+			maps.DeleteFunc(known, func(name string, _ time.Time) bool { return isMarker(name) })
+			want, wantMemory := kept, 0
+			if maxAge == 0 {
+				want++
+			}
+			for user := range known {
+				wantMemory += cost(user)
+			}
+			if memory := n.memory.UsedBy(budget.API); len(known) != want || int(memory) != wantMemory {
+				t.Errorf("with maxAge %v, %d logouts are stored, and take %d bytes", maxAge, len(known), memory)
 			}
 		})
 	}
 }
 
-func TestRaisingMaxAgeRevivesNoToken(t *testing.T) {
-	for _, raised := range []time.Duration{0, 100 * time.Hour} {
+func TestRaisingOrRemovingMaxAgeRevivesNoToken(t *testing.T) {
+	for _, c := range []struct {
+		raised    time.Duration
+		forgotten bool
+	}{{0, false}, {0, true}, {100 * time.Hour, false}, {100 * time.Hour, true}} {
 		synctest.Test(t, func(t *testing.T) {
-			log, old := &journaltest.Log{}, newToken()
-			n := start(t, log, 10*time.Minute)
+			log := &journaltest.Log{}
+			old := []string{newToken(), signed(jwt.MapClaims{"sub": "ann"}),
+				signed(jwt.MapClaims{"sub": "ann", "iat": time.Now().UnixMilli()})}
+			n := start(t, log, 3*time.Minute)
 			must(0, n.LogOut("ann"))
 			later := newToken()
-			noIssueTime := must(jwt.NewWithClaims(jwt.SigningMethodHS256,
-				jwt.MapClaims{"sub": "bob", "exp": time.Now().Add(time.Hour).Unix()}).SignedString([]byte(secret)))
-			for range 30 { // before, while and after the logout is forgotten
-				if restarted := start(t, log.Crash(), raised); restarted.admits(old) || !restarted.admits(later) {
-					t.Fatalf("at %v with maxAge %v, the old token works or the later one does not", time.Now(), raised)
+			if c.forgotten {
+				n.logOutOthers()
+			}
+			check := func(n node) {
+				if i := slices.IndexFunc(old, n.admits); i >= 0 || !n.admits(later) {
+					t.Fatalf("%+v at %v: old token %d works, or the later one does not", c, time.Now(), i)
 				}
+			}
+			for range 12 { // before, while and after maxAge passes
+				check(start(t, log.Crash(), c.raised))
 				time.Sleep(30 * time.Second)
 			}
-			if !n.table.known.At("ann").IsZero() {
-				t.Fatal("the logout was not forgotten")
+			if forgotten := n.table.known.At("ann").IsZero(); forgotten != c.forgotten {
+				t.Fatalf("%+v: the logout was forgotten: %t", c, forgotten)
 			}
-			n.auth.Apply(rules(raised))
-			if n.admits(old) || !n.admits(later) || n.admits(noIssueTime) != (raised == 0) {
-				t.Errorf("after a reload to %v: old %t, later %t, without iat %t",
-					raised, n.admits(old), n.admits(later), n.admits(noIssueTime))
+			n.auth.Apply(rules(c.raised))
+			check(n)
+			if admitted := n.admits(signed(jwt.MapClaims{"sub": "bob"})); admitted != (c.raised == 0 && !c.forgotten) {
+				t.Errorf("%+v: another user's token without iat works: %t", c, admitted)
 			}
 		})
 	}
+}
+
+func TestTheMarkerOfRelease040AdmitsTokensWithoutIssueTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, old := start(t, &journaltest.Log{}, 0), newToken()
+		n.table.add(auth.ForgottenLogouts, time.Now())
+		time.Sleep(time.Minute)
+		if n.admits(old) || !n.admits(signed(jwt.MapClaims{"sub": "bob"})) {
+			t.Error("the old token works, or the one without iat does not")
+		}
+	})
 }
 
 func TestAForgottenLogoutFromAWrongClockLocksNobodyOut(t *testing.T) {

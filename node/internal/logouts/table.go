@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -60,8 +61,12 @@ func NewTable(known *auth.Logouts, memory *budget.Budget, m *mesh.Mesh) *Table {
 
 func cost(user string) int { return logoutCost + 4*len(user) }
 
+// isMarker reports whether a name stands for forgotten logouts, and not for a user.
+func isMarker(name string) bool { return strings.HasPrefix(name, auth.ForgottenLogouts) }
+
 func (t *Table) add(user string, at time.Time) {
-	if t.known.Add(user, at) && user != auth.ForgottenLogouts {
+	first := t.known.Add(user, at)
+	if first && !isMarker(user) {
 		t.memory.Charge(budget.API, cost(user))
 	}
 }
@@ -131,8 +136,13 @@ func (t *Table) Run(ctx context.Context) {
 
 func (t *Table) expire(now time.Time) {
 	users := t.known.Expire(now)
-	if len(users) > 0 { // first, so that a node that joins gets either this row or theirs
-		t.share(auth.ForgottenLogouts, t.known.At(auth.ForgottenLogouts))
+	if len(users) == 0 {
+		return
+	}
+	for name, at := range t.known.All() {
+		if isMarker(name) { // first, so that a node that joins gets either these rows or the users'
+			t.share(name, at)
+		}
 	}
 	for _, user := range users {
 		t.memory.Release(budget.API, cost(user))
