@@ -31,6 +31,7 @@ const (
 	first  = "0.1.0"
 	second = "0.2.0"
 	third  = "0.3.0"
+	fourth = "0.4.0"
 )
 
 func start(t *testing.T) {

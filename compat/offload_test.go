@@ -76,7 +76,8 @@ func (n meteredNode) awaitMetric(t *testing.T, metric string) {
 	check(t, n.Await(t.Context(), metric, func() bool { return n.shows(metric) }))
 }
 
-// TestLogsOfARelease offloads them while they are in use. The release must then refuse the folder, but take its export.
+// TestLogsOfARelease offloads them while they are in use. The release must take the folder's export. If it cannot
+// offload logs, it must refuse the folder itself.
 func TestLogsOfARelease(t *testing.T) {
 	eachRelease(t, third, func(t *testing.T, release, current testbed.Build) {
 		dir, moved, archive := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "archive")
@@ -90,9 +91,11 @@ func TestLogsOfARelease(t *testing.T) {
 		n.awaitMetric(t, "room_logs_offloaded")
 		check(t, n.Stop(syscall.SIGTERM, testbed.Timeout))
 
-		const refusal = "newer version of hyroute: it has format 3"
-		if err := old.Start(); err == nil || !strings.Contains(err.Error(), refusal) {
-			t.Fatalf("the release does not refuse the folder: %v", err)
+		if release.Name < fourth {
+			const refusal = "newer version of hyroute: it has format 3"
+			if err := old.Start(); err == nil || !strings.Contains(err.Error(), refusal) {
+				t.Fatalf("the release does not refuse the folder: %v", err)
+			}
 		}
 		if output, err := current.Hyroute("export", "--data", dir, archive).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, output)
@@ -105,7 +108,23 @@ func TestLogsOfARelease(t *testing.T) {
 	})
 }
 
-// TestLogsInAMixedCluster keeps them in the journal until the last member is upgraded. Then the owner loses its disk.
+// TestOffloadedLogsOfARelease reads and extends the logs that a killed release had offloaded.
+func TestOffloadedLogsOfARelease(t *testing.T) {
+	eachRelease(t, fourth, func(t *testing.T, release, current testbed.Build) {
+		dir := t.TempDir()
+		old := launchMetered(t, release, "--data", dir)
+		check(t, old.AwaitReady(t.Context()))
+		useLogs(t, old.Node, 0, true)
+		old.awaitMetric(t, "room_logs_offloaded")
+		old.Kill()
+
+		n := current.StartNode(t, "--data", dir)
+		useLogs(t, n, 1, true)
+		useLogs(t, n, 2, false)
+	})
+}
+
+// TestLogsInAMixedCluster keeps them in the journal until all members can offload. Then the owner loses its disk.
 func TestLogsInAMixedCluster(t *testing.T) { eachRelease(t, third, testLogsInAMixedCluster) }
 
 func testLogsInAMixedCluster(t *testing.T, release, current testbed.Build) {
@@ -136,7 +155,7 @@ func testLogsInAMixedCluster(t *testing.T, release, current testbed.Build) {
 	old := (owner(0) + 1) % 3
 	restart(release, old)
 	useLogs(t, nodes[old].Node, 0, true)
-	if i := owner(old); i != old { // the release may have won an election meanwhile
+	if i := owner(old); release.Name < fourth && i != old { // the release may have won an election meanwhile
 		nodes[i].awaitMetric(t, "room_log_offload_failures_total")
 		if nodes[i].shows("room_logs_offloaded") || !strings.Contains(nodes[i].Output(), "upgrade them") {
 			t.Fatalf("the owner does not wait for the release:\n%s", nodes[i].Output())

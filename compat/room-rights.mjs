@@ -103,11 +103,13 @@ successor.awareness.setLocalState({ cursor: "new" });
 editor.awareness.setLocalState({ cursor: "released" });
 await Promise.all([sees(editor, successor, "new"), sees(successor, editor, "released")]);
 
-// It gets the renewals of an unchanged state, without which 0.2.0 drops that after 30 s.
-successor.awareness.setLocalState(successor.awareness.getLocalState());
-const clockAt = ({ awareness }) => awareness.meta.get(successor.doc.clientID).clock;
-const renewed = clockAt(successor);
-while (clockAt(editor) < renewed) await next(editor.awareness, "update");
+// Before 0.4.0 it needs the renewals of an unchanged state, and drops that after 30 s without them.
+if (version < "0.4.0") {
+  successor.awareness.setLocalState(successor.awareness.getLocalState());
+  const clockAt = ({ awareness }) => awareness.meta.get(successor.doc.clientID).clock;
+  const renewed = clockAt(successor);
+  while (clockAt(editor) < renewed) await next(editor.awareness, "update");
+}
 
 // A released provider gets a stored document from a current one, which stores the released one's edits.
 const storing = () => current.provide("sara", writer, undefined, { name: "stored", store: true });

@@ -1,5 +1,5 @@
 // A released and a current JavaScript client, logged in with tokens, share a room and exchange streams.
-// Usage: node rooms.mjs RELEASE_DIST NODE_URL ALICE_TOKEN BOB_TOKEN
+// Usage: node rooms.mjs RELEASE_DIST VERSION NODE_URL ALICE_TOKEN BOB_TOKEN
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import { until } from "../internal/testbed/until.mjs";
 import { saveFile } from "../web/dist/node.js";
 
-const [release, url, ...tokens] = process.argv.slice(2);
+const [release, version, url, ...tokens] = process.argv.slice(2);
 const packages = [pathToFileURL(`${release}/hyroute.js`), "../web/dist/hyroute.js"];
 const names = ["alice", "bob"];
 const clients = await Promise.all(
@@ -49,7 +49,7 @@ for (const [from, to] of [clients, clients.toReversed()]) {
   });
 }
 
-await test("saveFile takes a released sender's file from its start", { timeout: 60_000 }, async (t) => {
+await test("saveFile takes a released sender's file after a cut", { timeout: 60_000 }, async (t) => {
   const [released, folder] = [clients[0], mkdtempSync(`${tmpdir()}/hyroute-`)];
   const me = await (await import(packages[1])).connect(url, { token: tokens[1] });
   t.after(() => rmSync(folder, { recursive: true }));
@@ -63,9 +63,11 @@ await test("saveFile takes a released sender's file from its start", { timeout: 
     outcomes.push(saveFile(stream, `${folder}/a`, options.shift()).catch(({ code }) => code)),
   );
   await assert.rejects(released.sendStream(me.address, content), { reason: "cancelled" });
-  assert.deepEqual([await outcomes[0], readdirSync(folder)], ["aborted", []]);
+  const partialFiles = version < "0.4.0" ? 0 : 1; // earlier senders cannot resume
+  assert.deepEqual([await outcomes[0], readdirSync(folder).length], ["aborted", partialFiles]);
   await released.sendStream(me.address, content);
   assert.ok(readFileSync(`${folder}/a`).equals(content));
+  assert.deepEqual(readdirSync(folder), ["a"]);
 });
 
 await test("a room with a secret is closed to the others", { timeout: 60_000 }, async () => {

@@ -23,7 +23,8 @@ func testRooms(t *testing.T, release, current testbed.Build) {
 	}
 	for _, build := range []testbed.Build{release, current} {
 		n := build.StartNode(t, "--config", config)
-		run(t, current.Root, "node", "compat/rooms.mjs", release.Path("web/dist"), n.URL(), token("alice"), token("bob"))
+		run(t, current.Root, "node", "compat/rooms.mjs", release.Path("web/dist"), release.Name, n.URL(),
+			token("alice"), token("bob"))
 	}
 }
 
