@@ -56,21 +56,15 @@ func (c *pathCounts) total() int { return c[relayOnly] + c[anyPath] + c[directOn
 func (f *flight) pending() int { return f.unsettled.total() }
 func (f *flight) empty() bool  { return f.pending()+f.late.total() == 0 }
 
-// sameRoute reports whether the previous message took this very route, so that checks on it can be skipped.
-func (t *flightTable) sameRoute(r *resolver.Route) bool { return r.Number == t.lastRoute }
-
-func (t *flightTable) invalidateRoute() { t.lastRoute = 0 }
-
 // add counts a message that a session has accepted.
-func (t *flightTable) add(m *message, r *resolver.Route) (newRoute bool) {
+func (t *flightTable) add(m *message, r *resolver.Route) {
 	m.peer, m.pathSet, m.era = r.Peer, pathSetOf(r), t.era
-	if newRoute = !t.sameRoute(r) || t.last == nil; newRoute {
+	if r.Number != t.lastRoute || t.last == nil {
 		t.open(m.to.Entity(), m.peer)
 		t.lastRoute = r.Number
 	}
 	m.flight = t.last
 	m.flight.unsettled[m.pathSet]++
-	return newRoute
 }
 
 // restore counts a message that was read from a snapshot.

@@ -269,7 +269,6 @@ func (l *lookup) release() {
 
 func (l *lookup) clearOffline() {
 	l.offline = address.Address{}
-	l.table.flights.invalidateRoute()
 	l.endIfIdle()
 }
 

@@ -199,7 +199,6 @@ func (t *lookupTable) drained(entity, peer address.Address) {
 }
 
 func (t *lookupTable) peerOffline(peer address.Address) {
-	t.flights.invalidateRoute()
 	for _, entity := range t.flights.recipientsAt(peer) {
 		if l := t.byEntity[entity]; l != nil && l.draining == peer {
 			t.sessions.Moved(peer, entity)

@@ -51,7 +51,7 @@ func (x *router) dispatch(m *message, hint *resolver.Hint) {
 	case resolver.ByApplication:
 		x.policy.holdOutgoing(m, resolver.Inquiry{Question: r.Question, From: m.from, To: m.to, Peer: r.Peer})
 	case resolver.BySession:
-		if !x.flights.sameRoute(r) && !m.lookedUp && x.lookups.holdIfOffline(m, r.Peer) {
+		if !m.lookedUp && x.lookups.holdIfOffline(m, r.Peer) {
 			return
 		}
 		if !x.peers.hold(m, r) {
@@ -77,7 +77,8 @@ func (x *router) postToSession(m *message, r *resolver.Route) {
 	}
 	m.timeoutReason = ""
 	m.stopTimer() // the session enforces the deadline from here on
-	if newRoute := x.flights.add(m, r); newRoute && x.sessions.Gone(r.Peer) {
+	x.flights.add(m, r)
+	if x.sessions.Gone(r.Peer) {
 		x.lookups.watchOffline(m.to.Entity(), r.Peer)
 	}
 	if r.Direct {

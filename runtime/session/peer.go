@@ -40,16 +40,20 @@ func (t *Table) peer(url address.Address, home uint64) *peer {
 }
 
 func (t *Table) known(url address.Address) *peer {
-	if p := t.latest; p != nil && p.url == url {
-		return p
-	}
-	p := t.peers[url]
+	p := t.find(url)
 	if p == nil {
 		p = &peer{id: t.id(), url: url}
 		t.peers[url] = p
 	}
-	t.latest = p
 	return p
+}
+
+// find returns a peer or nil. It runs several times for each message, so it caches its result.
+func (t *Table) find(url address.Address) *peer {
+	if t.latest == nil || t.latest.url != url {
+		t.latest = t.peers[url]
+	}
+	return t.latest
 }
 
 // session is the one with that key; it is made if need be. It is nil if there are too many.
@@ -142,7 +146,7 @@ func (t *Table) PeerBack(url address.Address) {
 
 // Gone says whether the peer is known to be gone.
 func (t *Table) Gone(url address.Address) bool {
-	p := t.peers[url]
+	p := t.find(url)
 	return p != nil && p.gone
 }
 
