@@ -207,6 +207,7 @@ func (cp *capacity) discardStub(s *stub, why drops.Reason) {
 	s.quota.messages--
 	s.quota.size -= s.size
 	s.usage.Release(s.quotaSize)
+	cp.q.gaps.left(s.number)
 	cp.freed()
 	cp.q.countDrop(why, &standIns[0]) // a stored queue has a label
 }
@@ -262,6 +263,7 @@ func (cp *capacity) release(d *Delivery) {
 	if c.usage != nil {
 		c.usage.Release(d.Message.quotaSize())
 	}
+	cp.q.gaps.left(d.number)
 	cp.freed()
 }
 

@@ -30,6 +30,7 @@ type Memory struct {
 
 	whole    sync.Mutex // held while several queues are locked, which rules out deadlock between them
 	retained retainedIndex
+	notice   atomic.Pointer[func(*Message) *Message] // see SetNotice
 
 	admitter     journal.Admission // see admission
 	admitterOnce sync.Once

@@ -36,6 +36,12 @@ func direct(q *queue, m *Message) placement {
 // stored reports whether the message goes into the journal. It needs no lock.
 func (p *placement) stored() bool { return p.queue.entry != nil && !mayBeLost(p.message, p.matched) }
 
+// exceedsUnpaged reports whether a stored queue has reached the default limit for messages that cannot be paged out.
+func (p *placement) exceedsUnpaged() bool {
+	q := p.queue
+	return q.entry != nil && !p.stored() && p.limits.settings.defaultBytes && q.capacity.memory() > defaultBytes
+}
+
 // memory returns the cost of the delivery, and that of a shared body that nobody has paid for yet.
 func (p *placement) memory() (own, body int) {
 	if own = deliveryCost(p.matched); p.queue.entry != nil {
@@ -169,12 +175,15 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 		return errOffline
 	}
 	p := t.placement(m, topic, body)
+	if !t.assured && q.broker.isEvent(m) {
+		return q.eventGaps().offer(&p)
+	}
 	policy, limit := q.capacity.policy(topic), q.capacity.exceeded(p.limits, allowance{}, m)
 	if limit != withinLimits && !(t.assured && policy.refusesAt(limit, p.limits)) {
 		return ErrFull
 	}
-	if q.entry != nil && !p.stored() && p.limits.settings.defaultBytes && q.capacity.memory() > defaultBytes {
-		return ErrFull // it cannot be paged out
+	if p.exceedsUnpaged() {
+		return ErrFull
 	}
 	r := p.request()
 	if !r.Payer.Receiver || t.assured && policy == RefuseWhenFull {

@@ -77,13 +77,16 @@ func (d *publishRequest) publish(
 	b *Memory, p *addressState, r *route, m *Message, assured func(*target) error,
 ) (err error) {
 	d.Kind, d.Payer = budget.Messages, journal.Payer{User: m.User}
+	event := b.isEvent(m)
 	stored := m.Retain && len(m.Body) > 0 && p.entry != nil
 	for i := range r.targets {
 		t := &r.targets[i]
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {
 			d.Disk, stored = d.Disk+deliveryDiskSize(t.matched), true
 		}
-		if t.assured || d.all || t.queue.of.Queue != "" {
+		if event && !t.assured { // its holding is left out, or the largest subscriber would hold up all
+			d.Memory += t.copyCost(m)
+		} else if t.assured || d.all || t.queue.of.Queue != "" {
 			t.queue.mu.Lock()
 			if t.assured {
 				err = assured(t)

@@ -41,6 +41,7 @@ type queue struct {
 	dispatcher dispatcher
 	unacked    unacked
 	failed     failedMessages
+	gaps       *gaps
 }
 
 func newQueue(b *Memory, serial uint64, of address.Destination, id ID, transient bool) *queue {

@@ -13,6 +13,7 @@ import (
 type quota struct {
 	settings       Settings
 	messages, size int
+	burst          *burst // nil unless the last event found it full
 }
 
 // The default limits. They do not apply to messages that are stored on disk.

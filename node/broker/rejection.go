@@ -103,5 +103,5 @@ func (c *consumer) wants(d *Delivery) bool {
 			return false
 		}
 	}
-	return c.options.wants(d)
+	return c.options.wants(d) || c.queue.broker.isNotice(d.Message)
 }

@@ -24,6 +24,7 @@ func (u *unacked) assign(d *Delivery, c *consumer) {
 	c.held.insert(d)
 	c.heldBytes += d.charge.size
 	u.held++
+	u.q.gaps.taken(d.number)
 	c.receiver.Deliver(d)
 }
 

@@ -301,12 +301,12 @@ func (r *rules) settingsOf(name string) broker.Settings {
 			s.DeadLetter, dead = x.deadLetter, true
 		}
 	}
-	if isEventTopic(name, r.syntax) { // a lost event would never be corrected, and others may read the dead letters
-		s.WhenFull = cmp.Or(s.WhenFull, broker.RefuseWhenFull)
-		if !attempts {
+	if isEventTopic(name, r.syntax) {
+		s.WhenFull = cmp.Or(s.WhenFull, broker.DropWhenFull) // the broker tells the subscriber
+		if !attempts {                                       // no later event would correct the loss
 			s.Attempts = 0
 		}
-		if !dead {
+		if !dead { // others may read the dead letters
 			s.DeadLetter = address.Destination{}
 		}
 	}

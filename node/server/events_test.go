@@ -1,8 +1,14 @@
 package server
 
 import (
+	"encoding/base64"
 	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,6 +98,62 @@ func TestEveryProtocolGetsEventsDurably(t *testing.T) {
 		s.expect(t, protocol, "log.changed docs.a", "log.deleted docs.a")
 		c.Close()
 	}
+}
+
+func TestAFullSubscriptionHoldsUpNobodyAndIsToldAfterARestart(t *testing.T) {
+	var down atomic.Bool
+	posts := make(eventSubscriber, 64)
+	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); down.Load() {
+			w.WriteHeader(http.StatusInternalServerError)
+		} else {
+			posts <- string(body)
+		}
+	}))
+	defer endpoint.Close()
+	down.Store(true)
+	yaml := "events: {publish: [logs]}\n" +
+		"addressSettings: [{match: '$SYS.events.#', maxMessages: 2, redeliveryDelay: 1ms}]\n" +
+		"webhooks: [{name: a, from: 'topic:///$SYS.events.#', url: '" + endpoint.URL + "', secret: " +
+		base64.StdEncoding.EncodeToString([]byte(secret)) + "}]"
+	data := withData(t.TempDir())
+	n, key := start(t, yaml, data), must(identity.New())
+	subscribe := func(protocol string, login testclient.Login) (testclient.Client, eventSubscriber) {
+		s := make(eventSubscriber, 16)
+		login.Node, login.Receive = n, s.receive
+		c := testclient.Connect(protocol, login)
+		check(t, c.Subscribe(testclient.Source{From: topicIn(protocol, "$SYS.events.log.changed")}))
+		return c, s
+	}
+	backend := testclient.Login{ID: "backend", Durable: true, Key: key}
+	for _, protocol := range testclient.Protocols {
+		c, _ := subscribe(protocol, backend)
+		c.Close()
+	}
+	healthy, live := subscribe(testclient.STOMP, testclient.Login{ID: "live"})
+	writer := must(host.Connect(t.Context(), n.URL(), host.Options{NoDirect: true}))
+	for i, backlog := 0, 0; i < 5 || backlog >= i; i++ { // until the webhook's burst has ended
+		room := fmt.Sprint("room", i)
+		log := must(must(writer.Join(t.Context(), room, host.JoinOptions{})).OpenLog(t.Context(), host.RoomLogOptions{}))
+		check(t, log.Append(t.Context(), "text"))
+		live.expect(t, "a live subscriber", "log.changed "+room)
+		healthy.Flush()
+		backlog = n.owner.current.Load().webhooks.Stats()[0].Backlog
+	}
+	healthy.Close()
+	writer.Close()
+	n.Close()
+
+	down.Store(false)
+	n = start(t, yaml, data)
+	for _, protocol := range testclient.Protocols {
+		c, s := subscribe(protocol, backend)
+		s.expect(t, protocol, "log.changed room0", "log.changed room1", "events.missed ")
+		c.Close()
+	}
+	eventually(t, "the webhook is told", func() bool {
+		return len(posts) > 0 && strings.Contains(<-posts, `"type":"events.missed"`)
+	})
 }
 
 func TestChangingEventsNeedsARestart(t *testing.T) {

@@ -63,25 +63,44 @@ type event struct {
 }
 
 // body is an event as subscribers get it.
-type body struct {
-	ID        string  `json:"id"`
-	Type      string  `json:"type"`
-	Timestamp string  `json:"timestamp"`
-	Sequence  int64   `json:"sequence"`
-	Data      Subject `json:"data"`
+type body[Data any] struct {
+	ID        string `json:"id"`
+	Type      string `json:"type"`
+	Timestamp string `json:"timestamp"`
+	Sequence  int64  `json:"sequence"`
+	Data      Data   `json:"data"`
 }
 
 func (e *event) message(sequence int64, now time.Time, syntax address.Syntax) *broker.Message {
-	m := &broker.Message{
-		To: destinations.EventTopic(e.Type, syntax), ID: "evt_" + rand.Text(), Type: e.Type, Timestamp: now.UnixMilli(),
-		ContentType: "application/json", Text: true, QoS: 1, Durable: true, Bulk: true,
-	}
+	m := newMessage(destinations.EventTopic(e.Type, syntax), e.Type, now.UnixMilli())
 	timestamp := now.UTC().Format("2006-01-02T15:04:05.000Z")
-	m.Body, _ = json.Marshal(body{m.ID, e.Type, timestamp, sequence, e.Subject}) // strings and numbers cannot fail
+	m.Body, _ = json.Marshal(body[Subject]{m.ID, e.Type, timestamp, sequence, e.Subject}) // cannot fail
 	for _, h := range []broker.Header{{Key: "room", Value: e.Subject.Room}, {Key: "user", Value: e.Subject.User}} {
 		if h.Value != "" {
 			m.Headers = append(m.Headers, h)
 		}
 	}
 	return m
+}
+
+// A gap is the data of a notice.
+type gap struct {
+	Type string `json:"type"` // of the missed events
+}
+
+// noticeFor returns what a full subscription gets in place of an event. It has the event's topic, time and sequence, so
+// it reaches the code that would have handled the event.
+func noticeFor(missed *broker.Message) *broker.Message {
+	var e body[Subject]
+	_ = json.Unmarshal(missed.Body, &e) // message wrote it
+	m := newMessage(missed.To, broker.MissedEvents, missed.Timestamp)
+	m.Body, _ = json.Marshal(body[gap]{m.ID, m.Type, e.Timestamp, e.Sequence, gap{e.Type}}) // cannot fail
+	return m
+}
+
+func newMessage(to address.Destination, eventType string, timestamp int64) *broker.Message {
+	return &broker.Message{
+		To: to, ID: "evt_" + rand.Text(), Type: eventType, Timestamp: timestamp,
+		ContentType: "application/json", Text: true, QoS: 1, Durable: true, Bulk: true,
+	}
 }

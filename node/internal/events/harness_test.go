@@ -18,7 +18,10 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
 
-const meshTimeout = 2 * time.Second
+const (
+	meshTimeout = 2 * time.Second
+	allEvents   = "$SYS.events.#"
+)
 
 var quiet = slog.New(slog.DiscardHandler)
 
@@ -147,7 +150,7 @@ type owner struct {
 
 func (o *owner) Deliver(d *broker.Delivery) { o.received <- d }
 
-func startOwner(t *testing.T, config destinations.Config, n *node, u *users, disk *journaltest.Log) *owner {
+func startOwner(t *testing.T, config destinations.Config, n *node, u *users, disk *journaltest.Log, l *laggard) *owner {
 	o := &owner{t: t, node: n, disk: disk, received: make(chan *broker.Delivery, 1<<12)}
 	o.broker = &broker.Memory{Budget: budget.New(64 << 20)}
 	resolver := must(destinations.New("localhost", config, o.broker))
@@ -157,9 +160,11 @@ func startOwner(t *testing.T, config destinations.Config, n *node, u *users, dis
 		must(0, o.logs.Restore(o.journal))
 		must(0, o.broker.Restore(o.journal))
 	}
-	const pattern = "$SYS.events.#"
-	subscription := must(o.broker.Subscription(broker.ID{Name: "backend"}, resolver.Settings(pattern)))
-	subscription.Bind(broker.Binding{Filter: pattern, Pattern: true, QoS: 1})
+	if l != nil {
+		l.subscribe(o.broker, resolver.Settings(allEvents))
+	}
+	subscription := must(o.broker.Subscription(broker.ID{Name: "backend"}, resolver.Settings(allEvents)))
+	subscription.Bind(broker.Binding{Filter: allEvents, Pattern: true, QoS: 1})
 	must(subscription.Consume(o, broker.ConsumerOptions{})).Grant(1 << 30)
 	o.publisher = must(New(Options{
 		Config: config.Events, Broker: o.broker, Syntax: resolver.Syntax(), Users: u, Members: n.members, Logger: quiet,

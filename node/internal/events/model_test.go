@@ -52,7 +52,10 @@ type run struct {
 	disk     *journaltest.Log // for the next owner
 	takeover time.Time
 	resume   func() // while writes hang, so that a crash loses them
-	stalled  bool   // the subscriber takes nothing, so its subscription fills
+	stalled  bool   // the subscriber takes nothing
+
+	laggard *laggard // nil if full subscriptions refuse events
+	prompt  bool     // the subscriber shares the laggard's limit, so it neither stalls nor waits for the disk
 }
 
 func TestEventsAreTrueAndConverge(t *testing.T) {
@@ -60,7 +63,7 @@ func TestEventsAreTrueAndConverge(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seeds && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) { newRun(t, seed, tally).play() })
 	}
-	for _, kind := range []string{userOffline, memberLeft, roomVacated, logChanged, logDeleted, "failovers"} {
+	for _, kind := range []string{userOffline, memberLeft, roomVacated, logChanged, logDeleted, "failovers", "notices"} {
 		if tally[kind] == 0 && *seeds >= 10 {
 			t.Errorf("no seed had %s", kind)
 		}
@@ -72,10 +75,8 @@ func newRun(t *testing.T, seed int, tally map[string]int) *run {
 	r := &run{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, users: &users{online: map[Subject]bool{}}}
 	r.logf("seed %d; repeat it with -first %[1]d -seeds 1", seed)
 	groups := [][]string{{"rooms", "members"}, {"rooms", "members"}, {"rooms"}, {"members"}}[r.IntN(4)]
-	r.settings = destinations.Config{
-		Events:   destinations.Events{Publish: append(groups, "users", "logs")},
-		Settings: []destinations.Setting{{Match: "$SYS.events.#", MaxMessages: 3 + r.IntN(20)}},
-	}
+	r.settings.Events.Publish = append(groups, "users", "logs")
+	r.chooseLimit(seed)
 	r.subscriber = subscriber{
 		config: r.settings.Events.WithDefaults(), truth: map[Subject]history{}, readLog: r.describeLog, tally: tally,
 		bodies: map[string]string{}, present: map[Subject]bool{}, logs: map[string]string{},
@@ -97,6 +98,21 @@ func newRun(t *testing.T, seed int, tally map[string]int) *run {
 		r.disk = &journaltest.Log{}
 	}
 	return r
+}
+
+// chooseLimit decides what makes a subscription full.
+func (r *run) chooseLimit(seed int) {
+	r.laggard = &laggard{habit: away, seen: map[string]bool{}}
+	limit := destinations.Setting{Match: allEvents, MaxMessages: 2 + r.IntN(12)}
+	switch seed % 3 {
+	case 0:
+		limit.WhenFull, r.laggard = "refuse", nil
+		r.settings.Settings = append(r.settings.Settings, limit)
+	case 1:
+		r.settings.Limits.PerUser.Storage = (5 + r.IntN(8)) << 10
+	case 2:
+		r.settings.Settings, r.prompt = append(r.settings.Settings, limit), true
+	}
 }
 
 func (r *run) logf(format string, args ...any) {
@@ -122,11 +138,17 @@ func (r *run) play() {
 	for r.owner == nil {
 		r.wait(tick)
 	}
-	r.logf("all faults end")
+	r.logf("all faults end, but for the laggard's")
 	r.setDisk(false, false)
 	r.stalled = false
 	r.wait(r.config.RecoveryGrace + r.config.Grace)
 	r.check(r.compare(roomNames))
+	r.check(r.checkSequenceRule(r.Rand))
+	if r.laggard != nil {
+		r.laggard.adopt(reads)
+		r.wait(4 * tick)
+		r.check(r.laggard.compare(r.all, r.tally))
+	}
 	p := r.owner.publisher
 	r.owner.crash()
 	r.check(require(p.presence.idle() && p.logs.idle(), "the publisher has work left"))
@@ -138,7 +160,7 @@ func (r *run) play() {
 
 func (r *run) step() {
 	c, room := r.clients[r.IntN(len(r.clients))], roomNames[r.IntN(len(roomNames))]
-	switch n := r.IntN(100); {
+	switch n := r.IntN(112); {
 	case n < 35:
 		r.arriveOrLeave(c)
 	case n < 55 && c.at != nil:
@@ -153,12 +175,22 @@ func (r *run) step() {
 		r.logf("the log of %s is deleted", room)
 		r.owner.logs.Delete(&roomwire.LogRequest{Room: room})
 	case n < 85:
-		r.stalled = !r.stalled
+		r.stalled = !r.stalled && !r.prompt
 		r.logf("the subscriber is stalled: %t", r.stalled)
 	case n < 95:
-		r.setDisk(r.IntN(3) == 0, r.IntN(3) == 0)
-	default:
+		r.setDisk(r.IntN(3) == 0, r.IntN(3) == 0 && !r.prompt)
+	case n < 100:
 		r.disrupt()
+	case r.laggard == nil:
+	case n < 108:
+		r.laggard.adopt(habits[r.IntN(len(habits))])
+		r.logf("the laggard %s", r.laggard.habit)
+	case n < 110:
+		r.logf("a group of the laggard's user gets stuck")
+		stickGroup(r.owner.broker)
+	default:
+		r.logf("the stuck group is deleted")
+		r.owner.broker.Delete(jobs)
 	}
 }
 
@@ -174,7 +206,7 @@ func (r *run) disrupt() {
 func (r *run) wait(duration time.Duration) {
 	for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(tick) {
 		if r.owner == nil && !time.Now().Before(r.takeover) {
-			r.owner = startOwner(r.t, r.settings, r.nodes[r.IntN(len(r.nodes))], r.users, r.disk)
+			r.owner = startOwner(r.t, r.settings, r.nodes[r.IntN(len(r.nodes))], r.users, r.disk, r.laggard)
 			r.changed = map[string]time.Time{}
 		}
 		for _, c := range r.clients {
@@ -192,6 +224,9 @@ func (r *run) wait(duration time.Duration) {
 			} else {
 				d.Accept()
 			}
+		}
+		if r.laggard != nil && r.owner != nil && r.resume == nil {
+			r.laggard.read(r.owner.journal.Sync)
 		}
 	}
 }

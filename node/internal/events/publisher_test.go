@@ -15,7 +15,7 @@ func TestAWaveSharesFewRecordsAndLeavesNothingBehind(t *testing.T) {
 		const count = 4 * maxBatch
 		config := destinations.Config{Events: destinations.Events{Publish: []string{"users"}}}
 		u, disk := &users{online: map[Subject]bool{}}, &journaltest.Log{}
-		o := startOwner(t, config, (*network)(nil).startNode(), u, disk)
+		o := startOwner(t, config, (*network)(nil).startNode(), u, disk, nil)
 		defer o.crash()
 		for _, online := range []bool{true, false} {
 			synctest.Wait()

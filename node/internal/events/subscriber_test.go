@@ -3,7 +3,10 @@ package events
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
@@ -28,6 +31,25 @@ func (h history) goneFor(duration time.Duration, at time.Time) bool {
 	return false
 }
 
+// published is an event or a notice, as a subscriber reads it.
+type published struct {
+	ID, Type  string
+	Timestamp time.Time
+	Sequence  int64
+	Data      struct {
+		Subject
+		Type string
+	}
+	topic  string
+	handed time.Time // to the laggard, for the first time
+}
+
+func decode(m *broker.Message) (e published) {
+	must(0, json.Unmarshal(m.Body, &e))
+	e.topic = m.To.Name
+	return e
+}
+
 // A subscriber checks each event against the truth, and builds its own picture from them.
 type subscriber struct {
 	config  destinations.Events
@@ -35,6 +57,7 @@ type subscriber struct {
 	readLog func(room string) string
 
 	bodies   map[string]string // by ID
+	all      []published       // without repeats
 	sequence int64
 	present  map[Subject]bool
 	logs     map[string]string    // as read after the last event
@@ -43,8 +66,7 @@ type subscriber struct {
 }
 
 func (s *subscriber) receive(m *broker.Message) error {
-	var e body
-	must(0, json.Unmarshal(m.Body, &e))
+	e := decode(m)
 	if first, repeated := s.bodies[e.ID]; repeated {
 		s.tally["repeats"]++
 		return require(first == string(m.Body), "two events have one ID: %s and %s", first, m.Body)
@@ -53,15 +75,16 @@ func (s *subscriber) receive(m *broker.Message) error {
 		return fmt.Errorf("after sequence %d, on %s with the ID %s: %s", s.sequence, m.To.Name, m.ID, m.Body)
 	}
 	s.bodies[e.ID], s.sequence = string(m.Body), e.Sequence
+	s.all = append(s.all, e)
 	s.tally[e.Type]++
-	if err := s.apply(e, must(time.Parse(time.RFC3339, e.Timestamp))); err != nil {
+	if err := s.apply(e, e.Timestamp); err != nil {
 		return fmt.Errorf("%s: %w", m.Body, err)
 	}
 	return nil
 }
 
-func (s *subscriber) apply(e body, at time.Time) error {
-	subject, room := e.Data, Subject{Room: e.Data.Room}
+func (s *subscriber) apply(e published, at time.Time) error {
+	subject, room := e.Data.Subject, Subject{Room: e.Data.Room}
 	switch e.Type {
 	case logDeleted:
 		delete(s.logs, room.Room)
@@ -105,6 +128,36 @@ func (s *subscriber) compare(rooms []string) error {
 		}
 	}
 	return nil
+}
+
+// checkSequenceRule applies the manual's rule to the events in a random order. The last event of each kind about each
+// subject must be the last one handled.
+func (s *subscriber) checkSequenceRule(random *rand.Rand) error {
+	type key struct {
+		kind string
+		data Subject
+	}
+	keyOf := func(e published) key {
+		kind, _, _ := strings.Cut(e.Type, ".")
+		return key{kind, e.Data.Subject}
+	}
+	handled := map[key]published{}
+	for _, i := range random.Perm(len(s.all)) {
+		if e := s.all[i]; handled[keyOf(e)].Sequence < e.Sequence {
+			handled[keyOf(e)] = e
+		}
+	}
+	present, logs := map[Subject]bool{}, map[string]bool{}
+	for _, e := range handled {
+		if subject := e.Data.Subject; e.Type == subject.eventType(true) {
+			present[subject] = true
+		} else if e.Type == logChanged {
+			logs[subject.Room] = true
+		}
+	}
+	sameLogs := slices.Equal(slices.Sorted(maps.Keys(logs)), slices.Sorted(maps.Keys(s.logs)))
+	return require(maps.Equal(present, s.present) && sameLogs, "out of order, the rule for sequence gives %v and %v",
+		present, logs)
 }
 
 func require(ok bool, format string, args ...any) error {

@@ -1,0 +1,190 @@
+package broker
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hyroute/hyroute/node/budget"
+)
+
+// A subscription without room for one of the node's events loses it, so that it holds up no other. It gets a notice in
+// the event's place, beyond its limits. The notice is an ordinary message, so every protocol delivers and stores it.
+
+// MissedEvents is the Type of a notice. It is part of the stored format.
+const MissedEvents = "events.missed"
+
+// Events come in batches, which would overflow a small limit however fast the consumer is. A subscription with a
+// consumer therefore takes this many events beyond its limits, for this long after it became full.
+const (
+	burstEvents = 1024
+	burstTime   = 500 * time.Millisecond
+)
+
+// SetNotice sets the function that returns the notice for a missed event. The notice has the event's To and QoS.
+func SetNotice(b Broker, notice func(missed *Message) *Message) {
+	if m := memoryOf(b); m != nil {
+		m.notice.Store(&notice)
+	}
+}
+
+// isEvent reports whether a message is an event or a notice. No client can send to their topics.
+func (b *Memory) isEvent(m *Message) bool { return b.syntax().HiddenWords(m.To.Name) > 1 }
+
+func (b *Memory) isNotice(m *Message) bool { return m.Type == MissedEvents && b.isEvent(m) }
+
+// A burst is the events that a full subscription has taken.
+type burst struct {
+	began  time.Time
+	events int
+}
+
+// gaps makes sure that each event that a subscription misses is followed by a notice. One notice covers a topic's
+// losses until a consumer gets it or a later event finds room. Nil stands for a queue that never had an event.
+type gaps struct {
+	q         *queue
+	lastEvent uint64            // its number in the queue
+	unread    map[string]uint64 // by topic: the number of the last notice, until it is delivered or dropped
+	// Further notices are withheld until a message leaves, or a consumer that never acknowledges could pile them up.
+	overdrawn bool
+	withheld  []*Delivery
+}
+
+func (q *queue) eventGaps() *gaps {
+	if q.gaps == nil {
+		q.gaps = &gaps{q: q}
+	}
+	return q.gaps
+}
+
+// offer adds an event, or returns why it was missed. The publisher has reserved its memory and disk space.
+func (g *gaps) offer(p *placement) error {
+	err := g.checkRoom(p)
+	if err == nil {
+		p.limits.burst = nil
+	} else if !g.extendBurst(p.limits) {
+		g.notify(p)
+		return err
+	}
+	g.deliverWithheld()
+	p.force()
+	g.lastEvent = g.q.numbers
+	return nil
+}
+
+func (g *gaps) checkRoom(p *placement) error {
+	q := g.q
+	if q.capacity.exceeded(p.limits, allowance{}, p.message) != withinLimits || p.exceedsUnpaged() {
+		return ErrFull
+	}
+	r := p.request()
+	if p.stored() { // it is paged out at once if memory is short
+		r.Memory, r.Held = stubCost, q.capacity.memory()
+	}
+	r.Disk = 0
+	if _, err := q.broker.admission().Admit(r); err != nil {
+		return err
+	}
+	q.broker.Budget.Release(budget.Messages, r.Memory)
+	return nil
+}
+
+// extendBurst reports whether a full subscription may take one more event, and counts that.
+func (g *gaps) extendBurst(limits *quota) bool {
+	if len(g.q.consumers.active()) == 0 {
+		return false
+	}
+	if limits.burst == nil || limits.messages == 0 { // a consumer that keeps up needs no storage
+		limits.burst = &burst{began: time.Now()}
+	}
+	limits.burst.events++
+	return limits.burst.events <= burstEvents && time.Since(limits.burst.began) < burstTime
+}
+
+// notify adds a notice for a missed event, unless an earlier one covers it.
+func (g *gaps) notify(missed *placement) {
+	q, notice := g.q, g.q.broker.notice.Load()
+	if notice == nil || g.unread[missed.message.To.Name] > g.lastEvent {
+		return
+	}
+	p := placement{queue: q, message: stamped((*notice)(missed.message)), matched: missed.matched, limits: missed.limits}
+	g.track(p.message, q.numbers+1)
+	if g.overdrawn {
+		g.withhold(&p)
+		return
+	}
+	g.overdrawn = true
+	p.force()
+}
+
+// withhold stores a notice that no consumer gets yet.
+func (g *gaps) withhold(p *placement) {
+	q := g.q
+	own, _ := p.memory()
+	q.broker.Budget.Charge(budget.Messages, own)
+	q.numbers++
+	d := &Delivery{Message: p.message, Matched: p.matched, Giver: q, number: q.numbers, since: q.numbers}
+	d.charge = p.charge(q.billing.payerOf(p.message))
+	if p.stored() {
+		recordMessage(q.broker.admission().Accepted(), d)
+	}
+	recordDelivery(q, d, 0)
+	q.backlog.backOff(d, math.MaxInt64)
+	g.withheld = append(g.withheld, d)
+}
+
+// deliverWithheld puts the withheld notices in line, so that a later event cannot overtake them.
+func (g *gaps) deliverWithheld() {
+	for _, d := range g.withheld {
+		if d.backoff != nil {
+			g.q.backlog.unlink(d)
+			g.q.backlog.link(d)
+		}
+	}
+	g.withheld, g.overdrawn = nil, false
+}
+
+// track notes an event, or a notice that no consumer has had.
+func (g *gaps) track(m *Message, number uint64) {
+	if m.Type != MissedEvents {
+		g.lastEvent = max(g.lastEvent, number)
+		return
+	}
+	if g.unread == nil {
+		g.unread = map[string]uint64{}
+	}
+	g.unread[m.To.Name] = max(g.unread[m.To.Name], number)
+}
+
+// restore takes a stored event or notice, in any order.
+func (g *gaps) restore(d *Delivery) {
+	if d.Message.Type != MissedEvents || !d.Again {
+		g.track(d.Message, d.number)
+	}
+}
+
+// taken notes that a message no longer waits. If it is a notice, it covers no later loss.
+func (g *gaps) taken(number uint64) {
+	if g == nil {
+		return
+	}
+	for topic, notice := range g.unread {
+		if notice == number {
+			delete(g.unread, topic)
+		}
+	}
+}
+
+// left notes that a message has left the queue for good. Its callers may be walking the backlog, so timers release the
+// withheld notices.
+func (g *gaps) left(number uint64) {
+	if g == nil {
+		return
+	}
+	g.taken(number)
+	g.overdrawn = false
+	g.withheld = slices.DeleteFunc(g.withheld, func(d *Delivery) bool { return d.backoff == nil })
+	for _, d := range g.withheld {
+		d.backoff.Reset(0)
+	}
+}
