@@ -92,6 +92,8 @@ func post(ctx context.Context, transport http.RoundTripper, c *Config, id string
 	return outcomeOf(response)
 }
 
+// newRequest does not mark the request as idempotent. net/http would repeat it on each pooled connection that breaks,
+// without a pause and without using an attempt.
 func newRequest(ctx context.Context, c *Config, id string, body []byte) (*http.Request, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {
@@ -104,7 +106,6 @@ func newRequest(ctx context.Context, c *Config, id string, body []byte) (*http.R
 		"webhook-id":        {id},
 		"webhook-timestamp": {timestamp},
 		"webhook-signature": {c.keys.sign(id, timestamp, body)},
-		"Idempotency-Key":   nil, // not sent; it lets net/http repeat the request if an idle connection was closed
 	}
 	if user := request.URL.User; user != nil {
 		password, _ := user.Password()
