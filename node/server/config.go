@@ -150,6 +150,11 @@ func (c *Config) fileWarnings(s *settings) (all []string) {
 	for _, warning := range s.Warnings() {
 		all = append(all, cmp.Or(c.ConfigFile, "settings")+": "+warning)
 	}
+	for _, webhook := range s.webhooks {
+		for _, warning := range webhook.Warnings() {
+			all = append(all, cmp.Or(c.ConfigFile, "settings")+": "+warning)
+		}
+	}
 	if s.Limits.Disk != 0 && c.DataDir == "" && c.NATS == nil {
 		all = append(all, cmp.Or(c.ConfigFile, "settings")+": limits.disk has no effect without --data or --nats")
 	}

@@ -31,6 +31,16 @@ type Config struct {
 	keys        keys
 	concurrency int
 	timeout     time.Duration
+	warnings    []string
+}
+
+// Warnings lists what Load accepted but may be a mistake. Each starts with its key.
+func (c *Config) Warnings() []string { return c.warnings }
+
+func (c *Config) warn(key, warning string) {
+	if warning != "" {
+		c.warnings = append(c.warnings, key+": "+warning)
+	}
 }
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
@@ -58,6 +68,9 @@ func Load(c *destinations.Config, resolver *destinations.Resolver) ([]*Config, e
 		if slices.ContainsFunc(all, func(other *Config) bool { return other.name == config.name }) {
 			return nil, fmt.Errorf("%s.name: %q is listed twice", path, config.name)
 		}
+		for n, warning := range config.warnings {
+			config.warnings[n] = path + "." + warning
+		}
 		all = append(all, config)
 	}
 	return all, nil
@@ -77,14 +90,14 @@ func load(w destinations.Webhook, resolver *destinations.Resolver, written func(
 		return nil, fmt.Errorf("timeout: must be above 0 and at most 5m, got %v", w.Timeout)
 	}
 	var err error
-	if c.from, err = resolver.WebhookSource(strings.TrimSpace(w.From)); err != nil {
+	from := strings.TrimSpace(w.From)
+	if c.from, err = resolver.WebhookSource(from); err != nil {
 		return nil, fmt.Errorf("from: %w", err)
 	}
 	if err := checkURL(c.url); err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}
-	c.keys, err = loadKeys(w)
-	return c, err
+	return c, c.loadKeys(w)
 }
 
 // checkURL does not repeat the URL in its errors.
@@ -102,24 +115,26 @@ func checkURL(text string) error {
 	return nil
 }
 
-func loadKeys(w destinations.Webhook) (keys, error) {
+func (c *Config) loadKeys(w destinations.Webhook) error {
 	key, text := "secret", w.Secret
 	if w.SecretFile != "" {
 		if w.Secret != "" {
-			return nil, errors.New("secretFile: give either secret or secretFile")
+			return errors.New("secretFile: give either secret or secretFile")
 		}
 		if strings.Contains(w.SecretFile, secretPrefix) { // the error of reading it would show the secret
-			return nil, errors.New("secretFile: expected the name of a file; a secret itself goes in secret")
+			return errors.New("secretFile: expected the name of a file; a secret itself goes in secret")
 		}
 		data, err := textfile.Read(w.SecretFile)
 		if err != nil {
-			return nil, fmt.Errorf("secretFile: %w", err)
+			return fmt.Errorf("secretFile: %w", err)
 		}
 		key, text = "secretFile", string(data)
 	}
-	all, err := parseSecrets(text)
+	all, warning, err := parseSecrets(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; make one with `echo whsec_$(openssl rand -base64 32)`", key, err)
+		return fmt.Errorf("%s: %w; make one with `echo whsec_$(openssl rand -base64 32)`", key, err)
 	}
-	return all, nil
+	c.keys = all
+	c.warn(key, warning)
+	return nil
 }

@@ -1,8 +1,11 @@
 package webhook
 
 import (
+	"bytes"
+	"encoding/base64"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,5 +83,33 @@ func TestASecretFileMayComeFromAnyEditor(t *testing.T) {
 	const want = "0123456789abcdef0123456789abcdef"
 	if k := all[0].keys; len(k) != 2 || string(k[0]) != want || string(k[1]) != want {
 		t.Errorf("got %q", k)
+	}
+}
+
+func TestSecretsMayBeWrappedAndHaveComments(t *testing.T) {
+	long, short := bytes.Repeat([]byte("abcd"), 16), []byte("0123456789abcdef0123456789abcdef")
+	text := base64.StdEncoding.EncodeToString(long)
+	for input, want := range map[string]keys{
+		"whsec_" + text[:64] + "\n" + text[64:] + "\n":              {long},
+		"whsec_" + text[:64] + " " + text[64:]:                      {long},
+		"whsec_" + text[:64] + "\n" + text[64:86]:                   {long},
+		text[:76] + "\r\n" + text[76:] + "\r\n" + testSecret:        {long, short},
+		"whsec_" + text[:64] + "\n" + testSecret:                    {long[:48], short},
+		"# rotated in May, by Ann\r" + testSecret + " # current\n":  {short},
+		"#whsec_" + text + "\n// the new one\n" + testSecret + "\n": {short},
+	} {
+		got, warning, err := parseSecrets(input)
+		if !slices.EqualFunc(got, want, bytes.Equal) || warning != "" || err != nil {
+			t.Errorf("%q: got %q, %q and %v, want %q", input, got, warning, err, want)
+		}
+	}
+	for _, input := range []string{"# " + testSecret, testSecret + " " + text[64:], "whsec_" + text[:64] + " old"} {
+		if got, _, err := parseSecrets(input); err == nil {
+			t.Errorf("%q: got %q, want an error", input, got)
+		}
+	}
+	got, warning, err := parseSecrets("whsec_" + text[:64] + "\n" + text[:64])
+	if len(got) != 2 || !strings.Contains(warning, "read as 2 secrets") {
+		t.Errorf("two full lines: got %q, %q and %v", got, warning, err)
 	}
 }
