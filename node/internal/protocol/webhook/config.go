@@ -94,6 +94,7 @@ func load(w destinations.Webhook, resolver *destinations.Resolver, written func(
 	if c.from, err = resolver.WebhookSource(from); err != nil {
 		return nil, fmt.Errorf("from: %w", err)
 	}
+	c.warn("from", resolver.WebhookWarning(from, c.from))
 	if err := checkURL(c.url); err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}

@@ -113,3 +113,39 @@ func TestSecretsMayBeWrappedAndHaveComments(t *testing.T) {
 		t.Errorf("two full lines: got %q, %q and %v", got, warning, err)
 	}
 }
+
+func TestASourceThatIsProbablyMisspelledGetsAWarning(t *testing.T) {
+	const others = "events: {publish: [logs]}\naddresses: ['queue:///orders']\naddressSettings: [{match: 'news.#'}]\n"
+	for from, want := range map[string]string{
+		"topic:///sensors/kitchen/temp":    "write topic:///sensors.kitchen.temp",
+		"/topic/sensors/kitchen":           "write topic:///sensors.kitchen",
+		"queue:///jobs/a":                  "write queue:///jobs.a",
+		"topic:///$SYS/events/log/changed": "write topic:///$SYS.events.log.changed",
+		"topic:///$sys.events.#":           "does not match $SYS.events.",
+		"topic:///$Sys.Events.user.online": "does not match $SYS.events.#",
+		"queue:///Orders":                  "does not match orders",
+		"queue:///Dead-Letters":            "does not match dead-letters",
+		"topic:///NEWS.*":                  "does not match news.#",
+		"queue:///a, queue:///b":           "not a list",
+		"queue:///a queue:///b":            "not a list",
+		"queue:///a,b":                     "not a list",
+		"topic:///a;b":                     "not a list",
+		"topic:///a|b":                     "not a list",
+		"queue:///orders":                  "",
+		"QUEUE:///Invoices":                "",
+		"topic://localhost/news.Sport":     "",
+		"topic:///$SYS.events.#":           "",
+		"topic:///#":                       "",
+		"queue:///a%2fb%2Cc%20d":           "",
+	} {
+		all, err := loadText(others + "webhooks:" + hookFor("a", from))
+		if err != nil {
+			t.Errorf("%s: %v", from, err)
+			continue
+		}
+		got := strings.Join(all[0].Warnings(), "\n")
+		if strings.HasPrefix(got, "webhooks[0].from: ") != (want != "") || !strings.Contains(got, want) {
+			t.Errorf("%s: got the warning %q, want %q", from, got, want)
+		}
+	}
+}
