@@ -9,12 +9,15 @@ import (
 )
 
 // A backlog has a queue's waiting messages. One whose group's consumer has no credit is in that consumer's blocked
-// list, so that dispatch does not pass it again and again; it came before all of its group that are ready.
+// list, so that dispatch does not pass it again and again; it came before all of its group that are ready. One whose
+// group is at its consumer's GroupLimit is set aside in that group's list (groups.go), and came before both.
 type backlog struct {
 	q                     *queue
 	waiting               priorityList         // ready for delivery, with placeholders for pages
 	backoff               priorityList         // in redelivery backoff, or waiting for the dead-letter queue
 	blocked, blockedBytes int                  // in the consumers' lists
+	behind                []*heldGroup         // the groups that have messages set aside
+	aside                 int                  // messages and placeholders in their lists
 	bytes                 int                  // of those in memory
 	latest                map[string]*Delivery // by last value
 }
@@ -26,7 +29,22 @@ func (bl *backlog) resident() int                      { return bl.bytes }
 func (bl *backlog) size() int                          { return bl.bytes + bl.q.pager.size() }
 func (bl *backlog) hasFailed() bool                    { return bl.backoff.count > 0 }
 func (bl *backlog) withLastValue(m *Message) *Delivery { return bl.latest[bl.q.options.lastValueOf(m)] }
-func (bl *backlog) insertBefore(d, next *Delivery)     { bl.waiting.insertBefore(d, next) }
+
+// listOf returns a list that may have pages: a group's, or for nil the waiting list.
+func (bl *backlog) listOf(g *heldGroup) *priorityList {
+	if g == nil {
+		return &bl.waiting
+	}
+	return &g.aside
+}
+
+// insertBefore puts d in the list of d.group, before next or at the end.
+func (bl *backlog) insertBefore(d, next *Delivery) {
+	bl.listOf(d.group).insertBefore(d, next)
+	if d.group != nil {
+		bl.countAside(d, 1)
+	}
+}
 
 // enqueue puts a message at the end of the queue, or in the place of the one with the same last value.
 func (bl *backlog) enqueue(d *Delivery) {
@@ -36,7 +54,7 @@ func (bl *backlog) enqueue(d *Delivery) {
 	if old := bl.withLastValue(d.Message); old != nil {
 		d.number = old.number
 		if old.blocked == nil { // spares the search for its place
-			bl.waiting.level(old.Message.Priority()).recent = old
+			bl.listOf(old.group).level(old.Message.Priority()).recent = old
 		} else {
 			old.blocked.blocked.level(old.Message.Priority()).recent = old
 		}
@@ -55,7 +73,7 @@ func (bl *backlog) enqueueStub(s *stub) {
 	bl.q.numbers++
 	s.number, s.since, s.deliverAt = bl.q.numbers, bl.q.numbers, 0
 	recordStub(bl.q, s, time.Time{})
-	bl.q.pager.pack(s, nil)
+	bl.q.pager.pack(nil, s, nil)
 	bl.q.dispatcher.update()
 }
 
@@ -79,12 +97,16 @@ func (bl *backlog) tally(m *Message, sign int) {
 
 // link puts a message where it belongs among those that wait.
 func (bl *backlog) link(d *Delivery) {
+	if g := bl.overtakenGroup(d); g != nil {
+		bl.linkAside(d, g)
+		return
+	}
 	if c := bl.q.dispatcher.holder(d); c != nil && c.blocked.count > 0 && deliveryOrder(d, c.blocked.last()) < 0 {
 		bl.reserveFor(c, d)
 		return
 	}
 	if bl.q.pager.pageCount() > 0 {
-		bl.waiting.insertBefore(d, bl.q.pager.after(d.Message.Priority(), d.number))
+		bl.waiting.insertBefore(d, bl.q.pager.after(nil, d.Message.Priority(), d.number))
 	} else {
 		bl.waiting.insert(d)
 	}
@@ -111,6 +133,10 @@ func (bl *backlog) unlink(d *Delivery) {
 		}
 		d.backoff = nil
 		bl.backoff.remove(d)
+	case d.group != nil:
+		d.group.aside.remove(d)
+		bl.countAside(d, -1)
+		d.group = nil
 	case d.blocked != nil:
 		d.blocked.blocked.remove(d)
 		d.blocked = nil
@@ -139,16 +165,19 @@ func (bl *backlog) reserveFor(c *consumer, d *Delivery) {
 }
 
 func (bl *backlog) count() int {
-	return bl.waiting.count - bl.q.pager.pageCount() + bl.q.pager.stubCount() + bl.blocked + bl.backoff.count
+	return bl.waiting.count + bl.aside - bl.q.pager.pageCount() + bl.q.pager.stubCount() + bl.blocked + bl.backoff.count
 }
 
 // all is what waits, in its order, with placeholders for what is on disk.
 func (bl *backlog) all() []*Delivery {
-	all := bl.waiting.appendTo(make([]*Delivery, 0, bl.waiting.count+bl.blocked+bl.backoff.count))
-	if bl.blocked+bl.backoff.count == 0 {
+	all := bl.waiting.appendTo(make([]*Delivery, 0, bl.waiting.count+bl.aside+bl.blocked+bl.backoff.count))
+	if bl.aside+bl.blocked+bl.backoff.count == 0 {
 		return all
 	}
 	all = bl.backoff.appendTo(all)
+	for _, g := range bl.behind {
+		all = g.aside.appendTo(all)
+	}
 	for _, c := range bl.q.consumers.active() {
 		all = c.blocked.appendTo(all)
 	}
@@ -159,6 +188,9 @@ func (bl *backlog) all() []*Delivery {
 // oldest is the earliest arrival that waits, whatever its priority.
 func (bl *backlog) oldest() *Delivery {
 	first := bl.backoff.oldest(bl.waiting.oldest(nil))
+	for _, g := range bl.behind {
+		first = g.aside.oldest(first)
+	}
 	if bl.blocked > 0 {
 		for _, c := range bl.q.consumers.active() {
 			first = c.blocked.oldest(first)
@@ -219,13 +251,23 @@ func (bl *backlog) end() {
 
 // firstUnread returns the first message or placeholder beyond a position.
 func (bl *backlog) firstUnread(at *Position) (d *Delivery) {
-	for s := bl.waiting.used; s != 0 && d == nil; s = s.rest() {
-		d = bl.q.pager.after(s.highest(), at[s.highest()])
+	d = bl.firstUnreadIn(nil, at)
+	for _, g := range bl.behind {
+		if other := bl.firstUnreadIn(g, at); other != nil && (d == nil || deliveryOrder(other, d) < 0) {
+			d = other
+		}
 	}
 	if d = at.next(&bl.backoff, d); bl.blocked > 0 {
 		for _, c := range bl.q.consumers.active() {
 			d = at.next(&c.blocked, d)
 		}
+	}
+	return d
+}
+
+func (bl *backlog) firstUnreadIn(g *heldGroup, at *Position) (d *Delivery) {
+	for s := bl.listOf(g).used; s != 0 && d == nil; s = s.rest() {
+		d = bl.q.pager.after(g, s.highest(), at[s.highest()])
 	}
 	return d
 }

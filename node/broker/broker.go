@@ -169,6 +169,11 @@ type ConsumerOptions struct {
 	Browse    bool      // deliver each waiting message once, and leave it in the queue
 	NoBackoff bool      // messages that it returns skip Settings.Rest, and so keep their order
 	Guard     Guard     // is asked before each delivery; nil checks nothing
+
+	// GroupLimit is how many unsettled messages of one group the consumer may hold; fewer if they are large. The group's
+	// others wait in the queue, and later messages overtake them. 0 keeps the order of the whole queue.
+	GroupLimit       int
+	GroupsLastValues bool // GroupLimit goes by Message.OrderKey
 }
 
 var (

@@ -15,8 +15,9 @@ type consumer struct {
 	credit    int
 	held      priorityList
 	heldBytes int
-	scan      *scan        // nil if it takes every message
-	blocked   priorityList // what waits for it, being of its groups
+	scan      *scan                 // nil if it takes every message
+	blocked   priorityList          // what waits for it, being of its groups
+	groups    map[string]*heldGroup // by key; only with a GroupLimit
 	closed    bool
 	away      bool
 }
@@ -153,6 +154,11 @@ func (c *consumer) awaited() *Delivery {
 	next := q.dispatcher.deliver()
 	for ; c.scan != nil && c.scan.behind; next = q.dispatcher.deliver() {
 		c.scan.catchUp()
+	}
+	for _, g := range q.backlog.behind {
+		if holder := g.wantedPage(); holder != nil && g.consumer == c {
+			return holder
+		}
 	}
 	switch {
 	case c.credit == 0 || c.options.withdrawn() || c.standsBy():

@@ -93,6 +93,9 @@ func (cs *consumerSet) attach(c *consumer) {
 	for at > 0 && cs.attached[at-1].options.Priority < c.options.Priority {
 		at--
 	}
+	if cs.q.options.firstOnly && at == 0 && len(cs.attached) > 0 {
+		cs.q.backlog.restoreAside(cs.attached[0])
+	}
 	cs.attached = slices.Insert(cs.attached, at, c)
 	if c.scan != nil {
 		cs.scans = append(cs.scans, c.scan)
@@ -112,6 +115,7 @@ func (cs *consumerSet) detach(c *consumer) {
 		c.scan.restart()
 	}
 	cs.q.dispatcher.releaseGroups(c)
+	cs.q.backlog.restoreAside(c)
 	for d := c.blocked.last(); d != nil; d = c.blocked.last() {
 		cs.q.backlog.unlink(d)
 		cs.q.backlog.link(d)

@@ -33,8 +33,11 @@ func (dp *dispatcher) dispatch() {
 func (dp *dispatcher) deliver() *Delivery {
 	q := dp.q
 	var now time.Time
-	for q.consumers.withCredit() > 0 && q.backlog.ready().count > 0 {
+	for q.consumers.withCredit() > 0 && q.backlog.ready().count+q.backlog.aside > 0 {
 		d := dp.candidate()
+		if dp.resumeGroup(d) {
+			continue
+		}
 		if d == nil || d.page != nil {
 			return d
 		}
@@ -56,6 +59,8 @@ func (dp *dispatcher) deliver() *Delivery {
 					q.consumers.startScan(other)
 				}
 			}
+		case c.blockingGroup(d) != nil:
+			q.backlog.setAside(d, c.blockingGroup(d))
 		default:
 			q.loader.delivered(d.charge.size)
 			q.backlog.take(d)
@@ -174,12 +179,23 @@ func groupOf(group string) uint32 {
 // unblock hands a consumer what waits for it alone.
 func (dp *dispatcher) unblock(c *consumer) {
 	for d := c.blocked.first(); d != nil && c.credit > 0 && !c.options.withdrawn(); d = c.blocked.first() {
-		dp.q.backlog.take(d)
-		if d.Message.Expires.IsZero() || !d.Message.expired(time.Now()) {
-			dp.hand(d, c)
-		} else {
-			dp.q.capacity.discard(d, drops.Expired)
+		if dp.resumeGroup(d) {
+			continue
 		}
+		if g := c.blockingGroup(d); g != nil {
+			dp.q.backlog.setAside(d, g)
+		} else {
+			dp.handUnlessExpired(d, c)
+		}
+	}
+}
+
+func (dp *dispatcher) handUnlessExpired(d *Delivery, c *consumer) {
+	dp.q.backlog.take(d)
+	if d.Message.Expires.IsZero() || !d.Message.expired(time.Now()) {
+		dp.hand(d, c)
+	} else {
+		dp.q.capacity.discard(d, drops.Expired)
 	}
 }
 

@@ -35,6 +35,7 @@ func (l *loader) delivered(bytes int) { l.taken += bytes }
 
 // A load is the reading of the first messages of a page.
 type load struct {
+	group    *heldGroup // whose list has the page; nil for the waiting list
 	priority int
 	number   uint64 // of the first
 	ids      []uint64
@@ -87,6 +88,11 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 			all = append(all, s.page)
 		}
 	}
+	for _, g := range q.backlog.behind {
+		if holder := g.wantedPage(); holder != nil {
+			all = append(all, holder)
+		}
+	}
 	if len(all) == 0 {
 		return nil
 	}
@@ -112,17 +118,18 @@ func (l *loader) firstPageWithin(bytes int) *Delivery {
 // a message, so a backlog can be consumed under any budget.
 func (l *loader) affordable() bool {
 	little := l.loadSize()
-	holdsLittle := func(c *consumer) bool { return c.credit > 0 && c.heldBytes <= little }
+	holdsLittle := func(c *consumer) bool { return c.credit > 0 && c.activeBytes() <= little }
 	failing := l.q.backlog.hasFailed() && l.q.backlog.resident() > l.q.pager.fullWindow() // what failed stays in memory
 	return !l.q.broker.Budget.Above(tight) || !failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
 }
 
 func (l *loader) canLend() bool { return l.q.broker.lent.Load() < maxLent }
 
-// keepsUp reports whether a consumer has read what it was given, and asks for more.
+// keepsUp reports whether a consumer has read what it was given, and asks for more. A message that waits for an earlier
+// one of its group does not count.
 func (c *consumer) keepsUp() bool {
 	last := c.held.last()
-	return c.credit > 0 && (last == nil || last.WasSeen())
+	return c.credit > 0 && (last == nil || last.WasSeen() || c.options.groupKey(last.Message) != "")
 }
 
 // awaitMemory has dispatch try again, because other queues may free memory without a settlement in this one.
@@ -162,9 +169,12 @@ func (l *loader) loadSize() int {
 }
 
 func (l *loader) begin(holder *Delivery, lent bool) *load {
-	x, size := &load{priority: holder.Message.Priority(), number: holder.number}, l.loadSize()
+	x, size := &load{group: holder.group, priority: holder.Message.Priority(), number: holder.number}, l.loadSize()
 	if lent {
 		size = maxAhead / 4
+	}
+	if holder.group != nil { // or the groups would push each other's messages out again
+		size /= len(l.q.backlog.behind)
 	}
 	for s := range holder.page.stubs() {
 		x.ids = append(x.ids, s.content.ID)
@@ -232,7 +242,7 @@ func (l *loader) finish(x *load) error {
 		return x.err
 	}
 	q.pager.trim()
-	holder := q.pager.after(x.priority, x.number-1)
+	holder := q.pager.after(x.group, x.priority, x.number-1)
 	for holder != nil && holder.page != nil && holder.page.count > 0 {
 		m := x.messages[holder.page.head().content.ID]
 		if m == nil && holder.number == x.number {
@@ -244,6 +254,7 @@ func (l *loader) finish(x *load) error {
 		}
 		q.pager.unpack(holder, func(s *stub) {
 			d := l.fromStub(s, m, x.reserved.lent)
+			d.group = holder.group
 			q.backlog.insertBefore(d, holder)
 			q.backlog.tally(d.Message, 1)
 		})

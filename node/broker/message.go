@@ -95,6 +95,7 @@ type Delivery struct {
 
 	consumer       *consumer   // who has it; nil: it waits
 	blocked        *consumer   // whom it waits for; nil: for anybody
+	group          *heldGroup  // set while it is in that group's list
 	backoff        *time.Timer // set while it waits out a pause before redelivery
 	previous, next *Delivery
 	number         uint64 // its place

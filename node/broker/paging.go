@@ -9,6 +9,7 @@ import (
 // A stored queue keeps a window of its waiting messages in memory. The others are stubs in pages, and each page has a
 // placeholder in the waiting list, numbered like its first stub. No other delivery of that list has a number within a
 // page's, so the list stays in order, and whoever reaches a placeholder has the page loaded (loader.go).
+// A group's list of messages that are set aside is paged in the same way. A nil group means the waiting list.
 
 const maxWindow = 64 << 20
 
@@ -22,6 +23,7 @@ const (
 type pager struct {
 	q                      *queue
 	pages, messages, bytes int
+	asideBytes             int // of bytes, those in the groups' lists
 	unpageable             int // bytes that the last trim had to leave beyond the window
 }
 
@@ -74,21 +76,21 @@ func (pg *pager) spill(d *Delivery) {
 	window := pg.window()
 	// Behind a short run of pages it stays, or a consumer could never catch up with memory.
 	afterPage := d.previous != nil && d.previous.page != nil
-	if q.backlog.resident() > window || afterPage && pg.bytes > min(window, maxAhead)/2 {
+	if q.backlog.resident() > window || afterPage && pg.bytes-pg.asideBytes > min(window, maxAhead)/2 {
 		pg.pageOut(d)
 	}
 }
 
-// inLine reports whether a delivery is in its queue's waiting list.
+// inLine reports whether a delivery is in its queue's waiting list, or in a group's.
 func (d *Delivery) inLine() bool {
 	return d.charge.quota != nil && d.consumer == nil && d.blocked == nil && d.backoff == nil
 }
 
-// pageOut replaces a delivery of the waiting list by a stub, if it can.
+// pageOut replaces a delivery that is inLine by a stub, if it can.
 func (pg *pager) pageOut(d *Delivery) {
 	if pg.pageable(d) {
 		s := pg.toStub(d)
-		pg.pack(&s, d)
+		pg.pack(d.group, &s, d)
 		pg.q.backlog.take(d)
 	}
 }
@@ -105,20 +107,20 @@ func (pg *pager) toStub(d *Delivery) stub {
 	return s
 }
 
-// pack adds a stub to the waiting list, before next or at the end.
-func (pg *pager) pack(s *stub, next *Delivery) {
-	holder := pg.q.backlog.ready().level(s.priority).last
+// pack adds a stub to a list, before next or at the end.
+func (pg *pager) pack(g *heldGroup, s *stub, next *Delivery) {
+	holder := pg.q.backlog.listOf(g).level(s.priority).last
 	if next != nil {
 		holder = next.previous
 	}
 	if !pg.extensible(holder, 1) {
-		holder = &Delivery{Message: &standIns[s.priority], number: s.number, page: &page{}}
+		holder = &Delivery{Message: &standIns[s.priority], number: s.number, page: &page{}, group: g}
 		pg.q.backlog.insertBefore(holder, next)
 		pg.pages++
 	}
 	holder.page.push(s)
 	pg.recharge(holder.page)
-	pg.tallyStub(s, 1)
+	pg.tallyStub(g, s, 1)
 }
 
 // extensible reports whether d is a page that can take n more stubs. One where a scan stands cannot, because that
@@ -140,7 +142,7 @@ func (pg *pager) extensible(d *Delivery, n int) bool {
 func (pg *pager) unpack(holder *Delivery, place func(*stub)) {
 	p := holder.page
 	s := p.pop()
-	pg.tallyStub(&s, -1)
+	pg.tallyStub(holder.group, &s, -1)
 	if place(&s); p.count > 0 {
 		holder.number = p.head().number
 		return
@@ -151,9 +153,14 @@ func (pg *pager) unpack(holder *Delivery, place func(*stub)) {
 }
 
 // repack moves the first stub of a placeholder to a page before it.
-func (pg *pager) repack(holder *Delivery) { pg.unpack(holder, func(s *stub) { pg.pack(s, holder) }) }
+func (pg *pager) repack(holder *Delivery) {
+	pg.unpack(holder, func(s *stub) { pg.pack(holder.group, s, holder) })
+}
 
-func (pg *pager) tallyStub(s *stub, sign int) {
+func (pg *pager) tallyStub(g *heldGroup, s *stub, sign int) {
+	if g != nil {
+		pg.asideBytes += sign * s.size
+	}
 	pg.messages += sign
 	pg.bytes += sign * s.size
 	pg.q.expiry.tally(s.expires != 0, sign)
@@ -168,10 +175,10 @@ func (pg *pager) recharge(p *page) {
 	}
 }
 
-// after returns the first of the waiting list with that priority and a higher number. It splits a page that has
+// after returns the first of a list with that priority and a higher number. It splits a page that has
 // stubs on both sides.
-func (pg *pager) after(priority int, number uint64) *Delivery {
-	level := pg.q.backlog.ready().level(priority)
+func (pg *pager) after(g *heldGroup, priority int, number uint64) *Delivery {
+	level := pg.q.backlog.listOf(g).level(priority)
 	next, previous := level.after(number), level.last
 	if next != nil {
 		previous = next.previous
@@ -194,8 +201,18 @@ func (pg *pager) trim() {
 	if pg.unpageable = min(pg.unpageable, pg.q.backlog.resident()); pg.q.backlog.resident() <= 2*window+pg.unpageable {
 		return
 	}
-	keep := window
-	for _, d := range pg.q.backlog.ready().appendTo(nil) {
+	keep, behind := window, pg.q.backlog.behind
+	for _, g := range behind {
+		pg.trimList(&g.aside, window/(2*len(behind)))
+		keep -= g.asideBytes
+	}
+	pg.trimList(pg.q.backlog.ready(), keep)
+	pg.unpageable = max(pg.q.backlog.resident()-window, 0)
+}
+
+// trimList pages out all but the first bytes of a list, and joins its pages.
+func (pg *pager) trimList(l *priorityList, keep int) {
+	for _, d := range l.appendTo(nil) {
 		if d.page == nil {
 			if keep -= d.charge.size; keep < 0 {
 				pg.pageOut(d)
@@ -206,5 +223,4 @@ func (pg *pager) trim() {
 			pg.repack(d)
 		}
 	}
-	pg.unpageable = max(pg.q.backlog.resident()-window, 0)
 }

@@ -22,7 +22,7 @@ func (u *unacked) assign(d *Delivery, c *consumer) {
 	recordDelivery(u.q, d, 0) // a crash marks it as redelivered, but does not use up an attempt
 	d.Attempt++
 	c.held.insert(d)
-	c.heldBytes += d.charge.size
+	c.countHeld(d, 1)
 	u.held++
 	u.q.gaps.taken(d.number)
 	c.receiver.Deliver(d)
@@ -49,7 +49,7 @@ func (u *unacked) settle(d *Delivery, how Outcome) *deadLetter {
 // takeBack takes a delivery from the consumer that holds it.
 func (u *unacked) takeBack(d *Delivery) {
 	d.consumer.held.remove(d)
-	d.consumer.heldBytes -= d.charge.size
+	d.consumer.countHeld(d, -1)
 	d.consumer = nil
 	u.held--
 }

@@ -1,0 +1,212 @@
+package broker
+
+import "slices"
+
+// maxGroupBytes is the size of one group's unsettled messages at which a consumer with a GroupLimit gets no more of it.
+const maxGroupBytes = 1 << 20
+
+// A heldGroup is a message group at a consumer with a GroupLimit. It exists while the consumer holds some of its
+// messages, or has some set aside. The queue's lock guards it.
+type heldGroup struct {
+	consumer        *consumer
+	key             string
+	held, heldBytes int
+	// The messages that dispatch has passed because the group was at its limit, with placeholders for pages. They come
+	// before all others of the group that wait.
+	aside      priorityList
+	asideBytes int // of those in memory
+}
+
+// OrderKey returns what the message must keep its order within: its group, or else its last value. It may be empty.
+func (m *Message) OrderKey() string {
+	if m.Group == "" && m.LastValue != "" {
+		return "\x00" + m.LastValue
+	}
+	return m.Group
+}
+
+// groupKey returns the group whose limit a message counts against, if any.
+func (o *ConsumerOptions) groupKey(m *Message) string {
+	switch {
+	case o.GroupLimit <= 0:
+		return ""
+	case o.GroupsLastValues:
+		return m.OrderKey()
+	}
+	return m.Group
+}
+
+// countHeld counts a delivery in (1) or out (-1) of those that the consumer holds.
+func (c *consumer) countHeld(d *Delivery, sign int) {
+	c.heldBytes += sign * d.charge.size
+	key := c.options.groupKey(d.Message)
+	if key == "" {
+		return
+	}
+	g := c.groups[key]
+	if g == nil {
+		if c.groups == nil {
+			c.groups = map[string]*heldGroup{}
+		}
+		g = &heldGroup{consumer: c, key: key}
+		c.groups[key] = g
+	}
+	g.held += sign
+	g.heldBytes += sign * d.charge.size
+	g.forgetIfEmpty()
+}
+
+func (g *heldGroup) forgetIfEmpty() {
+	if g.held+g.aside.count == 0 {
+		delete(g.consumer.groups, g.key)
+	}
+}
+
+// atLimit reports whether the consumer must settle one of the group's messages before it gets another. What it holds
+// cannot be paged out, so its groups share the queue's window.
+func (g *heldGroup) atLimit() bool {
+	c := g.consumer
+	share := min(c.queue.pager.fullWindow()/max(len(c.groups), 4), maxGroupBytes)
+	return g.held > 0 && (g.held >= c.options.GroupLimit || g.heldBytes >= share)
+}
+
+// deliverable reports whether the consumer could take the group's next message now.
+func (g *heldGroup) deliverable() bool {
+	return g.consumer.credit > 0 && !g.atLimit() && !g.consumer.options.withdrawn()
+}
+
+// wantedPage returns the placeholder that keeps the consumer from the group's next message, if any.
+func (g *heldGroup) wantedPage() *Delivery {
+	if d := g.aside.first(); d.page != nil && g.deliverable() {
+		return d
+	}
+	return nil
+}
+
+// blockingGroup returns the group of a message if the message must be set aside for it.
+func (c *consumer) blockingGroup(d *Delivery) *heldGroup {
+	if g := c.groups[c.options.groupKey(d.Message)]; g != nil && (g.aside.count > 0 || g.atLimit()) {
+		return g
+	}
+	return nil
+}
+
+// activeBytes is the size of what the consumer holds, without the groups that have fallen behind. Those may be stuck.
+func (c *consumer) activeBytes() int {
+	bytes := c.heldBytes
+	for _, g := range c.queue.backlog.behind {
+		if g.consumer == c && g.atLimit() {
+			bytes -= g.heldBytes
+		}
+	}
+	return bytes
+}
+
+// setAside moves a waiting message out of the way of other groups, and to disk if its group has enough in memory.
+func (bl *backlog) setAside(d *Delivery, g *heldGroup) {
+	bl.unlink(d)
+	bl.linkAside(d, g)
+	window := bl.q.pager.window()
+	afterPage := d.previous != nil && d.previous.page != nil
+	if afterPage || g.asideBytes > window/(2*len(bl.behind)) {
+		bl.q.pager.pageOut(d)
+	}
+}
+
+func (bl *backlog) linkAside(d *Delivery, g *heldGroup) {
+	d.group = g
+	bl.insertBefore(d, bl.q.pager.after(g, d.Message.Priority(), d.number))
+}
+
+// countAside counts a message or placeholder that has joined (1) or left (-1) its group's list.
+func (bl *backlog) countAside(d *Delivery, sign int) {
+	g := d.group
+	bl.aside += sign
+	if d.page == nil {
+		g.asideBytes += sign * d.Message.size()
+	}
+	switch {
+	case g.aside.count == 0:
+		bl.behind = slices.DeleteFunc(bl.behind, func(other *heldGroup) bool { return other == g })
+		g.forgetIfEmpty()
+	case g.aside.count == 1 && sign > 0:
+		bl.behind = append(bl.behind, g)
+	}
+}
+
+// overtakenGroup returns the group of a new or returned message if later ones of that group are already set aside.
+func (bl *backlog) overtakenGroup(d *Delivery) *heldGroup {
+	for _, g := range bl.behind {
+		c := g.consumer
+		if c.options.groupKey(d.Message) != g.key || !precedesEndOf(d, g.aside.last()) || !c.wants(d) {
+			continue
+		}
+		if holder := bl.q.dispatcher.holder(d); holder == nil || holder == c {
+			return g
+		}
+	}
+	return nil
+}
+
+// precedesEndOf reports whether d comes before a message, or before the last of a page.
+func precedesEndOf(d, other *Delivery) bool {
+	if other.page != nil && d.Message.priority == other.Message.priority {
+		return d.number < other.page.tail().number
+	}
+	return deliveryOrder(d, other) < 0
+}
+
+// restoreAside returns all that is set aside for a consumer to the waiting list. It merges the groups in order, which
+// takes one pass over that list and keeps the pages full.
+func (bl *backlog) restoreAside(c *consumer) {
+	var groups []*heldGroup
+	for _, g := range bl.behind {
+		if g.consumer == c {
+			groups = append(groups, g)
+		}
+	}
+	if len(groups) == 0 {
+		return
+	}
+	for _, s := range bl.q.consumers.selective() {
+		s.restart()
+	}
+	byFirst := func(a, b *heldGroup) int { return deliveryOrder(a.aside.first(), b.aside.first()) }
+	slices.SortFunc(groups, byFirst)
+	for len(groups) > 0 {
+		g := groups[0]
+		bl.restore(g.aside.first())
+		groups = slices.Delete(groups, 0, 1)
+		if g.aside.count > 0 {
+			at, _ := slices.BinarySearchFunc(groups, g, byFirst)
+			groups = slices.Insert(groups, at, g)
+		}
+	}
+}
+
+// restore moves a message that was set aside, or the first of such a page, to the waiting list.
+func (bl *backlog) restore(d *Delivery) {
+	pg := &bl.q.pager
+	if d.page != nil {
+		pg.unpack(d, func(s *stub) { pg.pack(nil, s, pg.after(nil, s.priority, s.number)) })
+		return
+	}
+	bl.unlink(d)
+	bl.insertBefore(d, pg.after(nil, d.Message.Priority(), d.number))
+}
+
+// resumeGroup delivers the earliest message that was set aside and can go now, if that comes before another message,
+// which may be nil. A group whose next message is on disk holds nobody up: the loader fetches that.
+func (dp *dispatcher) resumeGroup(before *Delivery) bool {
+	var first *heldGroup
+	for _, g := range dp.q.backlog.behind {
+		d := g.aside.first()
+		if d.page == nil && (before == nil || deliveryOrder(d, before) < 0) && g.deliverable() {
+			first, before = g, d
+		}
+	}
+	if first != nil {
+		dp.handUnlessExpired(before, first.consumer)
+	}
+	return first != nil
+}
