@@ -18,9 +18,10 @@ const (
 	firstRetry     = time.Second
 	maxRetryFactor = 100
 
-	prefetchFactor = 4 // deliveries for each request in flight, so that none waits for the journal
-	maxHeld        = 1024
-	maxHeldBytes   = 32 << 20
+	prefetchFactor = 4        // deliveries for each request in flight, so that none waits for the journal
+	maxOfGroup     = 64       // deliveries; the rest of a group stays in the queue
+	maxHeld        = 1024     // deliveries that do not wait for another of their group
+	maxReadyBytes  = 32 << 20 // of those that are running or could run
 	// No further request starts at this size of messages. Each has a copy, which escaping can make six times as large.
 	maxSending = 8 << 20
 
@@ -61,12 +62,11 @@ type dispatcher struct {
 	arrived []*job
 	wake    chan struct{}
 
-	waiting  []*job              // in the queue's order
-	running  int                 // requests
-	delayed  map[*job]time.Time  // failed, and kept until then because the broker would redeliver them at once
-	busy     map[string]struct{} // the groups of the running and delayed jobs
-	bytes    int                 // of all jobs
-	sending  int                 // bytes of the running ones
+	waiting  []*job             // in the queue's order
+	running  int                // requests
+	delayed  map[*job]time.Time // failed, and kept until then because the broker would redeliver them at once
+	busy     map[string]*job    // the running and delayed jobs that have a group
+	sending  int                // the sendingSize of the running ones
 	throttle throttle
 	config   *Config
 
@@ -76,14 +76,15 @@ type dispatcher struct {
 func newDispatcher(h *hook, ended context.CancelFunc) *dispatcher {
 	return &dispatcher{
 		hook: h, ended: ended, finished: make(chan *job, maxConcurrency), wake: make(chan struct{}, 1),
-		delayed: map[*job]time.Time{}, busy: map[string]struct{}{},
+		delayed: map[*job]time.Time{}, busy: map[string]*job{},
 	}
 }
 
 // consume adds a source, before run.
 func (x *dispatcher) consume(queue broker.Queue) (err error) {
 	s := &source{dispatcher: x}
-	if s.consumer, err = queue.Consume(s, broker.ConsumerOptions{}); err == nil {
+	s.consumer, err = queue.Consume(s, broker.ConsumerOptions{GroupLimit: maxOfGroup, GroupsLastValues: true})
+	if err == nil {
 		x.sources = append(x.sources, s)
 	}
 	return err
@@ -173,15 +174,33 @@ func (x *dispatcher) step(requests context.Context) time.Duration {
 	if window == 0 { // the messages wait in the queue, for other consumers and the operator
 		x.returnWaiting(func(*job) bool { return true })
 	}
-	ready := x.start(requests, limit, now)
-	held := x.running + len(x.waiting) + len(x.delayed)
-	if x.bytes < maxHeldBytes {
-		x.grant(min(window-x.running-ready, maxHeld-held))
-	}
+	x.start(requests, limit, now)
+	x.grant(x.room(window, limit))
 	if len(x.sources) > 1 {
 		next = min(next, x.deleteFormerIfEmpty(now))
 	}
 	return next
+}
+
+// room returns how many more jobs to ask for. Those behind a delayed one do not count, nor do those behind a running
+// one while another request could start: a group that fails or is slow must leave room for the others.
+func (x *dispatcher) room(window, limit int) int {
+	ready, queued, bytes := 0, 0, x.sending
+	for _, j := range x.waiting {
+		first := x.busy[j.Message.OrderKey()]
+		_, delayed := x.delayed[first]
+		switch {
+		case first == nil:
+			ready++
+			bytes += len(j.Message.Body)
+		case !delayed && x.running >= limit:
+			queued++
+		}
+	}
+	if bytes >= maxReadyBytes {
+		return 0
+	}
+	return min(window-queued, maxHeld-len(x.delayed)) - x.running - ready
 }
 
 // grant shares the room for further jobs evenly, so that neither an idle source nor a busy one holds up the other.
@@ -215,7 +234,6 @@ func (x *dispatcher) collect() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, j := range x.arrived {
-		x.bytes += len(j.Message.Body)
 		j.source.credit--
 	}
 	x.waiting = append(x.waiting, x.arrived...)
@@ -223,39 +241,31 @@ func (x *dispatcher) collect() {
 	x.arrived = x.arrived[:0]
 }
 
-// start begins requests up to the limit. It returns how many jobs lack only a free place.
-func (x *dispatcher) start(ctx context.Context, limit int, now time.Time) (ready int) {
+// start begins requests up to the limit.
+func (x *dispatcher) start(ctx context.Context, limit int, now time.Time) {
 	x.waiting = slices.DeleteFunc(x.waiting, func(j *job) bool {
-		group := groupOf(j.Message)
+		group := j.Message.OrderKey()
 		if _, busy := x.busy[group]; busy {
 			return false
 		}
 		if expires := j.Message.Expires; !expires.IsZero() && !now.Before(expires) {
-			x.bytes -= len(j.Message.Body)
 			j.Return(false) // the broker drops and counts it
 			return true
 		}
 		if x.running >= limit || x.sending >= maxSending {
-			ready++
 			return false
 		}
-		x.sending += len(j.Message.Body)
+		x.sending += j.sendingSize()
 		if x.running++; group != "" {
-			x.busy[group] = struct{}{}
+			x.busy[group] = j
 		}
 		go x.request(ctx, j, x.config)
 		return true
 	})
-	return ready
 }
 
-// groupOf returns what a message must keep its order within, if anything.
-func groupOf(m *broker.Message) string {
-	if m.Group == "" && m.LastValue != "" {
-		return "\x00" + m.LastValue
-	}
-	return m.Group
-}
+// sendingSize is what a job counts towards maxSending. No single one reaches that, or a slow one would stop all others.
+func (j *job) sendingSize() int { return min(len(j.Message.Body), maxSending/2) }
 
 func (x *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	defer func() { x.finished <- j }()
@@ -276,7 +286,7 @@ func (x *dispatcher) request(ctx context.Context, j *job, config *Config) {
 
 // finish settles a job whose request has ended, or delays it.
 func (x *dispatcher) finish(j *job) {
-	x.running, x.sending = x.running-1, x.sending-len(j.Message.Body)
+	x.running, x.sending = x.running-1, x.sending-j.sendingSize()
 	x.throttle.note(j.outcome, time.Now())
 	switch j.outcome.result {
 	case Delivered:
@@ -287,7 +297,7 @@ func (x *dispatcher) finish(j *job) {
 	case Failed:
 		j.Explain("webhook " + x.config.name + ": " + j.outcome.cause)
 		pause, configured := x.retryPause(j)
-		if groupOf(j.Message) == "" {
+		if j.Message.OrderKey() == "" {
 			least := pause
 			if configured { // the broker applies it
 				least = j.outcome.retryAfter
@@ -316,14 +326,13 @@ func (x *dispatcher) retryPause(j *job) (pause time.Duration, configured bool) {
 }
 
 func (x *dispatcher) release(j *job) {
-	x.bytes -= len(j.Message.Body)
-	delete(x.busy, groupOf(j.Message))
+	delete(x.busy, j.Message.OrderKey())
 }
 
 // giveBack returns a job to the queue with the later ones of its group, which would otherwise overtake it.
 func (x *dispatcher) giveBack(j *job, tried bool) {
-	if group := groupOf(j.Message); group != "" {
-		x.returnWaiting(func(other *job) bool { return groupOf(other.Message) == group })
+	if group := j.Message.OrderKey(); group != "" {
+		x.returnWaiting(func(other *job) bool { return other.Message.OrderKey() == group })
 	}
 	x.release(j)
 	j.Return(tried)
@@ -339,7 +348,6 @@ func (x *dispatcher) returnWaiting(which func(*job) bool) {
 		if !which(j) {
 			return false
 		}
-		x.bytes -= len(j.Message.Body)
 		j.Return(false)
 		return true
 	})
