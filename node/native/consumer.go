@@ -36,15 +36,18 @@ type consumer struct {
 	posted  atomic.Int64  // the encoded size of those
 	inLane  *atomic.Int64 // the same for all consumers that share its lane
 
-	mu      sync.Mutex
-	number  uint64 // of the last delivery
-	pending map[uint64]*broker.Delivery
-	unsent  []uint64    // of those, in order
-	flight  int         // bytes of the others
-	stalled *time.Timer // tries unsent again while the memory budget is short
+	mu       sync.Mutex
+	number   uint64 // of the last delivery
+	pending  map[uint64]*broker.Delivery
+	unsent   []uint64    // of those, in order
+	sent     workload    // the others
+	credit   int         // granted, and not yet used; a pull does not count it
+	granting bool        // a call of grant waits in the client's line
+	stalled  *time.Timer // tries unsent again while the memory budget is short
 }
 
 // mostFlight is how many bytes a consumer has at once, if that is more than one message: a session holds only so much.
+// One with an idle handler gets more, or a large message that is slow would hold up all others.
 const mostFlight = 1 << 20
 
 // stallRetry is how often a consumer asks the memory budget again for a delivery.
@@ -105,6 +108,11 @@ func (r *request) startConsumer(c *client, from destinations.Resolution) (x *con
 		if r.Pull != nil {
 			x.pull, x.window = &pull{consumer: x}, 0
 			options.Exclusive, options.NoBackoff = r.Pull.Exclusive, r.Pull.NoBackoff
+			options.GroupLimit = r.Pull.GroupLimit
+		}
+		x.sent.concurrency = min(r.Concurrency, x.window)
+		if x.sent.concurrent() {
+			options.GroupLimit = x.window
 		}
 		x.taker, err = x.queue.Consume(x, options)
 	}
@@ -119,8 +127,32 @@ func (r *request) startConsumer(c *client, from destinations.Resolution) (x *con
 		x.prime(binding) // after Consume: a queue without a consumer keeps no QoS 0 message
 	}
 	c.consumers[r.To] = x
-	x.taker.Grant(x.window)
+	x.grant()
 	return x, nil
+}
+
+// grant gives the broker credit for as many deliveries as the client has room for. It runs in the client's line.
+func (x *consumer) grant() {
+	x.mu.Lock()
+	x.granting = false
+	room := x.window - len(x.pending)
+	if len(x.unsent) == 0 {
+		room = x.sent.room(x.window, len(x.pending))
+	}
+	more := max(room-x.credit, 0)
+	x.credit += more
+	x.mu.Unlock()
+	if more > 0 && x.pull == nil && !x.closing {
+		x.taker.Grant(more)
+	}
+}
+
+// grantLater is grant for a caller that holds mu, and must not call the broker.
+func (x *consumer) grantLater() {
+	if !x.granting {
+		x.granting = true
+		x.service.inLine(x.client.runtime, x.grant)
+	}
 }
 
 // open finds the consumer's queue, or creates its subscription.
@@ -171,6 +203,7 @@ func (x *consumer) prime(b broker.Binding) {
 func (x *consumer) Deliver(d *broker.Delivery) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.credit--
 	if reason := x.obstacle(d); reason != "" {
 		x.service.inLine(x.client.runtime, func() { x.passOver(d, reason) })
 		return
@@ -186,7 +219,7 @@ func (x *consumer) Deliver(d *broker.Delivery) {
 func (x *consumer) passOver(d *broker.Delivery, reason string) {
 	d.TooLarge(reason)
 	if x.pull == nil {
-		x.taker.Grant(1)
+		x.grant()
 		return
 	}
 	broker.Revoke(x.taker, math.MaxInt) // a flow may have renewed the credit meanwhile
@@ -198,8 +231,8 @@ func (x *consumer) send() {
 	for len(x.unsent) > 0 {
 		n := x.unsent[0]
 		d := x.pending[n]
-		size := len(d.Message.Body)
-		if x.pull == nil && x.flight > 0 && x.flight+size > mostFlight {
+		full := x.sent.bytes > 0 && x.sent.bytes+len(d.Message.Body) > mostFlight
+		if x.pull == nil && full && !x.sent.hasIdleHandler() {
 			return
 		}
 		if !x.transmit(n, d) {
@@ -208,8 +241,11 @@ func (x *consumer) send() {
 			}
 			return
 		}
-		x.flight += size
+		x.sent.count(d.Message, 1)
 		x.unsent = x.unsent[1:]
+	}
+	if x.sent.hasIdleHandler() && len(x.pending) > x.sent.runnable && x.credit <= x.window/2 {
+		x.grantLater() // for the messages that wait behind others of their group
 	}
 }
 
@@ -243,7 +279,7 @@ func (x *consumer) take(n uint64) *broker.Delivery {
 		return nil
 	}
 	delete(x.pending, n)
-	x.flight -= len(d.Message.Body)
+	x.sent.count(d.Message, -1)
 	x.send()
 	return d
 }
@@ -263,7 +299,7 @@ func (x *consumer) settle(n uint64, handled bool, reason string) {
 	if x.closing {
 		x.client.drop(x)
 	} else {
-		x.taker.Grant(1)
+		x.grant()
 	}
 }
 
@@ -284,9 +320,9 @@ func (x *consumer) resume() {
 		return
 	}
 	x.mu.Lock()
-	left := x.window - len(x.pending)
+	x.credit = 0
 	x.mu.Unlock()
-	x.taker.Grant(left)
+	x.grant()
 }
 
 // keep gives all back that the client did not come to, and takes no more. It says whether a delivery is left, which the client is at work with.
@@ -295,9 +331,10 @@ func (x *consumer) keep(n uint64) bool {
 	x.taker.Suspend()
 	x.mu.Lock()
 	rest := x.pending
-	x.pending, x.unsent, x.flight = map[uint64]*broker.Delivery{}, nil, 0
+	x.pending, x.unsent, x.sent = map[uint64]*broker.Delivery{}, nil, workload{}
 	if kept := rest[n]; kept != nil {
-		x.pending[n], x.flight = kept, len(kept.Message.Body)
+		x.pending[n] = kept
+		x.sent.count(kept.Message, 1)
 		delete(rest, n)
 	}
 	left := len(x.pending)

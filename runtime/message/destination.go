@@ -42,6 +42,10 @@ type DestinationRequest struct {
 	Reason   string `json:"reason,omitempty"`   // of return: why the handler failed
 	Properties
 
+	// Concurrency, of consume, is how many handlers run at once. Above 1, other messages may overtake a slow group's.
+	// Nodes before 0.5.0 ignore it.
+	Concurrency int `json:"concurrency,omitempty"`
+
 	Delay    int64    `json:"delay,omitempty"`     // of SendExtended: ms before it may be delivered
 	Selector string   `json:"selector,omitempty"`  // of ConsumeExtended and browse
 	Position []uint64 `json:"position,omitempty"`  // of browse: from the previous answer

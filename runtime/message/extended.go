@@ -37,6 +37,8 @@ type Transit struct {
 type Pull struct {
 	Exclusive bool `json:"exclusive,omitempty"`
 	NoBackoff bool `json:"noBackoff,omitempty"`
+	// GroupLimit is how many unsettled messages of one group the consumer may hold. Nodes before 0.5.0 ignore it.
+	GroupLimit int `json:"groupLimit,omitempty"`
 }
 
 // Flow settles deliveries of a Pull consumer and sets its credit. Repeating it does no harm.

@@ -44,6 +44,7 @@ type Consumer struct {
 	durable  string
 	shared   bool // the node may give its messages to another consumer
 	lease    *lease
+	workers  *workerPool     // nil without concurrency
 	ctx      context.Context // ends when no more handlers may start
 	stop     context.CancelFunc
 	closed   sync.Once
@@ -84,7 +85,10 @@ func (x *Client) Consume(ctx context.Context, at address.Destination, handler Ha
 		return nil, err
 	}
 	c.ctx, c.stop = context.WithCancel(ctx)
-	c.endpoint.Listen(c.handle, o.Concurrency, byGroup)
+	if o.Concurrency > 1 {
+		c.workers = newWorkerPool(o.Concurrency)
+	}
+	c.endpoint.Listen(c.receive, 1, nil)
 	go c.renew()
 	return c, nil
 }
@@ -97,7 +101,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 	for {
 		q := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
-			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority,
+			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: o.Concurrency,
 		}
 		if o.Selector != "" {
 			q.Do, q.Selector = message.ConsumeExtended, o.Selector
@@ -137,17 +141,22 @@ func readDelivery(content []byte) (head message.DestinationDelivery, body []byte
 	return head, body, err
 }
 
-func byGroup(content []byte) string {
-	head, _, _ := readDelivery(content) // handle deals with the error
-	return head.Group
-}
-
-func (c *Consumer) handle(m *layer.Incoming) {
-	x := c.client
-	if m.From != x.service() {
+// receive returns at once if there are workers. A slow group's messages would otherwise fill the session's window.
+func (c *Consumer) receive(m *layer.Incoming) {
+	if m.From != c.client.service() {
 		return // only the node may name the sender's user
 	}
 	head, body, err := readDelivery(m.Body)
+	if c.workers == nil {
+		c.handle(&head, body, err)
+	} else {
+		c.workers.add(job{head.Group, func() { c.handle(&head, body, err) }})
+	}
+}
+
+// handle runs the handler, unless reading the delivery has failed with err, and settles the delivery.
+func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
+	x := c.client
 	if c.shared && !c.lease.covers(c.ctx, head.Epoch) || !c.begin(head.Delivery) {
 		return // the node requeues it
 	}
@@ -156,7 +165,7 @@ func (c *Consumer) handle(m *layer.Incoming) {
 		x.handlers--
 	})
 	if err == nil {
-		err = c.handler(&head, body)
+		err = c.handler(head, body)
 	}
 	outcome := message.DestinationRequest{Do: "accept", To: c.endpoint.Address(), Delivery: head.Delivery}
 	if err != nil {

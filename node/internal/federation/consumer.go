@@ -54,7 +54,7 @@ func startConsumer(q *queue, r broker.Receiver, o broker.ConsumerOptions) (broke
 	c.request = message.DestinationRequest{
 		Do: message.ConsumeExtended, At: p.name(q.at), To: p.client() + "/" + rand.Text(), Life: p.life,
 		Priority: o.Priority, Selector: o.Selector.String(),
-		Pull: &message.Pull{Exclusive: o.Exclusive, NoBackoff: o.NoBackoff},
+		Pull: &message.Pull{Exclusive: o.Exclusive, NoBackoff: o.NoBackoff, GroupLimit: o.GroupLimit},
 	}
 	if c.endpoint, err = p.runtime.Register(c.request.To, c.receive); err != nil {
 		err = fmt.Errorf("%w: %v", broker.ErrAway, err)

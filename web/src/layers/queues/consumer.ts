@@ -67,6 +67,7 @@ export class QueueConsumer {
         life: port.self().run,
         durable,
         credit,
+        concurrency: this.#concurrency > 1 ? Math.min(this.#concurrency, maxCredit) : undefined,
         priority,
         selector,
       }),

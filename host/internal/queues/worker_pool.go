@@ -1,0 +1,69 @@
+package queues
+
+import "sync"
+
+// A job is a delivery that is ready for its handler.
+type job struct {
+	group string
+	run   func()
+}
+
+// A workerPool runs jobs side by side, but one group's in order. The node's credit bounds how many it holds.
+type workerPool struct {
+	mu     sync.Mutex
+	idle   int              // how many more workers may start
+	ready  []job            // at most one of each group
+	behind map[string][]job // by each group that is ready or running: its later jobs
+}
+
+func newWorkerPool(concurrency int) *workerPool {
+	return &workerPool{idle: concurrency, behind: map[string][]job{}}
+}
+
+// add does not block.
+func (p *workerPool) add(j job) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if later, busy := p.behind[j.group]; busy {
+		p.behind[j.group] = append(later, j)
+		return
+	}
+	if j.group != "" {
+		p.behind[j.group] = nil
+	}
+	if p.idle == 0 {
+		p.ready = append(p.ready, j)
+		return
+	}
+	p.idle--
+	go p.work(j)
+}
+
+func (p *workerPool) work(j job) {
+	for more := true; more; j, more = p.next(j.group) {
+		j.run()
+	}
+}
+
+// next returns a worker's next job. The group that it has finished joins the end, so groups take turns.
+func (p *workerPool) next(finished string) (j job, found bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if later := p.behind[finished]; len(later) > 0 {
+		j, p.behind[finished] = shift(later)
+		p.ready = append(p.ready, j)
+	} else {
+		delete(p.behind, finished)
+	}
+	if len(p.ready) == 0 {
+		p.idle++
+		return job{}, false
+	}
+	j, p.ready = shift(p.ready)
+	return j, true
+}
+
+func shift(jobs []job) (first job, rest []job) {
+	first, jobs[0] = jobs[0], job{}
+	return first, jobs[1:]
+}

@@ -1,0 +1,59 @@
+package native
+
+import "github.com/hyroute/hyroute/node/broker"
+
+// A workload describes the deliveries that a consumer's client has been sent and has not settled. A client that runs
+// several handlers still runs one group's messages one at a time, so not all of them can keep a handler busy.
+type workload struct {
+	concurrency int // of the client's handlers; 0 or 1 if it takes messages in the queue's order
+
+	runnable int // ungrouped messages, and one for each group
+	bytes    int // of the bodies, without the groups of several messages: the broker limits those
+	groups   map[string]groupLoad
+}
+
+type groupLoad struct{ messages, bytes int }
+
+// countedBytes is the group's part of workload.bytes.
+func (g groupLoad) countedBytes() int {
+	if g.messages > 1 {
+		return 0
+	}
+	return g.bytes
+}
+
+func (w *workload) concurrent() bool { return w.concurrency > 1 }
+
+// hasIdleHandler reports whether a message of another group would run at once.
+func (w *workload) hasIdleHandler() bool { return w.concurrent() && w.runnable < w.concurrency }
+
+// count adds (1) or removes (-1) a message.
+func (w *workload) count(m *broker.Message, sign int) {
+	if m.Group == "" || !w.concurrent() {
+		w.runnable += sign
+		w.bytes += sign * len(m.Body)
+		return
+	}
+	before := w.groups[m.Group]
+	after := groupLoad{before.messages + sign, before.bytes + sign*len(m.Body)}
+	w.runnable += min(after.messages, 1) - min(before.messages, 1)
+	w.bytes += after.countedBytes() - before.countedBytes()
+	if w.groups == nil {
+		w.groups = map[string]groupLoad{}
+	}
+	if after.messages == 0 {
+		delete(w.groups, m.Group)
+	} else {
+		w.groups[m.Group] = after
+	}
+}
+
+// room returns how many more deliveries a consumer may get that has a window, and pending of them unsettled. While a
+// handler is idle each group counts once, so that slow ones cannot use the window up.
+func (w *workload) room(window, pending int) int {
+	if !w.hasIdleHandler() {
+		return window - pending
+	}
+	// The second bound is for the queue of a peer that is too old to limit each group.
+	return min(window-w.runnable, window*w.concurrency-pending)
+}
