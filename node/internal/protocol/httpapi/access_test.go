@@ -52,12 +52,11 @@ func TestOnlyGuessesAreThrottled(t *testing.T) {
 		return must(auth.Token{User: "x", Expires: time.Now().Add(life), Audience: audience}.Sign([]byte(key)))
 	}
 	for _, forgedGets := range []int{401, 429} {
-		for _, token := range []string{
-			"", token("revoked"), sign(-time.Hour, "", secret), sign(-time.Hour, "", secret+"!"), sign(time.Hour, "a", secret),
-		} {
+		for _, token := range []string{"", token("revoked"), sign(-time.Hour, "", secret), sign(time.Hour, "a", secret)} {
 			s.with(token).call("POST topics/a", "").is(401)
 		}
 		s.with(sign(time.Hour, "", secret+"!")).call("POST topics/a", "").is(forgedGets)
+		s.with(sign(-time.Hour, "", secret+"!")).call("POST topics/a", "").is(429)
 	}
 }
 
