@@ -86,6 +86,14 @@ func TestTextArrivesAsUTF8(t *testing.T) {
 	const converted = "text/plain; charset=utf-8"
 	for _, c := range []struct{ contentType, body, want, wantType string }{
 		{"text/plain; charset=ISO-8859-1", "K\xf6ln", "Köln", converted},
+		{"text/plain; charset=ISO-8859-1", "Grüße aus Köln", "Grüße aus Köln", converted},
+		{"text/plain; charset=ISO-8859-1", "Gr\xfc\xdfe, \xc3\xa4", "Grüße, Ã¤", converted},
+		{"text/plain; charset=ISO-8859-1", "hi", "hi", "text/plain; charset=ISO-8859-1"},
+		{"text/html; charset=windows-1252", "日本 Á", "日本 Á", "text/html; charset=utf-8"},
+		{"text/plain; charset=cp1252", "€", "€", converted},
+		{"text/plain; charset=iso-8859-15", "€", "€", converted},
+		{"text/plain; charset=gbk", "\xd0\xbb\xd0\xbb", "谢谢", converted}, // valid UTF-8 too
+		{form + "; charset=ISO-8859-1", "Köln", "Köln", ""},
 		{`text/csv;Charset="cp1252"; header=absent`, "\x80", "€", "text/csv; charset=utf-8; header=absent"},
 		{"text/plain; charset=Shift_JIS", "\x93\xfa\x96\x7b", "日本", converted},
 		{"text/plain; charset=gb2312", "\xd6\xd0", "中", converted},

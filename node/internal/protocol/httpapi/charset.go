@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/ianaindex"
 	"golang.org/x/text/encoding/unicode"
@@ -34,6 +36,10 @@ func toUTF8(contentType string, body []byte) (string, []byte, error) {
 	} else if charset == nil {
 		return contentType, body, nil
 	}
+	relabelled := strings.Replace(contentType, declared[0], "; charset=utf-8", 1)
+	if isMislabelledUTF8(charset, body) {
+		return relabelled, body, nil
+	}
 	text, err := charset.NewDecoder().Bytes(body)
 	valid := err == nil
 	if bytes.Contains(text, []byte("\uFFFD")) { // decoders put it in place of invalid bytes
@@ -45,7 +51,20 @@ func toUTF8(contentType string, body []byte) (string, []byte, error) {
 	} else if bytes.Equal(text, body) {
 		return contentType, body, nil
 	}
-	return strings.Replace(contentType, declared[0], "; charset=utf-8", 1), withoutBOM(text), nil
+	return relabelled, withoutBOM(text), nil
+}
+
+// latinCharsets are what libraries declare by default, whatever the body is. Their texts are almost never valid UTF-8,
+// which needs each accented letter to be followed by a symbol. Short words in other scripts often are.
+var latinCharsets = []encoding.Encoding{
+	charmap.ISO8859_1, charmap.ISO8859_2, charmap.ISO8859_3, charmap.ISO8859_4, charmap.ISO8859_9, charmap.ISO8859_10,
+	charmap.ISO8859_13, charmap.ISO8859_14, charmap.ISO8859_15, charmap.ISO8859_16,
+	charmap.Windows1250, charmap.Windows1252, charmap.Windows1254, charmap.Windows1257,
+}
+
+// isMislabelledUTF8 reports whether a body that declares a Latin charset is UTF-8, and more than ASCII.
+func isMislabelledUTF8(charset encoding.Encoding, body []byte) bool {
+	return slices.Contains(latinCharsets, charset) && utf8.Valid(body) && utf8.RuneCount(body) < len(body)
 }
 
 // findCharset returns nil if the body is to be read as UTF-8.
