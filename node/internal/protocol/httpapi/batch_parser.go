@@ -111,11 +111,22 @@ func (p *batchParser) message(int) string {
 	}
 	var m batchMessage
 	p.seen = p.seen[:0]
-	problem := p.object(func(key []byte) string { return p.member(&m, key) })
+	nullValue := false
+	problem := p.object(func(key []byte) string {
+		if p.Peek() != 'n' || !isMember(string(key)) {
+			return p.member(&m, key)
+		}
+		nullValue = nullValue || string(key) == valueMembers[message.JSON]
+		_, problem := p.literal() // serializers write null for the members that are not in use
+		return problem
+	})
+	if nullValue && m.value == nil {
+		m.form, m.value = message.JSON, []byte("null")
+	}
 	switch {
 	case problem != "":
 	case m.target == nil:
-		problem = "it needs one of topic, queue, address, user, room and log"
+		problem = "it needs one of topic, queue, address, user, room and log that is not null"
 	case m.value == nil:
 		problem = "it needs one of value, text, bytes and cbor"
 	case m.options != nil && !m.target.options:
@@ -125,6 +136,17 @@ func (p *batchParser) message(int) string {
 		return ""
 	}
 	return fmt.Sprintf("messages[%d]: %s", len(p.messages), problem)
+}
+
+// optionMembers are the options of a message to a queue or topic.
+var optionMembers = []string{
+	"headers", "contentType", "retain", "ttl", "delay", "priority",
+	"group", "lastValue", "replyTo", "correlationId", "messageId", "type",
+}
+
+func isMember(name string) bool {
+	return slices.Contains(optionMembers, name) || slices.Contains(valueMembers[:], name) ||
+		slices.ContainsFunc(targets, func(t target) bool { return t.member == name })
 }
 
 func (p *batchParser) member(m *batchMessage, key []byte) (problem string) {
@@ -154,6 +176,9 @@ func (p *batchParser) member(m *batchMessage, key []byte) (problem string) {
 }
 
 func (p *batchParser) option(m *batchMessage, name string) (problem string) {
+	if !slices.Contains(optionMembers, name) {
+		return fmt.Sprintf("unknown member %.40q", name)
+	}
 	if slices.Contains(p.seen, name) {
 		return name + " is given more than once"
 	}
@@ -188,10 +213,8 @@ func (p *batchParser) option(m *batchMessage, name string) (problem string) {
 		if n, err := strconv.ParseFloat(string(text), 64); err == nil { // some languages write 1000.0
 			text = strconv.AppendFloat(nil, n, 'f', -1, 64)
 		}
-	case "group", "lastValue", "replyTo", "correlationId", "messageId", "type":
-		text, problem = p.text()
 	default:
-		return fmt.Sprintf("unknown member %.40q", name)
+		text, problem = p.text()
 	}
 	if err := m.options.setOption(name, string(text)); problem == "" && err != nil {
 		problem = fmt.Sprintf("%s %v, got %.40s", name, err, text)

@@ -76,6 +76,28 @@ func TestEachMessageOfABatchHasItsResultAndArrivesInOrder(t *testing.T) {
 	equal(t, fmt.Sprint(got), fmt.Sprint(want))
 }
 
+func TestAMixedBatchKeepsTheOrderOfAllTopicsAndOfEachUser(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{DataDir: t.TempDir(), Settings: withLogins()})
+	const count = 60
+	published, sent := make(chan string, count), make(chan string, count)
+	must(s.device(host.Options{Name: "ann"}, sent).Topic("news.*").Subscribe(s.context(), func(m *host.Delivered) error {
+		published <- m.Text()
+		return nil
+	}))
+	var messages []string
+	for i := range count {
+		for _, to := range []string{fmt.Sprintf(`"topic": "news.%d"`, i%7), `"room": "a"`, `"user": "ann"`, `"log": "a"`} {
+			messages = append(messages, fmt.Sprintf(`{%s, "text": "%d"}`, to, i))
+		}
+	}
+	equal(t, strings.Count(s.admin().call("POST batch"+patient, batchOf(messages...)).body, `"status":200`), 4*count)
+	for i := range count {
+		equal(t, <-published, fmt.Sprint(i))
+		equal(t, <-sent, fmt.Sprint("admin: ", i))
+	}
+}
+
 func TestABatchWaitsForTheDiskOnlyOnceAllItsMessagesHaveBegun(t *testing.T) {
 	t.Parallel()
 	s := start(t, server.Config{DataDir: t.TempDir()})
@@ -117,6 +139,21 @@ func TestAMessageOfABatchIsThatOfASingleCall(t *testing.T) {
 	}
 }
 
+func TestNullMembersOfABatchCountAsAbsent(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{})
+	const unused = `"topic": null, "address": null, "user": null, "room": null, "bytes": null, "cbor": null, ` +
+		`"ttl": null, "delay": null, "priority": null, "group": null, "lastValue": null, "retain": null, "replyTo": null, ` +
+		`"correlationId": null, "messageId": null, "type": null, "headers": null, "contentType": null`
+	r := s.call("POST batch", batchOf(
+		`{`+unused+`, "log": null, "queue": "a", "value": null, "text": "first"}`,
+		`{"queue": "a", "text": "second", "value": null, "log": null, `+unused+`}`,
+		`{"queue": "a", "text": null, "value": null}`,
+		`{"queue": null, "log": "a", "value": 1, `+unused+`}`))
+	equal(t, fmt.Sprint(decode[batchResults](r)), "{[{200} {200} {200} {200}]}")
+	equal(t, fmt.Sprint(s.waiting("a")), "[first second null]")
+}
+
 func TestAMalformedBatchSendsNothing(t *testing.T) {
 	t.Parallel()
 	s := start(t, server.Config{Settings: &destinations.Config{Limits: destinations.Limits{MessageSize: 1024}}})
@@ -127,6 +164,10 @@ func TestAMalformedBatchSendsNothing(t *testing.T) {
 		`{"value": 1}`:   "needs one of topic",
 		`{"queue": "a", "topic": "a", "value": 1}`:            "more than one destination",
 		`{"queue": "a", "text": "", "value": 1}`:              "more than one value",
+		`{"queue": null, "value": 1}`:                         "that is not null",
+		`{"queue": "a", "text": null}`:                        "needs one of value",
+		`{"queue": "a", "value": 1, "tll": null}`:             "tll",
+		`{"queue": "a", "value": 1, "ttl": nil}`:              "messages[1]",
 		`{"queue": 1, "value": 1}`:                            "expected a string",
 		`{"queue": "a", "value": 1, "tll": 1}`:                "tll",
 		`{"queue": "a", "value": 1, "ttl": "1"}`:              "ttl must be an integer",
