@@ -87,9 +87,7 @@ func (g *claimGrant) rightsOf(a attributes) (rights []destinations.Right, err er
 			return nil, err
 		}
 		for _, pattern := range patterns {
-			// A value must not lead to the node's own $ names, nor to a queue of another address.
-			if address.Hidden(pattern) == address.Hidden(r.pattern.text) &&
-				strings.Count(pattern, "::") == strings.Count(r.pattern.text, "::") {
+			if address.Hidden(pattern) == address.Hidden(r.pattern.text) { // a value must not lead to the node's $ names
 				r.right.Pattern = g.escapeWildcards(pattern, r.pattern)
 				rights = append(rights, r.right)
 			}

@@ -31,7 +31,7 @@ users:
 		`"org":{"x":{"id":"y"}}`:       "rooms.x.# in.a",
 		`"org":"#"`:                    `rooms.\#.# in.a`,
 		`"org":"x.com"`:                `rooms.x\.com.# in.a`,
-		`"org":"x::y"`:                 "in.a",
+		`"org":"x::y"`:                 "rooms.x::y.# in.a",
 		`"sub":"shop"`:                 "own in.shop",
 		`"sub":"shop","rights":[]`:     "in.shop",
 		`"rights":[{"pattern":"own"}]`: "own in.a",
@@ -89,7 +89,7 @@ func TestAValueIsLiteralInAPattern(t *testing.T) {
 					return slices.ContainsFunc(patternsOf(l), func(p string) bool { return s.Match(p, name) })
 				}
 				own := reach(value)
-				if want := own[0] != '$' && !strings.Contains(own, "::"); matches(own) != want {
+				if want := own[0] != '$'; matches(own) != want {
 					t.Fatalf("%q in %v gives %q; matching %q should be %v", value, words, patternsOf(l), own, want)
 				}
 				raw := strings.ReplaceAll(strings.Join(words, separator), "{org}", value)
