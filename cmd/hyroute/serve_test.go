@@ -62,7 +62,7 @@ func TestTokenLogsInUnderTheShippedConfiguration(t *testing.T) {
 		t.Errorf("%+v", u)
 	}
 	code, _, log = once("", "token", "--config", file, "--user", "alice", "--room", "a/b")
-	if code != exitUsage || !strings.Contains(log, "in the room's name") {
+	if code != exitUsage || !strings.Contains(log, `write a\/b`) {
 		t.Errorf("--room a/b: %d %q", code, log)
 	}
 }

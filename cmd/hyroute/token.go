@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -40,7 +41,7 @@ func tokenCommand() *cobra.Command {
 			"  hyroute token --key private.pem --user shop --send 'orders.#' --consume 'orders.#' --ttl 24h",
 		Args: exactly(0, 0, "no arguments; name the user with --user"),
 		RunE: func(c *cobra.Command, _ []string) error {
-			token, err := o.sign()
+			token, err := o.sign(c.ErrOrStderr())
 			if err == nil {
 				_, err = fmt.Fprintln(c.OutOrStdout(), token)
 			}
@@ -68,7 +69,7 @@ func tokenCommand() *cobra.Command {
 	return c
 }
 
-func (o *tokenOptions) sign() (string, error) {
+func (o *tokenOptions) sign(warnings io.Writer) (string, error) {
 	if o.User == "" {
 		return "", usageError{errors.New("--user is required\nSee: hyroute token --help")}
 	}
@@ -104,10 +105,19 @@ func (o *tokenOptions) sign() (string, error) {
 	); err != nil {
 		return "", usageError{err}
 	}
-	if err := (&destinations.User{Name: o.User, Rights: o.Rights}).NormalizeRights(syntax); err != nil {
+	if err := o.checkRights(o.Rights, syntax); err != nil {
 		return "", usageError{err}
 	}
+	for _, right := range o.Rights {
+		if warning := destinations.UserPatternWarning(right.Pattern, syntax); warning != "" {
+			fmt.Fprintln(warnings, "hyroute: warning:", warning)
+		}
+	}
 	return o.Sign(key)
+}
+
+func (o *tokenOptions) checkRights(rights []destinations.Right, syntax address.Syntax) error {
+	return (&destinations.User{Name: o.User, Rights: rights}).NormalizeRights(syntax)
 }
 
 func parseClaims(flags []string) (map[string]any, error) {
@@ -136,12 +146,14 @@ func (o *tokenOptions) grant(patterns []string, right destinations.Right) {
 func (o *tokenOptions) grantRooms(flag string, rooms []string, syntax address.Syntax, right destinations.Right) error {
 	right.Type = "multicast"
 	for _, room := range rooms {
-		if err := roomwire.CheckName(room); err != nil {
+		unescaped := strings.ReplaceAll(room, `\`, "") // escapes do not count towards the length of a room's name
+		if err := roomwire.CheckName(cmp.Or(unescaped, room)); err != nil {
 			return fmt.Errorf("%s %q: %w", flag, room, err)
 		}
-		if strings.Contains(room, "/") && syntax.Separator != '/' {
-			const text = `%s %q: permissions cannot name a room with "/"; use %q here and in the room's name`
-			return fmt.Errorf(text, flag, room, string(syntax.Separator))
+		if strings.Contains(room, "/") { // the advice must spell the flag's value, and not the topic
+			if err := o.checkRights([]destinations.Right{{Pattern: room}}, syntax); err != nil {
+				return fmt.Errorf("%s %q: %w", flag, room, err)
+			}
 		}
 		o.grant([]string{roomwire.Topic(syntax, room)}, right)
 	}

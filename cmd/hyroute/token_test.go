@@ -15,6 +15,8 @@ func TestTokenFlags(t *testing.T) {
 		"--observe-room a.*": `{"pattern":"rooms.a.*","type":"multicast","observe":true}`,
 		"--manage-room a":    `{"pattern":"rooms.a","type":"multicast","manage":true}`,
 		"--manage-room a/b":  `--manage-room "a/b"`,
+		`--room a\/b`:        `{"pattern":"rooms.a\\/b",`,
+		"--room a/b":         `write a\/b`,
 		"--claim org":        "expected name=value",
 		"--claim exp=1":      "sets exp itself",
 		"--name bob":         "switches them off",

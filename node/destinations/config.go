@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -147,7 +148,7 @@ func ReadConfig(r io.Reader) (c Config, err error) {
 func (c *Config) Line(path string) int { return c.file.Lines[path] }
 
 // Warnings lists what ReadConfig accepted but may be a mistake, such as a blank limit.
-func (c *Config) Warnings() []string { return c.file.Warnings }
+func (c *Config) Warnings() []string { return slices.Concat(c.file.Warnings, c.patternWarnings()) }
 
 // locate adds the line of the value at a path, such as users[0], to a *ConfigError.
 func (c *Config) locate(err error, path string, args ...any) error {

@@ -1,46 +1,97 @@
 package destinations
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
+var errSlash = errors.New(`write a slash within a word as \/`)
+
 // readPattern returns the canonical form of a configured pattern. It refuses patterns in another syntax, which would
 // match nothing and so leave a restriction without effect. A backslash marks such a character as literal.
 func readPattern(pattern string, s address.Syntax) (string, error) {
-	invalid := func(why string, args ...any) (string, error) {
-		return "", wrong("CONFIG_MATCH_INVALID", pattern, why, args...)
+	canonical, err := readWords(pattern, s)
+	if errors.Is(err, errSlash) {
+		err = adviseOnSlashes(pattern, s)
 	}
-	separator, one, many := string(s.Separator), string(s.One), string(s.Any)
-	switch {
-	case strings.Contains(pattern, "://") || strings.HasPrefix(pattern, "/"):
-		return invalid("a pattern is a bare name, without queue:// or /queue/")
-	case strings.Contains(pattern, "/") && s.Separator != '/':
-		return invalid("patterns separate words with %q, for MQTT too; write %s",
-			separator, strings.NewReplacer("/", separator, "+", one).Replace(pattern))
-	case strings.TrimSpace(pattern) != pattern:
-		return invalid("the pattern starts or ends with white space")
+	if err != nil {
+		return "", wrong("CONFIG_MATCH_INVALID", pattern, "%v", err)
+	}
+	return canonical, nil
+}
+
+func readWords(pattern string, s address.Syntax) (_ string, err error) {
+	if hasQualifier(pattern) {
+		return "", errSlash
 	}
 	words := s.Split(pattern)
+	last := words[len(words)-1]
+	endsInSpace := strings.TrimRightFunc(last, unicode.IsSpace) != last && !endsInEscapedSpace(last)
+	if strings.TrimLeftFunc(pattern, unicode.IsSpace) != pattern || endsInSpace {
+		return "", errors.New("the pattern starts or ends with white space; put a backslash before it if it is meant")
+	}
 	for i, word := range words {
-		switch word {
-		case one, many, `\` + one, `\` + many:
-		case "+", ">", "*", "#":
-			return invalid(`%s is not a wildcard here; write %s for one word, %s for any number, or \%[1]s for the character`,
-				word, one, many)
-		case `\+`, `\>`, `\*`, `\#`:
-			words[i] = word[1:]
-		default:
-			if strings.ContainsAny(strings.NewReplacer(`\`+one, "", `\`+many, "").Replace(word), one+many) {
-				return invalid("a wildcard must be a whole word, as in orders%s%s; put a backslash before a literal one",
-					separator, many)
-			}
-			words[i] = strings.NewReplacer(`\`+one, one, `\`+many, many).Replace(word)
+		if words[i], err = readWord(word, s); err != nil {
+			return "", err
 		}
 	}
-	return strings.Join(words, separator), nil
+	return strings.Join(words, string(s.Separator)), nil
+}
+
+// readWord returns a word of a pattern as it stands in a name.
+func readWord(word string, s address.Syntax) (string, error) {
+	switch unescaped := strings.TrimPrefix(word, `\`); {
+	case isWildcard(unescaped, s), unescaped == string(s.Separator):
+		return word, nil
+	case slices.Contains(foreignWildcards, word):
+		const format = `%s is not a wildcard here; write %c for one word, %c for any number, or \%[1]s for the character`
+		return "", fmt.Errorf(format, word, s.One, s.Any)
+	case slices.Contains(foreignWildcards, unescaped):
+		return unescaped, nil
+	}
+	plain, bare := unescapeReserved(unescapeEdges(word), s)
+	switch {
+	case strings.Contains(bare, "/"):
+		return "", errSlash
+	case bare != "":
+		const format = "a wildcard must be a whole word, as in orders%c%c; put a backslash before a literal one"
+		return "", fmt.Errorf(format, s.Separator, s.Any)
+	}
+	return plain, nil
+}
+
+// hasQualifier reports whether a pattern looks like queue:///orders or /queue/orders.
+func hasQualifier(pattern string) bool {
+	return strings.Contains(pattern, "://") || strings.HasPrefix(pattern, "/")
+}
+
+// adviseOnSlashes offers the valid patterns that one with a bare slash may have meant.
+func adviseOnSlashes(pattern string, s address.Syntax) error {
+	separator := string(s.Separator)
+	literal := strings.NewReplacer(`\\`, `\\`, `\/`, `\/`, "/", `\/`).Replace(pattern)
+	split := strings.NewReplacer(`\/`, `\/`, "/", separator, "+", string(s.One)).Replace(pattern)
+	_, literalErr := readWords(literal, s)
+	_, splitErr := readWords(split, s)
+
+	var advice []string
+	switch first := s.Split(pattern)[0]; {
+	case first == usersWord, first == "rooms" && literalErr == nil: // a slash there is part of an ID or a room's name
+	case hasQualifier(pattern):
+		advice = append(advice, "a pattern is a bare name, without queue:// or /queue/")
+	case splitErr == nil:
+		advice = append(advice, fmt.Sprintf("patterns separate words with %q, for MQTT too; write %s", separator, split))
+	}
+	if literalErr == nil {
+		advice = append(advice, "for a slash within a word, write "+literal)
+	} else {
+		advice = append(advice, errSlash.Error())
+	}
+	return errors.New(strings.Join(advice, "; "))
 }
 
 // readTailWildcard turns ActiveMQ's news.> into news.#. Read literally, it would be a subscription that stays silent.

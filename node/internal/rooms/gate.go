@@ -88,6 +88,11 @@ func (g *gate) topic(room string) address.Destination {
 	return address.Destination{Routing: address.Multicast, Name: roomwire.Topic(g.resolver.Syntax(), room)}
 }
 
+// pattern spells a topic as a right must.
+func (g *gate) pattern(topic address.Destination) string {
+	return destinations.PatternOf(topic.Name, g.resolver.Syntax())
+}
+
 // admit returns an error unless the member may be in its room.
 func (g *gate) admit(m *member) (admission, error) {
 	login, err := g.auth.Runtime(m.runtime)
@@ -115,7 +120,8 @@ func (g *gate) access(login *auth.Login, room string) (writes bool, err error) {
 	user, topic := login.User(), g.topic(room)
 	writes = g.permits(user, destinations.Send, topic) && g.permits(user, destinations.Consume, topic)
 	if !writes && !g.permits(user, destinations.Observe, topic) {
-		err = forbidden("user %q needs the permissions send and consume, or observe, on the topic %s", user.ID(), topic.Name)
+		err = forbidden("user %q needs the permissions send and consume, or observe, on the topic %s",
+			user.ID(), g.pattern(topic))
 	}
 	return writes, err
 }
@@ -146,7 +152,7 @@ func (g *gate) allow(m *member, messages, bytes int) (admission, error) {
 // mayRemove returns an error unless the login may remove members from the room.
 func (g *gate) mayRemove(login *auth.Login, room string) error {
 	if user, topic := login.User(), g.topic(room); !g.permits(user, destinations.Manage, topic) {
-		return forbidden("user %q needs the permission manage on the topic %s", user.ID(), topic.Name)
+		return forbidden("user %q needs the permission manage on the topic %s", user.ID(), g.pattern(topic))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // userPath follows a runtime's URL in the address at which it takes the messages to its user. A client that does not
@@ -36,10 +37,22 @@ func (s *Service) authorizeUser(c *call, use destinations.Use) *response {
 		return failure(400, "bad-address", "bad-name", "%v", err)
 	}
 	if topic := resolver.UserTopic(c.name); resolver.Authorize(login.User(), use, topic) != nil {
-		const format = "user %q needs the permission %s on the topic %s"
-		return failure(403, "refused", "forbidden", format, login.User().ID(), use, topic.Name)
+		const format = "user %q needs the permission %s on the topic %s%s"
+		user, syntax := login.User(), resolver.Syntax()
+		pattern := destinations.PatternOf(topic.Name, syntax)
+		return failure(403, "refused", "forbidden", format, user.ID(), use, pattern, rightsHint(user, syntax))
 	}
 	return nil
+}
+
+// rightsHint points to a mistaken right for users. The node cannot warn of those in tokens when it starts.
+func rightsHint(user *destinations.User, s address.Syntax) string {
+	for _, right := range user.Rights {
+		if warning := destinations.UserPatternWarning(destinations.PatternOf(right.Pattern, s), s); warning != "" {
+			return " (" + warning + ")"
+		}
+	}
+	return ""
 }
 
 func (s *Service) listUsers(c *call) *response {

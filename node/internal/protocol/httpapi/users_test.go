@@ -2,8 +2,10 @@ package httpapi_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -70,6 +72,27 @@ func TestAMessageToAUserReachesEachClientThatListens(t *testing.T) {
 	equal(t, <-got, "admin: x")
 	equal(t, fmt.Sprint(s.admin().list("users", "user", "")), fmt.Sprint(ids))
 	equal(t, len(got), 0)
+}
+
+func TestARefusalNamesTheRightThatAllowsTheCall(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{Settings: withLogins()})
+	asked := regexp.MustCompile(`on the topic (\S+)`)
+	for _, id := range []string{"Zm9v/YmFy", `CORP\ann`, "https://idp.example/u#1", "a*b", "+"} {
+		for _, route := range []string{"POST users/%s/send", "POST logs/%s", "DELETE logs/%s"} {
+			call := func(id, pattern string) result {
+				right := destinations.Right{Pattern: pattern, Send: true, Consume: true, Manage: true}
+				return s.with(token("shop", right)).call(fmt.Sprintf(route, url.PathEscape(id)), "1")
+			}
+			var refusal struct{ Text string }
+			testbed.Check(t, json.Unmarshal([]byte(call(id, "other").is(403).body), &refusal))
+			pattern := asked.FindStringSubmatch(refusal.Text)[1]
+			call(id, pattern).is(200)
+			call("ann", pattern).is(403)
+		}
+	}
+	group := s.with(token("shop", destinations.Right{Pattern: "$users.acme.*", Send: true}))
+	group.call("POST users/acme.ann/send", "1").is(403, "$users.acme.* cannot match a group of users")
 }
 
 func TestAClientThatDoesNotAnswerIsUnconfirmed(t *testing.T) {
