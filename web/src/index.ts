@@ -18,6 +18,7 @@ export { StoredSession as _StoredSession } from "./stored-session.ts";
 export { clearStorage } from "./storage/clear.ts";
 export { receiveFile, type ReceivedFile } from "./api/receive-file.ts";
 export { fingerprint } from "./base/fingerprint.ts";
+export { escapeName, escapePattern, type NameSyntax } from "./base/escape.ts";
 export type { Endpoint } from "./api/endpoint.ts";
 export type { Runtime } from "./runtime.ts";
 export type { Explanation } from "./core/questions.ts";

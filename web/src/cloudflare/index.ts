@@ -12,6 +12,7 @@
  * @module
  */
 export { HyrouteError } from "../base/errors.ts";
+export { escapeName, escapePattern } from "../base/escape.ts";
 export { fingerprint } from "../base/fingerprint.ts";
 export type { Message } from "../base/message.ts";
 export type { Runtime } from "../runtime.ts";

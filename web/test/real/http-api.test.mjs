@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
+import { escapeName, escapePattern } from "hyroute";
 import { HyrouteProvider } from "hyroute/yjs";
 import * as Y from "yjs";
 import { root } from "../corpus.mjs";
@@ -53,6 +54,22 @@ function example(language, text) {
 function play(text, me, log) {
   return new AsyncFunction("me", "console", example("js", text))(me, { log });
 }
+
+test("a user with any ID reads its own inbox, by a grant or by a right, and no other", async (t) => {
+  const ids = ["CORP\\ann", "CORP\\\\ann", "Zm9v/YmFy", "auth0|1", "urn:a::b", "a.b", "*", "#", "a*b=", " a "];
+  for (const [i, id] of ids.entries()) {
+    const inbox = `inbox.${escapeName(id)}`;
+    await call("POST", `logs/${encodeURIComponent(inbox)}`, id);
+    for (const login of [await token(id), await token("clerk", "--observe-room", `inbox.${escapePattern(id)}`)]) {
+      const me = await open(t, node.url, { token: login });
+      const log = await (await me.join(inbox)).openLog();
+      const values = [];
+      for await (const item of log.read({ follow: false })) if (item.type === "entry") values.push(item.value);
+      assert.deepEqual(values, [id]);
+      await assert.rejects(me.join(`inbox.${escapeName(ids.at(i - 1))}`), { reason: "forbidden" });
+    }
+  }
+});
 
 test("a new device reads the inbox, and then follows it", async (t) => {
   const append = () => run("sh", ["-c", example("sh", "inbox")], { env: { ...process.env, HYROUTE_TOKEN: backend } });
