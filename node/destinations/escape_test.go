@@ -111,6 +111,19 @@ func TestTheAdviceOnSlashesNamesWhatWasMeant(t *testing.T) {
 	}
 }
 
+func TestAWebhooksPatternCanHaveASlashAsItsErrorAdvises(t *testing.T) {
+	r, err := New("localhost", Config{}, &broker.Memory{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.WebhookSource("topic:///t.a/b.#"); !strings.Contains(fmt.Sprint(err), "write t.a%2Fb.#") {
+		t.Errorf("a plain slash got %v", err)
+	}
+	if from, err := r.WebhookSource("topic:///t.a%2Fb.#"); from.Name != "t.a/b.#" {
+		t.Errorf("an encoded slash got %q and %v", from.Name, err)
+	}
+}
+
 func TestARightThatMatchesPartsOfAUsersIDGetsAWarning(t *testing.T) {
 	for pattern, warns := range map[string]bool{
 		"$users.{org}.*": true, "$users.{org}.#": true, "$users.ann@example.com": true, "$users": true,

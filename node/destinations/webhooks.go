@@ -42,9 +42,7 @@ func (r *Resolver) WebhookSource(text string) (address.Reading, error) {
 	case from.Pattern && from.Routing == address.Anycast:
 		err = errors.New("has a wildcard, which only topics can have")
 	case from.Routing == address.Multicast && strings.ContainsAny(from.Name, "*#+>"):
-		if _, err = readPattern(from.Name, x.syntax); err != nil {
-			err = fmt.Errorf("is not a valid pattern: %w", err)
-		}
+		err = checkSourcePattern(text, from.Name, x.syntax)
 	}
 	if err == nil && reserved(from.Name, x.syntax) && !x.publishes(from) {
 		err = fmt.Errorf("matches none of the events that events.publish turns on; %s", x.adviseOnEvents())
@@ -53,6 +51,17 @@ func (r *Resolver) WebhookSource(text string) (address.Reading, error) {
 		return address.Reading{}, fmt.Errorf("%.200q %w", text, err)
 	}
 	return address.Reading{Destination: from.Destination, Pattern: from.Pattern}, nil
+}
+
+// checkSourcePattern refuses the wildcards of other protocols. A source is a URI, so its literal slash is %2F.
+func checkSourcePattern(text, name string, s address.Syntax) error {
+	if strings.Contains(strings.ToUpper(text), "%2F") {
+		name = strings.ReplaceAll(name, "/", `\/`)
+	}
+	if _, err := readPattern(name, s); err != nil {
+		return errors.New("is not a valid pattern: " + strings.ReplaceAll(err.Error(), `\/`, "%2F"))
+	}
+	return nil
 }
 
 // publishes reports whether a reserved topic or pattern matches one that the configuration creates.
