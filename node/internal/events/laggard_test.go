@@ -27,7 +27,7 @@ const (
 	reads       habit = "reads"
 )
 
-var habits = []habit{away, away, noCredit, neverAcks, failsAlways, slow, reads}
+var habits = []habit{away, noCredit, neverAcks, neverAcks, failsAlways, slow, reads}
 
 // A receipt is a delivery, with the time at which the broker handed it out.
 type receipt struct {

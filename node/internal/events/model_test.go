@@ -206,6 +206,9 @@ func (r *run) disrupt() {
 func (r *run) wait(duration time.Duration) {
 	for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(tick) {
 		if r.owner == nil && !time.Now().Before(r.takeover) {
+			if r.laggard != nil && r.IntN(2) == 0 { // what it has read but not acknowledged then waits again
+				r.laggard.habit = away
+			}
 			r.owner = startOwner(r.t, r.settings, r.nodes[r.IntN(len(r.nodes))], r.users, r.disk, r.laggard)
 			r.changed = map[string]time.Time{}
 		}
