@@ -7,6 +7,7 @@ package auth
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -28,6 +29,7 @@ type Options struct {
 	ReservedNames  []string        // only Internal may register these
 	Observer       Observer        // may be nil
 	TrustedProxies []netip.Prefix  // exempt from limits.pendingLogins
+	PermitSecret   []byte          // encrypts permits if there is no auth.jwt.secret; nil: a random one
 }
 
 // An Authenticator admits clients and tracks their logins. Its methods are safe for concurrent use.
@@ -59,6 +61,9 @@ type Authenticator struct {
 func New(rules *Rules, o Options) *Authenticator {
 	if rules == nil {
 		rules = &Rules{limits: withDefaults(destinations.Limits{}), names: &names{public: []string{"*"}}}
+	}
+	if o.PermitSecret == nil {
+		o.PermitSecret = []byte(rand.Text())
 	}
 	a := &Authenticator{
 		options: o, observer: cmp.Or[Observer](o.Observer, noObserver{}),

@@ -3,6 +3,9 @@ package auth
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -31,6 +34,16 @@ type key struct {
 	id         string
 	algorithms []string
 	value      any
+}
+
+// fingerprint identifies the key across reloads and restarts.
+func (k key) fingerprint() string {
+	material, isSecret := k.value.([]byte)
+	if !isSecret {
+		material, _ = x509.MarshalPKIXPublicKey(k.value) // it takes every type that algorithmsOf does
+	}
+	digest := sha256.Sum256(material)
+	return base64.RawURLEncoding.EncodeToString(digest[:16])
 }
 
 // A keySet holds the keys that verify tokens.
@@ -119,17 +132,26 @@ func (s *keySet) addPEM(file string) error {
 	return nil
 }
 
-// signed reports whether one of the keys signed a token.
-func (s *keySet) signed(t signedToken) bool {
+// signer returns the fingerprint of the key that signed a token, or "" if none did. The token of a permit has no
+// signature, and comes with the fingerprint that was found earlier, as known.
+func (s *keySet) signer(t signedToken, known string) string {
 	all := s.fixed
 	if loaded := s.loaded.Load(); loaded != nil {
 		all = slices.Concat(all, *loaded)
 	}
 	id, algorithm := t.header.text("kid"), t.header.text("alg")
-	return slices.ContainsFunc(all, func(k key) bool {
-		return slices.Contains(k.algorithms, algorithm) && (id == "" || k.id == "" || k.id == id) &&
-			signingMethod(algorithm).Verify(t.signed, t.signature, k.value) == nil
-	})
+	for _, k := range all {
+		switch {
+		case !slices.Contains(k.algorithms, algorithm), id != "" && k.id != "" && k.id != id:
+		case known != "":
+			if k.fingerprint() == known {
+				return known
+			}
+		case signingMethod(algorithm).Verify(t.signed, t.signature, k.value) == nil:
+			return k.fingerprint()
+		}
+	}
+	return ""
 }
 
 // refresh reads the JWKS again. After an error the old keys stay.

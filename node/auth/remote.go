@@ -11,7 +11,8 @@ import (
 type RemoteLogin struct {
 	Remote   string             `json:"remote"`
 	User     *destinations.User `json:"user,omitzero"`
-	Token    string             `json:"token,omitzero"` // to check the login again after a reload
+	Token    string             `json:"token,omitzero"`  // to check the login again after a reload
+	Signer   string             `json:"signer,omitzero"` // of the token, for Login.Permit
 	Expires  time.Time          `json:"expires,omitzero"`
 	Revoked  bool               `json:"revoked,omitzero"`
 	Delegate bool               `json:"delegate,omitzero"` // see Login.Delegate
@@ -25,6 +26,7 @@ func (l *Login) Export() RemoteLogin {
 	defer l.auth.mu.Unlock()
 	g := l.grant.Load()
 	r := RemoteLogin{Remote: l.remote, Token: g.proof.token, Expires: g.expires, Revoked: l.ended == ErrRevoked}
+	r.Signer = g.signer
 	if r.Delegate = l.delegate; g.user != nil {
 		r.User = new(*g.user)
 		r.User.Passcode, r.User.Keys = "", nil
@@ -37,10 +39,6 @@ func (l *Login) Export() RemoteLogin {
 func (a *Authenticator) Import(url address.Address, r RemoteLogin) *Login {
 	l := &Login{auth: a, protocol: destinations.Native, remote: r.Remote, runtime: url, began: time.Now()}
 	l.connectedElsewhere = r.Connected && !r.Delegate && !r.Revoked
-	key := accountKey{user: r.User.ID()}
-	if r.User == nil {
-		key.source = sourceOf(r.Remote)
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if old := a.runtimes[url]; old != nil { // renewing a token must not reset a rate
@@ -48,11 +46,21 @@ func (a *Authenticator) Import(url address.Address, r RemoteLogin) *Login {
 		l.meter = old.meter
 		old.account.mu.Unlock()
 	}
-	a.logins[l], l.account = struct{}{}, a.account(key)
-	l.account.logins++
-	l.update(&grant{proof: proof{token: r.Token, runtime: url.ID()}, user: r.User, expires: r.Expires})
+	a.track(l, &grant{proof: proof{token: r.Token, runtime: url.ID()}, user: r.User, expires: r.Expires, signer: r.Signer})
 	if r.Revoked {
 		l.end(ErrRevoked)
 	}
 	return l
+}
+
+// track puts a login without a connection under review and expiry. mu is held.
+func (a *Authenticator) track(l *Login, g *grant) {
+	key := accountKey{user: g.user.ID()}
+	if g.user == nil {
+		key.source = sourceOf(l.remote)
+	}
+	l.account = a.account(key)
+	l.account.logins++
+	a.logins[l] = struct{}{}
+	l.update(g)
 }

@@ -135,6 +135,7 @@ func (r *Rules) restricted() bool { return len(r.users) > 0 || r.auth.Restricted
 // A proof is what a client presented. It is kept so that new rules can be applied to a live login.
 type proof struct {
 	token      string
+	signer     string // from a permit, whose token has no signature: the fingerprint of the key that signed it
 	runtime    string // the id of a runtime, which the node has checked against its key
 	object     string // the name under which the node dialled a worker's object
 	user, hash string // a configured user, and the hash that its passcode matched
@@ -147,7 +148,9 @@ type grant struct {
 	expires time.Time          // zero: never
 	names   []string           // that auth.grants adds to the user's
 	ignored error              // why a claim of the token was not read
+	signer  string             // the fingerprint of the key that signed the token
 	profile atomic.Pointer[profile]
+	permit  atomic.Pointer[string] // see Login.Permit
 }
 
 func (r *Rules) evaluate(p proof) (*grant, error) {
@@ -185,7 +188,7 @@ func (r *Rules) evaluateToken(g *grant) error {
 	if r.verifier == nil {
 		return invalidToken("this node is not configured for tokens (auth.jwt)")
 	}
-	t, err := r.verifier.verify(g.proof.token)
+	t, err := r.verifier.verify(g.proof)
 	if err != nil {
 		return err
 	}
@@ -204,6 +207,7 @@ func (r *Rules) applyClaims(g *grant, t *verifiedToken) error {
 	}
 	g.user = &destinations.User{Name: t.User, Names: t.Names, Rights: t.Rights, FromToken: true}
 	g.expires, g.ignored = t.Expires, t.ignored
+	g.signer = t.signer
 	if err := g.user.NormalizeRights(r.syntax); err != nil {
 		return invalidToken("rights: " + err.Error())
 	}

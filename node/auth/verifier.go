@@ -77,10 +77,13 @@ type verifiedToken struct {
 	Token
 	issued  *jwt.NumericDate // nil: unknown
 	claims  object
-	ignored error // why a claim named rights or names was taken for another application's
+	signer  string // the fingerprint of the key
+	ignored error  // why a claim named rights or names was taken for another application's
 }
 
-func (v *verifier) verify(text string) (*verifiedToken, error) {
+// verify checks the token of a proof.
+func (v *verifier) verify(p proof) (*verifiedToken, error) {
+	text := p.token
 	if len(text) > maxTokenBytes {
 		return nil, invalidToken(fmt.Sprintf("it is longer than %d bytes", maxTokenBytes))
 	}
@@ -95,7 +98,10 @@ func (v *verifier) verify(text string) (*verifiedToken, error) {
 		return nil, errAlgorithm
 	case v.config.Algorithm != "" && signingMethod(signed.header.text("alg")) != signingMethod(v.config.Algorithm):
 		return nil, unverified(invalidToken("the algorithm (alg) must be " + v.config.Algorithm))
-	case !v.keys.signed(signed):
+	}
+	signer := v.keys.signer(signed, p.signer)
+	switch {
+	case signer == "":
 		var expires *jwt.NumericDate
 		if json.Unmarshal(signed.claims["exp"], &expires) == nil && expires != nil && expires.Before(time.Now()) {
 			return nil, unverified(ErrExpired) // its key may have been retired since
@@ -104,7 +110,7 @@ func (v *verifier) verify(text string) (*verifiedToken, error) {
 	case signed.header.find("crit") != nil:
 		return nil, invalidToken("critical header extensions (crit) are not supported")
 	}
-	t := &verifiedToken{claims: signed.claims}
+	t := &verifiedToken{claims: signed.claims, signer: signer}
 	var expires, notBefore *jwt.NumericDate
 	var audiences jwt.ClaimStrings
 	_ = t.read("iat", &t.issued) // a faulty one counts as missing

@@ -161,7 +161,7 @@ func (s *Server) createServices(ctx context.Context, settings *settings) (err er
 	}
 	s.services.Auth = auth.New(settings.rules, auth.Options{
 		Internal: own, ReservedNames: []string{native.Name}, Observer: newObserver(s.registry, logger),
-		TrustedProxies: s.config.TrustedProxies, InternalRooms: s.services.rooms.runtime(),
+		TrustedProxies: s.config.TrustedProxies, InternalRooms: s.services.rooms.runtime(), PermitSecret: s.key.Seed(),
 	})
 	s.services.Auth.RefreshKeys(ctx)
 	return nil
