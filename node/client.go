@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/internal/refusal"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -78,6 +79,7 @@ func (c *client) serve() {
 		login.Disconnect()
 	}
 	c.node.routes.detach(c)
+	c.node.watches.release(c)
 	c.socket.end(err)
 	c.relay.release()
 	c.requests.wait()
@@ -124,9 +126,9 @@ func (c *client) user() string {
 func (c *client) encrypts() bool { return c.session.Load().route.ownPrekey() != "" }
 
 // closeDirect tells a client, which may be nil, to close its direct connection to a runtime.
-func (c *client) closeDirect(peer *route) {
+func (c *client) closeDirect(peer address.Address) {
 	if c != nil && c.sessions {
-		c.update(append(message.AppendString([]byte(`{"peer":`), peer.url.String()), `,"revoked":true`...))
+		c.update(append(message.AppendString([]byte(`{"peer":`), peer.String()), `,"revoked":true`...))
 	}
 }
 

@@ -142,6 +142,7 @@ func (d *directory) changed(by *mesh.Peer, url string) {
 		displaced = d.displace(r, a)
 		d.adopt(r, a)
 	}
+	n.watches.review(r)
 	n.routes.drop(r)
 	d.mu.Unlock()
 	if displaced != nil {

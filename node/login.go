@@ -38,6 +38,7 @@ func (t *routeTable) announceLogin(r *route) {
 	defer t.mu.Unlock()
 	t.node.directory.announce(r)
 	t.reviewDirect(r)
+	t.node.watches.review(r)
 }
 
 // loginEnded disconnects a runtime. After an expiry its session stays, to be re-opened with a new token.
@@ -52,6 +53,7 @@ func (t *routeTable) loginEnded(r *route, login *auth.Login, cause error) {
 		return
 	}
 	t.announceRevoked(r)
+	t.node.watches.review(r)
 	if c := r.client.Load(); c != nil {
 		c.socket.closeWith(closeLogin, cause.Error())
 	}
@@ -70,7 +72,19 @@ func (t *routeTable) loginEnded(r *route, login *auth.Login, cause error) {
 	}
 }
 
-// announceRevoked tells the peers of a runtime to close their direct connections to it. mu is held.
+// lastLogin returns the latest login of a runtime, or nil. It is in force if this node admitted it and still has the
+// session, or if the runtime is connected to another node. mu is held.
+func (t *routeTable) lastLogin(runtime address.Address) (login *auth.Login, inForce bool) {
+	r := t.byURL[runtime]
+	if r == nil || r.login == nil {
+		return nil, false
+	}
+	return r.login, r.session != nil || r.connected()
+}
+
+// announceRevoked tells the peers of a runtime to close their direct connections to it. Like reviewDirect, it reaches
+// only the peers that this node has seen: those that are still connecting, and clients up to 0.4.0, which do not use
+// peerWatches. mu is held.
 func (t *routeTable) announceRevoked(r *route) {
 	peers := map[*client]struct{}{}
 	for c := range r.named {
@@ -82,7 +96,7 @@ func (t *routeTable) announceRevoked(r *route) {
 		}
 	}
 	for c := range peers {
-		c.closeDirect(r)
+		c.closeDirect(r.url)
 	}
 }
 
@@ -94,8 +108,8 @@ func (t *routeTable) reviewDirect(r *route) {
 	}
 	for url := range r.signalled {
 		if peer := t.byURL[url]; peer != nil && peer.login != nil && !r.login.MayMessage(peer.login) {
-			r.client.Load().closeDirect(peer)
-			peer.client.Load().closeDirect(r)
+			r.client.Load().closeDirect(peer.url)
+			peer.client.Load().closeDirect(r.url)
 			delete(r.signalled, url)
 		}
 	}

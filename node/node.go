@@ -28,6 +28,7 @@ type Node struct {
 	sockets   *socketTable
 
 	routes      *routeTable
+	watches     *peerWatches
 	registry    *registry.Registry
 	allocations *allocationTable
 	wakeups     *wakeups
@@ -51,6 +52,7 @@ func New(c Config) (*Node, error) {
 		n.mesh, local = c.Cluster.Mesh(), c.Cluster.Local()
 	}
 	n.catalogue, n.sockets, n.routes = newCatalogue(&n.config), newSocketTable(n), newRouteTable(n)
+	n.watches = newPeerWatches(n)
 	n.allocations, n.wakeups = newAllocationTable(n.mesh), newWakeups(n)
 	n.registry = registry.New(registry.Config{
 		Domain: c.Domain, Engine: c.Engine, Local: local, Auth: c.Auth, Budget: c.Budget, Logger: c.Logger,
@@ -131,6 +133,7 @@ func (n *Node) ReviewNames() {
 	for url, login := range n.routes.reviewLogins() {
 		n.registry.Review(url, login)
 	}
+	n.watches.reviewAll()
 }
 
 // Prekey returns the signed prekey of a runtime at any node of the cluster, which is empty if it has none.

@@ -40,7 +40,7 @@ func (sc *sessionControl) handshake() {
 	c := sc.client
 	body := message.AppendString([]byte(`{"nonce":`), sc.nonce)
 	body = message.AppendString(append(body, `,"domain":`...), c.node.config.Domain)
-	body = append(body, `,"prekeys":true`...)
+	body = append(body, `,"prekeys":true,"permits":true`...)
 	if c.node.clustered() && !c.socket.inProcess() { // a client in this process has nowhere to move
 		body = strconv.AppendInt(append(body, `,"silence":`...), c.node.silence().Milliseconds(), 10)
 	}
@@ -61,12 +61,14 @@ func (sc *sessionControl) handle(e *message.Envelope) {
 		err = sc.refresh(e)
 	case message.Read, message.Create:
 		err = sc.prekeyRequest(e)
+	case message.Subscribe, message.Unsubscribe:
+		err = c.node.watches.request(c, e)
 	case message.Ping:
 		c.answer(e, okBody)
 	case message.Close:
 		err = sc.close(e)
 	default:
-		err = refusal.New(400, "type: expected open, re-open, update, read, create, ping or close")
+		err = refusal.New(400, "type: expected open, re-open, update, read, create, subscribe, unsubscribe, ping or close")
 	}
 	switch {
 	case err == nil:

@@ -134,6 +134,7 @@ func (t *routeTable) drop(r *route) {
 func (t *routeTable) endSession(r *route) {
 	r.session = nil
 	t.node.directory.announce(r)
+	t.node.watches.review(r)
 	t.drop(r)
 }
 
@@ -229,6 +230,7 @@ func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	t.bindLogin(r, o.login)
 	c.out.textFirst(response(&o.question, c.control.openedBody(r.url, token)), func() { r.client.Store(c) })
 	t.node.directory.attach(r, c)
+	t.node.watches.review(r)
 }
 
 // mayOpen decides an open. mu is held.
