@@ -79,7 +79,7 @@ func (r *Runtime) Stats(ctx context.Context) (Stats, error) {
 	}
 	for _, p := range peers {
 		if s, ok := p.stub.Stats(); ok { // it may wait for the connection, which the loop must not
-			stats.Peers = append(stats.Peers, PeerStats{p.peer, s})
+			stats.Peers = append(stats.Peers, PeerStats{p.peer.String(), s})
 		}
 	}
 	return stats, nil

@@ -6,11 +6,16 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// withoutUsers removes what the node of another domain says about logins. Its users are not this domain's.
-func withoutUsers(sink func(stubs.Event)) func(stubs.Event) {
+// withoutUsers removes what the node of another domain says about logins. Its users are not this domain's, and it
+// may revoke only the runtimes of its own domain.
+func withoutUsers(domain string, sink func(stubs.Event)) func(stubs.Event) {
 	return func(event stubs.Event) {
 		switch e := event.(type) {
-		case stubs.LoggedIn, stubs.Revoked:
+		case stubs.LoggedIn:
+		case stubs.Revoked:
+			if e.Peer.Domain() == domain {
+				sink(e)
+			}
 		case stubs.Frame:
 			e.User = ""
 			sink(e)
@@ -97,6 +102,8 @@ func (t *transports) handle(in stubInput) {
 		t.named(in.stub, e.ICEServers)
 	case stubs.Granted:
 		t.loop.tell(&engine.RelayGranted{Stub: in.stub, Rate: e.BulkRelay})
+	case stubs.Permitted:
+		t.permits.confirmed(t.nodes[in.stub].domain, e)
 	case stubs.Complained:
 		t.loop.problem(e.Text)
 	}
@@ -139,7 +146,7 @@ func (t *transports) senderOf(frame *engine.FrameReceived) string {
 	if n := t.nodes[frame.Stub]; n != nil {
 		return n.named[frame.Handle]
 	}
-	return t.peers[frame.Stub].peer
+	return t.peers[frame.Stub].peer.String()
 }
 
 // named takes the ICE servers that a node names. Servers that learn a runtime's addresses are for its own node to name.
@@ -158,6 +165,7 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		}
 		switch c.Status {
 		case stubs.Live:
+			t.permits.nodeConnected(n.domain)
 			t.loop.runtime.setLink(n.domain, linkState{open: c.Resumed})
 			if !c.Resumed && n.domain == t.loop.runtime.domain && t.loop.runtime.options.ICEServers == nil {
 				t.p2p.ExpectICEServers() // a node that was restarted takes the old TURN credentials no more
@@ -167,12 +175,18 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		}
 		if c.Status != stubs.Live {
 			t.loop.claims.lost(number)
+			t.permits.nodeLost(n.domain)
 		}
 		w.tell(NodeChanged{Domain: n.domain, Status: c.Status.String(), Resumed: c.Resumed, Reason: c.Reason, Err: c.Err})
 	} else {
 		p := t.peers[number]
-		e := PeerChanged{Peer: p.peer, Status: c.Status.String(), Reason: c.Reason, Err: c.Err}
-		if c.Status == stubs.Failed {
+		e := PeerChanged{Peer: p.peer.String(), Status: c.Status.String(), Reason: c.Reason, Err: c.Err}
+		switch c.Status {
+		case stubs.Live:
+			t.permits.opened(number, p.peer, p.stub.User())
+		case stubs.Disconnected:
+			t.permits.closed(number, p.peer)
+		case stubs.Failed:
 			p.failed, e.Failure = true, p.stub.Failure()
 		}
 		w.tell(e)

@@ -19,6 +19,7 @@ type transports struct {
 	nodes    map[uint64]*nodeStub
 	peers    map[uint64]*peerStub
 	p2p      *p2p.Endpoint
+	permits  *permits
 	trust    *trust
 	hasICE   bool          // a STUN or TURN server is set
 	first    *stubs.Socket // for the own domain's node stub
@@ -48,6 +49,7 @@ func (t *transports) open(own address.Address) error {
 		peers.ExpectICEServers()
 	}
 	t.p2p, t.trust, t.hasICE = peers, trust, len(o.ICEServers) > 0
+	t.permits = newPermits(r, peers.Revoke)
 	return nil
 }
 
@@ -57,6 +59,7 @@ func (t *transports) disconnect() {
 		t.closeStub(number)
 	}
 	clear(t.peers)
+	t.permits.clear()
 	t.draining.Go(t.p2p.Close)
 }
 
@@ -107,7 +110,7 @@ type nodeStub struct {
 // peerStub is the same of a peer stub.
 type peerStub struct {
 	stub   *p2p.Stub
-	peer   string
+	peer   address.Address
 	failed bool // watchers have been told so
 }
 
@@ -179,7 +182,7 @@ func (t *transports) meet(stub uint64, peer address.Address, attempt uint64, sta
 		p.stub.Repeat()
 		return
 	}
-	t.peers[stub] = &peerStub{stub: start(peer, attempt, t.sink(stub)), peer: peer.String()}
+	t.peers[stub] = &peerStub{stub: start(peer, attempt, t.sink(stub)), peer: peer}
 }
 
 // ask carries out the questions to a node.
@@ -234,7 +237,7 @@ func (t *transports) deployNode(e *engine.DeployNodeStub) {
 		first, t.first = t.first, nil
 		config.Token, config.TokenFunc = o.Token, o.TokenFunc
 	} else {
-		config.Sink = withoutUsers(config.Sink)
+		config.Sink = withoutUsers(e.Domain, config.Sink)
 	}
 	n := stubs.NewNode(config, first)
 	t.nodes[e.Stub] = &nodeStub{n, e.Domain, map[uint64]string{}}
@@ -254,10 +257,12 @@ func (t *transports) closeStub(number uint64) {
 			t.loop.runtime.setLink(n.domain, linkState{})
 		}
 		delete(t.nodes, number)
+		t.permits.nodeLost(n.domain)
 	}
 	s.Close()
 	if p := t.peers[number]; p != nil {
 		t.abandoned(p)
+		t.permits.closed(number, p.peer)
 		delete(t.peers, number)
 	}
 	t.draining.Go(func() { <-s.Done() })
@@ -269,7 +274,7 @@ func (t *transports) abandoned(p *peerStub) {
 	if failure == nil || p.failed {
 		return
 	}
-	e := PeerChanged{Peer: p.peer, Status: "failed", Reason: "timed-out", Err: errors.New(failure.Text), Failure: failure}
+	e := PeerChanged{Peer: p.peer.String(), Status: "failed", Reason: "timed-out", Err: errors.New(failure.Text), Failure: failure}
 	if failure.Cause == "refused" {
 		e.Reason = "refused"
 	}

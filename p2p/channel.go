@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -85,7 +84,7 @@ func (s *Stub) opened(channel *webrtc.DataChannel, raw detached) error {
 // read reports frames until the channel is over.
 func (s *Stub) read(raw detached) {
 	b := make([]byte, maxMessageSize)
-	user := *cmp.Or(s.user.Load(), new(string))
+	user := s.User()
 	for {
 		n, isString, err := raw.ReadDataChannel(b)
 		if errors.Is(err, io.ErrShortBuffer) {

@@ -68,6 +68,14 @@ func (s *Stub) Close() {
 	})
 }
 
+// User returns the peer's verified user, which is empty if it is anonymous. It is known once the stub is live.
+func (s *Stub) User() string {
+	if user := s.user.Load(); user != nil {
+		return *user
+	}
+	return ""
+}
+
 // Done is closed when nothing of the stub is left, after Close or a loss.
 func (s *Stub) Done() <-chan struct{} { return s.done }
 

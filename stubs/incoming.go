@@ -74,6 +74,7 @@ func (l *link) ofNode(e message.Envelope) {
 	if e.From == "mn:/session" && e.Type == message.Update {
 		l.renewed(e.Body)
 		l.peerUpdated(e.Body)
+		l.permitted(e.Body)
 	}
 	if e.Type != message.Response {
 		return

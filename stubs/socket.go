@@ -40,6 +40,7 @@ type Socket struct {
 	url     string
 	silence time.Duration // after which a node of a cluster is given up; 0 for a single node
 	prekeys bool          // the node distributes them
+	permits bool          // the node answers WatchPeer
 }
 
 // Dial connects to the node at a URL (ws:// or wss://) and waits for its handshake, at most 15 s. dial is nil for the system's.
@@ -101,6 +102,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 		Nonce, Domain string
 		Silence       uint32
 		Prekeys       bool
+		Permits       bool
 	}
 	if m.Type != message.Handshake || json.Unmarshal(m.Body, &body) != nil {
 		return fmt.Errorf("the first message is %q, not a handshake", m.Type)
@@ -109,6 +111,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 		return errors.New("nonce or domain is missing or too long")
 	}
 	s.nonce, s.domain, s.prekeys = body.Nonce, body.Domain, body.Prekeys
+	s.permits = body.Permits
 	s.silence = time.Duration(body.Silence) * time.Millisecond
 	return nil
 }

@@ -1,0 +1,136 @@
+package host
+
+import (
+	"time"
+
+	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/stubs"
+)
+
+// confirmTime is how long after a reconnect a direct connection stays open without the node's confirmation.
+const confirmTime = 4 * time.Second
+
+// permits has a node confirm that the peer of each direct connection may still send: when the connection opens, after
+// each reconnect, and when the peer's token would expire (docs/internals/protocol.md, Direct peers). The loop owns it.
+type permits struct {
+	runtime *Runtime
+	revoke  func(peer address.Address) // closes the direct connections
+	byPeer  map[address.Address]*permit
+}
+
+// A permit is the permission of one peer.
+type permit struct {
+	stub   uint64
+	peer   address.Address
+	user   string
+	domain string // of the node that confirms it
+	text   string // the node's last answer
+	timer  *time.Timer
+}
+
+func newPermits(r *Runtime, revoke func(peer address.Address)) *permits {
+	return &permits{runtime: r, revoke: revoke, byPeer: map[address.Address]*permit{}}
+}
+
+// opened takes a direct connection that is live. The peer's signals have just passed a node, so no deadline applies.
+func (ps *permits) opened(stub uint64, peer address.Address, user string) {
+	if old := ps.byPeer[peer]; old != nil {
+		old.stopTimer()
+	}
+	p := &permit{stub: stub, peer: peer, user: user, domain: ps.runtime.domain}
+	if user == "" && ps.runtime.routes.get(peer.Domain(), peer.Domain()) != nil {
+		p.domain = peer.Domain() // the own node may never have seen this peer
+	}
+	ps.byPeer[peer] = p
+	ps.ask(p)
+}
+
+// closed takes a direct connection that has ended.
+func (ps *permits) closed(stub uint64, peer address.Address) {
+	p := ps.byPeer[peer]
+	if p == nil || p.stub != stub {
+		return
+	}
+	p.stopTimer()
+	delete(ps.byPeer, peer)
+	if node := ps.nodeOf(p); node != nil {
+		node.UnwatchPeer(peer)
+	}
+}
+
+// nodeConnected asks a node again about all its peers.
+func (ps *permits) nodeConnected(domain string) {
+	for _, p := range ps.byPeer {
+		if p.domain != domain {
+			continue
+		}
+		asked := ps.ask(p)
+		if asked {
+			ps.startTimer(p, confirmTime, func() { ps.revoke(p.peer) })
+		}
+	}
+}
+
+// nodeLost lets the direct connections carry on while a node is away.
+func (ps *permits) nodeLost(domain string) {
+	for _, p := range ps.byPeer {
+		if p.domain == domain {
+			p.stopTimer()
+		}
+	}
+}
+
+// confirmed takes a node's answer.
+func (ps *permits) confirmed(domain string, answer stubs.Permitted) {
+	p := ps.byPeer[answer.Peer]
+	if p == nil || p.domain != domain {
+		return
+	}
+	p.text = answer.Permit
+	p.stopTimer()
+	if answer.Expires > 0 {
+		ps.startTimer(p, answer.Expires, func() { ps.ask(p) })
+	}
+}
+
+func (ps *permits) clear() {
+	for _, p := range ps.byPeer {
+		p.stopTimer()
+	}
+	clear(ps.byPeer)
+}
+
+// ask reports whether the node will answer.
+func (ps *permits) ask(p *permit) bool {
+	node := ps.nodeOf(p)
+	if node == nil {
+		return false
+	}
+	if p.domain != ps.runtime.domain {
+		return node.WatchPeer(p.peer, nil, p.text) // only the own node tells a runtime of users
+	}
+	return node.WatchPeer(p.peer, &p.user, p.text)
+}
+
+func (ps *permits) nodeOf(p *permit) *stubs.Node { return ps.runtime.routes.get(p.domain, p.domain) }
+
+// startTimer runs an action on the loop after a delay, unless the permit's timer is stopped or replaced before.
+func (ps *permits) startTimer(p *permit, delay time.Duration, action func()) {
+	p.stopTimer()
+	var timer *time.Timer
+	timer = time.AfterFunc(delay, func() {
+		ps.runtime.inbox.put(task(func(*loop) {
+			if p.timer == timer {
+				action()
+			}
+		}))
+	})
+	p.timer = timer
+}
+
+func (p *permit) stopTimer() {
+	if p.timer != nil {
+		p.timer.Stop()
+		p.timer = nil
+	}
+}
