@@ -48,7 +48,7 @@ export class FirstStub {
   #push: ((make: (stub: number) => Event, payload?: Bytes) => void) | undefined;
   #received: ((json: Json) => void) | undefined;
   #early: Json[] = [];
-  observer: Pick<NodeStubOptions, "accepted" | "revoked"> | undefined;
+  observer: Pick<NodeStubOptions, "accepted" | "revoked" | "permitted"> | undefined;
 
   constructor(options: Pick<NodeStubOptions, "url" | "WebSocket" | "opening" | "warn" | "token">) {
     this.stub = new NodeStub({
@@ -56,6 +56,7 @@ export class FirstStub {
       home: true,
       accepted: (state) => this.observer?.accepted(state),
       revoked: (peer) => this.observer?.revoked?.(peer),
+      permitted: (body) => this.observer?.permitted?.(body),
       push: (make, payload) => (this.#push ? this.#push(make, payload) : void this.#told.push({ make, payload })),
       received: (json) => (this.#received ? this.#received(json) : void this.#early.push(json)),
       opened: (iceServers) => (this.#opened ?? ((list) => (this.#iceServers = list)))(iceServers),
@@ -112,6 +113,7 @@ export class Carriers {
         if (state === true) this.#peers?.serversNamed();
       },
       revoked: (peer) => options.RTCPeerConnection && void this.#direct.revoke(peer),
+      permitted: (body) => this.#peers?.permits.confirmed(domain, body),
     };
   }
 
@@ -227,7 +229,10 @@ export class Carriers {
     const own = domain === this.#options.domain;
     const hooks = {
       push: (make: (stub: number) => Event, payload?: Bytes) => {
-        if (this.#nodes.get(number)?.closing === undefined) this.#push(make(number), payload);
+        if (this.#nodes.get(number)?.closing !== undefined) return;
+        const event = make(number);
+        if (event.verb === "stub-changed") this.#peers?.permits.nodeChanged(domain, event.status === "live");
+        this.#push(event, payload);
       },
       received: (json: Json) => {
         if (json.to === `${runtime}/p2p`) this.#direct.signalling.receive(json);
@@ -254,6 +259,9 @@ export class Carriers {
     const stub = new NodeStub({
       url, WebSocket, opening: Promise.resolve({ domain, runtime, identity, privacy }), warn, ...hooks,
       accepted: (state) => readiness.nodeChanged(domain, state),
+      // The node of another domain may revoke only the runtimes of that domain.
+      revoked: (peer) => domainOf(peer) === domain && void this.#peers?.revoke(peer),
+      permitted: (body) => this.#peers?.permits.confirmed(domain, body),
     });
     this.#nodes.set(number, { stub, domain });
     stub.connect();
@@ -270,6 +278,7 @@ export class Carriers {
   #close(number: number): void {
     const node = this.#nodes.get(number);
     if (!node) return this.#peers?.close(number);
+    this.#peers?.permits.nodeChanged(node.domain, false);
     node.closing ??= Promise.resolve().then(() => this.#peers?.signalling.drained()).then(() => node.stub.close()).then(() => void this.#nodes.delete(number));
   }
 
@@ -291,6 +300,11 @@ export class Carriers {
       accepted: () => this.#options.first.stub.acceptance === true,
       push: (event, payload) => this.#push(event, payload),
       send: (peer, text) => this.#nodeFor(peer)?.sendText(text),
+      nodes: {
+        domain: this.#options.domain,
+        hasNode: (domain) => !!this.#nodeOf(domain),
+        send: (domain, type, body) => !!this.#nodeOf(domain)?.watchPeer(type, body),
+      },
     }));
   }
 }

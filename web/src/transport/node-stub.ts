@@ -44,6 +44,8 @@ export interface NodeStubOptions {
   accepted(state: Acceptance): void;
   /** A peer's login ended or changed. */
   revoked?(peer: string): void;
+  /** The node confirms that a direct peer may send. */
+  permitted?(body: Record<string, unknown>): void;
   /** Something for the machine, once there is one. */
   push(make: (stub: number) => Event, payload?: Bytes): void;
   /** A JSON message that answers no question of this stub. */
@@ -55,6 +57,7 @@ export interface NodeStubOptions {
 
 interface Link extends RelaySocket {
   prekeys: boolean;
+  permits?: boolean;
   /** When the attempt is given up. */
   deadline: number;
   opening: Opening | undefined;
@@ -233,6 +236,11 @@ export class NodeStub {
     this.ask(job, type, `domain://msg-node.${this.#domain}/sm`, { [type]: addresses }, answered);
   }
 
+  /** Starts or stops watching a direct peer's permission. False without a connection to a node that can do so. */
+  watchPeer(type: "subscribe" | "unsubscribe", body: Record<string, unknown>): boolean {
+    return !!this.#link?.permits && this.sendJson({ id: probeId, type, from: this.#runtime, to: "mn:/session", body });
+  }
+
   /** Tells the node that this runtime goes away, and resolves when the socket is closed. */
   async close(): Promise<void> {
     const link = this.#link;
@@ -352,13 +360,14 @@ export class NodeStub {
   }
 
   #handshake(link: Link, json: Json): void {
-    const { nonce, domain, silence, prekeys } = json.body ?? {};
+    const { nonce, domain, silence, prekeys, permits } = json.body ?? {};
     if (json.type !== "handshake" || typeof nonce !== "string" || !/^[A-Za-z0-9_-]{22,128}$/.test(nonce) || !isDomain(domain)) {
       this.#complain("the first message is not a handshake");
       return this.#over(link, "failed", "unsupported-node");
     }
     link.nonce = nonce;
     link.prekeys = prekeys === true;
+    link.permits = permits === true;
     this.#silence = Number(silence) || 0;
     this.#limitOpening(link);
     this.#shaken(domain);
@@ -454,12 +463,13 @@ export class NodeStub {
   #updated(json: Json): void {
     this.#named(json);
     this.#granted(json);
-    const { handle, peer, user, revoked, next } = json.body ?? {};
+    const { handle, peer, user, revoked, permitted, next } = json.body ?? {};
     if (typeof next === "number") this.#watchdog.expectLarge(next);
     if (!peer) this.#timeouts = 0;
-    if (!this.#options.home || typeof peer !== "string") return;
+    if (permitted) this.#options.permitted?.(json.body!);
+    if (typeof peer !== "string") return;
     if (revoked) this.#options.revoked?.(peer);
-    else this.relay?.identify(handle as number, peer, readUser(user));
+    else if (this.#options.home) this.relay?.identify(handle as number, peer, readUser(user));
   }
 
   #named(json: Json): void {

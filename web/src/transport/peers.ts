@@ -6,6 +6,7 @@ import { readIceServers } from "./ice-servers.ts";
 import type { Identity } from "../base/identity.ts";
 import type { Event, Status } from "../base/lines.ts";
 import { PeerStub } from "./peer-stub.ts";
+import { Permits, type PermitsOptions } from "./permits.ts";
 import { Signalling } from "./signalling.ts";
 import { AttemptLog } from "./attempt-log.ts";
 import type { DirectFailure } from "./direct-failure.ts";
@@ -32,6 +33,8 @@ export interface PeersOptions {
   push(event: Event, payload?: Bytes): void;
   /** Send this to the node that reaches the peer. */
   send(peer: string, text: string): void;
+  /** The nodes that confirm the peers' permissions. */
+  nodes: Omit<PermitsOptions, "revoke">;
   warn(warning: Warning): void;
 }
 
@@ -55,6 +58,7 @@ interface Peer {
 /** All peer stubs of a runtime, and what they tell each other's peers. */
 export class Peers {
   readonly signalling: Signalling;
+  readonly permits: Permits;
   /** By peer: why the last attempt failed, if none has succeeded since. */
   readonly failures = new Map<string, DirectFailure>();
   readonly #options: PeersOptions;
@@ -65,6 +69,7 @@ export class Peers {
   constructor(options: PeersOptions) {
     this.#options = options;
     const { identity, runtime, push, send, warn } = options;
+    this.permits = new Permits({ ...options.nodes, revoke: (peer) => void this.revoke(peer) });
     this.signalling = new Signalling(identity, runtime, {
       send, warn,
       push: (event) => {
@@ -163,6 +168,7 @@ export class Peers {
       this.#options.push({ verb: "stub-changed", stub: number, status: "failed", reason });
     }
     entry?.cancelWait?.();
+    if (entry) this.permits.closed(number, entry.peer);
     const parting = entry?.stub.close();
     this.#peers.delete(number);
     if (parting) this.#partings = Promise.all([this.#partings, parting]);
@@ -184,6 +190,8 @@ export class Peers {
       push: (event, payload?: Payload) => {
         if (payload) payload.source = { peer, user: entry.user };
         if (event.verb === "stub-changed") this.#changed(entry, event.status, event.reason);
+        if (event.verb === "stub-changed" && event.status === "live") this.permits.opened(number, peer, entry.user);
+        if (event.verb === "stub-changed" && event.status === "disconnected") this.permits.closed(number, peer);
         push(event, payload);
         if (event.verb === "stub-changed" && (event.status === "failed" || event.status === "disconnected")) this.#peers.delete(number);
       },

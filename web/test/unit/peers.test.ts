@@ -30,6 +30,7 @@ function setUp(t: TestContext, accepted = () => true) {
     accepted,
     push: () => undefined,
     send: (peer, text) => sent.push(`${JSON.parse(text).body.kind} ${peer.at(-1)}`),
+    nodes: { domain: "example.org", hasNode: () => true, send: () => false },
     warn: ({ text }) => assert.fail(text),
   });
   const forEach = (action: (number: number, peer: string) => void) => (letters: string) => {
