@@ -1,0 +1,154 @@
+package accesstest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/node/server"
+)
+
+func (r *directRun) step() {
+	p := pick(r.generator, r.senders...)
+	anyIntact := slices.ContainsFunc(r.senders, func(p *party) bool { return p.intact })
+	switch n := r.IntN(100); {
+	case !anyIntact && r.receiver.node != away && len(r.senders) < 4 && r.chance(70):
+		r.addSender()
+	case n < 12:
+		r.leave(p)
+	case n < 24:
+		r.leave(r.receiver)
+	case n < 34:
+		r.connect(p)
+	case n < 50:
+		r.connect(r.receiver)
+	case n < 60:
+		r.restart()
+	case n < 69:
+		r.ban(p)
+	case n < 78:
+		restarting := r.chance(50)
+		r.setRules(!r.byOrg, restarting)
+		r.logf("the rules keep orgs apart: %t", r.byOrg)
+		r.applySettings(restarting)
+	case n < 84:
+		r.logOut(p)
+	case n < 92:
+		r.renew(p)
+	case n < 95:
+		r.renew(r.receiver)
+	case n < 98:
+		r.letExpire(p)
+	default:
+		r.logf("time passes") // every deadline for a confirmation ends meanwhile
+		time.Sleep(revocationTime)
+	}
+}
+
+func (r *directRun) leave(p *party) {
+	r.logf("%s is away", p.user)
+	p.leave()
+	p.node = away
+}
+
+// connect brings a party back, or moves it to a node that may be another.
+func (r *directRun) connect(p *party) {
+	if !r.admitted(p) {
+		return
+	}
+	connections := p.live.Load()
+	p.leave()
+	p.node = r.IntN(len(r.site.nodes))
+	r.logf("%s connects to node %d", p.user, p.node)
+	p.pointAt(r.address(p.node))
+	r.await(p.user+" to connect", timeout, func() bool { return p.live.Load() > connections })
+	r.tally["moves"]++
+}
+
+// renew reconnects a party with another token.
+func (r *directRun) renew(p *party) {
+	if p.node == away || !r.admitted(p) {
+		return
+	}
+	p.setToken(p.issue(pick(r.generator, "acme", "globex"), time.Hour))
+	r.logf("%s gets a token of %s", p.user, p.org)
+	r.connect(p)
+}
+
+// letExpire gives the sender a last token, and may restart the node before that expires.
+func (r *directRun) letExpire(p *party) {
+	if p.node == away || r.receiver.node == away || !p.intact {
+		return
+	}
+	r.logf("%s gets a last token, which expires", p.user)
+	p.intact = false
+	connections := p.live.Load()
+	p.setToken(p.issue(p.org, time.Second))
+	p.leave()
+	p.pointAt(r.address(p.node))
+	r.await(p.user+" to connect", timeout, func() bool { return p.live.Load() > connections || !r.admitted(p) })
+	// The new permit reaches the receiver before this message. On a busy computer the token may expire first.
+	draft := host.Draft{To: r.receiver.Address(), Value: "last", Lane: "relay", RelayOnly: true, Deadline: time.Second}
+	_, err := p.Post(draft).Result()
+	p.oldExpiryPermit = err != nil
+	r.leave(p)
+	if r.chance(50) {
+		r.restart()
+	}
+	time.Sleep(time.Until(p.expires))
+}
+
+func (r *directRun) ban(p *party) {
+	r.logf("%s is banned", p.user)
+	p.pointAt("")
+	p.node = away
+	settings := &r.site.settings.Auth
+	settings.RevokedUsers = append(slices.Clone(settings.RevokedUsers), p.user)
+	r.applySettings(r.chance(50))
+}
+
+func (r *directRun) logOut(p *party) {
+	r.logf("%s is logged out", p.user)
+	p.pointAt("")
+	p.node = away
+	p.loggedOut = true
+	r.logOutByAPI(p)
+	if r.chance(50) {
+		p.intact = false
+		r.restart()
+	}
+}
+
+func (r *directRun) applySettings(restarting bool) {
+	if restarting {
+		r.restart()
+		return
+	}
+	r.logf("the nodes reload")
+	r.reload()
+}
+
+// restart restarts the nodes one by one. Most of those who were connected return; the others are slow.
+func (r *directRun) restart() {
+	var returning []*party
+	for _, p := range r.parties() {
+		if p.node != away && r.chance(65) {
+			returning = append(returning, p)
+		}
+		p.pointAt("")
+		p.node = away
+	}
+	r.logf("the nodes restart")
+	for i, config := range r.site.configs {
+		r.site.nodes[i].Close()
+		r.site.nodes[i] = must(server.Start(config))
+	}
+	for _, p := range r.senders {
+		p.loggedOut = p.loggedOut && r.site.configs[0].DataDir != "" // a node without one stores no logouts
+	}
+	r.tally["restarts"]++
+	r.Shuffle(len(returning), func(i, j int) { returning[i], returning[j] = returning[j], returning[i] })
+	for _, p := range returning {
+		r.connect(p)
+	}
+}
