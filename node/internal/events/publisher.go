@@ -1,8 +1,8 @@
 // Package events publishes the node's events on the topics under $SYS.events (docs/backends.md).
 //
 // The Publisher runs on the queue owner. It stores what it has announced in the same record of the journal as the
-// event, and compares that with what its sources report. So a crash loses no event and repeats none, and a full disk only
-// delays them. A full subscription misses them, and gets a notice from the broker.
+// event, and compares that with what its sources report. So a crash loses no event and repeats none, and a full disk
+// only delays them. A full subscription misses them, and gets a notice from the broker.
 package events
 
 import (
