@@ -209,18 +209,24 @@ func (w *twin) step() {
 func (q *queue) checkPages(t *testing.T) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	found, last := pager{q: q, unpageable: q.pager.unpageable}, Position{}
-	for _, d := range q.backlog.ready().appendTo(nil) {
-		all := []stub{{number: d.number, priority: d.Message.Priority()}}
-		if d.page != nil {
-			all = slices.Collect(d.page.stubs())
-			found.pages, found.messages = found.pages+1, found.messages+len(all)
-		}
-		for _, s := range all {
-			if s.number <= last[s.priority] || all[0].number != d.number || s.priority != d.Message.Priority() {
-				t.Fatalf("%s: number %d is out of place", q.label, s.number)
+	found := pager{q: q, unpageable: q.pager.unpageable}
+	for _, g := range append([]*heldGroup{nil}, q.backlog.behind...) {
+		var last Position
+		for _, d := range q.backlog.listOf(g).appendTo(nil) {
+			all := []stub{{number: d.number, priority: d.Message.Priority()}}
+			if d.page != nil {
+				all = slices.Collect(d.page.stubs())
+				found.pages, found.messages = found.pages+1, found.messages+len(all)
 			}
-			last[s.priority], found.bytes = s.number, found.bytes+s.size
+			for _, s := range all {
+				if s.number <= last[s.priority] || all[0].number != d.number || s.priority != d.Message.Priority() {
+					t.Fatalf("%s: number %d is out of place", q.label, s.number)
+				}
+				last[s.priority], found.bytes = s.number, found.bytes+s.size
+				if g != nil {
+					found.asideBytes += s.size
+				}
+			}
 		}
 	}
 	if found != q.pager {
