@@ -174,6 +174,8 @@ type ConsumerOptions struct {
 	// others wait in the queue, and later messages overtake them. 0 keeps the order of the whole queue.
 	GroupLimit       int
 	GroupsLastValues bool // GroupLimit goes by Message.OrderKey
+	// RetriesAlone limits a group to one message while that is being retried. A GroupLimit implies it.
+	RetriesAlone bool
 }
 
 var (

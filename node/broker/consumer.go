@@ -17,7 +17,7 @@ type consumer struct {
 	heldBytes int
 	scan      *scan                 // nil if it takes every message
 	blocked   priorityList          // what waits for it, being of its groups
-	groups    map[string]*heldGroup // by key; only with a GroupLimit
+	groups    map[string]*heldGroup // by key; only if it limits groups
 	closed    bool
 	away      bool
 }

@@ -5,12 +5,13 @@ import "slices"
 // maxGroupBytes is the size of one group's unsettled messages at which a consumer with a GroupLimit gets no more of it.
 const maxGroupBytes = 1 << 20
 
-// A heldGroup is a message group at a consumer with a GroupLimit. It exists while the consumer holds some of its
+// A heldGroup is a message group at a consumer that limits groups. It exists while the consumer holds some of its
 // messages, or has some set aside. The queue's lock guards it.
 type heldGroup struct {
 	consumer        *consumer
 	key             string
 	held, heldBytes int
+	retries         int // the held messages that have failed before
 	// The messages that dispatch has passed because the group was at its limit, with placeholders for pages. They come
 	// before all others of the group that wait.
 	aside      priorityList
@@ -28,7 +29,7 @@ func (m *Message) OrderKey() string {
 // groupKey returns the group whose limit a message counts against, if any.
 func (o *ConsumerOptions) groupKey(m *Message) string {
 	switch {
-	case o.GroupLimit <= 0:
+	case o.GroupLimit <= 0 && !o.RetriesAlone:
 		return ""
 	case o.GroupsLastValues:
 		return m.OrderKey()
@@ -53,6 +54,7 @@ func (c *consumer) countHeld(d *Delivery, sign int) {
 	}
 	g.held += sign
 	g.heldBytes += sign * d.charge.size
+	g.retries += sign * int(bit(d.Attempt > 1))
 	g.forgetIfEmpty()
 }
 
@@ -66,6 +68,9 @@ func (g *heldGroup) forgetIfEmpty() {
 // cannot be paged out, so its groups share the queue's window.
 func (g *heldGroup) atLimit() bool {
 	c := g.consumer
+	if g.retries > 0 || c.options.GroupLimit <= 0 {
+		return g.retries > 0
+	}
 	share := min(c.queue.pager.fullWindow()/max(len(c.groups), 4), maxGroupBytes)
 	return g.held > 0 && (g.held >= c.options.GroupLimit || g.heldBytes >= share)
 }

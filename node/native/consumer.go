@@ -27,6 +27,7 @@ type consumer struct {
 	durable bool
 	shared  bool // other clients take from the queue as well
 	closing bool // it has what its client is at work with, and gets nothing more
+	recalls bool // a failure takes the later deliveries of its group back
 	window  int
 	pull    *pull // replaces window for another node's consumer
 	taker   broker.Consumer
@@ -105,15 +106,7 @@ func (r *request) startConsumer(c *client, from destinations.Resolution) (x *con
 		if x.shared || from.Host != "" {
 			options.Selector = selector
 		}
-		if r.Pull != nil {
-			x.pull, x.window = &pull{consumer: x}, 0
-			options.Exclusive, options.NoBackoff = r.Pull.Exclusive, r.Pull.NoBackoff
-			options.GroupLimit = r.Pull.GroupLimit
-		}
-		x.sent.concurrency = min(r.Concurrency, x.window)
-		if x.sent.concurrent() {
-			options.GroupLimit = x.window
-		}
+		x.applyMode(&r.DestinationRequest, from.Host == "", &options)
 		x.taker, err = x.queue.Consume(x, options)
 	}
 	if err != nil {
@@ -129,6 +122,22 @@ func (r *request) startConsumer(c *client, from destinations.Resolution) (x *con
 	c.consumers[r.To] = x
 	x.grant()
 	return x, nil
+}
+
+// applyMode sets how the consumer gets its credit, and how much of one group it may hold.
+func (x *consumer) applyMode(r *message.DestinationRequest, local bool, options *broker.ConsumerOptions) {
+	if p := r.Pull; p != nil {
+		x.pull, x.window = &pull{consumer: x}, 0
+		options.Exclusive, options.NoBackoff = p.Exclusive, p.NoBackoff
+		options.GroupLimit = p.GroupLimit
+		return
+	}
+	x.sent.concurrency = min(r.Concurrency, x.window)
+	x.recalls = local && r.Concurrency > 0 // what a peer has in flight cannot be taken back
+	options.RetriesAlone = x.recalls
+	if x.sent.concurrent() {
+		options.GroupLimit = x.window
+	}
 }
 
 // grant gives the broker credit for as many deliveries as the client has room for. It runs in the client's line.
@@ -242,6 +251,7 @@ func (x *consumer) send() {
 			return
 		}
 		x.sent.count(d.Message, 1)
+		x.sent.setLast(d.Message, n)
 		x.unsent = x.unsent[1:]
 	}
 	if x.sent.hasIdleHandler() && len(x.pending) > x.sent.runnable && x.credit <= x.window/2 {
@@ -270,12 +280,20 @@ func (x *consumer) lost() {
 	}
 }
 
+// sentDelivery returns a delivery that the client has and has not settled, or nil. mu is held.
+func (x *consumer) sentDelivery(n uint64) *broker.Delivery {
+	if len(x.unsent) > 0 && n >= x.unsent[0] {
+		return nil
+	}
+	return x.pending[n]
+}
+
 // take gives a delivery that the client has and did not settle yet, and sends what has room now.
 func (x *consumer) take(n uint64) *broker.Delivery {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	d := x.pending[n]
-	if d == nil || len(x.unsent) > 0 && n >= x.unsent[0] {
+	d := x.sentDelivery(n)
+	if d == nil {
 		return nil
 	}
 	delete(x.pending, n)
@@ -286,6 +304,10 @@ func (x *consumer) take(n uint64) *broker.Delivery {
 
 // settle ends a delivery: the client handled it, or could not, and it comes again.
 func (x *consumer) settle(n uint64, handled bool, reason string) {
+	var followers []*broker.Delivery
+	if !handled {
+		followers = x.takeFollowers(n)
+	}
 	d := x.take(n)
 	if d == nil {
 		return
@@ -295,6 +317,9 @@ func (x *consumer) settle(n uint64, handled bool, reason string) {
 	} else {
 		d.Explain(reason)
 		d.Return(true)
+		for _, follower := range followers {
+			follower.Return(false)
+		}
 	}
 	if x.closing {
 		x.client.drop(x)

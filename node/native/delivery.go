@@ -32,7 +32,11 @@ func (x *consumer) obstacle(d *broker.Delivery) string {
 	if nativewire.MaxSize(d.Message) <= maxEncoded {
 		return ""
 	}
-	if size := len(x.head(x.number+1, d)) + len(d.Message.Body); size > maxEncoded {
+	var follows uint64
+	if x.recalls && d.Message.Group != "" {
+		follows = x.number // at most
+	}
+	if size := len(x.head(x.number+1, follows, d)) + len(d.Message.Body); size > maxEncoded {
 		return oversize.Reason(size, "the JavaScript and Go clients' limit", maxEncoded)
 	}
 	return ""
@@ -41,9 +45,10 @@ func (x *consumer) obstacle(d *broker.Delivery) string {
 // transmit hands a delivery to the runtime. It returns false if that or the memory budget has no room for it now.
 func (x *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	s, body := x.service, d.Message.Body
+	follows := x.follows(d.Message)
 	if _, tracks := s.Runtime.(TrackingRuntime); !tracks {
 		d.Seen()
-		x.postWhenStored(append(x.head(number, d), body...), x.Ended)
+		x.postWhenStored(append(x.head(number, follows, d), body...), x.Ended)
 		return true
 	}
 	cost := transitOverhead + nativewire.Size(d.Message)
@@ -51,7 +56,7 @@ func (x *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	if x.pull != nil && held > pullTransit || !reserveTransit(s.Budget, cost, held) {
 		return false
 	}
-	head := x.head(number, d)
+	head := x.head(number, follows, d)
 	size := int64(len(head) + len(body))
 	release := func() {
 		x.transit.Add(-int64(cost))
@@ -115,13 +120,14 @@ func reserveTransit(b *budget.Budget, cost, held int) bool {
 }
 
 // head writes the line that precedes the body of a delivery.
-func (x *consumer) head(number uint64, d *broker.Delivery) []byte {
+func (x *consumer) head(number, follows uint64, d *broker.Delivery) []byte {
 	m, p := d.Message, nativewire.Properties(d.Message)
 	if x.pull != nil {
 		p.Transit = nativewire.Transit(m, d.Attempt)
 	}
 	head, err := json.Marshal(message.DestinationDelivery{
 		Delivery: number, Epoch: x.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again, Properties: p,
+		Follows: follows,
 	})
 	if err != nil {
 		panic("native: cannot encode a delivery: " + err.Error())

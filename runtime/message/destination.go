@@ -43,7 +43,7 @@ type DestinationRequest struct {
 	Properties
 
 	// Concurrency, of consume, is how many handlers run at once. Above 1, other messages may overtake a slow group's.
-	// Nodes before 0.5.0 ignore it.
+	// A client that sends it obeys DestinationDelivery.Follows. Nodes before 0.5.0 ignore it.
 	Concurrency int `json:"concurrency,omitempty"`
 
 	Delay    int64    `json:"delay,omitempty"`     // of SendExtended: ms before it may be delivered
@@ -71,6 +71,9 @@ type DestinationDelivery struct {
 	Redelivered bool   `json:"redelivered,omitempty"`
 	User        string `json:"user,omitempty"`  // the sender's verified user
 	Epoch       uint64 `json:"epoch,omitempty"` // as in the answer to consume
+	// Follows is the unsettled delivery before this one in its group. If the client returns or skips that, it skips
+	// this one without settling it: the node takes it back.
+	Follows uint64 `json:"follows,omitempty"`
 	Properties
 }
 

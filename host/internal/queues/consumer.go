@@ -47,6 +47,7 @@ type Consumer struct {
 	workers  *workerPool     // nil without concurrency
 	ctx      context.Context // ends when no more handlers may start
 	stop     context.CancelFunc
+	returns  returnedGroups
 	closed   sync.Once
 	closing  atomic.Bool
 	running  map[uint64]bool // deliveries being handled; guarded by Client.work
@@ -101,7 +102,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 	for {
 		q := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
-			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: o.Concurrency,
+			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 		}
 		if o.Selector != "" {
 			q.Do, q.Selector = message.ConsumeExtended, o.Selector
@@ -157,6 +158,9 @@ func (c *Consumer) receive(m *layer.Incoming) {
 // handle runs the handler, unless reading the delivery has failed with err, and settles the delivery.
 func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
 	x := c.client
+	if c.returns.skips(head) {
+		return
+	}
 	if c.shared && !c.lease.covers(c.ctx, head.Epoch) || !c.begin(head.Delivery) {
 		return // the node requeues it
 	}
@@ -169,6 +173,7 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 	}
 	outcome := message.DestinationRequest{Do: "accept", To: c.endpoint.Address(), Delivery: head.Delivery}
 	if err != nil {
+		c.returns.add(head)
 		outcome.Do, outcome.Reason = "return", fmt.Sprintf("%.256v", err)
 	}
 	x.work.Update(func() { x.acks++ })

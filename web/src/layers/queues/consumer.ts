@@ -11,6 +11,7 @@ import type { ConsumeOptions, Handler } from "./destinations.ts";
 import { Lease } from "./lease.ts";
 import { selectorOf } from "./properties.ts";
 import { type Requests, retryDelay } from "./requests.ts";
+import { ReturnedGroups } from "./returned-groups.ts";
 
 // Shorter than the node's lease. Renewing also recreates the consumer on a node that has restarted.
 const renewInterval = 4000;
@@ -39,6 +40,7 @@ export class QueueConsumer {
   readonly #endpoint: Endpoint;
   readonly #lease: Lease;
   readonly #prefetched = new KeyedQueue<Prefetched>(({ job }) => job.group || job);
+  readonly #returns = new ReturnedGroups();
   readonly #handling = new Set<number>();
   readonly #atMostOneLeft = deferred();
   readonly #idle = deferred();
@@ -67,7 +69,7 @@ export class QueueConsumer {
         life: port.self().run,
         durable,
         credit,
-        concurrency: this.#concurrency > 1 ? Math.min(this.#concurrency, maxCredit) : undefined,
+        concurrency: Math.min(this.#concurrency, maxCredit),
         priority,
         selector,
       }),
@@ -133,7 +135,7 @@ export class QueueConsumer {
     this.#workers++;
     for (let next = this.#prefetched.take(); next; next = this.#prefetched.take()) {
       if (next.job.group) this.#prefetched.lock(next);
-      let ours = this.#isOurs(next, 0);
+      let ours = !this.#returns.skips(next.job) && this.#isOurs(next, 0);
       for (let confirmed = 0; ours === undefined; ours = this.#isOurs(next, confirmed)) {
         if (await this.#renew()) confirmed++;
         else if (!this.#stopped) await sleep(this.#port, retryDelay);
@@ -156,6 +158,7 @@ export class QueueConsumer {
     try {
       await handler(toDelivered(job));
     } catch (cause) {
+      this.#returns.add(job);
       outcome = { do: "return", reason: reasonOf(cause) };
       this.#port.warn({ code: "listener", text: `a handler of ${this.#at} threw`, cause });
       report(cause);

@@ -9,6 +9,8 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 export interface Job extends Omit<Properties, "headers" | "ttl"> {
   delivery: number;
   epoch?: number;
+  /** The unsettled delivery before this one in its group. */
+  follows?: number;
   from: string;
   user?: string;
   redelivered?: boolean;
@@ -33,7 +35,8 @@ export function readJob(bytes: Uint8Array): Job {
 
 /** Builds the message for a handler. For CBOR the codec must be loaded. Throws `unsupported-payload`. */
 export function toDelivered(job: Job, value: unknown = readValue(job)): Delivered {
-  const { delivery: _delivery, epoch: _epoch, text: _text, headers = [], types, messagePriority, ...rest } = job;
+  const { delivery: _delivery, epoch: _epoch, follows: _follows, text: _text, ...properties } = job;
+  const { headers = [], types, messagePriority, ...rest } = properties;
   const first = new Map<string, string>();
   const typed: [string, PropertyValue][] = [];
   for (const [i, [key, text]] of headers.entries()) {
