@@ -2,7 +2,8 @@
 // or durable subscription that it was routed to, the message is acknowledged, waiting, a dead letter, expired, purged,
 // or dropped by a limit that the test configured. The seeds use all four protocols, small limits, a small memory
 // budget, absent consumers, restarts and crashes. They also check order, priority, groups, delays and selectors.
-// Half of the seeds also have a webhook, whose endpoint fails and stalls.
+// Half of the seeds also have a webhook, whose endpoint fails and stalls. In the other half one message group gets
+// stuck at a consumer or webhook, and must not hold up the others. Nor must a subscription that is full.
 // Each has a log too, and the node is killed at each stage of moving logs out of the journal and back.
 //
 // On a small disk that is kept full, they add wills, sessions, retained messages, logs of rooms and idempotency keys.
@@ -50,7 +51,7 @@ func play(t *testing.T, first, count int, skip map[int]bool, disk mount) (runs [
 		runs = append(runs, newRun(n, seed, skip))
 		settings += runs[len(runs)-1].settings()
 	}
-	settings += addWebhooks(t, runs)
+	settings += addWebhooks(t, runs, disk != nil)
 	random := rand.New(rand.NewPCG(uint64(number), 0))
 	p := &pressure{Rand: random, node: n}
 	if disk != nil {
@@ -89,6 +90,7 @@ func play(t *testing.T, first, count int, skip map[int]bool, disk mount) (runs [
 				finishing <- true
 				r.try(r.finish)
 				r.try(r.finishHook)
+				r.try(r.finishTenants)
 				<-finishing
 			})
 			press(true, p.resume)
@@ -140,6 +142,9 @@ func playAll(t *testing.T, usual int, disk mount) {
 	}
 	if *binary == "" {
 		events = append(events, "webhook messages", "webhook repeats")
+	}
+	if *binary == "" && disk == nil {
+		events = append(events, "passed a stuck group", "passed a full subscription")
 	}
 	var mu sync.Mutex
 	total, end := map[string]int{}, *firstSeed+count

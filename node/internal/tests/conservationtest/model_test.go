@@ -107,6 +107,7 @@ func (m *model) pools() []*pool   { return append(m.sources(), m.dead) }
 
 // route adds a confirmed message to a queue, or to the subscriptions of a topic.
 func (m *model) route(to string, sent *message) {
+	dropped, kept := false, false
 	for _, p := range m.sources() {
 		if p.name != to && (p.topic != to || !selects(p.colour, sent)) {
 			continue
@@ -114,6 +115,10 @@ func (m *model) route(to string, sent *message) {
 		full := p.topic != "" && !p.refuses && p.limit > 0 && len(p.entries) >= p.limit
 		p.add(&entry{message: sent, optional: full || sent.ttl > 0 && sent.ttl < never, unsorted: sent.delay > 0})
 		m.tally["routed"]++
+		dropped, kept = dropped || full, kept || !full
+	}
+	if dropped && kept {
+		m.tally["passed a full subscription"]++
 	}
 }
 

@@ -21,18 +21,19 @@ type run struct {
 	*rand.Rand
 	model
 	stored
-	closed closedLog
-	seed   int
-	prefix string
-	topics []string
-	node   *node
-	hook   *hook // nil unless the seed has a webhook
-	key    *identity.Key
-	native *testclient.NativeClient // of this life of the node
-	serial int
-	trace  []string
-	skip   map[int]bool // steps that shrinking has taken out
-	err    error
+	closed  closedLog
+	seed    int
+	prefix  string
+	topics  []string
+	node    *node
+	hook    *hook    // nil unless the seed has a webhook
+	tenants *tenants // nil unless it has a group that gets stuck
+	key     *identity.Key
+	native  *testclient.NativeClient // of this life of the node
+	serial  int
+	trace   []string
+	skip    map[int]bool // steps that shrinking has taken out
+	err     error
 }
 
 func newRun(n *node, seed int, skip map[int]bool) *run {
@@ -123,6 +124,7 @@ func (r *run) live(life int) {
 			r.detach(p)
 		}
 	}
+	r.startTenants()
 	r.audit()
 	if life == 0 && r.node.roomy && r.node.disk == 0 && r.seed%seedsPerNode == 1 {
 		r.flood()
@@ -140,6 +142,7 @@ func (r *run) live(life int) {
 				r.step()
 			}
 			r.hookStep(step)
+			r.tenantsStep(step)
 			r.audit()
 		}
 	}
@@ -148,6 +151,7 @@ func (r *run) live(life int) {
 // abandon drops the connections to a node that has stopped.
 func (r *run) abandon() {
 	r.dropDevices()
+	r.abandonTenants()
 	for _, p := range r.pools() {
 		if s := p.session; s != nil {
 			for _, c := range s.consumers {

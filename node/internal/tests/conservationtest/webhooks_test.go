@@ -70,7 +70,7 @@ type hook struct {
 }
 
 // addWebhooks gives every other seed a webhook. It returns further addressSettings, and the webhooks section.
-func addWebhooks(t *testing.T, runs []*run) string {
+func addWebhooks(t *testing.T, runs []*run, smallDisk bool) string {
 	if *binary != "" { // an earlier release would refuse the section
 		return ""
 	}
@@ -80,7 +80,10 @@ func addWebhooks(t *testing.T, runs []*run) string {
 		endpoint.CloseClientConnections()
 		endpoint.Close()
 	})
-	settings, section := "", "webhooks:\n"
+	var settings, section string
+	if !smallDisk {
+		settings, section = addTenants(runs, routes, endpoint.URL)
+	}
 	for _, r := range runs {
 		if r.seed%2 == 0 {
 			continue
@@ -97,7 +100,7 @@ func addWebhooks(t *testing.T, runs []*run) string {
 		section += fmt.Sprintf("  - {name: %s, from: '%s:///%[1]s%[3]s', url: '%s/%[1]s', secret: '%[5]s', "+
 			"concurrency: %d, timeout: 5m}\n", h.name, h.kind, from, endpoint.URL, webhookSecret, pick(r, 1, 2, 16))
 	}
-	return settings + section
+	return settings + "webhooks:\n" + section
 }
 
 func (h *hook) dead() string { return "queue:///" + h.name + ".dead" }
