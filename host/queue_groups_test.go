@@ -22,7 +22,8 @@ func TestSlowGroupHoldsUpNoOther(t *testing.T) {
 		{host.ConsumeOptions{Concurrency: 8}, 7, 3, 600 << 10},
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			r, gate, got := connect(t, serve(t, "{}"), host.Options{}), make(chan struct{}), make(chan *host.Delivered, 1000)
+			r := connect(t, serve(t, "{}"), host.Options{})
+			gate, got := make(chan struct{}), make(chan *host.Delivered, 1000)
 			next := make([]atomic.Int64, c.groups)
 			_, err := r.Queue("jobs").Consume(t.Context(), func(d *host.Delivered) error {
 				var group, place int64
