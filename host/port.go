@@ -176,8 +176,8 @@ func (p *port) Context() context.Context { return p.runtime.alive }
 // portEndpoint implements layer.Endpoint.
 type portEndpoint struct{ *Endpoint }
 
-func (e portEndpoint) Listen(receive func(*layer.Incoming), concurrency int, key func([]byte) string) {
-	e.listen(func(m *Message) { receive(incomingOf(m)) }, concurrency, func(m *Message) string { return key(m.Bytes()) })
+func (e portEndpoint) Listen(receive func(*layer.Incoming)) {
+	e.listen(func(m *Message) { receive(incomingOf(m)) }, 1, nil)
 }
 
 func draftOf(m *layer.Outgoing) Draft {

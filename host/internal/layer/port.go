@@ -85,9 +85,8 @@ const (
 // An Endpoint is an open address.
 type Endpoint interface {
 	Address() string
-	// Listen passes messages to receive, which may block, up to concurrency at once. Those with the same key, unless it
-	// is empty, run one at a time and in order. key may be nil without concurrency.
-	Listen(receive func(*Incoming), concurrency int, key func(body []byte) string)
+	// Listen passes messages to receive, which may block, one at a time.
+	Listen(receive func(*Incoming))
 	Close()
 }
 

@@ -38,7 +38,7 @@ func New(port layer.Port) *Client {
 	x.endpoint = sync.OnceValues(func() (layer.Endpoint, error) {
 		e, err := port.Open(port.Self().Runtime + "/destinations")
 		if err == nil {
-			e.Listen(func(*layer.Incoming) {}, 1, nil)
+			e.Listen(func(*layer.Incoming) {})
 		}
 		return e, err
 	})

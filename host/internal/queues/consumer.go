@@ -89,7 +89,7 @@ func (x *Client) Consume(ctx context.Context, at address.Destination, handler Ha
 	if o.Concurrency > 1 {
 		c.workers = newWorkerPool(o.Concurrency)
 	}
-	c.endpoint.Listen(c.receive, 1, nil)
+	c.endpoint.Listen(c.receive)
 	go c.renew()
 	return c, nil
 }

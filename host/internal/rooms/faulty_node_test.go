@@ -216,7 +216,7 @@ type endpoint struct {
 func (e endpoint) Address() string { return e.address }
 func (endpoint) Close()            {}
 
-func (e endpoint) Listen(receive func(*layer.Incoming), _ int, _ func([]byte) string) {
+func (e endpoint) Listen(receive func(*layer.Incoming)) {
 	e.node.mu.Lock()
 	defer e.node.mu.Unlock()
 	e.node.receivers[e.address] = receive

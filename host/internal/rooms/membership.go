@@ -67,7 +67,7 @@ func newMembership(port layer.Port, name string, o Options) (*Membership, error)
 	m.state = newState(member, o.DirectLimit, m.secret)
 	m.alive, m.cancel = context.WithCancelCause(context.Background())
 	m.locator, m.registration = newLocator(m), newRegistration(m)
-	endpoint.Listen(m.receive, 1, nil)
+	endpoint.Listen(m.receive)
 	return m, nil
 }
 

@@ -100,7 +100,7 @@ func (p *Port) Watch(callback func(layer.Change)) (stop func()) {
 
 // Open makes an endpoint for the step deliver.
 func (p *Port) Open(address string) (layer.Endpoint, error) {
-	e := &endpoint{port: p, address: address, busy: map[string]bool{}}
+	e := &endpoint{port: p, address: address}
 	p.locked(func() { p.endpoints[address] = e })
 	return e, nil
 }
@@ -190,15 +190,13 @@ func (p *Port) locked(change func()) {
 	change()
 }
 
-// An endpoint runs its listener as the host's workers do. The port's lock guards it.
+// An endpoint runs its listener as the host does. The port's lock guards it.
 type endpoint struct {
 	port    *Port
 	address string
 	receive func(*layer.Incoming)
-	key     func([]byte) string
-	idle    int // workers
+	idle    bool // it has a listener, which is not running
 	waiting []*layer.Incoming
-	busy    map[string]bool
 }
 
 func (e *endpoint) Address() string { return e.address }
@@ -210,30 +208,24 @@ func (e *endpoint) Close() {
 	})
 }
 
-func (e *endpoint) Listen(receive func(*layer.Incoming), concurrency int, key func([]byte) string) {
-	if concurrency <= 1 {
-		concurrency, key = 1, func([]byte) string { return "" }
-	}
+func (e *endpoint) Listen(receive func(*layer.Incoming)) {
 	e.port.locked(func() {
-		e.receive, e.idle, e.key = receive, concurrency, key
+		e.receive, e.idle = receive, true
 		e.dispatch()
 	})
 }
 
 func (e *endpoint) dispatch() {
-	for e.idle > 0 {
-		i := slices.IndexFunc(e.waiting, func(m *layer.Incoming) bool { return !e.busy[e.key(m.Body)] })
-		if i < 0 {
-			return
-		}
-		m, key := e.waiting[i], e.key(e.waiting[i].Body)
-		e.waiting, e.idle, e.busy[key] = slices.Delete(e.waiting, i, i+1), e.idle-1, key != ""
-		go func() {
-			e.receive(m)
-			e.port.locked(func() {
-				e.idle, e.busy[key] = e.idle+1, false
-				e.dispatch()
-			})
-		}()
+	if !e.idle || len(e.waiting) == 0 {
+		return
 	}
+	m := e.waiting[0]
+	e.waiting, e.idle = e.waiting[1:], false
+	go func() {
+		e.receive(m)
+		e.port.locked(func() {
+			e.idle = true
+			e.dispatch()
+		})
+	}()
 }

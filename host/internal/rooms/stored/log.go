@@ -75,7 +75,7 @@ func New(room Room, o Options) (*Log, error) {
 	l.service = newService(&l.room, endpoint.Address())
 	l.writer = &writer{service: l.service, envelopes: l.envelopes, whole: o.NoTrim, first: 1}
 	l.writer.id, l.writer.share = writerID(l.envelopes), l.share
-	endpoint.Listen(l.receive, 1, nil)
+	endpoint.Listen(l.receive)
 	return l, nil
 }
 
