@@ -2,10 +2,13 @@ package accesstest
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hyroute/hyroute/host"
 )
@@ -17,6 +20,7 @@ type directPeer struct {
 	broken sync.Map     // has the URL of each peer whose direct connection has ended
 
 	mu      sync.Mutex
+	history []string // its events, for the report of a failure
 	token   string
 	target  string        // the node's address; empty while the peer is away
 	changed chan struct{} // closed when target changes
@@ -44,6 +48,9 @@ func connectDirectPeer(token, target string, listener host.Listener) *directPeer
 }
 
 func (p *directPeer) note(event host.Event) {
+	p.mu.Lock()
+	p.history = append(p.history, fmt.Sprintf("%s %T%+v", time.Now().Format("04:05.000"), event, event))
+	p.mu.Unlock()
 	switch e := event.(type) {
 	case host.NodeChanged:
 		if e.Status == "live" {
@@ -54,6 +61,12 @@ func (p *directPeer) note(event host.Event) {
 			p.broken.Store(e.Peer, true)
 		}
 	}
+}
+
+func (p *directPeer) events() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return strings.Join(p.history, "\n")
 }
 
 // dial waits while the peer is away, so that it returns without a pause.

@@ -104,12 +104,15 @@ func playDirect(t *testing.T, count, sites int, setUp func() *site) {
 }
 
 func (r *directRun) logf(format string, args ...any) {
-	r.trace = append(r.trace, fmt.Sprintf(format, args...))
+	r.trace = append(r.trace, time.Now().Format("04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
 func (r *directRun) play() (err error) {
 	defer func() {
 		if failure := recover(); failure != nil {
+			for _, p := range r.parties() {
+				r.logf("the events of %s:\n%s", p.user, p.events())
+			}
 			err = fmt.Errorf("%v\nafter these steps:\n%s", failure, strings.Join(r.trace, "\n"))
 		}
 		for _, p := range r.parties() {
