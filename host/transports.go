@@ -158,7 +158,9 @@ func (t *transports) carry(effect engine.Effect) {
 	case *engine.AnswerPeer:
 		t.meet(e.Stub, e.Peer, e.Attempt, t.p2p.Answer)
 	case *engine.RestartPeer:
-		if p := t.peers[e.Stub]; p != nil {
+		// pion gives up the present path when a restart begins, so one that cannot be signalled would end the
+		// connection. The core asks again when a node is back.
+		if p := t.peers[e.Stub]; p != nil && t.canSignal(p.peer) {
 			p.stub.Restart(e.Generation)
 		}
 	case *engine.Signal:
@@ -174,6 +176,13 @@ func (t *transports) carry(effect engine.Effect) {
 	default:
 		t.ask(effect)
 	}
+}
+
+// canSignal reports whether the node that takes signals to a peer is connected.
+func (t *transports) canSignal(peer address.Address) bool {
+	r := t.loop.runtime
+	node := r.routes.get(peer.Domain(), r.domain)
+	return node != nil && node.Live()
 }
 
 // meet makes a peer stub. One that is there describes itself to the peer again.

@@ -294,6 +294,9 @@ func (n *Node) put(kind websocket.MessageType, pieces ...[]byte) error {
 	return l.queue.put(kind, pieces...)
 }
 
+// Live reports whether there is a connection now.
+func (n *Node) Live() bool { return n.current() != nil }
+
 func (n *Node) current() *link {
 	n.mu.Lock()
 	defer n.mu.Unlock()

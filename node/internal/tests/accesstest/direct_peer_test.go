@@ -16,8 +16,9 @@ import (
 // A directPeer is a runtime with WebRTC. The test decides when it reaches a node, which one, and with which token.
 type directPeer struct {
 	*host.Runtime
-	live   atomic.Int32 // how often it has connected
-	broken sync.Map     // has the URL of each peer whose direct connection has ended
+	live      atomic.Int32 // how often it has connected
+	connected atomic.Bool
+	broken    sync.Map // has the URL of each peer whose direct connection has ended
 
 	mu      sync.Mutex
 	history []string // its events, for the report of a failure
@@ -38,6 +39,7 @@ func connectDirectPeer(token, target string, listener host.Listener) *directPeer
 		},
 	}))
 	must(0, p.Ready(context.Background()))
+	p.connected.Store(true)
 	events := p.Events(context.Background())
 	go func() {
 		for event := range events {
@@ -53,6 +55,7 @@ func (p *directPeer) note(event host.Event) {
 	p.mu.Unlock()
 	switch e := event.(type) {
 	case host.NodeChanged:
+		p.connected.Store(e.Status == "live")
 		if e.Status == "live" {
 			p.live.Add(1)
 		}

@@ -33,15 +33,29 @@ func (r *directRun) step() {
 		r.applySettings(restarting)
 	case n < 84:
 		r.logOut(p)
-	case n < 92:
+	case n < 90:
 		r.renew(p)
-	case n < 95:
+	case n < 93:
 		r.renew(r.receiver)
+	case n < 96:
+		r.changeNetwork()
 	case n < 98:
 		r.letExpire(p)
 	default:
 		r.logf("time passes") // every deadline for a confirmation ends meanwhile
 		time.Sleep(revocationTime)
+	}
+}
+
+// changeNetwork makes the parties look for new paths while none of them can signal.
+func (r *directRun) changeNetwork() {
+	for _, p := range r.parties() {
+		r.leave(p)
+	}
+	r.logf("the network seems to change")
+	for _, p := range r.parties() {
+		r.await(p.user+" to notice that it is away", timeout, func() bool { return !p.connected.Load() })
+		p.NetworkChanged()
 	}
 }
 
