@@ -97,7 +97,7 @@ test("a user who is banned while the node is down loses the direct path", async 
 
 test("a permitted peer that does not return keeps the direct path until it is banned", async (t) => {
   const parts = await setUp(t);
-  const { node, configure, restart, ann, bob } = parts;
+  const { node, configure, restart, bob } = parts;
   await restart();
   await bob.evaluate(async () => {
     const to = "hyperty://localhost/ann";
