@@ -196,6 +196,9 @@ func (x *index) judgeForgotten(m *message, at life, t *taken, o Options) {
 	for _, d := range m.delivered {
 		forgotten = forgotten && d.life.end == at.end && d.life.number < at.number
 	}
+	for _, i := range m.refused {
+		forgotten = forgotten && x.at[i] != at // this life was handed the message as well
+	}
 	if o.Zombies && len(t.message.settled) > 0 && t.message.settled[0] < t.at {
 		return // a frame of old times brought it; what its sender was told about it was true
 	}
