@@ -163,7 +163,8 @@ func (w *lives) checkIn(i int, r history.Record) {
 	}
 	for other, n := range last {
 		p, in := place[other]
-		if in && p > mine && !w.shared[other] {
+		fromElder := w.shared[name] && gap > n
+		if in && p > mine && !w.shared[other] && !fromElder {
 			w.fail("order: message %s after %s", name, other)
 		}
 		if !in && n > gap {
@@ -183,7 +184,10 @@ func (w *lives) checkIn(i int, r history.Record) {
 		if stat == modelPending && !excused {
 			w.fail("order: message %s before %s, which is pending (%d and %d)", name, missing, mine, p)
 		}
-		if gap <= before {
+		// A state from before the lane's first message knows as little as a lost one: see the limits in session.md 3.5.
+		startedOver := slices.Contains(there.log, modelSeen{kind: 'r', lane: lane})
+		rolledBack := w.stale[i] && before < 0 && w.ever[missing] && startedOver
+		if gap <= before && !rolledBack {
 			w.fail("told-receiver: message %s missing before %s, and no gap", missing, name)
 		}
 		if stat == modelDone && !excused && !w.toldSender(there, missing, lane) {
