@@ -28,6 +28,8 @@ func (bl *backlog) ready() *priorityList               { return &bl.waiting }
 func (bl *backlog) resident() int                      { return bl.bytes }
 func (bl *backlog) size() int                          { return bl.bytes + bl.q.pager.size() }
 func (bl *backlog) hasFailed() bool                    { return bl.backoff.count > 0 }
+func (bl *backlog) groupsBehind() []*heldGroup         { return bl.behind }
+func (bl *backlog) asideCount() int                    { return bl.aside }
 func (bl *backlog) withLastValue(m *Message) *Delivery { return bl.latest[bl.q.options.lastValueOf(m)] }
 
 // listOf returns a list that may have pages: a group's, or for nil the waiting list.

@@ -155,7 +155,7 @@ func (c *consumer) awaited() *Delivery {
 	for ; c.scan != nil && c.scan.behind; next = q.dispatcher.deliver() {
 		c.scan.catchUp()
 	}
-	for _, g := range q.backlog.behind {
+	for _, g := range q.backlog.groupsBehind() {
 		if holder := g.wantedPage(); holder != nil && g.consumer == c {
 			return holder
 		}

@@ -33,7 +33,7 @@ func (dp *dispatcher) dispatch() {
 func (dp *dispatcher) deliver() *Delivery {
 	q := dp.q
 	var now time.Time
-	for q.consumers.withCredit() > 0 && q.backlog.ready().count+q.backlog.aside > 0 {
+	for q.consumers.withCredit() > 0 && q.backlog.ready().count+q.backlog.asideCount() > 0 {
 		d := dp.candidate()
 		if dp.resumeGroup(d) {
 			continue

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // A subscription without room for one of the node's events loses it, so that it holds up no other. It gets a notice in
@@ -29,9 +30,9 @@ func SetNotice(b Broker, notice func(missed *Message) *Message) {
 }
 
 // isEvent reports whether a message is an event or a notice. No client can send to their topics.
-func (b *Memory) isEvent(m *Message) bool { return b.syntax().HiddenWords(m.To.Name) > 1 }
+func isEvent(m *Message, s address.Syntax) bool { return s.HiddenWords(m.To.Name) > 1 }
 
-func (b *Memory) isNotice(m *Message) bool { return m.Type == MissedEvents && b.isEvent(m) }
+func isNotice(m *Message, s address.Syntax) bool { return m.Type == MissedEvents && isEvent(m, s) }
 
 // A burst is the events that a full subscription has taken.
 type burst struct {

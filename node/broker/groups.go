@@ -99,7 +99,7 @@ func (c *consumer) blockingGroup(d *Delivery) *heldGroup {
 // activeBytes is the size of what the consumer holds, without the groups that have fallen behind. Those may be stuck.
 func (c *consumer) activeBytes() int {
 	bytes := c.heldBytes
-	for _, g := range c.queue.backlog.behind {
+	for _, g := range c.queue.backlog.groupsBehind() {
 		if g.consumer == c && g.atLimit() {
 			bytes -= g.heldBytes
 		}
@@ -204,7 +204,7 @@ func (bl *backlog) restore(d *Delivery) {
 // which may be nil. A group whose next message is on disk holds nobody up: the loader fetches that.
 func (dp *dispatcher) resumeGroup(before *Delivery) bool {
 	var first *heldGroup
-	for _, g := range dp.q.backlog.behind {
+	for _, g := range dp.q.backlog.groupsBehind() {
 		d := g.aside.first()
 		if d.page == nil && (before == nil || deliveryOrder(d, before) < 0) && g.deliverable() {
 			first, before = g, d

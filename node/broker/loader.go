@@ -88,7 +88,7 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 			all = append(all, s.page)
 		}
 	}
-	for _, g := range q.backlog.behind {
+	for _, g := range q.backlog.groupsBehind() {
 		if holder := g.wantedPage(); holder != nil {
 			all = append(all, holder)
 		}
@@ -174,7 +174,7 @@ func (l *loader) begin(holder *Delivery, lent bool) *load {
 		size = maxAhead / 4
 	}
 	if holder.group != nil { // or the groups would push each other's messages out again
-		size /= len(l.q.backlog.behind)
+		size /= len(l.q.backlog.groupsBehind())
 	}
 	for s := range holder.page.stubs() {
 		x.ids = append(x.ids, s.content.ID)

@@ -201,7 +201,7 @@ func (pg *pager) trim() {
 	if pg.unpageable = min(pg.unpageable, pg.q.backlog.resident()); pg.q.backlog.resident() <= 2*window+pg.unpageable {
 		return
 	}
-	keep, behind := window, pg.q.backlog.behind
+	keep, behind := window, pg.q.backlog.groupsBehind()
 	for _, g := range behind {
 		pg.trimList(&g.aside, window/(2*len(behind)))
 		keep -= g.asideBytes

@@ -175,7 +175,7 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 		return errOffline
 	}
 	p := t.placement(m, topic, body)
-	if !t.assured && q.broker.isEvent(m) {
+	if !t.assured && isEvent(m, q.broker.syntax()) {
 		return q.eventGaps().offer(&p)
 	}
 	policy, limit := q.capacity.policy(topic), q.capacity.exceeded(p.limits, allowance{}, m)

@@ -77,7 +77,7 @@ func (d *publishRequest) publish(
 	b *Memory, p *addressState, r *route, m *Message, assured func(*target) error,
 ) (err error) {
 	d.Kind, d.Payer = budget.Messages, journal.Payer{User: m.User}
-	event := b.isEvent(m)
+	event := isEvent(m, b.syntax())
 	stored := m.Retain && len(m.Body) > 0 && p.entry != nil
 	for i := range r.targets {
 		t := &r.targets[i]

@@ -101,7 +101,7 @@ func (q *queue) Settle(d *Delivery, how Outcome) {
 	}
 	q.mu.Lock()
 	letter := q.unacked.settle(d, how)
-	if q.loader.settled() || how == Returned || len(q.backlog.behind) > 0 {
+	if q.loader.settled() || how == Returned || len(q.backlog.groupsBehind()) > 0 {
 		q.dispatcher.update()
 	}
 	q.mu.Unlock()

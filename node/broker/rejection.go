@@ -103,5 +103,5 @@ func (c *consumer) wants(d *Delivery) bool {
 			return false
 		}
 	}
-	return c.options.wants(d) || c.queue.broker.isNotice(d.Message)
+	return c.options.wants(d) || isNotice(d.Message, c.queue.broker.syntax())
 }

@@ -280,7 +280,7 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	r.broker.Budget.Charge(budget.Messages, own+unpaid)
 	d.charge = p.charge(q.billing.payerOf(d.Message))
 	q.numbers = max(q.numbers, d.number, d.since)
-	if r.broker.isEvent(m) {
+	if isEvent(m, r.broker.syntax()) {
 		q.eventGaps().restore(d)
 	}
 	switch {

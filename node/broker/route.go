@@ -97,7 +97,7 @@ func (b *Binding) monitor() bool { return b.Pattern && len(b.Filter) == 1 }
 func (r *route) fanOut(b *Memory, m *Message, body *sharedBody, how sendKind) error {
 	var refusal error
 	var short []*queue
-	kept := m.Retain || b.isEvent(m) // a subscription that misses an event is told
+	kept := m.Retain || isEvent(m, b.syntax()) // a subscription that misses an event is told
 	for _, t := range r.targets {
 		switch err := t.offer(m, r.settings, body, how); {
 		case err == nil:
