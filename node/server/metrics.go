@@ -78,6 +78,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	if c.member != nil {
 		gauge("cluster_nodes", "Nodes that this one can reach, itself included.", int64(c.member.Stats().Nodes))
+		gauge("cluster_in_service", "1 unless this node sends its clients to the others.", oneIf(c.member.Ready() == nil))
+		gauge("cluster_unreachable_members", "Nodes of the cluster that this one cannot reach.", int64(c.unreachable()))
 		gauge("forwarded_connections", "Connections passed to the queue owner.", c.owner.gateway.forwarded.Load())
 	}
 	if c.config.Cluster != nil {

@@ -212,6 +212,7 @@ func (m *Mesh) Assignee(key string) (assignee *Peer) {
 // Stats are a mesh's counters.
 type Stats struct {
 	Nodes                  int // reachable now, including this one
+	Unreachable            int // known to run, but not reachable
 	SentBytes, ResentBytes uint64
 }
 
