@@ -10,6 +10,8 @@ type claims struct {
 	// base is the lowest size of the live entries since the disk became full, or 0 while it is not. What they grow by
 	// comes out of the reserve, however the disk became full: by messages, another program or a lowered quota.
 	base int64
+	// refused is the size of the largest request that found no room, until Journal.Room takes it.
+	refused int64
 }
 
 // unwritten returns size plus what was promised and is not in the next record yet.
@@ -38,6 +40,7 @@ func (x *claims) grant(c *compactor, t *table, size int64, reserve bool) bool {
 	if x.fits(c, t, size) {
 		x.base = 0
 	} else if !reserve || !x.fitsInReserve(c, t, x.unwritten(t, size)) {
+		x.refused = max(x.refused, size)
 		return false
 	}
 	x.promised += size

@@ -1,0 +1,24 @@
+package journal
+
+import "math"
+
+// Room is how many bytes are left for what is stored beside the log.
+type Room struct {
+	Disk, Quota int64 // for new messages; negative beyond the limit
+	Usable      int64 // of the disk and its reserve, for work that gives the space back
+	Refused     int64 // the size of the largest request that found no room since the last call of Journal.Room
+}
+
+// Room measures the room.
+func (j *Journal) Room() Room {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	t, c := &j.table, &j.compactor
+	s := c.space(t, 0)
+	r := Room{Disk: s.free - s.reserve, Quota: math.MaxInt64 / 2, Usable: s.free - s.margin, Refused: j.claims.refused}
+	if c.quota > 0 {
+		r.Quota = c.quota - t.span() - c.blobs
+	}
+	j.claims.refused = 0
+	return r
+}
