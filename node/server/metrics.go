@@ -69,6 +69,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		counter("journal_compactions_total", "Compactions of the journal.", stored.Compactions)
 		gauge("room_logs_offloaded", "Logs that have left the journal.", int64(logs.Offloaded))
 		gauge("room_log_offloaded_bytes", "Their size on the disk.", int64(logs.BlobBytes))
+		gauge("storage_reclaimable_bytes", "Disk space that deleted logs still take.", int64(logs.Reclaimable))
 		counter("room_log_offloads_total", "Logs moved out of the journal.", moves.Offloads)
 		counter("room_log_loads_total", "Offloaded logs opened.", moves.Loads)
 		counter("room_log_returns_total", "Logs moved back into the journal.", moves.Returns)

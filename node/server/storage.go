@@ -33,7 +33,9 @@ type storage struct {
 	replicas *natsconn.Replicas // nil unless the node is a member of an embedded cluster
 	// Each kind of traffic has its own connection, so that none waits for another. A single node has only the first.
 	journal, relay, tunnel *natsconn.Conn
-	formats                *formats // nil on a single node
+	formats                *formats            // nil on a single node
+	blobFiles              blob.Files          // nil with external servers
+	blobCopies             *durable.BlobCopies // as replicas
 }
 
 // open leaves what it has started to close, also after an error.
@@ -53,6 +55,7 @@ func (s *storage) open(ctx context.Context) (err error) {
 			"max_payload", size, "advised", minPayload)
 	}
 	if s.folder != nil {
+		s.blobFiles = durable.NewBlobFiles(s.journalOptions())
 		s.position, err = durable.OpenPosition(s.journalOptions(), s.folder.New)
 	}
 	if err != nil || !c.clustered() {
@@ -61,13 +64,20 @@ func (s *storage) open(ctx context.Context) (err error) {
 	if s.relay, err = s.connect(timeout / 2); err != nil { // it must find another server before the node is given up
 		return err
 	}
-	s.tunnel, err = s.connect(timeout)
-	return err
+	if s.tunnel, err = s.connect(timeout); err != nil || c.Cluster == nil {
+		return err
+	}
+	s.blobCopies = &durable.BlobCopies{
+		BlobFiles: durable.NewBlobFiles(s.journalOptions()), Conn: s.tunnel.NATS, Subject: s.tunnel.Subject("log-files"),
+		Member: s.folder.Member, Members: clusterSize,
+	}
+	s.blobFiles = s.blobCopies
+	return nil
 }
 
 func (s *storage) embed(ctx context.Context) (err error) {
 	c := s.config
-	server := natsconn.Embedded{Dir: c.DataDir, Logger: c.Logger}
+	server := natsconn.Embedded{Dir: c.DataDir, Logger: c.Logger, RewriteInterval: blob.RewriteInterval}
 	if c.Cluster != nil {
 		server.Cluster = &natsconn.Cluster{
 			Listen: c.Cluster.Listen, Members: c.Cluster.Members, Secret: c.Cluster.Secret,
@@ -96,6 +106,9 @@ func (s *storage) watchReplicas(ctx context.Context, reachable func() error) err
 				s.position.Follow(last)
 			}
 		},
+	}
+	if err := s.blobCopies.Serve(func() bool { return s.replicas.Status().Err == nil }); err != nil {
+		return err
 	}
 	return s.embedded.ClaimName(ctx, s.journal)
 }
@@ -141,7 +154,7 @@ func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *
 	o := s.journalOptions()
 	o.Restore = logs.Restore
 	o.UseBlobs = func(stream blob.Stream) {
-		logs.OffloadTo(roomlog.Offloading{Stream: stream, Allowed: s.formats.allRead, Logger: o.Logger})
+		logs.OffloadTo(roomlog.Offloading{Stream: stream, Files: s.blobFiles, Allowed: s.formats.allRead, Logger: o.Logger})
 	}
 	store, err := durable.Open(ctx, s.journal.JetStream, memory, o)
 	return store, s.config.inFolder(err)

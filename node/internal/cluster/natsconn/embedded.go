@@ -22,11 +22,13 @@ const (
 
 // Embedded describes a NATS server inside this process. It syncs every write.
 type Embedded struct {
-	Dir      string
-	Name     string       // unique in the cluster, and the same after a restart
-	Cluster  *Cluster     // nil: alone, with no port
-	MaxStore int64        // bytes; default: what the disk holds
-	Logger   *slog.Logger // nil: no log
+	Dir     string
+	Name    string   // unique in the cluster, and the same after a restart
+	Cluster *Cluster // nil: alone, with no port
+	// RewriteInterval is how often files that are mostly deleted are written again; default: two minutes.
+	RewriteInterval time.Duration
+	MaxStore        int64        // bytes; default: what the disk holds
+	Logger          *slog.Logger // nil: no log
 }
 
 // A Server is a running embedded server.
@@ -61,7 +63,7 @@ func (e Embedded) newServer() (*Server, error) {
 		ServerName: e.Name, DontListen: true, NoSigs: true, Authorization: rand.Text(), AuthTimeout: time.Minute.Seconds(),
 		MaxPayload: maxPayload, WriteDeadline: time.Minute,
 		JetStream: true, StoreDir: e.Dir, SyncAlways: true, DisableJetStreamBanner: true,
-		JetStreamMaxStore: cmp.Or(e.MaxStore, unlimitedStore),
+		JetStreamMaxStore: cmp.Or(e.MaxStore, unlimitedStore), SyncInterval: e.RewriteInterval,
 	}
 	if e.Cluster == nil {
 		return s, nil

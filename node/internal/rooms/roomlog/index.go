@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
@@ -38,12 +39,15 @@ func (at *slot) head() summary {
 	return readSummary(at.summary.Fields())
 }
 
-// blobID returns 0 for a log in the journal.
-func (at *slot) blobID() uint64 {
-	if at.log != nil && at.log.offloaded != nil {
-		return at.log.offloaded.blob.ID
+// blob returns the zero Ref for a log in the journal, and for a nil slot.
+func (at *slot) blob() blob.Ref {
+	switch {
+	case at != nil && at.log == nil:
+		return at.head().blob
+	case at != nil && at.log.offloaded != nil:
+		return at.log.offloaded.blob
 	}
-	return at.head().blob.ID
+	return blob.Ref{}
 }
 
 // An index has the slots in the order of their names, in leaves that are never empty. Unlike a map it can be listed

@@ -39,7 +39,7 @@ func (x *loader) load(room string) (*log, error) {
 		s.mu.Unlock()
 		data, err := x.read(room, wanted.blob, 0, size)
 		s.mu.Lock()
-		if at = s.index.find(room); at == nil || at.log != nil || at.blobID() != wanted.blob.ID {
+		if at = s.index.find(room); at == nil || at.log != nil || !at.blob().Equal(wanted.blob) {
 			continue
 		}
 		if err == nil {
@@ -105,8 +105,7 @@ func (x *loader) read(room string, from blob.Ref, offset, size int) ([]byte, err
 	data, err := s.storage.blobs.Read(from, offset, size, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		at := s.index.find(room)
-		return at != nil && at.blobID() == from.ID
+		return s.index.find(room).blob().Equal(from)
 	})
 	if err != nil && !errors.Is(err, blob.ErrDiscarded) && !errors.Is(err, journal.ErrStopped) {
 		if s.storage.failures.Add(1); errors.Is(err, ErrDamaged) {

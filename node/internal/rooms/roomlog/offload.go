@@ -25,6 +25,7 @@ var errChanged = errors.New("the log has changed")
 // Offloading says where the closed logs of a durable Store go.
 type Offloading struct {
 	Stream blob.Stream
+	Files  blob.Files // nil if they cannot be seen, as on external servers
 	// Allowed returns an error while some node could not read the journal's next format. It may be nil.
 	Allowed func(context.Context) error
 	Logger  *slog.Logger
@@ -35,6 +36,7 @@ type offloader struct {
 	Offloading
 	store *Store
 	wake  chan struct{}
+	turn  chan struct{} // see blob.Packer
 
 	// Guarded by the Store's lock.
 	failing bool // the last batch moved nothing, because of an error
@@ -55,11 +57,13 @@ type move struct {
 func (o *offloader) run(ctx context.Context) {
 	s := o.store
 	for backoff := time.Second; ctx.Err() == nil; {
+		o.turn <- struct{}{}
 		moves, pause := o.pick()
 		err := s.storage.blobs.Verify(ctx)
 		if err == nil && len(moves) > 0 {
 			err = o.offload(ctx, moves)
 		}
+		<-o.turn
 		s.mu.Lock()
 		if err != nil {
 			o.failing, o.freeing = true, false

@@ -28,9 +28,12 @@ const (
 	StageReturned  Stage = "returned"  // the log replaces its summary in the next record
 	StageDiscarded Stage = "discarded" // the journal has stored that a blob is garbage
 	StageDeleting  Stage = "deleting"  // the stream has deleted some of it
+
+	StagePacking Stage = "packing" // the stream has copies of parts that move to free a file
+	StagePacked  Stage = "packed"  // the summaries in the journal's next record refer to the copies
 )
 
-// Stages lists them.
+// Stages lists those through which every log goes, which leaves out packing.
 var Stages = []Stage{
 	StageWriting, StageWritten, StageReplaced, StageOffloaded, StageLoaded, StageCopying, StageReturned, StageDiscarded,
 	StageDeleting,

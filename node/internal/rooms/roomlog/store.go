@@ -49,6 +49,7 @@ type Options struct {
 type Stats struct {
 	Logs, Bytes          int
 	Offloaded, BlobBytes int // how many of the logs are offloaded, and their size in the stream
+	Reclaimable          int // the bytes of the stream's files that no log needs
 }
 
 // Counters count the moves of logs since New.
@@ -77,7 +78,7 @@ func New(o Options) *Store {
 		policy: DefaultPolicy, term: randomID(), loaded: map[*log]bool{},
 	}
 	s.loader = loader{store: s, reads: make(chan struct{}, maxBlobReads)}
-	s.offloader = offloader{store: s, wake: make(chan struct{}, 1)}
+	s.offloader = offloader{store: s, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	return s
 }
 
@@ -103,6 +104,9 @@ func (s *Store) Run(ctx context.Context) {
 		defer stop()
 		defer context.AfterFunc(s.storage.journal.Context(), stop)()
 		tasks.Go(func() { s.offloader.run(ctx) })
+		if s.offloader.Files != nil {
+			tasks.Go(func() { s.pack(ctx) })
+		}
 		tasks.Go(func() {
 			blobs.Collect(ctx, func() { policy.observe(StageDiscarded) }, func() { policy.observe(StageDeleting) })
 		})
@@ -150,6 +154,7 @@ func (s *Store) Stats() Stats {
 	stats := Stats{Logs: int(x.logs.Load()), Bytes: int(x.bytes.Load()), Offloaded: int(x.offloaded.Load())}
 	if x.blobs != nil {
 		stats.BlobBytes = int(x.blobs.Bytes())
+		stats.Reclaimable = int(x.blobs.Reclaimable())
 	}
 	return stats
 }

@@ -49,12 +49,16 @@ func (s *Store) Begin(ctx context.Context) (*Batch, error) {
 // End keeps some of the blobs, and makes garbage of all other messages so far. Call it in the journal's group that
 // refers to the kept ones.
 func (b *Batch) End(kept []Ref) {
-	s := b.store
 	var used []uint64
 	for _, r := range kept {
-		s.count(r, 1)
+		b.store.count(r, 1)
 		used = append(used, r.parts...)
 	}
+	b.end(used)
+}
+
+func (b *Batch) end(used []uint64) {
+	s := b.store
 	slices.Sort(used)
 	unused, next := spans{}, b.after+1
 	for _, sequence := range used {
@@ -64,9 +68,34 @@ func (b *Batch) End(kept []Ref) {
 	s.created = s.created && !s.doubted.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(used) > 0 {
+		s.highest = max(s.highest, slices.Max(used))
+	}
 	if b.highest > b.after {
 		s.setMark(b.highest)
 	}
+}
+
+// put stores a message with one of the stream's methods.
+func (b *Batch) put(
+	ctx context.Context, put func(context.Context, []byte) (uint64, error), message []byte,
+) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	s := b.store
+	sequence, err := put(ctx, message)
+	if err != nil {
+		s.doubted.Store(true)
+		return 0, fmt.Errorf("write to %v: %w", s.stream, err)
+	} else if sequence <= b.after {
+		s.doubted.Store(true)
+		return 0, fmt.Errorf("%v has gone back to number %d", s.stream, sequence)
+	}
+	s.usage.wrote(message)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.highest = max(b.highest, sequence)
+	return sequence, nil
 }
 
 // A Writer stores one blob. The Writers of a Batch may run at the same time.
@@ -94,7 +123,6 @@ func (w *Writer) Write(ctx context.Context, data []byte) error {
 		w.message, data, w.written = append(w.message, data[:n]...), data[n:], w.written+n
 		if len(w.message) == cap(w.message) || w.written == w.ref.Size {
 			if err := w.flush(ctx); err != nil {
-				w.batch.store.doubted.Store(true)
 				return err
 			}
 		}
@@ -103,20 +131,13 @@ func (w *Writer) Write(ctx context.Context, data []byte) error {
 }
 
 func (w *Writer) flush(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	b := w.batch
 	binary.BigEndian.PutUint32(w.message, w.ref.checksum(len(w.ref.parts), w.message[checksumSize:]))
-	sequence, err := b.store.stream.Put(ctx, w.message)
+	sequence, err := b.put(ctx, b.store.stream.Put, w.message)
 	if err != nil {
-		return fmt.Errorf("write to %v: %w", b.store.stream, err)
-	} else if sequence <= b.after {
-		return fmt.Errorf("%v has gone back to number %d", b.store.stream, sequence)
+		return err
 	}
 	w.ref.parts, w.message = append(w.ref.parts, sequence), w.message[:checksumSize]
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.highest = max(b.highest, sequence)
 	return nil
 }
 

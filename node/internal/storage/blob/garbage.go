@@ -31,6 +31,13 @@ func (list spans) add(first, last uint64) spans {
 	return list
 }
 
+func spansOf(sequences []uint64) (list spans) {
+	for _, sequence := range slices.Sorted(slices.Values(sequences)) {
+		list = list.add(sequence, sequence)
+	}
+	return list
+}
+
 func (list spans) encode() journal.Encoder {
 	e := journal.Encoder{}.Uint(uint64(len(list)))
 	for _, span := range list {
@@ -56,6 +63,7 @@ type garbage struct {
 
 	mu      sync.Mutex
 	lists   []*journal.Entry // the oldest first
+	done    int              // how many were deleted
 	limited bool             // nothing is deleted before the first call of limit
 	budget  *budget.Budget
 	memory  int
@@ -135,6 +143,13 @@ func (g *garbage) ready() int {
 	return min(len(g.lists), collectLimit)
 }
 
+// progress counts the lists since Open that were deleted, and all of them.
+func (g *garbage) progress() (done, all int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.done, g.done + len(g.lists)
+}
+
 // deleteOldest deletes the messages of the oldest list, and then the list.
 func (g *garbage) deleteOldest(ctx context.Context, stream Stream, deleted func()) error {
 	g.deleting <- struct{}{}
@@ -156,6 +171,7 @@ func (g *garbage) deleteOldest(ctx context.Context, stream Stream, deleted func(
 	defer g.mu.Unlock()
 	g.admission.Journal().Delete(e)
 	g.charge(e, -1)
+	g.done++
 	if g.lists[0], g.lists = nil, g.lists[1:]; len(g.lists) == 0 {
 		g.lists = nil
 	}
@@ -165,6 +181,10 @@ func (g *garbage) deleteOldest(ctx context.Context, stream Stream, deleted func(
 // Collect deletes garbage until ctx ends. It calls listed when the journal has stored some, and deleted after each
 // message.
 func (s *Store) Collect(ctx context.Context, listed, deleted func()) {
+	count := func() {
+		s.usage.update(func(t *totals) { t.deleted++ })
+		deleted()
+	}
 	for pause := retryPause; ctx.Err() == nil; {
 		n := s.garbage.ready()
 		if n == 0 {
@@ -179,7 +199,7 @@ func (s *Store) Collect(ctx context.Context, listed, deleted func()) {
 			return
 		}
 		for listed(); n > 0 && err == nil; n-- {
-			err = s.garbage.deleteOldest(ctx, s.stream, deleted)
+			err = s.garbage.deleteOldest(ctx, s.stream, count)
 		}
 		if err == nil {
 			pause = retryPause

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
@@ -18,7 +19,7 @@ type Ref struct {
 	ID       uint64 // random
 	Size     int
 	partSize int
-	parts    []uint64 // their sequences, which ascend
+	parts    []uint64 // their sequences
 }
 
 // Encode appends the fields of a Ref.
@@ -26,7 +27,7 @@ func (r Ref) Encode(e journal.Encoder) journal.Encoder {
 	e = e.Uint(r.ID).Uint(uint64(r.Size)).Uint(uint64(r.partSize)).Uint(uint64(len(r.parts)))
 	previous := uint64(0)
 	for _, sequence := range r.parts {
-		e, previous = e.Uint(sequence-previous), sequence
+		e, previous = e.Uint(sequence-previous), sequence // wraps around after a part that has moved
 	}
 	return e
 }
@@ -44,6 +45,15 @@ func ReadRef(d *journal.Decoder) Ref {
 
 // OnePart reports whether reading all of the blob costs no more than reading any of it.
 func (r Ref) OnePart() bool { return len(r.parts) == 1 }
+
+// Equal reports whether two Refs are of the same blob, and no part has moved between them.
+func (r Ref) Equal(other Ref) bool { return r.ID == other.ID && slices.Equal(r.parts, other.parts) }
+
+func (r Ref) sizeOf(part int) int { return min(r.partSize, r.Size-part*r.partSize) }
+
+func (r Ref) intact(part int, message []byte) bool {
+	return len(message) > checksumSize && binary.BigEndian.Uint32(message) == r.checksum(part, message[checksumSize:])
+}
 
 // checksum also covers whose part it is, because a stream from another backup has others at the same sequences.
 func (r Ref) checksum(part int, data []byte) uint32 {
@@ -63,8 +73,7 @@ func (r Ref) Read(ctx context.Context, stream Stream, offset, size int) ([]byte,
 		if cancel(); err != nil {
 			return nil, err
 		}
-		if len(m) != checksumSize+min(r.partSize, r.Size-part*r.partSize) ||
-			binary.BigEndian.Uint32(m) != r.checksum(part, m[checksumSize:]) {
+		if len(m) != checksumSize+r.sizeOf(part) || !r.intact(part, m) {
 			const format = "%w: message %d of %v has a wrong checksum"
 			return nil, fmt.Errorf(format, journal.ErrDamaged, r.parts[part], stream)
 		}

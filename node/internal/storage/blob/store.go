@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +29,7 @@ const (
 var (
 	// ErrUnavailable means that the stream did not answer. A later try may succeed.
 	ErrUnavailable = errors.New("the storage of closed logs does not answer")
-	// ErrDiscarded means that a blob was discarded while it was being read.
+	// ErrDiscarded means that a blob was discarded or moved while it was being read.
 	ErrDiscarded = errors.New("the blob was discarded")
 )
 
@@ -41,6 +42,8 @@ type Stream interface {
 	State(ctx context.Context) (State, error)
 	// Put may still store the message after an error.
 	Put(ctx context.Context, message []byte) (sequence uint64, err error)
+	// PutInReserve is Put for a message that frees space, and so may use the disk's reserve.
+	PutInReserve(ctx context.Context, message []byte) (sequence uint64, err error)
 	// Get returns a journal.ErrDamaged if the message is missing.
 	Get(ctx context.Context, sequence uint64) ([]byte, error)
 	// Delete succeeds if the message is missing.
@@ -60,7 +63,7 @@ type Store struct {
 	journal   *journal.Journal
 	logger    *slog.Logger
 	garbage   garbage
-	bytes     atomic.Int64
+	usage     usage
 	doubted   atomic.Bool // a request has failed since the last verification
 
 	verified time.Time
@@ -76,6 +79,7 @@ type Store struct {
 // Open restores the Store's own entries. The caller then retains its blobs, and calls Check.
 func Open(stream Stream, admission *journal.Admission, logger *slog.Logger) (*Store, error) {
 	s := &Store{stream: stream, admission: admission, journal: admission.Journal(), logger: logger}
+	s.usage.journal = s.journal
 	s.garbage = garbage{admission: admission, budget: admission.Budget}
 	s.garbage.wake, s.garbage.deleting = make(chan struct{}, 1), make(chan struct{}, 1)
 	for _, e := range s.journal.Recovered(journal.BlobMark) {
@@ -98,7 +102,7 @@ func (s *Store) Started() bool {
 }
 
 // Bytes returns the size of the blobs that are referred to.
-func (s *Store) Bytes() int64 { return s.bytes.Load() }
+func (s *Store) Bytes() int64 { return s.usage.get().blobs }
 
 // Retain claims a blob to which a replayed entry refers.
 func (s *Store) Retain(r Ref) { s.count(r, 1) }
@@ -106,22 +110,17 @@ func (s *Store) Retain(r Ref) { s.count(r, 1) }
 // Discard gives a blob up. Call it in the journal's group that removes the reference.
 func (s *Store) Discard(r Ref) {
 	s.count(r, -1)
-	var list spans
-	for _, sequence := range r.parts {
-		list = list.add(sequence, sequence)
-	}
-	s.garbage.add(list)
+	s.garbage.add(spansOf(r.parts))
 }
 
 func (s *Store) count(r Ref, sign int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.parts, s.highest = s.parts+uint64(sign*len(r.parts)), max(s.highest, r.parts[len(r.parts)-1])
-	s.bytes.Add(int64(sign * r.Size))
-	s.journal.CountBlobs(int64(sign * r.Size))
+	s.parts, s.highest = s.parts+uint64(sign*len(r.parts)), max(s.highest, slices.Max(r.parts))
+	s.usage.count(r, sign)
 }
 
-// Read returns a range of a blob. needed reports whether the blob is still referred to.
+// Read returns a range of a blob. needed reports whether the Ref is still in use.
 func (s *Store) Read(r Ref, offset, size int, needed func() bool) ([]byte, error) {
 	ctx := s.journal.Context()
 	_, settle := s.stream.Limits()

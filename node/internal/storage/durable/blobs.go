@@ -67,6 +67,10 @@ func (b *blobStream) Put(ctx context.Context, message []byte) (uint64, error) {
 	if free, reserve := b.space.get(); free-int64(len(message)) < reserve {
 		return 0, journal.ErrDiskFull
 	}
+	return b.PutInReserve(ctx, message)
+}
+
+func (b *blobStream) PutInReserve(ctx context.Context, message []byte) (uint64, error) {
 	if err := b.space.claim(len(message)); err != nil {
 		return 0, err
 	}
@@ -93,8 +97,9 @@ func (b *blobStream) Get(ctx context.Context, sequence uint64) ([]byte, error) {
 	return data, err
 }
 
-// Delete needs room, because NATS writes a marker.
+// Delete needs room, because NATS writes a marker, and may write what is left of the file again.
 func (b *blobStream) Delete(ctx context.Context, sequence uint64) error {
+	b.space.prepare(blob.FileSize / 2)
 	if err := b.space.claim(0); err != nil {
 		return err
 	}

@@ -71,6 +71,13 @@ func (s *space) claim(size int) error {
 	return nil
 }
 
+// prepare gives up the ballast if NATS needs its room to write that much of its own accord.
+func (s *space) prepare(size int64) {
+	if s.options.Dir != "" && s.free.Load() < size+writeMargin {
+		s.free.Store(s.measureDisk(size + writeMargin))
+	}
+}
+
 // observe takes the result of a write. If JetStream was full, sends are refused and room is made for the next try.
 func (s *space) observe(ctx context.Context, err error) {
 	if err == nil && s.account == nil {

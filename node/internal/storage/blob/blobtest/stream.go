@@ -97,6 +97,11 @@ func (s *Stream) Put(ctx context.Context, message []byte) (sequence uint64, err 
 	return sequence, err
 }
 
+// PutInReserve implements blob.Stream.
+func (s *Stream) PutInReserve(ctx context.Context, message []byte) (uint64, error) {
+	return s.Put(ctx, message)
+}
+
 // Get implements blob.Stream.
 func (s *Stream) Get(ctx context.Context, sequence uint64) (message []byte, err error) {
 	if err = s.do(ctx, "get", func() { message = s.messages[sequence] }); err == nil && message == nil {

@@ -1,0 +1,31 @@
+package blob
+
+import "context"
+
+// Files shows how a stream lies on the disk. NATS appends messages to files of FileSize. It frees a deleted message
+// only by writing its file again, which it does once less than half of that is needed, and never to the last one.
+//
+// Of a replicated stream, both methods describe the copy that takes the most space.
+type Files interface {
+	// Size returns the bytes of all files.
+	Size(ctx context.Context) (int64, error)
+	// List returns the files of the copy that Size has last measured, in their order.
+	List(ctx context.Context) ([]File, error)
+	// Overhead returns the bytes that a file has for each message, beside the message.
+	Overhead() int
+	// Replicated reports whether there are other copies, whose files may begin at other messages.
+	Replicated() bool
+}
+
+// FileSize is the most that a file holds.
+const FileSize = 4 << 20
+
+// MarkerSize is what NATS appends to the last file for each deletion.
+const MarkerSize = 30
+
+// A File holds the messages between two sequences, both included, and markers of deletions.
+type File struct {
+	First, Last  uint64 // 0 if it has only markers
+	Size         int64
+	MessageBytes int64 // with their overhead, deleted or not
+}

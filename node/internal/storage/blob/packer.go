@@ -1,0 +1,214 @@
+package blob
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/node/internal/storage/journal"
+)
+
+const (
+	// RewriteInterval is how often NATS must look for files to write again. It does so at once only for large ones.
+	RewriteInterval = 3 * time.Second
+
+	lookInterval = 250 * time.Millisecond
+	quietAfter   = 4 * RewriteInterval // without a change for so long, the files are measured only now and then
+	minTolerated = 2 * FileSize
+	summaryRoom  = 256 // about what the journal writes when a part has moved
+)
+
+// Owners hold the Refs of all blobs, each under a name.
+type Owners interface {
+	// Blobs yields the Refs. They may change meanwhile.
+	Blobs() iter.Seq2[string, Ref]
+	// Change calls apply within a group of the journal. Until that returns, only it changes Refs.
+	Change(apply func(Refs))
+}
+
+// Refs are those of Owners, during a Change.
+type Refs interface {
+	// Get returns the zero Ref if the name has no blob.
+	Get(name string) Ref
+	// Set stores a new Ref of the same blob.
+	Set(name string, r Ref)
+}
+
+// A Packer frees the space of deleted blobs. It moves parts out of files with much waste to the end of the stream,
+// until NATS writes those files again.
+type Packer struct {
+	Store  *Store
+	Files  Files
+	Owners Owners
+	// Turn is a lock with room for one. Whoever calls the Store's Verify or Begin holds it, until the Batch has ended.
+	Turn chan struct{}
+	// Copied is called when the stream has copies of parts, and Moved when the journal's next record refers to them.
+	Copied, Moved func()
+
+	damaged map[uint64]bool // the sequences of parts that cannot be copied
+	// Files that begin after limit hold only what the Packer has written since the last change of a blob. Leaving them
+	// alone makes sure that it comes to rest.
+	limit   uint64
+	changes uint64
+
+	seen              totals
+	changed, measured time.Time
+}
+
+// Run packs until ctx ends.
+func (p *Packer) Run(ctx context.Context) {
+	p.damaged = map[uint64]bool{}
+	var next time.Time
+	for backoff := time.Second; ; {
+		err := p.measureIfDue(ctx)
+		if err == nil && !time.Now().Before(next) {
+			var pause time.Duration
+			pause, err = p.pack(ctx)
+			next = time.Now().Add(pause)
+		}
+		pause := p.interval()
+		if err == nil {
+			backoff = time.Second
+		} else {
+			pause, backoff = backoff, min(2*backoff, maxPause)
+		}
+		if sleep.For(ctx, pause) != nil {
+			return
+		}
+		if err != nil && pause == maxPause {
+			p.Store.logger.Warn("cannot free the space of deleted logs; will try again", "error", err)
+		}
+	}
+}
+
+func (p *Packer) measureIfDue(ctx context.Context) error {
+	if now := p.Store.usage.get(); now != p.seen {
+		p.seen, p.changed = now, time.Now()
+	}
+	quiet := time.Since(p.changed) > quietAfter && time.Since(p.measured) < verifyInterval
+	if quiet || !p.Store.Started() {
+		return nil
+	}
+	return p.measure(ctx)
+}
+
+func (p *Packer) measure(ctx context.Context) error {
+	before := p.Store.usage.get()
+	size, err := p.Files.Size(ctx)
+	if err != nil {
+		return err
+	}
+	p.Store.usage.measure(size, int64(p.Files.Overhead()+checksumSize), before)
+	p.measured = time.Now()
+	return nil
+}
+
+// awaitDeletions returns when the garbage so far is deleted. That can take long, so it goes on measuring.
+func (p *Packer) awaitDeletions(ctx context.Context) error {
+	for done, goal := p.Store.garbage.progress(); done < goal; done, _ = p.Store.garbage.progress() {
+		err := sleep.For(ctx, lookInterval/10)
+		if err == nil && time.Since(p.measured) > p.interval() {
+			err = p.measure(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// interval is the time between measurements, which take longer with more files.
+func (p *Packer) interval() time.Duration { return lookInterval * time.Duration(1+p.seen.files>>32) }
+
+// tolerated returns how much waste may stay. Moving parts costs writes, so that is much while there is room, and never
+// more than the room that is left.
+func tolerated(t totals, room journal.Room) int64 {
+	disk := room.Disk - 2*room.Refused // the largest message counts twice
+	quota := room.Quota - room.Refused - t.inherited
+	outsideQuota := max(t.waste()-t.excess(), 0)
+	return min(max(minTolerated, t.blobs/8), max(disk, 0), max(quota, 0)+outsideQuota)
+}
+
+// pack frees some files if there is too much waste, and returns how long to wait before the next call.
+func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
+	t, room := p.Store.usage.get(), p.Store.journal.Room()
+	keep := tolerated(t, room)
+	if t.waste() < keep+minGain {
+		return 0, nil
+	}
+	if err := p.awaitDeletions(ctx); err != nil { // or the files would seem emptier than NATS finds them
+		return 0, err
+	}
+	files, err := p.Files.List(ctx)
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	s := newSurvey(files, p.parts)
+	if t.changes != p.changes {
+		p.changes, p.limit = t.changes, s.end()
+	}
+	idle := max(time.Second, 20*time.Since(began))
+	if s.waste() <= keep {
+		return idle, nil
+	}
+	wanted := s.waste() - keep*3/4 // more than is due, so that the next deletion needs no survey
+	plan := s.plan(wanted, p.limit, func(x part) bool { return !p.damaged[x.sequence] })
+	if len(plan) > 0 {
+		return p.carryOut(ctx, plan, idle)
+	}
+	diskShort := s.waste() > room.Disk-2*room.Refused
+	if f := s.last; diskShort && f != nil && f.First <= p.limit && f.worthwhile() {
+		return idle, p.closeFile(ctx, f)
+	}
+	return idle, nil
+}
+
+// parts yields those of all blobs.
+func (p *Packer) parts(yield func(part) bool) {
+	overhead := p.Files.Overhead() + checksumSize
+	for owner, r := range p.Owners.Blobs() {
+		for i, sequence := range r.parts {
+			if !yield(part{owner, r.ID, i, sequence, int64(r.sizeOf(i) + overhead)}) {
+				return
+			}
+		}
+	}
+}
+
+// carryOut takes one file at a time, so that the copies need little room. It returns idle if it could move nothing.
+func (p *Packer) carryOut(ctx context.Context, plan []*usedFile, idle time.Duration) (pause time.Duration, err error) {
+	pause = idle
+	lowest := p.Store.Reclaimable()
+	for _, f := range plan {
+		parts := f.leaving(p.Files.Replicated())
+		if len(parts) == 0 || !p.hasRoom(f.live+int64(len(parts))*summaryRoom) { // for the copies, and NATS's of the rest
+			continue
+		}
+		if err := p.move(ctx, parts); err != nil {
+			return 0, err
+		}
+		if err := p.awaitDeletions(ctx); err != nil {
+			return 0, err
+		}
+		if err := p.measure(ctx); err != nil {
+			return 0, err
+		}
+		pause = 0
+		waste := p.Store.Reclaimable()
+		if waste > lowest+FileSize { // NATS has yet to write the files again
+			return RewriteInterval, nil
+		}
+		lowest = min(lowest, waste)
+	}
+	return pause, nil
+}
+
+// hasRoom reports whether the disk can take so many bytes for a moment, and leave some for consumers.
+func (p *Packer) hasRoom(bytes int64) bool {
+	if p.Files.Replicated() {
+		bytes *= 2 // a replica writes them to the Raft log too
+	}
+	return bytes+maxPart <= p.Store.journal.Room().Usable
+}

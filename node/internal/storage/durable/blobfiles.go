@@ -1,0 +1,160 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/hyroute/hyroute/node/internal/storage/blob"
+)
+
+// A record in a file of NATS begins with its length and its sequence, both little-endian and with flags.
+const (
+	recordStart    = 4 + 8
+	recordOverhead = 30 // without the subject
+	headersFlag    = 1 << 31
+	markerFlags    = 3 << 62
+)
+
+// BlobFiles reads the files in which an embedded server keeps the stream of blobs. It implements blob.Files for a
+// single node, and is safe for concurrent use.
+type BlobFiles struct {
+	dir     string
+	subject string
+
+	mu      sync.Mutex
+	scanned map[string]blob.File // by name; valid while the size is the same
+}
+
+// NewBlobFiles needs Options with a Dir.
+func NewBlobFiles(o Options) *BlobFiles {
+	streams := filepath.Join(o.Dir, server.JetStreamStoreDir, server.DEFAULT_GLOBAL_ACCOUNT, "streams")
+	return &BlobFiles{dir: filepath.Join(streams, o.BlobStream, "msgs"), subject: o.BlobSubject}
+}
+
+// Overhead implements blob.Files.
+func (b *BlobFiles) Overhead() int { return recordOverhead + len(b.subject) }
+
+// Replicated implements blob.Files.
+func (b *BlobFiles) Replicated() bool { return false }
+
+// Size implements blob.Files.
+func (b *BlobFiles) Size(context.Context) (total int64, err error) {
+	infos, err := b.stat()
+	for _, info := range infos {
+		total += info.Size()
+	}
+	return total, err
+}
+
+// List implements blob.Files.
+func (b *BlobFiles) List(ctx context.Context) (files []blob.File, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	infos, err := b.stat()
+	if err != nil {
+		return nil, err
+	}
+	scanned := map[string]blob.File{}
+	for _, info := range infos {
+		f := b.scanned[info.Name()]
+		if f.Size != info.Size() {
+			f, err = scanFile(filepath.Join(b.dir, info.Name()))
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		scanned[info.Name()] = f
+		files = append(files, f)
+	}
+	b.scanned = scanned
+	return files, nil
+}
+
+// stat returns the files in their order. NATS may remove any of them at any time.
+func (b *BlobFiles) stat() (infos []fs.FileInfo, err error) {
+	entries, err := os.ReadDir(b.dir)
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	for _, entry := range entries {
+		if fileNumber(entry.Name()) == 0 {
+			continue
+		}
+		info, err := entry.Info()
+		if err == nil {
+			infos = append(infos, info)
+		} else if unlessMissing(err) != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(infos, func(a, b fs.FileInfo) int { return cmp.Compare(fileNumber(a.Name()), fileNumber(b.Name())) })
+	return infos, nil
+}
+
+// fileNumber returns 0 for a file that holds no messages.
+func fileNumber(name string) uint64 {
+	digits, ok := strings.CutSuffix(name, ".blk")
+	number, err := strconv.ParseUint(digits, 10, 64)
+	if !ok || err != nil {
+		return 0
+	}
+	return number
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// scanFile reads only the starts of the records, up to one that is unfinished or damaged. A wrong result could waste
+// writes, but never loses data: it only decides which parts move.
+func scanFile(path string) (f blob.File, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return f, unlessMissing(err)
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return f, err
+	}
+	f.Size = info.Size()
+	var window []byte // from offset on
+	buffer := make([]byte, 4<<10)
+	for offset := int64(0); offset+recordOverhead <= f.Size; {
+		if len(window) < recordStart {
+			n, err := file.ReadAt(buffer, offset)
+			if err != nil && !errors.Is(err, io.EOF) {
+				return f, err
+			}
+			clear(buffer[n:])
+			window = buffer
+		}
+		length := int64(binary.LittleEndian.Uint32(window) &^ headersFlag)
+		sequence := binary.LittleEndian.Uint64(window[4:])
+		if length < recordOverhead || offset+length > f.Size {
+			break
+		}
+		if sequence&markerFlags == 0 && sequence > f.Last {
+			f.First, f.Last = cmp.Or(f.First, sequence), sequence
+			f.MessageBytes += length
+		}
+		offset += length
+		window = window[min(length, int64(len(window))):]
+	}
+	return f, nil
+}
