@@ -1,4 +1,5 @@
 import { download } from "../base/download.ts";
+import { HyrouteError } from "../base/errors.ts";
 import { compile, Door, type ModuleSource, Unavailable } from "./module.ts";
 
 // About 8 s, which is within the default `readyTimeout`. A page cannot tell a network failure from a refusal by CORS.
@@ -39,14 +40,39 @@ export async function instantiate(source: ModuleSource, again: (late: boolean) =
   return prepared ?? Door.make(code);
 }
 
-function fetchModule(source: ModuleSource, again: (late: boolean) => boolean): Promise<WebAssembly.Module> {
+async function fetchModule(source: ModuleSource, again: (late: boolean) => boolean): Promise<WebAssembly.Module> {
   const isUrl = typeof source === "string" || source instanceof URL;
   const start = performance.now();
-  return download(
-    () => compile(source),
-    (retries, error) =>
-      isUrl &&
-      (error as Error).cause instanceof Unavailable &&
-      again(retries >= maxRetries || performance.now() - start > maxTime),
-  );
+  // To `fetch`, a Content-Security-Policy looks like a network failure. Only this event tells them apart.
+  let blocked: string | undefined;
+  const onViolation = (event: SecurityPolicyViolationEvent): void => {
+    if (blocksModule(event, isUrl ? source : undefined)) blocked = event.blockedURI;
+  };
+  globalThis.addEventListener?.("securitypolicyviolation", onViolation);
+  try {
+    return await download(
+      () => compile(source),
+      (retries, error) =>
+        isUrl &&
+        !blocked &&
+        (error as Error).cause instanceof Unavailable &&
+        again(retries >= maxRetries || performance.now() - start > maxTime),
+    );
+  } catch (error) {
+    if (!isUrl) await new Promise((resolve) => setTimeout(resolve)); // the event may follow the failure
+    if (!blocked) throw error;
+    const text = `cannot load hyroute.wasm: the Content-Security-Policy blocks ${blocked}; allow it in connect-src`;
+    throw new HyrouteError("module", text, { cause: (error as Error).cause });
+  } finally {
+    globalThis.removeEventListener?.("securitypolicyviolation", onViolation);
+  }
+}
+
+/** The URL is unknown if the application fetches the module itself. */
+function blocksModule(event: SecurityPolicyViolationEvent, url: string | URL | undefined): boolean {
+  const { disposition, effectiveDirective, blockedURI } = event;
+  if (disposition !== "enforce" || effectiveDirective !== "connect-src") return false;
+  if (!url) return blockedURI.includes(".wasm");
+  // A browser may report only the origin or the scheme.
+  return new URL(url, globalThis.document?.baseURI ?? location.href).href.startsWith(blockedURI);
 }

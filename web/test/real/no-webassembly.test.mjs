@@ -24,3 +24,22 @@ test("a page can tell whether it may run WebAssembly, and is told why not", asyn
   });
   assert.deepEqual(codes, Array(3).fill("no-webassembly"));
 });
+
+test("a policy that blocks the module's download is named as the cause", async (t) => {
+  const policy = "script-src 'self' 'wasm-unsafe-eval'; connect-src 'self'";
+  const strict = { type: "text/html", body: "", headers: { "content-security-policy": policy } };
+  const [chromium, server, cdn] = await Promise.all([browser(), serve(files({ "/": strict })), serve(files())]);
+  t.after(() => Promise.all([chromium.close(), server.close(), cdn.close()]));
+  const page = await chromium.newPage();
+  await page.goto(server.url);
+  const url = `${cdn.url}hyroute.wasm`;
+  const [missing, ...blocked] = await page.evaluate(async (url) => {
+    const { connect, load } = await import("/hyroute.js");
+    const failure = (call) => call.catch(({ code, message }) => `${code}: ${message}`);
+    const both = await Promise.all([load("/missing.wasm"), load(url)].map(failure));
+    return [...both, await failure(connect("/ws", { module: url })), await failure(load(fetch(url)))];
+  }, url);
+  const text = `module: cannot load hyroute.wasm: the Content-Security-Policy blocks ${url}; allow it in connect-src`;
+  assert.deepEqual(blocked, [text, text, text]);
+  assert.match(missing, /answered 404/);
+});
