@@ -86,9 +86,9 @@ class Client {
       case "ready":
         return void (await me.ready);
       case "listen":
-        return void me.on("message", this.#onMessage.bind(this));
+        return void me.on("message", (message) => this.#onMessage(message));
       case "register": {
-        const endpoint = me.register(name, this.#onMessage.bind(this));
+        const endpoint = me.register(name, (message) => this.#onMessage(message));
         this.#endpoints.set(endpoint.address, endpoint);
         await endpoint.ready;
         return { to: endpoint.address };

@@ -28,6 +28,8 @@ export class Inbox {
   address: string;
   concurrency = 1;
   closed = false;
+  /** False if its listeners never wait, so that their calls need not be followed across `await`. */
+  tracked = true;
   readonly queue = new KeyedQueue<Delivery>(({ message }) => message.from);
   readonly #hooks: InboxHooks;
   readonly #running: Run[] = [];
@@ -35,6 +37,7 @@ export class Inbox {
   readonly #readers: ((delivery?: Delivery) => void)[] = [];
   #listeners: readonly Listener[] = [];
   #asynchronous = false;
+  #newListener = false;
   #draining = false;
 
   constructor(address: string, hooks: InboxHooks) {
@@ -59,6 +62,7 @@ export class Inbox {
     this.concurrency = concurrencyOf(options) ?? this.concurrency;
     for (const run of this.#running) this.queue.lock(run.delivery);
     this.#asynchronous ||= listener.constructor.name === "AsyncFunction";
+    this.#newListener = true;
     const own: Listener = inCurrentZone((message) => listener(message)); // the same function may be added twice
     this.#listeners = [...this.#listeners, own];
     this.drain();
@@ -124,7 +128,9 @@ export class Inbox {
   #run(delivery: Delivery): void {
     const run = startRun(this, delivery);
     this.#running.push(run);
-    const pending = inRun(run, this.#asynchronous, this.#callListeners);
+    const kind = this.#asynchronous || this.#newListener ? "asynchronous" : "synchronous";
+    this.#newListener = false;
+    const pending = inRun(run, this.tracked ? kind : undefined, this.#callListeners);
     if (!pending) return this.#finish(delivery, run);
     this.#asynchronous = true;
     if (this.concurrency > 1) this.queue.lock(delivery);

@@ -99,6 +99,7 @@ export class RuntimePort implements Port {
         if (message.wantsReply) sender.send(message.to, message.from, json, {}, { id, code }).catch(() => undefined);
       });
     });
+    inbox.tracked = false;
     this.inboxes.add(inbox);
     return {
       get address() {

@@ -42,13 +42,35 @@ interface NodeProcess {
 // and only at moderate message rates. Other runs are attributed as in browsers, which do not have it.
 const maxTrackedPerSecond = 500;
 
+/** Counts tracked runs. */
+class TrackingLimit {
+  #second = 0;
+  #runs = 0;
+  #overloaded = false;
+
+  admit(): boolean {
+    const now = Math.floor(Date.now() / 1000);
+    if (now !== this.#second) {
+      this.#overloaded = now === this.#second + 1 && this.#runs > maxTrackedPerSecond;
+      this.#runs = 0;
+      this.#second = now;
+    }
+    this.#runs++;
+    return this.#runs <= maxTrackedPerSecond && !this.#overloaded;
+  }
+}
+
+// Any listener may return a promise. Those that have not so far are counted apart, and cannot crowd out the others.
+const limits = { asynchronous: new TrackingLimit(), synchronous: new TrackingLimit() };
+
+/** What a listener is expected to be. */
+export type ListenerKind = keyof typeof limits;
+
 const resolved = Promise.resolve();
 let current: Run | undefined;
-let storage: AsyncStorage | undefined;
+/** Null if the platform has none. */
+let storage: AsyncStorage | null | undefined;
 const trackedRuns = new Map<number, Run>();
-let runsThisSecond = 0;
-let overloaded = false;
-let second = 0;
 
 /** The number of the latest run. */
 export let lastRun = 0;
@@ -74,13 +96,13 @@ export function currentRun(): Run | undefined {
   return run?.done ? undefined : run;
 }
 
-/** Calls `action` as part of `run`. With `track`, that extends across `await` where the platform allows it. */
-export function inRun<T>(run: Run, track: boolean, action: (run: Run) => T): T {
+/** Calls `action` as part of `run`. With `kind`, that extends across `await` where the platform allows it. */
+export function inRun<T>(run: Run, kind: ListenerKind | undefined, action: (run: Run) => T): T {
   const outer = current;
   current = run;
   try {
-    if (track) storage ??= createStorage();
-    if (!track || !storage || !withinTrackingLimit()) return action(run);
+    if (kind && storage === undefined) storage = createStorage() ?? null;
+    if (!kind || !storage || !limits[kind].admit()) return action(run);
     trackedRuns.set(run.number, run);
     run.tracked = true;
     return storage.run(run.number, () => action(run));
@@ -107,16 +129,6 @@ export function resumeRun<T>(run: Run | undefined, settle: (value: T) => void, v
     void resolved.then(() => {
       current = undefined;
     });
-}
-
-function withinTrackingLimit(): boolean {
-  const now = Math.floor(Date.now() / 1000);
-  if (now !== second) {
-    overloaded = now === second + 1 && runsThisSecond > maxTrackedPerSecond;
-    runsThisSecond = 0;
-    second = now;
-  }
-  return ++runsThisSecond <= maxTrackedPerSecond && !overloaded;
 }
 
 function createStorage(): AsyncStorage | undefined {

@@ -12,6 +12,26 @@ const styles = {
   },
 };
 
+for (const earlier of [0, 3]) {
+  test(`plain functions that return a promise after ${earlier} other calls fail with deadlock`, async (t) => {
+    const ends = await several(t, 2);
+    const [started, failed] = [collect(2), collect()];
+    for (const [i, end] of ends.entries()) {
+      const ask = async () => {
+        started.add();
+        await started;
+        await work(1);
+        await end.request(ends[1 - i].address, "question", { timeout: 3_600_000 }).catch(failed.add);
+      };
+      end.on("message", (m) => (m.value === "start" ? ask() : m.wantsReply && void m.reply("answer")));
+      for (let n = 0; n < earlier; n++) await end.send(end.address, "other");
+    }
+    const sent = ends.map((end) => end.send(end.address, "start"));
+    assert.equal((await failed)[0].code, "deadlock");
+    await Promise.all(sent);
+  });
+}
+
 for (const [style, serve] of Object.entries(styles)) {
   describe(style, { concurrency: true }, () => {
     test("crossing requests with awaited replies are all answered", async (t) => {
