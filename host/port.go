@@ -21,6 +21,7 @@ type port struct {
 	runtime  *Runtime
 	run      string
 	watchers sync.Map // of *func(layer.Change)
+	flushes  layer.Flushes
 
 	addressRules atomic.Bool // see hasAddressRules
 }
@@ -35,6 +36,8 @@ func (p *port) Self() layer.Self {
 	r := p.runtime
 	return layer.Self{Runtime: r.URL(), Address: r.Address(), Domain: r.Domain(), Run: p.run}
 }
+
+func (p *port) Flushes() *layer.Flushes { return &p.flushes }
 
 func (p *port) Node() layer.Node {
 	link := p.runtime.links.get(p.runtime.Domain())

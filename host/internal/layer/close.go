@@ -40,9 +40,20 @@ func Close(p Port, layers ...Layer) (errs []error) {
 	return errs
 }
 
-type progressKey struct{}
+// Flushes holds the time limits of all that a runtime is closing. They wait for one connection, so they share their
+// progress. The zero value is ready to use.
+type Flushes struct {
+	renewals sync.Map // of *func()
+}
 
-// WithFlushTimeout returns a context that ends 10 s after the latest call of Progressed.
+// Progressed starts the time of every flush anew, because one of them has delivered something.
+func (f *Flushes) Progressed() {
+	for renew := range f.renewals.Range {
+		(*renew.(*func()))()
+	}
+}
+
+// WithFlushTimeout returns a context that ends when the port's flushes have made no progress for 10 s.
 func WithFlushTimeout(parent context.Context, p Port) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	var mu sync.Mutex
@@ -55,15 +66,12 @@ func WithFlushTimeout(parent context.Context, p Port) (context.Context, context.
 		}
 	}
 	renew()
-	context.AfterFunc(ctx, renew)
-	return context.WithValue(ctx, progressKey{}, renew), cancel
-}
-
-// Progressed starts the time of a flush anew, because something was delivered.
-func Progressed(ctx context.Context) {
-	if renew, ok := ctx.Value(progressKey{}).(func()); ok {
-		renew()
-	}
+	p.Flushes().renewals.Store(&renew, nil)
+	context.AfterFunc(ctx, func() {
+		p.Flushes().renewals.Delete(&renew)
+		renew() // stops the timer
+	})
+	return ctx, cancel
 }
 
 // flushContext also ends when the node has been away for Grace.

@@ -36,6 +36,8 @@ type Port interface {
 	WithDeadline(ctx context.Context) (context.Context, context.CancelFunc)
 	// After calls back in a goroutine of its own, unless stop is called or the runtime stops first.
 	After(delay time.Duration, callback func()) (stop func())
+	// Flushes is the same at each call.
+	Flushes() *Flushes
 	// Warn tells the application of a problem that no call can return.
 	Warn(problem error)
 	// Context ends when the runtime has stopped.

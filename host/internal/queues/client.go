@@ -142,7 +142,7 @@ func (x *Client) Flush(ctx context.Context) error {
 	missing, pending := 0, 0
 	x.work.Await(ctx, func() bool {
 		if x.acks+x.requests < pending {
-			layer.Progressed(ctx)
+			x.port.Flushes().Progressed()
 		}
 		missing, pending = x.acks, x.acks+x.requests
 		return pending == 0

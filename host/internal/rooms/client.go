@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -18,7 +19,8 @@ import (
 
 // A Client is the room layer of one runtime.
 type Client struct {
-	port layer.Port
+	port      layer.Port
+	uploading atomic.Int64 // see stored.Room
 
 	mu          sync.Mutex
 	memberships map[string]*Membership // by ID
@@ -45,7 +47,7 @@ func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership,
 	if err := c.port.Ready(ctx); err != nil { // the runtime's address is final only then
 		return nil, err
 	}
-	m, err := newMembership(c.port, name, o)
+	m, err := newMembership(c.port, &c.uploading, name, o)
 	if err != nil {
 		return nil, err
 	}

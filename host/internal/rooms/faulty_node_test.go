@@ -23,6 +23,8 @@ type faultyNode struct {
 	layer.Port // nil: rooms need no other methods than those below
 	t          *testing.T
 	client     *Client
+	flushes    layer.Flushes
+	uplink     func(layer.Outgoing) time.Duration // how long a request takes to arrive; may be nil
 
 	mu        sync.Mutex
 	receivers map[string]func(*layer.Incoming)
@@ -45,6 +47,8 @@ func newFaultyNode(t *testing.T) *faultyNode {
 	t.Cleanup(func() { n.client.Stop(&layer.Error{Code: layer.Closed}) })
 	return n
 }
+
+func (n *faultyNode) Flushes() *layer.Flushes { return &n.flushes }
 
 // locked runs a change when all members are idle.
 func (n *faultyNode) locked(change func()) {
@@ -112,6 +116,19 @@ func (n *faultyNode) Request(ctx context.Context, out layer.Outgoing) func() (*l
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	answers := make(chan reply, 1)
+	if n.uplink == nil {
+		n.handle(out, answers)
+	} else {
+		time.AfterFunc(n.uplink(out), func() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.handle(out, answers)
+		})
+	}
+	return awaitReply(ctx, answers)
+}
+
+func (n *faultyNode) handle(out layer.Outgoing, answers chan reply) {
 	switch {
 	case strings.HasSuffix(out.To, roomwire.LogService):
 		n.log.handle(out.Body, answers)
@@ -122,6 +139,9 @@ func (n *faultyNode) Request(ctx context.Context, out layer.Outgoing) func() (*l
 		body, _ := json.Marshal(roomwire.Answer{Last: n.publish(n.find(out.From), out.Body)})
 		answers <- reply{body: body}
 	}
+}
+
+func awaitReply(ctx context.Context, answers <-chan reply) func() (*layer.Incoming, error) {
 	return func() (*layer.Incoming, error) {
 		select {
 		case a := <-answers:

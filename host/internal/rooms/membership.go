@@ -35,6 +35,7 @@ type Membership struct {
 	due          chan struct{} // holds a token while the publisher may have packets
 	hasLog       atomic.Bool   // it is open, or being opened
 	log          atomic.Pointer[stored.Log]
+	uploading    *atomic.Int64 // see stored.Room
 
 	monitor    layer.Monitor // guards the following, and the registration's state
 	state      *State
@@ -50,14 +51,14 @@ type Status struct {
 	IncompleteUntil time.Time
 }
 
-func newMembership(port layer.Port, name string, o Options) (*Membership, error) {
+func newMembership(port layer.Port, uploading *atomic.Int64, name string, o Options) (*Membership, error) {
 	self := port.Self()
 	endpoint, err := port.Open(self.Runtime + "/rooms/" + strings.ToLower(rand.Text()[:12]))
 	if err != nil {
 		return nil, err
 	}
 	member := Member{ID: endpoint.Address(), Address: self.Address, Runtime: self.Runtime, State: o.State}
-	m := &Membership{port: port, name: name, endpoint: endpoint, due: make(chan struct{}, 1)}
+	m := &Membership{port: port, name: name, endpoint: endpoint, uploading: uploading, due: make(chan struct{}, 1)}
 	if o.Secret != "" {
 		m.secret = roomwire.NewSecret(o.Secret, name)
 		if len(o.Secret) < roomwire.MinStrongSecret {
@@ -192,6 +193,9 @@ func (m *Membership) flush(ctx context.Context) error {
 		m.leaving = true
 		m.state.Publisher.Hurry()
 	})
+	// Messages may wait behind the log's upload, whose progress counts only while it is flushed.
+	unstored := make(chan int, 1)
+	go func() { unstored <- m.flushLog(ctx) }()
 	packetSender{m}.confirm(ctx)
 	m.monitor.Update(m.state.Publisher.Flush)
 	putToken(m.due)
@@ -200,7 +204,7 @@ func (m *Membership) flush(ctx context.Context) error {
 	m.monitor.Await(ctx, func() bool {
 		if now := m.state.Publisher.progress(); now > delivered {
 			delivered = now
-			layer.Progressed(ctx)
+			m.port.Flushes().Progressed()
 		}
 		if missing = missing[:0]; !m.state.Publisher.Flushed() {
 			missing = append(missing, "the last messages")
@@ -210,15 +214,21 @@ func (m *Membership) flush(ctx context.Context) error {
 		}
 		return len(missing) == 0 || m.alive.Err() != nil
 	})
-	if log := m.log.Load(); log != nil {
-		if left := log.Flush(ctx); left > 0 {
-			missing = append(missing, fmt.Sprintf("the last %d entries of the log", left))
-		}
+	if left := <-unstored; left > 0 {
+		missing = append(missing, fmt.Sprintf("the last %d entries of the log", left))
 	}
 	if len(missing) == 0 {
 		return nil
 	}
 	return cmp.Or(m.Err(), error(layer.Undelivered(ctx, m.port, Label(m.name), strings.Join(missing, " and "))))
+}
+
+// flushLog returns how many entries were not stored.
+func (m *Membership) flushLog(ctx context.Context) int {
+	if log := m.log.Load(); log != nil {
+		return log.Flush(ctx)
+	}
+	return 0
 }
 
 // depart tells the node, if it can be reached, and ends the membership.

@@ -106,7 +106,7 @@ export interface Port {
 export interface TimeLimit {
   /** Resolves when the time is up. */
   readonly over: Promise<void>;
-  /** Starts the time anew, because something was delivered. */
+  /** Starts the time of all the runtime's flushes anew, because something was delivered. */
   renew(): void;
 }
 

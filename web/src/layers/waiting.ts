@@ -4,9 +4,12 @@ import { type HyrouteError, rejection } from "../base/errors.ts";
 import type { Layer, Port, TimeLimit } from "./port.ts";
 
 /** How long closing waits for progress of a flush. */
-export const flushTime = 10_000;
+const flushTime = 10_000;
 /** How long it waits for anything else, and for a node that is away. */
 export const closeTime = 1000;
+
+/** The time limits of the flushes in progress. */
+const flushes = new WeakMap<Port, Set<() => void>>();
 
 /** Resolves after a delay, or earlier when `until` settles or the runtime stops. */
 export function sleep(port: Port, delay: number, until?: Promise<unknown>): Promise<void> {
@@ -16,7 +19,7 @@ export function sleep(port: Port, delay: number, until?: Promise<unknown>): Prom
 }
 
 /** Starts a time limit, which is also over when the runtime stops or `end` is called. */
-export function timeLimit(port: Port, delay: number): TimeLimit & { end(): void } {
+function timeLimit(port: Port, delay: number): TimeLimit & { end(): void } {
   const { promise: over, resolve } = deferred();
   let cancel: (() => void) | undefined = port.after(delay, end);
   const unwatch = port.watch((change) => change === "stop" && end());
@@ -32,6 +35,20 @@ export function timeLimit(port: Port, delay: number): TimeLimit & { end(): void 
   }
   if (port.stopped()) end();
   return { over, renew, end };
+}
+
+/**
+ * Starts the time limit of a flush. The flushes of a runtime wait for one connection, so renewing one renews them all.
+ */
+export function flushLimit(port: Port): TimeLimit & { end(): void } {
+  const { over, renew, end } = timeLimit(port, flushTime);
+  const all = flushes.get(port) ?? new Set();
+  flushes.set(port, all.add(renew));
+  void over.then(() => all.delete(renew));
+  function renewAll(): void {
+    if (all.has(renew)) for (const renewOne of all) renewOne();
+  }
+  return { over, renew: renewAll, end };
 }
 
 /** Bounds a call by a deadline and a signal. The error of a missed deadline says why the node is away, if it is. */
@@ -94,7 +111,7 @@ export function isPassing({ code }: HyrouteError): boolean {
 
 /** Has all layers flush, and then leave. */
 export async function closeLayers(port: Port, layers: Layer[]): Promise<void> {
-  const limit = timeLimit(port, flushTime);
+  const limit = flushLimit(port);
   let cancel = port.node().connected ? undefined : port.after(closeTime, limit.end);
   const unwatch = port.watch((change) => {
     if (change === "down") cancel ??= port.after(closeTime, limit.end);

@@ -41,7 +41,9 @@ interface Listed {
 }
 
 export class FaultyNode {
-  readonly port = new FakePort((action) => this.#handle(action));
+  readonly port = new FakePort((action) => this.uplink(action, () => this.#handle(action)));
+  /** Decides when an action reaches the node. */
+  uplink = (_: Action, arrive: () => void): void => arrive();
   readonly log = new MemoryLog();
   readonly members = new Map<string, Listed>();
   /** By member ID: changes what a member is about to get. */

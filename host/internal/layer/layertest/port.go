@@ -19,7 +19,8 @@ type action struct {
 
 // A Port is a layer.Port that records what its layer does. It belongs in a synctest bubble, whose clock it uses.
 type Port struct {
-	ctx context.Context
+	ctx     context.Context
+	flushes layer.Flushes
 
 	mu        sync.Mutex
 	node      layer.Node
@@ -177,6 +178,9 @@ func (p *Port) HasRulesFor(string) (has bool) {
 	p.locked(func() { has = p.hasRules })
 	return has
 }
+
+// Flushes is as in a runtime.
+func (p *Port) Flushes() *layer.Flushes { return &p.flushes }
 
 // Warn records a warning.
 func (p *Port) Warn(problem error) { p.record(&action{fields: Fields{"warning": problem.Error()}}) }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -24,6 +25,8 @@ type Room struct {
 	ID     string // of this member
 	Secret *roomwire.Secret
 	Alive  context.Context // ends with the membership; its cause is a *layer.Error
+
+	Uploading *atomic.Int64 // the bytes in flight from all logs of the runtime, which share one uplink
 
 	Usable     func() error                           // why the membership takes no more calls
 	Member     func(id string) (user string, ok bool) // ok: it is in the list, and may send

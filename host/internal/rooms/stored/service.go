@@ -25,7 +25,8 @@ type service struct {
 	check    string
 	info     atomic.Pointer[roomwire.LogSummary] // nil until the first answer
 	version  atomic.Int64                        // of the node's log service
-	// uploadUntil is how long the latest upload may take on a slow link. Nothing tells how far it has got.
+	// uploadUntil is how long the latest upload may take on a slow link, behind those of the runtime's other logs.
+	// Nothing tells how far it has got.
 	uploadUntil atomic.Pointer[time.Time]
 
 	mu        sync.Mutex
@@ -59,9 +60,11 @@ func (s *service) ended(ctx context.Context) error {
 
 func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byte) (roomwire.LogAnswer, []byte, error) {
 	q.Room, q.Check = s.room.Name, s.check
+	backlog := s.room.Uploading.Add(int64(len(payload)))
+	defer s.room.Uploading.Add(-int64(len(payload)))
 	out := layer.Outgoing{
 		From: s.from, To: s.to, Body: roomwire.EncodeLogMessage(q, payload), RelayOnly: true, Lazy: true,
-		Deadline: requestTimeout + time.Duration(len(payload)/slowBytesPerMs)*time.Millisecond,
+		Deadline: requestTimeout + time.Duration(backlog/slowBytesPerMs)*time.Millisecond,
 	}
 	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch
 	if isRead {
@@ -96,7 +99,7 @@ func (s *service) watchUpload(ctx context.Context) (stop func()) {
 	go func() {
 		for port := s.room.Port; ctx.Err() == nil && s.room.Alive.Err() == nil; layer.Sleep(ctx, port, uploadPoll) {
 			if until := s.uploadUntil.Load(); until != nil && port.Now().Before(*until) && port.Node().Connected {
-				layer.Progressed(ctx)
+				port.Flushes().Progressed()
 			}
 		}
 	}()

@@ -106,7 +106,7 @@ func (w *writer) flush(ctx context.Context) (left int) {
 			return true
 		}
 		if settled != 0 && w.first > settled {
-			layer.Progressed(ctx)
+			w.service.room.Port.Flushes().Progressed()
 		}
 		settled, left = w.first, len(w.queue)
 		return left == 0

@@ -1,7 +1,7 @@
 import { deferred } from "../../base/async.ts";
 import { HyrouteError, type Warning } from "../../base/errors.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
-import { flushTime, timeLimit } from "../waiting.ts";
+import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
 import { EventQueue } from "./event-queue.ts";
 import { Publisher } from "./publisher.ts";
@@ -98,7 +98,7 @@ export class Membership {
 
   async leave(): Promise<void> {
     if (this.#done) return;
-    const limit = timeLimit(this.#port, flushTime);
+    const limit = flushLimit(this.#port);
     await this.flush(limit);
     limit.end();
     await this.depart();

@@ -16,6 +16,9 @@ const passingReasons = /^(?:unavailable|login-required|rate-limit|too-many-reque
 const finalCodes = /^(?:closed|refused|too-big|unsupported-payload)$/;
 const noPayload = new Uint8Array();
 
+/** The payloads of the calls in flight from all logs of a runtime, in bytes. They share one uplink. */
+const uplinks = new WeakMap<Port, { bytes: number }>();
+
 export interface Request {
   readonly do: "info" | "append" | "read" | "fetch" | "snapshot" | "delete" | "delete-permanently";
   readonly [field: string]: unknown;
@@ -36,8 +39,9 @@ export class LogService {
   readonly #room: { room: string; check: string | undefined };
   readonly #interrupts = new Set<() => void>();
   readonly #progressed: () => void;
-  /** The payloads of the calls in flight, in bytes. */
-  #uploading = 0;
+  readonly #uplink: { bytes: number };
+  /** For each upload in flight, when it would have ended on a slow link. */
+  readonly #uploads = new Set<{ until: number }>();
   /** When a transfer last began or ended. */
   #transferredAt = -Infinity;
 
@@ -46,6 +50,8 @@ export class LogService {
     this.#port = port;
     this.#from = from;
     this.#room = { room, check };
+    this.#uplink = uplinks.get(port) ?? { bytes: 0 };
+    uplinks.set(port, this.#uplink);
   }
 
   /**
@@ -54,8 +60,10 @@ export class LogService {
    */
   transferring(reads: boolean): boolean {
     const { snapshotBytes = 0, entryBytes = 0 } = (reads && this.info) || {};
-    const bytes = this.#uploading + Math.min(snapshotBytes + entryBytes, maxEntry);
-    return this.#port.node().connected && this.#port.now() < this.#transferredAt + bytes / slowBytesPerMs;
+    let uploaded = this.#transferredAt;
+    for (const { until } of this.#uploads) uploaded = Math.max(uploaded, until);
+    const download = Math.min(snapshotBytes + entryBytes, maxEntry) / slowBytesPerMs;
+    return this.#port.node().connected && this.#port.now() < uploaded + download;
   }
 
   /** Repeats the requests in flight, which a node that has restarted would never answer. */
@@ -70,13 +78,14 @@ export class LogService {
 
   /** One try, posted at once. */
   post(request: Request, payload: Uint8Array): Promise<Incoming> {
+    const backlog = Math.max(payload.length, this.#uplink.bytes);
     return this.#port.request({
       from: this.#from,
       to: `hyperty://${this.#port.self().domain}/destinations/room-logs`,
       value: encodeRequest({ ...request, ...this.#room }, payload),
       relayOnly: true,
       lazy: true, // only the answer counts
-      deadline: isRead(request) ? readDeadline : requestDeadline + Math.floor(payload.length / slowBytesPerMs),
+      deadline: isRead(request) ? readDeadline : requestDeadline + Math.floor(backlog / slowBytesPerMs),
     });
   }
 
@@ -84,13 +93,16 @@ export class LogService {
   async call(request: Request, payload: Uint8Array = noPayload, wanted = () => true): Promise<Answer> {
     const transfers = payload.length > 0 || (isRead(request) && !request.wait);
     if (transfers) this.#transferredAt = this.#port.now();
-    this.#uploading += payload.length;
+    this.#uplink.bytes += payload.length;
+    const upload = { until: this.#port.now() + this.#uplink.bytes / slowBytesPerMs };
+    if (payload.length > 0) this.#uploads.add(upload);
     try {
       const answer = await this.#repeat(request, payload, wanted);
       if (transfers || answer.payload.length >= largePayload) this.#transferredAt = this.#port.now();
       return answer;
     } finally {
-      this.#uploading -= payload.length;
+      this.#uplink.bytes -= payload.length;
+      this.#uploads.delete(upload);
       if (transfers) this.#progressed();
     }
   }
