@@ -122,6 +122,7 @@ func TestPingOnASlowLine(t *testing.T) {
 			sender.ping()
 			synctest.Wait() // all of it is on its way
 			c.send(&packets.Packet{FixedHeader: header(packets.Pingreq, 0)})
+			synctest.Wait() // the line is slower than the server, which has therefore handled the ping
 			before := 0
 			for p, err := c.read(); p.FixedHeader.Type != packets.Pingresp; p, err = c.read() {
 				if err != nil {
