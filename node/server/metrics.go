@@ -62,7 +62,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge("queue_owner", "1 if this node runs the queues, topics and logs.", oneIf(q != nil))
 	gauge("queues_available", "1 if this node, or one that it can reach, runs them.", oneIf(c.owner.available()))
+	gauge("ready", "1 while /readyz succeeds.", oneIf(c.Ready() == nil))
 	if c.storage != nil {
+		c.storage.format.collect(out)
 		gauge("journal_bytes", "Size of the journal.", stored.LogBytes)
 		gauge("journal_live_bytes", "The part of the journal that is still needed.", stored.LiveBytes)
 		counter("journal_records_total", "Synced writes to the journal.", stored.Records)

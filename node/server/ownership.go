@@ -24,6 +24,7 @@ type ownership struct {
 	open    func(context.Context) (*queues, error) // also sets current
 	current atomic.Pointer[queues]
 	gateway *gateway // nil on a single node
+	formats *formats // likewise
 	logger  *slog.Logger
 	failed  chan error // why the stored data is unusable
 	group   sync.WaitGroup
@@ -103,7 +104,8 @@ func (o *ownership) own(term *lease.Term) error {
 	if err != nil {
 		return err
 	}
-	term.Serve()
+	term.Serve(o.formats.stored.get)
+	o.group.Go(func() { o.formats.admit(term) })
 	o.logger.Warn("this node now owns the queues")
 	return o.hold(term.Context, q)
 }

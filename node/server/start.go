@@ -100,6 +100,11 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	if err := s.owner.start(ctx); err != nil {
 		return err
 	}
+	if s.config.clustered() {
+		if err := s.followFormat(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.services.logouts.Await(ctx); err != nil {
 		return err
 	}
@@ -135,7 +140,7 @@ func (s *Server) openStorage(ctx context.Context) error {
 	if !s.config.durable() {
 		return nil
 	}
-	s.storage = &storage{config: &s.config}
+	s.storage = &storage{config: &s.config, format: storedFormat{logger: s.config.Logger}}
 	if err := s.storage.open(ctx); err != nil {
 		return err
 	}
@@ -221,9 +226,11 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.storage.formats, err = announceFormat(s.storage.relay, s.member.Mesh(), s.config.Cluster != nil); err != nil {
+	s.storage.formats, err = announceFormat(s.storage.relay, s.member.Mesh(), &s.storage.format, s.config.Cluster != nil)
+	if err != nil {
 		return err
 	}
+	s.owner.formats = s.storage.formats
 	g := &gateway{conn: s.storage.tunnel, reachable: s.member.Ready, budget: s.services.Budget, timeout: 2 * timeout}
 	g.lease, err = lease.Open(ctx, g.conn, timeout*3/2)
 	s.owner.gateway = g

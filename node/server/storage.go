@@ -36,6 +36,7 @@ type storage struct {
 	formats                *formats            // nil on a single node
 	blobFiles              blob.Files          // nil with external servers
 	blobCopies             *durable.BlobCopies // as replicas
+	format                 storedFormat
 }
 
 // open leaves what it has started to close, also after an error.
@@ -153,6 +154,7 @@ func (s *storage) key(ctx context.Context) (*identity.Key, error) {
 func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *roomlog.Store) (*durable.Store, error) {
 	o := s.journalOptions()
 	o.Restore = logs.Restore
+	o.OnFormat = s.format.raise
 	o.UseBlobs = func(stream blob.Stream) {
 		logs.OffloadTo(roomlog.Offloading{Stream: stream, Files: s.blobFiles, Allowed: s.formats.allRead, Logger: o.Logger})
 	}

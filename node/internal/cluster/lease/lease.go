@@ -28,6 +28,12 @@ const (
 	electionTime = 7 * time.Second
 )
 
+// OpenFormat is the highest format of the journal with which a holder lets every node start: that of 0.3.0.
+//
+// A node finishes its start when it hears that the holder is serving, and remembers that for the term. Releases up to
+// 0.4.0 check nothing else, so with a higher format the holder announces only the format, which they ignore.
+const OpenFormat = 2
+
 // Causes of a Term's end.
 var (
 	ErrTaken   = errors.New("another node has taken the lease")
@@ -118,16 +124,16 @@ type Term struct {
 	ID      string
 	Context context.Context // ends when the lease is lost
 
-	lease   *Lease
-	end     context.CancelCauseFunc
-	serving atomic.Bool
-	group   sync.WaitGroup
+	lease  *Lease
+	end    context.CancelCauseFunc
+	format atomic.Pointer[func() int] // nil until it serves
+	group  sync.WaitGroup
 }
 
 func (l *Lease) begin(ctx context.Context, id string) *Term {
 	t := &Term{ID: id, lease: l}
 	t.Context, t.end = context.WithCancelCause(ctx)
-	t.group.Go(func() { every(t.Context, tick, t.announce) })
+	t.group.Go(func() { every(t.Context, tick, func() { t.announce(false) }) })
 	t.group.Go(t.renew)
 	return t
 }
@@ -145,13 +151,17 @@ func (t *Term) renew() {
 	})
 }
 
-func (t *Term) announce() {
-	if holder := t.lease.latest(); holder.Term == t.ID {
-		holder.Serving = t.serving.Load()
-		t.lease.publish(holder)
-	} else {
+func (t *Term) announce(toOldNodes bool) {
+	holder := t.lease.latest()
+	if holder.Term != t.ID {
 		t.end(ErrTaken)
+		return
 	}
+	if format := t.format.Load(); format != nil {
+		holder.Format = (*format)()
+		holder.Serving = toOldNodes || holder.Format <= OpenFormat
+	}
+	t.lease.publish(holder)
 }
 
 func (l *Lease) publish(h Holder) {
@@ -162,18 +172,22 @@ func (l *Lease) publish(h Holder) {
 	}
 }
 
-// Serve tells all nodes that the holder is ready for clients.
-func (t *Term) Serve() {
-	t.serving.Store(true)
-	t.announce()
+// Serve tells the nodes that the holder is ready for clients. format returns that of its journal, from 1 up.
+func (t *Term) Serve(format func() int) {
+	t.format.Store(&format)
+	t.announce(false)
 }
+
+// AdmitOldNodes tells the nodes of releases up to 0.4.0 that the holder is serving, whatever the format. It cannot
+// choose among them.
+func (t *Term) AdmitOldNodes() { t.announce(true) }
 
 // Resign ends the term. If it still holds the lease, another node can take over without waiting.
 func (t *Term) Resign() {
 	t.end(nil)
 	t.group.Wait()
 	if holder := t.lease.latest(); holder.Term == t.ID {
-		holder.Resigned = true
+		holder.Serving, holder.Resigned = false, true
 		t.lease.publish(holder)
 		t.lease.write(context.Background(), "", holder.Revision) // for nodes that start later
 	}

@@ -31,7 +31,7 @@ func acquire(t *testing.T, l *Lease) *Term {
 func TestHeldUntilResigned(t *testing.T) {
 	s := natstest.Single(t)
 	first := acquire(t, open(t, s, time.Hour))
-	first.Serve()
+	first.Serve(func() int { return 1 })
 	other := open(t, s, time.Hour)
 	brief, cancel := context.WithTimeout(t.Context(), 2*tick)
 	defer cancel()

@@ -7,6 +7,7 @@ type Holder struct {
 	Term     string `json:"term"` // empty: the lease is free
 	Revision uint64 `json:"revision"`
 	Serving  bool   `json:"serving"`
+	Format   int    `json:"format,omitempty"` // of the journal; it implies Serving. Releases up to 0.4.0 send none
 	Resigned bool   `json:"resigned,omitempty"`
 }
 
@@ -45,6 +46,7 @@ func (v *view) announced(h Holder) {
 	defer v.mu.Unlock()
 	if h.Revision >= v.holder.Revision || h.Term == v.holder.Term {
 		h.Revision = max(h.Revision, v.holder.Revision)
+		h.Serving = h.Serving || h.Format > 0
 		v.set(h)
 	}
 }
@@ -61,6 +63,7 @@ func (v *view) stored(term string, revision uint64) {
 func (v *view) set(h Holder) {
 	if old := v.holder; h.Term == old.Term {
 		h.Serving, h.Resigned = h.Serving || old.Serving, h.Resigned || old.Resigned
+		h.Format = max(h.Format, old.Format)
 	}
 	if v.holder.Revision = h.Revision; h != v.holder || v.silence >= v.limit {
 		v.notify()

@@ -36,6 +36,7 @@ type fencedLog struct {
 	owner      uint64
 	last, keep uint64 // of the last stored chunk
 	format     byte   // rises only when a record needs it, so that earlier releases can use the stream until then
+	onFormat   func(int)
 	tail       tail
 }
 
@@ -46,7 +47,7 @@ var ErrUnfinishedImport = errors.New("an import has not finished; run hyroute im
 func newLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog, error) {
 	l := &fencedLog{
 		stream: stream{js: js, name: o.Stream}, space: newSpace(js, o), logger: o.Logger,
-		replicated: o.Replicas > 1, owner: rand.Uint64(), format: 1,
+		replicated: o.Replicas > 1, owner: rand.Uint64(), format: 1, onFormat: o.OnFormat,
 	}
 	var err error
 	if o.Dir != "" {
@@ -130,7 +131,8 @@ func (l *fencedLog) findEnd(ctx context.Context) error {
 		return errors.New("the previous owner is still writing")
 	}
 	if err == nil {
-		l.last, l.keep, l.format = last, c.keep, max(c.format, 1)
+		l.last, l.keep = last, c.keep
+		l.setFormat(max(c.format, 1))
 	}
 	return err
 }
@@ -207,8 +209,11 @@ func (l *fencedLog) Append(ctx context.Context, record []byte, keep uint64) (uin
 }
 
 func (l *fencedLog) raiseFormat(record []byte) {
-	if l.format < formatVersion {
-		l.format = max(l.format, journal.FormatOf(record))
+	if l.format == formatVersion {
+		return
+	}
+	if needed := journal.FormatOf(record); needed > l.format {
+		l.setFormat(needed)
 	}
 }
 

@@ -40,6 +40,8 @@ type Options struct {
 	Replicas                int    // of a new stream
 	Dir                     string // the data folder of an embedded NATS server; empty for an external one
 	Logger                  *slog.Logger
+	// OnFormat, if set, gets the journal's format at the takeover, and again before any record that raises it.
+	OnFormat func(format int)
 	// UseBlobs, if set, gets the BlobStream before Restore is called.
 	UseBlobs func(blob.Stream)
 	// Restore, if set, claims the entries that are not the broker's, before that deletes the unclaimed ones.

@@ -10,6 +10,17 @@ func VisitChanges(position uint64, record []byte, visit func(id uint64, kind Kin
 // Format is the highest format of records that this version reads.
 const Format = 3
 
+// firstReleases has the release that introduced each format.
+var firstReleases = [Format]string{"0.2.0", "0.3.0", "0.4.0"}
+
+// OldestRelease returns the oldest release that opens a journal of a format, or "newer" if this version does not.
+func OldestRelease(format int) string {
+	if format > Format {
+		return "newer"
+	}
+	return firstReleases[format-1]
+}
+
 // FormatOf returns the lowest format that has all the kinds in a record.
 func FormatOf(record []byte) (format byte) {
 	format = 1
