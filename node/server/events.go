@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/cluster"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
@@ -42,19 +44,28 @@ func (e *eventSources) stopping() {
 }
 
 // newPublisher returns the queue owner's part, or nil.
-func (e *eventSources) newPublisher(s Services, logs *roomlog.Store) (*events.Publisher, error) {
+func (e *eventSources) newPublisher(
+	ctx context.Context, s Services, logs *roomlog.Store, storage *storage,
+) (*events.Publisher, error) {
 	if e == nil {
 		return nil, nil
 	}
 	o := events.Options{
 		Config: e.config, Broker: s.Broker, Syntax: s.Resolver.Syntax(), Members: e.members, Logger: s.Logger,
 	}
+	if storage != nil {
+		o.Allowed = storage.formats.eventsGate()
+	}
 	if e.config.Publishes("user.online") {
 		o.Users = events.Users{Presence: s.Auth.Presence()}
 	}
 	p, err := events.New(o)
-	if err == nil && e.config.Publishes("log.changed") {
+	if err != nil {
+		return nil, err
+	}
+	_ = p.Allow(ctx) // before any log changes; Run tries again
+	if e.config.Publishes("log.changed") {
 		logs.OnChange(p.LogChanged)
 	}
-	return p, err
+	return p, nil
 }

@@ -67,6 +67,16 @@ func (f *formats) allRead(ctx context.Context) error {
 	return f.peersRead(ctx, peers, journal.Format)
 }
 
+// eventsGate returns the check that the other nodes read stored events, or nil if none is needed. Events do not wait
+// for a member that is away.
+func (f *formats) eventsGate() func(context.Context) error {
+	format := int(journal.Event.Format())
+	if f == nil || f.stored.get() >= format {
+		return nil
+	}
+	return func(ctx context.Context) error { return f.peersRead(ctx, f.mesh.Peers(), format) }
+}
+
 func (f *formats) peersRead(ctx context.Context, peers []*mesh.Peer, format int) error {
 	silent := map[uint64]bool{}
 	for _, peer := range peers {

@@ -3,8 +3,13 @@ package server
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/logclient"
+	"github.com/hyroute/hyroute/node/internal/cluster"
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
@@ -39,4 +44,31 @@ func TestNoNodeIsReadyBesideAnOwnerWithANewerFormat(t *testing.T) {
 	servers(&c)
 	brief(&c)
 	contains(t, refusal(c), fmt.Sprint("it has format ", journal.Format+1))
+}
+
+func TestEventsWaitForANodeThatCannotReadThem(t *testing.T) {
+	url := runNATS(t, "jetstream { store_dir: DIR }")
+	conn := must(natsconn.External{URLs: []string{url}}.Connect("localhost", timeout, nil))
+	defer conn.Close()
+	old := must(cluster.Join(t.Context(), cluster.Config{Conn: conn, Timeout: timeout / 6})) // it names no formats
+	defer old.Close()
+	check(t, old.Mesh().Start())
+	n := start(t, "events: {publish: [logs]}", onNATS(url), func(c *Config) { c.ClusterTimeout = timeout / 6 })
+	c := must(logclient.Connect(t.Context(), n.URL()))
+	defer c.Close()
+	events := make(chan string, 1)
+	must(c.Topic("$SYS.events.log.changed").Subscribe(t.Context(), func(d *host.Delivered) error {
+		events <- d.Text()
+		return nil
+	}))
+	must(c.Append(t.Context(), "doc", 1, "entry"))
+	eventually(t, "events are delayed", func() bool { return strings.Contains(n.log.String(), "events are delayed") })
+	if format := n.storage.format.get(); format != 2 {
+		t.Errorf("format %d beside a node that reads only 2", format)
+	}
+
+	old.Close()
+	eventually(t, "the event arrives", func() bool { return len(events) > 0 })
+	contains(t, <-events, `"room":"doc"`)
+	contains(t, n.log.String(), "format=3 oldest_release=0.4.0")
 }

@@ -2,6 +2,7 @@ package events
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
@@ -21,6 +22,7 @@ type logTracker struct {
 	admission *journal.Admission
 	memory    *account
 	interval  time.Duration
+	held      atomic.Bool // nothing may be stored yet, so changes wait in memory
 
 	mu      sync.Mutex
 	changes uint64
@@ -41,7 +43,8 @@ func (t *logTracker) note(room string, deleted bool) (due bool) {
 	}
 	stored := *latest > other
 	t.changes++
-	if *latest = t.changes; !stored {
+	*latest = t.changes
+	if !stored && !t.held.Load() {
 		t.store(s, t.admission.Accepted())
 	}
 	return due

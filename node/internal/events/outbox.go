@@ -45,7 +45,7 @@ func (o *outbox) commit(events []event, messages []*broker.Message, last int64) 
 	}
 	record := func() {
 		o.sequence = last
-		o.stored = ticket.Set(o.stored, journal.Event, journal.Encoder{}.Uint(sequenceEntry).Int(last))
+		o.store(ticket)
 		for _, e := range events {
 			e.published(ticket)
 		}
@@ -56,4 +56,8 @@ func (o *outbox) commit(events []event, messages []*broker.Message, last int64) 
 		record()
 	}
 	return err
+}
+
+func (o *outbox) store(ticket journal.Ticket) {
+	o.stored = ticket.Set(o.stored, journal.Event, journal.Encoder{}.Uint(sequenceEntry).Int(o.sequence))
 }

@@ -45,13 +45,15 @@ type Source interface {
 	Has(Subject) bool
 }
 
-// Options configure a Publisher. Only Users may be nil. Members also reports the nodes that start and stop.
+// Options configure a Publisher. Only Users and Allowed may be nil. Members also reports the nodes that start and stop.
 type Options struct {
 	Config         destinations.Events
 	Broker         broker.Broker // has the topics, and has replayed its journal
 	Syntax         address.Syntax
 	Users, Members Source
 	Logger         *slog.Logger
+	// Allowed returns an error while some node could not read the stored events. Nothing is stored until it succeeds.
+	Allowed func(context.Context) error
 }
 
 // A Publisher publishes the events of one domain, for as long as its node owns the queues.
@@ -73,6 +75,7 @@ func New(o Options) (*Publisher, error) {
 	p.logs = logTracker{
 		admission: admission, memory: &p.memory, interval: config.LogInterval, states: map[string]*logState{},
 	}
+	p.logs.held.Store(o.Allowed != nil)
 	p.presence = presenceTracker{
 		config: config, journal: admission.Journal(), memory: &p.memory,
 		published: map[string]bool{}, states: map[Subject]*presence{},
@@ -120,6 +123,9 @@ func (p *Publisher) LogChanged(room string, deleted bool) {
 
 // Run publishes events until ctx ends.
 func (p *Publisher) Run(ctx context.Context) {
+	if !p.awaitAllowed(ctx) {
+		return
+	}
 	for _, source := range []Source{p.options.Users, p.options.Members} {
 		if source != nil {
 			defer source.Watch(p.inbox.add, p.inbox.disrupt)()
@@ -138,6 +144,37 @@ func (p *Publisher) Run(ctx context.Context) {
 			case <-p.inbox.wake:
 			case <-ctx.Done():
 			}
+		}
+	}
+}
+
+// Allow lets events be stored, unless Options.Allowed objects. It raises the journal's format at once, so that no node
+// that cannot read it joins before the first event.
+func (p *Publisher) Allow(ctx context.Context) error {
+	if !p.logs.held.Load() {
+		return nil
+	}
+	if err := p.options.Allowed(ctx); err != nil {
+		return err
+	}
+	p.outbox.store(p.logs.admission.Accepted())
+	p.logs.held.Store(false)
+	return nil
+}
+
+// awaitAllowed returns false if ctx ends first.
+func (p *Publisher) awaitAllowed(ctx context.Context) bool {
+	for {
+		err := p.Allow(ctx)
+		if err == nil {
+			return true
+		}
+		if sleep.For(ctx, retryPause) != nil {
+			return false
+		}
+		if time.Since(p.warned) >= warnPause {
+			p.options.Logger.Warn("events are delayed", "error", err)
+			p.warned = time.Now()
 		}
 	}
 }
