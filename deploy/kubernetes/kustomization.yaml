@@ -4,8 +4,8 @@ resources: [statefulset.yaml, services.yaml, disruption-budget.yaml]
 images:
   - name: hyroute
     newName: registry.example.org/hyroute
-    newTag: latest
-# The generated names change with the content, so a new configuration restarts the members one by one.
+    newTag: build-1 # give each image a new tag, or Kubernetes sees no change
+# The generated names change with the content, so ./roll sees a new configuration.
 configMapGenerator:
   - name: hyroute
     files: [node.yaml]

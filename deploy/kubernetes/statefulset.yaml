@@ -6,6 +6,10 @@ spec:
   replicas: 3 # a cluster has exactly three members
   serviceName: hyroute-members
   podManagementPolicy: Parallel # none is ready before the others have started
+  # With that policy, Kubernetes' own rolling update stops a member even while another is down. ./roll does not.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null # removes the default from a StatefulSet that had RollingUpdate
   selector:
     matchLabels: {app.kubernetes.io/name: hyroute}
   template:
