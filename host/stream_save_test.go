@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,8 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/internal/testbed"
@@ -190,6 +193,77 @@ func TestSavedFileContinues(t *testing.T) {
 				t.Errorf("left %v", left)
 			}
 		})
+	}
+}
+
+// Whatever happens to the source or the partial file, also in the part that is skipped, success means one version.
+func TestSavedFileIsOneVersion(t *testing.T) {
+	n := startNode(t)
+	const size = 24*block + 5 // beyond the first credit
+	overwrite := func(path string, at int64) error {
+		file, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		_, err = file.WriteAt([]byte("other bytes"), at)
+		return err
+	}
+	replace := func(path string) error {
+		return errors.Join(os.WriteFile(path+".new", make([]byte, size), 0o600), os.Rename(path+".new", path))
+	}
+	events := map[string]struct {
+		happen   func(source, part string) error
+		harmless bool
+	}{
+		"source touched":  {func(s, _ string) error { return os.Chtimes(s, time.Now(), time.Unix(1, 0)) }, true},
+		"source replaced": {func(s, _ string) error { return replace(s) }, true},
+		"source changed":  {func(s, _ string) error { return errors.Join(overwrite(s, 9), overwrite(s, size-20)) }, false},
+		"part emptied":    {func(_, p string) error { return os.Truncate(p, 0) }, false},
+		"part changed":    {func(_, p string) error { return overwrite(p, 9) }, false},
+		"part extended":   {func(_, p string) error { return overwrite(p, size) }, false},
+		"part replaced":   {func(_, p string) error { return replace(p) }, false},
+		"part deleted":    {func(_, p string) error { return os.Remove(p) }, false},
+	}
+	from, to, content := n.ready(t, Options{}), n.ready(t, Options{}), randomContent(size)
+	for name, event := range events {
+		for _, resumed := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", resumed ", resumed), func(t *testing.T) {
+				dir, source := t.TempDir(), filepath.Join(t.TempDir(), "a.bin")
+				check(t, os.WriteFile(source, content, 0o600))
+				first := sha256.Sum256(content[:block])
+				key := sha256.Sum256(fmt.Appendf(first[:], "%d 0 a.bin", size))
+				part := filepath.Join(dir, fmt.Sprintf(".hyroute-1-%x.part", key[:16]))
+				if resumed {
+					check(t, os.WriteFile(part, content[:block], 0o600))
+				}
+				folder, err := OpenSaveFolder(dir)
+				check(t, err)
+				defer folder.Close()
+				happen := sync.OnceValue(func() error { return event.happen(source, part) })
+				saved := make(chan error, 1)
+				to.HandleStreams(func(in *IncomingStream) error {
+					in.Progress = func(bytes, _ int64) {
+						if bytes > 2*block {
+							happen()
+						}
+					}
+					_, _, err := folder.Save(in)
+					saved <- err
+					return err
+				})
+				file, err := os.Open(source)
+				check(t, err)
+				defer file.Close()
+				_, sendErr := from.SendStream(testContext(t), to.Address(), file, StreamOptions{})
+				saveErr := next(t, saved)
+				check(t, happen())
+				got, missing := os.ReadFile(filepath.Join(dir, "a.bin"))
+				if (sendErr == nil || saveErr == nil || missing == nil || event.harmless) && !bytes.Equal(got, content) {
+					t.Errorf("the file is not the source's; the sender got %v, and the receiver %v", sendErr, saveErr)
+				}
+			})
+		}
 	}
 }
 

@@ -43,6 +43,7 @@ type StreamOptions struct {
 //
 // If the source is a regular *os.File, a *bytes.Reader, a *strings.Reader, or an *io.SectionReader with a Size in o,
 // a failure leaves its position unchanged. Sending it again continues from what a [SaveFolder] or a page has kept.
+// Such a source is read a second time before its last bytes are sent, and the stream fails if it has changed.
 //
 // A receiver has room for 256 streams from one runtime. Further ones wait their turn.
 //
@@ -59,7 +60,7 @@ func (r *Runtime) SendStream(ctx context.Context, to string, source io.Reader, o
 	}
 	transfer := streams.Transfer{
 		From: o.From, To: remote.String(), Offer: offer, Encoded: body, Source: source,
-		Progress: o.Progress, Resumed: o.Resumed,
+		Progress: o.Progress, Resumed: o.Resumed, Reread: rereader(source, rest),
 	}
 	if rest != nil {
 		transfer.Source = rest
@@ -123,6 +124,28 @@ func remainder(source io.Reader) *io.SectionReader {
 		return nil
 	}
 	return io.NewSectionReader(source.(io.ReaderAt), at, math.MaxInt64)
+}
+
+// rereader returns the Reread of a transfer. rest is the source's remainder.
+func rereader(source io.Reader, rest *io.SectionReader) func() io.ReaderAt {
+	if rest != nil {
+		return func() io.ReaderAt { return rest }
+	}
+	file, ok := source.(*os.File)
+	if !ok {
+		return nil
+	}
+	at, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return nil
+	}
+	// An empty file may be filled before it is read. One in /proc stays empty, and differs at each read.
+	return func() io.ReaderAt {
+		if _, size := describeSource(file); size < 0 {
+			return nil
+		}
+		return io.NewSectionReader(file, at, math.MaxInt64)
+	}
 }
 
 // describeSource returns the name of a source, and the bytes left in it or -1.

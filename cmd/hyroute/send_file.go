@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"mime"
 	"os"
 	"path/filepath"
@@ -41,8 +42,26 @@ func (s *sender) openFile() (io.ReadCloser, error) {
 	return os.Open(name)
 }
 
+// rereadable lets SendStream notice changes to a regular file on standard input. It hides the file's name and size.
+func rereadable(input io.Reader) io.Reader {
+	file, ok := input.(*os.File)
+	if !ok {
+		return input
+	}
+	info, err := file.Stat()
+	if err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+		if at, err := file.Seek(0, io.SeekCurrent); err == nil {
+			return io.NewSectionReader(file, at, math.MaxInt64)
+		}
+	}
+	return io.NopCloser(file)
+}
+
 func (s *sender) sendFile(ctx context.Context, r *host.Runtime, to string, source io.Reader) error {
 	s.bar.showOn(s.command.ErrOrStderr())
+	if s.files[0] == "-" {
+		source = rereadable(s.command.InOrStdin())
+	}
 	var resumed int64
 	update, done := s.bar.track(&resumed)
 	start := time.Now()

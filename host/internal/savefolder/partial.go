@@ -1,6 +1,7 @@
 package savefolder
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"github.com/hyroute/hyroute/internal/filelock"
 )
 
+var errPartialChanged = errors.New("another program changed the partial file")
+
 // A partial is a hidden file that is being written. It is locked, so that other processes leave it alone.
 type partial struct {
 	root      *os.Root
@@ -19,6 +22,7 @@ type partial struct {
 	file      *os.File
 	size      int64
 	resumable bool
+	written   streams.Checksums // of what the file should hold
 }
 
 func temporaryName() string { return ".hyroute-" + rand.Text() + ".part" }
@@ -70,7 +74,7 @@ func lockPartial(root *os.Root, name string) *partial {
 
 // resume cuts the file down to what the sender's begins with.
 func (p *partial) resume(r *streams.Resumer) error {
-	equal, err := r.Resume(p.file, p.size)
+	equal, err := r.Resume(p.file, p.size, &p.written)
 	if err != nil {
 		return err
 	}
@@ -85,6 +89,7 @@ func (p *partial) resume(r *streams.Resumer) error {
 func (p *partial) Write(b []byte) (written int, err error) {
 	for {
 		n, err := p.file.Write(b[written:])
+		p.written.Add(b[written : written+n])
 		written, p.size = written+n, p.size+int64(n)
 		if !diskFull(err) || !deleteOldest(p.root) {
 			return written, err
@@ -98,6 +103,10 @@ func (p *partial) publish(name string) (string, error) {
 		p.resumable = false // the cache may hold bytes that the disk has lost
 		return "", err
 	}
+	verified, err := p.verify()
+	if err != nil {
+		return "", err
+	}
 	if p.resumable {
 		// A crash must not leave the key as a second link to the result, which a later stream would then change.
 		temporary := temporaryName()
@@ -105,6 +114,9 @@ func (p *partial) publish(name string) (string, error) {
 			return "", err
 		}
 		p.name, p.resumable = temporary, false
+	}
+	if !p.unchangedSince(verified) {
+		return "", errPartialChanged
 	}
 	stem, extension := safeName(name)
 	name = stem + extension
@@ -114,6 +126,27 @@ func (p *partial) publish(name string) (string, error) {
 		}
 		name = fmt.Sprintf("%s (%d)%s", stem, n, extension)
 	}
+}
+
+// verify checks that the file holds what was written, since locks do not keep other programs out. It returns the file's
+// state from before the check.
+func (p *partial) verify() (fs.FileInfo, error) {
+	info, err := p.file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	p.size, err = p.written.Verify(context.Background(), p.file)
+	if errors.Is(err, streams.ErrChanged) || err == nil && info.Size() != p.size {
+		return nil, errPartialChanged
+	}
+	return info, err
+}
+
+// unchangedSince reports whether the file is as it was, and its name still leads to it.
+func (p *partial) unchangedSince(before fs.FileInfo) bool {
+	now, err := p.file.Stat()
+	named, _ := p.root.Lstat(p.name)
+	return err == nil && os.SameFile(now, named) && now.Size() == before.Size() && now.ModTime().Equal(before.ModTime())
 }
 
 // link gives the file a name, or fails with fs.ErrExist.

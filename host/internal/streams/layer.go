@@ -68,6 +68,8 @@ type Transfer struct {
 	Source   io.Reader               // an io.ReaderAt, if the offer is resumable
 	Progress func(bytes, size int64) // may be nil
 	Resumed  func(bytes int64)       // may be nil
+	// Reread, if not nil, is called at the source's end. It returns the same bytes for a second reading, or nil.
+	Reread func() io.ReaderAt
 }
 
 // Send returns when the stream has ended, with the bytes that arrived.
@@ -75,7 +77,7 @@ func (t *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
 	var id [8]byte
 	rand.Read(id[:]) // never fails
 	link := newLink(t, key{id: binary.BigEndian.Uint64(id[:])}, transfer.From, transfer.To, transfer.Offer)
-	s := &outgoing{link: link, credited: newWakeup(), progressed: newWakeup()}
+	s := &outgoing{link: link, reread: transfer.Reread, credited: newWakeup(), progressed: newWakeup()}
 	link.onPacket = s.receive
 	if ctx.Err() == nil && t.add(link) {
 		go s.run(transfer.Encoded, transfer.Source)

@@ -46,6 +46,8 @@ type outgoing struct {
 	limit, sent, arrived   atomic.Int64
 	asked, hashed, skipped atomic.Int64 // the offsets of CHECK, HASH and SKIP
 	credited, progressed   wakeup
+	reread                 func() io.ReaderAt // nil once the source is verified, or if it cannot be
+	read                   Checksums          // of the bytes that were skipped or sent; only run uses it
 }
 
 // run waits for the stream's turn, offers it until the receiver has room, and sends the source.
@@ -64,6 +66,7 @@ func (s *outgoing) run(offer []byte, source io.Reader) {
 	link.keepAlive()
 	if link.offer.Resumable {
 		s.sendHashes(source.(io.ReaderAt))
+		s.read.truncate(s.skipped.Load())
 		source = io.NewSectionReader(source.(io.ReaderAt), s.skipped.Load(), math.MaxInt64)
 	}
 	s.copy(source)
@@ -94,7 +97,7 @@ func (s *outgoing) receive(p Packet) {
 	case p.Kind == KindCheck && s.link.offer.Resumable:
 		s.asked.Store(max(s.asked.Load(), min(p.Offset, s.link.offer.Length())))
 		s.credited.signal()
-	case p.Kind == KindSkip && s.limit.Load() == 0 && p.Offset >= 0 && p.Offset <= s.hashed.Load():
+	case p.Kind == KindSkip && s.limit.Load() == 0 && s.compared(p.Offset):
 		s.skipped.Store(p.Offset)
 		s.sent.Store(p.Offset)
 		s.arrived.Store(p.Offset)
@@ -106,6 +109,12 @@ func (s *outgoing) receive(p Packet) {
 	case p.Kind == KindDone:
 		s.link.fail("protocol", errors.New("confirmed before its end"))
 	}
+}
+
+// compared reports whether offset is 0, or the end of a block whose hash was sent.
+func (s *outgoing) compared(offset int64) bool {
+	hashed := s.hashed.Load()
+	return offset == hashed || offset >= 0 && offset < hashed && offset%BlockSize == 0
 }
 
 // wait reports progress until the stream has ended, and returns its outcome.
@@ -159,6 +168,7 @@ func (s *outgoing) sendHashes(source io.ReaderAt) {
 			s.sourceFailed(err)
 			return
 		}
+		s.read.Add(blocks.block)
 		if free := link.owner.queued.acquire(link.ctx, link.remote); free != nil {
 			s.hashed.Store(blocks.offset)
 			link.send(Packet{Kind: KindHash, Offset: blocks.offset, Body: hash[:]}, free, func(error) { free() })
@@ -189,6 +199,7 @@ func (s *outgoing) copy(source io.Reader) {
 		case !link.offer.Allows(total, err == io.EOF):
 			link.fail("size-mismatch", fmt.Errorf("read %d bytes, expected %d", total, link.offer.Length()))
 		default:
+			s.track(buffer[:n], err == io.EOF || total == link.offer.Length())
 			for rest := buffer[:n]; len(rest) > 0 && !link.ended.Load(); {
 				rest = rest[s.write(rest):]
 			}
@@ -198,6 +209,26 @@ func (s *outgoing) copy(source io.Reader) {
 			link.send(Packet{Kind: KindEnd, Offset: total}, nil, nil)
 			return
 		}
+	}
+}
+
+// track notes a piece that is about to be sent. Before the last one it fails the stream if the source has changed, so
+// that not even a receiver that only counts bytes takes a mix of versions for the whole.
+func (s *outgoing) track(piece []byte, last bool) {
+	if s.reread == nil {
+		return
+	}
+	s.read.Add(piece)
+	if !last {
+		return
+	}
+	source := s.reread()
+	s.reread = nil
+	if source == nil {
+		return
+	}
+	if _, err := s.read.Verify(s.link.ctx, source); err != nil {
+		s.sourceFailed(err)
 	}
 }
 

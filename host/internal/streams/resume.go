@@ -20,20 +20,20 @@ type blockHash = [sha256.Size]byte
 type blockHasher struct {
 	source       io.ReaderAt
 	size, offset int64
-	buffer       []byte
+	block        []byte // the one that was hashed last
 }
 
 // next returns io.EOF if the source is shorter than size.
 func (h *blockHasher) next() (blockHash, error) {
-	if h.buffer == nil {
-		h.buffer = make([]byte, min(BlockSize, h.size))
+	if h.block == nil {
+		h.block = make([]byte, min(BlockSize, h.size))
 	}
-	block := h.buffer[:min(BlockSize, h.size-h.offset)]
-	if n, err := h.source.ReadAt(block, h.offset); n < len(block) {
+	h.block = h.block[:min(BlockSize, h.size-h.offset)]
+	if n, err := h.source.ReadAt(h.block, h.offset); n < len(h.block) {
 		return blockHash{}, err
 	}
-	h.offset += int64(len(block))
-	return sha256.Sum256(block), nil
+	h.offset += int64(len(h.block))
+	return sha256.Sum256(h.block), nil
 }
 
 // A Resumer finds out how much of an offered stream the receiver has already.
@@ -64,7 +64,8 @@ func (r *Resumer) Key() (string, error) {
 }
 
 // Resume follows Key. It returns how many of the stored bytes equal the sender's, and makes Read start after them.
-func (r *Resumer) Resume(stored io.ReaderAt, length int64) (equal int64, err error) {
+// It adds those bytes to kept.
+func (r *Resumer) Resume(stored io.ReaderAt, length int64, kept *Checksums) (equal int64, err error) {
 	size := r.stream.Offer.Length()
 	if length = min(length, size); length < size {
 		length -= length % BlockSize
@@ -81,6 +82,7 @@ func (r *Resumer) Resume(stored io.ReaderAt, length int64) (equal int64, err err
 		if unreadable != nil || ours != theirs {
 			break
 		}
+		kept.Add(own.block)
 		r.mu.Lock()
 		r.hashes = r.hashes[1:]
 		r.mu.Unlock()

@@ -59,7 +59,7 @@ func TestReceiverFollowsTheExample(t *testing.T) {
 	go func() {
 		key, _ := s.Resumer.Key()
 		keys <- key
-		s.Resumer.Resume(bytes.NewReader(content), 550_000)
+		s.Resumer.Resume(bytes.NewReader(content), 550_000, new(Checksums))
 		s.Read(nil)
 	}()
 	wantPackets(t, sent, Packet{Kind: KindCheck, Offset: 1})

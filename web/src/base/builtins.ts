@@ -31,12 +31,14 @@ interface Builtins {
       open(path: string, flags: string | number): Promise<FileHandle>;
       readdir(path: string): Promise<string[]>;
       rename(from: string, to: string): Promise<void>;
+      lstat(path: string): Promise<Stats>;
       stat(path: string): Promise<Stats>;
       unlink(path: string): Promise<void>;
     };
     existsSync(path: string): boolean;
     mkdirSync(path: string, options: { recursive: true; mode: number }): void;
     realpathSync(path: string): string;
+    fstatSync(file: number): Stats;
     statSync(path: string): Stats;
     statSync(path: string, options: { bigint: true }): { dev: bigint; ino: bigint };
     openSync(path: string, flags: string | number, mode?: number): number;

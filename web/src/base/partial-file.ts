@@ -21,8 +21,11 @@ export interface PartialFile<Result> {
   read(start: number, end: number): Promise<Bytes>;
   truncate(size: number): Promise<void>;
   append(bytes: Bytes): Promise<void>;
-  /** Turns it into the finished file. If that fails, `close` follows. */
-  finish(): Promise<Result>;
+  /**
+   * Turns it into the finished file, once `verify` has read it back: locks do not keep other programs out. If that
+   * fails, `close` follows.
+   */
+  finish(verify: (read: PartialFile<Result>["read"]) => Promise<void>): Promise<Result>;
   /** Stores what it still can, or deletes the file, and unlocks it. */
   close(keep: boolean): Promise<void>;
 }

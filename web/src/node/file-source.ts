@@ -2,8 +2,8 @@ import { builtin, type Stats } from "../base/builtins.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { HyrouteError } from "../base/errors.ts";
 import { badOption } from "../base/options.ts";
+import { readRange } from "../base/read-range.ts";
 import { readInRanges } from "../layers/streams/source.ts";
-import { readRange } from "./files.ts";
 
 /** A file as it was when `fileSource` was called. Reading it fails once the file has changed. */
 export interface FileSource extends AsyncIterable<Uint8Array> {

@@ -1,8 +1,9 @@
 import { builtin, type FileHandle } from "../base/builtins.ts";
 import { badOption } from "../base/options.ts";
 import { type PartialFile, type PartialFiles, partialFileLifetime } from "../base/partial-file.ts";
+import { readRange } from "../base/read-range.ts";
 import type { AcceptOptions, IncomingStream } from "../layers/streams/types.ts";
-import { flushDirectory, readRange } from "./files.ts";
+import { flushDirectory } from "./files.ts";
 import { lockFile } from "./lock.ts";
 
 const partialName = /^\.hyroute-js1-([0-9a-f]{32}-\d+)\.part$/;
@@ -66,8 +67,13 @@ class Directory implements PartialFiles<void> {
           at += (await handle.write(bytes, at, bytes.length - at, end + at)).bytesWritten;
         end += bytes.length;
       },
-      finish: async () => {
+      finish: async (verify) => {
         await handle.sync();
+        const before = await handle.stat();
+        await verify((start, end) => readRange(handle, start, end));
+        const [after, named] = await Promise.all([handle.stat(), fs.lstat(path)]);
+        if (after.size !== end || after.mtimeMs !== before.mtimeMs || after.ino !== named.ino)
+          throw new Error("another program changed the partial file");
         await handle.close();
         await fs.rename(path, this.#target);
         flushDirectory(this.place);

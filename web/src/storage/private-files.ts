@@ -64,10 +64,11 @@ export class PrivateFiles implements PartialFiles<StoredFile> {
         await segments.truncate(size);
         if (temporary) await mark();
       },
-      async finish() {
+      async finish(verify) {
         const size = await segments.flush();
         const content = (await segments.content()).slice(0, size);
         if (content.size < size) throw new Error("its first part was deleted meanwhile");
+        await verify((start, end) => readBlob(content.slice(start, end)));
         await mark();
         return { content, remove };
       },

@@ -4,6 +4,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Port } from "../port.ts";
 import { sleep } from "../waiting.ts";
 import { blockHashes, blockSize } from "./block-hashes.ts";
+import { type Checksum, extend, noBytes, verify } from "./checksum.ts";
 import type { Limiter } from "./limiter.ts";
 import type { Link } from "./link.ts";
 import { Kind, maxBody, type Packet } from "./packet.ts";
@@ -23,7 +24,10 @@ export class Outgoing {
   #credit = deferred();
   /** The receiver has asked for the hashes up to here. */
   #checked = 0;
-  #hashed = 0;
+  /** The checksums up to the end of each block whose hash was sent. */
+  readonly #hashed = new Map([[0, noBytes]]);
+  /** Of the bytes that were skipped or sent. Undefined once the source is verified, or if it cannot be. */
+  #checksum: Checksum | undefined;
   #hashing = Promise.resolve();
   #limit = 0;
   #sent = 0;
@@ -33,6 +37,7 @@ export class Outgoing {
     this.#link = link;
     this.#source = source;
     this.#queued = queued;
+    if (source.range || source.reopen) this.#checksum = noBytes;
     link.onPacket = (packet) => this.#receive(packet);
     onAbort(link.signal, () => {
       this.result.reject(link.signal.reason);
@@ -86,17 +91,19 @@ export class Outgoing {
 
   async #sendHashes(start: number, end: number): Promise<void> {
     const link = this.#link;
-    for await (const [offset, hash] of blockHashes(this.#source.range!, start, end)) {
+    for await (const [offset, hash, block] of blockHashes(this.#source.range!, start, end)) {
       const free = await this.#queued.acquire(link.route.remote);
       if (link.ended || this.#limit > 0) return free();
-      this.#hashed = offset;
+      this.#hashed.set(offset, extend(this.#hashed.get(offset - block.length)!, block));
       void link.send(Kind.hash, offset, hash, free).then(free);
     }
   }
 
   #skip(offset: number): void {
-    if (this.#limit > 0 || offset > this.#hashed) this.#link.abort("protocol", "skipped bytes that were not compared");
+    const checksum = this.#hashed.get(offset);
+    if (this.#limit > 0 || !checksum) this.#link.abort("protocol", "skipped bytes that were not compared");
     else {
+      this.#checksum &&= checksum;
       this.#sent = this.#link.resumed = offset;
       this.#report(offset);
     }
@@ -119,6 +126,8 @@ export class Outgoing {
       if (size !== undefined && (done ? total < size : total > size))
         return link.abort("size-mismatch", `read ${total} bytes, expected ${size}`);
       if (done) {
+        if (this.#checksum) await this.#verify();
+        if (link.ended) return;
         link.inDoubt = true;
         return void link.send(Kind.end, total);
       }
@@ -130,10 +139,17 @@ export class Outgoing {
     const link = this.#link;
     for (let at = 0; at < bytes.length; ) {
       while (this.#sent >= this.#limit) await this.#credit.promise;
+      let piece = bytes.subarray(at, at + Math.min(maxBody, this.#limit - this.#sent));
+      const end = this.#sent + piece.length;
+      // Not even a receiver that only counts bytes may take a mix of versions for the whole.
+      if (this.#checksum && end === link.route.offer.size) {
+        piece = piece.slice();
+        this.#checksum = extend(this.#checksum, piece);
+        await this.#verify();
+      }
       const free = await this.#queued.acquire(link.route.remote);
       if (link.ended) return free();
-      const piece = bytes.subarray(at, at + Math.min(maxBody, this.#limit - this.#sent));
-      const end = this.#sent + piece.length;
+      this.#checksum &&= extend(this.#checksum, piece);
       void link.send(Kind.data, this.#sent, piece, free).then(() => {
         free();
         this.#report(end);
@@ -141,6 +157,14 @@ export class Outgoing {
       this.#sent = end;
       at += piece.length;
     }
+  }
+
+  /** Throws if the source has changed since its bytes were read. */
+  async #verify(): Promise<void> {
+    const checksum = this.#checksum!;
+    const read = this.#source.range ?? this.#source.reopen?.();
+    this.#checksum = undefined;
+    if (read) await verify(checksum, read, this.#link.signal);
   }
 
   #report(arrived: number): void {

@@ -3,6 +3,7 @@ import { type Bytes, concat, fromHex, hex, utf8 } from "../../base/bytes.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import type { PartialFile, PartialFiles } from "../../base/partial-file.ts";
 import { blockHashes, blockSize, digest } from "./block-hashes.ts";
+import { type Checksum, extend, noBytes, verify } from "./checksum.ts";
 import type { Link } from "./link.ts";
 import type { ReceiveBuffer } from "./receive-buffer.ts";
 import { SenderHashes } from "./sender-hashes.ts";
@@ -38,10 +39,10 @@ export class Saver<Result> {
       if (link.ended) throw link.signal.reason;
       const key = temporary ? hex(crypto.getRandomValues(new Uint8Array(16))) : await this.#key(size, user);
       for (let copy = 0; !file; copy++) file = await this.#open(`${key}-${copy}`, temporary);
-      const common = await this.#commonLength(file, size);
-      await file.truncate(common);
-      await this.#copy(file, common);
-      const result = await file.finish();
+      const common = await this.#commonPart(file, size);
+      await file.truncate(common.size);
+      const written = await this.#copy(file, common);
+      const result = await file.finish((read) => verify(written, read));
       link.finish();
       return result;
     } catch (cause) {
@@ -81,14 +82,14 @@ export class Saver<Result> {
     return file;
   }
 
-  async #commonLength(file: PartialFile<Result>, size: number): Promise<number> {
+  async #commonPart(file: PartialFile<Result>, size: number): Promise<Checksum> {
     const whole = file.size >= size ? size : file.size - (file.size % blockSize);
     if (whole > blockSize) this.#hashes.ask(whole);
-    let common = 0;
+    let common = noBytes;
     try {
-      for await (const [end, hash] of blockHashes((start, end) => file.read(start, end), 0, whole)) {
+      for await (const [end, hash, block] of blockHashes((start, end) => file.read(start, end), 0, whole)) {
         if (hex(hash) !== (await this.#hashes.get(end))) break;
-        common = end;
+        common = extend(common, block);
       }
     } catch (cause) {
       if (this.#link.ended) throw cause; // otherwise the rest is unreadable, and is sent again
@@ -97,16 +98,19 @@ export class Saver<Result> {
   }
 
   /** After a failure, this still stores what has arrived. */
-  async #copy(file: PartialFile<Result>, start: number): Promise<void> {
-    this.#buffer.startSaving(start);
+  async #copy(file: PartialFile<Result>, common: Checksum): Promise<Checksum> {
+    let written = common;
+    this.#buffer.startSaving(common.size);
     for (;;) {
       let next: Bytes | undefined;
       await this.#buffer.read((piece) => {
         next = piece;
       });
       if (!next) break;
+      written = extend(written, next);
       await file.append(next);
     }
     if (this.#link.ended) throw this.#link.signal.reason;
+    return written;
   }
 }

@@ -2,6 +2,7 @@ import { readBlob } from "../../base/bytes.ts";
 import { typeName } from "../../base/capture.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import type { ReadRange } from "./block-hashes.ts";
+import { type ReadStream, reopener } from "./read-stream.ts";
 import type { StreamSource } from "./types.ts";
 
 const bytesPerRange = 1 << 20;
@@ -13,6 +14,8 @@ export interface Source {
   readonly size?: number;
   /** Present if the source can be read at any position. */
   readonly range?: ReadRange | undefined;
+  /** For a source without `range`, at its end: the same bytes for a second reading, if they can be had. */
+  readonly reopen?: (() => ReadRange | undefined) | undefined;
   read(): Promise<{ done?: boolean; value?: unknown }>;
   cancel(reason: unknown): Promise<unknown>;
 }
@@ -30,7 +33,8 @@ export function openSource(source: StreamSource): Source {
   const iterator = given[Symbol.asyncIterator]?.();
   const name = typeof given.path === "string" ? given.path.split(/[/\\]/).at(-1) : undefined; // of an fs.ReadStream
   // A Node.js Readable ignores `return` before its first read and during a pending one.
-  if (iterator) return { ...fromIterator(iterator, () => given.destroy?.()), name };
+  if (iterator)
+    return { ...fromIterator(iterator, () => given.destroy?.()), name, reopen: reopener(given as ReadStream) };
   throw new HyrouteError(
     "unsupported-payload",
     `cannot stream a value of type ${typeName(source)}: use a File, Blob, buffer, ReadableStream or async iterable`,

@@ -1,0 +1,62 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"io"
+)
+
+// ErrChanged says that a file no longer has the bytes that were read from it or written to it.
+var ErrChanged = errors.New("its content changed during the transfer")
+
+// Checksums remember a file's bytes as they pass, so that a second reading can show that they are one version of it.
+// Modification times cannot: they miss writes through a memory map, and any program can set them.
+type Checksums struct {
+	blocks []uint64     // of the whole blocks
+	tail   maphash.Hash // of the rest. A CRC would miss changes to pages that contain their own CRC.
+	size   int64
+}
+
+// Add takes the next bytes.
+func (c *Checksums) Add(b []byte) {
+	for len(b) > 0 {
+		n := min(len(b), BlockSize-int(c.size%BlockSize))
+		c.tail.Write(b[:n])
+		b = b[n:]
+		c.size += int64(n)
+		if c.size%BlockSize == 0 {
+			c.blocks = append(c.blocks, c.tail.Sum64())
+			c.tail.Reset()
+		}
+	}
+}
+
+// truncate forgets the bytes from size on, which is the end of a block.
+func (c *Checksums) truncate(size int64) {
+	if size < c.size {
+		c.blocks, c.size = c.blocks[:size/BlockSize], size
+		c.tail.Reset()
+	}
+}
+
+// Verify reads the file again, and returns how many of its first bytes are as they were.
+func (c *Checksums) Verify(ctx context.Context, file io.ReaderAt) (equal int64, err error) {
+	buffer := make([]byte, min(BlockSize, c.size))
+	for equal < c.size && ctx.Err() == nil {
+		block := buffer[:min(BlockSize, c.size-equal)]
+		want := c.tail.Sum64()
+		if len(block) == BlockSize {
+			want = c.blocks[equal/BlockSize]
+		}
+		n, err := file.ReadAt(block, equal)
+		if n < len(block) && err != nil && err != io.EOF {
+			return equal, err
+		}
+		if maphash.Bytes(c.tail.Seed(), block[:n]) != want {
+			return equal, ErrChanged
+		}
+		equal += int64(n)
+	}
+	return equal, ctx.Err()
+}
