@@ -20,7 +20,8 @@ func OpenSaveFolder(dir string) (*SaveFolder, error) {
 }
 
 // Save reads a stream into a new file, and adds a number to its name if that is taken. After a failure, size is what
-// was kept for the next attempt. Errors name no local paths, so a handler may return them to the sender.
+// was kept for the next attempt. A file that cannot fit is refused before any of it is sent, with syscall.ENOSPC.
+// Errors name no local paths, so a handler may return them to the sender.
 func (f *SaveFolder) Save(s *IncomingStream) (path string, size int64, err error) {
 	return f.folder.Save(s.stream, s, func(bytes int64) {
 		s.Resumed = bytes

@@ -11,7 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -263,6 +265,22 @@ func TestSavedFileIsOneVersion(t *testing.T) {
 					t.Errorf("the file is not the source's; the sender got %v, and the receiver %v", sendErr, saveErr)
 				}
 			})
+		}
+	}
+}
+
+func TestAFileThatCannotFitIsRefusedAtOnce(t *testing.T) {
+	n := startNode(t)
+	from, to := n.ready(t, Options{}), startSaver(t, n, t.TempDir())
+	content := bytes.NewReader(randomContent(2 * block))
+	for _, source := range []io.Reader{content, iotest.ErrReader(errors.New("the source was read"))} {
+		sent, err := from.SendStream(testContext(t), to.Address(), source, StreamOptions{Size: streams.MaxSize})
+		wantInterrupted(t, err, "cancelled")
+		if sent != 0 || !strings.Contains(err.Error(), "do not fit") {
+			t.Errorf("sent %d bytes: %v", sent, err)
+		}
+		if result := next(t, to.results); !errors.Is(result.err, syscall.ENOSPC) || len(to.partials()) > 0 {
+			t.Errorf("the receiver got %+v, and left %v", result, to.partials())
 		}
 	}
 }

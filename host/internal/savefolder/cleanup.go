@@ -9,6 +9,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/diskspace"
 )
 
 const maxIdle = 7 * 24 * time.Hour
@@ -46,6 +48,21 @@ func deleteExpired(root *os.Root) {
 // deleteOldest reports whether there was a partial file to delete.
 func deleteOldest(root *os.Root) bool {
 	return slices.ContainsFunc(listPartials(root), func(file fs.FileInfo) bool { return deleteUnused(root, file) })
+}
+
+// hasRoom reports whether size bytes may fit, if need be in the space of the partial files that are not in use.
+func hasRoom(root *os.Root, size int64) bool {
+	free, _, known := diskspace.Of(root.Name())
+	if !known || size <= free {
+		return true
+	}
+	for _, file := range listPartials(root) {
+		if p := lockPartial(root, file.Name()); p != nil {
+			free += p.size
+			p.close(true)
+		}
+	}
+	return size <= free
 }
 
 func diskFull(err error) bool {

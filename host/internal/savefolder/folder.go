@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/streams"
@@ -85,12 +86,18 @@ func (f *Folder) Save(s *streams.Incoming, content io.Reader, resumed func(int64
 		defer f.release(key)
 		file = openPartial(f.root, key)
 	}
-	if file != nil {
+	if file == nil {
+		if file, err = createTemporary(f.root); err != nil {
+			return "", 0, withoutPath(err)
+		}
+	}
+	if missing := s.Offer.Length() - file.size; !hasRoom(f.root, missing) {
+		err = fmt.Errorf("%d more bytes do not fit: %w", missing, syscall.ENOSPC)
+		s.CannotStore(err)
+	} else if file.resumable {
 		if err = file.resume(&s.Resumer); err == nil && file.size > 0 {
 			resumed(file.size)
 		}
-	} else if file, err = createTemporary(f.root); err != nil {
-		return "", 0, withoutPath(err)
 	}
 	if err == nil {
 		_, err = io.CopyBuffer(file, content, make([]byte, 128<<10))

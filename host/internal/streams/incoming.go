@@ -51,6 +51,9 @@ func (s *Incoming) Cancel() {
 	s.link.abort("cancelled", "", &layer.Error{Code: layer.Cancelled, To: s.link.remote})
 }
 
+// CannotStore fails the stream as a failed write would, even before it is accepted.
+func (s *Incoming) CannotStore(cause error) { s.link.fail("cancelled", cause) }
+
 // Cancelled reports whether Cancel ended the stream.
 func (s *Incoming) Cancelled() bool { return s.cancelled.Load() }
 

@@ -33,6 +33,7 @@ interface Builtins {
       rename(from: string, to: string): Promise<void>;
       lstat(path: string): Promise<Stats>;
       stat(path: string): Promise<Stats>;
+      statfs(path: string): Promise<{ bavail: number; blocks: number; bsize: number }>;
       unlink(path: string): Promise<void>;
     };
     existsSync(path: string): boolean;

@@ -19,6 +19,8 @@ export interface PartialFile<Result> {
   /** The length when it was opened. */
   readonly size: number;
   read(start: number, end: number): Promise<Bytes>;
+  /** False only if so many more bytes certainly do not fit. */
+  hasRoomFor(bytes: number): Promise<boolean>;
   truncate(size: number): Promise<void>;
   append(bytes: Bytes): Promise<void>;
   /**

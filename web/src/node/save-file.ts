@@ -58,6 +58,10 @@ class Directory implements PartialFiles<void> {
     return {
       size,
       read: (start, end) => readRange(handle, start, end),
+      hasRoomFor: async (bytes) => {
+        const disk = await fs.statfs(this.place).catch(() => undefined);
+        return !disk?.blocks || bytes <= disk.bavail * disk.bsize; // some file systems report no size
+      },
       async truncate(size) {
         await handle.truncate(size);
         end = size;

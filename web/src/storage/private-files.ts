@@ -59,6 +59,7 @@ export class PrivateFiles implements PartialFiles<StoredFile> {
     return {
       size: old.size,
       read: (start, end) => readBlob(old.slice(start, end)),
+      hasRoomFor: (bytes) => this.#hasRoomFor(bytes, segments),
       append: (bytes) => segments.append(bytes),
       async truncate(size) {
         await segments.truncate(size);
@@ -78,6 +79,26 @@ export class PrivateFiles implements PartialFiles<StoredFile> {
         else await remove();
       },
     };
+  }
+
+  async #hasRoomFor(bytes: number, file: SegmentFile): Promise<boolean> {
+    const { quota = Infinity, usage = 0 } = await navigator.storage.estimate().catch((): StorageEstimate => ({}));
+    if (bytes <= quota - usage) return true;
+    // The estimate may be too low, against fingerprinting, so only a refusal counts.
+    return !(await file.exceedsQuota(bytes - (await this.#unusedBytes())));
+  }
+
+  /** What `#deleteOne` could free. */
+  async #unusedBytes(): Promise<number> {
+    let bytes = 0;
+    for await (const [name, handle] of this.#root.entries()) {
+      const unlock = await lock(name);
+      if (!unlock) continue;
+      const content = new SegmentFile(handle as FileSystemDirectoryHandle, async () => false).content();
+      bytes += await content.then(({ size }) => size).catch(() => 0);
+      unlock();
+    }
+    return bytes;
   }
 
   async #deleteExpired(): Promise<void> {

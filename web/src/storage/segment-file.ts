@@ -8,6 +8,7 @@ import { type Bytes, concat } from "../base/bytes.ts";
 const segmentSize = 4 << 20;
 const minSegmentSize = 256 << 10;
 const maxDelay = 2000;
+const probeName = "probe";
 
 export class SegmentFile {
   readonly #directory: FileSystemDirectoryHandle;
@@ -74,6 +75,22 @@ export class SegmentFile {
     if (bytes.length > 0) this.#written = this.#written.then(() => this.#write(bytes));
     await this.#written;
     return this.#stored;
+  }
+
+  /** Whether the browser refuses to reserve so many bytes. */
+  async exceedsQuota(bytes: number): Promise<boolean> {
+    let writable: FileSystemWritableFileStream | undefined;
+    try {
+      const handle = await this.#directory.getFileHandle(probeName, { create: true });
+      writable = await handle.createWritable();
+      await writable.truncate(Math.max(0, bytes));
+      return false;
+    } catch (cause) {
+      return !!writable && (cause as DOMException).name === "QuotaExceededError";
+    } finally {
+      await writable?.abort().catch(() => undefined);
+      await this.#directory.removeEntry(probeName).catch(() => undefined);
+    }
   }
 
   #segment(offset: number): Promise<File | undefined> {

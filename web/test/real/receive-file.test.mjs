@@ -146,6 +146,23 @@ for (const name of BROWSERS.split(",")) {
       await remove();
     });
 
+    test("a file that cannot fit is refused at once", async (t) => {
+      const sender = await node.join(t);
+      await load(page);
+      const parts = await countParts(page);
+      const sent = sender.sendStream(page.address, content, { size: 2 ** 50 });
+      await assert.rejects(sent, { code: "interrupted", message: /do not fit/ });
+      assert.deepEqual([await resultOf(page), await countParts(page)], [{ code: "store" }, parts]);
+    });
+
+    test("an estimate that is too low refuses nothing", async (t) => {
+      await (await load(page)).evaluate(() => {
+        navigator.storage.estimate = async () => ({ quota: 1, usage: 0 });
+      });
+      assert.deepEqual(await send(t, page), whole(content, 0));
+      await remove();
+    });
+
     const skip = name !== "chromium";
     test("at the quota, unused parts make room; then it fails, and continues once there is more", {
       skip,
@@ -154,6 +171,10 @@ for (const name of BROWSERS.split(",")) {
       const origin = new URL(server.url).origin;
       const setQuota = (quotaSize) => devtools.send("Storage.overrideQuotaForOrigin", { origin, quotaSize });
       await setQuota(4.8 * mib);
+      // As if others had used the space up after the check.
+      await page.evaluate(() => {
+        navigator.storage.estimate = async () => ({});
+      });
       await sendPart(t, page, mib, large, "unused.bin");
       await assert.rejects(send(t, page, large), { code: "interrupted", message: /cannot store/ });
       assert.deepEqual([await resultOf(page), await countParts(page)], [{ code: "store" }, 1]);

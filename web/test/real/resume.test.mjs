@@ -182,6 +182,14 @@ test("a source that cannot skip is saved, and leaves no part when it fails", asy
   await finish(await start(a, a, new Blob([]), path), path, Buffer.alloc(0));
 });
 
+test("a file that cannot fit is refused at once", async (t) => {
+  const [a, directory] = [await node.join(t), folder(t)];
+  const refused = await start(a, a, content, join(directory, "saved"), { sending: { size: 2 ** 52 } });
+  const [sent, saved] = [await refused.sent, await refused.saved];
+  assert.match(`${sent.reason} ${sent.message}`, /^cancelled .*do not fit/);
+  assert.deepEqual([saved.code, fs.readdirSync(directory)], ["store", []]);
+});
+
 test("a part has the documented name, and only expired parts are deleted", async (t) => {
   const [a, directory] = [await node.join(t), folder(t)];
   const bytes = Buffer.from(Array.from({ length: 600_000 }, (_, n) => n % 251));

@@ -34,11 +34,19 @@ export class Saver<Result> {
     const link = this.#link;
     const { resumable, size = 0 } = link.route.offer;
     const temporary = !resumable || size <= blockSize;
+    let keep = !temporary;
+    let explanation = "the receiver cannot store it";
     let file: PartialFile<Result> | undefined;
     try {
       if (link.ended) throw link.signal.reason;
       const key = temporary ? hex(crypto.getRandomValues(new Uint8Array(16))) : await this.#key(size, user);
       for (let copy = 0; !file; copy++) file = await this.#open(`${key}-${copy}`, temporary);
+      if (!(await file.hasRoomFor(size - file.size))) {
+        const text = `${size - file.size} more bytes do not fit: no space left on device`;
+        keep &&= file.size > 0;
+        explanation += `: ${text}`;
+        throw new Error(text);
+      }
       const common = await this.#commonPart(file, size);
       await file.truncate(common.size);
       const written = await this.#copy(file, common);
@@ -47,8 +55,8 @@ export class Saver<Result> {
       return result;
     } catch (cause) {
       const text = `cannot store the stream from ${link.route.remote}: ${messageOf(cause)}`;
-      link.abort("cancelled", "the receiver cannot store it", new HyrouteError("store", text, { cause }));
-      await file?.close(!temporary && !this.discard).catch(() => undefined); // the first error is the one to report
+      link.abort("cancelled", explanation, new HyrouteError("store", text, { cause }));
+      await file?.close(keep && !this.discard).catch(() => undefined); // the first error is the one to report
       throw link.signal.reason;
     } finally {
       this.#unregister?.();
