@@ -9,8 +9,8 @@ import (
 
 // Failure says why a direct connection could not be made. The cause is a guess from the ICE candidates of both sides.
 type Failure struct {
-	// Cause is refused, no-answer, no-stun, no-turn, address-family, udp-blocked, turn-failed, same-nat or
-	// symmetric-nat. More may be added.
+	// Cause is refused, no-answer, no-stun, no-turn, address-family, udp-blocked, turn-failed, same-nat,
+	// symmetric-nat or large-packets. More may be added.
 	Cause     string `json:"cause"`
 	Text      string `json:"text"`      // the cause and its remedy, for people
 	TURNHelps bool   `json:"turnHelps"` // a node with --turn would probably make the connection possible
@@ -21,6 +21,7 @@ type evidence struct {
 	refused, answered bool
 	servers           []string // URLs of STUN and TURN servers
 	relayOnly         bool
+	pathFound         bool // ICE's checks, which are small packets, have passed
 	local, remote     candidates
 }
 
@@ -32,6 +33,9 @@ func (e *evidence) diagnose() *Failure {
 		return failure("refused", false, "the peer has no WebRTC, or its options, policy or limits forbid the connection")
 	case !e.answered:
 		return failure("no-answer", false, "the peer did not answer; it may be offline or asleep")
+	case e.pathFound:
+		return failure("large-packets", false,
+			"small packets passed, but the handshake did not; the path probably drops large packets, so check its MTU")
 	case e.relayOnly && !hasTURN:
 		return failure("no-turn", true, "only TURN is allowed, and no TURN server is set")
 	case len(e.servers) == 0:

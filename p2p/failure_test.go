@@ -23,6 +23,7 @@ func TestTheCauseOfAFailure(t *testing.T) {
 	var table []struct {
 		Name, Cause, Says             string
 		TURNHelps, Refused, RelayOnly bool
+		PathFound                     bool
 		Servers, Local, Remote        []string
 	}
 	text, err := os.ReadFile("testdata/failures.json")
@@ -33,6 +34,7 @@ func TestTheCauseOfAFailure(t *testing.T) {
 		seen := evidence{
 			refused: test.Refused, answered: test.Remote != nil, servers: test.Servers, relayOnly: test.RelayOnly,
 			local: candidates{}.with(describe(test.Local...)), remote: candidates{}.with(describe(test.Remote...)),
+			pathFound: test.PathFound,
 		}
 		got := seen.diagnose()
 		if got.Cause != test.Cause || got.TURNHelps != test.TURNHelps || !strings.Contains(got.Text, test.Says) {

@@ -53,7 +53,7 @@ func (o *observer) received(kind, signal string) {
 func (o *observer) pairSelected(pair *webrtc.ICECandidatePair) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.selected = pair
+	o.selected, o.seen.pathFound = pair, true
 }
 
 func (o *observer) succeeded() {

@@ -13,6 +13,7 @@ const refusal: DirectFailure = {
 /** Keeps the signals of one attempt at a direct connection, to say afterwards why it failed. */
 export class AttemptLog {
   refused = false;
+  pathFound = false;
   #sent = "";
   #received = "";
   #exhausted = false;
@@ -35,7 +36,7 @@ export class AttemptLog {
   /** Ends the log. The first call returns the failure, if the attempt was refused or exhausted. */
   end(configuration: RTCConfiguration): DirectFailure | undefined {
     if (this.#over) return;
-    const failure = this.#exhausted ? diagnose(configuration, this.#sent, this.#received) : undefined;
+    const failure = this.#exhausted ? diagnose(configuration, this.#sent, this.#received, this.pathFound) : undefined;
     this.discard();
     return this.refused ? refusal : failure;
   }

@@ -12,7 +12,8 @@ export interface DirectFailure {
     | "udp-blocked"
     | "turn-failed"
     | "same-nat"
-    | "symmetric-nat";
+    | "symmetric-nat"
+    | "large-packets";
   /** The cause and its remedy, for people. */
   readonly text: string;
   /** A node with `--turn` would probably make the connection possible. */
@@ -24,13 +25,27 @@ interface Candidate {
   ip: string;
 }
 
-/** `sent` and `received` hold the values of an attempt's signals. @internal */
-export function diagnose(configuration: RTCConfiguration, sent: string, received: string): DirectFailure {
+/**
+ * `sent` and `received` hold the values of an attempt's signals. With `pathFound`, ICE's checks have passed, which are
+ * small packets.
+ * @internal
+ */
+export function diagnose(
+  configuration: RTCConfiguration,
+  sent: string,
+  received: string,
+  pathFound: boolean,
+): DirectFailure {
   const servers = (configuration.iceServers ?? []).flatMap((server) => server.urls);
   const hasTurn = servers.some((url) => url.startsWith("turn"));
   const [allLocal, allRemote] = [readCandidates(sent), readCandidates(received)];
   const [local, remote] = [allLocal.filter(isPublic), allRemote.filter(isPublic)];
   if (!received) return failure("no-answer", false, "the peer did not answer; it may be offline or asleep");
+  if (pathFound) {
+    const text =
+      "small packets passed, but the handshake did not; the path probably drops large packets, so check its MTU";
+    return failure("large-packets", false, text);
+  }
   if (configuration.iceTransportPolicy === "relay" && !hasTurn) {
     return failure("no-turn", true, "only TURN is allowed, and no TURN server is set");
   }

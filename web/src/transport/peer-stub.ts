@@ -17,6 +17,8 @@ export interface PeerStubOptions {
   push(event: Event, payload?: Bytes): void;
   /** Send a signal of this attempt to the peer. */
   signal(kind: string, value: string): void;
+  /** ICE's checks have passed. */
+  pathFound(): void;
   warn(warning: Warning): void;
 }
 
@@ -158,6 +160,9 @@ export class PeerStub {
     connection.onicecandidate = ({ candidate }) => {
       if (candidate?.candidate) this.#options.signal("candidate", JSON.stringify(candidate));
     };
+    connection.oniceconnectionstatechange = () => {
+      if (/^(?:connected|completed)$/.test(connection.iceConnectionState)) this.#options.pathFound();
+    };
     connection.onconnectionstatechange = () => {
       // "disconnected" is a guess of the browser's and may pass; whether the path still works is measured on the path.
       if (connection.connectionState === "failed") this.#fail(connection, "ice-failed");
@@ -216,7 +221,7 @@ export class PeerStub {
   #let(connection: RTCPeerConnection): void {
     this.#connection = this.#restart = undefined;
     this.#out?.stop();
-    connection.onicecandidate = connection.onconnectionstatechange = null;
+    connection.onicecandidate = connection.oniceconnectionstatechange = connection.onconnectionstatechange = null;
     const channel = this.#channel;
     if (channel) channel.onopen = channel.onclose = channel.onmessage = channel.onbufferedamountlow = null;
   }

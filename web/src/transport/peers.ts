@@ -199,6 +199,7 @@ export class Peers {
         log.sent(value);
         this.signalling.send(peer, kind, attempt, value);
       },
+      pathFound: () => (log.pathFound = true),
       warn,
     });
     const entry: Peer = { stub, peer, user, attempt, bye: undefined, log };

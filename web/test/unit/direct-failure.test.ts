@@ -11,6 +11,7 @@ interface Case {
   says: string;
   refused?: boolean;
   relayOnly?: boolean;
+  pathFound?: boolean;
   servers: string[];
   local: string[];
   remote?: string[];
@@ -29,7 +30,7 @@ test("the cause of a failure is the one that Go finds", () => {
     const configuration: RTCConfiguration = { iceServers, iceTransportPolicy: row.relayOnly ? "relay" : "all" };
     const { cause, turnHelps, text } = row.refused
       ? Object.assign(new AttemptLog(), { refused: true }).end(configuration)!
-      : diagnose(configuration, signals(row.local), signals(row.remote ?? []));
+      : diagnose(configuration, signals(row.local), signals(row.remote ?? []), !!row.pathFound);
     assert.deepEqual([cause, turnHelps, text.includes(row.says)], [row.cause, row.turnHelps, true], row.name);
   }
 });
