@@ -7,6 +7,10 @@ interface Server {
   close(): void;
 }
 
+export interface Socket {
+  on(event: "connect" | "error", handler: (error?: Error) => void): Socket;
+}
+
 export interface Stats {
   ino: number;
   size: number;
@@ -55,6 +59,7 @@ interface Builtins {
   diagnostics_channel: Record<"subscribe" | "unsubscribe", (name: string, handler: (message: unknown) => void) => void>;
   module: { createRequire(from: string): (name: string) => unknown };
   net: {
+    connect(options: { host: string; port: number; signal: AbortSignal }): Socket;
     createServer(connected: (socket: { destroy(): void }) => void): Server;
     isIP(text: string): number;
     BlockList: new () => {
@@ -64,6 +69,7 @@ interface Builtins {
   };
   os: { platform(): string };
   path: Record<"basename" | "dirname" | "resolve", (path: string) => string>;
+  tls: { connect(options: { socket: Socket; host: string; servername: string }): Socket };
   zlib: { crc32(data: Uint8Array): number };
 }
 

@@ -2,6 +2,7 @@
 
 import { builtin } from "../base/builtins.ts";
 import { type Environment, namesAProxy, proxyFor } from "./proxy-settings.ts";
+import { type CreateConnection, type SocksPackage, throughSocks } from "./socks.ts";
 import { describeRefusal, type Refusal } from "./upgrade-hint.ts";
 
 /** What is used of the `ws` package's class. */
@@ -11,7 +12,7 @@ interface WsSocket {
   on(event: "unexpected-response", handler: (request: unknown, response: WsResponse) => void): void;
   terminate(): void;
 }
-type WsClass = new (url: URL, protocols: string, options: { agent: unknown }) => WsSocket;
+type WsClass = new (url: URL, protocols: string, options: Omit<Route, "note">) => WsSocket;
 type WsResponse = Omit<Refusal, "statusText"> & { statusMessage: string };
 type ProxyAgentClass = new (proxy: URL, options: { signal: AbortSignal }) => unknown;
 
@@ -25,6 +26,7 @@ interface UndiciMessage {
 /** The way to one URL. `note` is for the error message. */
 interface Route {
   agent?: unknown;
+  createConnection?: CreateConnection;
   note: string;
 }
 
@@ -61,12 +63,17 @@ function findRoute(url: URL, env: Environment, signal: AbortSignal): Route {
   const setting = proxyFor(url, env);
   if (!setting) return { note: "" };
   const proxy = URL.canParse(setting) ? new URL(setting) : undefined;
-  if (!proxy || !/^https?:$/.test(proxy.protocol)) return withoutProxy("it is not an http: or https: URL");
+  if (!proxy || !/^(?:https?|socks5h?):$/.test(proxy.protocol))
+    return withoutProxy("it is not an http:, https:, socks5: or socks5h: URL");
+  const note = `; through the proxy ${proxy.host}`;
+  const name = proxy.protocol.startsWith("socks") ? "socks" : "https-proxy-agent";
   try {
-    const { HttpsProxyAgent } = loadPackage("https-proxy-agent") as { HttpsProxyAgent: ProxyAgentClass };
-    return { agent: new HttpsProxyAgent(proxy, { signal }), note: `; through the proxy ${proxy.host}` };
+    const loaded = loadPackage(name);
+    if (name === "socks") return { createConnection: throughSocks(loaded as SocksPackage, proxy, url, signal), note };
+    const { HttpsProxyAgent } = loaded as { HttpsProxyAgent: ProxyAgentClass };
+    return { agent: new HttpsProxyAgent(proxy, { signal }), note };
   } catch {
-    return withoutProxy('the "https-proxy-agent" package could not be loaded');
+    return withoutProxy(`the "${name}" package could not be loaded`);
   }
 }
 
@@ -75,8 +82,8 @@ function extendWs(Ws: WsClass, env: Environment): typeof WebSocket {
     constructor(location: string, protocol: string) {
       const url = new URL(location);
       const tunnel = new AbortController();
-      const { agent, note } = findRoute(url, env, tunnel.signal);
-      super(url, protocol, { agent });
+      const { note, ...options } = findRoute(url, env, tunnel.signal);
+      super(url, protocol, options);
       let refusal: string | undefined;
       this.on("unexpected-response", (_, { statusCode, statusMessage, headers }) => {
         refusal = describeRefusal(url, { statusCode, statusText: statusMessage, headers });
