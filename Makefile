@@ -42,7 +42,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist release image kubernetes scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets needs clean
+.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -122,7 +122,7 @@ test-all: test ## run all tests
 # Work without time limits fills the gaps of the browser tests. The end-to-end cases run last and alone.
 test-rest: build needs
 	@$(MAKE) -j3 test-web test-simulations test-setup
-	@$(MAKE) scenarios
+	@$(MAKE) monitoring scenarios
 	@$(MAKE) -j2 edge compat
 	@$(MAKE) -j2 race interop package MODE=durable SHORT=1
 	@$(MAKE) e2e SHORT=1
@@ -138,7 +138,7 @@ test-simulations:
 
 # What the later steps would otherwise wait for.
 test-setup:
-	@for tools in compiler clients containers; do nice -n 19 .ci/needs $$tools; done
+	@for tools in compiler clients containers monitoring; do nice -n 19 .ci/needs $$tools; done
 	for version in $$(cut -d' ' -f1 compat/releases); do nice -n 19 compat/release $$version; done
 	CGO_ENABLED=1 nice -n 19 go build -race ./cmd/hyroute
 
@@ -319,8 +319,12 @@ pages: build needs ## seeded test of pages whose server and IndexedDB fail, SEED
 openapi: bin/hyroute ## run Schemathesis against the HTTP API, with EXAMPLES=200 cases for each route (needs Python)
 	e2e/openapi/run
 
-kubernetes: ## validate deploy/kubernetes on an API server (needs etcd, kube-apiserver and kubectl)
+kubernetes: ## validate deploy/kubernetes on an API server (needs etcd, Kubernetes' servers and kubectl)
 	deploy/kubernetes/validate
+
+monitoring: ## test the alert rules and the dashboard's queries with promtool
+	@.ci/needs monitoring
+	deploy/monitoring/check
 
 soak: ## run twenty runtimes under random faults for MINUTES=10, checking for loss and growth
 	go test -count=1 -timeout 0 -run '^TestSoak$$' -v ./e2e/soak -minutes $(MINUTES)

@@ -1,0 +1,247 @@
+# Unit tests of alerts.yaml, for `promtool test rules`. Each series has one value a minute.
+rule_files: [alerts.yaml]
+tests:
+  - name: a node stays down, while another only restarts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="hyroute", instance="a"}', values: 1 0x10}
+      - {series: 'up{job="hyroute", instance="b"}', values: 1 0 1x10}
+      - {series: 'up{job="other", instance="c"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: HyrouteNodeDown, eval_time: 2m}
+      - alertname: HyrouteNodeDown
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a is down, or has not finished its start
+              description: Read its log. Stop no other member until it is back.
+      - {alertname: HyrouteNotScraped, eval_time: 10m}
+
+  - name: all targets have gone
+    interval: 1m
+    input_series:
+      - {series: 'up{job="hyroute", instance="a"}', values: 1 stale}
+    alert_rule_test:
+      - {alertname: HyrouteNotScraped, eval_time: 4m}
+      - alertname: HyrouteNotScraped
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus knows of no hyroute node
+              description: All nodes have gone, or no job has "hyroute" in its name.
+
+  - name: a node stays unready
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_ready{job="hyroute", instance="a"}', values: 1 0x10}
+      - {series: 'hyroute_ready{job="hyroute", instance="b"}', values: 1 0 1x10}
+    alert_rule_test:
+      - {alertname: HyrouteNodeNotReady, eval_time: 5m}
+      - alertname: HyrouteNodeNotReady
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a is not ready
+              description: Its /readyz gives the cause. Stop no other member until it is ready.
+
+  - name: the queues stop on all nodes, and not only on one
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_queues_available{job="hyroute", instance="a"}', values: 0x10}
+      - {series: 'hyroute_queues_available{job="hyroute", instance="b"}', values: 1x4 0x5}
+    alert_rule_test:
+      - {alertname: HyrouteQueuesUnavailable, eval_time: 4m}
+      - alertname: HyrouteQueuesUnavailable
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hyroute}
+            exp_annotations:
+              summary: No node of hyroute runs the queues, topics and logs
+              description: Two members may be down, or the stored data does not open. Read the nodes' logs.
+
+  - name: a link stays broken
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_cluster_unreachable_members{job="hyroute", instance="a"}', values: 0 1x10}
+      - {series: 'hyroute_cluster_unreachable_members{job="hyroute", instance="b"}', values: 0 1 0x10}
+    alert_rule_test:
+      - {alertname: HyrouteMemberUnreachable, eval_time: 2m}
+      - alertname: HyrouteMemberUnreachable
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a cannot reach 1 of the other members
+              description: If all members run, a link between them is broken. Check the network and the cluster port.
+
+  - name: a member stays out of service
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_cluster_in_service{job="hyroute", instance="a"}', values: 1 0x10}
+      - {series: 'hyroute_cluster_in_service{job="hyroute", instance="b"}', values: 1 0 1x10}
+    alert_rule_test:
+      - {alertname: HyrouteMemberOutOfService, eval_time: 1m}
+      - alertname: HyrouteMemberOutOfService
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a sends its clients to the other members
+              description: It is cut off, or stands aside for a broken link. It returns by itself with the link.
+
+  - name: a copy stays incomplete
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_copy_complete{job="hyroute", instance="a"}', values: 1 0x10}
+      - {series: 'hyroute_storage_copy_complete{job="hyroute", instance="b"}', values: 1 0 1x10}
+    alert_rule_test:
+      - {alertname: HyrouteCopyIncomplete, eval_time: 5m}
+      - alertname: HyrouteCopyIncomplete
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a has an incomplete copy of the data
+              description: A member fetches it from the others, so stop none of them. A single node's log names what is lost.
+
+  - name: damage is reported at once
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_damaged_files{job="hyroute", instance="a"}', values: 0 0 2}
+      - {series: 'hyroute_storage_damaged_files{job="hyroute", instance="b"}', values: 0x2}
+    alert_rule_test:
+      - {alertname: HyrouteDataDamaged, eval_time: 1m}
+      - alertname: HyrouteDataDamaged
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a has damaged files
+              description: Its log names them. Check the disk, and see "Damaged data" in docs/durability.md.
+
+  - name: a repair is reported for an hour, also at a start that follows another repair
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_repairs_total{job="hyroute", instance="a"}', values: 0x69 1x140}
+      - {series: 'process_start_time_seconds{job="hyroute", instance="a"}', values: 0x149 9000x60}
+    alert_rule_test:
+      - {alertname: HyrouteDataRepaired, eval_time: 69m}
+      - alertname: HyrouteDataRepaired
+        eval_time: 71m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a has repaired its data in the last hour
+              description: Its log names the files. Damage that returns means a failing disk.
+      - {alertname: HyrouteDataRepaired, eval_time: 140m}
+      - alertname: HyrouteDataRepaired
+        eval_time: 151m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a has repaired its data in the last hour
+              description: Its log names the files. Damage that returns means a failing disk.
+
+  - name: the check for damage stands still
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_last_check_timestamp_seconds{job="hyroute", instance="a"}', values: 0x30}
+      - {series: 'hyroute_storage_last_check_timestamp_seconds{job="hyroute", instance="b"}', values: 0+60x30}
+    alert_rule_test:
+      - {alertname: HyrouteDamageCheckStopped, eval_time: 15m}
+      - alertname: HyrouteDamageCheckStopped
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a no longer checks its files for damage
+              description: Its disk may hang, or its clock is wrong.
+
+  - name: a disk stays full
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_disk_full{job="hyroute", instance="a"}', values: 0 1x10}
+      - {series: 'hyroute_disk_full{job="hyroute", instance="b"}', values: 0 1 0x10}
+    alert_rule_test:
+      - {alertname: HyrouteDiskFull, eval_time: 1m}
+      - alertname: HyrouteDiskFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a has no room to store messages
+              description: Consume or delete data, enlarge the disk, or raise limits.disk.
+
+  - name: much space is not freed, unlike a tolerated share or a small amount
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_reclaimable_bytes{job="hyroute", instance="a"}', values: 104857600x40}
+      - {series: 'hyroute_room_log_offloaded_bytes{job="hyroute", instance="a"}', values: 104857600x40}
+      - {series: 'hyroute_storage_reclaimable_bytes{job="hyroute-large", instance="b"}', values: 104857600x40}
+      - {series: 'hyroute_room_log_offloaded_bytes{job="hyroute-large", instance="b"}', values: 1048576000x40}
+      - {series: 'hyroute_storage_reclaimable_bytes{job="hyroute-small", instance="c"}', values: 8388608x40}
+      - {series: 'hyroute_room_log_offloaded_bytes{job="hyroute-small", instance="c"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: HyrouteSpaceNotFreed, eval_time: 29m}
+      - alertname: HyrouteSpaceNotFreed
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: Deleted logs of hyroute still take 100MiB
+              description: Read the queue owner's log, and see "Disk space" in docs/durability.md.
+
+  - name: a raised format is reported for an hour
+    interval: 1m
+    input_series:
+      - series: 'hyroute_storage_format_info{job="hyroute", instance="a", format="2", oldest_release="0.3.0"}'
+        values: 1x9 stale
+      - series: 'hyroute_storage_format_info{job="hyroute", instance="a", format="3", oldest_release="0.4.0"}'
+        values: _x10 1x80
+    alert_rule_test:
+      - {alertname: HyrouteFormatRaised, eval_time: 9m}
+      - alertname: HyrouteFormatRaised
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: info, job: hyroute, format: 3, oldest_release: 0.4.0}
+            exp_annotations:
+              summary: hyroute cannot be rolled back to a release before 0.4.0
+              description: The stored format has changed in the last hour. See "Downgrading" in docs/upgrading.md.
+      - {alertname: HyrouteFormatRaised, eval_time: 75m}
+
+  - name: two releases stay side by side, until the upgrade is finished
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_format_info{job="hyroute", instance="a", release="0.6.0"}', values: 1x80}
+      - {series: 'hyroute_storage_format_info{job="hyroute", instance="b", release="0.5.0"}', values: 1x69 stale}
+      - {series: 'hyroute_storage_format_info{job="hyroute", instance="b", release="0.6.0"}', values: _x70 1x10}
+      - {series: 'hyroute_journal_bytes{job="hyroute", instance="a"}', values: 0x80}
+      - {series: 'hyroute_journal_bytes{job="hyroute", instance="b"}', values: 0x80}
+    alert_rule_test:
+      - {alertname: HyrouteMixedReleases, eval_time: 59m}
+      - alertname: HyrouteMixedReleases
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute}
+            exp_annotations:
+              summary: The nodes of hyroute run different releases
+              description: Finish the upgrade or the rollback. Features that raise the stored format wait until then.
+      - {alertname: HyrouteMixedReleases, eval_time: 72m}
+
+  - name: a release that does not name itself stays beside a later one
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_format_info{job="hyroute", instance="a", release="0.5.0"}', values: 1x70}
+      - {series: 'hyroute_journal_bytes{job="hyroute", instance="a"}', values: 0x70}
+      - {series: 'hyroute_journal_bytes{job="hyroute", instance="b"}', values: 0x70}
+    alert_rule_test:
+      - alertname: HyrouteMixedReleases
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute}
+            exp_annotations:
+              summary: The nodes of hyroute run different releases
+              description: Finish the upgrade or the rollback. Features that raise the stored format wait until then.

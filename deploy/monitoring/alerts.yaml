@@ -1,0 +1,119 @@
+# Alert rules for Prometheus. Give each cluster, or single node, a job of its own with "hyroute" in its name.
+# The waits outlast a restart, an election and a failover. docs/monitoring.md explains the metrics.
+groups:
+  - name: hyroute-service
+    rules:
+      - alert: HyrouteNodeDown
+        expr: up{job=~".*hyroute.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is down, or has not finished its start"
+          description: Read its log. Stop no other member until it is back.
+      - alert: HyrouteNotScraped
+        expr: absent(up{job=~".*hyroute.*"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus knows of no hyroute node
+          description: All nodes have gone, or no job has "hyroute" in its name.
+      - alert: HyrouteNodeNotReady
+        expr: hyroute_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: Its /readyz gives the cause. Stop no other member until it is ready.
+      - alert: HyrouteQueuesUnavailable
+        expr: max by (job) (hyroute_queues_available) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of {{ $labels.job }} runs the queues, topics and logs
+          description: Two members may be down, or the stored data does not open. Read the nodes' logs.
+      - alert: HyrouteMemberUnreachable
+        expr: hyroute_cluster_unreachable_members > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $value }} of the other members"
+          description: If all members run, a link between them is broken. Check the network and the cluster port.
+      - alert: HyrouteMemberOutOfService
+        expr: hyroute_cluster_in_service == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sends its clients to the other members"
+          description: It is cut off, or stands aside for a broken link. It returns by itself with the link.
+
+  - name: hyroute-storage
+    rules:
+      - alert: HyrouteCopyIncomplete
+        expr: hyroute_storage_copy_complete == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has an incomplete copy of the data"
+          description: A member fetches it from the others, so stop none of them. A single node's log names what is lost.
+      - alert: HyrouteDataDamaged
+        expr: hyroute_storage_damaged_files > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged files"
+          description: Its log names them. Check the disk, and see "Damaged data" in docs/durability.md.
+      # A repair can be over between two scrapes. One at the start shows no increase if the last run had as many.
+      - alert: HyrouteDataRepaired
+        expr: >-
+          increase(hyroute_storage_repairs_total[1h]) > 0
+          or (hyroute_storage_repairs_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired its data in the last hour"
+          description: Its log names the files. Damage that returns means a failing disk.
+      - alert: HyrouteDamageCheckStopped
+        expr: time() - hyroute_storage_last_check_timestamp_seconds > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} no longer checks its files for damage"
+          description: Its disk may hang, or its clock is wrong.
+      - alert: HyrouteDiskFull
+        expr: hyroute_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no room to store messages"
+          description: Consume or delete data, enlarge the disk, or raise limits.disk.
+      # A node with enough room keeps up to 8 MiB or an eighth of its closed logs, whichever is more.
+      - alert: HyrouteSpaceNotFreed
+        expr: >-
+          hyroute_storage_reclaimable_bytes > 32 * 1024 * 1024
+          and hyroute_storage_reclaimable_bytes > hyroute_room_log_offloaded_bytes / 4
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Deleted logs of {{ $labels.job }} still take {{ $value | humanize1024 }}B
+          description: Read the queue owner's log, and see "Disk space" in docs/durability.md.
+
+  - name: hyroute-releases
+    rules:
+      - alert: HyrouteFormatRaised
+        expr: >-
+          group by (job, format, oldest_release) (hyroute_storage_format_info)
+          and on (job) count by (job) (group by (job, format) (last_over_time(hyroute_storage_format_info[1h]))) > 1
+        for: 1m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.job }} cannot be rolled back to a release before {{ $labels.oldest_release }}"
+          description: The stored format has changed in the last hour. See "Downgrading" in docs/upgrading.md.
+      # Releases up to 0.4.0 do not name themselves, so they count as one.
+      - alert: HyrouteMixedReleases
+        expr: >-
+          count by (job) (group by (job, release) (
+            hyroute_storage_format_info or on (job, instance) hyroute_journal_bytes
+          )) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes of {{ $labels.job }} run different releases
+          description: Finish the upgrade or the rollback. Features that raise the stored format wait until then.
