@@ -22,7 +22,13 @@ const (
 	MinTimeout     = 500 * time.Millisecond
 )
 
-const defaultEntries = 1 << 20
+const (
+	defaultEntries = 1 << 20
+	meshPrefix     = "mesh."
+)
+
+// BeaconSubject is the domain's subject on which each node announces itself.
+const BeaconSubject = meshPrefix + mesh.Everyone
 
 // Config describes a Member. Only Conn is required.
 type Config struct {
@@ -30,6 +36,8 @@ type Config struct {
 	Entries int            // in the registry at most
 	Timeout time.Duration  // of silence, after which a node counts as gone
 	Logger  *slog.Logger
+	// Reroutes is mesh.Config.Reroutes.
+	Reroutes bool
 }
 
 // A Member is one node's part of a cluster. It implements node.Cluster.
@@ -52,7 +60,7 @@ func Join(ctx context.Context, c Config) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{mesh: mesh.New(mesh.Config{
-		Transport: transport{c.Conn}, Timeout: c.Timeout, Logger: logger, Confirm: b.confirm,
+		Transport: transport{c.Conn}, Timeout: c.Timeout, Logger: logger, Confirm: b.confirm, Reroutes: c.Reroutes,
 	})}
 	f := &follower{bucket: b, replica: newReplica(), mesh: m.mesh, logger: logger}
 	if err := f.load(ctx); err != nil {
@@ -67,7 +75,7 @@ func Join(ctx context.Context, c Config) (*Member, error) {
 // Mesh returns the connection to the other nodes.
 func (m *Member) Mesh() *mesh.Mesh { return m.mesh }
 
-// Ready returns an error while the node is cut off from the others.
+// Ready returns an error while the node is cut off from the others, or stands aside.
 func (m *Member) Ready() error { return m.mesh.Ready() }
 
 // Stats returns the mesh's counters.
@@ -89,10 +97,10 @@ func (t transport) Publish(subject string, packet []byte) error {
 	if !t.conn.NATS.IsConnected() {
 		return nats.ErrDisconnected // the client would buffer stale packets
 	}
-	return t.conn.NATS.Publish(t.conn.Subject("mesh."+subject), packet)
+	return t.conn.NATS.Publish(t.conn.Subject(meshPrefix+subject), packet)
 }
 
 func (t transport) Subscribe(subject string, handle func([]byte)) (func() error, error) {
-	s, err := t.conn.NATS.Subscribe(t.conn.Subject("mesh."+subject), func(m *nats.Msg) { handle(m.Data) })
+	s, err := t.conn.NATS.Subscribe(t.conn.Subject(meshPrefix+subject), func(m *nats.Msg) { handle(m.Data) })
 	return s.Unsubscribe, err
 }

@@ -37,13 +37,16 @@ const (
 	reply
 	RoomServices
 	Logouts
+	linkReport
 )
 
 const (
 	maxTick   = 250 * time.Millisecond
 	leaveWait = time.Second // for the last records to be acknowledged
-	everyone  = "all"       // the subject of beacons
 )
+
+// Everyone is the subject of beacons.
+const Everyone = "all"
 
 // A Transport may lose, repeat and reorder packets, and may block. It delivers them to their sender too.
 type Transport interface {
@@ -52,13 +55,15 @@ type Transport interface {
 	MaxPacket() int
 }
 
-// Config describes one node of a mesh. All fields are required.
+// Config describes one node of a mesh. All fields but Reroutes are required.
 type Config struct {
 	Transport Transport
 	Timeout   time.Duration // of silence, after which a peer is gone
 	Logger    *slog.Logger
 	// Confirm succeeds only on the side of a partition that has the quorum.
 	Confirm func(context.Context) error
+	// Reroutes says that the Transport may find a way round a broken link, so that the node waits before it stands aside.
+	Reroutes bool
 }
 
 // A Mesh is one node's view of the others. Handlers run one at a time and must not block.
@@ -69,6 +74,8 @@ type Mesh struct {
 	handlers [256]func(from *Peer, record []byte)
 	tables   []*Table
 	quorum   quorum
+	links    links
+	service  service
 	live     atomic.Pointer[[]*Peer]
 
 	sent, resent atomic.Uint64
@@ -90,7 +97,11 @@ func New(c Config) *Mesh {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.quorum.mesh = m
 	m.quorum.lastTick.Store(new(time.Now()))
+	m.links = links{mesh: m, own: report{id: m.id, standing: waiting}, reports: map[uint64]report{}}
+	m.service.mesh, m.service.standing = m, waiting
+	m.service.view.Store(&View{Nodes: []uint64{m.id}})
 	m.live.Store(&[]*Peer{})
+	m.Handle(linkReport, m.links.receive)
 	m.Handle(tablesSent, func(from *Peer, _ []byte) { from.synced.Store(true) })
 	return m
 }
@@ -98,12 +109,12 @@ func New(c Config) *Mesh {
 // Handle sets the handler of a kind. The record is valid only during the call.
 func (m *Mesh) Handle(kind Kind, handler func(from *Peer, record []byte)) { m.handlers[kind] = handler }
 
-// OnCutOff sets the handler that runs when this node loses the cluster.
+// OnCutOff sets the handler that runs when this node loses the cluster or stands aside.
 func (m *Mesh) OnCutOff(handler func()) { m.quorum.onCutOff = handler }
 
 // Start joins the mesh, and gives running nodes a moment to send their tables.
 func (m *Mesh) Start() error {
-	for _, subject := range []string{subjectOf(m.id), everyone} {
+	for _, subject := range []string{subjectOf(m.id), Everyone} {
 		stop, err := m.config.Transport.Subscribe(subject, m.receive)
 		if err != nil {
 			return fmt.Errorf("subscribe to the other nodes: %w", err)
@@ -123,8 +134,15 @@ func (m *Mesh) Start() error {
 	})
 	for m.pause() && m.Stats().Nodes <= len(m.Peers()) {
 	}
+	m.mu.Lock()
+	m.service.tick() // before the first client comes
+	m.mu.Unlock()
+	m.Sync()
 	return nil
 }
+
+// limit returns the timeout in ticks.
+func (m *Mesh) limit() int { return int(m.config.Timeout / m.tick) }
 
 // pause waits for one tick, and reports whether the mesh is still open.
 func (m *Mesh) pause() bool {
@@ -165,10 +183,13 @@ func (m *Mesh) Peers() []*Peer { return *m.live.Load() }
 // ErrCutOff means that this node cannot reach the majority of its cluster.
 var ErrCutOff = errors.New("this node is cut off from its cluster")
 
-// Ready returns ErrCutOff or nil.
+// Ready returns nil while this node is in service, and otherwise ErrCutOff or an ErrAside.
 func (m *Mesh) Ready() error {
 	if m.quorum.cutOff.Load() || m.quorum.stalled() {
 		return ErrCutOff
+	}
+	if cause := m.service.aside.Load(); cause != nil {
+		return *cause
 	}
 	return nil
 }
@@ -195,14 +216,15 @@ func (m *Mesh) Sync() {
 	}
 }
 
-// Assignee picks the node that does the work for a key, by rendezvous hashing. It returns nil for this node.
+// Assignee picks the node that does the work for a key, by rendezvous hashing. It returns nil for this node, and
+// passes over peers that are out of service.
 func (m *Mesh) Assignee(key string) (assignee *Peer) {
 	hash := fnv.New64a()
 	hash.Write([]byte(key))
 	weight := func(id uint64) uint64 { return rand.NewPCG(id, hash.Sum64()).Uint64() }
 	best := weight(m.id)
 	for _, p := range m.Peers() {
-		if w := weight(p.id); w > best {
+		if w := weight(p.id); w > best && !p.aside.Load() {
 			best, assignee = w, p
 		}
 	}
@@ -219,6 +241,10 @@ type Stats struct {
 // Stats returns the current counters.
 func (m *Mesh) Stats() Stats {
 	s := Stats{Nodes: 1, SentBytes: m.sent.Load(), ResentBytes: m.resent.Load()}
+	s.Unreachable = m.View().Missing
+	if m.service.hidden.Load() != nil {
+		s.Unreachable++
+	}
 	for _, p := range m.Peers() {
 		if p.Synced() {
 			s.Nodes++
@@ -228,7 +254,7 @@ func (m *Mesh) Stats() Stats {
 }
 
 func (m *Mesh) beacon(flags byte) {
-	m.publish(everyone, header{flags: flags, from: m.id}.append(nil))
+	m.publish(Everyone, header{flags: flags, from: m.id}.append(nil))
 }
 
 // publish treats an error like a lost packet.
@@ -251,6 +277,7 @@ func (m *Mesh) receive(packet []byte) {
 	case h.flags&flagLeaving != 0:
 		if p != nil && m.remove(p, "it shut down") {
 			m.quorum.size--
+			m.service.left(p, true)
 		}
 	case p == nil:
 		m.add(h.from, max(m.epoch, h.epoch)+1)
@@ -277,6 +304,7 @@ func (m *Mesh) admit(p *Peer) {
 	p.answered = true
 	m.live.Store(new(append(slices.Clone(m.Peers()), p)))
 	m.quorum.size = max(m.quorum.size, len(m.Peers())+1)
+	m.links.greet(p)
 	for _, t := range m.tables {
 		t.sendAll(p)
 	}
@@ -303,15 +331,23 @@ func (m *Mesh) remove(p *Peer, cause string) bool {
 func (m *Mesh) check() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	limit, stalled := int(m.config.Timeout/m.tick), m.quorum.stalled()
+	limit, stalled := m.limit(), m.quorum.stalled()
 	for _, p := range m.peers {
 		if stalled {
 			m.remove(p, "this node was paused")
 		} else if p.silent++; max(p.silent, p.out.tick()) > limit {
-			m.remove(p, "it does not answer")
+			m.lose(p)
 		}
 	}
 	m.quorum.tick(limit, stalled)
+	m.service.tick()
+}
+
+func (m *Mesh) lose(p *Peer) {
+	admitted := m.remove(p, "it does not answer")
+	if admitted {
+		m.service.left(p, false)
+	}
 }
 
 func subjectOf(id uint64) string { return fmt.Sprintf("%016x", id) }

@@ -22,6 +22,7 @@ type network struct {
 	nodes   []*testNode
 	packets int
 	lossy   bool
+	cut     map[[2]*testNode]bool // by sender and receiver
 }
 
 type testNode struct {
@@ -64,6 +65,9 @@ func (n *testNode) Publish(subject string, packet []byte) error {
 		if handle == nil || n.offline.Load() || to.offline.Load() || to != n && (n.apart.Load() || to.apart.Load()) {
 			continue
 		}
+		if w.cut[[2]*testNode{n, to}] {
+			continue
+		}
 		for range copies {
 			to.inbox <- func() { handle(packet) }
 		}
@@ -71,9 +75,9 @@ func (n *testNode) Publish(subject string, packet []byte) error {
 	return nil
 }
 
-func (w *network) start(t *testing.T, timeout time.Duration) *testNode {
+func (w *network) start(t *testing.T, timeout time.Duration, prepare ...func(*testNode)) *testNode {
 	n := &testNode{
-		network: w, subjects: map[string]func([]byte){}, inbox: make(chan func(), 1<<16), records: make(chan []byte, 1<<10),
+		network: w, subjects: map[string]func([]byte){}, inbox: make(chan func(), 1<<12), records: make(chan []byte, 1<<10),
 	}
 	n.Mesh = New(Config{Transport: n, Timeout: timeout, Logger: slog.New(slog.DiscardHandler), Confirm: func(context.Context) error {
 		if n.apart.Load() || n.offline.Load() {
@@ -84,6 +88,9 @@ func (w *network) start(t *testing.T, timeout time.Duration) *testNode {
 	n.table = n.Table(Runtimes, nil)
 	n.Handle(Frame, func(_ *Peer, record []byte) { n.records <- slices.Clone(record) })
 	n.OnCutOff(func() { n.sheds.Add(1) })
+	for _, change := range prepare {
+		change(n)
+	}
 	w.mu.Lock()
 	w.nodes = append(w.nodes, n)
 	w.mu.Unlock()

@@ -35,6 +35,12 @@ func readHeader(packet []byte) (h header, data []byte, ok bool) {
 	return header{packet[1], number(0), number(1), number(2), number(3)}, packet[headerSize:], true
 }
 
+// Sender returns the ID of the node that sent a packet, or 0 if it is no packet.
+func Sender(packet []byte) uint64 {
+	h, _, _ := readHeader(packet)
+	return h.from
+}
+
 // recordSize returns how many bytes the record at the start of b needs, as far as b shows.
 func recordSize(b []byte) int {
 	if len(b) < recordHead {

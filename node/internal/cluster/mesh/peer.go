@@ -19,6 +19,7 @@ type Peer struct {
 	out       sendBuffer
 	handled   atomic.Uint64 // bytes of its stream
 	synced    atomic.Bool
+	aside     atomic.Bool // it reports that it is out of service
 
 	// Guarded by Mesh.mu.
 	answered bool

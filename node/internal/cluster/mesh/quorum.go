@@ -42,11 +42,16 @@ func (q *quorum) tick(limit int, stalled bool) {
 	switch {
 	case cutOff && !was:
 		m.config.Logger.Warn("cut off from the cluster; sending clients to other nodes", "reachable", nodes, "of", q.size)
-		if q.onCutOff != nil {
-			q.onCutOff()
-		}
+		q.shed()
 	case was && !cutOff:
 		m.config.Logger.Warn("back in the cluster", "nodes", nodes)
+	}
+}
+
+// shed sends the clients to other nodes.
+func (q *quorum) shed() {
+	if q.onCutOff != nil {
+		q.onCutOff()
 	}
 }
 

@@ -1,0 +1,201 @@
+package mesh
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+)
+
+// Durations, in timeouts.
+const (
+	// A node that was taken out of service returns when its links have held for this long. The time grows with each
+	// repeat, so that a link that comes and goes moves clients once.
+	holdStep, maxHold = 5, 15
+	forgiveAfter      = 60 // in service, until the hold is back at one step
+	recently          = 5
+	// A queue owner that is cut off keeps the queues for this long, because an election in NATS looks the same.
+	ownerGrace = 5
+)
+
+// ErrAside means that this node leaves the clients to the others, because it does not reach all of them.
+var ErrAside = errors.New("this node stands aside")
+
+var (
+	errBrokenLink = fmt.Errorf("%w: it has no link to a node that is in service", ErrAside)
+	errHolding    = fmt.Errorf("%w until its links to the other nodes have been stable for a while", ErrAside)
+)
+
+// A View is what a node knows of the links in its cluster.
+type View struct {
+	Nodes      []uint64 // that it reaches, directly or through others, and itself
+	Missing    int      // those to which it has no link
+	Unreported bool     // some of them do not report their links, and pass on no reports
+	// Eligible says that the node is in service or may soon be, so that it may take the queues.
+	Eligible bool
+	// Unfit says that the node must give the queues up.
+	Unfit bool
+	// A peer has recently shut down, or fallen silent.
+	RecentGoodbye, RecentLoss bool
+	// OutranksLost says that the last peer to be lost will stand aside for this node, if it still runs.
+	OutranksLost bool
+}
+
+// service decides whether this node takes clients in a partial partition, where all nodes may have a quorum although
+// some do not reach each other (docs/internals/node.md#partial-partitions).
+type service struct {
+	mesh   *Mesh
+	aside  atomic.Pointer[error]
+	view   atomic.Pointer[View]
+	hidden atomic.Pointer[error]
+	owner  atomic.Bool
+
+	// Guarded by Mesh.mu. The numbers are ticks.
+	standing      standing
+	doubt         int // in service although not chosen
+	hold, held    int // that it must be chosen before it returns, and that it has been
+	penalty       int // the last hold
+	served        int // since it returned
+	cutOff        int
+	goodbye, loss int // until they are no longer recent
+	outranksLost  bool
+}
+
+// left notes the end of a peer that had been admitted.
+func (s *service) left(p *Peer, goodbye bool) {
+	s.outranksLost = !goodbye && s.mesh.links.outranks(p.id)
+	if goodbye {
+		s.goodbye = recently * s.mesh.limit()
+	} else {
+		s.loss = recently * s.mesh.limit()
+	}
+}
+
+// tick follows that of the quorum.
+func (s *service) tick() {
+	m := s.mesh
+	s.goodbye, s.loss = max(0, s.goodbye-1), max(0, s.loss-1)
+	s.cutOff++
+	if !m.quorum.cutOff.Load() {
+		s.cutOff = 0
+	}
+	m.links.announce(s.standing, s.owner.Load())
+	g := m.links.graph()
+	patience, obstacle := s.obstacle(g)
+	if s.standing == serving && s.cutOff == 0 {
+		s.stay(obstacle, patience)
+	} else {
+		s.enter(obstacle)
+	}
+	m.links.announce(s.standing, s.owner.Load())
+	m.links.expire(g)
+	s.publish(g)
+}
+
+// obstacle returns why this node should not be in service, and for how many ticks that may be a passing state.
+func (s *service) obstacle(g graph) (patience int, obstacle error) {
+	m := s.mesh
+	patience, long := m.limit()/4, m.limit()*3/2
+	if m.config.Reroutes {
+		patience = long
+	}
+	if hidden := s.hidden.Load(); hidden != nil {
+		return patience, *hidden
+	}
+	rival, found := g.rival(m.links.own)
+	switch {
+	case !found:
+		return 0, nil
+	case rival.standing == unreported: // it may have crashed
+		return long, errBrokenLink
+	}
+	return patience, errBrokenLink
+}
+
+// stay takes a node out of service when an obstacle lasts.
+func (s *service) stay(obstacle error, patience int) {
+	m := s.mesh
+	s.served++
+	if s.served > forgiveAfter*m.limit() {
+		s.penalty = 0
+	}
+	if obstacle == nil {
+		s.doubt = 0
+		return
+	}
+	s.doubt++
+	if s.doubt <= patience {
+		return
+	}
+	s.penalty = min(s.penalty+holdStep*m.limit(), maxHold*m.limit())
+	s.standing, s.hold, s.held, s.doubt = waiting, s.penalty, 0, 0
+	s.standAside(obstacle)
+}
+
+// enter puts a node into service when nothing has been against it for long enough.
+func (s *service) enter(obstacle error) {
+	m := s.mesh
+	s.standing, s.doubt = waiting, 0
+	if s.cutOff > 0 || s.hidden.Load() != nil {
+		s.standing = unfit
+	}
+	switch {
+	case obstacle != nil:
+		s.held = 0
+		s.standAside(obstacle)
+	case s.cutOff > 0 && s.hold > 0:
+		s.held = 0
+	case s.cutOff > 0:
+		s.aside.Store(nil)
+	case s.held < s.hold:
+		s.held++
+		s.aside.Store(&errHolding)
+	case !m.links.awaited():
+		s.standing, s.hold, s.served = serving, 0, 0
+		if s.aside.Swap(nil) != nil {
+			m.config.Logger.Warn("back in service")
+		}
+	}
+}
+
+// standAside sends the clients away, unless the quorum has done so.
+func (s *service) standAside(cause error) {
+	if s.aside.Swap(&cause) != nil {
+		return
+	}
+	s.mesh.config.Logger.Warn("out of service; sending clients to other nodes", "cause", cause)
+	if s.cutOff == 0 {
+		s.mesh.quorum.shed()
+	}
+}
+
+func (s *service) publish(g graph) {
+	m := s.mesh
+	v := View{
+		Missing: g.missing(m.links.own), Unfit: s.aside.Load() != nil || s.cutOff > ownerGrace*m.limit(),
+		RecentGoodbye: s.goodbye > 0, RecentLoss: s.loss > 0, OutranksLost: s.outranksLost,
+	}
+	v.Eligible = !v.Unfit && s.doubt == 0
+	for id, r := range g {
+		v.Nodes = append(v.Nodes, id)
+		v.Unreported = v.Unreported || r.standing == unreported
+	}
+	s.view.Store(&v)
+}
+
+// View returns what the node knew at its last tick. The caller does not change it.
+func (m *Mesh) View() *View { return m.service.view.Load() }
+
+// Aside reports whether this node is out of service although it may have a quorum.
+func (m *Mesh) Aside() bool { return m.service.aside.Load() != nil }
+
+// SetOwner says whether this node owns the queues. If so, it is preferred when one of two nodes must stand aside.
+func (m *Mesh) SetOwner(owner bool) { m.service.owner.Store(owner) }
+
+// SetHidden names a node that serves although it is not in the View, or none with "". This node stands aside for it.
+func (m *Mesh) SetHidden(node string) {
+	if node == "" {
+		m.service.hidden.Store(nil)
+	} else {
+		m.service.hidden.Store(new(fmt.Errorf("%w: it has no link to %s", ErrAside, node)))
+	}
+}
