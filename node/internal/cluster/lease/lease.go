@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,15 +35,24 @@ const (
 // 0.4.0 check nothing else, so with a higher format the holder announces only the format, which they ignore.
 const OpenFormat = 2
 
+// Subject is the domain's subject on which the holder announces itself.
+const Subject = "owner"
+
 // Causes of a Term's end.
 var (
 	ErrTaken   = errors.New("another node has taken the lease")
 	ErrExpired = errors.New("the lease could not be renewed")
+	ErrUnfit   = errors.New("this node is out of service")
 )
 
 // A Lease is one node's part in the election.
 type Lease struct {
 	*view
+	// Set these before Acquire. The functions may be nil.
+	Node     uint64      // its ID in the mesh, by which others know the holder
+	Eligible func() bool // the node may take the lease now
+	Unfit    func() bool // the node must give it up
+
 	conn     *nats.Conn
 	subject  string
 	bucket   jetstream.KeyValue
@@ -56,7 +66,10 @@ func Open(ctx context.Context, c *natsconn.Conn, duration time.Duration) (*Lease
 	if err != nil {
 		return nil, err
 	}
-	l := &Lease{newView(int(duration / tick)), c.NATS, c.Subject("owner"), bucket, c.Ballast(), duration}
+	l := &Lease{
+		view: newView(int(duration / tick)), conn: c.NATS, subject: c.Subject(Subject),
+		bucket: bucket, ballast: c.Ballast(), duration: duration,
+	}
 	subscription, err := c.NATS.Subscribe(l.subject, func(m *nats.Msg) {
 		var h Holder
 		if json.Unmarshal(m.Data, &h) == nil {
@@ -85,13 +98,16 @@ func every(ctx context.Context, interval time.Duration, do func()) {
 
 // Acquire waits until this node holds the lease. The caller must Resign the term.
 func (l *Lease) Acquire(ctx context.Context) (*Term, error) {
-	for id := rand.Text(); ctx.Err() == nil; {
+	for id := fmt.Sprintf(termFormat, l.Node, rand.Text()); ctx.Err() == nil; {
 		holder, changed := l.Holder()
 		if holder.Term == id {
 			return l.begin(ctx, id), nil
 		}
-		if holder.Term == "" {
+		switch eligible := l.Eligible == nil || l.Eligible(); {
+		case eligible && holder.Term == "":
 			l.write(ctx, id, holder.Revision)
+		case !eligible && !l.Heard():
+			l.read(ctx) // only the key shows whether a holder behind a broken link lives
 		}
 		select {
 		case <-changed:
@@ -112,7 +128,11 @@ func (l *Lease) write(ctx context.Context, id string, revision uint64) {
 		return
 	}
 	l.ballast.MakeRoom(attempt, err)
-	attempt, cancel = context.WithTimeout(ctx, renewInterval)
+	l.read(ctx)
+}
+
+func (l *Lease) read(ctx context.Context) {
+	attempt, cancel := context.WithTimeout(ctx, renewInterval)
 	defer cancel()
 	if entry, err := l.bucket.Get(attempt, key); err == nil {
 		l.stored(string(entry.Value()), entry.Revision())
@@ -152,6 +172,10 @@ func (t *Term) renew() {
 }
 
 func (t *Term) announce(toOldNodes bool) {
+	if unfit := t.lease.Unfit; unfit != nil && unfit() {
+		t.end(ErrUnfit)
+		return
+	}
 	holder := t.lease.latest()
 	if holder.Term != t.ID {
 		t.end(ErrTaken)

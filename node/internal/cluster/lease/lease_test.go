@@ -3,6 +3,7 @@ package lease
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -74,5 +75,39 @@ func TestStaleNewsIsNoSignOfLife(t *testing.T) {
 	v.age()
 	if h, _ := v.Holder(); h != (Holder{Revision: 5}) {
 		t.Errorf("got %+v, want a free lease", h)
+	}
+}
+
+func TestUnfitHolderGivesWayToAnEligibleNode(t *testing.T) {
+	s := natstest.Single(t)
+	var unfit atomic.Bool
+	first := open(t, s, time.Hour)
+	first.Unfit = unfit.Load
+	first.Eligible = func() bool { return !unfit.Load() }
+	term := acquire(t, first)
+	unfit.Store(true)
+	<-term.Context.Done()
+	if cause := context.Cause(term.Context); !errors.Is(cause, ErrUnfit) {
+		t.Errorf("the term ended with %v", cause)
+	}
+	term.Resign()
+	brief, cancel := context.WithTimeout(t.Context(), 2*tick)
+	defer cancel()
+	if _, err := first.Acquire(brief); err == nil {
+		t.Fatal("a node that is not eligible acquired the lease")
+	}
+	second := open(t, s, time.Hour)
+	second.Node = 1<<63 + 5
+	holder := Holder{Term: acquire(t, second).ID}
+	if node, named := holder.Node(); node != second.Node || !named {
+		t.Errorf("the term %s names the node %d", holder.Term, node)
+	}
+}
+
+func TestTermOfAnEarlierReleaseNamesNoNode(t *testing.T) {
+	for _, term := range []string{"", "ABCDEF234567ABCDEF234567AB", "ZZCDEF234567ABCDEF234567AB"} {
+		if node, named := (Holder{Term: term}).Node(); named {
+			t.Errorf("the term %q names the node %d", term, node)
+		}
 	}
 }

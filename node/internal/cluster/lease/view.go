@@ -1,6 +1,14 @@
 package lease
 
-import "sync"
+import (
+	"fmt"
+	"sync"
+)
+
+const (
+	termFormat = "%016x-%s" // the holder's node, and a random text
+	heardTicks = 4
+)
 
 // A Holder is the state of the lease.
 type Holder struct {
@@ -11,6 +19,13 @@ type Holder struct {
 	Resigned bool   `json:"resigned,omitempty"`
 }
 
+// Node returns the holder's Lease.Node. Nodes up to 0.4.0 name none.
+func (h Holder) Node() (node uint64, named bool) {
+	var random string
+	_, err := fmt.Sscanf(h.Term, termFormat, &node, &random)
+	return node, err == nil
+}
+
 // A view is what one node knows of the lease. It measures silence in ticks that it has seen, so a node that was paused
 // does not take its own absence for the holder's.
 type view struct {
@@ -19,6 +34,7 @@ type view struct {
 	mu      sync.Mutex
 	holder  Holder
 	silence int
+	heard   int // ticks for which the last announcement still counts
 	changed chan struct{}
 }
 
@@ -34,6 +50,13 @@ func (v *view) Holder() (Holder, <-chan struct{}) {
 	return v.holder, v.changed
 }
 
+// Heard reports whether a holder has announced itself in the last second.
+func (v *view) Heard() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.heard > 0
+}
+
 // latest returns the last holder, however long it has been silent.
 func (v *view) latest() Holder {
 	v.mu.Lock()
@@ -47,6 +70,7 @@ func (v *view) announced(h Holder) {
 	if h.Revision >= v.holder.Revision || h.Term == v.holder.Term {
 		h.Revision = max(h.Revision, v.holder.Revision)
 		h.Serving = h.Serving || h.Format > 0
+		v.heard = heardTicks
 		v.set(h)
 	}
 }
@@ -74,6 +98,7 @@ func (v *view) set(h Holder) {
 func (v *view) age() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.heard = max(0, v.heard-1)
 	if v.silence++; v.silence == v.limit {
 		v.notify()
 	}
