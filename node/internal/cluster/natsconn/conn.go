@@ -31,13 +31,15 @@ type Conn struct {
 	Logger    *slog.Logger
 
 	token string // the domain, as NATS allows it in names
+	next  *destination
 }
 
 func connect(urls, domain string, logger *slog.Logger, options ...nats.Option) (*Conn, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
+	next := &destination{}
 	nc, err := nats.Connect(urls, append(options,
 		nats.Name("hyroute "+domain), nats.MaxReconnects(-1), nats.ReconnectWait(retryPause), nats.IgnoreAuthErrorAbort(),
-		nats.NoCallbacksAfterClientClose(),
+		nats.NoCallbacksAfterClientClose(), nats.ReconnectToServer(next.pick),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { logger.Warn("NATS error", "error", err) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) { logger.Warn("disconnected from NATS", "error", err) }),
 		nats.ReconnectHandler(func(*nats.Conn) { logger.Warn("reconnected to NATS") }),
@@ -50,7 +52,7 @@ func connect(urls, domain string, logger *slog.Logger, options ...nats.Option) (
 		nc.Close()
 		return nil, err
 	}
-	c := &Conn{NATS: nc, JetStream: js, Replicas: 1, Logger: logger, token: escape(domain)}
+	c := &Conn{NATS: nc, JetStream: js, Replicas: 1, Logger: logger, token: escape(domain), next: next}
 	if nc.ConnectedClusterName() != "" {
 		c.Replicas = 3
 	}

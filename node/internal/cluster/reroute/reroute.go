@@ -1,0 +1,84 @@
+// Package reroute moves a node's connections away from an external NATS server that has lost a link to another.
+//
+// NATS passes a message over one route at most. So the clients of two servers without a link do not hear each other,
+// while those of a third hear both.
+package reroute
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
+)
+
+const maxPause = 8 // timeouts between two surveys that change nothing
+
+// A Rerouter looks after the connections of one node.
+type Rerouter struct {
+	// Conns maps each connection to the stream that it needs most.
+	Conns   map[*natsconn.Conn]string
+	Timeout time.Duration // of the cluster
+
+	suspected atomic.Bool
+}
+
+// Suspect says that another node is not heard. The Rerouter finds out whether a server is to blame.
+func (r *Rerouter) Suspect() { r.suspected.Store(true) }
+
+// Run works until ctx ends.
+func (r *Rerouter) Run(ctx context.Context) {
+	var pause time.Duration
+	var next time.Time
+	for sleep.For(ctx, r.Timeout/2) == nil {
+		suspected := r.suspected.Swap(false)
+		if !suspected && r.leadersAnswer(ctx) {
+			pause, next = 0, time.Time{}
+			continue
+		}
+		if time.Now().Before(next) {
+			continue
+		}
+		r.reroute(ctx)
+		next = time.Now().Add(pause)
+		pause = min(pause+r.Timeout/2, maxPause*r.Timeout)
+	}
+}
+
+func (r *Rerouter) leadersAnswer(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
+	defer cancel()
+	for conn, stream := range r.Conns {
+		if len(conn.AskLeaders(ctx, []string{stream})) == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// reroute moves each connection for which another server hears more, twice in a row. A node or a server that has
+// failed is missed everywhere, and so moves nothing.
+func (r *Rerouter) reroute(ctx context.Context) {
+	var streams []string
+	var model *natsconn.Conn
+	for conn, stream := range r.Conns {
+		model, streams = conn, append(streams, stream)
+	}
+	if len(model.Servers()) < 2 {
+		return
+	}
+	s := openSurvey(model, streams, r.Timeout/4)
+	defer s.close()
+	first, second := s.listen(ctx), s.listen(ctx)
+	for conn := range r.Conns {
+		from := conn.NATS.ConnectedServerId()
+		to := better(from, first, second)
+		if to == "" || ctx.Err() != nil {
+			continue
+		}
+		conn.Logger.Warn("moving to a NATS server that reaches more of the cluster",
+			"from", conn.NATS.ConnectedServerName(), "to", s.probes[to].conn.NATS.ConnectedServerName())
+		_ = conn.MoveTo(s.probes[to].url) // fails only when it is closed
+	}
+}
