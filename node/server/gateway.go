@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/lease"
+	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 	"github.com/hyroute/hyroute/node/internal/cluster/tunnel"
 )
@@ -20,7 +21,7 @@ const ownerWait = 15 * time.Second
 type gateway struct {
 	conn      *natsconn.Conn
 	lease     *lease.Lease
-	reachable func() error // non-nil while this node is cut off
+	mesh      *mesh.Mesh
 	budget    *budget.Budget
 	timeout   time.Duration
 	forwarded atomic.Int64
@@ -28,6 +29,17 @@ type gateway struct {
 	mu   sync.Mutex
 	term string
 	link *tunnel.Link // to the holder of that term
+}
+
+func openGateway(ctx context.Context, conn *natsconn.Conn, m *mesh.Mesh, memory *budget.Budget) (*gateway, error) {
+	l, err := lease.Open(ctx, conn, m.Timeout()*3/2)
+	if err != nil {
+		return nil, err
+	}
+	l.Node = m.ID()
+	l.Eligible = func() bool { return m.View().Eligible }
+	l.Unfit = func() bool { return m.View().Unfit }
+	return &gateway{conn: conn, lease: l, mesh: m, budget: memory, timeout: 2 * m.Timeout()}, nil
 }
 
 func (g *gateway) subject(term string) string { return g.conn.Subject("tunnel." + term) }
@@ -40,18 +52,28 @@ func (g *gateway) listen(term *lease.Term, serve func(string, net.Conn)) error {
 func (g *gateway) awaitOwner(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, ownerWait)
 	defer cancel()
-	for {
+	for !g.mesh.Aside() {
 		holder, changed := g.lease.Holder()
 		if holder.Serving {
 			return holder.Term
 		}
-		if ctx.Err() != nil || g.reachable() != nil {
+		if ctx.Err() != nil || g.mesh.Ready() != nil {
 			return ""
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
+	}
+	return ""
+}
+
+// disconnect ends the forwarded connections, so that their clients go to another node.
+func (g *gateway) disconnect() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.link != nil {
+		g.link.Close()
 	}
 }
 

@@ -1,5 +1,134 @@
 package server
 
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/node/internal/cluster/lease"
+	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
+	"github.com/hyroute/hyroute/node/internal/cluster/reroute"
+)
+
+const (
+	linkInterval = 250 * time.Millisecond
+	// liveWindow is for how long a Raft leader takes a silent follower for a possible successor.
+	liveWindow = 3 * time.Second
+	// hiddenTime is longer than a node that has crashed still looks alive, or one that starts needs for its routes.
+	hiddenTime = 2 * time.Second
+	// stepDownPause lets a leader work although its successor hands the lead back, as a damaged member does.
+	stepDownPause = 5 * time.Second
+)
+
+// A linkWatch deals with the broken links that the mesh cannot see or mend (docs/internals/node.md#partial-partitions).
+type linkWatch struct {
+	mesh     *mesh.Mesh
+	lease    *lease.Lease
+	gateway  *gateway
+	embedded *natsconn.Server  // nil with external servers
+	rerouter *reroute.Rerouter // nil unless they form a cluster
+
+	strange      lease.Holder // the owner, as it was first seen outside the mesh
+	missingSince time.Time    // zero while this node has all links
+	hiddenSince  time.Time
+	stepDowns    rate.Sometimes
+}
+
+func (s *Server) watchLinks(ctx context.Context) {
+	w := &linkWatch{
+		mesh: s.member.Mesh(), lease: s.owner.gateway.lease, gateway: s.owner.gateway,
+		embedded: s.storage.embedded, rerouter: s.storage.rerouter, stepDowns: rate.Sometimes{Interval: stepDownPause},
+	}
+	s.group.Go(func() {
+		for sleep.For(ctx, linkInterval) == nil {
+			w.check(ctx)
+		}
+	})
+}
+
+func (w *linkWatch) check(ctx context.Context) {
+	view := w.mesh.View()
+	hidden := w.hiddenOwner(view)
+	if w.embedded != nil {
+		w.passLead(view)
+		hidden = cmp.Or(hidden, w.hiddenMember(ctx, view))
+	}
+	if w.rerouter != nil && (view.RecentLoss || view.Missing > 0 || hidden != "" || !w.lease.Heard()) {
+		w.rerouter.Suspect()
+	}
+	age := lasted(&w.hiddenSince, hidden != "")
+	if age < max(hiddenTime, w.mesh.Timeout()) {
+		hidden = ""
+	}
+	w.mesh.SetHidden(hidden)
+	if w.mesh.Aside() {
+		w.gateway.disconnect()
+	}
+}
+
+// hiddenOwner finds a queue owner that lives outside the mesh. The mesh has then split, and both parts reach JetStream
+// through a server that has no node, or whose node passes on no reports.
+func (w *linkWatch) hiddenOwner(view *mesh.View) string {
+	holder, _ := w.lease.Holder()
+	if holder.Term == "" {
+		return ""
+	}
+	node, named := holder.Node()
+	if named && slices.Contains(view.Nodes, node) || !named && view.Unreported || view.RecentGoodbye {
+		w.strange = lease.Holder{}
+		return ""
+	}
+	if w.strange.Term != holder.Term {
+		w.strange = holder
+	}
+	// An owner that has crashed may have renewed the lease once more than it announced.
+	if w.lease.Heard() || holder.Revision > w.strange.Revision+1 {
+		return "the node that owns the queues"
+	}
+	return ""
+}
+
+// hiddenMember finds a member that only a member up to 0.4.0 reaches, which passes on no reports.
+func (w *linkWatch) hiddenMember(ctx context.Context, view *mesh.View) string {
+	if !unaccounted(view) || view.OutranksLost {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*linkInterval)
+	defer cancel()
+	if name := w.embedded.Unrouted(ctx, w.gateway.conn); name != "" {
+		return "the member " + name
+	}
+	return ""
+}
+
+// unaccounted reports whether a member is missing of which the remaining one could not tell.
+func unaccounted(view *mesh.View) bool { return view.Unreported && len(view.Nodes) < clusterSize }
+
+// passLead leaves the streams to the member that has both links. Raft would get there too, but by two elections.
+func (w *linkWatch) passLead(view *mesh.View) {
+	age := lasted(&w.missingSince, view.Missing > 0 || view.RecentLoss && unaccounted(view))
+	if age > max(liveWindow-w.mesh.Timeout(), linkInterval) {
+		w.stepDowns.Do(w.embedded.StepDown)
+	}
+}
+
+// lasted returns for how long a condition has held, and keeps its start.
+func lasted(since *time.Time, holds bool) time.Duration {
+	if !holds {
+		*since = time.Time{}
+		return 0
+	}
+	if since.IsZero() {
+		*since = time.Now()
+	}
+	return time.Since(*since)
+}
+
 // unreachable counts the nodes that this one should reach and does not. With external NATS, nodes may come and go, so
 // one that has stopped does not count.
 func (s *Server) unreachable() int {
@@ -8,4 +137,16 @@ func (s *Server) unreachable() int {
 		return max(0, clusterSize-stats.Nodes)
 	}
 	return stats.Unreachable
+}
+
+// newRerouter returns nil unless the external servers form a cluster.
+func (s *storage) newRerouter() *reroute.Rerouter {
+	if s.journal.NATS.ConnectedClusterName() == "" {
+		return nil
+	}
+	return &reroute.Rerouter{Timeout: s.config.clusterTimeout(), Conns: map[*natsconn.Conn]string{
+		s.journal: s.journal.Name("journal"),
+		s.relay:   "KV_" + s.relay.Name("registry"),
+		s.tunnel:  "KV_" + s.tunnel.Name("owner"),
+	}}
 }

@@ -78,8 +78,10 @@ func (o *ownership) campaign(ctx context.Context) {
 		if err != nil {
 			return
 		}
+		o.gateway.mesh.SetOwner(true)
 		err = o.own(term)
 		term.Resign()
+		o.gateway.mesh.SetOwner(false)
 		if ctx.Err() != nil {
 			return
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/cluster"
-	"github.com/hyroute/hyroute/node/internal/cluster/lease"
 	"github.com/hyroute/hyroute/node/internal/workers"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/node/turn"
@@ -144,6 +143,9 @@ func (s *Server) openStorage(ctx context.Context) error {
 	if err := s.storage.open(ctx); err != nil {
 		return err
 	}
+	if rerouter := s.storage.rerouter; rerouter != nil {
+		s.group.Go(func() { rerouter.Run(ctx) })
+	}
 	if folder := s.storage.folder; folder != nil && folder.New { // perhaps a wrong path, or a missing mount
 		path, _ := filepath.Abs(folder.Path)
 		s.config.Logger.Warn("starting with a new, empty data folder", "folder", path)
@@ -215,6 +217,9 @@ func (s *Server) startNode(ctx context.Context, config node.Config) (err error) 
 	s.services.events = newEventSources(s.settings.Load().Events, s.member)
 	s.followLogouts(ctx)
 	s.node, err = node.New(config)
+	if err == nil && s.config.clustered() {
+		s.watchLinks(ctx)
+	}
 	return err
 }
 
@@ -222,6 +227,7 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	timeout := s.config.clusterTimeout()
 	s.member, err = cluster.Join(ctx, cluster.Config{
 		Conn: s.storage.relay, Entries: entries, Timeout: timeout, Logger: s.config.Logger,
+		Reroutes: s.storage.rerouter != nil,
 	})
 	if err != nil {
 		return err
@@ -231,9 +237,7 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 		return err
 	}
 	s.owner.formats = s.storage.formats
-	g := &gateway{conn: s.storage.tunnel, reachable: s.member.Ready, budget: s.services.Budget, timeout: 2 * timeout}
-	g.lease, err = lease.Open(ctx, g.conn, timeout*3/2)
-	s.owner.gateway = g
+	s.owner.gateway, err = openGateway(ctx, s.storage.tunnel, s.member.Mesh(), s.services.Budget)
 	return err
 }
 

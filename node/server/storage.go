@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
+	"github.com/hyroute/hyroute/node/internal/cluster/reroute"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/datadir"
@@ -31,6 +32,7 @@ type storage struct {
 	position *durable.Position
 	embedded *natsconn.Server
 	replicas *natsconn.Replicas // nil unless the node is a member of an embedded cluster
+	rerouter *reroute.Rerouter  // nil unless external servers form a cluster
 	// Each kind of traffic has its own connection, so that none waits for another. A single node has only the first.
 	journal, relay, tunnel *natsconn.Conn
 	formats                *formats            // nil on a single node
@@ -65,8 +67,12 @@ func (s *storage) open(ctx context.Context) (err error) {
 	if s.relay, err = s.connect(timeout / 2); err != nil { // it must find another server before the node is given up
 		return err
 	}
-	if s.tunnel, err = s.connect(timeout); err != nil || c.Cluster == nil {
+	if s.tunnel, err = s.connect(timeout); err != nil {
 		return err
+	}
+	if c.Cluster == nil {
+		s.rerouter = s.newRerouter()
+		return nil
 	}
 	s.blobCopies = &durable.BlobCopies{
 		BlobFiles: durable.NewBlobFiles(s.journalOptions()), Conn: s.tunnel.NATS, Subject: s.tunnel.Subject("log-files"),

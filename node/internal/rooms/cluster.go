@@ -29,7 +29,7 @@ type status struct {
 	Service     string       `json:"service,omitzero"`     // its address; empty while it does not run
 	Coordinator string       `json:"coordinator,omitzero"` // the one that knows which partitions it has
 	Occupied    partitionSet `json:"occupied,omitzero"`
-	Leaving     bool         `json:"leaving,omitzero"`
+	Leaving     bool         `json:"leaving,omitzero"` // it stops, or stands aside
 }
 
 // A Cluster is one node's part in spreading rooms (docs/internals/room-partitions.md). It runs a Service with the
@@ -42,6 +42,7 @@ type Cluster struct {
 	calls   *mesh.Calls
 	changed chan struct{} // holds a token for the coordinator when a status has changed
 	service atomic.Pointer[Service]
+	leaving atomic.Bool
 
 	control sync.Mutex // held while partitions are taken or given up; guards the following
 	term    string     // of the coordinator
@@ -85,6 +86,7 @@ func (c *Cluster) Stats() Stats {
 // Leave has the coordinator move this node's rooms to the others, and waits briefly for that.
 func (c *Cluster) Leave() {
 	s := mover{c.service.Load()}
+	c.leaving.Store(true)
 	c.update(func(own *status) { own.Leaving = true })
 	_, before, _ := s.served()
 	end := time.Now().Add(orphanFlushTime + time.Second)
@@ -130,7 +132,7 @@ func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, all, pending bool) {
 }
 
 // watch keeps the status current, and gives up the partitions when the queue owner may serve them elsewhere. While
-// there is no owner, they go on.
+// there is no owner, they go on, unless this node stands aside.
 func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 	defer c.update(func(own *status) { *own = status{} })
 	maxUnknown, unknown := int(2*c.mesh.Timeout()/statusInterval), 0
@@ -146,7 +148,9 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 			unknown = 0
 		}
 		_, all, _ := c.statuses()
-		if c.term != "" && (unknown > maxUnknown || unknown > 0 && !all) {
+		aside := c.mesh.Aside()
+		stranded := aside && (!holder.Serving || c.owner != nil && c.owner.Gone())
+		if c.term != "" && (stranded || unknown > maxUnknown || unknown > 0 && !all) {
 			c.logger.Warn("giving up this node's rooms, because the queue owner does not know of them")
 			s.locked(func() { mover{s}.drop(allPartitions) })
 			c.term = ""
@@ -154,7 +158,7 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 		}
 		c.control.Unlock()
 		_, occupied, _ := mover{s}.served()
-		c.update(func(own *status) { own.Occupied = occupied })
+		c.update(func(own *status) { own.Occupied, own.Leaving = occupied, aside || c.leaving.Load() })
 	}
 }
 
