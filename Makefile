@@ -42,7 +42,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets needs clean
+.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -252,6 +252,15 @@ e2e: ## test real browsers under network faults; CASE=name picks one, SHORT=1 sh
 	@$(MAKE) build needs bin/e2e bin/peer e2e/workerd/node_modules/.package-lock.json >&2
 	@$(if $(findstring kubernetes,$(or $(CASE),kubernetes)),$(MAKE) bin/image/index.json >&2)
 	@bin/e2e $(if $(CASE),-case $(CASE)) $(if $(PAIR),-pair '$(PAIR)') $(if $(SHORT),-short) $(if $(LOGS),-logs $(LOGS)) $(if $(TRACE),-trace) $(if $(V),-v)
+
+links: SEEDS = 500
+links: build needs bin/e2e bin/nats-server ## cut each link of a cluster under traffic, with embedded and external NATS
+	go test -count=1 -timeout 60m -run InService ./node/internal/cluster/mesh -seeds $(SEEDS)
+	compat/release 0.4.0
+	bin/e2e -case links $(if $(PAIR),-pair '$(PAIR)') $(if $(LOGS),-logs $(LOGS))
+
+bin/nats-server: go.mod
+	go build -o $@ github.com/nats-io/nats-server/v2
 
 edge: build needs e2e/workerd/node_modules/.package-lock.json ## test hyroute/cloudflare and its example on workerd
 	cd e2e/workerd && npm test

@@ -197,6 +197,9 @@ func choose(s settings) ([]job, error) {
 	if !s.sample() {
 		standalone = slices.Concat(standalone, furtherCases)
 	}
+	if s.names != "" && !s.short {
+		standalone = slices.Concat(standalone, sweeps)
+	}
 	for _, c := range standalone {
 		if !slices.Contains(known, c.name) {
 			known = append(known, c.name)

@@ -21,6 +21,9 @@ var standaloneCases []standaloneCase
 // furtherCases are left out of a short run that names no cases.
 var furtherCases []standaloneCase
 
+// sweeps run only in a full run that names their case.
+var sweeps []standaloneCase
+
 // trial is one run of a standalone case. Its stage has no ends, and its node is not started.
 type trial struct {
 	*stage

@@ -23,6 +23,7 @@ jobs:
           - interop MODE=memory
           - interop MODE=clustered
           - e2e
+          - links
     uses: ./.github/workflows/run.yml
     with:
       command: make ${{ matrix.target }}

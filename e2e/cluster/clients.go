@@ -112,7 +112,15 @@ func (c *Clients) relay(ctx context.Context, r *host.Runtime, to string) {
 func (c *Clients) AwaitTraffic(ctx context.Context) error {
 	since := time.Now()
 	if err := await(ctx, "traffic", func() bool { return len(c.Log.stalled(since)) == 0 }); err != nil {
-		return fmt.Errorf("%w: %v", err, c.Log.stalled(since))
+		return errors.Join(err, c.Stalled(since))
+	}
+	return nil
+}
+
+// Stalled returns an error that names the flows that have passed nothing since a time, or nil.
+func (c *Clients) Stalled(since time.Time) error {
+	if flows := c.Log.stalled(since); len(flows) > 0 {
+		return fmt.Errorf("%d flows stand still: %v", len(flows), flows)
 	}
 	return nil
 }

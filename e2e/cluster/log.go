@@ -18,6 +18,8 @@ const (
 	relayed       event = "relay"
 	confirmations event = "queue confirmations"
 	deliveries    event = "queue deliveries"
+	broadcasts    event = "broadcasts"
+	appends       event = "appends"
 )
 
 type flow struct {
@@ -60,6 +62,12 @@ func (l *Log) expect(kind event, name string) {
 
 func (l *Log) progress(f flow) {
 	l.gaps[f.kind], l.last[f] = max(l.gaps[f.kind], time.Since(l.last[f])), time.Now()
+}
+
+func (l *Log) passed(kind event, name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.progress(flow{kind, name})
 }
 
 func (l *Log) record(r history.Record) {
@@ -113,6 +121,16 @@ func (l *Log) TakeGaps() (relay, queue time.Duration) {
 	defer l.mu.Unlock()
 	defer clear(l.gaps)
 	return l.gaps[relayed], max(l.gaps[confirmations], l.gaps[deliveries])
+}
+
+// Gaps returns the longest gap so far in any one flow of each kind.
+func (l *Log) Gaps() map[string]time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return map[string]time.Duration{
+		"messages": l.gaps[relayed], "queues": max(l.gaps[confirmations], l.gaps[deliveries]),
+		"rooms": l.gaps[broadcasts], "appends": l.gaps[appends],
+	}
 }
 
 // Records returns the history of the relayed messages.

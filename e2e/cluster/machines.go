@@ -6,6 +6,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -38,6 +39,10 @@ type Config struct {
 	NATSServer string // the binary of an external server for each machine; empty: embedded servers
 	Dir        string
 	Log        io.Writer
+
+	Size     int            // default: 3; more need external servers
+	Pinned   bool           // each node knows only the external server on its own machine
+	Releases map[int]string // other binaries, by the machine's index
 }
 
 // A Machine is a network namespace with a node, and perhaps a NATS server. Faults hit both.
@@ -52,9 +57,10 @@ type Machine struct {
 // Machines form one cluster.
 type Machines []*Machine
 
-// NewMachines prepares three machines.
+// NewMachines prepares the machines.
 func NewMachines(network *lan.LAN, c Config) (all Machines, err error) {
-	for _, name := range []string{"n1", "n2", "n3"} {
+	for i := range cmp.Or(c.Size, 3) {
+		name := fmt.Sprint("n", i+1)
 		end, err := network.Add(name)
 		if err != nil {
 			return nil, err
@@ -62,22 +68,27 @@ func NewMachines(network *lan.LAN, c Config) (all Machines, err error) {
 		all = append(all, &Machine{End: end, data: filepath.Join(c.Dir, name), log: c.Log})
 	}
 	secret := rand.Text() + rand.Text()
-	for _, m := range all {
+	for i, m := range all {
 		data := m.data
 		node := []string{
-			c.Hyroute, "serve", "--no-web", "--domain", domain, "--listen", m.IP + httpPort, "--metrics", m.IP + metricsPort,
+			cmp.Or(c.Releases[i], c.Hyroute), "serve", "--no-web", "--api", "--domain", domain,
+			"--listen", m.IP + httpPort, "--metrics", m.IP + metricsPort,
 		}
 		if c.NATSServer == "" {
 			m.install(append(node, "--data", data,
 				"--cluster", all.list("%s"+routePort), "--cluster-listen", m.IP+routePort, "--cluster-secret", secret))
 			continue
 		}
-		config := fmt.Appendf(nil, natsConfig, m.Name, m.IP+natsPort, data, m.IP+routePort, all.list(`"nats://%s`+routePort+`"`))
+		routes, known := all.list(`"nats://%s`+routePort+`"`), all
+		if c.Pinned {
+			known = Machines{m}
+		}
+		config := fmt.Appendf(nil, natsConfig, m.Name, m.IP+natsPort, data, m.IP+routePort, routes, c.Pinned)
 		if err := os.WriteFile(data+".conf", config, 0o600); err != nil {
 			return nil, err
 		}
 		m.install([]string{c.NATSServer, "-c", data + ".conf"}, m.IP+natsPort)
-		m.install(append(node, "--nats", all.list("nats://%s"+natsPort)))
+		m.install(append(node, "--nats", known.list("nats://%s"+natsPort)))
 	}
 	return all, nil
 }
@@ -85,7 +96,7 @@ func NewMachines(network *lan.LAN, c Config) (all Machines, err error) {
 const natsConfig = `server_name: %s
 listen: %q
 jetstream { store_dir: %q, sync_interval: always }
-cluster { name: e2e, listen: %q, routes: [%s], ping_interval: "1s" }
+cluster { name: e2e, listen: %q, routes: [%s], ping_interval: "1s", no_advertise: %t }
 `
 
 // list formats each machine's IP address, and joins them by commas.

@@ -84,7 +84,12 @@ func (e *End) Partition() error {
 	)
 }
 
-// PassTCP ends CutTCP and Partition.
+// DropFrom silently drops all packets that come to this end from another.
+func (e *End) DropFrom(other *End) error {
+	return runAll("ip netns exec " + e.Name + " nft add rule inet lan cut-in ip saddr " + other.IP + " drop")
+}
+
+// PassTCP ends CutTCP, Partition and DropFrom.
 func (e *End) PassTCP() error {
 	for _, chain := range []string{"cut-in", "cut-out"} {
 		if _, err := run(e.argv("nft", "flush", "chain", "inet", "lan", chain)); err != nil {
