@@ -85,8 +85,8 @@ export class SegmentFile {
       writable = await handle.createWritable();
       await writable.truncate(Math.max(0, bytes));
       return false;
-    } catch (cause) {
-      return !!writable && (cause as DOMException).name === "QuotaExceededError";
+    } catch {
+      return !!writable; // beyond the largest file of the disk, Firefox gives no QuotaExceededError
     } finally {
       await writable?.abort().catch(() => undefined);
       await this.#directory.removeEntry(probeName).catch(() => undefined);
