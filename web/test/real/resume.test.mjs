@@ -182,6 +182,18 @@ test("a source that cannot skip is saved, and leaves no part when it fails", asy
   await finish(await start(a, a, new Blob([]), path), path, Buffer.alloc(0));
 });
 
+test("a File that is longer than it says, as in Firefox after a change, does not continue", async (t) => {
+  const [a, path] = [await node.join(t), join(folder(t), "saved")];
+  const cut = new AbortController();
+  const first = await startStalled(a, a, path, 3 * block, { signal: cut.signal });
+  cut.abort();
+  await first.saved;
+  const grown = Object.defineProperty(new Blob([content, "more"]), "size", { value: content.length });
+  const second = await start(a, a, grown, path);
+  assert.match((await second.sent).message, /content changed/);
+  assert.deepEqual([(await second.saved).reason, second.resumed], ["source-failed", 3 * block]);
+});
+
 test("a file that cannot fit is refused at once", async (t) => {
   const [a, directory] = [await node.join(t), folder(t)];
   const refused = await start(a, a, content, join(directory, "saved"), { sending: { size: 2 ** 52 } });

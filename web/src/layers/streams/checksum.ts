@@ -1,8 +1,5 @@
 // Shows that the bytes of a transfer are one version of a file: they are summed as they pass, and the file is then read
 // again. Modification times cannot show it: they miss writes through a memory map, and Firefox does not check them.
-import type { ReadRange } from "./block-hashes.ts";
-
-const bytesPerRead = 2 << 20;
 
 /** A 64-bit sum of a file's first `size` bytes. It is meant to find accidents, several times as fast as SHA-256. */
 export interface Checksum {
@@ -39,13 +36,18 @@ export function extend({ size, a, b, tail }: Checksum, bytes: Uint8Array): Check
   return { size: size + length, a, b, tail };
 }
 
-/** Reads a file again, and throws unless it begins with the summed bytes. */
-export async function verify(expected: Checksum, read: ReadRange, signal?: AbortSignal): Promise<void> {
+/** Throws unless a second reading of a file gives the summed bytes. */
+export async function verify(
+  expected: Checksum,
+  pieces: AsyncIterable<Uint8Array>,
+  signal?: AbortSignal,
+): Promise<void> {
   let found = noBytes;
-  for (let at = 0; at < expected.size; at += bytesPerRead) {
+  for await (const piece of pieces) {
     if (signal?.aborted) throw signal.reason;
-    found = extend(found, await read(at, Math.min(expected.size, at + bytesPerRead)));
+    found = extend(found, piece);
   }
-  if (Object.values(found).join() !== Object.values(expected).join())
+  const { size, a, b, tail } = expected;
+  if (found.size !== size || found.a !== a || found.b !== b || found.tail !== tail)
     throw new Error("its content changed during the transfer");
 }

@@ -8,7 +8,7 @@ import { type Checksum, extend, noBytes, verify } from "./checksum.ts";
 import type { Limiter } from "./limiter.ts";
 import type { Link } from "./link.ts";
 import { Kind, maxBody, type Packet } from "./packet.ts";
-import { bytesOf, type Source, skipTo } from "./source.ts";
+import { bytesOf, readAgain, type Source, skipTo } from "./source.ts";
 import type { StreamSent } from "./types.ts";
 
 // The pauses between offers to a receiver that has no room.
@@ -162,9 +162,9 @@ export class Outgoing {
   /** Throws if the source has changed since its bytes were read. */
   async #verify(): Promise<void> {
     const checksum = this.#checksum!;
-    const read = this.#source.range ?? this.#source.reopen?.();
+    const pieces = readAgain(this.#source, checksum.size, this.#link.resumed > 0);
     this.#checksum = undefined;
-    if (read) await verify(checksum, read, this.#link.signal);
+    if (pieces) await verify(checksum, pieces, this.#link.signal);
   }
 
   #report(arrived: number): void {

@@ -7,6 +7,7 @@ import { type Checksum, extend, noBytes, verify } from "./checksum.ts";
 import type { Link } from "./link.ts";
 import type { ReceiveBuffer } from "./receive-buffer.ts";
 import { SenderHashes } from "./sender-hashes.ts";
+import { readInRanges } from "./source.ts";
 
 /** The streams of all runtimes here that have a partial file open, by its place and name. */
 const writers = new Map<string, { link: Link; closed: Deferred<void> }>();
@@ -50,7 +51,7 @@ export class Saver<Result> {
       const common = await this.#commonPart(file, size);
       await file.truncate(common.size);
       const written = await this.#copy(file, common);
-      const result = await file.finish((read) => verify(written, read));
+      const result = await file.finish((read) => verify(written, readInRanges(read, 0, written.size)));
       link.finish();
       return result;
     } catch (cause) {

@@ -51,6 +51,16 @@ export function skipTo(offset: number, source: Source): Source {
   return fromIterator(readInRanges(source.range!, offset, source.size!));
 }
 
+/**
+ * A second reading of a source, if it has one. After `skipTo`, its own reader is still unused, and only that finds the
+ * real end of a File that has grown in Firefox.
+ */
+export function readAgain(source: Source, size: number, skipped: boolean): AsyncIterable<Uint8Array> | undefined {
+  if (skipped) return { [Symbol.asyncIterator]: () => ({ next: source.read }) as AsyncIterator<Uint8Array> };
+  const range = source.range ?? source.reopen?.();
+  return range && readInRanges(range, 0, size);
+}
+
 export async function* readInRanges(range: ReadRange, start: number, end: number): AsyncGenerator<Uint8Array> {
   for (let at = start; at < end; at += bytesPerRange) yield await range(at, Math.min(end, at + bytesPerRange));
 }
