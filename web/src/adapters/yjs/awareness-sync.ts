@@ -63,7 +63,6 @@ export class AwarenessSync {
   }
 
   receive({ kind, payload, member }: Packet): void {
-    if (kind === Kind.pull) this.show(member);
     if (kind !== Kind.awareness) return;
     if (payload.at(-1) === needsNoRenewals) this.#keepers.add(member.id);
     else this.#keepers.delete(member.id);

@@ -1,11 +1,22 @@
 import type { Member, Room, RoomMessage } from "../../index.ts";
+import { type Note, splitNote, withNote } from "./note.ts";
 
 /** The first byte of a message (docs/internals/yjs-protocol.md). */
-export const Kind = { pull: 0, exchange: 1, answer: 2, update: 3, awareness: 4 } as const;
+export const Kind = {
+  pull: 0,
+  exchange: 1,
+  answer: 2,
+  update: 3,
+  awareness: 4,
+  status: 5,
+  digest: 6,
+  receipt: 7,
+} as const;
 
 export interface Packet {
   readonly kind: number;
   readonly payload: Uint8Array;
+  readonly note?: Note;
   readonly member: Member;
   readonly broadcast: boolean;
 }
@@ -13,7 +24,7 @@ export interface Packet {
 const firstPart = 1;
 const lastPart = 2;
 const partSize = 256 * 1024;
-// A read-only member sends nothing larger than a state vector, and must not be able to fill the memory of others.
+// A read-only member sends nothing larger than a list of clients, and must not be able to fill the memory of others.
 const maxReadOnlyParts = 16;
 
 /** Carries packets of any size over a room, whose own messages are limited to 1 MiB. */
@@ -41,7 +52,8 @@ export class Channel {
   }
 
   /** Sends a packet to one member, or to all. */
-  send(kind: number, payload: Uint8Array, to?: Member): void {
+  send(kind: number, content: Uint8Array, to?: Member, note?: Note): void {
+    const payload = note ? withNote(content, note) : content;
     const id = to?.id;
     const earlier = this.#sending.get(id);
     const write = (): Promise<void> => this.#write(kind, payload, id).catch(this.#fail);
@@ -85,19 +97,19 @@ export class Channel {
   receive({ value, member, broadcast }: RoomMessage): Packet | undefined {
     if (!(value instanceof Uint8Array) || value.length < 2) throw new Error("it is not a Yjs provider's message");
     const [kind, flags, part] = [value[0]!, value[1]!, value.subarray(2)];
-    if (flags === (firstPart | lastPart)) return { kind, payload: part, member, broadcast };
+    if (flags === (firstPart | lastPart)) return { kind, ...split(kind, part), member, broadcast };
 
     const pending = this.#parts.get(member.id) ?? {};
     this.#parts.set(member.id, pending);
     const slot = broadcast ? "broadcast" : "single";
     if (flags & firstPart) pending[slot] = [];
     if (member.readOnly && pending[slot]?.length === maxReadOnlyParts) pending[slot] = undefined;
-    // Without a first part, the packet began before a join or a gap. The pull that follows those replaces it.
+    // Without a first part, the packet began before a join or a gap. The comparison after those replaces it.
     const parts = pending[slot];
     parts?.push(part);
     if (!parts || !(flags & lastPart)) return undefined;
     pending[slot] = undefined;
-    return { kind, payload: concat(parts), member, broadcast };
+    return { kind, ...split(kind, concat(parts)), member, broadcast };
   }
 
   async #write(kind: number, payload: Uint8Array, to: string | undefined): Promise<void> {
@@ -119,6 +131,11 @@ export class Channel {
       await this.#writePart(message, to);
     }
   }
+}
+
+// A later version may give the end of a new kind another meaning.
+function split(kind: number, bytes: Uint8Array): Pick<Packet, "payload" | "note"> {
+  return kind === Kind.awareness || kind > Kind.receipt ? { payload: bytes } : splitNote(bytes);
 }
 
 export function concat(parts: ArrayLike<number>[]): Uint8Array {

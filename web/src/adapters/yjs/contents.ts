@@ -58,7 +58,7 @@ export function dependenciesOf({ store }: Doc, insertions: Range[]): Clocks {
   return needed;
 }
 
-function rangesOf({ clients }: Transaction["deleteSet"]): Range[] {
+export function rangesOf({ clients }: Transaction["deleteSet"]): Range[] {
   return [...clients].flatMap(([client, items]) =>
     items.map(({ clock, len }) => ({ client, start: clock, end: clock + len })),
   );

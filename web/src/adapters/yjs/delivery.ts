@@ -4,8 +4,8 @@ import type { Changes } from "./changes.ts";
 import { type Channel, Kind } from "./channel.ts";
 
 /**
- * Finds out when the other members have the local changes, for the duration of one membership. A member's pull must
- * have been answered first: the answer holds all earlier changes, and later ones are broadcast.
+ * Finds out when the other members have the local changes, for the duration of one membership. A member must have been
+ * answered first: it then has all earlier changes, and later ones are broadcast.
  */
 export class Delivery {
   readonly #room: Room;
@@ -61,11 +61,14 @@ export class Delivery {
     });
   }
 
-  /** Hands the rest to the room before this member leaves. There is no time to wait for the pulls that are missing. */
+  /** Hands the rest to the room before this member leaves. There is no time to wait for requests. */
   handOver(): Promise<void> {
     const { writers } = this;
     const missing = writers.filter(({ id }) => !this.#answered.has(id));
-    if (missing.length > 0 && (this.#changes.unsynced > 0 || missing.length === writers.length)) {
+    const isOnlyCopy = missing.length === writers.length;
+    // The log keeps what is saved, and younger members load from an older one.
+    const needed = this.#changes.unsynced > 0 ? isOnlyCopy || !this.#olderAreAnswered() : isOnlyCopy && this.#confirms;
+    if (missing.length > 0 && needed) {
       this.#channel.send(Kind.update, encodeStateAsUpdate(this.#doc));
       for (const member of missing) this.#answered.set(member.id, member);
     }

@@ -1,35 +1,55 @@
-import { applyUpdate, type Doc, encodeStateAsUpdate, encodeStateVector, type Transaction } from "yjs";
-import type { Member, Room } from "../../index.ts";
+import type { Doc } from "yjs";
+import type { LeaveReason, Member, Room } from "../../index.ts";
 import { type Channel, Kind, type Packet } from "./channel.ts";
+import { Comparisons } from "./comparisons.ts";
+import type { Note } from "./note.ts";
+import { keyOf, type Peer, Peers } from "./peers.ts";
+import { PlainSync } from "./plain-sync.ts";
+import { Replica, type ReplicaHooks } from "./replica.ts";
+import { blockedUpdates } from "./summary.ts";
 
-// How long a newcomer waits for the oldest member's copy before it asks everyone for theirs.
+// How long a newcomer waits for its source before it asks one more member. The time doubles with each of them.
 const firstAnswerTimeout = 3000;
-const emptyUpdate = Uint8Array.of(0, 0);
+// As many as a room remembers.
+const maxLost = 4096;
+const noPayload = new Uint8Array();
 
-export interface SyncHooks {
+export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "keptLocal"> {
+  /** The provider has `store`. */
+  readonly stores: boolean;
   synced(): void;
-  /** A member was sent everything that it lacked. */
+  /** A member has, or was sent, everything that this one has not broadcast to it. */
   answered(member: Member): void;
-  /** A change was broadcast. */
-  sent(): void;
-  /** The copy of a read-only member has changed. */
-  keptLocal(transaction: Transaction): void;
+  /** Sends the awareness state to a member. */
+  show(member: Member): void;
 }
 
 /**
- * Keeps a document equal to those of the other members, for the duration of one membership. Read-only members only
- * ask for updates, and are never a source.
+ * Keeps a document equal to those of the other members, for the duration of one membership. A newcomer compares with
+ * one source. The others only say how many updates they have broadcast, and are asked if the source had fewer.
+ * Read-only members only ask for updates, and are never a source.
  */
 export class DocumentSync {
   readonly #room: Room;
   readonly #channel: Channel;
-  readonly #doc: Doc;
-  readonly #origin: unknown;
   readonly #hooks: SyncHooks;
-  // The IDs of the members that were read-only at their latest event.
-  readonly #readers = new Set<string>();
+  readonly #peers: Peers;
+  readonly #replica: Replica;
+  readonly #comparisons: Comparisons;
+  readonly #plain: PlainSync;
+  // The requests that came before this member could answer them.
+  readonly #deferred = new Map<Peer, Note>();
+  // The IDs of the members that may return.
+  readonly #lost = new Set<string>();
+  // The keys of the members that have left since the last repair. Undefined if none is due.
+  #repairDue: string[] | undefined;
+  // What the application's document held back at the start.
+  #blocked: Uint8Array[] = [];
+  #writes = false;
   #synced = false;
-  #forwarding = false;
+  // The document has been compared with a source since the start, or since the last gap.
+  #ready = false;
+  #stopped = false;
   // Whether the node had the document. Undefined until that is known.
   #stored: boolean | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -37,137 +57,338 @@ export class DocumentSync {
   constructor(room: Room, channel: Channel, doc: Doc, origin: unknown, hooks: SyncHooks) {
     this.#room = room;
     this.#channel = channel;
-    this.#doc = doc;
-    this.#origin = origin;
     this.#hooks = hooks;
+    this.#peers = new Peers(room);
+    this.#replica = new Replica(room, channel, doc, origin, { ...hooks, passesOnLog: () => this.#passesOnLog() });
+    const answered = ({ member }: Peer): void => hooks.answered(member);
+    this.#comparisons = new Comparisons(room, channel, this.#replica, this.#peers, {
+      apply: (packet) => this.#apply(packet),
+      answered,
+      completed: (peer, remainder) => this.#completed(peer, remainder),
+    });
+    this.#plain = new PlainSync(room, channel, doc, this.#peers, {
+      isSynced: () => this.#synced,
+      isReady: () => this.#ready,
+      answered,
+    });
   }
 
   start(): void {
-    this.#doc.on("update", this.#updated);
-    for (const { id, readOnly } of this.#room.members) if (readOnly) this.#readers.add(id);
+    this.#replica.start();
+    this.#blocked = blockedUpdates(this.#replica.doc);
+    this.#writes = !this.#room.self.readOnly;
+    for (const member of this.#room.others) this.#peers.of(member);
   }
 
-  /** Loads from the other members, for a provider without storage. */
-  load(): void {
-    this.#stored = false;
-    // Asking one member first avoids downloading the document from each of them.
-    if (this.#oldest) this.pull(this.#oldest);
-    this.#awaitAnswer();
-  }
-
-  /** Compares with the others once the log has been read, because members without storage may lack some of it. */
-  loadedLog(found: boolean): void {
+  /** Compares with the other members. A provider with storage has read the log, and tells whether it has `found` one. */
+  load(found: boolean): void {
     this.#stored = found;
-    if (this.#oldest || this.#synced) this.#repair();
-    this.#awaitAnswer();
+    this.#seekSource();
   }
 
   stop(): void {
-    this.#doc.off("update", this.#updated);
+    this.#stopped = true;
+    this.#replica.stop();
     clearTimeout(this.#timer);
-  }
-
-  /** Asks one member, or all, for what this document lacks. */
-  pull(from?: Member): void {
-    this.#channel.send(Kind.pull, encodeStateVector(this.#doc), from);
   }
 
   joined(member: Member): void {
-    if (member.readOnly) this.#readers.add(member.id);
-    this.pull(member);
+    const peer = this.#peers.of(member);
+    const returns = this.#lost.delete(member.id);
+    peer.joinedLater = true;
+    this.#greet(peer);
+    if (returns) this.#comparisons.request(peer, { want: "status" });
+    // After a restart of the node, it may be an older one.
+    this.#seekSource();
   }
 
-  left(member: Member): void {
-    if (!this.#readers.delete(member.id)) this.#repair();
+  left(member: Member, reason: LeaveReason): void {
+    if (reason !== "left") this.#lost.add(member.id);
+    if (this.#lost.size > maxLost) this.#lost.delete(this.#lost.values().next().value!);
+    const peer = this.#peers.remove(member);
+    this.#deferred.delete(peer);
+    if (peer.writes) this.#lostWriter(peer, reason === "left");
   }
 
   /** Follows a change of `readOnly`, of another member or of this one. */
-  changed({ id, readOnly }: Member): void {
-    if (readOnly === this.#readers.has(id)) return;
-    if (readOnly) {
-      this.#readers.add(id);
-      this.#repair();
+  changed(member: Member): void {
+    const writes = !member.readOnly;
+    if (member.id === this.#room.self.id) {
+      if (writes !== this.#writes) this.#setWrites(writes);
       return;
     }
-    this.#readers.delete(id);
-    // Its later edits build on those that were not sent or not accepted.
-    if (id === this.#room.self.id) this.#channel.send(Kind.exchange, encodeStateVector(this.#doc));
+    const peer = this.#peers.of(member);
+    if (writes === peer.writes) return;
+    peer.writes = writes;
+    this.#plain.reset(peer);
+    if (writes) this.#review(peer);
+    else this.#lostWriter(peer, false);
   }
 
-  receive({ kind, payload, member, broadcast }: Packet): void {
+  /** Recovers from missed messages, of one member or of any. */
+  missed(member: Member | undefined): void {
+    if (!member) {
+      this.#ready = false;
+      for (const peer of this.#peers.removeAbsent()) this.#comparisons.cancel(peer);
+    }
+    for (const peer of member ? [this.#peers.of(member)] : this.#peers.all) {
+      this.#plain.reset(peer);
+      this.#greet(peer);
+      if (peer.usesNotes !== false) this.#comparisons.request(peer, { want: "status" });
+      this.#retry(peer);
+      this.#review(peer);
+    }
+    this.#seekSource();
+  }
+
+  receive(packet: Packet): void {
+    const { kind, note, member } = packet;
     const asks = kind === Kind.pull || kind === Kind.exchange;
-    if (member.readOnly && !asks) return;
-    if (asks && this.#room.self.readOnly) {
-      // A released provider would wait forever for the answer of an older member.
-      const isOldest = member.id === this.#oldest?.id;
-      if (isOldest && !broadcast) this.#channel.send(Kind.answer, emptyUpdate, member);
-      if (kind === Kind.exchange || (isOldest && !this.#synced)) this.pull(member);
-    } else if (asks) {
-      // A member that is still loading must not make another believe that it has everything.
-      this.#channel.send(this.#synced ? Kind.answer : Kind.update, encodeStateAsUpdate(this.#doc, payload), member);
-      this.#hooks.answered(member);
-      if (kind === Kind.exchange) this.pull(member);
-    } else if (kind === Kind.answer || kind === Kind.update) {
-      this.#forwarding = !broadcast && !this.#oldest;
-      try {
-        applyUpdate(this.#doc, payload, this.#origin);
-      } finally {
-        this.#forwarding = false;
-      }
-      if (kind === Kind.answer) this.#setSynced();
+    if (kind === Kind.awareness || (member.readOnly && !asks)) return;
+    const peer = this.#peers.of(member);
+    if (note) this.#receiveWithNote(peer, packet, note);
+    else if (kind === Kind.update && packet.broadcast) this.#apply(packet);
+    else if (kind <= Kind.update) this.#receivePlain(peer, packet);
+  }
+
+  #receivePlain(peer: Peer, packet: Packet): void {
+    peer.usesNotes ??= false;
+    if (packet.kind === Kind.pull) this.#hooks.show(peer.member);
+    if (packet.kind === Kind.pull || packet.kind === Kind.exchange) {
+      this.#plain.respond(peer, packet);
+      return;
+    }
+    this.#apply(packet);
+    this.#comparisons.cancel(peer);
+    // A member that is still loading responds with an update.
+    if (packet.kind === Kind.update || this.#ready || this.#stopped || this.#stored === undefined) return;
+    // It has pulled on meeting this member, which may have been before the log was read.
+    if (this.#stored && this.#writes) this.#plain.exchange(peer);
+    // Only the oldest member passes on what it learns.
+    this.#becomeReady(peer !== this.#peers.oldest);
+  }
+
+  #receiveWithNote(peer: Peer, packet: Packet, note: Note): void {
+    peer.usesNotes = true;
+    if (note.left) this.#peers.doubt(note.left);
+    switch (packet.kind) {
+      case Kind.update:
+        this.#apply(packet);
+        if (note.count) peer.received(note.count);
+        if (peer.isAhead) this.#review(peer);
+        break;
+      case Kind.pull:
+        this.#receiveRequest(peer, note);
+        break;
+      case Kind.answer:
+        this.#comparisons.receiveAnswer(peer, packet, note);
+        break;
+      case Kind.digest:
+        if (this.#ready || this.#comparisons.isOpen(peer)) this.#comparisons.receiveDigest(peer, packet.payload, note);
+        else this.#repairDue ??= [];
+        break;
+      case Kind.status:
+        this.#receiveStatus(peer, note, packet.broadcast);
+        break;
+      case Kind.receipt:
+        if ((note.count ?? 0) >= peer.unconfirmed) peer.unconfirmed = 0;
+        this.#review(peer);
     }
   }
 
-  /**
-   * The last updates of a member that left, or may no longer write, may have reached only some of the others. Everyone
-   * compares with the oldest member, which passes on what it learns, so the cost is linear in the size of the room.
-   */
-  #repair(): void {
-    if (!this.#room.self.readOnly) this.#channel.send(Kind.exchange, encodeStateVector(this.#doc), this.#oldest);
-    else if (this.#oldest) this.pull(this.#oldest);
-    this.#syncIfOldest();
-  }
-
-  /** The member that joined first of those that may write, or undefined if that is this one or there is none. */
-  get #oldest(): Member | undefined {
-    const first = this.#room.members.find(({ readOnly }) => !readOnly);
-    return first?.id === this.#room.self.id ? undefined : first;
-  }
-
-  readonly #updated = (update: Uint8Array, origin: unknown, _: Doc, transaction: Transaction): void => {
-    if (this.#room.self.readOnly) {
-      this.#hooks.keptLocal(transaction);
-    } else if (origin !== this.#origin || this.#forwarding) {
-      this.#channel.send(Kind.update, update);
-      this.#hooks.sent();
+  #receiveRequest(peer: Peer, note: Note): void {
+    if (note.want === "status") {
+      this.#greet(peer);
+      // It has missed messages, perhaps a request.
+      this.#retry(peer);
+    } else if (note.want === "digest" || note.want === "updates") {
+      if (this.#synced && this.#writes) this.#comparisons.respond(peer, note);
+      else this.#deferred.set(peer, note);
     }
-  };
+  }
 
-  #awaitAnswer(): void {
+  #receiveStatus(peer: Peer, note: Note, broadcast: boolean): void {
+    // A member greets only those that are new to it. If it is not new to the room itself, the two have been apart.
+    peer.mayDiffer ||= !broadcast && !!note.ready && (peer.joinedLater || !!peer.status);
+    peer.awaitsReceipt ||= !!note.confirm;
+    peer.status = note;
+    peer.announced(note.count ?? 0);
+    this.#review(peer);
+    this.#seekSource();
+  }
+
+  #apply({ payload, broadcast, note }: Packet): void {
+    const isHub = this.#ready && !this.#peers.hub;
+    this.#replica.apply(payload, !broadcast && (isHub || !!note?.passOn));
+  }
+
+  /** Tells a member what this one has broadcast without it. */
+  #greet(peer: Peer): void {
+    this.#hooks.show(peer.member);
+    peer.unconfirmed = this.#replica.count;
+    this.#sendStatus(peer, peer.unconfirmed > 0);
+  }
+
+  #sendStatus(to: Peer | undefined, confirm: boolean): void {
+    const note = { count: this.#replica.count, ready: this.#ready, stores: this.#hooks.stores, confirm };
+    if (this.#writes) this.#channel.send(Kind.status, noPayload, to?.member, note);
+  }
+
+  #retry(peer: Peer): void {
+    const wasOpen = this.#comparisons.cancel(peer);
+    if (wasOpen) this.#compare(peer);
+  }
+
+  #compare(peer: Peer): void {
+    this.#plain.pulled(peer);
+    this.#comparisons.begin(peer);
+  }
+
+  /** Does what is due between this member and another, once both are ready. */
+  #review(peer: Peer): void {
+    if (!this.#ready) return;
+    this.#plain.pullOnce(peer);
+    if (!peer.isReady) return;
+    if ((peer.isAhead || peer.mayDiffer) && !this.#comparisons.isOpen(peer)) this.#compare(peer);
+    if (!this.#writes) return;
+    if (peer.awaitsReceipt && !peer.isAhead) {
+      peer.awaitsReceipt = false;
+      this.#channel.send(Kind.receipt, noPayload, peer.member, { count: peer.count });
+    }
+    if (peer.unconfirmed === 0) this.#hooks.answered(peer.member);
+  }
+
+  #completed(peer: Peer, remainder: Uint8Array | undefined): void {
+    // Applying the answer has called the application, which may have disconnected.
+    if (this.#stopped || this.#stored === undefined) return;
+    peer.mayDiffer = false;
+    const updates = remainder ? [remainder] : [];
+    if (!this.#ready) {
+      // What the source lacks, the others lack too.
+      if (this.#writes) for (const update of [...updates, ...this.#blocked.splice(0)]) this.#replica.broadcast(update);
+      this.#becomeReady(false);
+      return;
+    }
+    if (this.#writes) updates.push(...blockedUpdates(this.#replica.doc));
+    const passOn = peer === this.#peers.hub;
+    for (const update of updates) this.#channel.send(Kind.update, update, peer.member, { passOn });
+    peer.doubtful ||= passOn && updates.length > 0;
+    for (const other of this.#peers.all) if (other === peer || other.awaitsReceipt) this.#review(other);
+  }
+
+  /** Asks the oldest member for the document. That one has nobody to ask, unless a younger one has loaded first. */
+  #seekSource(timeout = firstAnswerTimeout): void {
+    if (this.#ready || this.#stopped || this.#stored === undefined) return;
+    const source = this.#peers.oldest ?? this.#peers.all.find(({ isReady }) => isReady);
+    const asked = !!source && this.#comparisons.isOpen(source);
+    if (asked && this.#timer) return;
     clearTimeout(this.#timer);
-    if (this.#oldest && !this.#synced) {
-      this.#timer = setTimeout(() => (this.#stored ? this.#setSynced() : this.pull()), firstAnswerTimeout);
+    if (source) {
+      if (!asked) this.#compare(source);
+      this.#timer = setTimeout(() => this.#askAnother(timeout), timeout);
+      return;
     }
-    this.#syncIfOldest();
-  }
-
-  /** The oldest member has nobody to load from, unless an older one is still reconnecting to a restarted node. */
-  #syncIfOldest(): void {
-    if (this.#oldest || this.#synced) return;
+    // An older member may still be reconnecting to a restarted node.
     const wait = this.#stored ? 0 : this.#room.incompleteFor;
+    if (wait > 0) this.#timer = setTimeout(() => this.#askAnother(timeout), wait);
+    else this.#becomeReady(true);
+  }
+
+  #askAnother(timeout: number): void {
+    const mayAnswer = (peer: Peer): boolean => peer.isReady || (peer.writes && peer.usesNotes === false);
+    const next = this.#peers.all.find((peer) => mayAnswer(peer) && !this.#comparisons.isOpen(peer));
+    this.#timer = undefined;
+    if (next) this.#compare(next);
+    this.#seekSource(next ? 2 * timeout : timeout);
+    if (this.#stored) this.#setSynced();
+  }
+
+  /** With `unshared`, the document may have something that no other member was sent. */
+  #becomeReady(unshared: boolean): void {
+    const wasSynced = this.#synced;
+    this.#ready = this.#synced = true;
     clearTimeout(this.#timer);
-    if (wait > 0) this.#timer = setTimeout(() => this.#syncIfOldest(), wait);
-    else this.#setSynced();
+    this.#timer = undefined;
+    if (!unshared) for (const peer of this.#peers.all) peer.mayDiffer = false;
+    this.#announce(unshared);
+    if (this.#repairDue) this.#repair();
+    if (!wasSynced) this.#hooks.synced();
   }
 
   #setSynced(): void {
-    if (this.#synced || this.#stored === undefined) return;
+    if (this.#synced) return;
     this.#synced = true;
-    clearTimeout(this.#timer);
-    // Others may have edits that were still on their way to the member that answered.
-    this.pull();
-    // Younger members may be waiting for this one. An exchange makes them ask again.
-    if (!this.#oldest && !this.#room.self.readOnly) this.#channel.send(Kind.exchange, encodeStateVector(this.#doc));
+    this.#answerDeferred();
     this.#hooks.synced();
+  }
+
+  /** Says that this member is ready. What is `unshared` counts as a broadcast that all have missed, so they ask for it. */
+  #announce(unshared: boolean): void {
+    const peers = this.#peers.all;
+    const offers = unshared && this.#writes && !this.#replica.isEmpty;
+    if (offers) {
+      this.#replica.count++;
+      for (const peer of peers) peer.unconfirmed = this.#replica.count;
+    }
+    this.#answerDeferred();
+    this.#sendStatus(undefined, offers);
+    // Members without notes may be waiting for the oldest one. An exchange makes them ask again.
+    if (offers || !this.#peers.oldest) this.#exchangeWithPlain();
+    for (const peer of peers) this.#review(peer);
+  }
+
+  #answerDeferred(): void {
+    if (!this.#writes) return;
+    for (const [peer, request] of this.#deferred) this.#comparisons.respond(peer, request);
+    this.#deferred.clear();
+  }
+
+  #exchangeWithPlain(): void {
+    if (this.#writes) for (const peer of this.#peers.all) this.#plain.exchange(peer);
+  }
+
+  #setWrites(writes: boolean): void {
+    this.#writes = writes;
+    if (!this.#ready) this.#seekSource();
+    // Its later edits build on those that were not sent or not accepted.
+    else if (writes) this.#announce(true);
+    else this.#repair();
+  }
+
+  /** A member has left, or may no longer write. If it has `delivered` all its messages, nothing is usually missing. */
+  #lostWriter(peer: Peer, delivered: boolean): void {
+    const wasOpen = this.#comparisons.cancel(peer);
+    const complete = delivered && !!peer.status && !wasOpen && !peer.isAhead && !peer.mayDiffer && !peer.doubtful;
+    if (!complete) {
+      this.#repairDue ??= [];
+      this.#repairDue.push(keyOf(peer.member));
+    }
+    if (!this.#ready) {
+      this.#seekSource();
+      return;
+    }
+    // Members without notes ask the oldest one at once, which may be before that has the last updates.
+    if (!this.#peers.oldest && (!complete || peer.count > 0)) this.#exchangeWithPlain();
+    if (!complete) this.#repair();
+  }
+
+  /**
+   * The last updates of a member may have reached only some of the others. They compare with the hub, which passes on
+   * what it learns, so the cost is linear in the size of the room.
+   */
+  #repair(): void {
+    const { hub } = this.#peers;
+    const left = this.#repairDue;
+    this.#repairDue = undefined;
+    if (hub) {
+      if (left?.length) this.#comparisons.request(hub, { left });
+      this.#compare(hub);
+    } else if (this.#writes) this.#comparisons.sendDigest(undefined, { left });
+  }
+
+  // An entry that no member has broadcast, such as one from the HTTP API, would not reach members without storage.
+  #passesOnLog(): boolean {
+    const isFirst = !this.#peers.first(({ status, isReady }) => isReady && !!status?.stores);
+    return this.#ready && isFirst && this.#peers.all.some(({ status }) => !status?.stores);
   }
 }

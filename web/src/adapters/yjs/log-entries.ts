@@ -77,6 +77,12 @@ export function encodeEntries(doc: Doc, { insertions, deletions, own }: Selectio
   return [...split(runs), entryOf([], encode([], deletions))];
 }
 
+/** Encodes a part of a document as one update, with all the content that it has. */
+export function encodeRanges(doc: Doc, insertions: Range[], deletions: RangeSet): Uint8Array {
+  const runs = runsOf(doc, insertions, () => true);
+  return encode(runs, deletions);
+}
+
 /** The encoded size of insertions that a document has. */
 export function sizeOfRanges(doc: Doc, ranges: Range[]): number {
   return sizeOf(runsOf(doc, ranges, () => true));

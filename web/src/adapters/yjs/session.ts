@@ -52,7 +52,9 @@ export class Session {
     this.#delivery = new Delivery(room, this.#channel, provider.doc, changes, !unsaved);
     this.#awareness = new AwarenessSync(room, this.#channel, provider.awareness, provider, hooks.sharesAwareness);
     this.#document = new DocumentSync(room, this.#channel, provider.doc, provider, {
+      stores: !!unsaved,
       synced: hooks.synced,
+      show: (member) => this.#awareness.show(member),
       keptLocal: (transaction) => transaction.local && changes.counts(transaction) && hooks.editKeptLocal(),
       answered: (member) => this.#delivery.answered(member),
       sent: () => this.#delivery.watch(),
@@ -61,7 +63,7 @@ export class Session {
       unsaved &&
       new Storage(room, unsaved, {
         initialContent: hooks.initialContent,
-        loaded: (found) => this.#document.loadedLog(found),
+        loaded: (found) => this.#document.load(found),
         failed: hooks.failed,
         unusable: hooks.closed,
       });
@@ -84,7 +86,7 @@ export class Session {
     if (this.#stopped) return;
     this.#document.start();
     if (this.storage) this.storage.start();
-    else this.#document.load();
+    else this.#document.load(false);
   }
 
   /** Leaves the room. Resolves when the changes have been delivered, or the room has given up. */
@@ -111,18 +113,15 @@ export class Session {
       }),
       room.on("close", ({ error }) => this.#hooks.closed(error)),
       room.on("message", (message) => this.#receive(message)),
-      room.on("join", (member) => {
-        this.#awareness.show(member);
-        this.#document.joined(member);
-      }),
+      room.on("join", (member) => this.#document.joined(member)),
       room.on("leave", (member) => {
         this.#delivery.forget(member);
-        this.#document.left(member);
+        this.#document.left(member, member.reason);
         if (member.reason !== "left") this.storage?.refresh();
         this.#awareness.forget((id) => id === member.id);
       }),
       room.on("gap", ({ member }) => {
-        this.#document.pull(member);
+        this.#document.missed(member);
         this.storage?.refresh();
         // A gap can stand for leave events too.
         const present = new Set(room.others.map(({ id }) => id));

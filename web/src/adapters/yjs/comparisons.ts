@@ -1,0 +1,129 @@
+import { encodeStateVector } from "yjs";
+import type { Room } from "../../index.ts";
+import { type Channel, Kind, type Packet } from "./channel.ts";
+import { encodeRanges } from "./log-entries.ts";
+import type { Counts, Note } from "./note.ts";
+import type { Peer, Peers } from "./peers.ts";
+import type { Replica } from "./replica.ts";
+import { blockedUpdates } from "./summary.ts";
+
+const emptyVector = Uint8Array.of(0);
+
+export interface ComparisonHooks {
+  /** Applies a packet's update. */
+  apply(packet: Packet): void;
+  /** A member was sent everything that it lacked. */
+  answered(peer: Peer): void;
+  /** The document has all that a member had. `remainder` is what that member lacks, if anything. */
+  completed(peer: Peer, remainder: Uint8Array | undefined): void;
+}
+
+/** A comparison that waits for the other member. */
+interface Open {
+  readonly awaits: "digest" | "updates";
+  /** The counts that came with the digest. Later ones may cover changes in the buckets that were equal. */
+  readonly has?: Counts;
+  /** Something has happened since that calls for another comparison. */
+  again?: boolean;
+}
+
+/**
+ * Compares the document with those of members that use notes: first the digests, then the clients in the buckets that
+ * differ. Equal documents cost one digest, whatever their size.
+ */
+export class Comparisons {
+  readonly #room: Room;
+  readonly #channel: Channel;
+  readonly #replica: Replica;
+  readonly #peers: Peers;
+  readonly #hooks: ComparisonHooks;
+  readonly #open = new Map<Peer, Open>();
+
+  constructor(room: Room, channel: Channel, replica: Replica, peers: Peers, hooks: ComparisonHooks) {
+    this.#room = room;
+    this.#channel = channel;
+    this.#replica = replica;
+    this.#peers = peers;
+    this.#hooks = hooks;
+  }
+
+  isOpen(peer: Peer): boolean {
+    return this.#open.has(peer);
+  }
+
+  /** Stops waiting for a member, and tells whether a comparison was open. */
+  cancel(peer: Peer): boolean {
+    return this.#open.delete(peer);
+  }
+
+  begin(peer: Peer): void {
+    const open = this.#open.get(peer);
+    if (open) {
+      open.again = true;
+      return;
+    }
+    const want = this.#replica.isEmpty ? "updates" : "digest";
+    this.#open.set(peer, { awaits: want });
+    this.request(peer, { want });
+  }
+
+  /** A member that does not use notes reads the request as a plain pull, so it needs the real state vector. */
+  request({ member, usesNotes }: Peer, note: Note): void {
+    this.#channel.send(Kind.pull, usesNotes ? emptyVector : encodeStateVector(this.#replica.doc), member, note);
+  }
+
+  /** Sends the digest to one member, or to all. Those whose own digest differs ask for updates. */
+  sendDigest(to: Peer | undefined, note?: Note): void {
+    this.#sendBlocked(to);
+    const has = this.#peers.counts(this.#replica.count);
+    this.#channel.send(Kind.digest, this.#replica.summary.digest, to?.member, { ...note, has });
+  }
+
+  respond(peer: Peer, request: Note): void {
+    if (request.want === "digest") {
+      this.sendDigest(peer);
+      return;
+    }
+    const { update, clients } = this.#replica.summary.answer(request);
+    const has = request.buckets ? undefined : this.#peers.counts(this.#replica.count);
+    this.#sendBlocked(peer);
+    this.#channel.send(Kind.answer, update, peer.member, { clients, has });
+    this.#hooks.answered(peer);
+  }
+
+  receiveDigest(peer: Peer, digest: Uint8Array, { has }: Note): void {
+    const open = this.#open.get(peer);
+    if (open?.awaits === "updates") {
+      open.again = true;
+      return;
+    }
+    const { summary } = this.#replica;
+    const buckets = summary.differingBuckets(digest);
+    if (buckets.length === 0) {
+      this.#complete(peer, has, undefined);
+      return;
+    }
+    this.#open.set(peer, { ...open, awaits: "updates", has });
+    this.request(peer, { want: "updates", buckets, clients: summary.statesIn(buckets) });
+  }
+
+  receiveAnswer(peer: Peer, packet: Packet, { clients = [], has }: Note): void {
+    const hasMore = clients.length > 0 && !this.#room.self.readOnly;
+    const ranges = hasMore ? this.#replica.summary.remainder(clients, packet.payload) : undefined;
+    const remainder = ranges && encodeRanges(this.#replica.doc, ranges.insertions, ranges.deletions);
+    this.#hooks.apply(packet);
+    this.#complete(peer, has ?? this.#open.get(peer)?.has, remainder);
+  }
+
+  #complete(peer: Peer, has: Counts | undefined, remainder: Uint8Array | undefined): void {
+    const again = this.#open.get(peer)?.again;
+    this.#open.delete(peer);
+    if (has) this.#peers.cover(has);
+    if (again) this.begin(peer);
+    this.#hooks.completed(peer, remainder);
+  }
+
+  #sendBlocked(to: Peer | undefined): void {
+    for (const update of blockedUpdates(this.#replica.doc)) this.#channel.send(Kind.update, update, to?.member, {});
+  }
+}

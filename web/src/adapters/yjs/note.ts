@@ -1,0 +1,59 @@
+// What providers since 0.5.0 add to a packet (docs/internals/yjs-protocol.md, "Notes").
+import { concat, fromUtf8, utf8 } from "../../base/bytes.ts";
+
+/** A Yjs client, its clock, and a hash of its deleted ranges. */
+export type ClientState = [client: number, clock: number, deletions: number];
+
+/** By the key of a member, up to which number a document has all of its broadcast updates. */
+export type Counts = Record<string, number>;
+
+export interface Note {
+  /** The number of this update, or of the sender's latest one. In a receipt, of the recipient's. */
+  readonly count?: number;
+  /** The sender has compared its document with a source, or is the first member. */
+  readonly ready?: boolean;
+  /** The sender follows the log. */
+  readonly stores?: boolean;
+  /** Asks for a receipt once the recipient has all updates up to `count`. */
+  readonly confirm?: boolean;
+  readonly want?: "status" | "digest" | "updates";
+  /** The parts of the digest that a request is about; all if it is missing. */
+  readonly buckets?: number[];
+  /** In a request, all that the sender has in those buckets. In an answer, the clients of which it may lack something. */
+  readonly clients?: ClientState[];
+  readonly has?: Counts;
+  /** Asks the recipient to broadcast what is new to it in this update. */
+  readonly passOn?: boolean;
+  /** The keys of members that have left, and whose last updates the sender may lack. */
+  readonly left?: string[];
+}
+
+// It occurs neither in UTF-8 nor at the end of a Yjs update or state vector. Yjs ignores what follows those.
+const delimiter = Uint8Array.of(0xff);
+
+export function withNote(payload: Uint8Array, note: Note): Uint8Array {
+  return concat([payload, delimiter, utf8(JSON.stringify(note)), delimiter]);
+}
+
+/** Separates a payload from its note, if it has one. Throws if that is malformed. */
+export function splitNote(bytes: Uint8Array): { payload: Uint8Array; note?: Note } {
+  if (bytes.at(-1) !== delimiter[0]) return { payload: bytes };
+  const body = bytes.subarray(0, -1);
+  const start = body.lastIndexOf(delimiter[0]!);
+  const note: Note = JSON.parse(fromUtf8(body.subarray(start + 1)) ?? "");
+  if (start < 0 || !isWellFormed(note)) throw new Error("its note is malformed");
+  return { payload: body.subarray(0, start), note };
+}
+
+// A request may be answered much later, when an error could no longer be blamed on its sender.
+function isWellFormed(note: Note): boolean {
+  if (typeof note !== "object" || !note) return false;
+  const { count = 0, buckets = [], clients = [], has = {}, left = [] } = note;
+  if (!has || !Array.isArray(clients) || !Array.isArray(left)) return false;
+  const lists = [[count], buckets, Object.values(has), ...clients];
+  return lists.every(areCounts) && clients.every(({ length }) => length === 3);
+}
+
+function areCounts(list: unknown): boolean {
+  return Array.isArray(list) && list.every((value) => Number.isSafeInteger(value) && value >= 0);
+}

@@ -1,0 +1,142 @@
+import type { Member, Room } from "../../index.ts";
+import type { Counts, Note } from "./note.ts";
+
+/** What a provider knows of another member. */
+export class Peer {
+  member: Member;
+  /** Whether it may write, as of the latest event. `member` can be ahead of the events. */
+  writes: boolean;
+  /** Whether its packets have notes. Undefined until one has shown that. */
+  usesNotes: boolean | undefined;
+  /** Its latest status. */
+  status: Note | undefined;
+  /** It came with a `join` event. */
+  joinedLater = false;
+  /** It has been apart from this member, so it may have updates of members that are gone. */
+  mayDiffer = false;
+  /** Its leaving calls for a repair, even if it has delivered all its broadcasts. */
+  doubtful = false;
+  /** It waits for a receipt. */
+  awaitsReceipt = false;
+  /** The count of this member that it has yet to confirm. */
+  unconfirmed = 0;
+  // It has broadcast so many updates, and the document has all that come after `#missing`.
+  #count = 0;
+  #missing = 0;
+
+  constructor(member: Member) {
+    this.member = member;
+    this.writes = !member.readOnly;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Whether the document may lack an update that this member has broadcast. */
+  get isAhead(): boolean {
+    return this.#missing > 0;
+  }
+
+  /** Whether it may write, uses notes and has loaded the document. */
+  get isReady(): boolean {
+    return this.writes && !!this.status?.ready;
+  }
+
+  /** Notes that it has broadcast so many updates. */
+  announced(count: number): void {
+    if (count > this.#count) this.#count = this.#missing = count;
+  }
+
+  /** Notes that its update with this number was applied. */
+  received(count: number): void {
+    this.announced(count - 1);
+    this.#count = Math.max(this.#count, count);
+  }
+
+  /** Notes that the document has all its updates up to this one. */
+  covered(count: number): void {
+    if (count < this.#missing) return;
+    this.#missing = 0;
+    this.#count = Math.max(this.#count, count);
+  }
+}
+
+/** The other members of a provider's room. */
+export class Peers {
+  readonly #room: Room;
+  readonly #byId = new Map<string, Peer>();
+
+  constructor(room: Room) {
+    this.#room = room;
+  }
+
+  /** In the order in which they joined. */
+  get all(): Peer[] {
+    return this.#room.others.map((member) => this.of(member));
+  }
+
+  /** The member that joined first of those that may write, or undefined if that is this one or there is none. */
+  get oldest(): Peer | undefined {
+    return this.first(() => true);
+  }
+
+  /** The oldest ready member, through which repairs go. Undefined if that is this one or there is none. */
+  get hub(): Peer | undefined {
+    return this.first(({ isReady }) => isReady);
+  }
+
+  /** The oldest member that may write and passes a test, unless this one may write and is older. */
+  first(test: (peer: Peer) => boolean): Peer | undefined {
+    for (const member of this.#room.members) {
+      if (member.readOnly) continue;
+      if (member.id === this.#room.self.id) return undefined;
+      if (test(this.of(member))) return this.of(member);
+    }
+    return undefined;
+  }
+
+  of(member: Member): Peer {
+    const peer = this.#byId.get(member.id) ?? new Peer(member);
+    this.#byId.set(member.id, peer);
+    peer.member = member;
+    return peer;
+  }
+
+  remove(member: Member): Peer {
+    const peer = this.of(member);
+    this.#byId.delete(member.id);
+    return peer;
+  }
+
+  /** Removes and returns those that are no longer in the room. */
+  removeAbsent(): Peer[] {
+    const present = new Set(this.#room.others.map(({ id }) => id));
+    const absent = [...this.#byId.values()].filter(({ member }) => !present.has(member.id));
+    return absent.map(({ member }) => this.remove(member));
+  }
+
+  /** Marks the members with these keys, whose `leave` events are yet to come. */
+  doubt(keys: string[]): void {
+    const doubted = new Set(keys);
+    for (const peer of this.#byId.values()) peer.doubtful ||= doubted.has(keyOf(peer.member));
+  }
+
+  /** What the document has of each member's broadcasts. `own` is the count of this member. */
+  counts(own: number): Counts {
+    const complete = [...this.#byId.values()].filter(({ count, isAhead }) => count > 0 && !isAhead);
+    const counts = complete.map(({ member, count }) => [keyOf(member), count]);
+    return Object.fromEntries([...counts, [keyOf(this.#room.self), own]]);
+  }
+
+  /** Notes that the document has all that one with these counts had. */
+  cover(counts: Counts): void {
+    const byKey = new Map(Object.entries(counts));
+    for (const peer of this.all) peer.covered(byKey.get(keyOf(peer.member)) ?? 0);
+  }
+}
+
+/** The random end of a member's ID. */
+export function keyOf({ id }: Member): string {
+  return id.slice(id.lastIndexOf("/") + 1);
+}

@@ -1,0 +1,75 @@
+import { applyUpdate, type Doc, type Transaction } from "yjs";
+import type { Room } from "../../index.ts";
+import { type Channel, Kind } from "./channel.ts";
+import { Summary } from "./summary.ts";
+
+export interface ReplicaHooks {
+  /** A change was broadcast. */
+  sent(): void;
+  /** The copy of a read-only member has changed. */
+  keptLocal(transaction: Transaction): void;
+  /** Whether this member has to broadcast what it reads from the log. */
+  passesOnLog(): boolean;
+}
+
+/** A member's copy of the document. It applies the updates of others, and numbers and broadcasts its own. */
+export class Replica {
+  readonly doc: Doc;
+  /** The number of the latest broadcast. */
+  count = 0;
+  readonly #room: Room;
+  readonly #channel: Channel;
+  readonly #origin: unknown;
+  readonly #hooks: ReplicaHooks;
+  #summary: Summary | undefined;
+  // Set while an update from a member is applied.
+  #passingOn: boolean | undefined;
+
+  constructor(room: Room, channel: Channel, doc: Doc, origin: unknown, hooks: ReplicaHooks) {
+    this.#room = room;
+    this.#channel = channel;
+    this.doc = doc;
+    this.#origin = origin;
+    this.#hooks = hooks;
+  }
+
+  get summary(): Summary {
+    this.#summary ??= new Summary(this.doc);
+    return this.#summary;
+  }
+
+  get isEmpty(): boolean {
+    const { clients, pendingStructs, pendingDs } = this.doc.store;
+    return clients.size === 0 && !pendingStructs && !pendingDs;
+  }
+
+  start(): void {
+    this.doc.on("update", this.#updated);
+  }
+
+  stop(): void {
+    this.doc.off("update", this.#updated);
+  }
+
+  /** With `passOn`, what is new in the update is broadcast. */
+  apply(update: Uint8Array, passOn: boolean): void {
+    this.#passingOn = passOn;
+    try {
+      applyUpdate(this.doc, update, this.#origin);
+    } finally {
+      this.#passingOn = undefined;
+    }
+  }
+
+  broadcast(update: Uint8Array): void {
+    this.count++;
+    this.#channel.send(Kind.update, update, undefined, { count: this.count });
+    this.#hooks.sent();
+  }
+
+  readonly #updated = (update: Uint8Array, origin: unknown, _: Doc, transaction: Transaction): void => {
+    this.#summary = undefined;
+    if (this.#room.self.readOnly) this.#hooks.keptLocal(transaction);
+    else if (origin !== this.#origin || (this.#passingOn ?? this.#hooks.passesOnLog())) this.broadcast(update);
+  };
+}
