@@ -354,17 +354,18 @@ test("mistakes are named, and a borrowed awareness outlives the provider", async
   assert.deepEqual(awareness.getLocalState(), {});
 });
 
-test("handlers written for y-websocket work", async (t) => {
+test("handlers written for y-websocket and Lexical work", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const provider = provide(t, await node.join(t), "familiar");
   const seen = [];
-  provider.on("reload", () => {});
+  for (const name of ["reload", "update", "snyced"]) provider.on(name, () => {});
   provider.on("synced", (synced) => seen.push(synced));
   provider.once("sync", () => seen.push("once"));
   await provider.whenSynced;
   await provider.disconnect();
   assert.deepEqual(seen, ["once", true, false]);
-  assert.match(warn.mock.calls[0].arguments[0], /reload/);
+  const warnings = warn.mock.calls.map((call) => call.arguments[0]);
+  assert.deepEqual(warnings, ["hyroute: ignoring the unknown Yjs provider event snyced"]);
 });
 
 test("the example in docs/yjs.md", async (t) => {

@@ -4,12 +4,11 @@ import { Awareness } from "y-protocols/awareness";
 import { Doc } from "yjs";
 import { deferred } from "../../base/async.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
-import { inCurrentZone, markRaw } from "../../base/frameworks.ts";
+import { markRaw } from "../../base/frameworks.ts";
 import { badOption } from "../../base/options.ts";
-import { report } from "../../base/report.ts";
-import { warnIfUnknown } from "../../base/unknown-names.ts";
 import type { Room, Runtime } from "../../index.ts";
 import { Changes } from "./changes.ts";
+import { type Handler, Handlers, type ProviderEvents, type ProviderStatus } from "./events.ts";
 import { changeSecret } from "./secret-change.ts";
 import { Session } from "./session.ts";
 import type { Storage } from "./storage.ts";
@@ -30,28 +29,7 @@ export interface ProviderOptions {
   store?: boolean;
 }
 
-export type ProviderStatus = "connecting" | "connected" | "disconnected";
-
-export interface ProviderEvents {
-  status: { readonly status: ProviderStatus };
-  /** `synced` has changed. */
-  sync: boolean;
-  /** The same, under the other name that y-websocket has for it. */
-  synced: boolean;
-  /** `readOnly` has changed. */
-  readOnly: boolean;
-  /** `unsyncedChanges` has changed. */
-  unsyncedChanges: { readonly number: number };
-  /** `saved` has changed. */
-  saved: boolean;
-  /**
-   * The node refused or ended the membership, or refused to store changes. Or a message or the log is unreadable, a
-   * read-only member edited, or the provider left with changes that it could not deliver.
-   */
-  error: HyrouteError;
-}
-
-type Handler<Name extends keyof ProviderEvents> = (event: ProviderEvents[Name]) => unknown;
+export type { ProviderEvents, ProviderStatus };
 
 /** Shares a Yjs document and its awareness with all providers of the same name, through the room `<name>.yjs`. */
 export class HyrouteProvider {
@@ -63,16 +41,7 @@ export class HyrouteProvider {
   readonly #unsaved: Unsaved | undefined;
   readonly #join: (signal: AbortSignal) => Promise<Room>;
   readonly #ownsAwareness: boolean;
-  // Each handler, with what is called for it.
-  readonly #handlers: { [Name in keyof ProviderEvents]: Map<Handler<Name>, Handler<Name>> } = {
-    status: new Map(),
-    sync: new Map(),
-    synced: new Map(),
-    readOnly: new Map(),
-    unsyncedChanges: new Map(),
-    saved: new Map(),
-    error: new Map(),
-  };
+  readonly #handlers = new Handlers();
   #status: ProviderStatus = "disconnected";
   #synced = false;
   #readOnly = false;
@@ -177,9 +146,7 @@ export class HyrouteProvider {
   /** Adds an event handler and returns a function that removes it. */
   on<Name extends keyof ProviderEvents>(name: Name, handler: Handler<Name>): () => void {
     if (typeof handler !== "function") throw badOption("handler", "a function", handler);
-    // Not refused, because editor bindings also subscribe to the events of other providers.
-    warnIfUnknown("Yjs provider event", name, Object.keys(this.#handlers));
-    this.#handlers[name]?.set(handler, inCurrentZone(handler));
+    this.#handlers.add(name, handler);
     return () => this.off(name, handler);
   }
 
@@ -193,7 +160,7 @@ export class HyrouteProvider {
   }
 
   off<Name extends keyof ProviderEvents>(name: Name, handler: Handler<Name>): void {
-    this.#handlers[name]?.delete(handler);
+    this.#handlers.remove(name, handler);
   }
 
   /** Joins the room. Edits made in the meantime, here and elsewhere, are merged. */
@@ -291,7 +258,7 @@ export class HyrouteProvider {
         if (!signal.aborted) this.#setStatus(room.status === "joined" ? "connected" : "connecting");
       },
       editKeptLocal: () => this.#reportEdit(),
-      failed: (error) => this.#emit("error", error),
+      failed: (error) => this.#handlers.emit("error", error),
       closed: (error) => {
         this.#end(error);
         // A later token may be accepted.
@@ -320,7 +287,7 @@ export class HyrouteProvider {
     this.#setSynced(false);
     this.#setStatus("disconnected");
     this.#announceSaved();
-    if (refused) this.#emit("error", error);
+    if (refused) this.#handlers.emit("error", error);
   }
 
   /** Reports those of the changes so far that others should have got. */
@@ -333,7 +300,7 @@ export class HyrouteProvider {
     this.#reported = last;
     const fate = this.#unsaved ? "not be saved" : "have reached nobody";
     const text = `the Yjs provider left the room ${this.#name} with ${missing} changes that may ${fate}`;
-    this.#emit("error", new HyrouteError("closed", text, { reason: "undelivered", maybe: true }));
+    this.#handlers.emit("error", new HyrouteError("closed", text, { reason: "undelivered", maybe: true }));
   }
 
   #giveUpSaving(error = new HyrouteError("closed", "the Yjs provider disconnected before it had saved")): void {
@@ -343,34 +310,34 @@ export class HyrouteProvider {
   }
 
   #announceChanges(number: number): void {
-    this.#emit("unsyncedChanges", { number });
+    this.#handlers.emit("unsyncedChanges", { number });
     this.#announceSaved();
   }
 
   #announceSaved(): void {
     if (this.#announcedSaved === this.saved) return;
     this.#announcedSaved = this.saved;
-    this.#emit("saved", this.saved);
+    this.#handlers.emit("saved", this.saved);
   }
 
   #setStatus(status: ProviderStatus): void {
     if (this.#status === status) return;
     this.#status = status;
-    this.#emit("status", { status });
+    this.#handlers.emit("status", { status });
   }
 
   #setReadOnly(readOnly: boolean): void {
     if (this.#readOnly === readOnly) return;
     this.#readOnly = readOnly;
     this.#editReported = false;
-    this.#emit("readOnly", readOnly);
+    this.#handlers.emit("readOnly", readOnly);
   }
 
   #reportEdit(): void {
     if (this.#editReported) return;
     this.#editReported = true;
     const text = `this member of the room ${this.#name} is read-only, so its edits reach nobody`;
-    this.#emit("error", new HyrouteError("refused", text, { reason: "read-only" }));
+    this.#handlers.emit("error", new HyrouteError("refused", text, { reason: "read-only" }));
   }
 
   #setSynced(synced: boolean): void {
@@ -381,20 +348,8 @@ export class HyrouteProvider {
       this.#initialContent = this.#unloadable = undefined;
       this.#announceSaved();
     }
-    this.#emit("sync", synced);
-    this.#emit("synced", synced);
-  }
-
-  #emit<Name extends keyof ProviderEvents>(name: Name, event: ProviderEvents[Name]): void {
-    const handlers = [...this.#handlers[name].values()];
-    if (name === "error" && handlers.length === 0) console.error(event);
-    for (const handler of handlers) {
-      try {
-        handler(event);
-      } catch (cause) {
-        report(cause);
-      }
-    }
+    this.#handlers.emit("sync", synced);
+    this.#handlers.emit("synced", synced);
   }
 }
 
