@@ -368,6 +368,26 @@ test("handlers written for y-websocket and Lexical work", async (t) => {
   assert.deepEqual(warnings, ["hyroute: ignoring the unknown Yjs provider event snyced"]);
 });
 
+test("the document is synced while one of its providers is, and stays loaded", async (t) => {
+  const me = await node.join(t);
+  const first = provide(t, me, "flags");
+  const { doc } = first;
+  const flags = () => [doc.isSynced, doc.isLoaded];
+  assert.deepEqual(flags(), [false, false]);
+  await Promise.all([doc.whenLoaded, doc.whenSynced]);
+  assert.deepEqual([first.synced, ...flags()], [true, true, true]);
+
+  const second = new HyrouteProvider(me, "flags", doc);
+  await second.whenSynced;
+  await first.destroy();
+  assert.deepEqual(flags(), [true, true]);
+  await second.disconnect();
+  assert.deepEqual(flags(), [false, true]);
+  second.connect();
+  await doc.whenSynced;
+  assert.equal(second.synced, true);
+});
+
 test("the example in docs/yjs.md", async (t) => {
   const run = async (item) => {
     const options = { cwd: new URL(".", import.meta.url), stdio: ["pipe", "pipe", "inherit"] };

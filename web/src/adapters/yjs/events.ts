@@ -1,3 +1,4 @@
+import type { Doc } from "yjs";
 import type { HyrouteError } from "../../base/errors.ts";
 import { inCurrentZone } from "../../base/frameworks.ts";
 import { report } from "../../base/report.ts";
@@ -62,5 +63,21 @@ export class Handlers {
         report(cause);
       }
     }
+  }
+}
+
+const syncedProviders = new WeakMap<Doc, Set<unknown>>();
+
+/** Sets `doc.isSynced`, which is true while any of a document's providers is synced, and with it `doc.isLoaded`. */
+export function tellDocument(doc: Doc, provider: unknown, synced: boolean): void {
+  const providers = syncedProviders.get(doc) ?? new Set();
+  syncedProviders.set(doc, providers);
+  if (synced) providers.add(provider);
+  else providers.delete(provider);
+  if (doc.isSynced === providers.size > 0) return;
+  try {
+    doc.emit("sync", [providers.size > 0, doc]);
+  } catch (cause) {
+    report(cause);
   }
 }

@@ -8,7 +8,7 @@ import { markRaw } from "../../base/frameworks.ts";
 import { badOption } from "../../base/options.ts";
 import type { Room, Runtime } from "../../index.ts";
 import { Changes } from "./changes.ts";
-import { type Handler, Handlers, type ProviderEvents, type ProviderStatus } from "./events.ts";
+import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
 import { changeSecret } from "./secret-change.ts";
 import { Session } from "./session.ts";
 import type { Storage } from "./storage.ts";
@@ -348,6 +348,7 @@ export class HyrouteProvider {
       this.#initialContent = this.#unloadable = undefined;
       this.#announceSaved();
     }
+    tellDocument(this.doc, this, this.#synced);
     this.#handlers.emit("sync", synced);
     this.#handlers.emit("synced", synced);
   }
