@@ -186,6 +186,38 @@ test("Yjs: a read-only member that sends updates or another's cursor changes not
   assert.deepEqual([a.text.toString(), a.awareness.getLocalState()], ["", { cursor: "own" }]);
 });
 
+test("Yjs: a cursor belongs to the member that has sent it, whatever it claims", async (t) => {
+  const name = randomUUID();
+  const watcher = await provide(t, name, "walt", writer);
+  const senders = new Map();
+  watcher.awareness.on("change", ({ added }) => {
+    for (const client of added) senders.set(client, watcher.memberOf(client)?.user);
+  });
+  const [ann, rita] = [await provide(t, name, "ann", writer), await provide(t, name, "rita", observer)];
+  const client = ann.doc.clientID;
+  await until(watcher.awareness, "change", () => senders.size === 2);
+  assert.deepEqual([senders.get(client), senders.get(rita.doc.clientID)], ["ann", "rita"]);
+  assert.equal(watcher.memberOf(watcher.doc.clientID), watcher.room.self);
+  assert.equal(watcher.memberOf(rita.doc.clientID).readOnly, true);
+  assert.throws(() => watcher.memberOf(String(client)), { code: "bad-option" });
+
+  const room = await (await login(t, "max", writer)).join(`${name}.yjs`);
+  const claims = new Awareness(new Y.Doc());
+  t.after(() => claims.destroy());
+  async function claim(cursor, clients) {
+    claims.states.set(client, { cursor });
+    claims.meta.set(client, { clock: 1000 + cursor, lastUpdated: Date.now() });
+    await room.broadcast(Uint8Array.of(4, 3, ...encodeAwarenessUpdate(claims, clients)));
+    await until(watcher.awareness, "change", () => watcher.awareness.getStates().get(client)?.cursor === cursor);
+    return watcher.memberOf(client)?.user;
+  }
+  assert.equal(await claim(1, [client, claims.clientID]), undefined, "it was passed on");
+  assert.equal(await claim(2, [client]), "max");
+  await Promise.all([room.leave(), ann.destroy()]);
+  await until(watcher.awareness, "change", () => !watcher.awareness.getStates().has(client));
+  assert.equal(watcher.memberOf(client), undefined);
+});
+
 test("Yjs: with a secret, a read-only member can load the document but not change it", async (t) => {
   const [name, options] = [randomUUID(), { secret: randomUUID() }];
   const providers = [];

@@ -6,9 +6,10 @@ import { deferred } from "../../base/async.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
 import { badOption } from "../../base/options.ts";
-import type { Room, Runtime } from "../../index.ts";
+import type { Member, Room, Runtime } from "../../index.ts";
 import { Changes } from "./changes.ts";
 import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
+import { RemoteStates } from "./remote-states.ts";
 import { changeSecret } from "./secret-change.ts";
 import { Session } from "./session.ts";
 import type { Storage } from "./storage.ts";
@@ -141,6 +142,14 @@ export class HyrouteProvider {
     const saved = this.#unsaved.wait();
     if (this.#ended) this.#unsaved.reject(this.#ended);
     return saved;
+  }
+
+  /** The member that has sent the awareness state of a client ID. The node has verified its `user` and `address`. */
+  memberOf(clientID: number): Member | undefined {
+    if (typeof clientID !== "number") throw badOption("clientID", "a key of awareness.getStates()", clientID);
+    if (clientID === this.awareness.clientID) return this.room?.self;
+    const sender = RemoteStates.of(this.awareness).senderOf(this, clientID);
+    return sender && (this.room?.others.find(({ id }) => id === sender.id) ?? sender);
   }
 
   /** Adds an event handler and returns a function that removes it. */

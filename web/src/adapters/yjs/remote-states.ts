@@ -12,6 +12,7 @@ interface Entry {
   readonly member: Member;
   readonly clock: number;
   readonly update: Uint8Array;
+  readonly json: string;
 }
 
 const instances = new WeakMap<Awareness, RemoteStates>();
@@ -39,7 +40,11 @@ export class RemoteStates {
 
   /** Takes a member's update. Throws if it is malformed. */
   set(origin: unknown, member: Member, update: Uint8Array): void {
-    modifyAwarenessUpdate(update, (state) => state);
+    let json = "";
+    modifyAwarenessUpdate(update, (state) => {
+      json = JSON.stringify(state);
+      return state;
+    });
     const [count, client = 0, clock = 0] = leadingNumbers(update);
     if (count !== 1) {
       // States that a member passes on for others end by the timeout.
@@ -51,13 +56,19 @@ export class RemoteStates {
     const own = entries.find((entry) => entry.origin === origin && entry.member.id === member.id);
     if (own && own.clock > clock) return;
     if (member.readOnly && entries.some((entry) => entry.member.user !== member.user)) return;
-    const entry = { origin, member, clock, update };
+    const entry = { origin, member, clock, update, json };
     this.#entries.set(client, [...entries.filter((other) => other !== own), entry]);
     // A member has one client ID.
     if (!own) this.remove(origin, ({ id }) => id === member.id, client);
     if (!this.#entries.get(client)?.includes(entry)) return;
     if (own && own === entries.at(-1)) applyAwarenessUpdate(this.#awareness, update, origin);
     else this.#replace(client, entry);
+  }
+
+  /** The member that has sent a provider the state shown for a client. Anybody may have passed on another state. */
+  senderOf(origin: unknown, client: number): Member | undefined {
+    const json = JSON.stringify(this.#awareness.states.get(client));
+    return this.#entries.get(client)?.findLast((entry) => entry.origin === origin && entry.json === json)?.member;
   }
 
   /** Removes what a provider has of the members that are `gone`. */
