@@ -4,7 +4,7 @@ import Files from "example:files";
 import Votes from "example:votes";
 import { useRoom, useRoomEvent, useRuntime } from "hyroute/react";
 import { useYjs } from "hyroute/yjs/react";
-import { StrictMode, useState } from "react";
+import { StrictMode, useEffect, useState } from "react";
 import { flushSync } from "react-dom";
 import { createRoot } from "react-dom/client";
 
@@ -45,6 +45,25 @@ function StoredEditor({ url, name }) {
   return <p>{synced ? `"${doc.getText()}" saved=${saved}` : "loading"}</p>;
 }
 
+// Connects and disconnects as Lexical's CollaborationPlugin does.
+function Binding({ provider }) {
+  const [heard, setHeard] = useState(false);
+  useEffect(() => {
+    const off = provider.on("sync", setHeard);
+    provider.connect();
+    return () => {
+      provider.disconnect();
+      off();
+    };
+  }, [provider]);
+  return <p>{`editor sync=${heard}`}</p>;
+}
+
+function LateEditor({ url, name }) {
+  const { provider, synced } = useYjs(useRuntime(url).runtime, name, { store: true });
+  return synced ? <Binding provider={provider} /> : <p>loading</p>;
+}
+
 function SwitchingEditor({ url, name, connect }) {
   const { runtime } = useRuntime(url);
   const { doc, synced, saved, hasUnsyncedChanges, error } = useYjs(runtime, name, { store: true, connect });
@@ -81,6 +100,6 @@ const root = createRoot(document.body.appendChild(document.createElement("main")
 globalThis.seen = seen;
 globalThis.renders = 0;
 globalThis.render = (component, { key, ...props } = {}) => {
-  const Component = { Probe, Restless, Editor, StoredEditor, SwitchingEditor, Examples }[component];
+  const Component = { Probe, Restless, Editor, StoredEditor, LateEditor, SwitchingEditor, Examples }[component];
   flushSync(() => root.render(<StrictMode>{Component && <Component key={key} {...props} />}</StrictMode>));
 };

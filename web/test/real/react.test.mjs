@@ -263,6 +263,12 @@ test("useYjs stores a document, also while the page goes away", async (t) => {
   }
 });
 
+test("an editor that connects by itself can be rendered only once the document is synced", async (t) => {
+  const page = await app(t);
+  await page.render("LateEditor", { name: "late" });
+  await page.shows("editor sync=true");
+});
+
 test("useYjs goes on saving the documents that it has left, or says that it cannot", async (t) => {
   const [page, own] = [await app(t), await durableNode(t)];
   const show = (name, connect) => page.render("SwitchingEditor", { url: own.url, name, connect });

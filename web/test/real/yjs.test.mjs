@@ -388,6 +388,30 @@ test("the document is synced while one of its providers is, and stays loaded", a
   assert.equal(second.synced, true);
 });
 
+test("connect undoes a disconnect at once, unless the document was edited in between", async (t) => {
+  const [a, b] = [await editor(t, "undo"), await editor(t, "undo")];
+  const { room } = a;
+  const seen = [];
+  a.on("status", ({ status }) => seen.push(status));
+  a.on("sync", (synced) => seen.push(synced));
+  const left = a.disconnect();
+  assert.deepEqual([a.status, a.synced, a.room], ["disconnected", false, undefined]);
+  a.connect();
+  assert.deepEqual([a.status, a.synced, a.room], ["connected", true, room]);
+  await Promise.all([left, new Promise((resolve) => a.once("synced", resolve))]);
+  assert.deepEqual(seen, ["connected", true]);
+
+  const gone = until(b.room, "change", () => b.room.others.length === 0);
+  void a.disconnect();
+  assert.equal(room.status, "joined");
+  a.text.insert(0, "offline");
+  assert.equal(room.status, "closed");
+  await gone;
+  assert.deepEqual([b.text.length, a.unsyncedChanges], [0, 1]);
+  a.connect();
+  await reads(b, "offline");
+});
+
 test("the example in docs/yjs.md", async (t) => {
   const run = async (item) => {
     const options = { cwd: new URL(".", import.meta.url), stdio: ["pipe", "pipe", "inherit"] };

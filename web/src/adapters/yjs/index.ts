@@ -60,6 +60,8 @@ export class HyrouteProvider {
   #whenSynced = deferred();
   #connection: AbortController | undefined;
   #left: Promise<void> = Promise.resolve();
+  /** `disconnect` was called in this run of synchronous code, and `connect` can still undo it. */
+  #disconnecting = false;
   #destroyed = false;
 
   constructor(runtime: Runtime, name: string, doc: Doc, options: ProviderOptions = {}) {
@@ -86,16 +88,17 @@ export class HyrouteProvider {
     this.#initialContent = initialContent;
     this.#join = (signal) => runtime.join(this.#name, { signal, directLimit, secret: this.#secret, persist: true });
     doc.on("destroy", this.destroy);
+    doc.on("beforeTransaction", this.#finishDisconnecting);
     if (connect) this.connect();
   }
 
   get status(): ProviderStatus {
-    return this.#status;
+    return this.#disconnecting ? "disconnected" : this.#status;
   }
 
   /** True once the document has been loaded: with `store` from the node, and from another member if there is one. */
   get synced(): boolean {
-    return this.#synced;
+    return this.#synced && !this.#disconnecting;
   }
 
   /** True if the user may only observe the room. Edits then stay in this copy. False until the first connection. */
@@ -105,7 +108,7 @@ export class HyrouteProvider {
 
   /** The provider's room while it is in one, for its `members` and `remove`. Its messages belong to the provider. */
   get room(): Room | undefined {
-    return this.#session?.room;
+    return this.#disconnecting ? undefined : this.#session?.room;
   }
 
   /** How many changes to this copy have not reached another member that may write or, with `store`, the node. */
@@ -175,6 +178,7 @@ export class HyrouteProvider {
   /** Joins the room. Edits made in the meantime, here and elsewhere, are merged. */
   connect(): void {
     if (this.#destroyed) throw new HyrouteError("closed", "this Yjs provider is destroyed");
+    if (this.#disconnecting) this.#undoDisconnecting();
     if (this.#status !== "disconnected") return;
     if (this.#connection) this.#whenSynced = deferred();
     this.#ended = undefined;
@@ -190,8 +194,17 @@ export class HyrouteProvider {
 
   /** Delivers the changes and leaves the room. If some remain, `hasUnsyncedChanges` stays true. Never rejects. */
   disconnect(): Promise<void> {
-    if (this.#status !== "disconnected") this.#end();
-    return this.#left;
+    if (!this.#session) {
+      if (this.#status !== "disconnected") this.#end();
+      return this.#left;
+    }
+    // Under StrictMode, an editor disconnects and connects as it mounts. If it is rendered only while the provider is
+    // synced, an event in between would unmount it, and nothing would connect again.
+    this.#disconnecting = true;
+    return Promise.resolve().then(() => {
+      this.#finishDisconnecting();
+      return this.#left;
+    });
   }
 
   /**
@@ -230,9 +243,25 @@ export class HyrouteProvider {
     this.#changes.stop();
     this.#unsaved?.stop();
     this.doc.off("destroy", this.destroy);
+    this.doc.off("beforeTransaction", this.#finishDisconnecting);
     if (this.#ownsAwareness) this.awareness.destroy();
     return this.#left;
   };
+
+  // Also before an edit, which must stay in this copy.
+  readonly #finishDisconnecting = (): void => {
+    if (this.#disconnecting) this.#end();
+  };
+
+  #undoDisconnecting(): void {
+    this.#disconnecting = false;
+    const [session, synced] = [this.#session, this.#synced];
+    // The caller may wait for the events of a new connection.
+    queueMicrotask(() => {
+      if (this.#session === session) this.#handlers.emit("status", { status: this.status });
+      if (synced && this.synced) this.#announceSynced(true);
+    });
+  }
 
   async #loadedStorage(method: string): Promise<Storage> {
     if (!this.#unsaved) throw badOption("store", `true for ${method}`, false);
@@ -285,6 +314,7 @@ export class HyrouteProvider {
     if (refused) this.#reported = last;
     if (error?.reason === "log-damaged" || error?.reason === "log-deleted") this.#unloadable = error;
     connection?.abort();
+    this.#disconnecting = false;
     this.#session = undefined;
     this.#left = Promise.all([this.#left, session?.stop()]).then(() => {
       // A later connection takes over what this one has left.
@@ -358,6 +388,10 @@ export class HyrouteProvider {
       this.#announceSaved();
     }
     tellDocument(this.doc, this, this.#synced);
+    this.#announceSynced(synced);
+  }
+
+  #announceSynced(synced: boolean): void {
     this.#handlers.emit("sync", synced);
     this.#handlers.emit("synced", synced);
   }
