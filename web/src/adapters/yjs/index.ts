@@ -86,7 +86,9 @@ export class HyrouteProvider {
     this.#announcedSaved = this.saved;
     this.#secret = secret;
     this.#initialContent = initialContent;
-    this.#join = (signal) => runtime.join(this.#name, { signal, directLimit, secret: this.#secret, persist: true });
+    // Without storage, only the members' acknowledgements tell that a change has arrived.
+    const settings = { directLimit, persist: true, prompt: !store };
+    this.#join = (signal) => runtime.join(this.#name, { ...settings, signal, secret: this.#secret });
     doc.on("destroy", this.destroy);
     doc.on("beforeTransaction", this.#finishDisconnecting);
     if (connect) this.connect();

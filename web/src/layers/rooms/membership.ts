@@ -20,6 +20,8 @@ const sealOverhead = 64;
 export interface Settings {
   readonly state: unknown;
   readonly directLimit: number;
+  /** Acknowledgements of its messages may come late. */
+  readonly lazy: boolean;
   readonly secret: Secret | undefined;
 }
 
@@ -53,7 +55,7 @@ export class Membership {
   #nextFeed = 0;
   #complained = -Infinity;
 
-  constructor(port: Port, name: string, { state, directLimit, secret }: Settings) {
+  constructor(port: Port, name: string, { state, directLimit, lazy, secret }: Settings) {
     const { runtime, address } = port.self();
     const id = `${runtime}/rooms/${Math.random().toString(36).slice(2)}`;
     this.#port = port;
@@ -67,11 +69,11 @@ export class Membership {
     );
     this.publisher = new Publisher(port, this.roster, directLimit, {
       transmit: (to, packet) => this.#transmit(to, packet),
-      post: (to, value, lazy) => port.send({ from: id, to, value, control: packetCode, lazy }),
+      post: (to, value, small) => port.send({ from: id, to, value, control: packetCode, lazy: lazy && small }),
       changed: () => this.changed(),
       progressed: () => this.departure.progressed(),
     });
-    this.registration = new Registration(port, name, this.roster, {
+    this.registration = new Registration(port, name, this.roster, lazy, {
       changed: () => this.changed(),
       refused: (error) => this.stop(error),
     });

@@ -33,6 +33,7 @@ export class Registration {
   readonly #port: Port;
   readonly #room: string;
   readonly #roster: Roster;
+  readonly #lazy: boolean;
   readonly #hooks: RegistrationHooks;
   // Identifies the accepted join, so that answers from before it are ignored. Undefined while joining.
   #admission: object | undefined;
@@ -51,7 +52,7 @@ export class Registration {
   #acceptedState: unknown;
   #unsaved: { version: number; saved: Deferred<void> }[] = [];
 
-  constructor(port: Port, room: string, roster: Roster, hooks: RegistrationHooks) {
+  constructor(port: Port, room: string, roster: Roster, lazy: boolean, hooks: RegistrationHooks) {
     this.locator = new Locator(port, {
       locate: () => this.#request({ do: "locate", room }, this.locator.home),
       lost: () => void this.#join(),
@@ -59,6 +60,7 @@ export class Registration {
     this.#port = port;
     this.#room = room;
     this.#roster = roster;
+    this.#lazy = lazy;
     this.#hooks = hooks;
     void this.#join();
   }
@@ -159,8 +161,15 @@ export class Registration {
     const { number, peers } = this.#roster;
     const digest = [number, ...peers.keys()].reduce((sum, member) => (sum + member) % 2 ** 32, 0);
     const previous = { number, digest, epoch: this.epoch, away, removed: this.#removed };
-    const join = { do: "join", version: protocolVersion, room: this.#room, run: this.#port.self().run, lazy: true };
-    const request = { ...join, address, check: this.#roster.secret?.check, movable: locator.movable, ...previous };
+    const join = { do: "join", version: protocolVersion, room: this.#room, run: this.#port.self().run };
+    const request = {
+      ...join,
+      address,
+      check: this.#roster.secret?.check,
+      movable: locator.movable,
+      lazy: this.#lazy,
+      ...previous,
+    };
     const { service, proof: ticket } = await this.#withState({ ...request, proof }, locator.home);
     if (turn !== this.#turn) return;
     const moved = (): HyrouteError => new HyrouteError("refused", "the room has moved", { reason: "not-member" });

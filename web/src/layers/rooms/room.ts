@@ -19,7 +19,15 @@ const maxEncoding = 16_384;
 const persistDelay = 1000;
 const minStrongSecret = 16;
 const limitOrName = /-limit$|^too-many$|^name-taken$|^not-bound$/;
-const joinOptions: (keyof JoinOptions)[] = ["state", "directLimit", "secret", "deadline", "signal", "persist"];
+const joinOptions: (keyof JoinOptions)[] = [
+  "state",
+  "directLimit",
+  "secret",
+  "deadline",
+  "signal",
+  "persist",
+  "prompt",
+];
 const eventNames: (keyof RoomEvents)[] = ["message", "join", "leave", "state", "gap", "change", "close"];
 
 /** The layer of rooms. */
@@ -40,14 +48,14 @@ export class Rooms implements Layer {
       throw new HyrouteError("bad-option", "rooms have no password; use secret, or the node's permissions");
     for (const option in options) warnIfUnknown("join option", option, joinOptions);
     const port = this.#port;
-    const { signal, persist } = options;
+    const { signal, persist, prompt = false } = options;
     const state = copyState(options.state);
     const directLimit = directLimitOf(options, port.self().direct);
     const secret = secretOf(options);
     const deadline = duration("deadline", options.deadline) ?? (persist ? Infinity : defaultDeadline);
     const mayPass = ({ code, reason = code }: HyrouteError): boolean =>
       limitOrName.test(reason) || (code === "unauthorized" && port.node().renewable);
-    const settings = { state, directLimit, secret: secret ? this.#deriveKeys(name, secret) : undefined };
+    const settings = { state, directLimit, lazy: !prompt, secret: secret ? this.#deriveKeys(name, secret) : undefined };
     return within(port, { label: labelOf(name), deadline, signal }, (ended) =>
       retry(
         port,

@@ -25,6 +25,8 @@ export interface JoinOptions<State = unknown> {
   signal?: AbortSignal;
   /** Has no deadline, and also waits for downloads, the node's limits and the runtime's name. @internal */
   persist?: boolean;
+  /** Has its messages acknowledged at once, because somebody waits for `settled`. @internal */
+  prompt?: boolean;
 }
 
 /** A member of a room. A change of state makes a new object, so compare members by `id`. */
