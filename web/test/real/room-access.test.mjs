@@ -204,6 +204,7 @@ test("Yjs: a cursor belongs to the member that has sent it, whatever it claims",
   const room = await (await login(t, "max", writer)).join(`${name}.yjs`);
   const claims = new Awareness(new Y.Doc());
   t.after(() => claims.destroy());
+  claims.setLocalState({});
   async function claim(cursor, clients) {
     claims.states.set(client, { cursor });
     claims.meta.set(client, { clock: 1000 + cursor, lastUpdated: Date.now() });
@@ -212,6 +213,8 @@ test("Yjs: a cursor belongs to the member that has sent it, whatever it claims",
     return watcher.memberOf(client)?.user;
   }
   assert.equal(await claim(1, [client, claims.clientID]), undefined, "it was passed on");
+  await until(ann.awareness, "change", () => ann.awareness.getStates().has(claims.clientID));
+  assert.deepEqual(ann.awareness.getLocalState(), {});
   assert.equal(await claim(2, [client]), "max");
   await Promise.all([room.leave(), ann.destroy()]);
   await until(watcher.awareness, "change", () => !watcher.awareness.getStates().has(client));

@@ -1,6 +1,7 @@
 import {
   type Awareness,
   applyAwarenessUpdate,
+  encodeAwarenessUpdate,
   modifyAwarenessUpdate,
   removeAwarenessStates,
 } from "y-protocols/awareness";
@@ -48,7 +49,7 @@ export class RemoteStates {
     const [count, client = 0, clock = 0] = leadingNumbers(update);
     if (count !== 1) {
       // States that a member passes on for others end by the timeout.
-      if (!member.readOnly) applyAwarenessUpdate(this.#awareness, update, origin);
+      if (!member.readOnly) applyAwarenessUpdate(this.#awareness, without(this.#awareness.clientID, update), origin);
       return;
     }
     if (client === this.#awareness.clientID) return;
@@ -103,6 +104,14 @@ export class RemoteStates {
     const meta = this.#awareness.meta.get(client);
     if (meta) Object.defineProperty(meta, "lastUpdated", { get: Date.now, set: () => undefined });
   }
+}
+
+// An Awareness would take another's word for its own state, and then send that under its member's name.
+function without(client: number, update: Uint8Array): Uint8Array {
+  const scratch = { states: new Map(), meta: new Map(), emit: () => undefined } as unknown as Awareness;
+  applyAwarenessUpdate(scratch, update, undefined);
+  const others = [...scratch.meta.keys()].filter((other) => other !== client);
+  return encodeAwarenessUpdate(scratch, others);
 }
 
 // An update begins with the number of states, a client ID and its clock, each in groups of 7 bits, lowest first.
