@@ -188,7 +188,9 @@ export class DocumentSync {
         else this.#repairDue ??= [];
         break;
       case Kind.status:
-        this.#receiveStatus(peer, note, packet.broadcast);
+        peer.setStatus(note, packet.broadcast);
+        this.#review(peer);
+        this.#seekSource();
         break;
       case Kind.receipt:
         if ((note.count ?? 0) >= peer.unconfirmed) peer.unconfirmed = 0;
@@ -207,16 +209,6 @@ export class DocumentSync {
     }
   }
 
-  #receiveStatus(peer: Peer, note: Note, broadcast: boolean): void {
-    // A member greets only those that are new to it. If it is not new to the room itself, the two have been apart.
-    peer.mayDiffer ||= !broadcast && !!note.ready && (peer.joinedLater || !!peer.status);
-    peer.awaitsReceipt ||= !!note.confirm;
-    peer.status = note;
-    peer.announced(note.count ?? 0);
-    this.#review(peer);
-    this.#seekSource();
-  }
-
   #apply({ payload, broadcast, note }: Packet): void {
     const isHub = this.#ready && !this.#peers.hub;
     this.#replica.apply(payload, !broadcast && (isHub || !!note?.passOn));
@@ -225,12 +217,17 @@ export class DocumentSync {
   /** Tells a member what this one has broadcast without it. */
   #greet(peer: Peer): void {
     this.#hooks.show(peer.member);
-    peer.unconfirmed = this.#replica.count;
-    this.#sendStatus(peer, peer.unconfirmed > 0);
+    peer.unconfirmed = this.#toConfirm;
+    this.#sendStatus(peer, { confirm: peer.unconfirmed > 0 });
   }
 
-  #sendStatus(to: Peer | undefined, confirm: boolean): void {
-    const note = { count: this.#replica.count, ready: this.#ready, stores: this.#hooks.stores, confirm };
+  // With storage, the log confirms the changes.
+  get #toConfirm(): number {
+    return this.#hooks.stores ? 0 : this.#replica.count;
+  }
+
+  #sendStatus(to: Peer | undefined, flags: Note): void {
+    const note = { count: this.#replica.count, ready: this.#ready, stores: this.#hooks.stores, ...flags };
     if (this.#writes) this.#channel.send(Kind.status, noPayload, to?.member, note);
   }
 
@@ -328,10 +325,11 @@ export class DocumentSync {
     const offers = unshared && this.#writes && !this.#replica.isEmpty;
     if (offers) {
       this.#replica.count++;
-      for (const peer of peers) peer.unconfirmed = this.#replica.count;
+      for (const peer of peers) peer.unconfirmed = this.#toConfirm;
     }
     this.#answerDeferred();
-    this.#sendStatus(undefined, offers);
+    const complete = this.#writes && this.#peers.confirmAll();
+    this.#sendStatus(undefined, { confirm: offers && this.#toConfirm > 0, complete });
     // Members without notes may be waiting for the oldest one. An exchange makes them ask again.
     if (offers || !this.#peers.oldest) this.#exchangeWithPlain();
     for (const peer of peers) this.#review(peer);

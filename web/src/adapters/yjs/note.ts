@@ -16,6 +16,8 @@ export interface Note {
   readonly stores?: boolean;
   /** Asks for a receipt once the recipient has all updates up to `count`. */
   readonly confirm?: boolean;
+  /** Stands for a receipt to every member. */
+  readonly complete?: boolean;
   readonly want?: "status" | "digest" | "updates";
   /** The parts of the digest that a request is about; all if it is missing. */
   readonly buckets?: number[];
@@ -32,7 +34,8 @@ export interface Note {
 const delimiter = Uint8Array.of(0xff);
 
 export function withNote(payload: Uint8Array, note: Note): Uint8Array {
-  return concat([payload, delimiter, utf8(JSON.stringify(note)), delimiter]);
+  const fields = Object.entries(note).filter(([, value]) => value);
+  return concat([payload, delimiter, utf8(JSON.stringify(Object.fromEntries(fields))), delimiter]);
 }
 
 /** Separates a payload from its note, if it has one. Throws if that is malformed. */

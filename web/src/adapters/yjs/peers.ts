@@ -43,14 +43,18 @@ export class Peer {
     return this.writes && !!this.status?.ready;
   }
 
-  /** Notes that it has broadcast so many updates. */
-  announced(count: number): void {
-    if (count > this.#count) this.#count = this.#missing = count;
+  setStatus(status: Note, broadcast: boolean): void {
+    // A member greets only those that are new to it. If it is not new to the room itself, the two have been apart.
+    this.mayDiffer ||= !broadcast && !!status.ready && (this.joinedLater || !!this.status);
+    this.awaitsReceipt ||= !!status.confirm;
+    if (status.complete) this.unconfirmed = 0;
+    this.status = status;
+    this.#announced(status.count ?? 0);
   }
 
   /** Notes that its update with this number was applied. */
   received(count: number): void {
-    this.announced(count - 1);
+    this.#announced(count - 1);
     this.#count = Math.max(this.#count, count);
   }
 
@@ -59,6 +63,10 @@ export class Peer {
     if (count < this.#missing) return;
     this.#missing = 0;
     this.#count = Math.max(this.#count, count);
+  }
+
+  #announced(count: number): void {
+    if (count > this.#count) this.#count = this.#missing = count;
   }
 }
 
@@ -120,6 +128,14 @@ export class Peers {
   doubt(keys: string[]): void {
     const doubted = new Set(keys);
     for (const peer of this.#byId.values()) peer.doubtful ||= doubted.has(keyOf(peer.member));
+  }
+
+  /** Whether one receipt can serve all members. If so, they no longer wait for their own. */
+  confirmAll(): boolean {
+    const writers = this.all.filter(({ writes, usesNotes }) => writes && usesNotes !== false);
+    if (writers.some(({ status, isAhead }) => !status || isAhead)) return false;
+    for (const peer of writers) peer.awaitsReceipt = false;
+    return true;
   }
 
   /** What the document has of each member's broadcasts. `own` is the count of this member. */
