@@ -11,6 +11,8 @@ const clocks = new WeakMap<Doc, number>();
 
 // Follows an update, whose JSON never ends in this byte. Its sender keeps the others' states without renewals.
 const needsNoRenewals = 1;
+// How long the first broadcast waits to share a packet with the status that follows loading.
+const firstBroadcastDelay = 1000;
 
 /**
  * Exchanges awareness states with the other members, for the duration of one membership. An Awareness renews its state
@@ -27,6 +29,7 @@ export class AwarenessSync {
   /** Another provider may pass the states on to peers where they time out, or remove them when it disconnects. */
   #shared: boolean;
   #lastBroadcast: { state: unknown; json: string } | undefined;
+  #holding: ReturnType<typeof setTimeout> | undefined;
 
   constructor(room: Room, channel: Channel, awareness: Awareness, origin: unknown, shared: boolean) {
     this.#room = room;
@@ -42,11 +45,22 @@ export class AwarenessSync {
     const own = awareness.meta.get(awareness.clientID);
     if (own) own.clock = Math.max(own.clock, clocks.get(awareness.doc) ?? 0);
     awareness.on("update", this.#updated);
-    // Advances the clock and sends the state.
+    this.#holding = setTimeout(() => this.release(), firstBroadcastDelay);
+    // Advances the clock.
     awareness.setLocalState(awareness.getLocalState());
   }
 
+  /** Begins to broadcast the local state. */
+  release(): void {
+    if (!this.#holding) return;
+    clearTimeout(this.#holding);
+    this.#holding = undefined;
+    this.#broadcast(false);
+  }
+
   stop(): void {
+    clearTimeout(this.#holding);
+    this.#holding = undefined;
     this.#awareness.off("update", this.#updated);
     this.forget(() => true);
   }
@@ -76,7 +90,7 @@ export class AwarenessSync {
     this.#shared ||= nowShared;
     if (!nowShared && !clients.includes(clientID)) return;
     clocks.set(doc, Math.max(clocks.get(doc) ?? 0, meta.get(clientID)?.clock ?? 0));
-    this.#broadcast(origin === "local" && !this.#shared);
+    if (!this.#holding) this.#broadcast(origin === "local" && !this.#shared);
   };
 
   #broadcast(mayBeRenewal: boolean): void {

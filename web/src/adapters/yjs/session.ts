@@ -53,7 +53,10 @@ export class Session {
     this.#awareness = new AwarenessSync(room, this.#channel, provider.awareness, provider, hooks.sharesAwareness);
     this.#document = new DocumentSync(room, this.#channel, provider.doc, provider, {
       stores: !!unsaved,
-      synced: hooks.synced,
+      synced: () => {
+        this.#awareness.release();
+        hooks.synced();
+      },
       show: (member) => this.#awareness.show(member),
       keptLocal: (transaction) => transaction.local && changes.counts(transaction) && hooks.editKeptLocal(),
       answered: (member) => this.#delivery.answered(member),
