@@ -311,7 +311,8 @@ ifdef RELEASE
 	HYROUTE=$(abspath $(RELEASE))/bin/hyroute node bin/test/documents/run.mjs $(SEEDS)
 else
 	go test -c -o bin/crashing-node ./node/internal/tests/conservationtest
-	HYROUTE=$(abspath bin/crashing-node) CRASH_STAGES="$$(bin/crashing-node stages)" node web/test/documents/run.mjs $(SEEDS)
+	HYROUTE=$(abspath bin/crashing-node) CRASH_STAGES="$$(bin/crashing-node stages)" node web/test/documents/run.mjs $(SEEDS) \
+		$$(for v in $$(sed 1d compat/releases | cut -d' ' -f1); do echo "--release $$v=$$(compat/release $$v)"; done)
 endif
 
 secrets: web/node_modules/.package-lock.json ## test rooms with a secret against a faulty node, SEEDS=2000 times

@@ -47,6 +47,18 @@ func TestRoomRights(t *testing.T) {
 	})
 }
 
+// TestDocuments is the short form of the model in which Yjs providers of all releases share documents.
+func TestDocuments(t *testing.T) {
+	start(t)
+	args := []string{"web/test/documents/run.mjs", "--only", "crowds", "8"}
+	for _, release := range releases {
+		if release.Name != first {
+			args = append(args, "--release", release.Name+"="+release.Root)
+		}
+	}
+	run(t, testbed.Current().Root, "node", args...)
+}
+
 // TestHTTPAPI has released receivers see the verified user of a call.
 func TestHTTPAPI(t *testing.T) {
 	eachRelease(t, second, func(t *testing.T, release, current testbed.Build) {

@@ -1,15 +1,22 @@
 // Runs seeds side by side. They share a node, its faults and most runtimes, which is what makes them cheap.
+import { Crowd } from "./crowd.mjs";
+import { Breach } from "./seeded.mjs";
 import { Site } from "./site.mjs";
-import { Breach, Story } from "./story.mjs";
+import { Story } from "./story.mjs";
+import { current } from "./versions.mjs";
 
 const stepsPerAct = 4;
+// Longer than the grace period of a room.
+const outage = 5500;
+
+/** @typedef {{ seed: number, rule: string, text: string }} Finding */
+/** @typedef {{ rateLimit?: boolean, releases?: import("./versions.mjs").Version[] }} Options */
 
 /**
- * A seed fixes its steps, but not how they interleave with the node and the other seeds.
- * @type {(first: number, count: number, options?: { rateLimit?: boolean }) =>
- *   Promise<{ seed: number, rule: string, text: string }[]>}
+ * Tests the guarantees of storage. A seed fixes its steps, but not how they interleave with the node and the other seeds.
+ * @type {(first: number, count: number, options?: Options) => Promise<Finding[]>}
  */
-export async function runSeeds(first, count, { rateLimit = true } = {}) {
+export async function runSeeds(first, count, { rateLimit = true, releases = [] } = {}) {
   const site = await Site.open(rateLimit ? { messagesPerSecond: 40 + 4 * count } : {});
   const several = (count, ...login) => Promise.all(Array.from({ length: count }, () => site.connect(...login)));
   const breaches = [];
@@ -20,17 +27,11 @@ export async function runSeeds(first, count, { rateLimit = true } = {}) {
       viewer: await several(1, "viewer"),
       newcomer: await several(2, "viewer"),
     };
+    // Earlier releases did not give these guarantees.
+    for (const version of releases.filter(({ name }) => name >= "0.4.0"))
+      pool.owner.push(await site.connect("owner", { version }));
     const stories = new Set(Array.from({ length: count }, (_, i) => new Story(first + i, site, pool)));
-    /** @type {(action: (story: Story) => Promise<void>) => Promise<void>[]} */
-    const each = (action) =>
-      [...stories].map((story) =>
-        action(story).catch((error) => {
-          const [rule, cause] = error instanceof Breach ? [error.rule, error.message] : ["other", error.stack];
-          breaches.push({ seed: story.seed, rule, text: `${cause}\n    after: ${story.trace.join("; ")}` });
-          stories.delete(story);
-          story.abandon();
-        }),
-      );
+    const each = (action) => forEach(stories, breaches, action);
     const act = (story) => story.act(stepsPerAct);
 
     await site.crashDuring(Promise.all(each((story) => story.begin().then(() => act(story)))));
@@ -47,4 +48,53 @@ export async function runSeeds(first, count, { rateLimit = true } = {}) {
     await site.close();
   }
   return breaches;
+}
+
+/**
+ * Tests that the members' documents become equal, and what that costs.
+ * @type {(first: number, count: number, options?: Options) => Promise<Finding[]>}
+ */
+export async function runCrowds(first, count, { releases = [] } = {}) {
+  const site = await Site.open();
+  const breaches = [];
+  try {
+    const client = async (version, user, uplink) => {
+      const runtime = await site.connect(user, { version, uplink });
+      return { version, runtime, reads: user === "viewer" };
+    };
+    const clients = await Promise.all([
+      ...[undefined, undefined, undefined, 1e6, 1e6].map((uplink) => client(current, "owner", uplink)),
+      client(current, "viewer", 1e6),
+      ...releases.map((version) => client(version, "owner")),
+      ...releases.slice(-1).map((version) => client(version, version.name === "0.2.0" ? "owner" : "viewer", 1e6)),
+    ]);
+    const crowds = new Set(Array.from({ length: count }, (_, i) => new Crowd(first + i, clients)));
+    const each = (action) => Promise.all(forEach(crowds, breaches, action));
+    const act = () => each((crowd) => crowd.act(2));
+
+    await each((crowd) => crowd.begin());
+    await Promise.all([act(), site.cutOff(outage)]);
+    await each((crowd) => crowd.finish());
+    await Promise.all([act(), site.kill().then(() => Promise.all([site.start(), site.cutOff(outage)]))]);
+    await each((crowd) => crowd.finish());
+    for (const crowd of crowds) crowd.abandon();
+  } finally {
+    await site.close();
+  }
+  return breaches;
+}
+
+/**
+ * Starts an action for each seed. One that breaks a rule is noted, and takes no further part.
+ * @type {<T extends Story | Crowd>(all: Set<T>, breaches: Finding[], action: (one: T) => Promise<void>) => Promise<void>[]}
+ */
+function forEach(all, breaches, action) {
+  return [...all].map((one) =>
+    action(one).catch((error) => {
+      const [rule, cause] = error instanceof Breach ? [error.rule, error.message] : ["other", error.stack];
+      breaches.push({ seed: one.seed, rule, text: `${cause}\n    after: ${one.trace.join("; ")}` });
+      all.delete(one);
+      one.abandon();
+    }),
+  );
 }

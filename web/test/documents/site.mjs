@@ -4,14 +4,14 @@ import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { createConnection, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect, load } from "hyroute";
+import { setTimeout as sleep } from "node:timers/promises";
 import { freePort, Node } from "../../../internal/testbed/launcher.mjs";
+import { current } from "./versions.mjs";
 
 /** In bytes: of the logs of the rooms `small.*`, and the storage of each user but `owner`. */
 export const limits = { log: 64 << 10, quota: 32 << 10 };
 
 const crashesPerAct = 3;
-const module = await load();
 
 /** With `CRASH_STAGES`, the command offloads logs at once, and kills itself at the stage that a file names. */
 export const stages = process.env.CRASH_STAGES?.split(" ") ?? [];
@@ -28,8 +28,11 @@ export class Site {
   #node;
   /** @type {import("node:net").Server[]} */
   #proxies = [];
-  /** @type {Set<import("hyroute").Runtime>} */
-  #runtimes = new Set();
+  /** @type {Map<import("hyroute").Runtime, import("./versions.mjs").Version>} */
+  #runtimes = new Map();
+  /** The connections that have an `uplink`. @type {Set<import("node:net").Socket>} */
+  #throttled = new Set();
+  #cutOff = false;
 
   /** @param {{ messagesPerSecond?: number }} rate The limit of each connection. */
   static async open(rate = {}) {
@@ -103,27 +106,41 @@ export class Site {
 
   /**
    * @param {string} user A `viewer` may only observe.
-   * @param {{ uplink?: number, manage?: boolean }} options `uplink` is in bytes per millisecond.
+   * @param {{ uplink?: number, manage?: boolean, version?: import("./versions.mjs").Version }} options `uplink` is in
+   *   bytes per millisecond.
    */
-  async connect(user, { uplink, manage = true } = {}) {
+  async connect(user, { uplink, manage = true, version = current } = {}) {
     const right = user === "viewer" ? { observe: true } : { send: true, consume: true, manage };
     const claims = { sub: user, exp: Math.ceil(Date.now() / 1000) + 7200, rights: [{ pattern: "rooms.#", ...right }] };
     const parts = [{ alg: "HS256" }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
     const token = `${parts.join(".")}.${createHmac("sha256", this.#key).update(parts.join(".")).digest("base64url")}`;
     const port = uplink ? await this.#throttle(uplink) : this.#port;
-    const runtime = await connect(`ws://127.0.0.1:${port}/ws`, {
-      module,
+    const runtime = await version.connect(`ws://127.0.0.1:${port}/ws`, {
+      module: version.module,
       token,
       encryption: "off",
       warning: () => undefined,
     });
-    this.#runtimes.add(runtime);
+    this.#runtimes.set(runtime, version);
     return runtime;
+  }
+
+  /** @param {import("hyroute").Runtime} runtime */
+  versionOf(runtime) {
+    return this.#runtimes.get(runtime);
+  }
+
+  /** Keeps the runtimes that have an `uplink` away from the node for some milliseconds. @param {number} time */
+  async cutOff(time) {
+    this.#cutOff = true;
+    for (const client of this.#throttled) client.destroy();
+    await sleep(time);
+    this.#cutOff = false;
   }
 
   async close() {
     await this.kill();
-    await Promise.all([...this.#runtimes].map((runtime) => runtime.close()));
+    await Promise.all([...this.#runtimes.keys()].map((runtime) => runtime.close()));
     for (const proxy of this.#proxies) proxy.close();
     rmSync(this.#folder, { recursive: true, maxRetries: 5 });
   }
@@ -131,6 +148,12 @@ export class Site {
   /** @type {(bytesPerMs: number) => Promise<number>} */
   #throttle(bytesPerMs) {
     const proxy = createServer((client) => {
+      if (this.#cutOff) {
+        client.destroy();
+        return;
+      }
+      this.#throttled.add(client);
+      client.on("close", () => this.#throttled.delete(client));
       const node = createConnection(this.#port, "127.0.0.1");
       node.pipe(client);
       client.on("data", (chunk) => {

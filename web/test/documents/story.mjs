@@ -1,7 +1,6 @@
 // One seed: a document, its members, their random steps, and the rules of docs/yjs.md#guarantees.
-import { createHash } from "node:crypto";
-import { HyrouteProvider } from "hyroute/yjs";
 import * as Y from "yjs";
+import { Breach, Dice } from "./seeded.mjs";
 import { limits } from "./site.mjs";
 import { contains, deletes, loadStored, merge } from "./stored.mjs";
 
@@ -14,14 +13,6 @@ const margin = 8000;
 const refusals = ["log-full", "storage-limit", "too-big"];
 const hangTime = 300_000;
 
-export class Breach extends Error {
-  /** @param {"saved" | "fits" | "told" | "own" | "other"} rule @param {string} text */
-  constructor(rule, text) {
-    super(text);
-    this.rule = rule;
-  }
-}
-
 /** A provider, and what its application has done and seen. */
 class Member {
   /** @type {Uint8Array[]} */
@@ -33,7 +24,7 @@ class Member {
   /** The number of restores when it last saw the node. It cannot know of later ones. */
   restores = 0;
 
-  /** @param {string} role @param {HyrouteProvider} provider @param {import("hyroute").Runtime} runtime */
+  /** @param {string} role @param {import("hyroute/yjs").HyrouteProvider} provider @param {import("hyroute").Runtime} runtime */
   constructor(role, provider, runtime) {
     Object.assign(this, { role, provider, runtime, doc: provider.doc });
     provider.on("error", (error) => this.errors.push(error.reason ?? error.code));
@@ -60,21 +51,22 @@ export class Story {
   #guestBytes = 0;
   /** @type {Set<number>} */
   #guestClients = new Set();
-  #draws = 0;
+  #dice;
 
   /** @param {number} seed @param {import("./site.mjs").Site} site @param {Record<string, import("hyroute").Runtime[]>} pool */
   constructor(seed, site, pool) {
     Object.assign(this, { seed, site, pool });
-    this.small = this.#chance(50);
+    this.#dice = new Dice(seed);
+    this.small = this.#dice.chance(50);
     this.name = `${this.small ? "small" : "large"}.${seed}`;
-    this.secret = this.#chance(12) ? `the secret of seed ${seed}` : undefined;
-    this.gc = !this.#chance(25);
-    this.roles = ["owner", "owner", "slow", "viewer", ...(this.#chance(30) ? ["guest", "guest", "guest"] : [])];
-    if (this.#chance(10)) this.roles.push("closing", "closing");
+    this.secret = this.#dice.chance(12) ? `the secret of seed ${seed}` : undefined;
+    this.gc = !this.#dice.chance(25);
+    this.roles = ["owner", "owner", "slow", "viewer", ...(this.#dice.chance(30) ? ["guest", "guest", "guest"] : [])];
+    if (this.#dice.chance(10)) this.roles.push("closing", "closing");
   }
 
   async begin() {
-    const roles = this.#chance(30) ? ["owner", "owner"] : ["owner"];
+    const roles = this.#dice.chance(30) ? ["owner", "owner"] : ["owner"];
     await this.#step(`open ${roles.length} at once`, () => Promise.all(roles.map((role) => this.#open(role))));
     if (this.seed % 250 !== 0) return;
     const [one, other] = this.#members;
@@ -98,13 +90,13 @@ export class Story {
       if (member.role !== "viewer") await this.#step("save", () => this.#save(member));
     const [last] = this.#members.filter(({ role }) => role === "owner");
     for (const member of [...this.#members]) if (member !== last) await this.#step("close", () => this.#close(member));
-    if (last?.provider.changeSecret && this.#chance(15))
+    if (last?.provider.changeSecret && this.#dice.chance(15))
       await this.#step("change the secret", async () => {
         await last.provider.changeSecret(`another secret of seed ${this.seed}`);
         this.secret = `another secret of seed ${this.seed}`;
         await this.#save(last);
       });
-    if (last?.provider.deleteDocument && this.#chance(10))
+    if (last?.provider.deleteDocument && this.#dice.chance(10))
       await this.#step("delete the document", () => this.#delete(last));
     else if (last) await this.#step("close", () => this.#close(last));
     if (this.guest) await this.#step("the guest saves a note", () => this.#checkQuota());
@@ -117,17 +109,17 @@ export class Story {
 
   /** @returns {[string, () => unknown]} */
   #choose() {
-    const member = this.#members[this.#random(this.#members.length)];
-    const [kind, role] = [this.#random(100), this.roles[this.#random(this.roles.length)]];
+    const member = this.#members[this.#dice.below(this.#members.length)];
+    const [kind, role] = [this.#dice.below(100), this.roles[this.#dice.below(this.roles.length)]];
     if (!member || (kind < 20 && this.#members.length < 3)) return [`open as ${role}`, () => this.#open(role)];
     const { provider, values, text, history } = member;
-    const key = `${member.role === "guest" ? "guest" : "owner"} ${this.#random(member.role === "guest" ? 2 : 3)}`;
+    const key = `${member.role === "guest" ? "guest" : "owner"} ${this.#dice.below(member.role === "guest" ? 2 : 3)}`;
     const edit = (change) => () => this.#edit(member, change);
     const close = ["close", () => this.#close(member)];
     const format = ["all make it bold", () => this.#formatTogether()];
     const writer = [
-      [30, "type", edit(() => text.insert(this.#random(text.length + 1), "word "))],
-      [35, "erase", edit(() => text.delete(this.#random(text.length), Math.min(1, text.length)))],
+      [30, "type", edit(() => text.insert(this.#dice.below(text.length + 1), "word "))],
+      [35, "erase", edit(() => text.delete(this.#dice.below(text.length), Math.min(1, text.length)))],
       [42, ...format],
       [62, `set ${key}`, edit(() => values.set(key, new Uint8Array(valueSize)))],
       [67, "remove a value", edit(() => values.delete([...values.keys()].sort()[0] ?? key))],
@@ -158,16 +150,13 @@ export class Story {
   /** @param {string} role */
   async #open(role) {
     if (role === "guest") this.guest ??= this.site.connect(`guest${this.seed}`);
-    const shared = this.pool[role]?.[this.#random(this.pool[role].length)];
+    const shared = this.pool[role]?.[this.#dice.below(this.pool[role].length)];
     const runtime = shared ?? (await (role === "guest" ? this.guest : this.site.connect("owner")));
+    const { Provider } = this.site.versionOf(runtime);
     const options = { store: true, secret: this.secret };
-    if ("changeSecret" in HyrouteProvider.prototype)
+    if ("changeSecret" in Provider.prototype)
       options.initialContent = (doc) => doc.getArray("template").push([template]);
-    const member = new Member(
-      role,
-      new HyrouteProvider(runtime, this.name, new Y.Doc({ gc: this.gc }), options),
-      runtime,
-    );
+    const member = new Member(role, new Provider(runtime, this.name, new Y.Doc({ gc: this.gc }), options), runtime);
     member.doc.on("update", (update, origin) => {
       if (origin === member.provider) return;
       Y.applyUpdate(this.#truth, update);
@@ -280,20 +269,5 @@ export class Story {
     await (await room.openLog({ deadline: Infinity })).append(new Uint8Array(left)).catch(({ reason }) => {
       throw new Breach("own", `after ${this.#guestBytes} bytes of edits, a note of ${left} bytes gets ${reason}`);
     });
-  }
-
-  /** @param {number} below */
-  #random(below) {
-    return (
-      createHash("sha1")
-        .update(`${this.seed} ${this.#draws++}`)
-        .digest()
-        .readUInt32BE() % Math.max(below, 1)
-    );
-  }
-
-  /** @param {number} percent */
-  #chance(percent) {
-    return this.#random(100) < percent;
   }
 }

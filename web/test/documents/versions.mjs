@@ -1,0 +1,37 @@
+// The packages whose providers meet in the model.
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { connect, load } from "hyroute";
+import { HyrouteProvider } from "hyroute/yjs";
+
+/**
+ * @typedef {object} Version
+ * @property {string} name A release's number, or "current".
+ * @property {typeof connect} connect
+ * @property {WebAssembly.Module} module
+ * @property {typeof HyrouteProvider} Provider
+ */
+
+/** @type {Version} */
+export const current = { name: "current", connect, module: await load(), Provider: HyrouteProvider };
+
+/**
+ * Loads a release that compat/release has built. It runs from a copy, so that it shares this checkout's Yjs.
+ * @param {string} release VERSION=DIRECTORY
+ * @returns {Promise<Version>}
+ */
+export async function loadRelease(release) {
+  const [name, root] = release.split("=");
+  const folder = mkdtempSync(join(tmpdir(), "hyroute-release-"));
+  process.on("exit", () => rmSync(folder, { recursive: true }));
+  cpSync(join(root, "web/dist"), folder, { recursive: true, filter: (path) => !/\.br$|types$/.test(path) });
+  writeFileSync(join(folder, "package.json"), '{"type": "module"}');
+  symlinkSync(fileURLToPath(new URL("../../node_modules", import.meta.url)), join(folder, "node_modules"));
+  const manifest = JSON.parse(readFileSync(join(root, "web/package.json"), "utf8"));
+  const entry = manifest.exports["."].node ?? manifest.exports["."].default;
+  const main = await import(pathToFileURL(join(folder, entry.replace("./dist/", ""))));
+  const yjs = await import(pathToFileURL(join(folder, "yjs.js")));
+  return { name, connect: main.connect, module: await main.load(), Provider: yjs.HyrouteProvider };
+}
