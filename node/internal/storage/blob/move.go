@@ -121,7 +121,7 @@ func (b *Batch) copyPart(ctx context.Context, x part) (uint64, error) {
 // closeFile fills the last file with garbage, so that NATS begins another one and can write this one again.
 func (p *Packer) closeFile(ctx context.Context, f *usedFile) error {
 	left, overhead := int(FileSize-f.Size), p.Files.Overhead()
-	if !p.hasRoom(int64(left) + f.live) {
+	if !p.hasRoom(int64(left), f.live) {
 		return nil
 	}
 	limit, _ := p.Store.stream.Limits()

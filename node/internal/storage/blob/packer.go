@@ -16,6 +16,7 @@ const (
 	lookInterval = 250 * time.Millisecond
 	quietAfter   = 4 * RewriteInterval // without a change for so long, the files are measured only now and then
 	minTolerated = 2 * FileSize
+	smallFile    = FileSize / 4
 	summaryRoom  = 256 // about what the journal writes when a part has moved
 )
 
@@ -121,13 +122,13 @@ func (p *Packer) awaitDeletions(ctx context.Context) error {
 // interval is the time between measurements, which take longer with more files.
 func (p *Packer) interval() time.Duration { return lookInterval * time.Duration(1+p.seen.files>>32) }
 
-// tolerated returns how much waste may stay. Moving parts costs writes, so that is much while there is room, and never
-// more than the room that is left.
+// tolerated returns how much waste may stay. Moving parts costs writes, so that is much while there is room, and little
+// once writers are about to need it.
 func tolerated(t totals, room journal.Room) int64 {
 	disk := room.Disk - 2*room.Refused // the largest message counts twice
 	quota := room.Quota - room.Refused - t.inherited
 	outsideQuota := max(t.waste()-t.excess(), 0)
-	return min(max(minTolerated, t.blobs/8), max(disk, 0), max(quota, 0)+outsideQuota)
+	return min(max(minTolerated, t.blobs/8), max(disk/4, 0), max(quota/4, 0)+outsideQuota)
 }
 
 // pack frees some files if there is too much waste, and returns how long to wait before the next call.
@@ -158,7 +159,7 @@ func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
 	if len(plan) > 0 {
 		return p.carryOut(ctx, plan, idle)
 	}
-	diskShort := s.waste() > room.Disk-2*room.Refused
+	diskShort := s.waste() > room.Disk-2*room.Refused // the quota leaves the last file's waste out
 	if f := s.last; diskShort && f != nil && f.First <= p.limit && f.worthwhile() {
 		return idle, p.closeFile(ctx, f)
 	}
@@ -182,8 +183,8 @@ func (p *Packer) carryOut(ctx context.Context, plan []*usedFile, idle time.Durat
 	pause = idle
 	lowest := p.Store.Reclaimable()
 	for _, f := range plan {
-		parts := f.leaving(p.Files.Replicated())
-		if len(parts) == 0 || !p.hasRoom(f.live+int64(len(parts))*summaryRoom) { // for the copies, and NATS's of the rest
+		parts := p.leaving(f)
+		if len(parts) == 0 {
 			continue
 		}
 		if err := p.move(ctx, parts); err != nil {
@@ -205,10 +206,30 @@ func (p *Packer) carryOut(ctx context.Context, plan []*usedFile, idle time.Durat
 	return pause, nil
 }
 
-// hasRoom reports whether the disk can take so many bytes for a moment, and leave some for consumers.
-func (p *Packer) hasRoom(bytes int64) bool {
-	if p.Files.Replicated() {
-		bytes *= 2 // a replica writes them to the Raft log too
+// leaving returns the parts that should move out of a file, or none if the disk has no room for that. A small file is
+// emptied, so that halving does not make ever more files. So is one of a replicated stream, or a copy whose files begin
+// at other messages would only gain holes.
+func (p *Packer) leaving(f *usedFile) []part {
+	fits := func(parts []part) bool {
+		var size int64
+		for _, x := range parts {
+			size += x.size
+		}
+		return p.hasRoom(size+int64(len(parts))*summaryRoom, f.live-size)
 	}
-	return bytes+maxPart <= p.Store.journal.Room().Usable
+	if (p.Files.Replicated() || f.Size <= smallFile) && fits(f.parts) {
+		return f.parts
+	}
+	if parts := f.beyondHalf(); fits(parts) {
+		return parts
+	}
+	return nil
+}
+
+// hasRoom reports whether the disk has room for new messages, and for NATS to write the rest of a file again.
+func (p *Packer) hasRoom(messages, rest int64) bool {
+	if p.Files.Replicated() {
+		messages *= 2 // a replica writes them to the Raft log too
+	}
+	return messages+rest+maxPart <= p.Store.journal.Room().Usable
 }

@@ -9,7 +9,6 @@ import (
 
 const (
 	minGain   = 8 << 10
-	smallFile = FileSize / 4 // is emptied, so that halving does not make ever more files
 	planBytes = 64 << 20
 	planParts = 1 << 15
 )
@@ -40,12 +39,9 @@ func (f *usedFile) sparse() bool { return 2*f.live < f.Size }
 // worthwhile reports whether moving the file's parts frees more than their markers take.
 func (f *usedFile) worthwhile() bool { return f.gain() >= minGain+int64(f.count)*MarkerSize }
 
-// leaving returns the parts that must move for NATS to write the file again: its last ones, until less than half is
-// left. In a replicated stream all move, or a copy with other boundaries between its files would only gain holes.
-func (f *usedFile) leaving(replicated bool) []part {
-	if replicated || f.Size <= smallFile {
-		return f.parts
-	}
+// beyondHalf returns the parts without which the file is sparse. They are its last ones, because NATS writes a file
+// again at once only when a deletion leaves the first message.
+func (f *usedFile) beyondHalf() []part {
 	from := len(f.parts)
 	for left := f.live; from > 0 && 2*left >= f.Size; left -= f.parts[from].size {
 		from--

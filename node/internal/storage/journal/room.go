@@ -15,7 +15,7 @@ func (j *Journal) Room() Room {
 	defer j.mu.Unlock()
 	t, c := &j.table, &j.compactor
 	s := c.space(t, 0)
-	r := Room{Disk: s.free - s.reserve, Quota: math.MaxInt64 / 2, Usable: s.free - s.margin, Refused: j.claims.refused}
+	r := Room{Disk: s.free - s.reserve, Quota: math.MaxInt64 / 2, Usable: s.free - s.margin/4, Refused: j.claims.refused}
 	if c.quota > 0 {
 		r.Quota = c.quota - t.span() - c.blobs
 	}
