@@ -195,6 +195,7 @@ func (n *node) checkEmpty(rooms ...string) {
 	for _, room := range rooms {
 		n.Delete(&roomwire.LogRequest{Room: room})
 	}
+	var empty Stats
 	leftover := int64(16) // the broker's syntax stays
 	if n.stream != nil {
 		n.stream.SetFault(nil)
@@ -203,12 +204,13 @@ func (n *node) checkEmpty(rooms ...string) {
 		if leftover += 10; n.stream.Len() > 0 || n.journal.Stats().BlobBytes != 0 { // and so does the mark
 			n.t.Errorf("without logs: %d messages, %d bytes of blobs", n.stream.Len(), n.journal.Stats().BlobBytes)
 		}
+		empty.Reclaimable = min(n.Stats().Reclaimable, blob.FileSize) // the last file stays while there is room
 	}
 	if s := &n.storage; s.journalBytes+s.summaryMemory+s.inJournal.Len()+len(s.loaded) != 0 {
 		n.t.Errorf("without logs: %d bytes in the journal, %d of summaries", s.journalBytes, s.summaryMemory)
 	}
 	broker.LimitStorage(n.broker, func(string) int { return 1 })
-	if err := broker.CheckStorage(n.broker, "alice", 1); err != nil || n.Stats() != (Stats{}) || n.budget.Used() != 0 {
+	if err := broker.CheckStorage(n.broker, "alice", 1); err != nil || n.Stats() != empty || n.budget.Used() != 0 {
 		n.t.Errorf("without logs: %+v, %d bytes of memory, quota %v", n.Stats(), n.budget.Used(), err)
 	}
 	if n.journal != nil && n.journal.Stats().LiveBytes > leftover {

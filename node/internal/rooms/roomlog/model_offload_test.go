@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/blob/blobtest"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
@@ -23,7 +24,29 @@ func (m *model) start(t *testing.T, disk *journaltest.Log, stream *blobtest.Stre
 	m.stages.moments = nil
 	m.node = start(t, disk, modelRetention, func(n *node) {
 		offloadTo(stream, Policy{Idle: modelIdle, Observe: func(stage Stage) { m.stages.note(n, stage) }})(n)
+		if stream.Copies > 0 {
+			n.offloader.Files = wastefulFiles{blobtest.Files{Stream: stream}}
+		}
 	}).run()
+}
+
+// wastefulFiles claims that each file has much waste, so that all parts move after each change.
+type wastefulFiles struct{ blobtest.Files }
+
+const claimedWaste = 1 << 26
+
+func (f wastefulFiles) Size(ctx context.Context) (int64, error) {
+	_, err := f.Files.Size(ctx)
+	return int64(f.Len()) * claimedWaste, err
+}
+
+func (f wastefulFiles) List(ctx context.Context) ([]blob.File, error) {
+	files, err := f.Files.List(ctx)
+	for i := range files {
+		files[i].MessageBytes += claimedWaste
+		files[i].Size = 1
+	}
+	return append(files, blob.File{}), err
 }
 
 // failOnce makes the next request of some kind fail.
@@ -32,7 +55,7 @@ func (m *model) failOnce() {
 		return
 	}
 	m.seen["fault"]++
-	kinds := []string{"create", "state", "put", "stored", "get", "delete"}
+	kinds := []string{"create", "state", "put", "stored", "get", "delete", "files"}
 	kind, failed := kinds[m.random.IntN(len(kinds))], atomic.Bool{}
 	m.stream.SetFault(func(_ context.Context, request string) error {
 		if request == kind && !failed.Swap(true) {

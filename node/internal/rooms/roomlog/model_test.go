@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/blob/blobtest"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
@@ -80,6 +81,9 @@ func TestModel(t *testing.T) {
 				if seed%5 > 1 {
 					stream = &blobtest.Stream{MaxMessage: 300 << (seed % 2 * 8)}
 				}
+				if seed%5 > 2 { // each part has a file of its own
+					stream.Copies, stream.Overhead = 1, blob.FileSize/2
+				}
 				m.start(t, disk, stream)
 				m.record(map[string]modelLog{})
 				for range 500 {
@@ -92,7 +96,7 @@ func TestModel(t *testing.T) {
 	}
 	outcomes := []string{"repeat", "full", "disk", "quota", "replaced", "late", "lost", "gap", "kill"}
 	outcomes = append(outcomes, "export", "fault")
-	for _, stage := range Stages {
+	for _, stage := range append(slices.Clone(Stages), StagePacking, StagePacked) {
 		outcomes = append(outcomes, "kill at "+string(stage))
 	}
 	t.Log(seen)
@@ -296,7 +300,9 @@ func (m *model) kill(earliest int) {
 	if stream != nil {
 		if stream = stream.Crash(); m.random.IntN(4) == 0 {
 			m.seen["export"]++
-			disk, stream = exported(m.t, disk, stream), &blobtest.Stream{MaxMessage: stream.MaxMessage}
+			disk, stream = exported(m.t, disk, stream), &blobtest.Stream{
+				MaxMessage: stream.MaxMessage, Copies: stream.Copies, Overhead: stream.Overhead,
+			}
 			m.history, m.confirmed = []moment{{records: disk.Len(), logs: at.logs, stream: stream.Crash()}}, 0
 		}
 	}

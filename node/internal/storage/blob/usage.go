@@ -56,7 +56,7 @@ func (u *usage) update(change func(*totals)) {
 	defer u.mu.Unlock()
 	t := &u.totals
 	change(t)
-	t.inherited = min(t.inherited, t.excess())
+	t.inherited = min(t.inherited, t.excess(), t.waste())
 	charge := t.blobs + t.excess() - t.inherited
 	u.journal.CountBlobs(charge - u.charged)
 	u.charged = charge

@@ -13,18 +13,22 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A Fault is asked before each request, which is "create", "state", "put", "get" or "delete", and with "stored" after
-// a put. It may wait, and its error is that of the request.
+// A Fault is asked before each request, which is "create", "state", "put", "get", "delete" or "files", and with
+// "stored" after a put. It may wait, and its error is that of the request.
 type Fault func(ctx context.Context, request string) error
 
 // Stream implements blob.Stream. The zero value is empty.
 type Stream struct {
 	MaxMessage int // default: 1 MiB
+	Copies     int // how many sets of Files it keeps, up to 3
+	Overhead   int // of a message in those; default: 50
 
-	mu       sync.Mutex
-	fault    Fault
-	messages map[uint64][]byte
-	last     uint64
+	mu        sync.Mutex
+	fault     Fault
+	messages  map[uint64][]byte
+	last      uint64
+	layouts   [3]layout
+	rewritten time.Time
 }
 
 // SetFault replaces the fault, which may be nil.
@@ -38,7 +42,12 @@ func (s *Stream) SetFault(f Fault) {
 func (s *Stream) Crash() *Stream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &Stream{MaxMessage: s.MaxMessage, messages: maps.Clone(s.messages), last: s.last}
+	left := &Stream{MaxMessage: s.MaxMessage, Copies: s.Copies, Overhead: s.Overhead, last: s.last}
+	left.messages = maps.Clone(s.messages)
+	for n, l := range s.layouts {
+		left.layouts[n] = l.clone()
+	}
+	return left
 }
 
 // Len counts the messages.
@@ -90,6 +99,7 @@ func (s *Stream) Put(ctx context.Context, message []byte) (sequence uint64, err 
 			s.messages = map[uint64][]byte{}
 		}
 		s.messages[s.last], sequence = bytes.Clone(message), s.last
+		s.addToFiles(sequence, message)
 	})
 	if err == nil {
 		err = s.do(ctx, "stored", func() {})
@@ -112,7 +122,12 @@ func (s *Stream) Get(ctx context.Context, sequence uint64) (message []byte, err 
 
 // Delete implements blob.Stream.
 func (s *Stream) Delete(ctx context.Context, sequence uint64) error {
-	return s.do(ctx, "delete", func() { delete(s.messages, sequence) })
+	return s.do(ctx, "delete", func() {
+		if s.messages[sequence] != nil {
+			delete(s.messages, sequence)
+			s.deleteFromFiles(sequence)
+		}
+	})
 }
 
 // Limits implements blob.Stream.
