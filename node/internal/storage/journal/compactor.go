@@ -13,10 +13,12 @@ type compactor struct {
 	logger *slog.Logger
 
 	// Guarded by the journal's lock.
-	quota   int64 // for the records that are still needed; 0: none
-	blobs   int64 // what else counts against the quota
-	paused  bool  // the sizes of replayed entries are not known yet
-	refused bool  // a message found no room, and there may be garbage to free
+	quota int64 // for the records that are still needed; 0: none
+	blobs int64 // what else counts against the quota
+	// changed is the offset of the last record that had other changes than those of compaction.
+	changed int64
+	paused  bool // the sizes of replayed entries are not known yet
+	refused bool // a message found no room, and there may be garbage to free
 	running bool
 	runs    uint64
 
@@ -94,8 +96,11 @@ func (c *compactor) due(t *table) bool {
 
 // movable reports whether the oldest segment may be written again. It is freed only when all of it has moved, and that
 // must not use up the room for acknowledgements.
+//
+// A segment that compaction has written since the last change stays. So an idle journal is written again at most once,
+// whatever the estimates of garbage and room say.
 func (c *compactor) movable(t *table) bool {
-	if c.paused || t.oldest == t.current {
+	if c.paused || t.oldest == t.current || t.oldest.offset > c.changed {
 		return false
 	}
 	size, pending := t.oldest.live, int64(len(t.pending))
@@ -149,6 +154,9 @@ func (c *compactor) load(ctx context.Context, segments []*segment) (err error) {
 // step adds old entries to the current record. It stops at a segment with paged entries that was not read. A large
 // segment moves in many steps, and so becomes many small ones.
 func (c *compactor) step(t *table) error {
+	if len(t.pending) > 0 {
+		c.changed = t.end
+	}
 	due := c.due(t)
 	if due && !c.running {
 		c.runs++

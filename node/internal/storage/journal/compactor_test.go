@@ -257,3 +257,57 @@ func TestCompactionComesToRest(t *testing.T) {
 		})
 	}
 }
+
+// A swingingLog has little of its reserve left, and another amount after each record, as when NATS frees whole files.
+type swingingLog struct {
+	limitedLog
+	random *rand.Rand
+}
+
+func (l *swingingLog) Append(ctx context.Context, record []byte, keep uint64) (uint64, error) {
+	if reserve := l.reserve.Load(); reserve > 0 {
+		l.free.Store(reserve/8 + l.random.Int64N(reserve/4))
+	}
+	return l.limitedLog.Append(ctx, record, keep)
+}
+
+// With the reserve nearly gone, one change makes the journal write each entry at most once more.
+func TestCompactionEndsInTheLastOfTheReserve(t *testing.T) {
+	compactions := uint64(0)
+	for seed := range uint64(200) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 1))
+			log, slack := &swingingLog{random: rand.New(rand.NewPCG(seed, 2))}, int64(4<<10)<<(seed%5)
+			log.free.Store(1 << 30)
+			log.most.Store(5000)
+			j, err := journal.Open(t.Context(), log, slack, slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer j.Close()
+			s, largest := store{j, journaltest.Admission(j), t}, int(slack)>>(2+random.IntN(6))
+			var refs []journal.Ref
+			for range 12 {
+				refs = append(refs, s.add(1+random.IntN(16), random.IntN(largest), false)...)
+			}
+			written, before := int64(log.Written()), s.Stats()
+			log.reserve.Store(slack << random.IntN(4))
+			s.Hold()
+			for _, r := range refs {
+				if random.IntN(4) == 0 {
+					s.Drop(r)
+				}
+			}
+			s.Release()
+			s.settle()
+			after, deletions := s.Stats(), int64(3*len(refs))
+			if more := int64(log.Written()) - written; more > after.LiveBytes+deletions+2*slack/16+int64(largest) {
+				t.Fatalf("seed %d: %d bytes were written after the last change: %+v", seed, more, after)
+			}
+			compactions += after.Compactions - before.Compactions
+		})
+	}
+	if compactions == 0 {
+		t.Error("no journal was compacted")
+	}
+}

@@ -73,6 +73,7 @@ func Open(ctx context.Context, log Log, slack int64, logger *slog.Logger) (*Jour
 	if j.recovered, err = j.table.replay(ctx, log); err != nil {
 		return nil, err
 	}
+	j.compactor.changed = j.table.end
 	j.compactor.paused = j.table.index.groups > 0
 	j.ctx, j.stop = context.WithCancelCause(context.Background())
 	j.running.Go(func() {
