@@ -7,6 +7,7 @@
 // Each has a log too, and the node is killed at each stage of moving logs out of the journal and back.
 //
 // On a small disk that is kept full, they add wills, sessions, retained messages, logs of rooms and idempotency keys.
+// The room of deleted logs must come back, on such a disk and under a quota.
 package conservationtest
 
 import (

@@ -17,6 +17,7 @@ const namespaceVariable = "HYROUTE_TEST_NAMESPACE"
 func TestSmallDisk(t *testing.T) {
 	if os.Getenv(namespaceVariable) != "" {
 		playAll(t, seedsPerNode, mountDisk)
+		t.Run("deleted logs", func(t *testing.T) { deletingFreesTheDisk(t, mountDisk) })
 		return
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], append(os.Args[1:], "-test.v", "-test.run=^TestSmallDisk$")...)

@@ -107,7 +107,7 @@ func (b *backend) awaitAll(set *map[string]bool, names []string) {
 // A domain is one node or a cluster.
 type domain []*testbed.Node
 
-func startDomain(t *testing.T, size int, config string) (d domain) {
+func startDomain(t *testing.T, size int, config string, prepare ...func(*testbed.Node)) (d domain) {
 	members := ports.Reserve(t, size)
 	for _, member := range members {
 		n := &testbed.Node{}
@@ -119,6 +119,9 @@ func startDomain(t *testing.T, size int, config string) (d domain) {
 				"--cluster-secret", secret)
 		}
 		n.Args = append(n.Args, "--api")
+		for _, p := range prepare {
+			p(n)
+		}
 		t.Cleanup(func() {
 			if n.Close(); t.Failed() || strings.Contains(n.Output(), "DATA RACE") {
 				t.Error("a node's log:\n", n.Output())
