@@ -115,28 +115,33 @@ func (s *logSpace) ask(method, room, body string) (status int, answer string) {
 
 // fill adds logs of many sizes until they take the usable space, and the next one is refused.
 func (s *logSpace) fill() {
-	await(func() string {
-		for {
-			s.made++
-			size := []int{2_000, 50_000, 50_000, 150_000, 150_000, 600_000}[s.IntN(6)]
-			room, text := fmt.Sprintf("room%05d", s.made), fmt.Sprint(s.made, strings.Repeat("x", size))
-			status, answer := s.ask(http.MethodPost, room, text)
-			if problem := s.exceeds("", spaceQuota+allowance); problem != "" {
-				panic(problem)
-			}
-			switch {
-			case status == http.StatusOK:
-				s.logs[room] = text
-				s.stored += len(text)
-			case !strings.Contains(answer, "disk-full"): // it may have been stored
-				s.delete(room)
-			case s.stored < spaceUsable:
-				return fmt.Sprintf("STUCK: logs are refused while %d bytes are stored", s.stored)
-			default:
+	for full := false; !full; {
+		await(func() string {
+			refusal := s.add()
+			full = strings.Contains(refusal, "disk-full") && s.stored >= spaceUsable
+			if refusal == "" || full {
 				return ""
 			}
-		}
-	})
+			return fmt.Sprintf("STUCK: logs are refused while %d bytes are stored: %s", s.stored, refusal)
+		})
+	}
+}
+
+func (s *logSpace) add() (refusal string) {
+	s.made++
+	size := []int{2_000, 50_000, 50_000, 150_000, 150_000, 600_000}[s.IntN(6)]
+	room, text := fmt.Sprintf("room%05d", s.made), fmt.Sprint(s.made, strings.Repeat("x", size))
+	status, answer := s.ask(http.MethodPost, room, text)
+	if problem := s.exceeds("", spaceQuota+allowance); problem != "" {
+		panic(problem)
+	}
+	if status != http.StatusOK {
+		s.delete(room) // it may have been stored before a kill
+		return fmt.Sprint(status, " ", answer)
+	}
+	s.logs[room] = text
+	s.stored += len(text)
+	return ""
 }
 
 // deleteScattered deletes two logs in five, which leaves most files more than half full.
