@@ -7,7 +7,7 @@ import { Breach, Dice } from "./seeded.mjs";
 import { contains } from "./stored.mjs";
 
 const maxMembers = 8;
-const hangTime = Number(process.env.HANG_TIME ?? 200_000);
+const hangTime = 90_000;
 const pollTime = 40;
 // A newcomer asks one more member after this time, then after twice that, and so on.
 const firstAnswerTimeout = 3000;
@@ -25,7 +25,8 @@ export class Crowd {
   #members = [];
   /** The edits of members that have left with all of them delivered. @type {Uint8Array[]} */
   #delivered = [];
-  #opened = 0;
+  /** Also of the members that are gone. @type {import("./tap.mjs").Tap[]} */
+  #taps = [];
   #dice;
 
   /** @param {number} seed @param {Client[]} clients */
@@ -96,8 +97,9 @@ export class Crowd {
     const store = client.version.name !== "0.2.0" && this.#dice.chance(this.storeChance);
     const options = { directLimit: this.#dice.pick([0, 16]), ...(store && { store }) };
     if (this.secret) options.secret = this.secret;
-    const member = new Member(this.#opened++, client, `crowd.${this.seed}`, options, content);
+    const member = new Member(this.#taps.length, client, `crowd.${this.seed}`, options, content);
     this.#members.push(member);
+    this.#taps.push(member.tap);
     this.trace.push(`open ${member.number} (${client.version.name}${client.reads ? ", reads" : ""}, store ${store})`);
     return member;
   }
@@ -182,11 +184,17 @@ export class Crowd {
 
     const candidates = this.#members.filter((one) => this.#members.some((other) => other !== one && !other.reads));
     const leaver = this.#dice.pick(candidates);
+    // An older member may be the hub, with something left to pass on.
+    const isNoticeOnly = leaver === this.#members.at(-1) && this.#released === 0;
     this.trace.push(`${leaver.number} leaves quietly`);
     this.#members = this.#members.filter((other) => other !== leaver);
     const leaving = await this.#costOf(() => leaver.provider.destroy());
     leaver.doc.destroy();
-    this.#checkCost("leave", leaving, 0, leaver.isReleased ? 2 * cost.comparison : cost.greeting);
+    this.#checkCost("leave", leaving, 0, isNoticeOnly ? cost.greeting : 2 * cost.comparison);
+  }
+
+  get #disturbed() {
+    return this.#taps.some(({ disturbed }) => disturbed);
   }
 
   get #released() {
@@ -211,14 +219,15 @@ export class Crowd {
     const forReleased = this.#released * releasedRounds * history + (this.#released > 0 ? count * vector.length : 0);
     const limit = once + count * each + forReleased;
     const members = `${count} members, ${this.#released} of them released`;
-    if (bytes > limit) throw new Breach(rule, `a ${rule} costs ${bytes} bytes with ${members}; the limit is ${limit}`);
+    if (bytes > limit && !this.#disturbed)
+      throw new Breach(rule, `a ${rule} costs ${bytes} bytes with ${members}; the limit is ${limit}`);
   }
 
   async #settle() {
     await this.#converge();
     await this.#until("other", () => {
       const taps = this.#members.map(({ tap }) => tap);
-      return taps.every((tap) => tap.isQuiet(taps));
+      return this.#disturbed || taps.every((tap) => tap.isQuiet(taps));
     });
   }
 
@@ -232,7 +241,7 @@ export class Crowd {
     const isConfirmed = ({ provider, isReleased }) => isReleased || writers.length < 2 || !provider.hasUnsyncedChanges;
     await this.#until("other", () => members.every(({ provider }) => provider.synced));
     await this.#until("equal", () => members.every(hasAll));
-    await this.#until("equal", () => this.lostEdits || contains(writers[0].doc, this.#delivered));
+    await this.#until("equal", () => this.lostEdits || this.#disturbed || contains(writers[0].doc, this.#delivered));
     await this.#until("equal", () => members.every(seesAll));
     await this.#until("told", () => writers.every(isConfirmed));
     const odd = members.flatMap(({ errors }) => errors).find((error) => error !== "undelivered");
@@ -241,9 +250,9 @@ export class Crowd {
 
   /** @param {Breach["rule"]} rule @param {() => boolean} condition */
   async #until(rule, condition) {
-    const deadline = performance.now() + hangTime;
-    while (!condition()) {
-      if (performance.now() > deadline)
+    // Polls are counted, because the process may stall.
+    for (let polls = 0; !condition(); polls++) {
+      if (polls * pollTime > hangTime)
         throw new Breach(rule, `this never holds: ${condition}\n${this.#members.join("\n")}`);
       await sleep(pollTime);
     }

@@ -6,6 +6,8 @@ const awareness = 4;
 export class Tap {
   /** Of all messages that the provider was given. */
   bytes = 0;
+  /** Messages may have been lost, so they can no longer be counted. A stalled process causes that too. */
+  disturbed = false;
   /** Milliseconds for which each message holds up the later events. */
   lag = 0;
   /** @type {import("hyroute").Room | undefined} */
@@ -40,7 +42,13 @@ export class Tap {
       return broadcast(value, options);
     };
     room.on("join", ({ id }) => known.add(keyOf(id)));
-    room.on("leave", ({ id }) => known.delete(keyOf(id)));
+    room.on("leave", ({ id, reason }) => {
+      known.delete(keyOf(id));
+      this.disturbed ||= reason === "lost" || reason === "slow";
+    });
+    room.on("gap", () => {
+      this.disturbed = true;
+    });
     room.on("message", ({ member, value }) => {
       this.bytes += value.length;
       count(received, member.id, value);

@@ -375,13 +375,16 @@ export class DocumentSync {
    * what it learns, so the cost is linear in the size of the room.
    */
   #repair(): void {
-    const { hub } = this.#peers;
+    const { hub, oldest } = this.#peers;
     const left = this.#repairDue;
     this.#repairDue = undefined;
     if (hub) {
       if (left?.length) this.#comparisons.request(hub, { left });
       this.#compare(hub);
-    } else if (this.#writes) this.#comparisons.sendDigest(undefined, { left });
+      return;
+    }
+    if (oldest) this.#plain.exchange(oldest);
+    if (this.#writes) this.#comparisons.sendDigest(undefined, { left });
   }
 
   // An entry that no member has broadcast, such as one from the HTTP API, would not reach members without storage.

@@ -66,7 +66,12 @@ export class PlainSync {
     const isOldest = peer === this.#peers.oldest;
     const ready = this.#hooks.isReady();
     // The oldest member broadcasts an exchange after each leave. The hub takes it for all members that use notes.
-    if (kind === Kind.exchange && broadcast && ready && this.#peers.hub && this.#pulled.has(peer)) return;
+    const { hub } = this.#peers;
+    if (kind === Kind.exchange && broadcast && ready && hub && this.#pulled.has(peer)) {
+      // It may be the one that has left.
+      hub.doubtful = true;
+      return;
+    }
 
     if (!this.#room.self.readOnly) {
       // A member that is still loading must not make another believe that it has everything.
