@@ -59,9 +59,19 @@ function Binding({ provider }) {
   return <p>{`editor sync=${heard}`}</p>;
 }
 
+// The plugin's outer component disconnects too, and renders the inner one only later.
+function Plugin({ provider }) {
+  const [bound, setBound] = useState(false);
+  useEffect(() => {
+    setBound(true);
+    return () => void provider.disconnect();
+  }, [provider]);
+  return bound && <Binding provider={provider} />;
+}
+
 function LateEditor({ url, name }) {
   const { provider, synced } = useYjs(useRuntime(url).runtime, name, { store: true });
-  return synced ? <Binding provider={provider} /> : <p>loading</p>;
+  return synced ? <Plugin provider={provider} /> : <p>loading</p>;
 }
 
 function SwitchingEditor({ url, name, connect }) {

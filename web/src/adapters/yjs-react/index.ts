@@ -28,6 +28,8 @@ export interface UseYjsResult {
 }
 
 const events = ["status", "synced", "readOnly", "unsyncedChanges", "saved"] as const;
+// How long `synced` outlasts a disconnect.
+const reconnectGrace = 1000;
 // The documents that have had a provider.
 const shared = new WeakSet<Doc>();
 
@@ -79,7 +81,7 @@ export function useYjs(
     provider,
     status:
       useField(provider, "status") ?? (name && !error && options.connect !== false ? "connecting" : "disconnected"),
-    synced: useField(provider, "synced") ?? false,
+    synced: useSynced(provider, failure?.provider === provider),
     readOnly: useField(provider, "readOnly") ?? false,
     hasUnsyncedChanges: (useField(provider, "hasUnsyncedChanges") ?? false) || saving,
     saved: (useField(provider, "saved") ?? false) && !saving,
@@ -88,6 +90,24 @@ export function useYjs(
       (failure?.provider === provider ? failure?.error : undefined) ??
       (saving || earlier?.reason === "undelivered" ? earlier : undefined),
   };
+}
+
+/**
+ * Under StrictMode, Lexical disconnects the provider as it mounts, and connects it some renders later. An editor that
+ * is rendered only while `synced` must last until then.
+ */
+function useSynced(provider: HyrouteProvider | undefined, failed: boolean): boolean {
+  const synced = useField(provider, "synced") ?? false;
+  const disconnected = useField(provider, "status") === "disconnected";
+  const [held, setHeld] = useState<HyrouteProvider>();
+  if (synced && held !== provider) setHeld(provider);
+  if (failed && !synced && held) setHeld(undefined);
+  useEffect(() => {
+    if (!disconnected) return;
+    const timer = setTimeout(() => setHeld(undefined), reconnectGrace);
+    return () => clearTimeout(timer);
+  }, [disconnected]);
+  return synced || (!!provider && held === provider);
 }
 
 /** The latest error about a document that is no longer shown, until the name changes again. */
