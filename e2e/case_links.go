@@ -50,8 +50,9 @@ func init() {
 	}
 	add("pinned-0-1", linkCut{config: pinned, drops: bothWays(0, 1)})
 	add("pinned-1-2", linkCut{config: pinned, drops: bothWays(1, 2)})
-	external.Size = 5
-	add("five-nodes", linkCut{config: external, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
+	external.Size, pinned.Size = 5, 5
+	add("five-external", linkCut{config: external, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
+	add("five-pinned", linkCut{config: pinned, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
 	for i, old := range []map[int]string{{1: lastRelease}, {2: lastRelease}, {1: lastRelease, 2: lastRelease}} {
 		name := []string{"mixed-old-end", "mixed-old-middle", "mixed-two-old"}[i]
 		add(name, linkCut{config: cluster.Config{Releases: old}, drops: bothWays(0, 1)})

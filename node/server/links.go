@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node/internal/cluster/lease"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
@@ -30,19 +28,20 @@ type linkWatch struct {
 	mesh     *mesh.Mesh
 	lease    *lease.Lease
 	gateway  *gateway
+	relay    *natsconn.Conn    // that of the mesh
 	embedded *natsconn.Server  // nil with external servers
 	rerouter *reroute.Rerouter // nil unless they form a cluster
 
 	strange      lease.Holder // the owner, as it was first seen outside the mesh
 	missingSince time.Time    // zero while this node has all links
 	hiddenSince  time.Time
-	stepDowns    rate.Sometimes
+	steppedDown  time.Time
 }
 
 func (s *Server) watchLinks(ctx context.Context) {
 	w := &linkWatch{
 		mesh: s.member.Mesh(), lease: s.owner.gateway.lease, gateway: s.owner.gateway,
-		embedded: s.storage.embedded, rerouter: s.storage.rerouter, stepDowns: rate.Sometimes{Interval: stepDownPause},
+		embedded: s.storage.embedded, rerouter: s.storage.rerouter, relay: s.storage.relay,
 	}
 	s.group.Go(func() {
 		for sleep.For(ctx, linkInterval) == nil {
@@ -54,8 +53,8 @@ func (s *Server) watchLinks(ctx context.Context) {
 func (w *linkWatch) check(ctx context.Context) {
 	view := w.mesh.View()
 	hidden := w.hiddenOwner(view)
+	w.passLead(ctx, view)
 	if w.embedded != nil {
-		w.passLead(view)
 		hidden = cmp.Or(hidden, w.hiddenMember(ctx, view))
 	}
 	if w.rerouter != nil && (view.RecentLoss || view.Missing > 0 || hidden != "" || !w.lease.Heard()) {
@@ -109,11 +108,25 @@ func (w *linkWatch) hiddenMember(ctx context.Context, view *mesh.View) string {
 // unaccounted reports whether a member is missing of which the remaining one could not tell.
 func unaccounted(view *mesh.View) bool { return view.Unreported && len(view.Nodes) < clusterSize }
 
-// passLead leaves the streams to the member that has both links. Raft would get there too, but by two elections.
-func (w *linkWatch) passLead(view *mesh.View) {
+// passLead moves the leaders of streams away from a broken link. Among three servers, Raft would do so too, but by two
+// elections. Among more, it does not notice a link to a server without a replica.
+func (w *linkWatch) passLead(ctx context.Context, view *mesh.View) {
 	age := lasted(&w.missingSince, view.Missing > 0 || view.RecentLoss && unaccounted(view))
-	if age > max(liveWindow-w.mesh.Timeout(), linkInterval) {
-		w.stepDowns.Do(w.embedded.StepDown)
+	if time.Since(w.steppedDown) < stepDownPause {
+		return
+	}
+	led := false
+	switch {
+	case w.embedded != nil && age > max(liveWindow-w.mesh.Timeout(), linkInterval):
+		led = w.embedded.StepDown()
+	case w.rerouter != nil && w.mesh.Aside():
+		ctx, cancel := context.WithTimeout(ctx, 2*linkInterval)
+		defer cancel()
+		c := w.relay
+		led = c.StepDown(ctx, []string{c.Name("journal"), c.Name("logs"), c.BucketStream("registry"), c.BucketStream("owner")})
+	}
+	if led {
+		w.steppedDown = time.Now()
 	}
 }
 
@@ -146,7 +159,7 @@ func (s *storage) newRerouter() *reroute.Rerouter {
 	}
 	return &reroute.Rerouter{Timeout: s.config.clusterTimeout(), Conns: map[*natsconn.Conn]string{
 		s.journal: s.journal.Name("journal"),
-		s.relay:   "KV_" + s.relay.Name("registry"),
-		s.tunnel:  "KV_" + s.tunnel.Name("owner"),
+		s.relay:   s.relay.BucketStream("registry"),
+		s.tunnel:  s.tunnel.BucketStream("owner"),
 	}}
 }

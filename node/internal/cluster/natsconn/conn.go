@@ -78,6 +78,9 @@ func escape(domain string) string {
 // Name returns the name of the domain's stream or bucket for a purpose, such as hyroute_example_org_journal.
 func (c *Conn) Name(purpose string) string { return "hyroute_" + c.token + "_" + purpose }
 
+// BucketStream returns the name of the stream that holds the domain's bucket for a purpose.
+func (c *Conn) BucketStream(purpose string) string { return "KV_" + c.Name(purpose) }
+
 // Subject returns a subject of the domain, such as hyroute.example_org.journal.
 func (c *Conn) Subject(suffix string) string { return "hyroute." + c.token + "." + suffix }
 

@@ -2,8 +2,10 @@ package natsconn
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
@@ -29,4 +31,17 @@ func (c *Conn) AskLeaders(ctx context.Context, streams []string) map[string]*jet
 	}
 	group.Wait()
 	return answers
+}
+
+// StepDown asks the external server of this connection to pass on the lead of these streams. It reports whether the
+// server led any.
+func (c *Conn) StepDown(ctx context.Context, streams []string) (led bool) {
+	for name, info := range c.AskLeaders(ctx, streams) {
+		if info.Cluster != nil && len(info.Cluster.Replicas) > 0 && info.Cluster.Leader == c.NATS.ConnectedServerName() {
+			// NATS ignores a request without a reply subject. The caller sees the result when it calls again.
+			_ = c.NATS.PublishRequest(fmt.Sprintf(server.JSApiStreamLeaderStepDownT, name), c.NATS.NewInbox(), nil)
+			led = true
+		}
+	}
+	return led
 }

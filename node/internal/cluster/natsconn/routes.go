@@ -39,12 +39,15 @@ func (s *Server) streams() (names []string) {
 	return names
 }
 
-// StepDown passes the lead of this server's streams to a follower that has answered in the last three seconds.
-func (s *Server) StepDown() {
+// StepDown passes the lead of this server's streams to a follower that has answered in the last three seconds. It
+// reports whether the server led any.
+func (s *Server) StepDown() (led bool) {
 	running := s.running.Load()
 	for _, name := range s.streams() {
 		if running.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, name) {
 			_ = running.JetStreamStepdownStream(server.DEFAULT_GLOBAL_ACCOUNT, name) // the stream is gone
+			led = true
 		}
 	}
+	return led
 }
