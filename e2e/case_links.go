@@ -121,7 +121,7 @@ func startMachines(ctx context.Context, all cluster.Machines) error {
 }
 
 func awaitAll(ctx context.Context, all cluster.Machines) error {
-	_, err := all.AwaitService(ctx, "all nodes to be ready", func(in cluster.Machines) bool { return len(in) == len(all) })
+	_, err := all.AwaitService(ctx, "all to be ready", func(in cluster.Machines) bool { return len(in) == len(all) })
 	return err
 }
 

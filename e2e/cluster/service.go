@@ -21,8 +21,9 @@ func (all Machines) InService() Machines {
 }
 
 // AwaitService waits until the machines that pass /readyz are acceptable, and returns them.
-func (all Machines) AwaitService(ctx context.Context, what string, accept func(Machines) bool) (in Machines, err error) {
-	err = await(ctx, what, func() bool {
+func (all Machines) AwaitService(ctx context.Context, what string, accept func(Machines) bool) (Machines, error) {
+	var in Machines
+	err := await(ctx, what, func() bool {
 		in = all.InService()
 		return accept(in)
 	})

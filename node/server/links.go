@@ -123,7 +123,8 @@ func (w *linkWatch) passLead(ctx context.Context, view *mesh.View) {
 		ctx, cancel := context.WithTimeout(ctx, 2*linkInterval)
 		defer cancel()
 		c := w.relay
-		led = c.StepDown(ctx, []string{c.Name("journal"), c.Name("logs"), c.BucketStream("registry"), c.BucketStream("owner")})
+		streams := []string{c.Name("journal"), c.Name("logs"), c.BucketStream("registry"), c.BucketStream("owner")}
+		led = c.StepDown(ctx, streams)
 	}
 	if led {
 		w.steppedDown = time.Now()

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 )
@@ -80,7 +81,7 @@ func TestReportSurvivesEncoding(t *testing.T) {
 	want := report{id: 7, version: 3, standing: waiting, owner: true, peers: []uint64{1, 1 << 63}}
 	record := want.encode()
 	got, ok := readReport(record)
-	if !ok || got.id != 7 || got.version != 3 || got.standing != waiting || !got.owner || !slices.Equal(got.peers, want.peers) {
+	if !ok || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
 	for _, size := range []int{0, reportHead - 1, len(record) - 1} {

@@ -98,7 +98,8 @@ func (w *network) checkService(t *testing.T) {
 		if w.reachesAll(n, in) != slices.Contains(in, n) {
 			t.Fatalf("node %d: reaches all in service: %v, but is ready: %v", i, w.reachesAll(n, in), n.Ready())
 		}
-		if err := n.Ready(); err != nil && (!errors.Is(err, ErrAside) || n.sheds.Load() == 0 || n.Stats().Unreachable == 0) {
+		err := n.Ready()
+		if err != nil && (!errors.Is(err, ErrAside) || n.sheds.Load() == 0 || n.Stats().Unreachable == 0) {
 			t.Fatalf("node %d is out of service with %q, %d sheds and %+v", i, err, n.sheds.Load(), n.Stats())
 		}
 	}
@@ -115,7 +116,7 @@ func (w *network) checkService(t *testing.T) {
 	}
 }
 
-// Whatever happens to the links, the nodes in service soon all reach each other, and stay. In the end, all serve that can.
+// Whatever happens to the links, the nodes in service soon all reach each other, and stay. All serve that can.
 func TestNodesInServiceReachEachOther(t *testing.T) {
 	for seed := range uint64(*seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
