@@ -185,7 +185,7 @@ var ErrCutOff = errors.New("this node is cut off from its cluster")
 
 // Ready returns nil while this node is in service, and otherwise ErrCutOff or an ErrAside.
 func (m *Mesh) Ready() error {
-	if m.quorum.cutOff.Load() || m.quorum.stalled() {
+	if m.quorum.cutOff.Load() || m.service.wasCutOff.Load() || m.quorum.stalled() {
 		return ErrCutOff
 	}
 	if cause := m.service.aside.Load(); cause != nil {

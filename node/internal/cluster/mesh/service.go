@@ -3,6 +3,7 @@ package mesh
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 )
 
@@ -48,6 +49,8 @@ type service struct {
 	view   atomic.Pointer[View]
 	hidden atomic.Pointer[error]
 	owner  atomic.Bool
+	// wasCutOff follows the quorum by one decision, so that no client comes in between.
+	wasCutOff atomic.Bool
 
 	// Guarded by Mesh.mu. The numbers are ticks.
 	standing      standing
@@ -67,6 +70,7 @@ func (s *service) left(p *Peer, goodbye bool) {
 		s.goodbye = recently * s.mesh.limit()
 	} else {
 		s.loss = recently * s.mesh.limit()
+		s.held = 0 // the peer may report the loss only later
 	}
 }
 
@@ -87,6 +91,7 @@ func (s *service) tick() {
 		s.enter(obstacle)
 	}
 	m.links.announce(s.standing, s.owner.Load())
+	s.wasCutOff.Store(s.cutOff > 0)
 	m.links.expire(g)
 	s.publish(g)
 }
@@ -146,7 +151,7 @@ func (s *service) enter(obstacle error) {
 		s.held = 0
 	case s.cutOff > 0:
 		s.aside.Store(nil)
-	case s.held < s.hold:
+	case s.held < s.hold, s.hold > 0 && s.peerFading():
 		s.held++
 		s.aside.Store(&errHolding)
 	case !m.links.awaited():
@@ -157,13 +162,18 @@ func (s *service) enter(obstacle error) {
 	}
 }
 
+// peerFading reports whether a peer has missed some heartbeats, so that its link may have failed again.
+func (s *service) peerFading() bool {
+	return slices.ContainsFunc(s.mesh.Peers(), func(p *Peer) bool { return p.silent > s.mesh.limit()/4 })
+}
+
 // standAside sends the clients away, unless the quorum has done so.
 func (s *service) standAside(cause error) {
 	if s.aside.Swap(&cause) != nil {
 		return
 	}
 	s.mesh.config.Logger.Warn("out of service; sending clients to other nodes", "cause", cause)
-	if s.cutOff == 0 {
+	if s.cutOff == 0 && !s.wasCutOff.Load() {
 		s.mesh.quorum.shed()
 	}
 }
