@@ -1,0 +1,102 @@
+package natsfiles
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sort"
+	"sync"
+	"time"
+)
+
+// guardInterval is for how long a checked file is trusted. NATS keeps a file that it has read in memory for longer.
+const guardInterval = 2 * time.Second
+
+// A Guard checks a block file just before a running NATS reads it, because NATS would cut it off at a bad length.
+// It is safe for concurrent use.
+type Guard struct {
+	Folder Folder
+
+	mu      sync.Mutex
+	streams map[string]*guardedStream
+}
+
+type guardedStream struct {
+	store   store
+	listed  time.Time
+	blocks  []int
+	checked map[int]checkedBlock
+	damage  *Damage // found by the current call of Check
+}
+
+type checkedBlock struct {
+	first uint64 // the sequence of its first message; 0 without one
+	at    time.Time
+}
+
+// Check returns the damage of the files that hold a stream's messages from first to last, or nil. It reads at most
+// two of those files, which is as far as one request to NATS goes.
+func (g *Guard) Check(stream string, first, last uint64) *Damage {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.streams == nil {
+		g.streams = map[string]*guardedStream{}
+	}
+	if g.streams[stream] == nil {
+		g.streams[stream] = &guardedStream{store: g.Folder.stream(stream), checked: map[int]checkedBlock{}}
+	}
+	return g.streams[stream].check(first, last)
+}
+
+func (s *guardedStream) check(first, last uint64) *Damage {
+	s.damage = nil
+	s.list()
+	behind := sort.Search(len(s.blocks), func(i int) bool { return s.firstFrom(i) > first })
+	if behind > 0 {
+		s.checkUnlessRecent(behind - 1)
+	}
+	if behind < len(s.blocks) && s.firstFrom(behind) <= last {
+		s.checkUnlessRecent(behind)
+	}
+	return s.damage
+}
+
+func (s *guardedStream) list() {
+	if time.Since(s.listed) < guardInterval {
+		return
+	}
+	s.blocks = s.store.blocks()
+	s.listed = time.Now()
+	maps.DeleteFunc(s.checked, func(number int, _ checkedBlock) bool {
+		_, exists := slices.BinarySearch(s.blocks, number)
+		return !exists
+	})
+}
+
+// firstFrom returns the first sequence in the blocks from position i on.
+func (s *guardedStream) firstFrom(i int) uint64 {
+	for ; i < len(s.blocks); i++ {
+		block, known := s.checked[s.blocks[i]]
+		if !known || block.first == 0 && i == len(s.blocks)-1 {
+			block = s.checkUnlessRecent(i)
+		}
+		if block.first > 0 {
+			return block.first
+		}
+	}
+	return math.MaxUint64
+}
+
+func (s *guardedStream) checkUnlessRecent(i int) checkedBlock {
+	number := s.blocks[i]
+	if block := s.checked[number]; time.Since(block.at) < guardInterval {
+		return block
+	}
+	d, first := s.store.checkRunningBlock(number, i == len(s.blocks)-1)
+	if d != nil {
+		s.damage = d
+		return checkedBlock{first: first}
+	}
+	s.checked[number] = checkedBlock{first, time.Now()}
+	return s.checked[number]
+}

@@ -1,0 +1,156 @@
+package natsfiles
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/fsync"
+)
+
+const (
+	// keptDir holds damaged files as they were found.
+	keptDir          = "damaged"
+	unfinishedSuffix = ".unfinished"
+	timeLayout       = "20060102T150405.000Z"
+)
+
+// A Remedy says which records of a damaged block file remain.
+type Remedy bool
+
+const (
+	// KeepIntact keeps all intact records.
+	KeepIntact Remedy = true
+	// CutOff keeps those before the damage. A member's Raft log refills only the end of a stream, and not a gap.
+	CutOff Remedy = false
+)
+
+// KeptDir returns the directory of the damaged files that were set aside.
+func (f Folder) KeptDir() string { return filepath.Join(string(f), keptDir) }
+
+// Kept returns the paths of what was set aside, without the files that only had an unfinished write.
+func (f Folder) Kept() (paths []string) {
+	for _, name := range namesIn(f.KeptDir()) {
+		if !strings.HasSuffix(name, unfinishedSuffix) {
+			paths = append(paths, filepath.Join(f.KeptDir(), name))
+		}
+	}
+	return paths
+}
+
+// DeleteKept deletes all that was set aside.
+func (f Folder) DeleteKept() error { return os.RemoveAll(f.KeptDir()) }
+
+// newKeptPath names a place in KeptDir by the time and these words.
+func (f Folder) newKeptPath(words ...string) (string, error) {
+	name := time.Now().UTC().Format(timeLayout) + "-" + strings.Join(words, "-")
+	return filepath.Join(f.KeptDir(), name), os.MkdirAll(f.KeptDir(), 0o700)
+}
+
+// Repair makes a damaged file safe for NATS to open, which must not be running. It first keeps the file as it was
+// found, and returns that copy's path. After a crash it can be repeated.
+func (f Folder) Repair(d Damage, remedy Remedy) (kept string, err error) {
+	if d.err != nil {
+		return "", d.err
+	}
+	name := filepath.Base(d.File)
+	if d.Unfinished {
+		name += unfinishedSuffix
+	}
+	kept, err = f.newKeptPath(d.store.name(), name)
+	if err != nil {
+		return "", err
+	}
+	if d.block == 0 {
+		return kept, setFileAside(d.File, kept)
+	}
+	return kept, rewriteBlock(d, remedy, kept)
+}
+
+// setFileAside is for a file that is made anew when it is missing.
+func setFileAside(path, kept string) error {
+	err := fsync.Rename(path, kept)
+	if errors.Is(err, fs.ErrNotExist) {
+		return writeSynced(kept, nil) // an empty file records the loss
+	}
+	return err
+}
+
+func rewriteBlock(d Damage, remedy Remedy, kept string) error {
+	parser, err := d.store.readBlock(d.block)
+	if err != nil {
+		return err
+	}
+	var remaining []byte
+	next := 0
+	for _, bad := range parser.parse().bad {
+		remaining = append(remaining, parser.content[next:bad.start]...)
+		next = bad.end
+		if remedy == CutOff {
+			next = len(parser.content)
+			break
+		}
+	}
+	remaining = append(remaining, parser.content[next:]...)
+	if err := writeSynced(kept, parser.content); err != nil {
+		return err
+	}
+	// The index counts the removed records. Without it, NATS reads the blocks again.
+	if err := os.Remove(d.store.indexPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return writeSynced(d.File, remaining)
+}
+
+// writeSynced replaces a file atomically.
+func writeSynced(path string, content []byte) error {
+	temporary := path + ".tmp" // NATS ignores this ending
+	defer os.Remove(temporary)
+	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	return fsync.Rename(temporary, path)
+}
+
+// SetAllAside empties a member's storage, so that NATS copies everything from the other members. The old files are
+// kept if the free bytes suffice for the new copy.
+func (f Folder) SetAllAside(free int64) error {
+	kept, err := f.newKeptPath("jetstream")
+	if err == nil {
+		err = os.Mkdir(kept, 0o700)
+	}
+	// The Raft logs go first: without one a member has no vote, whatever a crash leaves of its streams.
+	for _, account := range []string{"$SYS", "$G"} {
+		path := filepath.Join(string(f), "jetstream", account)
+		if err == nil {
+			err = fsync.Rename(path, filepath.Join(kept, account))
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("set the damaged copy aside: %w", err)
+	}
+	if free < 2*totalSize(kept) {
+		return f.DeleteKept()
+	}
+	return nil
+}
+
+func totalSize(dir string) (size int64) {
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // the visitor returns no error
+		size += sizeOf(path)
+		return nil
+	})
+	return size
+}
