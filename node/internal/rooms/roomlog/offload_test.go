@@ -321,13 +321,8 @@ func TestLossOfOffloadedLogsIsNoticed(t *testing.T) {
 	offloading(t, eager, forever, func(t *testing.T, n *node) {
 		check(t, n.append("a", 1, 1, "x"))
 		n.after(time.Minute, 1)
-		older := n.stream.Crash()
 		check(t, n.append("b", 1, 1, "x"))
 		n.after(time.Minute, 2)
-		for _, stream := range []*blobtest.Stream{{}, older} {
-			_, err := n.tryAgain(stream)
-			fails(t, err, ErrDamaged)
-		}
 		other, err := n.stream.Get(t.Context(), 2)
 		check(t, err)
 		n.stream.Damage(1, other)
@@ -339,7 +334,31 @@ func TestLossOfOffloadedLogsIsNoticed(t *testing.T) {
 
 		n.stream.Damage(2, nil)
 		n.after(2*time.Minute, 2)
-		fails(t, n.journal.Err(), ErrDamaged)
+		check(t, n.journal.Err())
+		if missing := n.Stats().MissingParts; missing != 1 {
+			t.Errorf("%d parts are missing", missing)
+		}
+	})
+}
+
+// A log that is offloaded after a loss must not get the lost one's place, which deleting the lost one frees.
+func TestALostEndOfTheStreamCostsOnlyItsLogs(t *testing.T) {
+	offloading(t, eager, forever, func(t *testing.T, n *node) {
+		check(t, n.append("kept", 1, 1, "x"))
+		n.after(time.Minute, 1)
+		older := n.stream.Crash()
+		check(t, n.append("lost", 1, 1, "y"))
+		n.after(time.Minute, 2)
+
+		next := start(t, n.disk.Crash(), n.retention, offloadTo(older, eager)).run()
+		check(t, next.append("new", 1, 1, "z"))
+		next.after(time.Minute, 3)
+		_, err := next.tryRead("lost", roomwire.LogPosition{})
+		fails(t, err, ErrDamaged)
+		next.Delete(&roomwire.LogRequest{Room: "lost"})
+		next.after(time.Hour, 2)
+		next.holds("kept", "x")
+		next.holds("new", "z")
 	})
 }
 

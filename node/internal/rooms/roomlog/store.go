@@ -50,6 +50,7 @@ type Stats struct {
 	Logs, Bytes          int
 	Offloaded, BlobBytes int // how many of the logs are offloaded, and their size in the stream
 	Reclaimable          int // the bytes of the stream's files that no log needs
+	MissingParts         int // of offloaded logs, which the stream has lost
 }
 
 // Counters count the moves of logs since New.
@@ -154,6 +155,7 @@ func (s *Store) Stats() Stats {
 	stats := Stats{Logs: int(x.logs.Load()), Bytes: int(x.bytes.Load()), Offloaded: int(x.offloaded.Load())}
 	if x.blobs != nil {
 		stats.BlobBytes = int(x.blobs.Bytes())
+		stats.MissingParts = x.blobs.Missing()
 		stats.Reclaimable = int(x.blobs.Reclaimable())
 	}
 	return stats
@@ -364,9 +366,6 @@ func (s *Store) restore() (err error) {
 		}
 	}
 	offloaded, err := restoreSummaries(&s.storage, &s.index)
-	if err == nil && s.storage.blobs != nil {
-		err = s.storage.blobs.Check()
-	}
 	if err != nil {
 		return err
 	}

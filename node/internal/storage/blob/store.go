@@ -21,7 +21,6 @@ import (
 
 const (
 	requestTimeout = 10 * time.Second
-	startTimeout   = time.Second // queues do not wait longer for a stream that is electing its leader
 	retryPause     = 100 * time.Millisecond
 	verifyInterval = time.Minute
 )
@@ -65,6 +64,7 @@ type Store struct {
 	garbage   garbage
 	usage     usage
 	doubted   atomic.Bool // a request has failed since the last verification
+	missing   atomic.Uint64
 
 	verified time.Time
 	created  bool
@@ -76,7 +76,7 @@ type Store struct {
 	highest   uint64         // of those
 }
 
-// Open restores the Store's own entries. The caller then retains its blobs, and calls Check.
+// Open restores the Store's own entries. The caller then retains its blobs.
 func Open(stream Stream, admission *journal.Admission, logger *slog.Logger) (*Store, error) {
 	s := &Store{stream: stream, admission: admission, journal: admission.Journal(), logger: logger}
 	s.usage.journal = s.journal
@@ -159,41 +159,54 @@ func (s *Store) setMark(sequence uint64) {
 	s.markEntry = s.admission.Accepted().Set(s.markEntry, journal.BlobMark, journal.Encoder{}.Uint(sequence))
 }
 
-// Check returns a journal.ErrDamaged if the stream lacks retained blobs. It leaves a slow stream to Verify.
-func (s *Store) Check() error {
-	if !s.Started() {
-		return nil
-	}
-	if _, err := s.compare(s.journal.Context(), startTimeout); errors.Is(err, journal.ErrDamaged) {
-		return err
-	}
-	return nil
-}
+// Missing returns at least how many parts of blobs the stream lacked at the last verification.
+func (s *Store) Missing() int { return int(s.missing.Load()) }
 
-// compare returns the stream's state if that can hold all that is referred to. NATS cuts a damaged file short without
-// failing, so only the numbers show a loss.
-func (s *Store) compare(ctx context.Context, timeout time.Duration) (State, error) {
+// compare returns the stream's state, and at least how many of the parts that are referred to it lacks. NATS takes a
+// lost file for deleted messages, so only the numbers show a loss.
+func (s *Store) compare(ctx context.Context) (state State, missing uint64, err error) {
 	_, settle := s.stream.Limits()
-	for start := time.Now(); ; timeout = requestTimeout {
-		attempt, cancel := context.WithTimeout(ctx, timeout)
-		state, err := s.stream.State(attempt)
+	for start := time.Now(); ; sleep.For(ctx, retryPause) {
+		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
+		state, err = s.stream.State(attempt)
 		cancel()
+		if err != nil {
+			return state, 0, err
+		}
 		s.mu.Lock()
-		parts, highest := s.parts, s.highest
+		missing = s.parts - min(state.Messages, s.parts)
+		if s.parts > 0 && state.Last < s.highest {
+			missing = max(missing, 1)
+		}
 		s.mu.Unlock()
-		if err != nil || parts == 0 || state.Messages >= parts && state.Last >= highest {
-			return state, err
+		if missing <= s.missing.Load() || time.Since(start) >= settle {
+			return state, missing, nil
 		}
-		if time.Since(start) >= settle {
-			return state, fmt.Errorf("%w: closed logs are missing: %v has %d messages up to number %d, but %d up to "+
-				"number %d were stored", journal.ErrDamaged, s.stream, state.Messages, state.Last, parts, highest)
-		}
-		sleep.For(ctx, retryPause)
 	}
 }
 
-// Verify compares the stream with the journal, if that is due. It stops the journal if blobs are missing, and lists
-// as garbage what failed writes and former owners have left.
+// skipLostNumbers writes empty messages to a stream that has lost its end. A new blob must not get the number of a
+// lost one, or discarding the lost one would delete it.
+func (s *Store) skipLostNumbers(ctx context.Context, last uint64) (uint64, error) {
+	s.mu.Lock()
+	highest := s.highest
+	s.mu.Unlock()
+	for last < highest {
+		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
+		err := s.stream.Create(attempt)
+		if err == nil {
+			last, err = s.stream.PutInReserve(attempt, []byte{0})
+		}
+		cancel()
+		if err != nil {
+			return 0, err
+		}
+	}
+	return last, nil
+}
+
+// Verify compares the stream with the journal, if that is due. It reports missing blobs, whose logs alone are lost, and
+// lists as garbage what failed writes and former owners have left.
 func (s *Store) Verify(ctx context.Context) error {
 	if !s.Started() || !s.doubted.Load() && time.Since(s.verified) < verifyInterval {
 		return nil
@@ -202,9 +215,20 @@ func (s *Store) Verify(ctx context.Context) error {
 }
 
 func (s *Store) verify(ctx context.Context) error {
-	state, err := s.compare(ctx, requestTimeout)
-	if errors.Is(err, journal.ErrDamaged) {
-		s.journal.Fail(s.unlessFenced(err))
+	state, missing, err := s.compare(ctx)
+	if err != nil {
+		return err
+	}
+	if missing > s.missing.Load() {
+		if err := s.unlessFenced(nil); err != nil {
+			return err
+		}
+		s.logger.Error("closed logs are missing, and requests about them will fail (docs/durability.md#damaged-data)",
+			"stream", s.stream.String(), "parts", missing)
+	}
+	s.missing.Store(missing)
+	if missing > 0 {
+		state.Last, err = s.skipLostNumbers(ctx, state.Last)
 	}
 	if err != nil {
 		return err
@@ -214,7 +238,7 @@ func (s *Store) verify(ctx context.Context) error {
 	defer s.journal.Release()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if state.Messages > s.parts {
+	if state.Messages > s.parts || missing > 0 {
 		s.garbage.add(spans{}.add(max(s.mark+1, state.First), state.Last))
 	}
 	if s.markEntry == nil || s.mark != state.Last {
