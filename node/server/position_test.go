@@ -42,7 +42,7 @@ func TestShortJournalNeverStartsInSilence(t *testing.T) {
 				dir := copyFolder(t, original)
 				check(t, changePosition(filepath.Join(dir, "position")))
 				check(t, changeJournal(dir))
-				if position == "damaged" || position == "older" && state == "missing" {
+				if position == "older" && state == "missing" {
 					contains(t, refusal(Config{DataDir: dir}), "damaged")
 					return
 				}

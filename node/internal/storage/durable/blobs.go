@@ -28,7 +28,7 @@ type blobStream struct {
 func ReadBlobs(js jetstream.JetStream, o Options) blob.Stream { return newBlobStream(js, o, nil) }
 
 func newBlobStream(js jetstream.JetStream, o Options, space *space) *blobStream {
-	return &blobStream{stream{js: js, name: o.BlobStream}, o.BlobSubject, o.Replicas, space}
+	return &blobStream{stream{js: js, name: o.BlobStream, beforeRead: o.BeforeRead}, o.BlobSubject, o.Replicas, space}
 }
 
 func (b *blobStream) String() string { return "the stream " + b.stream.name }
@@ -83,6 +83,7 @@ func (b *blobStream) PutInReserve(ctx context.Context, message []byte) (uint64, 
 
 // Get asks any replica, and the leader if that one lacks the message or is slow.
 func (b *blobStream) Get(ctx context.Context, sequence uint64) ([]byte, error) {
+	b.stream.willRead(sequence, sequence)
 	quick, cancel := context.WithTimeout(ctx, firstTimeout)
 	defer cancel()
 	m, err := b.stream.js.Conn().RequestWithContext(quick, jetstream.DefaultAPIPrefix+"DIRECT.GET."+b.stream.name,
@@ -103,6 +104,7 @@ func (b *blobStream) Delete(ctx context.Context, sequence uint64) error {
 	if err := b.space.claim(0); err != nil {
 		return err
 	}
+	b.stream.willRead(sequence, sequence)
 	_, err := b.stream.ask(ctx, "STREAM.MSG.DELETE.", fmt.Appendf(nil, `{"seq":%d,"no_erase":true}`, sequence))
 	if hasCode(err, jetstream.ErrorCode(server.JSStreamMsgDeleteFailedF)) ||
 		hasCode(err, jetstream.ErrorCode(server.JSSequenceNotFoundErrF)) { // the codes do not tell whether it is gone

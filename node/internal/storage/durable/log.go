@@ -46,12 +46,12 @@ var ErrUnfinishedImport = errors.New("an import has not finished; run hyroute im
 // newLog does not touch the stream yet. The caller must close the watermark.
 func newLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog, error) {
 	l := &fencedLog{
-		stream: stream{js: js, name: o.Stream}, space: newSpace(js, o), logger: o.Logger,
+		stream: stream{js: js, name: o.Stream, beforeRead: o.BeforeRead}, space: newSpace(js, o), logger: o.Logger,
 		replicated: o.Replicas > 1, owner: rand.Uint64(), format: 1, onFormat: o.OnFormat,
 	}
 	var err error
 	if o.Dir != "" {
-		l.watermark, l.last, err = openFileWatermark(o.Dir, o.Stream)
+		l.watermark, l.last, err = openFileWatermark(o)
 	} else {
 		err = l.retry(ctx, func(ctx context.Context) (err error) {
 			l.watermark, l.last, err = openBucketWatermark(ctx, js, o)
@@ -257,6 +257,7 @@ func (l *fencedLog) Trim(ctx context.Context) error {
 	if l.keep <= 1 { // nothing is obsolete, and a purge without a bound deletes everything
 		return nil
 	}
+	l.stream.willRead(l.keep, l.keep)
 	ctx, cancel := context.WithTimeout(ctx, 2*firstTimeout)
 	defer cancel()
 	defer l.space.refresh(ctx)

@@ -21,7 +21,7 @@ func OpenPosition(o Options, newFolder bool) (*Position, error) {
 		}
 		o.Logger.Warn("the position file is missing or empty, "+unchecked+" This is normal only "+cause, "file", path)
 	}
-	w, stored, err := openFileWatermark(o.Dir, o.Stream)
+	w, stored, err := openFileWatermark(o)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (p *Position) Follow(last uint64) {
 			"records", last, "stored", p.stored)
 	}
 	p.stored = 0
-	if w, stored, err := openFileWatermark(p.options.Dir, p.options.Stream); err == nil {
+	if w, stored, err := openFileWatermark(p.options); err == nil {
 		if last > stored {
 			w.raise(last)
 		}

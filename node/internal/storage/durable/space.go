@@ -45,6 +45,12 @@ func newSpace(js jetstream.JetStream, o Options) *space {
 	return s
 }
 
+// FreeBytes measures the disk of a folder.
+func FreeBytes(dir string) int64 {
+	free, _ := diskSpace(dir)
+	return free
+}
+
 func reserveOf(total int64) int64 { return min(max(total/8, 3<<20), 32<<20) }
 
 func (s *space) get() (free, reserve int64) {

@@ -42,6 +42,8 @@ type Options struct {
 	Logger                  *slog.Logger
 	// OnFormat, if set, gets the journal's format at the takeover, and again before any record that raises it.
 	OnFormat func(format int)
+	// BeforeRead, if set, is called before NATS is asked to read or delete those messages of a stream.
+	BeforeRead func(stream string, first, last uint64)
 	// UseBlobs, if set, gets the BlobStream before Restore is called.
 	UseBlobs func(blob.Stream)
 	// Restore, if set, claims the entries that are not the broker's, before that deletes the unclaimed ones.
@@ -69,6 +71,9 @@ func Open(ctx context.Context, js jetstream.JetStream, memory *broker.Memory, o 
 }
 
 func (s *Store) open(ctx context.Context, js jetstream.JetStream, o Options) (err error) {
+	if err := recreateStreams(ctx, js, o); err != nil {
+		return err
+	}
 	if s.log, err = openLog(ctx, js, o); err != nil {
 		return err
 	}

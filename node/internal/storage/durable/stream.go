@@ -24,9 +24,17 @@ func hasCode(err error, code jetstream.ErrorCode) bool {
 
 // A stream makes single requests to JetStream.
 type stream struct {
-	js     jetstream.JetStream
-	name   string
-	handle jetstream.Stream
+	js         jetstream.JetStream
+	name       string
+	handle     jetstream.Stream
+	beforeRead func(stream string, first, last uint64) // may be nil
+}
+
+// willRead announces a request for which NATS reads the files of those messages.
+func (s *stream) willRead(first, last uint64) {
+	if s.beforeRead != nil {
+		s.beforeRead(s.name, first, last)
+	}
 }
 
 // open finds the stream. It is created only if no record is known to have been stored.
@@ -37,6 +45,10 @@ func (s *stream) open(ctx context.Context, replicas int, stored uint64) (err err
 	case stored > 0:
 		return fmt.Errorf("%w: the stream is missing or unreadable, but had %d records", ErrDamaged, stored)
 	}
+	return s.createJournal(ctx, replicas)
+}
+
+func (s *stream) createJournal(ctx context.Context, replicas int) (err error) {
 	config := s.config(replicas)
 	config.DenyDelete = true
 	s.handle, err = natsconn.CreateStream(ctx, s.js, config, natsconn.JournalShare)
@@ -77,6 +89,7 @@ func (s *stream) get(ctx context.Context, sequence uint64) (chunk, error) {
 }
 
 func (s *stream) getMessage(ctx context.Context, sequence uint64) ([]byte, error) {
+	s.willRead(sequence, sequence)
 	data, err := s.ask(ctx, "STREAM.MSG.GET.", fmt.Appendf(nil, `{"seq":%d}`, sequence))
 	if hasCode(err, jetstream.JSErrCodeMessageNotFound) {
 		err = fmt.Errorf("%w: record %d is missing or unreadable", ErrDamaged, sequence)
@@ -107,6 +120,7 @@ func (s *stream) ask(ctx context.Context, operation string, request []byte) ([]b
 // consumer, a direct get needs no placement, which could choose the server whose failure caused the takeover.
 func (s *stream) scan(ctx context.Context, from, count uint64) (chunks []chunk) {
 	const maxCount, maxBytes = 4096, 4 << 20
+	s.willRead(from, from+min(count, maxCount)-1)
 	conn := s.js.Conn()
 	inbox, err := conn.SubscribeSync(conn.NewInbox())
 	if err != nil {

@@ -51,8 +51,10 @@ type fileWatermark struct {
 // watermarkFiles keeps a Position and a Store from reading what the other has half written.
 var watermarkFiles sync.Mutex
 
-func openFileWatermark(dir, stream string) (_ watermark, sequence uint64, err error) {
-	file, err := os.OpenFile(filepath.Join(dir, watermarkName), os.O_RDWR|os.O_CREATE, 0o600)
+// openFileWatermark replaces a damaged file, which costs no more than a missing one.
+func openFileWatermark(o Options) (_ watermark, sequence uint64, err error) {
+	stream := o.Stream
+	file, err := os.OpenFile(filepath.Join(o.Dir, watermarkName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -62,6 +64,11 @@ func openFileWatermark(dir, stream string) (_ watermark, sequence uint64, err er
 	watermarkFiles.Unlock()
 	if err == nil {
 		sequence, err = decodeWatermark(content, stream, file.Name())
+	}
+	if errors.Is(err, ErrDamaged) {
+		o.Logger.Error("the position file is damaged, "+unchecked, "file", file.Name())
+		content = nil
+		err = file.Truncate(0)
 	}
 	if err == nil && len(content) == 0 {
 		w.raise(0)

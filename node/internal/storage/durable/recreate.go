@@ -1,0 +1,37 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
+)
+
+// recreateStreams creates those of a single node's streams that have lost their settings. NATS ignores the files of
+// such a stream until then. A member gets the settings from its cluster.
+func recreateStreams(ctx context.Context, js jetstream.JetStream, o Options) error {
+	if o.Dir == "" || o.Replicas > 1 {
+		return nil
+	}
+	journal := stream{js: js, name: o.Stream}
+	for name, create := range map[string]func() error{
+		o.Stream:     func() error { return journal.createJournal(ctx, o.Replicas) },
+		o.BlobStream: func() error { return newBlobStream(js, o, nil).Create(ctx) },
+	} {
+		dir, hasFiles := natsfiles.Folder(o.Dir).BlocksOf(name)
+		if !hasFiles {
+			continue
+		}
+		_, err := js.Stream(ctx, name)
+		if !errors.Is(err, jetstream.ErrStreamNotFound) {
+			continue
+		}
+		if err := create(); err != nil {
+			return fmt.Errorf("%w: NATS cannot open %s: %v", ErrDamaged, dir, err)
+		}
+	}
+	return nil
+}
