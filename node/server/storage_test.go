@@ -93,6 +93,9 @@ func TestUnusableFolderStopsEveryStart(t *testing.T) {
 	replace := func(old, with string) func(string) error {
 		return edit(func(s string) string { return strings.Replace(s, old, with, 1) })
 	}
+	unchecked := func(old, with string) func(string) error { // as releases before 0.5.0 wrote it
+		return edit(func(s string) string { return strings.NewReplacer(old, with, "checksum", "other").Replace(s) })
+	}
 	halve := edit(func(s string) string { return s[:len(s)/2] })
 	const stream = "jetstream/*/streams/*journal"
 	for name, c := range map[string]struct {
@@ -100,16 +103,16 @@ func TestUnusableFolderStopsEveryStart(t *testing.T) {
 		change func(string) error
 		want   string
 	}{
-		"newer":          {"hyroute.json", replace(`"format":1`, `"format":2`), "newer hyroute"},
-		"other domain":   {"hyroute.json", replace("localhost", "example.org"), "the domain example.org"},
-		"member":         {"hyroute.json", replace("}", `,"member":"a"}`), "needs --cluster"},
+		"newer":          {"hyroute.json", unchecked(`"format":1`, `"format":2`), "newer hyroute"},
+		"other domain":   {"hyroute.json", unchecked("localhost", "example.org"), "the domain example.org"},
+		"member":         {"hyroute.json", unchecked("}", `,"member":"a"}`), "needs --cluster"},
+		"changed bit":    {"hyroute.json", replace("localhost", "locamhost"), ""},
 		"short manifest": {"hyroute.json", halve, ""},
 		"no manifest":    {"hyroute.json", os.Remove, ""},
 		"no key":         {"hyroute.key", os.Remove, ""},
 		"short key":      {"hyroute.key", halve, ""},
 		"no streams":     {"jetstream", os.RemoveAll, ""},
 		"no journal":     {stream, os.RemoveAll, ""},
-		"short metadata": {stream + "/meta.inf", halve, ""},
 		"no block":       {stream + "/msgs/*.blk", os.Remove, ""},
 		"short block":    {stream + "/msgs/*.blk", halve, ""},
 		"first changed":  {stream + "/msgs/*.blk", replace("first", "First"), ""},

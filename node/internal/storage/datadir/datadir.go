@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,6 +22,7 @@ const (
 	lockFile     = "hyroute.lock"
 	manifestFile = "hyroute.json"
 	keyFile      = "hyroute.key"
+	keyIDFile    = "hyroute.key.id"
 	jetStreamDir = "jetstream"
 )
 
@@ -29,7 +31,15 @@ type Manifest struct {
 	Format int    `json:"format"`
 	Domain string `json:"domain"`
 	Member string `json:"member,omitempty"` // its name in a cluster; empty for a single node
+	// Checksum covers the fields above. Releases before 0.5.0 write none, and ignore it.
+	Checksum string `json:"checksum,omitempty"`
 }
+
+func (m Manifest) checksum() string {
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %q %q", m.Format, m.Domain, m.Member)))
+}
+
+func (m Manifest) matchesChecksum() bool { return m.Checksum == "" || m.Checksum == m.checksum() }
 
 // A Folder is an open, locked data folder.
 type Folder struct {
@@ -43,10 +53,19 @@ type Folder struct {
 
 // AdviseRestore adds the remedy to a report of damage.
 func AdviseRestore(err error) error {
-	return fmt.Errorf("%w; restore a backup (docs/durability.md)", err)
+	return fmt.Errorf("%w; restore a backup (docs/durability.md#damaged-data)", err)
 }
 
 func damaged(cause error) error { return AdviseRestore(fmt.Errorf("it is damaged: %w", cause)) }
+
+// damagedFor gives a member the better remedy that it has.
+func damagedFor(want Manifest, cause error) error {
+	if want.Member == "" {
+		return damaged(cause)
+	}
+	return fmt.Errorf("it is damaged: %w; if the other members run, start this one with an empty folder and the same "+
+		"--cluster-member (docs/cluster.md#replacing-a-member), and otherwise restore a backup", cause)
+}
 
 // Open locks a folder, and creates it for this domain and member if it holds no data. Before that, admit may refuse a
 // member's folder; a new one then stays free for another name.
@@ -96,17 +115,19 @@ func Inspect(path string, want Manifest) (m Manifest, err error) {
 	text, err := os.ReadFile(filepath.Join(path, manifestFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if len(streams) > 0 {
-			return m, damaged(errors.New(manifestFile + " is missing"))
+			return m, damagedFor(want, errors.New(manifestFile+" is missing"))
 		}
 		return m, checkUnused(path)
 	} else if err != nil {
 		return m, err
 	}
 	switch err = json.Unmarshal(text, &m); {
+	case !m.matchesChecksum():
+		return m, damagedFor(want, errors.New(manifestFile+" does not match its checksum"))
 	case m.Format > Format:
 		return m, fmt.Errorf("a newer hyroute wrote it, in format %d; this version reads format %d", m.Format, Format)
 	case err != nil || m.Format < 1 || m.Domain == "":
-		return m, damaged(errors.New(manifestFile + " does not give the format and the domain"))
+		return m, damagedFor(want, errors.New(manifestFile+" does not give the format and the domain"))
 	case m.Domain != want.Domain:
 		return m, fmt.Errorf("it belongs to the domain %s, not %s; use that --domain or another folder",
 			m.Domain, want.Domain)
@@ -116,7 +137,7 @@ func Inspect(path string, want Manifest) (m Manifest, err error) {
 		return m, errors.New("it belongs to a single node and cannot join a cluster; use an empty folder, " +
 			"and move the data with hyroute export and import (docs/durability.md#moving-stored-data)")
 	case errors.Is(streamsErr, fs.ErrNotExist):
-		return m, damaged(errors.New(jetStreamDir + "/ is missing"))
+		return m, damagedFor(want, errors.New(jetStreamDir+"/ is missing"))
 	}
 	return m, streamsErr
 }
@@ -143,6 +164,7 @@ func (f *Folder) create() error {
 			return err
 		}
 	}
+	f.Checksum = f.checksum()
 	text, err := json.Marshal(f.Manifest)
 	if err != nil {
 		return err
@@ -170,7 +192,24 @@ func (f *Folder) ReplaceKey(key *identity.Key) error {
 		return err
 	}
 	f.Key = key
+	os.Remove(filepath.Join(f.Path, keyIDFile)) // CheckKey writes it again
 	return fsync.Rename(path+".new", path)
+}
+
+// CheckKey returns an error if a single node's key is not the one that it had before. Any 32 bytes are a key, so only
+// this comparison shows a changed bit.
+func (f *Folder) CheckKey() error {
+	path := filepath.Join(f.Path, keyIDFile)
+	recorded, err := os.ReadFile(path)
+	if err != nil {
+		_ = writeAtomically(path, []byte(f.Key.ID())) // on a full disk, a later start writes it
+		return nil
+	}
+	if string(recorded) == f.Key.ID() {
+		return nil
+	}
+	return fmt.Errorf("%s is damaged or was replaced: its ID is not the one in %s, so peer nodes will not know this "+
+		"node. Restore both files from a backup, or delete %[2]s to accept the key", filepath.Join(f.Path, keyFile), path)
 }
 
 // Close unlocks the folder.
