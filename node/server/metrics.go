@@ -79,6 +79,17 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		failed := c.storage.embedded != nil && c.storage.embedded.Failed()
 		gauge("disk_full", "1 while the disk is too full for sends, or cannot be written.", oneIf(stored.Full || failed))
 	}
+	if c.storage != nil {
+		files := c.storage.fileStats()
+		damaged := int64(files.Damaged) + oneIf(logs.MissingParts > 0)
+		gauge("storage_damaged_files", "Damaged or missing files, and those that were set aside.", damaged)
+		gauge("storage_copy_complete", "1 unless this node's copy is known to lack data.",
+			oneIf(c.storage.copyIsComplete() && logs.MissingParts == 0))
+		if c.storage.embedded != nil {
+			counter("storage_repairs_total", "Files repaired, and copies fetched again.", files.Repairs)
+			gauge("storage_last_check_timestamp_seconds", "When the check for damage last advanced.", files.LastCheck.Unix())
+		}
+	}
 	if c.member != nil {
 		gauge("cluster_nodes", "Nodes that this one can reach, itself included.", int64(c.member.Stats().Nodes))
 		gauge("cluster_in_service", "1 unless this node sends its clients to the others.", oneIf(c.member.Ready() == nil))

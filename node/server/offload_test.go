@@ -85,7 +85,7 @@ func TestOffloadedLogsSurviveABackupAndAnExport(t *testing.T) {
 	})
 }
 
-func TestLostOffloadedLogsStopTheStartAndTheExport(t *testing.T) {
+func TestLostOffloadedLogsAreReportedAndStopTheExport(t *testing.T) {
 	t.Parallel()
 	whole := t.TempDir()
 	n := start(t, littleMemory, withData(whole))
@@ -97,7 +97,13 @@ func TestLostOffloadedLogsStopTheStartAndTheExport(t *testing.T) {
 	} {
 		dir := copyFolder(t, whole)
 		check(t, damage(filepath.Join(dir, "jetstream", "$G", "streams", "hyroute_localhost_logs")))
-		contains(t, refusal(Config{DataDir: dir}), "closed logs are missing")
+		n := start(t, "", withData(dir))
+		n.enqueue("order")
+		eventually(t, "a metric shows the loss", func() bool {
+			return strings.Contains(n.get(Metrics, "/metrics"), "\nhyroute_storage_copy_complete 0\n")
+		})
+		contains(t, n.log.String(), "closed logs are missing")
+		n.Close()
 		_, err := Export(t.Context(), Config{DataDir: dir}, &strings.Builder{}, TransferOptions{})
 		if !errors.Is(err, roomlog.ErrDamaged) {
 			t.Errorf("the export of a stream that was %s: %v", name, err)

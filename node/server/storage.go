@@ -79,12 +79,14 @@ func (s *storage) open(ctx context.Context) (err error) {
 		Member: s.folder.Member, Members: clusterSize,
 	}
 	s.blobFiles = s.blobCopies
-	return nil
+	s.replicas = &natsconn.Replicas{Server: s.embedded, Conn: s.tunnel}
+	return s.replicas.Serve() // at once, because members that start together compare their copies
 }
 
 func (s *storage) embed(ctx context.Context) (err error) {
 	c := s.config
 	server := natsconn.Embedded{Dir: c.DataDir, Logger: c.Logger, RewriteInterval: blob.RewriteInterval}
+	server.FreeBytes = func() int64 { return durable.FreeBytes(c.DataDir) }
 	if c.Cluster != nil {
 		server.Cluster = &natsconn.Cluster{
 			Listen: c.Cluster.Listen, Members: c.Cluster.Members, Secret: c.Cluster.Secret,
@@ -100,19 +102,24 @@ func (s *storage) embed(ctx context.Context) (err error) {
 	if err != nil {
 		return cmp.Or(refusal, c.inFolder(err))
 	}
+	if c.Cluster != nil {
+		s.embedded, err = server.StartMember(ctx)
+		return err
+	}
+	if err := s.folder.CheckKey(); err != nil {
+		c.Logger.Error(err.Error())
+	}
 	s.embedded, err = server.Start()
 	return err
 }
 
 // watchReplicas claims the member's name, and prepares the check of its replicas, which the caller must run.
 func (s *storage) watchReplicas(ctx context.Context, reachable func() error) error {
-	s.replicas = &natsconn.Replicas{
-		Server: s.embedded, Conn: s.tunnel, Reachable: reachable,
-		Compared: func(stream string, last uint64) {
-			if stream == s.journalOptions().Stream {
-				s.position.Follow(last)
-			}
-		},
+	s.replicas.Reachable = reachable
+	s.replicas.Compared = func(stream string, last uint64) {
+		if stream == s.journalOptions().Stream {
+			s.position.Follow(last)
+		}
 	}
 	if err := s.blobCopies.Serve(func() bool { return s.replicas.Status().Err == nil }); err != nil {
 		return err
@@ -165,14 +172,21 @@ func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *
 		logs.OffloadTo(roomlog.Offloading{Stream: stream, Files: s.blobFiles, Allowed: s.formats.allRead, Logger: o.Logger})
 	}
 	store, err := durable.Open(ctx, s.journal.JetStream, memory, o)
+	if errors.Is(err, durable.ErrDamaged) && s.embedded != nil {
+		err = s.locateDamage(err)
+	}
 	return store, s.config.inFolder(err)
 }
 
 func (s *storage) journalOptions() durable.Options {
-	return durable.Options{
+	o := durable.Options{
 		Stream: s.journal.Name("journal"), Replicas: s.journal.Replicas, Dir: s.config.DataDir, Logger: s.config.Logger,
 		BlobStream: s.journal.Name("logs"), BlobSubject: s.journal.Subject("logs"), // one that accounts already permit
 	}
+	if s.embedded != nil {
+		o.BeforeRead = s.embedded.Files().BeforeRead
+	}
+	return o
 }
 
 func (s *storage) close() {

@@ -24,6 +24,14 @@ const clusterSize = 3
 // JetStream gives a vote, but no replica, to any new name that it hears, and takes two servers of one name for the
 // same voter. So the question is put by a temporary server without JetStream.
 func (e Embedded) Admit(ctx context.Context, newFolder bool) error {
+	return e.withProbe(func(a admission, others *survey) error {
+		a.newFolder = newFolder
+		return a.run(ctx, others)
+	})
+}
+
+// withProbe runs a task while a temporary server without JetStream is connected to the other members.
+func (e Embedded) withProbe(task func(admission, *survey) error) error {
 	s, err := e.newServer()
 	if err != nil {
 		return err
@@ -39,14 +47,18 @@ func (e Embedded) Admit(ctx context.Context, newFolder bool) error {
 		return err
 	}
 	defer s.shutdown()
-	a := admission{name: e.Name, newFolder: newFolder}
+	a := admission{name: e.Name}
 	for user, conn := range map[string]**Conn{"system": &a.system, "node": &a.node} {
 		if *conn, err = s.connect(e.Cluster.Domain, nats.UserInfo(user, password)); err != nil {
 			return err
 		}
 		defer (*conn).Close()
 	}
-	return a.run(ctx, o.ServerName)
+	others, err := newSurvey(a.system.NATS, o.ServerName)
+	if err != nil {
+		return err
+	}
+	return task(a, others)
 }
 
 // An admission decides whether a member may join.
@@ -56,11 +68,7 @@ type admission struct {
 	system, node *Conn
 }
 
-func (a admission) run(ctx context.Context, probe string) error {
-	others, err := newSurvey(a.system.NATS, probe)
-	if err != nil {
-		return err
-	}
+func (a admission) run(ctx context.Context, others *survey) error {
 	for reported := time.Now(); ctx.Err() == nil; {
 		if err := others.update(ctx); err != nil {
 			return err

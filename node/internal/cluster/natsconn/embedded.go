@@ -12,6 +12,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
 const (
@@ -29,6 +31,8 @@ type Embedded struct {
 	RewriteInterval time.Duration
 	MaxStore        int64        // bytes; default: what the disk holds
 	Logger          *slog.Logger // nil: no log
+	// FreeBytes measures the disk. If it is nil, a member keeps no damaged copy while it fetches a new one.
+	FreeBytes func() int64
 }
 
 // A Server is a running embedded server.
@@ -39,25 +43,74 @@ type Server struct {
 	stop     context.CancelFunc
 	recovery sync.WaitGroup
 	replaced atomic.Bool
+	files    *FileCheck
+
+	restarting sync.Mutex // also guards closed
+	closed     bool
 }
 
 // Start returns when the server has read its files. A cluster may not have a leader yet: see Retry.
 func (e Embedded) Start() (*Server, error) {
-	s, err := e.newServer()
-	if err == nil {
-		err = s.start()
+	files := e.newFileCheck()
+	return e.start(files, files.checkStopped())
+}
+
+// StartMember is Start for a member that has passed Admit. If its files are damaged, it waits until the other members
+// can replace them.
+func (e Embedded) StartMember(ctx context.Context) (*Server, error) {
+	files := e.newFileCheck()
+	found := files.checkStopped()
+	if len(found) == 0 {
+		return e.start(files, nil)
 	}
+	available, err := e.awaitSources(ctx, found)
 	if err != nil {
+		return nil, err
+	}
+	if !available {
+		return e.start(files, found)
+	}
+	if err := files.discardCopy(damagedFile(found[0])); err != nil {
+		return nil, err
+	}
+	return e.start(files, nil)
+}
+
+func (e Embedded) logger() *slog.Logger { return cmp.Or(e.Logger, slog.New(slog.DiscardHandler)) }
+
+func (e Embedded) newFileCheck() *FileCheck {
+	folder := natsfiles.Folder(e.Dir)
+	files := &FileCheck{folder: folder, member: e.Cluster != nil, freeBytes: e.FreeBytes, logger: e.logger()}
+	files.guard.Folder = folder
+	if files.freeBytes == nil {
+		files.freeBytes = func() int64 { return 0 }
+	}
+	return files
+}
+
+// start repairs the damage that was found, and starts the server.
+func (e Embedded) start(files *FileCheck, found []natsfiles.Damage) (*Server, error) {
+	s, err := e.newServer()
+	if err != nil {
+		return nil, err
+	}
+	s.files = files
+	files.restart = s.restart
+	if err := files.repair(found); err != nil {
+		return nil, err
+	}
+	if err := s.start(); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.recovery.Go(func() { s.restartAfterFailures(ctx) })
+	s.recovery.Go(func() { files.run(ctx) })
 	return s, nil
 }
 
 func (e Embedded) newServer() (*Server, error) {
-	s := &Server{log: &serverLog{logger: cmp.Or(e.Logger, slog.New(slog.DiscardHandler))}}
+	s := &Server{log: &serverLog{logger: e.logger()}}
 	s.log.wrongKeys.Interval, s.log.sameNames.Interval = reportInterval, reportInterval
 	s.options = &server.Options{
 		ServerName: e.Name, DontListen: true, NoSigs: true, Authorization: rand.Text(), AuthTimeout: time.Minute.Seconds(),
@@ -104,8 +157,16 @@ func (s *Server) InProcessConn() (net.Conn, error) { return s.running.Load().InP
 func (s *Server) Close() {
 	s.stop()
 	s.recovery.Wait()
+	s.restarting.Lock()
+	defer s.restarting.Unlock()
+	s.closed = true
 	s.shutdown()
 }
+
+// Files returns the check of the server's files.
+func (s *Server) Files() *FileCheck { return s.files }
+
+func (s *Server) peerID() string { return peerID(s.options.ServerName) }
 
 func (s *Server) shutdown() {
 	running := s.running.Load()

@@ -15,6 +15,9 @@ const (
 type replica struct {
 	last      uint64
 	following bool // it has a Raft log, and is not in the middle of a copy
+	count     streamCount
+	expires   bool     // each replica deletes old messages by its own clock
+	peers     []string // the ids of the other members
 }
 
 // progress follows one replica. Under load a follower is always a little behind, so it is measured by how long it takes

@@ -11,7 +11,7 @@ import (
 func follow(p *progress, seconds int, lag func(second int) int, answered func(second int) bool) (current []bool) {
 	for second := range seconds {
 		now, leader := time.Unix(int64(second), 0), uint64(1000+second)
-		own := replica{leader - uint64(lag(second)), true}
+		own := replica{last: leader - uint64(lag(second)), following: true}
 		if p.observe(own, now); answered(second) {
 			p.aim(leader, true, now)
 			p.observe(own, now)
@@ -62,7 +62,7 @@ func TestSequenceAloneIsNotEnough(t *testing.T) {
 	for name, c := range map[string]struct{ placed, following bool }{"no vote": {false, true}, "no log": {true, false}} {
 		p, now := progress{}, time.Now()
 		p.aim(0, c.placed, now)
-		if p.observe(replica{0, c.following}, now); p.current {
+		if p.observe(replica{following: c.following}, now); p.current {
 			t.Errorf("%s: current", name)
 		}
 	}

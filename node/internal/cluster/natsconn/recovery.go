@@ -23,13 +23,34 @@ func (s *Server) restartAfterFailures(ctx context.Context) {
 		}
 		if cause := s.log.failure.Load(); cause != nil && writable(s.options.StoreDir) {
 			s.log.logger.Warn("restarting storage after a failed write", "cause", *cause)
-			s.shutdown()
-			s.log.failure.Store(nil)
-			if err := s.start(); err != nil {
+			if err := s.restart(func() error { return nil }); err != nil {
 				s.log.logger.Error("storage did not restart", "error", err)
 			}
 		}
 	}
+}
+
+// restart stops the server, calls whileStopped, repairs the files, and starts again. After an error the server stays
+// stopped, and restartAfterFailures tries again.
+func (s *Server) restart(whileStopped func() error) error {
+	s.restarting.Lock()
+	defer s.restarting.Unlock()
+	if s.closed {
+		return nil
+	}
+	s.shutdown()
+	s.log.failure.Store(nil)
+	err := whileStopped()
+	if err == nil {
+		err = s.files.repair(s.files.checkStopped())
+	}
+	if err == nil {
+		err = s.start()
+	}
+	if err != nil {
+		s.log.fail(err.Error())
+	}
+	return err
 }
 
 // Failed says whether the server stores nothing because a write has failed.

@@ -1,18 +1,19 @@
 package natsconn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/time/rate"
 )
 
 const (
@@ -24,7 +25,8 @@ const (
 // Replicas watches whether a member has its own copy of every stream and bucket.
 //
 // It compares the local sequence with the leader's. NATS's own "current" does not serve: the leader keeps it for a
-// member that has lost its folder, and withdraws it from a healthy one for every write in flight.
+// member that has lost its folder, and withdraws it from a healthy one for every write in flight. It also
+// compares the number of messages with the other members, and has a damaged or incomplete copy fetched again.
 type Replicas struct {
 	Server *Server
 	Conn   *Conn
@@ -34,15 +36,19 @@ type Replicas struct {
 	Compared func(stream string, last uint64)
 
 	streams map[string]*progress
+	counts  countChecks
+	waiting rate.Sometimes // limits the log line of a damaged member
 	status  atomic.Pointer[ReplicaStatus]
 }
 
 // ReplicaStatus is the result of a check.
 type ReplicaStatus struct {
 	Current, Total int
-	Err            error // why not all are current
+	Err            error // why the member is not ready
+	Damage         error // why its copy must be fetched again
 
-	checked time.Time
+	following bool // all replicas are current
+	checked   time.Time
 }
 
 // Status returns the latest result. It is safe for concurrent use.
@@ -57,10 +63,14 @@ func (r *Replicas) Status() ReplicaStatus {
 	}
 }
 
-var errNotCompared = errors.New("this member has not yet compared its replicas with the others")
+var (
+	errNotCompared = errors.New("this member has not yet compared its replicas with the others")
+	errCounting    = errors.New("this member is comparing the number of its messages with the others")
+)
 
 // Run checks the replicas until ctx ends.
 func (r *Replicas) Run(ctx context.Context) {
+	r.waiting.Interval = reportInterval
 	for pause := time.Duration(0); ; {
 		select {
 		case <-time.After(pause):
@@ -68,7 +78,7 @@ func (r *Replicas) Run(ctx context.Context) {
 			return
 		}
 		before := r.Status()
-		status := r.check(ctx, before.Err == nil)
+		status, others := r.check(ctx, before.Err == nil)
 		r.status.Store(&status)
 		if pause = checkInterval; status.Err != nil {
 			pause = catchUpInterval
@@ -76,10 +86,36 @@ func (r *Replicas) Run(ctx context.Context) {
 		if before.Err == nil && status.Err != nil && ctx.Err() == nil {
 			r.Conn.Logger.Warn("this member is not ready", "cause", status.Err)
 		}
+		if before.Err != nil && status.Err == nil {
+			r.Server.files.copyIsWhole()
+		}
+		if status.Damage != nil {
+			r.replaceCopy(status.Damage, others)
+		}
 	}
 }
 
-func (r *Replicas) check(ctx context.Context, ready bool) ReplicaStatus {
+// replaceCopy fetches the member's copy again if the others allow it. Until then the member keeps its vote, which the
+// cluster may need, but leads no stream, so that nobody reads or copies from it.
+func (r *Replicas) replaceCopy(damage error, others map[string]copyReport) {
+	if !mayFetchAgain(r.Server.peerID(), others) {
+		r.Server.StepDown()
+		r.waiting.Do(func() {
+			r.Conn.Logger.Error("this member will fetch its copy again when both others are up to date and run 0.5.0 "+
+				"or later (docs/cluster.md#a-damaged-member)", "cause", damage)
+		})
+		return
+	}
+	r.status.Store(&ReplicaStatus{Total: len(r.streams), Err: errNotCompared, checked: time.Now()})
+	r.counts = nil
+	err := r.Server.restart(func() error { return r.Server.files.discardCopy(damage) })
+	if err != nil {
+		r.Conn.Logger.Error("storage did not restart", "error", err)
+	}
+}
+
+// check also returns what the other members say about their copies.
+func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[string]copyReport) {
 	r.list(ctx, ready)
 	asked := time.Now()
 	leaders := r.askLeaders(ctx)
@@ -103,13 +139,32 @@ func (r *Replicas) check(ctx context.Context, ready bool) ReplicaStatus {
 			behind = append(behind, name+" "+p.describe(own))
 		}
 	}
+	others := askMembers(ctx, r.Conn, peersOf(local))
+	if r.counts == nil {
+		r.counts = countChecks{}
+	}
+	r.counts.observe(counts(local), others)
+	status.following = status.Total > 0 && len(behind) == 0
+	status.Damage = cmp.Or(r.Server.files.err(), r.counts.err())
 	switch {
+	case status.Damage != nil:
+		status.Err = status.Damage
 	case status.Total == 0:
 		status.Err = errors.New("JetStream has not listed its streams; it needs a majority of the members")
 	case len(behind) > 0:
 		status.Err = fmt.Errorf("%d of %d replicas are current: %s", status.Current, status.Total, strings.Join(behind, "; "))
+	case !ready && !r.counts.passed():
+		status.Err = errCounting
 	}
-	return status
+	return status, others
+}
+
+func peersOf(local map[string]replica) (ids []string) {
+	for _, own := range local {
+		ids = append(ids, own.peers...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // list updates the set of streams, unless JetStream has no leader. A new stream does not make a ready member unready.
@@ -127,29 +182,10 @@ func (r *Replicas) list(ctx context.Context, ready bool) {
 	}
 }
 
-// askLeaders leaves out the streams whose leader does not answer.
 func (r *Replicas) askLeaders(ctx context.Context) map[string]*jetstream.StreamInfo {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	var mu sync.Mutex
-	var group sync.WaitGroup
-	answers := map[string]*jetstream.StreamInfo{}
-	for name := range r.streams {
-		group.Go(func() {
-			stream, err := r.Conn.JetStream.Stream(ctx, name)
-			if err != nil {
-				return
-			}
-			// During an election any replica may answer, even an empty one.
-			if info := stream.CachedInfo(); info.Cluster != nil && info.Cluster.LeaderSince != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[name] = info
-			}
-		})
-	}
-	group.Wait()
-	return answers
+	return r.Conn.AskLeaders(ctx, slices.Collect(maps.Keys(r.streams)))
 }
 
 func votes(group *jetstream.ClusterInfo, name string) bool {
@@ -159,18 +195,34 @@ func votes(group *jetstream.ClusterInfo, name string) bool {
 
 // localReplicas returns what this server holds, by stream name.
 func (s *Server) localReplicas() map[string]replica {
-	running, replicas := s.running.Load(), map[string]replica{}
-	info, err := running.Jsz(&server.JSzOptions{Account: server.DEFAULT_GLOBAL_ACCOUNT, Streams: true, RaftGroups: true})
-	groups := running.Raftz(&server.RaftzOptions{AccountFilter: server.DEFAULT_GLOBAL_ACCOUNT})
-	if err != nil || groups == nil {
+	running := s.running.Load()
+	filter := &server.RaftzOptions{AccountFilter: server.DEFAULT_GLOBAL_ACCOUNT}
+	earlier := running.Raftz(filter)
+	info, err := running.Jsz(&server.JSzOptions{
+		Account: server.DEFAULT_GLOBAL_ACCOUNT, Streams: true, Config: true, RaftGroups: true,
+	})
+	later := running.Raftz(filter)
+	if err != nil || earlier == nil || later == nil {
 		return nil
 	}
+	replicas := map[string]replica{}
 	for _, account := range info.AccountDetails {
 		for _, stream := range account.Streams {
-			group := (*groups)[account.Name][stream.RaftGroup]
-			following := group.PIndex > 0 && !group.CatchingUp && !group.Paused && group.WALError == nil
-			replicas[stream.Name] = replica{stream.State.LastSeq, following}
+			before := (*earlier)[account.Name][stream.RaftGroup]
+			after := (*later)[account.Name][stream.RaftGroup]
+			peers := slices.Collect(maps.Keys(after.Peers))
+			replicas[stream.Name] = replica{
+				last:      stream.State.LastSeq,
+				following: follows(before) && follows(after),
+				count:     streamCount{stream.State.Msgs, stream.State.LastSeq, before.Applied, after.Committed},
+				expires:   stream.Config == nil || stream.Config.MaxAge > 0 || stream.Config.AllowMsgTTL,
+				peers:     slices.DeleteFunc(peers, func(id string) bool { return id == s.peerID() }),
+			}
 		}
 	}
 	return replicas
+}
+
+func follows(group server.RaftzGroup) bool {
+	return group.PIndex > 0 && !group.CatchingUp && !group.Paused && group.WALError == nil
 }

@@ -129,6 +129,28 @@ func (s *survey) allNew() bool {
 	return len(names) >= clusterSize-1
 }
 
+// allServing says whether both other members run JetStream, and have a leader for each of their streams.
+func (s *survey) allServing() bool {
+	serving := 0
+	for _, r := range s.complete() {
+		if r.jetStream.Streams > 0 && hasLeaders(r.jetStream) {
+			serving++
+		}
+	}
+	return serving >= clusterSize-1
+}
+
+func hasLeaders(js *server.JSInfo) bool {
+	for _, account := range js.AccountDetails {
+		for _, stream := range account.Streams {
+			if stream.Cluster == nil || stream.Cluster.Leader == "" {
+				return false
+			}
+		}
+	}
+	return js.Meta != nil && js.Meta.Leader != ""
+}
+
 // members returns the names of the servers that the streams are placed on, by peer id. A name may be unknown.
 func (s *survey) members() map[string]string {
 	members := map[string]string{}

@@ -1,0 +1,123 @@
+package natsfiles_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
+)
+
+const (
+	streamName = "orders"
+	count      = 6
+	deleted    = 2
+)
+
+func text(sequence uint64) []byte { return fmt.Appendf(nil, "message number %d", sequence) }
+
+// withStream runs a real server on the folder.
+func withStream(t *testing.T, dir string, use func(jetstream.JetStream, jetstream.Stream)) {
+	t.Helper()
+	server, err := natsconn.Embedded{Dir: dir}.Start()
+	testbed.Check(t, err)
+	defer server.Close()
+	conn, err := server.Connect("localhost")
+	testbed.Check(t, err)
+	defer conn.Close()
+	stream, err := conn.JetStream.CreateStream(t.Context(), jetstream.StreamConfig{Name: streamName})
+	testbed.Check(t, err)
+	use(conn.JetStream, stream)
+}
+
+// newFolder has NATS write messages with and without headers, and a marker of a deleted one.
+func newFolder(t *testing.T) (folder natsfiles.Folder, block string, content []byte) {
+	dir := t.TempDir()
+	withStream(t, dir, func(js jetstream.JetStream, stream jetstream.Stream) {
+		for sequence := uint64(1); sequence <= count; sequence++ {
+			m := &nats.Msg{Subject: streamName, Data: text(sequence)}
+			if sequence%2 == 0 {
+				m.Header = nats.Header{"Key": {"value"}}
+			}
+			_, err := js.PublishMsg(t.Context(), m)
+			testbed.Check(t, err)
+		}
+		testbed.Check(t, stream.DeleteMsg(t.Context(), deleted))
+	})
+	blocks, _ := natsfiles.Folder(dir).BlocksOf(streamName)
+	block = filepath.Join(blocks, "1.blk")
+	content, err := os.ReadFile(block)
+	testbed.Check(t, err)
+	return natsfiles.Folder(dir), block, content
+}
+
+// This test also fails if a new version of NATS changes the format of its files.
+func TestEveryChangedBitIsFound(t *testing.T) {
+	folder, block, content := newFolder(t)
+	if found := folder.CheckStopped(); len(found) > 0 {
+		t.Fatal(found)
+	}
+	for bit := range 8 * len(content) {
+		changed := bytes.Clone(content)
+		changed[bit/8] ^= 1 << (bit % 8)
+		testbed.Check(t, os.WriteFile(block, changed, 0o600))
+		if found := folder.CheckStopped(); len(found) != 1 || found[0].File != block {
+			t.Fatalf("bit %d of byte %d: %v", bit%8, bit/8, found)
+		}
+	}
+}
+
+func TestARepairCostsOneMessageAndKeepsTheFile(t *testing.T) {
+	for _, at := range []int{0, 1, 4, 20, 30, 130, 160} {
+		folder, block, content := newFolder(t)
+		content[at] ^= 0x40
+		testbed.Check(t, os.WriteFile(block, content, 0o600))
+		var missing []uint64
+		withStream(t, string(folder), func(_ jetstream.JetStream, stream jetstream.Stream) {
+			for sequence := uint64(1); sequence <= count; sequence++ {
+				m, err := stream.GetMsg(t.Context(), sequence)
+				if err != nil {
+					missing = append(missing, sequence)
+				} else if !bytes.Equal(m.Data, text(sequence)) {
+					t.Errorf("byte %d: message %d is %q", at, sequence, m.Data)
+				}
+			}
+		})
+		if len(missing) > 2 || !slices.Contains(missing, deleted) {
+			t.Errorf("byte %d: messages %v are missing", at, missing)
+		}
+		kept := folder.Kept()
+		if len(kept) != 1 {
+			t.Fatalf("byte %d: %v were kept", at, kept)
+		}
+		if copied, _ := os.ReadFile(kept[0]); !bytes.Equal(copied, content) {
+			t.Errorf("byte %d: the copy differs from the damaged file", at)
+		}
+	}
+}
+
+func TestAnUnfinishedWriteIsNoAlarm(t *testing.T) {
+	folder, block, content := newFolder(t)
+	testbed.Check(t, os.WriteFile(block, append(content, content[:30]...), 0o600))
+	folder.CheckRunning(t.Context(), func(d *natsfiles.Damage) {
+		if d != nil {
+			t.Error(d)
+		}
+	})
+	withStream(t, string(folder), func(_ jetstream.JetStream, stream jetstream.Stream) {
+		if messages := stream.CachedInfo().State.Msgs; messages != count-1 {
+			t.Errorf("%d messages", messages)
+		}
+	})
+	if kept := folder.Kept(); len(kept) > 0 {
+		t.Errorf("%v count as damage", kept)
+	}
+}
