@@ -32,7 +32,7 @@ portable := $(patsubst %,./%/...,cmd host identity internal node p2p runtime stu
 # The core, its simulator and the module tools run on one goroutine, so the race detector has nothing to find there.
 concurrent := $(patsubst %,./%/...,cmd e2e host identity internal node p2p stubs)
 # These are slow under the race detector. The tests of the server and the client run most of the same code.
-slow_under_race := /(e2e/.*|host/machine|node/broker|storage/durable|conservationtest|relaycrypt|roomlog)$$
+slow_under_race := /(e2e/.*|host/machine|node/broker|storage/durable|conservationtest|damagetest|relaycrypt|roomlog)$$
 # So are the tests that move bulk data or walk through a model.
 bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
 # Seeded runs in virtual time, which only compute.
@@ -42,7 +42,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links needs clean
+.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links damage needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -252,6 +252,10 @@ e2e: ## test real browsers under network faults; CASE=name picks one, SHORT=1 sh
 	@$(MAKE) build needs bin/e2e bin/peer e2e/workerd/node_modules/.package-lock.json >&2
 	@$(if $(findstring kubernetes,$(or $(CASE),kubernetes)),$(MAKE) bin/image/index.json >&2)
 	@bin/e2e $(if $(CASE),-case $(CASE)) $(if $(PAIR),-pair '$(PAIR)') $(if $(SHORT),-short) $(if $(LOGS),-logs $(LOGS)) $(if $(TRACE),-trace) $(if $(V),-v)
+
+damage: SEEDS = 500
+damage: build ## damage a file of a cluster's member, and of a single node, SEEDS=500 times each
+	go test -count=1 -timeout 120m -parallel 6 -v ./node/internal/tests/damagetest -seeds $(SEEDS)
 
 links: SEEDS = 500
 links: build needs bin/e2e bin/nats-server ## cut each link of a cluster under traffic, with embedded and external NATS

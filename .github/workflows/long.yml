@@ -24,6 +24,7 @@ jobs:
           - interop MODE=clustered
           - e2e
           - links
+          - damage
     uses: ./.github/workflows/run.yml
     with:
       command: make ${{ matrix.target }}
