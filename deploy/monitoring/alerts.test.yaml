@@ -105,7 +105,7 @@ tests:
           - exp_labels: {severity: critical, job: hyroute, instance: a}
             exp_annotations:
               summary: a has an incomplete copy of the data
-              description: A member fetches it from the others, so stop none of them. A single node's log names what is lost.
+              description: A member fetches it from the others, so stop none. A single node's log names what is lost.
 
   - name: damage is reported at once
     interval: 1m

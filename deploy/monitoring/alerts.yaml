@@ -54,7 +54,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has an incomplete copy of the data"
-          description: A member fetches it from the others, so stop none of them. A single node's log names what is lost.
+          description: A member fetches it from the others, so stop none. A single node's log names what is lost.
       - alert: HyrouteDataDamaged
         expr: hyroute_storage_damaged_files > 0
         labels: {severity: critical}
