@@ -119,7 +119,7 @@ func testTypeScriptAPI(t *testing.T, release, current testbed.Build) {
 		`type Attribute = `, `type Attribute = ` + typeOf("Attribute | "),
 		`type LeaveReason = `, `type LeaveReason = ` + typeOf("LeaveReason | "),
 		`readonly code: "`, `readonly code: ` + typeOf(`Warning["code"] | "`),
-		`readonly cause: "no-answer"`, `readonly cause: "large-packets" | "no-answer"`,
+		`readonly cause: "refused"`, `readonly cause: "large-packets" | "refused"`,
 		// Adapters get their runtimes and rooms from the current package.
 		`"../runtime.ts"`, `"` + now + `/runtime.ts"`, `"../../runtime.ts"`, `"` + now + `/runtime.ts"`,
 		`"../../index.ts"`, `"` + now + `/index.ts"`}
