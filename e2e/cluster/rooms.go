@@ -74,7 +74,10 @@ func roomFlow(room *host.Room, from, to int) string {
 type broadcast struct{ From, Number int }
 
 func (r *Rooms) broadcast(ctx context.Context, room *host.Room, own int) {
-	for n := 1; pause(ctx) && pause(ctx); n++ {
+	for n := 1; pause(ctx); n++ {
+		if !pause(ctx) { // half the rate of the other flows
+			return
+		}
 		if err := room.Broadcast(ctx, broadcast{own, n}); err != nil && ctx.Err() == nil {
 			r.fail(fmt.Errorf("broadcast in %s: %w", room.Name(), err))
 			return
