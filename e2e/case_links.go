@@ -53,7 +53,8 @@ func init() {
 	external.Size, pinned.Size = 5, 5
 	add("five-external", linkCut{config: external, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
 	add("five-pinned", linkCut{config: pinned, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
-	for i, old := range []map[int]string{{1: lastRelease}, {2: lastRelease}, {1: lastRelease, 2: lastRelease}} {
+	mixed := [][cluster.MaxSize]string{{1: lastRelease}, {2: lastRelease}, {1: lastRelease, 2: lastRelease}}
+	for i, old := range mixed {
 		name := []string{"mixed-old-end", "mixed-old-middle", "mixed-two-old"}[i]
 		add(name, linkCut{config: cluster.Config{Releases: old}, drops: bothWays(0, 1)})
 	}
@@ -82,7 +83,8 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	if err != nil {
 		return err
 	}
-	if i := slices.Index(machines, owner); c.config.Releases == nil {
+	if !slices.Contains(c.config.Releases[:], lastRelease) {
+		i := slices.Index(machines, owner)
 		machines[0], machines[i] = owner, machines[0]
 	}
 	clients := &cluster.Clients{Log: cluster.NewLog(t.begun)}

@@ -33,6 +33,9 @@ const (
 	httpPort, metricsPort, natsPort, routePort = ":8080", ":9090", ":4222", ":6222"
 )
 
+// MaxSize is the largest number of machines in a cluster.
+const MaxSize = 5
+
 // Config says how to run the machines.
 type Config struct {
 	Hyroute    string // the binary
@@ -40,9 +43,9 @@ type Config struct {
 	Dir        string
 	Log        io.Writer
 
-	Size     int            // default: 3; more need external servers
-	Pinned   bool           // each node knows only the external server on its own machine
-	Releases map[int]string // other binaries, by the machine's index
+	Size     int             // default: 3, at most MaxSize; more than 3 need external servers
+	Pinned   bool            // each node knows only the external server on its own machine
+	Releases [MaxSize]string // other binaries, by the machine's index; an array keeps Config comparable
 }
 
 // A Machine is a network namespace with a node, and perhaps a NATS server. Faults hit both.
