@@ -11,14 +11,15 @@ import (
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 )
 
-// abiVersion is the version of wasm/ABI.md that this package speaks.
+// abiVersion is the version of wasm/ABI.md that this package implements.
 const abiVersion = 7
 
-// memoryPages is the most memory of one instance: 512 MiB in pages of 64 KiB. The address space is reserved at once, so that
-// growing never copies (a copy of 300 MiB stops everything for a second); pages that are not touched cost nothing.
+// memoryPages is the memory limit of one instance: 512 MiB in pages of 64 KiB. The whole address space is reserved at
+// the start, so that growing the memory never copies it; copying 300 MiB would pause the runtime for a second.
+// Untouched pages use no physical memory.
 const memoryPages = 8192
 
-// code is a compiled module. It is made once a process for the same bytes, and is safe for concurrent use.
+// code is a compiled module, which all instances with the same codeKey share. It is safe for concurrent use.
 type code struct {
 	runtime  wazero.Runtime
 	compiled wazero.CompiledModule
@@ -34,8 +35,9 @@ var (
 	codes   = map[codeKey]*code{}
 )
 
-// compile compiles the module, or finds it compiled. Compiled code is kept until the process ends: a program has one module,
-// perhaps two while it is updated. With a cacheDir the machine code is kept there for the next process as well.
+// compile returns the compiled module, and compiles it on first use. Compiled code is kept until the process ends,
+// because a program has one module, or two during an update. With a cacheDir, the native code is also kept on disk for
+// the next process.
 func compile(ctx context.Context, wasm []byte, cacheDir string) (*code, error) {
 	key := codeKey{sha256.Sum256(wasm), cacheDir}
 	codesMu.Lock()
@@ -65,9 +67,9 @@ func compile(ctx context.Context, wasm []byte, cacheDir string) (*code, error) {
 	return c, nil
 }
 
-// instanceConfig is how every instance runs. The clock only keeps Go's runtime content (it aborts at a clock of 0), and
-// randomness only seeds its hash tables: neither reaches the machine. The limit is for a module that was not started when it was
-// built; others have it.
+// instanceConfig returns the configuration of every instance. The module's Go runtime needs the clock, because it
+// aborts if the time is 0, and it seeds its hash tables from the random source. The core uses neither. GOMEMLIMIT
+// matters only for a module that was not pre-initialized at build time; a pre-initialized module already has its limit.
 func instanceConfig(stderr *tail) wazero.ModuleConfig {
 	return wazero.NewModuleConfig().
 		WithName("").
@@ -79,7 +81,7 @@ func instanceConfig(stderr *tail) wazero.ModuleConfig {
 		WithStderr(stderr)
 }
 
-// tail keeps the end of what the module writes on its way down: Go's runtime says there why.
+// tail keeps the last bytes that a module writes to stderr, where Go's runtime prints the reason for a crash.
 type tail struct{ text []byte }
 
 const tailSize = 4096

@@ -8,8 +8,8 @@ import (
 	"github.com/tetratelabs/wazero/api"
 )
 
-// instance is one running module: the exports of wasm/ABI.md as functions. After a trap it still answers, with nonsense, so
-// whoever gets a *trapped must drop it.
+// instance is a running module, with the functions that wasm/ABI.md exports. After a trap, calls still return but their
+// results are invalid, so a caller that gets a *trapped must discard the instance.
 type instance struct {
 	ctx    context.Context
 	module api.Module
@@ -20,7 +20,7 @@ type instance struct {
 	input, output, open, step, snapshot, restore api.Function
 }
 
-// trapped says that a call ended in a trap. text is what the module wrote before.
+// trapped is the error of a call that ended in a WebAssembly trap. text is the module's stderr output before the trap.
 type trapped struct {
 	call string
 	text string
@@ -31,11 +31,12 @@ func (t *trapped) Error() string { return "machine: " + t.call + " trapped: " + 
 
 func (t *trapped) Unwrap() error { return t.err }
 
-// refused is why the module refused a call. Nothing was changed.
+// refused is the error of a call that the module rejected. The core's state is unchanged.
 type refused struct{ why string }
 
 func (r *refused) Error() string { return "machine: the module refused: " + r.why }
 
+// start instantiates the module, and checks its exports and its ABI version.
 func start(ctx context.Context, c *code) (*instance, error) {
 	stderr := &tail{}
 	module, err := c.runtime.InstantiateModule(ctx, c.compiled, instanceConfig(stderr))
@@ -83,7 +84,8 @@ func (in *instance) number(name string, f api.Function, argument int) (int32, er
 	return api.DecodeI32(in.stack[0]), nil
 }
 
-// call puts b into the input, calls f, and gives the output, which is the module's memory: it is gone with the next call.
+// call copies b to the module's input buffer, calls f, and returns the output. The output points into the module's
+// memory, and is valid only until the next call.
 func (in *instance) call(name string, f api.Function, b []byte) ([]byte, error) {
 	at, err := in.number("input", in.input, len(b))
 	if err != nil {

@@ -8,16 +8,16 @@ const (
 	mostJournalBytes     = 64 << 20
 )
 
-// journal is what a lost machine is made again from: what it began with, and the frames since. The machine is deterministic,
-// so nothing else is needed.
+// journal holds the data to rebuild the core after a trap: a starting state, and the input frames since then. The core
+// is deterministic, so replaying the frames restores its state.
 type journal struct {
-	opened bool   // base is an open line, else a snapshot
-	base   []byte // what it began with
-	text   []byte // the frames, one after the other
-	ends   []int  // where each of them ends in text
+	opened bool   // base is the input of the ABI's open call; otherwise base is a snapshot
+	base   []byte // the starting state
+	text   []byte // the frames, concatenated
+	ends   []int  // the end offset of each frame in text
 
-	mostFrames, mostBytes int // limits that were set
-	frameLimit, byteLimit int // limits that hold now
+	mostFrames, mostBytes int // the configured limits
+	frameLimit, byteLimit int // the current limits, which begin and extend may raise
 }
 
 func newJournal(frames, size int) journal {
@@ -30,8 +30,8 @@ func newJournal(frames, size int) journal {
 	return journal{mostFrames: frames, mostBytes: size}
 }
 
-// begin starts over from base, which the journal keeps. A large snapshot is taken more rarely than a small one, so that the
-// bytes copied for snapshots stay in proportion to those that came in.
+// begin empties the journal and makes base its starting state. The journal keeps base without copying it. A large
+// snapshot raises the byte limit, so that the cost of snapshots stays proportional to the amount of input.
 func (j *journal) begin(opened bool, base []byte) {
 	j.opened, j.base = opened, base
 	j.text, j.ends = j.text[:0], j.ends[:0]
@@ -48,7 +48,7 @@ func (j *journal) add(frame []byte) {
 
 func (j *journal) full() bool { return len(j.ends) >= j.frameLimit || len(j.text) >= j.byteLimit }
 
-// extend doubles the limits, and says whether that was still possible.
+// extend doubles the limits. It returns false, and changes nothing, if the journal has reached mostJournalBytes.
 func (j *journal) extend() bool {
 	if len(j.text) >= mostJournalBytes {
 		return false
@@ -57,7 +57,7 @@ func (j *journal) extend() bool {
 	return true
 }
 
-// frames are all frames since base, in order.
+// frames yields the frames since base, in order.
 func (j *journal) frames() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		begin := 0

@@ -6,13 +6,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// errClosed is what Step and Snapshot give after Close.
+// errClosed is returned by Step and Snapshot after Close.
 var errClosed = errors.New("machine: closed")
 
-// linked is the engine in this program.
+// linked is a Machine that calls package engine directly.
 type linked struct{ engine *engine.Engine }
 
-// Linked makes a machine of the engine that is linked into this program, and gives the effects of its start.
+// Linked creates a Machine that runs the core as native Go code, and returns the core's initial effects. A panic in the
+// core is not recovered, so Step never returns a *TrapError.
 func Linked(c engine.Config) (Machine, []engine.Effect, error) {
 	e, effects, err := engine.New(c)
 	if err != nil {
@@ -21,8 +22,7 @@ func Linked(c engine.Config) (Machine, []engine.Effect, error) {
 	return &linked{engine: e}, effects, nil
 }
 
-// RestoreLinked makes a machine of the engine that is linked into this program from what Snapshot gave, be it that of a
-// linked machine or of a module.
+// RestoreLinked creates a Machine that runs the core as native Go code, from a snapshot of either kind of Machine.
 func RestoreLinked(snapshot []byte) (Machine, error) {
 	e, err := engine.Restore(snapshot)
 	if err != nil {

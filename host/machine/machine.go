@@ -1,21 +1,18 @@
-// Package machine gives a body one face for the two forms of the machine: the engine linked into this program, and the
-// WebAssembly module under wazero. Both answer the same events with the same effects; every test of the body runs on both.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package machine
 
 import "github.com/hyroute/hyroute/runtime/engine"
 
-// Machine decides what a body does. It is used by one goroutine at a time.
+// A Machine is an instance of the core: the deterministic state machine that decides what a host does. Only one
+// goroutine at a time may use it.
 type Machine interface {
-	// Step tells the machine what happened and returns what the body must now do, in order. The
-	// effects are good until the next Step. An error that is a *TrapError means that these events were left out: the machine
-	// has been set up again as it was before them, and goes on. Any other error is final.
+	// Step passes events to the core and returns the effects that the host must carry out, in order. The effects are
+	// valid until the next Step. After a *TrapError, the events were discarded and the core continues from its state
+	// before them. Callers must treat any other error as fatal.
 	Step(now engine.Instant, events ...engine.Event) ([]engine.Effect, error)
 
-	// Snapshot is the whole state, for RestoreLinked or RestoreModule. It changes nothing.
+	// Snapshot returns the core's whole state, for RestoreLinked or RestoreModule. It does not change the state.
 	Snapshot() ([]byte, error)
 
-	// Close frees what the machine holds. Step and Snapshot fail afterwards.
+	// Close frees the core's resources. Step and Snapshot fail afterwards.
 	Close() error
 }

@@ -4,5 +4,5 @@ package machine
 
 import "context"
 
-// withMemory leaves the memory of instances on this program's heap.
+// withMemory returns ctx unchanged, so instances allocate their memory on the Go heap.
 func withMemory(ctx context.Context) context.Context { return ctx }

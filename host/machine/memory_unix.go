@@ -9,19 +9,19 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// withMemory lets instances take their memory from the operating system, outside of this program's heap: there a reserved
-// 512 MiB would count as live, so that the collector would rest until as much garbage has gathered, and a new instance
-// would have to wait until they are zeroed (0.2 s measured).
+// withMemory returns a context that makes instances allocate their memory with mmap, outside the Go heap. On the heap,
+// the reserved 512 MiB would count as live data and delay garbage collection until as much garbage had accumulated. A
+// new instance would also have to wait about 0.2 s for the memory to be zeroed.
 func withMemory(ctx context.Context) context.Context {
 	return experimental.WithMemoryAllocator(ctx, experimental.MemoryAllocatorFunc(reserve))
 }
 
-// mapped is memory whose pages cost nothing before they are touched, and which never moves.
+// mapped is linear memory in an anonymous mapping. It never moves, and untouched pages use no physical memory.
 type mapped struct {
 	all []byte
 }
 
-// reserve gives memory that can grow up to size. Where the system grants no such reservation, the heap has to do.
+// reserve returns linear memory that can grow to size bytes. If mmap fails, the memory is on the Go heap.
 func reserve(_, size uint64) experimental.LinearMemory {
 	all, err := syscall.Mmap(-1, 0, int(size), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
@@ -39,13 +39,13 @@ func (m *mapped) Reallocate(size uint64) []byte {
 
 func (m *mapped) Free() {
 	if m.all != nil {
-		// What was mapped can be unmapped; there is nobody to tell of a failure, and nothing to do about it.
+		// Unmapping a valid mapping should not fail, and Free has no way to report an error.
 		_ = syscall.Munmap(m.all)
 		m.all = nil
 	}
 }
 
-// grown is memory on the heap.
+// grown is linear memory on the Go heap. Growing it may copy it.
 type grown struct{ all []byte }
 
 func (g *grown) Reallocate(size uint64) []byte {

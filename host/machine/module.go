@@ -10,21 +10,22 @@ import (
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 
-// Options are how a module runs. The zero value is ready.
+// Options configure a Machine that runs the WebAssembly module. The zero value is valid.
 type Options struct {
-	// CacheDir keeps compiled code for the next process: 20 ms instead of 600 ms at its start. Empty: not kept.
+	// CacheDir is a directory that keeps compiled code for the next process, which cuts its start-up from about 600 ms
+	// to 20 ms. Empty means no cache on disk.
 	CacheDir string
 
-	// JournalFrames and JournalBytes are how long the journal grows before a snapshot takes its place. A snapshot costs
-	// time now, a journal costs time after a trap. 0: 8192 frames, 1 MiB.
+	// JournalFrames and JournalBytes limit the journal's size before a snapshot replaces it. Lower limits mean more
+	// frequent snapshots, and higher limits mean a longer replay after a trap. 0 means 8192 frames and 1 MiB.
 	JournalFrames, JournalBytes int
 }
 
-// TrapError says that the module trapped: a bug in the machine. The events of that step are left out, and the machine goes on
-// from where it was before them.
+// TrapError reports that the module trapped, which is a bug in the core. The events of that step are discarded, and the
+// core continues from its state before them.
 type TrapError struct {
-	Frame  []byte // the poison frame, as text of wasm/ABI.md: enough to see the trap again with the journal of the same machine
-	Reason string // what the module wrote before it went down
+	Frame  []byte // the step's input as text (wasm/ABI.md); it reproduces the trap on a core in the same state
+	Reason string // the module's stderr output before the trap
 	Err    error  // the trap
 }
 
@@ -32,10 +33,10 @@ func (e *TrapError) Error() string {
 	return fmt.Sprintf("machine: the module trapped and was restarted without these events: %v\n%s%s", e.Err, e.Frame, e.Reason)
 }
 
-// Unwrap gives the trap.
+// Unwrap returns the trap.
 func (e *TrapError) Unwrap() error { return e.Err }
 
-// module is hyroute.wasm under wazero. One instance serves one machine.
+// module is a Machine that runs hyroute.wasm under wazero, in an instance of its own.
 type module struct {
 	ctx     context.Context
 	code    *code
@@ -43,15 +44,17 @@ type module struct {
 	journal journal
 	decoder wire.Decoder
 
-	// The packed door. Both tables are begun anew with each journal, so that the journal alone makes them again.
+	// These fields are the state of the binary ABI. The tables of packer and unpacker are reset whenever the journal
+	// restarts, so that replaying the journal is enough to rebuild the module's copies. anew makes the next frame reset
+	// them.
 	packer   wire.Packer
 	unpacker wire.Unpacker
 	anew     bool
 	frame    []byte
-	dead     error // nothing works any more, and why
+	dead     error // the fatal error that all later calls return
 }
 
-// Module makes a machine of hyroute.wasm, and gives the effects of its start.
+// Module creates a Machine that runs wasm, the content of hyroute.wasm, and returns the core's initial effects.
 func Module(wasm []byte, c engine.Config, o Options) (Machine, []engine.Effect, error) {
 	m, err := load(wasm, o)
 	if err != nil {
@@ -71,7 +74,8 @@ func Module(wasm []byte, c engine.Config, o Options) (Machine, []engine.Effect, 
 	return m, effects, nil
 }
 
-// RestoreModule makes a machine of hyroute.wasm from what Snapshot gave, be it that of a module or of a linked machine.
+// RestoreModule creates a Machine that runs wasm, the content of hyroute.wasm, from a snapshot of either kind of
+// Machine.
 func RestoreModule(wasm, snapshot []byte, o Options) (Machine, error) {
 	m, err := load(wasm, o)
 	if err != nil {
@@ -107,7 +111,7 @@ func (m *module) Step(now engine.Instant, events ...engine.Event) ([]engine.Effe
 	}
 	m.frame = m.packer.AppendFrame(m.frame[:0], m.anew, now, events...)
 	output, err := m.running.call("step_packed", m.running.step, m.frame)
-	m.anew = err != nil // of what the frame defined, the module knows nothing
+	m.anew = err != nil // after a failure, the module lacks the table entries that this frame defined
 	if err != nil {
 		return nil, m.failed(err, now, events)
 	}
@@ -122,7 +126,7 @@ func (m *module) Step(now engine.Instant, events ...engine.Event) ([]engine.Effe
 	return effects, m.dead
 }
 
-// failed is the error of a Step whose call failed. After a trap it sets the machine up again.
+// failed returns the error for a Step whose call into the module failed. After a trap, it first rebuilds the instance.
 func (m *module) failed(err error, now engine.Instant, events []engine.Event) error {
 	var trap *trapped
 	if !errors.As(err, &trap) {
@@ -162,8 +166,9 @@ func (m *module) Close() error {
 	return nil
 }
 
-// shorten puts a snapshot in the place of the journal. Where the module can not give one, the journal goes on growing until
-// its last limit: the effects of the step that is under way must reach the body all the same.
+// shorten replaces the journal with a snapshot. If the snapshot fails, the journal keeps growing up to
+// mostJournalBytes, so that the effects of the current step still reach the host. Beyond that limit, the failure is
+// fatal.
 func (m *module) shorten() {
 	snapshot, err := m.Snapshot()
 	if err == nil {
@@ -176,8 +181,8 @@ func (m *module) shorten() {
 	}
 }
 
-// rebuild puts a new instance in the place of one that trapped, as it was after the last step that went well. The effects
-// of the journal have been carried out already, so they are dropped.
+// rebuild replaces a trapped instance with a new one, and replays the journal to reach the state after the last
+// successful step. The replayed effects are discarded, because the host has already carried them out.
 func (m *module) rebuild() error {
 	m.running.close()
 	m.running = nil
@@ -203,7 +208,7 @@ func (m *module) rebuild() error {
 	return nil
 }
 
-// die ends the machine: Step and Snapshot give err from now on.
+// die closes the Machine, and makes all later calls of Step and Snapshot return err.
 func (m *module) die(err error) error {
 	m.dead = err
 	m.Close()

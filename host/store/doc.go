@@ -1,10 +1,12 @@
-// Package store keeps on disk what a runtime must know after its process died: a folder with one file of records, under a
-// lock. It knows nothing of what the records say.
+// Package store keeps a runtime's state on disk, so that it survives the end of the process. A [Store] is a directory
+// with a write-ahead log of opaque records. A file lock admits one Store at a time to the directory, and only one
+// goroutine at a time may use that Store.
 //
-// The file state is "hyroute1", then records. Each record is its length and the CRC-32C of its payload (u32, big-endian),
-// the CRC-32C of these eight bytes, and the payload. The first record is the base, a whole state; each of the others is what
-// happened next. A new base is written to a file of its own, synced, and renamed into the place of the old one, so at any
-// instant there is one whole base. The file length holds the length of state in decimal.
+// The file "state" holds the text "hyroute1", followed by records. A record consists of the payload's length and
+// CRC-32C (each a big-endian uint32), the CRC-32C of these eight bytes, and the payload. The first record is the base,
+// a checkpoint of the whole state. Each later record is a change since the base. A new base is written to a separate
+// file, synced, and renamed over the old file, so a crash always leaves one complete base. The file "length" holds the
+// length of "state" in decimal.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package store

@@ -10,14 +10,15 @@ import (
 
 const lengthDigits = 16
 
-// A lengthFile holds the length of the state file, because nothing else shows that this was cut between two records.
-// It is written after the state grows and before it shrinks, so a crash never leaves it too large.
+// A lengthFile records the length of the state file, because nothing else would reveal a truncation between two
+// records. The length is written after the state file grows and before it shrinks, so a crash of the process never
+// leaves the recorded length too large.
 type lengthFile struct {
 	file *os.File
 	buf  []byte
 }
 
-// openLength also returns the noted length, which is 0 if there is none that can be read.
+// openLength opens or creates the length file. It also returns the recorded length, or 0 if none can be read.
 func openLength(path string) (*lengthFile, int64, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -34,7 +35,7 @@ func (l *lengthFile) note(length int64) error {
 	return err
 }
 
-// shrink is called before the state file is replaced by a shorter one.
+// shrink records and syncs a smaller length. It must be called before a shorter file replaces the state file.
 func (l *lengthFile) shrink(length int64) error {
 	if err := l.note(length); err != nil {
 		return err

@@ -9,14 +9,14 @@ import (
 const (
 	magic      = "hyroute1"
 	headerSize = 12
-	// maxRecord is the longest record: a base holds the contents of all messages that wait.
+	// maxRecord is the maximum payload size of a record. It is large because a base holds all pending messages.
 	maxRecord = 1 << 30
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// DamageError says that a file can not be read, and where. What stands before is sound, but what comes after was shown to
-// others and is lost: the state must not be used.
+// DamageError reports where a state file is corrupt. The records before Offset are intact, but the runtime may already
+// have acted on the lost ones after it, so the state must not be used.
 type DamageError struct {
 	File   string
 	Offset int64
@@ -27,7 +27,7 @@ func (e *DamageError) Error() string {
 	return fmt.Sprintf("store: %s is damaged at byte %d: %s", e.File, e.Offset, e.Reason)
 }
 
-// appendRecord writes a record whose payload is these parts, one after the other.
+// appendRecord appends to b a record whose payload is the concatenation of parts.
 func appendRecord(b []byte, parts ...[]byte) []byte {
 	at := len(b)
 	b = append(b, make([]byte, headerSize)...)
@@ -41,8 +41,9 @@ func appendRecord(b []byte, parts ...[]byte) []byte {
 	return b
 }
 
-// readRecords gives the payloads of a file, and how many of its bytes they take. What follows these is the torn end of a
-// record that was being written when the process or the machine died: nothing of it was shown to anybody.
+// readRecords parses the content of a state file. It returns the payloads, and the offset at which the last complete
+// record ends. Any bytes after that offset are treated as a torn write: a record that was being written when the
+// process or the computer crashed. Other corruption gives a *DamageError.
 func readRecords(name string, b []byte) (records [][]byte, whole int64, err error) {
 	damaged := func(at int, reason string) error { return &DamageError{name, int64(at), reason} }
 	if len(b) < len(magic) || string(b[:len(magic)]) != magic {

@@ -12,7 +12,7 @@ import (
 	"github.com/hyroute/hyroute/internal/filelock"
 )
 
-// The files of a store.
+// These are the names of the files in a store's directory.
 const (
 	lockFile   = "lock"
 	stateFile  = "state"
@@ -20,38 +20,38 @@ const (
 	lengthName = "length"
 )
 
-// keepBuffer is the largest buffer that is used again.
+// keepBuffer is the capacity of the largest write buffer that is kept for reuse.
 const keepBuffer = 1 << 20
 
-// ErrInUse says that another process, or another runtime of this one, uses the store.
+// ErrInUse means that another process, or another runtime in this process, has the store open.
 var ErrInUse = errors.New("another runtime uses it")
 
-// State is what a store held when it was opened.
+// State is the content of a store at the time it was opened.
 type State struct {
-	Base    []byte   // nil: nothing was stored yet
-	Records [][]byte // what happened after it
-	Torn    int64    // so many bytes at the end were a record that was not written to its end; they are cut off
-	Lost    int64    // so many bytes at the end had been stored, and are missing or damaged
+	Base    []byte   // the checkpoint; nil if nothing has been stored yet
+	Records [][]byte // the records that were appended after Base, in order
+	Torn    int64    // the size of an incomplete last record, which Open has removed
+	Lost    int64    // the number of bytes at the end that had been stored, and are missing or damaged
 }
 
-// Store is an open store. It is used by one goroutine at a time.
+// Store is an open store. Only one goroutine at a time may use it.
 type Store struct {
 	dir    string
 	sync   bool
 	lock   *os.File
-	file   *os.File // nil: no base yet
+	file   *os.File // the state file; nil until there is a base
 	length *lengthFile
-	size   int64 // of the file
-	base   int64 // where its first record ends
+	size   int64 // the size of the state file
+	base   int64 // the offset at which the base record ends
 	buf    []byte
 	dead   error
 
 	rename func(from, to string) error // os.Rename, except in tests
 }
 
-// Open opens the store in a folder, which is made if it is not there, and reads what it holds. With sync, what is stored
-// survives a loss of power, else the death of the process. The error is ErrInUse if somebody has it open, and a *DamageError
-// if its file can not be read.
+// Open opens the store in dir, creates the directory if necessary, and returns the stored state. With sync, stored
+// records survive a power failure; without sync, they survive only a crash of the process. The error wraps ErrInUse if
+// the store is already open, and is a *DamageError if the state file is corrupt.
 func Open(dir string, sync bool) (*Store, State, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, State{}, fmt.Errorf("store: %w", err)
@@ -78,7 +78,7 @@ func Open(dir string, sync bool) (*Store, State, error) {
 func (s *Store) path(name string) string { return filepath.Join(s.dir, name) }
 
 func (s *Store) read() (State, error) {
-	// A new base that did not get its place is as good as never written.
+	// Remove a new base that was never renamed into place. The old state file is still valid.
 	if err := os.Remove(s.path(newFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return State{}, fmt.Errorf("store: %w", err)
 	}
@@ -111,7 +111,8 @@ func (s *Store) read() (State, error) {
 	return State{Base: records[0], Records: records[1:], Torn: torn}, nil
 }
 
-// checkLength returns how much shorter the state file is than when it was last written.
+// checkLength opens the length file and sets it to the current size. It returns how much shorter the state file is than
+// when it was last written.
 func (s *Store) checkLength() (lost int64, err error) {
 	var noted int64
 	if s.length, noted, err = openLength(s.path(lengthName)); err == nil {
@@ -123,8 +124,9 @@ func (s *Store) checkLength() (lost int64, err error) {
 	return max(0, noted-s.size), nil
 }
 
-// Append stores what happened next. When it returns without an error, the record outlives what Open says. After an error the
-// store takes nothing more, and whether the record is in it is not known.
+// Append adds a record whose payload is the concatenation of parts. The store must have a base; see Replace. When
+// Append returns nil, the record is as durable as Open describes. After an error the store refuses all writes, and the
+// record may or may not be in it.
 func (s *Store) Append(parts ...[]byte) error {
 	if s.dead != nil {
 		return s.dead
@@ -145,15 +147,16 @@ func (s *Store) Append(parts ...[]byte) error {
 		err = s.length.note(s.size + n)
 	}
 	if err != nil {
-		_ = s.file.Truncate(s.size) // the next one to open it would do the same
+		_ = s.file.Truncate(s.size) // if this fails, the next Open removes an incomplete record
 		return s.die(fmt.Errorf("store: %w", err))
 	}
 	s.size += n
 	return nil
 }
 
-// Replace stores a whole state in the place of all that is stored. After an error the store goes on with what it had,
-// unless its file cannot be reopened.
+// Replace atomically replaces the base and all records with a new base. After an error the store stays usable with its
+// previous content, unless the state file cannot be reopened or, with sync, the directory cannot be synced. In those
+// cases the store refuses all writes.
 func (s *Store) Replace(base []byte) error {
 	if s.dead != nil {
 		return s.dead
@@ -206,7 +209,8 @@ func (s *Store) install(size int64) error {
 	return renameErr
 }
 
-// syncFolder makes a rename last. Windows has no such thing, and needs none.
+// syncFolder syncs a directory, which makes a rename in it durable. It does nothing on Windows, which cannot sync a
+// directory.
 func syncFolder(dir string) error {
 	if runtime.GOOS == "windows" {
 		return nil
@@ -218,15 +222,16 @@ func syncFolder(dir string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// Grown is how many bytes of records came after the base, and how many the base has.
+// Grown returns the size in bytes of the records after the base, and the size of the file up to the end of the base.
 func (s *Store) Grown() (records, base int64) { return s.size - s.base, s.base }
 
+// die makes all later writes fail with err, and returns err.
 func (s *Store) die(err error) error {
 	s.dead = err
 	return err
 }
 
-// Close lets others open the store.
+// Close closes the files and releases the lock, so that the store can be opened again.
 func (s *Store) Close() error {
 	if s.dead == nil {
 		s.dead = fs.ErrClosed
@@ -241,7 +246,7 @@ func (s *Store) Close() error {
 		s.length = nil
 	}
 	if s.lock != nil {
-		err = errors.Join(err, s.lock.Close()) // which frees the lock
+		err = errors.Join(err, s.lock.Close()) // closing the file releases the lock
 		s.lock = nil
 	}
 	return err
