@@ -28,7 +28,7 @@ func (r *Runtime) SetPolicy(ctx context.Context, rules string) error {
 	return err
 }
 
-// checkPolicy says what is wrong with the rules of the options, before anything is made.
+// checkPolicy validates Options.Policy, so that Connect can fail before it creates anything.
 func (o *Options) checkPolicy() error {
 	if o.Policy == "" {
 		return nil
@@ -41,7 +41,8 @@ func (o *Options) checkPolicy() error {
 
 var addressRules = regexp.MustCompile(`(?i)destinations|scheme|"\s*(like|ask)\s*"|"attribute":"\s*peer`)
 
-// hasAddressRules reports whether a policy may tell the node's services from another runtime of their domain.
+// hasAddressRules reports whether a policy may treat the node's services differently from other runtimes of the same
+// domain. It only searches the policy's text for keywords, so it can give false positives.
 func hasAddressRules(rules string) bool {
 	var value any
 	if json.Unmarshal([]byte(rules), &value) != nil {
@@ -51,14 +52,17 @@ func hasAddressRules(rules string) bool {
 	return addressRules.Match(compact)
 }
 
-// policyState is the policy in force, and what the core knows of the wall clock that rules look at. The loop owns it.
+// policyState holds the current policy, and tracks the local time that the core uses for time-based rules. The loop
+// owns it.
 type policyState struct {
 	rules string
+	// told is true once the current core has been given the local time. ahead is the local time minus the core's clock
+	// at the latest update, in ms.
 	told  bool
-	ahead int64 // the wall clock, of the core's, in ms, as was told
+	ahead int64
 }
 
-// give returns the event that puts rules in force.
+// give returns the event that passes rules to the core. Valid rules are remembered for repeat.
 func (p *policyState) give(job uint64, rules string) engine.Event {
 	if _, err := policy.Read([]byte(rules)); err == nil || rules == "" {
 		p.rules = rules
@@ -66,15 +70,16 @@ func (p *policyState) give(job uint64, rules string) engine.Event {
 	return &engine.PolicyGiven{Job: job, Rules: rules}
 }
 
-// repeat tells a new core.
+// repeat passes the current policy to a core that has replaced the previous one.
 func (p *policyState) repeat(l *loop) {
 	if p.told = false; p.rules != "" {
 		l.tell(p.give(0, p.rules))
 	}
 }
 
-// localTime returns the event that a step must begin with, if the local time is not what the core thinks: at first, and
-// when the clock was set or its zone changed. Otherwise it returns nil.
+// localTime returns a ClockSet event to put at the start of a step, or nil if none is needed. A core needs the event
+// when it first has a policy, and whenever a change of the clock or the time zone has moved the local time by more than
+// a second.
 func (p *policyState) localTime(l *loop) engine.Event {
 	if p.rules == "" {
 		return nil
@@ -92,12 +97,12 @@ func (p *policyState) localTime(l *loop) engine.Event {
 
 // A Question is passed to Options.Decide when a rule's decision is "ask" (docs/policy.md).
 type Question struct {
-	About    string // "message": may they pass? "path": which path may they take?
+	About    string // "message": may messages pass from From to To? "path": which path may they take?
 	From, To string
 	Peer     string // for "path": the receiving runtime
 }
 
-// The answers to a Question.
+// These are the answers that Options.Decide may give to a Question.
 const (
 	Yes     = "yes"
 	No      = "no"
@@ -107,7 +112,8 @@ const (
 	Never   = "never"   // for a path: relay only; the same as No
 )
 
-// askApplication has the application decide, in a goroutine of its own. Who does not want to be asked says no.
+// askApplication calls Options.Decide in a new goroutine, and passes the answer to the core. Without Options.Decide,
+// the answer is No.
 func askApplication(l *loop, e *engine.AskApplication) {
 	decide := l.runtime.options.Decide
 	if decide == nil {

@@ -20,7 +20,7 @@ import (
 type port struct {
 	runtime  *Runtime
 	run      string
-	watchers sync.Map // of *func(layer.Change)
+	watchers sync.Map // the keys are *func(layer.Change)
 	flushes  layer.Flushes
 
 	addressRules atomic.Bool // see hasAddressRules
@@ -73,7 +73,7 @@ func (p *port) Watch(callback func(layer.Change)) (stop func()) {
 	return func() { p.watchers.Delete(&callback) }
 }
 
-// changed tells those who watch. The loop calls it.
+// changed calls the callbacks that layers have registered with Watch. It runs on the loop.
 func (p *port) changed(change layer.Change) {
 	for callback := range p.watchers.Range {
 		(*callback.(*func(layer.Change)))(change)
@@ -127,7 +127,7 @@ func (p *port) RenewLogin(ctx context.Context, since time.Time) bool {
 	if node == nil || !p.Node().Renewable {
 		return false
 	}
-	node.RenewToken(ctx, time.Now().Add(since.Sub(p.Now()))) // the stub does not use Options.Clock
+	node.RenewToken(ctx, time.Now().Add(since.Sub(p.Now()))) // the transport uses the system clock
 	return ctx.Err() == nil
 }
 
@@ -148,7 +148,7 @@ func (p *port) HasRulesFor(service string) bool {
 	return p.addressRules.Load()
 }
 
-// usePolicy takes note of the policy in force.
+// usePolicy records whether the new policy has address rules. If it has, the layers are notified with layer.Reset.
 func (p *port) usePolicy(rules string) {
 	if p.addressRules.Store(hasAddressRules(rules)); p.addressRules.Load() {
 		p.changed(layer.Reset)
@@ -221,7 +221,8 @@ func layerError(err error) error {
 	}
 }
 
-// publicError converts a *layer.Error, and those that are its direct causes, for the application.
+// publicError converts a *layer.Error to an *Error for the application, and does the same for a cause that is itself a
+// *layer.Error. Other errors are returned unchanged.
 func publicError(err error) error {
 	e, ok := err.(*layer.Error)
 	if !ok {

@@ -2,11 +2,11 @@ package host
 
 import "sync"
 
-// progress are the provisional answers to a request, on their way to whoever waits for it.
+// progress queues the provisional responses to a request, from the loop to the goroutine that waits in Ask.
 type progress struct {
 	mu      sync.Mutex
 	answers []*Message
-	ready   chan struct{} // holds a token while there are any
+	ready   chan struct{} // signalled after each put
 }
 
 func newProgress() *progress { return &progress{ready: make(chan struct{}, 1)} }
@@ -21,7 +21,7 @@ func (p *progress) put(m *Message) {
 	}
 }
 
-// tell gives all that came to the caller's function, in order.
+// tell removes the queued responses and passes them to take, in order.
 func (p *progress) tell(take func(*Message)) {
 	p.mu.Lock()
 	answers := p.answers

@@ -63,7 +63,7 @@ var propertyTypes = map[reflect.Kind]string{
 	reflect.Uint8: "short", reflect.Uint16: "int", reflect.Uint32: "long", reflect.Uint64: "long", reflect.Uint: "long",
 }
 
-// formatProperty returns a value's text and JMS type, or no type if it has none.
+// formatProperty returns a value's text and JMS type. kind is empty if no JMS type can hold the value.
 func formatProperty(v reflect.Value) (text, kind string) {
 	switch kind = propertyTypes[v.Kind()]; {
 	case kind == "string":
@@ -82,7 +82,8 @@ func formatProperty(v reflect.Value) (text, kind string) {
 	return "", ""
 }
 
-// parseProperty reads a value that the node has validated.
+// parseProperty converts a property's text to the Go value for its JMS type. It ignores parse errors, because the node
+// has validated the text.
 func parseProperty(text, kind string) any {
 	switch kind {
 	case "boolean":

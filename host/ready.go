@@ -16,9 +16,9 @@ func (r *Runtime) Ready(ctx context.Context) error { return r.own.Ready(ctx) }
 
 // Ready waits until the node has accepted the runtime and others can reach this endpoint. It may be called again.
 //
-// It fails as soon as the cause is known: with the errors of Registered, with Unauthorized if the login is refused,
+// Ready fails as soon as the cause is known: with the errors of Registered, with Unauthorized if the login is refused,
 // and with Superseded if another program took over the key. If ctx expires while the node is unreachable, the error is
-// NoMessageNode and names the URL; the runtime keeps trying.
+// NoMessageNode and names the URL; the runtime keeps trying to connect.
 func (e *Endpoint) Ready(ctx context.Context) error {
 	for claimed := e.claimed; ; {
 		if isClosed(e.claimed) {
@@ -81,7 +81,8 @@ func linkLost(url string, c stubs.Changed) linkState {
 	return s
 }
 
-// setLink records the state of the connection to a node, and tells the layers if that is the runtime's own.
+// setLink records the state of the connection to a node. It notifies the layers when the connection to the runtime's
+// own node opens or ends.
 func (r *Runtime) setLink(domain string, state linkState) {
 	was := r.links.get(domain).open
 	switch r.links.set(domain, state); {
@@ -93,7 +94,7 @@ func (r *Runtime) setLink(domain string, state linkState) {
 	}
 }
 
-// linkStates publishes the state of each node connection to other goroutines than the loop's.
+// linkStates holds the state of each node connection, so that goroutines that do not own the loop can read it.
 type linkStates struct {
 	mu       sync.Mutex
 	byDomain map[string]linkState
@@ -106,7 +107,7 @@ func (s *linkStates) get(domain string) linkState {
 	return s.byDomain[domain]
 }
 
-// changed returns a channel that the next set closes.
+// changed returns a channel that is closed by the next call of set.
 func (s *linkStates) changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,8 +8,10 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// checkGuess compares a guessed domain with the news from the home node. It reports whether the runtime was reopened,
-// which makes the change obsolete.
+// checkGuess checks the guessed domain against a status change of the connection to the runtime's own node. If the node
+// serves another domain that the options allow, checkGuess replaces the core and returns true; the caller must then
+// discard the status change. If the connection is live or has failed for good, the parked endpoints and messages go to
+// the current core.
 func (l *loop) checkGuess(c stubs.Changed) bool {
 	other, ok := errors.AsType[*stubs.DomainError](c.Err)
 	if ok && l.runtime.options.checkDomain(other.Got, l.runtime.node) == nil {
@@ -35,6 +37,7 @@ func (l *loop) checkGuess(c stubs.Changed) bool {
 	return false
 }
 
+// confirmDomain records in the store that the domain is no longer a guess.
 func (l *loop) confirmDomain() {
 	if err := markGuess(l.runtime.options.Store, false); err != nil {
 		l.problem(err.Error())
@@ -79,13 +82,14 @@ func (l *loop) reopen(domain string) error {
 	return errors.Join(err, old.Close())
 }
 
-// recall empties the outbox of the old core and returns the messages that no listener can have seen.
+// recall empties the outbox of the old core. It returns the messages that no listener can have seen, which are safe to
+// post again. unread holds the numbers of the local messages that were still in a mailbox.
 func (o *outbox) recall(unread map[uint64]bool) (unsent []*posted) {
 	for _, p := range o.posted.all() {
 		msg := p.event.Msg
 		switch {
 		case p.settled:
-		case p.left: // through the node of another domain
+		case p.left: // the message left through the node of another domain
 			o.reject(p, &Error{Code: SessionReset, To: p.event.To.String(), Maybe: true})
 		case p.content != nil && (p.path != Local || unread[msg]):
 			o.withdraw(p)

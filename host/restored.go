@@ -14,7 +14,7 @@ type Restored struct {
 	*Sent
 }
 
-// Answer returns the response to a request, once it is Done and has succeeded.
+// Answer returns the response to a request. It returns nil until the request has succeeded.
 func (x *Restored) Answer() *Message {
 	if x.over.Load() {
 		return x.answer
@@ -22,15 +22,16 @@ func (x *Restored) Answer() *Message {
 	return nil
 }
 
-// Restored returns the previous run's unsettled messages (see Options.Store), in the order in which they were sent. It
-// includes those whose sender had stopped waiting, and those that settled just before the run ended. Any other message
-// had settled, or was never stored; see Sent.Stored.
+// Restored returns the previous run's unsettled messages (see Options.Store), in the order in which they were sent. The
+// list includes messages whose sender had stopped waiting, and messages that settled just before the run ended. Any
+// other message had settled, or was never stored; see Sent.Stored.
 func (r *Runtime) Restored() []*Restored { return r.restored }
 
+// restoredOf converts pending messages for the application. It omits probes and the layers' own messages.
 func restoredOf(pending []*posted, ls *layers) []*Restored {
 	all := make([]*Restored, 0, len(pending))
 	for _, p := range pending {
-		c, _ := message.ReadContent(p.content) // empty if it was released
+		c, _ := message.ReadContent(p.content) // empty if the core has released the content
 		if isProbe(&c) || ls.owner(p.event.From.String(), p.event.To.String(), &c) != nil {
 			continue
 		}
@@ -39,7 +40,7 @@ func restoredOf(pending []*posted, ls *layers) []*Restored {
 	return all
 }
 
-// draft is the message as it was drafted.
+// draft reconstructs the Draft of a message, without its timeouts. Type and Value are unset if the content is gone.
 func (p *posted) draft() Draft {
 	d := Draft{From: p.event.From.String(), To: p.event.To.String(), Lane: p.event.Lane, RelayOnly: p.event.Wish == engine.WishNever}
 	c, err := message.ReadContent(p.content)
@@ -53,7 +54,7 @@ func (p *posted) draft() Draft {
 	return d
 }
 
-// requestOf is the id of a request, or 0.
+// requestOf returns the request ID in an encoded message, or 0 if the message is not a request.
 func requestOf(content []byte) uint64 {
 	if c, err := message.ReadContent(content); err == nil && c.Request {
 		return c.ID

@@ -21,18 +21,19 @@ const defaultDirectLimit = 16
 
 // JoinOptions configure a membership in a room.
 type JoinOptions struct {
-	// State is what the others see as Member.State: at most 4 KiB of JSON, nested at most 127 deep.
+	// State is the value that other members see as Member.State: at most 4 KiB of JSON, nested at most 127 deep.
 	State any
-	// DirectLimit is the largest room in which this member sends to each other one itself, from 0 to 64. In a larger
-	// room it sends once, to the node. nil means 16, or 0 with Options.NoDirect.
+	// DirectLimit is the largest room size, from 0 to 64, at which this member sends a copy to each other member
+	// itself. In a larger room the member sends one copy to the node. nil means 16, or 0 with Options.NoDirect.
 	DirectLimit *int
-	// Secret encrypts messages and states, so that only members with the same one can read or write them. Use at least
-	// 16 random bytes, such as rand.Text() from crypto/rand. Empty means none. If the room has members and none of them
-	// has the same, Join fails with Refused and the reason "wrong-secret".
+	// Secret encrypts messages and states, so that only members with the same secret can read or write them. Use at
+	// least 16 random bytes, such as rand.Text() from crypto/rand. Empty means no secret. If the room has members and
+	// none of them has the same secret, Join fails with Refused and the reason "wrong-secret".
 	Secret string
 }
 
-// Latest wraps a value for Room.Broadcast or Room.Send. It replaces undelivered values with the same key and recipients.
+// Latest wraps a value for Room.Broadcast or Room.Send. The value replaces undelivered values that have the same key
+// and recipients.
 type Latest struct {
 	Key   string
 	Value any
@@ -46,8 +47,8 @@ type Room struct {
 	ended   *func() error // a pointer keeps Room comparable
 }
 
-// Join enters a room, which exists while it has members, and returns when the member list is known. ctx bounds only
-// the call; without a deadline it has 30 s.
+// Join enters a room, and returns when the member list is known. A room exists while it has members. ctx bounds only
+// the call, not the membership. Without a deadline in ctx, the call times out after 30 s.
 func (r *Runtime) Join(ctx context.Context, name string, o JoinOptions) (*Room, error) {
 	if err := roomwire.CheckName(name); err != nil {
 		return nil, &Error{Code: BadAddress, To: rooms.Label(name), Reason: "bad-name", Err: err}
@@ -86,25 +87,29 @@ func (r *Room) Members() (members []Member) {
 	return members
 }
 
-// Others returns Members without this one.
+// Others returns all members except this one, in the order they joined.
 func (r *Room) Others() []Member {
 	self := r.Self().ID
 	return slices.DeleteFunc(r.Members(), func(m Member) bool { return m.ID == self })
 }
 
-// IncompleteUntil returns the time until which members from before a restart of the node may still return to Members.
+// IncompleteUntil returns the time until which Members may be incomplete after a restart of the node, because members
+// from before the restart may still return.
 func (r *Room) IncompleteUntil() time.Time { return r.m.Status().IncompleteUntil }
 
-// Direct reports whether this member sends to each other one itself. Otherwise the node copies its messages.
+// Direct reports whether this member sends a copy of a message to each other member itself. Otherwise the node makes
+// the copies.
 func (r *Room) Direct() bool { return r.m.Status().Direct }
 
-// Connected reports whether the node knows this member now. If not, the room reconnects by itself unless Err is set.
+// Connected reports whether the node currently has this member in the room. If not, the Room reconnects automatically
+// unless Err returns an error.
 func (r *Room) Connected() bool { return r.m.Status().Connected }
 
-// Err returns why the membership is over, or nil. After Leave its code is Closed.
+// Err returns why the membership has ended, or nil. After Leave, the error's code is Closed.
 func (r *Room) Err() error { return r.public(r.m.Err()) }
 
-// public converts an error. The one that ended the membership is the same value each time, for errors.Is.
+// public converts an error for the application. The error that ended the membership is converted to the same value each
+// time, so that errors.Is matches it with Err.
 func (r *Room) public(err error) error {
 	if err != nil && err == r.m.Err() {
 		return (*r.ended)()
@@ -112,12 +117,12 @@ func (r *Room) public(err error) error {
 	return publicError(err)
 }
 
-// Broadcast sends a value of at most 1 MiB, as Draft.Value or in a Latest, to all other members. It returns when the
-// value is queued and the fastest member is within 1 MiB of it, which gives back-pressure but no receipt. If ctx ends
-// during that wait, the value is still sent. A read-only member gets Refused.
+// Broadcast sends a value of at most 1 MiB to all other members. The value is anything that Draft.Value takes, or a
+// Latest. Broadcast returns when the value is queued and the fastest member is within 1 MiB of it, which gives
+// back-pressure but no receipt. If ctx ends during that wait, the value is still sent. A read-only member gets Refused.
 func (r *Room) Broadcast(ctx context.Context, value any) error { return r.send(ctx, 0, value) }
 
-// Send is like Broadcast, and in order with it, to the one member with this ID or address.
+// Send is like Broadcast, but sends only to the member with this ID or address. Send and Broadcast share one order.
 func (r *Room) Send(ctx context.Context, to string, value any) error {
 	number, err := r.m.Find(to)
 	if err != nil {
@@ -126,9 +131,9 @@ func (r *Room) Send(ctx context.Context, to string, value any) error {
 	return r.send(ctx, number, value)
 }
 
-// Remove ends the membership of the other member with this ID or address, which needs the permission manage. That
-// member's room closes with the reason "removed". An ID also works while its member is lost, and keeps it from returning.
-// Without a deadline in ctx, the call has 30 s.
+// Remove ends the membership of the other member with this ID or address. The caller needs the permission "manage". The
+// removed member's room closes with the reason "removed". An ID also works while its member is lost, and keeps that
+// member from returning. Without a deadline in ctx, the call times out after 30 s.
 func (r *Room) Remove(ctx context.Context, member string) error {
 	return r.public(r.m.Remove(ctx, member))
 }
@@ -161,8 +166,8 @@ func (r *Room) send(ctx context.Context, to uint64, value any) error {
 	return r.public(r.m.Publish(ctx, slot, form, body))
 }
 
-// SetState replaces this member's state, and returns when the node has it or a later one. If the node refuses it, the
-// member keeps the last state that was accepted.
+// SetState replaces this member's state, and returns when the node has this state or a later one. If the node refuses
+// the state, the member keeps the last state that was accepted.
 func (r *Room) SetState(ctx context.Context, state any) error {
 	text, err := r.runtime.encodeState(state)
 	if err != nil {
@@ -180,9 +185,9 @@ func (r *Room) Events(ctx context.Context) iter.Seq[RoomEvent] {
 	}
 }
 
-// Leave hands over the undelivered messages and state, and leaves the room. If ctx ends first, or after 10 s without
-// progress if it has no deadline, the member leaves anyway. The error then has the Reason "undelivered" and says what
-// may be lost.
+// Leave flushes the undelivered messages and state, and leaves the room. The member leaves anyway when ctx ends or, if
+// ctx has no deadline, after 10 s without progress. The error then has the Reason "undelivered" and says what may be
+// lost.
 func (r *Room) Leave(ctx context.Context) error { return r.public(r.m.Leave(ctx)) }
 
 func (r *Runtime) encodeState(state any) (json.RawMessage, error) {
@@ -202,7 +207,7 @@ func (r *Runtime) encodeState(state any) (json.RawMessage, error) {
 	} else if err != nil {
 		return nil, &Error{Code: UnsupportedPayload, Err: err}
 	}
-	if !jsontext.Valid(slices.Concat([]byte("["), text, []byte("]"))) { // it travels one level down in a request
+	if !jsontext.Valid(slices.Concat([]byte("["), text, []byte("]"))) { // a request adds one nesting level
 		cause := fmt.Errorf("a member's state must not be nested more than %d deep", jsontext.MaxDepth-1)
 		return nil, &Error{Code: UnsupportedPayload, Err: cause}
 	}

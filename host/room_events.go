@@ -10,19 +10,19 @@ import (
 // A Member is a participant of a room.
 type Member struct {
 	ID      string          // differs for each call of Join
-	Address string          // its runtime's own address, verified by the node
-	Runtime string          // its runtime URL, which PathChanged calls Peer
+	Address string          // the address of the member's runtime, verified by the node
+	Runtime string          // the member's runtime URL, as in PathChanged.Peer
 	User    string          // verified by the node; empty if anonymous
-	State   json.RawMessage // null if it has set none; must not be modified
+	State   json.RawMessage // null if the member has set none; must not be modified
 
-	ReadOnly bool // it receives, but cannot send
+	ReadOnly bool // the member receives, but cannot send
 }
 
-// A RoomEvent is a *RoomMessage, *MemberJoined, *MemberLeft, *MemberChanged or *RoomGap. All are pointers, so that
-// a type switch with the wrong form does not compile.
+// A RoomEvent is a *RoomMessage, *MemberJoined, *MemberLeft, *MemberChanged or *RoomGap. Only the pointer types
+// implement RoomEvent, so a type switch that omits the * does not compile.
 type RoomEvent interface{ roomEvent() }
 
-// MemberJoined reports a member that came after this one. Members may list it before the event is read.
+// MemberJoined reports a member that joined after this one. Room.Members may list the member before the event is read.
 type MemberJoined struct{ Member Member }
 
 // MemberLeft reports that a member is gone.
@@ -41,8 +41,8 @@ type RoomGap struct{ Member Member }
 type RoomMessage struct {
 	Member    Member
 	Path      Path
-	Broadcast bool   // false if it was sent to this member alone
-	Latest    string // the key, if it was sent as a Latest
+	Broadcast bool   // false if the value was sent to this member alone
+	Latest    string // the key, if the value was sent as a Latest
 
 	form message.Form
 	body []byte

@@ -13,49 +13,49 @@ import (
 
 // RoomLogOptions configure a member's use of the room's log.
 type RoomLogOptions struct {
-	// NoLive makes this member send entries only to the node, and read only stored ones, in the order of the log. By
-	// default they also travel straight between the members, and readers get them before they are stored.
+	// NoLive makes this member send entries only to the node, and read only stored entries, in the order of the log. By
+	// default, entries also travel directly between the members, and readers get them before they are stored.
 	NoLive bool
 	// NoTrim makes this member's appends mark the log as one that retention must never trim.
 	NoTrim bool
 }
 
-// RoomLogReadOptions configure a reader.
+// RoomLogReadOptions configure a call of RoomLog.Read.
 type RoomLogReadOptions struct {
-	After    string // the Position of an item; empty for the start
+	After    string // read after the item with this Position; empty reads from the start
 	NoFollow bool   // the reader ends after the item LogCurrent
 }
 
 // RoomLogInfo is the state of a log.
 type RoomLogInfo struct {
-	ID            uint64 // 0 if the room has no log; it differs for a log that was begun anew
+	ID            uint64 // 0 if the room has no log; a log that is created again gets another ID
 	Durable       bool   // false if the node keeps logs only in memory
-	Entries       int    // that follow the snapshot
+	Entries       int    // the number of entries after the snapshot
 	EntryBytes    int
 	SnapshotBytes int
-	MaxBytes      int // the limit on both together
+	MaxBytes      int // the limit on EntryBytes plus SnapshotBytes
 }
 
 // A RoomLogItemType says what a RoomLogItem is.
 type RoomLogItemType string
 
-// The types of item.
+// These are the types of a RoomLogItem.
 const (
 	LogEntry    RoomLogItemType = stored.Entry
 	LogSnapshot RoomLogItemType = stored.Snapshot // replaces all earlier items
 	LogGap      RoomLogItemType = stored.Gap      // retention has removed entries here, or an item is unreadable
-	LogCurrent  RoomLogItemType = stored.Current  // the reader has all that was stored when it began; comes once
+	LogCurrent  RoomLogItemType = stored.Current  // yielded once, after all items stored before the read began
 )
 
-// A RoomLogItem is what a reader gets. Entries and snapshots have a value.
+// A RoomLogItem is one result of RoomLog.Read. Only entries and snapshots have a value.
 type RoomLogItem struct {
 	Type     RoomLogItemType
-	Position string // stands for this item and all before it; keep it to continue from there
+	Position string // covers this item and all earlier ones; resume with RoomLogReadOptions.After
 
-	// Of an entry.
+	// These fields describe an entry.
 	User   string // verified by the node; empty if anonymous
-	Own    bool   // it was appended through this RoomLog
-	Stored bool   // false if it came straight from its writer, so that the node may still refuse it
+	Own    bool   // the entry was appended through this RoomLog
+	Stored bool   // false if the entry came directly from its writer, so the node may still refuse it
 	Path   Path
 
 	value stored.Value
@@ -77,15 +77,15 @@ func (i *RoomLogItem) message() *Message {
 	return &Message{content: message.Content{Form: i.value.Form, Body: i.value.Body}}
 }
 
-// A RoomLog is the entries that the node keeps for a room (docs/stored-rooms.md). Its methods are safe for concurrent
-// use, and wait for a node that is away until their context or the membership ends.
+// A RoomLog gives access to the entries that the node stores for a room (docs/stored-rooms.md). Its methods are safe
+// for concurrent use. While the node is unreachable, they wait until their context or the membership ends.
 type RoomLog struct {
 	room *Room
 	log  *stored.Log
 }
 
-// OpenLog returns the room's log, which exists from the first append. Call it once for each Room. Without a deadline in
-// ctx, the call has 30 s.
+// OpenLog returns the room's log, which the node creates on the first append. Call OpenLog once for each Room. Without
+// a deadline in ctx, the call times out after 30 s.
 func (r *Room) OpenLog(ctx context.Context, o RoomLogOptions) (*RoomLog, error) {
 	log, err := rooms.OpenLog(ctx, r.m, stored.Options(o))
 	if err != nil {
@@ -100,8 +100,9 @@ func (l *RoomLog) Info() RoomLogInfo { return RoomLogInfo(l.log.Info()) }
 // Pending returns how many entries the node has neither stored nor refused.
 func (l *RoomLog) Pending() int { return l.log.Pending() }
 
-// Append adds an entry for each value, as Draft.Value and of at most 8 MiB, and returns when all are stored. Each
-// counts once. If ctx ends during the wait, they are still sent. If some are refused, the others may be stored.
+// Append adds an entry for each value, and returns when all entries are stored. A value is anything that Draft.Value
+// takes, of at most 8 MiB. Readers get each entry once, even if it has to be sent again. If ctx ends during the wait,
+// the entries are still sent. If some entries are refused, the others may be stored.
 func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 	encoded := make([]stored.Value, len(values))
 	for i, value := range values {
@@ -112,9 +113,9 @@ func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 	return l.room.public(l.log.Append(ctx, encoded...))
 }
 
-// Read yields each entry once, in the order of its writer, until ctx ends or the member leaves. With NoFollow, those
-// are errors. An error is the last thing that it yields: the reason "log-lost" says that the log of the position was
-// deleted or lost.
+// Read yields each entry once, and each writer's entries in order, until ctx ends or the member leaves. With NoFollow,
+// either of these endings is an error. Nothing is yielded after an error. The reason "log-lost" means that the log to
+// which the position belongs was deleted or lost.
 func (l *RoomLog) Read(ctx context.Context, o RoomLogReadOptions) iter.Seq2[*RoomLogItem, error] {
 	return func(yield func(*RoomLogItem, error) bool) {
 		err := l.log.Read(ctx, o.After, !o.NoFollow, func(i *stored.Item) bool {
@@ -138,7 +139,7 @@ func (l *RoomLog) Snapshot(ctx context.Context, position string, value any) (boo
 	return replaced, l.room.public(err)
 }
 
-// Delete deletes the log for everyone, which needs the permission manage. The next append begins a new one.
+// Delete deletes the log for all members. The caller needs the permission "manage". The next append starts a new log.
 func (l *RoomLog) Delete(ctx context.Context) error { return l.room.public(l.log.Delete(ctx)) }
 
 // DeletePermanently is like Delete, but all later use of this room's log fails with the reason "log-deleted".

@@ -27,14 +27,15 @@ var errTakenHere = errors.New("this runtime already has an endpoint at the addre
 
 func milli(i engine.Instant) time.Duration { return time.Duration(i) * time.Millisecond }
 
-// A Runtime is a client of a node. It has an address, and sends to others. Its methods are safe for concurrent use.
+// A Runtime is a client of a node. It has an address, and exchanges messages with other runtimes. Its methods are safe
+// for concurrent use.
 type Runtime struct {
 	options  Options
 	clock    *sleepClock
 	node     *url.URL // the first of nodeURLs
 	nodeURLs string
-	domain   string          // the loop's; other goroutines read home
-	url      address.Address // likewise
+	domain   string          // owned by the loop; other goroutines read home
+	url      address.Address // owned by the loop, like domain
 	home     atomic.Pointer[home]
 	own      *Endpoint
 	inbox    *inbox
@@ -44,7 +45,7 @@ type Runtime struct {
 	workers  workerTable
 	streams  *streams.Layer
 	layers   *layers
-	alive    context.Context // ends with the loop
+	alive    context.Context // cancelled when the loop has ended
 	lastID   atomic.Uint64
 	lastRead atomic.Pointer[address.Address]
 	closing  atomic.Bool
@@ -53,17 +54,18 @@ type Runtime struct {
 	restored []*Restored
 }
 
-// home is where a runtime is registered. It changes once if the domain was guessed wrong.
+// home holds the domain and the URL under which a runtime is registered, for goroutines that do not own the loop. The
+// values change once if the domain was guessed wrong.
 type home struct{ domain, url string }
 
 // Connect starts a runtime that uses the node at nodeURL. For a cluster, nodeURL may list several nodes, separated by
 // commas, which are tried in turn.
 //
-// It succeeds even if the node is down, and the runtime keeps trying. Without Options.Domain it then guesses the
-// domain, so its addresses are final only once Ready returns nil.
+// Connect succeeds even if the node is down, and the runtime keeps trying to reach it. Without Options.Domain the
+// runtime then guesses the domain, so its addresses are final only once Ready returns nil.
 //
-// With Options.Store it resumes the previous run, or fails with NotStored if the store cannot be used. It also fails if
-// the server is not a node, or serves another domain. The error is an *Error, or that of ctx.
+// With Options.Store, Connect resumes the previous run, or fails with NotStored if the store cannot be used. Connect
+// also fails if the server is not a node, or serves another domain. The error is an *Error, or that of ctx.
 func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	u, urls, err := readURLs(nodeURL, o.homeURL)
 	if err != nil {
@@ -84,7 +86,7 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	if storedGuess {
 		o.Domain = givenDomain
 	}
-	owned := o.Key != nil // somebody may have it beside this program
+	owned := o.Key != nil // the key was supplied or stored, so its owner can use it outside this program
 	if !owned {
 		if o.Key, err = identity.New(); err != nil {
 			return nil, err
@@ -96,11 +98,12 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		return nil, err
 	}
 	if storedGuess {
-		domain = before.runtime.Domain() // the stored core starts there, and is reopened if that is wrong
+		domain = before.runtime.Domain() // the stored core starts in the guessed domain; reopen corrects a wrong guess
 	}
 	r := &Runtime{options: o, node: u, nodeURLs: urls, domain: domain, inbox: newInbox(), done: make(chan struct{})}
 	r.clock = newSleepClock(o.Clock)
-	// A late reply follows a name to its next owner, and must not match a request of that run.
+	// Request IDs start at a random number. A late reply to an earlier owner of a name is delivered to the name's
+	// current owner, and must not match one of that owner's requests.
 	r.lastID.Store(mathrand.Uint64N(1 << 29))
 	r.layers = newLayers(r)
 	r.watchers.first = r.watchers.add()
@@ -127,7 +130,8 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	return r, nil
 }
 
-// findDomain asks the node for its domain. Without an answer it is guessed; the socket is then nil, and away says why.
+// findDomain connects to the node and returns the domain that it serves. If the node is unreachable, socket is nil,
+// away is the dial error, and the domain is Options.Domain or else a guess from the URL.
 func findDomain(ctx context.Context, u *url.URL, urls string, o *Options) (socket *stubs.Socket, domain string, away, err error) {
 	socket, err = stubs.Dial(ctx, urls, o.Dial)
 	switch {
@@ -147,7 +151,8 @@ func findDomain(ctx context.Context, u *url.URL, urls string, o *Options) (socke
 	return nil, likelyDomain(u), err, nil
 }
 
-// begin makes the machine, and starts the loop.
+// begin creates the core and starts the loop's goroutine. kept is nil without a store, and before is nil unless the
+// store holds a previous run.
 func (r *Runtime) begin(socket *stubs.Socket, kept *persistence, before *former, guessed bool) error {
 	r.loop = newLoop(r, socket, kept, guessed)
 	if err := r.loop.setDomain(r.domain); err != nil {
@@ -161,7 +166,8 @@ func (r *Runtime) begin(socket *stubs.Socket, kept *persistence, before *former,
 	if err := markGuess(r.options.Store, guessed); err != nil {
 		return &Error{Code: NotStored, Err: err}
 	}
-	// Those who wait for something else should not wait for a disk, nor hold a lock that a trace needs.
+	// With a store or a trace, only the loop's goroutine may run the loop. Senders and socket readers should not block
+	// on disk writes, and may hold a lock that the trace's writer needs.
 	r.inbox.alone = kept != nil || r.options.Trace != nil
 	effects, err := r.loop.awake(before)
 	if err != nil {
@@ -170,7 +176,8 @@ func (r *Runtime) begin(socket *stubs.Socket, kept *persistence, before *former,
 	if rules := r.options.Policy; rules != "" {
 		r.loop.tell(r.loop.policy.give(0, rules))
 	}
-	// Before anything comes in: what is on its way to a program that starts again would be refused until it listens.
+	// Register the runtime's own endpoint before any input is processed. Otherwise, messages in flight to a restarting
+	// program would be refused until the endpoint exists.
 	registerInput{r.own, make(chan error, 1)}.apply(r.loop)
 	var stop context.CancelFunc
 	r.alive, stop = context.WithCancel(context.Background())
@@ -201,10 +208,12 @@ func (l *loop) setDomain(domain string) error {
 	return nil
 }
 
-// mostEntries is how many addresses of others a program remembers, and how many of its own it listens at. A page has 100 000.
+// mostEntries limits the remote addresses that the core caches, and the local addresses that it listens at. The limit
+// in a browser is 100,000.
 const mostEntries = 1_000_000
 
-// awake makes the machine: that of the former life, or a new one with the effects of its start.
+// awake creates the core. If before is not nil, the core is restored from the previous run. Otherwise the core is new,
+// and awake returns its initial effects.
 func (l *loop) awake(before *former) ([]engine.Effect, error) {
 	var seed [8]byte
 	rand.Read(seed[:]) // never fails
@@ -215,7 +224,8 @@ func (l *loop) awake(before *former) ([]engine.Effect, error) {
 	}
 	now := l.runtime.clock.now()
 	if before != nil {
-		// The machine's clock goes on: it stood still for as long as the wall clock says, or not at all.
+		// The core's clock continues from the stored instant, plus the wall-clock time that has passed since. Nothing
+		// is added if the wall clock was set back.
 		at := before.numbers.now + max(config.Wall, before.numbers.wall) - before.numbers.wall
 		l.clock.begin(now.Add(-milli(engine.Instant(max(at, 1) - 1))))
 		l.trace = newTrace(o.Trace, nil, nil)
@@ -247,10 +257,11 @@ func (r *Runtime) URL() string { return r.home.Load().url }
 // Domain returns the node's domain.
 func (r *Runtime) Domain() string { return r.home.Load().domain }
 
-// Close ends the runtime. It first delivers the messages and states of rooms and the acknowledgements of consumers. It
-// gives up after 10 s without progress, or 1 s without a node; the error then has the Reason "undelivered" and names
-// what remains. It then waits up to a second for other messages, fails the rest with Closed, and tells peers and nodes.
-// Listeners may still be running when it returns.
+// Close ends the runtime. It first delivers the pending messages and states of rooms, and the acknowledgements of
+// consumers. It gives up on those after 10 s without progress, or 1 s without a node; the error then has the Reason
+// "undelivered" and names what remains. Close then waits up to a second for other messages, and fails the rest with
+// Closed. Without Options.Store it notifies peers and nodes; with a store it saves the state for the next run instead.
+// Listeners may still be running when Close returns.
 func (r *Runtime) Close() error {
 	err := r.layers.close()
 	r.closing.Store(true)
@@ -264,7 +275,7 @@ func (r *Runtime) Done() <-chan struct{} { return r.done }
 
 func (r *Runtime) newID() uint64 { return r.lastID.Add(1) }
 
-// nodeURL is where the node of a domain is.
+// nodeURL returns the URL of a domain's node. For the runtime's own domain, the result may be a comma-separated list.
 func (r *Runtime) nodeURL(domain string) string {
 	if domain == r.Domain() {
 		return r.nodeURLs
@@ -275,7 +286,8 @@ func (r *Runtime) nodeURL(domain string) string {
 	return r.node.Scheme + "://" + domain + "/ws"
 }
 
-// sendSignal takes a signal to the node of the peer's domain, where there is one, else to the own one.
+// sendSignal sends a WebRTC signalling message through the node of the peer's domain if the runtime has a transport to
+// that node, and otherwise through the runtime's own node.
 func (r *Runtime) sendSignal(peer address.Address, e message.Envelope) error {
 	n := r.routes.get(peer.Domain(), r.Domain())
 	if n == nil {
@@ -284,7 +296,7 @@ func (r *Runtime) sendSignal(peer address.Address, e message.Envelope) error {
 	return n.Send(e)
 }
 
-// routes are the nodes by domain, for those who must not wait for the loop.
+// routes holds the node transports by domain, for goroutines that must not wait for the loop.
 type routes struct {
 	mu    sync.Mutex
 	nodes map[string]*stubs.Node
@@ -299,6 +311,7 @@ func (r *routes) set(domain string, n *stubs.Node) {
 	r.nodes[domain] = n
 }
 
+// remove deletes the entry for domain, unless another transport has already replaced n.
 func (r *routes) remove(domain string, n *stubs.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -307,6 +320,7 @@ func (r *routes) remove(domain string, n *stubs.Node) {
 	}
 }
 
+// get returns the transport for domain, or else the one for the fallback domain otherwise, or else nil.
 func (r *routes) get(domain, otherwise string) *stubs.Node {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,23 +13,24 @@ import (
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 
-// savedVersion changes with every change of what saved and a stored step hold. Every earlier version stays readable;
-// docs/internals/stored-formats.md describes them.
+// savedVersion is the version of the store format. It changes whenever the encoding of saved or savedStep changes.
+// Every earlier version stays readable; docs/internals/stored-formats.md describes them.
 const savedVersion = 2
 
-// saved is all that the next life of a runtime needs: the base of its store.
+// saved is a checkpoint of the state that the next run of a runtime needs. It is the base record of the store.
 type saved struct {
 	version uint64
 	runtime address.Address
 	numbers savedNumbers
-	posted  []*posted // not settled, or not released
-	machine []byte    // its snapshot
+	posted  []*posted // the messages that are not settled, or whose content the core has not released
+	machine []byte    // the core's snapshot
 }
 
-// savedNumbers are the clocks of an instant, and the numbers given last.
+// savedNumbers holds the clock readings and the counters at the time a record was written.
 type savedNumbers struct {
-	wall, now uint64 // ms since 1970; on the machine's clock
-	id, msg   uint64
+	wall, now uint64 // Unix time in ms, and the core's clock
+	// id and msg are the latest values of Runtime.lastID and outbox.last.
+	id, msg uint64
 }
 
 func (n *savedNumbers) snapshot(c *snapshot.Codec) {
@@ -38,7 +39,7 @@ func (n *savedNumbers) snapshot(c *snapshot.Codec) {
 	}
 }
 
-// append writes the numbers as snapshot does.
+// append appends the numbers to b, in the same encoding as snapshot.
 func (n *savedNumbers) append(b []byte) []byte {
 	for _, v := range []uint64{n.wall, n.now, n.id, n.msg} {
 		b = binary.AppendUvarint(b, v)
@@ -46,7 +47,7 @@ func (n *savedNumbers) append(b []byte) []byte {
 	return b
 }
 
-// wallOf is the time in ms since 1970.
+// wallOf returns t as Unix time in ms, or 0 for a time before 1970.
 func wallOf(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 0)) }
 
 func (s *saved) bytes() []byte {
@@ -115,8 +116,9 @@ func (p *posted) snapshot(c *snapshot.Codec) {
 	}
 }
 
-// snapshotSettled records that the core will report no further outcome, although it still needs the content. A send
-// that its caller merely stopped waiting for does get one.
+// snapshotSettled reads or writes whether the core will report no further outcome for the message, although the core
+// still needs its content. A send whose caller merely stopped waiting is stored as unsettled, because the core still
+// reports its outcome.
 func (p *posted) snapshotSettled(c *snapshot.Codec) {
 	settled := p.settled && (p.request != 0 || !errors.Is(p.sent.err, &Error{Code: Cancelled}))
 	c.Bool(&settled)
@@ -125,12 +127,12 @@ func (p *posted) snapshotSettled(c *snapshot.Codec) {
 	}
 }
 
-// savedStep is one Step: a record of the store.
+// savedStep is a journal record of the store. It describes one step of the core.
 type savedStep struct {
 	numbers  savedNumbers
 	checksum uint32   // of the effects; since version 2
-	frame    []byte   // what the machine was told, as in wasm/ABI.md
-	contents [][]byte // of the messages posted in it, in their order
+	frame    []byte   // the step's events, encoded as in wasm/ABI.md
+	contents [][]byte // the content of each message that was posted in the step, in order
 }
 
 func readStep(b []byte, version uint64) (savedStep, error) {
@@ -148,7 +150,7 @@ func readStep(b []byte, version uint64) (savedStep, error) {
 	return s, nil
 }
 
-// events reads what the machine was told.
+// events decodes the time and the events of the step.
 func (s *savedStep) events(d *wire.Decoder) (engine.Instant, []engine.Event, error) {
 	now, events, err := d.Frame(s.frame)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// answerTime is how long a request waits for its answer once it left, unless the draft says otherwise.
+// answerTime is the default for Draft.AnswerWithin.
 const answerTime = 15 * time.Second
 
 // defaultDeadline is the core's deadline for a message that sets none.
@@ -37,10 +37,10 @@ type Draft struct {
 	Lane string
 	// RelayOnly keeps the message off direct connections, so that it uses the node's relay.
 	RelayOnly bool
-	// Deadline is the time until the message must be delivered, or else fails with Expired. 0: 30 s.
+	// Deadline is the time allowed for delivery, after which the message fails with Expired. 0 means 30 s.
 	Deadline time.Duration
-	// AnswerWithin is the time for the response after the request has left. A provisional response restarts it. 0: 15
-	// s.
+	// AnswerWithin is the time allowed for the response, counted from when the request has left. A provisional response
+	// restarts the timeout. 0 means 15 s.
 	AnswerWithin time.Duration
 	// Progress is called with each provisional response (a code below 200), in order, before Ask returns.
 	Progress func(*Message)
@@ -63,20 +63,21 @@ type Receipt struct {
 // Sent is a message in flight.
 type Sent struct {
 	runtime *Runtime
-	posted  *posted       // whose part this is; nil: it was never posted
+	posted  *posted       // the record that contains this Sent; nil if the message was never posted
 	stored  chan struct{} // nil without a store
 
-	// Written before the end, and never after it.
+	// These fields hold the outcome. They are written before over is set, and never afterwards.
 	receipt Receipt
 	answer  *Message
 	err     error
 
+	// over is set once the outcome is known. mu guards done.
 	over atomic.Bool
 	mu   sync.Mutex
-	done chan struct{} // once somebody asked for it
+	done chan struct{} // created by the first call of Done
 }
 
-// ended is the channel of all that ended before somebody asked.
+// ended is a closed channel. It saves an allocation for each message whose outcome is known before Done is called.
 var ended = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
@@ -97,7 +98,7 @@ func (s *Sent) Done() <-chan struct{} {
 	return s.done
 }
 
-// end says that it is known.
+// end marks the outcome as known and wakes the goroutines that wait for it.
 func (s *Sent) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +109,7 @@ func (s *Sent) end() {
 }
 
 // Stored returns a channel that is closed when the message is in Options.Store, and so survives a crash. Without a
-// store, or if the message never gets there, it is closed with Done.
+// store, or if the message is never stored, the channel is closed when the outcome is known.
 func (s *Sent) Stored() <-chan struct{} {
 	if s.stored == nil {
 		return s.Done()
@@ -129,6 +130,8 @@ func (s *Sent) Wait(ctx context.Context) (Receipt, error) {
 	return s.block(ctx, nil)
 }
 
+// contextError converts the end of ctx to an Error with the code Expired or Cancelled. Maybe is set, because a message
+// may still be delivered after its sender has stopped waiting.
 func contextError(ctx context.Context) *Error {
 	e := &Error{Code: Cancelled, Maybe: true, Err: context.Cause(ctx)}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -137,15 +140,16 @@ func contextError(ctx context.Context) *Error {
 	return e
 }
 
+// failed returns a Sent whose outcome is already err.
 func failed(err error) *Sent {
 	s := &Sent{err: err}
 	s.over.Store(true)
 	return s
 }
 
-// Send sends a value (see Draft.Value) from the runtime's own address, and waits until the receiver's listener has it.
-// For a plain JSON receiver it waits only until the node has it, and in a listener it may return early; see
-// Receipt.Pending. The error is an *Error.
+// Send sends a value (see Draft.Value) from the runtime's own address, and waits until the receiver's listener has the
+// message. For a plain JSON receiver, Send waits only until the node has the message. In a listener, Send may return
+// early; see Receipt.Pending. The error is an *Error.
 func (r *Runtime) Send(ctx context.Context, to string, value any) error {
 	_, err := r.Post(withDeadline(ctx, Draft{To: to, Value: value})).Wait(ctx)
 	return err
@@ -186,7 +190,8 @@ func (r *Runtime) Post(d Draft) *Sent {
 	return r.post(d, func(*message.Content, *posted) {})
 }
 
-// withDeadline makes the message expire a little before its sender stops to wait, so that the sender hears why.
+// withDeadline gives a draft without a Deadline one that expires shortly before ctx does. The sender then gets the
+// reason for the failure, and not just a context error.
 func withDeadline(ctx context.Context, d Draft) Draft {
 	if at, ok := ctx.Deadline(); ok && d.Deadline == 0 {
 		left := timeUntil(at)
@@ -195,30 +200,32 @@ func withDeadline(ctx context.Context, d Draft) Draft {
 	return d
 }
 
+// milliseconds converts d to milliseconds, rounded up.
 func milliseconds(d time.Duration) uint64 {
 	const century = 100 * 365 * 24 * time.Hour // keeps later sums from overflowing
 	return uint64((min(d, century) + time.Millisecond - 1) / time.Millisecond)
 }
 
-// posted is a message that was posted here.
+// posted is the host's record of an outgoing message. The loop owns the record once it is in the inbox.
 type posted struct {
-	content  []byte // until it is released
+	content  []byte // the encoded message; nil once the core has released it
 	event    engine.MessagePosted
-	request  uint64    // the id of a request
-	progress *progress // of a request; nil: nobody wants to know
+	request  uint64    // the request ID; 0 if the message is not a request
+	progress *progress // provisional responses; nil without Draft.Progress
 	sent     Sent
 	start    time.Time
 	path     Path
-	left     bool  // some of it, at least, left this runtime
-	fault    error // it can not go the way that the machine chose
+	left     bool  // at least part of the message may have left this runtime
+	fault    error // why the message cannot be sent on the route that the core chose
 	settled  bool
-	kept     bool   // in the store
+	kept     bool   // sent.stored has been closed
 	reply    bool   // made by Message.Reply
-	stall    *stall // set if its sender was released early
+	stall    *stall // set if the sender's wait ended early; see stalls
 	watcher  *postWatcher
 }
 
-// postWatcher follows a message without a goroutine. Its functions run on the loop and must not block.
+// postWatcher holds callbacks that report a message's progress, so that no goroutine has to wait for it. The callbacks
+// must not block. They run on the loop, or in the sender's goroutine if the message never reaches the loop.
 type postWatcher struct {
 	left    func() // optional; called whenever a part of the message is sent in a session
 	settled func(error)
@@ -230,7 +237,7 @@ func (p *posted) fail(err error) {
 	p.finish()
 }
 
-// notPosted is the outcome of a message that the loop never got.
+// notPosted reports the failure of a message that never reached the loop, and returns its Sent.
 func (p *posted) notPosted(err error) *Sent {
 	if p.watcher != nil {
 		p.watcher.settled(err)
@@ -252,7 +259,7 @@ func (p *posted) finish() {
 	}
 }
 
-// inStore says that the message is in the store, or will never be.
+// inStore closes the channel of Sent.Stored. It is called when the message is stored, or when it never will be.
 func (p *posted) inStore() {
 	if !p.kept && p.sent.stored != nil {
 		p.kept = true
@@ -260,7 +267,8 @@ func (p *posted) inStore() {
 	}
 }
 
-// prepare encodes a message.
+// prepare encodes a draft without posting it. kind sets the fields that make the message a request, a reply or a
+// control packet. The record is returned even with an error.
 func (r *Runtime) prepare(d Draft, kind func(*message.Content, *posted)) (*posted, error) {
 	p := &posted{start: r.clock.now()}
 	p.sent.runtime, p.sent.posted = r, p
@@ -270,7 +278,7 @@ func (r *Runtime) prepare(d Draft, kind func(*message.Content, *posted)) (*poste
 	return p, r.write(d, p, kind)
 }
 
-// post makes the content and hands it to the loop.
+// post encodes a draft and hands the message to the loop. If the loop is idle, the calling goroutine may run it.
 func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 	p, err := r.prepare(d, kind)
 	if err != nil {
@@ -294,6 +302,7 @@ func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 	return &p.sent
 }
 
+// write validates a draft, and fills in p's content and its event for the core.
 func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)) error {
 	e := &p.event
 	if o, ok := d.Value.(delivery.Options); ok {
@@ -341,10 +350,10 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 	return nil
 }
 
-// contentHead is how much of a content stands before its body, at most.
+// contentHead is the maximum size of the header that precedes the body in an encoded message.
 const contentHead = 2 + 8 + 8
 
-// address reads an address. The own one, and the one that was read last, are known.
+// address parses an address. The runtime's own address and the most recently parsed one are cached.
 func (r *Runtime) address(text string) (address.Address, error) {
 	if text == r.own.at().String() {
 		return r.own.at(), nil

@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
+// shelfLength is the number of slots in a board.
 const shelfLength = 64
 
-// A shelf holds things by numbers that are given one after the other. Most are gone before much newer ones come, so a few arrays do
-// where a map would pay for each.
+// A shelf is a paged sparse array: a map from sequential numbers to pointers. Most entries are removed before much
+// newer ones are added, so a few pages are enough, and most operations avoid a map access.
 type shelf[T any] struct {
 	boards map[uint64]*board[T]
-	last   *board[T] // that was looked at
-	spare  *board[T] // empty
+	last   *board[T] // the most recently used page
+	spare  *board[T] // an empty page, kept for reuse
 }
 
+// A board is one page of a shelf. It holds the entries from number*shelfLength on; count of its slots are in use.
 type board[T any] struct {
 	number uint64
 	count  int
@@ -32,7 +34,7 @@ func (s *shelf[T]) board(number uint64) *board[T] {
 	return s.last
 }
 
-// get gives the thing with that number, or nil.
+// get returns the entry with that number, or nil.
 func (s *shelf[T]) get(number uint64) *T {
 	if b := s.board(number); b != nil {
 		return b.things[number%shelfLength]
@@ -40,7 +42,7 @@ func (s *shelf[T]) get(number uint64) *T {
 	return nil
 }
 
-// put puts a thing in a free place.
+// put adds an entry. The number must not be in use.
 func (s *shelf[T]) put(number uint64, thing *T) {
 	b := s.board(number)
 	if b == nil {
@@ -57,7 +59,7 @@ func (s *shelf[T]) put(number uint64, thing *T) {
 	b.count++
 }
 
-// drop takes a thing away, if there is one.
+// drop removes the entry with that number, if there is one.
 func (s *shelf[T]) drop(number uint64) {
 	b := s.board(number)
 	if b == nil || b.things[number%shelfLength] == nil {
@@ -70,7 +72,7 @@ func (s *shelf[T]) drop(number uint64) {
 	}
 }
 
-// all gives everything in the order of the numbers.
+// all returns the entries in the order of their numbers.
 func (s *shelf[T]) all() []*T {
 	var all []*T
 	for _, number := range slices.Sorted(maps.Keys(s.boards)) {

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// If the wall clock gains more than this on the monotonic one, the system has slept.
+	// minSleep is the threshold for detecting system sleep: the wall clock gains more than this on the monotonic clock.
 	minSleep = time.Second
-	// Timers stand still during sleep, so a longer wait reads the clock this often.
+	// sleepPoll is how often a long wait reads the clock, because timers do not advance during system sleep.
 	sleepPoll = 2 * time.Second
 )
 
@@ -19,14 +19,15 @@ const (
 type sleepClock struct {
 	read   func() time.Time
 	origin time.Time
-	mu     sync.Mutex   // for writers
-	lead   atomic.Int64 // of the wall clock over the monotonic one, when it last jumped
+	mu     sync.Mutex   // serializes updates of lead and slept
+	lead   atomic.Int64 // the wall clock's lead over the monotonic clock as of the latest jump, in ns
 	slept  atomic.Int64
 }
 
 func newSleepClock(read func() time.Time) *sleepClock { return &sleepClock{read: read, origin: read()} }
 
-// now is only for comparison with its other results: it is not the time of day.
+// now returns the current time plus all sleep so far. The result is not the time of day: compare it only with other
+// results of now.
 func (c *sleepClock) now() time.Time {
 	t := c.read()
 	if c.jump(t).Abs() > minSleep {
@@ -40,7 +41,8 @@ func (c *sleepClock) now() time.Time {
 	return t.Add(time.Duration(c.slept.Load()))
 }
 
-// Round strips the monotonic reading.
+// jump returns how far the wall clock has moved against the monotonic clock since lead was last updated. Round(0)
+// strips the monotonic reading from t.
 func (c *sleepClock) jump(t time.Time) time.Duration {
 	return t.Round(0).Sub(c.origin) - t.Sub(c.origin) - time.Duration(c.lead.Load())
 }
@@ -91,11 +93,12 @@ func (c *sleepClock) withDeadline(ctx context.Context, fallback time.Duration) (
 	}
 }
 
-// timeUntil is time.Until, less any sleep since the deadline was set.
+// timeUntil is like time.Until, but subtracts any system sleep since the deadline was set.
 func timeUntil(deadline time.Time) time.Duration {
 	return min(time.Until(deadline), time.Until(deadline.Round(0)))
 }
 
+// sleepContext is a context whose deadline is measured on a sleepClock.
 type sleepContext struct {
 	context.Context
 	clock  *sleepClock
@@ -103,7 +106,8 @@ type sleepContext struct {
 	expire func()
 }
 
-// Err reads the clock, so that nothing is tried again between waking and the next poll.
+// Err checks the deadline against the clock, so that callers do not retry between the system's waking and the next
+// poll.
 func (s *sleepContext) Err() error {
 	if !s.clock.now().Before(s.due) {
 		s.expire()

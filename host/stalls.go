@@ -7,7 +7,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Past these limits for one receiver that is still connected, listeners wait again. That keeps back-pressure.
+// These constants limit the messages to one connected receiver whose calls have returned early. Beyond the limits,
+// listeners block again, which preserves back-pressure.
 const (
 	maxReleased      = 1024
 	maxReleasedBytes = 1 << 20
@@ -16,11 +17,12 @@ const (
 // maxOffline bounds the set of peers known to be offline.
 const maxOffline = 16384
 
-// stalls keeps one slow or absent peer from holding up a listener that answers it. The listener's call returns early
-// and the message stays in flight. The loop owns it.
+// stalls prevents head-of-line blocking: a slow or absent peer must not hold up a listener that replies to it. The
+// listener's call is released, which means that it returns early while the message stays in flight. The loop owns
+// stalls.
 type stalls struct {
 	receivers map[address.Address]*stall
-	count     atomic.Int32    // of receivers, for other goroutines
+	count     atomic.Int32    // len(receivers), for other goroutines
 	offline   map[string]bool // by runtime URL
 }
 
@@ -28,10 +30,11 @@ type stalls struct {
 type stall struct {
 	to              address.Address
 	messages, bytes int
-	gone            bool
+	// gone is true if the receiver is offline or unknown. The limits on released messages then do not apply.
+	gone bool
 }
 
-// patience is how long a call blocks before its first check. Any goroutine may call it.
+// patience returns how long a call blocks before the loop first checks it. Any goroutine may call patience.
 func (s *stalls) patience(reply bool) time.Duration {
 	switch {
 	case s.count.Load() == 0:
@@ -42,7 +45,8 @@ func (s *stalls) patience(reply bool) time.Duration {
 	return time.Millisecond
 }
 
-// due reports whether c should return now. backlog says whether messages are waiting for its listener.
+// due reports whether the blocked call c should return early. backlog says whether messages are waiting for the
+// listener that made the call.
 func (s *stalls) due(l *loop, c *call, backlog bool) bool {
 	p, waited := c.posted, time.Since(c.since)
 	answers := p.reply || !c.worker.manual && p.event.To.String() == c.handling.From
@@ -53,7 +57,7 @@ func (s *stalls) due(l *loop, c *call, backlog bool) bool {
 	}
 	x := s.receivers[p.event.To]
 	if x == nil {
-		// The wait shrinks as more peers stall, or a crowd that leaves together would cost stallTime each.
+		// The wait shrinks as more peers stall. Otherwise, many peers that leave together would cost stallTime each.
 		if waited < stallTime/time.Duration(1+len(s.receivers)) {
 			return false
 		}
@@ -66,7 +70,8 @@ func (s *stalls) due(l *loop, c *call, backlog bool) bool {
 	return x.gone
 }
 
-// receiverGone asks the core for the route of c, and reports what the previous question found.
+// receiverGone reports whether the previous route query for c found the receiver unknown or offline. If not, it starts
+// a new query unless one is still pending.
 func (s *stalls) receiverGone(l *loop, c *call) bool {
 	if c.route != nil {
 		if !isClosed(c.route.done) {
@@ -97,7 +102,7 @@ func (s *stalls) release(c *call) {
 	defer close(c.released)
 	p := c.posted
 	if p.stall != nil {
-		return // it was waited for twice
+		return // the message is already counted, because an earlier wait for it was released
 	}
 	if p.stall = s.receivers[p.event.To]; p.stall == nil {
 		if s.receivers == nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// logged is how many changes of path, and how many decisions, are remembered.
+// logged is the maximum number of entries in the log of path changes, and in the log of routing decisions.
 const logged = 256
 
-// remember appends to a log, whose oldest entry goes when there are too many.
+// remember appends an entry to a log, and drops the oldest entry if the log is full.
 func remember[T any](log []T, entry T) []T {
 	if len(log) == logged {
 		log = slices.Delete(log, 0, 1)
@@ -24,17 +24,17 @@ func remember[T any](log []T, entry T) []T {
 type Stats struct {
 	Sessions []SessionStats
 	Peers    []PeerStats
-	Paths    []PathTaken // the newest 256, the oldest first
+	Paths    []PathTaken // the latest 256 path changes, oldest first
 	Dropped  uint64      // frames that could not be used
 }
 
 // SessionStats are the statistics of one session, which is one lane to one peer.
 type SessionStats struct {
-	Session        uint64 // its number
+	Session        uint64 // the session's number
 	Peer           string // runtime URL
 	Lane           string
 	Path           Path          // the path in use
-	RTT            time.Duration // round-trip time of that path; 0: not measured
+	RTT            time.Duration // round-trip time of that path; 0 if not measured
 	Acknowledged   uint64        // messages that the peer has acknowledged
 	Resent         uint64        // retransmitted chunks of messages
 	Repeated       uint64        // duplicate chunks that were received and dropped
@@ -78,7 +78,7 @@ func (r *Runtime) Stats(ctx context.Context) (Stats, error) {
 		return Stats{}, err
 	}
 	for _, p := range peers {
-		if s, ok := p.stub.Stats(); ok { // it may wait for the connection, which the loop must not
+		if s, ok := p.stub.Stats(); ok { // Stats may block, so it is called outside the loop
 			stats.Peers = append(stats.Peers, PeerStats{p.peer.String(), s})
 		}
 	}
@@ -88,13 +88,13 @@ func (r *Runtime) Stats(ctx context.Context) (Stats, error) {
 // pathHistory is the log of path changes.
 type pathHistory struct {
 	taken []PathTaken
-	last  map[uint64]Path // of each session
+	last  map[uint64]Path // the current path, by session number
 }
 
 func (p *pathHistory) took(e *engine.PathChanged, at time.Time) {
 	from, ok := p.last[e.Session]
 	if !ok {
-		from = Relay // where every session begins
+		from = Relay // every session starts on the relay
 	}
 	if p.last == nil || len(p.last) > logged {
 		p.last = map[uint64]Path{}

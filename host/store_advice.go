@@ -26,7 +26,8 @@ func cannotRestore(dir string, err error) error {
 		"after a clean stop, any later version can read it. %s", dir, err, resetAdvice(dir))}
 }
 
-// resetAdvice names only the state file: removing the directory would lose the key, and with it the address.
+// resetAdvice returns the text that tells the user how to start with an empty store. It advises moving only the state
+// file, because removing the directory would lose the key, and with it the address.
 func resetAdvice(dir string) string {
 	return fmt.Sprintf("To start without the pending messages, move only the file %s away. "+
 		"Keep the key (%s): it is this program's identity", filepath.Join(dir, "state"), keyFile)

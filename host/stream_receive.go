@@ -13,8 +13,8 @@ import (
 // The text of a returned error goes to the sender.
 type StreamHandler func(*IncomingStream) error
 
-// HandleStreams sets the handler for streams to all addresses of this runtime. Without one, or with nil, their senders
-// fail with NoListener.
+// HandleStreams sets the handler for streams to all addresses of this runtime. Without a handler, or with nil, the
+// senders of streams fail with NoListener.
 func (r *Runtime) HandleStreams(handler StreamHandler) {
 	if handler == nil {
 		r.streams.Handle(nil)
@@ -39,16 +39,16 @@ type IncomingStream struct {
 	Metadata json.RawMessage // nil if there is none
 	// Progress, if the handler sets it, is called by Read with the bytes read so far, and Size.
 	Progress func(bytes, size int64)
-	// Resumed is the number of bytes that [SaveFolder.Save] had from an earlier attempt. It is set before Progress is
-	// called, which counts them as read.
+	// Resumed is the number of bytes that [SaveFolder.Save] kept from an earlier attempt. Resumed is set before
+	// Progress is called, and Progress counts these bytes as read.
 	Resumed int64
 
 	stream *streams.Incoming
 	read   atomic.Int64
 }
 
-// Context ends when the stream fails, even before it is accepted, or else after its handler has returned.
-// context.Cause gives the failure.
+// Context returns a context that ends when the stream fails, even before it is accepted, or else after the handler has
+// returned. context.Cause gives the failure.
 func (s *IncomingStream) Context() context.Context { return s.stream.Context() }
 
 // Cancel fails the stream at both ends, and ends a blocked Read. Any goroutine may call it.

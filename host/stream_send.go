@@ -25,11 +25,11 @@ type StreamOptions struct {
 	Size int64
 	// Metadata is anything that json.Marshal takes.
 	Metadata any
-	// Progress is called with 0 when the stream is accepted, and then with the bytes that have arrived. size is -1 if
-	// unknown. It runs in the goroutine that called SendStream.
+	// Progress is called with 0 when the stream is accepted, and then with the number of bytes that have arrived. size
+	// is -1 if unknown. Progress runs in the goroutine that called SendStream.
 	Progress func(bytes, size int64)
-	// Resumed is called before Progress if the receiver has kept the first bytes from an earlier attempt. They are not
-	// sent, but count as arrived.
+	// Resumed is called before Progress if the receiver has kept the first bytes from an earlier attempt. Those bytes
+	// are not sent again, but count as arrived.
 	Resumed func(bytes int64)
 	// Timeout is how long the other end may be unreachable: 30 s by default, an hour at most.
 	Timeout time.Duration
@@ -41,11 +41,12 @@ type StreamOptions struct {
 // SendStream offers a stream, sends source once the receiver accepts, and waits until the receiver has read all of it.
 // It returns the number of bytes that arrived. The error is an *Error, such as Declined or Interrupted.
 //
-// If the source is a regular *os.File, a *bytes.Reader, a *strings.Reader, or an *io.SectionReader with a Size in o,
-// a failure leaves its position unchanged. Sending it again continues from what a [SaveFolder] or a page has kept.
-// Such a source is read a second time before its last bytes are sent, and the stream fails if it has changed.
+// If the source is a regular *os.File, a *bytes.Reader, a *strings.Reader, or an *io.SectionReader with a Size in o, a
+// failure leaves its position unchanged. Sending the source again resumes after the bytes that a [SaveFolder] or a
+// browser has kept. Such a source is read a second time before its last bytes are sent, and the stream fails if the
+// content has changed.
 //
-// A receiver has room for 256 streams from one runtime. Further ones wait their turn.
+// A receiver allows 256 concurrent streams from one runtime. Further streams wait until one ends.
 //
 // Ending ctx cancels the stream at both ends. A failure does not wait for a Read of source that is in progress.
 func (r *Runtime) SendStream(ctx context.Context, to string, source io.Reader, o StreamOptions) (int64, error) {
@@ -67,7 +68,7 @@ func (r *Runtime) SendStream(ctx context.Context, to string, source io.Reader, o
 	}
 	n, err := r.streams.Send(ctx, transfer)
 	if rest != nil && err == nil {
-		source.(io.Seeker).Seek(n, io.SeekCurrent) // it has arrived, even if the file was closed since
+		source.(io.Seeker).Seek(n, io.SeekCurrent) // the stream has arrived, so an error from a closed file is ignored
 	}
 	return n, err
 }
@@ -90,7 +91,7 @@ func (o StreamOptions) offer(r *Runtime, source io.Reader, seeks bool) (offer st
 		offer.Size, offer.Resumable = &size, seeks && size > streams.BlockSize
 	}
 	if o.Metadata != nil {
-		if _, offer.Metadata, err = r.encode(&o.Metadata); err != nil { // a pointer always travels as JSON
+		if _, offer.Metadata, err = r.encode(&o.Metadata); err != nil { // a pointer is always encoded as JSON
 			return offer, nil, err
 		}
 	}
@@ -107,8 +108,8 @@ func (o StreamOptions) offer(r *Runtime, source io.Reader, seeks bool) (offer st
 	return offer, body, err
 }
 
-// remainder returns a view of what is left of a source, or nil if that can be read only once. It goes by type, not by
-// methods: a wrapper that embeds a file may hash or change what it reads.
+// remainder returns a view of the unread part of a source, or nil if the source can be read only once. It checks the
+// concrete type and not the methods, because a wrapper that embeds a file may hash or change the bytes that it reads.
 func remainder(source io.Reader) *io.SectionReader {
 	switch source.(type) {
 	case *bytes.Reader, *strings.Reader, *io.SectionReader:
@@ -126,7 +127,8 @@ func remainder(source io.Reader) *io.SectionReader {
 	return io.NewSectionReader(source.(io.ReaderAt), at, math.MaxInt64)
 }
 
-// rereader returns the Reread of a transfer. rest is the source's remainder.
+// rereader returns the function for Transfer.Reread, which reads the source a second time to detect changes. It returns
+// nil if the source does not allow that. rest is the result of remainder for the source.
 func rereader(source io.Reader, rest *io.SectionReader) func() io.ReaderAt {
 	if rest != nil {
 		return func() io.ReaderAt { return rest }
@@ -139,7 +141,8 @@ func rereader(source io.Reader, rest *io.SectionReader) func() io.ReaderAt {
 	if err != nil {
 		return nil
 	}
-	// An empty file may be filled before it is read. One in /proc stays empty, and differs at each read.
+	// A file with size 0 may be filled before it is read, so the size is checked again later. A file in /proc keeps
+	// size 0 and may differ at each read, so it is not compared.
 	return func() io.ReaderAt {
 		if _, size := describeSource(file); size < 0 {
 			return nil

@@ -9,14 +9,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 
-// trace writes what the machine is told and answers, as a scenario. A nil trace writes nothing.
+// trace writes the core's events and effects to Options.Trace, in the scenario format. A nil trace writes nothing.
 type trace struct {
 	to  io.Writer
 	buf []byte
-	err error // of the writer: nothing more is written
+	err error // the first write error, after which nothing more is written
 }
 
-// newTrace begins a trace. Without a config the machine is that of a former life.
+// newTrace starts a trace, or returns nil if to is nil. A nil config means that the core was restored from a store.
 func newTrace(to io.Writer, c *engine.Config, effects []engine.Effect) *trace {
 	if to == nil {
 		return nil
@@ -32,12 +32,14 @@ func newTrace(to io.Writer, c *engine.Config, effects []engine.Effect) *trace {
 	return t
 }
 
+// told buffers the events of a step. They are written by answered or trapped.
 func (t *trace) told(now engine.Instant, events []engine.Event) {
 	if t != nil {
 		t.buf = wire.AppendFrame(append(t.buf[:0], '\n'), now, events...)
 	}
 }
 
+// answered writes the buffered events, followed by the step's effects.
 func (t *trace) answered(effects []engine.Effect) {
 	if t == nil {
 		return
@@ -49,7 +51,7 @@ func (t *trace) answered(effects []engine.Effect) {
 	t.flush()
 }
 
-// trapped records a frame that was left out: it is no part of the scenario.
+// trapped writes the buffered events as comment lines. The core trapped on them, so a replay must skip them.
 func (t *trace) trapped(err error) {
 	if t == nil {
 		return
@@ -71,7 +73,7 @@ func (t *trace) flush() {
 	t.buf = t.buf[:0]
 }
 
-// end closes the last block.
+// end writes the blank line that ends the last step.
 func (t *trace) end() {
 	if t != nil {
 		t.buf = append(t.buf[:0], '\n')

@@ -6,8 +6,8 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// withoutUsers removes what the node of another domain says about logins. Its users are not this domain's, and it
-// may revoke only the runtimes of its own domain.
+// withoutUsers wraps the event sink for the node of another domain, and removes that node's claims about logins. The
+// users of that node are not users of this runtime's domain, and the node may revoke only runtimes of its own domain.
 func withoutUsers(domain string, sink func(stubs.Event)) func(stubs.Event) {
 	return func(event stubs.Event) {
 		switch e := event.(type) {
@@ -28,7 +28,7 @@ func withoutUsers(domain string, sink func(stubs.Event)) func(stubs.Event) {
 	}
 }
 
-// signalInput is a signal that came in, or why it was dropped.
+// signalInput is an incoming WebRTC signalling message, or the error for which one was dropped.
 type signalInput struct {
 	signal p2p.Incoming
 	err    error
@@ -46,7 +46,7 @@ func (in signalInput) apply(l *loop) {
 	}
 }
 
-// frameInput is a session frame that came in.
+// frameInput is an incoming session frame.
 type frameInput struct {
 	event      engine.FrameReceived
 	payload    payload
@@ -54,14 +54,14 @@ type frameInput struct {
 }
 
 func (in *frameInput) apply(l *loop) {
-	if l.transports.stub(in.event.Stub) != nil && in.generation == l.generation { // it was not closed meanwhile
+	if l.transports.stub(in.event.Stub) != nil && in.generation == l.generation { // the stub is still open
 		in.payload.peer = l.transports.senderOf(&in.event)
 		in.event.Frame = l.deliveries.addFrame(in.payload)
 		l.tell(&in.event)
 	}
 }
 
-// stubInput is another event of a stub.
+// stubInput is a transport event that has no input type of its own.
 type stubInput struct {
 	stub       uint64
 	event      stubs.Event
@@ -70,10 +70,10 @@ type stubInput struct {
 
 func (in stubInput) apply(l *loop) { l.transports.handle(in) }
 
-// handle passes an event of a stub on to the core.
+// handle passes a transport event to the core, or to the part of the loop that deals with it.
 func (t *transports) handle(in stubInput) {
 	if t.stub(in.stub) == nil || in.generation != t.loop.generation {
-		return // it was closed meanwhile
+		return // the stub was closed after it reported the event
 	}
 	switch e := in.event.(type) {
 	case stubs.Blocked:
@@ -109,7 +109,9 @@ func (t *transports) handle(in stubInput) {
 	}
 }
 
-// sink takes the events of a stub. Only those that hold what others sent may wait.
+// sink returns the function that receives the events of the stub with this number, outside the loop. The function
+// blocks only for frames and messages from other programs, when the inbox is full, which gives back-pressure. For those
+// events it may also run the loop.
 func (t *transports) sink(number uint64) func(stubs.Event) {
 	inbox, peers, generation := t.loop.runtime.inbox, t.p2p, t.loop.generation
 	return func(event stubs.Event) {
@@ -118,14 +120,14 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 			in := &frameInput{event: engine.FrameReceived{
 				Stub: number, Handle: e.Handle, Head: e.Head, Size: len(e.Payload), User: e.User,
 			}}
-			sender := origin{user: e.User, encrypted: e.Encrypted || e.Handle == 0} // handle 0: by DTLS
+			sender := origin{user: e.User, encrypted: e.Encrypted || e.Handle == 0} // handle 0 is a direct path (DTLS)
 			in.payload, in.generation = payload{e.Payload, sender}, generation
 			if inbox.putWeighed(in, len(e.Head)+len(e.Payload)+64) {
 				t.loop.runHere()
 			}
 		case stubs.Received:
 			if peers.IsSignal(e.Envelope) {
-				// Verifying takes longer than all else, and needs nothing that the loop owns.
+				// Signature verification is slow and needs no state of the loop, so it runs here.
 				in, err := peers.Receive(e.Envelope)
 				inbox.put(signalInput{in, err})
 				return
@@ -149,7 +151,8 @@ func (t *transports) senderOf(frame *engine.FrameReceived) string {
 	return t.peers[frame.Stub].peer.String()
 }
 
-// named takes the ICE servers that a node names. Servers that learn a runtime's addresses are for its own node to name.
+// named applies the ICE servers that a node advertises, unless Options.ICEServers is set. Only the runtime's own node
+// is trusted with this, because STUN and TURN servers learn the runtime's IP addresses.
 func (t *transports) named(stub uint64, servers []ICEServer) {
 	if t.nodes[stub].domain == t.loop.runtime.domain && t.loop.runtime.options.ICEServers == nil {
 		t.p2p.SetICEServers(servers)
@@ -157,6 +160,7 @@ func (t *transports) named(stub uint64, servers []ICEServer) {
 	}
 }
 
+// changed handles a status change of a node or peer stub, and reports the change to the application and the core.
 func (t *transports) changed(number uint64, c stubs.Changed) {
 	w := &t.loop.runtime.watchers
 	if n := t.nodes[number]; n != nil {
@@ -168,7 +172,7 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 			t.permits.nodeConnected(n.domain)
 			t.loop.runtime.setLink(n.domain, linkState{open: c.Resumed})
 			if !c.Resumed && n.domain == t.loop.runtime.domain && t.loop.runtime.options.ICEServers == nil {
-				t.p2p.ExpectICEServers() // a node that was restarted takes the old TURN credentials no more
+				t.p2p.ExpectICEServers() // a restarted node rejects the old TURN credentials
 			}
 		case stubs.Disconnected, stubs.Failed:
 			t.loop.runtime.setLink(n.domain, linkLost(t.loop.runtime.nodeURL(n.domain), c))

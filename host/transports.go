@@ -13,7 +13,8 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// transports are the connections to nodes and peers. The loop owns them.
+// transports holds the connections to nodes and peers, by the number that the core gave each. A connection is called a
+// stub in the code. The loop owns transports.
 type transports struct {
 	loop     *loop
 	nodes    map[uint64]*nodeStub
@@ -22,16 +23,16 @@ type transports struct {
 	permits  *permits
 	trust    *trust
 	hasICE   bool          // a STUN or TURN server is set
-	first    *stubs.Socket // for the own domain's node stub
+	first    *stubs.Socket // the socket that Connect dialled, until the stub for the own node takes it
 	draining sync.WaitGroup
-	pieces   [][]byte // of the frame that is being sent
+	pieces   [][]byte // reused buffer for the parts of the frame that is being sent
 }
 
 func newTransports(l *loop, first *stubs.Socket) *transports {
 	return &transports{loop: l, first: first, nodes: map[uint64]*nodeStub{}, peers: map[uint64]*peerStub{}}
 }
 
-// open prepares for direct connections of the runtime with this URL.
+// open sets up the WebRTC endpoint, the encryption trust rules and the permits for the runtime with this URL.
 func (t *transports) open(own address.Address) error {
 	r, o := t.loop.runtime, &t.loop.runtime.options
 	trust, err := newTrust(o, own.Domain(), r.node)
@@ -53,7 +54,7 @@ func (t *transports) open(own address.Address) error {
 	return nil
 }
 
-// disconnect begins to close all connections.
+// disconnect starts to close all connections, and does not wait.
 func (t *transports) disconnect() {
 	for number := range t.nodes {
 		t.closeStub(number)
@@ -63,7 +64,7 @@ func (t *transports) disconnect() {
 	t.draining.Go(t.p2p.Close)
 }
 
-// close returns when all connections are closed.
+// close closes all connections and waits until they have ended.
 func (t *transports) close() {
 	t.disconnect()
 	if t.first != nil {
@@ -88,7 +89,7 @@ func (t *transports) peerStubs() (all []*peerStub) {
 	return all
 }
 
-// explain adds what is known of the direct path.
+// explain adds the state of the direct path to an Explanation.
 func (t *transports) explain(e *engine.Explained, x *Explanation) {
 	if !t.hasICE && !t.loop.runtime.options.NoDirect {
 		x.Warning = noSTUN
@@ -100,21 +101,21 @@ func (t *transports) explain(e *engine.Explained, x *Explanation) {
 	}
 }
 
-// nodeStub is a Message Node stub with the number that the machine gave it.
+// nodeStub is the connection to the node of one domain.
 type nodeStub struct {
 	stub   *stubs.Node
 	domain string
 	named  map[uint64]string // runtime URLs by incoming handle
 }
 
-// peerStub is the same of a peer stub.
+// peerStub is a direct connection to a peer, or an attempt to make one.
 type peerStub struct {
 	stub   *p2p.Stub
 	peer   address.Address
-	failed bool // watchers have been told so
+	failed bool // the failure has been reported as a PeerChanged event
 }
 
-// stub is the stub of that number, or nil.
+// stub returns the node or peer stub with that number, or nil.
 func (t *transports) stub(number uint64) stubs.Stub {
 	if n := t.nodes[number]; n != nil {
 		return n.stub
@@ -125,13 +126,14 @@ func (t *transports) stub(number uint64) stubs.Stub {
 	return nil
 }
 
-// lost counts frames that could not leave for another reason than that the stub is not connected.
+// lost reports a Problem for an outgoing frame that was dropped, unless the cause is that the stub is not connected.
 func (t *transports) lost(err error) {
 	if !errors.Is(err, stubs.ErrNotLive) {
 		t.loop.problem("dropped an outgoing frame: " + err.Error())
 	}
 }
 
+// sendFault converts a stub's send error to an *Error for the message's sender.
 func sendFault(to string, err error) error {
 	switch {
 	case errors.Is(err, stubs.ErrTooBig):
@@ -142,7 +144,7 @@ func sendFault(to string, err error) error {
 	return &Error{Code: NoMessageNode, To: to, Err: err}
 }
 
-// carry carries out the effects that are about stubs.
+// carry carries out the effects that concern stubs.
 func (t *transports) carry(effect engine.Effect) {
 	switch e := effect.(type) {
 	case *engine.DeployNodeStub:
@@ -158,8 +160,8 @@ func (t *transports) carry(effect engine.Effect) {
 	case *engine.AnswerPeer:
 		t.meet(e.Stub, e.Peer, e.Attempt, t.p2p.Answer)
 	case *engine.RestartPeer:
-		// pion gives up the present path when a restart begins, so one that cannot be signalled would end the
-		// connection. The core asks again when a node is back.
+		// pion gives up the current path when an ICE restart begins, so a restart that cannot be signalled would end
+		// the connection. The core asks again when a node is reachable.
 		if p := t.peers[e.Stub]; p != nil && t.canSignal(p.peer) {
 			p.stub.Restart(e.Generation)
 		}
@@ -178,14 +180,15 @@ func (t *transports) carry(effect engine.Effect) {
 	}
 }
 
-// canSignal reports whether the node that takes signals to a peer is connected.
+// canSignal reports whether the node that relays signalling messages to the peer is connected.
 func (t *transports) canSignal(peer address.Address) bool {
 	r := t.loop.runtime
 	node := r.routes.get(peer.Domain(), r.domain)
 	return node != nil && node.Live()
 }
 
-// meet makes a peer stub. One that is there describes itself to the peer again.
+// meet creates a peer stub with start, which dials or answers. If the stub already exists, it sends its offer or answer
+// again.
 func (t *transports) meet(stub uint64, peer address.Address, attempt uint64, start func(address.Address, uint64, func(stubs.Event)) *p2p.Stub) {
 	if p := t.peers[stub]; p != nil {
 		p.stub.Repeat()
@@ -194,7 +197,7 @@ func (t *transports) meet(stub uint64, peer address.Address, attempt uint64, sta
 	t.peers[stub] = &peerStub{stub: start(peer, attempt, t.sink(stub)), peer: peer}
 }
 
-// ask carries out the questions to a node.
+// ask carries out the effects that are requests to a node: registry lookups, registrations and subscriptions.
 func (t *transports) ask(effect engine.Effect) {
 	var stub uint64
 	var question func(*stubs.Node) error
@@ -224,7 +227,8 @@ func (t *transports) ask(effect engine.Effect) {
 		t.loop.problem(fmt.Sprintf("the core requested the unknown effect %T", effect))
 		return
 	}
-	// A question that can not be asked now is answered by the stub's next event, or by its job's deadline.
+	// A request that cannot be sent needs no answer here. The core learns of the failure from the stub's next event, or
+	// when the job's deadline passes.
 	if n := t.nodes[stub]; n != nil {
 		if err := question(n.stub); err != nil {
 			t.loop.claims.lost(stub)
@@ -233,6 +237,7 @@ func (t *transports) ask(effect engine.Effect) {
 	}
 }
 
+// deployNode creates the stub for a domain's node and starts to connect. Only the runtime's own node gets the token.
 func (t *transports) deployNode(e *engine.DeployNodeStub) {
 	own := e.Domain == t.loop.runtime.domain
 	o := &t.loop.runtime.options
@@ -277,7 +282,8 @@ func (t *transports) closeStub(number uint64) {
 	t.draining.Go(func() { <-s.Done() })
 }
 
-// abandoned reports an attempt that the core gave up. Its stub is closed, and so reports nothing itself.
+// abandoned emits a PeerChanged event for a connection attempt that the core gave up. The stub is closed by then, so it
+// cannot report the failure itself.
 func (t *transports) abandoned(p *peerStub) {
 	failure := p.stub.Failure()
 	if failure == nil || p.failed {
@@ -319,10 +325,10 @@ func (t *transports) forward(e *engine.Forward) {
 	}
 }
 
-// zeros pad probes.
+// zeros is the padding for probe frames.
 var zeros [20 << 10]byte
 
-// transmit sends a session frame. A frame that can not leave is lost: the session sends its chunks again.
+// transmit sends a session frame. A frame that cannot be sent is dropped, and the session retransmits its chunks.
 func (t *transports) transmit(e *engine.Transmit) {
 	t.pieces = append(t.pieces[:0], e.Head)
 	for pad := e.Pad; pad > 0; pad -= len(zeros) {
@@ -344,7 +350,8 @@ func (t *transports) transmit(e *engine.Transmit) {
 	if s == nil {
 		return
 	}
-	// Not connected, full, too big: the stub says so by an event of its own, and the session goes on elsewhere.
+	// The core is not told of this error. A stub that is disconnected or full reports that in its own event, and the
+	// session retransmits, possibly on another path.
 	if err := s.Transmit(e.Handle, t.pieces...); err != nil {
 		t.lost(err)
 	}
@@ -362,7 +369,7 @@ func (r *Runtime) BreakDirect() {
 }
 
 // NetworkChanged tells the runtime that the computer's network has changed, so that it probes all connections at once
-// and looks for new direct paths. Without the call, it notices some seconds later.
+// and looks for new direct paths. Without the call, the runtime notices the change some seconds later.
 func (r *Runtime) NetworkChanged() {
 	r.inbox.put(task(func(l *loop) { l.tell(&engine.NetworkChanged{}) }))
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// readURLs applies read to each of the URLs of a cluster. It returns the first, and all as package stubs takes them.
+// readURLs parses a comma-separated list of node URLs with read. It returns the first URL, and the normalized list in
+// the form that package stubs takes.
 func readURLs(given string, read func(string) (*url.URL, error)) (first *url.URL, all string, err error) {
 	items := splitURLs(given)
 	for i, item := range items {
@@ -75,7 +76,8 @@ func readURL(given string) (*url.URL, error) {
 	return u, nil
 }
 
-// homeURL is readURL for the runtime's own node. A token is not sent in the clear to a bare public host name.
+// homeURL is readURL for the runtime's own node. If there is a token, a public host name without a scheme and a port
+// defaults to wss, so that the token is not sent unencrypted.
 func (o *Options) homeURL(given string) (*url.URL, error) {
 	u, err := readURL(given)
 	if err != nil || strings.Contains(given, "://") || o.Token == "" && o.TokenFunc == nil {
@@ -87,14 +89,15 @@ func (o *Options) homeURL(given string) (*url.URL, error) {
 	return u, nil
 }
 
-// belongs reports whether the node at u may claim domain. A node receives a proof that opens this runtime in its
-// domain, so one that claims a foreign domain could replay the proof there.
+// belongs reports whether the node at u may claim to serve domain. The runtime sends a node a signed proof of its
+// identity for that domain, so a node that claimed a foreign domain could replay the proof to that domain's node.
 func belongs(domain string, u *url.URL) bool {
 	host := strings.ToLower(u.Hostname())
 	return domain == strings.ToLower(u.Host) || domain == host || strings.HasSuffix(host, "."+domain) || anyDomain(host)
 }
 
-// anyDomain reports whether host says nothing about the domain of the node there.
+// anyDomain reports whether host is localhost, a subdomain of it or an IP address. A node at such a host may serve any
+// domain.
 func anyDomain(host string) bool {
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || net.ParseIP(host) != nil
 }

@@ -45,7 +45,8 @@ func (c CBOR) MarshalCBOR() ([]byte, error) {
 // MarshalCBOR returns c if it is well-formed.
 func (c RawCBOR) MarshalCBOR() ([]byte, error) { return c, cborvalue.Check(c) }
 
-// encode returns the wire form of a value, and warns once if a field of it will arrive altered.
+// encode returns the wire form of a value. If a field will arrive altered, encode succeeds and reports a Problem, once
+// for each type of value and kind of alteration.
 func (r *Runtime) encode(value any) (message.Form, []byte, error) {
 	form, body, err := encode(value)
 	if altered, ok := errors.AsType[*alteredField](err); ok {
@@ -92,7 +93,7 @@ func location(value any) string {
 	return ""
 }
 
-// Problems that encoding/json does not report.
+// These texts describe losses that encoding/json does not report.
 const (
 	invalidText = "is not valid UTF-8; send it as []byte"
 	opaqueError = "is an error without exported fields; send its Error() text"
@@ -118,7 +119,8 @@ func findLoss(value any, body []byte) error {
 	case problem == opaqueError, problem == invalidText:
 		return &alteredField{path, problem}
 	}
-	// Nested structs of this kind, such as a mutex, are usually not meant to be sent.
+	// Only a top-level struct without exported fields is an error. Nested ones, such as a mutex, are usually not meant
+	// to be sent.
 	if v = reflect.Indirect(v); isOpaque(v) && !encodesItself(v.Type(), message.JSON) {
 		return fmt.Errorf("value of type %T has no exported fields", value)
 	}
@@ -151,6 +153,8 @@ func findUnsupported(value any, form message.Form) error {
 	return nil
 }
 
+// inspect searches v for the first part that form cannot hold unchanged. It returns the path to that part and a
+// description of the problem, which is empty if there is none.
 func inspect(v reflect.Value, form message.Form, depth int) (path, problem string) {
 	if depth > maxValueDepth {
 		return "", "is cyclic or nested too deeply"

@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// watchBuffer is how many events wait for one that watches. Who is slower misses the newest ones.
+// watchBuffer is the number of events buffered for each reader of Runtime.Events. While a reader's buffer is full, new
+// events are dropped for that reader.
 const watchBuffer = 256
 
 // An Event is a PathChanged, NodeChanged, PeerChanged, PresenceChanged, Reset, Gap, Registered, Problem or Routed.
@@ -27,10 +28,10 @@ type NodeChanged struct {
 	Status  string
 	Resumed bool
 	Reason  string
-	Err     error // the reason for people; may be nil
+	Err     error // a readable form of Reason, with details; may be nil
 }
 
-// PeerChanged reports the status of the direct connection to Peer, with the values of NodeChanged.
+// PeerChanged reports the status of the direct connection to Peer. Status has the same values as in NodeChanged.
 type PeerChanged struct {
 	Peer   string // runtime URL
 	Status string
@@ -40,9 +41,9 @@ type PeerChanged struct {
 	Failure *DirectFailure
 }
 
-// PresenceChanged reports that a peer with a session is "disconnected", or "live" again. A peer is disconnected if its
-// node has lost it and it does not answer on a direct connection. One that vanishes silently is reported with a delay
-// (docs/guarantees.md).
+// PresenceChanged reports that a peer with a session is "disconnected", or "live" again. A peer is disconnected if it
+// has lost the connection to its node and does not answer on a direct connection. A peer that vanishes without closing
+// its connections is reported after a delay (docs/guarantees.md).
 type PresenceChanged struct {
 	Peer   string // runtime URL
 	Status string
@@ -59,8 +60,8 @@ type Reset struct {
 // Gap reports that the session from Peer restarted, so some of its messages may be missing.
 type Gap struct{ Peer string }
 
-// Registered reports the registry's answer for one of this runtime's addresses: Code is 200, or 403 if another runtime
-// owns it.
+// Registered reports the registry's answer for one of this runtime's addresses. Code is 200, or 403 if another runtime
+// owns the address.
 type Registered struct {
 	Address string
 	Code    uint64
@@ -89,16 +90,17 @@ func (Registered) event()      {}
 func (Routed) event()          {}
 func (Problem) event()         {}
 
-// watchers are those who watch.
+// watchers distributes events to the readers of Runtime.Events, each of which has a buffered channel. It is safe for
+// concurrent use.
 type watchers struct {
 	mu     sync.Mutex
 	list   map[chan Event]struct{}
-	first  chan Event // has been there since the start, for who watches first
+	first  chan Event // buffers the events since Connect for the first reader
 	closed bool
 	warned sync.Map // the keys of warnOnce
 }
 
-// tell never waits.
+// tell sends an event to all readers. It never blocks: a reader whose buffer is full misses the event.
 func (w *watchers) tell(e Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -132,7 +134,7 @@ func (w *watchers) add() chan Event {
 	return c
 }
 
-// adopt is add, but the first one gets what happened so far.
+// adopt returns the channel for a new reader. The first reader gets the channel that has buffered events since Connect.
 func (w *watchers) adopt() chan Event {
 	w.mu.Lock()
 	c := w.first
@@ -160,9 +162,9 @@ func (w *watchers) close() {
 	w.list = nil
 }
 
-// Events yields the runtime's events until ctx ends or the runtime closes. The first call also yields those since
-// Connect. With Options.Store, it repeats the previous run's last Reset and Gap events, which that run may not have
-// seen. A reader that falls 256 events behind misses some.
+// Events yields the runtime's events until ctx ends or the runtime closes. The first call also yields the events since
+// Connect. With Options.Store, these repeat the previous run's last Reset and Gap events, which that run may not have
+// seen. A reader that falls 256 events behind misses some. The returned iterator is for a single use.
 func (r *Runtime) Events(ctx context.Context) iter.Seq[Event] {
 	c := r.watchers.adopt()
 	return func(yield func(Event) bool) {

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// A worker is a goroutine that takes the messages of an endpoint: a listener, or a loop over Messages or Receive.
+// A worker is a goroutine that handles the messages of an endpoint: a listener, or a loop over Messages or Receive.
 type worker struct {
 	mailbox *mailbox
-	manual  bool     // it calls Receive, so the end of its work on a message is not known
-	message *Message // being handled; guarded by the mailbox
+	manual  bool     // the worker calls Receive, so the runtime cannot tell when it has finished a message
+	message *Message // the message being handled; guarded by the mailbox's lock
 }
 
 // workerTable finds workers by goroutine. A Listener has no context, so the goroutine is all that ties a blocked Send
@@ -44,8 +44,9 @@ func (t *workerTable) remove(goroutine uint64, w *worker) {
 	}
 }
 
-// caller returns the busy worker that the calling goroutine is, or was started by. In the second case sure is false,
-// because the worker may not be waiting for it.
+// caller returns the busy worker that runs in the calling goroutine, and the message that it is handling. If there is
+// none, caller looks for a busy worker that started the calling goroutine. sure is then false, because that worker may
+// not be waiting for the goroutine. w is nil if neither exists.
 func (t *workerTable) caller() (w *worker, handling *Message, sure bool) {
 	id, parent := goroutineIDs(make([]byte, 8<<10))
 	t.mu.Lock()
@@ -65,8 +66,8 @@ func goroutineID() uint64 {
 	return id
 }
 
-// goroutineIDs reads the ids of the calling goroutine and its creator from a stack trace; 0 means unknown. That takes
-// microseconds, so it is not done per message.
+// goroutineIDs reads the IDs of the calling goroutine and its creator from a stack trace; 0 means unknown. A stack
+// trace takes microseconds, so callers avoid taking one for each message.
 func goroutineIDs(buffer []byte) (id, parent uint64) {
 	stack := buffer[:runtime.Stack(buffer, false)]
 	number := func(before, after string) uint64 {
@@ -80,8 +81,8 @@ func goroutineIDs(buffer []byte) (id, parent uint64) {
 	return number("goroutine ", " "), number(" in goroutine ", "\n")
 }
 
-// receiver is the worker behind an endpoint's Receive. It is in the worker table only as long as all sampled calls
-// come from one goroutine.
+// receiver is the worker for an endpoint's Receive calls. It stays in the worker table only as long as all sampled
+// calls come from one goroutine.
 type receiver struct {
 	worker
 
@@ -92,12 +93,14 @@ type receiver struct {
 	retired   bool
 }
 
-// The first calls of Receive are all sampled, later ones at an interval.
+// Receive checks its caller's goroutine ID on the first sampledCalls calls, and then at most once per sampleInterval.
 const (
 	sampledCalls   = 64
 	sampleInterval = 2 * time.Millisecond
 )
 
+// called samples the goroutine that calls Receive. The first call registers the worker, and a call from another
+// goroutine removes the worker from the table for good.
 func (r *receiver) called(table *workerTable) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +119,7 @@ func (r *receiver) called(table *workerTable) {
 	r.calls, r.sampled = min(r.calls+1, sampledCalls), time.Now()
 }
 
-// retire stops tracking Receive: the endpoint is closed, or a listener or loop takes over.
+// retire stops tracking Receive, because the endpoint is closed, or a listener or a loop over Messages takes over.
 func (r *receiver) retire(table *workerTable) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
