@@ -16,21 +16,21 @@ type call struct {
 	posted   *posted
 	worker   *worker
 	handling *Message
-	sure     bool // it was made by the listener's own goroutine
+	sure     bool // the listener's own goroutine made the call, and not one that it started
 	since    time.Time
-	released chan struct{} // closed to make it return before delivery
-	cycle    atomic.Pointer[cycle]
+	released chan struct{}         // closed to make the call return before delivery
+	cycle    atomic.Pointer[cycle] // the wait cycle that the request was last seen in
 
-	// The rest belongs to the loop.
-	token    string // identifies it in probes
-	probed   time.Time
-	forwards int         // probes since probed
-	route    *query      // whether the receiver is gone
-	routed   Explanation // its answer
+	// Only the loop uses the fields below.
+	token    string      // identifies the call in deadlock probes
+	probed   time.Time   // the start of the current probe interval
+	forwards int         // probes sent for this call since probed
+	route    *query      // asks the core whether the receiver is gone
+	routed   Explanation // the answer to route
 }
 
-// block waits for the outcome of the message, the end of ctx, or an early release. onProgress, if not nil, gets
-// the provisional replies.
+// block waits for the outcome of the message, the end of ctx, or an early release (see stalls). If the caller is a
+// listener, block has the loop check the call periodically. onProgress, if not nil, gets the provisional responses.
 func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, error) {
 	r, done := s.runtime, s.Done()
 	delay := r.loop.stalls.patience(s.posted.reply)
@@ -66,7 +66,7 @@ func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, e
 		}
 		if c == nil {
 			if c = s.newCall(time.Now().Add(-delay)); c == nil {
-				continue // not in a listener: the timer stays off
+				continue // the caller is not a listener, so the timer stays off
 			}
 			released = c.released
 		}
@@ -76,6 +76,7 @@ func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, e
 	}
 }
 
+// newCall returns nil unless the calling goroutine is a busy listener, or was started by one.
 func (s *Sent) newCall(since time.Time) *call {
 	w, m, sure := s.runtime.workers.caller()
 	if w == nil {
@@ -84,7 +85,7 @@ func (s *Sent) newCall(since time.Time) *call {
 	return &call{posted: s.posted, worker: w, handling: m, sure: sure, since: since, released: make(chan struct{})}
 }
 
-// apply is the periodic check of a blocked call.
+// apply is the periodic check of a blocked call. It releases the call early, or else watches it for deadlocks.
 func (c *call) apply(l *loop) {
 	current, backlog := c.worker.mailbox.state(c.worker)
 	if !c.blocked() || current != c.handling {
@@ -97,13 +98,15 @@ func (c *call) apply(l *loop) {
 	}
 }
 
+// callEnded tells the loop that a blocked call has returned.
 type callEnded struct{ call *call }
 
 func (in callEnded) apply(l *loop) { l.deadlocks.forget(in.call) }
 
 func (c *call) blocked() bool { return !c.posted.settled && !isClosed(c.released) }
 
-// explain turns the timeout of a request that was just seen in a wait cycle into a Deadlock. c may be nil.
+// explain turns the timeout of a request into a Deadlock error if the request was recently seen in a wait cycle. c may
+// be nil.
 func (c *call) explain(err error) error {
 	if c == nil {
 		return err

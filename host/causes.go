@@ -16,7 +16,7 @@ import (
 // ErrForeignDomain is the cause of a Refused error for an address in a domain that Options.Nodes does not list.
 var ErrForeignDomain = errors.New("the address is in another domain")
 
-// cause explains the refusal of an address in a domain that this runtime may not use.
+// cause returns an ErrForeignDomain error if a refusal is due to the domain of the address, and otherwise nil.
 func (r *Runtime) cause(code Code, to address.Address) error {
 	domain := to.Domain()
 	if code != Refused || domain == "" || domain == r.Domain() || r.options.Nodes[domain] != "" {
@@ -25,12 +25,12 @@ func (r *Runtime) cause(code Code, to address.Address) error {
 	return fmt.Errorf("%w, %q; this runtime is connected to %q", ErrForeignDomain, domain, r.Domain())
 }
 
-// waitError is the error of a call whose context ended. It names the node if that is unreachable.
+// waitError returns the error of a call whose context ended. If the node is unreachable, the error says so.
 func (r *Runtime) waitError(ctx context.Context) error {
 	return publicError(layer.WaitError(ctx, r.layers.port))
 }
 
-// registrationError converts a node's response to a registration or subscription. It is nil for success.
+// registrationError converts a node's response to a registration or subscription into an error, or nil for success.
 func registrationError(at string, a stubs.Answered) *Error {
 	if a.Code == 200 {
 		return nil
@@ -45,7 +45,7 @@ func registrationError(at string, a stubs.Answered) *Error {
 	return e
 }
 
-// rejection adds what the host knows to the core's reason for rejecting a message.
+// rejection returns the error for a rejected message. It adds the details that only the host knows to the core's code.
 func (o *outbox) rejection(p *posted, code Code, maybe bool) *Error {
 	r := o.runtime
 	e := &Error{Code: code, To: p.event.To.String(), Maybe: maybe, Err: r.cause(code, p.event.To)}

@@ -7,24 +7,27 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// claims are what makes listeners known to others: the Domain Registry entry of an entity, for all that listen at it and below it, and the
-// subscription to an address that has many listeners.
+// claims tracks the registrations that let other runtimes find this runtime's endpoints, and tells the endpoints the
+// results. A registration is either the registry entry of a name, shared by all endpoints at or below the name, or the
+// subscription to a publish address. The loop owns the claims.
 type claims struct {
-	own   address.Address     // the runtime: nobody has to be asked about its parts
-	asked map[uint64]question // by job
-	known map[address.Address]*claim
+	own   address.Address            // the runtime's URL; addresses below it need no registration
+	asked map[uint64]question        // unanswered requests, by the core's job number
+	known map[address.Address]*claim // by registered address; see Address.KnownAs
 }
 
-// question is what a node is asked to make known.
+// question is a registration or subscription request that a node has not answered yet.
 type question struct {
 	stub  uint64
 	known []address.Address
-	// refresh is only news if it succeeds and the registration was not known to: a cut can lose the answer to that.
+	// refresh marks the renewal of a registry entry. Its answer counts only if it is a success and the registration was
+	// not known to have succeeded, as when a disconnect lost the original answer.
 	refresh bool
 }
 
+// A claim is one registration and the endpoints that depend on it.
 type claim struct {
-	answer    stubs.Answered // the latest; its code is 0 before the first
+	answer    stubs.Answered // the node's latest answer; its Code is 0 before the first
 	endpoints map[*Endpoint]bool
 }
 
@@ -32,7 +35,7 @@ func newClaims(own address.Address) *claims {
 	return &claims{own, map[uint64]question{}, map[address.Address]*claim{}}
 }
 
-// join counts an endpoint in.
+// join adds an endpoint to the claim for its address, and tells the endpoint the result if that is already known.
 func (c *claims) join(e *Endpoint) {
 	known := e.at().KnownAs()
 	x := c.known[known]
@@ -49,7 +52,7 @@ func (c *claims) join(e *Endpoint) {
 	}
 }
 
-// part counts it out.
+// part removes an endpoint from its claim, and deletes a claim that has no endpoints left.
 func (c *claims) part(e *Endpoint) {
 	known := e.at().KnownAs()
 	if x := c.known[known]; x != nil {
@@ -59,29 +62,30 @@ func (c *claims) part(e *Endpoint) {
 	}
 }
 
-// ask notes a question to a node.
+// ask records a registration or subscription request to a node.
 func (c *claims) ask(job, stub uint64, known ...address.Address) {
 	c.asked[job] = question{stub: stub, known: known}
 }
 
-// askRefresh notes the refresh of a registry entry.
+// askRefresh records a request to renew a registry entry.
 func (c *claims) askRefresh(job, stub uint64, known address.Address) {
 	c.asked[job] = question{stub: stub, known: []address.Address{known}, refresh: true}
 }
 
-// lost forgets what a node was asked that is gone: it will not answer.
+// lost forgets the pending requests on a node connection that has failed, because they will not be answered.
 func (c *claims) lost(stub uint64) {
 	maps.DeleteFunc(c.asked, func(_ uint64, q question) bool { return q.stub == stub })
 }
 
-// answered tells endpoints what a node said. It gives those of the addresses asked about that are known for an endpoint of this runtime.
+// answered passes a node's answer to the endpoints that depend on it, and returns the addresses whose claims it
+// updated.
 func (c *claims) answered(a stubs.Answered) (ours []address.Address) {
 	q := c.asked[a.Job]
 	delete(c.asked, a.Job)
 	for _, known := range q.known {
 		x := c.known[known]
 		if x == nil {
-			continue // they left, or the machine watches it for itself
+			continue // the endpoints have closed, or the core subscribed for its own use
 		}
 		if q.refresh && (a.Code != 200 || x.answer.Code == 200) {
 			continue

@@ -6,15 +6,15 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// coreClock is the core's clock and its one timer. The timer is set anew only to ring earlier: one that rings too early
-// is set again then. The loop owns it.
+// coreClock is the core's clock and its only timer. To save resets, a running timer is only ever moved to an earlier
+// time; if it fires too early, apply starts it again. The loop owns the clock.
 type coreClock struct {
 	time  *sleepClock
-	slept int64     // as of the latest call of woke
-	start time.Time // when the clock stood at 1
+	slept int64     // the total system sleep at the last call of woke
+	start time.Time // the time that corresponds to instant 1
 	timer *time.Timer
-	due   engine.Instant // 0: never
-	set   engine.Instant // when the timer rings; 0: it is not set
+	due   engine.Instant // when the core wants to be woken; 0: never
+	set   engine.Instant // the instant that the timer was started for; 0: it is not running
 }
 
 func newCoreClock(l *loop) *coreClock {
@@ -24,26 +24,28 @@ func newCoreClock(l *loop) *coreClock {
 	return c
 }
 
-// begin sets the clock for a new core, so that it stood at 1 at start.
+// begin resets the clock for a new core, so that start is instant 1.
 func (c *coreClock) begin(start time.Time) { c.start, c.due, c.set = start, 0, 0 }
 
 func (c *coreClock) advance(by time.Duration) { c.start = c.start.Add(-by) }
 
 func (c *coreClock) stop() { c.timer.Stop() }
 
-// now begins at 1: to the core, an instant of 0 is none.
+// now returns the core's time in milliseconds. It starts at 1, because the core uses 0 for "no time".
 func (c *coreClock) now() engine.Instant {
 	return 1 + engine.Instant(max(c.time.now().Sub(c.start), 0)/time.Millisecond)
 }
 
-// woke reports whether now has found that the system slept, since the last call.
+// woke reports whether a system sleep has been detected since the previous call. Reading the clock detects it, so call
+// now first.
 func (c *coreClock) woke() bool {
 	before := c.slept
 	c.slept = c.time.slept.Load()
 	return c.slept != before
 }
 
-// wakeAt sets the timer. Instants that are past fire at once.
+// wakeAt schedules a TimePassed event for the instant at, or cancels it if at is 0. An instant in the past fires at
+// once.
 func (c *coreClock) wakeAt(at engine.Instant) {
 	c.due = at
 	if at != 0 && (c.set == 0 || at < c.set) {
@@ -52,7 +54,7 @@ func (c *coreClock) wakeAt(at engine.Instant) {
 	}
 }
 
-// apply is the timer ringing.
+// apply runs on the loop when the timer has fired.
 func (c *coreClock) apply(l *loop) {
 	c.set = 0
 	switch {

@@ -24,20 +24,21 @@ const (
 	probeTTL      = 64
 	maxProbePath  = 32
 	maxProbeSize  = 64 << 10
-	maxFollowed   = 16 // calls per listener call, and probes per call and interval
+	maxFollowed   = 16 // limits the tracked calls per handled message, and the probes per call and interval
 )
 
 // deadlocks finds listeners that wait for each other, by edge chasing: a probe follows each blocked call to the
 // listener it waits for, and from there along that listener's calls. A probe that returns has found a cycle. The loop
-// owns it.
+// owns the detector.
 type deadlocks struct {
 	calls map[*Message][]*call // by the message being handled
 }
 
-// A probe travels as a response with id 0. That passes every queue, and older clients ignore it.
+// A probe is the message that searches for a cycle. It travels as a response with ID 0, which bypasses waiting messages
+// and which older clients ignore.
 type probe struct {
 	Version int    `json:"probe"`
-	Request uint64 `json:"request"` // the id of the followed request; 0 for a send
+	Request uint64 `json:"request"` // the ID of the followed request; 0 for a send
 	TTL     int    `json:"ttl"`
 	Path    []hop  `json:"path"`
 }
@@ -46,12 +47,12 @@ type probe struct {
 type hop struct {
 	At     string `json:"at"` // the waiting listener
 	Call   string `json:"call"`
-	Send   bool   `json:"send,omitempty"`
-	Sure   bool   `json:"sure,omitempty"`
-	Queued bool   `json:"queued,omitempty"`
+	Send   bool   `json:"send,omitempty"`   // the call is a send, not a request
+	Sure   bool   `json:"sure,omitempty"`   // the listener is certainly blocked on the next hop
+	Queued bool   `json:"queued,omitempty"` // the call's message has not reached its listener yet
 }
 
-// cost ranks the calls of a cycle by the harm of breaking it there.
+// cost ranks the calls of a cycle by the harm of breaking the cycle at that call. The cheapest call is the victim.
 func (h hop) cost() int {
 	switch {
 	case h.Send && h.Sure:
@@ -110,7 +111,7 @@ func (d *deadlocks) forget(c *call) {
 	}
 }
 
-// forward sends a probe the same way as the message of c.
+// forward adds c to the path, and sends the probe along the same route and lane as the message of c.
 func (d *deadlocks) forward(l *loop, c *call, path []hop, ttl int) {
 	if c.forwards++; c.forwards > maxFollowed || ttl == 0 || len(path) == maxProbePath {
 		return
@@ -128,7 +129,8 @@ func (d *deadlocks) forward(l *loop, c *call, path []hop, ttl int) {
 
 func isProbe(c *message.Content) bool { return c.Response && c.ID == 0 && c.Code == probeCode }
 
-// received handles a probe for the endpoint that has this mailbox.
+// received handles a probe for the endpoint with mailbox b. It follows the calls of the listeners that block the probed
+// message.
 func (d *deadlocks) received(l *loop, b *mailbox, m *Message) {
 	var p probe
 	if len(d.calls) == 0 || len(m.Bytes()) > maxProbeSize || m.JSON(&p) != nil {
@@ -153,7 +155,8 @@ func (d *deadlocks) received(l *loop, b *mailbox, m *Message) {
 	}
 }
 
-// resolve handles a cycle that starts at c. All its members choose the same victim, so only one call is broken.
+// resolve handles a cycle that starts at c. All members of the cycle choose the same victim, so only one call is
+// broken. A send is released early, and a request fails with Deadlock.
 func (d *deadlocks) resolve(l *loop, c *call, hops []hop, ttl int) {
 	found := &cycle{to: c.posted.event.To.String(), hops: hops, at: time.Now()}
 	if c.posted.request != 0 {

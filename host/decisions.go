@@ -9,22 +9,23 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A Decision records when two addresses got their first route, or a different one.
+// A Decision records when a pair of addresses got its first route, or a different one.
 type Decision struct {
 	At time.Time `json:"at"`
 	Routed
 }
 
-// explainer is the part of a runtime that explains it to its owner from afar.
+// explainer names the endpoint, below the runtime's URL, that answers ExplainFor.
 const explainer = "explain"
 
-// ownersQuestion is what it is asked.
+// ownersQuestion is the request that ExplainFor sends, signed with the key of the runtime that is asked.
 type ownersQuestion struct {
 	To        string `json:"to"`
 	Signature string `json:"signature"`
 }
 
-// explainToOwner answers whoever holds the key of this runtime, and nobody else.
+// explainToOwner is the listener of the explainer endpoint. It refuses requests that are not signed with this runtime's
+// key.
 func (r *Runtime) explainToOwner(m *Message) {
 	if !m.WantsReply() {
 		return
@@ -49,7 +50,7 @@ func (r *Runtime) explainToOwner(m *Message) {
 }
 
 // ExplainFor asks another runtime for its Explanation of a route, with its earlier decisions. owner is that runtime's
-// Options.Key, and it must be connected to a node of the same domain.
+// Options.Key. Both runtimes must be connected to nodes of the same domain.
 func (r *Runtime) ExplainFor(ctx context.Context, owner *identity.Key, to string) (Explanation, error) {
 	there, err := owner.RuntimeURL(r.Domain())
 	if err != nil {

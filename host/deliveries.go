@@ -11,15 +11,16 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// deliveries hold incoming content until the core says whose it is, and then hand it over. The loop owns them.
+// deliveries holds received content until the core delivers or drops it, and passes delivered messages to endpoints,
+// layers and pending requests. The loop owns it.
 type deliveries struct {
 	loop      *loop
-	user      string // of this runtime, as its node verified it
+	user      string // this runtime's user, as verified by its node
 	frames    frames
 	held      held
-	plain     map[uint64]plainIn
+	plain     map[uint64]plainIn // plain JSON messages that await the core's decision, by number
 	lastPlain uint64
-	reached   []*Endpoint // by messages of the step under way
+	reached   []*Endpoint // the endpoints that got messages in the current step
 }
 
 func newDeliveries(l *loop) *deliveries { return &deliveries{loop: l, plain: map[uint64]plainIn{}} }
@@ -31,6 +32,7 @@ func (d *deliveries) addFrame(p payload) uint64 { return d.frames.add(p) }
 
 func (d *deliveries) endFrames() { d.frames.clear() }
 
+// hold keeps a part of a frame's payload as a chunk of a session, beyond the end of the step.
 func (d *deliveries) hold(e *engine.Hold) {
 	if chunk, ok := d.frames.slice(e); ok {
 		d.held.keep(e.Session, e.Number, chunk)
@@ -43,10 +45,10 @@ func (d *deliveries) drop(e *engine.Drop) { d.held.drop(e.Session, e.First, e.La
 
 func (d *deliveries) dropPlain(number uint64) { delete(d.plain, number) }
 
-// dropAll forgets the content that a core had been told of.
+// dropAll frees all held content, when the core is replaced or closed.
 func (d *deliveries) dropAll() { d.held, d.plain = held{}, map[uint64]plainIn{} }
 
-// endStep passes the messages of a step to their listeners.
+// endStep passes the messages of the current step to their endpoints' mailboxes.
 func (d *deliveries) endStep() {
 	for i, e := range d.reached {
 		e.push()
@@ -56,7 +58,7 @@ func (d *deliveries) endStep() {
 	d.held.settle()
 }
 
-// control hands a control packet to its layer, and reports whether it has one.
+// control passes a control packet to the layer that owns it, and reports whether there is such a layer.
 func (d *deliveries) control(m *Message, delivery uint64) bool {
 	l := d.loop
 	owner := l.runtime.layers.owner(m.From, m.To, &m.content)
@@ -77,7 +79,7 @@ func (d *deliveries) control(m *Message, delivery uint64) bool {
 	return true
 }
 
-// deliver hands a message to the endpoint of its receiver, or to the request that it answers.
+// deliver passes a message to its receiver: a layer, an endpoint, or the request that the message answers.
 func (d *deliveries) deliver(e *engine.Deliver) {
 	content, sender, err := d.content(e)
 	if err == nil && content.Form == message.CBOR {
@@ -97,7 +99,7 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 		return
 	}
 	if content.Response {
-		// One that comes too late is taken all the same: nobody else wants it.
+		// A response that arrives too late is still acknowledged, because it has no other receiver.
 		if msg, ok := d.loop.outbox.answered(m); ok {
 			d.loop.tell(&engine.AnswerReceived{Msg: msg, More: m.provisional()})
 		} else if endpoint := d.loop.endpoints.get(e.At()); endpoint != nil && isProbe(&content) {
@@ -118,7 +120,8 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 	endpoint.fresh = append(endpoint.fresh, m)
 }
 
-// content is what a delivery is about. The body's own copy goes.
+// content returns the content and the origin of the message that e delivers. Content that came from the network is
+// removed from d.
 func (d *deliveries) content(e *engine.Deliver) (c message.Content, sender origin, err error) {
 	switch {
 	case e.JSON != 0:
@@ -134,7 +137,7 @@ func (d *deliveries) content(e *engine.Deliver) (c message.Content, sender origi
 			return c, sender, errors.New("its content was already released")
 		}
 		p.path = Local
-		// The sender's copy may be wanted again; the receiver's is the receiver's.
+		// The outbox may need its bytes again and the receiver may modify its own, so the receiver gets a copy.
 		c, err = message.ReadContent(append([]byte(nil), p.content...))
 		return c, origin{user: d.user, encrypted: true}, err
 	}
@@ -146,7 +149,7 @@ func (d *deliveries) content(e *engine.Deliver) (c message.Content, sender origi
 	return c, whole.origin, err
 }
 
-// receivePlain takes a JSON message that answers nothing.
+// receivePlain keeps a received plain JSON message, and asks the core to route it.
 func (d *deliveries) receivePlain(stub uint64, e message.Envelope) {
 	from, err := address.Parse(e.From)
 	if err != nil {
@@ -167,7 +170,8 @@ func (d *deliveries) receivePlain(stub uint64, e message.Envelope) {
 	d.loop.tell(&engine.JSONReceived{JSON: d.lastPlain, Stub: stub, From: from, To: to, User: e.User})
 }
 
-// discard answers a request that nobody here takes, and forgets it.
+// discard drops a plain JSON message that the core will not deliver. If the sender may be waiting, discard sends an
+// error response, except to an echo or under overload.
 func (d *deliveries) discard(e *engine.Discard) {
 	in, ok := d.plain[e.JSON]
 	delete(d.plain, e.JSON)

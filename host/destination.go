@@ -44,8 +44,8 @@ type Delivered struct {
 	Body        []byte
 	Redelivered bool // a consumer had it before, and may have handled it
 	Properties       // without TTL, Delay and Values
-	// Values has every header with its type: string, bool, int8, int16, int, int64, float32 or float64. It is apart
-	// from Properties, so that editing Headers and sending Properties on has the expected effect.
+	// Values has every header with its type: string, bool, int8, int16, int, int64, float32 or float64. It is separate
+	// from Properties.Values, which would override changes to Headers when Properties are passed on to another send.
 	Values map[string]any
 }
 
@@ -58,7 +58,7 @@ func (d *Delivered) IsCBOR() bool {
 // Text returns the body as a string.
 func (d *Delivered) Text() string { return string(d.Body) }
 
-// JSON reads the body into v, as Message.JSON does.
+// JSON parses the body as JSON into v. A CBOR body is converted first, as in Message.JSON.
 func (d *Delivered) JSON(v any) error {
 	if d.IsCBOR() {
 		return cborAsJSON(d.Body, v)
@@ -76,9 +76,11 @@ func (d *Delivered) Decode(v any) error {
 
 // ConsumeOptions configure a consumer. The zero value works.
 type ConsumeOptions struct {
-	Durable  string // names a subscription that collects while the runtime is offline; it belongs to the key
-	Credit   int    // messages to prefetch; 0: 64
-	Priority int    // consumers with a higher priority are served first
+	// Durable names a subscription that collects messages while the runtime is offline. The subscription belongs to the
+	// runtime's key.
+	Durable  string
+	Credit   int // messages to prefetch; 0: 64
+	Priority int // consumers with a higher priority are served first
 	// Concurrency is how many handlers may run at once; 0 means 1. Messages of one Group still run one at a time.
 	Concurrency int
 	// Selector limits the consumer to matching messages, in JMS syntax: "region = 'eu' AND total > 100".
@@ -91,10 +93,11 @@ type Queue struct{ destination }
 // A Topic is a topic on the node: each message goes to every subscriber (docs/destinations.md).
 type Topic struct{ destination }
 
+// destination is the common part of Queue and Topic.
 type destination struct {
 	runtime *Runtime
-	is      address.Destination
-	err     error
+	is      address.Destination // the parsed name
+	err     error               // why the name is invalid; reported on use
 }
 
 // Queue returns the queue with a short name, or a full one such as queue:///orders. An invalid name fails when the
@@ -156,8 +159,8 @@ func (t Topic) Publish(ctx context.Context, value any, p ...Properties) error {
 	return t.send(ctx, value, p)
 }
 
-// Consume calls handler for each message, by default one at a time, until the consumer is closed or ctx ends. Returning
-// nil acknowledges the message, and an error has it redelivered.
+// Consume calls handler for each message, by default one at a time, until the consumer is closed or ctx ends. If
+// handler returns nil, the message is acknowledged. If it returns an error, the message is redelivered.
 func (q Queue) Consume(ctx context.Context, handler func(*Delivered) error, o ...ConsumeOptions) (*Consumer, error) {
 	return q.consume(ctx, handler, o)
 }
@@ -192,7 +195,7 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 			value = []byte(v) // as text, receivers would replace the invalid bytes
 		}
 	case json.RawMessage:
-		value = &v // through encoding/json, which validates it
+		value = &v // a pointer goes through encoding/json, which validates the text
 	}
 	form, body, err := d.runtime.encode(value)
 	if err != nil {

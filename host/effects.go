@@ -5,7 +5,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// do carries out one effect.
+// do passes one effect of the core to the part of the loop that carries it out.
 func (l *loop) do(effect engine.Effect) {
 	switch e := effect.(type) {
 	case *engine.Transmit:
@@ -40,7 +40,7 @@ func (l *loop) do(effect engine.Effect) {
 	}
 }
 
-// record tells those who watch.
+// record handles the effects that only report something. It passes them to watchers, layers and pending queries.
 func (l *loop) record(effect engine.Effect) {
 	w := &l.runtime.watchers
 	switch e := effect.(type) {
@@ -54,7 +54,7 @@ func (l *loop) record(effect engine.Effect) {
 		l.queries.answered(l, e.Job, e)
 	case *engine.PathChanged:
 		l.queries.logPath(e, l.runtime.options.Clock())
-		// The network may have changed under the sockets too.
+		// The network failure that broke the direct path may have broken the connections to the nodes too.
 		if e.Reason == "timeout" || e.Reason == "lease-over" || e.Reason == "ice-failed" {
 			l.transports.probeNodes()
 		}

@@ -9,12 +9,12 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Encryption says whether what a node relays is encrypted end to end (docs/encryption.md).
+// Encryption says whether the messages that a node relays are encrypted end to end (docs/encryption.md).
 type Encryption string
 
 // The modes of Options.Encryption.
 const (
-	EncryptionPrefer  Encryption = "prefer"  // with every peer and node that can; the default
+	EncryptionPrefer  Encryption = "prefer"  // encrypt if the peer and the node support it; the default
 	EncryptionRequire Encryption = "require" // plaintext is neither sent nor accepted
 	EncryptionOff     Encryption = "off"
 )
@@ -38,7 +38,7 @@ func (r *Runtime) Fingerprint() string {
 	return fingerprint
 }
 
-// Fingerprint identifies the sender's key. It is proven if m is Encrypted, and empty for plain JSON.
+// Fingerprint identifies the sender's key. It is proven only if m.Encrypted is true, and is empty for plain JSON.
 func (m *Message) Fingerprint() string {
 	if m.local != 0 {
 		return m.runtime.Fingerprint()
@@ -60,14 +60,14 @@ func readRuntimeID(text string) (id string, ok bool) {
 // trust applies Options.Encryption and Options.Pins. It does not change, so any goroutine may use it.
 type trust struct {
 	mode Encryption
-	// own gives a name in the runtime's own domain if the node could have claimed the name's domain instead. Otherwise
-	// the node could evade a pin by its choice of domain.
+	// own maps a name into the runtime's own domain if the node could have claimed the name's domain instead. Without
+	// this, the node could evade a pin by its choice of domain.
 	own  func(name address.Address) address.Address
 	pins map[address.Address]string // runtime IDs by name
 	ids  map[string]bool            // the values of pins
 }
 
-// newTrust reads the options of a runtime whose node, at a URL, is of a domain.
+// newTrust validates the encryption options and pins of a runtime. domain and node are the domain and URL of its node.
 func newTrust(o *Options, domain string, node *url.URL) (*trust, error) {
 	if !slices.Contains([]Encryption{"", EncryptionPrefer, EncryptionRequire, EncryptionOff}, o.Encryption) {
 		return nil, badOption(`encryption is %q; expected "prefer", "require" or "off"`, o.Encryption)
@@ -99,7 +99,7 @@ func newTrust(o *Options, domain string, node *url.URL) (*trust, error) {
 }
 
 // requires reports whether plaintext is forbidden with a runtime, or with the name that is derived from its key. A pin
-// implies that, or the node could withhold the prekey and speak for the runtime.
+// requires encryption, because the node could otherwise withhold the prekey and impersonate the runtime.
 func (t *trust) requires(peer address.Address) bool {
 	return t.mode == EncryptionRequire || t.mode != EncryptionOff && len(t.ids) > 0 && t.ids[peer.ID()]
 }
@@ -109,7 +109,7 @@ func (t *trust) allowsPlain(remote address.Address) bool {
 	return !t.requires(remote.Entity()) && t.pin(remote.Entity()) == ""
 }
 
-// mayOwn reports whether the pins allow a runtime to have a name.
+// mayOwn reports whether the pins allow a runtime to own a name.
 func (t *trust) mayOwn(runtime, name address.Address) bool {
 	id := t.pin(name)
 	return id == "" || id == runtime.ID()

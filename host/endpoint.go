@@ -15,19 +15,19 @@ type Endpoint struct {
 	runtime *Runtime
 	address atomic.Pointer[address.Address] // changes only if the runtime guessed its domain wrong
 
-	fresh    []*Message // of the step under way; the loop's
+	fresh    []*Message // messages delivered in the current step; only the loop uses it
 	mailbox  mailbox
 	receiver receiver
-	inHand   atomic.Pointer[Message] // with a store: what Receive gave last
+	inHand   atomic.Pointer[Message] // with a store: the last result of Receive, until it is acknowledged
 
 	closed chan struct{}
 	once   sync.Once
 
-	claimed chan struct{}         // closed when it is known whether others find it
-	refusal atomic.Pointer[Error] // why they do not
+	claimed chan struct{}         // closed when the result of the registration is known
+	refusal atomic.Pointer[Error] // why the registration failed; nil if it has not
 }
 
-// takeHeld tells the machine that what Receive gave last was taken.
+// takeHeld acknowledges the message that Receive returned last, if that is still due. It runs on the loop.
 func (e *Endpoint) takeHeld(l *loop) {
 	if m := e.inHand.Swap(nil); m != nil && !m.taken.Swap(true) {
 		(*takenMessage)(m).apply(l)
@@ -44,9 +44,9 @@ func newEndpoint(r *Runtime, a address.Address) *Endpoint {
 
 func (e *Endpoint) at() address.Address { return *e.address.Load() }
 
-// Register adds an endpoint. name is a whole address, or the last part of hyperty://<domain>/<name>. With a final "/*",
-// it gets the messages to all addresses below that have no endpoint of their own. listener may be nil and set later.
-// Register does not wait for the registry; see Endpoint.Ready.
+// Register adds an endpoint. name is a whole address, or the last part of hyperty://<domain>/<name>. If name ends in
+// "/*", the endpoint gets the messages to all addresses below it that have no endpoint of their own. listener may be
+// nil and set later. Register does not wait for the registry; see Endpoint.Ready.
 func (r *Runtime) Register(name string, listener Listener) (*Endpoint, error) {
 	a, err := readAddress(name, r.Domain())
 	if err != nil {
@@ -71,7 +71,7 @@ func (r *Runtime) Register(name string, listener Listener) (*Endpoint, error) {
 	return e, nil
 }
 
-// registerInput is an endpoint that begins.
+// registerInput asks the loop to add an endpoint.
 type registerInput struct {
 	endpoint *Endpoint
 	result   chan error
@@ -84,7 +84,7 @@ func (in registerInput) apply(l *loop) {
 	close(in.result)
 }
 
-// unregisterInput is an endpoint that ends.
+// unregisterInput asks the loop to remove an endpoint.
 type unregisterInput struct{ endpoint *Endpoint }
 
 func (in unregisterInput) apply(l *loop) {
@@ -115,7 +115,7 @@ func (e *Endpoint) end() {
 	})
 }
 
-// closedError says why the endpoint receives nothing more.
+// closedError returns the error of a closed endpoint. Its cause is the refused registration, if there was one.
 func (e *Endpoint) closedError() error {
 	err := &Error{Code: Closed, To: e.Address()}
 	if refusal := e.refusal.Load(); refusal != nil {
@@ -146,7 +146,7 @@ func (e *Endpoint) Registered(ctx context.Context) error {
 	return nil
 }
 
-// claim records why others do not find this endpoint, or with nil that they do. The loop calls it.
+// claim records the result of the endpoint's registration; nil means success. It runs on the loop.
 func (e *Endpoint) claim(refusal *Error) {
 	e.refusal.Store(refusal)
 	if !isClosed(e.claimed) {
@@ -154,14 +154,15 @@ func (e *Endpoint) claim(refusal *Error) {
 	}
 }
 
-// push hands what is fresh to whoever takes it.
+// push moves the messages of the current step to the mailbox. It runs on the loop.
 func (e *Endpoint) push() {
 	e.mailbox.push(e.fresh)
 	clear(e.fresh)
 	e.fresh = e.fresh[:0]
 }
 
-// take tells that a message was taken. With a store it waits until that is stored: nothing else is in hand before.
+// take acknowledges a message, at most once. With a store it blocks until the acknowledgement is stored, so that a
+// crash repeats only the message that was being handled. It must not be called on the loop.
 func (e *Endpoint) take(m *Message) {
 	if m.taken.Swap(true) {
 		return
@@ -179,14 +180,14 @@ func (e *Endpoint) take(m *Message) {
 	}
 }
 
-// handled tells that what Receive gave was taken.
+// handled acknowledges the message that Receive returned last, if that is still due.
 func (e *Endpoint) handled() {
 	if m := e.inHand.Swap(nil); m != nil {
 		e.take(m)
 	}
 }
 
-// takenMessage is a message that was taken, where nobody waits for that to be stored.
+// takenMessage is the input that acknowledges a message when no caller waits for the store.
 type takenMessage Message
 
 func (m *takenMessage) apply(l *loop) {
@@ -195,10 +196,10 @@ func (m *takenMessage) apply(l *loop) {
 	}
 }
 
-// takenInput is a message that was taken.
+// takenInput is the input that acknowledges a message when the caller waits for the store.
 type takenInput struct {
 	message *Message
-	stored  chan struct{} // closed when that is stored
+	stored  chan struct{} // closed when the acknowledgement is stored
 }
 
 func (in takenInput) apply(l *loop) {

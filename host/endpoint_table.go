@@ -24,6 +24,8 @@ func (t *endpointTable) get(a address.Address) *Endpoint { return t.byAddress[a]
 
 func (t *endpointTable) all() []*Endpoint { return slices.Collect(maps.Values(t.byAddress)) }
 
+// register adds an endpoint and tells the core. If the address may be in the node's domain, which is not known yet, the
+// core is told later.
 func (t *endpointTable) register(e *Endpoint) *Error {
 	a := t.loop.guess.correct(e.at())
 	if t.byAddress[a] != nil {
@@ -40,7 +42,7 @@ func (t *endpointTable) register(e *Endpoint) *Error {
 	return nil
 }
 
-// remove ends an endpoint and refuses the messages that wait for it.
+// remove closes an endpoint and refuses the messages that are waiting for it.
 func (t *endpointTable) remove(e *Endpoint) {
 	delete(t.byAddress, e.at())
 	t.loop.claims.part(e)
@@ -50,9 +52,10 @@ func (t *endpointTable) remove(e *Endpoint) {
 	}
 }
 
-// refuse ends an endpoint that the machine does not take.
+// refuse closes an endpoint that the core has refused. It ignores NameTaken, which claims reports from the node's
+// answer.
 func (t *endpointTable) refuse(e *engine.RefuseEndpoint) {
-	if endpoint := t.byAddress[e.Address]; endpoint != nil && Code(e.Reason) != NameTaken { // of that the node's answer speaks
+	if endpoint := t.byAddress[e.Address]; endpoint != nil && Code(e.Reason) != NameTaken {
 		refusal := &Error{Code: Code(e.Reason), To: endpoint.Address(), Err: t.loop.runtime.cause(Code(e.Reason), e.Address)}
 		if refusal.Code == TooMany {
 			refusal.Err = fmt.Errorf("a runtime may have %d endpoints", mostEntries)
@@ -63,7 +66,8 @@ func (t *endpointTable) refuse(e *engine.RefuseEndpoint) {
 	}
 }
 
-// move registers all endpoints with the new core. It returns the local messages that were waiting for them.
+// move registers all endpoints with a new core and empties their mailboxes. It returns the outbox numbers of the local
+// messages that were still unread.
 func (t *endpointTable) move() (unread map[uint64]bool) {
 	unread = map[uint64]bool{}
 	endpoints := t.all()

@@ -104,8 +104,8 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Is matches another *Error of the same code, so that errors.Is(err, &Error{Code: NotFound}) works. A Reason in the
-// target must match too.
+// Is matches a target *Error of the same code, so that errors.Is(err, &Error{Code: NotFound}) works. A Reason in the
+// target must match too. A target with To or Err set does not match.
 func (e *Error) Is(target error) bool {
 	other, ok := target.(*Error)
 	return ok && other.Code == e.Code && other.To == "" && other.Err == nil &&

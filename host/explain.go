@@ -17,7 +17,7 @@ type Explanation struct {
 	Reason  string         `json:"reason,omitempty"`
 	Cause   string         `json:"cause,omitempty"` // details of Reason, if any
 	Steps   Steps          `json:"steps,omitempty"`
-	Earlier []Decision     `json:"earlier,omitempty"` // for this address, oldest first, of the last 256
+	Earlier []Decision     `json:"earlier,omitempty"` // decisions for this address among the last 256, oldest first
 	Warning string         `json:"warning,omitempty"` // about a setup that limits direct connections
 	TURN    bool           `json:"turn,omitempty"`    // the direct path passes through a TURN server
 	Failure *DirectFailure `json:"failure,omitempty"` // of the last attempt to connect directly to Peer
@@ -53,7 +53,7 @@ func (r *Runtime) Explain(ctx context.Context, to string) (Explanation, error) {
 	return x, nil
 }
 
-// explainQuery asks for a route, and completes the core's answer in x with what only the host knows.
+// explainQuery returns a query for a route. The query writes the core's answer to x, and adds what only the host knows.
 func explainQuery(from, to address.Address, x *Explanation) *query {
 	ask := func(l *loop, job uint64) {
 		from, to = l.guess.correct(from), l.guess.correct(to)

@@ -13,21 +13,24 @@ import (
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 
-// moreIDs is more than the ids that one Step gives. Some may have been given after the numbers of the last one were stored.
+// moreIDs is added to the last stored ID on restore. The previous run may have assigned IDs after it stored its last
+// step, but fewer than this.
 const moreIDs = 1 << 20
 
-// former is what a store knows of the former life of a runtime. nil: there was none.
+// former is the stored state of a runtime's previous run: a snapshot and the journal after it. A nil *former means that
+// there was no previous run.
 type former struct {
 	*saved
 	steps []savedStep
-	torn  int64
-	lost  int64
+	torn  int64 // bytes of an incomplete last record, which were discarded
+	lost  int64 // bytes at the end that had been stored, but are missing or damaged
 }
 
-// keyFile is the key of a runtime in the folder of its store.
+// keyFile is the name of the runtime's key file in the store's directory.
 const keyFile = "key.pem"
 
-// openStore opens the store of the options, and takes from it what they leave open: the key, and the domain.
+// openStore opens Options.Store and reads the previous run's state. It fills in Key and Domain from the store if they
+// are not set. Without a store, all results are nil.
 func (o *Options) openStore() (*persistence, *former, error) {
 	if o.Store == "" {
 		return nil, nil, nil
@@ -99,7 +102,7 @@ func (f *former) journal() replay.Journal {
 	return j
 }
 
-// restored makes the machine from a snapshot.
+// restored creates a core from a snapshot.
 func (o *Options) restored(snapshot []byte) (machine.Machine, error) {
 	if o.Module != nil {
 		return machine.RestoreModule(o.Module, snapshot, machine.Options{CacheDir: o.ModuleCache})
@@ -141,7 +144,8 @@ func (o *outbox) restore(f *former, effectsByStep [][]byte) error {
 	return nil
 }
 
-// relearn takes the messages of a stored Step.
+// relearn replays the events of a stored step on the outbox: it adds the posted messages and settles the answered
+// requests.
 func (o *outbox) relearn(s *savedStep, events []engine.Event) error {
 	contents := s.contents
 	for _, e := range events {
@@ -163,7 +167,8 @@ func (o *outbox) relearn(s *savedStep, events []engine.Event) error {
 	return nil
 }
 
-// relive does what an effect of the former life did to the outbox.
+// relive replays an effect of the previous run on the outbox, without sending anything. last says whether the effect
+// belongs to the journal's last step.
 func (o *outbox) relive(effect engine.Effect, last bool) {
 	switch e := effect.(type) {
 	case *engine.Settle:
@@ -182,7 +187,7 @@ func (o *outbox) relive(effect engine.Effect, last bool) {
 			p.fault = &Error{Code: Closed, To: envelope.To, Maybe: true, Err: errors.New("the process ended while sending the message as plain JSON")}
 		}
 	case *engine.SessionReset, *engine.Gap:
-		if last { // it may have been told to nobody
+		if last { // the previous run may have ended before it told its watchers
 			o.loop.record(e)
 		}
 	}

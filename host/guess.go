@@ -14,7 +14,7 @@ import (
 // guessMarker is an empty file in a store whose runtime has never reached its node, so its domain may still change.
 const guessMarker = "domain-guessed"
 
-// The same limits as for messages that wait in the core.
+// The limits for parked messages are the same as for messages that wait in the core.
 const (
 	maxParked      = 16384
 	maxParkedBytes = 4 << 20
@@ -25,13 +25,14 @@ const (
 // node answers. The loop owns it.
 type domainGuess struct {
 	active      bool
-	wrong, real string // set once the guess turned out wrong
+	wrong, real string // the guessed and the real domain; set once the guess has turned out wrong
 
 	messages  []parked
 	bytes     int
 	endpoints []*Endpoint
 }
 
+// parked is a message that waits until the domain is known.
 type parked struct {
 	posted    *posted
 	stopTimer func()
@@ -81,6 +82,7 @@ func (g *domainGuess) undecided(r *Runtime, a address.Address) bool {
 	return domain != "" && domain != r.domain && r.options.Nodes[domain] == "" && belongs(domain, r.node)
 }
 
+// park holds a message until the domain is known. The message fails if a limit is reached or its deadline passes.
 func (g *domainGuess) park(l *loop, p *posted) {
 	if len(g.messages) == maxParked || g.bytes > maxParkedBytes && g.bytes-g.messages[0].posted.event.Size > maxParkedBytes {
 		p.fail(l.outbox.rejection(p, TooMany, false))

@@ -6,13 +6,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// frames are the payloads of the frames of one step.
+// frames holds the payloads of the frames received for the current step. The core refers to them by number.
 type frames struct {
-	first    uint64 // the number of the first one
+	first    uint64 // the last number of earlier steps; payloads[0] has the number first+1
 	payloads []payload
 }
 
-// payload is received bytes with their sender.
+// payload is a slice of received bytes and their origin.
 type payload struct {
 	bytes []byte
 	origin
@@ -21,18 +21,19 @@ type payload struct {
 // origin is what the transport verified about a sender.
 type origin struct {
 	user string
-	peer string // its runtime URL; empty for a local or plain message
+	peer string // the sender's runtime URL; empty for a local or plain message
 
-	encrypted bool // no node could read it
+	encrypted bool // no node could read the bytes
 }
 
-// add gives a payload a number, which never comes again.
+// add keeps a payload and returns its number. Numbers are never reused.
 func (f *frames) add(p payload) uint64 {
 	f.payloads = append(f.payloads, p)
 	return f.first + uint64(len(f.payloads))
 }
 
-// slice is a part of the payload of a frame of this step. It is false if there is no such part.
+// slice returns the part of a frame's payload that e refers to, or false if the current step has no such frame or
+// range.
 func (f *frames) slice(e *engine.Hold) (payload, bool) {
 	i := e.Frame - f.first - 1
 	if i >= uint64(len(f.payloads)) {
@@ -51,15 +52,16 @@ func (f *frames) clear() {
 	f.payloads = f.payloads[:0]
 }
 
-// held are chunks that came in and are not handed over yet. The machine bounds them.
+// held stores received chunks until their message is delivered or dropped. The core limits how many there are.
 type held struct {
-	// latest came last. Mostly they are handed over in the Step that they came in, in their order, and never become some of chunks.
+	// latest has the newest chunks in order of arrival. It is a fast path: most chunks are delivered in order in the
+	// step in which they arrive, and so never enter the map.
 	latest []chunk
-	gone   int                           // of latest
+	gone   int                           // how many of latest were already taken
 	chunks map[uint64]map[uint64]payload // by session and number
 }
 
-// chunk is a piece of a message that came in.
+// chunk is a numbered piece of a received message.
 type chunk struct {
 	session, number uint64
 	payload
@@ -69,7 +71,7 @@ func (h *held) keep(session, number uint64, p payload) {
 	h.latest = append(h.latest, chunk{session, number, p})
 }
 
-// next takes a message of one chunk if that is the next of the latest ones.
+// next removes and returns the given chunk if it is the first one remaining in latest.
 func (h *held) next(session, number uint64) (payload, bool) {
 	if h.gone == len(h.latest) || h.latest[h.gone].session != session || h.latest[h.gone].number != number {
 		return payload{}, false
@@ -81,7 +83,7 @@ func (h *held) next(session, number uint64) (payload, bool) {
 	return p, true
 }
 
-// settle puts the latest chunks to the others.
+// settle moves the remaining chunks from latest to the map.
 func (h *held) settle() {
 	for _, c := range h.latest[h.gone:] {
 		chunks := h.chunks[c.session]
@@ -98,6 +100,8 @@ func (h *held) settle() {
 	h.latest, h.gone = h.latest[:0], 0
 }
 
+// drop frees a session's chunks from first to last, inclusive. It iterates over the range or the map, whichever is
+// smaller.
 func (h *held) drop(session, first, last uint64) {
 	h.settle()
 	chunks := h.chunks[session]
@@ -117,7 +121,8 @@ func (h *held) drop(session, first, last uint64) {
 	}
 }
 
-// take joins chunks into one message, and forgets them. A lone chunk is not copied.
+// take removes the chunks from first to last and joins them into one message. A single chunk is not copied. The message
+// counts as encrypted only if all of its chunks were.
 func (h *held) take(session, first, last uint64) (payload, error) {
 	if first == last {
 		if c, ok := h.next(session, first); ok {

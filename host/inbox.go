@@ -5,24 +5,26 @@ import (
 	"time"
 )
 
-// maxWeight is how many bytes of frames and messages from outside may wait for the loop. Their readers wait then, and with
-// them whoever sends too fast.
+// maxWeight is how many bytes of received frames and messages may wait for the loop. Above it, the goroutines that read
+// from the network block, which applies back-pressure to the senders.
 const maxWeight = 4 << 20
 
-// maxBatch is how many inputs one step of the machine gets.
+// maxBatch is the maximum number of inputs in one turn of the loop.
 const maxBatch = 256
 
-// What need not be told at once waits for company: at most so long, and so many.
+// Deferred inputs (see putLate) wake the loop after maxLate, or as soon as manyLate inputs are waiting.
 const (
 	maxLate  = 2 * time.Millisecond
 	manyLate = 64
 )
 
-// atRest is how long nobody ran the loop before a message that is posted while others are on their way counts as a lone one. What comes
-// sooner is part of a stream, and gathers.
+// atRest is how long the loop must have been idle, with messages in flight, before a sender runs it on its own
+// goroutine. A message that is posted sooner is probably part of a burst, and goes to the loop's goroutine to be
+// batched.
 const atRest = 50 * time.Microsecond
 
-// An input is something that the loop is told. apply is called by who owns the loop, and with it everything.
+// An input is a unit of work for the loop. The goroutine that owns the loop calls apply, which may therefore use all of
+// the loop's state.
 type input interface{ apply(*loop) }
 
 // task is a function that runs on the loop.
@@ -30,31 +32,34 @@ type task func(*loop)
 
 func (t task) apply(l *loop) { t(l) }
 
-// inbox is what waits for the loop, and says who owns it. Mostly that is the loop's goroutine. But whoever brings something while
-// nobody does can become the owner, and run the loop then and there: that saves a lone message the way from one goroutine to another.
+// inbox is the loop's input queue, and decides which goroutine owns the loop. Usually the owner is the loop's own
+// goroutine. While the loop is idle, a goroutine that adds an input may become the owner and run the loop itself, which
+// saves an isolated message a goroutine switch.
 type inbox struct {
-	wake chan struct{} // gives the loop to its goroutine
+	wake chan struct{} // a send transfers ownership to the loop's goroutine
 
-	mu     sync.Mutex
-	room   sync.Cond
+	mu     sync.Mutex // guards the fields below
+	room   sync.Cond  // signalled when weight falls or the inbox closes
 	items  []weighed
-	taken  int  // of items
-	urgent bool // what waits is more than what came late
-	weight int
+	taken  int  // how many of items the loop has already taken
+	urgent bool // the waiting inputs need a turn at once
+	weight int  // bytes held by the waiting inputs
 	closed bool
-	owned  bool
-	alone  bool        // only the loop's goroutine may own it
-	stream time.Time   // since then nobody owned it; zero: nothing was on its way then
-	late   *time.Timer // for what came late
-	armed  bool        // and that timer is set
+	owned  bool        // some goroutine owns the loop
+	alone  bool        // only the loop's own goroutine may own the loop
+	stream time.Time   // when the loop became idle with messages in flight; zero if there were none
+	late   *time.Timer // wakes the loop for deferred inputs
+	armed  bool        // the timer late is running
 }
 
+// weighed is an input with the number of bytes that it counts towards maxWeight.
 type weighed struct {
 	input
 	weight int
 }
 
-// newInbox makes an inbox whose loop is owned already.
+// newInbox returns an inbox whose loop starts out owned, so that nothing else runs the loop before its goroutine
+// starts.
 func newInbox() *inbox {
 	b := &inbox{wake: make(chan struct{}, 1), owned: true}
 	b.room.L = &b.mu
@@ -63,7 +68,7 @@ func newInbox() *inbox {
 	return b
 }
 
-// put adds an input and returns at once. It is false when the loop is over.
+// put adds an input and wakes the loop, without blocking. It returns false if the inbox is closed.
 func (b *inbox) put(in input) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -75,8 +80,8 @@ func (b *inbox) put(in input) bool {
 	return true
 }
 
-// putLate is put for what can wait for a moment: it costs the loop no turn of its own if something else comes, or somebody who has time
-// asks for a turn by claim.
+// putLate is like put, but defers the input so that it can share a turn with others. The loop takes the input in its
+// next turn, which is due after maxLate at the latest; claim starts that turn earlier.
 func (b *inbox) putLate(in input) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,7 +97,7 @@ func (b *inbox) putLate(in input) bool {
 	return true
 }
 
-// arm sees to it that what came late does not wait for ever. mu is held.
+// arm starts the timer for deferred inputs, unless it is running. The caller holds mu.
 func (b *inbox) arm() {
 	if !b.armed {
 		b.armed = true
@@ -100,7 +105,7 @@ func (b *inbox) arm() {
 	}
 }
 
-// hurry lets wait no longer what came late.
+// hurry wakes the loop for the deferred inputs when their timer fires.
 func (b *inbox) hurry() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -111,7 +116,7 @@ func (b *inbox) hurry() {
 	}
 }
 
-// waits says whether anything waits. mu is held.
+// waits reports whether any input is waiting. The caller holds mu.
 func (b *inbox) waits() bool { return b.taken < len(b.items) }
 
 func (b *inbox) empty() bool {
@@ -120,7 +125,8 @@ func (b *inbox) empty() bool {
 	return !b.waits()
 }
 
-// putLone is put, but the caller owns the loop if own is true: it was at rest, and the caller has to run it.
+// putLone is like put, but lets the caller run an idle loop (see atRest). If own is true, the caller has become the
+// owner and must call loop.runHere. ok is false if the inbox is closed.
 func (b *inbox) putLone(in input) (own, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -135,8 +141,8 @@ func (b *inbox) putLone(in input) (own, ok bool) {
 	return b.own(), true
 }
 
-// putWeighed adds an input that holds so many bytes of others, and waits for room first. The caller owns the loop if own is true, and
-// has to run it.
+// putWeighed adds an input that holds weight bytes of received data. It blocks while more than maxWeight bytes are
+// waiting. If own is true, the caller has become the owner and must call loop.runHere.
 func (b *inbox) putWeighed(in input, weight int) (own bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -150,7 +156,8 @@ func (b *inbox) putWeighed(in input, weight int) (own bool) {
 	return b.own()
 }
 
-// claim lets what waits wait no longer. The caller owns the loop if own is true, and has to run it.
+// claim makes all waiting inputs urgent, including deferred ones. If own is true, the caller has become the owner and
+// must call loop.runHere.
 func (b *inbox) claim() (own bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -161,7 +168,8 @@ func (b *inbox) claim() (own bool) {
 	return b.own()
 }
 
-// own makes the caller the owner, or else wakes the loop's goroutine where that alone may be. mu is held.
+// own makes the caller the owner of an idle loop, and reports whether it did. If alone is set, it wakes the loop's
+// goroutine instead. The caller holds mu.
 func (b *inbox) own() bool {
 	if b.alone {
 		b.rouse()
@@ -171,8 +179,8 @@ func (b *inbox) own() bool {
 	return own
 }
 
-// release gives the loop back, where flows says whether messages are on their way. It is false, and the caller goes on owning it, if
-// something waits that came not late.
+// release gives up ownership of the loop. If urgent inputs are waiting, it returns false and the caller remains the
+// owner. flows says whether messages are in flight.
 func (b *inbox) release(flows bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -189,10 +197,10 @@ func (b *inbox) release(flows bool) bool {
 	return true
 }
 
-// pass gives the caller's loop to its goroutine.
+// pass transfers ownership from the caller to the loop's goroutine.
 func (b *inbox) pass() { b.wake <- struct{}{} }
 
-// rouse gives the loop to its goroutine if nobody owns it. mu is held.
+// rouse wakes the loop's goroutine as the owner, unless the loop has an owner. The caller holds mu.
 func (b *inbox) rouse() {
 	if !b.owned {
 		b.owned = true
@@ -200,6 +208,7 @@ func (b *inbox) rouse() {
 	}
 }
 
+// add appends an input, and returns false if the inbox is closed. The caller holds mu.
 func (b *inbox) add(in input, weight int) bool {
 	if b.closed {
 		return false
@@ -209,7 +218,7 @@ func (b *inbox) add(in input, weight int) bool {
 	return true
 }
 
-// take moves the oldest inputs to the end of batch, at most maxBatch.
+// take moves up to maxBatch of the oldest inputs to the end of batch.
 func (b *inbox) take(batch []input) []input {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -230,7 +239,7 @@ func (b *inbox) take(batch []input) []input {
 	return batch
 }
 
-// close refuses what comes, and gives what still waits.
+// close makes the inbox refuse further inputs, and returns those that were still waiting.
 func (b *inbox) close() []weighed {
 	b.mu.Lock()
 	defer b.mu.Unlock()

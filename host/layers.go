@@ -11,14 +11,16 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// layers are the features above the sessions of a runtime. The loop and the saved state know them only as a list.
+// layers holds the features that are built on a runtime's sessions: queues, rooms and streams. The loop and the saved
+// state treat them all alike, as a layer.Layer.
 type layers struct {
 	port   *port
 	all    []layer.Layer
 	queues *queues.Client
 	rooms  *rooms.Client
 
-	// close flushes them and has them leave, once. Its error says what was not delivered.
+	// close flushes the layers and has them notify the node and their peers. It runs only once. Its error says what was
+	// not delivered.
 	close func() error
 }
 
@@ -36,7 +38,7 @@ func newLayers(r *Runtime) *layers {
 	return ls
 }
 
-// owner returns the layer whose own message this is, or nil.
+// owner returns the layer that a message belongs to, or nil for a message of the application.
 func (ls *layers) owner(from, to string, c *message.Content) layer.Layer {
 	h := layer.Header{From: from, To: to}
 	if isControl(c) {
@@ -56,6 +58,6 @@ func (ls *layers) stop() {
 	}
 }
 
-// isControl reports whether a message is a control packet. Those pass every queue, and runtimes that do not know one
-// acknowledge and ignore it.
+// isControl reports whether a message is a control packet, which is a response with ID 0. Control packets bypass
+// waiting messages. A runtime acknowledges and ignores those that it does not know.
 func isControl(c *message.Content) bool { return c.Response && c.ID == 0 }

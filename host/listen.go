@@ -25,7 +25,7 @@ func checkConcurrency(n int) error {
 	return nil
 }
 
-// Listen passes all messages to listener, one at a time, in a goroutine of its own.
+// Listen starts a goroutine that passes all messages to listener, one at a time.
 func (e *Endpoint) Listen(listener Listener) { e.listen(listener, 1, nil) }
 
 // ListenWith is Listen with options.
@@ -42,6 +42,7 @@ func (e *Endpoint) ListenWith(listener Listener, o ListenOptions) error {
 
 func bySender(m *Message) string { return m.From }
 
+// listen starts up to concurrency workers that call listener. Messages with the same key are handled in order.
 func (e *Endpoint) listen(listener Listener, concurrency int, key func(*Message) string) {
 	if concurrency <= 1 {
 		go e.serve(listener)
@@ -121,15 +122,16 @@ func (e *Endpoint) next(ctx context.Context, w *worker) (*Message, error) {
 		case <-e.closed:
 			return nil, e.closedError()
 		case <-ctx.Done():
-			e.mailbox.wake() // in case this worker took the token
+			e.mailbox.wake() // this worker may have taken the wake-up token, which another one needs
 			return nil, contextError(ctx)
 		default:
 		}
 		if m := e.mailbox.pop(w); m != nil {
 			return m, nil
 		}
-		// Yielding lets the acknowledgement share a step with messages from goroutines that the listener woke. It also
-		// wakes a thread, which is wasted if a reply has taken the acknowledgement along.
+		// Run the loop for the deferred acknowledgement. Yielding first lets it share a step with messages from
+		// goroutines that the listener woke. Yielding also wakes a thread, so skip it if a reply has already flushed
+		// the inbox.
 		if inbox := e.runtime.inbox; !inbox.empty() {
 			runtime.Gosched()
 			if inbox.claim() {

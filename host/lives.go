@@ -7,19 +7,21 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// tick is that of the clock in incarnations (session.md 3.1), in ms.
+// tick is the resolution, in milliseconds, of the clock in a session's incarnation (docs/internals/session.md, Terms).
 const tick = 16
 
-// lives knows until when the runtimes of this program lived. Peers order the lives of a runtime by a clock that ticks slowly: one that begins in
-// the tick in which the former one ended could be taken for the older of the two, and what it sends first would be in doubt.
+// lives records when recent runs of the runtimes in this process ended. Peers order the runs of a runtime by a coarse
+// clock. A run that started in the tick in which the previous run ended could be mistaken for the older one, and the
+// delivery of its first messages would be in doubt.
 type lives struct {
 	lock sync.Mutex
-	last map[address.Address]uint64 // the end of a life, or its beginning if that was put later; ms since 1970
+	// last has, by runtime URL, the end of the last run or the start of a delayed one, in Unix milliseconds.
+	last map[address.Address]uint64
 }
 
 var formerLives = lives{last: map[address.Address]uint64{}}
 
-// end notes that the runtime ended.
+// end records that a run ended at wall, and forgets the runs that ended more than two ticks earlier.
 func (l *lives) end(url address.Address, wall uint64) {
 	l.lock.Lock()
 	defer l.lock.Unlock()
@@ -31,8 +33,8 @@ func (l *lives) end(url address.Address, wall uint64) {
 	l.last[url] = max(wall, l.last[url])
 }
 
-// begin is the time that a life of the runtime begins with: the clock's, or a later one. It waits out the former life's
-// tick, because a life that ran ahead of the clock would use times beyond its noted end.
+// begin returns the start time for a new run, in Unix milliseconds, at least two ticks after the previous run's end. It
+// sleeps until then, because a run that was ahead of the clock would use times after its recorded end.
 func (l *lives) begin(url address.Address, clock func() time.Time) uint64 {
 	l.lock.Lock()
 	at, lived := l.last[url]

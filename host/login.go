@@ -6,6 +6,6 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// FreshTokenWanted reports whether Options.TokenFunc was called, with this context, because the node forbade
-// something. The function should then not return a cached token.
+// FreshTokenWanted reports whether Options.TokenFunc was called with ctx because the node forbade an operation. If so,
+// TokenFunc should not return a cached token.
 func FreshTokenWanted(ctx context.Context) bool { return stubs.FreshTokenWanted(ctx) }

@@ -12,18 +12,19 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// loop feeds the core, and has its parts do what that answers. One goroutine at a time owns it, as the inbox says. It
-// never waits for anything but its inbox.
+// loop is the runtime's event loop. It applies inputs from the inbox, passes the resulting events to the core, and
+// hands each of the core's effects to one of its parts. One goroutine at a time owns the loop and all its parts; the
+// inbox decides which. The loop never waits for the network or for a listener.
 type loop struct {
 	runtime    *Runtime
-	machine    machine.Machine
+	machine    machine.Machine // the core
 	trace      *trace
 	phase      phase
-	generation uint8 // counts replacements of the core; inputs that name its numbers carry it
+	generation uint8 // counts replacements of the core, so that inputs meant for an earlier core are ignored
 
-	batch  []input        // of a turn
-	events []engine.Event // for the next step
-	told   []engine.Event // of the last one, whose memory is used again
+	batch  []input        // the inputs of the current turn
+	events []engine.Event // the events for the next step
+	told   []engine.Event // the previous step's slice of events, kept for reuse
 
 	clock       *coreClock
 	outbox      *outbox
@@ -31,7 +32,7 @@ type loop struct {
 	endpoints   *endpointTable
 	claims      *claims
 	transports  *transports
-	persistence *persistence // nil: without a store
+	persistence *persistence // nil without a store
 	queries     *queries
 	policy      policyState
 	guess       domainGuess
@@ -39,14 +40,14 @@ type loop struct {
 	deadlocks   deadlocks
 }
 
-// A phase says how far a loop is from its end.
+// A phase is a stage of the loop's shutdown. The phase only ever increases.
 type phase uint8
 
 const (
 	running phase = iota
-	closing       // it waits for the messages in flight
-	late          // it has waited long enough
-	over
+	closing       // Close was called; the loop waits for the messages in flight
+	late          // the grace period for those messages has ended
+	over          // the loop has stopped
 )
 
 func newLoop(r *Runtime, first *stubs.Socket, kept *persistence, guessed bool) *loop {
@@ -57,12 +58,14 @@ func newLoop(r *Runtime, first *stubs.Socket, kept *persistence, guessed bool) *
 	return l
 }
 
-// tell makes an event part of the next step.
+// tell adds an event to the core's next step.
 func (l *loop) tell(e engine.Event) { l.events = append(l.events, e) }
 
+// problem reports a Problem event to the runtime's watchers.
 func (l *loop) problem(text string) { l.runtime.watchers.tell(Problem{Text: text}) }
 
-// run is the loop's goroutine. effects are those of the machine's start.
+// run is the body of the loop's own goroutine, and returns when the loop is over. effects are those that the core
+// returned when it started.
 func (l *loop) run(effects []engine.Effect) {
 	for _, e := range effects {
 		l.do(e)
@@ -76,7 +79,8 @@ func (l *loop) run(effects []engine.Effect) {
 	}
 }
 
-// runHere runs the loop in the goroutine that just became its owner, for as long as can be spared.
+// runHere runs the loop on the calling goroutine, which must have just become its owner. The caller has other work, so
+// after at most two turns runHere passes the loop to the loop's own goroutine. That goroutine also does the shutdown.
 func (l *loop) runHere() {
 	for range 2 {
 		l.turn()
@@ -90,7 +94,8 @@ func (l *loop) runHere() {
 	l.runtime.inbox.pass()
 }
 
-// turn takes what waits, and tells the machine.
+// turn applies one batch of inputs from the inbox and steps the core. It ends a closing loop once all messages have
+// settled or the grace period is over.
 func (l *loop) turn() {
 	l.batch = l.runtime.inbox.take(l.batch[:0])
 	for _, in := range l.batch {
@@ -103,14 +108,14 @@ func (l *loop) turn() {
 	}
 }
 
-// steps tells the machine all that there is. What the effects of a step say to the machine is told in a step of its own.
+// steps steps the core until no events are left. Events caused by the effects of one step go into the next step.
 func (l *loop) steps() {
 	for len(l.events) > 0 && l.phase != over {
 		l.step()
 	}
 }
 
-// step tells the machine what happened, and does what it answers.
+// step passes the pending events to the core and carries out the effects.
 func (l *loop) step() {
 	if e := l.policy.localTime(l); e != nil {
 		l.events = slices.Insert(l.events, 0, e)
@@ -123,9 +128,12 @@ func (l *loop) step() {
 	l.told = events
 }
 
+// feed runs one step of the core with the given events. With a store, the step is written before any of its effects is
+// carried out.
 func (l *loop) feed(events []engine.Event) {
 	now := l.clock.now()
-	// A step handles its events before its timers, and what expired during sleep must not be sent.
+	// A step handles its events before its timers. After system sleep, the timers get a step of their own first, so
+	// that messages that expired during the sleep are not sent.
 	if l.clock.woke() {
 		if l.feed([]engine.Event{&engine.TimePassed{}}); l.phase == over {
 			return
@@ -150,12 +158,13 @@ func (l *loop) feed(events []engine.Event) {
 	l.persistence.shorten()
 }
 
-// refused is a step that the machine did not take.
+// refused handles a step that the core failed. A trap costs only the event that caused it. Any other error ends the
+// loop.
 func (l *loop) refused(events []engine.Event, err error) {
 	var trap *machine.TrapError
 	switch {
 	case errors.As(err, &trap) && len(events) > 1:
-		// One of them is poison. The machine is as it was before them, so the others can be told one by one.
+		// One of the events caused the trap. The core was rolled back, so the events can be retried one at a time.
 		l.trace.trapped(err)
 		for _, e := range events {
 			l.feed([]engine.Event{e})
@@ -168,7 +177,7 @@ func (l *loop) refused(events []engine.Event, err error) {
 	}
 }
 
-// leaveOut forgets an event that the machine could not take.
+// leaveOut drops an event on which the core trapped, and fails the message or query that the event belongs to.
 func (l *loop) leaveOut(event engine.Event, err error) {
 	l.problem(fmt.Sprintf("the core failed on an event of type %T: %v", event, err))
 	switch e := event.(type) {
@@ -185,7 +194,7 @@ func (l *loop) leaveOut(event engine.Event, err error) {
 	}
 }
 
-// broke ends a loop whose machine is dead.
+// broke ends the loop after a fatal error of the core, and fails all pending messages with Broken.
 func (l *loop) broke(err error) {
 	if l.phase == over {
 		return
@@ -195,7 +204,8 @@ func (l *loop) broke(err error) {
 	l.phase = over
 }
 
-// A phase is also an input, which moves the loop on to it.
+// apply makes a phase usable as an input, which advances the loop to that phase. Entering closing starts the grace
+// period.
 func (p phase) apply(l *loop) {
 	if p == closing && l.phase == running {
 		inbox := l.runtime.inbox
@@ -204,7 +214,8 @@ func (p phase) apply(l *loop) {
 	l.phase = max(l.phase, p)
 }
 
-// leave tells the machine that this runtime goes away, and ends the loop. With a store the runtime does not go away: it sleeps until its next life.
+// leave tells the core that the runtime is closing, and ends the loop. A runtime with a store saves its state instead,
+// because its next run resumes the sessions.
 func (l *loop) leave() {
 	if l.persistence != nil {
 		l.rest()
@@ -217,7 +228,7 @@ func (l *loop) leave() {
 	l.phase = over
 }
 
-// shut frees everything, and returns when nothing is left.
+// shut fails all pending messages and frees the loop's resources. It returns when all connections are closed.
 func (l *loop) shut() {
 	l.clock.stop()
 	for _, in := range l.runtime.inbox.close() {
@@ -248,7 +259,7 @@ func (l *loop) shut() {
 	l.runtime.watchers.close()
 }
 
-// rest stores the whole state for the next life, and ends the loop. What waits stays in the store.
+// rest saves the whole state for the next run, and ends the loop. Pending messages stay in the store.
 func (l *loop) rest() {
 	for _, e := range l.endpoints.all() {
 		e.takeHeld(l)
@@ -266,20 +277,21 @@ func (l *loop) rest() {
 		l.problem(fmt.Sprintf("cannot compact the store: %v", err))
 	}
 	for _, p := range l.outbox.posted.all() {
-		p.left = true // the next life sends it
+		p.left = true // report Maybe, because the next run sends the message
 	}
 	l.phase = over
 }
 
-// notKept ends a loop that can not store a Step: nothing of it has left, and nothing will.
+// notKept ends the loop after a step could not be written to the store. None of the step's effects is carried out.
 func (l *loop) notKept(err error) {
 	l.problem("cannot write to the store, closing the runtime: " + err.Error())
 	for _, p := range l.outbox.posted.all() {
-		p.left = true // the next life may find it stored after all, and send it
+		p.left = true // report Maybe: the next run may find the message in the store, and send it
 	}
 	l.outbox.rejectAll(NotStored, err)
 	l.phase = over
 }
 
-// ahead is longer than a machine waits with what it will say anyway, such as the acknowledgement of what was taken just now.
+// ahead is how far rest advances the core's clock to flush delayed output, such as the acknowledgement of a message
+// that was just handled. It must be longer than the core delays such output.
 const ahead = 50 * time.Millisecond

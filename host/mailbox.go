@@ -7,15 +7,16 @@ import (
 
 // mailbox holds the messages of one endpoint until a worker takes them.
 type mailbox struct {
-	ready chan struct{} // holds a token while a message can be taken
+	ready chan struct{} // holds a token when a worker should look for a message
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards the fields below, and each worker's message
 	queue   []*Message
-	popped  int // of queue
+	popped  int // how many messages at the front of queue were already taken
 	workers []*worker
 
-	// With concurrency, only one message per key is in queue or being handled. The others wait in behind.
-	key    func(*Message) string // nil without concurrency; the empty key is unordered
+	// With concurrency, only one message per key is in queue or being handled. The others wait in behind, which has an
+	// entry, possibly empty, for each such key.
+	key    func(*Message) string // nil without concurrency; messages with the empty key are unordered
 	behind map[string][]*Message
 	count  int // messages in queue and behind
 }
@@ -43,7 +44,8 @@ func (b *mailbox) push(messages []*Message) {
 	b.wake()
 }
 
-// sort puts each message in the queue, or behind the earlier one with its key. mu is held.
+// sort puts each message in the queue, or in behind if an earlier message with its key is unfinished. The caller holds
+// mu.
 func (b *mailbox) sort(messages []*Message) {
 	for _, m := range messages {
 		m.key = b.key(m)
@@ -58,7 +60,7 @@ func (b *mailbox) sort(messages []*Message) {
 	}
 }
 
-// enqueue appends to the queue and reuses the room of popped messages. mu is held.
+// enqueue appends to the queue, reusing the space of popped messages. The caller holds mu.
 func (b *mailbox) enqueue(messages ...*Message) {
 	if b.popped > len(b.queue)/4 && len(b.queue)+len(messages) > cap(b.queue) {
 		b.queue, b.popped = slices.Delete(b.queue, 0, b.popped), 0
@@ -91,7 +93,8 @@ func (b *mailbox) pop(w *worker) *Message {
 	return w.message
 }
 
-// finish lets the next message with the same key run. It joins the end of the queue, so keys take turns. mu is held.
+// finish ends the worker's current message. The next message with the same key goes to the end of the queue, so that
+// keys take turns. The caller holds mu.
 func (b *mailbox) finish(w *worker) {
 	m := w.message
 	if w.message = nil; m == nil || m.key == "" {
@@ -119,7 +122,7 @@ func (b *mailbox) leave(w *worker) {
 	b.wake()
 }
 
-// waiting yields all messages that no worker has taken. mu is held.
+// waiting yields all messages that no worker has taken. The caller holds mu.
 func (b *mailbox) waiting(yield func(*Message) bool) {
 	for _, m := range b.queue[b.popped:] {
 		if !yield(m) {
@@ -150,21 +153,22 @@ func (b *mailbox) drain() []*Message {
 	return all
 }
 
-// state returns the message that w is handling, and whether others are waiting.
+// state returns the message that w is handling, and whether other messages are waiting.
 func (b *mailbox) state(w *worker) (current *Message, backlog bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return w.message, b.count > 0
 }
 
-// blockage says why a message has no outcome yet.
+// blockage describes which running listener calls keep a message from being acknowledged or answered.
 type blockage struct {
-	by     []*Message // that are being handled
-	queued bool       // its own listener call has not started
-	sure   bool       // it cannot proceed until the only message in by is finished
+	by     []*Message // the messages that those calls are handling
+	queued bool       // the blocked message's own listener call has not started
+	sure   bool       // the blocked message certainly waits for the only message in by
 }
 
-// blockageOf looks for the request with this id from a sender, or with id 0 for any other message from it.
+// blockageOf returns the blockage of the request with the given ID from a sender. If request is 0, it looks for any
+// message from that sender that is not a request.
 func (b *mailbox) blockageOf(from string, request uint64) blockage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -197,7 +201,7 @@ func (b *mailbox) blockageOf(from string, request uint64) blockage {
 		return blockage{by: running[i : i+1], queued: true, sure: exact}
 	}
 	if len(running) < len(b.workers) {
-		return blockage{} // an idle worker is about to take it
+		return blockage{} // an idle worker is about to take the message
 	}
 	return blockage{by: running, queued: true, sure: exact && len(running) == 1}
 }

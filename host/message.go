@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A Path is the way that a message travels.
+// A Path is the kind of connection that a message travels on.
 type Path string
 
 // The paths.
@@ -29,23 +29,24 @@ type Message struct {
 	Code uint64 // a response's status, as in HTTP
 	User string // the sender's user, as verified by this runtime's node; empty if anonymous
 
-	// Encrypted says that it was encrypted end to end on the relay, came directly, or is local.
+	// Encrypted is true if no node could read the message: it was encrypted end to end on the relay, came on a direct
+	// connection, or is local.
 	Encrypted bool
 
-	peer       string // the sender's runtime URL; empty if it is local or plain
+	peer       string // the sender's runtime URL; empty for a local or plain message
 	content    message.Content
 	runtime    *Runtime
 	endpoint   *Endpoint
-	delivery   engine.DeliveryTaken // by the machine's number
-	local      uint64               // its number in the outbox, if this runtime sent it
-	key        string               // orders it in a mailbox with concurrency
-	taken      atomic.Bool
-	replied    atomic.Bool
-	generation uint8 // of the core that delivered it
-	plain      bool  // it came as JSON, and so does the answer
+	delivery   engine.DeliveryTaken // the acknowledgement, with the core's delivery number
+	local      uint64               // the message's number in the outbox, if this runtime sent it
+	key        string               // the ordering key in a mailbox with concurrency
+	taken      atomic.Bool          // the message was acknowledged
+	replied    atomic.Bool          // a final response was posted
+	generation uint8                // the generation of the core that delivered the message
+	plain      bool                 // the message came as plain JSON, so its response is plain JSON too
 }
 
-// requestID is 0 unless m is a request.
+// requestID returns the ID of a request, or 0 for any other message.
 func (m *Message) requestID() uint64 {
 	if m.content.Request {
 		return m.content.ID
@@ -69,7 +70,7 @@ func (m *Message) Taken() {
 	}
 }
 
-// provisional says whether this is an answer that others follow.
+// provisional reports whether m is a provisional response, which a final response will follow.
 func (m *Message) provisional() bool { return m.content.Response && m.Code < 200 }
 
 // WantsReply reports whether the message is a request.
@@ -86,7 +87,8 @@ func (m *Message) Text() string {
 // IsCBOR reports whether the value was sent as CBOR, which JavaScript clients use for values that JSON cannot hold.
 func (m *Message) IsCBOR() bool { return m.content.Form == message.CBOR }
 
-// Raw returns the undecoded value: a string, []byte, json.RawMessage or RawCBOR. Sending it passes the value on exactly.
+// Raw returns the undecoded value: a string, []byte, json.RawMessage or RawCBOR. Sending the result forwards the value
+// unchanged.
 func (m *Message) Raw() any { return rawValue(m.content.Form, m.content.Body) }
 
 // Decode reads a JSON or CBOR value into v. Unlike JSON, it keeps the bytes, big integers and NaN of a CBOR value.
@@ -103,8 +105,8 @@ func (m *Message) Bytes() []byte { return m.content.Body }
 // IsBytes reports whether the value was sent as bytes, and not as text or JSON.
 func (m *Message) IsBytes() bool { return m.content.Form == message.Bytes }
 
-// JSON reads the value into v, as json.Unmarshal does. A value that was sent as text is a JSON string, and one sent as bytes is an error.
-// CBOR is converted first: nested bytes to base64, map keys to strings, NaN to null.
+// JSON reads the value into v, as json.Unmarshal does. A value that was sent as text is read as a JSON string, and one
+// sent as bytes is an error. CBOR is converted first: nested bytes to base64, map keys to strings, NaN to null.
 func (m *Message) JSON(v any) error {
 	switch m.content.Form {
 	case message.Text:
@@ -136,8 +138,8 @@ func (m *Message) Value() any {
 	return v
 }
 
-// Reply responds to a request, which it can do once, or else sends an ordinary message back. value is as in a Draft. It
-// does not wait; the Sent has the outcome.
+// Reply responds to a request; only the first final response counts. If m is not a request, Reply sends an ordinary
+// message back. value is as for Draft.Value. Reply does not wait; the returned Sent has the outcome.
 func (m *Message) Reply(value any) *Sent { return m.ReplyCode(200, value) }
 
 // ReplyCode is Reply with a status. With 400 or above, the request fails. Below 200 the response is provisional: the
@@ -156,7 +158,8 @@ func (m *Message) ReplyCode(code uint64, value any) *Sent {
 	})
 }
 
-// complaint is what an answer says of a failure, in the two ways that there are: as text, or as a node does. It begins with a colon, or is empty.
+// complaint returns the reason given in an error response, prefixed with ": ". The reason is a text body, or the "desc"
+// field of a JSON body as nodes send it. The result is empty if there is no reason, or it is longer than 200 bytes.
 func (m *Message) complaint() string {
 	var said struct {
 		Text string `json:"desc"`

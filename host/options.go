@@ -43,10 +43,10 @@ type Options struct {
 	Domain string
 	// Nodes maps other domains to the WebSocket URLs of their nodes, so that their addresses can be reached.
 	Nodes map[string]string
-	// Encryption says whether what a node relays is encrypted end to end. Empty: EncryptionPrefer.
+	// Encryption says whether the messages that a node relays are encrypted end to end. Empty: EncryptionPrefer.
 	Encryption Encryption
-	// Pins bind names, or whole addresses, to runtimes, so that a node cannot substitute another. A value is a
-	// runtime's ID, URL or fingerprint. Unless Encryption is off, it is required with these runtimes.
+	// Pins bind names, or whole addresses, to runtimes, so that a node cannot substitute another runtime. A value is a
+	// runtime's ID, URL or fingerprint. Pinned runtimes require encryption, unless Encryption is EncryptionOff.
 	Pins map[string]string
 	// NoDirect turns WebRTC off, so that all messages use the relay.
 	NoDirect bool
@@ -84,10 +84,11 @@ type Options struct {
 	// Clock returns the current time. nil: time.Now.
 	Clock func() time.Time
 
-	// open makes the machine, where a test has one of its own.
+	// open, if set, creates the core. Tests use it to supply their own.
 	open func(engine.Config) (machine.Machine, []engine.Effect, error)
 }
 
+// machine starts a new core, and returns it with its initial effects.
 func (o *Options) machine(c engine.Config) (machine.Machine, []engine.Effect, error) {
 	switch {
 	case o.open != nil:
@@ -124,7 +125,7 @@ func (o *Options) check() error {
 	return o.checkPolicy()
 }
 
-// checkDomain says what is wrong with a node at u that says it is of domain.
+// checkDomain returns an error unless the node at u may claim to serve domain.
 func (o *Options) checkDomain(domain string, u *url.URL) error {
 	if o.Domain == "" && !belongs(domain, u) {
 		return badOption("the node at %s claims domain %q; if that is correct, set the domain option", u, domain)
@@ -135,7 +136,7 @@ func (o *Options) checkDomain(domain string, u *url.URL) error {
 	return nil
 }
 
-// readAddress takes a name, which stands for hyperty://<domain>/<name>, or a whole address.
+// readAddress parses a whole address, or a name that stands for hyperty://<domain>/<name>.
 func readAddress(text, domain string) (address.Address, error) {
 	if !strings.Contains(text, "://") {
 		text = "hyperty://" + domain + "/" + text

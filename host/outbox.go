@@ -11,13 +11,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// outbox holds what was posted here and is not settled or released yet, and the requests that wait for an answer. The
-// loop's goroutine owns it.
+// outbox holds the messages that this runtime has posted. A message stays until it is both settled (its outcome is
+// known) and released (the core no longer needs its content). A request is settled by its final response or by an
+// error. The loop owns the outbox.
 type outbox struct {
-	posted   shelf[posted]     // by msg
-	requests map[uint64]uint64 // msg by the id of the request
-	last     uint64
-	waiting  int // not settled
+	posted   shelf[posted]     // by message number
+	requests map[uint64]uint64 // message numbers by request ID
+	last     uint64            // the last message number assigned
+	waiting  int               // how many messages are unsettled
 	runtime  *Runtime
 	loop     *loop
 }
@@ -39,7 +40,7 @@ func (o *outbox) withdraw(p *posted) {
 	o.waiting--
 }
 
-// postInput is a message to be posted.
+// postInput asks the loop to send a message.
 type postInput struct{ posted *posted }
 
 func (in postInput) apply(l *loop) {
@@ -53,10 +54,11 @@ func (in postInput) apply(l *loop) {
 	}
 }
 
-// remember takes a message of the former life.
+// remember adds a message that was restored from the store.
 func (o *outbox) remember(p *posted) {
 	p.start, p.sent.runtime, p.sent.posted = o.runtime.clock.now(), o.runtime, p
-	// The store leaves size and timeouts to the core. They are needed if the message is posted again to another core.
+	// The store leaves the size and timeouts to the core's snapshot. They are needed if the message is posted again to
+	// a new core.
 	p.event.Size = len(p.content)
 	if p.request != 0 {
 		p.event.Answer = cmp.Or(p.event.Answer, milliseconds(answerTime))
@@ -68,19 +70,20 @@ func (o *outbox) remember(p *posted) {
 	}
 }
 
-// unsettled are those of which the sender does not know what became of them, in the order of posting.
+// unsettled returns the messages that have no outcome yet, in the order of posting.
 func (o *outbox) unsettled() []*posted {
 	return slices.DeleteFunc(o.posted.all(), func(p *posted) bool { return p.settled })
 }
 
-// abandoned is a message that nobody waits for any more.
+// abandoned tells the loop that the sender has stopped waiting for a message, because its context ended.
 type abandoned struct{ posted *posted }
 
 func (in abandoned) apply(l *loop) {
 	l.outbox.abandon(in.posted, &Error{Code: Cancelled, To: in.posted.event.To.String(), Maybe: true})
 }
 
-// slice is a part of the content of a posted message, which leaves on a path. It is nil if there is no such part.
+// slice returns the bytes of a posted message that part refers to, and records that they are sent on path. It returns
+// nil if the message or the range does not exist.
 func (o *outbox) slice(part engine.Part, path Path) []byte {
 	p := o.posted.get(part.Msg)
 	if p == nil || part.Offset < 0 || part.Length < 0 || part.Offset > len(p.content) || part.Length > len(p.content)-part.Offset {
@@ -93,14 +96,15 @@ func (o *outbox) slice(part engine.Part, path Path) []byte {
 	return p.content[part.Offset : part.Offset+part.Length]
 }
 
-// leaves records that a part of a message leaves on a path.
+// leaves records that a part of a message was sent on path.
 func (o *outbox) leaves(msg uint64, path Path) {
 	if p := o.posted.get(msg); p != nil {
 		p.path, p.left = path, true
 	}
 }
 
-// settle tells the sender what the machine says of a message.
+// settle passes the core's outcome for a message to the sender. A request that was delivered stays unsettled until its
+// response arrives.
 func (o *outbox) settle(e *engine.Settle) {
 	p := o.posted.get(e.Msg)
 	switch {
@@ -115,12 +119,14 @@ func (o *outbox) settle(e *engine.Settle) {
 	}
 }
 
+// giveUp fails a request whose response did not arrive in time.
 func (o *outbox) giveUp(msg uint64) {
 	if p := o.posted.get(msg); p != nil && !p.settled {
 		o.reject(p, o.rejection(p, NoAnswer, true))
 	}
 }
 
+// release frees the content of a message that the core will not send again.
 func (o *outbox) release(msg uint64) {
 	if p := o.posted.get(msg); p != nil {
 		p.content = nil
@@ -128,7 +134,8 @@ func (o *outbox) release(msg uint64) {
 	}
 }
 
-// answered takes an answer, and gives the message that it answers. It is false if nobody waits for it.
+// answered passes the response m to its request, and returns the request's message number. ok is false if no pending
+// request has that ID and those addresses. A provisional response leaves the request pending.
 func (o *outbox) answered(m *Message) (msg uint64, ok bool) {
 	msg, ok = o.requests[m.content.ID]
 	p := o.posted.get(msg)
@@ -163,7 +170,8 @@ func (o *outbox) reject(p *posted, err error) {
 	o.done(p)
 }
 
-// leftOut rejects a message that the machine could not take: it is never released.
+// leftOut rejects a message on which the core trapped. It also frees the content, because the core will never release
+// it.
 func (o *outbox) leftOut(msg uint64, err error) {
 	if p := o.posted.get(msg); p != nil {
 		p.content = nil
@@ -172,7 +180,7 @@ func (o *outbox) leftOut(msg uint64, err error) {
 	}
 }
 
-// rejectAll ends everything.
+// rejectAll fails every unsettled message with code, and empties the outbox.
 func (o *outbox) rejectAll(code Code, cause error) {
 	for _, p := range o.posted.all() {
 		p.content = nil
@@ -181,6 +189,7 @@ func (o *outbox) rejectAll(code Code, cause error) {
 	}
 }
 
+// done marks a message as settled and publishes its outcome. It must be called only once for each message.
 func (o *outbox) done(p *posted) {
 	p.settled = true
 	o.waiting--
@@ -198,8 +207,8 @@ func (o *outbox) sweep(p *posted) {
 	}
 }
 
-// plain makes the JSON form of a posted message, for a node or runtime that knows no other. If there is none, the message
-// will be rejected.
+// plain converts a posted message to a plain JSON envelope, for a receiver without sessions. It returns false if the
+// message is unknown or has no JSON form. In the second case it sets the message's fault, so that settle rejects it.
 func (o *outbox) plain(msg uint64, newID func() uint64) (message.Envelope, bool) {
 	p := o.posted.get(msg)
 	if p == nil {
@@ -224,7 +233,7 @@ func (o *outbox) plain(msg uint64, newID func() uint64) (message.Envelope, bool)
 	return e, true
 }
 
-// post gives a message to the core.
+// post numbers a message, adds it to the outbox and passes it to the core.
 func (o *outbox) post(p *posted) {
 	p.event.From, p.event.To = o.loop.guess.correct(p.event.From), o.loop.guess.correct(p.event.To)
 	o.last++
@@ -240,7 +249,8 @@ func (o *outbox) post(p *posted) {
 	}
 }
 
-// abandon stops waiting for the outcome of a message.
+// abandon fails a message with err without waiting for its outcome. If the core has the message, it may still be
+// delivered.
 func (o *outbox) abandon(p *posted, err error) {
 	if p.settled || o.loop.guess.fail(p, err) {
 		return
@@ -251,7 +261,7 @@ func (o *outbox) abandon(p *posted, err error) {
 	o.reject(p, err)
 }
 
-// repost gives messages to the core with what is left of their deadlines.
+// repost passes messages to the core with the remainder of their deadlines.
 func (o *outbox) repost(messages []*posted) {
 	for _, p := range messages {
 		p.event.Deadline = milliseconds(max(o.timeLeft(p), time.Millisecond))

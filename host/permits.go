@@ -10,21 +10,22 @@ import (
 // confirmTime is how long after a reconnect a direct connection stays open without the node's confirmation.
 const confirmTime = 4 * time.Second
 
-// permits has a node confirm that the peer of each direct connection may still send: when the connection opens, after
-// each reconnect, and when the peer's token would expire (docs/internals/protocol.md, Direct peers). The loop owns it.
+// permits asks a node to confirm that the peer of each direct connection may still send: when the connection opens,
+// after each reconnect to the node, and when the peer's token would expire (docs/internals/protocol.md, Direct peers).
+// The loop owns the permits.
 type permits struct {
 	runtime *Runtime
-	revoke  func(peer address.Address) // closes the direct connections
+	revoke  func(peer address.Address) // closes the direct connections to peer
 	byPeer  map[address.Address]*permit
 }
 
-// A permit is the permission of one peer.
+// A permit is the state of one peer's permission to use a direct connection.
 type permit struct {
 	stub   uint64
 	peer   address.Address
 	user   string
-	domain string // of the node that confirms it
-	text   string // the node's last answer
+	domain string // the domain of the node that confirms the permit
+	text   string // the permit from the node's last answer, sent back with the next request
 	timer  *time.Timer
 }
 
@@ -32,20 +33,21 @@ func newPermits(r *Runtime, revoke func(peer address.Address)) *permits {
 	return &permits{runtime: r, revoke: revoke, byPeer: map[address.Address]*permit{}}
 }
 
-// opened takes a direct connection that is live. The peer's signals have just passed a node, so no deadline applies.
+// opened asks for the permit of a direct connection that has become live. The peer's signals have just passed through a
+// node, so the answer has no deadline.
 func (ps *permits) opened(stub uint64, peer address.Address, user string) {
 	if old := ps.byPeer[peer]; old != nil {
 		old.stopTimer()
 	}
 	p := &permit{stub: stub, peer: peer, user: user, domain: ps.runtime.domain}
 	if user == "" && ps.runtime.routes.get(peer.Domain(), peer.Domain()) != nil {
-		p.domain = peer.Domain() // the own node may never have seen this peer
+		p.domain = peer.Domain() // this runtime's node may never have seen the peer
 	}
 	ps.byPeer[peer] = p
 	ps.ask(p)
 }
 
-// closed takes a direct connection that has ended.
+// closed drops the permit of a direct connection that has ended.
 func (ps *permits) closed(stub uint64, peer address.Address) {
 	p := ps.byPeer[peer]
 	if p == nil || p.stub != stub {
@@ -58,7 +60,8 @@ func (ps *permits) closed(stub uint64, peer address.Address) {
 	}
 }
 
-// nodeConnected asks a node again about all its peers.
+// nodeConnected asks a node that has connected to confirm all its permits again. A peer that is not confirmed within
+// confirmTime is revoked, unless the node is too old to answer.
 func (ps *permits) nodeConnected(domain string) {
 	for _, p := range ps.byPeer {
 		if p.domain != domain {
@@ -71,7 +74,7 @@ func (ps *permits) nodeConnected(domain string) {
 	}
 }
 
-// nodeLost lets the direct connections carry on while a node is away.
+// nodeLost stops the timers of a node's permits, so that direct connections stay open while the node is unreachable.
 func (ps *permits) nodeLost(domain string) {
 	for _, p := range ps.byPeer {
 		if p.domain == domain {
@@ -80,7 +83,7 @@ func (ps *permits) nodeLost(domain string) {
 	}
 }
 
-// confirmed takes a node's answer.
+// confirmed records a node's confirmation, and schedules the next request for when it expires.
 func (ps *permits) confirmed(domain string, answer stubs.Permitted) {
 	p := ps.byPeer[answer.Peer]
 	if p == nil || p.domain != domain {
@@ -100,21 +103,21 @@ func (ps *permits) clear() {
 	clear(ps.byPeer)
 }
 
-// ask reports whether the node will answer.
+// ask requests the confirmation of a permit, and reports whether the node will answer.
 func (ps *permits) ask(p *permit) bool {
 	node := ps.nodeOf(p)
 	if node == nil {
 		return false
 	}
 	if p.domain != ps.runtime.domain {
-		return node.WatchPeer(p.peer, nil, p.text) // only the own node tells a runtime of users
+		return node.WatchPeer(p.peer, nil, p.text) // only the runtime's own node is trusted about users
 	}
 	return node.WatchPeer(p.peer, &p.user, p.text)
 }
 
 func (ps *permits) nodeOf(p *permit) *stubs.Node { return ps.runtime.routes.get(p.domain, p.domain) }
 
-// startTimer runs an action on the loop after a delay, unless the permit's timer is stopped or replaced before.
+// startTimer runs an action on the loop after a delay, unless the permit's timer is stopped or replaced first.
 func (ps *permits) startTimer(p *permit, delay time.Duration, action func()) {
 	p.stopTimer()
 	var timer *time.Timer

@@ -10,18 +10,19 @@ import (
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 
-// leastJournal is how many bytes of steps gather before a new base takes their place, unless the base itself is larger.
+// leastJournal is the minimum size of the journal, in bytes, before it is compacted into a new snapshot. The journal
+// must also have reached twice the size of the previous snapshot.
 const leastJournal = 8 << 20
 
-// persistence stores what a runtime must not forget: each Step, before anything of it leaves. A nil one stores nothing.
-// The loop owns it.
+// persistence is the runtime's write-ahead log. It writes each step of the core to the store before the step's effects
+// are carried out. A nil *persistence stores nothing. The loop owns it.
 type persistence struct {
 	loop  *loop
 	store *store.Store
-	limit int64    // of the journal
-	waits []func() // to be called when the step under way is stored
+	limit int64    // the minimum journal size for the next compaction
+	waits []func() // callbacks for when the next step has been stored
 
-	// Used again for each Step.
+	// These buffers are reused for each step.
 	frame, text []byte
 	effects     []byte
 	ends        []int
@@ -30,14 +31,14 @@ type persistence struct {
 
 func newPersistence(s *store.Store) *persistence { return &persistence{store: s, limit: leastJournal} }
 
-// attach is called before anything is stored.
+// attach sets the loop. It must be called before anything is stored.
 func (k *persistence) attach(l *loop) {
 	if k != nil {
 		k.loop = l
 	}
 }
 
-// whenStored calls f once what was told so far is stored; without a store, at once.
+// whenStored calls f when the next step has been stored, or the store is closed. Without a store it calls f at once.
 func (k *persistence) whenStored(f func()) {
 	if k == nil {
 		f()
@@ -46,7 +47,7 @@ func (k *persistence) whenStored(f func()) {
 	k.waits = append(k.waits, f)
 }
 
-// stored lets those go who wait.
+// stored runs and removes the callbacks of whenStored.
 func (k *persistence) stored() {
 	for i, f := range k.waits {
 		f()
@@ -62,7 +63,8 @@ func (k *persistence) numbers(now engine.Instant) savedNumbers {
 	}
 }
 
-// keepStep stores a Step, whose effects may be carried out if there is no error. What it writes is read by readStep.
+// keepStep appends a step to the journal, in the format that readStep reads. The step's effects may be carried out only
+// if it returns nil.
 func (k *persistence) keepStep(now engine.Instant, events []engine.Event, effects []engine.Effect) error {
 	if k == nil {
 		return nil
@@ -81,7 +83,7 @@ func (k *persistence) keepStep(now engine.Instant, events []engine.Event, effect
 		}
 	}
 	k.text = binary.AppendUvarint(k.text, uint64(len(contents)))
-	// Contents may be long: they are not copied into the text, but stored in its gaps.
+	// Contents may be large, so they are not copied into text. They are written between slices of text instead.
 	ends := k.ends[:0]
 	for _, c := range contents {
 		k.text = binary.AppendUvarint(k.text, uint64(len(c)))
@@ -104,7 +106,8 @@ func (k *persistence) keepStep(now engine.Instant, events []engine.Event, effect
 	return nil
 }
 
-// keepState stores the whole state, between two Steps, in the place of all steps before.
+// keepState replaces the store's snapshot and journal with a snapshot of the whole state. It must be called between two
+// steps.
 func (k *persistence) keepState() error {
 	if k == nil {
 		return nil
@@ -118,7 +121,7 @@ func (k *persistence) keepState() error {
 	return k.store.Replace(s.bytes())
 }
 
-// shorten stores the whole state when many steps have gathered.
+// shorten compacts the store if the journal has grown large enough; see leastJournal.
 func (k *persistence) shorten() {
 	if k == nil || k.loop.phase == over {
 		return
@@ -128,7 +131,7 @@ func (k *persistence) shorten() {
 		return
 	}
 	if err := k.keepState(); err != nil {
-		// The steps are all there still: it is only the file that grows.
+		// The journal is intact, so nothing is lost. Try again when it has doubled.
 		k.loop.problem(fmt.Sprintf("cannot compact the store: %v", err))
 		k.limit = 2 * grown
 		return
@@ -136,7 +139,7 @@ func (k *persistence) shorten() {
 	k.limit = leastJournal
 }
 
-// end lets go of the store.
+// end runs the remaining callbacks of whenStored, and closes the store.
 func (k *persistence) end() error {
 	if k == nil {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// plainBody is the body of the JSON form of a content.
+// plainBody returns the body of the plain JSON envelope for c.
 func plainBody(c *message.Content) []byte {
 	b := []byte{'{'}
 	if c.Response {
@@ -24,7 +24,7 @@ func plainBody(c *message.Content) []byte {
 	return append(b, '}')
 }
 
-// asks says whether somebody may wait for an answer to such a message of the JSON world.
+// asks reports whether the sender of a plain JSON message of type t may be waiting for a response.
 func asks(t message.Type) bool {
 	switch t {
 	case message.Create, message.Read, message.Update, message.Delete, message.Subscribe, message.Unsubscribe, message.Execute:
@@ -33,7 +33,7 @@ func asks(t message.Type) bool {
 	return false
 }
 
-// contentOf makes a content of a JSON message: its value is what stands under "value" in the body, or else the whole body.
+// contentOf converts a plain JSON message to a Content. The value is the body's "value" field, or else the whole body.
 func contentOf(e message.Envelope) message.Content {
 	c := message.Content{Form: message.JSON, Type: e.Type, ID: e.ID, Body: []byte("null"), Request: asks(e.Type)}
 	var body struct {
@@ -42,7 +42,7 @@ func contentOf(e message.Envelope) message.Content {
 	}
 	if len(e.Body) > 0 {
 		c.Body = e.Body
-		// What is no object, or has a code that is no number, stays as it is.
+		// A body that is not an object, or whose code is not a number, is passed on whole.
 		if err := json.Unmarshal(e.Body, &body); err == nil && body.Value != nil {
 			c.Body = body.Value
 		}
@@ -59,7 +59,7 @@ func contentOf(e message.Envelope) message.Content {
 	return c
 }
 
-// plainIn is a JSON message that came in.
+// plainIn is a received plain JSON message, with the number of the transport that it arrived on.
 type plainIn struct {
 	stub     uint64
 	envelope message.Envelope
