@@ -12,7 +12,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// DialFunc opens the TCP connection to a node. It is that of net.Dialer.
+// DialFunc opens the TCP connection to a node. It has the signature of net.Dialer.DialContext.
 type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
 // upgrade opens a WebSocket to a node. dial makes the TCP connection, which may be to a proxy.
@@ -31,7 +31,8 @@ func upgrade(ctx context.Context, node string, dial DialFunc) (*websocket.Conn, 
 	return nil, fmt.Errorf("stubs: connect to %s: %w", node, err)
 }
 
-// upgradeThrough uses a tunnel for ws: too, because most proxies remove the Upgrade header from a plain request.
+// upgradeThrough opens the WebSocket through proxy, or directly if proxy is nil. With an HTTP proxy it uses a CONNECT
+// tunnel even for ws: URLs, because most proxies remove the Upgrade header from a plain request.
 func upgradeThrough(ctx context.Context, node string, proxy *url.URL, dial DialFunc) (*websocket.Conn, error) {
 	plain := &http.Transport{Proxy: http.ProxyURL(proxy), DialContext: dial}
 	if proxy == nil || proxy.Scheme != "http" && proxy.Scheme != "https" { // net/http speaks SOCKS
@@ -62,7 +63,7 @@ func requestUpgrade(ctx context.Context, node string, transport *http.Transport)
 		return nil, fmt.Errorf("the server answered %s%s", response.Status, hint(node, response))
 	}
 	if request, ok := errors.AsType[*url.Error](err); ok {
-		err = request.Err // what is around it says the same again
+		err = request.Err // the wrappers only repeat the URL
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		err = fmt.Errorf("%w (the server does not use TLS; try ws://)", err)
@@ -75,7 +76,8 @@ func usesTLS(node string) bool {
 	return scheme == "wss" || scheme == "https"
 }
 
-// hint names the likely cause of an answer that is no WebSocket upgrade. web/src/transport/upgrade-hint.ts does the same.
+// hint returns the likely cause of an HTTP response that is not a WebSocket upgrade, as a suffix for the error text.
+// web/src/transport/upgrade-hint.ts gives the same hints.
 func hint(node string, response *http.Response) string {
 	const checkPath = "check the path; a node listens at /ws"
 	html := strings.Contains(strings.ToLower(response.Header.Get("Content-Type")), "html")
@@ -107,7 +109,7 @@ func hint(node string, response *http.Response) string {
 
 // redirectHint names only the host of the target, because a portal's URL may identify the user.
 func redirectHint(node, location string) string {
-	from, _ := url.Parse(node) // it was just used for a request
+	from, _ := url.Parse(node) // cannot fail: the URL was just used for a request
 	to, err := from.Parse(location)
 	switch {
 	case err != nil || location == "":

@@ -20,7 +20,8 @@ const (
 	rotationCheck = time.Minute
 )
 
-// encryption guards a stub's keys. Frames are queued under its lock, so that they leave in the order of their counters.
+// encryption holds a stub's keys and their lock. Frames are queued under this lock, so that they are sent in the order
+// of their encryption counters.
 type encryption struct {
 	sync.Mutex
 	*relaycrypt.Endpoint
@@ -40,7 +41,8 @@ func (e *encryption) do(f func(*relaycrypt.Endpoint)) {
 	f(e.Endpoint)
 }
 
-// rotateUntil replaces the prekeys of an idle runtime too.
+// rotateUntil rotates the prekeys when they are due, until done is closed. Traffic also triggers rotation, so this loop
+// matters only for an idle runtime.
 func (e *encryption) rotateUntil(done <-chan struct{}) {
 	ticker := time.NewTicker(rotationCheck)
 	defer ticker.Stop()
@@ -54,7 +56,7 @@ func (e *encryption) rotateUntil(done <-chan struct{}) {
 	}
 }
 
-// LearnPrekey takes a peer's signed prekey from a source other than the registry, which spares a lookup.
+// LearnPrekey records a peer's signed prekey, which saves a lookup at the node. An invalid prekey is ignored.
 func (n *Node) LearnPrekey(peer address.Address, prekey string) {
 	n.encryption.do(func(e *relaycrypt.Endpoint) { e.Learn(peer, prekey) })
 }
@@ -67,7 +69,7 @@ type prekeyBody struct {
 	Required bool   `json:"required,omitempty"`
 }
 
-// relayOutput implements relaycrypt.Output for one connection.
+// relayOutput implements relaycrypt.Output for one connection. Its methods run under the encryption lock.
 type relayOutput struct{ link *link }
 
 func (o relayOutput) Forward(handle uint64, pieces [][]byte) error {
@@ -82,7 +84,8 @@ func (o relayOutput) Forward(handle uint64, pieces [][]byte) error {
 	return o.link.queue.put(websocket.MessageBinary, envelope...)
 }
 
-// Notify does not wait for other events, because the goroutine that handles those may be the caller.
+// Notify calls the sink directly instead of through Node.emit, because the caller may be the goroutine that handles
+// events, and waiting for it would deadlock.
 func (o relayOutput) Notify(handle uint64, reason byte, quote []byte) {
 	o.link.node.config.Sink(Noticed{Handle: handle, Reason: reason, Head: slices.Clone(quote)})
 }
@@ -92,7 +95,7 @@ func (o relayOutput) Lookup(peer address.Address) {
 	o.link.watchdog.expectAnswer()
 }
 
-// Offer sends a response, because nothing ever answers one.
+// Offer sends the prekey in a message of type response, because a response never triggers a reply.
 func (o relayOutput) Offer(peer address.Address, prekey string, required bool) {
 	from, to := o.link.node.config.Runtime.Join(keysComponent), peer.Join(keysComponent)
 	o.send(message.Response, from, to.String(), prekeyBody{Code: 200, Prekey: prekey, Required: required})
@@ -106,14 +109,16 @@ func (o relayOutput) Publish(prekey string) {
 	o.send(message.Create, o.link.node.config.Runtime, "mn:/session", prekeyBody{Prekey: prekey})
 }
 
-// send may lose the message: the session's retransmissions cause another.
+// send queues a message about prekeys. It ignores errors, because the session's retransmissions trigger the message
+// again.
 func (o relayOutput) send(kind message.Type, from address.Address, to string, body prekeyBody) {
 	text, _ := json.Marshal(body)
 	e := message.Envelope{ID: probeID, Type: kind, From: from.String(), To: to, Body: text}
 	_ = o.link.queue.put(websocket.MessageText, e.Append(nil))
 }
 
-// lookupAnswered takes the node's answer to a lookup. Those to probes and to Publish name no peer.
+// lookupAnswered handles the node's response to a prekey lookup. Responses to probes and to Publish have the same
+// message ID but name no peer, and are ignored.
 func (l *link) lookupAnswered(text []byte) {
 	var body prekeyBody
 	if json.Unmarshal(text, &body) != nil {
@@ -124,7 +129,7 @@ func (l *link) lookupAnswered(text []byte) {
 	}
 }
 
-// offers takes a peer's offer of its prekey, and says whether m is one.
+// offers reports whether m is a peer's offer of its prekey, and handles the offer if so.
 func (l *link) offers(m message.Envelope) bool {
 	if m.Type != message.Response || m.To != l.node.config.Runtime.Join(keysComponent).String() {
 		return false

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	dialStagger  = 500 * time.Millisecond // a paused or partitioned node gives no error
-	balancedURLs = 5                      // attempts at a cluster's only URL, which a load balancer spreads
+	dialStagger  = 500 * time.Millisecond // delay until the next URL is tried; a paused node gives no error
+	balancedURLs = 5                      // attempts if a cluster has one URL, which a load balancer spreads
 )
 
 var urlSeparator = regexp.MustCompile(`,wss?://`)
@@ -24,7 +24,8 @@ func splitURLs(list string) (urls []string) {
 	return append(urls, list)
 }
 
-// nextURLs orders a list for the attempt that follows a connection, whose own node comes last.
+// nextURLs returns the URLs of list in the order to try after the connection on last has ended. The URL of last goes to
+// the end. A cluster's only URL is repeated, because a load balancer may pick another node each time.
 func nextURLs(list string, last *Socket) []string {
 	urls := splitURLs(list)
 	if len(urls) == 1 && last.silence > 0 {
@@ -34,7 +35,8 @@ func nextURLs(list string, last *Socket) []string {
 	return slices.Concat(urls[next:], urls[:next])
 }
 
-// dialAny returns the first socket to get a handshake. It starts the next URL when one fails or takes dialStagger.
+// dialAny returns the first socket that completes the handshake. It dials the URLs in order, and starts the next one
+// when an attempt fails or after dialStagger.
 func dialAny(ctx context.Context, urls []string, dial DialFunc) (*Socket, error) {
 	if len(urls) == 1 {
 		return dialOne(ctx, urls[0], dial)
@@ -70,7 +72,8 @@ func dialAny(ctx context.Context, urls []string, dial DialFunc) (*Socket, error)
 	return nil, combine(errs)
 }
 
-// combine puts errors on one line. The result is ErrUnsupportedNode, which is final, only if all are.
+// combine joins errors into one line. The result matches ErrUnsupportedNode, which stops retries, only if all of the
+// errors do.
 func combine(errs []error) error {
 	errs = slices.CompactFunc(errs, func(a, b error) bool { return a.Error() == b.Error() })
 	all := errs[0]

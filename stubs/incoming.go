@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// binary takes a relay envelope. b is used again afterwards.
+// binary handles a binary message, which is a relay envelope. It must not retain b, which the reader reuses.
 func (l *link) binary(b []byte) {
 	e, err := frame.ReadEnvelope(b)
 	if err != nil {
@@ -51,7 +51,7 @@ func (l *link) binary(b []byte) {
 	}
 }
 
-// text takes a JSON message. b is used again afterwards.
+// text handles a JSON message. It must not retain b, which the reader reuses.
 func (l *link) text(b []byte) {
 	e, err := message.Parse(b)
 	if err != nil {
@@ -69,7 +69,8 @@ func (l *link) text(b []byte) {
 	}
 }
 
-// ofNode takes what the node itself says: the answer to open, other ICE servers, or that it could not read something.
+// ofNode handles a message from the node itself: a session update, the response to an open, probe, prekey lookup or
+// token refresh, or an error response.
 func (l *link) ofNode(e message.Envelope) {
 	if e.From == "mn:/session" && e.Type == message.Update {
 		l.renewed(e.Body)
@@ -85,7 +86,7 @@ func (l *link) ofNode(e message.Envelope) {
 	}
 	if e.From == "mn:/session" && e.ID == probeID {
 		l.lookupAnswered(e.Body)
-		return // older nodes answer a probe with 400, which proves as much
+		return // older nodes answer a probe with 400, which also shows that the socket works
 	}
 	if e.From == "mn:/session" && e.ID == refreshID {
 		l.refresher.answered(e.Body)
@@ -116,7 +117,7 @@ func (l *link) peerUpdated(body []byte) {
 	}
 }
 
-// notifies takes a notification of a Domain Registry, and says whether e is one.
+// notifies reports whether e is a status notification from a registry, and handles the notification if so.
 func (l *link) notifies(e message.Envelope) bool {
 	entity, ok := strings.CutSuffix(e.To, "/registration")
 	if !ok || e.Type != message.Update {
@@ -140,7 +141,7 @@ func (l *link) complain(text string) { l.node.emit(Complained{Text: text}) }
 
 const noCode = "the response has no code"
 
-// answerCode reads the code and the text of an answer. A body without a code counts as 500.
+// answerCode returns the status code and description of a response. A body without a code counts as 500.
 func answerCode(body []byte) (code uint64, desc string) {
 	var b struct {
 		Code        uint64 `json:"code"`
@@ -171,7 +172,7 @@ type iceServerJSON struct {
 	Credential string          `json:"credential"`
 }
 
-// renewed reports the ICE servers and limits of a body, if it names any.
+// renewed reports the ICE servers and the limits in body, if there are any.
 func (l *link) renewed(body []byte) {
 	if servers, ok := readServers(body); ok {
 		l.node.emit(Renewed{ICEServers: servers})
@@ -179,9 +180,10 @@ func (l *link) renewed(body []byte) {
 	l.granted(body)
 }
 
-// maxBulkRelay is the largest number that the core takes.
+// maxBulkRelay is the largest number that the core accepts.
 const maxBulkRelay = 1<<53 - 1
 
+// granted reports limits.bulkRelay, if body has it.
 func (l *link) granted(body []byte) {
 	var told struct {
 		Limits struct {
@@ -193,7 +195,7 @@ func (l *link) granted(body []byte) {
 	}
 }
 
-// readServers reads the ICE servers of a body, and says whether it names any.
+// readServers returns the ICE servers in body, and whether body has an iceServers list.
 func readServers(body []byte) ([]ICEServer, bool) {
 	var told struct {
 		ICEServers []iceServerJSON `json:"iceServers"`
@@ -204,10 +206,11 @@ func readServers(body []byte) ([]ICEServer, bool) {
 	return iceServers(told.ICEServers), true
 }
 
-// maxICEServers bounds what a node can make its clients ask.
+// maxICEServers limits how many servers a node can make its clients contact.
 const maxICEServers = 16
 
-// iceServers takes urls as one string or as a list of them, as browsers do, and leaves out what is neither.
+// iceServers converts the servers from their JSON form. As in browsers, urls may be a string or a list of strings. A
+// server with any other value is skipped.
 func iceServers(list []iceServerJSON) []ICEServer {
 	var servers []ICEServer
 	for _, s := range list[:min(len(list), maxICEServers)] {

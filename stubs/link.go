@@ -15,14 +15,15 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// The close codes of a node (docs/internals/protocol.md, Open).
+// WebSocket close codes that a node sends (docs/internals/protocol.md).
 const (
 	closeReplaced   = 4001
 	closeTooSlow    = 4002
 	closeLoginEnded = 4003
 )
 
-// openID is the id of the open on a socket; jobs count on from the re-open after it.
+// Message IDs on a socket. Requests for the core count up from firstID. Probes, prekey messages and peer watches share
+// probeID.
 const (
 	reopenID = 1
 	openID   = 2
@@ -30,26 +31,26 @@ const (
 	probeID  = 0
 )
 
-// link is one connection of a node stub.
+// link is one connection of a Node. Only the goroutine in run uses opened, over, users and senders.
 type link struct {
 	node   *Node
 	socket *Socket
 	queue  *queue
 	asked  questions
-	proof  []byte
-	opened bool     // the node answered 200
-	over   *Changed // what ended the connection, if this side did
-	ended  chan struct{}
+	proof  []byte        // signed body of the open and re-open messages
+	opened bool          // the node accepted the open or re-open
+	over   *Changed      // set when the node refuses the login; ends the read loop
+	ended  chan struct{} // closed when run returns
 
 	watchdog *watchdog
-	wentLive chan struct{}
-	opening  *time.Timer // ends a connection that does not become live
+	wentLive chan struct{} // starts the watchdog
+	opening  *time.Timer   // closes a connection that does not become live in time
 
-	ctx        context.Context // ends with the connection
+	ctx        context.Context // cancelled when the connection ends
 	loginToken string
 	refresher  *refresher
 	users      map[uint64]string          // verified users of peers, by incoming handle
-	senders    map[uint64]address.Address // by incoming handle
+	senders    map[uint64]address.Address // runtimes of peers, by incoming handle
 }
 
 func newLink(n *Node, s *Socket, loginToken string) *link {
@@ -60,10 +61,10 @@ func newLink(n *Node, s *Socket, loginToken string) *link {
 	return l
 }
 
-// emitMark reports Blocked and Writable, which come under the lock of a queue.
+// emitMark reports Blocked and Writable. The caller holds the queue's lock, so emitMark must not wait for n.emitting.
 func (n *Node) emitMark(e Event) { n.config.Sink(e) }
 
-// run opens the runtime at the node and reads until the connection is over.
+// run logs in at the node and reads until the connection ends. It returns the event that describes the end.
 func (l *link) run(ctx context.Context) Changed {
 	defer close(l.ended)
 	l.ctx = ctx
@@ -110,16 +111,17 @@ func (l *link) run(ctx context.Context) Changed {
 	return lost(err)
 }
 
-// watch runs the watchdog from when the link is live. stop reports whether it ended the link.
+// watch starts a goroutine that runs the watchdog once the link is live. stop ends that goroutine, and returns an error
+// if the watchdog closed the link.
 func (l *link) watch() (stop func() *SilenceError) {
 	if _, ok := l.socket.wire.Conn.(interface{ InProcess() }); ok {
-		return func() *SilenceError { return nil } // nothing lies between a node and its own runtime
+		return func() *SilenceError { return nil } // a node's connection to its own runtime crosses no network
 	}
 	n, d := l.node, l.watchdog
 	d.dial = func(ctx context.Context) (*Socket, error) { return dialAny(ctx, n.urls, n.config.Dial) }
 	d.probe = func() {
 		e := message.Envelope{ID: probeID, Type: message.Ping, From: n.config.Runtime.String(), To: "mn:/session"}
-		_ = l.queue.put(websocket.MessageText, e.Append(nil)) // a full queue is answered no sooner than a probe
+		_ = l.queue.put(websocket.MessageText, e.Append(nil)) // if the queue is full, its messages serve as the probe
 	}
 	ctx, cancel := context.WithCancel(n.wanted)
 	result := make(chan *SilenceError)
@@ -145,8 +147,9 @@ func (l *link) watch() (stop func() *SilenceError) {
 	}
 }
 
-// open sends the open and is live at once: all that follows on this socket is taken in order behind it. With a login
-// token it is live only once the node has accepted that, so a stale token loses no message.
+// open sends the open message. Without a login token the link is live at once, because the node processes later
+// messages in order after the open. With a token the link is live only once the node has accepted it, so that a stale
+// token loses no message.
 func (l *link) open() error {
 	runtime := l.node.config.Runtime.String()
 	e := message.Envelope{ID: openID, Type: message.Open, From: runtime, To: "mn:/session", Body: l.proof}
@@ -160,8 +163,8 @@ func (l *link) open() error {
 	return nil
 }
 
-// reopen sends the re-open. What follows waits for the answer: behind a re-open that is refused it would be lost, and the
-// node would close the socket over it.
+// reopen sends the re-open message and waits for the response. Nothing else may be sent meanwhile: after a refused
+// re-open, the node would drop such a message and close the socket.
 func (l *link) reopen(token string) error {
 	from := l.node.config.Runtime.String() + "/" + token
 	e := message.Envelope{ID: reopenID, Type: message.ReOpen, From: from, To: "mn:/session", Body: l.proof}
@@ -182,6 +185,7 @@ func (l *link) reopen(token string) error {
 	}
 }
 
+// reopened handles the response to a re-open. If the node cannot resume the session, reopened falls back to open.
 func (l *link) reopened(body []byte, took time.Duration) error {
 	if refusalReason(body) != "" { // an open would be refused for the same reason
 		l.refused(body)
@@ -201,6 +205,7 @@ func (l *link) reopened(body []byte, took time.Duration) error {
 	return nil
 }
 
+// live makes l the Node's current link and reports Live, unless the Node is closed.
 func (l *link) live(resumed bool) {
 	l.node.mu.Lock()
 	if l.node.closed {
@@ -215,7 +220,7 @@ func (l *link) live(resumed bool) {
 	l.node.emit(Changed{Status: Live, Resumed: resumed})
 }
 
-// read reports what comes in until the connection is over.
+// read handles incoming messages until the connection ends.
 func (l *link) read() error {
 	var scratch []byte
 	for l.over == nil {
@@ -251,7 +256,7 @@ func readAll(r io.Reader, b []byte) ([]byte, error) {
 	}
 }
 
-// openAnswered takes the answer to open.
+// openAnswered handles the response to the open message.
 func (l *link) openAnswered(body []byte) {
 	if code, _ := answerCode(body); code == 200 {
 		l.opened = true
@@ -329,7 +334,7 @@ func (l *link) refused(body []byte) {
 	}
 }
 
-// lost says what an error of the socket means.
+// lost converts a socket error into the event that reports it.
 func lost(err error) Changed {
 	c := Changed{Status: Disconnected, Reason: "lost", Err: err}
 	switch code := websocket.CloseStatus(err); {
@@ -347,7 +352,8 @@ func lost(err error) Changed {
 	return c
 }
 
-// bye tells the node that this runtime goes, lets what is queued leave, and waits until the node closed the socket.
+// bye closes the connection gracefully. It queues a close message, lets the queue drain, and waits until the node
+// closes the socket. After the goodbye timeout it drops the connection.
 func (l *link) bye() {
 	e := message.Envelope{ID: firstID, Type: message.Close, From: l.node.config.Runtime.String(), To: "mn:/session"}
 	timeout := time.AfterFunc(goodbye, l.node.cancel)

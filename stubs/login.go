@@ -16,7 +16,7 @@ import (
 // ErrUnauthorized means that the node refused or ended the login, or that no token could be obtained.
 var ErrUnauthorized = errors.New("login failed")
 
-// ErrNoToken comes with ErrUnauthorized if NodeConfig.TokenFunc has failed, so that the node was not asked.
+// ErrNoToken is wrapped together with ErrUnauthorized when NodeConfig.TokenFunc fails. The node has then seen no token.
 var ErrNoToken = errors.New("get a token")
 
 // ErrConnectionLimit means that the node has no room for another connection, in total or for this user.
@@ -30,7 +30,7 @@ const (
 	maxRefreshRetry = 30 * time.Second
 )
 
-// loginAnswer is what a response to open, re-open or a refresh says about the login.
+// loginAnswer holds the login fields of a response to an open, a re-open or a token refresh.
 type loginAnswer struct {
 	User    string `json:"user"`
 	Expires int64  `json:"tokenExpires"` // ms from now
@@ -76,8 +76,8 @@ type freshTokenKey struct{}
 // FreshTokenWanted reports whether NodeConfig.TokenFunc was called, with this context, on behalf of RenewToken.
 func FreshTokenWanted(ctx context.Context) bool { return ctx.Value(freshTokenKey{}) != nil }
 
-// RenewToken gets a fresh token and waits until the node has answered, or that has failed. It does nothing if another
-// call began to get one after since, or if there is no connection with a token from TokenFunc.
+// RenewToken gets a fresh token, sends it to the node, and waits for the response or a failure. It does nothing if
+// another call began a renewal after since, or if there is no connection with an expiring token from TokenFunc.
 func (n *Node) RenewToken(ctx context.Context, since time.Time) {
 	l := n.current()
 	if l == nil || !l.refresher.running.Load() {
@@ -97,6 +97,7 @@ func (n *Node) RenewToken(ctx context.Context, since time.Time) {
 	}
 }
 
+// renewal is a request from RenewToken to the refresher, which closes done when it has handled the request.
 type renewal struct {
 	since time.Time
 	done  chan struct{}
@@ -114,6 +115,7 @@ func newRefresher(l *link) *refresher {
 	return &refresher{link: l, answers: make(chan []byte, 1), renewals: make(chan renewal)}
 }
 
+// run refreshes the token after two thirds of its lifetime, and retries after a failure, until ctx ends.
 func (r *refresher) run(ctx context.Context, lifetime time.Duration) {
 	expires, due := time.Now().Add(lifetime), time.NewTimer(max(lifetime/3*2, minRefreshDelay))
 	defer due.Stop()
@@ -151,7 +153,7 @@ func (r *refresher) refresh(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	select {
-	case <-r.answers: // it came too late for an earlier token
+	case <-r.answers: // discard a late response to an earlier refresh
 	default:
 	}
 	body := append(message.AppendString([]byte(`{"token":`), token), '}')

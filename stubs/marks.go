@@ -2,7 +2,7 @@ package stubs
 
 import "time"
 
-// The bounds of a high mark, in bytes.
+// MinMark and MaxMark bound the high-water mark, in bytes.
 const (
 	MinMark = 64 << 10
 	MaxMark = 1 << 20
@@ -13,21 +13,23 @@ const (
 	markSlots  = 5
 )
 
-// Marks says how much may wait to be sent on a carrier: what it moved in the last 250 ms, between MinMark and MaxMark, so
-// that a probe never waits behind seconds of payload on a slow link (session.md 4.3). The zero value is ready. It
-// is not safe for concurrent use.
+// Marks computes the high-water and low-water marks of a send queue. The high-water mark is the number of bytes sent in
+// the last 250 ms, clamped to MinMark and MaxMark. On a slow link, a probe therefore does not wait behind seconds of
+// payload (docs/internals/session.md, Flow control).
+//
+// The zero value is ready to use. Marks is not safe for concurrent use.
 type Marks struct {
-	slots [markSlots]uint64
-	at    int64 // number of the newest slot
+	slots [markSlots]uint64 // ring buffer of the bytes sent in each time slot
+	at    int64             // number of the newest slot
 }
 
-// Moved records that n bytes left at now.
+// Moved records that n bytes were sent at time now.
 func (m *Marks) Moved(now time.Time, n int) {
 	m.turn(now)
 	m.slots[m.at%markSlots] += uint64(n)
 }
 
-// High is the mark above which senders should stop, in bytes.
+// High returns the number of queued bytes above which senders should stop.
 func (m *Marks) High(now time.Time) int {
 	m.turn(now)
 	var sum uint64
@@ -37,10 +39,11 @@ func (m *Marks) High(now time.Time) int {
 	return int(min(max(sum, MinMark), MaxMark))
 }
 
-// Low is the mark at which they may go on.
+// Low returns the number of queued bytes at which blocked senders may resume.
 func (m *Marks) Low(now time.Time) int { return m.High(now) / 4 }
 
-// turn empties the slots that are older than the window. A clock that went back counts as standing still.
+// turn advances the ring to now and clears the slots that have left the window. If the clock went back, turn does
+// nothing.
 func (m *Marks) turn(now time.Time) {
 	slot := now.UnixNano() / int64(markWindow/markSlots)
 	if slot-m.at >= markSlots {

@@ -13,7 +13,8 @@ const (
 	clockJump  = 3 * time.Second
 )
 
-// watchChanges calls changed after the machine has slept or its addresses have changed, until stop is closed.
+// watchChanges calls changed when the wall clock jumps, as it does after system sleep, or when the local IP addresses
+// change. It returns when stop is closed.
 func watchChanges(stop <-chan struct{}, addresses func() string, changed func()) {
 	ticker := time.NewTicker(changePoll)
 	defer ticker.Stop()
@@ -40,7 +41,8 @@ var addressCache struct {
 	list string
 }
 
-// localAddresses lists this machine's routable addresses. It is empty where the system does not tell.
+// localAddresses returns this computer's routable IP addresses as one sorted string. The result is empty if the
+// operating system does not provide them.
 func localAddresses() string {
 	addressCache.Lock()
 	defer addressCache.Unlock()

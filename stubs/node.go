@@ -16,17 +16,17 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// goodbye is how long Close waits for what is queued, and for the node to close the socket.
+// goodbye limits a graceful close: the time for the queue to drain and for the node to close the socket.
 const goodbye = time.Second
 
-// NodeConfig is what a node stub starts from.
+// NodeConfig configures a Node.
 type NodeConfig struct {
-	URL     string          // ws:// or wss:// of the node, or of several joined by commas
-	Domain  string          // that the node must be of
-	Runtime address.Address // own runtime URL
-	Key     *identity.Key   // that Runtime names
-	Dial    DialFunc        // nil: the system's
-	Sink    func(Event)     // gets all events
+	URL     string          // ws:// or wss:// URL of the node, or several joined by commas
+	Domain  string          // the domain that the node must serve
+	Runtime address.Address // this runtime's URL
+	Key     *identity.Key   // the key that Runtime is derived from
+	Dial    DialFunc        // nil means the system's dialer
+	Sink    func(Event)     // receives all events; see Event for the rules
 
 	// Token is the login token, if any. TokenFunc replaces it and is called for every connection and refresh.
 	Token     string
@@ -34,46 +34,48 @@ type NodeConfig struct {
 
 	// Encrypt turns on end-to-end encryption of frames, with the peers that support it.
 	Encrypt bool
-	// RequiresEncryption reports whether plaintext frames to and from a peer are forbidden. nil: never.
+	// RequiresEncryption reports whether plaintext frames to and from a peer are forbidden. If it is nil, plaintext is
+	// always allowed. It runs under the encryption lock and must not call the Node.
 	RequiresEncryption func(peer address.Address) bool
-	// MayOwn is asked about each entry that Query finds. If it says no, the answer is code 421. nil: always.
+	// MayOwn reports whether runtime may own name. It is called for each entry that Query finds, and false turns the
+	// answer into code 421. If MayOwn is nil, every entry is accepted.
 	MayOwn func(runtime, name address.Address) bool
 }
 
-// Node is the stub of one domain's Message Node.
+// Node is the Stub that connects to the node of one domain. It has at most one live connection at a time.
 type Node struct {
 	config NodeConfig
 	done   chan struct{}
-	cancel context.CancelFunc // of all attempts
+	cancel context.CancelFunc // cancels ctx, and with it every attempt and connection
 	ctx    context.Context
-	// wanted ends with Close, while ctx lasts until the goodbye is over.
+	// wanted is cancelled by quit as soon as Close is called, while ctx lasts until the graceful close is over.
 	wanted context.Context
 	quit   context.CancelFunc
 
-	emitting   sync.Mutex // one event at a time
+	emitting   sync.Mutex // serializes calls of the sink
 	encryption encryption
 
-	// Only the current attempt uses these.
+	// Only the goroutine of the current connection attempt writes these fields.
 	urls         []string      // in the order to try them
 	user         string        // as last reported by LoggedIn
-	tokenIgnored bool          // and that was reported
+	tokenIgnored bool          // it has been reported that the node ignores the login token
 	probeDelay   time.Duration // the slowest recent answer to a probe
 
 	mu      sync.Mutex
 	running sync.WaitGroup
 	closed  bool
-	told    bool    // that it was created
-	busy    bool    // an attempt or a connection is under way
-	again   bool    // it is to be followed by another one at once
-	drop    func()  // ends it
-	failed  bool    // the last one ended for good
-	first   *Socket // for the next attempt: made before the stub, or beside a dead socket
-	token   string  // of the last open
-	link    *link   // nil: not live
+	told    bool    // Created has been reported
+	busy    bool    // an attempt or a connection is in progress
+	again   bool    // start another attempt as soon as the current one ends
+	drop    func()  // cancels the current attempt or connection
+	failed  bool    // the last attempt ended with Failed
+	first   *Socket // socket for the next attempt, from NewNode or the watchdog
+	token   string  // runtime token from the last open, needed for a re-open
+	link    *link   // nil unless live
 }
 
-// NewNode makes a stub that is not connected. first, if it is not nil, is a socket to the same node that Connect uses instead
-// of dialling the first time.
+// NewNode returns a Node that is not yet connected. If first is not nil, it must be a socket to the same node. The Node
+// takes ownership of it, and the first Connect uses it instead of dialling.
 func NewNode(c NodeConfig, first *Socket) *Node {
 	n := &Node{config: c, urls: splitURLs(c.URL), first: first, done: make(chan struct{})}
 	n.encryption.Endpoint = newEndpoint(c)
@@ -82,15 +84,16 @@ func NewNode(c NodeConfig, first *Socket) *Node {
 	return n
 }
 
-// Connect makes one attempt; one that is under way, or a connection that is there, ends without a word. What comes of it is reported
-// as Changed: created the first time, in-progress, then live, disconnected (another attempt may succeed) or failed (none will).
+// Connect starts one connection attempt and returns. A current attempt or connection is dropped, and its end is not
+// reported. Progress arrives as Changed events: Created (the first time only), InProgress, and then Live, Disconnected
+// (a retry may succeed) or Failed (a retry will not).
 func (n *Node) Connect() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.reconnect()
 }
 
-// reconnect is Connect with the lock held.
+// reconnect implements Connect. The caller holds n.mu.
 func (n *Node) reconnect() {
 	if n.closed {
 		return
@@ -106,15 +109,16 @@ func (n *Node) reconnect() {
 	n.running.Go(func() { n.run(ctx) })
 }
 
-// Probe tests the connection at once, because something suggests that the network has changed. A dead one is reported
-// as Changed.
+// Probe tests the connection at once. Call it when the network may have changed. A dead connection is reported as
+// Changed.
 func (n *Node) Probe() {
 	if l := n.current(); l != nil {
 		l.watchdog.suspect()
 	}
 }
 
-// networkChanged also restarts an attempt or ends a pause, since the new network may work.
+// networkChanged probes a live connection. Without one it starts a new attempt at once, since the new network may work,
+// unless the last attempt failed permanently.
 func (n *Node) networkChanged() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -125,7 +129,7 @@ func (n *Node) networkChanged() {
 	}
 }
 
-// keepSpare takes a socket, or nil, for the next attempt.
+// keepSpare stores s, which may be nil, for the next attempt. If the Node is closed, keepSpare closes s.
 func (n *Node) keepSpare(s *Socket) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -136,7 +140,7 @@ func (n *Node) keepSpare(s *Socket) {
 	}
 }
 
-// Close tells the node that this runtime goes away, and ends the stub.
+// Close tells the node that this runtime is leaving, and shuts the stub down. It does not wait; use Done for that.
 func (n *Node) Close() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -162,7 +166,7 @@ func (n *Node) Close() {
 	}()
 }
 
-// Done is closed when nothing of the stub is left after Close.
+// Done returns a channel that is closed after Close, once all goroutines and sockets are gone.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
 // emit reports an event, unless the stub was closed.
@@ -177,14 +181,15 @@ func (n *Node) emit(e Event) {
 	}
 }
 
-// attempt begins an attempt: what ends it, and what it does, come with it. The lock is held.
+// attempt returns the context for a new connection attempt, and sets n.drop to cancel it. The caller holds n.mu.
 func (n *Node) attempt() context.Context {
 	ctx, drop := context.WithCancel(n.ctx)
 	n.drop, n.again = drop, false
 	return ctx
 }
 
-// run makes attempts until one is not to be followed by another at once.
+// run makes a connection attempt, and repeats it for as long as reconnect has asked for another. It reports the end of
+// the last attempt only.
 func (n *Node) run(ctx context.Context) {
 	n.mu.Lock()
 	told := n.told
@@ -215,7 +220,8 @@ func (n *Node) run(ctx context.Context) {
 	}
 }
 
-// connect returns when the connection is over, or there was none.
+// connect makes one attempt and serves the connection. It returns the event that says why the attempt failed or the
+// connection ended.
 func (n *Node) connect(ctx context.Context) Changed {
 	n.mu.Lock()
 	s := n.first
@@ -253,7 +259,7 @@ func dialFailed(err error) Changed {
 	return Changed{Status: Disconnected, Reason: "unreachable", Err: err}
 }
 
-// Transmit sends a session frame in a FORWARD to the runtime that handle was given to by Name.
+// Transmit sends a session frame in a FORWARD envelope to the runtime that Name assigned to handle.
 func (n *Node) Transmit(handle uint64, pieces ...[]byte) error {
 	if size := lengths(pieces); size > MaxFrame {
 		return fmt.Errorf("%w: the frame has %d bytes; the limit is %d", ErrTooBig, size, MaxFrame)
@@ -266,17 +272,19 @@ func (n *Node) Transmit(handle uint64, pieces ...[]byte) error {
 	return n.encryption.Send(handle, pieces)
 }
 
-// Name defines handle, 1 to 4095, for this connection.
+// Name assigns handle, from 1 to 4095, to runtime for the frames sent on this connection.
 func (n *Node) Name(handle uint64, runtime address.Address) error {
 	n.encryption.Lock()
 	defer n.encryption.Unlock()
-	if handle <= maxHandle { // even if the NAME cannot leave, or the handle's last runtime could read the frames
+	// Record the handle even if the NAME envelope cannot be sent. Otherwise later frames would be encrypted for the
+	// runtime that had the handle before.
+	if handle <= maxHandle {
 		n.encryption.Name(handle, runtime)
 	}
 	return n.put(websocket.MessageBinary, frame.AppendName(nil, handle, runtime.String()))
 }
 
-// Send sends a JSON message. Its answer, if one comes, is a Received.
+// Send sends a JSON message. A response, if any, arrives as a Received event.
 func (n *Node) Send(e message.Envelope) error {
 	text := e.Append(nil)
 	if len(text) > MaxMessage {
@@ -294,7 +302,7 @@ func (n *Node) put(kind websocket.MessageType, pieces ...[]byte) error {
 	return l.queue.put(kind, pieces...)
 }
 
-// Live reports whether there is a connection now.
+// Live reports whether the Node is connected.
 func (n *Node) Live() bool { return n.current() != nil }
 
 func (n *Node) current() *link {
@@ -311,7 +319,7 @@ func lengths(pieces [][]byte) int {
 	return size
 }
 
-// proof is the body of open and re-open on a socket.
+// proof returns the signed body of the open and re-open messages for socket s.
 func (n *Node) proof(s *Socket, token, prekey string) ([]byte, error) {
 	p, err := n.config.Key.ProveOpen(s.nonce, n.config.Runtime, n.config.Domain)
 	if err != nil {

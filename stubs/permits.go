@@ -10,11 +10,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// Permitted reports that a watched peer may send. It comes again when the peer has a new token.
+// Permitted reports that a watched peer may send. It is reported again when the peer has a new token.
 type Permitted struct {
 	Peer    address.Address
-	Permit  string        // for the next WatchPeer; only a node can read it
-	Expires time.Duration // from now; 0: never
+	Permit  string        // opaque value for the next WatchPeer; only a node can read it
+	Expires time.Duration // remaining lifetime; 0 means no expiry
 }
 
 func (Permitted) event() {}
@@ -25,14 +25,14 @@ type watchBody struct {
 	Permit string  `json:"permit,omitempty"`
 }
 
-// WatchPeer asks the node whether the peer of a direct connection may send as this user, or as any user if that is
-// nil. The node answers with Permitted or Revoked, now and after each change, until this connection ends. The result
-// is false if there is no connection, or if the node is of version 0.4.0 or older and cannot answer.
+// WatchPeer asks the node whether the peer of a direct connection may send as user, or as any user if user is nil. The
+// node answers with Permitted or Revoked, at once and after each change, until this connection ends. WatchPeer returns
+// false if the request cannot be sent, or if the node is of version 0.4.0 or older and cannot answer.
 func (n *Node) WatchPeer(peer address.Address, user *string, permit string) bool {
 	return n.sendWatch(message.Subscribe, watchBody{Peer: peer.String(), User: user, Permit: permit})
 }
 
-// UnwatchPeer takes WatchPeer back.
+// UnwatchPeer cancels WatchPeer.
 func (n *Node) UnwatchPeer(peer address.Address) {
 	n.sendWatch(message.Unsubscribe, watchBody{Peer: peer.String()})
 }
@@ -42,10 +42,10 @@ func (n *Node) sendWatch(kind message.Type, body watchBody) bool {
 	if l == nil || !l.socket.permits {
 		return false
 	}
-	text, _ := json.Marshal(body) // it has only strings
+	text, _ := json.Marshal(body) // cannot fail: the body has only strings
 	e := message.Envelope{ID: probeID, Type: kind, From: n.config.Runtime.String(), To: "mn:/session", Body: text}
 	if err := l.queue.put(websocket.MessageText, e.Append(nil)); err != nil {
-		l.socket.Close() // the next connection asks again
+		l.socket.Close() // the request is repeated on the next connection
 		return false
 	}
 	return true

@@ -42,8 +42,8 @@ func (r *tunnelRefusal) Error() string {
 	return text
 }
 
-// tunnel returns a DialFunc that connects through an HTTP proxy. It gives up when attempt ends: the context that
-// net/http passes to a dialer outlives the request.
+// tunnel returns a DialFunc that connects through an HTTP proxy with CONNECT. The function uses attempt instead of its
+// own context argument, because the context that net/http passes to a dialer outlives the request.
 func tunnel(attempt context.Context, proxy *url.URL, dial DialFunc) DialFunc {
 	return func(_ context.Context, network, address string) (net.Conn, error) {
 		port := "80"
@@ -81,7 +81,7 @@ func requestTunnel(conn net.Conn, address string, user *url.Userinfo) error {
 	if err := request.Write(conn); err != nil {
 		return err
 	}
-	// The buffer can be dropped: in HTTP and TLS, the server says nothing until the client has.
+	// Discarding the buffered reader loses no data: in HTTP and TLS, the server sends nothing before the client does.
 	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyAnswer)), request)
 	if err != nil {
 		return fmt.Errorf("read the proxy's answer to CONNECT: %w", err)

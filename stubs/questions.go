@@ -11,23 +11,26 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// maxQuestions is how many questions of one connection may be open. The machine gives up on a job by itself and says
-// nothing of it here, so the oldest makes room.
+// maxQuestions limits the pending requests of one connection. The core times out a job without telling the stub, so the
+// oldest request is evicted at the limit.
 const maxQuestions = 4096
 
+// codePinMismatch answers a Query whose entry NodeConfig.MayOwn rejects.
 const codePinMismatch = 421
 
-// questions ties answers to jobs, for one connection: what is open when it ends is forgotten with it.
+// questions maps the message IDs of one connection's pending requests to the core's jobs. Requests that are pending
+// when the connection ends are forgotten.
 type questions struct {
 	mu   sync.Mutex
 	next uint64 // the id to use next
-	old  uint64 // no id below this one is open
+	old  uint64 // no id below this one is pending
 	jobs map[uint64]question
 }
 
+// question is a pending request to the registry or the subscription manager.
 type question struct {
 	job      uint64
-	read     bool // a registry entry is asked for
+	read     bool // the request is a Query for resource
 	resource address.Address
 }
 
@@ -55,7 +58,7 @@ func (q *questions) take(id uint64) (question, bool) {
 	return job, ok
 }
 
-// asker is the component of the runtime that asks on behalf of the machine: answers to it are answers to jobs.
+// asker returns the sender address of requests made for the core. Every response to this address belongs to a job.
 func (n *Node) asker() address.Address { return n.config.Runtime.Join("sm") }
 
 func (n *Node) ask(q question, kind message.Type, to string, body any) error {
@@ -76,7 +79,7 @@ func (n *Node) ask(q question, kind message.Type, to string, body any) error {
 	return nil
 }
 
-// answers takes the answer to a job, and says whether e is one. An answer that nobody waits for any more is one too.
+// answers reports whether e is a response to a request of the core, and emits Answered if that request is pending.
 func (l *link) answers(e message.Envelope) bool {
 	if e.To != l.node.asker().String() {
 		return false
@@ -102,14 +105,14 @@ func (l *link) answers(e message.Envelope) bool {
 	return true
 }
 
-// entry is what the Domain Registry says of an address.
+// entry is the registry's record for an address.
 type entry struct {
 	Runtime, Status string
 	Sessions        json.RawMessage
 }
 
-// UnmarshalJSON takes a list of one as well: some nodes answer so. Names must match exactly, because the entry's owner
-// can add members such as "Runtime", which the node does not check.
+// UnmarshalJSON also accepts a list with one entry, which some nodes send. It matches member names case-sensitively,
+// because the entry's owner can add members such as "Runtime", which the node does not check.
 func (e *entry) UnmarshalJSON(b []byte) error {
 	var list []json.RawMessage
 	if json.Unmarshal(b, &list) == nil && len(list) == 1 {
@@ -125,8 +128,8 @@ func (e *entry) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// readEntry takes the runtime out of a registry entry. An entry that is not live counts as one that is not there now.
-// It returns that runtime's prekey, if the node told.
+// readEntry fills answer from the registry entry in body, and returns the runtime's prekey if the node sent one. It
+// sets the code to 408 if the entry is not live, and to 500 if it is malformed.
 func readEntry(body []byte, answer *Answered) (prekey *string) {
 	var b struct {
 		Value  entry   `json:"value"`
@@ -153,7 +156,8 @@ func readEntry(body []byte, answer *Answered) (prekey *string) {
 	return b.Prekey
 }
 
-// The questions of the machine. Each is answered by an Answered with its job, or, when the connection ends first, by nothing.
+// The methods below send the core's requests. Each response arrives as an Answered event with the same job. If the
+// connection ends first, no event arrives.
 
 // Query asks registry for the entry of resource.
 func (n *Node) Query(job uint64, registry, resource address.Address) error {
@@ -161,7 +165,7 @@ func (n *Node) Query(job uint64, registry, resource address.Address) error {
 	return n.ask(q, message.Read, registry.String(), resourceBody{Resource: resource.String()})
 }
 
-// Register asks the node's Domain Registry for an entry of a that lives for as long as expires, in seconds, without Refresh.
+// Register creates an entry for a in the node's registry. The entry lapses after expires seconds without a Refresh.
 func (n *Node) Register(job uint64, a address.Address, expires uint64) error {
 	var body struct {
 		Value struct {
@@ -177,17 +181,17 @@ func (n *Node) Register(job uint64, a address.Address, expires uint64) error {
 	return n.ask(question{job: job}, message.Create, n.registry(), body)
 }
 
-// Refresh keeps the entry of a alive.
+// Refresh renews the registry entry of a.
 func (n *Node) Refresh(job uint64, a address.Address) error {
 	return n.ask(question{job: job}, message.Update, n.registry(), resourceBody{Resource: a.String(), Method: "refresh"})
 }
 
-// Unregister deletes the entry of a.
+// Unregister deletes the registry entry of a.
 func (n *Node) Unregister(job uint64, a address.Address) error {
 	return n.ask(question{job: job}, message.Delete, n.registry(), resourceBody{Resource: a.String()})
 }
 
-// Subscribe asks the node for what is sent to these addresses.
+// Subscribe asks the node to forward the messages that are sent to addresses.
 func (n *Node) Subscribe(job uint64, addresses []address.Address) error {
 	body := struct {
 		Subscribe []string `json:"subscribe"`
@@ -195,7 +199,7 @@ func (n *Node) Subscribe(job uint64, addresses []address.Address) error {
 	return n.ask(question{job: job}, message.Subscribe, n.subscriptions(), body)
 }
 
-// Unsubscribe takes Subscribe back.
+// Unsubscribe cancels the subscriptions to addresses.
 func (n *Node) Unsubscribe(job uint64, addresses []address.Address) error {
 	body := struct {
 		Unsubscribe []string `json:"unsubscribe"`

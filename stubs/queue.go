@@ -8,10 +8,11 @@ import (
 	"github.com/coder/websocket"
 )
 
-// maxQueued is how many bytes may wait for a socket. Senders that heed Blocked never come near it.
+// maxQueued is the hard limit of a send queue, in bytes. Senders that respect Blocked stay far below it.
 const maxQueued = 16 << 20
 
-// A message is a lone one if it is small and follows a pause. Its sender writes it, and does not wake the writer.
+// A "lone" message has at most maxLone bytes and comes more than lonePause after the previous message. The sending
+// goroutine writes it directly, which saves waking the writer goroutine.
 const (
 	maxLone   = 4 << 10
 	lonePause = 20 * time.Microsecond
@@ -20,24 +21,24 @@ const (
 // item is one WebSocket message that waits to be written.
 type item struct {
 	kind websocket.MessageType
-	data *[]byte // of buffers
+	data *[]byte // borrowed from buffers
 }
 
-// queue holds what waits for one socket, and its one writer. Blocked and Writable are reported under its lock: a Writable
-// that overtakes the Blocked before it would leave the sender waiting for ever.
+// queue is the send queue of one socket, drained by one writer goroutine. It reports Blocked and Writable under its
+// lock, because a Writable that overtook the preceding Blocked would leave the sender waiting forever.
 type queue struct {
 	sink func(Event)
 
 	mu      sync.Mutex
 	wake    sync.Cond
 	items   []item
-	bytes   int // of items, and of what the writer has taken and not yet written
+	bytes   int // size of items, plus the unwritten part of the writer's batch
 	marks   Marks
-	blocked bool // and reported as such
-	closing bool // write what waits, then end
-	dead    bool
+	blocked bool    // Blocked was reported, and Writable not yet
+	closing bool    // the writer exits once the queue is empty
+	dead    bool    // the writer exits without writing the rest
 	idle    *Socket // set while the writer waits for work
-	corked  bool    // part of a lone message is left for the writer
+	corked  bool    // the writer must flush the rest of a lone message
 	lastPut time.Time
 }
 
@@ -47,13 +48,13 @@ func newQueue(sink func(Event)) *queue {
 	return q
 }
 
-// maxPooled is the longest buffer that is kept for later.
+// maxPooled is the size of the largest message whose buffer returns to the pool.
 const maxPooled = 64 << 10
 
 // buffers hold messages between put and write.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// put queues the message of the pieces.
+// put copies the concatenation of pieces and sends it as one message. It never waits for the network.
 func (q *queue) put(kind websocket.MessageType, pieces ...[]byte) error {
 	size := 0
 	for _, p := range pieces {
@@ -89,14 +90,15 @@ func (q *queue) put(kind websocket.MessageType, pieces ...[]byte) error {
 	return nil
 }
 
-// writeLone writes a message without waiting, if nothing is ahead of it. mu is held.
+// writeLone writes a message without blocking if nothing is queued ahead of it, and reports whether it did. The caller
+// holds q.mu.
 func (q *queue) writeLone(kind websocket.MessageType, data []byte) bool {
 	s := q.idle
 	if s == nil || len(q.items) > 0 || q.corked || !s.wire.tryCork() {
 		return false
 	}
 	if s.conn.Write(context.Background(), kind, data) != nil {
-		return false // the writer meets the same error, and ends the link
+		return false // the writer will get the same error and end the link
 	}
 	if q.corked = !s.wire.tryUncork(); q.corked {
 		q.wake.Signal()
@@ -104,7 +106,7 @@ func (q *queue) writeLone(kind websocket.MessageType, data []byte) bool {
 	return true
 }
 
-// finish lets the writer end after what waits.
+// finish rejects further messages, and makes the writer exit once the queue is empty.
 func (q *queue) finish() {
 	q.mu.Lock()
 	q.closing = true
@@ -112,7 +114,7 @@ func (q *queue) finish() {
 	q.mu.Unlock()
 }
 
-// kill ends the writer and drops what waits.
+// kill discards the queued messages and makes the writer exit.
 func (q *queue) kill() {
 	q.mu.Lock()
 	q.dead = true
@@ -121,7 +123,7 @@ func (q *queue) kill() {
 	q.mu.Unlock()
 }
 
-// run is the writer. It ends after finish and kill, and with an error of the socket.
+// run is the writer goroutine. It returns after finish or kill, or when a write fails.
 func (q *queue) run(s *Socket) error {
 	var spare []item
 	for {
@@ -129,7 +131,7 @@ func (q *queue) run(s *Socket) error {
 		if !ok {
 			return nil
 		}
-		// What waits together leaves together: one system call for many small messages.
+		// Corking the batch lets many small messages share one system call.
 		s.wire.cork()
 		size := 0
 		for _, it := range batch {
@@ -152,7 +154,8 @@ func (q *queue) run(s *Socket) error {
 	}
 }
 
-// take waits for messages. spare is where the next ones are gathered.
+// take waits for work and returns all queued messages. The queue reuses spare for the next batch. ok is false when the
+// writer should exit.
 func (q *queue) take(s *Socket, spare []item) (batch []item, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -170,6 +173,7 @@ func (q *queue) take(s *Socket, spare []item) (batch []item, ok bool) {
 	return batch, true
 }
 
+// wrote records that n bytes were written, and reports Writable at the low-water mark.
 func (q *queue) wrote(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

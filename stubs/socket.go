@@ -13,39 +13,40 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// Subprotocol is what a client of this protocol offers, and a node of it selects.
+// Subprotocol is the WebSocket subprotocol that a client offers and a node selects.
 const Subprotocol = "hyroute.1"
 
-// MaxMessage is the longest JSON message taken or sent, in bytes.
+// MaxMessage is the size in bytes of the largest JSON message that may be sent.
 const MaxMessage = 1 << 20
 
-// readSlack is how much a node may add to a message on its way.
+// readSlack is added to the read limit, because a node may add this many bytes to a message that it relays.
 const readSlack = 4 << 10
 
-// attemptTime is how long one attempt to connect may take, the handshake included.
+// attemptTime is the timeout for each step of connecting: getting a token, dialling one URL including the handshake,
+// and becoming live. It also limits the wait for the response to a token refresh.
 const attemptTime = 15 * time.Second
 
-// maxDomain bounds what a node may call its domain.
+// maxDomain limits the length of the domain in a node's handshake.
 const maxDomain = 256
 
-// ErrUnsupportedNode says that there is a WebSocket server, and that it does not speak this protocol.
+// ErrUnsupportedNode means that a WebSocket server answered but does not speak this protocol.
 var ErrUnsupportedNode = errors.New("stubs: the server does not select the subprotocol " + Subprotocol)
 
-// Socket is a WebSocket whose node has said who it is.
+// Socket is a WebSocket on which the node's handshake message has arrived.
 type Socket struct {
 	conn    *websocket.Conn
 	wire    *wire
 	nonce   string
 	domain  string
 	url     string
-	silence time.Duration // after which a node of a cluster is given up; 0 for a single node
-	prekeys bool          // the node distributes them
+	silence time.Duration // heartbeat timeout of a cluster's node; 0 for a single node
+	prekeys bool          // the node distributes prekeys
 	permits bool          // the node answers WatchPeer
 }
 
-// Dial connects to the node at a URL (ws:// or wss://) and waits for its handshake, at most 15 s. dial is nil for the system's.
-// The error says what failed; it is ErrUnsupportedNode where trying again is no use.
-// Of several URLs, joined by commas, the first to answer is used.
+// Dial connects to the node at a ws:// or wss:// URL and waits for its handshake, for at most 15 s per URL. node may be
+// several URLs joined by commas, and the first to answer is used. A nil dial means the system's dialer. If the error is
+// ErrUnsupportedNode, retrying will not help.
 func Dial(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
 	return dialAny(ctx, splitURLs(node), dial)
 }
@@ -116,10 +117,10 @@ func (s *Socket) handshake(ctx context.Context) error {
 	return nil
 }
 
-// Domain is the domain that the node says it is of.
+// Domain returns the domain that the node announced in its handshake.
 func (s *Socket) Domain() string { return s.domain }
 
-// Close drops the connection without ceremony.
+// Close drops the connection without a WebSocket closing handshake.
 func (s *Socket) Close() {
 	s.wire.Close() // first, or TLS would wait to send its close alert on a dead socket
 	s.conn.CloseNow()

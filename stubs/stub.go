@@ -8,35 +8,38 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// MaxFrame is the longest session frame that a stub takes, in bytes: as much as a Message Node passes on unless it is told otherwise.
+// MaxFrame is the size in bytes of the largest session frame that a stub accepts. It is the most that a node relays by
+// default.
 const MaxFrame = 64 << 10
 
-// The errors of a stub.
+// Errors that a stub returns when it cannot send.
 var (
-	// ErrNotLive says that there is no connection now.
+	// ErrNotLive means that the stub is not connected.
 	ErrNotLive = errors.New("stubs: not connected")
-	// ErrTooBig says that a frame or message is longer than may be sent. The connection stays.
+	// ErrTooBig means that a frame or message exceeds the size limit. The connection stays open.
 	ErrTooBig = errors.New("stubs: too big")
-	// ErrFull says that far more than the high mark waits already: whoever sent did not heed Blocked.
+	// ErrFull means that the send queue has reached its hard limit, because the caller ignored Blocked.
 	ErrFull = errors.New("stubs: queue is full")
 )
 
-// A Stub moves session frames to other runtimes. Its methods may be called from many goroutines and return at once.
+// A Stub is a transport that carries session frames to other runtimes. Its methods are safe for concurrent use and do
+// not block.
 type Stub interface {
-	// Transmit sends one session frame, which is the pieces one after the other; they may be used again when it returns.
-	// handle names the destination where a stub has several, else it is 0. The error is ErrNotLive, ErrTooBig or ErrFull,
-	// possibly wrapped. That there is none promises nothing about delivery.
+	// Transmit sends the concatenation of pieces as one session frame. The caller may reuse the pieces after the call.
+	// handle selects the destination if the stub has several, and is 0 otherwise. The error is ErrNotLive, ErrTooBig or
+	// ErrFull, possibly wrapped. A nil error does not guarantee delivery.
 	Transmit(handle uint64, pieces ...[]byte) error
 
-	// Close ends the stub for good. No event comes after it but those under way.
+	// Close shuts the stub down permanently. Events that are already in flight may still reach the sink, and so may a
+	// Writable while the send queue drains.
 	Close()
 
-	// Done is closed when nothing of the stub is left: no goroutine, no socket. That is some time after Close, and for a stub
-	// that can not be connected again some time after it is lost.
+	// Done returns a channel that is closed once all of the stub's goroutines and sockets are gone. That happens some
+	// time after Close or, for a stub that cannot reconnect, some time after the connection is lost.
 	Done() <-chan struct{}
 }
 
-// Status is the state of a stub. The numbers are those of the machine.
+// Status is the connection state of a stub. Its values must equal those of the core's engine.Status.
 type Status uint8
 
 // The states of a stub. Failed is final.
@@ -50,79 +53,83 @@ const (
 
 var statusNames = [...]string{"created", "in-progress", "live", "disconnected", "failed"}
 
-// String is the word of the machine's door for s.
+// String returns the name that the core's text ABI uses for s.
 func (s Status) String() string { return statusNames[s] }
 
-// An Event is what a stub reports. Blocked and Writable come in order among themselves, from whichever goroutine moved the
-// amount over its mark: the function that gets them must return at once and not call the stub. So must it for a Noticed
-// about encryption. All other events come one at a time and in order; the function may then block, and the stub reads
-// no further meanwhile.
+// An Event is a report from a stub to its sink, the callback that the stub was created with.
+//
+// Most events arrive one at a time and in order. The sink may block on them, and the stub stops reading meanwhile.
+//
+// The exceptions are Blocked, Writable, and the Noticed and Complained events that come from relay encryption. The stub
+// reports these from any goroutine while it holds a lock, so the sink must return at once and must not call the stub.
+// Blocked and Writable are ordered relative to each other.
 type Event interface{ event() }
 
-// Changed says that the stub went to another state.
+// Changed reports a new connection state.
 type Changed struct {
 	Status  Status
-	Resumed bool   // with Live: the node still has our subscriptions
-	Reason  string // a token: why
-	Err     error  // the same for people, with detail; may be nil
+	Resumed bool   // with Live: the node still has this runtime's subscriptions
+	Reason  string // machine-readable cause, such as "timed-out"
+	Err     error  // detailed cause for people; may be nil
 }
 
-// Frame is a session frame that came in. Head and Payload belong to the receiver.
+// Frame is a received session frame. The sink owns Head and Payload.
 type Frame struct {
-	Handle  uint64 // who sent it, where a stub has several
+	Handle  uint64 // identifies the sender if the stub has several peers
 	Head    []byte // the header, its length field included
 	Payload []byte
 	User    string // the sender's verified user; empty if anonymous
 
-	Encrypted bool // end to end, through a node
+	Encrypted bool // the frame was relayed by a node with end-to-end encryption
 }
 
-// Blocked says that more than the high mark waits to be sent.
+// Blocked reports that the queued bytes exceed the high-water mark. The caller should stop sending until Writable.
 type Blocked struct{}
 
-// Writable says that what waits fell to the low mark.
+// Writable reports that the queued bytes have fallen to the low-water mark after a Blocked.
 type Writable struct{}
 
-// Named says that the node will call Runtime by Handle on this connection.
+// Named reports that incoming frames with this Handle come from Runtime. The mapping applies to this connection only.
 type Named struct {
 	Handle  uint64
 	Runtime address.Address
 }
 
-// Noticed says that the node did not pass on a frame. Head is the start of that frame.
+// Noticed reports that the node, or the stub's relay encryption, did not forward a frame. Head is the start of that
+// frame.
 type Noticed struct {
 	Handle uint64
 	Reason byte
 	Head   []byte
 }
 
-// Answered is the answer to the question of a job.
+// Answered is the node's response to Query, Register, Refresh, Unregister, Subscribe or Unsubscribe.
 type Answered struct {
-	Job      uint64
-	Code     uint64
-	Runtime  address.Address // of a query that found something live
-	Sessions bool            // that runtime speaks sessions
-	Reason   string          // of a refusal, if the node gives one: limit, name-forbidden
+	Job      uint64          // the ID that the caller passed with the request
+	Code     uint64          // HTTP-style status code
+	Runtime  address.Address // Query only: the runtime of the live entry that was found
+	Sessions bool            // Query only: Runtime supports the session protocol
+	Reason   string          // machine-readable cause of a refusal, if any: limit, name-forbidden
 	Text     string          // the node's description of a refused registration or subscription
 }
 
-// Notified says that the Domain Registry entry of Entity changed.
+// Notified reports that the registry entry of Entity changed.
 type Notified struct {
 	Entity address.Address
-	Status string // live, disconnected
+	Status string // "live" or "disconnected"
 }
 
-// Received is a JSON message that answers no question of this stub.
+// Received is an incoming JSON message that the stub does not handle itself.
 type Received struct{ Envelope message.Envelope }
 
-// Opened says that the node took the open, and what it told.
+// Opened reports that the node accepted an open message, and lists the ICE servers in its response.
 type Opened struct{ ICEServers []ICEServer }
 
-// Renewed says which ICE servers the node names from now on: it does so in its answer to a re-open, and before the credentials that
-// it named run out.
+// Renewed replaces the list of ICE servers. The node sends a list in its response to a re-open, and before the
+// credentials in the previous list expire.
 type Renewed struct{ ICEServers []ICEServer }
 
-// Granted is the node's limits.bulkRelay on this connection, in bytes per second.
+// Granted reports the node's limits.bulkRelay for this connection, in bytes per second.
 type Granted struct{ BulkRelay uint64 }
 
 // LoggedIn reports the user that the node verified for this runtime, whenever it changes. Empty means anonymous.
@@ -138,10 +145,11 @@ func (e *DomainError) Error() string {
 	return fmt.Sprintf("stubs: the node at %s serves domain %q, not %q", e.URL, e.Got, e.Want)
 }
 
-// Complained says that the node or this stub could not read something. It is for the record.
+// Complained reports a problem for the log, such as a message that the node or the stub could not parse. It does not
+// change the connection state.
 type Complained struct{ Text string }
 
-// ICEServer is a STUN or TURN server, as browsers spell it.
+// ICEServer describes a STUN or TURN server, like RTCIceServer in browsers.
 type ICEServer struct {
 	URLs       []string
 	Username   string

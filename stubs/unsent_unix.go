@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxUnsent is how much the system may hold of what has not left yet. Without it a slow link hides megabytes behind the
-// socket, where they delay probes and no mark sees them.
+// maxUnsent limits the unsent bytes in the kernel's socket buffer. Without a limit, the kernel buffers megabytes on a
+// slow link, which delay probes and do not count towards the high-water mark.
 const maxUnsent = 128 << 10
 
-// limitUnsent bounds what the system holds unsent for a socket. Where it can not, the socket works all the same.
+// limitUnsent sets TCP_NOTSENT_LOWAT to maxUnsent. It ignores a failure, because the socket works without the option.
 func limitUnsent(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
 		if err := unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent); err != nil {

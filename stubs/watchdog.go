@@ -10,27 +10,28 @@ import (
 	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
-// The timing of docs/internals/protocol.md, Dead sockets. web/src/transport/watchdog.ts has the same values.
+// These timings are specified in docs/internals/protocol.md, Dead sockets. web/src/transport/watchdog.ts has the same
+// values.
 const (
-	idleProbe       = 12 * time.Second       // longer than the node's ping interval, which makes it unnecessary
-	answerLate      = 500 * time.Millisecond // silence after a send, until the probe
+	idleProbe       = 12 * time.Second       // exceeds the node's ping interval, so a healthy link needs no probe
+	answerLate      = 500 * time.Millisecond // silence after a send that triggers a probe
 	probeWait       = 1250 * time.Millisecond
-	urgentProbeWait = 600 * time.Millisecond // when something else already suggests that the network changed
+	urgentProbeWait = 600 * time.Millisecond // replaces probeWait if the network has probably changed
 	maxProbeWait    = 30 * time.Second
-	giveUpAfter     = 10 * time.Second // even though no other socket can be opened
-	firstDialLimit  = time.Second      // doubles
+	giveUpAfter     = 10 * time.Second // probe timeout if no spare socket can be opened
+	firstDialLimit  = time.Second      // timeout for dialling a spare; doubles each time it expires
 	redialPause     = 250 * time.Millisecond
-	lastChance      = 50 * time.Millisecond // lets a process that was paused read what has arrived
+	lastChance      = 50 * time.Millisecond // grace period in which a paused process can read what has arrived
 	delayHalfLife   = 2 * time.Minute
-	shortLife       = time.Second
+	shortLife       = time.Second // a socket that goes silent this early raises the delay estimate
 	acksPerProbe    = 16
-	slowestRate     = 24_000 // bytes per second at which a large message is still waited for
+	slowestRate     = 24_000 // bytes per second assumed when waiting for a large message
 )
 
-// SilenceError is the Err of a Changed whose socket died without closing.
+// SilenceError is the Err of a Changed whose socket stopped responding without being closed.
 type SilenceError struct {
 	URL   string
-	Since time.Time // when the node was last heard
+	Since time.Time // when the last data from the node arrived
 	For   time.Duration
 }
 
@@ -39,35 +40,37 @@ func (e *SilenceError) Error() string {
 		e.URL, e.For.Round(100*time.Millisecond))
 }
 
-// A watchdog tells a dead socket from a slow one. When there is a reason for doubt it probes the node, and opens a
-// spare socket beside the old one. The old one is dead if the spare works while the probe stays unanswered.
+// A watchdog distinguishes a dead socket from a slow one. After unexpected silence it probes the node and opens a spare
+// socket in parallel. The old socket is dead if the probe stays unanswered while the spare works, or for giveUpAfter if
+// there is no spare.
 type watchdog struct {
 	probe  func()
 	dial   func(context.Context) (*Socket, error)
-	unread func() bool   // the system has bytes from the node that the reader has not taken yet
+	unread func() bool   // reports whether the kernel has received bytes that are not yet read
 	idle   time.Duration // silence after which the node is probed without any other reason
-	// heartbeats is set if the node sends them, so that silence itself is evidence.
+	// heartbeats is set if the node sends heartbeats. Silence alone then justifies an urgent probe.
 	heartbeats bool
 
 	// Times are durations since start, which the hot path can store atomically.
 	start       time.Time
-	readingFrom atomic.Int64 // notReading while the reader is busy: the node is not to blame for that
-	sentAt      atomic.Int64 // of the first send since the node was last heard, or 0
-	busyUntil   atomic.Int64 // large messages may occupy a slow link until then
-	acks        atomic.Int64 // sent since the last probe
-	dozing      atomic.Bool  // run waits for the idle time, and must be woken by a send
+	readingFrom atomic.Int64 // start of the current read, or notReading; only time in a read counts as silence
+	sentAt      atomic.Int64 // time of the first send since data last arrived, or 0
+	busyUntil   atomic.Int64 // time until which large messages may occupy a slow link
+	acks        atomic.Int64 // acknowledgements sent since the last probe
+	dozing      atomic.Bool  // run is waiting for the idle timeout, so a send must wake it
 
+	// These channels wake run: after a send, on a call of suspect, and when a read returns.
 	sends, alarms, answers chan struct{}
 
-	// Only run uses these, once it has begun.
+	// Once run has started, only its goroutine uses these fields until it returns.
 	delay        time.Duration // the slowest recent answer to a probe
-	delayAt      time.Duration
-	patientUntil time.Duration // an answer is not yet late
+	delayAt      time.Duration // when delay was recorded
+	patientUntil time.Duration // the answerLate timeout does not start before this time
 }
 
 const notReading = math.MaxInt64
 
-// newWatchdog starts from the delay that the previous socket's watchdog learned.
+// newWatchdog returns the watchdog for s. delay is the probe delay that the previous socket's watchdog measured.
 func newWatchdog(s *Socket, delay time.Duration) *watchdog {
 	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay}
 	d.unread = func() bool { return nonblocking.Pending(s.wire.Conn) }
@@ -107,7 +110,8 @@ func (d *watchdog) silentSince() time.Duration {
 	return min(time.Duration(d.readingFrom.Load()), d.now())
 }
 
-// sentFrame notes a session frame. Acknowledgements get no answer, so only a run of them is worth a probe.
+// sentFrame records that a session frame was sent. Acknowledgements get no response, so it takes acksPerProbe of them
+// to start the response timeout.
 func (d *watchdog) sentFrame(size int, payload bool) {
 	if transferTime(size) > answerLate {
 		d.busyUntil.Store(max(d.busyUntil.Load(), int64(d.now()+transferTime(size))))
@@ -117,7 +121,8 @@ func (d *watchdog) sentFrame(size int, payload bool) {
 	}
 }
 
-// sentText notes a JSON message. Nothing acknowledges those, so all of them may still be ahead of a probe.
+// sentText records that a JSON message or NAME envelope was sent. Nothing acknowledges these, so their transfer times
+// add up: all of them may still be ahead of a probe.
 func (d *watchdog) sentText(size int) {
 	now := d.now()
 	from := max(now, time.Duration(d.busyUntil.Load()))
@@ -127,6 +132,7 @@ func (d *watchdog) sentText(size int) {
 
 func transferTime(size int) time.Duration { return time.Duration(size) * time.Second / slowestRate }
 
+// expectAnswer starts the answerLate timeout, unless it is already running.
 func (d *watchdog) expectAnswer() {
 	if d.sentAt.Load() == 0 {
 		d.sentAt.Store(int64(d.now()))
@@ -136,16 +142,17 @@ func (d *watchdog) expectAnswer() {
 	}
 }
 
-// suspect has the node probed at once.
+// suspect requests an urgent probe.
 func (d *watchdog) suspect() { signal(d.alarms) }
 
-// reopenRefused notes how long a node that has restarted took to answer. If it is that busy with returning clients,
-// their probes and spare sockets would only add to its work. It must be called before run.
+// reopenRefused postpones probes after a refused re-open, by twice the time that the refusal took. A restarted node may
+// be busy with reconnecting clients, whose probes and spare sockets would add to its load. It must be called before
+// run.
 func (d *watchdog) reopenRefused(after time.Duration) {
 	d.patientUntil = d.now() + min(2*after, giveUpAfter)
 }
 
-// run returns when ctx ends or the socket is dead. spare, if there is one, has had its handshake.
+// run returns when ctx ends or the socket is dead. spare, if not nil, has completed its handshake.
 func (d *watchdog) run(ctx context.Context) (spare *Socket, dead bool) {
 	for !dead && ctx.Err() == nil {
 		if urgent := d.awaitReason(ctx); ctx.Err() == nil {
@@ -155,6 +162,7 @@ func (d *watchdog) run(ctx context.Context) (spare *Socket, dead bool) {
 	return spare, dead
 }
 
+// awaitReason blocks until a probe is due or ctx ends. urgent selects the shorter probe timeout.
 func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 	for recentSend := false; ; {
 		d.dozing.Store(!recentSend)
@@ -165,7 +173,7 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 		}
 		if sentAt != 0 {
 			wait = min(wait, max(since, sentAt, d.patientUntil)+answerLate-d.now())
-		} else if recentSend { // waking for each of many sends would cost more than this timer
+		} else if recentSend { // polling is cheaper than waking for each of many sends
 			wait = min(wait, answerLate)
 		}
 		if wait <= 0 {
@@ -189,7 +197,8 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 	}
 }
 
-// examine probes the node, and waits for any byte from it.
+// examine probes the node and waits for any data from it. If the socket is dead, examine also returns the spare socket,
+// if it could open one.
 func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dead bool) {
 	d.acks.Store(0)
 	drain(d.answers)
@@ -217,7 +226,7 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 		tick := min(due, d.now()+answerLate)
 		select {
 		case <-d.answers:
-			// Text that was sent before the probe has probably arrived too.
+			// The JSON messages that were sent before the probe have probably arrived too.
 			d.busyUntil.Add(-int64(max(0, busyUntil-d.now())))
 			if !paused && d.now() < tick+redialPause {
 				d.learn(d.now() - began)
@@ -225,7 +234,7 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 			drain(d.alarms)
 			return spare, false
 		case s := <-opened:
-			// A network that took so long for the handshake may take as long again for the answer.
+			// Allow the response as much additional time as the spare's handshake took.
 			spare, opened, spareDue = s.Socket, nil, max(busyUntil, d.now()+s.took)
 			due, final = max(began+wait, spareDue), false
 		case <-d.alarms:
@@ -238,10 +247,11 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 			case d.readingFrom.Load() == notReading:
 				return spare, false
 			case d.now() < due:
-			case !final, d.unread(), len(d.answers) > 0: // in a busy process, the reader or this goroutine may be late
+			// In a busy process, the reader or this goroutine may be running late.
+			case !final, d.unread(), len(d.answers) > 0:
 				due, final = d.now()+lastChance, true
 			default:
-				if d.silentSince() < shortLife { // perhaps every socket on this network stalls for so long
+				if d.silentSince() < shortLife { // every new socket on this network may stall for this long
 					d.learn(max(redialPause, 2*d.recentDelay()))
 				}
 				return spare, true
@@ -260,6 +270,7 @@ func (d *watchdog) probeWait(urgent bool) time.Duration {
 	return min(wait+2*d.recentDelay(), maxProbeWait)
 }
 
+// recentDelay returns the slowest probe response time, decayed exponentially with delayHalfLife.
 func (d *watchdog) recentDelay() time.Duration {
 	return time.Duration(float64(d.delay) * math.Exp2(-float64(d.now()-d.delayAt)/float64(delayHalfLife)))
 }
@@ -273,8 +284,8 @@ type spareSocket struct {
 	took time.Duration
 }
 
-// openSpare sends at most one socket, and closes the channel. Attempts are short at first, because one that began
-// before the new network was up never ends by itself.
+// openSpare dials after pause, and retries until it succeeds or ctx ends. It sends at most one socket and then closes
+// spares. The dial timeout starts short, because a dial that began before the new network was up would hang.
 func (d *watchdog) openSpare(ctx context.Context, pause time.Duration, spares chan<- spareSocket) {
 	defer close(spares)
 	for limit := max(firstDialLimit, 2*pause); ; pause = redialPause {

@@ -10,23 +10,25 @@ import (
 	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
-// writeLimit is how long a socket may take no byte. It ends a connection whose node still writes but no longer reads.
+// writeLimit is the deadline for one write to the TCP connection. It ends a connection whose node still writes but has
+// stopped reading.
 const writeLimit = 35 * time.Second
 
+// corkSize is the most bytes that a corked wire buffers.
 const corkSize = 64 << 10
 
-// wire is the TCP connection below a WebSocket. It tells the watchdog of each read, so a large message on a slow link
-// is a sign of life before it is whole. While it is corked it gathers small writes, so that messages that wait
-// together cost one system call.
+// wire is the TCP connection below a WebSocket. It reports each read to the watchdog, so that a partly received message
+// on a slow link shows that the socket works. While corked, a wire buffers small writes, so that a batch of messages
+// costs one system call.
 type wire struct {
 	net.Conn
-	in       io.Reader // of Conn
+	in       io.Reader // reads from Conn
 	watchdog atomic.Pointer[watchdog]
-	now      *nonblocking.Writer // nil if Conn is not plain TCP
+	now      *nonblocking.Writer // nil if Conn does not support non-blocking writes
 
-	mu     sync.Mutex // of what follows, and of writing
+	mu     sync.Mutex // guards the fields below and serializes writes
 	corked bool
-	held   []byte
+	held   []byte // bytes buffered while corked
 }
 
 func newWire(conn net.Conn) *wire {
@@ -42,7 +44,7 @@ func (w *wire) Read(b []byte) (int, error) {
 	return w.in.Read(b)
 }
 
-// Write gives an error when the other side took nothing for writeLimit.
+// Write implements net.Conn. It fails if a write to the connection takes longer than writeLimit.
 func (w *wire) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -56,7 +58,7 @@ func (w *wire) Write(b []byte) (int, error) {
 	return w.write(b)
 }
 
-// cork makes Write gather until uncork.
+// cork makes Write buffer its data until uncork.
 func (w *wire) cork() {
 	w.mu.Lock()
 	w.corked = true
@@ -70,7 +72,7 @@ func (w *wire) uncork() error {
 	return w.flush()
 }
 
-// tryCork is cork, but fails if tryUncork cannot work or a write is under way.
+// tryCork is like cork, but returns false if a write is in progress or non-blocking writes are not supported.
 func (w *wire) tryCork() bool {
 	if w.now == nil || !w.mu.TryLock() {
 		return false
@@ -80,7 +82,8 @@ func (w *wire) tryCork() bool {
 	return true
 }
 
-// tryUncork is uncork without waiting. If it fails, the rest waits for uncork.
+// tryUncork writes as much of the buffer as it can without blocking. If it returns false, the wire stays corked and a
+// later uncork must flush the rest.
 func (w *wire) tryUncork() bool {
 	if !w.mu.TryLock() {
 		return false

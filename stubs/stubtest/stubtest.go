@@ -1,6 +1,3 @@
-// Package stubtest is the conformance suite for any stub: what a runtime relies on, whoever wrote the stub.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package stubtest
 
 import (
@@ -17,22 +14,22 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// patience is how long a case waits for an event before it fails.
+// patience is the timeout for each wait in a test case.
 const patience = 20 * time.Second
 
-// Pair is two joined ends, both live.
+// Pair is two live stubs that are connected to each other.
 type Pair struct {
 	A, B     stubs.Stub
-	ToB, ToA uint64   // the handles to use
-	Lose     func()   // cuts the connection of A without any farewell
-	Unread   func()   // makes the other side of A take nothing more; nil where that can not be done
+	ToB, ToA uint64   // the handles with which A sends to B, and B to A
+	Lose     func()   // cuts A's connection without a graceful close
+	Unread   func()   // makes the remote end of A stop reading; nil if that is not possible
 	Packages []string // import paths whose goroutines must be gone once both are closed and done
 }
 
-// Join makes a Pair whose events go to these functions.
+// Join creates a Pair. The events of A go to a, and those of B to b.
 type Join func(t *testing.T, a, b func(stubs.Event)) Pair
 
-// TestStub runs all cases.
+// TestStub runs the conformance suite. Each case is a subtest with a new Pair from join.
 func TestStub(t *testing.T, join Join) {
 	for _, c := range []struct {
 		name string
@@ -52,15 +49,15 @@ func TestStub(t *testing.T, join Join) {
 	}
 }
 
-// end gathers what one side reports.
+// end records the events of one stub.
 type end struct {
 	mu      sync.Mutex
-	changed chan struct{} // closed and made anew at each event
+	changed chan struct{} // closed and replaced at each event
 	frames  [][]byte      // payloads
 	last    stubs.Changed
 	blocked bool
 	marks   []bool // each Blocked (true) and Writable
-	stop    bool   // events after this are an error
+	stop    bool   // later events are errors, and are recorded in late
 	late    []stubs.Event
 }
 
@@ -88,7 +85,7 @@ func (e *end) sink(event stubs.Event) {
 	e.changed = make(chan struct{})
 }
 
-// wait waits until ok, which is called with e locked, holds.
+// wait blocks until ok returns true, and fails the test on timeout. It calls ok with e.mu held.
 func (e *end) wait(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	timeout := time.NewTimer(patience)
@@ -130,7 +127,7 @@ func done(t *testing.T, s stubs.Stub) {
 	}
 }
 
-// head is a session frame's header that any stub can cut off: a bare frame with a tag.
+// head returns a minimal valid frame header, so that any stub can split the frame into header and payload.
 func head(t *testing.T) []byte {
 	h := frame.Header{Tag: 7}
 	b, err := h.Append(nil)
@@ -140,7 +137,7 @@ func head(t *testing.T) []byte {
 	return b
 }
 
-// send heeds the marks, as the machine does.
+// send waits until the stub is not blocked, as the core does, and then transmits.
 func send(t *testing.T, s stubs.Stub, e *end, handle uint64, pieces ...[]byte) {
 	t.Helper()
 	e.wait(t, "writable", func() bool { return !e.blocked })
@@ -231,7 +228,7 @@ func testMarks(t *testing.T, join Join) {
 	p, a, b := start(t, join)
 	h, payload := head(t), make([]byte, 16000)
 	sent := 0
-	// Without heeding anything, until well above the highest mark.
+	// Ignore Blocked, and send well beyond the largest high-water mark.
 	for sent*len(payload) < 4*stubs.MaxMark {
 		if err := p.A.Transmit(p.ToB, h, payload); err != nil {
 			t.Fatal(err)
@@ -281,7 +278,7 @@ func testCloseWhileBlocked(t *testing.T, join Join) {
 			t.Fatal(err)
 		}
 	}
-	// The system may have taken more since, which makes the stub writable again.
+	// Check for any past Blocked: the kernel may have accepted more data since, making the stub writable again.
 	a.wait(t, "blocked", func() bool { return len(a.marks) > 0 })
 	p.A.Close()
 	done(t, p.A)
@@ -332,7 +329,7 @@ func testNoGoroutineLeft(t *testing.T, join Join) {
 	NoGoroutines(t, p.Packages...)
 }
 
-// NoGoroutines fails if a goroutine runs code of these packages, once those that are just ending had time to.
+// NoGoroutines waits until no goroutine runs code of the given packages, and fails the test on timeout.
 func NoGoroutines(t *testing.T, packages ...string) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
@@ -352,7 +349,7 @@ func goroutinesOf(packages []string) (found []string) {
 	b := make([]byte, 4<<20)
 	for _, g := range strings.Split(string(b[:runtime.Stack(b, true)]), "\n\n")[1:] {
 		if strings.Contains(g, "testing.tRunner(") {
-			continue // a test that waits for its parts
+			continue // a test goroutine, such as a parent that waits for its subtests
 		}
 		for _, p := range packages {
 			if strings.Contains(g, p) {
