@@ -12,14 +12,14 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// maxQueued is how many bytes may wait in a channel. Senders that heed Blocked never come near it.
+// maxQueued is the hard limit of a channel's send buffer, in bytes. Senders that respect Blocked stay far below it.
 const maxQueued = 16 << 20
 
-// A stub that is closed waits for what is under way as long as some of it arrives. What was lost at the end is sent again only after a
-// second (RFC 9260 6.3.1, RTO.Min), or after maxRTO if it was lost again.
+// These timeouts limit how long a closed stub waits for its data in flight. SCTP retransmits a lost final packet only
+// after a second (RFC 9260 6.3.1, RTO.Min), or after up to maxRTO if it is lost again.
 const (
-	stalled  = maxRTO + time.Second // so long without any progress: nobody is there
-	farewell = 10 * time.Second     // in all
+	stalled  = maxRTO + time.Second // without progress for this long, the peer is considered gone
+	farewell = 10 * time.Second     // limit for the whole wait
 )
 
 // detached reads and writes whole messages of an open channel.
@@ -28,16 +28,17 @@ type detached interface {
 	WriteDataChannel(b []byte, isString bool) (int, error)
 }
 
-// openChannel makes the one channel of the connection. Each end makes it: that is what negotiated means.
+// openChannel creates the connection's only data channel. The channel is pre-negotiated, so both sides create it.
 func (s *Stub) openChannel() error {
 	negotiated, ordered, id := true, true, uint16(channelID)
 	channel, err := s.connection.CreateDataChannel(channelLabel, &webrtc.DataChannelInit{Negotiated: &negotiated, Ordered: &ordered, ID: &id})
 	if err != nil {
 		return err
 	}
-	// A nudge is two goroutines. Short of the least low mark nobody waits for one, and a lone message should not pay for it.
+	// Each OnBufferedAmountLow callback wakes two goroutines. No sender waits for a level below the smallest low-water
+	// mark, so this threshold spares single small messages that cost.
 	channel.SetBufferedAmountLowThreshold(stubs.MinMark / 4)
-	// The connection holds its own lock here: no more than a nudge may happen.
+	// pion holds its own lock during this callback, so the callback may only wake run.
 	channel.OnBufferedAmountLow(func() {
 		select {
 		case s.low <- struct{}{}:
@@ -60,7 +61,7 @@ func (s *Stub) openChannel() error {
 	return nil
 }
 
-// opened makes the stub live, and starts to read.
+// opened makes the stub live and starts the reader goroutine.
 func (s *Stub) opened(channel *webrtc.DataChannel, raw detached) error {
 	s.mu.Lock()
 	if !s.reports {
@@ -71,7 +72,7 @@ func (s *Stub) opened(channel *webrtc.DataChannel, raw detached) error {
 	s.mu.Unlock()
 	s.observer.succeeded()
 	s.endpoint.setFailure(s.id.peer, nil)
-	// Live comes before the first frame, which may be there already.
+	// Report Live before the reader starts, because a frame may already be waiting.
 	s.emit(stubs.Changed{Status: stubs.Live})
 	s.readEnded = make(chan struct{})
 	go func() {
@@ -81,7 +82,7 @@ func (s *Stub) opened(channel *webrtc.DataChannel, raw detached) error {
 	return nil
 }
 
-// read reports frames until the channel is over.
+// read reports incoming frames until the channel closes.
 func (s *Stub) read(raw detached) {
 	b := make([]byte, maxMessageSize)
 	user := s.User()
@@ -120,7 +121,7 @@ func discard(raw detached) (int, error) {
 	}
 }
 
-// Transmit sends a session frame to the peer. There are no handles.
+// Transmit sends a session frame to the peer, as described at stubs.Stub. The handle is ignored.
 func (s *Stub) Transmit(_ uint64, pieces ...[]byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,7 +139,7 @@ func (s *Stub) Transmit(_ uint64, pieces ...[]byte) error {
 	return err
 }
 
-// sendFailed reports a stub that was live until a write failed.
+// sendFailed reports Disconnected after a failed write, and suppresses all later events.
 func (s *Stub) sendFailed(e *ended) error {
 	s.emit(stubs.Changed{Status: stubs.Disconnected, Reason: e.reason, Err: e.err})
 	s.mu.Lock()
@@ -147,17 +148,17 @@ func (s *Stub) sendFailed(e *ended) error {
 	return e
 }
 
-// flow is what waits to be sent in a channel. The stub's lock covers it.
+// flow is the sending side of a data channel, with its flow control. Stub.mu guards it.
 type flow struct {
-	channel *webrtc.DataChannel // nil: not live
+	channel *webrtc.DataChannel // nil unless live
 	raw     detached
 	scratch []byte
-	waiting int // when last looked at
+	waiting int // the channel's buffered amount at the last check
 	marks   stubs.Marks
 	blocked bool
 }
 
-// transmit writes one message. An *ended means that the channel is of no use any more, whatever its state says.
+// transmit writes one message. An *ended error means that the channel is unusable, whatever state it reports.
 func (f *flow) transmit(pieces [][]byte, sink func(stubs.Event)) error {
 	if f.channel == nil {
 		return stubs.ErrNotLive
@@ -183,13 +184,14 @@ func (f *flow) transmit(pieces [][]byte, sink func(stubs.Event)) error {
 		f.blocked = true
 		f.channel.SetBufferedAmountLowThreshold(uint64(f.marks.Low(now)))
 		sink(stubs.Blocked{})
-		// It may have fallen before the threshold was set.
+		// The buffered amount may have fallen before the threshold was set, and then no callback comes.
 		f.fell(sink)
 	}
 	return nil
 }
 
-// flush waits until the peer's transport has all that was sent: closing a connection throws away what is under way.
+// flush waits, after Close, until the peer's SCTP has acknowledged all data or a timeout expires. Closing the
+// connection would discard the data in flight.
 func (s *Stub) flush() {
 	s.mu.Lock()
 	channel := s.leaving
@@ -202,7 +204,7 @@ func (s *Stub) flush() {
 	defer stall.Stop()
 	least := channel.BufferedAmount()
 	for least > 0 {
-		// The next part that arrives is told, unless it did before the threshold was set.
+		// Request a callback for the next acknowledgement. The check below catches one that came before this call.
 		channel.SetBufferedAmountLowThreshold(least - 1)
 		if waiting := channel.BufferedAmount(); waiting < least {
 			least = waiting
@@ -211,7 +213,7 @@ func (s *Stub) flush() {
 		}
 		select {
 		case <-s.low:
-		case <-s.readEnded: // the peer has closed, and confirms nothing more
+		case <-s.readEnded: // the peer has closed and will acknowledge nothing more
 			return
 		case <-stall.C:
 			return
@@ -221,7 +223,7 @@ func (s *Stub) flush() {
 	}
 }
 
-// look counts what left since the last time.
+// look updates f.waiting, and records in f.marks how many bytes have left the buffer since the last call.
 func (f *flow) look(now time.Time) {
 	waiting := int(f.channel.BufferedAmount())
 	if left := f.waiting - waiting; left > 0 {
@@ -230,7 +232,7 @@ func (f *flow) look(now time.Time) {
 	f.waiting = waiting
 }
 
-// fell reports Writable if what waits is at the low mark.
+// fell reports Writable if the sender is blocked and the buffered amount has fallen to the low-water mark.
 func (f *flow) fell(sink func(stubs.Event)) {
 	if f.channel == nil {
 		return

@@ -22,47 +22,53 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// DefaultMaxConnections is how many peer connections an endpoint has at once.
+// DefaultMaxConnections is the default limit on an endpoint's concurrent peer connections.
 const DefaultMaxConnections = 64
 
-// Timers of a connection.
+// Timeouts and limits of a connection.
 const (
-	// serversWait bounds the wait for ICE servers: the node that names them may be down while another one signals.
+	// serversWait limits the wait for ICE servers. The node that provides them may be down while another node relays
+	// the signals.
 	serversWait = 3 * time.Second
-	// keepAlive is how often an idle path is checked: the interval of RFC 7675. Sessions find a dead path themselves.
+	// keepAlive is how often ICE checks an idle path, as in RFC 7675. Sessions detect a dead path themselves.
 	keepAlive = 5 * time.Second
-	// iceDisconnected is a hint only: nothing is done about it.
+	// iceDisconnected is the silence after which ICE enters the disconnected state, which the stub ignores.
 	iceDisconnected = 12 * time.Second
-	// iceFailed is long, because failed is final and a path that was cut for ten seconds should come back by itself.
+	// iceFailed is the further silence after which ICE fails. It is long because failure is final, and a path should
+	// recover by itself from an outage of ten seconds.
 	iceFailed = 53 * time.Second
-	// maxChecks is how often a path is tried, five times a second, before it counts as none: as long as the connection is not
-	// failed, a path that was cut when it was looked for must be found when it is back.
+	// maxChecks is the number of connectivity checks, at five a second, before ICE gives up on a candidate pair. The
+	// checks last until the connection fails, so that a path that was down at first is found when it recovers.
 	maxChecks = 5 * uint16((iceDisconnected+iceFailed)/time.Second)
-	// maxRTO bounds how long SCTP waits between two tries, and so how late it notices that a path is back.
+	// maxRTO caps SCTP's retransmission timeout, and so how long SCTP takes to notice that a path has recovered.
 	maxRTO = 2500 * time.Millisecond
-	// receiveBuffer is what keeps a fast path full (measured on loopback: 256 KiB halves it, more than 4 MiB gains nothing).
+	// receiveBuffer is the size of SCTP's receive buffer. Measured on loopback, 256 KiB halves the throughput, and more
+	// than 4 MiB gains nothing.
 	receiveBuffer = 4 << 20
-	// maxMessageSize is what the peer may send at once; a frame is shorter.
+	// maxMessageSize is the size of the largest message that the peer may send. It must be at least stubs.MaxFrame.
 	maxMessageSize = 64 << 10
 )
 
-// Options are what an endpoint starts from.
+// Options configures an Endpoint. Runtime, Key and Send are required.
 type Options struct {
-	Runtime address.Address // own runtime URL
-	Key     *identity.Key   // that Runtime names
-	// Send takes a JSON message to the Message Node. It is called from many goroutines and must return at once.
+	Runtime address.Address // this runtime's URL
+	Key     *identity.Key   // the key that Runtime is derived from
+	// Send sends a JSON message to peer through a node. It must be safe for concurrent use and must not block.
 	Send func(peer address.Address, e message.Envelope) error
-	// MaxConnections bounds the peer connections at once; 0 means DefaultMaxConnections.
+	// MaxConnections limits the concurrent peer connections; 0 means DefaultMaxConnections.
 	MaxConnections int
-	// Loopback keeps to addresses of this machine, without multicast DNS. It is for tests and for demonstrations without a network.
+	// Loopback uses only loopback addresses and turns off multicast DNS. It is for tests and for demos without a
+	// network.
 	Loopback bool
-	// RelayOnly keeps to TURN servers: peers do not learn this machine's addresses, and nothing is tried that a strict network drops.
+	// RelayOnly connects only through TURN servers. Peers then do not learn this computer's addresses, and no direct
+	// paths are tried, which a strict network would drop.
 	RelayOnly bool
-	// Net makes the sockets; nil means the system's. With it there is no multicast DNS.
+	// Net creates the sockets; nil means the system's network. Setting it turns off multicast DNS.
 	Net transport.Net
 }
 
-// Endpoint is the peer-to-peer side of one runtime. Its methods may be called from many goroutines and return at once.
+// Endpoint manages the direct connections of one runtime. Its methods are safe for concurrent use, and only Close
+// blocks.
 type Endpoint struct {
 	options Options
 	api     *webrtc.API
@@ -77,13 +83,13 @@ type Endpoint struct {
 	closed   bool
 }
 
-// attemptOf names an attempt: each of two runtimes counts for itself.
+// attemptOf identifies a connection attempt. Each runtime numbers its own attempts, so the key includes the peer.
 type attemptOf struct {
 	peer    address.Address
 	attempt uint64
 }
 
-// New makes an endpoint without connections.
+// New returns an Endpoint without connections.
 func New(o Options) (*Endpoint, error) {
 	if !o.Runtime.IsRuntime() || o.Key == nil || o.Send == nil {
 		return nil, errors.New("p2p: Options.Runtime, Key and Send are required")
@@ -93,7 +99,7 @@ func New(o Options) (*Endpoint, error) {
 	}
 	var s webrtc.SettingEngine
 	s.DetachDataChannels()
-	s.DisableActiveTCP(true) // nobody may make this runtime open TCP connections
+	s.DisableActiveTCP(true) // a peer must not be able to make this runtime open TCP connections
 	s.SetPrflxAcceptanceMinWait(0)
 	s.SetSCTPMaxReceiveBufferSize(receiveBuffer)
 	s.SetSCTPMaxMessageSize(maxMessageSize)
@@ -109,18 +115,18 @@ func New(o Options) (*Endpoint, error) {
 	}
 	if o.Net != nil {
 		s.SetNet(o.Net)
-		s.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled) // it would go around Net
+		s.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled) // multicast DNS would bypass Net
 	}
 	return &Endpoint{
 		options: o,
-		// Without media there is nothing to negotiate, and nothing to intercept.
+		// Data channels need no codecs and no interceptors.
 		api:      webrtc.NewAPI(webrtc.WithSettingEngine(s), webrtc.WithMediaEngine(&webrtc.MediaEngine{}), webrtc.WithInterceptorRegistry(&interceptor.Registry{})),
 		stubs:    map[attemptOf]*Stub{},
 		failures: map[address.Address]*Failure{},
 	}, nil
 }
 
-// SetICEServers sets the STUN and TURN servers of connections made from now on.
+// SetICEServers sets the STUN and TURN servers for later connections and ICE restarts.
 func (e *Endpoint) SetICEServers(list []stubs.ICEServer) {
 	var servers []webrtc.ICEServer
 	for _, s := range list {
@@ -145,7 +151,7 @@ func (e *Endpoint) ExpectICEServers() {
 	}
 }
 
-// awaitServers returns false if it was cancelled.
+// awaitServers waits as ExpectICEServers describes. It returns false if cancel is closed during the wait.
 func (e *Endpoint) awaitServers(cancel <-chan struct{}) bool {
 	e.mu.Lock()
 	awaited := e.awaited
@@ -161,7 +167,7 @@ func (e *Endpoint) awaitServers(cancel <-chan struct{}) bool {
 	return true
 }
 
-// configuration is what connections are made with now.
+// configuration returns the WebRTC configuration with the current ICE servers.
 func (e *Endpoint) configuration() webrtc.Configuration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -172,13 +178,14 @@ func (e *Endpoint) configuration() webrtc.Configuration {
 	return c
 }
 
-// Dial makes a connection to peer and sends it an offer. sink gets the events of the stub: created, in-progress, then
-// live and frames, and at the end disconnected (it was live) or failed.
+// Dial starts a connection to peer and sends it an offer. sink receives the stub's events: Created, InProgress, then
+// Live and frames, and finally Disconnected if the stub was live or Failed if it was not.
 func (e *Endpoint) Dial(peer address.Address, attempt uint64, sink func(stubs.Event)) *Stub {
 	return e.start(peer, attempt, sink, true)
 }
 
-// Answer makes a connection out of the offer that came from peer with this attempt. Without such an offer it fails.
+// Answer starts a connection from the offer that peer sent for this attempt. If there is no such offer, the stub
+// reports Failed. sink receives the same events as with Dial.
 func (e *Endpoint) Answer(peer address.Address, attempt uint64, sink func(stubs.Event)) *Stub {
 	return e.start(peer, attempt, sink, false)
 }
@@ -219,7 +226,7 @@ func (e *Endpoint) start(peer address.Address, attempt uint64, sink func(stubs.E
 	return s
 }
 
-// forget takes a stub that is over out of the table.
+// forget removes a stub that has ended from e.stubs.
 func (e *Endpoint) forget(s *Stub) {
 	e.mu.Lock()
 	if e.stubs[s.id] == s {

@@ -16,7 +16,8 @@ type Failure struct {
 	TURNHelps bool   `json:"turnHelps"` // a node with --turn would probably make the connection possible
 }
 
-// evidence is what was seen of one attempt. web/src/transport/direct-failure.ts draws the same conclusions.
+// evidence holds the observations of one attempt from which diagnose infers a cause.
+// web/src/transport/direct-failure.ts applies the same rules.
 type evidence struct {
 	refused, answered bool
 	servers           []string // URLs of STUN and TURN servers
@@ -79,11 +80,11 @@ type candidate struct {
 
 type candidates []candidate
 
-// candidateLine matches in a session description and in the JSON of a candidate signal.
+// candidateLine matches an ICE candidate, both in a session description and in the JSON of a candidate signal.
 var candidateLine = regexp.MustCompile(`candidate:\S+ \d+ \S+ \d+ (\S+) (\d+) typ (\w+)`)
 
-// with adds the candidates in a signal. It leaves out mDNS names and link-local addresses, which say nothing of the
-// network. When the list is full, the oldest host candidate makes room.
+// with returns list plus the candidates in signal. It skips mDNS names and link-local addresses, which say nothing
+// about the network. A full list evicts its oldest host candidate, or else its oldest candidate.
 func (list candidates) with(signal string) candidates {
 	for _, match := range candidateLine.FindAllStringSubmatch(signal, -1) {
 		ip, err := netip.ParseAddr(match[1])

@@ -11,19 +11,20 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// longEnough is how long an attempt must have run for its end to be a failure. Shorter ones are merely replaced, as
-// when both sides offer at once, or are ended by a program that exits.
+// longEnough is how long an attempt must have run for its end to count as a failure. A shorter attempt was probably
+// replaced, as when both sides offer at once, or ended because the program exited.
 const longEnough = 4 * time.Second
 
 // maxFailures is how many peers' failures an endpoint remembers.
 const maxFailures = 256
 
-// observer follows one attempt, to say afterwards why it failed or which path it took. It is safe for concurrent use.
+// observer records the signals and the selected candidate pair of one attempt, to explain a failure or tell whether
+// TURN is in use. It is safe for concurrent use.
 type observer struct {
 	mu       sync.Mutex
 	seen     evidence
 	selected *webrtc.ICECandidatePair
-	over     bool // the attempt has succeeded, or failure is final
+	over     bool // the attempt has succeeded or ended, so failure no longer changes
 	failure  *Failure
 }
 
@@ -62,7 +63,8 @@ func (o *observer) succeeded() {
 	o.over = true
 }
 
-// ended returns the failure, the first time only. exhausted says that the attempt had the time to find a path.
+// ended marks the attempt as over and returns its diagnosis. It returns nil if the attempt was already over, or was
+// neither refused nor exhausted. exhausted means that the attempt had enough time to find a path.
 func (o *observer) ended(exhausted bool) *Failure {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -81,29 +83,31 @@ func (o *observer) usesTURN() bool {
 		return false
 	}
 	local, remote := o.selected.Local, o.selected.Remote
-	// The peer's relayed address counts as prflx if a packet from it came before its signal.
+	// Compare addresses instead of types: the peer's relay address has type prflx if a packet from it arrived before
+	// its signal.
 	signalled := func(c candidate) bool {
 		return c.ip.String() == remote.Address && c.port == strconv.Itoa(int(remote.Port))
 	}
 	return local.Typ == webrtc.ICECandidateTypeRelay || slices.ContainsFunc(o.seen.remote.ofKind("relay"), signalled)
 }
 
-// Failure says why a stub that is closed or has failed never became live. It is nil for other stubs, and for an attempt
-// that was ended early.
+// Failure returns why a stub that is closed or has failed never became live. It returns nil for other stubs, and for an
+// attempt that the peer did not refuse and that ended early or for a reason other than the network.
 func (s *Stub) Failure() *Failure {
 	s.observer.mu.Lock()
 	defer s.observer.mu.Unlock()
 	return s.observer.failure
 }
 
-// conclude is called when the attempt ends. broken says that it did so for a reason other than the network.
+// conclude records the diagnosis, if any, when the attempt ends. broken means that the cause was not the network.
 func (s *Stub) conclude(broken bool) {
 	if failure := s.observer.ended(!broken && time.Since(s.since) >= longEnough); failure != nil {
 		s.endpoint.setFailure(s.id.peer, new(*failure))
 	}
 }
 
-// setFailure records how the last attempt to a peer ended; nil is a success.
+// setFailure records how the last attempt to connect to peer ended; nil means success. A full table evicts an arbitrary
+// entry.
 func (e *Endpoint) setFailure(peer address.Address, failure *Failure) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -120,7 +124,7 @@ func (e *Endpoint) setFailure(peer address.Address, failure *Failure) {
 	e.failures[peer] = failure
 }
 
-// Failure says why the last attempt to connect to a peer failed. It is nil if none has since the last success.
+// Failure returns why the last attempt to connect to peer failed, or nil if none has failed since the last success.
 func (e *Endpoint) Failure(peer address.Address) *Failure {
 	e.mu.Lock()
 	defer e.mu.Unlock()

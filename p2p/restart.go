@@ -12,17 +12,18 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// restarts is what a stub knows of the generations of its paths (RFC 8445 section 9): the first is that of the connection's own offer,
-// each restart makes another. Only run's goroutine uses it.
+// restarts is a stub's ICE restart state (RFC 8445 section 9). The initial offer is generation 0, and each restart
+// begins a later generation. Only the goroutine of run uses this state.
 type restarts struct {
-	generation uint64 // of the newest offer
-	open       bool   // that one was made here, and is not answered
-	ufrag      string // the peer's user name of the paths that are in use or being looked for
+	generation uint64 // generation of the newest offer
+	open       bool   // this side sent the newest offer and has no answer yet
+	ufrag      string // ICE username fragment of the current remote description
 }
 
-// Restart looks for other paths (ICE restart), unless that was done for this generation or a later one: then the offer goes again
-// if it was not answered, with the candidates found since. It is for the side that dialled, once the stub is live. What was sent
-// stays: the channel goes on where it was.
+// Restart starts an ICE restart to look for other paths, if generation is newer than that of the last restart. If it is
+// the same generation and the offer is unanswered, Restart resends the offer with the candidates gathered since.
+// Otherwise it does nothing. Call it on the side that dialled, once the stub is live. The data channel stays open and
+// loses no data.
 func (s *Stub) Restart(generation uint64) {
 	s.do(func() error {
 		if err := s.restart(generation); err != nil {
@@ -52,7 +53,7 @@ func (s *Stub) restart(generation uint64) error {
 	return s.endpoint.send(s.id, "reoffer", numbered(generation, s.connection.LocalDescription().SDP))
 }
 
-// renegotiated takes an offer or answer of other paths. One of an earlier generation means nothing any more.
+// renegotiated handles the offer or answer of an ICE restart. It ignores those of earlier generations.
 func (s *Stub) renegotiated(kind, value string) error {
 	generation, sdp, err := readNumbered(value)
 	if err != nil {
@@ -65,7 +66,7 @@ func (s *Stub) renegotiated(kind, value string) error {
 		mine.open = false
 		return s.describe(webrtc.SDPTypeAnswer, sdp)
 	case kind == "reoffer" && !s.dials && generation >= mine.generation:
-		// The same offer again says that our answer was lost; it may have more candidates.
+		// A repeated offer means that the answer was lost. The offer may have more candidates this time.
 		if generation > mine.generation {
 			s.refreshServers()
 		}
@@ -85,7 +86,7 @@ func (s *Stub) renegotiated(kind, value string) error {
 	return nil
 }
 
-// refreshServers gives the connection the STUN and TURN servers of today: credentials expire.
+// refreshServers gives the connection the current STUN and TURN servers, because their credentials expire.
 func (s *Stub) refreshServers() {
 	c := s.endpoint.configuration()
 	if err := s.connection.SetConfiguration(c); err != nil {
@@ -93,7 +94,7 @@ func (s *Stub) refreshServers() {
 	}
 }
 
-// numbered is the value of a signal about a generation: its number, a line feed, the session description.
+// numbered encodes the value of a reoffer or reanswer signal: the generation, a line feed and the session description.
 func numbered(generation uint64, sdp string) string {
 	return strconv.FormatUint(generation, 10) + "\n" + sdp
 }
@@ -104,13 +105,13 @@ func readNumbered(value string) (generation uint64, sdp string, err error) {
 	return generation, sdp, err
 }
 
-// Bounds of what a peer may signal in the life of a connection.
+// The rate limit for a peer's signals on one connection: an initial burst, plus an allowance for each second.
 const (
 	signalsAtOnce    = maxCandidates
 	signalsPerSecond = 4
 )
 
-// tooMany says whether the peer signals more than a connection needs, restarts included.
+// tooMany counts a signal and reports whether the peer has exceeded the rate limit, which leaves room for restarts.
 func (s *Stub) tooMany() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,8 +119,8 @@ func (s *Stub) tooMany() bool {
 	return s.signals > signalsAtOnce+signalsPerSecond*int(time.Since(s.since)/time.Second)
 }
 
-// candidate takes a candidate of the peer. It belongs to one generation: one of an earlier generation is dropped, one of a later
-// one waits for its description.
+// candidate handles an ICE candidate from the peer. A candidate that does not match the current remote description is
+// queued until the next description, when flushCandidates adds or drops it.
 func (s *Stub) candidate(value string) {
 	var c webrtc.ICECandidateInit
 	if err := json.Unmarshal([]byte(value), &c); err != nil {
@@ -133,7 +134,7 @@ func (s *Stub) candidate(value string) {
 	}
 }
 
-// flushCandidates gives the connection the candidates that waited for this description, and forgets those of others.
+// flushCandidates adds the queued candidates that match the current remote description, and drops the others.
 func (s *Stub) flushCandidates() {
 	queued := s.queued
 	s.queued = nil
@@ -144,20 +145,21 @@ func (s *Stub) flushCandidates() {
 	}
 }
 
-// current says whether a candidate is of the generation that the peer described last, as far as it says.
+// current reports whether c belongs to the current remote description. A candidate without a username fragment is
+// assumed to.
 func (s *Stub) current(c webrtc.ICECandidateInit) bool {
 	return c.UsernameFragment == nil || *c.UsernameFragment == s.restarts.ufrag
 }
 
-// addCandidate takes one candidate. One that can not be used, such as a name that can not be resolved, is no reason to give up:
-// there are others.
+// addCandidate adds c to the connection. An unusable candidate, such as a name that cannot be resolved, is only
+// reported, because other candidates may work.
 func (s *Stub) addCandidate(c webrtc.ICECandidateInit) {
 	if err := s.connection.AddICECandidate(c); err != nil {
 		s.complain("candidate", err)
 	}
 }
 
-// ufragOf is the user name of the paths that a session description is about.
+// ufragOf returns the ICE username fragment of a session description.
 func ufragOf(sdp string) string {
 	_, rest, _ := strings.Cut(sdp, "a=ice-ufrag:")
 	ufrag, _, _ := strings.Cut(rest, "\n")

@@ -11,27 +11,27 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// Bounds of what a peer may send and make wait.
+// Limits on what peers may send and make the endpoint buffer.
 const (
-	maxValue      = 64 << 10 // of one signal, in bytes
-	maxListed     = 1024     // addresses in a list
-	maxCandidates = 64       // of one attempt
-	maxWaiting    = 64       // attempts whose offer or candidates wait
+	maxValue      = 64 << 10 // bytes in the value of one signal
+	maxListed     = 1024     // addresses in a list signal
+	maxCandidates = 64       // candidates kept for one attempt
+	maxWaiting    = 64       // attempts with a buffered offer or candidates
 )
 
-// component is the component of a runtime that signals go to.
+// component is the part of a runtime's address that sends and receives signals.
 const component = "p2p"
 
-// Incoming is a signal that verified.
+// Incoming is a received signal with a valid signature.
 type Incoming struct {
 	Peer      address.Address
 	Kind      string // refuse, offer, answer, candidate, restart, reoffer, reanswer, bye, list
 	Attempt   uint64
-	Addresses []address.Address // of a list
+	Addresses []address.Address // set if Kind is list
 }
 
-// ForMachine says whether the machine wants to know of it. Answers and candidates are the endpoint's own matter, and a list
-// has an event of its own.
+// ForMachine reports whether the signal must be passed to the core as a signal event. The endpoint handles answers,
+// candidates and the descriptions of ICE restarts itself, and a list has its own event.
 func (i Incoming) ForMachine() bool {
 	return slices.Contains([]string{"refuse", "offer", "bye", "restart"}, i.Kind)
 }
@@ -45,13 +45,15 @@ type signalBody struct {
 	Signature string `json:"signature"`
 }
 
-// IsSignal says whether a JSON message goes to the component that takes signals: it is then for Receive, whatever it holds.
+// IsSignal reports whether m is addressed to this runtime's signalling component. Every such message should go to
+// Receive, whatever its content.
 func (e *Endpoint) IsSignal(m message.Envelope) bool {
 	return m.To == e.options.Runtime.Join(component).String()
 }
 
-// Receive takes a signal: verifies it, and keeps or uses what belongs to the endpoint. A signal that does not verify or can
-// not be used is an error, and has no effect. The User of an offer or answer becomes that of the connection's frames.
+// Receive verifies a signal and passes it to the stub of its attempt. An offer or candidate without a stub is buffered.
+// A signal that is invalid or unusable returns an error and has no effect. The m.User of an offer or answer becomes the
+// User of the connection's frames.
 func (e *Endpoint) Receive(m message.Envelope) (Incoming, error) {
 	if m.Type == message.Response {
 		return Incoming{}, fmt.Errorf("p2p: %s could not be reached by a signal", m.From)
@@ -79,7 +81,7 @@ func (e *Endpoint) Receive(m message.Envelope) (Incoming, error) {
 	return in, e.use(&in, body.Value, m.User)
 }
 
-// use does with a verified signal what the endpoint does by itself.
+// use does the endpoint's part of handling a verified signal. For a list, it fills in.Addresses.
 func (e *Endpoint) use(in *Incoming, value, user string) error {
 	id := attemptOf{in.Peer, in.Attempt}
 	switch in.Kind {
@@ -100,7 +102,7 @@ func (e *Endpoint) use(in *Incoming, value, user string) error {
 	}
 	e.mu.Unlock()
 	switch {
-	case s != nil && in.Kind == "offer": // our answer was lost: the machine says it
+	case s != nil && in.Kind == "offer": // the answer was lost; the core decides whether to repeat it
 		s.observer.received(in.Kind, value)
 	case s != nil:
 		if in.Kind == "answer" {
@@ -132,7 +134,7 @@ func readList(value string) ([]address.Address, error) {
 	return list, nil
 }
 
-// Signal sends a signed signal. addresses are those of a list.
+// Signal sends a signed signal to peer. addresses is used only if kind is "list", and is truncated to 1024 entries.
 func (e *Endpoint) Signal(peer address.Address, kind string, attempt uint64, addresses []address.Address) error {
 	value := ""
 	if kind == "list" {
@@ -171,16 +173,17 @@ func (e *Endpoint) send(to attemptOf, kind, value string) error {
 	})
 }
 
-// waitingRoom keeps what came of attempts that have no stub yet: the machine has not said what to do with them, and maybe
-// never will. The oldest attempt makes room.
+// waitingRoom buffers the offers and candidates of attempts that have no stub yet. The core may never answer such an
+// attempt, so the oldest is evicted at maxWaiting.
 type waitingRoom struct {
 	attempts map[attemptOf]*early
 	order    []attemptOf
 }
 
+// early holds the signals that arrived for an attempt before its stub was created.
 type early struct {
 	offer      string
-	user       string // who sent the offer
+	user       string // verified user of the offer's sender
 	candidates []string
 }
 

@@ -6,17 +6,18 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Stats say how a connection goes.
+// Stats describes the selected ICE candidate pair of a connection.
 type Stats struct {
-	Local, Remote            string        // kinds of the candidates in use: host, srflx, prflx, relay; empty: none yet
-	RTT                      time.Duration // of that pair, as ICE measured it; 0: not measured
-	BytesSent, BytesReceived uint64        // on that pair
+	Local, Remote            string        // candidate types: host, srflx, prflx or relay; empty if no pair is selected
+	RTT                      time.Duration // round-trip time as measured by ICE; 0 if not measured
+	BytesSent, BytesReceived uint64        // totals for this pair
 	TURN                     bool          // the packets pass through a TURN server
 }
 
-// Stats gives the present ones. It is false while there is no connection.
+// Stats returns the current statistics. It blocks until the stub has created its peer connection. ok is false if the
+// stub has ended.
 func (s *Stub) Stats() (stats Stats, ok bool) {
-	answer := make(chan Stats, 1) // what is done for it is done once the connection is made
+	answer := make(chan Stats, 1) // queued work runs only after setUp, so s.connection is set
 	s.do(func() error {
 		answer <- summary(s.connection)
 		return nil

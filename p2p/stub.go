@@ -13,50 +13,53 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// channelID and channelLabel are agreed on beforehand: no message is spent on it, and both ends may send once it is open.
+// Both sides use a fixed channelID and channelLabel. The channel therefore needs no in-band negotiation, and both sides
+// may send as soon as it opens.
 const (
 	channelID    = 0
 	channelLabel = "hyroute"
 )
 
-// Stub is a connection to one peer, of one attempt. It is a stubs.Stub without handles.
+// Stub is one connection attempt to a peer, and the connection that results. It implements stubs.Stub, ignores handles,
+// and cannot reconnect.
 type Stub struct {
 	endpoint *Endpoint
 	id       attemptOf
-	dials    bool
+	dials    bool // this side sends the offer
 	sink     func(stubs.Event)
-	offer    string        // to be answered
-	early    []string      // candidates that came before the stub
-	refusal  stubs.Changed // Failed: nothing is tried
+	offer    string        // the peer's offer, if this side answers
+	early    []string      // candidates that arrived before the stub was created
+	refusal  stubs.Changed // if its Status is Failed, run reports it and does not connect
 
 	user     atomic.Pointer[string] // the peer's verified user, from its offer or answer
 	observer observer
 
-	work      chan struct{} // there is something in inbox
-	low       chan struct{} // the amount that waits fell to the threshold
-	closing   chan struct{} // Close was called
+	work      chan struct{} // signals that inbox is not empty
+	low       chan struct{} // signals that the buffered amount fell to its threshold
+	closing   chan struct{} // closed by Close
 	closeOnce sync.Once
 	done      chan struct{}
-	readEnded chan struct{} // nil until the channel is open
+	readEnded chan struct{} // closed when the reader exits; nil until the channel opens
 
-	// Only run's goroutine uses these.
+	// Only the goroutine of run uses these fields.
 	connection *webrtc.PeerConnection
-	described  bool                      // the peer's description is set
-	queued     []webrtc.ICECandidateInit // candidates whose description is still to come
+	described  bool                      // the remote description is set
+	queued     []webrtc.ICECandidateInit // candidates that wait for their remote description
 	restarts   restarts
 
-	emitting sync.Mutex // one event at a time
+	emitting sync.Mutex // serializes calls of the sink
 
 	mu      sync.Mutex
-	inbox   []func() error // what run has to do next; an error ends the stub
-	signals int            // that came in
-	since   time.Time      // when the stub was made
+	inbox   []func() error // work queue of run; an error ends the stub
+	signals int            // number of signals received
+	since   time.Time      // when the stub was created
 	flow    flow
 	reports bool                // events may still go to the sink
-	leaving *webrtc.DataChannel // was live when Close was called
+	leaving *webrtc.DataChannel // the channel to flush, if it was live when Close was called
 }
 
-// Close ends the connection, once what waits in it has arrived, or nothing more of it arrives for a few seconds.
+// Close starts a graceful close and returns. The connection ends once the peer has received the buffered data, after a
+// few seconds without progress, or after 10 s at the latest.
 func (s *Stub) Close() {
 	s.closeOnce.Do(func() {
 		s.conclude(false)
@@ -68,7 +71,7 @@ func (s *Stub) Close() {
 	})
 }
 
-// User returns the peer's verified user, which is empty if it is anonymous. It is known once the stub is live.
+// User returns the peer's verified user, or "" if the peer is anonymous. The user is known once the stub is live.
 func (s *Stub) User() string {
 	if user := s.user.Load(); user != nil {
 		return *user
@@ -76,10 +79,10 @@ func (s *Stub) User() string {
 	return ""
 }
 
-// Done is closed when nothing of the stub is left, after Close or a loss.
+// Done returns a channel that is closed once the stub's goroutines and connection are gone, after Close or a failure.
 func (s *Stub) Done() <-chan struct{} { return s.done }
 
-// Break closes the connection as a fault would: the stub reports a loss. It is for tests and demonstrations.
+// Break closes the connection abruptly, and the stub reports it as lost. Endpoint.Revoke, tests and demos use it.
 func (s *Stub) Break() {
 	s.do(func() error {
 		if s.connection == nil {
@@ -101,7 +104,7 @@ func (s *Stub) emit(e stubs.Event) {
 	s.sink(e)
 }
 
-// do puts something on the list of run. It never blocks: the callbacks of the connection may hold locks.
+// do queues f for the goroutine of run. It never blocks, because pion's callbacks may call it while they hold locks.
 func (s *Stub) do(f func() error) {
 	s.mu.Lock()
 	s.inbox = append(s.inbox, f)
@@ -112,7 +115,7 @@ func (s *Stub) do(f func() error) {
 	}
 }
 
-// ended is why a stub is over.
+// ended is an error that ends a stub. Its reason becomes the Reason of the last Changed event.
 type ended struct {
 	reason string
 	err    error
@@ -120,7 +123,7 @@ type ended struct {
 
 func (e *ended) Error() string { return e.reason + ": " + e.err.Error() }
 
-// run owns the connection from the first step to the last.
+// run sets up the connection, executes queued work until the stub ends, and then closes the connection.
 func (s *Stub) run() {
 	defer close(s.done)
 	s.emit(stubs.Changed{Status: stubs.Created})
@@ -140,11 +143,11 @@ func (s *Stub) run() {
 	s.mu.Unlock()
 	s.flush()
 	if s.connection != nil {
-		// The error says only that some part was closed already.
+		// An error here only means that some part was already closed.
 		_ = s.connection.GracefulClose()
 	}
 	if s.readEnded != nil {
-		<-s.readEnded // what had come before the end is told before it
+		<-s.readEnded // report all received frames before the final state
 	}
 	if !errors.Is(err, errClosing) {
 		over := overBecause(err, wasLive)
@@ -156,6 +159,7 @@ func (s *Stub) run() {
 
 var errClosing = errors.New("p2p: closing")
 
+// overBecause returns the final Changed event of a stub that err has ended.
 func overBecause(err error, wasLive bool) stubs.Changed {
 	c := stubs.Changed{Status: stubs.Failed, Reason: "set-up", Err: err}
 	if wasLive {
@@ -168,7 +172,7 @@ func overBecause(err error, wasLive bool) stubs.Changed {
 	return c
 }
 
-// turn waits for the next thing to do, and does it.
+// turn is one iteration of the loop in run: it waits for work and executes it.
 func (s *Stub) turn() error {
 	select {
 	case <-s.closing:
@@ -197,7 +201,7 @@ func (s *Stub) turn() error {
 	return nil
 }
 
-// setUp makes the connection and sends the description.
+// setUp creates the peer connection and sends the offer or answer.
 func (s *Stub) setUp() error {
 	if !s.endpoint.awaitServers(s.closing) {
 		return errClosing
@@ -268,7 +272,8 @@ func (s *Stub) sendAnswer() error {
 	return s.send("answer", answer.SDP)
 }
 
-// Repeat sends the offer or answer again, with the candidates found since: what was sent before may be lost. A live stub has no need of it.
+// Repeat resends the offer or answer, with the candidates gathered since, in case the earlier signals were lost. It
+// does nothing if the stub is live.
 func (s *Stub) Repeat() {
 	s.do(func() error {
 		s.mu.Lock()
@@ -294,10 +299,10 @@ func (s *Stub) sendCandidate(c webrtc.ICECandidateInit) error {
 	return s.send("candidate", string(text))
 }
 
-// send sends a signal. Without signalling nothing comes of an attempt; a connection that is up can do without.
+// send sends a signal to the peer. A failure ends an attempt, but is ignored once the connection is live.
 func (s *Stub) send(kind, value string) error {
 	select {
-	case <-s.closing: // a late offer would make a peer that is dialling too give up its own attempt
+	case <-s.closing: // a late offer would make a peer that is also dialling abandon its own attempt
 		return errClosing
 	default:
 	}
@@ -312,7 +317,7 @@ func (s *Stub) send(kind, value string) error {
 	return nil
 }
 
-// signalled takes a description or a candidate of the peer.
+// signalled handles a signal from the peer for this attempt. It drops signals that exceed the rate limit.
 func (s *Stub) signalled(kind, value string) {
 	if s.tooMany() {
 		return
@@ -335,7 +340,7 @@ func (s *Stub) signalled(kind, value string) {
 	})
 }
 
-// describe sets the peer's description, and then the candidates that came before it.
+// describe sets the remote description, and then adds the candidates that arrived before it.
 func (s *Stub) describe(kind webrtc.SDPType, sdp string) error {
 	if err := s.connection.SetRemoteDescription(webrtc.SessionDescription{Type: kind, SDP: sdp}); err != nil {
 		return &ended{"bad-description", fmt.Errorf("p2p: the %s of %s: %w", kind, s.id.peer, err)}
