@@ -159,7 +159,7 @@ func (o *outbox) relearn(s *savedStep, events []engine.Event) error {
 			p.request = requestOf(p.content)
 			o.remember(p)
 		case *engine.AnswerReceived:
-			if p := o.posted.get(e.Msg); p != nil && !p.settled {
+			if p := o.posted.get(e.Msg); p != nil && !p.settled && !e.More {
 				o.done(p)
 			}
 		}
