@@ -122,7 +122,10 @@ func (l *loop) step() {
 	}
 	events := l.events
 	l.events = l.told[:0]
+	// feed may need several steps of the core, after sleep or a trap. The events are stored only after the last one.
+	waiting := l.persistence.waiting()
 	l.feed(events)
+	l.persistence.stored(waiting)
 	l.deliveries.endFrames()
 	clear(events)
 	l.told = events

@@ -3,6 +3,7 @@ package host
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/hyroute/hyroute/host/internal/replay"
 	"github.com/hyroute/hyroute/host/store"
@@ -47,13 +48,23 @@ func (k *persistence) whenStored(f func()) {
 	k.waits = append(k.waits, f)
 }
 
-// stored runs and removes the callbacks of whenStored.
-func (k *persistence) stored() {
-	for i, f := range k.waits {
-		f()
-		k.waits[i] = nil
+// waiting counts the callbacks of whenStored that have not run.
+func (k *persistence) waiting() int {
+	if k == nil {
+		return 0
 	}
-	k.waits = k.waits[:0]
+	return len(k.waits)
+}
+
+// stored runs and removes the oldest count callbacks of whenStored.
+func (k *persistence) stored(count int) {
+	if count == 0 {
+		return
+	}
+	for _, f := range k.waits[:count] {
+		f()
+	}
+	k.waits = slices.Delete(k.waits, 0, count)
 }
 
 func (k *persistence) numbers(now engine.Instant) savedNumbers {
@@ -99,11 +110,7 @@ func (k *persistence) keepStep(now engine.Instant, events []engine.Event, effect
 	err := k.store.Append(parts...)
 	clear(parts)
 	k.parts = parts
-	if err != nil {
-		return err
-	}
-	k.stored()
-	return nil
+	return err
 }
 
 // keepState replaces the store's snapshot and journal with a snapshot of the whole state. It must be called between two
@@ -144,7 +151,7 @@ func (k *persistence) end() error {
 	if k == nil {
 		return nil
 	}
-	k.stored()
+	k.stored(len(k.waits))
 	return k.store.Close()
 }
 
