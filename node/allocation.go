@@ -12,9 +12,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// An allocationTable says for which runtime an address was allocated, by any node.
+// An allocationTable maps each allocated address to its runtime, across all nodes of a cluster.
 type allocationTable struct {
-	shared *mesh.Table // address to runtime URL; nil without a cluster
+	shared *mesh.Table // maps an address to a runtime URL; nil without a cluster
 
 	mu    sync.Mutex
 	local map[address.Address]address.Address
@@ -28,7 +28,7 @@ func newAllocationTable(cluster *mesh.Mesh) *allocationTable {
 	return t
 }
 
-// set gives an address to a runtime; a zero runtime frees it.
+// set assigns an address to a runtime, or frees the address if runtime is zero.
 func (t *allocationTable) set(url, runtime address.Address) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -64,8 +64,9 @@ type allocationBody struct {
 	ChildrenResources []string `json:"childrenResources"`
 }
 
-const allocateAtFirst = 5 // the predecessor's number where none is said
+const allocateAtFirst = 5 // addresses allocated if the request gives no number, as in reTHINK
 
+// allocate creates the requested number of random entity addresses for the session.
 func (s *session) allocate(b *allocationBody) ([]address.Address, *refusal.Error) {
 	number := allocateAtFirst
 	if b.Value.Number != nil {
@@ -105,6 +106,7 @@ func (s *session) allocate(b *allocationBody) ([]address.Address, *refusal.Error
 	return urls, nil
 }
 
+// release frees the session's allocated addresses that the request names by URL or by allocation key.
 func (s *session) release(b *allocationBody) *refusal.Error {
 	urls := slices.Concat(b.ChildrenResources, b.Value.ChildrenResources)
 	key := cmp.Or(b.Resource, b.Value.AllocationKey)

@@ -20,7 +20,7 @@ type catalogue struct{ config *Config }
 
 func newCatalogue(c *Config) catalogue { return catalogue{c} }
 
-// stubDescriptor says how to reach this node, in the format of reTHINK's catalogue.
+// A stubDescriptor describes how to reach this node, in the format of reTHINK's catalogue.
 type stubDescriptor struct {
 	Name        string `json:"name"`
 	Constraints struct {
@@ -30,7 +30,7 @@ type stubDescriptor struct {
 		URL        string          `json:"url"`
 		Domain     string          `json:"domain"`
 		ICEServers json.RawMessage `json:"iceServers"`
-		ICEExpires int             `json:"iceExpires,omitempty"` // s from now
+		ICEExpires int             `json:"iceExpires,omitempty"` // seconds until the credentials expire
 	} `json:"configuration"`
 }
 
@@ -80,25 +80,26 @@ type ICEServer struct {
 	Credential string   `json:"credential,omitempty"`
 }
 
-// An Issuer gives out credentials of an ICE server that are good for a time. Its methods are safe for concurrent use.
+// An Issuer issues time-limited credentials for an ICE server. Its methods must be safe for concurrent use.
 type Issuer interface {
-	// Issue gives credentials to a user, and says how long from now they are good for.
+	// Issue returns the server with credentials for a user, and the time for which they are valid.
 	Issue(user string) (ICEServer, time.Duration)
 }
 
-// stunServer is an Issuer that also answers STUN at the node's host name. Its TURN URL names a single address, which
-// clients of the other IP version cannot reach.
+// A stunServer is an Issuer that also serves STUN at the node's host name. Clients need that entry because the TURN URL
+// contains a single IP address, which clients of the other IP version cannot reach.
 type stunServer interface {
-	STUNPort() int // 0: it does not
+	STUNPort() int // 0: no STUN service
 }
 
-// Users that are no runtime with a key.
+// User names passed to the Issuer for clients that have no runtime key.
 const (
-	userCatalogue = "catalogue" // whoever reads the catalogue
-	userUnsigned  = "unsigned"  // runtimes that proved nothing
+	userCatalogue = "catalogue" // all readers of the catalogue
+	userUnsigned  = "unsigned"  // all runtimes whose ID is not a key fingerprint
 )
 
-// iceServers is what a user is told, as JSON, and how long that is good for; 0: for ever.
+// iceServers returns a user's ICE servers as JSON, and the lifetime of their credentials, which is 0 if they do not
+// expire. If the node requires a login, readers of the catalogue get no credentials.
 func (c catalogue) iceServers(user, stun string) (list []byte, lifetime time.Duration) {
 	servers := append([]ICEServer{}, c.config.ICEServers...)
 	if stun != "" && c.config.STUNPort != 0 {
@@ -111,14 +112,14 @@ func (c catalogue) iceServers(user, stun string) (list []byte, lifetime time.Dur
 		issued, lifetime = c.config.Issuer.Issue(user)
 		servers = append(servers, issued)
 	}
-	if stun != "" && c.config.STUNPort == 0 { // the issuer's; its TURN entry keeps its place in the list
+	if stun != "" && c.config.STUNPort == 0 { // the issuer's STUN server goes last, so the TURN entry keeps its index
 		servers = append(servers, ICEServer{URLs: []string{stun}})
 	}
-	list, _ = json.Marshal(servers) // strings can always be written
+	list, _ = json.Marshal(servers) // marshalling strings cannot fail
 	return list, lifetime
 }
 
-// stunURL is where the client that made a request finds the node's STUN server, or empty.
+// stunURL returns the URL of the node's STUN server for the client that sent r, or "" if there is none.
 func (c catalogue) stunURL(r *http.Request) string {
 	port := c.config.STUNPort
 	if server, ok := c.config.Issuer.(stunServer); ok && port == 0 {
@@ -134,17 +135,17 @@ func (c catalogue) stunURL(r *http.Request) string {
 	return "stun:" + net.JoinHostPort(u.Hostname(), strconv.Itoa(port))
 }
 
-// settings tells one client its ICE servers and limits, and again when they change.
+// settings sends one client its ICE servers and limits, at the open and whenever they change.
 type settings struct {
 	client   *client
 	stun     string // URL of the node's STUN server for this client, or empty
 	told     atomic.Pointer[issuedICE]
-	toldBulk atomic.Int64 // limits.bulkRelay, as the client knows it
+	toldBulk atomic.Int64 // limits.bulkRelay as last sent to the client
 }
 
 func newSettings(c *client, stun string) settings { return settings{client: c, stun: stun} }
 
-// appendICE appends the fields of a body that tell this client's runtime its ICE servers, each behind a comma.
+// appendICE appends the JSON members that list the runtime's ICE servers, each preceded by a comma.
 func (st *settings) appendICE(b []byte, runtime address.Address) []byte {
 	user := userUnsigned
 	if address.IsRuntimeID(runtime.ID()) {
@@ -159,7 +160,7 @@ func (st *settings) appendICE(b []byte, runtime address.Address) []byte {
 	return b
 }
 
-// renew tells an open client its ICE servers again before they run out, and a limits.bulkRelay that has changed.
+// renew sends an open client new ICE credentials after half of their lifetime, and limits.bulkRelay if it has changed.
 func (st *settings) renew() {
 	c := st.client
 	s := c.session.Load()
@@ -174,16 +175,16 @@ func (st *settings) renew() {
 	}
 }
 
-// bulkRelay stays within the integers that JavaScript reads.
+// bulkRelay returns the client's limits.bulkRelay, capped at JavaScript's largest safe integer.
 func (st *settings) bulkRelay() int64 { return min(int64(st.client.login.Load().BulkRelay()), 1<<53-1) }
 
-// issuedICE is when a client was told its ICE servers, and for how long they are good.
+// issuedICE records when a client was sent ICE credentials, and their lifetime.
 type issuedICE struct {
 	at       time.Time
 	lifetime time.Duration
 }
 
-// appendLimits appends the member that tells the client its limits.bulkRelay, unless there is none and was none.
+// appendLimits appends the JSON member with the client's limits.bulkRelay, unless that limit is 0 and was 0 before.
 func (st *settings) appendLimits(b []byte) []byte {
 	rate := st.bulkRelay()
 	if before := st.toldBulk.Swap(rate); before == 0 && rate == 0 {

@@ -13,10 +13,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// Subprotocol is the WebSocket subprotocol of clients that speak sessions.
+// Subprotocol is the WebSocket subprotocol of clients that can exchange session frames.
 const Subprotocol = "hyroute.1"
 
-// Close codes.
+// WebSocket close codes and reasons.
 const (
 	closeGoingAway = websocket.StatusGoingAway
 	closeErrors    = websocket.StatusPolicyViolation
@@ -31,22 +31,23 @@ const (
 
 const (
 	maxCloseReason = 123       // RFC 6455 section 5.5
-	maxBeforeLogin = 32 << 10  // bytes of a message from a stranger to a node that requires a login
-	setupMessages  = 32        // cover a typical open, registrations and subscriptions
-	maxReadGuess   = 128 << 10 // holds any FORWARD
+	maxBeforeLogin = 32 << 10  // largest message before the login, on a node that requires one
+	setupMessages  = 32        // enough messages for a typical open, registrations and subscriptions
+	maxReadGuess   = 128 << 10 // largest initial size of the read buffer; holds any FORWARD
 )
 
-// A client is a runtime's connection. One goroutine reads it and passes each message to a part.
+// A client is a runtime's connection to the node. One goroutine reads the socket, and passes binary messages to the
+// relay and text messages to the router.
 type client struct {
 	node     *Node
-	sessions bool // speaks sessions
+	sessions bool // the client negotiated Subprotocol
 
-	internal  atomic.Bool                // it is the node's own runtime
-	returning atomic.Bool                // it tried a re-open, so its runtime has not restarted
-	session   atomic.Pointer[session]    // nil: nothing is open
+	internal  atomic.Bool                // the client is the node's own runtime
+	returning atomic.Bool                // the client tried a re-open, so its runtime has not restarted
+	session   atomic.Pointer[session]    // nil until a runtime is opened
 	login     atomic.Pointer[auth.Login] // set before session
 
-	stamp uint64 // of its attachment, in a cluster; only the reading goroutine sets it
+	stamp uint64 // in a cluster, the stamp of this client's open; only the reader goroutine sets it
 
 	out      *sendBuffer
 	socket   *socket
@@ -65,7 +66,7 @@ func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, sessions bool, re
 	return c
 }
 
-// serve reads the socket until it ends, and then releases all that belongs to it.
+// serve reads the socket until it ends, and then releases the client's resources.
 func (c *client) serve() {
 	defer c.control.awaitLogin()()
 	idle := time.AfterFunc(c.node.config.Limits.OpenLimit, func() {
@@ -89,15 +90,15 @@ func (c *client) serve() {
 
 func (c *client) goAway() { c.socket.closeWith(closeGoingAway, reasonShutdown) }
 
-// post sends an envelope of the node's own to the client.
+// post sends a message from the node to the client.
 func (c *client) post(e message.Envelope) { c.socket.send(e.Append(nil)) }
 
-// update sends a message from mn:/session. Its body still lacks the closing brace.
+// update sends an update from mn:/session. body is a JSON object without its closing brace.
 func (c *client) update(body []byte) {
 	c.post(message.Envelope{Type: message.Update, From: sessionURL, To: c.url(), Body: append(body, '}')})
 }
 
-// url is the URL of the client's runtime, or empty.
+// url returns the URL of the client's runtime, or "" before the open.
 func (c *client) url() string {
 	if s := c.session.Load(); s != nil {
 		return s.route.url.String()
@@ -114,7 +115,7 @@ func (c *client) setSession(s *session, login *auth.Login) {
 	}
 }
 
-// user is the verified user of the client, or empty.
+// user returns the client's verified user, or "" if it has none.
 func (c *client) user() string {
 	if login := c.login.Load(); login != nil {
 		return login.User().ID()
@@ -125,7 +126,7 @@ func (c *client) user() string {
 // encrypts reports whether the client has a prekey.
 func (c *client) encrypts() bool { return c.session.Load().route.ownPrekey() != "" }
 
-// closeDirect tells a client, which may be nil, to close its direct connection to a runtime.
+// closeDirect tells the client to close its direct connection to a peer. c may be nil.
 func (c *client) closeDirect(peer address.Address) {
 	if c != nil && c.sessions {
 		c.update(append(message.AppendString([]byte(`{"peer":`), peer.String()), `,"revoked":true`...))
@@ -153,15 +154,16 @@ const (
 	sessionURL   = "mn:/session"
 	validatorURL = "mn:/validator"
 	framesURL    = "mn:/frames"
-	clientURL    = "mn:/client" // a client that did not say who it is
+	clientURL    = "mn:/client" // stands for a client whose runtime is unknown
 )
 
 var okBody = []byte(`{"code":200}`)
 
-// answer answers e on this socket.
+// answer sends a response to e with the given body.
 func (c *client) answer(e *message.Envelope, body []byte) { c.socket.send(response(e, body)) }
 
-// question keeps what a later answer needs.
+// question returns the fields of e that are needed to respond later. It omits the body, which may refer to the read
+// buffer.
 func question(e *message.Envelope) message.Envelope {
 	return message.Envelope{ID: e.ID, From: e.From, To: e.To}
 }
@@ -171,7 +173,7 @@ func response(e *message.Envelope, body []byte) []byte {
 	return answer.Append(nil)
 }
 
-// answerError answers e with 200, or with what is wrong.
+// answerError responds to e with err, or with code 200 if err is nil.
 func (c *client) answerError(e *message.Envelope, err *refusal.Error) {
 	if err != nil {
 		c.answer(e, err.Body(""))
@@ -180,7 +182,7 @@ func (c *client) answerError(e *message.Envelope, err *refusal.Error) {
 	c.answer(e, okBody)
 }
 
-// invalid answers what cannot be read.
+// invalid responds to a malformed message with code 400 from mn:/validator.
 func (c *client) invalid(e *message.Envelope, desc string) {
 	body := refusal.New(400, desc).Body("")
 	c.answer(&message.Envelope{ID: e.ID, From: cmp.Or(e.From, clientURL), To: validatorURL}, body)

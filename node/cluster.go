@@ -13,14 +13,15 @@ import (
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
-// A Cluster makes several nodes one domain. Package server provides it (docs/cluster.md).
+// A Cluster lets several nodes serve one domain. Package server provides it (docs/cluster.md).
 type Cluster interface {
 	engine.Engine
-	// Mesh returns the connection to the other nodes, which the Node starts.
+	// Mesh returns the connection to the other nodes. The Node starts it.
 	Mesh() *mesh.Mesh
 	// Local returns a bus that publishes to this node's subscribers only.
 	Local() engine.Bus
-	// Observe reports all present entries, and then each change by any node, in order. nil stands for no entry.
+	// Observe calls its argument for all existing registry entries, and then for each change by any node, in order. A
+	// nil argument means that the entry does not exist.
 	Observe(func(before, after *engine.Entry))
 	Close()
 }
@@ -48,23 +49,25 @@ func (n *Node) joinCluster() error {
 
 func (n *Node) clustered() bool { return n.mesh != nil }
 
-// cutOff reports whether the node has lost its cluster.
+// cutOff reports whether the node is in a cluster and cannot serve clients, as after a network partition.
 func (n *Node) cutOff() bool { return n.clustered() && n.mesh.Ready() != nil }
 
-// assigned reports whether this node does the housekeeping for an address.
+// assigned reports whether this node is responsible for the registry's maintenance of an address.
 func (n *Node) assigned(a address.Address) bool {
 	return !n.clustered() || !n.cutOff() && n.mesh.Assignee(a.String()) == nil
 }
 
-// silence is how long a client waits for a message before it gives this node up. By then the other nodes have too.
+// silence returns how long a client should wait for any message before it considers this node dead. It exceeds the mesh
+// timeout, so the other nodes have reached the same conclusion by then.
 func (n *Node) silence() time.Duration { return n.mesh.Timeout() * 5 / 4 }
 
 // A forwarder carries frames, notices and JSON messages between runtimes on different nodes.
 //
-// A frame or notice names both ends by their stamps. The announcement of a stamp precedes it in the same stream, so
-// the receiving node knows the sender and its user.
+// The record of a frame or notice identifies its sender and receiver by their stamps (see attachmentID). The sender's
+// announcement precedes the record in the same stream, so the receiving node already knows the sender and its user.
 type forwarder struct{ node *Node }
 
+// stampsSize is the size of the two big-endian stamps, sender first, that begin the record of a frame or notice.
 const stampsSize = 16
 
 func newForwarder(n *Node) forwarder {
@@ -75,7 +78,7 @@ func newForwarder(n *Node) forwarder {
 	return f
 }
 
-// sendFrame returns the reason for a NOTICE, or 0.
+// sendFrame queues a session frame for the receiver's node. It returns the reason for a NOTICE, or 0.
 func (forwarder) sendFrame(from *client, to *attachment, f []byte) (reason byte) {
 	var stamps [stampsSize]byte
 	binary.BigEndian.PutUint64(stamps[:], from.stamp)
@@ -89,6 +92,7 @@ func (forwarder) sendFrame(from *client, to *attachment, f []byte) (reason byte)
 	return frame.NoticeFull
 }
 
+// receiveFrame queues a frame from another node for a local client, or sends a notice back.
 func (f forwarder) receiveFrame(peer *mesh.Peer, record []byte) {
 	from, user, to := f.node.directory.frameEnds(peer, record)
 	if from == nil {
@@ -104,7 +108,8 @@ func (f forwarder) receiveFrame(peer *mesh.Peer, record []byte) {
 	peer.Send(mesh.Notice, record[8:stampsSize], record[:8], []byte{reason}, payload[:min(len(payload), frame.NoticeHead)])
 }
 
-// sendMessage passes a JSON message to a runtime's node. signaller is its sender if it is a signal, or else zero.
+// sendMessage queues a JSON message for a runtime's node, and reports whether it did. signaller is the sender if the
+// message is a WebRTC signal, and zero otherwise.
 func (f forwarder) sendMessage(signaller, runtime address.Address, to *attachment, message []byte) (bool, *refusal.Error) {
 	if to.Connected && to.peer.Send(mesh.Message, mesh.Field(signaller.String()), mesh.Field(runtime.String()), message) {
 		return true, nil

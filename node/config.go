@@ -19,73 +19,78 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Config says what a Node is. Only Domain must be set.
+// Config configures a Node. Only Domain is required.
 type Config struct {
-	Domain        string      // whose Message Node and Domain Registry this is, as it stands in addresses: "example.org", "localhost:8080"
-	ICEServers    []ICEServer // for peer connections; given to every runtime that opens, and in the catalogue
-	Issuer        Issuer      // one more ICE server, whose credentials are good for a time; nil: none
-	Web           fs.FS       // the page and its files; nil: no page
+	Domain        string      // the domain served, as in addresses: "example.org", "localhost:8080"
+	ICEServers    []ICEServer // for direct connections; sent to each runtime on open, and listed in the catalogue
+	Issuer        Issuer      // adds an ICE server with time-limited credentials; nil: none
+	Web           fs.FS       // static files of the web page; nil: no page
 	Policy        string      // Content-Security-Policy of the page; empty: DefaultPolicy
-	URL           string      // "wss://example.org/ws", where others find this node; empty: as each request found it
-	AllowUnsigned bool        // take the predecessor's unsigned open as well
-	// Origins are patterns of the hosts whose pages may connect, such as "*.example.org". Empty: all. That is no
-	// weakness: a runtime proves itself by its key, and the node takes no cookies that a foreign page could ride on.
+	URL           string      // public WebSocket URL, such as "wss://example.org/ws"; empty: taken from each request
+	AllowUnsigned bool        // also accept an open without a signature, as reTHINK runtimes send it
+	// Origins are patterns for the hosts whose pages may connect, such as "*.example.org". Empty allows all origins.
+	// That is safe against cross-site requests, because a runtime authenticates with its key and the node accepts no
+	// cookies.
 	Origins []string
-	// Protocols serve sockets of other subprotocols, such as v12.stomp and mqtt: each serves one connection until it ends, and closes it.
+	// Protocols maps other WebSocket subprotocols, such as v12.stomp and mqtt, to their handlers. A handler serves one
+	// connection until it ends, and must close it.
 	Protocols map[string]func(net.Conn)
-	Logger    *slog.Logger  // nil: none. Payloads are never logged
-	Engine    engine.Engine // nil: an engine.Memory
-	Clock     Clock         // nil: the system's
+	Logger    *slog.Logger  // nil: no logging. Payloads are never logged
+	Engine    engine.Engine // registry store and message bus; nil: an engine.Memory
+	Clock     Clock         // nil: the system clock
 	Limits    Limits
 
 	Auth   *auth.Authenticator // nil: everyone is admitted and may register any free name
 	Budget *budget.Budget      // for registry entries, subscriptions and buffers; nil: unlimited
 	Drops  *drops.Counter      // nil: dropped messages are not counted
-	Waker  Waker               // nil: every runtime connects by itself
-	// STUNPort is the UDP port of a STUN server beside the node. Each client is told the host name by which it
-	// reached the node. 0: none.
+	Waker  Waker               // connects runtimes on demand; nil: every runtime connects by itself
+	// STUNPort is the UDP port of a STUN server on the node's host, or 0 if there is none. Clients are told the host
+	// name of URL, or else the one by which they reached the node.
 	STUNPort int
-	// Cluster takes the place of Engine, and is closed with the node. nil: the node stands alone.
+	// Cluster replaces Engine, which must then be nil, and is closed with the node. It is nil for a single node.
 	Cluster Cluster
 }
 
-// Limits bound what one client can cost. A field that is zero has its default.
+// Limits bound the resources that clients can use. A zero field gets its default, which follows the semicolon in the
+// field's comment.
 type Limits struct {
-	Clients       int           // sockets at once; 16384
+	Clients       int           // concurrent sockets; 16384
 	Message       int           // bytes of a JSON message; 1 MiB
 	Frame         int           // bytes of a session frame; 64 KiB
-	FrameQueue    int           // bytes that wait for a client, above which frames to it are refused; 1 MiB, and up to 16 MiB more for a fast reader
-	Queue         int           // bytes that wait for a client, above which it is closed as too slow; 4 MiB
-	Errors        int           // envelopes that can not be read, until the socket is closed; 16
-	Subscriptions int           // addresses that a runtime subscribed; 4096
-	Allocations   int           // addresses allocated for a runtime; 1024
-	Entries       int           // registry entries of a runtime; 1024
+	FrameQueue    int           // bytes queued for a client above which frames to it are refused; see DefaultFrameQueue
+	Queue         int           // bytes queued for a client above which it is closed as too slow; 4 MiB
+	Errors        int           // invalid binary messages after which a socket is closed; 16
+	Subscriptions int           // subscribed addresses per runtime; 4096
+	Allocations   int           // allocated addresses per runtime; 1024
+	Entries       int           // registry entries per runtime; 1024
 	AllEntries    int           // registry entries in an engine.Memory; 1048576
 	EntrySize     int           // bytes of the value of a registry entry; 4096
-	OpenLimit     time.Duration // a client is to open a runtime within; 30 s
-	PingEvery     time.Duration // a silent client is pinged; 10 s
-	PingLimit     time.Duration // and is to answer, or take what is written to it, within; 10 s
-	CloseLimit    time.Duration // a client is to answer a close within; 2 s
-	AbsentAfter   time.Duration // entries of a runtime that is away become disconnected; 10 s
-	ForgetAfter   time.Duration // re-open of a runtime that is away is possible for; 60 s
-	KeepEntry     time.Duration // an entry that is disconnected is kept for; 24 h
+	OpenLimit     time.Duration // time for a new client to open a runtime; 30 s
+	PingEvery     time.Duration // interval at which silent clients are pinged; 10 s
+	PingLimit     time.Duration // timeout of a ping, and of each write to a client; 10 s
+	CloseLimit    time.Duration // time for a client to complete the closing handshake; 2 s
+	AbsentAfter   time.Duration // time without a socket until a runtime's entries become disconnected; 10 s
+	ForgetAfter   time.Duration // time without a socket during which a runtime can re-open its session; 60 s
+	KeepEntry     time.Duration // retention time of a disconnected registry entry; 24 h
 
 	growFrameQueue bool // FrameQueue was left at its default
 }
 
-// Defaults of Limits.FrameQueue and Limits.Queue.
+// Defaults of Limits.FrameQueue and Limits.Queue. If FrameQueue is left zero, both limits grow by up to 16 MiB for a
+// client that reads fast.
 const (
 	DefaultFrameQueue = 1 << 20
 	DefaultQueue      = 4 << 20
 )
 
-// OfflineAfter has a runtime that fell silent without a word called disconnected within d: it may be silent for a quarter of
-// that until the node begins to wonder, and for another until it is pinged; then it may think about the answer; and then it may
-// come back by another socket.
+// OfflineAfter sets PingEvery, PingLimit and AbsentAfter so that a runtime that stops responding is marked disconnected
+// within d. Each gets a quarter of d: up to two ping intervals pass before the ping is sent, then the ping times out,
+// and then the runtime has AbsentAfter to reconnect.
 func (l *Limits) OfflineAfter(d time.Duration) {
 	l.PingEvery, l.PingLimit, l.AbsentAfter = d/4, d/4, d/4
 }
 
+// fill sets the defaults and validates the limits.
 func (l *Limits) fill() error {
 	l.growFrameQueue = l.growFrameQueue || l.FrameQueue == 0
 	return cmp.Or(
@@ -120,6 +125,7 @@ func fillLimit[T int | time.Duration](name string, field *T, byDefault, atLeast 
 	return fmt.Errorf("node: Limits.%s must be at least %d, got %d", name, atLeast, *field)
 }
 
+// fill sets the defaults and validates the configuration.
 func (c *Config) fill() error {
 	c.Domain = strings.ToLower(c.Domain)
 	entity, err := address.Parse("hyperty://" + c.Domain + "/x")
@@ -162,10 +168,11 @@ func (c *Config) fill() error {
 	return nil
 }
 
-// A Clock is what the node knows of time, for entries, absences and credentials. The liveness of sockets is measured in real time.
+// A Clock is the node's time source for registry entries, disconnected sessions and ICE credentials. Socket timeouts
+// always use real time.
 type Clock interface {
 	Now() time.Time
-	// AfterFunc calls f in its own goroutine after d, unless stop is called before.
+	// AfterFunc calls f in its own goroutine after d, unless stop is called first.
 	AfterFunc(d time.Duration, f func()) (stop func() bool)
 }
 

@@ -13,28 +13,28 @@ import (
 	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
-// A corkedConn gathers the writes between cork and uncork into few system calls. A write fails after its time limit.
-// Close works at any time, whatever the WebSocket above is waiting for.
+// A corkedConn buffers the writes between cork and uncork, like TCP_CORK, to save system calls. Close can be called at
+// any time, even while the WebSocket on top of the connection is blocked.
 type corkedConn struct {
 	net.Conn
-	limit time.Duration
-	in    io.Reader // of Conn
+	limit time.Duration // timeout of each write
+	in    io.Reader     // reads from Conn
 	ahead readAhead
-	now   *nonblocking.Writer // nil with TLS
+	now   *nonblocking.Writer // nil if Conn has no non-blocking writes, as with TLS
 
 	mu      sync.Mutex
 	corked  bool
-	waiting *buffer
-	pieces  net.Buffers
+	waiting *buffer     // data buffered since cork
+	pieces  net.Buffers // reused by flushWith
 }
 
 const (
-	maxCorked   = 64 << 10 // what waits at most
-	minUncopied = 16 << 10 // not worth a copy
+	maxCorked   = 64 << 10 // most bytes that are buffered before a flush
+	minUncopied = 16 << 10 // writes of at least this size bypass the buffer
 	framing     = 512      // size of the read and write buffers that a WebSocket keeps
 )
 
-// corkingHijacker is a ResponseWriter that is hijacked as a corkedConn.
+// A corkingHijacker is a ResponseWriter whose Hijack wraps the connection in a corkedConn.
 type corkingHijacker struct {
 	http.ResponseWriter
 	limit time.Duration
@@ -57,7 +57,7 @@ func (u *corkingHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 // Read implements net.Conn.
 func (o *corkedConn) Read(b []byte) (int, error) { return o.ahead.read(o.in, b) }
 
-// Close implements net.Conn. It skips the TLS close alert, which would wait for a client that does not read.
+// Close implements net.Conn. It skips the TLS close alert, which would block on a client that does not read.
 func (o *corkedConn) Close() error {
 	if secure, ok := o.Conn.(*tls.Conn); ok {
 		return secure.NetConn().Close()
@@ -106,7 +106,7 @@ func (o *corkedConn) flush() error {
 	return err
 }
 
-// flushWith writes what waits and b behind it, in one system call where the connection can (writev).
+// flushWith writes the buffered data and then b, in one system call if the connection supports writev.
 func (o *corkedConn) flushWith(b []byte) error {
 	if len(o.waiting.data()) == 0 {
 		_, err := o.write(b)
@@ -139,15 +139,17 @@ func (o *corkedConn) uncork() error {
 	return err
 }
 
-// drained reports whether the latest read had at most so many bytes, and all of them have been taken.
+// drained reports whether the latest read from Conn returned at most size bytes, and all of them have been consumed.
 func (o *corkedConn) drained(size int) bool { return o.ahead.ends(size) }
 
-// backlogged reports whether the latest read filled the largest buffer.
+// backlogged reports whether the latest read from Conn returned at least readAheadSize bytes, which suggests that more
+// input is waiting.
 func (o *corkedConn) backlogged() bool { return o.ahead.last.Load() >= readAheadSize }
 
+// canTry reports whether the connection supports the non-blocking write that tryUncork needs.
 func (o *corkedConn) canTry() bool { return o.now != nil }
 
-// tryCork is cork, but fails if a write is under way.
+// tryCork is like cork, but reports false instead of waiting for a write in progress.
 func (o *corkedConn) tryCork() bool {
 	if !o.mu.TryLock() {
 		return false
@@ -157,7 +159,7 @@ func (o *corkedConn) tryCork() bool {
 	return true
 }
 
-// tryUncork is uncork without waiting. If it fails, the rest waits for uncork.
+// tryUncork is like uncork, but never blocks. If it reports false, the caller must call uncork to write the rest.
 func (o *corkedConn) tryUncork() bool {
 	if !o.mu.TryLock() {
 		return false
@@ -183,12 +185,12 @@ type readAhead struct {
 	unread []byte
 	burst  bool
 
-	// The bytes of the latest read from the source, and those not yet taken. They are atomic because a closing
-	// handshake reads in another goroutine than the one that asks.
+	// last is the size of the latest read from the source, and left is the part of it that has not been consumed. They
+	// are atomic because the closing handshake can read on another goroutine than the one that checks them.
 	last, left atomic.Int32
 }
 
-// ends reports whether the latest read from the source had at most so many bytes, and all of them have been taken.
+// ends reports whether the latest read from the source returned at most size bytes, and all of them have been consumed.
 func (r *readAhead) ends(size int) bool { return int(r.last.Load()) <= size && r.left.Load() == 0 }
 
 func (r *readAhead) read(source io.Reader, b []byte) (int, error) {
@@ -205,7 +207,7 @@ func (r *readAhead) read(source io.Reader, b []byte) (int, error) {
 			return 0, err
 		}
 		r.last.Store(int32(n))
-		r.unread, r.burst = r.buffer.bytes[:n], n == readAheadSize // an error comes again with the next read
+		r.unread, r.burst = r.buffer.bytes[:n], n == readAheadSize // the next read returns any error again
 	}
 	n := copy(b, r.unread)
 	r.unread = r.unread[n:]

@@ -16,24 +16,26 @@ import (
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
-// A directory tells the other nodes of a cluster which runtimes are attached to this one, and keeps a route for each of
-// theirs. On a single node it is nil, and the methods that announce do nothing.
+// A directory announces this node's sessions to the other nodes of a cluster, and keeps a route for each session that
+// they announce. On a single node the directory is nil, and attach and announce do nothing.
 type directory struct {
 	node     *Node
-	runtimes *mesh.Table // runtime URL to announcement
+	runtimes *mesh.Table // maps a runtime URL to its announcement
 
-	mu     sync.Locker // the routeTable's
+	mu     sync.Locker // routeTable.mu
 	clock  uint64      // the highest stamp seen
 	routes map[attachmentID]*route
 }
 
-// An attachmentID names one open or re-open. Stamps are times, raised above all that the node has seen.
+// An attachmentID identifies one open or re-open in the cluster. Its stamp is a hybrid logical clock value: the time in
+// microseconds, raised above every stamp that the node has seen.
 type attachmentID struct {
 	peer  *mesh.Peer // nil: this node
 	stamp uint64
 }
 
-// An announcement describes a runtime's session. Of two for one runtime, the higher stamp wins.
+// An announcement describes a runtime's session to the other nodes. If two nodes announce the same runtime, the higher
+// stamp wins, and then the higher node ID.
 type announcement struct {
 	Stamp     uint64           `json:"stamp"`
 	Connected bool             `json:"connected,omitzero"`
@@ -44,11 +46,11 @@ type announcement struct {
 	Login     auth.RemoteLogin `json:"login"`
 }
 
-// An attachment is the session of a runtime at another node. It does not change.
+// An attachment is a runtime's session at another node, as that node announced it. It is immutable.
 type attachment struct {
 	announcement
 	peer *mesh.Peer
-	cost int
+	cost int // bytes charged to the budget
 }
 
 func (a *attachment) id() attachmentID { return attachmentID{a.peer, a.Stamp} }
@@ -64,7 +66,7 @@ func newDirectory(n *Node) *directory {
 	return d
 }
 
-// attach announces that a client has taken its route. mu is held.
+// attach gives a client's open or re-open a new stamp and announces it. mu is held.
 func (d *directory) attach(r *route, c *client) {
 	if d == nil {
 		return
@@ -107,6 +109,7 @@ func (d *directory) announce(r *route) {
 	d.runtimes.Set(r.url.String(), string(value))
 }
 
+// newest returns the winning announcement of a runtime among the other nodes, or nil.
 func (d *directory) newest(url string) (newest *attachment) {
 	for _, row := range d.runtimes.Rows(url) {
 		a := &attachment{peer: row.Peer, cost: attachmentOverhead + 2*len(row.Value)}
@@ -118,7 +121,7 @@ func (d *directory) newest(url string) (newest *attachment) {
 	return newest
 }
 
-// changed applies what the other nodes now say about a runtime.
+// changed updates a runtime's route after another node has changed or withdrawn its announcement.
 func (d *directory) changed(by *mesh.Peer, url string) {
 	runtime, err := address.Parse(url)
 	if err != nil {
@@ -151,16 +154,19 @@ func (d *directory) changed(by *mesh.Peer, url string) {
 	n.reconciler.Suspect(runtime)
 }
 
-// keep preserves the login of a runtime whose node is gone while it looks for another. mu is held.
+// keep holds a route, and thus its login, for Limits.ForgetAfter, so that a runtime whose node is gone has time to
+// reconnect to another. mu is held.
 func (d *directory) keep(r *route) {
 	r.uses++
 	d.node.tasks.after(d.node.config.Limits.ForgetAfter, func() { d.node.routes.leave(r, nil, 0) })
 }
 
-// displace takes the local session, if there is one, from a runtime that opened elsewhere. mu is held.
+// displace removes and returns the local session, if any, of a runtime that has opened at another node. The caller must
+// end the session after unlocking. mu is held.
 func (d *directory) displace(r *route, by *attachment) *session {
 	if c := r.client.Swap(nil); c != nil {
-		// 4001 is final. After a partition the stamps may be wrong, and of two service runtimes the lease decides.
+		// A client does not reconnect after closeReplaced, so that code needs certainty. After a partition the stamps
+		// may be misordered, and between two nodes' own runtimes the lease decides.
 		if by.peer.Synced() && !by.Internal {
 			c.socket.closeWith(closeReplaced, reasonReplaced)
 		} else {
@@ -174,12 +180,12 @@ func (d *directory) displace(r *route, by *attachment) *session {
 	return displaced
 }
 
-// adopt points a route to another node. mu is held.
+// adopt points a route to a session at another node, and imports the session's login. mu is held.
 func (d *directory) adopt(r *route, a *attachment) {
 	n, old := d.node, r.remote.Load()
 	d.clock = max(d.clock, a.Stamp)
 	if a.Login.Revoked {
-		n.routes.announceRevoked(r) // now, because the route is about to be dropped
+		n.routes.announceRevoked(r) // at once, because the route is about to be dropped
 	}
 	if !a.Internal {
 		remote := a.Login
@@ -191,13 +197,14 @@ func (d *directory) adopt(r *route, a *attachment) {
 		}
 	}
 	d.setRemote(r, a)
-	// Senders pause for seconds after NOTICE 1. This notice ends the pause, but also says that the same run is back.
+	// Senders pause for seconds after NoticeNoRuntime. NoticeFull ends the pause, but also implies that the runtime has
+	// not restarted, so it is not sent for an ordinary new open.
 	if a.Connected && (old == nil || old.id() != a.id()) && (a.Returning || a.Internal || !a.peer.Synced()) {
 		r.notify(frame.NoticeFull)
 	}
 }
 
-// setRemote replaces a route's attachment by another or nil. mu is held.
+// setRemote replaces a route's attachment with a, which may be nil. mu is held.
 func (d *directory) setRemote(r *route, a *attachment) {
 	old, memory := r.remote.Load(), d.node.config.Budget
 	if old.connected() && (!a.connected() || a.id() != old.id()) {
@@ -213,8 +220,8 @@ func (d *directory) setRemote(r *route, a *attachment) {
 	}
 }
 
-// ends finds the remote runtime and the local client of a record. Either is nil if it has since reconnected or left,
-// of which the other end is told anyway. mu is held.
+// ends returns the remote sender and the local receiver that a record's stamps identify. Either is nil if that runtime
+// has since reconnected or left; the other runtime is notified of that separately. mu is held.
 func (d *directory) ends(peer *mesh.Peer, record []byte) (remote *route, local *client) {
 	if len(record) < stampsSize {
 		return nil, nil
@@ -225,7 +232,7 @@ func (d *directory) ends(peer *mesh.Peer, record []byte) (remote *route, local *
 	return d.routes[attachmentID{peer, binary.BigEndian.Uint64(record)}], local
 }
 
-// frameEnds is ends for a frame, with the user of its sender.
+// frameEnds is like ends, but takes mu itself and also returns the sender's user.
 func (d *directory) frameEnds(peer *mesh.Peer, record []byte) (from *route, user string, to *client) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

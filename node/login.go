@@ -8,8 +8,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// bindLogin makes a login that of a runtime. It outlives the socket, because peers may still have direct connections
-// on its authority. mu is held.
+// bindLogin sets the login of a runtime at this node, and watches the login for changes and for its end. The login
+// outlives the socket, because peers may still have direct connections that it authorizes. mu is held.
 func (t *routeTable) bindLogin(r *route, login *auth.Login) {
 	t.replaceLogin(r, login)
 	login.OnChange(func() {
@@ -19,7 +19,8 @@ func (t *routeTable) bindLogin(r *route, login *auth.Login) {
 	login.OnEnd(func(cause error) { t.loginEnded(r, login, cause) })
 }
 
-// replaceLogin sets the login of a runtime at this node or another. mu is held.
+// replaceLogin sets the login of a runtime at this node or another, and closes the previous login. If the user differs,
+// peers are told to close their direct connections. mu is held.
 func (t *routeTable) replaceLogin(r *route, login *auth.Login) {
 	login.Bind()
 	if old := r.login; old != nil {
@@ -33,6 +34,7 @@ func (t *routeTable) replaceLogin(r *route, login *auth.Login) {
 	t.reviewDirect(r)
 }
 
+// announceLogin publishes a changed login to the cluster, and rechecks the runtime's direct connections.
 func (t *routeTable) announceLogin(r *route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,9 +43,10 @@ func (t *routeTable) announceLogin(r *route) {
 	t.node.watches.review(r)
 }
 
-// loginEnded disconnects a runtime. After an expiry its session stays, to be re-opened with a new token.
+// loginEnded disconnects a runtime whose login has ended. A revocation also removes the session and the registry
+// entries. After an expiry the session is kept, so that the runtime can re-open it with a new token.
 func (t *routeTable) loginEnded(r *route, login *auth.Login, cause error) {
-	if errors.Is(cause, auth.ErrDraining) || !t.node.tasks.enter() { // Close tells the clients
+	if errors.Is(cause, auth.ErrDraining) || !t.node.tasks.enter() { // Node.Close notifies the clients
 		return
 	}
 	defer t.node.tasks.leave()
@@ -62,7 +65,7 @@ func (t *routeTable) loginEnded(r *route, login *auth.Login, cause error) {
 	if revoked {
 		r.client.Store(nil)
 		r.notifyGone()
-		t.node.directory.announce(r) // as revoked, before it is withdrawn
+		t.node.directory.announce(r) // announces the revocation before endSession withdraws the announcement
 		t.endSession(r)
 	}
 	t.mu.Unlock()
@@ -72,8 +75,8 @@ func (t *routeTable) loginEnded(r *route, login *auth.Login, cause error) {
 	}
 }
 
-// lastLogin returns the latest login of a runtime, or nil. It is in force if this node admitted it and still has the
-// session, or if the runtime is connected to another node. mu is held.
+// lastLogin returns the latest login of a runtime, or nil. inForce is true if the runtime still has its session at this
+// node or is connected to another node. mu is held.
 func (t *routeTable) lastLogin(runtime address.Address) (login *auth.Login, inForce bool) {
 	r := t.byURL[runtime]
 	if r == nil || r.login == nil {
@@ -83,8 +86,8 @@ func (t *routeTable) lastLogin(runtime address.Address) (login *auth.Login, inFo
 }
 
 // announceRevoked tells the peers of a runtime to close their direct connections to it. Like reviewDirect, it reaches
-// only the peers that this node has seen: those that are still connecting, and clients up to 0.4.0, which do not use
-// peerWatches. mu is held.
+// only the peers that this node has seen. It complements peerWatches, which covers neither peers that are still
+// connecting nor clients up to version 0.4.0. mu is held.
 func (t *routeTable) announceRevoked(r *route) {
 	peers := map[*client]struct{}{}
 	for c := range r.named {
@@ -115,10 +118,10 @@ func (t *routeTable) reviewDirect(r *route) {
 	}
 }
 
-// maxSignalled is well above the number of direct connections that a runtime keeps.
+// maxSignalled bounds route.signalled. It is well above the number of direct connections that a runtime keeps.
 const maxSignalled = 1024
 
-// noteSignal remembers that a runtime sent a signal to a peer.
+// noteSignal records that a runtime sent a WebRTC signal to a peer, so the two may have a direct connection.
 func (t *routeTable) noteSignal(runtime, peer address.Address) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -137,7 +140,7 @@ func (t *routeTable) noteSignal(runtime, peer address.Address) {
 	}
 }
 
-// abandoned reports whether a runtime is a user's, and has lost its socket.
+// abandoned reports whether a runtime was last logged in as user and has no socket at any node.
 func (t *routeTable) abandoned(runtime address.Address, user string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

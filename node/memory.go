@@ -9,9 +9,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// What the node charges to the memory budget. The overheads estimate structs and map slots.
+// Costs in bytes that the node charges to the memory budget. The overheads are estimates of structs and map slots.
 const (
-	freeBuffer         = 4 << 10 // is not charged, so that a client still gets its refusal when the budget is used up
+	freeBuffer         = 4 << 10 // uncharged part of a buffer, so that errors can be sent when the budget is used up
 	addressOverhead    = 384
 	absentSessionCost  = 3 << 10
 	attachmentOverhead = 1024
@@ -30,7 +30,7 @@ func releaseCharged(from *budget.Budget, b *buffer) {
 	b.release()
 }
 
-// addressCost is the cost of a subscription or an allocation.
+// addressCost returns the budget cost of a subscription or an allocated address.
 func addressCost(a address.Address) int { return addressOverhead + len(a.String()) }
 
 func handleCost(s *route) int {
@@ -45,13 +45,13 @@ type buffer struct{ bytes []byte }
 
 const minBuffer = 1 << 10
 
-// pools are indexed by the binary logarithm of the capacity. Buffers above 1 MiB are left to the collector.
+// pools holds free buffers, indexed by the binary logarithm of their capacity. Buffers above 1 MiB are not pooled.
 var pools [21]sync.Pool
 
 // bufferSize returns the capacity of the buffer that holds n bytes.
 func bufferSize(n int) int { return 1 << bits.Len(uint(max(n, minBuffer)-1)) }
 
-// borrow returns an empty buffer of bufferSize(n).
+// borrow returns an empty buffer with capacity bufferSize(n).
 func borrow(n int) *buffer {
 	size := bufferSize(n)
 	if class := bits.TrailingZeros(uint(size)); class < len(pools) {
@@ -70,7 +70,7 @@ func (b *buffer) data() []byte {
 	return b.bytes
 }
 
-// grow moves the content to a buffer that holds n bytes.
+// grow returns a buffer that holds n bytes and has the content of b. It releases b, which may be nil.
 func (b *buffer) grow(n int) *buffer {
 	next := borrow(n)
 	next.bytes = append(next.bytes, b.data()...)
@@ -78,6 +78,7 @@ func (b *buffer) grow(n int) *buffer {
 	return next
 }
 
+// release returns b to its pool. b may be nil, and must not be used afterwards.
 func (b *buffer) release() {
 	if class := bits.TrailingZeros(uint(cap(b.data()))); class < len(pools) {
 		b.bytes = b.bytes[:0]

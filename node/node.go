@@ -16,8 +16,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A Node is a Message Node, as an http.Handler: /ws for runtimes and others, /.well-known/protocolstub/ for the catalogue, the page
-// everywhere else. Its methods are safe for concurrent use.
+// A Node serves one domain as an http.Handler: WebSockets at /ws, /mqtt and /ws/<protocol>, the catalogue at
+// /.well-known/protocolstub/, and static files at all other paths. Its methods are safe for concurrent use.
 type Node struct {
 	config   Config
 	counters counters
@@ -34,14 +34,15 @@ type Node struct {
 	wakeups     *wakeups
 	uploads     upload.Gate
 
-	// Only in a cluster.
+	// These fields are set only in a cluster.
 	mesh       *mesh.Mesh
 	directory  *directory
 	forwarder  forwarder
 	reconciler *registry.Reconciler
 }
 
-// New makes a Node. It fails if the configuration makes no sense.
+// New returns a running Node, which the caller must Close. It fails if the configuration is invalid or the node cannot
+// join its cluster.
 func New(c Config) (*Node, error) {
 	if err := c.fill(); err != nil {
 		return nil, err
@@ -83,8 +84,8 @@ func (n *Node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Close closes all sockets with code 1001, ends all timers, and returns when everything that the node began has ended.
-// Sockets that come later get 503. A second Close does nothing.
+// Close closes all sockets with code 1001, cancels all timers, closes Config.Cluster, and waits for the node's tasks to
+// end. Later WebSocket requests get 503. A second Close only waits.
 func (n *Node) Close() {
 	if n.tasks.stop() {
 		sessions := n.routes.logOutAll()
@@ -111,7 +112,7 @@ type Stats struct {
 	RefusedFrames uint64 // answered with a NOTICE; the sender's session sends them again or reports a failure
 	Messages      uint64 // JSON messages routed
 	SlowClients   uint64 // sockets closed because they did not read
-	Entries       int64  // in the registry now
+	Entries       int64  // current number of registry entries
 }
 
 type counters struct {
@@ -127,8 +128,8 @@ func (n *Node) Stats() Stats {
 	}
 }
 
-// ReviewNames removes the registry entries that their runtimes may no longer have, and ends the direct connections
-// that they may no longer use. Call it after Config.Auth got new rules.
+// ReviewNames removes the registry entries and closes the direct connections that the current rules no longer allow.
+// Call it after changing the rules of Config.Auth.
 func (n *Node) ReviewNames() {
 	for url, login := range n.routes.reviewLogins() {
 		n.registry.Review(url, login)
@@ -136,7 +137,8 @@ func (n *Node) ReviewNames() {
 	n.watches.reviewAll()
 }
 
-// Prekey returns the signed prekey of a runtime at any node of the cluster, which is empty if it has none.
+// Prekey returns the signed prekey of a runtime, and whether the runtime is connected to any node of the cluster. The
+// prekey is empty if the runtime has none or is not connected.
 func (n *Node) Prekey(runtime address.Address) (prekey string, connected bool) {
 	if r, _, _ := n.routes.locate(runtime); r != nil {
 		return r.prekey()
@@ -144,7 +146,7 @@ func (n *Node) Prekey(runtime address.Address) (prekey string, connected bool) {
 	return "", false
 }
 
-// tasks are the node's goroutines and timer callbacks, which Close waits for.
+// tasks tracks the node's goroutines and timer callbacks, so that Close can wait for them.
 type tasks struct {
 	clock  Clock
 	mu     sync.Mutex
@@ -158,7 +160,7 @@ func newTasks(clock Clock) *tasks {
 	return &tasks{clock: clock, ctx: ctx, cancel: cancel}
 }
 
-// enter says whether the node is open, and then keeps Close waiting until leave.
+// enter registers a task and reports true, unless the node is closing. The caller must then call leave.
 func (t *tasks) enter() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,7 +177,7 @@ func (t *tasks) wait()                 { t.group.Wait() }
 func (t *tasks) done() <-chan struct{} { return t.ctx.Done() }
 func (t *tasks) stopped() bool         { return t.ctx.Err() != nil }
 
-// after calls f after d, unless the node is closed or stop is called before.
+// after runs f as a task after d, unless the node is closed or stop is called first.
 func (t *tasks) after(d time.Duration, f func()) (stop func() bool) {
 	return t.clock.AfterFunc(d, func() {
 		if t.enter() {
@@ -185,7 +187,7 @@ func (t *tasks) after(d time.Duration, f func()) (stop func() bool) {
 	})
 }
 
-// stop admits no more tasks, and reports whether this was its first call.
+// stop makes all later calls of enter fail, and reports whether this was the first call of stop.
 func (t *tasks) stop() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

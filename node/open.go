@@ -16,13 +16,15 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A sessionControl answers what one client sends to mn:/session: opens, token refreshes, prekeys and the close.
+// A sessionControl handles one client's messages to mn:/session: open, re-open, token refresh, prekeys, peer watches,
+// ping and close.
 type sessionControl struct {
 	client *client
-	nonce  string
+	nonce  string // the challenge that an open must sign
 	remote string // the client's network address
 
-	// A restarted node refuses every re-open, and the open that follows has the same proof.
+	// verified caches the last valid proof, to save a signature check after a restart of the node: every re-open is
+	// then refused, and the open that follows carries the same proof.
 	verified *verifiedProof // nil once a session is open
 }
 
@@ -35,19 +37,19 @@ func newSessionControl(c *client, remote string) sessionControl {
 	return sessionControl{client: c, nonce: identity.Nonce(), remote: remote}
 }
 
-// handshake is the node's first message to a client that speaks sessions.
+// handshake sends the node's first message, which carries the nonce, to a client that uses Subprotocol.
 func (sc *sessionControl) handshake() {
 	c := sc.client
 	body := message.AppendString([]byte(`{"nonce":`), sc.nonce)
 	body = message.AppendString(append(body, `,"domain":`...), c.node.config.Domain)
 	body = append(body, `,"prekeys":true,"permits":true`...)
-	if c.node.clustered() && !c.socket.inProcess() { // a client in this process has nowhere to move
+	if c.node.clustered() && !c.socket.inProcess() { // an in-process client cannot move to another node
 		body = strconv.AppendInt(append(body, `,"silence":`...), c.node.silence().Milliseconds(), 10)
 	}
 	c.post(message.Envelope{Type: message.Handshake, From: sessionURL, To: clientURL, Body: append(body, '}')})
 }
 
-// handle does what a message to mn:/session asks for.
+// handle dispatches a message to mn:/session by its type, and sends the response if the request fails.
 func (sc *sessionControl) handle(e *message.Envelope) {
 	c := sc.client
 	if e.Type != message.Close {
@@ -89,7 +91,7 @@ type openBody struct {
 	Prekey    string `json:"prekey"`
 }
 
-// open opens or re-opens a runtime on this socket, and answers if it does.
+// open handles an open or re-open. If it returns nil, a response has been queued; otherwise the caller sends the error.
 func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	c := sc.client
 	from, err := address.Parse(e.From)
@@ -125,11 +127,11 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 		}
 	}
 	if s := c.session.Load(); s != nil && e.Type == message.Open && s.route.client.Load() == c {
-		// Said twice on one socket: the session and its login stand as they are.
+		// A repeated open on the same socket leaves the session and its login unchanged.
 		c.answer(e, sc.openedBody(runtime, s.token))
 		return nil
 	}
-	if !signed && address.IsRuntimeID(runtime.ID()) { // only a key can prove such an id
+	if !signed && address.IsRuntimeID(runtime.ID()) { // the ID is a key fingerprint, so it needs a signature
 		if e.Type == message.Open && c.node.routes.connected(runtime) {
 			return errOpenAlready
 		}
@@ -152,7 +154,7 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 		return refused
 	}
 	sc.verified = nil
-	c.node.registry.Review(runtime, login) // entries of an earlier login
+	c.node.registry.Review(runtime, login) // entries from an earlier login may not be allowed for this one
 	return nil
 }
 
@@ -161,6 +163,7 @@ var (
 	errUnsigned    = refusal.New(401, "signature: missing")
 )
 
+// verify checks that the open is signed by the runtime's key, over this socket's nonce.
 func (sc *sessionControl) verify(b openBody, runtime address.Address) *refusal.Error {
 	proof := identity.Proof{Key: b.Key, Signature: b.Signature, Nonce: b.Nonce}
 	if sc.verified != nil && *sc.verified == (verifiedProof{proof, runtime}) {
@@ -179,7 +182,8 @@ func (sc *sessionControl) verify(b openBody, runtime address.Address) *refusal.E
 	return refusal.New(400, err.Error())
 }
 
-// close ends the session of this socket, and the socket. There is no answer.
+// close ends the session, removes the runtime's registry entries, and closes the socket. Only a failed close gets a
+// response.
 func (sc *sessionControl) close(e *message.Envelope) *refusal.Error {
 	c := sc.client
 	s := c.session.Load()
@@ -196,7 +200,7 @@ func (sc *sessionControl) close(e *message.Envelope) *refusal.Error {
 	if n := c.node; n.routes.close(s.route, c) {
 		s.end()
 		c.requests.wait()
-		if !n.clustered() || !c.internal.Load() { // the services keep their names for the next owner
+		if !n.clustered() || !c.internal.Load() { // a cluster's services keep their names for the next queue owner
 			n.registry.RemoveAll(s.route.url)
 		}
 	}
@@ -204,7 +208,7 @@ func (sc *sessionControl) close(e *message.Envelope) *refusal.Error {
 	return nil
 }
 
-// openedBody is the body of the answer to an open, or without a token to a re-open.
+// openedBody returns the body of the response to an open, or to a re-open if token is empty.
 func (sc *sessionControl) openedBody(runtime address.Address, token string) []byte {
 	c := sc.client
 	b := []byte(`{"code":200`)
@@ -215,7 +219,7 @@ func (sc *sessionControl) openedBody(runtime address.Address, token string) []by
 	return append(c.settings.appendICE(c.settings.appendLimits(sc.appendLogin(b)), runtime), '}')
 }
 
-// loginRefusal translates an error of package auth (docs/internals/protocol.md, Login).
+// loginRefusal converts an error of package auth to a protocol error (docs/internals/protocol.md, Login).
 func loginRefusal(err error) *refusal.Error {
 	r := &refusal.Error{Code: 503, Name: "unavailable", Desc: err.Error()}
 	switch _, limited := errors.AsType[*auth.LimitError](err); {
@@ -235,7 +239,7 @@ func loginRefusal(err error) *refusal.Error {
 	return r
 }
 
-// refuseLogin answers an open and closes the socket.
+// refuseLogin answers an open with a login error and closes the socket.
 func (sc *sessionControl) refuseLogin(e *message.Envelope, err error) {
 	sc.client.answerError(e, loginRefusal(err))
 	code := websocket.StatusTryAgainLater
@@ -245,7 +249,7 @@ func (sc *sessionControl) refuseLogin(e *message.Envelope, err error) {
 	sc.client.socket.closeWith(code, err.Error())
 }
 
-// appendLogin appends the members of a body that tell a client who it is and when to refresh its token.
+// appendLogin appends the JSON members that tell a client its user and when its token expires.
 func (sc *sessionControl) appendLogin(b []byte) []byte {
 	if user := sc.client.user(); user != "" {
 		b = message.AppendString(append(b, `,"user":`...), user)
@@ -256,7 +260,7 @@ func (sc *sessionControl) appendLogin(b []byte) []byte {
 	return b
 }
 
-// refresh replaces the token of an open socket.
+// refresh replaces the login token of an open socket.
 func (sc *sessionControl) refresh(e *message.Envelope) *refusal.Error {
 	c := sc.client
 	var body openBody
@@ -275,7 +279,8 @@ func (sc *sessionControl) refresh(e *message.Envelope) *refusal.Error {
 	return nil
 }
 
-// awaitLogin counts the socket against the limit of its address until it logs in, or done is called.
+// awaitLogin counts the socket against the limit on pending logins for its network address, until the client logs in or
+// done is called.
 func (sc *sessionControl) awaitLogin() (done func()) {
 	pending, _ := sc.client.node.config.Auth.AwaitLogin(destinations.Native, sc.remote, func() {
 		sc.client.socket.closeWith(websocket.StatusTryAgainLater, auth.ErrTooManyPending.Error())
@@ -283,8 +288,8 @@ func (sc *sessionControl) awaitLogin() (done func()) {
 	return pending.Done
 }
 
-// The node hands out the signed prekeys by which runtimes encrypt for each other. It does not verify them, because
-// no runtime takes its word.
+// Runtimes encrypt for each other with signed prekeys, which the node distributes. The node does not verify prekeys,
+// because runtimes do not trust the node and verify the signatures themselves.
 
 const maxPrekey = 256 // characters
 
@@ -344,6 +349,7 @@ func (sc *sessionControl) readPrekey(e *message.Envelope, url string) *refusal.E
 	return nil
 }
 
+// withPrekey adds a prekey member to a non-empty JSON object. It overwrites body.
 func withPrekey(body []byte, prekey string) []byte {
 	return append(message.AppendString(append(body[:len(body)-1], `,"prekey":`...), prekey), '}')
 }

@@ -15,39 +15,42 @@ import (
 )
 
 const (
-	// maxWatches is well above the number of direct connections that a runtime keeps.
+	// maxWatches bounds the watches of one client. It is well above the number of direct connections that a runtime
+	// keeps.
 	maxWatches = 1024
-	// returnTime is how long a peer that cannot be judged has to connect. It is below the receiver's own deadline.
+	// returnTime is how long a peer without a usable login or permit has to reconnect. It is shorter than the
+	// receiver's own timeout for a confirmation.
 	returnTime = 3 * time.Second
-	// watchOverhead estimates a watch with a restored login, without the permit.
+	// watchOverhead estimates the bytes of a watch with a restored login, excluding the permit.
 	watchOverhead = 1024
 )
 
 // peerWatches tells each client whether the peers of its direct connections may still send to it
-// (docs/internals/protocol.md, Direct peers). A client names its peers again on each socket, so the answers do not
-// depend on what the node remembers.
+// (docs/internals/protocol.md, Direct peers). A client subscribes to its peers again on each new socket, so the answers
+// do not depend on state that the node could lose.
 type peerWatches struct {
 	node *Node
 
-	mu         sync.Locker // the routeTable's
+	mu         sync.Locker // routeTable.mu
 	byPeer     map[address.Address]map[*client]*watch
 	byReceiver map[*client]map[address.Address]*watch
 }
 
-// A watch is one receiver's question about one peer.
+// A watch is one client's subscription to the authorization of one peer. Its permit is an encrypted copy of the claims
+// of the peer's token, from which the node can restore the login while the peer has no session.
 type watch struct {
 	receiver *client
 	peer     address.Address
-	user     *string // under which the receiver knows the peer; nil until the first login, if it knows none
-	permit   string  // the latest of the peer
-	cost     int
+	user     *string // the peer's user according to the receiver; if the receiver named none, nil until confirm
+	permit   string  // the peer's latest permit
+	cost     int     // bytes charged to the budget
 
-	restored  *auth.Login // from permit, while the peer is away
-	stopTimer func() bool // set while the peer cannot be judged
+	restored  *auth.Login // restored from permit while the peer has no session
+	stopTimer func() bool // set while awaitReturn waits for the peer
 	confirmed *confirmation
 }
 
-// A confirmation is what the receiver was last told.
+// A confirmation holds the values that were last sent to the receiver.
 type confirmation struct {
 	permit  string
 	expires time.Time
@@ -91,7 +94,8 @@ func (p *peerWatches) request(c *client, e *message.Envelope) *refusal.Error {
 	return nil
 }
 
-// add refuses the peer if there is no room to watch it. The peer then uses the relay. mu is held.
+// add registers and evaluates a watch. If maxWatches or the budget is exceeded, the receiver is told to close the
+// direct connection, and the peer falls back to the relay. mu is held.
 func (p *peerWatches) add(w *watch) {
 	held := len(p.byReceiver[w.receiver])
 	if held >= maxWatches {
@@ -137,7 +141,7 @@ func (p *peerWatches) release(c *client) {
 	}
 }
 
-// review judges again all that involves a runtime whose login or session has changed. mu is held.
+// review re-evaluates the watches whose peer or receiver is r, after its login or session has changed. mu is held.
 func (p *peerWatches) review(r *route) {
 	for _, w := range p.byPeer[r.url] {
 		p.judge(w)
@@ -147,7 +151,7 @@ func (p *peerWatches) review(r *route) {
 	}
 }
 
-// reviewAll judges every watch under new rules.
+// reviewAll re-evaluates every watch after the rules have changed.
 func (p *peerWatches) reviewAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,7 +162,7 @@ func (p *peerWatches) reviewAll() {
 	}
 }
 
-// judge tells the receiver of any change in the peer's permission. mu is held.
+// judge evaluates whether the peer may send to the receiver, and tells the receiver of any change. mu is held.
 func (p *peerWatches) judge(w *watch) {
 	if p.node.tasks.stopped() {
 		return
@@ -176,7 +180,8 @@ func (p *peerWatches) judge(w *watch) {
 	}
 }
 
-// loginOf returns the login by which the peer is judged. mu is held.
+// loginOf returns the peer's current login, or else one restored from its permit. auth.ErrRevoked means that the peer
+// must be refused; after any other error the peer may still reconnect. mu is held.
 func (p *peerWatches) loginOf(w *watch) (*auth.Login, error) {
 	login, inForce := p.node.routes.lastLogin(w.peer)
 	if login != nil {
@@ -208,7 +213,7 @@ func (p *peerWatches) loginOf(w *watch) (*auth.Login, error) {
 	return restored, nil
 }
 
-// awaitReturn refuses the peer unless it connects soon, perhaps with a newer token. mu is held.
+// awaitReturn refuses the peer unless it reconnects within returnTime, possibly with a newer token. mu is held.
 func (p *peerWatches) awaitReturn(w *watch) {
 	if w.stopTimer != nil {
 		return
@@ -231,7 +236,7 @@ func (p *peerWatches) ifWatched(w *watch, do func(*watch)) {
 	}
 }
 
-// refuse tells the receiver to close the direct connection. mu is held.
+// refuse tells the receiver to close the direct connection, and ends the watch. mu is held.
 func (p *peerWatches) refuse(w *watch) {
 	w.receiver.closeDirect(w.peer)
 	p.remove(w)
@@ -241,7 +246,8 @@ func (w *watch) matchesUser(login *auth.Login) bool {
 	return w.user == nil || *w.user == login.User().ID()
 }
 
-// confirm tells the receiver that the peer may send, unless the receiver has that same answer.
+// confirm tells the receiver that the peer may send, unless the permit and expiry are unchanged since the last
+// confirmation.
 func (w *watch) confirm(login *auth.Login) {
 	w.cancelTimer()
 	w.user = new(login.User().ID())

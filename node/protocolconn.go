@@ -15,33 +15,34 @@ import (
 	"github.com/coder/websocket"
 )
 
-// A protocolConn makes a WebSocket a connection of bytes, for protocols that are at home on TCP. Text and binary messages are one to it; what it writes is
-// text where it can be, for some clients take nothing else.
+// A protocolConn adapts a WebSocket to a net.Conn, for protocols that were designed for TCP. It reads text and binary
+// messages as one byte stream. For a text protocol it writes valid UTF-8 as text messages, because some clients accept
+// nothing else.
 type protocolConn struct {
-	net.Conn // what comes in, with its deadlines
+	net.Conn // pipe that carries the incoming bytes and provides read deadlines
 	socket   *websocket.Conn
-	tcp      *corkedConn // below it
-	writing  atomic.Bool // the client may have stopped to read
+	tcp      *corkedConn // the connection under socket
+	writing  atomic.Bool // a write is in progress, and may be blocked on the client
 	remote   remoteAddr
-	text     bool
-	deadline atomic.Pointer[time.Time] // for what is written
+	text     bool                      // the protocol is text-based, like STOMP
+	deadline atomic.Pointer[time.Time] // the write deadline
 }
 
-// remoteAddr is where a socket comes from.
+// A remoteAddr is a client's network address, from http.Request.RemoteAddr.
 type remoteAddr string
 
 func (remoteAddr) Network() string  { return "websocket" }
 func (o remoteAddr) String() string { return string(o) }
 
-// protocolOf is the protocol that a path names, for clients that can name no subprotocol: /ws/v12.stomp.
+// protocolOf returns the protocol in a path such as /ws/v12.stomp, for clients that cannot set a subprotocol.
 func protocolOf(r *http.Request) string {
 	name, _ := strings.CutPrefix(r.URL.Path, "/ws/")
 	return name
 }
 
-// serveProtocol serves a socket of another protocol until it ends.
+// serveProtocol runs a handler from Config.Protocols on a socket, and returns when the socket has ended.
 func (t *socketTable) serveProtocol(socket *websocket.Conn, tcp *corkedConn, r *http.Request, protocol string) {
-	socket.SetReadLimit(-1) // the protocol bounds what it reads
+	socket.SetReadLimit(-1) // the protocol's handler enforces its own limits
 	incoming, in := net.Pipe()
 	binary := strings.HasPrefix(protocol, "mqtt") || protocol == "amqp"
 	s := &protocolConn{Conn: incoming, socket: socket, tcp: tcp, remote: remoteAddr(r.RemoteAddr), text: !binary}
@@ -68,10 +69,12 @@ func (t *socketTable) serveProtocol(socket *websocket.Conn, tcp *corkedConn, r *
 	t.remove(s)
 }
 
-// writeChunk is how much a client takes of a message in the time that it has for a write. A message that is larger has that time again for each.
+// writeChunk is the number of bytes to which one write timeout applies. The timeout restarts for each chunk of a larger
+// message.
 const writeChunk = 64 << 10
 
-// WriteEach implements writer.Framed. Some clients of STOMP look for one frame in a message, and no further; for MQTT it is all one.
+// WriteEach implements writer.Framed. A text protocol gets one WebSocket message per item, because some STOMP clients
+// parse only the first frame of a message. A binary protocol gets all items in one message.
 func (s *protocolConn) WriteEach(b []byte, ends []int, limit time.Duration) error {
 	s.writing.Store(true)
 	defer s.writing.Store(false)
@@ -103,7 +106,7 @@ func (s *protocolConn) WriteMessage(parts [][]byte, limit time.Duration) error {
 	return s.tcp.uncork()
 }
 
-// write writes one message.
+// write writes the parts as one WebSocket message. limit is the timeout for each writeChunk.
 func (s *protocolConn) write(limit time.Duration, parts ...[]byte) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -132,7 +135,7 @@ func (s *protocolConn) write(limit time.Duration, parts ...[]byte) error {
 	return message.Close()
 }
 
-// Write implements net.Conn. What it gets is one message.
+// Write implements net.Conn. It writes b as one WebSocket message.
 func (s *protocolConn) Write(b []byte) (int, error) {
 	limit := time.Duration(math.MaxInt64)
 	if t := s.deadline.Load(); t != nil && !t.IsZero() {
@@ -144,7 +147,8 @@ func (s *protocolConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Close implements net.Conn. A client that does not take what is written hears no goodbye either: nobody waits for that.
+// Close implements net.Conn. If a write is in progress, Close skips the closing handshake, because a client that does
+// not read would not receive the close frame either.
 func (s *protocolConn) Close() error {
 	s.Conn.Close()
 	if s.writing.Load() {
@@ -153,7 +157,7 @@ func (s *protocolConn) Close() error {
 	return s.socket.Close(websocket.StatusNormalClosure, "")
 }
 
-// goAway does not wait for the client's close frame, so that all sockets close at once.
+// goAway closes the socket on a new goroutine, so that a shutdown waits for all clients' close frames in parallel.
 func (s *protocolConn) goAway() {
 	go func() {
 		s.socket.Close(closeGoingAway, reasonShutdown)

@@ -14,18 +14,18 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A relay passes on the session frames of one client. Only the socket's reading goroutine uses it.
+// A relay forwards the session frames of one client. Only the socket's reader goroutine uses it.
 type relay struct {
 	client    *client
-	names     []*route // by handle
+	names     []*route // indexed by handle
 	upload    upload.Meter
-	errors    int
+	errors    int       // invalid binary messages so far
 	explained time.Time // when the client was last told why a frame was refused
 }
 
 func newRelay(c *client) relay { return relay{client: c} }
 
-// release gives back the handles and the upload allowance of a socket that has ended.
+// release frees the handles and the upload allowance of a socket that has ended.
 func (r *relay) release() {
 	n := r.client.node
 	n.uploads.Release(n.config.Budget, &r.upload)
@@ -35,7 +35,7 @@ func (r *relay) release() {
 	}
 }
 
-// envelope does what a binary message asks for (docs/internals/protocol.md, Relay envelope).
+// envelope handles a binary message (docs/internals/protocol.md, Relay envelope).
 func (r *relay) envelope(b []byte) {
 	e, err := frame.ReadEnvelope(b)
 	switch {
@@ -54,7 +54,7 @@ func (r *relay) envelope(b []byte) {
 	}
 }
 
-// name notes which runtime the client means by a handle.
+// name handles a NAME envelope, which binds a handle to a runtime. It closes the socket if the budget refuses.
 func (r *relay) name(handle uint64, url string) {
 	c := r.client
 	runtime, err := address.Parse(url)
@@ -83,7 +83,8 @@ func (r *relay) name(handle uint64, url string) {
 	}
 }
 
-// forward passes a session frame on, unseen. No lock of the node is held.
+// forward relays a session frame without reading its payload, or responds with a NOTICE. It does not take
+// routeTable.mu.
 func (r *relay) forward(handle uint64, f []byte) {
 	if handle >= uint64(len(r.names)) || r.names[handle] == nil {
 		r.badEnvelope("FORWARD: no NAME for this handle")
@@ -125,7 +126,8 @@ func (r *relay) send(to *route, f []byte) (reason byte) {
 	return c.node.forwarder.sendFrame(c, remote, f)
 }
 
-// admitFrame applies the sender's permissions and limits for a kind of receiver. It returns the reason for a NOTICE, or 0.
+// admitFrame applies the messaging rules, the encryption check and the sender's limits to a frame. sessions and
+// internal describe the receiver, like the fields of client. It returns the reason for a NOTICE, or 0.
 func (r *relay) admitFrame(to *route, sessions, internal bool, f []byte) (reason byte) {
 	c := r.client
 	switch {
@@ -156,7 +158,7 @@ func noticeFor(v verdict) (reason byte) {
 	return frame.NoticeFull
 }
 
-// badEnvelope answers a binary message that can not be used. A client that goes on sending such is closed.
+// badEnvelope responds to an invalid binary message, and closes the socket after Limits.Errors of them.
 func (r *relay) badEnvelope(desc string) {
 	r.refuse(refusal.New(400, desc))
 	if r.errors++; r.errors >= r.client.node.config.Limits.Errors {
@@ -169,12 +171,12 @@ func (r *relay) refuse(cause *refusal.Error) {
 }
 
 const (
-	maxFreeFrame      = 256 // a frame without payload up to this size is not counted: acknowledgements must always pass
-	requestsPerSecond = 1000
+	maxFreeFrame      = 256  // frames without payload up to this size bypass the rate limits, so acknowledgements pass
+	requestsPerSecond = 1000 // rate and burst of requests.pace
 )
 
-// allowFrame applies the rate limits to a session frame. Only its header is read, to count the messages it begins.
-// The trailer of an encrypted frame is free.
+// allowFrame applies the sender's rate limits to a session frame. It reads only the header, to count the messages that
+// begin in the frame. The trailer of an encrypted frame is not counted.
 func (r *relay) allowFrame(f []byte) bool {
 	login := r.client.login.Load()
 	if login == nil || !login.RateLimited() {
@@ -199,7 +201,8 @@ func (r *relay) allowFrame(f []byte) bool {
 	return err == nil
 }
 
-// explainRefusedFrame names the limit or rule, which a NOTICE cannot, at most once a second.
+// explainRefusedFrame tells the client which limit or rule refused a frame, because a NOTICE cannot carry that. It
+// sends at most one explanation a second.
 func (r *relay) explainRefusedFrame(cause *refusal.Error) {
 	if time.Since(r.explained) >= time.Second {
 		r.explained = time.Now()
@@ -207,8 +210,9 @@ func (r *relay) explainRefusedFrame(cause *refusal.Error) {
 	}
 }
 
-// checkEncryption returns the reason for a NOTICE if a frame shows that its sender is wrong about the peer's prekey.
-// A peer that has restarted as an earlier release could not say so itself.
+// checkEncryption returns the reason for a NOTICE if a frame is encrypted for a peer without a prekey, or is plaintext
+// although both runtimes have one. The node checks this because a peer that restarted with a release without encryption
+// cannot report the mismatch itself.
 func (r *relay) checkEncryption(to *route, f []byte) (reason byte) {
 	if !r.client.encrypts() {
 		return 0

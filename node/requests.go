@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// requests answers what one client asks of the node's services: the registry, subscriptions and allocations.
+// requests handles one client's requests to the node's services: the registry, subscriptions and address allocation.
 type requests struct {
 	client  *client
 	limiter *rate.Limiter
@@ -23,10 +23,10 @@ type requests struct {
 
 func newRequests(c *client) requests { return requests{client: c} }
 
-// wait returns when the slow requests have been answered.
+// wait blocks until all requests in the backlog have been answered.
 func (r *requests) wait() { r.backlog.wait() }
 
-// handle does what a message to a service of the node asks for. The caller answers if it refuses.
+// handle dispatches a message to a service of the node. If it returns an error, the caller sends the response.
 func (r *requests) handle(e *message.Envelope, to address.Address) *refusal.Error {
 	r.pace()
 	switch n := r.client.node; {
@@ -45,8 +45,9 @@ func (r *requests) handle(e *message.Envelope, to address.Address) *refusal.Erro
 
 var allocationPaths = []string{"/address-allocation", "/hyperty-address-allocation", "/object-address-allocation"}
 
-// pace slows down a rate-limited client's requests to the node itself. They are not refused, because clients take a
-// refused registration as final, and do not share the message rate, which would hold up a token refresh.
+// pace throttles a rate-limited client's requests to the node by sleeping. The requests are not refused, because
+// clients treat a refused registration as final. They do not count against the message rate, because that could delay a
+// token refresh.
 func (r *requests) pace() {
 	if login := r.client.login.Load(); login == nil || !login.RateLimited() {
 		return
@@ -57,7 +58,7 @@ func (r *requests) pace() {
 	time.Sleep(r.limiter.Reserve().Delay())
 }
 
-// registryMessage does what a message to the Domain Registry asks for (docs/internals/protocol.md, Registry).
+// registryMessage handles a request to the registry (docs/internals/protocol.md, Registry).
 func (r *requests) registryMessage(e *message.Envelope) *refusal.Error {
 	c := r.client
 	request, err := registry.ParseRequest(e.Body)
@@ -80,7 +81,8 @@ func (r *requests) registryMessage(e *message.Envelope) *refusal.Error {
 	return nil
 }
 
-// answerRead answers a registry read. The answer about an entity that is being woken waits for its registration.
+// answerRead answers a registry read. If the Waker is connecting the entity's runtime, the response is delayed until
+// the entity registers or wakeTimeout passes.
 func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 	c := r.client
 	entity, refused := request.URL()
@@ -97,27 +99,28 @@ func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 	}
 }
 
-// readEntries is the body of the answer to a read.
+// readEntries returns the body of the response to a registry read.
 func (r *requests) readEntries(request *registry.Request) []byte {
 	c := r.client
 	body, owner := c.node.registry.Read(request)
 	if owner.IsZero() || !c.encrypts() {
 		return body
 	}
-	if prekey, connected := c.node.Prekey(owner); connected { // spares the client a lookup
+	if prekey, connected := c.node.Prekey(owner); connected { // saves the client a prekey request
 		return withPrekey(body, prekey)
 	}
 	return body
 }
 
-// The list stands under any of three names: each of the predecessors knew but one or two.
+// A subscriptionBody lists addresses under any of three names, because reTHINK's implementations differ in which they
+// use.
 type subscriptionBody struct {
 	Subscribe   []string `json:"subscribe"`
 	Resources   []string `json:"resources"`
 	Unsubscribe []string `json:"unsubscribe"`
 }
 
-// subscriptions does what a message to /sm asks for: all of the list, or nothing.
+// subscriptions handles a subscribe or unsubscribe to /sm. If one address is refused, none of the list is applied.
 func (r *requests) subscriptions(e *message.Envelope) *refusal.Error {
 	c := r.client
 	if e.Type != message.Subscribe && e.Type != message.Unsubscribe {
@@ -167,8 +170,8 @@ func readList(body []byte) ([]address.Address, *refusal.Error) {
 	return addresses, nil
 }
 
-// allocation does what a message to /address-allocation asks for. An address that was allocated is its runtime's until that
-// gives it back, or its session ends.
+// allocation handles a request to an address allocation service. An allocated address belongs to its runtime until the
+// runtime deletes it or the session ends.
 func (r *requests) allocation(e *message.Envelope) *refusal.Error {
 	c := r.client
 	var b allocationBody
@@ -200,20 +203,23 @@ func (r *requests) allocation(e *message.Envelope) *refusal.Error {
 }
 
 const (
-	maxReaderWait   = 250 * time.Millisecond
-	maxBacklog      = 256 << 10 // bytes
-	requestOverhead = 256
+	maxReaderWait   = 250 * time.Millisecond // how long the socket's reader waits for a request in the backlog
+	maxBacklog      = 256 << 10              // bytes
+	requestOverhead = 256                    // bytes counted for each request in addition to its body
 )
 
-// A backlog runs one client's requests that wait for JetStream or for other nodes, in order. The socket's reader
-// normally waits for each. During an election it goes on, so that frames and lookups are not held up.
+// A backlog runs, in order, one client's requests that wait for JetStream or for other nodes. The socket's reader
+// normally waits for each request. If a request is slow, as during a leader election, the reader continues, so that
+// frames and lookups are not delayed.
 type backlog struct {
 	mu    sync.Mutex
 	jobs  []func()
-	bytes int           // added since it was last empty
+	bytes int           // added since the backlog was last empty
 	empty chan struct{} // closed when the jobs are done; nil without jobs
 }
 
+// add queues a job. If the backlog was empty, add waits up to maxReaderWait for the job. Above maxBacklog it waits for
+// all jobs, which applies backpressure to the client.
 func (b *backlog) add(size int, job func()) {
 	b.mu.Lock()
 	b.jobs, b.bytes = append(b.jobs, job), b.bytes+requestOverhead+size
@@ -250,7 +256,7 @@ func (b *backlog) run() {
 	b.empty, b.bytes = nil, 0
 }
 
-// wait returns when no job is left.
+// wait blocks until the backlog is empty.
 func (b *backlog) wait() {
 	b.mu.Lock()
 	empty := b.empty
@@ -260,7 +266,8 @@ func (b *backlog) wait() {
 	}
 }
 
-// inOrder runs a job that may be slow on a cluster.
+// inOrder runs a job after the client's earlier jobs: through the backlog in a cluster, where the job may be slow, and
+// directly otherwise.
 func (r *requests) inOrder(size int, job func()) {
 	if r.client.node.clustered() {
 		r.backlog.add(size, job)
@@ -269,13 +276,13 @@ func (r *requests) inOrder(size int, job func()) {
 	}
 }
 
-// answerInOrder answers a request with the result of such a job.
+// answerInOrder runs a job with inOrder, and answers the request with the job's result.
 func (r *requests) answerInOrder(e *message.Envelope, job func() *refusal.Error) {
 	request := question(e)
 	r.inOrder(len(e.Body), func() { r.client.answerError(&request, job()) })
 }
 
-// answerWhenShared answers once the other nodes of a cluster know what the request did.
+// answerWhenShared answers a request once the other nodes of a cluster have applied its changes.
 func (r *requests) answerWhenShared(e *message.Envelope, body []byte) {
 	request := question(e)
 	r.inOrder(len(body), func() {

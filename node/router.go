@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A router passes on the JSON messages of one client. Only the socket's reading goroutine uses it.
+// A router routes the JSON messages of one client. Only the socket's reader goroutine uses it.
 type router struct {
 	client *client
 	texts  int // messages read, up to setupMessages
@@ -18,7 +18,8 @@ type router struct {
 
 func newRouter(c *client) router { return router{client: c} }
 
-// handle takes a text message. Signatures and JSON need a deep stack, which an idle socket should not keep.
+// handle processes a text message and returns when it is done. The first setupMessages messages run on a temporary
+// goroutine, because signature checks and JSON decoding grow the stack, and an idle socket's reader would keep it.
 func (r *router) handle(b []byte) {
 	if r.texts >= setupMessages {
 		r.text(b)
@@ -30,7 +31,7 @@ func (r *router) handle(b []byte) {
 	deep.Wait()
 }
 
-// text does what a text message asks for.
+// text parses a text message, checks its sender, and dispatches it by its destination address.
 func (r *router) text(b []byte) {
 	c := r.client
 	e, err := message.Parse(b)
@@ -59,7 +60,7 @@ func (r *router) text(b []byte) {
 	}
 	forbidden := s.maySend(c.login.Load(), from)
 	if forbidden != nil && c.node.clustered() {
-		c.requests.wait() // the sender's registration may be in it
+		c.requests.wait() // the sender's registration may still be pending
 		forbidden = s.maySend(c.login.Load(), from)
 	}
 	if forbidden != nil {
@@ -81,7 +82,7 @@ func (r *router) text(b []byte) {
 	}
 }
 
-// routeMessage passes a client's message on. It is encoded anew, so a receiver can trust the user that it carries.
+// routeMessage forwards a client's message. The message is re-encoded, so the receiver can trust its user field.
 func (r *router) routeMessage(e *message.Envelope, to address.Address, size int) *refusal.Error {
 	c := r.client
 	if err := c.login.Load().Allow(size); err != nil {
@@ -104,7 +105,8 @@ func (r *router) routeMessage(e *message.Envelope, to address.Address, size int)
 	return failed
 }
 
-// deliver passes a message on by its address, and says whether it reached anybody.
+// deliver sends a message to the runtime that owns its address, or else to the subscribers of the address. It reports
+// whether any receiver accepted the message.
 func (r *router) deliver(to address.Address, b []byte) (bool, *refusal.Error) {
 	n, owner := r.client.node, address.Address{}
 	switch to.Class() {
@@ -122,7 +124,7 @@ func (r *router) deliver(to address.Address, b []byte) (bool, *refusal.Error) {
 			return false, nil // subscribers must not get the messages of a user who is offline
 		}
 	}
-	// What has an owner goes to nobody else: to subscribe another's address is no way to listen in.
+	// A message to an owned address goes only to the owner, so that nobody can eavesdrop by subscribing to the address.
 	if !owner.IsZero() {
 		return r.deliverTo(owner, to.Class() == address.Signalling, b)
 	}
@@ -133,7 +135,7 @@ func (r *router) deliver(to address.Address, b []byte) (bool, *refusal.Error) {
 	return taken > 0, nil
 }
 
-// deliverTo passes a message to one runtime.
+// deliverTo sends a message to one runtime, at this node or another. signal is true for WebRTC signalling.
 func (r *router) deliverTo(runtime address.Address, signal bool, b []byte) (bool, *refusal.Error) {
 	c, n := r.client, r.client.node
 	to, local, remote := n.routes.locate(runtime)
@@ -154,11 +156,11 @@ func (r *router) deliverTo(runtime address.Address, signal bool, b []byte) (bool
 	return local.Receive(b), nil
 }
 
-// senderMark begins a publication that names its sender's runtime, for the node of each subscriber to apply the
-// messaging rules. A client cannot forge it, because its message is encoded anew and then begins with the id.
+// senderMark is the prefix of a published message that names its sender's runtime, so that each subscriber's node can
+// apply the messaging rules. A client cannot forge the prefix, because a re-encoded message always begins with its id.
 const senderMark = `{"senderRuntime":`
 
-// markSender returns a publication with the sender's runtime, if the rules need it.
+// markSender prefixes a message with senderMark and the sender's runtime URL, if messaging rules apply to the sender.
 func (r *router) markSender(message []byte) []byte {
 	c := r.client
 	if !c.node.config.Auth.RestrictsMessaging() || c.internal.Load() {

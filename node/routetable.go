@@ -13,21 +13,22 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A route says where a runtime is: at this node, at another, or nowhere. Handles point to routes, so a frame needs
-// no look-up. A route lasts as long as its runtime has a session or some handle means it.
+// A route records where a runtime is connected: to this node, to another, or to none. Handles point to routes, so
+// relaying a frame needs no table lookup. A route exists while its runtime has a session at any node or uses is above
+// 0.
 type route struct {
 	url         address.Address
-	client      atomic.Pointer[client]     // nil: away. Changed with routeTable.mu held
+	client      atomic.Pointer[client]     // nil: no socket here. Changed with routeTable.mu held
 	remote      atomic.Pointer[attachment] // nil: no other node has a newer session. Changed with routeTable.mu held
-	sharedLogin atomic.Pointer[auth.Login] // login, for the relay, which takes no lock
-	localPrekey atomic.Pointer[string]     // of the latest socket; set before client
+	sharedLogin atomic.Pointer[auth.Login] // copy of login that the relay can read without a lock
+	localPrekey atomic.Pointer[string]     // prekey of the latest socket; set before client
 
 	// Guarded by routeTable.mu.
-	uses      int                          // of handles
-	named     map[*client]uint64           // who uses it, and by which handle since last
-	session   *session                     // nil: none
-	stamp     uint64                       // under which the session is announced to the cluster, or 0
-	login     *auth.Login                  // of the latest socket; nil: it never opened here
+	uses      int                          // references by handles and by directory.keep
+	named     map[*client]uint64           // the clients with a handle for this runtime, and their latest handle
+	session   *session                     // nil: no session at this node
+	stamp     uint64                       // the stamp under which the session is announced to the cluster, or 0
+	login     *auth.Login                  // latest login, at this node or imported from another; may be nil
 	signalled map[address.Address]struct{} // runtimes that may have a direct connection to this one
 }
 
@@ -53,9 +54,11 @@ func (r *route) prekey() (prekey string, connected bool) {
 	return "", false
 }
 
-// notifyGone tells all who have a handle for the runtime that it has left. routeTable.mu is held.
+// notifyGone tells all clients with a handle for the runtime that it has disconnected. routeTable.mu is held.
 func (r *route) notifyGone() { r.notify(frame.NoticeNoRuntime) }
 
+// notify sends a NOTICE without frame bytes to all clients with a handle for the runtime. In such a NOTICE,
+// frame.NoticeFull means that the runtime has reconnected. routeTable.mu is held.
 func (r *route) notify(reason byte) {
 	for c, handle := range r.named {
 		c.out.notice(handle, reason, nil)
@@ -70,7 +73,7 @@ func (r *route) logOut() {
 	r.sharedLogin.Store(nil)
 }
 
-// A routeTable holds the route of each runtime, and decides which socket, session and login it has.
+// A routeTable holds the route of each runtime, and decides which socket, session and login the runtime has.
 type routeTable struct {
 	node *Node
 
@@ -82,10 +85,10 @@ func newRouteTable(n *Node) *routeTable {
 	return &routeTable{node: n, byURL: map[address.Address]*route{}}
 }
 
-// locker is for the directory, which changes routes as other nodes report.
+// locker returns mu for the directory and peerWatches, which share it.
 func (t *routeTable) locker() sync.Locker { return &t.mu }
 
-// use gives the route of a runtime, which a client's handle means from now on.
+// use returns the route of a runtime and records that a client's handle refers to it. leave undoes this.
 func (t *routeTable) use(runtime address.Address, c *client, handle uint64) *route {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,7 +101,7 @@ func (t *routeTable) use(runtime address.Address, c *client, handle uint64) *rou
 	return r
 }
 
-// ensure returns the route of a runtime, which may be new. mu is held.
+// ensure returns the route of a runtime, and creates it if necessary. mu is held.
 func (t *routeTable) ensure(runtime address.Address) *route {
 	r := t.byURL[runtime]
 	if r == nil {
@@ -108,7 +111,7 @@ func (t *routeTable) ensure(runtime address.Address) *route {
 	return r
 }
 
-// leave takes the use of a route by a client's handle back.
+// leave releases a reference that use or directory.keep took. r may be nil.
 func (t *routeTable) leave(r *route, c *client, handle uint64) {
 	if r == nil {
 		return
@@ -122,7 +125,7 @@ func (t *routeTable) leave(r *route, c *client, handle uint64) {
 	t.drop(r)
 }
 
-// drop forgets a route that nobody needs. mu is held.
+// drop deletes a route and closes its login, if the route has no references and no session at any node. mu is held.
 func (t *routeTable) drop(r *route) {
 	if r.uses == 0 && r.session == nil && r.remote.Load() == nil && t.byURL[r.url] == r {
 		delete(t.byURL, r.url)
@@ -130,7 +133,7 @@ func (t *routeTable) drop(r *route) {
 	}
 }
 
-// endSession takes the session from a route. mu is held.
+// endSession removes the session from a route. The caller must call session.end after unlocking. mu is held.
 func (t *routeTable) endSession(r *route) {
 	r.session = nil
 	t.node.directory.announce(r)
@@ -138,7 +141,7 @@ func (t *routeTable) endSession(r *route) {
 	t.drop(r)
 }
 
-// locate finds the route of a runtime, if it has one, and its session at this node or else at another.
+// locate returns a runtime's route, its session at this node, and its session at another node. Each may be nil.
 func (t *routeTable) locate(runtime address.Address) (r *route, local *session, remote *attachment) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,17 +166,17 @@ func (t *routeTable) connectedHere(runtime address.Address) bool {
 	return local != nil && r.connected()
 }
 
-// An openRequest is an open or re-open whose signature and login have been checked.
+// An openRequest is an open or re-open whose login, and signature if it has one, have been checked.
 type openRequest struct {
 	client   *client
-	question message.Envelope // without its body
+	question message.Envelope // the request without its body
 	runtime  address.Address
 	login    *auth.Login
 	prekey   string
 	signed   bool
 }
 
-// open makes a session. It takes over from a socket that has opened the same runtime, if there is a proof.
+// open creates a session and queues the response. A signed open replaces another socket that has the same runtime open.
 func (t *routeTable) open(o *openRequest) *refusal.Error {
 	t.mu.Lock()
 	r := t.ensure(o.runtime)
@@ -197,7 +200,7 @@ func (t *routeTable) open(o *openRequest) *refusal.Error {
 	return nil
 }
 
-// reopen gives a socket the session that another one had.
+// reopen attaches a socket to the runtime's existing session, if the session token and the user match.
 func (t *routeTable) reopen(o *openRequest, token string) *refusal.Error {
 	t.mu.Lock()
 	r := t.byURL[o.runtime]
@@ -211,7 +214,7 @@ func (t *routeTable) reopen(o *openRequest, token string) *refusal.Error {
 	r.session.present()
 	t.attach(r, o, "")
 	if !t.node.clustered() { // in a cluster the directory does this
-		r.notify(frame.NoticeFull) // peers resend at once what went into the old socket
+		r.notify(frame.NoticeFull) // tells peers to resend at once what they sent to the old socket
 	}
 	t.mu.Unlock()
 	if previous != nil && previous != o.client {
@@ -222,7 +225,7 @@ func (t *routeTable) reopen(o *openRequest, token string) *refusal.Error {
 	return nil
 }
 
-// attach points a route to the client that opened it, and answers. mu is held.
+// attach points a route to the client that opened it, and queues the response to the open. mu is held.
 func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	c, prekey := o.client, o.prekey
 	c.setSession(r.session, o.login)
@@ -233,14 +236,14 @@ func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	t.node.watches.review(r)
 }
 
-// mayOpen decides an open. mu is held.
+// mayOpen returns the reason to refuse an open, or nil. mu is held.
 func (t *routeTable) mayOpen(r *route, o *openRequest) *refusal.Error {
 	switch {
 	case t.node.tasks.stopped():
 		return refusal.New(503, reasonShutdown)
 	case t.node.cutOff():
 		return refusal.New(503, mesh.ErrCutOff.Error())
-	case o.login.Internal() && r.remote.Load().connected(): // or a former owner would displace its successor
+	case o.login.Internal() && r.remote.Load().connected(): // a former queue owner must not displace its successor
 		return refusal.New(503, "another node still runs the queue service")
 	case o.signed:
 		return nil
@@ -252,7 +255,7 @@ func (t *routeTable) mayOpen(r *route, o *openRequest) *refusal.Error {
 	return nil
 }
 
-// close takes the session from a route, and reports whether it was still this client's.
+// close removes the session from a route if c is still the route's client, and reports whether it was.
 func (t *routeTable) close(r *route, c *client) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -285,7 +288,7 @@ func (t *routeTable) setPrekey(c *client, prekey string) {
 	}
 }
 
-// detach notes that a socket is gone.
+// detach records that a client's socket has ended. The session is kept for a re-open.
 func (t *routeTable) detach(c *client) {
 	s := c.session.Load()
 	if s == nil {
@@ -300,7 +303,7 @@ func (t *routeTable) detach(c *client) {
 	}
 }
 
-// forget ends a session whose runtime was away too long.
+// forget ends a session, unless its runtime has reconnected or opened a new session in the meantime.
 func (t *routeTable) forget(s *session) {
 	t.mu.Lock()
 	over := s.route.session == s && s.route.client.Load() == nil

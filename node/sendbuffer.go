@@ -14,39 +14,40 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A sendBuffer holds what is to be written to one client, in order. Senders never wait: one goroutine takes all that
-// has gathered and writes it. The messages share one buffer, so a frame costs a copy and no allocation.
+// A sendBuffer queues the outgoing messages of one client, in order. Senders never wait for the client: a single writer
+// takes all queued messages as one batch. The messages are length-prefixed records in one pooled buffer, so queueing a
+// frame costs a copy and no allocation.
 type sendBuffer struct {
-	// size is how many bytes wait, or are being written.
+	// size is the number of bytes that are queued or being written.
 	size   atomic.Int64
-	writer func() // started when there is work; it calls take until that reports none. nil: the owner calls take
+	writer func() // run as a goroutine when data is queued, and calls take until it is empty; nil: the owner calls take
 	budget *budget.Budget
 
 	mu                sync.Mutex
 	frameLimit, limit int
 	growth            limitGrowth
-	essential         bool // the budget cannot refuse it
-	waiting           *buffer
-	lastBatch         int // bytes that the writer took last: the next batch is likely to be as large
-	writing           bool
+	essential         bool    // the buffer is charged to the budget even beyond the limit
+	waiting           *buffer // the queued records
+	lastBatch         int     // size of the previous batch, as an estimate for the next
+	writing           bool    // a writer is running, or a sender has claimed that role
 	ended             bool
 	senders           senderHandles
 }
 
-// A verdict says what became of a message that was put into a send buffer.
+// A verdict is the result of adding a message to a send buffer.
 type verdict uint8
 
 const (
-	taken verdict = iota
-	full
-	overBudget
-	ended
+	taken      verdict = iota // the message was queued
+	full                      // the buffer is at its size limit
+	overBudget                // the memory budget refused
+	ended                     // the buffer accepts no more messages
 )
 
 const (
-	recordHead         = 4
-	binaryMark         = 1 << 31
-	maxFraming         = recordHead + 8 // of a FORWARD, NAME or NOTICE: kind, handle, and length or reason
+	recordHead         = 4              // size of a record's length prefix
+	binaryMark         = 1 << 31        // set in the length prefix of a binary message
+	maxFraming         = recordHead + 8 // overhead of a FORWARD, NAME or NOTICE: kind, handle, and length or reason
 	serviceQueueFactor = 8              // all clients share the send buffer to the node's own runtime
 )
 
@@ -58,18 +59,19 @@ func newSendBuffer(l *Limits, memory *budget.Budget, writer func()) *sendBuffer 
 func (b *sendBuffer) empty() bool     { return b.size.Load() == 0 }
 func (b *sendBuffer) wrote(bytes int) { b.size.Add(-int64(bytes)) }
 
-// makeEssential is for the node's own runtime: the acknowledgements that free memory reach it through this send buffer.
+// makeEssential raises the limits and stops the budget from refusing this buffer. It is for the node's own runtime,
+// because the acknowledgements that free memory reach that runtime through this buffer.
 func (b *sendBuffer) makeEssential(l *Limits) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.essential, b.frameLimit, b.limit = true, serviceQueueFactor*l.FrameQueue, serviceQueueFactor*l.Queue
 }
 
-// text puts in a text message.
+// text queues a text message.
 func (b *sendBuffer) text(message []byte) verdict { return b.textFirst(message, func() {}) }
 
-// textFirst is text, with a call of let under the same lock. If let makes the client reachable, nothing that others
-// send comes before the message, and they can send once the client has it.
+// textFirst calls let and queues a text message under one lock. If let makes the client reachable, the message precedes
+// everything that other clients send, and the client is reachable by the time it receives the message.
 func (b *sendBuffer) textFirst(message []byte, let func()) verdict {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -82,8 +84,8 @@ func (b *sendBuffer) textFirst(message []byte, let func()) verdict {
 	return v
 }
 
-// frame puts in a FORWARD of session frame f, after the NAME and the user of its source where the client does not
-// know them yet.
+// frame queues a FORWARD of session frame f. If the client does not know the sender's handle or user yet, a NAME or a
+// peerUser update is queued first.
 func (b *sendBuffer) frame(from *route, user string, f []byte) verdict {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -117,7 +119,7 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) verdict {
 	return taken
 }
 
-// notice puts in a NOTICE about session frame f. If there is no room it is left out: it is a help, not a promise.
+// notice queues a NOTICE about session frame f. Notices are best effort, and are dropped if there is no room.
 func (b *sendBuffer) notice(handle uint64, reason byte, f []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -128,8 +130,8 @@ func (b *sendBuffer) notice(handle uint64, reason byte, f []byte) {
 	b.waiting.bytes = frame.AppendNotice(b.waiting.bytes, handle, reason, f)
 }
 
-// reserve makes room for a record of so many bytes, if the limit and the budget allow it. The limit does not apply to
-// an empty send buffer.
+// reserve makes room for a record of the given size, if the limit and the budget allow it. The limit does not apply to
+// an empty send buffer. mu is held.
 func (b *sendBuffer) reserve(bytes, limit int) verdict {
 	if b.ended {
 		return ended
@@ -156,7 +158,7 @@ func (b *sendBuffer) grow(need, held int) bool {
 	return true
 }
 
-// beginRecord begins a record of so many bytes.
+// beginRecord appends a record's length prefix and starts the writer. The caller appends the message. mu is held.
 func (b *sendBuffer) beginRecord(bytes int, mark uint32) {
 	b.startWriter()
 	b.size.Add(int64(recordHead + bytes))
@@ -170,7 +172,8 @@ func (b *sendBuffer) startWriter() {
 	}
 }
 
-// claim makes the caller the writer of an idle send buffer. It goes on with unclaim, or as the writer does.
+// claim makes the caller the writer if there is none, and reports whether it did. The caller must then either succeed
+// with unclaim or run the writer function.
 func (b *sendBuffer) claim() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -179,7 +182,8 @@ func (b *sendBuffer) claim() bool {
 	return idle
 }
 
-// unclaim fails if there is work left for a writer.
+// unclaim gives up the writer's role. It reports false, and the caller remains the writer, if data is queued or the
+// buffer has ended.
 func (b *sendBuffer) unclaim() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -190,7 +194,8 @@ func (b *sendBuffer) unclaim() bool {
 	return true
 }
 
-// end lets nothing more in. What waits is still written, or is dropped; end returns how many text messages were.
+// end makes the buffer refuse further messages. Queued messages are still written unless drop is set. end returns the
+// number of text messages that it dropped.
 func (b *sendBuffer) end(drop bool) (dropped int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -204,15 +209,15 @@ func (b *sendBuffer) end(drop bool) (dropped int) {
 	return dropped
 }
 
-// take returns all that waits, to be passed to releaseCharged. more is false when nothing comes after it. A nil batch with
-// more set tells the writer to stop until it is started again.
+// take removes and returns all queued records. The caller passes the batch to releaseCharged after writing it. more is
+// false if the buffer has ended. A nil batch with more set tells the writer to exit; the next message starts a new one.
 func (b *sendBuffer) take() (batch *buffer, more bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.takeWaiting(), !b.ended
 }
 
-// takeAtMost returns all that waits, unless that is more than limit bytes. The caller remains the writer.
+// takeAtMost is like take, but returns nil if more than limit bytes are queued. The caller always remains the writer.
 func (b *sendBuffer) takeAtMost(limit int) *buffer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -232,7 +237,7 @@ func (b *sendBuffer) takeWaiting() (batch *buffer) {
 	return batch
 }
 
-// countText counts the JSON messages among records. Frames are not lost with a socket: their session resends them.
+// countText counts the JSON messages in records. Frames do not count as dropped, because their sender resends them.
 func countText(records []byte) (n int) {
 	for len(records) > 0 {
 		var kind websocket.MessageType
@@ -243,7 +248,7 @@ func countText(records []byte) (n int) {
 	return n
 }
 
-// nextRecord cuts the first record off.
+// nextRecord splits records into the first message and the remaining records.
 func nextRecord(records []byte) (kind websocket.MessageType, message, rest []byte) {
 	head := binary.BigEndian.Uint32(records)
 	kind = websocket.MessageText
@@ -259,20 +264,21 @@ func varintSize(v uint64) int {
 	return len(frame.AppendVarint(b[:0], v))
 }
 
-// senderHandles name the runtimes whose frames a client gets. When all are in use, the oldest is defined anew.
+// senderHandles assigns the handles by which a client knows the senders of its frames. When all handles are in use, the
+// oldest is reassigned.
 type senderHandles struct {
 	known  map[*route]source
-	routes []*route // by handle-1
-	oldest int
+	routes []*route // indexed by handle-1
+	oldest int      // index of the next handle to reassign
 }
 
-// A source is what a client has been told about a runtime.
+// A source holds the handle and user that a client was last told for a sending runtime.
 type source struct {
 	handle uint64
 	user   string
 }
 
-// define gives a runtime a handle.
+// define assigns a handle to a runtime.
 func (s *senderHandles) define(of *route) (handle uint64) {
 	if s.known == nil {
 		s.known = map[*route]source{}
@@ -290,17 +296,17 @@ func (s *senderHandles) define(of *route) (handle uint64) {
 	return handle
 }
 
-// maxLimitGrowth is the largest session window.
+// maxLimitGrowth caps limitGrowth.extra. It equals the largest session window.
 const maxLimitGrowth = 16 << 20
 
-// limitGrowth raises the limits by half of what its client reads in a second. A sender on a long, fast link has
-// megabytes in flight, and would have to send all of them again if one frame were refused.
+// limitGrowth raises a send buffer's limits by half of what the client reads in a second. A sender on a fast link with
+// high latency has megabytes in flight, and would have to resend all of them if one frame were refused.
 type limitGrowth struct {
 	enabled bool
-	extra   int
-	writing int
-	written int // in this second
-	since   time.Time
+	extra   int       // bytes added to the limits
+	writing int       // size of the batch being written
+	written int       // bytes written in the current interval of about a second
+	since   time.Time // start of that interval
 }
 
 // took records that the writer has finished a batch and taken the next one, which may be empty.
@@ -316,7 +322,7 @@ func (g *limitGrowth) took(batch, baseLimit int) {
 	g.extra = max(g.extra, g.written/2)
 }
 
-// peerUser is the message that tells a client the user behind one of its incoming handles.
+// peerUser returns the update that tells a client which user is behind one of its incoming handles.
 func peerUser(handle uint64, peer *route, user string) []byte {
 	body := strconv.AppendUint([]byte(`{"handle":`), handle, 10)
 	body = message.AppendString(append(body, `,"peer":`...), peer.url.String())

@@ -15,19 +15,21 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A session is what a runtime has here, across re-opens, until it closes, opens anew or is away too long.
+// A session holds a runtime's subscriptions and allocated addresses at this node. It survives a re-open, and ends when
+// the runtime closes it, opens a new one, is revoked, or has no socket for Limits.ForgetAfter. It is unrelated to the
+// sessions between two runtimes, whose frames the node only relays.
 type session struct {
 	node   *Node
 	route  *route
-	token  string
-	signed bool
+	token  string // the runtimeToken that a re-open must present
+	signed bool   // the open had a valid signature
 
 	mu        sync.Mutex
-	over      bool
-	charged   int                        // to the budget, while the runtime is away
-	subs      map[address.Address]func() // gives the subscription back to the limits
-	allocated map[address.Address]string // the allocation key
-	timers    []func() bool              // they run while the runtime is away
+	over      bool                       // the session has ended
+	charged   int                        // bytes charged to the budget while the runtime has no socket
+	subs      map[address.Address]func() // the function releases the subscription's quota and budget
+	allocated map[address.Address]string // the value is the allocation key
+	timers    []func() bool              // stop functions of the timers that away started
 }
 
 func newSession(n *Node, r *route, signed bool) *session {
@@ -48,7 +50,7 @@ func (s *session) Receive(message []byte) bool {
 	return admitted && c.socket.send(message)
 }
 
-// subscribe adds to the addresses whose messages come here.
+// subscribe subscribes the session to addresses. If any of them exceeds a limit, none is added.
 func (s *session) subscribe(login *auth.Login, addresses ...address.Address) *refusal.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,7 +83,8 @@ func (s *session) subscribe(login *auth.Login, addresses ...address.Address) *re
 	return nil
 }
 
-// reserve counts one more subscription against the limits and the memory budget.
+// reserve counts one more subscription against the limits and the memory budget. held is the number of subscriptions
+// that the session already has.
 func (s *session) reserve(login *auth.Login, a address.Address, held int) (release func(), err error) {
 	if limit := s.node.config.Limits.Subscriptions; held >= limit {
 		return nil, &auth.LimitError{Limit: "limits.perConnection.subscriptions", Value: limit}
@@ -126,7 +129,7 @@ func (s *session) subscribed(a address.Address) bool {
 	return ok
 }
 
-// end takes back all that the session has at the node.
+// end stops the session's timers and releases its subscriptions and allocated addresses.
 func (s *session) end() {
 	s.present()
 	s.mu.Lock()
@@ -149,14 +152,16 @@ func (s *session) end() {
 	}
 }
 
-// away starts the timers of a runtime whose socket is gone.
+// away starts the timers for a runtime that has lost its socket. One marks its registry entries disconnected, and the
+// other ends the session.
 func (s *session) away() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.over {
 		return
 	}
-	// Nothing else bounds sessions without a socket. Without room the runtime has to open anew.
+	// Only the budget bounds the number of sessions without a socket. If the budget refuses, the session ends at once
+	// and the runtime must open a new one.
 	if s.node.config.Budget.Reserve(budget.Registry, absentSessionCost, 0) != nil {
 		s.timers = append(s.timers, s.node.tasks.after(0, func() {
 			s.node.registry.Absent(s.route.url)
@@ -171,7 +176,7 @@ func (s *session) away() {
 		s.node.tasks.after(limits.ForgetAfter, func() { s.node.routes.forget(s) }))
 }
 
-// present stops them.
+// present stops the timers that away started, and releases the budget that away reserved.
 func (s *session) present() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -182,8 +187,8 @@ func (s *session) present() {
 	s.timers, s.charged = nil, 0
 }
 
-// maySubscribe refuses the components of another runtime, and what the node itself speaks for. An entity of another
-// runtime may be subscribed: its messages go to its owner alone for as long as it has one.
+// maySubscribe refuses a subscription to a service of the node or to a component of another runtime. A subscription to
+// another runtime's entity is allowed, because messages to an owned entity go only to its owner.
 func (s *session) maySubscribe(a address.Address) *refusal.Error {
 	switch a.Class() {
 	case address.Backend:
@@ -199,7 +204,7 @@ func (s *session) maySubscribe(a address.Address) *refusal.Error {
 	return nil
 }
 
-// maySend says whether the session's runtime speaks for an address.
+// maySend returns an error unless the session's runtime may use from as its sender address.
 func (s *session) maySend(login *auth.Login, from address.Address) *refusal.Error {
 	if from.Within(s.route.url) {
 		return nil
@@ -228,8 +233,8 @@ func (s *session) maySend(login *auth.Login, from address.Address) *refusal.Erro
 	return s.claim(login, from)
 }
 
-// claim lets an unsigned runtime speak for an address that is nobody's: reTHINK's clients neither register nor
-// subscribe before they send. Messages to the address come here from then on.
+// claim lets an unsigned runtime send from an unowned address, and subscribes the session to that address. reTHINK
+// clients need this, because they neither register nor subscribe before they send.
 func (s *session) claim(login *auth.Login, a address.Address) *refusal.Error {
 	if s.signed || a.Scheme() == "runtime" && (address.IsRuntimeID(a.ID()) || s.node.routes.hasSession(a.Entity())) {
 		return refusal.New(403, "from: "+a.String()+" is neither registered nor subscribed by this runtime")
@@ -240,7 +245,7 @@ func (s *session) claim(login *auth.Login, a address.Address) *refusal.Error {
 	return s.subscribe(login, a)
 }
 
-// newToken draws a UUID of version 4.
+// newToken returns a random (version 4) UUID.
 func newToken() string {
 	var b [16]byte
 	rand.Read(b[:]) // never fails
@@ -248,7 +253,8 @@ func newToken() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// admitPublication returns a message without its sender's mark, or false if the runtime may not hear that sender.
+// admitPublication strips the prefix that markSender added, if there is one. It reports false if the messaging rules
+// forbid messages between the sender and this runtime.
 func (s *session) admitPublication(message []byte) ([]byte, bool) {
 	rest, marked := bytes.CutPrefix(message, []byte(senderMark))
 	if !marked {

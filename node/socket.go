@@ -18,24 +18,25 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 )
 
-// A socket reads, writes, pings and closes a client's WebSocket. A goroutine writes while there is something to write.
+// A socket reads, writes, pings and closes a client's WebSocket. It has one reader goroutine for its lifetime, and a
+// writer goroutine only while the send buffer has data.
 type socket struct {
 	client  *client
 	conn    *websocket.Conn
 	tcp     *corkedConn
 	out     *sendBuffer
-	written sync.WaitGroup // done when the writer has ended for good
+	written sync.WaitGroup // done when the last writer has exited
 
-	heard     atomic.Bool // something came since the last tick
-	gone      atomic.Bool
-	announces atomic.Bool  // the client wants to be told of a large message before that comes
-	served    atomic.Int64 // when the node's own runtime last sent it a small frame, since started
+	heard     atomic.Bool  // data arrived since the last tick
+	gone      atomic.Bool  // the read loop has ended
+	announces atomic.Bool  // the client asked for a sizeNotice before each large message
+	served    atomic.Int64 // time since started of the last small frame from the node's own runtime
 	ticker    *time.Timer
 	closing   atomic.Pointer[closeFrame]
 
-	// Only the reading goroutine touches these.
+	// Only the reader goroutine uses these fields.
 	in         *buffer
-	lastSize   int // of a message; the next one is likely to be as large
+	lastSize   int // size of the previous message, as an estimate for the next
 	heartbeats sync.Once
 }
 
@@ -46,14 +47,14 @@ func newSocket(c *client, conn *websocket.Conn, tcp *corkedConn) (*socket, *send
 	return s, s.out
 }
 
-// closeFrame is how a socket ends that the node closes.
+// A closeFrame holds the code and reason with which the node closes a socket.
 type closeFrame struct {
 	code   websocket.StatusCode
 	reason string
-	force  *time.Timer
+	force  *time.Timer // closes the TCP connection after Limits.CloseLimit
 }
 
-// read passes on what the client sends until the socket ends.
+// read dispatches the client's messages until the socket ends, and returns the error that ended it.
 func (s *socket) read() error {
 	c := s.client
 	s.ticker = time.AfterFunc(math.MaxInt64, s.tick) // assigned before it can fire
@@ -80,7 +81,7 @@ func (s *socket) read() error {
 	}
 }
 
-// receive reads one message into s.in. It holds no buffer while it waits for one.
+// receive reads one message into s.in. It holds no buffer while it waits for the message to begin.
 func (s *socket) receive() (websocket.MessageType, error) {
 	c := s.client
 	s.releaseInput()
@@ -105,7 +106,7 @@ func (s *socket) receive() (websocket.MessageType, error) {
 		b := s.in.bytes
 		n, err := reader.Read(b[len(b):cap(b)])
 		s.in.bytes = b[:len(b)+n]
-		if !s.heard.Load() { // for each part, since a large message can take long on a slow link
+		if !s.heard.Load() { // after each read, because a large message can take long on a slow link
 			s.heard.Store(true)
 		}
 		if err == io.EOF {
@@ -118,6 +119,7 @@ func (s *socket) receive() (websocket.MessageType, error) {
 	}
 }
 
+// growInput enlarges s.in to hold size bytes. It fails if the budget refuses, except for the node's own runtime.
 func (s *socket) growInput(size int) error {
 	c := s.client
 	held := cap(s.in.data())
@@ -136,7 +138,8 @@ func (s *socket) releaseInput() {
 	s.in = nil
 }
 
-// write writes until the queue is empty. When the queue has ended it closes the socket.
+// write is the writer goroutine. It returns when the send buffer is empty. If the send buffer has ended, write also
+// closes the socket.
 func (s *socket) write() {
 	c := s.client
 	for more := true; more; {
@@ -180,14 +183,15 @@ func (s *socket) writeRecords(records []byte) (unwritten []byte, err error) {
 	return nil, nil
 }
 
-// tick pings a silent client and cuts it off if it does not answer: it would not answer a close either.
+// tick runs every Limits.PingEvery. It renews the client's settings, and pings a client that was silent since the last
+// tick. Without a reply it closes the TCP connection, because the client would not answer a close frame either.
 func (s *socket) tick() {
 	c := s.client
 	if s.gone.Load() || !c.node.tasks.enter() {
 		return
 	}
 	defer c.node.tasks.leave()
-	c.settings.renew() // before the next tick can start, which would renew the same again
+	c.settings.renew() // before the timer is reset, so that the next tick cannot send the same update
 	s.ticker.Reset(c.node.config.Limits.PingEvery)
 	if s.heard.Swap(false) {
 		return
@@ -199,7 +203,8 @@ func (s *socket) tick() {
 	}
 }
 
-// closeWith has the socket closed with a code, after what waits to be written. It ignores further input.
+// closeWith starts to close the socket and does not wait. Queued messages are written first, unless code is
+// closeTooSlow, and further input is ignored. Only the first call has an effect.
 func (s *socket) closeWith(code websocket.StatusCode, reason string) {
 	c := s.client
 	reason = strings.ToValidUTF8(reason[:min(len(reason), maxCloseReason)], "")
@@ -211,10 +216,10 @@ func (s *socket) closeWith(code websocket.StatusCode, reason string) {
 	c.node.config.Drops.Add(dropSlowClient, c.url(), s.out.end(code == closeTooSlow))
 }
 
-// end waits for the last writes, after read has returned err.
+// end waits for the last writes and closes the connection. err is the error that read returned.
 func (s *socket) end(err error) {
 	if errors.Is(err, websocket.ErrMessageTooBig) {
-		// Closing without reading on would reset the connection, and the close code would be lost.
+		// Closing TCP with unread input would reset the connection, and the client would miss the close code.
 		s.closeWith(websocket.StatusMessageTooBig, "message too big")
 	} else if errors.Is(err, budget.ErrExceeded) {
 		s.closeWith(websocket.StatusTryAgainLater, err.Error())
@@ -229,7 +234,8 @@ func (s *socket) end(err error) {
 	}
 }
 
-// send puts a message into the client's queue, and says whether it is there.
+// send queues a text message and reports whether it was accepted. If the send buffer is full or the budget refuses,
+// send closes the socket, unless the client is the node's own runtime.
 func (s *socket) send(text []byte) bool {
 	c := s.client
 	verdict := s.out.text(text)
@@ -252,14 +258,16 @@ func (s *socket) send(text []byte) bool {
 }
 
 const (
-	maxInline    = 4 << 10          // bytes that a sender's goroutine writes itself; below minUncopied, so they are gathered
-	maxWebSocket = 14               // bytes of a WebSocket frame's header
-	fanOutPause  = time.Millisecond // frames that follow each other sooner are worth gathering
+	maxInline    = 4 << 10          // largest message that a sender writes inline; below minUncopied, so it is buffered
+	maxWebSocket = 14               // maximum size of a WebSocket frame header
+	fanOutPause  = time.Millisecond // frames that are closer together than this are worth batching
 )
 
+// started is the origin of the monotonic times in socket.served.
 var started = time.Now()
 
-// sendFrame queues a session frame of another client. If that came by itself, the caller's goroutine writes it.
+// sendFrame queues a session frame from another client, on that client's reader goroutine. If the frame is not part of
+// a burst and the socket is idle, the caller writes it inline, which is cheaper than starting a writer goroutine.
 func (s *socket) sendFrame(from *client, f []byte) verdict {
 	single := from.internal.Load() && from.socket.fansOut(s) || from.socket.readSingle()
 	claimed := single && s.tcp.canTry() && s.out.claim()
@@ -270,15 +278,16 @@ func (s *socket) sendFrame(from *client, f []byte) verdict {
 	return verdict
 }
 
-// readSingle reports whether the message being handled came by itself. In a burst, writer goroutines gather more frames
-// for each system call.
+// readSingle reports whether the current message is small and arrived alone. In a burst, writer goroutines do better
+// than inline writes, because they batch several frames into each system call.
 func (s *socket) readSingle() bool {
 	size := len(s.in.data())
 	return size <= maxInline && s.tcp.drained(size+maxWebSocket)
 }
 
-// fansOut reports whether the message being handled, of the node's own runtime, is one of a few small ones that go to
-// different clients, as a room's copies do. A writer goroutine for each would gather nothing.
+// fansOut reports whether the current message of the node's own runtime looks like part of a fan-out, such as a room
+// broadcast: it is small, the input has no backlog, and the receiver got no such frame within fanOutPause. A writer
+// goroutine would then have nothing to batch. fansOut updates to.served.
 func (s *socket) fansOut(to *socket) bool {
 	if len(s.in.data()) > maxInline || s.tcp.backlogged() {
 		return false
@@ -287,8 +296,8 @@ func (s *socket) fansOut(to *socket) bool {
 	return now-to.served.Swap(now) > int64(fanOutPause)
 }
 
-// writeInline writes the queue in the caller's goroutine, which has claimed it. It never waits for the client: a writer
-// goroutine takes over whatever does not leave at once.
+// writeInline writes the send buffer on the calling goroutine, which must have claimed it. It never blocks on the
+// client: a writer goroutine takes over any data that cannot be written immediately.
 func (s *socket) writeInline() {
 	c := s.client
 	if s.tcp.tryCork() {
@@ -311,10 +320,12 @@ func (s *socket) writeInline() {
 	}()
 }
 
-// announceAbove is the size of a JSON message that can pass for silence on a slow link.
+// announceAbove is the size above which a JSON message gets a sizeNotice. On a slow link, the client could mistake the
+// transfer time of such a message for a dead connection.
 const announceAbove = 16 << 10
 
-// sizeNotice precedes a large message. A page sees nothing of a message until it is whole.
+// sizeNotice returns the update that announces a large message. Browsers expose nothing of a message until it is
+// complete.
 func sizeNotice(size int) []byte {
 	return fmt.Appendf(nil, `{"id":0,"type":"update","from":%q,"to":%q,"body":{"next":%d}}`, sessionURL, clientURL, size)
 }
@@ -324,7 +335,7 @@ var heartbeat = []byte(`{"id":0,"type":"update","from":"` + sessionURL + `","to"
 // inProcess reports whether the client runs in this process.
 func (s *socket) inProcess() bool { return s.tcp.LocalAddr().Network() == "pipe" }
 
-// enable turns on what a client asks for in an open.
+// enable turns on the options that a client requested in its open. Heartbeats are sent only in a cluster.
 func (s *socket) enable(heartbeats, sizeNotices bool) {
 	if heartbeats && s.client.node.clustered() {
 		s.heartbeats.Do(s.startHeartbeats)
@@ -334,7 +345,8 @@ func (s *socket) enable(heartbeats, sizeNotices bool) {
 	}
 }
 
-// startHeartbeats lets a client tell a quiet node from a dead one. Pages cannot see WebSocket pings.
+// startHeartbeats sends periodic heartbeats, so that a client can tell an idle node from a dead one. Browsers do not
+// expose WebSocket pings.
 func (s *socket) startHeartbeats() {
 	time.AfterFunc(s.client.node.mesh.Timeout()/2, func() {
 		if s.out.empty() {

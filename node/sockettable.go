@@ -16,16 +16,16 @@ import (
 	"github.com/hyroute/hyroute/node/internal/origins"
 )
 
-// A socketTable accepts WebSockets, counts them against the limit, and closes them.
+// A socketTable accepts WebSockets, enforces Limits.Clients, and tracks the open sockets so that they can be closed.
 type socketTable struct {
 	node     *Node
-	warnings *rate.Limiter // of stripped upgrades: clients retry, and anybody can send such a request
+	warnings *rate.Limiter // limits the log lines of refuseStripped: clients retry, and anyone can trigger them
 
 	mu   sync.Mutex
 	open map[connection]struct{}
 }
 
-// A connection is a client or a protocolConn. goAway begins to close it, because the node shuts down.
+// A connection is a client or a protocolConn. goAway starts to close it at shutdown, and does not wait.
 type connection interface{ goAway() }
 
 func newSocketTable(n *Node) *socketTable {
@@ -47,11 +47,11 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	protocols := slices.Sorted(maps.Keys(n.config.Protocols))
-	slices.Reverse(protocols) // of those that a client offers the newest version
+	slices.Reverse(protocols) // prefers the newest version that the client offers
 	hijacker := &corkingHijacker{ResponseWriter: w, limit: n.config.Limits.PingLimit}
 	conn, err := websocket.Accept(hijacker, r, &websocket.AcceptOptions{
 		Subprotocols:       append([]string{Subprotocol}, protocols...),
-		InsecureSkipVerify: len(n.config.Origins) == 0 || origins.Allowed(r, n.config.Origins), // or else it refuses
+		InsecureSkipVerify: len(n.config.Origins) == 0 || origins.Allowed(r, n.config.Origins), // false: 403
 		CompressionMode:    websocket.CompressionDisabled,
 	})
 	if err != nil {
@@ -70,10 +70,10 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if c.sessions {
 		c.control.handshake()
 	}
-	n.tasks.start(c.serve) // returning frees the request, the HTTP buffers and the handler's grown stack
+	n.tasks.start(c.serve) // returning frees the request, the HTTP buffers and the handler's large stack
 }
 
-// add takes a socket in, if there is room.
+// add registers a socket. It reports false if the node is closing or has reached Limits.Clients.
 func (t *socketTable) add(c connection) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,7 +96,7 @@ func (t *socketTable) list() []connection {
 	return slices.Collect(maps.Keys(t.open))
 }
 
-// closeRuntimes closes the sockets of runtimes, so that they move to another node.
+// closeRuntimes closes the sockets of all runtimes except the node's own, so that they reconnect to another node.
 func (t *socketTable) closeRuntimes() {
 	for _, c := range t.list() {
 		if c, ok := c.(*client); ok && !c.internal.Load() {
@@ -108,7 +108,8 @@ func (t *socketTable) closeRuntimes() {
 const strippedUpgrade = "a WebSocket request came without its upgrade; a proxy in front of the node must use HTTP/1.1 " +
 	"and pass the Upgrade and Connection headers"
 
-// refuseStripped answers a WebSocket request that a proxy has turned into a plain one, and reports whether r was one.
+// refuseStripped responds with 426 if a proxy has stripped the upgrade from a WebSocket request, and reports whether it
+// responded.
 func (t *socketTable) refuseStripped(w http.ResponseWriter, r *http.Request) bool {
 	// Proxies remove the hop-by-hop headers and leave the key. A browser that merely visits /ws sends no key.
 	intact := r.ProtoAtLeast(1, 1) && mentions(r, "Upgrade", "websocket") && mentions(r, "Connection", "upgrade")

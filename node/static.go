@@ -14,11 +14,13 @@ import (
 	"time"
 )
 
-// DefaultPolicy is the Content-Security-Policy of the page: its own scripts and WebAssembly, and sockets to any node.
+// DefaultPolicy is the default Content-Security-Policy of the page. It allows the page's own scripts and WebAssembly,
+// and connections to any node.
 const DefaultPolicy = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; " +
 	"connect-src 'self' ws: wss: http: https:; worker-src 'self' blob:; object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'self'"
 
-// The types that a page is made of. The system's table differs from machine to machine.
+// contentTypes lists the only file types that are served. The system's MIME table is not used, because it differs
+// between computers.
 var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".mjs": "text/javascript; charset=utf-8",
 	".css": "text/css; charset=utf-8", ".json": "application/json", ".map": "application/json", ".wasm": "application/wasm",
@@ -26,11 +28,11 @@ var contentTypes = map[string]string{
 	".md": "text/plain; charset=utf-8", ".webmanifest": "application/manifest+json", ".woff2": "font/woff2",
 }
 
-// compressed are the forms in which a file may lie beside itself, the best first.
+// compressed lists the encodings and suffixes of a file's precompressed variants, in order of preference.
 var compressed = []struct{ coding, suffix string }{{"br", ".br"}, {"gzip", ".gz"}}
 
-// staticFiles serves files, and only files: no listings, no hidden ones. Those without a hash in their name are checked
-// by their ETag on each visit, so that page and module always fit together.
+// staticFiles serves regular files, without directory listings or hidden files. Browsers revalidate a file without a
+// hash in its name by ETag on each visit, so that the page and its modules always have matching versions.
 type staticFiles struct {
 	files  fs.FS
 	policy string
@@ -39,7 +41,7 @@ type staticFiles struct {
 	etags map[string]cachedETag
 }
 
-// A cachedETag is the ETag of a file as it was at a time and of a size.
+// A cachedETag is the ETag of a file, valid while the file's modification time and size are unchanged.
 type cachedETag struct {
 	etag string
 	at   time.Time
@@ -83,11 +85,12 @@ func (s *staticFiles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// hashedName matches the names that esbuild, webpack and Vite give. A wrong match would keep an old file in browsers
-// for a year, so a hash of Vite's counts only in its folder, and only if it does not look like a word.
+// hashedName matches the content-hashed file names of esbuild, webpack and Vite. A false match would keep a stale file
+// in browsers for a year, so a Vite hash counts only in assets/, and only if wordLike does not match.
 var hashedName = regexp.MustCompile(
 	`(-[A-Z2-7]{8}|(^|[-./])[0-9a-f]{16,}|(^|/)assets/[^/]+-[\w-]{8})\.(m?js|css|wasm)$`)
 
+// wordLike matches names in assets/ whose last part could be an ordinary word instead of a hash.
 var wordLike = regexp.MustCompile(`assets/[^/]+-[\w-][a-z0-9_-]{7}\.\w+$`)
 
 func cacheControl(name string) string {
@@ -97,7 +100,7 @@ func cacheControl(name string) string {
 	return "no-cache"
 }
 
-// serve sends a file, and says whether there is one.
+// serve sends a file. It reports false, without responding, if name is not a readable regular file.
 func (s *staticFiles) serve(w http.ResponseWriter, r *http.Request, name, kind, coding string) bool {
 	f, err := s.files.Open(name)
 	if err != nil {
@@ -130,7 +133,7 @@ func (s *staticFiles) serve(w http.ResponseWriter, r *http.Request, name, kind, 
 	return true
 }
 
-// etag is the file's hash. It is computed once for each state of the file.
+// etag returns a hash of the file's content. The hash is cached until the modification time or size changes.
 func (s *staticFiles) etag(name string, stat fs.FileInfo, content io.ReadSeeker) (string, error) {
 	s.mu.Lock()
 	m, ok := s.etags[name]
@@ -152,7 +155,7 @@ func (s *staticFiles) etag(name string, stat fs.FileInfo, content io.ReadSeeker)
 	return m.etag, nil
 }
 
-// readOnly refuses all but GET and HEAD.
+// readOnly reports whether the method is GET or HEAD, and otherwise responds with 405.
 func readOnly(w http.ResponseWriter, r *http.Request) bool {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return true
@@ -166,7 +169,7 @@ func hidden(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.Contains(name, "/.")
 }
 
-// accepts says whether an Accept-Encoding takes a coding (RFC 9110 section 12.5.3).
+// accepts reports whether an Accept-Encoding header allows a content coding (RFC 9110 section 12.5.3).
 func accepts(header, coding string) bool {
 	for item := range strings.SplitSeq(header, ",") {
 		name, parameters, _ := strings.Cut(item, ";")

@@ -22,13 +22,14 @@ type Waker interface {
 	Wake(name string)
 }
 
-// Wake has Config.Waker connect the runtime of a name that it serves. In a cluster one node does so for each name.
+// Wake asks Config.Waker to connect the runtime of a name that it serves. In a cluster, the request goes to the node to
+// which the runtime is connected, or else to the node that the name is assigned to.
 func (n *Node) Wake(name string) { n.wakeups.wake(name) }
 
-// wakeups has the Waker connect runtimes, and holds the requests that wait for them.
+// wakeups asks the Waker to connect runtimes, and delays the requests that wait for those runtimes.
 type wakeups struct {
 	node *Node
-	held atomic.Int64 // registry reads
+	held atomic.Int64 // number of delayed registry reads
 }
 
 func newWakeups(n *Node) *wakeups { return &wakeups{node: n} }
@@ -61,7 +62,7 @@ func (w *wakeups) wakeable(entity address.Address) bool {
 		entity == entity.Entity() && c.Waker.Serves(entity.ID())
 }
 
-// start wakes an entity if it is the Waker's, and reports whether its registration is still to come.
+// start wakes an entity if the Waker serves it, and reports whether the caller has to wait for its registration.
 func (w *wakeups) start(entity address.Address) bool {
 	if !w.wakeable(entity) {
 		return false
@@ -71,7 +72,7 @@ func (w *wakeups) start(entity address.Address) bool {
 	return owner.IsZero()
 }
 
-// registrationSignal is an engine.Receiver that only notes that something arrived.
+// A registrationSignal is an engine.Receiver that signals the arrival of a message and discards the content.
 type registrationSignal chan struct{}
 
 func (s registrationSignal) Receive([]byte) bool {
@@ -82,7 +83,7 @@ func (s registrationSignal) Receive([]byte) bool {
 	return true
 }
 
-// awaitRegistration reports whether an entity has a live entry within wakeTimeout.
+// awaitRegistration waits up to wakeTimeout for an entity to have a live registry entry, and reports whether it has.
 func (w *wakeups) awaitRegistration(entity address.Address) bool {
 	changed, topic := make(registrationSignal, 1), entity.Join("registration")
 	if w.node.config.Engine.Subscribe(topic, changed) != nil {
@@ -102,8 +103,9 @@ func (w *wakeups) awaitRegistration(entity address.Address) bool {
 	}
 }
 
-// whileWatched keeps waking an entity until stop is called, if topic is its /registration. A sender subscribes to
-// that for as long as it has messages for an owner that went offline, and does not ask the registry again.
+// whileWatched wakes an entity every wakeInterval until stop is called, if topic is the entity's /registration address.
+// A sender with messages for an offline entity subscribes to that address and does not query the registry again, so
+// nothing else would wake the entity.
 func (w *wakeups) whileWatched(topic address.Address) (stop func()) {
 	entity := topic.Entity()
 	if !w.wakeable(entity) || topic != entity.Join("registration") {
@@ -121,8 +123,8 @@ func (w *wakeups) whileWatched(topic address.Address) (stop func()) {
 	return func() { stopped.Store(true) }
 }
 
-// hold wakes an entity, and calls done later, when it has registered or the time is up. It reports false, and does
-// not call done, if there is nothing to wait for or too many wait.
+// hold wakes an entity, and calls done on another goroutine when the entity has registered or wakeTimeout has passed.
+// It reports false, and does not call done, if there is nothing to wait for or maxHeldReads calls are already waiting.
 func (w *wakeups) hold(entity address.Address, done func(registered bool)) bool {
 	if !w.start(entity) || w.held.Load() >= maxHeldReads {
 		return false
