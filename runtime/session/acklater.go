@@ -7,18 +7,18 @@ import (
 
 // Times in ms.
 const (
-	maxAckLater = 250 // how long a peer may keep back the acknowledgement of a frame with ACK-LATER
-	lazyTimeout = 500 // added to the retransmission timeout then: a hidden tab's timers fire only once a second
+	maxAckLater = 250 // how long a peer may delay the acknowledgement of a frame with ACK-LATER
+	lazyTimeout = 500 // added to the retransmission timeout of such a frame: a hidden tab's timers fire once a second
 )
 
-// ackLater lets the acknowledgement of messages that nobody waits for ride on other traffic
-// (docs/internals/session.md 4.4).
+// ackLater is the state of the ACK-LATER flag, which lets the peer piggyback the acknowledgement of messages that
+// nobody waits for on other traffic (session.md 4.4).
 type ackLater struct {
-	understood     bool // by the peer
+	understood     bool // the peer supports the flag
 	sent, received lazyRun
 }
 
-// lazyRun is the first number of the latest frames in a row that had ACK-LATER, or 0 if the last one did not.
+// lazyRun is the first chunk number of the latest consecutive frames with ACK-LATER, or 0 if the last frame lacked it.
 type lazyRun uint64
 
 func (r *lazyRun) note(h *frame.Header) {
@@ -49,10 +49,10 @@ func (s *Session) mayAckLater(t *Table, h *frame.Header) bool {
 	return s.use[1] == nil && s.peer.pathsAreGood()
 }
 
-// awaitsAck reports whether something is unseen that the peer should acknowledge promptly.
+// awaitsAck reports whether there are unseen chunks that the peer should acknowledge promptly.
 func (s *Session) awaitsAck() bool { return s.unseen() && !s.ackLater.sent.coversAfter(s.seen) }
 
-// pathsAreGood reports whether no path needs PINGs to prove itself.
+// pathsAreGood reports whether no path needs PINGs to check its health.
 func (p *peer) pathsAreGood() bool {
 	for _, c := range p.channels {
 		if c.state != good || c.hedging() {

@@ -8,7 +8,7 @@ import (
 // ackNow lets a sender with nothing else in flight ask for an acknowledgement without the usual pause, as the I bit of
 // RFC 7053 does (docs/internals/session.md 4.4).
 type ackNow struct {
-	understood bool   // by the peer
+	understood bool   // the peer supports the ACK-NOW flag
 	asked      uint64 // the peer waits until its stream is done up to this number
 }
 
@@ -18,7 +18,7 @@ func (s *Session) waitsOnlyFor(h *frame.Header) bool {
 	if !s.ackNow.understood || len(list) == 0 || list[0].end < h.First || s.part != nil || s.queue.len() > 0 {
 		return false
 	}
-	// An answer acknowledges its request, and the next request its answer.
+	// A response acknowledges its request, and the next request acknowledges that response.
 	last := list[len(list)-1]
 	return !last.Request && !last.Response && last.end < h.First+uint64(len(h.Chunks))
 }

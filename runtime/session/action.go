@@ -2,22 +2,23 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// An Action is what a Table asks of its owner.
+// An Action is a request or a notification from a Table to its owner.
 type Action interface{ action() }
 
-// Part is a slice of the content of a posted message.
+// Part is a byte range of the content of a posted message.
 type Part struct {
 	Msg            uint64
 	Offset, Length int
 }
 
-// Name asks to define a handle on the relay stub.
+// Name asks the owner to define Handle as a short name for Peer on the relay's socket.
 type Name struct {
 	Stub, Handle uint64
 	Peer         address.Address
 }
 
-// Transmit asks to send one frame.
+// Transmit asks the owner to send one frame, made of Head, Pad bytes of padding, and Parts. Handle is 0 on a data
+// channel.
 type Transmit struct {
 	Stub, Handle uint64
 	Head         []byte
@@ -25,58 +26,60 @@ type Transmit struct {
 	Parts        []Part
 }
 
-// Hold asks to keep a slice of the payload of the frame that came in.
+// Hold asks the owner to keep a byte range of a received frame's payload as chunk Number of the session.
 type Hold struct {
 	Session, Number uint64
 	Frame           uint64
 	Offset, Length  int
 }
 
-// Drop asks to forget held chunks.
+// Drop asks the owner to free the held chunks from First to Last, inclusive.
 type Drop struct{ Session, First, Last uint64 }
 
-// Arrived hands over a whole message, in order. The owner answers with Taken or Refuse, in any order.
+// Arrived hands over a complete message, in stream order. The owner must answer each one with Table.Taken or
+// Table.Refuse, and may do so in any order.
 type Arrived struct {
 	Receipt     Receipt
-	First, Last uint64 // the held chunks
+	First, Last uint64 // the range of held chunks that make up the message
 	Peer        address.Address
 	From, To    address.Address
-	Direct      bool // its last chunk came by a data channel
+	Direct      bool // the last chunk came over a data channel
 }
 
-// Receipt names a message that was handed over.
+// Receipt identifies a message that was handed over in an Arrived.
 type Receipt struct{ Session, Epoch, End uint64 }
 
-// Settled says what became of a posted message. Its content is no longer referenced.
+// Settled reports the outcome of a posted message. No later action refers to the message's content.
 type Settled struct {
 	Msg     uint64
 	Outcome Outcome
-	Maybe   bool // it may have been delivered all the same
+	Maybe   bool // the message may have been delivered despite the outcome
 }
 
-// Past says that a message which was settled in doubt is not on its way any more: the peer has it or never will.
+// Past reports that a message which was settled while in flight, for example at its deadline, has left the session. The
+// peer either has the message or will never get it.
 type Past struct{ Msg uint64 }
 
-// Outcome says what became of a posted message.
+// Outcome is the final result of a posted message.
 type Outcome uint8
 
 // Outcomes of a posted message.
 const (
 	Delivered Outcome = iota + 1
 	Expired
-	ExpiredNoNode    // no socket to the Message Node and no data channel
-	ExpiredNoRuntime // the node said that there is no such runtime
+	ExpiredNoNode    // expired with no socket to a node and no data channel
+	ExpiredNoRuntime // expired while the node reported the peer absent
 	TooBig
-	Reset          // the stream started over
+	Reset          // the stream was reset
 	Closed         // this runtime closed
-	Superseded     // a twin of this runtime lives
-	PeerNoListener // the peer refused it: nobody listens at its address
-	PeerMoved      // the address is not there (any more)
-	Unsent         // given back before it was sent, because the address moved
-	PeerNotBound   // the sender's address does not belong to this runtime
+	Superseded     // a duplicate instance of this runtime exists
+	PeerNoListener // the peer refused the message: its address has no listener
+	PeerMoved      // the peer refused the message: its address is not at that runtime
+	Unsent         // the address moved before the message could reach the peer; it may be sent elsewhere
+	PeerNotBound   // the peer refused the message: the sender's address does not belong to this runtime
 	PeerUnsupported
 	PeerForbidden
-	Legacy // the peer has no sessions: send it as a plain message
+	Legacy // the peer does not support sessions; the owner should send a plain message
 	NotEncrypted
 )
 
@@ -88,10 +91,10 @@ const (
 	RefuseUnsupported = 4
 	RefuseForbidden   = 5
 
-	refuseAgain = 8 // beside one of them: a listener of a former life was given it, and may have handled it
+	refuseAgain = 8 // flag added to a code: a listener of an earlier run got the message and may have handled it
 )
 
-// Preferred says that a session prefers another carrier.
+// Preferred reports that a session's preferred path has changed.
 type Preferred struct {
 	Session uint64
 	Peer    address.Address
@@ -100,34 +103,36 @@ type Preferred struct {
 	Reason  string
 }
 
-// StreamReset says that my stream to the peer started over.
+// StreamReset reports that this runtime's stream to the peer was reset.
 type StreamReset struct {
 	Session uint64
 	Peer    address.Address
-	Doubt   uint64
+	Doubt   uint64 // how many messages the reset rejected as possibly delivered
 	Reason  string // peer-lost-state, own-state-stale, name-taken
 }
 
-// Gap says that the peer's stream to me started over.
+// Gap reports that the peer's stream to this runtime was reset, so messages may be missing.
 type Gap struct {
 	Session uint64
 	Peer    address.Address
 }
 
-// Presence says that the node has no such runtime as the peer now and nothing else shows that it lives, or that it is there again.
+// Presence reports that a peer is gone or has returned. A peer is gone when its node reports it absent and no data
+// channel shows that it is alive.
 type Presence struct {
 	Peer   address.Address
 	Live   bool
-	Reason string // no-such-runtime; heard, registered
+	Reason string // no-such-runtime if gone; heard or registered if live
 }
 
-// CloseChannel asks to close a data channel that is no longer wanted.
+// CloseChannel asks the owner to close a data channel that is no longer wanted.
 type CloseChannel struct {
 	Stub uint64
 	Peer address.Address
 }
 
-// RestartChannel asks for other paths for a data channel that was condemned (ICE restart). Only the deciding side says so.
+// RestartChannel asks the owner for an ICE restart of a data channel that has failed. Only the side with the lower
+// runtime URL emits it.
 type RestartChannel struct {
 	Stub uint64
 	Peer address.Address

@@ -1,14 +1,15 @@
 package session
 
-// allowance is what a carrier may be given in one Step. It grows while the carrier takes all of it, and is halved when the
-// carrier says that it is blocked: what a slow path has to write must not be so much that a probe behind it comes too late.
+// allowance limits the bytes sent on a path in one step. The limit grows while the path takes all of it, and is halved
+// when the path reports that it is blocked. This keeps a slow path's write buffer short, so that a PING at its end is
+// answered in time.
 type allowance struct {
 	step  uint64
-	bytes int // given in that Step
-	turn  int // may be given in a Step; 0: as at the start
+	bytes int // bytes sent in that step
+	turn  int // the limit per step; 0: a quarter of Numbers.Turn
 }
 
-// left says whether the carrier may be given more in this Step.
+// left reports whether more may be sent in this step.
 func (a *allowance) left(t *Table) bool {
 	a.begin(t)
 	return a.bytes < a.limit(t)
@@ -27,7 +28,7 @@ func (a *allowance) limit(t *Table) int {
 	return a.turn
 }
 
-// spend notes that n bytes were given, and says whether they were the last ones of this Step.
+// spend records that n bytes were sent, and reports whether they used up this step's allowance.
 func (a *allowance) spend(t *Table, n int) (last bool) {
 	a.begin(t)
 	before, limit := a.bytes, a.limit(t)
@@ -42,7 +43,7 @@ func (a *allowance) spend(t *Table, n int) (last bool) {
 
 func (a *allowance) blocked(t *Table) { a.turn = max(a.limit(t)/2, t.numbers.Frame) }
 
-// allowance is what the carrier may be given in one Step. All peers behind a relay have one together.
+// allowance returns the path's allowance. All peers behind a relay share one.
 func (c *carrier) allowance() *allowance {
 	if c.relay != nil {
 		return &c.relay.given
@@ -50,15 +51,15 @@ func (c *carrier) allowance() *allowance {
 	return &c.given
 }
 
-// spent notes that n bytes were given to the carrier. When that is all it gets in a Step, the peer's turn comes again in the next
-// one, so that the body can say in between that the carrier is blocked.
+// spent records that n bytes were sent on the path. If that uses up the allowance, the peer continues in a later step,
+// which gives the host a chance to report that the path is blocked.
 func (c *carrier) spent(t *Table, n int) {
 	if c.allowance().spend(t, n) {
 		c.park(t)
 	}
 }
 
-// park has the peer continue in a later Step.
+// park schedules the path's peer for a later step.
 func (c *carrier) park(t *Table) {
 	if c.relay != nil {
 		c.relay.waiting.add(c)
@@ -67,8 +68,8 @@ func (c *carrier) park(t *Table) {
 	}
 }
 
-// frameSize is how large a frame may be: half of what may be given in a Step, and of what may be on its way, so that on a slow path
-// little stands before a probe.
+// frameSize returns the size limit of the next frame: half of the allowance or of the in-flight limit, whichever is
+// less, within Numbers.Frame and Numbers.LargeFrame. Small frames keep a PING from waiting long on a slow path.
 func (c *carrier) frameSize(t *Table) int {
 	return t.numbers.frameFor(min(c.allowance().limit(t), c.flight.most(t)))
 }

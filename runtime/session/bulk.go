@@ -5,22 +5,22 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// Faster is the reason for a session that uses the relay although a data channel is good.
+// Faster is the Preferred.Reason of a session that uses the relay although a data channel is good.
 const Faster = "faster"
 
 const (
 	bulkBegins = 256 << 10 // backlog in bytes from which a session counts as bulk
-	bulkLasts  = 64 << 10  // and at which it goes on
-	bulkLinger = 1000      // ms with less after which it ends
+	bulkLasts  = 64 << 10  // backlog in bytes that keeps a session bulk
+	bulkLinger = 1000      // ms with a smaller backlog after which a session stops being bulk
 )
 
-// bulk is a session's part in the choice of the faster path (session.md 4.7). The bulk sessions with a peer follow the
-// race of its carriers, and all others stay on the channel.
+// bulk is a session's state in the choice of the faster path (session.md 4.7). A peer's bulk sessions follow the result
+// of its race, and its other sessions stay on the data channel.
 type bulk struct {
-	until  uint64 // when it ends without a backlog; 0: the session is not bulk
-	barred bool   // a message must stay direct while that is possible
-	paced  bool   // it uses the relay within the grant
-	moved  bool   // and prefers it
+	until  uint64 // when the session stops being bulk unless it has a backlog; 0: it is not bulk
+	barred bool   // a message with Message.Direct keeps the session on the data channel
+	paced  bool   // the session uses the relay at the granted rate
+	moved  bool   // the session also prefers the relay
 }
 
 // backlog is how many bytes wait for the path. What waits for a listener does not count.
@@ -35,7 +35,7 @@ func (s *Session) backlog(t *Table) int {
 	return n
 }
 
-// update notes whether the session is bulk, and reports whether it has a backlog now.
+// update decides whether the session is bulk, and reports whether its backlog is large enough for that.
 func (b *bulk) update(t *Table, s *Session) bool {
 	least := bulkLasts
 	if t.now >= b.until {
@@ -51,7 +51,7 @@ func (b *bulk) update(t *Table, s *Session) bool {
 	return false
 }
 
-// choose returns the carriers to use in place of the usual ones, and the reason if the race changes the preferred one.
+// choose returns the paths to use in place of the usual ones, and the reason to report if the preferred path changes.
 func (b *bulk) choose(p *peer, usual carriers) (use carriers, why string) {
 	r, wasMoved := p.race, b.moved
 	use = usual
@@ -77,12 +77,13 @@ func (b *bulk) choose(p *peer, usual carriers) (use carriers, why string) {
 	return use, p.why
 }
 
-// holds reports whether the session has to wait for the grant before it uses the carrier.
+// holds reports whether the relay's granted rate makes the session wait before it sends on path c.
 func (b *bulk) holds(t *Table, c *carrier) bool {
 	return b.paced && c.relay != nil && t.now < c.relay.grant.readyAt()
 }
 
-// sent follows a frame of that size. timed says whether its acknowledgement will time the carrier.
+// sent charges a frame of that size to the grant, and times the path by PING if necessary. timed says whether the
+// frame's acknowledgement will time the path.
 func (b *bulk) sent(t *Table, c *carrier, size uint64, timed bool) {
 	if b.paced && c.relay != nil {
 		c.relay.grant.spend(t.now, size)
@@ -92,7 +93,7 @@ func (b *bulk) sent(t *Table, c *carrier, size uint64, timed bool) {
 	}
 }
 
-// wake is when a paced session ends as bulk or may send again.
+// wake returns when a paced session stops being bulk or may send again.
 func (b *bulk) wake(t *Table, use carriers) uint64 {
 	at := b.until
 	for _, c := range use {
@@ -103,7 +104,7 @@ func (b *bulk) wake(t *Table, use carriers) uint64 {
 	return at
 }
 
-// FasterRelay returns the node stub that bulk data to the peer goes by because it is faster, or 0.
+// FasterRelay returns the stub of the relay that carries bulk data to the peer because it is faster, or 0.
 func (t *Table) FasterRelay(url address.Address) uint64 {
 	if p := t.peers[url]; p != nil {
 		for _, s := range p.sessions {
@@ -115,7 +116,7 @@ func (t *Table) FasterRelay(url address.Address) uint64 {
 	return 0
 }
 
-// preferred is the carrier that the session would use first now, or nil.
+// preferred returns the session's preferred path, taking the race into account, or nil.
 func (s *Session) preferred(t *Table) *carrier {
 	if _, relay := s.peer.rivals(); s.bulk.moved && relay != nil {
 		return relay

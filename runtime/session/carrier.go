@@ -2,58 +2,59 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// carrierState is how this side sees a data channel (session.md 4.1).
+// carrierState is this side's view of a path's health (session.md 4.1).
 type carrierState uint8
 
 const (
 	fresh carrierState = iota // open, not yet validated
 	good
-	doubt // the lease is over: the relay is in use as well
-	held  // condemned: probed only
+	doubt // the lease has ended or a timeout fired, so the relay is used as well
+	held  // held down after a failure: gets PINGs but no chunks
 )
 
-// carrier is one way to a peer: its relay (relay is set), or a data channel.
+// carrier is one path to a peer: a relay if the relay field is set, and otherwise a data channel.
 type carrier struct {
 	peer        *peer
 	relay       *relay
-	stub        uint64 // of a data channel
+	stub        uint64 // the data channel's stub; 0 for a relay
 	state       carrierState
-	blocked     bool
-	queued      bool // in its relay's queue
+	blocked     bool // the data channel's write buffer is full
+	queued      bool // the path is in its relay's relayQueue
 	given       allowance
 	flight      flight
 	hedge       hedge
-	pausedUntil uint64 // relay: after a NOTICE
-	pings       []ping // not answered yet, the oldest first
-	nextPing    uint64 // not before
-	asked       bool   // one PING goes even where nothing flows
+	pausedUntil uint64 // relay: no chunks are sent before this time, as after a NOTICE
+	pings       []ping // unanswered PINGs, oldest first
+	nextPing    uint64 // earliest time of the next PING
+	asked       bool   // send one PING even if there is no traffic
 	smallOK     bool   // a small PING was answered
-	largeOK     bool   // and a large one
-	streak      uint64 // answers in a row
-	trusted     uint64 // sending time of the newest answered PING
+	largeOK     bool   // a large PING was answered
+	streak      uint64 // PINGs answered in a row
+	trusted     uint64 // start of the lease: usually when the newest answered PING was sent
 	unanswered  int    // PINGs since the last answer
-	silentSince uint64 // sending time of the first of them
-	trial       trial  // of a relay; channels have that of their peer
-	full        uint64 // how often the node's queue to the peer was full since something was last seen
-	checkAt     uint64 // relay: a new socket names the peer then, unless a frame has; 0: not due
-	returned    uint64 // flight.given at the last NOTICE, after which all was sent again
+	silentSince uint64 // when the first of those PINGs was sent
+	trial       trial  // relay only; data channels share peer.trial
+	full        uint64 // NOTICEs of a full queue at the node since seen last advanced
+	checkAt     uint64 // relay: when to PING so that a new socket names the peer; 0: not needed
+	returned    uint64 // flight.given at the last NOTICE, after which all unseen chunks were resent
 	encrypted   bool   // relay: the host encrypts the frames to the peer
-	absent      bool   // the node said that the peer is not there
+	absent      bool   // relay: the node has reported the peer absent
 	doubtSince  uint64
 	heldSince   uint64
 	goodSince   uint64
-	forgiven    bool // its peer's failures were forgotten since it is good
+	forgiven    bool // the failure count was cleared since the path became good
 	srtt        uint64
 	measured    bool
 }
 
-// trial is what former failures cost.
+// trial is the failure history that sets the length of a hold-down.
 type trial struct {
-	fails     uint64 // how often the carrier was condemned lately
+	fails     uint64 // number of recent hold-downs
 	holdUntil uint64
 }
 
-// tried is the trial that counts for the carrier: a new channel to a peer begins with the failures of the one before.
+// tried returns the failure history that applies to the path. All data channels to a peer share one, so a new channel
+// inherits the failures of the previous one.
 func (c *carrier) tried() *trial {
 	if c.relay != nil {
 		return &c.trial
@@ -61,7 +62,8 @@ func (c *carrier) tried() *trial {
 	return &c.peer.trial
 }
 
-// ChannelOpened says that a data channel to url is open. stub is the node stub that url is behind.
+// ChannelOpened reports that stub is an open data channel to url. node is the relay to that peer's own node. If the
+// peer already has Numbers.Channels channels, the oldest is closed.
 func (t *Table) ChannelOpened(url address.Address, node, stub uint64) {
 	p := t.peer(url, node)
 	if len(p.sessions) == 0 && p.session(t, Key{Set: Relay | Direct}) == nil {
@@ -82,7 +84,7 @@ func (t *Table) ChannelOpened(url address.Address, node, stub uint64) {
 	t.touch(p)
 }
 
-// ChannelGone says that a data channel can carry nothing any more.
+// ChannelGone reports that a data channel has closed.
 func (t *Table) ChannelGone(stub uint64, reason string) {
 	c := t.channels[stub]
 	if c == nil {
@@ -103,8 +105,8 @@ func (t *Table) ChannelGone(stub uint64, reason string) {
 	t.touch(p)
 }
 
-// Channels says how many data channels there are to url, whether one of them may be used now, and until when no new one
-// should be set up.
+// Channels returns the number of data channels to url, whether one of them is good, and the time before which no new
+// one should be set up.
 func (t *Table) Channels(url address.Address) (open int, usable bool, holdUntil uint64) {
 	p := t.peers[url]
 	if p == nil {
@@ -116,7 +118,7 @@ func (t *Table) Channels(url address.Address) (open int, usable bool, holdUntil 
 	return len(p.channels), usable, p.holdUntil
 }
 
-// ready says whether the carrier takes something, in this Step or in the next one.
+// ready reports whether the path accepts chunks, leaving aside its allowance for this step.
 func (c *carrier) ready(t *Table) bool {
 	if c.relay != nil {
 		return c.relay.live && !c.relay.blocked && t.now >= c.pausedUntil
@@ -128,6 +130,7 @@ func (c *carrier) writable(t *Table) bool { return c.ready(t) && c.allowance().l
 
 func (c *carrier) open() bool { return c.relay == nil || c.relay.live }
 
+// wokenLate discards the unanswered PINGs after this runtime was suspended, and puts a good path into doubt.
 func (c *carrier) wokenLate(t *Table) {
 	c.pings, c.unanswered, c.silentSince, c.nextPing = nil, 0, 0, 0
 	if c.state == good {
@@ -135,8 +138,8 @@ func (c *carrier) wokenLate(t *Table) {
 	}
 }
 
-// NetworkChanged says that the own network is another one. What was proven on the old one proves nothing: channels are trusted
-// again once they answered. Hold-downs were about the old one and end.
+// NetworkChanged reports that this runtime has moved to another network. Results from the old network no longer apply:
+// data channels are in doubt until they answer a PING, and their hold-downs end.
 func (t *Table) NetworkChanged() {
 	for _, p := range t.inOrder() {
 		p.holdUntil = min(p.holdUntil, t.now)
@@ -147,7 +150,7 @@ func (t *Table) NetworkChanged() {
 	}
 }
 
-// AskChannels probes the data channels to url now, whether anything flows or not.
+// AskChannels sends a PING on each data channel to url, even if there is no traffic.
 func (t *Table) AskChannels(url address.Address) {
 	if p := t.peers[url]; p != nil {
 		t.askChannels(p)
@@ -168,11 +171,11 @@ func (c *carrier) intoDoubt(t *Table, why string) {
 	c.state, c.doubtSince, c.nextPing, c.hedge.since = doubt, t.now, 0, 0
 	c.peer.why = why
 	if why == "timeout" {
-		c.largeOK = false // small PINGs may get through where payload does not: they prove nothing any more
+		c.largeOK = false // small PINGs may pass where payload does not, so require a large one
 	}
 }
 
-// condemn puts the channel out of use for a while that doubles with each failure.
+// condemn holds the path down, for a time that doubles with each failure.
 func (c *carrier) condemn(t *Table) {
 	p := c.peer
 	if x := c.tried(); c.state != held {
@@ -189,7 +192,7 @@ func (c *carrier) condemn(t *Table) {
 	c.streak, c.unanswered, c.silentSince = 0, 0, 0
 }
 
-// judge moves the channel to the state that its probes prove.
+// judge updates the path's state from its PINGs and timers (session.md 4.1).
 func (c *carrier) judge(t *Table) {
 	n, p := &t.numbers, c.peer
 	if !c.judged() {
@@ -230,7 +233,7 @@ func (c *carrier) judge(t *Table) {
 	}
 }
 
-// leaseRuns reports whether the end of the lease would count against the carrier.
+// leaseRuns reports whether the end of the lease would put the path into doubt.
 func (c *carrier) leaseRuns(t *Table) bool { return c.expected(t) && !c.allAnswered() }
 
 // allAnswered reports whether a good channel has answered every PING. Time without PINGs is then no reason for doubt:
@@ -239,10 +242,10 @@ func (c *carrier) allAnswered() bool {
 	return c.relay == nil && c.state == good && c.unanswered == 0 && len(c.pings) == 0
 }
 
-// valid says whether both ways of the channel are proven: small and large PINGs were answered, and after a failure three in a
-// row and the hold-down is over.
+// valid reports whether a fresh or held path may become good. A small and a large PING must have been answered, and the
+// lease must be running. After a failure, it also takes three answers in a row and the end of the hold-down.
 func (c *carrier) valid(t *Table) bool {
-	large := c.largeOK || c.relay != nil // a node says so when a frame is too large
+	large := c.largeOK || c.relay != nil // a relay needs no large PING: the node reports oversized frames
 	if !c.smallOK || !large || t.now > c.trusted+t.numbers.Lease {
 		return false
 	}
@@ -258,7 +261,7 @@ func (c *carrier) becomeGood(t *Table, why string) {
 	}
 }
 
-// wake is when the channel needs to be judged or probed again. 0: never.
+// wake returns when the path next needs judge or a PING, or 0 for never.
 func (c *carrier) wake(t *Table) uint64 {
 	n, p := &t.numbers, c.peer
 	at := c.pingDue(t)
@@ -291,7 +294,7 @@ func (c *carrier) wake(t *Table) uint64 {
 	return at
 }
 
-// wakeRelay is the same for a relay.
+// wakeRelay is wake for a relay. It also covers the end of a pause.
 func (c *carrier) wakeRelay(t *Table) uint64 {
 	at := c.relayPingDue(t)
 	if c.judged() {

@@ -1,10 +1,25 @@
-// Package session carries messages between two runtimes once and in order, over carriers that come, go and lie.
+// Package session delivers messages between two runtimes once and in order, over paths that may appear, disappear, and
+// lose, repeat or reorder frames. docs/internals/session.md describes the protocol; comments cite it as session.md.
 //
-// A Table holds the sessions of one runtime. Correctness rests on numbered chunks and two cumulative acknowledgements
-// alone (rules.go, receive.go, numbering.go); carriers only decide where to send next (carrier.go, pump.go). The words are
-// those of the session's specification: incarnation, chunk, seen, done, tombstone, continues.
+// A [Table] holds the sessions of one runtime, grouped by peer. A [Session] is one message stream in each direction. A
+// carrier is one path to a peer: a relay through a node, or a WebRTC data channel. Correctness depends only on numbered
+// chunks and their acknowledgements (rules.go, receive.go, numbering.go). The state of the paths decides only where and
+// when to send (carrier.go, pump.go).
 //
-// The Table does no I/O and has no clock. Payload bytes stay with the body; here a message is a number and a size.
+// A Table is a deterministic state machine without I/O, clock, goroutines or locks. Its owner, runtime/engine, must not
+// call it concurrently. In each step the owner calls Advance, reports events, calls Flush and carries out the Actions.
+// Times are in milliseconds. The host keeps the payloads; this package knows only their IDs and sizes.
+//
+// # Terms
+//
+// A chunk is a numbered piece of a stream: part of a message, or a DEF, REFUSE or TAKEN control record. A tombstone is
+// a chunk whose message was given up; it keeps its number. There are two cumulative acknowledgements: "seen" covers the
+// chunks that have arrived, and "done" the messages that were handled or refused. A message is "taken" when the
+// receiver's listeners have handled it, and "settled" when its sender has been given the outcome.
+//
+// An incarnation identifies one send stream, and changes with each reset or restore. A run ("life" in identifiers) is
+// one execution of a program. A long frame carries a hello with both sides' incarnations; a short frame carries only a
+// tag of them. A stub is one of the host's transports, identified by a number.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package session

@@ -1,12 +1,12 @@
 package session
 
-// fifo is a list that is added to at its end and taken from at its front. Its places are used again. The zero value is empty.
+// fifo is a first-in, first-out queue that reuses its storage. The zero value is empty.
 type fifo[T any] struct {
-	all  []T // from head on
+	all  []T // the elements are all[head:]
 	head int
 }
 
-// list is all that is in it, good until the next call of add, drop or set.
+// list returns the elements without copying. The slice is valid until the queue is next changed.
 func (f *fifo[T]) list() []T { return f.all[f.head:] }
 
 func (f *fifo[T]) len() int { return len(f.all) - f.head }
@@ -20,7 +20,7 @@ func (f *fifo[T]) add(x T) {
 	f.all = append(f.all, x)
 }
 
-// drop takes the first n off.
+// drop removes the first n elements.
 func (f *fifo[T]) drop(n int) {
 	if n == 1 {
 		var none T
@@ -33,7 +33,7 @@ func (f *fifo[T]) drop(n int) {
 	}
 }
 
-// remove takes one out.
+// remove deletes the element at index i.
 func (f *fifo[T]) remove(i int) {
 	if i == 0 {
 		f.drop(1)
@@ -58,5 +58,5 @@ func (f *fifo[T]) cut(from, to int) {
 	}
 }
 
-// set puts another list in its place.
+// set replaces the elements with list, and takes ownership of it.
 func (f *fifo[T]) set(list []T) { f.all, f.head = list, 0 }

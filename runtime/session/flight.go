@@ -2,51 +2,52 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/snapshot"
 
-// flight bounds what is on its way to a peer on one carrier. What a slow link can not move yet lies in a queue somewhere, in a socket,
-// the kernel, a router or the node, and whatever is sent next waits behind it: a message of another lane, or the PING that the lease
-// hangs on. So the ways of frames are timed, and the bound follows: what moved in that time may be on its way, and so much more as
-// to keep a queue of Numbers.Standing (as LEDBAT does, RFC 6817). Without a queue anywhere it grows to Numbers.MostFlight,
-// plus what the windows have grown.
+// flight is the congestion control of one path: it limits the bytes in flight. Data that a slow link cannot move yet
+// waits in a socket, the kernel, a router or the node. It delays whatever is sent next, such as a message of another
+// lane or the PING that renews the lease. The limit therefore follows the measured delay of frames. It allows the
+// product of bandwidth and base delay, plus a queue of Numbers.Standing, as LEDBAT does (RFC 6817). If no queue builds
+// up, the limit grows to Numbers.MostFlight plus the growth of the send windows.
 //
-// A carrier keeps order, so what is through is known from the last thing that is: an answered PING, or a chunk that was seen and
-// that no other carrier was given.
+// A path keeps order, so one arrival confirms all earlier bytes. The evidence is an answered PING, or a seen chunk that
+// was sent on no other path.
 type flight struct {
-	given   uint64 // bytes so far
-	through uint64 // and how many of them are known to have arrived
-	marks   []mark // the oldest first
-	limit   int    // of given - through; 0: as at the start
-	steady  bool   // the limit was met: it does not double any more
-	base    uint64 // the least time of a way lately, in ms
-	based   uint64 // when that was measured
-	halved  bool   // it is measured anew, with half on the way so that the queue is empty
+	given   uint64 // total bytes sent
+	through uint64 // how many of those bytes have arrived or were given up as lost
+	marks   []mark // oldest first
+	limit   int    // limit on given - through; 0: Numbers.FirstFlight
+	steady  bool   // slow start is over: the delay exceeded its target, or a queue overflowed
+	base    uint64 // base delay: the shortest recent round trip, in ms
+	based   uint64 // when base was measured
+	halved  bool   // the limit is halved to drain the queue, so that base can be measured again
 
 	roundTrip roundTrip
 	stall     stall
-	movedAt   uint64 // when through last grew
-	confirmed uint64 // through, without what was given up as lost
+	movedAt   uint64 // when an arrival last advanced through
+	confirmed uint64 // through, without the bytes given up as lost
 
-	ceiling      int // of limit, after a queue on the way overflowed
+	ceiling      int // temporary upper bound of limit after a queue on the path overflowed
 	ceilingUntil uint64
 }
 
-// mark is a frame that is on its way: when the chunk was seen, all up to it is through.
+// mark records a frame in flight. Once its last chunk is seen, all bytes up to the frame's end have arrived.
 type mark struct {
 	session, number uint64
-	given           uint64 // with it
-	at              uint64 // when it was sent
-	ahead           int    // what was on its way then, itself included; 0 with ACK-LATER
+	given           uint64 // flight.given, including this frame
+	at              uint64 // when the frame was sent
+	ahead           int    // bytes in flight at that time, including this frame; 0 with ACK-LATER
 }
 
 // lazy reports whether the frame had ACK-LATER, so that the time of its acknowledgement says nothing of the path.
 func (m *mark) lazy() bool { return m.ahead == 0 }
 
-// smallFlight is how much a session may have unseen whatever others have on their way: a lane with little to say never waits.
+// smallFlight is how much a session may have unseen regardless of the path's limit, so that a lane with little traffic
+// never waits for the others.
 const smallFlight = 4 << 10
 
-// While TCP repairs a loss, it holds back all later bytes, on each of the relay's two connections. With much in flight
-// a lossy link is always in that state. The delay is no queue, and sending less would not shorten it.
+// While TCP repairs a loss, it holds back all later bytes, on each of the relay's two connections. With much in flight,
+// a lossy link is always in that state. That delay is not queueing, and sending less would not shorten it.
 const (
-	repairFlight = 192 << 10 // bytes in flight from which the delay is allowed for
+	repairFlight = 192 << 10 // bytes in flight from which the limit allows for repairs
 	maxRepair    = 300       // ms
 )
 
@@ -66,16 +67,17 @@ func (f *flight) limitOrFirst(t *Table) int {
 
 func (f *flight) onTheWay() int { return int(f.given - f.through) }
 
-// admits says whether the carrier may be given one more frame of a session.
+// admits reports whether the in-flight limit allows one more frame of session s on this path.
 func (c *carrier) admits(t *Table, s *Session) bool {
 	most := c.flight.most(t)
 	if c.state == doubt || c.hedging() && s.hedged() && s.use[1].open() {
-		most = t.numbers.Frame // the relay has it as well, and nothing should stand before the PING
+		most = t.numbers.Frame // the relay carries the data too, and the PING should not wait behind a queue
 	}
 	return c.flight.onTheWay() < most || s.unseenCost < smallFlight
 }
 
-// marked notes that a frame with chunks up to number was given to the carrier, and reports whether it is timed.
+// marked records that a frame with chunks up to number was sent on path c. It reports whether the frame got a mark,
+// which requires that this is the first and only copy of its last chunk.
 func (s *Session) marked(t *Table, c *carrier, number uint64, lazy bool) bool {
 	alone := true
 	for i := range s.cursors {
@@ -88,7 +90,7 @@ func (s *Session) marked(t *Table, c *carrier, number uint64, lazy bool) bool {
 		case number > x.most:
 			x.most = number
 		default:
-			alone = false // a repeat: the first one may be what is seen
+			alone = false // a retransmission: the acknowledgement may be for the first copy
 		}
 	}
 	switch f := &c.flight; {
@@ -100,7 +102,7 @@ func (s *Session) marked(t *Table, c *carrier, number uint64, lazy bool) bool {
 	return alone
 }
 
-// forget drops the marks of a session up to number: another carrier was given the same, or the numbers mean nothing any more.
+// forget drops a session's marks up to number, because another path carries the same chunks or the stream has ended.
 func (f *flight) forget(session, number uint64) {
 	kept := f.marks[:0]
 	for _, m := range f.marks {
@@ -111,16 +113,16 @@ func (f *flight) forget(session, number uint64) {
 	f.marks = kept
 }
 
-// lost forgets what is on its way: it will not arrive.
+// lost gives up all bytes in flight as lost.
 func (f *flight) lost() { f.through, f.marks = f.given, f.marks[:0] }
 
-// overflowed learns that a queue on the way was full.
+// overflowed halves the limit and caps its growth for Numbers.Rebase, after a queue on the path was full.
 func (f *flight) overflowed(t *Table) {
 	f.limit, f.steady = max(f.most(t)/2, t.numbers.LeastFlight), true
 	f.ceiling, f.ceilingUntil = max(f.limit, t.numbers.MostFlight), t.now+t.numbers.Rebase
 }
 
-// seen learns that the peer has seen the chunks of a session up to number, and reports whether that settled a mark.
+// seen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a mark.
 func (f *flight) seen(t *Table, s *Session, number uint64, relayed bool) bool {
 	last := -1
 	for i := range f.marks {
@@ -143,7 +145,7 @@ func (f *flight) seen(t *Table, s *Session, number uint64, relayed bool) bool {
 	return true
 }
 
-// timed sets the limit by a frame that is through, and returns how much the link needs in flight.
+// timed adjusts the limit to the delay of a frame that has arrived. It returns how many bytes the link needs in flight.
 func (f *flight) timed(t *Table, m mark, relayed bool) int {
 	f.arrived(t, m.given, m.at)
 	took := max(t.now-m.at, 1)
@@ -162,7 +164,7 @@ func (f *flight) timed(t *Table, m mark, relayed bool) int {
 	return int(uint64(m.ahead) * (2*f.base + repair) / took)
 }
 
-// arrived learns that the first so many bytes are through, the last of which were sent at that time.
+// arrived records that the first given bytes have arrived. sent is when the last of them was sent.
 func (f *flight) arrived(t *Table, given, sent uint64) {
 	if given > f.through {
 		f.stall.arrived(t, f, given, sent)
@@ -171,10 +173,10 @@ func (f *flight) arrived(t *Table, given, sent uint64) {
 	}
 }
 
-// stuck reports whether the limit is reached with chunks that were repeated, so that only a PING can show them through.
+// stuck reports whether the limit is filled by frames without marks, so that only a PING can confirm their arrival.
 func (f *flight) stuck(t *Table) bool { return len(f.marks) == 0 && f.onTheWay() >= f.most(t) }
 
-// highest is the upper bound of limit.
+// highest returns the upper bound of limit.
 func (f *flight) highest(t *Table, p *peer) int {
 	most := t.numbers.MostFlight
 	for _, s := range t.windows[sending].sessions {
@@ -188,7 +190,7 @@ func (f *flight) highest(t *Table, p *peer) int {
 	return most
 }
 
-// answered learns that all that was given before a PING of that time is through.
+// answered records the answer to a PING that was sent at time sent. It confirms the first given bytes.
 func (f *flight) answered(t *Table, p *peer, given, sent uint64) {
 	if took := max(t.now-sent, 1); f.base == 0 || took < f.base {
 		f.base, f.based = took, t.now
@@ -200,7 +202,8 @@ func (f *flight) answered(t *Table, p *peer, given, sent uint64) {
 	f.arrived(t, given, sent)
 }
 
-// measured sets the limit after a frame that took so long, with so much on its way.
+// measured updates the base delay and the limit from one sample: a frame took that many ms with ahead bytes in flight.
+// repair is the extra delay to allow for TCP retransmissions.
 func (f *flight) measured(t *Table, took uint64, ahead int, repair uint64) {
 	n := &t.numbers
 	switch {

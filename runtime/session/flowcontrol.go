@@ -2,10 +2,10 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// sharedLimits is how many receivers' worth of messages one session holds in all.
+// sharedLimits is the ratio of a session's total limits to the limits for one receiving address.
 const sharedLimits = 4
 
-// overtakeAfter is how long, in ms, a listener must stand still before responses pass the messages that wait for it.
+// overtakeAfter is how long, in ms, a listener must be stalled before responses pass the messages that wait for it.
 const overtakeAfter = 100
 
 // flowControl limits queued and unacknowledged messages per receiving address, so that a stalled listener holds up
@@ -13,9 +13,9 @@ const overtakeAfter = 100
 type flowControl struct {
 	receivers  map[receiverKey]*receiver
 	last       *receiver // cached, and kept while unused
-	unacked    int       // cost, of all receivers
-	blocked    int       // so many messages at the head of the queue are known to face a full window
-	overtakeAt uint64    // when responses may pass blocked messages; 0: none waits for that
+	unacked    int       // window cost of the unacknowledged messages of all receivers
+	blocked    int       // how many messages at the head of the queue are known to face a full window
+	overtakeAt uint64    // when responses may pass blocked messages; 0: no response is waiting
 }
 
 // receiverKey separates responses from other messages, because they wait for no listener.
@@ -24,11 +24,12 @@ type receiverKey struct {
 	response bool
 }
 
+// receiver counts the queued and unacknowledged messages for one receiverKey.
 type receiver struct {
 	key          receiverKey
 	queued       int // messages
 	small, large int // queued bytes, counted apart so that a large message leaves room for small ones
-	unacked      int // cost
+	unacked      int // window cost of the unacknowledged messages
 }
 
 func (r *receiver) queuedBytes(n *Numbers, size int) *int {
@@ -122,8 +123,8 @@ func (f *flowControl) next(queue, sent []*message, window int, seen, now uint64)
 	return -1
 }
 
-// mayOvertake keeps a response behind other messages to its address unless their listener stands still, for that
-// listener may be waiting for this very response.
+// mayOvertake reports whether response m may pass the queued messages to its address. It may do so only if their
+// listener is stalled, because that listener may be waiting for this very response.
 func (f *flowControl) mayOvertake(m *message, sent []*message, window int, seen, now uint64) bool {
 	r := f.receivers[receiverKey{to: m.To}]
 	switch {

@@ -3,18 +3,18 @@ package session
 import "github.com/hyroute/hyroute/runtime/snapshot"
 
 const (
-	grantBurst    = 50  // ms of the rate that may go at once, so that a late timer costs nothing
+	grantBurst    = 50  // burst size in ms of the rate, so that a late timer costs no throughput
 	relayOverhead = 256 // bytes that a host adds to a frame at most, for encryption and framing
 )
 
-// grant paces the bulk data that goes by a relay although a data channel is good. It is the node's limits.bulkRelay,
-// and all peers behind the relay share it.
+// grant is the rate limiter for bulk data that uses a relay although a data channel is good. The rate is the node's
+// limits.bulkRelay, and all peers behind the relay share it.
 type grant struct {
 	rate      uint64 // bytes per second; 0: none
-	paidUntil uint64 // µs
+	paidUntil uint64 // time in µs until which the bytes sent so far use up the rate
 }
 
-// RelayGranted says how many bytes of bulk data per second the node allows on its present socket.
+// RelayGranted reports how many bytes of bulk data per second the node allows on the stub's current socket.
 func (t *Table) RelayGranted(stub, rate uint64) {
 	r := t.findRelay(stub)
 	if r == nil || r.grant.rate == rate {
@@ -22,14 +22,14 @@ func (t *Table) RelayGranted(stub, rate uint64) {
 	}
 	for _, p := range t.behind(stub) {
 		if r.grant.rate == 0 {
-			p.findRelay(stub).flight.base = 0 // races compare with it, and it may be that of another network
+			p.findRelay(stub).flight.base = 0 // races compare with the base delay, which may date from another network
 		}
 		t.touch(p)
 	}
 	r.grant.rate, t.granted = rate, true
 }
 
-// readyAt is when the next frame may go.
+// readyAt returns when the next frame may be sent.
 func (g *grant) readyAt() uint64 { return (g.paidUntil + 999) / 1000 }
 
 func (g *grant) spend(now, bytes uint64) {

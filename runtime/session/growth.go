@@ -15,8 +15,8 @@ const (
 	receiving
 )
 
-// windowGrowth is how far a window has grown beyond Numbers.Window (docs/internals/session.md, Flow control). It grows as soon
-// as demand does, and shrinks to the highest demand of the last period.
+// windowGrowth is how far a window has grown beyond Numbers.Window (session.md 4.3). The window grows as soon as demand
+// does, and shrinks to the highest demand of the last period.
 type windowGrowth struct {
 	extra    int
 	peak     int    // the highest demand in this period
@@ -39,7 +39,7 @@ func (g *windowGrowth) demand(size, base int, now uint64) (int, bool) {
 // A windowBudget divides the memory for the windows of one direction among the sessions that want more than the base.
 type windowBudget struct {
 	direction direction
-	sessions  []*Session // those whose window has grown; derived from them
+	sessions  []*Session // the sessions whose window has grown; rebuilt when a snapshot is read
 }
 
 // demand resizes a session's window if need be.
@@ -61,17 +61,17 @@ func (b *windowBudget) demand(t *Table, s *Session, size int) {
 	extra := 0
 	if size > n.Window {
 		fair := min(n.RuntimeWindow/(len(b.sessions)+1), (n.PeerWindow-n.Window)/lanes)
-		// With at least one byte it stays in the list, so that the others shrink to their fair share.
+		// One byte keeps the session in the list, so that the others shrink to their fair share.
 		extra = max(min(size-n.Window, fair, free, peerFree), 1)
 	}
-	// What it still holds is not free for others.
+	// Memory that the session still holds is not free for others.
 	if extra = max(extra, min(s.growth[b.direction].extra, b.held(s)-n.Window)); extra > 0 {
 		b.sessions = append(b.sessions, s)
 	}
 	b.resize(t, s, extra)
 }
 
-// held is how many bytes the session keeps for listeners that have not taken them.
+// held returns how many bytes of the session's window wait for listeners to take them.
 func (b *windowBudget) held(s *Session) int {
 	if b.direction == receiving {
 		return s.owedCost
@@ -119,12 +119,12 @@ func (b *windowBudget) snapshot(c *snapshot.Codec, s *Session) {
 	}
 }
 
-// needs asks for a send window that lets so many bytes be in flight.
+// needs asks for a send window that allows flight bytes in flight.
 func (s *Session) needs(t *Table, flight int) {
 	t.windows[sending].demand(t, s, min(flight+t.numbers.Window-t.numbers.MostFlight, s.window))
 }
 
-// sendWindow is the window that the link needs, as far as the peer allows it.
+// sendWindow returns the window that the link needs, limited to what the peer offers.
 func (s *Session) sendWindow(t *Table) int {
 	return min(t.numbers.Window+s.growth[sending].extra, s.window)
 }
@@ -135,7 +135,7 @@ func (s *Session) receiveWindow(t *Table) int { return t.numbers.Window + s.grow
 // its rate each round trip. The sender knows the delay, and uses only what the link needs.
 func (s *Session) growReceiveWindow(t *Table, cost int) {
 	if !s.acks.enabled {
-		return // such a peer keeps a fixed window
+		return // a peer without selective acknowledgements keeps a fixed window
 	}
 	size := 4 * cost
 	if g := &s.growth[receiving]; t.now < g.since+growthPeriod {

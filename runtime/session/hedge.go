@@ -4,36 +4,37 @@ import "github.com/hyroute/hyroute/runtime/snapshot"
 
 // Times in ms.
 const (
-	minAckWait = 50 // healthy hosts pause for less, as for garbage collection
-	stallGrace = 10 // for reading what arrived while this side was not running
-	// A lazy frame waits at most so much longer for each sign that a processor is busy, rather than the channel dead.
-	// Hedging then would add the work that keeps acknowledgements late, in all of a room's members at once.
+	minAckWait = 50 // least wait for an acknowledgement; longer than a healthy host's garbage collection pauses
+	stallGrace = 10 // time to read what arrived while this side was not running
+	// busyWait is the most that a lazy frame waits longer for each sign of a busy processor rather than a dead channel.
+	// Hedging would add to the load that delays the acknowledgements, in all of a room's members at once.
 	busyWait = 400
 )
 
-// hedge also sends by the relay while an acknowledgement on a good data channel is late (session.md 4.2), like the
-// probe timeout of RFC 9002. The channel stays good and preferred, so a false alarm costs only a few repeated chunks.
+// hedge is the state of hedging: sending on the relay too while an acknowledgement on a good data channel is late
+// (session.md 4.2), like the probe timeout of RFC 9002. The channel stays good and preferred, so a false alarm costs
+// only a few repeated chunks.
 type hedge struct {
-	since     uint64 // 0: not hedging
+	since     uint64 // when hedging began; 0: not hedging
 	backoff   uint64 // hedges since the last round-trip sample; each doubles the wait
-	notBefore uint64 // end of the grace after a stall of this side
-	reminded  uint64 // when a PING last asked for an acknowledgement that the peer was free to keep back
+	notBefore uint64 // end of the grace period after a stall of this side
+	reminded  uint64 // when a PING last asked for the acknowledgement of a frame with ACK-LATER
 	heard     uint64 // when the channel last brought chunks
 }
 
-// lateness is the kind of frame that is late.
+// lateness is the kind of frame whose acknowledgement is late.
 type lateness uint8
 
 const (
-	lateAwaited  lateness = iota
-	lateLazy              // a PING comes before hedging: the timers of a hidden tab are late, but it answers at once
-	lateReminded          // that PING has gone
+	lateAwaited  lateness = iota // a frame without ACK-LATER
+	lateLazy                     // ACK-LATER: send a PING before hedging, as a hidden tab answers that at once
+	lateReminded                 // ACK-LATER, and that PING has been sent
 )
 
 // roundTrip estimates the time from sending a chunk to its acknowledgement, as in RFC 6298. The round trips of PINGs
 // would not do: they include stalls, and one stall would hide the next.
 type roundTrip struct {
-	mean8, deviation4 uint64 // times 8 and times 4; mean8 is 0 before the first sample
+	mean8, deviation4 uint64 // mean × 8 and deviation × 4; mean8 is 0 before the first sample
 }
 
 func (r *roundTrip) add(took uint64) {
@@ -53,7 +54,7 @@ func (c *carrier) mayHedge() bool {
 	return c.relay == nil && c.state == good && !c.hedging() && c.peer.liveRelays() > 0
 }
 
-// ackWait is how long a frame of that size may go without an acknowledgement.
+// ackWait returns how long a frame of that size may go without an acknowledgement.
 func (c *carrier) ackWait(t *Table, size int) uint64 {
 	f := &c.flight
 	wait := 3 * c.srtt
@@ -66,7 +67,7 @@ func (c *carrier) ackWait(t *Table, size int) uint64 {
 	return (max(wait, minAckWait) + t.numbers.AckDelay + transfer) << min(c.hedge.backoff, 8)
 }
 
-// lateAt is when the first frame that only this channel carries is late; 0: never.
+// lateAt returns when the first frame that only this channel carries becomes late, or 0 for never.
 func (c *carrier) lateAt(t *Table) (at uint64, kind lateness) {
 	if !c.mayHedge() {
 		return 0, kind
@@ -102,15 +103,15 @@ func (c *carrier) checkLate(t *Table) {
 	switch at, kind := c.lateAt(t); {
 	case at == 0 || t.now < at:
 	case t.now > at+stallGrace && at != c.hedge.notBefore:
-		c.hedge.notBefore = t.now + stallGrace // this side is late itself, and the acknowledgement may wait to be read
+		c.hedge.notBefore = t.now + stallGrace // this side ran late, and the acknowledgement may be waiting to be read
 		if kind != lateAwaited {
 			c.hedge.notBefore += min(8*(t.now-at), busyWait)
 		}
 	case kind == lateLazy:
 		c.hedge.reminded, c.asked, c.nextPing = t.now, true, 0
 	default:
-		// Repeated chunks give no samples, so only a longer wait can learn that the round trip grew (Karn's algorithm).
-		// If PINGs pass and payload does not, it grows until the retransmission timeout comes first.
+		// Retransmitted chunks give no samples, so only a longer wait can detect a longer round trip (Karn's
+		// algorithm). If PINGs pass and payload does not, the wait grows until the retransmission timeout comes first.
 		c.hedge.backoff++
 		c.startHedge(t)
 	}

@@ -5,11 +5,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// forgetOne drops the session that owes nothing and was not used for the longest time.
+// forgetOne drops the least recently used idle session, and reports whether there was one.
 func (t *Table) forgetOne() bool {
 	var oldest *Session
 	for _, s := range t.sessions.Values() {
-		last := len(s.peer.sessions) == 1 && len(s.peer.channels) > 0 // its channels speak through it
+		last := len(s.peer.sessions) == 1 && len(s.peer.channels) > 0 // the channels' PINGs need a session
 		if !last && s.idle() && (oldest == nil || s.lastUse < oldest.lastUse || s.lastUse == oldest.lastUse && s.id < oldest.id) {
 			oldest = s
 		}
@@ -21,7 +21,7 @@ func (t *Table) forgetOne() bool {
 	return true
 }
 
-// forget drops a session, and its peer with the last one.
+// forget drops a session. It also drops the peer if that has no other session and no data channel.
 func (t *Table) forget(s *Session) {
 	t.windows[sending].remove(s)
 	t.windows[receiving].remove(s)
@@ -47,15 +47,15 @@ func (t *Table) forget(s *Session) {
 	}
 }
 
-// sweepEvery is how often, in ms, sessions are looked for that were not used for long. It is done along with other work, and
-// never wakes a body.
+// sweepEvery is the interval, in ms, between searches for long-unused sessions. A sweep runs along with other work, and
+// never wakes the host.
 const sweepEvery = 3600_000
 
-// shrinkAfter is how long, in ms, a session is unused before it keeps only its position. That stays much longer: the
-// peer may be offline with messages in its store.
+// shrinkAfter is how long, in ms, a session is unused before it keeps only its position in the streams. The position is
+// kept much longer, because the peer may be offline with messages in its store.
 const shrinkAfter = 24 * 3600_000
 
-// sweep forgets the sessions that were not used for long and owe nothing. What a peer began to send and never ended goes too.
+// sweep drops or shrinks the settled sessions that have long been unused. Their incomplete incoming messages are freed.
 func (t *Table) sweep() {
 	t.sweepDue = false
 	for _, p := range t.inOrder() {
@@ -99,8 +99,8 @@ func (t *Table) limitDormant() {
 	}
 }
 
-// longUnused is the session to forget next, the one not used for the longest time. The last one stays while there are
-// channels, for they speak through it.
+// longUnused returns the least recently used session that is old enough to drop, or nil. A peer's last session stays
+// while it has data channels, because their PINGs need a session.
 func (p *peer) longUnused(t *Table) (oldest *Session) {
 	if len(p.sessions) == 1 && len(p.channels) > 0 {
 		return nil
@@ -139,7 +139,7 @@ func (s *Session) dropPartial(t *Table) {
 	}
 }
 
-// partialBytes is the size of the incomplete messages held for the peer.
+// partialBytes returns the size of the incomplete messages held for the peer.
 func (p *peer) partialBytes() (n int) {
 	for _, s := range p.sessions {
 		n += s.open.size + s.bufferCost
@@ -147,8 +147,9 @@ func (p *peer) partialBytes() (n int) {
 	return n
 }
 
-// limitPartial is called when p has left. All absent peers together may leave one largest message unfinished: enough
-// for a transfer to resume after a reconnect, while senders that never return cannot fill the memory.
+// limitPartial is called when p has left, and frees its incomplete messages if those of all departed peers exceed
+// Numbers.Largest. That is enough for a transfer to resume after a reconnect, but senders that never return cannot fill
+// the memory.
 func (t *Table) limitPartial(p *peer) {
 	if p.partialBytes() == 0 {
 		return

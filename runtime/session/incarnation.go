@@ -2,8 +2,9 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
-// An incarnation names one send stream: 40 bits of clock in ticks of 16 ms and 12 random bits are its life, the lowest 12
-// bits (k) say how often the stream started over within that life. Incarnations are ordered as numbers; 0 is none.
+// An incarnation identifies one send stream. Its upper 52 bits, the "life", are a run ID: 40 bits of clock in ticks of
+// 16 ms, and 12 random bits. Its lower 12 bits, k, count the resets within that run. Incarnations are ordered as
+// numbers, and 0 means none.
 
 const (
 	kBits    = 12
@@ -16,7 +17,7 @@ func lifeOf(inc uint64) uint64 { return inc >> kBits }
 
 func kOf(inc uint64) uint64 { return inc & kMask }
 
-// newLife draws an incarnation that begins a life: later than all that this table drew before.
+// newLife returns the first incarnation of a new run ID, which is higher than all that this table has used.
 func (t *Table) newLife() uint64 {
 	life := ((t.wall + t.now) >> tickBits << kBits & lifeMask) | t.random.Uint64()&kMask
 	if life <= t.life {
@@ -26,8 +27,8 @@ func (t *Table) newLife() uint64 {
 	return life << kBits
 }
 
-// nextIncarnation is the incarnation of a stream that starts over: the next k of this life, or, if that is not above the
-// number told, the first of a life above it.
+// nextIncarnation returns the incarnation that follows inc after a reset. That is the next k of the same run, unless
+// the result would not exceed above. In that case it has a new run ID higher than that of above.
 func (t *Table) nextIncarnation(inc, above uint64) uint64 {
 	next := inc + 1
 	if kOf(inc) == kMask {
@@ -40,7 +41,7 @@ func (t *Table) nextIncarnation(inc, above uint64) uint64 {
 	return next
 }
 
-// tags are those of the short frames between two incarnations, as they were last asked for.
+// tags caches the short-frame tags, one for each direction, of a pair of incarnations.
 type tags struct {
 	mine, peers uint64
 	out, in     uint32

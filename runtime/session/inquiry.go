@@ -1,14 +1,14 @@
 package session
 
-// inquiry is when the peer is asked what it has done, where it has seen everything.
+// inquiry is the timer that polls the peer for done after it has seen all chunks.
 type inquiry struct {
-	at    uint64 // 0: nothing has to be asked
+	at    uint64 // when the next PING is due; 0: not polling
 	tries uint64
 }
 
-// inquire asks the peer what it has done if it has seen all that is numbered and says nothing more. The frame that told may have
-// died with a carrier, and what was seen is not sent again, so that neither the outcomes nor the window would ever come. It is
-// asked again after pauses that double, for a listener may take its time.
+// inquire sends a PING if the peer has seen all chunks but done does not advance. The acknowledgement may have been
+// lost with a path. Seen chunks are not retransmitted, so the outcomes and the window would otherwise stall forever.
+// The interval doubles, because a listener may simply be slow.
 func (s *Session) inquire(t *Table) {
 	if !s.undone() {
 		s.ask = inquiry{}
@@ -36,7 +36,7 @@ func (s *Session) inquire(t *Table) {
 	}
 }
 
-// undone says whether the peer has seen all that is numbered, has not done all of it, and somebody waits for that.
+// undone reports whether the peer has seen all chunks, and an outcome or a queued message waits for done to advance.
 func (s *Session) undone() bool {
 	if s.seen+1 < s.next || s.outstanding.len() == 0 || s.rests() {
 		return false
@@ -52,7 +52,7 @@ func (s *Session) undone() bool {
 	return false
 }
 
-// inquireNow lets what waits for an answer be asked at once: a carrier that may have had the answer is gone.
+// inquireNow makes a pending inquiry or restart probe due at once, because its answer may have been lost with a path.
 func (s *Session) inquireNow(t *Table) {
 	s.probe.resetTimer()
 	if s.ask.at != 0 {

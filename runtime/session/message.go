@@ -4,30 +4,30 @@ import "github.com/hyroute/hyroute/runtime/address"
 
 // Message is a message to be sent.
 type Message struct {
-	Msg      uint64 // the body's number
+	Msg      uint64 // the host's ID of the message
 	From, To address.Address
-	Size     int    // of its content
-	Deadline uint64 // when it is to be delivered
-	Response bool   // it answers a request, so it waits for no listener at the peer
-	Request  bool   // its sender waits for an answer
-	Lazy     bool   // nobody waits for its acknowledgement
-	Direct   bool   // it must not leave a good data channel for a faster relay
+	Size     int    // content size in bytes
+	Deadline uint64 // when the message expires
+	Response bool   // the message answers a request, so it waits for no listener at the peer
+	Request  bool   // the sender waits for a response
+	Lazy     bool   // nobody waits for the acknowledgement
+	Direct   bool   // the message must stay on a good data channel even if the relay is faster
 }
 
-// message is an accepted message.
+// message is a Message that a session has accepted, with its progress.
 type message struct {
 	Message
 	id       uint64
 	session  *Session
 	receiver *receiver
-	at       uint64 // when it expires next
-	sent     int    // bytes that are numbered
-	begin    uint64 // number of its first chunk; 0: none is numbered
-	end      uint64 // number of its last chunk; 0: not numbered to the end
+	at       uint64 // when the message expires
+	sent     int    // bytes that are in numbered chunks
+	begin    uint64 // number of the first chunk; 0: not numbered yet
+	end      uint64 // number of the last chunk; 0: not numbered yet
 	settled  bool
 }
 
-// post accepts m, or says why not.
+// post queues m and returns "", or returns the reason for rejecting it.
 func (s *Session) post(t *Table, m Message) (reason string) {
 	n, r := &t.numbers, s.limits.receiverOf(&m)
 	switch {
@@ -56,7 +56,7 @@ func (s *Session) post(t *Table, m Message) (reason string) {
 	return ""
 }
 
-// settle tells the outcome, once.
+// settle emits the message's outcome, unless it has one already.
 func (m *message) settle(t *Table, o Outcome, maybe bool) {
 	if !m.settled {
 		m.settled = true
@@ -72,7 +72,7 @@ func (m *message) settle(t *Table, o Outcome, maybe bool) {
 	}
 }
 
-// leave settles a message that leaves the session, unless it was settled before.
+// leave is called when m leaves the session. It settles m, or emits Past if m was settled earlier.
 func (m *message) leave(t *Table, o Outcome, maybe bool) {
 	if m.settled {
 		t.act(&Past{m.Msg})
@@ -81,7 +81,7 @@ func (m *message) leave(t *Table, o Outcome, maybe bool) {
 	m.settle(t, o, maybe)
 }
 
-// expire does what session.md 4.5 says of a message at its deadline.
+// expire rejects the message if its deadline has passed (session.md 4.5).
 func (m *message) expire(t *Table) {
 	if m.settled || m.at > t.now {
 		return
@@ -93,7 +93,7 @@ func (m *message) expire(t *Table) {
 		s.unqueue(t, m)
 		m.settle(t, Expired, false)
 	case m == s.part:
-		// The receiver has to hear that its end will not come.
+		// A final tombstone tells the receiver that the rest of the message will not come.
 		s.part = nil
 		s.bury(m)
 		s.number(t, chunk{flags: tombEnd, message: m})
@@ -106,7 +106,7 @@ func (m *message) expire(t *Table) {
 	}
 }
 
-// forsake settles what was sent to an entity and will not be answered.
+// forsake settles the messages in flight to an endpoint that has moved away from a peer that is gone.
 func (s *Session) forsake(t *Table, entity address.Address) {
 	if m := s.part; m != nil && m.To.Within(entity) {
 		m.at = t.now
@@ -146,7 +146,7 @@ func (s *Session) dequeue(t *Table, i int) {
 	}
 }
 
-// bury turns all chunks of m into tombstones: its content is not needed any more.
+// bury turns all chunks of m into tombstones, so that its content is no longer needed.
 func (s *Session) bury(m *message) {
 	for n := max(m.begin, s.base+1); n < s.next; n++ {
 		c := s.chunks.at(n)
@@ -171,9 +171,9 @@ func (s *Session) erase(m *message) {
 	}
 }
 
-// abandon settles all that was posted, and forgets it: the session sends nothing more of it.
+// abandon settles all posted messages with outcome o, drops them, and starts a new stream.
 func (s *Session) abandon(t *Table, o Outcome) {
-	twin := o == Superseded // it may have begun from a state that holds what waits here, and deliver it
+	twin := o == Superseded // the duplicate may have restored these queued messages, and may deliver them
 	returned := o == Legacy || (o == PeerForbidden || o == NotEncrypted) && s.probe.frames == 0
 	for _, m := range s.outstanding.list() {
 		m.leave(t, o, !returned)

@@ -10,16 +10,16 @@ const (
 	tombEnd = frame.Tomb | frame.End
 )
 
-// chunk is what one number of my stream means.
+// chunk is one numbered piece of the send stream.
 type chunk struct {
 	flags          frame.ChunkFlags
-	message        *message // of which it is a slice; nil: none
+	message        *message // the message that the chunk is part of, or nil
 	flow           uint64
 	offset, length int
-	rare           *rare // control chunks
+	rare           *rare // set for control chunks only
 }
 
-// rare is what stands in the chunks that are no content.
+// rare holds the fields that only control chunks have.
 type rare struct {
 	from, to address.Address // DEF
 	inc, end uint64          // REFUSE, TAKEN
@@ -29,7 +29,7 @@ type rare struct {
 
 func (c *chunk) cost() int { return c.length + chunkCost }
 
-// describe is the chunk as it stands in a header.
+// describe returns the chunk's entry for a frame header.
 func (c *chunk) describe() frame.Chunk {
 	d := frame.Chunk{Flags: c.flags, Flow: c.flow, Length: c.length}
 	if r := c.rare; r != nil {
@@ -39,21 +39,22 @@ func (c *chunk) describe() frame.Chunk {
 	return d
 }
 
-// flow is a pair of addresses that messages go between.
+// flow is a pair of sender and receiver addresses.
 type flow struct{ from, to address.Address }
 
-// flowTable gives flows their index in my stream; the one not used for the longest time is defined anew when all are taken.
+// flowTable assigns indexes to the flows of the send stream. When all indexes are in use, it reuses that of the least
+// recently used flow.
 type flowTable struct {
 	index map[flow]uint64
-	byUse []flow   // the longest unused first
-	stale []uint64 // indexes that were forgotten
-	last  flow     // that was found or defined
-	at    uint64   // its index
+	byUse []flow   // least recently used first
+	stale []uint64 // indexes that forget has freed
+	last  flow     // cache: the flow last found or defined
+	at    uint64   // the index of last
 }
 
 func (f *flowTable) reset() { *f = flowTable{index: map[flow]uint64{}} }
 
-// find gives the index of a defined flow, and notes its use.
+// find returns the index of a defined flow, and marks the flow as recently used.
 func (f *flowTable) find(x flow) (uint64, bool) {
 	if x == f.last {
 		return f.at, true
@@ -90,7 +91,7 @@ func (f *flowTable) define(x flow, limit int) uint64 {
 	return i
 }
 
-// forget makes the next message of a flow define it anew.
+// forget removes a flow, so that its next message sends a new DEF chunk.
 func (f *flowTable) forget(x flow) {
 	f.last = flow{}
 	if _, ok := f.index[x]; ok {
@@ -113,7 +114,8 @@ func (s *Session) number(t *Table, c chunk) {
 	s.undoneCost += c.cost()
 }
 
-// roomToNumber says whether the windows let one more chunk of content be numbered: always for the oldest message that is not done.
+// roomToNumber reports whether the windows allow numbering one more content chunk. Without selective acknowledgements,
+// the oldest unacknowledged message may exceed the window for done, or a large one would never end.
 func (s *Session) roomToNumber(t *Table) bool {
 	window := s.sendWindow(t)
 	if s.acks.enabled {
@@ -138,8 +140,8 @@ func (s *Session) nextQueued(t *Table) int {
 	return s.limits.next(s.queue.list(), s.outstanding.list(), window, s.seen, t.now)
 }
 
-// numberNext numbers the next chunk, if there is one, the windows allow it, and its description and payload take no more than room,
-// which is what is left of the full room of a frame.
+// numberNext numbers the next chunk and reports whether it did. The windows must allow the chunk, and its header entry
+// and payload must fit in room. room is the space left in the frame, and full the space in an empty frame.
 func (s *Session) numberNext(t *Table, room, full int) bool {
 	var c chunk
 	switch {
@@ -197,8 +199,9 @@ func (s *Session) numberNext(t *Table, room, full int) bool {
 	return true
 }
 
-// slice makes c the next chunk of m, if it goes into this frame. What is cut has to be put together by its receiver, which is one more
-// copy: so what fits into one frame goes whole, with the next frame if only a little is left of this one.
+// slice makes c the next chunk of m, and reports whether it fits in this frame. Splitting a message costs the receiver
+// an extra copy. A message that would fit in an empty frame therefore waits for the next one if this frame is more than
+// half full.
 func (s *Session) slice(t *Table, c *chunk, m *message, room, full int) bool {
 	length := m.Size - m.sent
 	if whole := t.numbers.Whole; m.sent > 0 || length > min(whole, room) {
@@ -216,7 +219,7 @@ func (s *Session) slice(t *Table, c *chunk, m *message, room, full int) bool {
 	return true
 }
 
-// release forgets my numbers up to done and settles what ends there.
+// release frees the chunks up to done, and settles the messages that end among them.
 func (s *Session) release(t *Table, done uint64) {
 	if s.base < done {
 		s.ask = inquiry{}
@@ -244,7 +247,7 @@ func (s *Session) delivered(t *Table, m *message) {
 	t.spare.Give(m)
 }
 
-// moveSeen notes that the peer has seen my numbers up to n.
+// moveSeen sets seen to n, within the range of unreleased chunks. seen may go back if the peer has restarted.
 func (s *Session) moveSeen(t *Table, n uint64) {
 	n = min(max(n, s.base), s.next-1)
 	if n == s.seen {

@@ -2,50 +2,50 @@ package session
 
 // Numbers are the timers and limits (session.md 4.6). Times are in milliseconds, sizes in bytes.
 type Numbers struct {
-	AckDelay     uint64 // an acknowledgement waits at most so long
-	AckLater     uint64 // or so long, if its sender does not wait for it; 0: neither ask for that nor do it
-	AckPause     uint64 // between two that say that a message was taken
-	AckStream    uint64 // or that more of a stream was: one costs as much as a lone message
-	AckChunks    int    // so many chunks do not wait
-	AckBytes     int    // nor so many bytes
-	AckTaking    uint64 // but for listeners to take them, at most so long
-	MinRTO       uint64 // nothing more seen for so long: send again
-	MaxRTO       uint64
-	FullPause    uint64 // a node's queue to the peer was full: nothing goes for so long; doubles
-	Ping         uint64 // between two PINGs while traffic flows
-	Lease        uint64 // trust after the sending time of an answered PING
-	Condemn      uint64 // in doubt for so long, and CondemnPings unanswered: held
-	CondemnPings int
+	AckDelay     uint64 // longest delay of an acknowledgement
+	AckLater     uint64 // longest delay if the frame had ACK-LATER; 0: neither set nor honour that flag
+	AckPause     uint64 // least time between the last frame and the acknowledgement of a taken message
+	AckStream    uint64 // replaces AckPause in a burst, as an acknowledgement costs as much as a lone message
+	AckChunks    int    // number of received chunks that triggers an acknowledgement
+	AckBytes     int    // number of received bytes that triggers an acknowledgement
+	AckTaking    uint64 // how long a triggered acknowledgement waits for listeners to take the messages
+	MinRTO       uint64 // initial retransmission timeout
+	MaxRTO       uint64 // limit of the retransmission timeout's backoff
+	FullPause    uint64 // first pause after the node's queue to the peer was full; doubles each time
+	Ping         uint64 // interval between PINGs while traffic flows
+	Lease        uint64 // how long a path is trusted after an answered PING was sent
+	Condemn      uint64 // time in doubt and without an answer after which a path is held down
+	CondemnPings int    // unanswered PINGs that a hold-down also requires
 	MaxHold      uint64 // longest hold-down
-	Forgive      uint64 // good for so long: former failures are forgotten
-	Abandon      uint64 // held without an answer for so long: given up
-	Together     uint64 // two good channels for so long: the older is closed
-	Idle         uint64 // after the last chunk no more PINGs
-	Answer       uint64 // a data channel may show for so long, or two round trips, that a peer lives whose node does not know it
-	LateWake     uint64 // woken so much later than asked: nothing is condemned
-	LongAnswer   uint64 // between two LONG frames that only answer
-	Forget       uint64 // an idle session that owes nothing is forgotten
+	Forgive      uint64 // time in the good state after which a path's failures are forgotten
+	Abandon      uint64 // time without an answer after which a held-down channel is closed
+	Together     uint64 // time with two good channels after which the older one is closed
+	Idle         uint64 // time after the last chunk at which PINGs stop
+	Answer       uint64 // least time that a data channel gets to show that a peer reported absent is alive
+	LateWake     uint64 // timer delay from which this runtime counts as having been suspended
+	LongAnswer   uint64 // least time between a long frame and one that is sent only for its hello
+	Forget       uint64 // time after which an unused, settled session is dropped
 	Probe        int    // size of the large PING
-	Window       int    // cost of what may be unseen, before the window grows
-	Chunk        int    // payload of a chunk of a message that is cut
-	Whole        int    // and at most of one that is a whole message: with any header it fits a LargeFrame
-	Frame        int    // size of a frame that carries a run of chunks, on a slow carrier
-	LargeFrame   int    // and on a fast one
-	Turn         int    // bytes given to one carrier in one Step at most; a quarter of it at first
-	FirstFlight  int    // cost of what may be on its way on one carrier, before anything is known of it
-	LeastFlight  int    // and at least
-	MostFlight   int    // and at most, before the window grows: less than a node's queue to a peer holds
-	Standing     uint64 // the queue kept on a carrier, in ms of what it moves
-	Rebase       uint64 // the way without a queue is measured anew
-	Largest      int    // message, Preface left out
-	QueueBytes   int
-	QueueLength  int
-	Flows        int
-	Sessions     int
-	Channels     int // of one peer
+	Window       int    // limit on the cost of unseen chunks, before the window grows
+	Chunk        int    // largest chunk payload of a message that is split
+	Whole        int    // largest message sent as one chunk; with any header it fits in a LargeFrame
+	Frame        int    // size limit of a frame with chunks on a slow path
+	LargeFrame   int    // size limit of a frame with chunks on a fast path
+	Turn         int    // most bytes sent on one path in one step; a path starts with a quarter of this
+	FirstFlight  int    // initial limit on the bytes in flight on one path
+	LeastFlight  int    // lower bound of that limit
+	MostFlight   int    // upper bound of that limit before windows grow; below a node's queue size per peer
+	Standing     uint64 // target queueing delay on a path
+	Rebase       uint64 // interval at which a path's base delay is measured again
+	Largest      int    // largest message, without Preface
+	QueueBytes   int    // queued bytes per receiving address; small and large messages count separately
+	QueueLength  int    // queued messages per receiving address
+	Flows        int    // flow indexes per stream
+	Sessions     int    // sessions per table
+	Channels     int    // data channels per peer
 
-	PeerWindow    int // how large the windows to one peer grow together, in each direction
-	RuntimeWindow int // how much all windows grow together, in each direction
+	PeerWindow    int // limit on one base window plus the growth of all windows with one peer, per direction
+	RuntimeWindow int // limit on the growth of all windows together, per direction
 	Dormant       int // settled sessions that are kept for peers that left; 0: any number
 }
 
@@ -55,7 +55,7 @@ func (n *Numbers) Compact() {
 	n.AckPause, n.AckStream, n.AckLater = 0, 0, 0 // a delayed acknowledgement would need a snapshot of its own
 }
 
-// DefaultNumbers are the defaults.
+// DefaultNumbers returns the default timers and limits.
 func DefaultNumbers() Numbers {
 	return Numbers{
 		AckDelay: 20, AckLater: maxAckLater, AckPause: 2, AckStream: 5, AckChunks: 256, AckBytes: 256 << 10, AckTaking: 5,
@@ -69,11 +69,12 @@ func DefaultNumbers() Numbers {
 	}
 }
 
-// Preface is how much a message may have beside the largest value: what stands before the value in its content (docs/internals/frames.md, Message content).
+// Preface is the room in a message's content for the fields before the value, in addition to Numbers.Largest
+// (docs/internals/frames.md, Message content).
 const Preface = 32
 
-// chunkCost is what a chunk costs in a window beside its payload.
+// chunkCost is the fixed overhead that each chunk counts against a window, in addition to its payload.
 const chunkCost = 64
 
-// reach is how far a chunk may be ahead of those that came in order.
+// reach returns how many numbers a received chunk may be ahead of the last one that arrived in order.
 func (n *Numbers) reach() uint64 { return uint64(n.Window) / chunkCost }

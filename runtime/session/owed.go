@@ -5,16 +5,17 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// owed is a message that was handed over and not taken yet, or refused and its sender not told yet.
+// owed is a received message that holds back done: either no listener has taken it yet, or it was refused and its
+// sender has not seen the refusal.
 type owed struct {
 	begin, end uint64
 	cost       int
 	flow       uint64
 	state      owedState
 	code       uint8
-	gate       uint64 // number of the REFUSE chunk; 0: not numbered
-	again      bool   // a listener of a former life was given it
-	report     bool   // the numbers between it and the next entry are to be acknowledged by a TAKEN
+	gate       uint64 // number of the REFUSE chunk in the send stream; 0: not numbered yet
+	again      bool   // a listener of an earlier run got the message too
+	report     bool   // a TAKEN is due for the numbers between this entry and the next
 }
 
 type owedState uint8
@@ -25,7 +26,7 @@ const (
 	taken
 )
 
-// oweAgain takes up a message where a former life left it: taken, or refused.
+// oweAgain restores the entry of a message that an earlier run had already taken or refused.
 func (s *Session) oweAgain(t *Table, k owed) {
 	if k.code == RefuseMoved {
 		s.markMoved(k.flow, k.begin)
@@ -35,7 +36,7 @@ func (s *Session) oweAgain(t *Table, k owed) {
 	s.passGates(t)
 }
 
-// taken notes that these messages were taken, most often in the order in which they were handed over.
+// taken marks messages as taken. It is fastest in the usual case that the receipts are in stream order.
 func (s *Session) taken(t *Table, receipts []Receipt) {
 	list := s.owed.list()
 	next, changed := 0, 0
@@ -66,7 +67,8 @@ func (s *Session) takeAll(t *Table) {
 	s.settleOwed(t, len(list))
 }
 
-// settleOwed removes the taken messages among the first n entries. Those in front move done; the others get a TAKEN.
+// settleOwed removes the taken messages among the first n entries of owed. Those at the front advance done, and those
+// behind a pending entry are acknowledged by a TAKEN chunk.
 func (s *Session) settleOwed(t *Table, n int) {
 	kept, list, done := 0, s.owed.list(), s.done()
 	for i := range list[:n] {
@@ -90,7 +92,7 @@ func (s *Session) settleOwed(t *Table, n int) {
 	if s.done() == done {
 		return
 	}
-	// A sender that waits for its one message hears at once; a stream is acknowledged when it was taken, but not each time.
+	// A sender that waits for a single message is answered at once. In a burst, acknowledgements are spaced out.
 	switch {
 	case s.owed.len() == 0 && s.ackMuch(t), done < s.ackNow.asked && s.ackNow.asked <= s.done():
 		s.ackBy(t.now)
@@ -135,7 +137,8 @@ func (s *Session) refusalNumbered(end, number uint64) {
 	}
 }
 
-// passGates lets done pass refused messages whose refusal the peer has seen.
+// passGates advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier would
+// report them as delivered.
 func (s *Session) passGates(t *Table) {
 	list := s.owed.list()
 	for i := range list {

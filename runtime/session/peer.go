@@ -5,28 +5,29 @@ import (
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
-// peer is another runtime: the carriers to it, and the sessions that share them.
+// peer is another runtime, with the paths to it and the sessions that share them.
 type peer struct {
 	id        uint64
 	url       address.Address
-	relays    []*carrier // that of the peer's own domain first, once it is known
-	channels  []*carrier // the oldest first
+	relays    []*carrier // the relay of the peer's own domain comes first, once it is known
+	channels  []*carrier // oldest first
 	sessions  []*Session
-	lastChunk uint64 // when a chunk last went or came
-	lively    bool   // a chunk ever went or came
-	trial            // of its channels
-	bothGood  uint64 // since when two channels are good; 0: they are not
-	absent    bool   // the node said that there is no such runtime now
-	missed    uint64 // since when; 0: it is not
-	gone      bool   // the application was told so
-	why       string // what changed the carriers last
+	lastChunk uint64 // when a chunk was last sent or received; see chunkMoved
+	lively    bool   // lastChunk is set
+	trial            // failure history of the data channels
+	bothGood  uint64 // 1 + the time since which two channels are good; 0: fewer are good
+	absent    bool   // all open relays have reported the peer absent
+	missed    uint64 // when the peer became absent; 0: it is not absent
+	gone      bool   // a Presence action has reported the peer gone
+	why       string // reason for the last change of paths
 	race      *race  // nil before the first bulk data under a grant
-	dirty     bool
-	parked    bool
+	dirty     bool   // the peer is in Table.dirty
+	parked    bool   // the peer is in Table.parked
 	wakeAt    uint64
 }
 
-// peer is the one with that URL; home is the stub of its own domain's node.
+// peer returns the peer with that URL, creating it if necessary. home is the stub of the node of the peer's own domain,
+// which becomes its first relay.
 func (t *Table) peer(url address.Address, home uint64) *peer {
 	p := t.known(url)
 	if c := p.relayBy(t, home); p.relays[0] != c {
@@ -39,6 +40,7 @@ func (t *Table) peer(url address.Address, home uint64) *peer {
 	return p
 }
 
+// known returns the peer with that URL, creating it if necessary.
 func (t *Table) known(url address.Address) *peer {
 	p := t.find(url)
 	if p == nil {
@@ -56,7 +58,8 @@ func (t *Table) find(url address.Address) *peer {
 	return t.latest
 }
 
-// session is the one with that key; it is made if need be. It is nil if there are too many.
+// session returns the session with that key, creating it if necessary. It returns nil if the table is full and no
+// session can be dropped.
 func (p *peer) session(t *Table, key Key) *Session {
 	for _, s := range p.sessions {
 		if s.key == key {
@@ -73,7 +76,8 @@ func (p *peer) session(t *Table, key Key) *Session {
 	return s
 }
 
-// sessionOf is the session that a frame belongs to. A short frame that no session knows is answered by all, or by a new one.
+// sessionOf returns the session that a frame belongs to, or nil if the table is full. If a short frame matches no
+// session, all of the peer's sessions answer with a hello; one is created if there is none.
 func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 	if h.Long {
 		return p.session(t, Key{CarrierSet(h.Hello.Set), h.Hello.Lane})
@@ -93,8 +97,9 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 	return p.sessions[0]
 }
 
-// doubtMemory has the other sessions say everything with their next frame, for the peer has forgotten this one. A short frame it might not
-// understand, nor answer in a way that says of which session it was.
+// doubtMemory is called when one session finds that the peer has restarted and may have lost its state. The other
+// sessions switch to long frames and start a restart probe. The peer might not recognize their short frames, and its
+// answer would not identify the session.
 func (p *peer) doubtMemory(forgotten *Session) {
 	for _, s := range p.sessions {
 		if s != forgotten && s.pinc != 0 {
@@ -105,7 +110,7 @@ func (p *peer) doubtMemory(forgotten *Session) {
 	}
 }
 
-// traffic says whether something flows: PINGs go only then.
+// traffic reports whether chunks moved recently or a session waits for an answer. Regular PINGs are sent only then.
 func (p *peer) traffic(t *Table) bool {
 	if p.lively && t.now < p.lastChunk+t.numbers.Idle {
 		return true
@@ -118,7 +123,7 @@ func (p *peer) traffic(t *Table) bool {
 	return false
 }
 
-// present notes that the peer is there: what was held back goes at once.
+// present records that an absent peer has returned, and ends the pauses of its relays and restart probes.
 func (p *peer) present(t *Table, why string) {
 	if !p.absent {
 		return
@@ -136,7 +141,7 @@ func (p *peer) present(t *Table, why string) {
 	}
 }
 
-// PeerBack says that the peer may be attached to its node again.
+// PeerBack reports that the peer may be connected to its node again.
 func (t *Table) PeerBack(url address.Address) {
 	if p := t.peers[url]; p != nil && p.absent {
 		p.present(t, "registered")
@@ -144,14 +149,14 @@ func (t *Table) PeerBack(url address.Address) {
 	}
 }
 
-// Gone says whether the peer is known to be gone.
+// Gone reports whether the last Presence action for the peer said that it is gone.
 func (t *Table) Gone(url address.Address) bool {
 	p := t.find(url)
 	return p != nil && p.gone
 }
 
-// Moved says that an entity is not at the peer any more. What was not sent is given back; what was is refused by the peer, or in doubt if
-// that is gone.
+// Moved reports that an endpoint is no longer at the peer url. Its queued messages are settled as Unsent. Messages in
+// flight are left for the peer to refuse, or are settled at once if the peer is gone.
 func (t *Table) Moved(url, entity address.Address) {
 	p := t.peers[url]
 	if p == nil {
@@ -166,7 +171,8 @@ func (t *Table) Moved(url, entity address.Address) {
 	t.touch(p)
 }
 
-// miss tells the application that the peer is gone, once no data channel has shown in a while that only its node lost it.
+// miss reports an absent peer as gone. It first gives the data channels time to answer a PING, because the peer may
+// have lost only its connection to the node.
 func (p *peer) miss(t *Table) {
 	if !p.absent || p.gone {
 		return
@@ -186,7 +192,7 @@ func (p *peer) miss(t *Table) {
 	t.act(&Presence{Peer: p.url, Reason: "no-such-runtime"})
 }
 
-// answers is how long a data channel that may be alive takes to answer. 0: there is none.
+// answers returns how long to wait for an answer on the peer's data channels, or 0 if none is good or in doubt.
 func (p *peer) answers(t *Table) uint64 {
 	longest := uint64(0)
 	for _, c := range p.channels {
@@ -197,14 +203,15 @@ func (p *peer) answers(t *Table) uint64 {
 	return longest
 }
 
-// chunkMoved starts the PINGs, except for a frame with ACK-LATER on good paths: hedging finds out if that is lost.
+// chunkMoved records traffic, which starts the PINGs. A frame with ACK-LATER on good paths does not count, because
+// hedging detects its loss.
 func (p *peer) chunkMoved(t *Table, h *frame.Header) {
 	if !h.AckLater || !p.pathsAreGood() {
 		p.lastChunk, p.lively = t.now, true
 	}
 }
 
-// carriers are those in use, the preferred one first.
+// carriers lists the paths that a session uses, the preferred one first. Unused entries are nil.
 type carriers [3]*carrier
 
 func (u *carriers) has(c *carrier) bool {
@@ -216,7 +223,7 @@ func (u *carriers) has(c *carrier) bool {
 	return false
 }
 
-// choose computes, from scratch, which carriers sessions with that set use now.
+// choose returns the paths that a session with this set should use. It ignores bulk transfers and changes no state.
 func (p *peer) choose(t *Table, set CarrierSet) carriers {
 	var doubtful *carrier
 	if set&Direct != 0 {
@@ -242,15 +249,15 @@ func (p *peer) choose(t *Table, set CarrierSet) carriers {
 	return carriers{first, doubtful, second}
 }
 
-// decides says whether this side is the one that closes surplus channels: the lower runtime URL.
+// decides reports whether this side has the lower runtime URL. That side closes surplus channels and restarts ICE.
 func (p *peer) decides(t *Table) bool { return t.self.Less(p.url) }
 
-// prepare does what is due before anything is sent.
+// prepare runs the peer's timers and chooses its sessions' paths. Flush calls it before sending chunks.
 func (p *peer) prepare(t *Table) {
 	for _, s := range p.sessions {
 		s.checkRTO(t)
 	}
-	for _, c := range p.channels { // one that goes meanwhile leaves this list as it was
+	for _, c := range p.channels { // judge may remove c, but ChannelGone does not modify the slice being iterated
 		c.judge(t)
 	}
 	p.prune(t)
@@ -266,16 +273,16 @@ func (p *peer) prepare(t *Table) {
 	}
 }
 
-// conclude sends what goes without chunks.
+// conclude sends the frames without chunks: probes, PINGs and acknowledgements. Flush calls it after sending chunks.
 func (p *peer) conclude(t *Table) {
 	for _, s := range p.sessions {
 		s.inquire(t)
 		s.sendProbe(t)
 	}
-	// Probes come last: they find out whether what was just sent gets through.
+	// PINGs follow the chunks, so that an answer shows that those chunks got through.
 	for _, c := range p.relays {
 		c.pingRelay(t)
-		if c.relay.blocked && t.peers[p.url] == p { // it may have been forgotten in this Step
+		if c.relay.blocked && t.peers[p.url] == p { // the peer may have been dropped in this step
 			c.park(t)
 		}
 	}
@@ -287,7 +294,7 @@ func (p *peer) conclude(t *Table) {
 	}
 }
 
-// prune lets the deciding side close the older of two channels that have both been good for a while.
+// prune closes the older of two channels that have both been good for Numbers.Together, if this side decides.
 func (p *peer) prune(t *Table) {
 	var oldest *carrier
 	goods := 0
@@ -312,7 +319,7 @@ func (p *peer) prune(t *Table) {
 	}
 }
 
-// wake is when flush has something to do by itself. 0: never.
+// wake returns the time of the next timer of the peer's paths and sessions, or 0 if there is none.
 func (p *peer) wake(t *Table) uint64 {
 	at := uint64(0)
 	for _, c := range p.relays {
@@ -339,7 +346,7 @@ func (p *peer) wake(t *Table) uint64 {
 	return at
 }
 
-// whyExpired is the cause of an expiry, as far as it is known.
+// whyExpired returns the most specific outcome for a message to this peer that has expired.
 func (p *peer) whyExpired() Outcome {
 	switch {
 	case p.liveRelays() == 0 && len(p.channels) == 0:

@@ -1,7 +1,7 @@
 package session
 
-// While a relay is silent, it gets up to fastPings PINGs this many ms apart. The peer may be changing its socket, and
-// only an answer tells that it is back.
+// While a relay is silent, it gets up to fastPings PINGs, fastPing ms apart. The peer may be replacing its socket, and
+// only an answer shows that it is back.
 const (
 	fastPing  = 200
 	fastPings = 16
@@ -12,11 +12,11 @@ type ping struct {
 	nonce uint32
 	at    uint64
 	large bool
-	given uint64 // of the carrier's flight, up to it
-	ahead int    // what was on its way, if the PING is to time that
+	given uint64 // flight.given when the PING was sent
+	ahead int    // bytes in flight before the PING, if it was sent to time them; otherwise 0
 }
 
-// pingDue is when the next PING may go; 0: none is wanted now.
+// pingDue returns when the next PING is due, or 0 if none is needed.
 func (c *carrier) pingDue(t *Table) uint64 {
 	if c.relay != nil {
 		return c.relayPingDue(t)
@@ -27,8 +27,8 @@ func (c *carrier) pingDue(t *Table) uint64 {
 	return max(c.nextPing, t.now)
 }
 
-// ping sends a PING on a data channel if one is due: large ones as long as none was answered, after a small one was. A new channel gets
-// its first two together.
+// ping sends a PING on a data channel if one is due. A channel that is not good gets large PINGs once a small one was
+// answered, until a large one is answered too. A new channel gets a small and a large PING together.
 func (c *carrier) ping(t *Table) {
 	due := c.pingDue(t)
 	if due == 0 || due > t.now {
@@ -41,7 +41,7 @@ func (c *carrier) ping(t *Table) {
 	}
 }
 
-// largeOnWay says whether a large PING was sent that is not answered yet.
+// largeOnWay reports whether a large PING is unanswered.
 func (c *carrier) largeOnWay() bool {
 	for _, p := range c.pings {
 		if p.large {
@@ -59,7 +59,8 @@ func (c *carrier) sendPing(t *Table, large bool) {
 	c.peer.sessions[0].transmitBare(t, c, nonce, 0, pad)
 }
 
-// timeByPing sends a PING behind every eighth of a flight. Acknowledgements can not time chunks that two carriers have.
+// timeByPing sends a PING after each eighth of the in-flight limit, to measure the path. An acknowledgement cannot time
+// a chunk that was sent on two paths, because it does not say which one delivered.
 func (c *carrier) timeByPing(t *Table) {
 	f, last := &c.flight, len(c.pings)-1
 	covered := f.through
@@ -73,7 +74,7 @@ func (c *carrier) timeByPing(t *Table) {
 	}
 }
 
-// timedByPing takes the answer to such a PING as the acknowledgement of the bulk data before it.
+// timedByPing treats the answer to a PING from timeByPing as an acknowledgement of the bulk data sent before it.
 func (c *carrier) timedByPing(t *Table, p ping) {
 	needed := c.flight.timed(t, mark{given: p.given, at: p.at, ahead: p.ahead}, c.relay != nil)
 	for _, s := range c.peer.sessions {
@@ -84,13 +85,13 @@ func (c *carrier) timedByPing(t *Table, p ping) {
 	c.flight.limit = min(c.flight.limit, c.flight.highest(t, c.peer))
 }
 
-// newPing notes a PING that leaves by this carrier.
+// newPing records a PING on this path and returns its nonce. The caller sends the frame.
 func (c *carrier) newPing(t *Table, large bool) (nonce uint32) {
 	if c.relay != nil && len(c.pings) >= fastPings+8 {
 		c.pings = c.pings[1:]
 	}
 	if c.allAnswered() && t.now > c.trusted+t.numbers.Ping {
-		c.trusted = t.now - t.numbers.Ping // after a pause, it has as long to answer as in steady traffic
+		c.trusted = t.now - t.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
 	}
 	c.nextPing, c.asked = t.now+t.numbers.Ping, false
 	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, given: c.flight.given}
@@ -102,10 +103,10 @@ func (c *carrier) newPing(t *Table, large bool) (nonce uint32) {
 	return p.nonce
 }
 
-// pingRelay measures the round trip of the relay while it is preferred and something is unseen. Where there is another relay to go to, it
-// also proves it, as PINGs prove a channel.
+// pingRelay sends a PING on a relay if one is due. PINGs measure the round trip while the relay is preferred and chunks
+// are unseen. If the peer has another relay, they also check this one's health, as on a data channel.
 func (c *carrier) pingRelay(t *Table) {
-	// It ignores the allowance: every peer with an overdue PING would be visited again in each Step.
+	// The allowance is ignored here. Otherwise every peer with an overdue PING would be visited again in each step.
 	if due := c.relayPingDue(t); due == 0 || due > t.now {
 		return
 	}
@@ -113,16 +114,17 @@ func (c *carrier) pingRelay(t *Table) {
 }
 
 func (c *carrier) relayPingDue(t *Table) uint64 {
-	if !c.open() || c.relay.blocked || len(c.peer.sessions) == 0 { // a PING goes in a frame of a session
+	if !c.open() || c.relay.blocked || len(c.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
 	}
 	wanted, pause := c.judged() && (c.expected(t) || c.state != good && c.peer.traffic(t)), t.numbers.Ping
 	for _, s := range c.peer.sessions {
-		// The first round trip is measured by the first frame's own answer: no PING before the peer is known.
+		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
 		if !s.knows || !s.use.has(c) {
 			continue
 		}
-		// A peer of an earlier release acknowledges on its dead channel, but answers a PING where it came from.
+		// A peer of an earlier release acknowledges on its dead channel, but answers a PING on the path that brought
+		// it.
 		hedged := s.hedged() && (s.unseen() || s.undone())
 		if !hedged && (s.use[0] != c || !s.awaitsAck()) {
 			continue
@@ -143,7 +145,7 @@ func (c *carrier) relayPingDue(t *Table) uint64 {
 	return due
 }
 
-// ponged takes the answer to one of this carrier's own PINGs. Any other answer, and one that is too old, proves nothing.
+// ponged processes the answer to a PING. It ignores the answer unless that PING is in this path's list.
 func (c *carrier) ponged(t *Table, nonce uint32) {
 	for i, p := range c.pings {
 		if p.nonce != nonce {
@@ -162,8 +164,8 @@ func (c *carrier) ponged(t *Table, nonce uint32) {
 	}
 }
 
-// recoverLoss follows an answer that skipped earlier PINGs. A relay keeps order, so it lost them and what went with
-// them, as it does when the peer replaces a dead socket.
+// recoverLoss resends the unseen chunks after an answer that skipped earlier PINGs. A relay keeps order, so it must
+// have lost those PINGs and the frames around them. That happens when the peer replaces a dead socket.
 func (c *carrier) recoverLoss(t *Table) {
 	c.flight.lost()
 	for _, s := range c.peer.sessions {
@@ -206,7 +208,7 @@ func (c *carrier) answered(t *Table, p ping) {
 		if c.largeOnWay() {
 			c.unanswered, c.silentSince = 1, t.now
 		} else if !c.largeOK {
-			c.nextPing = 0 // a large one follows at once
+			c.nextPing = 0 // send a large PING at once
 		}
 	case doubt:
 		if p.at >= c.doubtSince && (c.largeOK || c.relay != nil) {

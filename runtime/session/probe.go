@@ -8,14 +8,14 @@ const (
 )
 
 // restartProbe holds back new messages while the peer may have restarted, until a frame shows which run it is in. A
-// message that was never sent to the previous run can go to the new one without doubt.
+// message that was never sent to the previous run can go to the new one without risk of a duplicate.
 type restartProbe struct {
 	pending  bool
 	at       uint64 // when the next probe is due
 	tries    uint64
 	resent   uint64 // the highest number that was sent more than once
-	returned uint64 // a number whose only copy the node returned, so nothing from it on was delivered; 0: none
-	through  uint64 // the last of the consecutive numbers, from returned on, of which the same is true
+	returned uint64 // a chunk whose only copy the node returned, so no message from there on was delivered; 0: none
+	through  uint64 // end of the consecutive chunks, starting at returned, whose only copy the node returned
 	frames   uint64 // frames with chunks that this stream sent and the node did not return
 }
 
@@ -45,12 +45,12 @@ func (p *restartProbe) cancels(m *message) bool {
 	return p.frames == 0 || p.undelivered(m) && m.begin <= p.through
 }
 
-// suspectRestart starts holding back messages. A new session need not, unless its peer is known to be absent.
+// suspectRestart starts holding back messages. It spares an unused session, unless the peer is known to be absent.
 func (s *Session) suspectRestart() {
 	s.probe.pending = s.pinc != 0 || s.probe.frames > 0 || s.peer.absent
 }
 
-// probing reports whether something waits for the peer's answer.
+// probing reports whether messages are held back until the peer answers.
 func (s *Session) probing() bool {
 	return s.probe.pending && (s.queue.len() > 0 || s.probe.returned != 0 && !s.rests())
 }
@@ -74,7 +74,8 @@ func (s *Session) sendProbe(t *Table) {
 	s.probe.tries++
 }
 
-// Returned takes the start of the frame that a NOTICE quotes. Call it before Notice.
+// Returned records that the node did not forward a frame. head is the start of that frame, as the NOTICE quotes it.
+// Call Returned before Notice.
 func (t *Table) Returned(stub, handle, reason uint64, head []byte) {
 	p := t.addressee(stub, handle)
 	q, ok := frame.ReadQuote(head)

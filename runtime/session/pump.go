@@ -5,8 +5,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// pump gives the carriers what they can take: frame by frame, to the session whose turn is the longest ago. So one with little to
-// send never waits for one with much, be they lanes to one peer or sessions with many that are behind one relay.
+// pump sends as much as the paths accept. The sessions take turns frame by frame, starting with the one served longest
+// ago. A session with little to send thus never waits for one with a backlog, whether they are lanes to one peer or
+// sessions with different peers behind one relay.
 func (t *Table) pump(peers []*peer) {
 	all := t.runs[:0]
 	for _, p := range peers {
@@ -31,7 +32,7 @@ func (t *Table) pump(peers []*peer) {
 	clear(t.runs)
 }
 
-// pump gives each carrier in use one more frame, if it can take it. It says whether it gave any.
+// pump sends at most one frame on each path in use, and reports whether it sent any.
 func (s *Session) pump(t *Table) bool {
 	if s.rests() {
 		return false
@@ -43,13 +44,13 @@ func (s *Session) pump(t *Table) bool {
 		case c.allowance().left(t):
 			moved = s.sendRun(t, c) || moved
 		case max(s.cursor(c).at, s.seen)+1 < s.next || s.waits(t):
-			c.park(t) // others had all that this carrier gets in one Step
+			c.park(t) // the path's allowance for this step is used up
 		}
 	}
 	return moved
 }
 
-// waits says whether something may be numbered.
+// waits reports whether a chunk is ready to be numbered.
 func (s *Session) waits(t *Table) bool {
 	if s.part != nil {
 		return s.roomToNumber(t)
@@ -57,7 +58,8 @@ func (s *Session) waits(t *Table) bool {
 	return len(s.controls) > 0 || s.reportsDue(t) || s.nextQueued(t) >= 0
 }
 
-// sendRun sends the next chunks that the carrier was not given: as many as wait, up to the size of a frame.
+// sendRun sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was a
+// chunk to send.
 func (s *Session) sendRun(t *Table, c *carrier) bool {
 	cur := s.cursor(c)
 	first := max(cur.at, s.seen) + 1
@@ -99,7 +101,7 @@ func (s *Session) sendRun(t *Table, c *carrier) bool {
 		return false
 	}
 	t.chunks = h.Chunks
-	// Never on a repeat: the peer may have restarted as an earlier release, which drops a frame with these flags.
+	// A retransmission never has these flags: the peer may have restarted as an earlier release, which would drop it.
 	h.AckLater = !repeats && s.mayAckLater(t, &h)
 	h.AckNow = !repeats && !h.AckLater && s.waitsOnlyFor(&h)
 	s.probe.frames++
@@ -119,7 +121,7 @@ func (s *Session) sendRun(t *Table, c *carrier) bool {
 	return true
 }
 
-// header puts in h what every frame says.
+// header fills in the acknowledgements and the hello or tag, which every frame carries.
 func (s *Session) header(h *frame.Header) {
 	h.Done, h.Seen = s.done(), s.rseen
 	if s.long() {
@@ -149,7 +151,7 @@ func (s *Session) transmit(t *Table, c *carrier, h *frame.Header, pad int, parts
 		h.Hello.Window, h.Hello.Largest = uint64(s.receiveWindow(t)), uint64(t.numbers.Largest)
 		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater
 	}
-	// The largest header is that of a DEF in a LONG frame: two addresses and 300 bytes.
+	// Append cannot fail: the largest header is that of a DEF in a long frame, with two addresses and 300 bytes.
 	from := len(t.lent.heads)
 	heads, err := h.Append(t.lent.heads)
 	if err != nil {
@@ -183,7 +185,7 @@ func (s *Session) transmit(t *Table, c *carrier, h *frame.Header, pad int, parts
 	}
 }
 
-// acknowledge sends a frame that only acknowledges, if one is due.
+// acknowledge sends a frame without chunks if an acknowledgement, a hello or a window announcement is due.
 func (s *Session) acknowledge(t *Table) {
 	due := s.ackAt != 0 && t.now >= s.ackAt
 	due = due || s.sayHello && (s.helloAt == 0 || t.now >= s.helloAt+t.numbers.LongAnswer)
@@ -198,7 +200,7 @@ func (s *Session) acknowledge(t *Table) {
 			s.transmitBare(t, c, 0, 0, 0)
 		}
 	}
-	// The peer may know that the channel is dead before this side does.
+	// Also answer on the relay that brought the last chunk: the peer may already know that the channel is dead.
 	if c := s.lastRelay; c != nil && !use.has(c) && use[0] != nil && use[0].relay == nil {
 		s.transmitBare(t, c, 0, 0, 0)
 	}

@@ -4,39 +4,40 @@ import "github.com/hyroute/hyroute/runtime/snapshot"
 
 // Times are in ms, and rates in bytes per ms.
 const (
-	minRound   = 200      // a round also lasts two round trips
-	roundBytes = 64 << 10 // a round of a race lasts up to four times as long if less arrived
-	maxRounds  = 20       // of one race
+	minRound   = 200      // least length of a round, which also lasts at least two round trips
+	roundBytes = 64 << 10 // a round of a race lasts up to four times as long while fewer bytes have arrived
+	maxRounds  = 20       // most rounds in one race
 	fastEnough = 10_000   // a channel with this rate is not raced
 	raceAgain  = 30_000   // how long a result holds
-	probeAgain = 2000     // the same for the first loss without a race, which may be due to a busy host
+	probeAgain = 2000     // how long a first loss without a race holds; a busy host may have caused it
 	maxPause   = 32 * raceAgain
 )
 
-// A race finds out whether a peer's relay is at least twice as fast as its data channel (session.md 4.7). While it
-// runs, both carry all bulk data. The transfer so goes at the pace of the faster one, and each has time to ramp up.
+// A race finds out whether a peer's relay is at least twice as fast as its data channel (session.md 4.7). While the
+// race runs, both paths carry all bulk data, so the transfer has the speed of the faster one and each has time to ramp
+// up. "Won" and "lost" are from the relay's point of view.
 type race struct {
-	channel, relay uint64 // the stubs that all this is about
+	channel, relay uint64 // the stubs being compared
 	running        bool
-	won            bool   // by the relay
-	until          uint64 // how long the last result holds
-	pause          uint64 // after the last loss; it doubles with each in a row
+	won            bool   // the relay is faster
+	until          uint64 // when the last result expires
+	pause          uint64 // wait after the last loss; doubles with each loss in a row
 
 	busy    bool   // there was a backlog at the last update
-	updated uint64 // when that was
+	updated uint64 // time of the last update with a backlog
 	elapsed uint64 // time with a backlog in this round
 
 	direct, relayed meter
 	sharing         sharingTest
 }
 
-// meter follows a carrier's rate, round by round.
+// meter measures a path's throughput, round by round.
 type meter struct {
 	mark        uint64 // flight.confirmed when this round began
 	rounds      uint64
-	bytes, time uint64 // of those rounds
+	bytes, time uint64 // totals of the completed rounds
 	last        uint64 // rate in the last round
-	recent      uint64 // and in the last two
+	recent      uint64 // mean rate of the last two rounds
 	best        uint64
 	flat        uint64 // rounds since the rate last rose a quarter above the best
 }
@@ -57,10 +58,10 @@ func (m *meter) endRound(c *carrier, elapsed uint64) {
 	}
 }
 
-// rate is at least the mean, because a lossy path often stands still for two rounds.
+// rate returns the higher of the recent and the overall rate, because a lossy path often stalls for two rounds.
 func (m *meter) rate() uint64 { return max(m.recent, m.bytes/max(m.time, 1)) }
 
-// settled reports whether the carrier has ramped up. BBR ends its start-up by the same sign.
+// settled reports whether the path has ramped up. BBR ends its start-up phase on the same condition.
 func (m *meter) settled() bool { return m.flat >= 2 }
 
 // rivals returns the good channel and the relay with a grant that may race, or neither.
@@ -81,7 +82,7 @@ func (p *peer) rivals() (channel, relay *carrier) {
 	return channel, relay
 }
 
-// compareCarriers advances the race, which begins with the first backlog under a grant.
+// compareCarriers advances the peer's race. It creates the race at the first backlog while a relay has a grant.
 func (p *peer) compareCarriers(t *Table) {
 	channel, relay := p.rivals()
 	if relay == nil && p.race == nil {
@@ -117,7 +118,7 @@ func (r *race) update(t *Table, channel, relay *carrier, backlog bool) {
 	case r.busy:
 		r.elapsed += t.now - r.updated
 	case t.now >= r.updated+raceAgain || !r.running && !r.won:
-		r.watch(channel) // what was measured is out of date
+		r.watch(channel) // the measurements are out of date
 	}
 	if r.busy || backlog {
 		r.updated = t.now
@@ -164,7 +165,7 @@ func (r *race) outOfReach(relay *carrier) bool {
 	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.relay.grant.rate
 }
 
-// consider starts a race if one is worth while and would not compete with the channel for one link.
+// consider starts a race if one is worthwhile and the relay would not compete with the channel for one link.
 func (r *race) consider(t *Table, channel, relay *carrier) {
 	switch {
 	case t.now < r.until || r.outOfReach(relay):
@@ -184,7 +185,7 @@ func (r *race) start(relay *carrier) {
 	r.relayed.start(relay)
 }
 
-// judge ends a round, and the race once the slower carrier has ramped up.
+// judge ends a round. It also ends the race once the slower path has ramped up.
 func (r *race) judge(t *Table, channel, relay *carrier) {
 	r.direct.endRound(channel, r.elapsed)
 	r.relayed.endRound(relay, r.elapsed)
@@ -209,7 +210,7 @@ func (r *race) lose(t *Table, channel *carrier) {
 	r.watch(channel)
 }
 
-// wake is when the round ends or a probe is due. 0: never.
+// wake returns when the round ends or a PING of the sharing test is due, or 0 for never.
 func (r *race) wake(t *Table, p *peer) uint64 {
 	channel, relay := p.rivals()
 	if !r.busy || relay == nil {

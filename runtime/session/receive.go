@@ -5,7 +5,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
-// opened is the message that is being put together.
+// opened is the incoming message that is being reassembled.
 type opened struct {
 	any         bool
 	first, last uint64
@@ -14,15 +14,16 @@ type opened struct {
 	tooBig      bool
 }
 
-// inflow is a flow of the peer's stream. One that was refused because its address is not here stays refused until the peer
-// defines it again: it does so after everything that it had sent before it knew, so that nothing overtakes what was refused.
+// inflow is a flow of the peer's stream. After a refusal with RefuseMoved, the flow refuses all messages until the peer
+// defines it again. The peer does so only after all that it sent before it learned of the move, so no message overtakes
+// a refused one.
 type inflow struct {
 	flow
 	defined bool
 	moved   bool
 }
 
-// done is up to where everything was taken: always the end of a message.
+// done returns the number up to which all messages were taken or refused. It never lies inside a message.
 func (s *Session) done() uint64 {
 	if s.owed.len() > 0 {
 		return s.owed.list()[0].begin - 1
@@ -33,7 +34,7 @@ func (s *Session) done() uint64 {
 	return s.rseen
 }
 
-// receiveHalf takes what the frame says and carries of the peer's stream: F1 to F4.
+// receiveHalf processes the chunks that a frame carries of the peer's stream (rules F1 to F4).
 func (s *Session) receiveHalf(t *Table, c *carrier, h *frame.Header, src, dst, number uint64) {
 	if dst != 0 && dst != s.inc { // F1
 		return
@@ -64,13 +65,13 @@ func (s *Session) receiveHalf(t *Table, c *carrier, h *frame.Header, src, dst, n
 	switch {
 	case !s.ackMuch(t):
 	case s.owed.len() > 0:
-		s.ackBy(t.now + t.numbers.AckTaking) // listeners take it in a moment, and one frame says both
+		s.ackBy(t.now + t.numbers.AckTaking) // wait briefly for the listeners, so that one frame carries seen and done
 	default:
 		s.ackBy(t.now)
 	}
 }
 
-// follow says whether the stream of the hello can be followed, and follows it.
+// follow switches the receive half to the stream that the hello names, and reports whether that was possible.
 func (s *Session) follow(t *Table, h *frame.Hello) bool {
 	given := s.handedOver()
 	for _, x := range h.Continues {
@@ -80,7 +81,8 @@ func (s *Session) follow(t *Table, h *frame.Hello) bool {
 				s.followed(t, h.Src, given)
 				return true
 			}
-			// It was handed more than the peer remembers to have sent. Let it know: what was handed over counts as taken.
+			// This side got more messages than the peer remembers sending. Counting them all as taken moves done past
+			// the fork, which shows the peer that its state is stale (rule S2).
 			s.takeAll(t)
 		}
 	}
@@ -105,7 +107,7 @@ func (s *Session) follow(t *Table, h *frame.Hello) bool {
 	return true
 }
 
-// handedOver is up to where whole messages were handed over, taken or not.
+// handedOver returns the number up to which complete messages were handed over, whether taken or not.
 func (s *Session) handedOver() uint64 {
 	if s.open.any {
 		return s.open.first - 1
@@ -113,6 +115,7 @@ func (s *Session) handedOver() uint64 {
 	return s.rseen
 }
 
+// followed drops all incomplete input, and continues with stream inc after chunk number seen.
 func (s *Session) followed(t *Table, inc, seen uint64) {
 	if s.open.any {
 		t.act(&Drop{Session: s.id, First: s.held(s.open.first), Last: s.held(s.open.last)})
@@ -122,8 +125,8 @@ func (s *Session) followed(t *Table, inc, seen uint64) {
 	s.rinc, s.rseen = inc, seen
 }
 
-// held is the number under which the body keeps chunk n: those of a stream that ended may still wait for their listener when the
-// next stream begins at 1 again.
+// held returns the number under which the host keeps chunk n. It includes the epoch, because chunks of an ended stream
+// may still wait for their listener when the next stream starts at 1.
 func (s *Session) held(n uint64) uint64 { return s.epoch<<40 + n }
 
 func (s *Session) dropBuffer(t *Table) {
@@ -138,10 +141,10 @@ func (s *Session) dropBuffer(t *Table) {
 	s.bufferCost = 0
 }
 
-// keep holds a chunk until its turn. First come stays.
+// keep puts chunk n in the reorder buffer, if the windows allow it. Of two chunks with one number, the first counts.
 func (s *Session) keep(t *Table, c *carrier, n uint64, k *frame.Chunk, number uint64, offset int) {
 	if n <= s.rseen {
-		s.ackAt = t.now // a repeat: the peer does not know yet
+		s.ackAt = t.now // a duplicate: the peer has not received the acknowledgement
 		s.counters.repeated++
 		return
 	}
@@ -161,7 +164,7 @@ func (s *Session) keep(t *Table, c *carrier, n uint64, k *frame.Chunk, number ui
 		limit += sharedLimits*t.numbers.Window + t.numbers.Largest
 	}
 	if s.owedCost+s.open.size+len(s.defined)*chunkCost > limit {
-		return // the peer does not heed the window
+		return // the peer exceeds the window
 	}
 	s.buffer.put(s.rseen, n, k, c.relay == nil)
 	s.bufferCost += cost
@@ -182,19 +185,19 @@ func (s *Session) keep(t *Table, c *carrier, n uint64, k *frame.Chunk, number ui
 	s.ackBy(t.now + delay)
 }
 
-// ackBy has an acknowledgement go at that time, unless one goes earlier.
+// ackBy schedules an acknowledgement for time at, unless one is due earlier.
 func (s *Session) ackBy(at uint64) {
 	if s.ackAt == 0 || at < s.ackAt {
 		s.ackAt = at
 	}
 }
 
-// ackMuch says whether so much came in since the last acknowledgement that the next one does not wait.
+// ackMuch reports whether enough has arrived since the last acknowledgement to send the next one early.
 func (s *Session) ackMuch(t *Table) bool {
 	return s.ackChunks >= t.numbers.AckChunks || s.ackBytes >= t.numbers.AckBytes
 }
 
-// takeInOrder takes the chunks whose turn it is (F4).
+// takeInOrder processes the buffered chunks that are next in sequence (rule F4).
 func (s *Session) takeInOrder(t *Table) {
 	for {
 		n := s.rseen + 1
@@ -219,14 +222,14 @@ func (s *Session) takeInOrder(t *Table) {
 		default:
 			s.take(t, n, a)
 			if last := s.owed.len() - 1; last >= 0 && !s.open.any && s.owed.list()[last].end != n {
-				s.reportBehind(last) // it went to no listener, but counts against its sender's window
+				s.reportBehind(last) // the chunk reached no listener, but counts against the sender's window
 			}
 		}
 		s.forgetKnown()
 	}
 }
 
-// take takes a chunk of content.
+// take adds a content chunk to the message being reassembled, or discards that message at a tombstone.
 func (s *Session) take(t *Table, n uint64, a arrived) {
 	if a.flags&(frame.Tomb|frame.Begin) != 0 {
 		s.dropOpen(t)
@@ -267,7 +270,7 @@ func (s *Session) define(n uint64, k *frame.Chunk, most int) {
 	s.incoming[k.Flow] = inflow{flow: flow{from, to}, defined: err1 == nil && err2 == nil}
 }
 
-// inflow is the flow with that index; one that is not defined if there is none.
+// inflow returns the flow with that index, or an undefined flow if there is none.
 func (s *Session) inflow(index uint64) *inflow {
 	if index < uint64(len(s.incoming)) {
 		return &s.incoming[index]
@@ -275,7 +278,7 @@ func (s *Session) inflow(index uint64) *inflow {
 	return &inflow{}
 }
 
-// markMoved notes that the address of a flow is not here, as the flow's index was meant by chunk n.
+// markMoved marks as moved the flow that index stood for at chunk n. The index may have been redefined since.
 func (s *Session) markMoved(index, n uint64) {
 	x := s.inflow(index)
 	for i := range s.defined {
@@ -297,6 +300,7 @@ func (s *Session) dropOpen(t *Table) {
 	s.open = opened{}
 }
 
+// handOver emits Arrived for the reassembled message, unless it must be refused or was handled before a restore.
 func (s *Session) handOver(t *Table, direct bool) {
 	o := s.open
 	s.open = opened{}
@@ -339,7 +343,7 @@ func (s *Session) handOver(t *Table, direct bool) {
 	t.act(a)
 }
 
-// refused learns that the peer did not take a message of mine.
+// refused processes a REFUSE chunk: the peer has rejected a message from this side.
 func (s *Session) refused(t *Table, a *frame.Chunk) {
 	if !s.meant(a.Inc, a.Number) {
 		return
@@ -367,13 +371,14 @@ func (s *Session) refused(t *Table, a *frame.Chunk) {
 	}
 }
 
-// pullBack gives back what waits for an address that is not at the peer, so that it can follow in order.
+// pullBack follows a refusal of m because its address has moved. It returns the queued messages for that endpoint to
+// the owner, so that they can follow m in order.
 func (s *Session) pullBack(t *Table, m *message) {
 	s.flows.forget(flow{m.From, m.To})
 	s.giveBack(t, m.To.Entity())
 }
 
-// giveBack gives back what waits for an entity.
+// giveBack settles all queued messages for an endpoint as Unsent.
 func (s *Session) giveBack(t *Table, entity address.Address) {
 	for _, q := range append([]*message(nil), s.queue.list()...) {
 		if q.To.Within(entity) {

@@ -6,7 +6,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// relay is a Message Node stub as the sessions see it: a socket with tables of handles, shared by all peers behind it.
+// relay is the connection to one node: a socket and its handle tables, shared by all peers behind that node. A handle
+// is a small number that stands for a runtime's URL on one socket.
 type relay struct {
 	stub    uint64
 	live    bool
@@ -14,11 +15,11 @@ type relay struct {
 	given   allowance
 	grant   grant
 	waiting relayQueue
-	next    uint64
-	last    uint64 // handle that was asked for
+	next    uint64 // the outgoing handle that was defined last
+	last    uint64 // cache: the outgoing handle that was looked up last
 	out     map[address.Address]uint64
-	named   []address.Address // by handle
-	in      []address.Address // by handle
+	named   []address.Address // URLs by outgoing handle
+	in      []address.Address // URLs by incoming handle, which the node defines
 }
 
 func (t *Table) relay(stub uint64) *relay {
@@ -46,8 +47,8 @@ func (r *relay) forgetHandles() {
 	r.named, r.in = nil, nil
 }
 
-// handle is the one that stands for url on this socket. It is defined first if need be; the oldest one is used again
-// when all are taken.
+// handle returns the outgoing handle for url, and emits Name if it has to define one. When all handles are in use, it
+// redefines the oldest.
 func (r *relay) handle(t *Table, url address.Address) uint64 {
 	if r.last < uint64(len(r.named)) && r.named[r.last] == url {
 		return r.last
@@ -67,7 +68,7 @@ func (r *relay) handle(t *Table, url address.Address) uint64 {
 	return h
 }
 
-// RelayOpened says that the stub has a new socket. All of its handles are undefined again.
+// RelayOpened reports that the stub has a new socket. All handles become undefined, and unseen chunks are sent again.
 func (t *Table) RelayOpened(stub uint64) {
 	r := t.relay(stub)
 	r.live, r.blocked, r.grant.rate = true, false, 0
@@ -75,8 +76,8 @@ func (t *Table) RelayOpened(stub uint64) {
 	r.forgetHandles()
 	for _, p := range t.behind(stub) {
 		c := p.findRelay(stub)
-		// The node reports a departure only on a socket that named the peer, and the old one may have lost a report, or
-		// the first frame of a peer that returned.
+		// The node reports a departure only on a socket that has named the peer, so schedule a PING. The old socket may
+		// also have lost such a report, or the first frame of a peer that returned.
 		if _, watched := named[p.url]; c.checkAt != 0 || watched && (!p.gone || t.now < p.missed+lately) {
 			c.checkAt = max(t.now, 1)
 		}
@@ -86,7 +87,7 @@ func (t *Table) RelayOpened(stub uint64) {
 		for _, s := range p.sessions {
 			s.lostBy(t, c)
 			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
-				s.suspectRestart() // without a socket, the node could not say that the peer left
+				s.suspectRestart() // without a socket, the node could not report that the peer left
 			}
 		}
 		p.why = "node-back"
@@ -94,8 +95,8 @@ func (t *Table) RelayOpened(stub uint64) {
 	}
 }
 
-// PostponeChecks follows RelayOpened if the node may have restarted. Idle peers get that many ms to reconnect before
-// they are looked for, so that the first runtime to return does not report all others as gone.
+// PostponeChecks gives idle peers wait ms to reconnect before they get a PING. Call it after RelayOpened if the node
+// may have restarted, so that the first runtime to return does not report all others as gone.
 func (t *Table) PostponeChecks(stub, wait uint64) {
 	for _, p := range t.behind(stub) {
 		if c := p.findRelay(stub); c.checkAt != 0 {
@@ -104,7 +105,7 @@ func (t *Table) PostponeChecks(stub, wait uint64) {
 	}
 }
 
-// RelayGone says that the stub's socket is gone.
+// RelayGone reports that the stub's socket has closed.
 func (t *Table) RelayGone(stub uint64) {
 	r := t.relay(stub)
 	r.live = false
@@ -125,7 +126,8 @@ func (t *Table) behind(stub uint64) []*peer {
 	return all
 }
 
-// HandleNamed says what a handle of the node means from now on: nobody, unless url is a runtime's.
+// HandleNamed reports that the node has defined an incoming handle as url. If url is not a runtime's address, the
+// handle becomes undefined.
 func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
 	if handle == 0 || handle > frame.MaxHandle {
 		t.dropped++
@@ -138,7 +140,7 @@ func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
 	set(&t.relay(stub).in, handle, url)
 }
 
-// set puts url in its place of a table by handle.
+// set stores url at index handle, and grows the table if necessary.
 func set(table *[]address.Address, handle uint64, url address.Address) {
 	for uint64(len(*table)) <= handle {
 		*table = append(*table, address.Address{})
@@ -146,7 +148,7 @@ func set(table *[]address.Address, handle uint64, url address.Address) {
 	(*table)[handle] = url
 }
 
-// Blocked and Writable tell the state of what a stub has still to write.
+// Blocked reports that a stub's write buffer is full, or that it has room again.
 func (t *Table) Blocked(stub uint64, blocked bool) {
 	if c := t.channels[stub]; c != nil {
 		c.blocked = blocked
@@ -168,10 +170,10 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	}
 }
 
-// resumable reports whether peers wait only for the next Step.
+// resumable reports whether peers are waiting for the relay and can continue in the next step.
 func (r *relay) resumable() bool { return !r.blocked && len(r.waiting.carriers) > 0 }
 
-// addressee is the peer that our handle means on that socket, or nil.
+// addressee returns the peer that an outgoing handle stands for, or nil.
 func (t *Table) addressee(stub, handle uint64) *peer {
 	r := t.findRelay(stub)
 	if r == nil || handle >= uint64(len(r.named)) {
@@ -180,7 +182,8 @@ func (t *Table) addressee(stub, handle uint64) *peer {
 	return t.peers[r.named[handle]]
 }
 
-// Notice says that the node did not pass on a frame to the runtime that our handle means.
+// Notice processes a NOTICE about the peer that an outgoing handle stands for. reason is one of the frame.Notice
+// constants, most of which mean that a frame was not forwarded.
 func (t *Table) Notice(stub, handle, reason uint64) {
 	p := t.addressee(stub, handle)
 	if p == nil {
@@ -222,13 +225,13 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 			c.away(t)
 		} else {
 			p.present(t, "heard")
-			// A queue of frames is short: it is soon empty if its reader reads at all.
+			// The node's queue is short, so it drains quickly if the peer is reading at all.
 			pause = min(t.numbers.FullPause<<min(c.full, 16), pause)
 		}
 		c.flight.lost()
 		c.returned = c.flight.given
 		if c.pausedUntil > t.now {
-			return // it was one of many that had left already
+			return // already paused: this NOTICE is about another frame of the same burst
 		}
 		c.pausedUntil = t.now + pause
 		if reason == frame.NoticeFull {

@@ -2,10 +2,10 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/snapshot"
 
-// minResumed leaves the choice among a few peers to pump, which knows whose turn is the oldest.
+// minResumed is the least number of peers that resume wakes, so that pump can choose the one served longest ago.
 const minResumed = 16
 
-// A relayQueue holds the peers that wait for a relay, because it is blocked or has had its allowance for this Step. A
+// A relayQueue holds the peers that wait for a relay, because it is blocked or has used its allowance for this step. A
 // relay takes only a few large frames at a time, so resuming all peers each time would make a fan-out quadratic.
 type relayQueue struct {
 	carriers []*carrier
@@ -26,7 +26,7 @@ func (q *relayQueue) remove(c *carrier) {
 	}
 }
 
-// resume passes the first peers to the next Flush, until they have enough to fill a Step.
+// resume schedules peers from the front of the queue for the next Flush, until their backlog fills one step.
 func (q *relayQueue) resume(t *Table) {
 	n := 0
 	for bytes := 0; n < len(q.carriers) && (n < minResumed || bytes < t.numbers.Turn); n++ {
@@ -43,7 +43,7 @@ func (q *relayQueue) resume(t *Table) {
 	q.carriers = q.carriers[n:]
 }
 
-// snapshot comes after those of the peers.
+// snapshot writes or reads the queue. It refers to peers, so it must come after their snapshots.
 func (q *relayQueue) snapshot(c *snapshot.Codec, t *Table, r *relay) {
 	var peers []*peer
 	for _, k := range q.carriers {

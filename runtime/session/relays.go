@@ -1,24 +1,25 @@
 package session
 
-// A peer may be reached by more than one Message Node: that of its own domain, and any other that both are attached to. Each is a
-// carrier with a lease of its own, and the rules are those of data channels (session.md part 4): the peer's own node is preferred,
-// and while that one is in doubt another one carries everything as well. A peer with one relay has no choice, so it is not judged.
+// A peer may be reachable through several nodes: that of its own domain, and any other that both runtimes are connected
+// to. Each relay is a path with its own lease, under the same rules as data channels (session.md part 4). The peer's
+// own node is preferred, and while it is in doubt another relay carries everything too. A peer's only relay is not
+// health-checked, because there is no alternative.
 
-// relayBy is the peer's carrier by that node stub.
+// relayBy returns the path to the peer through that node stub, creating it if necessary.
 func (p *peer) relayBy(t *Table, stub uint64) *carrier {
 	if c := p.findRelay(stub); c != nil {
 		return c
 	}
 	c := &carrier{peer: p, relay: t.relay(stub), state: good}
 	for _, other := range p.relays {
-		other.trusted = max(other.trusted, t.now) // it is judged from now on
+		other.trusted = max(other.trusted, t.now) // health checks start with the second relay, so renew the lease
 	}
 	c.trusted = t.now
 	p.relays = append(p.relays, c)
 	return c
 }
 
-// findRelay is the same; nil if there is none.
+// findRelay returns the path to the peer through that node stub, or nil.
 func (p *peer) findRelay(stub uint64) *carrier {
 	for _, c := range p.relays {
 		if c.relay.stub == stub {
@@ -38,7 +39,7 @@ func (p *peer) liveRelays() int {
 	return n
 }
 
-// chooseRelays gives the relay to use, and another one as long as the first is not sure.
+// chooseRelays returns the relay to use, and a second one to use as well while either is not in good health.
 func (p *peer) chooseRelays(t *Table) (first, second *carrier) {
 	for _, c := range p.relays {
 		if c.open() && c.state == good && t.now >= c.pausedUntil {
@@ -61,10 +62,10 @@ func (p *peer) chooseRelays(t *Table) (first, second *carrier) {
 	return first, second
 }
 
-// judged says whether the carrier has to prove itself: channels always, relays where there is a choice.
+// judged reports whether the path is health-checked: a data channel always, a relay only if another one is open too.
 func (c *carrier) judged() bool { return c.relay == nil || c.open() && c.peer.liveRelays() > 1 }
 
-// expected says whether answers are due on the carrier now: traffic flows, and of a relay that it is in use.
+// expected reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session uses it.
 func (c *carrier) expected(t *Table) bool {
 	if !c.peer.traffic(t) {
 		return false
@@ -80,7 +81,8 @@ func (c *carrier) expected(t *Table) bool {
 	return false
 }
 
-// away notes that the node of a relay said that the peer is not there. Without another relay the peer is absent.
+// away records that this relay's node has reported the peer absent. The peer counts as absent once all open relays have
+// done so.
 func (c *carrier) away(t *Table) {
 	c.absent = true
 	if c.judged() {
@@ -97,7 +99,7 @@ func (c *carrier) away(t *Table) {
 	}
 }
 
-// resend repeats at once what was lost for want of the right key, acknowledgements included.
+// resend repeats at once the chunks and acknowledgements that were lost because an encryption key was missing.
 func (c *carrier) resend(t *Table) {
 	c.pings, c.pausedUntil, c.unanswered, c.silentSince, c.encrypted = nil, 0, 0, 0, false
 	c.flight.lost()

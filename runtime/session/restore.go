@@ -2,12 +2,13 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
-// lately is how long ago, in ms, a session may have been used for its peer to be told of a new life unasked.
+// lately is the time, in ms, for which a peer counts as recent. A session used within it announces a restore to its
+// peer, and a peer that left within it still gets a PING on a new socket.
 const lately = 10 * 60_000
 
-// Restored begins a new life from the state that a former one left (session.md 3.4). wall is the wall clock now, in ms since 1970. renamed
-// gives the number that each relay stub has from now on: there are new ones, and none is live. Nothing is held by the body any more, and
-// no data channel is left.
+// Restored begins a new run from a state that was read from a snapshot (session.md 3.4). wall is the current wall
+// clock, in ms since 1970. renamed maps each saved relay stub to its new number. The table assumes that no relay is
+// connected, no data channel is open, and the host holds no received chunks.
 func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 	t.wall = wall - t.now
 	t.skipLives()
@@ -27,8 +28,8 @@ func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 	}
 }
 
-// skipLives sees to it that two lives that start from one state never draw the same incarnation, even if the clock went back: without
-// a clock above the state's own, only chance can tell them apart.
+// skipLives keeps two runs that start from one saved state from using the same incarnation. If the clock is not past
+// the state's highest run ID, as when it went back, only a random jump can tell those runs apart.
 func (t *Table) skipLives() {
 	ticks := t.life >> kBits
 	if (t.wall+t.now)>>tickBits <= ticks {
@@ -53,8 +54,8 @@ func (s *Session) restored(t *Table) {
 	s.sayHello = !s.settled() || t.now < s.lastUse+lately
 }
 
-// restoreSending makes the send half that of a new incarnation, which says whose numbers it continues. The flows stay defined: to define
-// one again would tell the peer that everything sent before its refusal was known has come.
+// restoreSending gives the send half a new incarnation that continues the old one's chunk numbers. The flows stay
+// defined, because a new DEF would tell the peer that all messages sent before a refusal have arrived (see inflow).
 func (s *Session) restoreSending(t *Table) {
 	was := frame.Continue{Inc: s.inc, Fork: s.next}
 	silent := s.helloAt == 0
@@ -82,8 +83,8 @@ func (s *Session) restoreSending(t *Table) {
 	s.former = kept
 }
 
-// meant says whether a number of the stream with that name is one of mine: a peer that has not heard of a new life yet refuses what it
-// had of the one before, and that may come late.
+// meant reports whether chunk number of incarnation inc is also a chunk of the current stream. A peer that has not yet
+// learned of a restore names the earlier incarnation in its REFUSE and TAKEN chunks, and those may arrive late.
 func (s *Session) meant(inc, number uint64) bool {
 	if inc == s.inc {
 		return true
@@ -96,7 +97,7 @@ func (s *Session) meant(inc, number uint64) bool {
 	return false
 }
 
-// restoreReceiving goes back to what was taken, in order. The body lost the rest, and the peer sends it again.
+// restoreReceiving moves the receive half back to done. The host has lost the later chunks, and the peer resends them.
 func (s *Session) restoreReceiving() {
 	s.known = append(s.owed.list(), s.known...)
 	s.again = max(s.again, s.handedOver())
@@ -110,13 +111,13 @@ func (s *Session) restoreReceiving() {
 	s.ackAt, s.ackChunks, s.ackBytes, s.told = 0, 0, 0, 0
 }
 
-// defined is a flow that was defined after what is done: before is what its index meant until then.
+// defined is an undo record for a DEF chunk above done. before is what the flow's index meant until that chunk.
 type defined struct {
 	number, flow uint64
 	before       inflow
 }
 
-// trimDefined forgets what a restore would not need any more.
+// trimDefined drops the undo records up to done, which no restore needs.
 func (s *Session) trimDefined() {
 	n, done := 0, s.done()
 	for n < len(s.defined) && s.defined[n].number <= done {
@@ -125,8 +126,8 @@ func (s *Session) trimDefined() {
 	s.defined = s.defined[n:]
 }
 
-// compactDefined bounds the list while done stands still. A restore goes back to the start of an owed message, so it
-// needs only the first definition of each flow after each of them.
+// compactDefined bounds the undo log while done does not advance. A restore goes back to the start of an owed message,
+// so it needs only the first definition of each flow after each owed message.
 func (s *Session) compactDefined(flows int) {
 	if s.trimDefined(); len(s.defined) <= 2*flows {
 		return
@@ -145,8 +146,8 @@ func (s *Session) compactDefined(flows int) {
 	s.defined = kept
 }
 
-// recall gives back what a former life did with the message in these chunks, if there was one: what it had before it is not handed over a
-// second time, and what it knew to have expired is not handed over after all.
+// recall removes and returns the entry that an earlier run had for the message in these chunks. Up to Session.again, a
+// message without an entry was already taken or known to have expired, and must not be handed over.
 func (s *Session) recall(begin, end uint64) (o owed, ok bool) {
 	for i, k := range s.known {
 		if k.begin == begin && k.end == end {
@@ -157,14 +158,14 @@ func (s *Session) recall(begin, end uint64) (o owed, ok bool) {
 	return owed{}, false
 }
 
-// forgetKnown drops what can not come again: its chunks have come, and were no message any more.
+// forgetKnown drops the entries of known whose chunks have arrived again without forming a message, as tombstones do.
 func (s *Session) forgetKnown() {
 	for len(s.known) > 0 && s.known[0].end <= s.rseen {
 		s.known = s.known[1:]
 	}
 }
 
-// knownEnd is up to where a former life took or refused messages.
+// knownEnd returns the highest number that was taken out of order, or that an earlier run took or refused.
 func (s *Session) knownEnd() uint64 {
 	for i := len(s.known) - 1; i >= 0; i-- {
 		if s.known[i].state != handed {
@@ -174,7 +175,8 @@ func (s *Session) knownEnd() uint64 {
 	return s.acks.takenEnd
 }
 
-// forgetFrom forgets what a former life had from number fork on: the peer does not know of it, and gives these numbers anew.
+// forgetFrom discards what an earlier run received from number fork on. The peer does not remember sending those
+// chunks, and will reuse their numbers.
 func (s *Session) forgetFrom(fork uint64) {
 	s.again = min(s.again, fork-1)
 	for n := len(s.known); n > 0 && s.known[n-1].end >= fork; n-- {

@@ -2,7 +2,7 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
-// receive takes a frame: session.md 3.3, in its order.
+// receive processes a frame by the rules of session.md 3.3, in their order. The labels R1 to F4 name those rules.
 func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, size int) {
 	if s.over {
 		return
@@ -46,18 +46,19 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	}
 	s.sendHalf(t, h, dst, have, moved, isNew, bound)
 	if upgraded {
-		s.tell() // its stored state does not say what this side can do
+		s.tell() // the peer's saved state does not record the features of this side
 	}
 	if h.Pong != 0 {
 		c.ponged(t, h.Pong)
 	}
 	s.receiveHalf(t, c, h, src, dst, number)
 	if h.Long && (dst != s.inc || have != s.inc) && s.long() {
-		s.sayHello = true // it does not know me, or not this stream
+		s.sayHello = true // the peer does not know this runtime or its current stream
 	}
 	if h.Ping != 0 {
 		pad := 0
-		// A channel keeps order: behind a large PING of our own a small answer proves as much as a large one.
+		// A large PING gets a large answer, unless a large PING of this side is in flight. A channel keeps order, so a
+		// small answer behind that PING proves as much as a large one.
 		if len(h.Chunks) == 0 && size > t.numbers.Probe/2 && !c.largeOnWay() {
 			pad = t.numbers.Probe
 		}
@@ -65,7 +66,8 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	}
 }
 
-// sendHalf learns what the peer has of my stream: S1 to S7.
+// sendHalf applies what the peer reports about this side's stream (rules S1 to S7). moved means that the peer's
+// incarnation changed, isNew that its run did too, and bound that its previous run may have received this stream.
 func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, isNew, bound bool) {
 	fork, mine := s.next, have == s.inc
 	for _, x := range s.continues {
@@ -88,14 +90,14 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 		s.release(t, h.Done)
 		seen := h.Seen
 		if have != s.inc {
-			seen = s.base // to follow me the peer goes back to what is done
+			seen = s.base // the peer goes back to done when it follows the new incarnation
 		}
 		if moved {
 			s.moveSeen(t, seen)
 			for i := range s.cursors {
 				s.cursors[i].at = s.seen
 				if s.rinc != 0 {
-					s.cursors[i].carrier.flight.lost() // it was meant for a former life of the peer
+					s.cursors[i].carrier.flight.lost() // those frames were addressed to the peer's old incarnation
 				}
 			}
 		} else {
@@ -108,7 +110,7 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 		s.reset(t, 0, "own-state-stale")
 	case isNew && bound: // S6
 		if have == 0 && dst == s.inc {
-			s.old = 0 // this run of the peer has nothing from any copy of my state, so it cannot get these twice
+			s.old = 0 // this run of the peer has nothing from any copy of this state, so it cannot get these twice
 		}
 		s.reset(t, 0, "peer-lost-state")
 	}
@@ -123,8 +125,9 @@ func names(list []frame.Continue, inc uint64) bool {
 	return false
 }
 
-// reset starts my stream over (RESET): what was numbered to its end is in doubt, and while a restored state is not confirmed so
-// is what came from the save.
+// reset starts a new send stream, with an incarnation greater than above. Messages that may have reached the peer are
+// rejected as possibly delivered. So are the queued messages of a restored state that the peer has not confirmed. All
+// other messages go into the new stream.
 func (s *Session) reset(t *Table, above uint64, why string) {
 	doubt := uint64(0)
 	unsure := func(m *message) {
@@ -146,7 +149,7 @@ func (s *Session) reset(t *Table, above uint64, why string) {
 		s.part = nil
 		if len(s.continues) > 0 {
 			unsure(m)
-		} else { // its end was never numbered
+		} else { // the last chunk was never numbered, so the peer cannot have the whole message
 			again = append(again, m)
 		}
 	}
@@ -170,7 +173,7 @@ func (s *Session) reset(t *Table, above uint64, why string) {
 	}
 }
 
-// startOver makes the send half that of a new incarnation.
+// startOver clears the send half and gives it a new incarnation. Pending refusals are queued again in the new stream.
 func (s *Session) startOver(t *Table, above uint64) {
 	s.chunks, s.continues, s.former = chunkLog{}, nil, nil
 	s.base, s.next, s.seen, s.old, s.counters.top = 0, 1, 0, 0, 0
@@ -200,7 +203,8 @@ func (s *Session) startOver(t *Table, above uint64) {
 	}
 }
 
-// nameTaken gives up when a twin of this runtime keeps taking its name.
+// nameTaken records a name-taken reset. More than five in a minute mean that a duplicate instance of this runtime
+// exists, and end the session.
 func (s *Session) nameTaken(t *Table) {
 	s.resets = append(s.resets, t.now)
 	for len(s.resets) > 0 && s.resets[0]+60_000 <= t.now {
@@ -211,7 +215,7 @@ func (s *Session) nameTaken(t *Table) {
 	}
 }
 
-// supersede ends the session: a twin of this runtime lives.
+// supersede ends the session because a duplicate instance of this runtime exists.
 func (s *Session) supersede(t *Table) {
 	s.abandon(t, Superseded)
 	s.dropOpen(t)
@@ -219,7 +223,8 @@ func (s *Session) supersede(t *Table) {
 	s.over = true
 }
 
-// Supersede ends the sessions with the peers of those domains at whose nodes a twin of this runtime took its place.
+// Supersede ends the sessions with all peers in the domains for which at returns true. Call it when a duplicate
+// instance has replaced this runtime at the nodes of those domains.
 func (t *Table) Supersede(at func(domain string) bool) {
 	for _, p := range t.inOrder() {
 		if at(p.url.Domain()) {

@@ -8,10 +8,10 @@ import (
 // selectiveAcks is the state of the TAKEN chunks, which acknowledge messages behind one that is still with its
 // listener (docs/internals/session.md, Selective acknowledgements).
 type selectiveAcks struct {
-	enabled  bool   // the peer's hello says that it understands them
+	enabled  bool   // the peer's hello announces support for TAKEN
 	due      bool   // an entry of owed may have its report flag set
 	takenEnd uint64 // the highest number of the peer's stream that was taken out of order
-	ackedEnd uint64 // the highest number of my stream that a TAKEN acknowledged
+	ackedEnd uint64 // the highest number of this side's stream that a TAKEN acknowledged
 	ackedBy  uint64 // the number of the last TAKEN in the peer's stream
 }
 

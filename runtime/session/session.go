@@ -5,84 +5,84 @@ import (
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
-// Session is an ordered stream of messages each way between this runtime and a peer (session.md 3.1).
+// Session is one ordered message stream in each direction between this runtime and a peer (session.md 3.1).
 type Session struct {
 	id      uint64
 	peer    *peer
 	key     Key
 	lastUse uint64
-	served  uint64 // when a carrier was last given something of it, in turns of the table
+	served  uint64 // Table.turns when the session last sent chunks; pump serves the lowest first
 
-	// me
+	// Identity of the send stream.
 	inc       uint64
-	continues []frame.Continue
-	former    []frame.Continue // names that this stream had, and that refusals may still say
+	continues []frame.Continue // earlier incarnations that inc continues, until the peer confirms inc
+	former    []frame.Continue // earlier incarnations that a late REFUSE or TAKEN may still name
 	knows     bool             // the peer has shown that it follows inc
-	hello     bool             // talk LONG until it shows it again
-	sayHello  bool             // and do so without being asked
-	helloAt   uint64           // when the last LONG frame went that only answered
-	resets    []uint64         // when the name was found taken lately
-	over      bool             // superseded: a twin lives
+	hello     bool             // send long frames until the peer shows that again
+	sayHello  bool             // a frame with a hello is due even if there is nothing else to send
+	helloAt   uint64           // when the last long frame was sent on a path in use
+	resets    []uint64         // times of the name-taken resets in the last minute
+	over      bool             // a duplicate instance of this runtime has superseded the session
 
-	// send half
-	base, next  uint64 // done up to base; next is the next number
+	// Send half.
+	base, next  uint64 // base is the peer's done; next is the next chunk number to assign
 	chunks      chunkLog
-	queue       fifo[*message]
+	queue       fifo[*message] // messages that have no numbered chunk yet
 	queueBytes  int
-	old         int            // so many at the head of queue came from a save that is not confirmed
-	part        *message       // being numbered
-	outstanding fifo[*message] // numbered to the end, not done
-	controls    []chunk        // to be numbered before the next message
+	old         int            // how many messages at the head of queue come from an unconfirmed saved state
+	part        *message       // the message that is partly numbered, or nil
+	outstanding fifo[*message] // fully numbered messages that the peer has not acknowledged
+	controls    []chunk        // REFUSE chunks to be numbered before the next message
 	flows       flowTable
-	seen        uint64 // the peer has seen my numbers up to here
-	unseenCost  int
-	undoneCost  int
+	seen        uint64 // the peer has received all chunks up to this number
+	unseenCost  int    // window cost of the chunks above seen
+	undoneCost  int    // window cost of the chunks above base
 	cursors     []cursor
 	use         carriers
-	window      int // the peer's
-	largest     int
-	rto         uint64 // present length; 0: the least
-	rtoAt       uint64
+	window      int    // the receive window that the peer offers
+	largest     int    // the largest message that both sides accept
+	rto         uint64 // retransmission timeout after backoff; 0: no backoff
+	rtoAt       uint64 // when the retransmission timeout fires; 0: not running
 	ask         inquiry
 	limits      flowControl
 	probe       restartProbe
 	bulk        bulk
 
-	// the peer
-	pinc uint64
+	// Identity and features of the peer.
+	pinc uint64 // the peer's newest known incarnation; 0: none
 	tags tags
 	acks selectiveAcks
 
-	// receive half
-	rinc, rseen uint64
-	epoch       uint64 // how often another stream was followed
+	// Receive half.
+	rinc, rseen uint64 // the incarnation being received, and its last chunk that arrived in order
+	epoch       uint64 // how often a new stream of the peer has replaced the one being received
 	buffer      window
 	bufferCost  int
 	open        opened
 	owed        fifo[owed]
 	owedCost    int
-	again       uint64    // up to here, whole messages were handed over by a former life
-	known       []owed    // these, beyond what is done
-	incoming    []inflow  // by index
-	defined     []defined // flows that were defined after what is done
-	ackAt       uint64    // an acknowledgement is due
-	ackChunks   int
-	ackBytes    int
+	again       uint64    // messages up to this number were handed over before a restore
+	known       []owed    // the entries of owed at the restore, until their chunks arrive again
+	incoming    []inflow  // the peer's flows, by index
+	defined     []defined // undo log of the flow definitions above done
+	ackAt       uint64    // when an acknowledgement is due; 0: none
+	ackChunks   int       // chunks received since the last acknowledgement
+	ackBytes    int       // payload bytes of those chunks
 	ackNow      ackNow
 	ackLater    ackLater
-	told        uint64 // when a frame last went by a carrier in use
+	told        uint64 // when a frame was last sent on a path in use
 
-	lastRelay *carrier // that brought the last chunk; nil if a data channel did
+	lastRelay *carrier // the relay that brought the last chunk; nil if a data channel did
 
 	growth   [2]windowGrowth // by direction
 	counters counters
 }
 
-// cursor is how far a carrier was given this session's numbers.
+// cursor is a session's send position on one path.
 type cursor struct {
 	carrier *carrier
-	at      uint64
-	most    uint64 // the highest number that it ever had
+	at      uint64 // the last chunk number sent on the path; a rewind lowers it
+	most    uint64 // the highest chunk number of this stream ever sent on the path
 }
 
 func newSession(t *Table, p *peer, key Key) *Session {
@@ -95,13 +95,14 @@ func newSession(t *Table, p *peer, key Key) *Session {
 	return s
 }
 
-// idle says whether the session owes nothing to anybody.
+// idle reports whether the session holds no messages or chunks in either direction.
 func (s *Session) idle() bool {
 	return s.queue.len() == 0 && s.part == nil && s.base+1 == s.next && len(s.controls) == 0 && s.owed.len() == 0 && len(s.known) == 0 &&
 		s.buffer.count == 0 && !s.open.any
 }
 
-// settled says whether nobody waits for anything that this side still has to tell.
+// settled reports whether every posted message has its outcome, and every received message is done. Unlike an idle
+// session, a settled one may still hold tombstones and incomplete incoming messages.
 func (s *Session) settled() bool {
 	if s.queue.len() > 0 || s.part != nil || len(s.controls) > 0 || s.owed.len() > 0 {
 		return false
@@ -114,17 +115,18 @@ func (s *Session) settled() bool {
 	return true
 }
 
-// rests says whether what the peer has not seen is of no use now: all of it expired, and the node says that there is no such
-// runtime. It goes on with the next message, or when something is heard of the peer.
+// rests reports whether retransmission is suspended, because the session is settled and the node has reported the peer
+// absent. Sending resumes with the next message, or when the peer returns.
 func (s *Session) rests() bool { return s.peer.absent && s.settled() }
 
-// unseen says whether something is numbered that the peer has not seen and that has to be sent until it has.
+// unseen reports whether there are chunks that the peer has not seen and that still need retransmission.
 func (s *Session) unseen() bool { return s.seen+1 < s.next && !s.rests() }
 
-// long says whether the next frame has to say everything (session.md 3.2).
+// long reports whether the next frame must carry a hello (session.md 3.2).
 func (s *Session) long() bool { return !s.knows || s.hello || s.rinc != s.pinc }
 
-// tell makes a LONG frame that only answers go out, at most one in a while.
+// tell schedules a long frame. If no other frame carries the hello, acknowledge sends it, at most once every
+// Numbers.LongAnswer.
 func (s *Session) tell() {
 	s.hello, s.sayHello = true, true
 }
@@ -148,11 +150,11 @@ func (s *Session) forgetCursor(c *carrier) {
 	}
 }
 
-// rewind makes the carrier carry again all that was not seen.
+// rewind makes the session send all unseen chunks on path c again.
 func (s *Session) rewind(c *carrier) { s.cursor(c).at = s.seen }
 
-// lostBy sends again what is unseen, after a relay lost frames and works again. The retransmission timeout has backed
-// off meanwhile, and starts anew.
+// lostBy resends the unseen chunks after relay c has lost frames and recovered. It also clears the backoff that the
+// retransmission timeout built up during the outage.
 func (s *Session) lostBy(t *Table, c *carrier) {
 	s.rewind(c)
 	s.inquireNow(t)
@@ -162,7 +164,8 @@ func (s *Session) lostBy(t *Table, c *carrier) {
 	}
 }
 
-// chooseCarriers computes which carriers are in use: none if the session is over. One that comes into use starts at what was seen.
+// chooseCarriers updates the paths in use, and emits Preferred if the preferred path changes. A path that comes into
+// use starts with the first unseen chunk. A superseded session uses no path.
 func (s *Session) chooseCarriers(t *Table) {
 	var use carriers
 	if !s.over {
@@ -177,7 +180,7 @@ func (s *Session) chooseCarriers(t *Table) {
 			s.rewind(c)
 			s.inquireNow(t)
 			if c.relay != nil && c.state == good {
-				c.trusted = max(c.trusted, t.now) // no PING went by it while it was not used
+				c.trusted = max(c.trusted, t.now) // renew the lease: an unused relay gets no PINGs
 			}
 		}
 	}
@@ -194,7 +197,8 @@ func (s *Session) chooseCarriers(t *Table) {
 	s.use = use
 }
 
-// Path says whether messages of that session go by a data channel now.
+// Path returns the stub of the path that a session with this key would prefer, and whether that is a data channel.
+// known is false if there is no such path. Path ignores bulk transfers; see FasterRelay.
 func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known bool) {
 	p := t.peers[url]
 	if p == nil {
@@ -210,7 +214,8 @@ func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known b
 	return c.stub, true, true
 }
 
-// checkRTO sends again what was not seen for too long, and distrusts the channel that it went by.
+// checkRTO handles an expired retransmission timeout. It doubles the timeout, rewinds the paths in use, and puts those
+// that are health-checked into doubt.
 func (s *Session) checkRTO(t *Table) {
 	if s.rtoAt == 0 || t.now < s.rtoAt {
 		return
@@ -221,11 +226,11 @@ func (s *Session) checkRTO(t *Table) {
 	}
 	s.rto = min(2*max(s.rto, t.numbers.MinRTO), t.numbers.MaxRTO)
 	s.rtoAt = t.now + s.rtoLength(t)
-	// The peer may have lost the state that a short frame refers to, and a short frame can not tell which session it is of.
+	// The peer may have lost the state that a short frame's tag refers to, and could then not identify the session.
 	s.hello = true
 	for _, c := range s.use {
 		if c == nil || c.relay == nil && t.channels[c.stub] != c {
-			continue // or it is gone since carriers were chosen last
+			continue // no path, or a data channel that has closed since the paths were chosen
 		}
 		s.rewind(c)
 		c.flight.lost()
@@ -235,7 +240,7 @@ func (s *Session) checkRTO(t *Table) {
 	}
 }
 
-// rtoLength is how long to wait for something more to be seen.
+// rtoLength returns the retransmission timeout: how long to wait for seen to advance.
 func (s *Session) rtoLength(t *Table) uint64 {
 	length := max(s.rto, t.numbers.MinRTO)
 	if c := s.use[0]; c != nil && c.measured {
@@ -247,7 +252,7 @@ func (s *Session) rtoLength(t *Table) uint64 {
 	return length
 }
 
-// wake is when the session has something to do by itself. 0: never.
+// wake returns the time of the session's next timer, or 0 if it has none or no path is open.
 func (s *Session) wake(t *Table) uint64 {
 	at := uint64(0)
 	canSend := false

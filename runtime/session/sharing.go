@@ -1,19 +1,19 @@
 package session
 
 const (
-	firstDoubt   = 2   // the first PING may only set the base
-	laterDoubt   = 5   // after a loss
-	maxDoubt     = 8   // from which the link counts as shared
+	firstDoubt   = 2   // timely PINGs needed at first; the first one may only set the base delay
+	laterDoubt   = 5   // timely PINGs needed after the relay has lost
+	maxDoubt     = 8   // doubt at which the link counts as shared
 	sharingPause = 100 // ms between two PINGs
 )
 
-// sharingTest finds out whether the relay lies behind the same full link as a busy channel: its PINGs then wait in the
-// channel's queue. A race would gain nothing there, and add a second queue in front of other lanes. The channel's own
-// delay can not tell, for it also rises when only its congestion window is full.
+// sharingTest detects whether the relay shares a bottleneck link with a busy data channel, in which case the relay's
+// PINGs wait in the channel's queue. A race would gain nothing there, and would put a second queue in front of other
+// lanes. The channel's own delay is no evidence, because it also rises when only its congestion window is full.
 type sharingTest struct {
-	doubt uint64 // so many more PINGs must come back in time
-	next  uint64 // when the next one goes
-	nonce uint32 // of the last one
+	doubt uint64 // how many more PINGs must be answered in time
+	next  uint64 // when the next PING is due
+	nonce uint32 // nonce of the last PING
 }
 
 func newSharingTest(lost bool) sharingTest {
@@ -40,7 +40,7 @@ func (s *sharingTest) answered(t *Table, c *carrier, p ping) {
 		f := &channel.flight
 		queue = max(f.roundTrip.mean8/8, f.base+queue) - f.base
 	}
-	if t.now-p.at < c.flight.base+queue/2 { // less is jitter
+	if t.now-p.at < c.flight.base+queue/2 { // a smaller delay is jitter
 		s.doubt--
 	} else {
 		s.doubt += 2

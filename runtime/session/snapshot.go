@@ -12,8 +12,8 @@ var errNumbers = errors.New("session: snapshot: numbers that no session has")
 
 var errReference = errors.New("session: snapshot: a reference leads nowhere")
 
-// Snapshot writes the table's state between two instants, or reads it into a table that New just made. The source of
-// randomness is its owner's to keep.
+// Snapshot writes the table's state between two steps, or reads it into a table fresh from New. The random source is
+// not included; its owner must save it.
 func (t *Table) Snapshot(c *snapshot.Codec) {
 	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.life, &t.ids, &t.turns, &t.asked, &t.dropped} {
 		c.Uint64(v)
@@ -222,7 +222,7 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	}
 }
 
-// possible says whether the numbers of a session fit together, so that a frame can be made of them.
+// possible reports whether a restored session's numbers are consistent, so that valid frames can be built from them.
 func (s *Session) possible() bool {
 	if s.base > s.seen || s.seen >= s.next || s.next > frame.MaxVarint || !s.chunks.spans(s.base, s.next) || len(s.continues) > frame.MaxContinues {
 		return false
@@ -271,7 +271,7 @@ func (t *Table) snapshotMessages(c *snapshot.Codec, s *Session) {
 		if c.Since(8) {
 			c.Bool(&x.Response)
 		} else {
-			c.Uint64(new(uint64)) // when it was accepted
+			c.Uint64(new(uint64)) // a field of older versions: when the message was accepted
 		}
 		if c.Since(11) {
 			c.Bool(&x.Request)
@@ -357,7 +357,8 @@ func (f *flowTable) snapshot(c *snapshot.Codec) {
 	snapshot.Slice(c, &f.stale, c.Uint64)
 }
 
-// snapshotCarriers writes carriers by their place: relays from 1 on, then the channels; none is 0.
+// snapshotCarriers writes or reads the session's references to paths. A reference is a position, counted from 1 through
+// the peer's relays and then its channels; 0 is nil.
 func (s *Session) snapshotCarriers(c *snapshot.Codec) {
 	relays := s.peer.relays
 	all := append(relays[:len(relays):len(relays)], s.peer.channels...)
@@ -466,7 +467,7 @@ func snapshotArrived(c *snapshot.Codec, k *frame.Chunk, direct *bool) {
 	c.Bool(direct)
 }
 
-// restoreArrived puts a chunk back, if it can have been there.
+// restoreArrived puts chunk n back in the reorder buffer. It fails the codec if n is out of range or a duplicate.
 func (s *Session) restoreArrived(c *snapshot.Codec, t *Table, n uint64, k *frame.Chunk, direct bool) {
 	if n <= s.rseen || n > s.rseen+t.numbers.reach() || s.buffer.has(n) {
 		c.Fail(errNumbers)

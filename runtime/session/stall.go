@@ -2,18 +2,18 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/snapshot"
 
-// stall is the last silence of a carrier that had something in flight. A slow link confirms its frames one by one. If
-// several are confirmed at once after a silence, one of the hosts was not running, and that part of the delay is no
-// queue. Taking it for one would leave an overloaded host with the least flight for each turn that it gets.
+// stall records the last silence of a path that had data in flight. A slow link confirms its frames one by one. If
+// several are confirmed at once after a silence, one of the hosts was paused, and that part of the delay is not
+// queueing. Counting it as queueing would shrink the in-flight limit of an overloaded host to the minimum.
 type stall struct {
 	length, end uint64
-	confirmed   uint64 // flight.confirmed before it
-	limit       int    // of the flight before it
-	burst       bool   // several frames were confirmed at its end
-	again       bool   // the same was true of a stall just before
+	confirmed   uint64 // flight.confirmed before the stall
+	limit       int    // the in-flight limit before the stall
+	burst       bool   // several frames were confirmed when the stall ended
+	again       bool   // another stall with a burst came just before this one
 }
 
-// arrived notes that a frame which was sent at that time confirms the first so many bytes.
+// arrived records that a frame sent at time sent confirms the first given bytes, and detects a stall before it.
 func (s *stall) arrived(t *Table, f *flight, given, sent uint64) {
 	n := &t.numbers
 	// Until the delay is known, a long link cannot be told from a stall.
@@ -27,10 +27,11 @@ func (s *stall) arrived(t *Table, f *flight, given, sent uint64) {
 	}
 }
 
-// delayed reports whether a frame that was sent at that time waited for a host.
+// delayed reports whether a frame sent at that time was delayed by a paused host.
 func (s *stall) delayed(sent uint64) bool { return s.burst && sent < s.end }
 
-// most is the highest limit that such a frame can justify. One stall may be the repair of a loss on a slow link.
+// most returns the highest in-flight limit that a delayed frame can justify. A single stall justifies no growth,
+// because it may be the repair of a loss on a slow link.
 func (s *stall) most() int {
 	if s.again {
 		return 2 * s.limit

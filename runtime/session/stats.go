@@ -2,30 +2,30 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// Stats are what a session counted, and what waits in it.
+// Stats holds the counters and the backlog of one session.
 type Stats struct {
 	Session        uint64
 	Peer           address.Address
 	Lane           string
-	Stub           uint64 // of the preferred carrier
-	Direct         bool   // that is a data channel
-	RTT            uint64 // of it, ms; 0: not measured
-	Acknowledged   uint64 // messages that the peer said it is done with
+	Stub           uint64 // stub of the preferred path
+	Direct         bool   // the preferred path is a data channel
+	RTT            uint64 // round trip of the preferred path, in ms; 0: not measured
+	Acknowledged   uint64 // messages that the peer has acknowledged
 	Resent         uint64 // chunks that were sent again
-	Repeated       uint64 // chunks that came again, and were dropped
-	Queued         int    // bytes of messages that are not numbered yet
-	Unacknowledged int    // bytes that are numbered, and that the peer is not done with
+	Repeated       uint64 // duplicate chunks that were received and dropped
+	Queued         int    // message bytes that are not in numbered chunks yet
+	Unacknowledged int    // payload bytes in numbered chunks that the peer has not acknowledged
 }
 
-// counters are what a session counts for its Stats.
+// counters holds a session's running totals for Stats.
 type counters struct {
-	top          uint64 // the highest number ever sent of the present stream
+	top          uint64 // the highest chunk number sent in the current stream
 	acknowledged uint64
 	resent       uint64
 	repeated     uint64
 }
 
-// sent counts a chunk that is given to a carrier.
+// sent counts the transmission of chunk n.
 func (c *counters) sent(n uint64) {
 	if n > c.top {
 		c.top = n
@@ -34,7 +34,7 @@ func (c *counters) sent(n uint64) {
 	}
 }
 
-// Stats are those of all sessions, in the order in which their peers were met.
+// Stats returns the statistics of all sessions, with the peers in the order of their creation.
 func (t *Table) Stats() (list []Stats) {
 	for _, p := range t.inOrder() {
 		for _, s := range p.sessions {

@@ -10,52 +10,54 @@ import (
 	"github.com/hyroute/hyroute/runtime/random"
 )
 
-// CarrierSet says which kinds of carriers a session may use.
+// CarrierSet is a bit set of the kinds of path that a session may use.
 type CarrierSet uint8
 
-// The carriers that a set is made of.
+// The kinds of path in a CarrierSet.
 const (
 	Relay  CarrierSet = 1
 	Direct CarrierSet = 2
 )
 
-// Key tells the sessions of one peer apart.
+// Key identifies a session among those with one peer.
 type Key struct {
 	Set  CarrierSet
 	Lane string
 }
 
-// Table holds the sessions of one runtime. Advance begins an instant, the other methods tell what happened in it, and Flush does
-// the work: call it when all events of the instant were told, and again if acting on its Actions told more.
+// Table holds the sessions of one runtime. It is not safe for concurrent use.
+//
+// Advance begins a step, the other methods report the events of that step, and Flush does the resulting work. Call
+// Flush after the last event, and again if carrying out the Actions reported further events.
 type Table struct {
 	numbers   Numbers
 	self      address.Address
 	wall      uint64 // wall clock at time 0
 	now       uint64
-	step      uint64 // counts the instants
+	step      uint64 // counts the calls of Advance
 	random    *random.Source
-	life      uint64 // newest life drawn
-	ids       uint64 // newest number of a peer, a session or a message
-	turns     uint64 // how often a session was given its turn to send
+	life      uint64 // the highest run ID in use so far; see incarnation.go
+	ids       uint64 // the last ID given to a peer, a session or a message
+	turns     uint64 // counts the turns to send that pump has given out
 	peers     map[address.Address]*peer
-	latest    *peer // of them, that was looked for last
+	latest    *peer // cached result of find
 	sessions  ledger.Ledger[*Session]
 	windows   [2]windowBudget // by direction
 	relays    []*relay
 	channels  map[uint64]*carrier
-	dirty     []*peer
-	granted   bool    // a relay has had a grant, so there may be races
-	sweepDue  bool    // sessions that were not used for long are looked for in the next Flush
-	parked    []*peer // had all that a data channel gets in one Step
+	dirty     []*peer // peers for the next Flush to process
+	granted   bool    // some relay has granted a bulk rate, so paths may be raced
+	sweepDue  bool    // the next Flush looks for long-unused sessions
+	parked    []*peer // peers that used up a data channel's allowance and continue in the next step
 	wakes     agenda.Agenda[*peer]
 	deadlines agenda.Agenda[*message]
-	asked     uint64       // the wake told last; 0: none
-	header    frame.Header // of the frame that came in last
-	dropped   uint64       // frames that could not be used
+	asked     uint64       // the last result of Wake; 0: none
+	header    frame.Header // header of the last received frame
+	dropped   uint64       // count of unusable frames
 	actions   []Action
-	done      []Action // taken before these
+	done      []Action // the slice that Actions returned last, kept for reuse
 
-	// Their places are used again.
+	// Storage that is reused to avoid allocations.
 	clean  []*peer
 	runs   []*Session
 	chunks []frame.Chunk
@@ -63,7 +65,7 @@ type Table struct {
 	lent   lent
 }
 
-// lent are actions, and what they lead to, good until the next Advance.
+// lent holds pooled actions and the buffers that they refer to. All are valid until the next Advance.
 type lent struct {
 	arrived  pool.Pool[*Arrived]
 	settled  pool.Pool[*Settled]
@@ -81,7 +83,7 @@ func (l *lent) reset() {
 	l.heads, l.parts = l.heads[:0], l.parts[:0]
 }
 
-// New makes an empty table for runtime self. wall is the wall clock, in ms since 1970, at time 0.
+// New returns an empty table for the runtime self. wall is the wall clock at time 0, in ms since 1970.
 func New(self address.Address, wall uint64, source *random.Source, numbers Numbers) *Table {
 	return &Table{
 		numbers: numbers, self: self, wall: wall, random: source,
@@ -91,10 +93,11 @@ func New(self address.Address, wall uint64, source *random.Source, numbers Numbe
 	}
 }
 
-// Acted says whether there are actions to take.
+// Acted reports whether Actions would return any action.
 func (t *Table) Acted() bool { return len(t.actions) > 0 }
 
-// Actions takes the actions since the last call. The slice is good until the next call, and they are until the next Advance.
+// Actions returns the actions emitted since the last call. The slice is valid until the next call, and the actions in
+// it until the next Advance.
 func (t *Table) Actions() []Action {
 	if len(t.actions) == 0 {
 		return nil
@@ -105,10 +108,11 @@ func (t *Table) Actions() []Action {
 
 func (t *Table) act(a Action) { t.actions = append(t.actions, a) }
 
-// Dropped is how many frames could not be used so far.
+// Dropped returns the number of unusable frames received so far.
 func (t *Table) Dropped() uint64 { return t.dropped }
 
-// Advance moves the time on. A table that is woken much later than it asked for condemns nothing: it was frozen itself.
+// Advance begins a step at time now. If now is more than Numbers.LateWake after the time that Wake returned, this
+// runtime was suspended. Its paths then go into doubt, but their unanswered PINGs do not count as failures.
 func (t *Table) Advance(now uint64) {
 	t.step++
 	if len(t.actions) == 0 {
@@ -157,7 +161,7 @@ func sortByID(p []*peer) {
 	order.Sort(len(p), func(i, j int) bool { return p[i].id < p[j].id }, func(i, j int) { p[i], p[j] = p[j], p[i] })
 }
 
-// touch has the peer looked after in the next Flush.
+// touch schedules the peer for the next Flush.
 func (t *Table) touch(p *peer) {
 	if !p.dirty {
 		p.dirty = true
@@ -165,6 +169,7 @@ func (t *Table) touch(p *peer) {
 	}
 }
 
+// park schedules the peer for the next step.
 func (t *Table) park(p *peer) {
 	if !p.parked {
 		p.parked = true
@@ -177,8 +182,9 @@ func (t *Table) id() uint64 {
 	return t.ids
 }
 
-// Post accepts a message for a peer, to be sent in the session that key names, by the relay stub given and by data channels
-// as the key allows. It is refused, with a reason, if it can not be taken now.
+// Post queues a message for the peer url, in the session that key selects. stub is the relay to the peer's own node.
+// Post returns "" if it accepts the message, whose outcome then follows in a Settled. Otherwise it returns "too-many",
+// "too-big" or "superseded".
 func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reason string) {
 	p := t.peer(url, stub)
 	s := p.session(t, key)
@@ -189,7 +195,8 @@ func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reas
 	return s.post(t, m)
 }
 
-// FrameReceived takes a session frame that came in: by the relay stub with the node's handle, or, with handle 0, by a data channel.
+// FrameReceived processes a session frame from a stub. handle is the node's handle for the sender, or 0 on a data
+// channel. number is the host's ID of the frame, which Hold actions refer to.
 func (t *Table) FrameReceived(stub, handle, number uint64, head []byte, size int) {
 	p, c := t.source(stub, handle)
 	if p == nil {
@@ -210,7 +217,7 @@ func (t *Table) FrameReceived(stub, handle, number uint64, head []byte, size int
 	s.receive(t, c, h, number, size)
 }
 
-// source is the peer and the carrier that a frame came by.
+// source returns the peer and the path that a frame came from, or nil if the stub or handle is unknown.
 func (t *Table) source(stub, handle uint64) (*peer, *carrier) {
 	if handle == 0 {
 		if c := t.channels[stub]; c != nil {
@@ -227,7 +234,7 @@ func (t *Table) source(stub, handle uint64) (*peer, *carrier) {
 	return p, p.relayBy(t, stub)
 }
 
-// Taken says that the listeners took these messages.
+// Taken reports that listeners have handled these messages. Receipts of a stream that was replaced are ignored.
 func (t *Table) Taken(list ...Receipt) {
 	for n := 0; len(list) > 0; list = list[n:] {
 		r := list[0]
@@ -240,7 +247,7 @@ func (t *Table) Taken(list ...Receipt) {
 	}
 }
 
-// Refuse says that nobody here takes the message: its sender is told code instead of a delivery.
+// Refuse rejects a message that arrived. Its sender gets code, one of the Refuse constants, instead of a delivery.
 func (t *Table) Refuse(r Receipt, code uint8) {
 	if s := t.sessions.Get(r.Session); s != nil && s.epoch == r.Epoch {
 		s.refuse(r.End, code)
@@ -248,7 +255,7 @@ func (t *Table) Refuse(r Receipt, code uint8) {
 	}
 }
 
-// Flush does what is due and sends what can be sent.
+// Flush runs the timers that are due and sends as much as the paths accept.
 func (t *Table) Flush() {
 	if t.sweepDue {
 		t.sweep()
@@ -297,7 +304,8 @@ func (t *Table) Flush() {
 	t.clean = dirty
 }
 
-// Wake is when Flush has something to do again, if nothing else happens. 0: never.
+// Wake returns when Flush next has work if no event comes first, or 0 for never. Advance compares its time with the
+// last result to detect that this runtime was suspended.
 func (t *Table) Wake() uint64 {
 	t.asked = t.nextWake()
 	return t.asked
@@ -342,7 +350,7 @@ func (t *Table) nextWake() uint64 {
 	return next
 }
 
-// earlier is the earlier of two times, of which 0 is none.
+// earlier returns the earlier of two times, where 0 means never.
 func earlier(a, b uint64) uint64 {
 	if a == 0 || b != 0 && b < a {
 		return b
@@ -350,11 +358,12 @@ func earlier(a, b uint64) uint64 {
 	return a
 }
 
-// Close settles everything that waits as closed. What was taken is acknowledged before: its senders would never hear of it.
+// Close settles all pending messages as Closed. It first sends the acknowledgements and control chunks that are still
+// due, because the peers would otherwise never learn the outcome of their messages.
 func (t *Table) Close() {
 	for _, p := range t.inOrder() {
 		for _, s := range p.sessions {
-			s.use = p.choose(t, s.key.Set) // one of those before may have gone with this Step
+			s.use = p.choose(t, s.key.Set) // a path in use may have closed in this step
 			s.bulk = bulk{}
 			s.probe.pending = true // no new message may leave with the last control chunks
 			for s.part == nil && s.waits(t) && s.pump(t) {

@@ -2,26 +2,27 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
-// arrived is a chunk of the peer's stream that waits for those before it. It holds no pointer: what is rare stands beside it.
+// arrived is a received chunk in the reorder buffer. It contains no pointers; window.rare has the fields of control
+// chunks.
 type arrived struct {
-	number uint64 // 0: nothing is here
+	number uint64 // 0: the slot is empty
 	length int
-	flow   uint32 // one that can not be is maxFlow
+	flow   uint32 // clamped to maxFlow, which is never a valid index
 	flags  frame.ChunkFlags
 	direct bool
 }
 
 const maxFlow = 1<<32 - 1
 
-// window holds the chunks that arrived, by their numbers, which lie within a bounded range: number n stands at n modulo the places. The
-// zero value is empty.
+// window is the reorder buffer: a ring in which chunk n has slot n modulo the ring's size. The chunk numbers must lie
+// within a bounded range. The zero value is empty.
 type window struct {
-	places []arrived // as many as a power of 2
+	places []arrived // the length is a power of 2
 	count  int
-	rare   map[uint64]frame.Chunk // definitions and refusals
+	rare   map[uint64]frame.Chunk // control chunks in full, by number
 }
 
-// get is the chunk with that number, if it is here.
+// get returns chunk n and whether it is in the buffer.
 func (w *window) get(n uint64) (a arrived, here bool) {
 	if w.count > 0 {
 		a = w.places[n&uint64(len(w.places)-1)]
@@ -34,7 +35,7 @@ func (w *window) has(n uint64) bool {
 	return here
 }
 
-// put keeps a chunk that is not in it. All numbers in it, this one too, are above base.
+// put adds chunk n, which must not be in the buffer. n and all buffered numbers must be above base.
 func (w *window) put(base, n uint64, k *frame.Chunk, direct bool) {
 	if n-base > uint64(len(w.places)) {
 		w.grow(base, n)
@@ -64,7 +65,7 @@ func (w *window) grow(base, n uint64) {
 	w.places = places
 }
 
-// chunk is all that was said of the chunk with that number.
+// chunk returns the full header entry of chunk n.
 func (w *window) chunk(n uint64) frame.Chunk {
 	if k, ok := w.rare[n]; ok {
 		return k
@@ -73,7 +74,7 @@ func (w *window) chunk(n uint64) frame.Chunk {
 	return frame.Chunk{Flags: a.flags, Flow: uint64(a.flow), Length: a.length}
 }
 
-// remove forgets a chunk that is in it.
+// remove deletes chunk n, which must be in the buffer.
 func (w *window) remove(n uint64) {
 	a := &w.places[n&uint64(len(w.places)-1)]
 	if a.flags.Control() {
