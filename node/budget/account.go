@@ -20,7 +20,7 @@ func (b *Budget) Account(kind Kind) *Account {
 	return &Account{budget: b, kind: kind}
 }
 
-// Reserve takes n bytes, or returns an error that wraps ErrExceeded.
+// Reserve reserves n bytes, or returns an error that wraps ErrExceeded.
 func (a *Account) Reserve(n int) error {
 	if a == nil {
 		return nil
@@ -37,7 +37,7 @@ func (a *Account) Reserve(n int) error {
 	return nil
 }
 
-// Release gives back n bytes.
+// Release frees n bytes, but no more than the account holds.
 func (a *Account) Release(n int) {
 	if a == nil {
 		return
@@ -49,7 +49,7 @@ func (a *Account) Release(n int) {
 	a.budget.Release(a.kind, n)
 }
 
-// Close gives back everything. Later calls count nothing, so work that races with Close cannot leak budget.
+// Close frees all that the account holds. Later calls count nothing, so work that races with Close cannot leak budget.
 func (a *Account) Close() {
 	if a == nil {
 		return

@@ -1,8 +1,3 @@
-// Package budget bounds the memory that a node holds for its clients. Queues, retained messages, subscriptions and the
-// registry all reserve from one Budget. As it fills, the largest holders are refused first, so a client that floods
-// the node does not lock out the others.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package budget
 
 import (
@@ -35,11 +30,12 @@ func Kinds() []Kind {
 	return []Kind{Messages, Retained, Addresses, Subscriptions, Registry, Buffers, API}
 }
 
-// Idle is added to a holder's size when no connected client is draining it. Otherwise many small holders, such as a
-// million queues with one message each, could take the room that is kept for active clients.
+// Idle is a penalty that callers include in the held argument of Reserve if no connected client drains the holder.
+// Otherwise many small holders, such as a million queues with one message each, could take the memory that is kept for
+// active clients.
 const Idle = 512 << 10
 
-// ErrExceeded is wrapped by every refusal.
+// ErrExceeded is wrapped by the error of every failed reservation.
 var ErrExceeded = errors.New("the node's memory budget is used up")
 
 // A Budget counts bytes against a limit. It is safe for concurrent use. A nil Budget is unlimited and counts nothing.
@@ -70,7 +66,8 @@ func (b *Budget) SetLimit(limit int64) {
 	b.limit.Store(limit)
 }
 
-// Reserve takes n bytes for a holder, such as a queue or a client, that already has held bytes.
+// Reserve reserves n bytes for a holder, such as a queue or a client, that already has held bytes. The larger the
+// holder, the earlier it is refused as the budget fills. The error wraps ErrExceeded.
 func (b *Budget) Reserve(kind Kind, n, held int) error {
 	if b == nil || n == 0 {
 		return nil
@@ -92,8 +89,9 @@ func (b *Budget) Reserve(kind Kind, n, held int) error {
 	}
 }
 
-// ceiling is how far a holder of the given size may fill the budget: 95% below 4 KiB, and 2.5% less for each doubling,
-// down to 70% from 2 MiB. The last 5% go to small holders of a kind that did not cause the shortage.
+// ceiling returns the total usage up to which a holder of the given size may reserve: 95% of the limit below 4 KiB, and
+// 2.5 points less for each doubling, down to 70% from 2 MiB. A holder of up to 64 KiB may use the whole limit if its
+// kind uses less than 2.5%, and so did not cause the shortage.
 func (b *Budget) ceiling(kind Kind, size int) int64 {
 	limit := b.limit.Load()
 	if size <= 64<<10 && b.byKind[kind].Load() < limit/40 {
@@ -103,7 +101,7 @@ func (b *Budget) ceiling(kind Kind, size int) int64 {
 	return limit / 40 * int64(38-doublings)
 }
 
-// Charge takes n bytes even beyond the limit. It is for data that the node has already accepted.
+// Charge counts n bytes even beyond the limit. It is for data that the node has already accepted.
 func (b *Budget) Charge(kind Kind, n int) {
 	if b != nil {
 		b.used.Add(int64(n))
@@ -111,7 +109,7 @@ func (b *Budget) Charge(kind Kind, n int) {
 	}
 }
 
-// Release gives back n bytes taken by Reserve or Charge.
+// Release frees n bytes that Reserve or Charge counted.
 func (b *Budget) Release(kind Kind, n int) { b.Charge(kind, -n) }
 
 // Limit returns the limit in bytes, or 0 for a nil Budget.
@@ -130,7 +128,7 @@ func (b *Budget) Used() int64 {
 	return b.used.Load()
 }
 
-// Above reports whether more than that percentage of the limit is in use.
+// Above reports whether more than the given percentage of the limit is in use.
 func (b *Budget) Above(percent int64) bool { return b.Used() > b.Limit()/100*percent }
 
 // UsedBy returns the bytes in use for one kind.
@@ -149,7 +147,7 @@ func (b *Budget) Refusals() uint64 {
 	return b.refusals.Load()
 }
 
-// exceededError is a refusal under a limit of that many bytes.
+// An exceededError is the error of a failed reservation. Its value is the limit in bytes.
 type exceededError int64
 
 func (e exceededError) Unwrap() error { return ErrExceeded }

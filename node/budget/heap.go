@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// LimitHeap keeps the Go runtime's soft memory limit at 1.5 times the budget until ctx ends. It affects the whole
-// process, so only a main program should call it. It does nothing if GOMEMLIMIT is set.
+// LimitHeap keeps the Go runtime's soft memory limit at 1.5 times the budget, and blocks until ctx ends. It affects the
+// whole process, so only a main program should call it. It returns at once if GOMEMLIMIT is set.
 //
-// Connections are outside the budget. If they need more, the limit follows the live heap, because a limit below it
-// would make the garbage collector run without pause.
+// The memory of connections is not counted in the budget. If the live heap outgrows the soft limit, the limit is
+// raised, because the garbage collector would otherwise run continuously.
 func (b *Budget) LimitHeap(ctx context.Context) {
 	if b == nil || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
-	// A node without a backlog has a heap of a few MB, which would be collected dozens of times a second under load. This
-	// ballast counts as live heap, and so spaces out the collections. Its pages are never written.
+	// A node without a backlog has a heap of a few MB, which would be collected dozens of times a second under load.
+	// This ballast counts as live heap, and so spaces out the collections. Its pages are never written.
 	ballast := make([]byte, min(16<<20, b.Limit()/16))
 	defer runtime.KeepAlive(ballast)
 	const runtimeOverhead = 32 << 20

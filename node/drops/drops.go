@@ -1,6 +1,3 @@
-// Package drops counts the messages that a node discards, and logs them at a limited rate.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package drops
 
 import (
@@ -18,7 +15,7 @@ const (
 	QueueFull     Reason = "queue-full"     // a subscription reached maxMessages or maxBytes
 	MemoryLimit   Reason = "memory-limit"   // the memory budget had no room
 	Expired       Reason = "expired"        // its time to live ran out
-	Undeliverable Reason = "undeliverable"  // it failed for good, and no dead-letter queue took it
+	Undeliverable Reason = "undeliverable"  // delivery failed permanently, and no dead-letter queue took it
 	Deleted       Reason = "deleted"        // its queue or subscription ended
 	Purged        Reason = "purged"         // its queue was purged
 	Replaced      Reason = "replaced"       // a newer message displaced it from a ring or last-value queue
@@ -30,7 +27,8 @@ const (
 	StorageLimit  Reason = "storage-limit"  // its subscriber's storage quota had no room
 )
 
-// level keeps drops that applications ask for apart from those that need an operator.
+// level returns the log level: Info for drops that are part of normal operation, and Warn for those that may need an
+// operator's attention.
 func (r Reason) level() slog.Level {
 	switch r {
 	case NoSubscribers, Replaced, Offline:
@@ -53,9 +51,10 @@ type Counter struct {
 	tallies map[Reason]*tally
 }
 
+// A tally holds the counts and the logging state of one Reason.
 type tally struct {
 	total, logged uint64
-	where         string      // of the latest drop
+	where         string      // destination of the latest drop
 	timer         *time.Timer // for the next log line; nil after a quiet interval
 }
 

@@ -1,7 +1,3 @@
-// Package engine is what a Message Node keeps and passes on, behind one small interface: who wants messages to which
-// address, and the entries of the Domain Registry. Memory is the one for a node that stands alone; enginetest proves any other.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package engine
 
 import (
@@ -17,65 +13,68 @@ type Engine interface {
 	Store
 }
 
-// A Receiver takes the messages to the addresses that it subscribed. It is compared with ==.
+// A Receiver gets the messages for the addresses to which it is subscribed. Receivers are compared with ==, so their
+// dynamic type must be comparable.
 type Receiver interface {
-	// Receive takes one message, or says that it can not. It neither blocks nor keeps message, nor calls the engine.
+	// Receive reports whether it accepted the message. It must not block, retain message, or call the engine.
 	Receive(message []byte) bool
 }
 
-// A Bus passes messages to those who subscribed exactly their address.
+// A Bus delivers each message to the subscribers of exactly its address. There are no wildcards.
 type Bus interface {
-	// Subscribe adds r to the receivers of an address. A second time changes nothing.
+	// Subscribe adds r to the receivers of an address. Subscribing again has no effect.
 	Subscribe(to address.Address, r Receiver) error
-	// Unsubscribe takes r away again. It is no error if r is not there.
+	// Unsubscribe removes r from the receivers of an address. It is not an error if r is not subscribed.
 	Unsubscribe(to address.Address, r Receiver) error
-	// Publish hands message to all receivers of an address, and says how many took it. Messages that one goroutine
-	// publishes to one address reach each receiver in that order.
+	// Publish passes message to all receivers of an address, and returns how many accepted it. Messages that one
+	// goroutine publishes to one address reach each receiver in that order.
 	Publish(to address.Address, message []byte) (taken int, err error)
 }
 
-// A Store holds the entries of the Domain Registry, one for each URL.
+// A Store holds the registry's entries, one for each URL.
 type Store interface {
-	// Read gives the entry of a URL, or ErrNotFound.
+	// Read returns the entry of a URL, or ErrNotFound.
 	Read(url address.Address) (Entry, error)
-	// Change replaces the entry of a URL by what change makes of it; nil stands for no entry. Nobody else changes that entry
-	// in between, for which change may run more than once. An error of change leaves all as it was, and comes back as it is.
+	// Change atomically replaces the entry of a URL with the result of change. A nil argument or result means no entry.
+	// change may run more than once if there are concurrent updates, and must not call the Store. If change returns an
+	// error, the entry stays as it was and Change returns that error unwrapped.
 	Change(url address.Address, change func(current *Entry) (*Entry, error)) error
-	// Find gives the entries of a user or of a runtime, ordered by URL.
+	// Find returns the entries of a user or of a runtime, ordered by URL.
 	Find(by Query) ([]Entry, error)
 }
 
-// Query says which entries are wanted. Exactly one field is set.
+// A Query selects entries for Store.Find. Exactly one field must be set.
 type Query struct {
 	User    string
 	Runtime address.Address
 }
 
-// An Entry says where a Hyperty or a data object lives. It is a value: nobody changes what it points to.
+// An Entry records which runtime hosts an endpoint or a data object. Copies of an Entry share Extra, so its bytes must
+// not be modified.
 type Entry struct {
 	URL      address.Address
-	Runtime  address.Address // who hosts it, and owns the entry
+	Runtime  address.Address // hosts the URL and owns the entry
 	User     string
 	Live     bool
-	Absent   bool          // not live only because its runtime was away
-	Sessions bool          // its runtime speaks sessions
-	Expires  time.Duration // after Modified it is live no more
+	Absent   bool          // the entry is not live only because its runtime lost its socket
+	Sessions bool          // the runtime can exchange session frames
+	Expires  time.Duration // time to live, counted from Modified
 	Created  time.Time
 	Modified time.Time
-	Extra    []byte // a JSON object: what its owner says besides
+	Extra    []byte // a JSON object with the owner's additional fields
 }
 
-// Ends is when e is live no more unless it is refreshed.
+// Ends returns the time at which e expires unless it is refreshed.
 func (e *Entry) Ends() time.Time { return e.Modified.Add(e.Expires) }
 
 var (
-	// ErrNotFound says that there is no such entry.
+	// ErrNotFound means that a URL has no entry.
 	ErrNotFound = errors.New("engine: no such entry")
-	// ErrFull says that there is no room for another entry.
+	// ErrFull means that the Store has reached its limit of entries.
 	ErrFull = errors.New("engine: no room for another entry")
 )
 
-// Count returns how many entries a runtime has. A Store can spare it the Find by having a Count method like Memory's.
+// Count returns how many entries a runtime has. It uses the Store's Count method if there is one, and Find otherwise.
 func Count(s Store, runtime address.Address) (int, error) {
 	if counter, ok := s.(interface{ Count(address.Address) int }); ok {
 		return counter.Count(runtime), nil

@@ -8,19 +8,19 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Memory is the Engine of a node that stands alone. What it holds is gone with the process.
+// Memory is the in-memory Engine of a single node. Nothing in it survives a restart.
 type Memory struct {
-	bus   sync.RWMutex
-	wants map[address.Address][]Receiver
+	bus   sync.RWMutex                   // guards wants
+	wants map[address.Address][]Receiver // the subscribers of each address
 
-	store     sync.RWMutex
+	store     sync.RWMutex // guards the fields below
 	limit     int
 	entries   map[address.Address]Entry
 	byUser    map[string]map[address.Address]struct{}
 	byRuntime map[address.Address]map[address.Address]struct{}
 }
 
-// NewMemory makes a Memory that takes at most limit entries.
+// NewMemory returns a Memory that holds at most limit entries.
 func NewMemory(limit int) *Memory {
 	return &Memory{
 		wants:     map[address.Address][]Receiver{},
@@ -36,7 +36,8 @@ func (m *Memory) Subscribe(to address.Address, r Receiver) error {
 	m.bus.Lock()
 	defer m.bus.Unlock()
 	if list := m.wants[to]; !slices.Contains(list, r) {
-		// Publish may be going over the list: it sees its own length, so appending is safe.
+		// Publish may be iterating over the list without the lock. Appending is safe, because Publish has its own slice
+		// header with the old length.
 		m.wants[to] = append(list, r)
 	}
 	return nil
@@ -58,7 +59,7 @@ func (m *Memory) Unsubscribe(to address.Address, r Receiver) error {
 	return nil
 }
 
-// Publish implements Bus. No lock is held while receivers take the message.
+// Publish implements Bus. It holds no lock while it calls the receivers.
 func (m *Memory) Publish(to address.Address, message []byte) (taken int, err error) {
 	m.bus.RLock()
 	list := m.wants[to]

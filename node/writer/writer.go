@@ -1,6 +1,3 @@
-// Package writer puts what is to be sent to a client behind each other, so that whoever has something for it never waits for it.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package writer
 
 import (
@@ -15,43 +12,45 @@ import (
 )
 
 const (
-	batch = 64 << 10 // bytes that are written at once, about; a client takes as many in the time that it has
-	kept  = 256 << 10
+	batch = 64 << 10  // approximate size of one write; the write timeout applies to each
+	kept  = 256 << 10 // largest encoding buffer that is kept for reuse
 
+	// farewell is how long a graceful close waits for the client to close its side.
 	farewell = 500 * time.Millisecond
 )
 
-// Writer writes to one connection, in order, many at a time. Make one with New.
+// A Writer writes items to one connection, in order and in batches. Create one with New.
 type Writer[T any] struct {
 	conn    net.Conn
-	limit   time.Duration
-	most    int
+	limit   time.Duration // timeout of each write
+	most    int           // queue length at which Wait blocks
 	encode  func(b []byte, item T) []byte
 	written func(items []T)
 	gate    func(items []T) error // may be nil
 
-	framed Framed // nil: the connection is a stream of bytes
-	ends   []int  // of the items that are written at once
-	body   []byte // passed to Append, and not copied
-	bodyAt int    // its offset in the encoded bytes
+	framed Framed // nil: the connection is a byte stream
+	ends   []int  // end offset of each item in the current batch
+	body   []byte // a large body that Append did not copy
+	bodyAt int    // offset of body in the encoded batch
 
-	reserved int // by ReserveHeaders, for the current batch
+	reserved int // bytes that TryReserveHeaders reserved for the current batch
 	account  *budget.Account
-	refused  bool
+	refused  bool // ReserveHeaders failed
 
 	mu      sync.Mutex
-	room    sync.Cond
-	waiting []T
+	room    sync.Cond // signalled when waiting is emptied or ended is set
+	waiting []T       // the queue
 	ended   bool
-	left    []T
-	late    []T
+	left    []T // items that were dequeued when a write or the gate failed; set by run without mu
+	late    []T // items passed to Put after the end
 	wake    chan struct{}
 	done    chan struct{}
 }
 
-// Framed is a connection of messages.
+// Framed is a message-oriented connection, such as a WebSocket.
 type Framed interface {
-	// WriteEach writes items, of which each ends where ends says, to a client that takes something within the limit.
+	// WriteEach writes the items in b. ends holds the end offset of each item. It fails if the client makes no progress
+	// within limit.
 	WriteEach(b []byte, ends []int, limit time.Duration) error
 }
 
@@ -60,8 +59,9 @@ type Gathering interface {
 	WriteMessage(parts [][]byte, limit time.Duration) error
 }
 
-// New makes the Writer of a connection. encode writes an item down; written hears of those that were handed to the connection. Who does not take
-// anything for that long is given up.
+// New returns a Writer for conn and starts its goroutine. The connection is closed if a write takes longer than limit.
+// Wait blocks while at least most items are queued. encode appends an item's encoding to b, and written is called with
+// the items that have been written to conn. Both run on the Writer's goroutine, and written must not retain its slice.
 func New[T any](conn net.Conn, limit time.Duration, most int, encode func(b []byte, item T) []byte, written func(items []T)) *Writer[T] {
 	w := &Writer[T]{conn: conn, limit: limit, most: most, encode: encode, written: written, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	w.room.L = &w.mu
@@ -70,11 +70,11 @@ func New[T any](conn net.Conn, limit time.Duration, most int, encode func(b []by
 	return w
 }
 
-// Gate sets a function that can delay items before they are encoded, as until a durable broker has stored what they
-// report. Its error closes the connection. Call Gate before the first Put.
+// Gate sets a function that can delay items before they are encoded, for example until a durable broker has stored what
+// they confirm. If it returns an error, the connection is closed. Call Gate before the first Put.
 func (w *Writer[T]) Gate(wait func(items []T) error) { w.gate = wait }
 
-// Put has an item written behind those before it. It does not wait. After the end it is one of Left.
+// Put queues an item and never blocks. If the Writer has ended, the item is not written, and Left returns it.
 func (w *Writer[T]) Put(item T) {
 	w.mu.Lock()
 	if w.ended {
@@ -90,8 +90,8 @@ func (w *Writer[T]) Put(item T) {
 	}
 }
 
-// Append adds a message body to b. Only encode may call it, once per item. A large body is written in place, so that
-// a thousand slow subscribers do not hold a thousand copies.
+// Append adds a message body to b. Only encode may call it, once per item. A large body is written without a copy, so
+// that a thousand slow subscribers do not hold a thousand copies.
 func (w *Writer[T]) Append(b, body []byte) []byte {
 	if _, gathers := w.conn.(Gathering); len(body) <= batch || w.framed != nil && !gathers {
 		return append(b, body...)
@@ -107,8 +107,8 @@ func (w *Writer[T]) ReserveHeaders(account *budget.Account, m *broker.Message) e
 	return err
 }
 
-// TryReserveHeaders takes budget for encoding unusually large headers, of which each subscriber needs its own copy.
-// Only encode may call it.
+// TryReserveHeaders reserves budget for encoding unusually large headers, of which each subscriber needs its own copy.
+// The budget is released after the batch is written. Only encode may call it.
 func (w *Writer[T]) TryReserveHeaders(account *budget.Account, m *broker.Message) error {
 	size := 0
 	for _, h := range m.Headers {
@@ -125,6 +125,7 @@ func (w *Writer[T]) TryReserveHeaders(account *budget.Account, m *broker.Message
 	return err
 }
 
+// poke wakes the Writer's goroutine.
 func (w *Writer[T]) poke() {
 	select {
 	case w.wake <- struct{}{}:
@@ -132,7 +133,8 @@ func (w *Writer[T]) poke() {
 	}
 }
 
-// Wait returns when less than most items wait: whoever reads from a client that does not read reads no more.
+// Wait blocks until the queue is shorter than the maximum given to New, or the Writer has ended. A connection's reader
+// calls it for backpressure, so that a client that does not read cannot send more requests.
 func (w *Writer[T]) Wait() {
 	w.mu.Lock()
 	for len(w.waiting) >= w.most && !w.ended {
@@ -141,26 +143,28 @@ func (w *Writer[T]) Wait() {
 	w.mu.Unlock()
 }
 
-// End has the connection closed when all that waits is written, and these last. It does not wait.
+// End queues the last items, and makes the Writer close the connection once the queue is written. It does not block. If
+// the Writer has already ended, last is discarded.
 func (w *Writer[T]) End(last ...T) {
 	w.end(last...)
 	w.poke()
 }
 
-// Close is End, and returns when nothing is written any more.
+// Close calls End and waits until the Writer has stopped writing. The connection is closed in the background.
 func (w *Writer[T]) Close() {
 	w.End()
 	<-w.done
 }
 
-// Left are the items that were not written, or perhaps not. To be called after Close, when nobody has another one.
+// Left returns the items that were not written, or may have been written only in part. Call it after Close, when no
+// more calls of Put can occur.
 func (w *Writer[T]) Left() []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Concat(w.left, w.waiting, w.late)
 }
 
-// Done is closed when nothing is written any more.
+// Done returns a channel that is closed when the Writer has stopped writing.
 func (w *Writer[T]) Done() <-chan struct{} { return w.done }
 
 func (w *Writer[T]) end(last ...T) {
@@ -173,6 +177,8 @@ func (w *Writer[T]) end(last ...T) {
 	w.mu.Unlock()
 }
 
+// run is the Writer's goroutine. It writes batches until the Writer ends or a write fails, and then closes the
+// connection.
 func (w *Writer[T]) run() {
 	defer func() {
 		close(w.done)
@@ -231,13 +237,14 @@ func (w *Writer[T]) run() {
 	}
 }
 
-// part closes a connection so that what was written last arrives: closed with something unread, it would be reset.
+// part closes a connection gracefully: it half-closes, and discards input for up to farewell. Closing with unread input
+// would send a TCP reset, and the client could lose the last data written.
 func part(conn net.Conn) {
 	defer conn.Close()
 	if half, ok := conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		late := time.AfterFunc(farewell, func() { conn.Close() })
 		defer late.Stop()
-		_, _ = io.Copy(io.Discard, conn) // until the other side has closed too, or for that long
+		_, _ = io.Copy(io.Discard, conn) // until the client closes or the timer fires
 	}
 }
 
