@@ -8,20 +8,21 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// deliveries tracks the messages that listeners were given and have not yet taken or refused.
+// deliveries tracks the messages that were handed to listeners and are not yet acknowledged or refused.
 type deliveries struct {
 	*env
 
-	last     uint64
+	last     uint64 // most recent delivery ID
 	open     ledger.Ledger[*delivery]
-	counted  int                     // open deliveries that count towards Numbers.Handed
-	backlogs map[address.Address]int // counted, by listener; kept only while a listener may be near its limit
+	counted  int                     // number of open deliveries that count towards Numbers.Handed
+	backlogs map[address.Address]int // counted, per listener; nil unless a listener may be near its limit
 	spare    pool.Spare[*delivery]
 	lent     pool.Pool[*Deliver]
-	receipts []session.Receipt // scratch space of taken
+	receipts []session.Receipt // scratch buffer for the taken method
 }
 
-// delivery has one of three sources: a local message, a plain message or a session.
+// delivery is a message that a listener has not yet acknowledged. One of message, json and receipt is set, for a local
+// message, a plain message or a session message.
 type delivery struct {
 	id       uint64
 	message  *message
@@ -32,13 +33,14 @@ type delivery struct {
 
 func (d *delivery) number() uint64 { return d.id }
 
-// counts is false for session messages, which their session's window bounds.
+// counts reports whether the delivery counts towards Numbers.Handed. Session messages do not, because their session's
+// window already limits them.
 func (d *delivery) counts() bool { return d.message != nil || d.json != 0 }
 
 func (t *deliveries) beginStep() { t.lent.Reset() }
 
-// full reports whether the listener at an address has no room for another local or plain message. A response does not
-// queue behind the listener, so only the total limits it.
+// full reports whether the listener for the address to has no room for another local or plain message. A response does
+// not wait in the listener's queue, so only the total limit applies to it.
 func (t *deliveries) full(to address.Address, response bool) bool {
 	switch {
 	case t.counted >= totalHandedFactor*t.numbers.Handed:
@@ -56,7 +58,7 @@ func (t *deliveries) full(to address.Address, response bool) bool {
 	return t.backlogs[t.resolver.Listener(to)] >= t.numbers.Handed
 }
 
-// count adds (+1) or removes (-1) a local or plain delivery.
+// count updates the counters for a local or plain delivery that starts (sign +1) or ends (sign -1).
 func (t *deliveries) count(d *delivery, sign int) {
 	switch t.counted += sign; {
 	case t.backlogs == nil:
@@ -84,7 +86,7 @@ func (t *deliveries) startSession(a *session.Arrived) {
 	})
 }
 
-// start copies its arguments into pooled values, so that a delivery allocates nothing.
+// start opens a delivery and emits its Deliver effect. It copies its arguments into pooled values to avoid allocations.
 func (t *deliveries) start(source *delivery, effect *Deliver) {
 	d := t.spare.Take()
 	if d == nil {
@@ -112,7 +114,7 @@ func (t *deliveries) track(d *delivery) {
 	}
 }
 
-// end removes and returns a delivery, or nil if it is not open.
+// end removes and returns a delivery. It returns nil if the delivery is not open.
 func (t *deliveries) end(id uint64) *delivery {
 	d := t.open.Remove(id)
 	if d != nil && d.counts() {
@@ -121,7 +123,7 @@ func (t *deliveries) end(id uint64) *delivery {
 	return d
 }
 
-// taken handles the run of DeliveryTaken at the start of events as one batch, and returns its length.
+// taken handles the consecutive DeliveryTaken events at the start of events as one batch, and returns their number.
 func (t *deliveries) taken(events []Event) (n int) {
 	t.receipts = t.receipts[:0]
 	for ; n < len(events); n++ {

@@ -26,7 +26,9 @@ func (e *Engine) handle(ev Event) {
 	case *HandleNamed:
 		if e.nodes.trusts(ev.Stub, ev.Runtime.Domain()) && e.resolver.MayUse(ev.Runtime.Domain()) {
 			e.sessions.HandleNamed(ev.Stub, ev.Handle, ev.Runtime)
-		} else { // the host authenticates the next frames as this runtime's, so they must not count as the last one's
+		} else {
+			// The name is not trusted, but the handle must still lose its old meaning. The host authenticates the
+			// following frames as coming from ev.Runtime, so they must not be attributed to the previous runtime.
 			e.sessions.HandleNamed(ev.Stub, ev.Handle, address.Address{})
 		}
 	case *NoticeReceived:
@@ -78,7 +80,8 @@ func (e *Engine) handle(ev Event) {
 	}
 }
 
-// handleSessionActions passes on what the session layer asks for, and reports whether there was anything.
+// handleSessionActions turns the session layer's pending actions into effects and calls to the engine's parts. It
+// reports whether there were any actions.
 func (e *Engine) handleSessionActions() bool {
 	actions := e.sessions.Actions()
 	for _, a := range actions {

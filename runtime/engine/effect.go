@@ -5,66 +5,68 @@ import (
 	"github.com/hyroute/hyroute/runtime/session"
 )
 
-// An Effect is what the machine asks of its body. Effects are imperatives; wasm/ABI.md has the table.
+// An Effect is an instruction or a report from the core to its host. wasm/ABI.md lists all effects. An effect that the
+// core expects a node to answer has a Job number, which the host repeats in RegistryAnswered.
 type Effect interface{ effect() }
 
-// DeployNodeStub asks for a Message Node stub for Domain, connected.
+// DeployNodeStub asks the host to create a stub for the node of Domain and to connect it.
 type DeployNodeStub struct {
 	Stub   uint64
 	Domain string
 }
 
-// ConnectStub asks to connect a node stub again.
+// ConnectStub asks the host to reconnect a node stub.
 type ConnectStub struct{ Stub uint64 }
 
-// CloseStub asks to close and forget a stub.
+// CloseStub asks the host to close and forget a stub.
 type CloseStub struct{ Stub uint64 }
 
-// Subscribe asks the node for messages to these addresses.
+// Subscribe asks a node to forward the messages that are published to Addresses.
 type Subscribe struct {
 	Job, Stub uint64
 	Addresses []address.Address
 }
 
-// Unsubscribe takes Subscribe back.
+// Unsubscribe cancels a Subscribe.
 type Unsubscribe struct {
 	Job, Stub uint64
 	Addresses []address.Address
 }
 
-// RegisterEndpoint asks for a Domain Registry entry.
+// RegisterEndpoint asks a node to create the registry entry for Address.
 type RegisterEndpoint struct {
 	Job, Stub uint64
 	Address   address.Address
-	Expires   uint64 // seconds
+	Expires   uint64 // lifetime of the entry in seconds
 }
 
-// RefuseEndpoint says that nobody can listen at Address in this runtime; or (name-taken) that others do not find him there, for now.
+// RefuseEndpoint reports that Address cannot be an endpoint of this runtime. The reason "name-taken" is temporary:
+// other runtimes cannot reach the endpoint, but the core keeps trying to register it.
 type RefuseEndpoint struct {
 	Address address.Address
 	Reason  string
 }
 
-// RefreshEndpoint keeps an entry alive.
+// RefreshEndpoint renews a registry entry before it expires.
 type RefreshEndpoint struct {
 	Job, Stub uint64
 	Address   address.Address
 }
 
-// UnregisterEndpoint deletes an entry.
+// UnregisterEndpoint deletes a registry entry.
 type UnregisterEndpoint struct {
 	Job, Stub uint64
 	Address   address.Address
 }
 
-// QueryRegistry asks a Domain Registry where Resource lives (steps 9-14).
+// QueryRegistry asks a registry which runtime owns Resource (routing steps 9-14 in docs/internals/rethink.md).
 type QueryRegistry struct {
 	Job, Stub uint64
 	Registry  address.Address
 	Resource  address.Address
 }
 
-// NameHandle sends NAME.
+// NameHandle sends a NAME frame, which tells the node that Handle stands for Runtime on this socket.
 type NameHandle struct {
 	Stub, Handle uint64
 	Runtime      address.Address
@@ -73,10 +75,10 @@ type NameHandle struct {
 // Part is a slice of the content of a posted message.
 type Part = session.Part
 
-// Transmit sends one session frame: Head, Pad zero bytes, the Parts.
+// Transmit sends one session frame: Head, then Pad zero bytes, then Parts.
 type Transmit struct {
 	Stub   uint64
-	Handle uint64 // 0: on the data channel
+	Handle uint64 // recipient's handle on a node stub; 0 on a data channel
 	Head   []byte
 	Pad    int
 	Parts  []Part
@@ -85,28 +87,29 @@ type Transmit struct {
 // Forward sends a posted message as plain JSON.
 type Forward struct{ Msg, Stub uint64 }
 
-// Hold keeps a slice of the payload of Frame as chunk Number of Session.
+// Hold asks the host to keep a slice of the payload of Frame as chunk Number of Session.
 type Hold struct {
 	Session, Number uint64
 	Frame           uint64
 	Offset, Length  int
 }
 
-// Drop forgets held chunks.
+// Drop frees the held chunks First to Last of Session.
 type Drop struct{ Session, First, Last uint64 }
 
-// Deliver hands a message to the listener of To.
+// Deliver hands a message to the listener of To. Exactly one of Msg, JSON and Session identifies the message. The host
+// must answer with DeliveryTaken or DeliveryRefused.
 type Deliver struct {
 	Delivery             uint64
-	Msg                  uint64 // a posted message, or
-	JSON                 uint64 // a plain one, or
-	Session, First, Last uint64 // held chunks
+	Msg                  uint64 // a message posted in this runtime
+	JSON                 uint64 // a plain message from a node
+	Session, First, Last uint64 // held chunks of a session message
 	From, To             address.Address
-	Listener             address.Address // the wildcard that he listens at; zero: he listens at To
-	Path                 string          // local, relay, direct
+	Listener             address.Address // wildcard address of the listener; zero if the listener is registered at To
+	Path                 string          // "local", "relay" or "direct"
 }
 
-// At is the address that whoever takes it listens at.
+// At returns the address at which the receiving listener is registered.
 func (d *Deliver) At() address.Address {
 	if d.Listener.IsZero() {
 		return d.To
@@ -114,63 +117,65 @@ func (d *Deliver) At() address.Address {
 	return d.Listener
 }
 
-// Discard forgets a plain message that nobody here wants.
+// Discard frees a plain message that will not be delivered or that its listener has refused.
 type Discard struct {
 	JSON   uint64
 	Reason string
 }
 
-// Settle tells the sender what became of a message.
+// Settle reports the outcome of a posted message to its sender.
 type Settle struct {
 	Msg     uint64
-	Outcome string // delivered, taken, rejected
-	Reason  string
-	Maybe   bool // rejected, but it may have been delivered
+	Outcome string // "delivered", "taken" (written to a node, without confirmation) or "rejected"
+	Reason  string // error code of a rejection
+	Maybe   bool   // the message was rejected, but may have been delivered anyway
 }
 
-// GiveUpAnswer says that no answer came in time.
+// GiveUpAnswer reports that the wait for a response to Msg has timed out.
 type GiveUpAnswer struct{ Msg uint64 }
 
-// Release says that the content of a message may be dropped.
+// Release tells the host that it may free the content of a posted message.
 type Release struct{ Msg uint64 }
 
-// Signal sends a signed signal.
+// Signal sends a signed WebRTC signalling message to Peer.
 type Signal struct {
 	Peer      address.Address
-	Kind      string
+	Kind      string // "refuse", "bye", "list" or "restart"
 	Attempt   uint64
-	Addresses []address.Address // of a list
+	Addresses []address.Address // local names; only for Kind "list"
 }
 
-// DialPeer makes a peer connection and sends the offer (steps 18-22). Of a stub that is there it sends the offer again.
+// DialPeer asks the host to create a peer connection and send its offer (routing steps 18-22 in
+// docs/internals/rethink.md). If Stub already exists, the host resends the offer.
 type DialPeer struct {
 	Stub    uint64
 	Peer    address.Address
 	Attempt uint64
 }
 
-// AnswerPeer makes a peer connection and answers the offer of that attempt. Of a stub that is there it sends the answer again.
+// AnswerPeer asks the host to create a peer connection and answer the offer of Attempt. If Stub already exists, the
+// host resends the answer.
 type AnswerPeer struct {
 	Stub    uint64
 	Peer    address.Address
 	Attempt uint64
 }
 
-// RestartPeer looks for other paths for the connection of a peer stub (ICE restart), unless that was done for this Generation or a
-// later one: then the offer goes again if it was not answered.
+// RestartPeer asks the host for an ICE restart of a peer connection. If the host has already restarted ICE for this
+// Generation or a later one, it only resends the offer, provided that the offer is still unanswered.
 type RestartPeer struct{ Stub, Generation uint64 }
 
-// Routed records a decision taken anew.
+// Routed reports that the route from From to To is new or has changed.
 type Routed struct {
 	From, To address.Address
-	By       string // local, session, node, none
+	By       string // "local", "session", "node" or "none"
 	Stub     uint64
 	Peer     address.Address
 	Reason   string
 	Steps    []uint8 // routing steps (docs/internals/rethink.md)
 }
 
-// PathChanged records that a session prefers another carrier.
+// PathChanged reports that a session prefers a different path.
 type PathChanged struct {
 	Peer    address.Address
 	Session uint64
@@ -179,24 +184,25 @@ type PathChanged struct {
 	Reason  string
 }
 
-// SessionReset says that the stream to Peer started over.
+// SessionReset reports that this runtime's outgoing stream to Peer was reset.
 type SessionReset struct {
 	Peer    address.Address
 	Session uint64
-	Doubt   uint64
+	Doubt   uint64 // number of messages that may or may not have been delivered
 	Reason  string
 }
 
-// Gap says that the stream of Peer started over.
+// Gap reports that the incoming stream from Peer was reset, so messages may be missing.
 type Gap struct {
 	Peer    address.Address
 	Session uint64
 }
 
-// PresenceChanged says that the node does not know Peer now and no data channel answered, or that it is there again.
+// PresenceChanged reports that Peer has gone offline or has come back. A peer is offline if the node does not know it
+// and no data channel to it responds.
 type PresenceChanged struct {
 	Peer   address.Address
-	Status string // disconnected, live
+	Status string // "disconnected" or "live"
 	Reason string
 }
 
@@ -211,18 +217,19 @@ type Explained struct {
 	Steps  []uint8
 }
 
-// AskApplication asks for a decision that the rules leave to the application.
+// AskApplication requests a decision that the policy leaves to the application. The host answers with
+// ApplicationAnswered.
 type AskApplication struct {
 	Job      uint64
-	Question string // message, path
+	Question string // "message" or "path"
 	From, To address.Address
-	Peer     address.Address // path: the runtime that the message goes to
+	Peer     address.Address // for a path question, the runtime that the message goes to
 }
 
 // PolicyTaken answers PolicyGiven.
 type PolicyTaken struct {
 	Job     uint64
-	Problem string // what is wrong with the rules, and where: those before stay in force. Empty: they are in force
+	Problem string // what is wrong with the new rules, and where; if it is set, the previous rules stay in force
 }
 
 // SessionStats answers StatsAsked for one session.
@@ -231,22 +238,22 @@ type SessionStats struct {
 	Peer           address.Address
 	Stub           uint64
 	Lane           string
-	Path           string // relay, direct
-	RTT            uint64
-	Acknowledged   uint64 // messages
-	Resent         uint64 // chunks
-	Repeated       uint64 // chunks
-	Queued         int    // bytes
-	Unacknowledged int    // bytes
+	Path           string // "relay" or "direct"
+	RTT            uint64 // round-trip time in ms; 0 if not measured
+	Acknowledged   uint64 // messages that the peer has acknowledged
+	Resent         uint64 // chunks retransmitted
+	Repeated       uint64 // duplicate chunks received
+	Queued         int    // bytes that have no sequence number yet
+	Unacknowledged int    // bytes that have a sequence number and await acknowledgement
 }
 
 // Stats ends the answer to StatsAsked.
 type Stats struct {
 	Job     uint64
-	Dropped uint64 // frames that could not be used
+	Dropped uint64 // received frames that were unusable
 }
 
-// Wake asks for TimePassed at At, in place of the last one asked for. 0: never.
+// Wake asks the host to send TimePassed at the time At. It replaces the previous Wake. An At of 0 cancels the timer.
 type Wake struct{ At Instant }
 
 func (*DeployNodeStub) effect()     {}

@@ -14,17 +14,18 @@ type Instant uint64
 
 // Config is the initial configuration of an Engine.
 type Config struct {
-	Runtime address.Address // own runtime URL
-	Wall    uint64          // ms since 1970
+	Runtime address.Address // URL of this runtime
+	Wall    uint64          // wall clock at the start, in ms since 1970
 	Seed    uint64          // source of all randomness
-	Domains []string        // further domains whose nodes may be used
+	Domains []string        // domains, besides the runtime's own, whose nodes may be used
 	Direct  bool            // the host can make peer connections
-	Quiet   bool            // suppresses Routed
-	Entries int             // limit on cached registry entries, and on local endpoints; 0: 100,000
+	Quiet   bool            // suppresses Routed effects
+	Entries int             // limit on cached registry entries, and on local endpoints; 0 means 100,000
 	Compact bool            // keeps the state small, for a host that stores it after most steps
 }
 
-// Engine is the routing core. It dispatches events to its parts and connects them.
+// Engine is the routing core. It dispatches events to its parts and connects the parts to each other. An Engine is not
+// safe for concurrent use.
 type Engine struct {
 	env
 	outbox     outbox
@@ -41,12 +42,13 @@ type Engine struct {
 	deliveries deliveries
 	policy     policyGate
 
-	wakeAt uint64 // the last Wake requested
+	wakeAt uint64 // time of the last Wake effect; 0 if no wake-up is pending
 	wake   Wake   // reused by every Step
 	closed bool
 }
 
-// New returns an Engine and the effects of its start.
+// New returns an Engine and its initial effects, which connect it to the node of its own domain. New fails if c.Runtime
+// is not a runtime URL.
 func New(c Config) (*Engine, []Effect, error) {
 	if !c.Runtime.IsRuntime() {
 		return nil, nil, errors.New("engine: runtime: " + c.Runtime.String() + " is not a runtime URL")
@@ -109,8 +111,11 @@ func assemble(c Config) *Engine {
 	return e
 }
 
-// Step applies events and returns their effects. The next Step reuses the slice and the effects in it. Step never
-// fails: an event that makes no sense is ignored.
+// Step advances the clock to now, applies the events in order, fires the timers that are due, and returns the resulting
+// effects. A now that is earlier than a previous one leaves the clock unchanged.
+//
+// The next Step reuses the returned slice and the effects in it, so the caller must copy what it keeps. Step never
+// fails: it ignores an event that makes no sense. After Closing, it ignores every event until Restored.
 func (e *Engine) Step(now Instant, events ...Event) []Effect {
 	e.effects = e.effects[:0]
 	e.deliveries.beginStep()
@@ -136,7 +141,8 @@ func (e *Engine) Step(now Instant, events ...Event) []Effect {
 	return e.finish()
 }
 
-// finish ends a Step: it fires timers and flushes the sessions until nothing more happens.
+// finish ends a Step. It fires the due timers, flushes the sessions until they have nothing left to do, and returns the
+// effects of the Step.
 func (e *Engine) finish() []Effect {
 	if !e.closed {
 		e.timers.fire(e.now)
@@ -151,6 +157,7 @@ func (e *Engine) finish() []Effect {
 	return e.effects
 }
 
+// requestWake emits Wake if the earliest timer of the engine and its sessions differs from the host's timer.
 func (e *Engine) requestWake() {
 	at := uint64(0)
 	if !e.closed {
@@ -168,8 +175,8 @@ func (e *Engine) requestWake() {
 	}
 }
 
-// restarted begins a new run from the state of the previous one. Unsettled messages continue. State that refers to
-// something the previous host held (sockets, listeners, received chunks) is dropped.
+// restarted begins a new run of the program from the state of the previous run. Unsettled messages continue. State that
+// refers to something the previous host held (sockets, listeners, received chunks) is dropped.
 func (e *Engine) restarted(ev *Restored) {
 	e.random.Reseed(ev.Seed)
 	e.config.Wall, e.config.Seed = ev.Wall-min(ev.Wall, e.now), ev.Seed

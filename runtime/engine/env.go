@@ -13,21 +13,21 @@ type env struct {
 	config   Config
 	numbers  Numbers
 	now      uint64
-	random   *random.Source
+	random   *random.Source // current time in ms on the host's monotonic clock; never decreases
 	resolver *resolver.Resolver
 	sessions *session.Table
 	ids      idSource
 	timers   timerQueue
 	jobs     jobTable
-	effects  []Effect // of the current Step
+	effects  []Effect // output of the current Step
 }
 
 func (v *env) emit(f Effect) { v.effects = append(v.effects, f) }
 
-// backoff doubles first with each try, up to limit.
+// backoff returns an exponential delay: first, doubled once for each of tries, and capped at limit.
 func backoff(first, tries, limit uint64) uint64 { return min(first<<min(tries, 16), limit) }
 
-// idSource numbers table entries and stubs.
+// idSource allocates IDs for table entries and for stubs. IDs start at 1, so 0 can mean "none".
 type idSource struct{ object, stub uint64 }
 
 func (s *idSource) nextObject() uint64 {
@@ -45,7 +45,8 @@ func (s *idSource) snapshot(c *snapshot.Codec) { snapshotNumbers(c, &s.object, &
 // numbered is a table entry whose ID gives its order of creation.
 type numbered interface{ number() uint64 }
 
-// inOrder returns the values of a map ordered by ID. Map order must never reach the output.
+// inOrder returns the values of a map ordered by ID. Go's random map order must never influence the effects or the
+// snapshot, or the engine would not be deterministic.
 func inOrder[K comparable, V numbered](table map[K]V) []V {
 	all := make([]V, 0, len(table))
 	for _, v := range table {
@@ -54,6 +55,7 @@ func inOrder[K comparable, V numbered](table map[K]V) []V {
 	return sorted(all)
 }
 
+// sorted sorts entries by ID in place and returns them.
 func sorted[V numbered](all []V) []V {
 	order.Sort(len(all),
 		func(i, j int) bool { return all[i].number() < all[j].number() },

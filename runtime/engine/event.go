@@ -5,79 +5,82 @@ import (
 	"github.com/hyroute/hyroute/runtime/resolver"
 )
 
-// An Event tells the machine what happened. Events are in the past tense; wasm/ABI.md has the table.
+// An Event tells the core what has happened. Event names are in the past tense. wasm/ABI.md lists all events.
 type Event interface{ event() }
 
-// EndpointRegistered says that somebody in this runtime listens at Address.
+// EndpointRegistered reports that the application has added a listener at Address.
 type EndpointRegistered struct{ Address address.Address }
 
-// EndpointUnregistered says that nobody listens at Address any more.
+// EndpointUnregistered reports that the application has removed the listener at Address.
 type EndpointUnregistered struct{ Address address.Address }
 
-// Wish is what the sender of a message says of peer connections.
+// Wish is the sender's path preference: whether a message may use a direct connection.
 type Wish uint8
 
-// WishDefault leaves it to the policy, WishNever keeps the message off peer connections.
+// WishDefault leaves the choice of path to the policy. WishNever keeps the message off direct connections.
 const (
 	WishDefault Wish = iota
 	WishNever
 )
 
-// MessagePosted says that a message wants to go. Its content stays with the body until Release.
+// MessagePosted submits a message for sending. The host keeps the content until the core emits Release.
 type MessagePosted struct {
-	Msg      uint64
+	Msg      uint64 // message ID, chosen by the host; must not be 0 or in use
 	From, To address.Address
-	Size     int            // bytes of the content
-	Wish     Wish           // may it use peer connections?
-	Deadline uint64         // ms from now to be delivered; 0: the default
-	Answer   uint64         // ms to wait for an answer once it left; 0: none is wanted
-	Plain    bool           // a response of the JSON world: goes back as JSON
-	Lane     string         // order is kept within a lane only; at most frame.MaxLane bytes
-	Hint     *resolver.Hint // of To, and of this machine; nil: there is none
-	Response bool           // it answers a request, so it may pass a full session window
-	Lazy     bool           // nobody waits for its outcome, so the acknowledgement may ride on other traffic
+	Size     int            // content length in bytes
+	Wish     Wish           // path preference
+	Deadline uint64         // time allowed for delivery, in ms from now; 0 means the default
+	Answer   uint64         // time to wait for a response once the message is settled, in ms; 0 if none is expected
+	Plain    bool           // send as JSON outside any session, such as the response to a plain message
+	Lane     string         // order is kept only within a lane; at most frame.MaxLane bytes
+	Hint     *resolver.Hint // speeds up the cache lookup of To; valid only for this Engine; may be nil
+	Response bool           // the message answers a request, so it may bypass a full session window
+	Lazy     bool           // nobody awaits the outcome, so the acknowledgement may be piggybacked on other traffic
 }
 
-// AnswerReceived says that the answer to Msg came.
+// AnswerReceived reports that a response to the request Msg has arrived.
 type AnswerReceived struct {
 	Msg  uint64
-	More bool // it is a provisional one: the next is waited for as long again
+	More bool // the response is provisional, so the response timer restarts
 }
 
-// FrameReceived says that a session frame came in.
+// FrameReceived reports that a session frame has arrived.
 type FrameReceived struct {
 	Stub   uint64
-	Handle uint64 // of the FORWARD; 0 on a peer stub
-	Frame  uint64 // the body's number of the frame, for Hold
-	Head   []byte // header, the length byte(s) included
-	Size   int    // payload bytes that follow
-	User   string // of the sender, as the own node verified it; empty if anonymous
+	Handle uint64 // handle of the FORWARD that carried the frame; 0 on a direct connection
+	Frame  uint64 // the host's ID for the frame, which Hold refers to
+	Head   []byte // frame header, including its length prefix
+	Size   int    // payload length in bytes
+	User   string // the sender's user, as verified by this runtime's own node; empty if anonymous
 }
 
-// HandleNamed says that NAME came in on the node stub.
+// HandleNamed reports that a NAME frame has arrived from a node. From then on, Handle stands for Runtime on that
+// socket.
 type HandleNamed struct {
 	Stub, Handle uint64
 	Runtime      address.Address
 }
 
-// NoticeReceived says that the node did not pass on a frame of ours.
+// NoticeReceived reports that a frame from this runtime was not relayed. The notice comes from the node or, if it
+// concerns relay encryption, from the host.
 type NoticeReceived struct {
 	Stub, Handle uint64
 	Reason       uint64
 	Head         []byte
 }
 
-// JSONReceived says that a plain message came in.
+// JSONReceived reports that a plain message has arrived. The host keeps the message under the ID JSON until the core
+// emits Deliver or Discard.
 type JSONReceived struct {
 	JSON, Stub uint64
 	From, To   address.Address
 	User       string // as in FrameReceived
 }
 
-// Status is the state of a stub.
+// Status is the connection state of a stub.
 type Status uint8
 
-// The states of a stub. Failed is final.
+// The connection states of a stub. StatusFailed is final.
 const (
 	StatusCreated Status = iota
 	StatusInProgress
@@ -86,104 +89,107 @@ const (
 	StatusFailed
 )
 
-// StubChanged says that a stub went to another state.
+// StubChanged reports that the connection state of a stub has changed.
 type StubChanged struct {
 	Stub    uint64
 	Status  Status
-	Resumed bool   // the node still has our subscriptions
-	Reason  string // token
+	Resumed bool   // the node has kept this runtime's subscriptions
+	Reason  string // machine-readable cause, such as "timed-out" or "superseded"
 }
 
-// StubBlocked says that more than the high mark waits to be written.
+// StubBlocked reports that a stub's write buffer has exceeded its high-water mark.
 type StubBlocked struct{ Stub uint64 }
 
-// StubWritable says that what waits to be written fell to the low mark.
+// StubWritable reports that a stub's write buffer has drained to its low-water mark.
 type StubWritable struct{ Stub uint64 }
 
-// RelayGranted says how much bulk data the node lets take its relay although a data channel works.
+// RelayGranted reports the rate at which the node will relay bulk data even though a data channel works.
 type RelayGranted struct {
 	Stub uint64
-	Rate uint64 // bytes per second, on the present socket
+	Rate uint64 // bytes per second; applies to the current socket only
 }
 
-// RegistryAnswered answers a question to the node.
+// RegistryAnswered carries a node's answer to a registry or subscription request.
 type RegistryAnswered struct {
 	Job      uint64
-	Code     uint64
-	Runtime  address.Address // of a query that found something live
-	Sessions bool            // that runtime speaks sessions
+	Code     uint64          // HTTP-style status code
+	Runtime  address.Address // owner of the name; set only if a query found a live entry
+	Sessions bool            // Runtime supports sessions
 }
 
-// RegistrationNotified says that the Domain Registry entry of Address changed.
+// RegistrationNotified reports that the registry entry of Address has changed.
 type RegistrationNotified struct {
 	Address address.Address
-	Status  string // live, disconnected
+	Status  string // "live" or "disconnected"
 }
 
-// SignalReceived says that a verified signal came in.
+// SignalReceived reports a WebRTC signalling message from Peer, whose signature the host has verified.
 type SignalReceived struct {
 	Peer    address.Address
-	Kind    string // offer, refuse, bye, restart
+	Kind    string // "offer", "refuse", "bye" or "restart"
 	Attempt uint64
 }
 
-// PeerListed says which addresses a peer claims to host.
+// PeerListed reports the addresses that a peer claims to own. The core uses them only to prefetch registry entries.
 type PeerListed struct {
 	Peer      address.Address
 	Addresses []address.Address
 }
 
-// NetworkChanged says that this body's network is another one: sockets and paths of the old one may be dead without a word.
+// NetworkChanged reports that the host has moved to another network. Existing sockets and paths may have died silently.
 type NetworkChanged struct{}
 
-// DeliveryTaken says that the listener took the message.
+// DeliveryTaken reports that the listener has accepted a message. It is the application-level acknowledgement.
 type DeliveryTaken struct{ Delivery uint64 }
 
-// DeliveryRefused says that the listener can not take the message.
+// DeliveryRefused reports that the listener cannot accept a message.
 type DeliveryRefused struct {
 	Delivery uint64
 	Reason   string
 }
 
-// ExplanationAsked asks how a message would go now. It changes nothing.
+// ExplanationAsked asks how a message would be routed. The core answers with Explained. It sends no message, but it may
+// query the registry first.
 type ExplanationAsked struct {
 	Job      uint64
 	From, To address.Address
 	Wish     Wish
 }
 
-// Restored says that the state belongs to a former life of this runtime: what came of it in the world after it was stored is not
-// known. It is the first event after Restore and the frames that were stored since.
+// Restored reports that the state comes from a previous run of this runtime, and that whatever happened after the state
+// was stored is unknown. The host calls Restore, replays the steps stored since the snapshot, and then passes Restored
+// as the first new event.
 type Restored struct {
-	Wall    uint64   // ms since 1970, at the time of this Step
-	Seed    uint64   // all randomness comes from it from here on
-	Domains []string // as in Config: the new life's body may be made otherwise
+	Wall    uint64   // wall clock at this Step, in ms since 1970
+	Seed    uint64   // source of all randomness from here on
+	Domains []string // Domains, Direct and Quiet replace those of Config, since the new host may differ
 	Direct  bool
 	Quiet   bool
 }
 
-// PolicyGiven gives the rules of the application, in place of those before (docs/policy.md).
+// PolicyGiven replaces the application's policy rules (docs/policy.md). The core answers with PolicyTaken.
 type PolicyGiven struct {
 	Job   uint64
-	Rules string // JSON; empty: none
+	Rules string // JSON; empty removes the policy
 }
 
 // ApplicationAnswered answers AskApplication.
 type ApplicationAnswered struct {
 	Job      uint64
-	Decision string // yes, no; of path: never, upgrade, wait, only
+	Decision string // "yes" or "no"; for a path question also "never", "upgrade", "wait" or "only"
 }
 
-// ClockSet tells the local wall clock, which rules may look at. Without it they see UTC.
-type ClockSet struct{ Local uint64 } // ms since 1970, as if that clock showed UTC
+// ClockSet sets the local time that policy rules see. Until the host sends ClockSet, the rules see UTC.
+type ClockSet struct{ Local uint64 } // ms since 1970, plus the time zone offset
 
-// StatsAsked asks what was counted. It changes nothing.
+// StatsAsked requests the counters, and changes nothing. The core answers with one SessionStats for each session,
+// followed by Stats.
 type StatsAsked struct{ Job uint64 }
 
-// Closing says that this runtime goes away.
+// Closing reports that this runtime is shutting down. The core rejects pending messages and closes all stubs.
 type Closing struct{}
 
-// TimePassed says only that now moved on.
+// TimePassed carries only the time of its Step. The host sends it when the timer requested by Wake fires.
 type TimePassed struct{}
 
 func (*EndpointRegistered) event()   {}

@@ -7,27 +7,30 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// flightTable counts the messages that are in sessions, by recipient and peer. A session keeps order only within
-// itself, so when a name moves or the policy changes, new messages wait until these counters reach zero.
+// flightTable counts the messages that are in flight in sessions, by recipient and peer. Order is guaranteed only
+// within one session. So when a name moves or the policy changes, new messages that would take another session wait
+// until the earlier messages have finished.
+//
+// An era is a version of the policy (see resolver.Resolver.Era). A message is stale if it was routed in an earlier era.
 type flightTable struct {
 	*env
-	onDrained func(entity, peer address.Address) // no message to entity is pending at peer any more
+	onDrained func(entity, peer address.Address) // called when no message to entity is pending at peer any more
 
-	byEntity  map[address.Address]*flight
-	last      *flight // kept even when empty, because the next message usually joins it
-	lastRoute uint64  // number of the route that led to last
-	era       uint64  // of the policy
-	stale     int     // messages routed in an earlier era
-	staleLeft bool    // one of those has finished
+	byEntity  map[address.Address]*flight // head of the linked list of each entity's flights
+	last      *flight                     // most recently used; kept even when empty, since it is usually needed next
+	lastRoute uint64                      // number of the route that selected last
+	era       uint64                      // current policy version
+	stale     int                         // number of stale messages in flight
+	staleLeft bool                        // a stale message has finished since the last takeStaleLeft
 }
 
-// flight counts the messages to one entity through one peer.
+// flight counts the messages in flight to one entity at one peer.
 type flight struct {
 	entity, peer address.Address
-	next         *flight    // to the same entity through another peer
-	unsettled    pathCounts // awaiting an outcome
-	late         pathCounts // expired, but may still arrive
-	stale        pathCounts // those of both kinds that were routed in an earlier era
+	next         *flight    // flight to the same entity at another peer
+	unsettled    pathCounts // messages that await an outcome
+	late         pathCounts // messages that have expired but may still arrive
+	stale        pathCounts // unsettled and late messages that were routed in an earlier era
 }
 
 // pathSet says which paths a message may use. Each set has its own session with a peer.
@@ -49,6 +52,7 @@ func pathSetOf(r *resolver.Route) pathSet {
 	return relayOnly
 }
 
+// pathCounts holds a message count for each pathSet.
 type pathCounts [directOnly + 1]int
 
 func (c *pathCounts) total() int { return c[relayOnly] + c[anyPath] + c[directOnly] }
@@ -81,7 +85,7 @@ func (t *flightTable) restore(m *message) {
 	}
 }
 
-// open finds or creates a flight and makes it the last one.
+// open finds or creates a flight and caches it in t.last. It deletes the previously cached flight if that is empty.
 func (t *flightTable) open(entity, peer address.Address) *flight {
 	if f := t.last; f != nil {
 		if f.entity == entity && f.peer == peer {
@@ -121,7 +125,7 @@ func (t *flightTable) unlink(f *flight) {
 	}
 }
 
-// remove stops counting a message as pending. A late one counts on until removeLate.
+// remove stops counting a message as pending. A late message is counted as late until removeLate is called.
 func (t *flightTable) remove(m *message) {
 	f := m.flight
 	f.unsettled[m.pathSet]--
@@ -140,6 +144,8 @@ func (t *flightTable) removeLate(m *message) {
 	t.finish(m)
 }
 
+// finish updates the stale counters for a message that can no longer arrive, and deletes its flight if that is empty
+// and not cached.
 func (t *flightTable) finish(m *message) {
 	f := m.flight
 	if m.era != t.era {
@@ -152,7 +158,8 @@ func (t *flightTable) finish(m *message) {
 	}
 }
 
-// anyStale reports whether messages are in flight that the policy might now route differently.
+// anyStale reports whether messages are in flight that the current policy might route differently. If the era has
+// changed, anyStale first marks all messages in flight as stale.
 func (t *flightTable) anyStale() bool {
 	if era := t.resolver.Era(); era != t.era {
 		t.era, t.stale = era, 0
@@ -168,7 +175,8 @@ func (t *flightTable) anyStale() bool {
 	return t.stale != 0
 }
 
-// wouldOvertake reports whether stale messages to the entity are in another session than the one that r selects.
+// wouldOvertake reports whether a message on route r could overtake stale messages to the entity, because they are in a
+// session with a different pathSet.
 func (t *flightTable) wouldOvertake(entity address.Address, r *resolver.Route) bool {
 	f := t.find(entity, r.Peer)
 	return f != nil && f.stale.total() > f.stale[pathSetOf(r)]
@@ -203,7 +211,7 @@ func (t *flightTable) recipientsAt(peer address.Address) (all []address.Address)
 	return all
 }
 
-// busyPeers returns the peers at which messages are pending.
+// busyPeers returns a map that is true for each peer at which messages are pending.
 func (t *flightTable) busyPeers() map[address.Address]bool {
 	busy := map[address.Address]bool{}
 	for _, f := range t.byEntity {
@@ -214,5 +222,5 @@ func (t *flightTable) busyPeers() map[address.Address]bool {
 	return busy
 }
 
-// snapshot covers only the era. The counters are rebuilt by restore.
+// snapshot writes or reads only the era. The outbox rebuilds the counters by calling restore for each message.
 func (t *flightTable) snapshot(c *snapshot.Codec) { c.Uint64(&t.era) }

@@ -7,19 +7,20 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// restartGrace briefly holds messages for addresses that the previous run listened at. A restarted program registers
-// its endpoints one by one, and its peers may resend faster than that.
+// restartGrace briefly holds incoming messages for addresses at which the previous run had listeners. A restarted
+// program registers its endpoints one by one, and its peers may resend messages before it has finished.
 type restartGrace struct {
 	*env
-	timer // runs until the end of the period, once a message is held
+	timer // fires at the end of the grace period; started when the first message is held
 	inbox *inbox
 
-	expected []address.Address // sorted
-	until    uint64
+	expected []address.Address // addresses of the previous run's listeners, sorted
+	until    uint64            // end of the grace period
 	held     arrivalQueue
 }
 
-// restarted begins the grace period, also for the addresses that the previous run was still expecting.
+// restarted begins the grace period. It expects the previous run's listeners, and also the listeners that the previous
+// run itself expected after an earlier restart.
 func (g *restartGrace) restarted(previous *resolver.Resolver) {
 	for _, a := range g.expected {
 		previous.Listen(a)
@@ -28,7 +29,8 @@ func (g *restartGrace) restarted(previous *resolver.Resolver) {
 	g.expected, g.until, g.held = previous.Listening(), g.now+g.numbers.Return, nil
 }
 
-// hold keeps a message if its listener is expected, and reports whether it did.
+// hold queues a message if the grace period is running and a listener for the message is expected. It reports whether
+// it queued the message.
 func (g *restartGrace) hold(a *arrival) bool {
 	if g.now >= g.until || !g.expects(a.To) {
 		return false

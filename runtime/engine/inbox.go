@@ -6,8 +6,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/session"
 )
 
-// inbox decides whether an incoming message reaches a listener: somebody must listen, the sender's address must belong
-// to the runtime that sent it, and the policy must allow it. It never forwards a message.
+// inbox decides whether an incoming message reaches a listener. A listener must exist, the sender's address must belong
+// to the runtime that sent the message, and the policy must allow the message. The inbox never forwards a message.
 type inbox struct {
 	*env
 	nodes      *nodeTable
@@ -16,10 +16,13 @@ type inbox struct {
 	policy     *policyGate
 	deliveries *deliveries
 
-	// The last sender whose address itself proved its runtime. The next message usually has the same.
+	// lastFrom and lastPeer cache the last sender whose address alone proved that it belongs to its runtime. The next
+	// message usually has the same sender.
 	lastFrom, lastPeer address.Address
 
-	current arrival // reused; a session completes messages only while a frame is handled, so it is in no snapshot
+	// current is reused for every message. Snapshots omit it, because a session completes messages only while a frame
+	// is being handled.
+	current arrival
 }
 
 // arrival is a message from a session, with the verified user of its sender.
@@ -28,16 +31,16 @@ type arrival struct {
 	User string
 }
 
-// frameFrom notes the user whose messages the latest frame completes.
+// frameFrom records the verified user of the latest frame. The messages that this frame completes get that user.
 func (x *inbox) frameFrom(user string) { x.current.User = user }
 
-// arrived takes a message that the latest frame completed.
+// arrived handles a message that the latest frame has completed.
 func (x *inbox) arrived(a *session.Arrived) {
 	x.current.Arrived = *a
 	x.receive(&x.current)
 }
 
-// receive checks a message from its first step.
+// receive runs all checks on a session message: for a listener, for the sender's name, and of the policy.
 func (x *inbox) receive(a *arrival) {
 	if !x.resolver.Listens(a.To) {
 		if !x.grace.hold(a) {
@@ -60,13 +63,14 @@ func (x *inbox) receive(a *arrival) {
 	}
 }
 
-// namedAfter reports whether an entity has the domain and ID of a runtime. That ID is the fingerprint of the runtime's
-// key, so the registry need not be asked.
+// namedAfter reports whether an entity has the same domain and ID as a runtime. A runtime's ID is the fingerprint of
+// its key, so such a name proves its owner without a registry query.
 func namedAfter(entity, runtime address.Address) bool {
 	return entity.Class() == address.Entity && entity.ID() == runtime.ID() && entity.Host() == runtime.Host()
 }
 
-// resume continues with a message whose sender is verified. Its listener may have left in the meantime.
+// resume continues the checks of a message whose sender is verified. It checks for a listener again, because the
+// listener may have been removed while the message waited.
 func (x *inbox) resume(a *arrival) {
 	if x.resolver.Listens(a.To) {
 		x.admit(a)
@@ -75,7 +79,7 @@ func (x *inbox) resume(a *arrival) {
 	}
 }
 
-// admit applies the policy.
+// admit applies the policy to a message, and delivers, holds or refuses the message accordingly.
 func (x *inbox) admit(a *arrival) {
 	switch x.resolver.AdmitsUser(a.From, a.To, a.User) {
 	case policy.Ask:
@@ -89,7 +93,8 @@ func (x *inbox) admit(a *arrival) {
 	}
 }
 
-// refuseAbsent refuses a message that has no listener, and tells the sender whether to look elsewhere.
+// refuseAbsent refuses a message that has no listener. The refusal code tells the sender whether the recipient may have
+// moved to another runtime.
 func (x *inbox) refuseAbsent(a *arrival) {
 	if a.To.Within(x.config.Runtime) || a.To.Class() != address.Entity || x.resolver.Listens(a.To.Entity()) {
 		x.refuse(a, session.RefuseNoListener)
@@ -103,20 +108,21 @@ func (x *inbox) refuse(a *arrival, code uint8) {
 	x.sessions.Refuse(a.Receipt, code)
 }
 
-// receivePlain takes a JSON message from a node.
+// receivePlain handles a plain (JSON) message from a node.
 func (x *inbox) receivePlain(ev *JSONReceived) {
 	if reason := x.admitPlain(ev); reason != "" {
 		x.emit(&Discard{JSON: ev.JSON, Reason: reason})
 	}
 }
 
+// admitPlain delivers or holds a plain message and returns "", or returns the reason for discarding the message.
 func (x *inbox) admitPlain(ev *JSONReceived) (refusal string) {
 	published := ev.To.Class() == address.Publish
 	switch {
 	case !x.resolver.Listens(ev.To):
 		return "no-listener"
 	case published && x.resolver.Ours(ev.From):
-		return "echo" // delivered locally when it was posted
+		return "echo" // this runtime's own publication, which was delivered locally when it was posted
 	case !x.nodes.trusts(ev.Stub, ev.From.Domain()) && !(published && x.nodes.trusts(ev.Stub, ev.To.Domain())):
 		return "not-bound"
 	}
@@ -133,8 +139,8 @@ func (x *inbox) admitPlain(ev *JSONReceived) (refusal string) {
 	return ""
 }
 
-// dropSession discards the undelivered messages of a session whose peer restarted its stream. Their sender was told
-// that they are in doubt, and after the gap they would be out of order.
+// dropSession discards the held messages of a session whose peer has reset its stream. Their sender was told that their
+// delivery is uncertain, and delivering them after the gap would put them out of order.
 func (x *inbox) dropSession(id uint64) {
 	x.senders.dropSession(id)
 	x.policy.dropSession(id)

@@ -8,7 +8,7 @@ type job interface {
 	sentTo() *nodeConn
 }
 
-// jobTable matches answers to requests.
+// jobTable allocates job numbers and matches the answers of nodes to pending requests.
 type jobTable struct {
 	last    uint64
 	pending map[uint64]job
@@ -21,7 +21,7 @@ func (t *jobTable) start(j job) uint64 {
 	return t.last
 }
 
-// expect directs the answer to job id, unless that is 0, to j.
+// expect registers j to receive the answer to job id. It does nothing if id is 0 or j is nil.
 func (t *jobTable) expect(id uint64, j job) {
 	if id != 0 && j != nil {
 		t.pending[id] = j
@@ -47,5 +47,5 @@ func (t *jobTable) cancelSentTo(n *nodeConn) {
 
 func (t *jobTable) restarted() { clear(t.pending) }
 
-// snapshot covers only the counter. Each part calls expect for its own jobs when it is read.
+// snapshot writes or reads only the counter. Each part calls expect for its own jobs when it reads its section.
 func (t *jobTable) snapshot(c *snapshot.Codec) { c.Uint64(&t.last) }

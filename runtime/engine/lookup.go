@@ -6,23 +6,24 @@ import (
 	"github.com/hyroute/hyroute/runtime/session"
 )
 
-// lookup queries the registry about one entity, one query at a time, and holds what depends on the answer.
+// lookup finds the owner of one entity in the registry, with at most one query open at a time. It holds the outgoing
+// messages and the explanation requests that depend on the answer.
 type lookup struct {
-	timer // the deadline of the query, or the next retry
+	timer // the timeout of the open query, or the next retry
 	table *lookupTable
 
 	entity address.Address
 	node   *nodeConn
-	job    uint64 // of the open query
-	queued bool   // that query waits in the queryWindow
-	tries  uint64
-	code   uint64 // of the last answer
+	job    uint64 // job number of the open query; 0 if none is open
+	queued bool   // the open query still waits in the queryWindow
+	tries  uint64 // retries so far, for the backoff
+	code   uint64 // status code of the last answer
 
 	watching     bool            // subscribed to <entity>/registration
-	watchJob     uint64          // of that subscription, until it is confirmed
+	watchJob     uint64          // job number of that subscription, until the node confirms it
 	reregistered bool            // the subscription reported the entity live, so its owner is online
 	draining     address.Address // previous owner, whose session still has earlier messages
-	offline      address.Address // owner that is offline
+	offline      address.Address // owner that is offline; the lookup watches for a new owner
 
 	outgoing sendQueue
 	explains []ExplanationAsked
@@ -30,7 +31,7 @@ type lookup struct {
 
 func (l *lookup) sentTo() *nodeConn { return l.node }
 
-// start sends the first query, or waits for a cached answer to expire.
+// start sends the first query. If an answer is cached and the node is connected, it waits for that answer to expire.
 func (l *lookup) start() {
 	known, ok := l.table.resolver.Known(l.entity)
 	if !ok || !l.node.isLive() {
@@ -43,6 +44,7 @@ func (l *lookup) start() {
 	l.table.timers.set(l, known.Until)
 }
 
+// watch subscribes to changes of the entity's registry entry, unless the lookup is already subscribed.
 func (l *lookup) watch() {
 	if !l.watching {
 		l.watching = true
@@ -50,7 +52,8 @@ func (l *lookup) watch() {
 	}
 }
 
-// query asks the registry, unless a query is open. While the node is down, its reconnect does so.
+// query asks the registry, unless a query is already open. While the node is disconnected, query sends nothing;
+// lookupTable.nodeConnected calls it again after the reconnect.
 func (l *lookup) query() {
 	if l.job != 0 {
 		return
@@ -62,7 +65,7 @@ func (l *lookup) query() {
 	}
 }
 
-// queryIfAwaited queries if messages wait and no retry is scheduled.
+// queryIfAwaited queries the registry if messages are waiting for an answer and no retry is scheduled.
 func (l *lookup) queryIfAwaited() {
 	if l.awaited() && l.due == 0 {
 		l.query()
@@ -78,10 +81,11 @@ func (l *lookup) timeout() {
 	if l.job == 0 {
 		l.query()
 	} else {
-		l.table.jobs.answer(&RegistryAnswered{Job: l.job}) // code 0: no answer
+		l.table.jobs.answer(&RegistryAnswered{Job: l.job}) // status code 0 stands for a timeout
 	}
 }
 
+// answered handles the node's answer to either the open query or the subscription.
 func (l *lookup) answered(a *RegistryAnswered) {
 	if a.Job == l.job {
 		l.endQuery()
@@ -91,21 +95,24 @@ func (l *lookup) answered(a *RegistryAnswered) {
 		l.pollIfOffline()
 		return
 	}
-	// The subscription is confirmed. The entity may have registered just before it took effect.
+	// The node has answered the subscription. Query again, because the entity may have registered just before the
+	// subscription took effect.
 	l.watchJob = 0
 	if l.table.byEntity[l.entity] == l && l.watching {
 		l.query()
 	}
 }
 
-// apply caches the answer to a query, and releases what waited or schedules a retry.
+// apply caches the answer to a query. It then releases or rejects the waiting messages, or schedules a retry.
 func (l *lookup) apply(a *RegistryAnswered) {
 	t := l.table
 	if a.Code == codeOK && address.IsRuntimeID(l.entity.ID()) && a.Runtime.ID() != l.entity.ID() {
-		a = &RegistryAnswered{Code: codePinMismatch} // the name is derived from a key, whatever the node says
+		// A name that is derived from a key belongs to the runtime with that key, whatever the node says.
+		a = &RegistryAnswered{Code: codePinMismatch}
 	}
 	if a.Code != codeOK && !l.offline.IsZero() && !t.senders.awaits(l.entity) && l.draining.IsZero() {
-		// The entity is only being watched. A restarted registry does not know it yet, so keep the cached entry.
+		// The lookup is only watching an offline owner. A registry that has just restarted does not know the entity
+		// yet, so keep the cached entry.
 		if known, _ := t.resolver.Known(l.entity); known.Runtime == l.offline || l.outgoing.empty() {
 			l.release()
 			return
@@ -145,8 +152,8 @@ func (l *lookup) apply(a *RegistryAnswered) {
 	}
 }
 
-// pollIfOffline keeps asking while messages are in flight to an offline owner. The subscription reports a new owner
-// sooner, but it or its notification can be lost.
+// pollIfOffline schedules another query while messages are in flight to an offline owner. The subscription reports a
+// new owner sooner, but the subscription or its notification can be lost.
 func (l *lookup) pollIfOffline() {
 	if l.table.byEntity[l.entity] == l && !l.offline.IsZero() && l.job == 0 && l.due == 0 {
 		l.retryLater()
@@ -167,7 +174,7 @@ func (l *lookup) answerExplains() {
 	}
 }
 
-// failure is the error code for a message that waited here until its deadline.
+// failure returns the error code for a message that waited for this lookup until its deadline.
 func (l *lookup) failure() string {
 	switch {
 	case !l.node.isLive():
@@ -182,7 +189,7 @@ func (l *lookup) failure() string {
 	return "no-answer"
 }
 
-// blocks reports whether m, sent now, would overtake earlier messages.
+// blocks reports whether m would overtake earlier messages to the entity if it were sent at once.
 func (l *lookup) blocks(m *message, by resolver.By) bool {
 	if by != resolver.BySession && by != resolver.ByLocal {
 		return false
@@ -204,7 +211,8 @@ func (l *lookup) hasLocalRecipient() bool {
 	return false
 }
 
-// hold queues a message, or rejects it if waiting is pointless or there is no room.
+// hold queues a message. It rejects the message instead if it is too big, if the node connection has failed for good,
+// or if a limit is reached.
 func (l *lookup) hold(m *message) {
 	switch t := l.table; {
 	case m.size > t.numbers.Session.Largest+session.Preface:
@@ -216,7 +224,7 @@ func (l *lookup) hold(m *message) {
 	default:
 		l.enqueue(m)
 		if l.code == codeOK || l.code == codePinMismatch {
-			l.query() // the name may have moved since that answer
+			l.query() // the name may have moved since the last answer
 		}
 	}
 	l.endIfIdle()
@@ -234,13 +242,15 @@ func (l *lookup) remove(m *message) {
 	l.endIfIdle()
 }
 
-// drain holds new messages until those in flight to the previous owner are back.
+// drain asks the sessions with the previous owner to return their messages to the entity. The lookup holds new messages
+// until those earlier ones have been returned or settled.
 func (l *lookup) drain(previous address.Address) {
 	l.draining, l.code = previous, 0
 	l.table.sessions.Moved(previous, l.entity)
 }
 
-// release routes the outgoing messages again, in order, if they now have somewhere to go.
+// release routes the held messages again, in order, if the entity has a known owner or a local listener. It does
+// nothing while a query is open or the previous owner is draining.
 func (l *lookup) release() {
 	if !l.draining.IsZero() || l.job != 0 {
 		return
@@ -272,6 +282,7 @@ func (l *lookup) clearOffline() {
 	l.endIfIdle()
 }
 
+// awaited reports whether outgoing messages, or incoming messages with an unverified sender, wait for this lookup.
 func (l *lookup) awaited() bool { return !l.outgoing.empty() || l.table.senders.awaits(l.entity) }
 
 func (l *lookup) endIfIdle() {

@@ -8,9 +8,10 @@ import (
 
 // lookupTable finds out which runtime owns a name, for outgoing messages and for the senders of incoming ones.
 //
-// A name can move while messages are in flight to its previous owner. Those stay ahead of later ones: the session
-// returns what it has not sent, the previous owner refuses the rest, and the lookup holds everything until then. An
-// offline runtime refuses nothing, so what was sent to it is reported as in doubt.
+// A name can move while messages are in flight to its previous owner. Those messages stay ahead of later ones. The
+// session returns the messages that it has not sent, the previous owner refuses the rest, and the lookup holds all
+// messages to the name until then. An offline runtime cannot refuse anything, so the messages that were sent to it
+// count as possibly delivered.
 type lookupTable struct {
 	*env
 	nodes   *nodeTable
@@ -23,7 +24,8 @@ type lookupTable struct {
 	windows  map[*nodeConn]*queryWindow
 }
 
-// room returns how many more lookups may start. Those for senders have a limit of their own.
+// room returns how many more lookups may start. Lookups that verify senders do not count, because Numbers.Claims limits
+// them separately.
 func (t *lookupTable) room() int { return t.numbers.Lookups + t.senders.names() - len(t.byEntity) }
 
 func (t *lookupTable) window(n *nodeConn) *queryWindow {
@@ -52,10 +54,11 @@ func (t *lookupTable) create(entity address.Address) *lookup {
 	return l
 }
 
-// hold keeps a message until the owner of its recipient is known.
+// hold queues a message until the owner of its recipient is known.
 func (t *lookupTable) hold(m *message) { t.open(m.to.Entity()).hold(m) }
 
-// holdBehindEarlier keeps a routable message that would overtake earlier ones, and reports whether it did.
+// holdBehindEarlier queues a message that has a route but would overtake earlier messages. It reports whether it took
+// the message.
 func (t *lookupTable) holdBehindEarlier(m *message, by resolver.By) bool {
 	l := t.byEntity[m.to.Entity()]
 	if l == nil || !l.blocks(m, by) {
@@ -65,7 +68,8 @@ func (t *lookupTable) holdBehindEarlier(m *message, by resolver.By) bool {
 	return true
 }
 
-// holdMoved keeps a message that came back from the previous owner. more: others are still in flight there.
+// holdMoved queues a message that the previous owner's session has returned. The caller sets more if other messages to
+// the entity are still in flight to that owner.
 func (t *lookupTable) holdMoved(m *message, previous address.Address, more bool) {
 	entity := m.to.Entity()
 	if known, _ := t.resolver.Known(entity); known.Runtime == previous {
@@ -78,14 +82,15 @@ func (t *lookupTable) holdMoved(m *message, previous address.Address, more bool)
 	l.hold(m)
 }
 
-// holdIfOffline keeps the first message to an entity whose owner is offline, since it may have a new one.
+// holdIfOffline queues the first message to an entity whose owner is offline, and asks the registry whether the entity
+// has a new owner. It reports whether it took the message.
 func (t *lookupTable) holdIfOffline(m *message, owner address.Address) bool {
 	if !t.sessions.Gone(owner) {
 		return false
 	}
 	entity := m.to.Entity()
 	if l := t.byEntity[entity]; t.resolver.Recent(entity) || l != nil && l.offline == owner {
-		return false // just asked, or already watched
+		return false // the registry has just answered, or a lookup already watches the entity
 	}
 	l := t.watchOffline(entity, owner)
 	if l == nil || !l.node.isLive() {
@@ -96,7 +101,8 @@ func (t *lookupTable) holdIfOffline(m *message, owner address.Address) bool {
 	return true
 }
 
-// watchOffline watches for a new registration of an entity whose owner is offline. It returns nil if it cannot.
+// watchOffline watches for a new registration of an entity whose owner is offline. It returns nil if the entity cannot
+// be looked up or the table is full.
 func (t *lookupTable) watchOffline(entity, owner address.Address) *lookup {
 	if entity.Class() != address.Entity || !t.resolver.MayUse(entity.Domain()) {
 		return nil
@@ -116,7 +122,8 @@ func (t *lookupTable) watchOffline(entity, owner address.Address) *lookup {
 	return l
 }
 
-// refresh queries the registry whatever is cached. The senderTable gets the answer.
+// refresh queries the registry even if an answer is cached. The answer goes to the senderTable. If the node connection
+// has failed for good, refresh refuses all claims to the entity instead.
 func (t *lookupTable) refresh(entity address.Address) {
 	if t.nodes.open(entity.Domain()).failure() != "" {
 		t.senders.refuseAll(entity)
@@ -125,7 +132,7 @@ func (t *lookupTable) refresh(entity address.Address) {
 	}
 }
 
-// explain has a route explained once the registry has answered.
+// explain answers an ExplanationAsked once the registry has answered, or at once if the node is disconnected.
 func (t *lookupTable) explain(ev *ExplanationAsked) {
 	l := t.open(ev.To.Entity())
 	if l.query(); l.job != 0 {
@@ -136,7 +143,8 @@ func (t *lookupTable) explain(ev *ExplanationAsked) {
 	t.routes.explain(ev, l.failure())
 }
 
-// prefetch looks up the names that a peer claims to own. Only the registry's answer counts.
+// prefetch looks up the names that a peer claims to own. The claim is not trusted: only the registry's answer is
+// cached.
 func (t *lookupTable) prefetch(names []address.Address) {
 	for i, a := range names {
 		if i == t.numbers.Listed || len(t.byEntity) >= t.numbers.Lookups {
@@ -158,7 +166,7 @@ func (t *lookupTable) registrationChanged(ev *RegistrationNotified) {
 	}
 }
 
-// movedHere redirects pending messages to a new local endpoint, ahead of those posted from now on.
+// movedHere redirects pending messages to a new local endpoint. They stay ahead of messages that are posted later.
 func (t *lookupTable) movedHere(endpoint address.Address) {
 	if endpoint.Class() != address.Entity {
 		return
@@ -180,7 +188,7 @@ func (t *lookupTable) movedHere(endpoint address.Address) {
 	l.release()
 }
 
-// drained is called when the last message to an entity has left the sessions with a peer.
+// drained is called when the sessions with a peer have no more pending messages to an entity.
 func (t *lookupTable) drained(entity, peer address.Address) {
 	l := t.byEntity[entity]
 	if l == nil {
@@ -192,7 +200,7 @@ func (t *lookupTable) drained(entity, peer address.Address) {
 	if l.draining == peer {
 		l.draining = address.Address{}
 		if l.job == 0 {
-			l.stopTimer() // the messages that were held do not wait for the next poll
+			l.stopTimer() // do not make the held messages wait for the next poll
 		}
 		l.release()
 	}
@@ -257,7 +265,7 @@ func (t *lookupTable) endIfIdle(entity address.Address) {
 	}
 }
 
-// restarted keeps only the lookups that outgoing messages need.
+// restarted cancels all queries, and keeps only the lookups that outgoing messages need.
 func (t *lookupTable) restarted() {
 	clear(t.windows)
 	for _, l := range inOrder(t.byEntity) {

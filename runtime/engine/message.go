@@ -5,59 +5,63 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// envelope is what the sender said about a message. It never changes, and every part may read it.
+// envelope holds the addresses and options that the sender gave a message. It never changes, and every part may read
+// it.
 type envelope struct {
-	msg      uint64 // the host's number
+	msg      uint64 // the host's message ID
 	from, to address.Address
 	size     int
 	lane     string
-	deadline uint64
+	deadline uint64 // absolute time
 	wish     Wish
 	response bool
 	lazy     bool
 }
 
 // message is a message that was posted in this runtime. Its fields belong to the send path (outbox, router and
-// flightTable). Other parts hold it for a while, and then resume or reject it.
+// flightTable). Other parts may queue a message for a while, and then resume or reject it.
 type message struct {
-	timer // the deadline; once settled, the wait for an answer. The ID gives the order of posting.
+	// The timer runs until the delivery deadline. Once the message is settled, it limits the wait for a response or for
+	// a late arrival. The timer's ID gives the order of posting.
+	timer
 	envelope
 	outbox *outbox
 
-	holder        holder // where it waits, if anywhere
-	timeoutReason string // reported if the deadline passes there
-	answerWithin  uint64 // 0: no answer is expected
-	delivery      uint64 // set while a local listener has it
+	holder        holder // where the message is queued; nil if it is not
+	timeoutReason string // error code to report if the deadline passes during the wait
+	answerWithin  uint64 // response timeout in ms; 0 if no response is expected
+	delivery      uint64 // delivery ID while a local listener has the message, otherwise 0
 
-	peer    address.Address // whose session has it
-	flight  *flight
-	era     uint64 // of the policy that routed it
-	moves   int    // how often it has followed its recipient to another runtime
+	peer    address.Address // runtime whose session has the message; zero if no session has it
+	flight  *flight         // in-flight counters that include the message
+	era     uint64          // policy version under which the message was routed
+	moves   int             // how often the message has followed its recipient to another runtime
 	pathSet pathSet
 
 	plain     bool // travels as JSON, outside any session
-	answered  bool
+	answered  bool // the final response arrived before the message was settled
 	settled   bool
 	late      bool // expired in flight, and may still arrive
-	lookedUp  bool // has waited for the registry
-	redeliver bool // a listener of the previous run had it; the next listener at its address gets it again
-	inDoubt   bool // a remote listener had it and is gone
-	verified  bool // the previous run checked that its sender is local
+	lookedUp  bool // has waited for a registry lookup
+	redeliver bool // a listener of the previous run had the message; the next listener at its address gets it again
+	inDoubt   bool // may have been delivered at the recipient's previous runtime
+	verified  bool // the previous run checked that the sender is local
 }
 
-// holder is a place where messages wait: a lookup, a connection, or a question to the application.
+// holder is a place where outgoing messages wait: a lookup, a nodeConn, a peerBacklog or a prompt.
 type holder interface{ remove(m *message) }
 
-// waitIn records that h holds the message, and starts its timer.
+// waitIn records that h holds the message, and sets the message's timer to until.
 func (m *message) waitIn(h holder, until uint64, timeoutReason string) {
 	m.holder, m.timeoutReason = h, timeoutReason
 	m.outbox.timers.set(m, until)
 }
 
-// restoreHolder is waitIn for a message read from a snapshot, whose timer already runs.
+// restoreHolder records the holder of a message that was read from a snapshot. Unlike waitIn, it leaves the timer
+// alone, because the outbox has already restored it.
 func (m *message) restoreHolder(h holder) { m.holder = h }
 
-// resume routes the message again. Its holder has already removed it.
+// resume routes the message again. The holder must already have removed the message from its queue.
 func (m *message) resume() {
 	m.holder = nil
 	m.stopTimer()
@@ -83,7 +87,7 @@ func (m *message) detach() {
 	}
 }
 
-// reject settles the message as failed. maybe says that it may have been delivered all the same.
+// reject settles the message as failed. The caller sets maybe if the message may have been delivered anyway.
 func (m *message) reject(reason string, maybe bool) {
 	m.outbox.settle(m, Settle{Outcome: "rejected", Reason: reason, Maybe: maybe || m.inDoubt})
 }
@@ -96,7 +100,8 @@ func (m *message) deliverLocally() {
 	m.waitIn(m.holder, m.deadline, "expired")
 }
 
-// listenerTook settles the message, unless it is a publication that still waits for its node.
+// listenerTook handles a local listener's acknowledgement. It settles the message, unless the message is a publication
+// that is still queued for its node.
 func (m *message) listenerTook() {
 	m.delivery = 0
 	if m.holder == nil {
@@ -117,6 +122,8 @@ func (m *message) forwarded() {
 	}
 }
 
+// timeout ends the wait that the message is in: for a late arrival, for a response, for a direct connection, or for
+// delivery.
 func (m *message) timeout() {
 	o := m.outbox
 	if m.late {

@@ -4,32 +4,32 @@ import "github.com/hyroute/hyroute/runtime/address"
 
 const registryPrefix = "domain://registry."
 
-// Status codes of a node's answers.
+// These are the status codes in the answers of a node.
 const (
 	codeOK          = 200
 	codeBadRequest  = 400
 	codeForbidden   = 403
 	codeNotFound    = 404
 	codeOffline     = 408 // the entry exists, but its runtime is disconnected
-	codePinMismatch = 421 // from the host: the entry names another runtime than the pinned one
+	codePinMismatch = 421 // set by the host or by lookup.apply: the entry contradicts a pinned runtime or key
 	codeServerError = 500
 )
 
 // nodeConn is the connection to one node. It reconnects with backoff and queues plain messages meanwhile.
 type nodeConn struct {
-	timer // the next reconnect, or the deadline of the probe
+	timer // the next reconnect, or the timeout of the liveness probe
 	table *nodeTable
 
 	stub      uint64
 	domain    string
 	live      bool
-	failed    string // error code if it will not reconnect
-	tries     uint64
+	failed    string // error code once the connection has failed for good, otherwise empty
+	tries     uint64 // reconnect attempts, for the backoff
 	liveSince uint64
-	lostAt    uint64 // when it was last live, or deployed
-	probeJob  uint64
+	lostAt    uint64 // when the connection was last lost, or when the stub was deployed
+	probeJob  uint64 // job number of the open liveness probe; 0 if none is open
 	queue     sendQueue
-	watched   []address.Address // subscriptions other than those of endpoints
+	watched   []address.Address // subscriptions of lookups; the registrar keeps those of endpoints
 }
 
 func (n *nodeConn) stubID() uint64            { return n.stub }
@@ -37,7 +37,8 @@ func (n *nodeConn) isLive() bool              { return n.live }
 func (n *nodeConn) failure() string           { return n.failed }
 func (n *nodeConn) serves(domain string) bool { return n.domain == domain }
 
-// speaksFor is true of our own node for every domain, and of another node for its own.
+// speaksFor reports whether the node is trusted for a domain. This runtime's own node is trusted for every domain, and
+// any other node only for its own domain.
 func (n *nodeConn) speaksFor(domain string) bool {
 	return n.serves(domain) || n.serves(n.table.config.Runtime.Domain())
 }
@@ -51,7 +52,7 @@ func (n *nodeConn) deploy() {
 
 func (n *nodeConn) connected(resumed bool) {
 	t := n.table
-	t.observer.nodeSocketLost(n) // this is a new socket, even if the end of the last one was not reported
+	t.observer.nodeSocketLost(n) // the socket is new, even if the host did not report the loss of the previous one
 	n.live, n.liveSince, n.probeJob = true, t.now, 0
 	n.stopTimer()
 	t.sessions.RelayOpened(n.stub)
@@ -80,7 +81,7 @@ func (n *nodeConn) disconnected(ev *StubChanged) {
 		}
 		n.stopTimer()
 		t.observer.nodeFailed(n)
-	case fellSilent: // the silence was pause enough, and the host may have another socket ready
+	case fellSilent: // the timeout has already served as a backoff, and the host may have another socket ready
 		t.emit(&ConnectStub{Stub: n.stub})
 	case n.due == 0:
 		longest := backoff(t.numbers.Reconnect, n.tries, t.numbers.ReconnectMax)
@@ -104,7 +105,7 @@ func (n *nodeConn) socketLost() {
 	t.observer.nodeSocketLost(n)
 }
 
-// timeout reconnects: the backoff is over, or the probe was not answered.
+// timeout reconnects, because either the backoff has ended or the liveness probe was not answered.
 func (n *nodeConn) timeout() {
 	if n.live {
 		n.socketLost()
@@ -112,7 +113,8 @@ func (n *nodeConn) timeout() {
 	n.table.emit(&ConnectStub{Stub: n.stub})
 }
 
-// probe tests the connection after a network change, which can kill a socket silently. Any answer will do.
+// probe tests the connection after a network change, which can kill a socket silently. Any answer to its registry query
+// proves that the socket works. If the node is disconnected, probe reconnects at once.
 func (n *nodeConn) probe() {
 	t := n.table
 	switch {
@@ -136,7 +138,8 @@ func (n *nodeConn) endProbe() {
 	n.stopTimer()
 }
 
-// forward sends a plain message now, or once the node is connected.
+// forward sends a plain message at once, or queues it until the node is connected. It rejects the message if the queue
+// is full or the connection has failed for good.
 func (n *nodeConn) forward(m *message) {
 	t := n.table
 	switch {
@@ -166,7 +169,9 @@ func (n *nodeConn) flush() {
 	}
 }
 
-// rejectQueued reports doubt if superseded: the duplicate may have started from a state that holds these messages.
+// rejectQueued rejects all queued messages after the connection has failed for good. If a duplicate instance has
+// superseded this runtime, the messages count as possibly delivered, because the duplicate may have started from a
+// saved state that contains them.
 func (n *nodeConn) rejectQueued() {
 	for _, m := range n.queue.list() {
 		m.reject(n.failed, n.failed == superseded || m.reachedListener())
@@ -184,7 +189,8 @@ func (n *nodeConn) query(id uint64, entity address.Address) {
 	n.table.emit(&QueryRegistry{Job: id, Stub: n.stub, Registry: registry, Resource: entity})
 }
 
-// subscribe does nothing and returns 0 while the node is not connected.
+// subscribe sends a subscription request and returns its job number. The answer goes to j, if j is not nil. While the
+// node is disconnected, subscribe does nothing and returns 0.
 func (n *nodeConn) subscribe(j job, addresses ...address.Address) (id uint64) {
 	if n.live {
 		id = n.table.jobs.start(j)
@@ -199,7 +205,8 @@ func (n *nodeConn) unsubscribe(a address.Address) {
 	}
 }
 
-// watch subscribes to an address, again after each reconnect, until unwatch.
+// watch subscribes to an address until unwatch is called. The subscription is renewed after each reconnect that the
+// node does not report as resumed.
 func (n *nodeConn) watch(j job, a address.Address) (id uint64) {
 	n.watched = append(n.watched, a)
 	return n.subscribe(j, a)

@@ -6,7 +6,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// superseded is the failure of a connection that a duplicate instance of this runtime has taken over.
+// superseded is the error code for a node connection that a duplicate instance of this runtime has taken over.
 const superseded = "superseded"
 
 // nodeTable holds one node connection for each domain in use.
@@ -20,11 +20,12 @@ type nodeTable struct {
 
 // nodeObserver is told when a node connection changes state.
 type nodeObserver interface {
-	// nodeConnected must flush n once registrations are sent. resumed: the node still has our subscriptions.
+	// nodeConnected must call n.flush after it has sent the registrations. resumed is true if the node has kept this
+	// runtime's subscriptions.
 	nodeConnected(n *nodeConn, resumed bool)
 	// nodeSocketLost means that open requests to n will not be answered.
 	nodeSocketLost(n *nodeConn)
-	// nodeFailed means that n will not reconnect, so whatever waits for it must be rejected.
+	// nodeFailed means that n will not reconnect, so the messages that wait for n must be rejected.
 	nodeFailed(n *nodeConn)
 }
 
@@ -68,7 +69,7 @@ func (t *nodeTable) superseded(domain string) bool {
 	return false
 }
 
-// stubChanged reports whether the stub is a node's.
+// stubChanged applies the event if its stub is a node stub, and reports whether it is.
 func (t *nodeTable) stubChanged(ev *StubChanged) bool {
 	n := t.byStub(ev.Stub)
 	switch {
@@ -88,7 +89,7 @@ func (t *nodeTable) networkChanged() {
 	}
 }
 
-// restarted deploys all stubs again, and maps their old numbers to the new ones.
+// restarted deploys all node stubs again, and returns a map from their old IDs to their new IDs.
 func (t *nodeTable) restarted() map[uint64]uint64 {
 	stubs := map[uint64]uint64{}
 	for _, n := range t.conns {
@@ -126,7 +127,7 @@ func (t *nodeTable) snapshot(c *snapshot.Codec) {
 	})
 }
 
-// snapshotOptionalRef writes or reads a reference to a connection; nil is 0.
+// snapshotOptionalRef writes or reads a reference to a connection. A nil connection is stored as 0.
 func (t *nodeTable) snapshotOptionalRef(c *snapshot.Codec, n **nodeConn) {
 	var stub uint64
 	if *n != nil {

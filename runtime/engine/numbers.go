@@ -5,47 +5,47 @@ import (
 	"github.com/hyroute/hyroute/runtime/session"
 )
 
-// Numbers are the timers and limits of the machine. Times are in milliseconds.
+// Numbers holds the timeouts and limits of the core. Durations are in milliseconds, except Expires.
 type Numbers struct {
-	Deadline      uint64 // of a message that names none
-	Read          uint64 // a question to the node is answered within
-	Probe         uint64 // a question that only shows whether the node is there, after the network changed, is answered within
-	Late          uint64 // what expired on its way arrives within, or never
-	Connect       uint64 // a peer connection is up within
-	Offer         uint64 // first pause before the offer of a peer connection is repeated; doubles
-	Answer        uint64 // the application answers a question of the rules within
-	Again         uint64 // first pause before an unanswered or negative READ is repeated; doubles
-	AgainMost     uint64
-	Reconnect     uint64 // first pause before a node stub is connected again; doubles, full jitter
-	ReconnectMax  uint64
-	Soon          uint64 // a node that went away so long ago at most is about to be back
-	ReconnectSoon uint64 // the longest pause meanwhile
-	Settled       uint64 // live for so long: the pause starts over
-	Return        uint64 // who listened in a former life does so again within
-	Expires       uint64 // seconds: asked for in the Domain Registry
-	Hold          uint64 // first pause before a peer connection is tried again; doubles
-	HoldMost      uint64
-	Restart       uint64 // between two restarts that a peer asked for
-	Refused       uint64 // pause after the peer refused one
-	Connections   int    // peer connections at most
-	PerMinute     int    // new ones a minute that others asked for
-	Peerings      int    // peers of which it is known how peer connections went
-	Waiting       int    // messages to one address that wait for the same thing
-	WaitingBytes  int
-	Lookups       int // entities that the registry is asked about at a time
-	Queries       int // unanswered registry queries to one node
-	Claims        int // unconfirmed sender names of one peer
-	Inquiries     int // questions to the application at a time
-	Handed        int // messages from this runtime, and plain ones, that one listener has not taken
-	Endpoints     int // addresses that are listened at here
-	Listed        int // addresses of a peer's list that are looked up
-	Moves         int // how often a message follows an address that moved
-	Flows         int // decisions remembered, to record only new ones
+	Deadline      uint64 // default time allowed for delivering a message
+	Read          uint64 // timeout of a request to a node
+	Probe         uint64 // timeout of the liveness probe that is sent to a node after a network change
+	Late          uint64 // how long a message that expired in flight is assumed to be able to arrive
+	Connect       uint64 // timeout for setting up a direct connection, and for an ICE restart
+	Offer         uint64 // initial delay before an offer or an ICE restart request is resent; doubles
+	Answer        uint64 // timeout of a policy question to the application, and duration of the resulting denial
+	Again         uint64 // initial delay before a failed lookup or registration is retried; doubles
+	AgainMost     uint64 // upper limit of the Again delay
+	Reconnect     uint64 // initial delay before a node stub reconnects; doubles, with full jitter
+	ReconnectMax  uint64 // upper limit of the Reconnect delay
+	Soon          uint64 // for this long after a disconnect, the node is assumed to be restarting
+	ReconnectSoon uint64 // upper limit of the Reconnect delay during the Soon period
+	Settled       uint64 // a node connection that lasts this long resets the Reconnect delay
+	Return        uint64 // grace period after a restart, for listeners to register and for peers to reconnect
+	Expires       uint64 // requested lifetime of a registry entry, in seconds
+	Hold          uint64 // initial delay before a failed direct connection is retried; doubles
+	HoldMost      uint64 // upper limit of the Hold delay; a connection that lasts this long resets the delay
+	Restart       uint64 // minimum time since the last ICE restart before a peer may request another
+	Refused       uint64 // delay before the next attempt after a direct connection was refused
+	Connections   int    // maximum number of direct connections, including attempts
+	PerMinute     int    // maximum number of incoming offers accepted per minute
+	Peerings      int    // maximum number of peers whose connection history is remembered
+	Waiting       int    // maximum number of messages to one address in one sendQueue
+	WaitingBytes  int    // maximum total size of the messages to one address in one sendQueue
+	Lookups       int    // maximum number of concurrent registry lookups for outgoing messages
+	Queries       int    // maximum number of unanswered registry queries to one node
+	Claims        int    // maximum number of unconfirmed sender names of one peer
+	Inquiries     int    // maximum number of open policy questions to the application
+	Handed        int    // maximum number of unacknowledged local and plain messages at one listener
+	Endpoints     int    // maximum number of local endpoints
+	Listed        int    // maximum number of names advertised to a peer, or prefetched from a peer's list
+	Moves         int    // maximum number of times that a message follows its recipient to another runtime
+	Flows         int    // maximum number of routing decisions remembered in order to report only changes
 	Resolver      resolver.Numbers
 	Session       session.Numbers
 }
 
-// DefaultNumbers are the defaults.
+// DefaultNumbers returns the default timeouts and limits.
 func DefaultNumbers() Numbers {
 	return Numbers{
 		Deadline: 30_000, Read: 5000, Probe: 10_000, Late: 60_000, Connect: 15_000, Offer: 1000, Answer: 60_000, Again: 2000, AgainMost: 10_000,

@@ -16,8 +16,8 @@ type outbox struct {
 	flights    *flightTable
 	deliveries *deliveries
 
-	messages     ledger.Ledger[*message] // by the host's number
-	redeliveries int                     // messages with redeliver set
+	messages     ledger.Ledger[*message] // keyed by the host's message ID
+	redeliveries int                     // number of messages whose redeliver flag is set
 	spare        pool.Spare[*message]
 	outcomes     pool.Pool[*outcome]
 }
@@ -30,6 +30,7 @@ type outcome struct {
 
 func (o *outbox) beginStep() { o.outcomes.Reset() }
 
+// post accepts a message from the host and routes it. It ignores an event with an invalid size or message ID.
 func (o *outbox) post(ev *MessagePosted) {
 	if ev.Msg == 0 || o.messages.Get(ev.Msg) != nil || ev.Size < 0 {
 		return
@@ -51,7 +52,9 @@ func (o *outbox) post(ev *MessagePosted) {
 		m.reject("bad-option", false)
 		return
 	}
-	if m.response && o.resolver.Refused(m.to) && o.askedHere(m) { // this reply is not for the name's owner
+	if m.response && o.resolver.Refused(m.to) && o.askedHere(m) {
+		// The registry has refused the recipient's name, so messages to that name normally go to its remote owner. This
+		// response answers a local request, so the refusal is lifted while the response is routed.
 		o.resolver.SetRefused(m.to.Entity(), false)
 		o.router.dispatch(m, ev.Hint)
 		o.resolver.SetRefused(ev.To.Entity(), true)
@@ -60,7 +63,7 @@ func (o *outbox) post(ev *MessagePosted) {
 	o.router.dispatch(m, ev.Hint)
 }
 
-// askedHere reports whether a request of this runtime waits for an answer between the addresses of a response.
+// askedHere reports whether response answers a request that was posted in this runtime and is still pending.
 func (o *outbox) askedHere(response *message) bool {
 	for _, m := range o.messages.Values() {
 		if m.answerWithin != 0 && m.from == response.to && m.to == response.from {
@@ -70,7 +73,8 @@ func (o *outbox) askedHere(response *message) bool {
 	return false
 }
 
-// settle reports the outcome of a message, once, and releases its content.
+// settle reports the outcome of a message and releases its content. Further calls for the same message do nothing. The
+// outbox keeps a settled message only while it may still arrive late or its response is awaited.
 func (o *outbox) settle(m *message, s Settle) {
 	if m.settled {
 		return
@@ -99,14 +103,14 @@ func (o *outbox) settle(m *message, s Settle) {
 	}
 }
 
-// forget recycles a message. Its fields stay readable until the next post.
+// forget removes a message from the outbox and recycles it. Its fields stay readable until the next call to post.
 func (o *outbox) forget(m *message) {
 	m.stopTimer()
 	o.messages.Remove(m.msg)
 	o.spare.Give(m)
 }
 
-// forgetLate forgets a message that expired in flight and has now arrived, or never will.
+// forgetLate forgets a message that expired in flight, once it has arrived or can no longer arrive.
 func (o *outbox) forgetLate(m *message) {
 	o.flights.removeLate(m)
 	o.forget(m)
@@ -116,7 +120,7 @@ func (o *outbox) answerReceived(ev *AnswerReceived) {
 	m := o.messages.Get(ev.Msg)
 	switch {
 	case m == nil || m.late:
-	case !m.settled: // the wait for an answer has not begun
+	case !m.settled: // the response timer starts only when the message is settled
 		m.answered = m.answered || !ev.More
 	case ev.More:
 		o.timers.set(m, o.now+m.answerWithin)
@@ -170,13 +174,15 @@ func (o *outbox) sessionSettled(a *session.Settled) {
 	}
 }
 
+// sessionPast handles the session's report that a message which expired in flight has arrived or never will.
 func (o *outbox) sessionPast(a *session.Past) {
 	if m := o.messages.Get(a.Msg); m != nil && m.late {
 		o.forgetLate(m)
 	}
 }
 
-// restarted marks for redelivery what the previous run's listeners had not acknowledged.
+// restarted marks for redelivery the local messages that the previous run's listeners had not acknowledged. It also
+// exempts all messages from the sender check, because their senders' endpoints may not be registered again yet.
 func (o *outbox) restarted() {
 	for _, m := range o.messages.Values() {
 		m.verified = true
@@ -187,7 +193,7 @@ func (o *outbox) restarted() {
 	}
 }
 
-// redeliver hands the marked messages to a new listener.
+// redeliver hands a newly registered listener those of its messages that are marked for redelivery.
 func (o *outbox) redeliver(listener address.Address) {
 	if o.redeliveries == 0 {
 		return
@@ -236,7 +242,7 @@ func (o *outbox) snapshot(c *snapshot.Codec, nodes *nodeTable) {
 	})
 }
 
-// snapshotRef writes or reads a reference to a message; nil is 0.
+// snapshotRef writes or reads a reference to a message. A nil message is stored as 0.
 func (o *outbox) snapshotRef(c *snapshot.Codec, m **message) {
 	var msg uint64
 	if *m != nil {

@@ -2,16 +2,17 @@ package engine
 
 import "github.com/hyroute/hyroute/runtime/resolver"
 
-// peerBacklog holds messages to one peer that may not enter a session yet: the policy makes them wait for a direct
-// connection, or they would overtake earlier messages.
+// peerBacklog holds the messages to one peer that must not enter a session yet. Either the policy makes them wait for a
+// direct connection, or they would overtake earlier messages.
 type peerBacklog struct {
 	conn       *peerConn
 	queue      sendQueue
-	awaitsConn bool // a message waits for the connection
-	timedOut   bool // messages have waited long enough for the current attempt
+	awaitsConn bool // at least one message waits for the direct connection
+	timedOut   bool // the wait for the current connection attempt has timed out
 }
 
-// hold queues or rejects a message that must wait, and reports whether it did.
+// hold queues a message that must wait, or rejects it if the queue is full. It returns false if the message need not
+// wait.
 func (b *peerBacklog) hold(m *message, r *resolver.Route) bool {
 	t := b.conn.table
 	switch {
@@ -31,6 +32,7 @@ func (b *peerBacklog) hold(m *message, r *resolver.Route) bool {
 	return true
 }
 
+// hasFlowOf reports whether the backlog holds a message with the same sender and recipient as m.
 func (b *peerBacklog) hasFlowOf(m *message) bool {
 	queued := b.queue.list()
 	for i := len(queued) - 1; i >= 0; i-- {
@@ -41,7 +43,7 @@ func (b *peerBacklog) hasFlowOf(m *message) bool {
 	return false
 }
 
-// worthWaiting dials if necessary, and reports whether a connection is still to come.
+// worthWaiting dials if necessary, and reports whether a direct connection is not usable yet but is expected.
 func (b *peerBacklog) worthWaiting() bool {
 	if b.conn.usable() {
 		return false
@@ -50,13 +52,13 @@ func (b *peerBacklog) worthWaiting() bool {
 	return !b.timedOut && b.conn.expected()
 }
 
-// stopWaiting lets the messages use the relay, because the connection takes too long.
+// stopWaiting lets the held messages use the relay, because the direct connection is taking too long.
 func (b *peerBacklog) stopWaiting() {
 	b.timedOut = true
 	b.release()
 }
 
-// release routes all messages again, in order.
+// release routes all held messages again, in order.
 func (b *peerBacklog) release() {
 	messages := b.queue.take()
 	b.conn.table.held -= len(messages)

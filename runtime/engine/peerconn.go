@@ -8,32 +8,32 @@ import (
 
 // peerConn is the signalling state machine of the direct connection to one runtime.
 type peerConn struct {
-	timer // the deadline, or the next repeat of an offer or restart request
+	timer // the deadline, or the next retransmission of an offer or ICE restart request
 	table *peerTable
 
 	peer       address.Address
 	phase      peerPhase
-	sentTo     bool // this runtime has sent to the peer
+	sentTo     bool // this runtime has had messages for the peer that may use a direct connection
 	awaitsNode bool // dial as soon as the peer's node is connected
 	backlog    peerBacklog
 
-	// The current attempt.
+	// The following fields describe the current connection attempt.
 	attempt     uint64
 	stub        uint64
 	deadline    uint64 // for connecting, or for an ICE restart
-	tries       uint64 // offers or restart requests sent
-	offerDue    bool   // an offer leaves at the end of this Step
-	offerer     bool   // we made the offer, so we also make those of ICE restarts
+	tries       uint64 // number of offers or restart requests sent
+	offerDue    bool   // an offer is to be sent at the end of this Step
+	offerer     bool   // this side made the first offer, so it also makes the offers for ICE restarts
 	upSince     uint64
-	advertised  int    // names sent to the peer
-	generation  uint64 // counts ICE restarts
+	advertised  int    // number of local names sent to the peer
+	generation  uint64 // number of ICE restarts
 	restartedAt uint64
 
-	// Earlier attempts.
-	ended    []uint64 // oldest first; their late signals are ignored
-	failures uint64
-	retryAt  uint64
-	refused  bool // the backoff follows a refusal, so nothing shortens it
+	// The following fields describe earlier attempts.
+	ended    []uint64 // IDs of recently ended attempts, oldest first; a late offer for one is answered with "bye"
+	failures uint64   // consecutive failures, for the backoff
+	retryAt  uint64   // earliest time of the next attempt
+	refused  bool     // the backoff follows a refusal, so nothing shortens it
 	noPath   noPathPause
 }
 
@@ -54,10 +54,11 @@ func (p *peerConn) usable() bool {
 	return usable
 }
 
-// expected reports whether a connection exists or may come soon.
+// expected reports whether a connection exists, is being set up, or will be dialled once the node is connected.
 func (p *peerConn) expected() bool { return p.phase != idle || p.awaitsNode }
 
-// connect dials, unless an attempt exists or none is allowed now.
+// connect dials the peer, unless an attempt is in progress or a backoff or limit forbids one. If the peer's node is
+// disconnected, the dial is deferred until the node connects.
 func (p *peerConn) connect() {
 	t := p.table
 	p.sentTo = true
@@ -76,14 +77,15 @@ func (p *peerConn) connect() {
 	p.offer()
 }
 
+// answer responds to an accepted offer. An offer with a new attempt ID replaces the current attempt or connection.
 func (p *peerConn) answer(attempt uint64) {
 	switch {
 	case p.attempt == attempt:
 		if p.phase != answering {
 			return
-		} // otherwise our answer was lost
+		} // The peer has repeated its offer, so the answer was lost and is sent again.
 	case p.phase == dialing && p.table.config.Runtime.Less(p.peer):
-		return // glare: the offer of the lower URL wins
+		return // both sides dialled at once (glare); the offer of the runtime with the lower URL wins
 	default:
 		p.withdrawOffer()
 		p.tearDown("peer-restarted")
@@ -92,14 +94,16 @@ func (p *peerConn) answer(attempt uint64) {
 	p.table.emit(&AnswerPeer{Stub: p.stub, Peer: p.peer, Attempt: p.attempt})
 }
 
-// withdrawOffer precedes giving up a dial. The offer may still arrive, and the peer would answer it until the deadline.
+// withdrawOffer sends "bye" before a dial is abandoned. Otherwise the offer could still arrive, and the peer would keep
+// answering it until the deadline.
 func (p *peerConn) withdrawOffer() {
 	if p.phase == dialing && p.knownToHost() {
 		p.signal("bye")
 	}
 }
 
-// knownToHost is false for a dial that began in this Step.
+// knownToHost reports whether the host has been told about the stub. It has not if the dial began in this Step, because
+// DialPeer is emitted only at the end of a Step.
 func (p *peerConn) knownToHost() bool { return !p.offerDue || p.tries > 1 }
 
 func (p *peerConn) begin(phase peerPhase, attempt uint64) {
@@ -117,7 +121,8 @@ func (p *peerConn) offer() {
 	p.scheduleRepeat()
 }
 
-// scheduleRepeat is needed because signals are lost whenever either side is not connected to its node.
+// scheduleRepeat sets the timer for resending an offer or ICE restart request, with exponential backoff. Signals need
+// resending because they are lost whenever either side is disconnected from its node.
 func (p *peerConn) scheduleRepeat() {
 	t := p.table
 	t.timers.set(p, min(t.now+backoff(t.numbers.Offer, p.tries, t.numbers.Connect), p.deadline))
@@ -147,7 +152,8 @@ func (p *peerConn) opened() {
 	p.advertise(t.localNames()...)
 }
 
-// advertise sends the peer a few local names to prefetch. Names derived from our key need no lookup.
+// advertise sends the peer local names to prefetch, at most Numbers.Listed for each connection. It skips names derived
+// from this runtime's key, which need no lookup.
 func (p *peerConn) advertise(names ...address.Address) {
 	t := p.table
 	var list []address.Address
@@ -166,7 +172,7 @@ func (p *peerConn) signal(kind string) {
 	p.table.emit(&Signal{Peer: p.peer, Kind: kind, Attempt: p.attempt})
 }
 
-// signalled handles a signal of the current attempt other than an offer.
+// signalled handles a signal that belongs to the current attempt and is not an offer.
 func (p *peerConn) signalled(kind string) {
 	switch t := p.table; {
 	case kind == "refuse" && p.phase == dialing:
@@ -180,7 +186,7 @@ func (p *peerConn) signalled(kind string) {
 	}
 }
 
-// hangUp ends the attempt, if there is one, and tells the peer.
+// hangUp ends the current attempt or connection, if there is one, and tells the peer.
 func (p *peerConn) hangUp() {
 	if p.phase != idle {
 		p.signal("bye")
@@ -188,8 +194,9 @@ func (p *peerConn) hangUp() {
 	}
 }
 
-// startOver follows a change of this runtime's network, which makes pending attempts and earlier failures meaningless.
-// It dials even if only the peer sends, because the peer does not know of the change.
+// startOver dials again after this runtime's network has, or may have, changed. Pending attempts and earlier failures
+// say nothing about the new network. startOver dials even if only the peer sends messages, because the peer does not
+// know about the change.
 func (p *peerConn) startOver() {
 	t := p.table
 	wanted := p.phase != idle || !p.refused && p.noPath.recent(t.now, &t.numbers)
@@ -201,8 +208,10 @@ func (p *peerConn) startOver() {
 	}
 }
 
+// fail ends the current attempt or connection and starts the backoff.
 func (p *peerConn) fail(reason string) {
-	// Either side or its ICE agent may give up first, so only the duration tells that no path was found.
+	// Either side, or its ICE agent, may give up first, so reason does not show whether ICE found no path. An attempt
+	// that fails after at least a quarter of the connect timeout is assumed to have found none.
 	t := p.table
 	if p.phase != connected && t.now+t.numbers.Connect*3/4 >= p.deadline && reason != "refused" {
 		p.noPath.extend(t.now, &t.numbers)
@@ -211,6 +220,7 @@ func (p *peerConn) fail(reason string) {
 	p.backOff(reason == "refused")
 }
 
+// tearDown closes the stub and returns to the idle phase. It neither signals the peer nor starts a backoff.
 func (p *peerConn) tearDown(reason string) {
 	t := p.table
 	if p.stub != 0 {
@@ -230,7 +240,7 @@ func (p *peerConn) tearDown(reason string) {
 	t.resolver.SetPeer(p.peer, resolver.PeerStub{})
 }
 
-// backOff delays the next attempt. A connection that lasted resets the delay.
+// backOff delays the next attempt. A connection that lasted for Numbers.HoldMost resets the exponential backoff.
 func (p *peerConn) backOff(refused bool) {
 	t := p.table
 	if p.upSince != 0 && t.now >= p.upSince+t.numbers.HoldMost {
@@ -259,7 +269,8 @@ func (p *peerConn) hasEnded(attempt uint64) bool {
 	return false
 }
 
-// restartICE looks for new network paths for an open connection. The offerer does so; the other side asks it to.
+// restartICE looks for new network paths for an open connection. Only the original offerer restarts ICE; the other side
+// sends it a "restart" signal.
 func (p *peerConn) restartICE() {
 	if p.offerer {
 		p.generation++
@@ -269,8 +280,8 @@ func (p *peerConn) restartICE() {
 	p.requestRestart()
 }
 
-// restarting reports whether an ICE restart is in progress, and ends one that has succeeded or timed out. Closing a
-// connection that stays dead is up to the session layer and the host.
+// restarting reports whether an ICE restart is in progress. As a side effect, it ends a restart that has succeeded or
+// timed out. The session layer and the host are responsible for closing a connection that stays dead.
 func (p *peerConn) restarting() bool {
 	if p.phase != connected || p.deadline == 0 {
 		return false
@@ -289,7 +300,7 @@ func (p *peerConn) requestRestart() {
 	} else {
 		p.signal("restart")
 	}
-	p.table.sessions.AskChannels(p.peer) // an idle path would not show that it works again
+	p.table.sessions.AskChannels(p.peer) // without a probe, an idle path would not show that it works again
 	p.scheduleRepeat()
 }
 

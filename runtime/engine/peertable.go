@@ -16,10 +16,10 @@ type peerTable struct {
 
 	byPeer   map[address.Address]*peerConn
 	byStub   map[uint64]*peerConn
-	last     *peerConn   // cache for open
-	offers   []*peerConn // to send at the end of this Step
-	active   int         // connections that are not idle
-	held     int         // messages in all backlogs
+	last     *peerConn   // the entry that open returned last, as a cache
+	offers   []*peerConn // connections whose offer is sent at the end of this Step
+	active   int         // number of connections that are not idle
+	held     int         // number of messages in all backlogs
 	accepted []uint64    // times of the offers accepted in the last minute
 }
 
@@ -65,15 +65,16 @@ func (t *peerTable) postponed(peer address.Address) bool {
 	return t.now < max(p.retryAt, holdDown) || p.noPath.active(t.now) || t.active >= t.numbers.Connections
 }
 
-// hold takes a message that may not enter its session yet, and reports whether it did.
+// hold passes a message that must not enter its session yet to the peer's backlog. It reports whether the backlog took
+// the message.
 func (t *peerTable) hold(m *message, r *resolver.Route) bool {
 	if r.Wait || r.Only {
-		t.open(r.Peer).noPath.skip(t.now) // the long pause is for messages that the relay serves as well
+		t.open(r.Peer).noPath.skip(t.now) // the long backoff applies only to messages that can use the relay instead
 	}
 	return (t.flights.anyStale() || r.Wait || t.held > 0) && t.open(r.Peer).backlog.hold(m, r)
 }
 
-// releaseReady routes held messages again if their wait may be over, and reports whether there were any.
+// releaseReady routes held messages again if their wait may be over, and reports whether it released any.
 func (t *peerTable) releaseReady() (released bool) {
 	staleLeft := t.flights.takeStaleLeft()
 	if t.held == 0 {
@@ -88,7 +89,8 @@ func (t *peerTable) releaseReady() (released bool) {
 	return released
 }
 
-// misrouted returns, in no order, the held messages to an entity at a runtime other than owner.
+// misrouted returns the held messages to an entity that are routed to a runtime other than owner. Their order is not
+// deterministic, so the caller must sort them.
 func (t *peerTable) misrouted(entity, owner address.Address) (list []*message) {
 	if t.held == 0 {
 		return nil
@@ -101,7 +103,8 @@ func (t *peerTable) misrouted(entity, owner address.Address) (list []*message) {
 	return list
 }
 
-// sendOffers runs last in a Step, because creating a connection takes the host longer than sending messages.
+// sendOffers emits DialPeer for the offers that are due. It runs at the end of a Step so that the host sends messages
+// first, because creating a connection takes the host longer.
 func (t *peerTable) sendOffers() {
 	for _, p := range t.offers {
 		if p.offerDue {
@@ -131,7 +134,8 @@ func (t *peerTable) signalReceived(ev *SignalReceived) {
 	}
 }
 
-// accept decides on an offer. Without a rule, it accepts peers of our domain and peers that we have sent to.
+// accept decides whether to accept an offer from a peer, and applies the connection and rate limits. If no policy rule
+// applies, it accepts peers of this runtime's domain and peers to which this runtime has sent messages.
 func (t *peerTable) accept(peer address.Address) bool {
 	p, domain := t.byPeer[peer], peer.Domain()
 	familiar := domain == t.config.Runtime.Domain() || p != nil && p.sentTo
@@ -228,7 +232,8 @@ func (t *peerTable) nodeConnected(n *nodeConn) {
 	}
 }
 
-// networkChanged looks for new paths at once. Traffic uses the relay meanwhile.
+// networkChanged restarts ICE on open connections and redials pending or failed ones at once. Traffic uses the relay
+// meanwhile.
 func (t *peerTable) networkChanged() {
 	for _, p := range inOrder(t.byPeer) {
 		if !p.refused {
@@ -242,6 +247,7 @@ func (t *peerTable) networkChanged() {
 	}
 }
 
+// policyChanged closes the connections that the new policy forbids, and routes all held messages again.
 func (t *peerTable) policyChanged() {
 	for _, p := range inOrder(t.byPeer) {
 		if p.phase != idle && !t.resolver.Welcomes(p.peer, true) {

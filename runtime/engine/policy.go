@@ -7,7 +7,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// One sender may cause at most 1/senderShare of the open prompts.
+// senderShare limits one remote sender to 1/senderShare of the Numbers.Inquiries prompts that may be open.
 const senderShare = 4
 
 // policyGate installs the application's rules, and holds messages while the application decides an "ask" rule.
@@ -21,7 +21,7 @@ type policyGate struct {
 
 // prompt is an open question to the application, with the messages that depend on it.
 type prompt struct {
-	timer // its ID is also the job number
+	timer // the timeout of the question; the timer's ID is also the job number
 	gate  *policyGate
 
 	about    resolver.Inquiry
@@ -30,14 +30,15 @@ type prompt struct {
 	plain    []JSONReceived
 }
 
-// replace installs new rules, all or none, and reports whether it did.
+// replace installs new rules and re-evaluates the held messages. If the rules are invalid, the previous rules stay in
+// force. It reports whether it installed the rules.
 func (g *policyGate) replace(ev *PolicyGiven) bool {
 	if err := g.install(ev.Rules); err != nil {
 		g.emit(&PolicyTaken{Job: ev.Job, Problem: err.Error()})
 		return false
 	}
 	g.emit(&PolicyTaken{Job: ev.Job})
-	for _, p := range g.prompts { // does not visit the prompts that the new rules open
+	for _, p := range g.prompts { // ranges over the old slice, so it skips prompts that the new rules open
 		p.end()
 	}
 	return true
@@ -74,8 +75,8 @@ func (g *policyGate) ask(about resolver.Inquiry) *prompt {
 	return p
 }
 
-// askIncoming is ask for a message from elsewhere. One sender gets only a share of the prompts, whichever of its
-// addresses it uses. peer is its runtime, or zero for a plain message.
+// askIncoming is like ask, but for an incoming message. It also returns nil if the sender has used up its share of the
+// prompts, whichever of its addresses it uses. peer is the sender's runtime, or zero for a plain message.
 func (g *policyGate) askIncoming(from, to, peer address.Address) *prompt {
 	about := resolver.Inquiry{Question: policy.Message, From: from, To: to}
 	sender, open := from.Entity(), 0
@@ -119,7 +120,7 @@ func (g *policyGate) holdPlain(ev *JSONReceived) (held bool) {
 	return held
 }
 
-// answered applies the application's decision, unless it does not fit the question.
+// answered applies the application's decision. It ignores a decision that is not valid for the question.
 func (g *policyGate) answered(ev *ApplicationAnswered) {
 	for _, p := range g.prompts {
 		if d := policy.Answered(p.about.Question, ev.Decision); p.id == ev.Job && d != policy.Ask {
@@ -157,7 +158,8 @@ func (g *policyGate) dropSession(id uint64) {
 	}
 }
 
-// restarted ends all prompts after the events of this Step, which install the new run's rules.
+// restarted drops the held incoming messages and makes all prompts time out at the end of this Step. By then, the
+// remaining events of the Step have installed the new run's rules.
 func (g *policyGate) restarted() {
 	g.rules = ""
 	for _, p := range g.prompts {
@@ -172,7 +174,7 @@ func (g *policyGate) snapshotRules(c *snapshot.Codec) {
 	}
 	err := g.install(g.rules)
 	if err != nil && !c.Since(8) {
-		// Format 7 may hold rules that are now errors. Refuse everything until the new run sets its own rules.
+		// Format 7 may hold rules that this version rejects. Refuse all messages until the new run sets its own rules.
 		err = g.install(`{"message":{"rules":[{"decision":false}]}}`)
 	}
 	if err != nil {
@@ -201,13 +203,13 @@ func (g *policyGate) snapshot(c *snapshot.Codec, o *outbox) {
 
 func (p *prompt) remove(m *message) { p.outgoing.remove(m) }
 
-// timeout treats silence as a temporary no.
+// timeout treats a question that the application has not answered as denied. The denial lasts for Numbers.Answer.
 func (p *prompt) timeout() {
 	p.gate.resolver.Answer(p.about, policy.No, p.gate.numbers.Answer)
 	p.end()
 }
 
-// end resumes all held messages under the current rules and answers.
+// end closes the prompt, and resumes its held messages under the current rules and cached decisions.
 func (p *prompt) end() {
 	g := p.gate
 	for i, other := range g.prompts {

@@ -1,20 +1,20 @@
 package engine
 
-// queryWindow limits the unanswered registry queries to one node, so that a burst of answers cannot overflow the
-// node's send queue. Further lookups wait their turn.
+// queryWindow limits the unanswered registry queries to one node, so that a burst of answers cannot overflow the node's
+// send queue. Further queries wait in FIFO order.
 type queryWindow struct {
-	open    int
-	waiting []*lookup // in the order of their jobs
+	open    int       // queries that were sent and are unanswered
+	waiting []*lookup // ordered by job number
 }
 
-// add sends a lookup's query now or later.
+// add sends a lookup's query as soon as the window has room.
 func (w *queryWindow) add(l *lookup) {
 	l.queued = true
 	w.waiting = append(w.waiting, l)
 	w.advance()
 }
 
-// done frees the place of a query that was answered or timed out.
+// done frees the slot of a query that was answered or has timed out.
 func (w *queryWindow) done() {
 	w.open--
 	w.advance()
@@ -36,7 +36,7 @@ func (w *queryWindow) advance() {
 	}
 }
 
-// restore adds a lookup with an open query that was read from a snapshot.
+// restore adds a lookup that was read from a snapshot and has an open query.
 func (w *queryWindow) restore(l *lookup) {
 	if !l.queued {
 		w.open++

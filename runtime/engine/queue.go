@@ -5,7 +5,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// sendQueue holds outgoing messages that wait for the same thing, in the order of posting.
+// sendQueue holds the outgoing messages of one holder, in the order of posting.
 type sendQueue struct {
 	messages []*message
 	bytes    int
@@ -38,7 +38,8 @@ func (q *sendQueue) add(m *message) {
 	q.messages[i] = m
 }
 
-// remove never overwrites the slice, so a loop over list may remove messages.
+// remove deletes m from the queue. It never overwrites the backing array, so a caller may remove messages while it
+// ranges over the result of list.
 func (q *sendQueue) remove(m *message) {
 	for i, queued := range q.messages {
 		if queued != m {
@@ -57,14 +58,14 @@ func (q *sendQueue) remove(m *message) {
 
 func (q *sendQueue) list() []*message { return q.messages }
 
-// take empties the queue.
+// take empties the queue and returns its messages.
 func (q *sendQueue) take() []*message {
 	messages := q.messages
 	*q = sendQueue{}
 	return messages
 }
 
-// appendFor appends the messages to an entity.
+// appendFor appends to list the queued messages that are addressed to an entity.
 func (q *sendQueue) appendFor(list []*message, entity address.Address) []*message {
 	for _, m := range q.messages {
 		if m.to.Entity() == entity {
@@ -89,13 +90,13 @@ func (q *sendQueue) snapshot(c *snapshot.Codec, o *outbox, h holder) {
 // arrivalQueue holds incoming session messages that cannot be delivered yet. Session windows bound its size.
 type arrivalQueue []*arrival
 
-// add copies a, which the inbox reuses.
+// add appends a copy of a, because the inbox reuses the original.
 func (q *arrivalQueue) add(a *arrival) {
 	kept := *a
 	*q = append(*q, &kept)
 }
 
-// take empties the queue.
+// take empties the queue and returns its messages.
 func (q *arrivalQueue) take() (all arrivalQueue) {
 	all, *q = *q, nil
 	return all

@@ -2,15 +2,16 @@ package engine
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// The limits in Numbers apply to each receiving address. All addresses together get these multiples of them.
+// Numbers.Waiting, Numbers.WaitingBytes and Numbers.Handed apply to each receiving address. The limits for all
+// addresses together are these multiples of them.
 const (
 	totalWaitingFactor = 4
 	totalBytesFactor   = 12
 	totalHandedFactor  = 10
 )
 
-// quota tracks how much of a sendQueue each receiving address uses. Large messages have a budget of their own, so they
-// leave room for small ones, and so do responses.
+// quota tracks how much of a sendQueue each receiving address uses. Large messages have a separate budget, so that they
+// leave room for small ones. Responses also have a separate budget.
 type quota struct {
 	limits *Numbers
 	used   map[quotaKey]usage
@@ -37,13 +38,13 @@ func (q *quota) key(m *message) quotaKey {
 	return quotaKey{m.to, m.size > q.limits.WaitingBytes/4, m.response}
 }
 
-// allows reports whether m fits its budget. An unused budget takes a message of any size.
+// allows reports whether m fits into its budget. An unused budget accepts one message of any size.
 func (q *quota) allows(m *message) bool {
 	u := q.used[q.key(m)]
 	return u.messages == 0 || u.messages < q.limits.Waiting && u.bytes+m.size <= q.limits.WaitingBytes
 }
 
-// count adds (+1) or removes (-1) a message. It does nothing before begin.
+// count adds (sign +1) or removes (sign -1) a message. It does nothing until begin has been called.
 func (q *quota) count(m *message, sign int) {
 	if q.used == nil {
 		return

@@ -5,18 +5,18 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// registrar keeps the set of local endpoints and makes them known at their nodes.
+// registrar keeps the set of local endpoints, and registers or subscribes their names at the nodes.
 type registrar struct {
 	*env
 	nodes        *nodeTable
-	onRegistered func(name address.Address)
-	onRegained   func(name address.Address) // after a refusal
+	onRegistered func(name address.Address) // called when the registry has confirmed a registration
+	onRegained   func(name address.Address) // called when the registry grants a name that it had refused
 
 	active  map[address.Address]*registration
 	leaving map[address.Address]*deregistration
 }
 
-// add starts listening at an address, and reports whether that is a new endpoint.
+// add starts listening at an address. It returns false if the address is already an endpoint or cannot be one.
 func (r *registrar) add(a address.Address) bool {
 	if a.IsZero() || r.resolver.ListensAt(a) {
 		return false
@@ -32,7 +32,8 @@ func (r *registrar) add(a address.Address) bool {
 	return true
 }
 
-// publicName returns what must be registered or subscribed for others to reach a, or zero.
+// publicName returns the name that must be registered or subscribed so that other runtimes can reach the address a. It
+// returns the zero address if no such name is needed.
 func (r *registrar) publicName(a address.Address) address.Address {
 	if c := a.Class(); a.Within(r.config.Runtime) || c != address.Publish && c != address.Entity {
 		return address.Address{}
@@ -40,13 +41,13 @@ func (r *registrar) publicName(a address.Address) address.Address {
 	return a.KnownAs()
 }
 
-// check returns why a cannot be an endpoint, or "".
+// check returns the reason why the address a cannot be an endpoint, or "" if it can.
 func (r *registrar) check(a address.Address) (refusal string) {
 	switch c := a.Class(); {
 	case a.ID() == "*":
-		return "unsupported-address" // nobody owns a whole domain
+		return "unsupported-address" // no runtime may own a whole domain
 	case c != address.Publish && c != address.Entity && !a.Within(r.config.Runtime):
-		return "unsupported-address" // belongs to a node or to another runtime
+		return "unsupported-address" // the address belongs to a node or to another runtime
 	case !r.publicName(a).IsZero() && !r.resolver.MayUse(a.Domain()):
 		return "refused"
 	case r.resolver.Listeners() >= r.numbers.Endpoints:
@@ -70,6 +71,8 @@ func (r *registrar) open(name address.Address) *registration {
 	return g
 }
 
+// remove stops listening at an address. Removing the last endpoint of a name also deletes the name's registry entry or
+// subscription.
 func (r *registrar) remove(a address.Address) {
 	if !r.resolver.ListensAt(a) {
 		return

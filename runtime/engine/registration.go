@@ -2,22 +2,23 @@ package engine
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// registration maintains the registry entry of one entity, shared by all endpoints at and below it, or the
-// subscription to one publish address.
+// registration maintains either the registry entry of one entity or the subscription to one publish address. All
+// endpoints at and below an entity share its registration.
 type registration struct {
-	timer     // the deadline of the job, the next retry, or the next refresh
+	timer     // the timeout of the open request, the next retry, or the next refresh
 	registrar *registrar
 
 	name      address.Address
 	node      *nodeConn
-	listeners int
+	listeners int // number of local endpoints that share the registration
 	phase     registrationPhase
 	job       uint64
 	tries     uint64
 }
 
-// steadyRetries of a refused name come before any backoff. They span the 10 s for which a node reserves a dead owner's
-// name, so that a restarted program gets it back before requests time out.
+// steadyRetries is how often a name that is taken is retried at a fixed interval before the backoff applies. These
+// retries span the 10 s for which a node reserves a dead owner's name, so that a restarted program gets its name back
+// before requests time out.
 const steadyRetries = 6
 
 type registrationPhase uint8
@@ -27,7 +28,7 @@ const (
 	registering
 	registered
 	refreshing
-	denied // still retried, because the name may become free
+	denied // refused by the node, but still retried because the name may become free
 )
 
 func (g *registration) sentTo() *nodeConn    { return g.node }

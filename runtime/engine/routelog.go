@@ -7,15 +7,17 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// routeLog reports routing decisions to the host: Routed when a flow's route changes, Explained on request.
+// routeLog reports routing decisions to the host. It emits Routed when the route of a flow changes, and Explained on
+// request.
 type routeLog struct {
 	*env
 	peers *peerTable
 
 	byFlow    map[flow]*loggedRoute
-	lastRoute uint64 // number of the route seen last
+	lastRoute uint64 // number of the most recently seen route
 }
 
+// flow identifies the messages that have the same sender, recipient and path preference.
 type flow struct {
 	from, to address.Address
 	wish     Wish
@@ -33,8 +35,8 @@ type loggedRoute struct {
 
 func (r *loggedRoute) number() uint64 { return r.id }
 
-// isNew is a cheap filter before record. While a direct connection is only hoped for, the report can change although
-// the route does not.
+// isNew is a cheap test of whether record needs to be called for r. It is always true while a direct connection is
+// allowed but not live, because the reported reason can then change although the route does not.
 func (g *routeLog) isNew(r *resolver.Route) bool {
 	changed := r.Number != g.lastRoute
 	g.lastRoute = r.Number
@@ -64,7 +66,8 @@ func (g *routeLog) record(m *envelope, r *resolver.Route, lookedUp bool) {
 	})
 }
 
-// describe returns the reason and steps of a route, allowing for a direct connection that cannot be tried now.
+// describe returns the reason and routing steps to report for a route. It adjusts them if a backoff or limit currently
+// prevents a direct connection.
 func (g *routeLog) describe(r *resolver.Route) (reason string, steps resolver.Steps) {
 	if r.Direct && !r.Only && g.peers.postponed(r.Peer) {
 		return "not-now", r.Steps.Impossible()
@@ -72,8 +75,8 @@ func (g *routeLog) describe(r *resolver.Route) (reason string, steps resolver.St
 	return r.Reason, r.Steps
 }
 
-// explain answers from what is known now. If the registry was asked, lookupFailure is the reason to give should the
-// recipient still be unknown.
+// explain emits Explained, based on the current state. lookupFailure is empty unless a registry lookup came first. In
+// that case, it is the reason to report if the recipient's owner is still unknown.
 func (g *routeLog) explain(ev *ExplanationAsked, lookupFailure string) {
 	r := g.resolver.Route(ev.From, ev.To, ev.Wish == WishNever, false, nil)
 	reason, steps := g.describe(r)
@@ -94,7 +97,7 @@ func (g *routeLog) explain(ev *ExplanationAsked, lookupFailure string) {
 		if stub, direct, known := g.sessions.Path(r.Peer, sessionKey(r, "")); known {
 			x.Path, x.Stub = pathName(direct), stub
 		}
-		// The question names no lane, so it is answered for the bulk data if there is any.
+		// ExplanationAsked names no lane. If any bulk data to the peer uses the faster relay, report that path.
 		if stub := g.sessions.FasterRelay(r.Peer); stub != 0 && r.Direct && !r.Only && !r.Stay {
 			x.Path, x.Stub, x.Reason = "relay", stub, session.Faster
 		}

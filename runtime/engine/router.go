@@ -6,7 +6,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/session"
 )
 
-// router asks the resolver where a message goes and hands it to the part that takes it there. It has no state.
+// router asks the resolver for the route of a message, and hands the message to the part that serves that route. The
+// router has no state of its own.
 type router struct {
 	*env
 	flights    *flightTable
@@ -25,7 +26,8 @@ func (x *router) resolve(m *message, hint *resolver.Hint) *resolver.Route {
 	return x.resolver.Route(m.from, m.to, m.wish == WishNever, m.plain, hint)
 }
 
-// dispatch moves a message to its next stage.
+// dispatch routes a message: it delivers the message locally, sends it, queues it or rejects it. A queued message
+// passes through dispatch again when its wait ends.
 func (x *router) dispatch(m *message, hint *resolver.Hint) {
 	r := x.resolve(m, hint)
 	if !x.lookups.empty() && x.lookups.holdBehindEarlier(m, r.By) {
@@ -99,7 +101,8 @@ func (x *router) follow(m *message) {
 		m.reject("no-listener", false)
 		return
 	}
-	// Queue it before it leaves its flight, because the last one to leave releases the queue.
+	// Queue the message before removing it from the in-flight counters, because removing the last message in flight
+	// releases the lookup's queue.
 	previous := m.peer
 	m.peer = address.Address{}
 	x.lookups.holdMoved(m, previous, m.flight.pending() > 1)
@@ -117,7 +120,8 @@ func (x *router) fallBackToPlain(m *message) {
 	x.nodes.open(m.to.Domain()).forward(m)
 }
 
-// recall takes back the messages to an entity that were routed to a runtime other than owner but have not left yet.
+// recall takes back the queued messages to an entity that were routed to a runtime other than owner but have not
+// entered a session. It returns them in the order of posting.
 func (x *router) recall(entity, owner address.Address) []*message {
 	recalled := append(x.policy.misrouted(entity, owner), x.peers.misrouted(entity, owner)...)
 	for _, m := range recalled {
@@ -135,7 +139,7 @@ func (x *router) logUnresolved(m *message, reason string) {
 	}
 }
 
-// explain reports how a message would be routed, after a registry lookup if that is needed.
+// explain reports how a message would be routed. If the recipient's owner is unknown, a registry lookup comes first.
 func (x *router) explain(ev *ExplanationAsked) {
 	if x.resolver.Route(ev.From, ev.To, ev.Wish == WishNever, false, nil).By == resolver.ByLookup {
 		x.lookups.explain(ev)

@@ -6,36 +6,39 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// senderTable holds incoming messages until the registry confirms that the sender's name belongs to the runtime they
-// came from. One negative answer is not enough to refuse them: it may predate the sender's registration.
+// senderTable holds incoming messages until the registry confirms that the sender's name belongs to the runtime that
+// they came from. One negative answer is not enough to refuse the messages, because that answer may predate the
+// sender's registration.
 type senderTable struct {
 	*env
 	lookups *lookupTable
 	inbox   *inbox
 
 	byName  map[address.Address][]*claim
-	perPeer map[address.Address]int // open claims
+	perPeer map[address.Address]int // number of open claims of each peer
 }
 
-// claim is one runtime's unconfirmed use of a name. It holds up no other name and no other runtime.
+// claim is one runtime's unconfirmed use of a sender name, with the messages that wait for the confirmation. A claim
+// does not delay messages from other names or other runtimes.
 type claim struct {
 	timer // the next query; stopped while an answer is awaited
 	table *senderTable
 
 	name, peer address.Address
 	tries      uint64
-	deniedAt   uint64 // time of the first answer that did not confirm it
+	deniedAt   uint64 // time of the first answer that did not confirm the claim
 	held       arrivalQueue
 }
 
-// How long, in ms, a claim is retried after the first answer that did not confirm it.
+// These constants give how long, in ms, a claim is retried after the first answer that did not confirm it.
 const (
-	retryOwnedName   = 250    // the name may just be changing hands
+	retryOwnedName   = 250    // the name may be moving to a new owner
 	retryUnknownName = 3000   // the sender may be reconnecting to a restarted node
 	retryUndecided   = 20_000 // the registry is silent or busy, or has yet to release a dead owner's name
 )
 
-// verify returns a message to the inbox, at once if the cache confirms its sender.
+// verify checks that the sender of a message owns its name. If the cache confirms that, the message returns to the
+// inbox at once. Otherwise it waits for the registry, or is refused if its peer has too many open claims.
 func (t *senderTable) verify(a *arrival) {
 	name := a.From.Entity()
 	if c := t.find(name, a.Peer); c != nil {
@@ -77,7 +80,7 @@ func (t *senderTable) insert(c *claim) {
 	t.perPeer[c.peer]++
 }
 
-// names returns how many names are claimed.
+// names returns the number of distinct names with open claims.
 func (t *senderTable) names() int { return len(t.byName) }
 
 // awaits reports whether a claim needs the registry's next answer about a name.
@@ -90,7 +93,7 @@ func (t *senderTable) awaits(name address.Address) bool {
 	return false
 }
 
-// answered applies the registry's answer about a name. owner is zero if there is none.
+// answered applies the registry's answer to the claims to a name. owner is zero if the name has no owner.
 func (t *senderTable) answered(name, owner address.Address, code uint64) {
 	patience := uint64(retryUndecided)
 	switch {
@@ -131,7 +134,7 @@ func (t *senderTable) dropSession(id uint64) {
 	}
 }
 
-// restarted drops all claims. Peers resend their messages.
+// restarted drops all claims. The peers resend the messages that the claims held.
 func (t *senderTable) restarted() {
 	for _, c := range t.all() {
 		c.end()
@@ -168,6 +171,7 @@ func (t *senderTable) readFormat7(c *snapshot.Codec) {
 func (c *claim) query()   { c.table.lookups.refresh(c.name) }
 func (c *claim) timeout() { c.query() }
 
+// retry schedules another query, or refuses the claim once patience ms have passed since the first negative answer.
 func (c *claim) retry(patience uint64) {
 	t := c.table
 	if c.tries == 0 {
@@ -195,7 +199,7 @@ func (c *claim) refuse() {
 	}
 }
 
-// end leaves the old slice intact, for callers that are looping over it.
+// end removes the claim from the table. It builds a new slice, because callers may be ranging over the old one.
 func (c *claim) end() {
 	t := c.table
 	c.stopTimer()

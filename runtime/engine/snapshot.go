@@ -9,8 +9,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// snapshotVersion changes whenever the layout of a snapshot does. Every released version must stay readable: put a new
-// field behind Codec.Since.
+// snapshotVersion changes whenever the layout of a snapshot does. Every released version must stay readable, so read
+// and write a new field only if Codec.Since allows it.
 const (
 	snapshotVersion       = 12
 	oldestSnapshotVersion = 7
@@ -18,13 +18,14 @@ const (
 
 var errReference = errors.New("engine: snapshot: dangling reference")
 
-// Snapshot returns the whole state between two Steps. An Engine restored from it behaves exactly like this one.
+// Snapshot serializes the whole state. It must be called between two Steps. An Engine restored from the result behaves
+// exactly like this one.
 func (e *Engine) Snapshot() []byte { return e.SnapshotInto(nil) }
 
 // Compact reports whether the Engine was created with Config.Compact.
 func (e *Engine) Compact() bool { return e.config.Compact }
 
-// SnapshotInto is Snapshot, but overwrites buffer if that is large enough.
+// SnapshotInto is like Snapshot, but reuses buffer for the result if buffer is large enough.
 func (e *Engine) SnapshotInto(buffer []byte) []byte {
 	c := snapshot.WriterInto(buffer)
 	version := uint64(snapshotVersion)
@@ -34,7 +35,8 @@ func (e *Engine) SnapshotInto(buffer []byte) []byte {
 	return snapshot.Seal(c.Bytes())
 }
 
-// Restore builds an Engine from the result of Snapshot. It fails if the bytes are damaged.
+// Restore builds an Engine from the result of Snapshot. It fails if the bytes are damaged or have an unsupported format
+// version. If the host has restarted as well, it must then pass a Restored event.
 func Restore(b []byte) (*Engine, error) {
 	b, err := snapshot.Unseal(b)
 	if err != nil {
@@ -43,7 +45,7 @@ func Restore(b []byte) (*Engine, error) {
 	return restore(b)
 }
 
-// restore reads a snapshot without its checksum.
+// restore reads a snapshot whose checksum has already been verified and removed.
 func restore(b []byte) (*Engine, error) {
 	c := snapshot.Reader(b)
 	var version uint64
@@ -76,7 +78,8 @@ func (x *Config) snapshot(c *snapshot.Codec) {
 	}
 }
 
-// snapshot writes or reads the sections. Their order is the stored format; later ones refer to nodes and messages.
+// snapshot writes or reads the section of each part. The order of the sections is part of the stored format. Nodes and
+// messages come before the sections that refer to them.
 func (e *Engine) snapshot(c *snapshot.Codec) {
 	snapshotNumbers(c, &e.now, &e.wakeAt)
 	e.ids.snapshot(c)
@@ -101,7 +104,8 @@ func (e *Engine) snapshot(c *snapshot.Codec) {
 	e.senders.snapshot(c)
 }
 
-// snapshotEach writes entries, or reads new ones in their place, and returns them.
+// snapshotEach writes or reads a list, calling each for every entry. When writing, it returns entries. When reading, it
+// ignores entries and returns newly allocated ones.
 func snapshotEach[T any](c *snapshot.Codec, entries []*T, each func(*T)) []*T {
 	if n := c.Length(len(entries)); c.Reading() {
 		entries = make([]*T, n)

@@ -4,12 +4,12 @@ import "github.com/hyroute/hyroute/runtime/agenda"
 
 // timer is embedded in every table entry that has a timeout.
 type timer struct {
-	id    uint64 // of the entry; orders timers that are due together
-	due   uint64 // 0: stopped
+	id    uint64 // ID of the entry; breaks ties between timers that are due at the same time
+	due   uint64 // absolute time; 0 if the timer is stopped
 	owner timed
 }
 
-// timed is an entry with an embedded timer.
+// timed is a table entry with an embedded timer.
 type timed interface {
 	state() *timer
 	// timeout runs when the timer is due. The timer is stopped by then.
@@ -20,11 +20,12 @@ func (t *timer) number() uint64 { return t.id }
 func (t *timer) state() *timer  { return t }
 func (t *timer) stopTimer()     { t.due = 0 }
 
-// timerQueue fires the timers of all parts in one deterministic order. Stopped timers are removed lazily: an item
-// counts only while its timer has the same due time and, because messages are recycled, the same ID.
+// timerQueue fires the timers of all parts in one deterministic order. Stopped and rescheduled timers are removed
+// lazily: a queue item is valid only while its timer still has the same due time and ID. The ID is compared because
+// messages, and their timers with them, are recycled.
 type timerQueue struct{ items agenda.Agenda[*timer] }
 
-// set starts, moves or, with due 0, stops the timer of an entry.
+// set starts or reschedules the timer of an entry. A due time of 0 stops the timer.
 func (q *timerQueue) set(owner timed, due uint64) {
 	t := owner.state()
 	t.due, t.owner = due, owner
@@ -48,7 +49,7 @@ func (q *timerQueue) fire(now uint64) {
 	}
 }
 
-// next returns when the first timer is due, or 0.
+// next returns the time at which the earliest timer is due, or 0 if no timer is running.
 func (q *timerQueue) next() uint64 {
 	for {
 		due, id, t, ok := q.items.First()
