@@ -18,6 +18,7 @@ jobs:
           - fuzz FUZZTIME=2m
           - sim api access
           - conservation documents secrets
+          - events
           - pages soak
           - openapi package race release
           - interop MODE=memory
