@@ -28,15 +28,15 @@ type addressState struct {
 	address.Destination
 	settings *Settings // replaced, never modified: publishers read it without the lock
 	lasting  bool
-	user     string            // of a temporary address
-	used     atomic.Bool       // since the last sweep
-	queue    *queue            // of an anycast address
-	queues   map[string]*queue // named by clients, as in address::queue
+	user     string            // the owner of a temporary address
+	used     atomic.Bool       // whether the address was used since the last sweep
+	queue    *queue            // nil for a topic
+	queues   map[string]*queue // the named queues, as in address::queue
 	retained *retainedMessage
 	entry    *journal.Entry
 }
 
-// disposable reports whether the address exists only because a client once used it.
+// disposable reports whether the address was auto-created by a client's use, so that a sweep may delete it.
 func (p *addressState) disposable() bool { return !p.lasting && !p.Temporary }
 func (p *addressState) cost() int        { return addressOverhead + 2*nameCost(p.Destination) }
 
@@ -45,7 +45,7 @@ func (p *addressState) configure(s Settings) {
 	p.settings = &s
 }
 
-// An addressTable has the existing addresses. Its methods need the broker's lock, unless they say otherwise.
+// An addressTable holds the existing addresses. Its methods require the broker's lock, unless they say otherwise.
 type addressTable struct {
 	byKey    map[addressKey]*addressState
 	settings func(name string) Settings // nil until Configure
@@ -58,7 +58,7 @@ func (t *addressTable) all() iter.Seq[*addressState]             { return maps.V
 func (t *addressTable) count() int                               { return len(t.byKey) }
 func (t *addressTable) version() uint64                          { return t.changes.Load() } // needs no lock
 
-// configured returns the settings for a name, or else those given.
+// configured returns the configured settings for a name, or otherwise if Configure was never called.
 func (t *addressTable) configured(name string, otherwise Settings) Settings {
 	if t.settings == nil {
 		return otherwise
@@ -95,6 +95,7 @@ func (t *addressTable) settingsByName(name string) *Settings {
 	return new(t.settings(name).withDefaults())
 }
 
+// create adds an address unless it exists. With force, no limit refuses the address.
 func (t *addressTable) create(b *Memory, a Address, force bool) error {
 	if p := t.find(a.Destination); p != nil {
 		p.lasting = p.lasting || a.Lasting
@@ -138,7 +139,8 @@ func (t *addressTable) create(b *Memory, a Address, force bool) error {
 	return nil
 }
 
-// ensure takes the lock and creates an address, for a message that the broker moves by itself.
+// ensure creates an address if necessary, ignoring the limits, for a message that the broker itself moves. It takes the
+// broker's lock.
 func (t *addressTable) ensure(b *Memory, d address.Destination) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -199,8 +201,8 @@ func (t *addressTable) sweep(b *Memory, now time.Time) {
 	}
 }
 
-// sweepIfShort sweeps early when memory is short, so that names used only once cannot crowd out messages.
-// One sweep for each 1/64 of the budget in new addresses keeps the cost per address constant.
+// sweepIfShort sweeps early when memory is short, so that names used only once cannot crowd out messages. It sweeps at
+// most once for each 1/64 of the budget in new addresses, which keeps the amortized cost per address constant.
 func (t *addressTable) sweepIfShort(b *Memory, next *addressState) {
 	t.unswept += int64(next.cost())
 	if next.Routing == address.Anycast {
@@ -211,7 +213,7 @@ func (t *addressTable) sweepIfShort(b *Memory, next *addressState) {
 	}
 }
 
-// openQueue takes the lock and finds a queue, or makes a named one.
+// openQueue finds a queue, or creates a named queue. It takes the broker's lock.
 func (t *addressTable) openQueue(b *Memory, a Address) (q *queue, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -242,7 +244,7 @@ func (t *addressTable) addNamedQueue(b *Memory, p *addressState, a Address) (*qu
 	}
 	user := cmp.Or(p.user, a.User)
 	if q.billing.setOwner(user); d.Routing == address.Multicast {
-		scope := &Scope{User: user, Temporary: d.Temporary} // which also stores the owner
+		scope := &Scope{User: user, Temporary: d.Temporary} // storing the binding's scope also stores the owner
 		if err := q.bindings.add(Binding{Filter: d.Name, QoS: 2, Guard: scope}, force); err != nil {
 			b.queues.forget(q)
 			return nil, err
@@ -256,7 +258,7 @@ func (t *addressTable) addNamedQueue(b *Memory, p *addressState, a Address) (*qu
 	return q, nil
 }
 
-// existingQueue takes the lock and finds a queue.
+// existingQueue finds a queue, or fails with ErrNoAddress. It takes the broker's read lock.
 func (t *addressTable) existingQueue(b *Memory, d address.Destination) (*queue, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

@@ -17,22 +17,23 @@ import (
 )
 
 // Admin is a Broker whose queues an operator can inspect and repair. Its methods work on waiting messages in delivery
-// order, and leave those that consumers hold. A limit of 0 means all. A missing queue is ErrNoAddress.
+// order, and ignore those that consumers hold. A limit of 0 means all. They fail with ErrNoAddress if the queue does
+// not exist.
 type Admin interface {
-	// Peek returns messages without removing them, and how many are waiting in all. It may return fewer if
-	// they are on disk and large.
+	// Peek returns up to limit messages without removing them, and the total number waiting. It may return fewer if the
+	// messages are large and on disk.
 	Peek(queue address.Destination, limit int) (messages []*Message, waiting int, err error)
 	// Purge drops messages and returns how many.
 	Purge(queue address.Destination, limit int) (int, error)
-	// Requeue moves dead letters back to where they failed, and returns how many. Each move is atomic. Messages that
-	// cannot move stay where they are, and the error gives the first cause.
+	// Requeue moves dead letters back to the queue where they failed, and returns how many it moved. Each move is
+	// atomic. Messages that cannot be moved stay where they are, and the error gives the first cause.
 	Requeue(queue address.Destination, o RequeueOptions) (int, error)
 }
 
 // RequeueOptions are the options of Admin.Requeue.
 type RequeueOptions struct {
 	Limit int
-	// To is a queue that receives the messages instead.
+	// To, if set, is a queue that receives the messages instead of the queues where they failed.
 	To address.Destination
 	// Allow, if set, may refuse the destination of a message.
 	Allow func(address.Destination) error
@@ -41,7 +42,7 @@ type RequeueOptions struct {
 // ErrNoOrigin means that a message can only be requeued to an explicit target.
 var ErrNoOrigin = errors.New("broker: the message is not a dead letter, or its subscription or temporary queue is gone")
 
-// orAll returns a limit, of which 0 means all.
+// orAll returns limit, or the largest int if limit is 0 or less.
 func orAll(limit int) int {
 	if limit > 0 {
 		return limit
@@ -96,7 +97,7 @@ func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, fi
 	}
 	q.mu.Lock()
 	q.expiry.sweep(time.Now())
-	last := q.numbers // so a message that fails again at once is not requeued twice
+	last := q.numbers // so that a message that fails again at once is not requeued twice
 	q.mu.Unlock()
 	full := map[*queue]bool{} // later messages must not overtake one that was refused
 	for at, left := new(Position), orAll(o.Limit); left > 0; left-- {
@@ -119,7 +120,7 @@ func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, fi
 			full[mv.to], first = true, cmp.Or(first, fmt.Errorf("%s: %w", mv.to.label, err))
 		} else if done {
 			moved++
-		} else { // it may only have been paged out
+		} else { // the message may only have been paged out, so read its position again
 			at[d.Message.Priority()], left = d.number-1, left+1
 		}
 	}
@@ -130,10 +131,10 @@ func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, fi
 type move struct {
 	from, to *queue
 	delivery *Delivery
-	letter   *Message       // as it waits now
-	restored *Message       // as it will arrive
-	via      *activeBinding // if to is a subscription
-	settings *Settings      // of the topic, with via
+	letter   *Message       // the message as it waits in from
+	restored *Message       // the message as it will arrive in to
+	via      *activeBinding // set if to is a subscription
+	settings *Settings      // the topic's settings, if via is set
 }
 
 // prepare restores the message and finds its target.
@@ -174,7 +175,8 @@ func (mv *move) prepare(o RequeueOptions) (err error) {
 	return err
 }
 
-// findSubscription targets only the subscription that failed: publishing again would give the others a duplicate.
+// findSubscription targets only the subscription where the message failed, because publishing again would give the
+// other subscriptions a duplicate.
 func (mv *move) findSubscription(f *failure) error {
 	b := mv.from.broker
 	b.mu.RLock()
@@ -223,9 +225,10 @@ func (mv *move) perform() (done bool, err error) {
 	return true, nil
 }
 
-// SubscriptionAdmin is a Broker whose named subscriptions an operator can manage. A missing one is ErrNoAddress.
+// SubscriptionAdmin is a Broker whose named subscriptions an operator can manage. Its methods fail with ErrNoAddress if
+// the subscription does not exist.
 type SubscriptionAdmin interface {
-	// Subscriptions returns all that have an ID, in no order.
+	// Subscriptions returns all subscriptions that have an ID, in no particular order.
 	Subscriptions() []SubscriptionState
 	// PurgeSubscription is Admin.Purge for a subscription.
 	PurgeSubscription(id ID, limit int) (int, error)
@@ -233,21 +236,21 @@ type SubscriptionAdmin interface {
 	DeleteSubscription(id ID) error
 }
 
-// ErrInUse means that a subscription cannot be deleted while its client is there.
+// ErrInUse means that a subscription cannot be deleted because it has a consumer.
 var ErrInUse = errors.New("the subscription has a connected consumer; stop that client first, or purge instead")
 
 // A SubscriptionState describes one subscription, however many topics it collects.
 type SubscriptionState struct {
 	ID      ID
-	User    string   // who subscribed last
-	Topics  []string // names and patterns in order, without temporary topics
-	Durable bool     // it stays when its client leaves
+	User    string   // the user who subscribed last
+	Topics  []string // sorted names and patterns, without temporary topics
+	Durable bool     // the subscription remains when its client disconnects
 
 	Waiting, Held, Consumers int // as in State
 }
 
-// UniqueName is the same on every node and after a restart. As a digest it is short, needs no quoting in a shell, and
-// does not show who subscribed.
+// UniqueName returns a name for the subscription that is the same on every node and after a restart. The name is a
+// digest, so it is short, needs no quoting in a shell, and does not reveal who subscribed.
 func (id ID) UniqueName() string {
 	digest := sha256.Sum256(journal.Encoder{}.Strings(id.Protocol, id.User, id.Owner, id.Name))
 	return "subscription:///" + strings.ToLower(base32.StdEncoding.EncodeToString(digest[:15]))
@@ -268,7 +271,7 @@ func (b *Memory) Subscriptions() []SubscriptionState {
 		s.User = q.billing.user()
 		q.mu.Unlock()
 		for filter, x := range q.bindings.all() {
-			if !x.scope().Temporary { // its name is a secret
+			if !x.scope().Temporary { // the name of a temporary topic is a secret
 				s.Topics = append(s.Topics, filter)
 			}
 		}
@@ -299,7 +302,7 @@ func (b *Memory) DeleteSubscription(id ID) error {
 	}
 	q.mu.Lock()
 	unused := q.consumers.count() == 0
-	q.deleted = q.deleted || unused // under the same lock, so that no consumer can join a queue that is about to end
+	q.deleted = q.deleted || unused // set under the same lock as the check, so that no consumer can join
 	q.mu.Unlock()
 	if !unused {
 		b.mu.Unlock()

@@ -3,20 +3,20 @@ package broker
 import "github.com/hyroute/hyroute/node/internal/storage/journal"
 
 var (
-	// ErrStorageQuota means that a user has stored as much as it may. It is also an ErrFull.
+	// ErrStorageQuota means that a user's storage quota is used up. It is also an ErrFull.
 	ErrStorageQuota = journal.ErrQuota
 	// ErrDiskFull means that a durable broker has no disk space for a message. It is also an ErrFull.
 	ErrDiskFull = journal.ErrDiskFull
 )
 
-// admission returns the broker's Admission. It is completed at first use, because a Memory has no constructor.
+// admission returns the broker's Admission, which it initializes on first use because Memory has no constructor.
 func (b *Memory) admission() *journal.Admission {
 	b.admitterOnce.Do(func() { b.admitter.Budget = b.Budget })
 	return &b.admitter
 }
 
-// AdmissionOf returns what decides on all that b stores, and on what the node's protocols store in its journal. For
-// any other Broker than a Memory, that admits everything.
+// AdmissionOf returns the admission control for everything that b stores, and for what the node's protocols store in
+// b's journal. If b is not a Memory, the result admits everything.
 func AdmissionOf(b Broker) *journal.Admission {
 	if m := memoryOf(b); m != nil {
 		return m.admission()
@@ -24,8 +24,8 @@ func AdmissionOf(b Broker) *journal.Admission {
 	return &journal.Admission{}
 }
 
-// LimitStorage sets how many bytes each user may store; limit returns 0 for no limit. It returns false if b cannot
-// enforce that.
+// LimitStorage sets how many bytes each user may store; limit returns 0 for no limit. LimitStorage returns false if b
+// cannot enforce quotas.
 func LimitStorage(b Broker, limit func(user string) int) bool {
 	AdmissionOf(b).Quotas.SetLimit(limit)
 	return memoryOf(b) != nil
@@ -42,8 +42,7 @@ func ChargeStorage(b Broker, user string, n int) {
 	AdmissionOf(b).Quotas.Charge(journal.Payer{User: user}, n, nil)
 }
 
-// LimitDisk sets how many bytes the journal of a durable broker may take before it refuses sends; 0 means all that
-// the disk has.
+// LimitDisk sets the size in bytes at which the journal of a durable broker refuses sends. 0 allows the whole disk.
 func LimitDisk(b Broker, bytes int64) {
 	if m := memoryOf(b); m != nil {
 		m.mu.Lock()

@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// lastArrival is the highest Message.Arrival that this process has given out.
+// lastArrival is the highest Message.Arrival that this process has assigned.
 var lastArrival atomic.Int64
 
-// Arrival returns when the broker took the message, in Unix nanoseconds. No two sends in one process share it, and it
-// is stored with the message, so it tells a repeat from a message with the same content. It is 0 for a message that a
-// release before 0.4.0 stored.
+// Arrival returns when the broker accepted the message, in Unix nanoseconds. The value is unique among the sends of one
+// process and is stored with the message, so it distinguishes a redelivery from another message with the same content.
+// It is 0 for a message that a release before 0.4.0 stored.
 func (m *Message) Arrival() int64 { return m.arrival }
 
-// stamped gives a message its arrival time. One that was sent before is copied, because queues may still hold it.
+// stamped sets the arrival time of m and returns m. If m was sent before, stamped returns a copy instead, because
+// queues may still hold the original.
 func stamped(m *Message) *Message {
 	at := nextArrival()
 	if atomic.LoadInt64(&m.arrival) == 0 && atomic.CompareAndSwapInt64(&m.arrival, 0, at) {
@@ -41,7 +42,8 @@ func nextArrival() int64 {
 	}
 }
 
-// restoreArrival also sets it in what a dead letter was before, which a requeue brings back.
+// restoreArrival sets the arrival time of a decoded message. For a dead letter it also sets that of the original
+// message, which Requeue restores.
 func (m *Message) restoreArrival(at int64) {
 	if m.arrival = at; m.failure != nil {
 		m.failure.original.restoreArrival(at)

@@ -7,7 +7,8 @@ import (
 )
 
 // Async is a Broker whose operations report their result through a callback, so that a caller can have many in flight
-// while the broker stores them. Operations take effect, and succeed, in the order of the calls. A refusal may come early.
+// while the broker stores them. Operations take effect, and report success, in call order. A refusal may be reported
+// ahead of earlier operations.
 //
 // done is called exactly once, with no broker lock held, possibly before the method returns. It must not block.
 type Async interface {
@@ -19,13 +20,14 @@ type Async interface {
 
 // A Batch is a transaction of sends and acknowledgements. Room that its settlements free is available to its sends.
 type Batch struct {
-	Sends       []*Message // each goes to its To
+	Sends       []*Message // each message goes to its To address
 	Settlements []Settlement
 
-	// Staged completes the batch before a durable broker has stored it. The caller calls Sync before it confirms.
+	// Staged reports the result before a durable broker has stored the batch. The caller must call Sync before it
+	// confirms the batch to a client.
 	Staged bool
-	// Record is called by a durable broker that accepts the batch. Its changes to the journal are stored atomically
-	// with the batch. It must not block. A send to a peer node can still fail afterwards.
+	// Record, if set, is called when a durable broker accepts the batch. Its changes to the journal are stored
+	// atomically with the batch. It must not block. A send to a peer node can still fail afterwards.
 	Record func()
 }
 
@@ -85,7 +87,8 @@ func (c Unbind) apply(Broker) error {
 	return nil
 }
 
-// Commit commits a batch on any Broker. One that is not Async sends first, and settles if that succeeded.
+// Commit commits a batch on any Broker. If b is not Async, Commit sends the messages first, and applies the settlements
+// if that succeeded.
 func Commit(b Broker, batch Batch, done func(error)) {
 	if async, ok := b.(Async); ok {
 		async.Commit(batch, done)

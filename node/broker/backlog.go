@@ -8,18 +8,21 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 )
 
-// A backlog has a queue's waiting messages. One whose group's consumer has no credit is in that consumer's blocked
-// list, so that dispatch does not pass it again and again; it came before all of its group that are ready. One whose
-// group is at its consumer's GroupLimit is set aside in that group's list (groups.go), and came before both.
+// A backlog holds a queue's waiting messages. Each is in one of four kinds of list: waiting, backoff, a consumer's
+// blocked list, or a group's aside list.
+//
+// A message is blocked if its group is assigned to a consumer without credit, so that dispatch does not pass over it
+// repeatedly. A message is set aside if its group is at the consumer's GroupLimit (groups.go). Within a group, messages
+// that are set aside precede blocked ones, which precede those in the waiting list.
 type backlog struct {
 	q                     *queue
 	waiting               priorityList         // ready for delivery, with placeholders for pages
 	backoff               priorityList         // in redelivery backoff, or waiting for the dead-letter queue
-	blocked, blockedBytes int                  // in the consumers' lists
+	blocked, blockedBytes int                  // totals of the consumers' blocked lists
 	behind                []*heldGroup         // the groups that have messages set aside
-	aside                 int                  // messages and placeholders in their lists
-	bytes                 int                  // of those in memory
-	latest                map[string]*Delivery // by last value
+	aside                 int                  // the messages and placeholders in the groups' aside lists
+	bytes                 int                  // the size of the waiting messages that are in memory
+	latest                map[string]*Delivery // the waiting message for each last-value key
 }
 
 func newBacklog(q *queue) backlog { return backlog{q: q} }
@@ -32,7 +35,7 @@ func (bl *backlog) groupsBehind() []*heldGroup         { return bl.behind }
 func (bl *backlog) asideCount() int                    { return bl.aside }
 func (bl *backlog) withLastValue(m *Message) *Delivery { return bl.latest[bl.q.options.lastValueOf(m)] }
 
-// listOf returns a list that may have pages: a group's, or for nil the waiting list.
+// listOf returns the aside list of g, or the waiting list if g is nil. Only these lists can contain placeholders.
 func (bl *backlog) listOf(g *heldGroup) *priorityList {
 	if g == nil {
 		return &bl.waiting
@@ -48,14 +51,15 @@ func (bl *backlog) insertBefore(d, next *Delivery) {
 	}
 }
 
-// enqueue puts a message at the end of the queue, or in the place of the one with the same last value.
+// enqueue adds a new message at the end of the queue, or in place of the waiting message with the same last-value key,
+// and then dispatches.
 func (bl *backlog) enqueue(d *Delivery) {
 	q := bl.q
 	q.numbers++
 	d.number, d.since = q.numbers, q.numbers
 	if old := bl.withLastValue(d.Message); old != nil {
 		d.number = old.number
-		if old.blocked == nil { // spares the search for its place
+		if old.blocked == nil { // the hint saves insert a search for the position
 			bl.listOf(old.group).level(old.Message.Priority()).recent = old
 		} else {
 			old.blocked.blocked.level(old.Message.Priority()).recent = old
@@ -79,7 +83,7 @@ func (bl *backlog) enqueueStub(s *stub) {
 	bl.q.dispatcher.update()
 }
 
-// add takes a message in that nobody has.
+// add adds a numbered message that no consumer holds. It does not dispatch.
 func (bl *backlog) add(d *Delivery) {
 	bl.link(d)
 	bl.tally(d.Message, 1)
@@ -91,13 +95,13 @@ func (bl *backlog) add(d *Delivery) {
 	}
 }
 
-// tally counts a message in (1) or out (-1) of those that wait.
+// tally adds a message to (sign 1) or subtracts it from (sign -1) the totals of waiting messages.
 func (bl *backlog) tally(m *Message, sign int) {
 	bl.bytes += sign * m.size()
 	bl.q.expiry.tally(!m.Expires.IsZero(), sign)
 }
 
-// link puts a message where it belongs among those that wait.
+// link inserts a message in order into the list where it belongs: aside, blocked or waiting.
 func (bl *backlog) link(d *Delivery) {
 	if g := bl.overtakenGroup(d); g != nil {
 		bl.linkAside(d, g)
@@ -117,7 +121,7 @@ func (bl *backlog) link(d *Delivery) {
 	}
 }
 
-// take takes a message that waits out.
+// take removes a waiting message from the backlog. It does not release the message's charge.
 func (bl *backlog) take(d *Delivery) {
 	bl.unlink(d)
 	bl.tally(d.Message, -1)
@@ -126,7 +130,7 @@ func (bl *backlog) take(d *Delivery) {
 	}
 }
 
-// unlink takes a message out of the list that it waits in.
+// unlink removes a message from its list, but leaves it in the totals of tally.
 func (bl *backlog) unlink(d *Delivery) {
 	switch {
 	case d.backoff != nil:
@@ -152,7 +156,7 @@ func (bl *backlog) unlink(d *Delivery) {
 	}
 }
 
-// block has a message wait for one consumer, and returns the size of all that do.
+// block moves a message to a consumer's blocked list, and returns the size of all blocked messages in the queue.
 func (bl *backlog) block(d *Delivery, c *consumer) int {
 	bl.unlink(d)
 	bl.reserveFor(c, d)
@@ -170,7 +174,7 @@ func (bl *backlog) count() int {
 	return bl.waiting.count + bl.aside - bl.q.pager.pageCount() + bl.q.pager.stubCount() + bl.blocked + bl.backoff.count
 }
 
-// all is what waits, in its order, with placeholders for what is on disk.
+// all returns the waiting messages in delivery order, with placeholders for those on disk.
 func (bl *backlog) all() []*Delivery {
 	all := bl.waiting.appendTo(make([]*Delivery, 0, bl.waiting.count+bl.aside+bl.blocked+bl.backoff.count))
 	if bl.aside+bl.blocked+bl.backoff.count == 0 {
@@ -187,7 +191,7 @@ func (bl *backlog) all() []*Delivery {
 	return all
 }
 
-// oldest is the earliest arrival that waits, whatever its priority.
+// oldest returns the waiting message that arrived first, regardless of priority.
 func (bl *backlog) oldest() *Delivery {
 	first := bl.backoff.oldest(bl.waiting.oldest(nil))
 	for _, g := range bl.behind {
@@ -210,12 +214,12 @@ func (bl *backlog) dropAll(why drops.Reason) {
 	}
 }
 
-// removalBatch is how many messages are dropped before the journal catches up, so that a large backlog neither
-// makes one huge record nor keeps its queue locked.
+// removalBatch is how many messages are dropped before waiting for the journal, so that dropping a large backlog
+// neither writes one huge record nor keeps the queue locked.
 const removalBatch = 1 << 14
 
-// dropFirst drops up to n messages, those that wait in their order and then the delayed ones, and returns how many. It
-// releases the queue's lock between batches.
+// dropFirst drops up to n messages, first waiting ones in delivery order and then delayed ones, and returns how many it
+// dropped. It releases the queue's lock between batches.
 func (bl *backlog) dropFirst(n int, why drops.Reason) (removed int) {
 	for ; removed < n && bl.q.unassigned() > 0; removed++ {
 		if d := bl.firstUnread(new(Position)); d != nil {
@@ -235,12 +239,12 @@ func (bl *backlog) dropFirst(n int, why drops.Reason) (removed int) {
 // end drops all messages of a deleted queue.
 func (bl *backlog) end() {
 	if bl.q.pager.stubCount()+bl.q.delayed.onDisk() > removalBatch && bl.q.broker.journal.Err() == nil {
-		for _, c := range bl.q.consumers.active() { // their lists are out of reach once the consumers have ended
+		for _, c := range bl.q.consumers.active() { // blocked lists are unreachable once the consumers have ended
 			for c.blocked.count > 0 {
 				bl.evict(c.blocked.first(), drops.Deleted)
 			}
 		}
-		go func() { // the caller has a group open, and the broker's lock
+		go func() { // dropFirst waits for the journal, but the caller may hold a journal group and the broker's lock
 			bl.q.mu.Lock()
 			defer bl.q.mu.Unlock()
 			bl.dropFirst(math.MaxInt, drops.Deleted)
@@ -274,15 +278,15 @@ func (bl *backlog) firstUnreadIn(g *heldGroup, at *Position) (d *Delivery) {
 	return d
 }
 
-// park makes a dead letter that could not leave part of the queue again.
+// park puts a dead letter that found no room back in the backlog, where it is counted but not delivered.
 func (bl *backlog) park(d *Delivery) {
 	d.backoff = untimed
 	bl.backoff.insert(d)
 	bl.tally(d.Message, 1)
 }
 
-// supersede drops the waiting message with the same last value as one that returns. It reports false, and drops
-// nothing, if the waiting one is newer.
+// supersede drops the waiting message that has the same last-value key as the returned message d. If the waiting
+// message is newer, supersede drops nothing and reports false.
 func (bl *backlog) supersede(d *Delivery) bool {
 	if waits := bl.withLastValue(d.Message); waits != nil {
 		if waits.since > d.since {
@@ -307,7 +311,7 @@ func (bl *backlog) displacedBy(m *Message) *Delivery {
 	return nil
 }
 
-// evict drops a waiting message, or the first of a page.
+// evict drops a waiting message or, if d is a placeholder, the first message of its page.
 func (bl *backlog) evict(d *Delivery, why drops.Reason) {
 	if d.page != nil {
 		bl.q.pager.unpack(d, func(s *stub) { bl.q.capacity.discardStub(s, why) })

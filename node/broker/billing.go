@@ -5,13 +5,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// quotaSize is what a message counts against a user's quota.
+// quotaSize returns the bytes that a message counts against a user's storage quota.
 func (m *Message) quotaSize() int { return m.cost() + deliveryOverhead }
 
 func (x *activeBinding) quotaSize() int { return x.cost + queueOverhead + 2*len(x.queue.label) }
 
-// bindingPayer charges durable subscriptions and named queues only: the others count against the limits of their
-// connection.
+// bindingPayer returns who pays for a binding of q. Only durable subscriptions and named queues are charged; other
+// subscriptions count against the limits of their connection.
 func bindingPayer(q *queue, owner string) journal.Payer {
 	if q.id == (ID{}) && q.of.Queue == "" || q.transient {
 		return journal.Payer{}
@@ -29,8 +29,8 @@ func subscribed(queue address.Destination, m *Message) bool {
 type billing struct {
 	q           *queue
 	owner       string         // the user of a subscription, named queue or temporary queue
-	configured  bool           // a named queue that the configuration has, and that senders therefore pay for
-	recentUsage *journal.Usage // of the last message
+	configured  bool           // the queue is a named queue from the configuration, so senders pay
+	recentUsage *journal.Usage // the usage that the last message was charged to; saves a lookup
 }
 
 func newBilling(q *queue) billing { return billing{q: q} }
@@ -44,8 +44,9 @@ func (bi *billing) charge(payer journal.Payer, m *Message) *journal.Usage {
 	return bi.recentUsage
 }
 
-// payerOf returns the owner of the queue for what it subscribed to, and otherwise the sender. Nobody can then use up
-// the quota of a sender by subscribing and not reading, or by rejecting its messages. The queue's lock must be held.
+// payerOf returns whose storage quota pays for m: the queue's owner for messages that it subscribed to, and otherwise
+// the sender. Nobody pays for a dead letter from a subscription. A subscriber therefore cannot use up a sender's quota
+// by not reading, or by rejecting messages. The queue's lock must be held.
 func (bi *billing) payerOf(m *Message) journal.Payer {
 	if subscribed(bi.q.of, m) && !bi.configured {
 		return journal.Payer{User: bi.owner, Receiver: true}

@@ -16,12 +16,12 @@ type activeBinding struct {
 	queue       *queue
 	serial      uint64
 	cost        int
-	usage       *journal.Usage // pays for the binding of a durable subscription; may be nil
+	usage       *journal.Usage // the storage usage that the binding is charged to; may be nil
 	entry       *journal.Entry
-	storedScope []byte      // as it is in entry
-	set         *bindingSet // with position, its place in the index
+	storedScope []byte      // the encoded Scope in entry
+	set         *bindingSet // set and position locate the binding in the bindingIndex
 	position    int
-	quotas      []*quota // one for each distinct Settings among its topics; the queue's lock guards it
+	quotas      []*quota // one for each distinct Settings among the matched topics; guarded by the queue's lock
 }
 
 func newActiveBinding(q *queue, b Binding) *activeBinding {
@@ -45,7 +45,8 @@ func (x *activeBinding) quotaFor(topic *Settings) *quota {
 	return fresh
 }
 
-// bindingRequest returns what a new binding needs. A consumer may need one, so it can use the disk's reserve.
+// bindingRequest returns the admission request for a new binding. A client may need a binding in order to consume, so
+// the request may use the disk's reserve.
 func bindingRequest(x *activeBinding, held int) journal.Request {
 	r := journal.Request{
 		Payer: bindingPayer(x.queue, x.scope().User), Quota: x.quotaSize(),
@@ -71,7 +72,7 @@ func (qb *queueBindings) all() iter.Seq2[string, *activeBinding] { return maps.A
 func (qb *queueBindings) filters() []string                      { return slices.Collect(maps.Keys(qb.byFilter)) }
 func (qb *queueBindings) count() int                             { return len(qb.byFilter) }
 
-// bind adds or replaces a binding. With force no limit refuses it.
+// bind adds or replaces a binding. With force, no limit refuses the binding. bind takes the broker's lock.
 func (q *queue) bind(binding Binding, force bool) error {
 	q.broker.mu.Lock()
 	defer q.broker.mu.Unlock()
@@ -120,7 +121,9 @@ func (qb *queueBindings) add(binding Binding, force bool) error {
 	return nil
 }
 
-// replace makes binding the only one. With strict, another NoLocal also makes it a different subscription, as in JMS.
+// replace makes binding the queue's only binding. If it differs from the current one, replace drops the queue's
+// messages, or fails with ErrExclusive if there are consumers. With strict, a change of NoLocal also counts as a
+// difference, as in JMS.
 func (qb *queueBindings) replace(binding Binding, strict bool) error {
 	b := qb.q.broker
 	if qb.count() == 0 {
@@ -138,7 +141,7 @@ func (qb *queueBindings) replace(binding Binding, strict bool) error {
 	x := newActiveBinding(qb.q, binding)
 	x.cost = bindingCost(binding, b.syntax())
 	request := bindingRequest(x, 0)
-	request.Quota = 0 // the old binding makes room
+	request.Quota = 0 // removing the old binding frees quota for the new one
 	if _, err := b.admission().Admit(request); err != nil {
 		return err
 	}

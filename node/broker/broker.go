@@ -1,8 +1,3 @@
-// Package broker keeps the destinations of a Message Node, and delivers: a queue's messages to one consumer each, a topic's to every
-// subscription. Memory is the one that nodes use; brokertest proves any other. The protocols stand in front of it (node/stomp,
-// node/mqtt), and node/destinations says which destination a name means.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package broker
 
 import (
@@ -14,76 +9,90 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A Broker has addresses, and queues that collect what is sent to them. Its methods are safe for concurrent use.
+// A Broker manages addresses and the queues that collect the messages sent to them. Its methods are safe for concurrent
+// use.
 type Broker interface {
-	// Create makes an address. One that is there stays as it is.
+	// Create creates an address. An existing address keeps its settings, but becomes lasting if a.Lasting is set.
 	Create(a Address) error
-	// Has says whether there is an address, or, where d names one, that queue of it.
+	// Has reports whether the address exists and, if d names a queue, whether that queue exists too.
 	Has(d address.Destination) bool
-	// Delete ends an address with its queue and what waits in it. Subscriptions stay, and wait for another one of that name.
+	// Delete deletes an address with its queues and their messages. Subscriptions to the address remain, and receive
+	// messages again if an address of that name is created.
 	Delete(d address.Destination)
 
-	// States are those of all addresses, their queues, and the subscriptions that stay, in the order of their names. What is temporary is not told of.
+	// States returns the state of all addresses, named queues and named subscriptions, sorted by name. It omits
+	// temporary addresses.
 	States() []State
-	// Configure gives all addresses other settings. Subscriptions keep theirs, but see Settings.PerBinding.
+	// Configure replaces the settings of all addresses. Subscriptions keep their own settings, but see
+	// Settings.PerBinding.
 	Configure(settings func(name string) Settings)
 
-	// Version is another one whenever an address came or went.
+	// Version returns a number that changes whenever an address or a named queue is created or deleted.
 	Version() uint64
 
-	// Send returns when the message is in every queue that it belongs in. ErrNoAddress, ErrFull; ErrAway or ErrDoubt if that is another node's, which does not answer.
+	// Send returns once the message is in every queue that it belongs in. It fails with ErrNoAddress or ErrFull, or
+	// with ErrAway or ErrDoubt if the address belongs to another node that does not answer. A durable broker also
+	// returns ErrDoubt if its journal has stopped.
 	Send(to address.Destination, m *Message) error
-	// SendAll sends each message to where its To says. After an error none was sent, but for what went to other nodes.
+	// SendAll sends each message to its To address. After an error no message was sent, except for those already
+	// forwarded to other nodes.
 	SendAll(messages []*Message) error
-	// Retained gives the retained message of a topic, or those of all that a pattern stands for.
+	// Retained returns the retained message of a topic or, if pattern is set, those of all topics that filter matches.
 	Retained(filter string, pattern bool) []*Message
 
-	// Queue is that of an anycast address, or the one that d names, which is made if need be. ErrNoAddress.
+	// Queue returns the queue of an anycast address, or the named queue d.Queue, which it creates if necessary. It
+	// fails with ErrNoAddress if there is no such address, or if d is a topic and names no queue.
 	Queue(d address.Destination) (Queue, error)
-	// Subscription is a queue that collects what Bind says. The same one is given for the same id until it is deleted; without an id
-	// it is another one each time, and ends with its consumer.
+	// Subscription returns a queue that collects messages from the topics given to its Bind method. An id yields the
+	// same queue until that queue is deleted. The zero id yields a new queue each time, which is deleted when its last
+	// consumer closes.
 	Subscription(id ID, s Settings) (Queue, error)
 }
 
-// A Queue holds messages until a consumer is through with them.
+// A Queue holds messages until a consumer accepts or rejects them.
 type Queue interface {
-	// Bind has it collect what is sent to a topic, or to all that a pattern stands for. A second time it replaces the first.
-	// It cannot fail, so it may overdraw the memory budget: serve clients with Apply and the Bind change.
+	// Bind subscribes the queue to a topic or a pattern, replacing any binding with the same filter. Bind cannot fail,
+	// so it may exceed the memory budget. For a client's request, use Apply with the Bind change instead.
 	Bind(b Binding)
-	// Collect has it collect that and nothing else. If it was something else before, what it holds is dropped. ErrExclusive: it has consumers then.
+	// Collect makes b the queue's only binding. If the queue had different bindings, Collect drops its messages, or
+	// fails with ErrExclusive if the queue has consumers.
 	Collect(b Binding) error
-	// Unbind takes Bind back, and says whether there was one.
+	// Unbind removes the binding with that filter, and reports whether there was one.
 	Unbind(filter string) bool
-	// Add puts a message in, as if it had come by a binding. In the place of one that is Stored it takes what stands for that topic by now.
+	// Add adds a message as if it had matched b. If m.Stored is set, Add uses the topic's current retained message
+	// instead of m, and does nothing if there is none.
 	Add(m *Message, b Binding)
-	// Consume delivers to r from now on, as far as it grants credit. ErrExclusive, ErrNoAddress.
+	// Consume adds a consumer that delivers to r. The consumer starts without credit. Consume fails with ErrExclusive,
+	// or with ErrNoAddress if the queue is deleted.
 	Consume(r Receiver, o ConsumerOptions) (Consumer, error)
-	// Browse gives what waits, and leaves it there.
+	// Browse returns the waiting messages without removing them.
 	Browse() []*Message
-	// Delete ends it. Its consumers get nothing any more.
+	// Delete deletes the queue and its messages. Its consumers receive no further deliveries.
 	Delete()
 }
 
-// A Consumer is one that takes from a queue.
+// A Consumer receives messages from a queue, under credit-based flow control.
 type Consumer interface {
-	// Grant takes that many deliveries more. One that is settled does not give its credit back.
+	// Grant adds credit for that many deliveries. Settling a delivery does not restore its credit.
 	Grant(deliveries int)
-	// Suspend takes nothing more, and keeps what is not settled, until Resume or Close.
+	// Suspend stops deliveries until Resume. The consumer keeps its unsettled deliveries.
 	Suspend()
-	// Resume goes on after Suspend, with no credit.
+	// Resume continues a suspended consumer with a new receiver and no credit.
 	Resume(r Receiver)
-	// Close ends it. What is not settled goes back, in its place. Of what was Seen only the first was tried: a consumer that dies of a message takes no
-	// others with it.
+	// Close removes the consumer and returns its unsettled messages to their positions in the queue. Only the first
+	// delivery that was marked Seen counts as a failed attempt, so a message that crashes its consumer does not use up
+	// the attempts of the others.
 	Close()
 }
 
-// A Receiver takes deliveries. Deliver neither blocks nor calls the broker. On a durable broker, see Sync.
+// A Receiver receives a consumer's deliveries. Deliver must not block or call the broker. On a durable broker, call
+// Sync before passing a delivery on to a client.
 type Receiver interface {
 	Deliver(d *Delivery)
 }
 
-// An EndReceiver is a Receiver that is told when its consumer ends without Close, as when the queue is deleted.
-// Ended neither blocks nor calls the broker.
+// An EndReceiver is a Receiver that is notified when its consumer ends without Close, as when the queue is deleted.
+// Ended must not block or call the broker.
 type EndReceiver interface {
 	Receiver
 	Ended(cause error)
@@ -96,103 +105,115 @@ func NotifyEnd(r Receiver, cause error) {
 	}
 }
 
-// An Address is a destination that exists.
+// An Address describes a destination to create.
 type Address struct {
-	address.Destination // its Host and Queue are empty
+	address.Destination // Host is empty; so is Queue, except for CreateQueue
 	Settings            Settings
-	Lasting             bool   // it stays when nobody uses it
-	User                string // of a temporary address or a named queue: whose storage quota its messages count against
+	Lasting             bool // the address is not deleted when it is unused
+	// User is the user whose storage quota pays for the messages of a temporary address or a named queue.
+	User string
 }
 
-// Settings are those of an address and its queues.
+// Settings are the limits and the redelivery policy of an address and its queues.
 type Settings struct {
-	Messages   int                 // waiting or unacknowledged in a queue; 0: 100 000, or what the disk holds
-	Bytes      int                 // waiting or unacknowledged in a queue; 0: 64 MiB, or what the disk holds
-	Attempts   int                 // after which a message is dead; 0: there is no end
-	Rest       time.Duration       // before one comes again that failed three times; after that each time twice as long; 0: it comes at once
-	DeadLetter address.Destination // where it goes then; zero: it is dropped
+	// Messages limits the waiting and unacknowledged messages of a queue. 0 means 100,000, or for a stored queue as
+	// many as the disk holds.
+	Messages int
+	// Bytes limits the total size of those messages. 0 means 64 MiB, or for a stored queue as much as the disk holds.
+	Bytes int
+	// Attempts is the number of failed deliveries after which a message becomes a dead letter. 0 means no limit.
+	Attempts int
+	// Rest is the redelivery backoff after a message's third failure. It doubles with each further failure, up to 100
+	// times Rest. 0 means immediate redelivery. Messages with a group or a last-value key have no backoff.
+	Rest time.Duration
+	// DeadLetter is the address that receives dead letters. If it is zero, they are dropped.
+	DeadLetter address.Destination
 	// PerBinding is for a subscription with many bindings, such as an MQTT session. Each binding then has limits of its
 	// own: those configured for the message's topic. Pattern bindings always work this way.
 	PerBinding bool
 	// Transient keeps a subscription that ends with its client out of a durable broker's journal.
 	Transient bool
-	// WhenFull says what becomes of a message to a topic if one of its subscriptions has no room.
+	// WhenFull decides what happens to a published message if one of the topic's subscriptions is full.
 	WhenFull FullPolicy
 
-	defaultMessages, defaultBytes bool // the limit was 0
+	defaultMessages, defaultBytes bool // Messages or Bytes was 0 and holds the default
 }
 
-// A FullPolicy chooses between a subscription and the publisher. A message with QoS 0 is always dropped.
+// A FullPolicy decides whether a full subscription loses a message or the publisher is refused. At QoS 0 a full
+// subscription always loses the message.
 type FullPolicy uint8
 
-// The policies.
+// The values of FullPolicy.
 const (
 	// RefuseUnlessLimited refuses the publisher if a durable subscription or named queue has reached a default limit or
-	// the memory budget. At a limit that was set, and in any other subscription, the message is dropped.
+	// the memory budget. At an explicitly configured limit, and in any other subscription, the message is dropped.
 	RefuseUnlessLimited FullPolicy = iota
-	// DropWhenFull has the subscription lose the message, and does not tell the publisher.
+	// DropWhenFull drops the message for the full subscription, and does not tell the publisher.
 	DropWhenFull
 	// RefuseWhenFull refuses the publisher, and gives the message to no subscription.
 	RefuseWhenFull
 )
 
-// ID names a subscription. Two that differ in any field are two.
+// An ID identifies a named subscription. IDs that differ in any field identify different subscriptions.
 type ID struct {
 	Protocol string
 	User     string
-	Owner    string // whose client id it is
+	Owner    string // the client ID that the subscription belongs to
 	Name     string
 }
 
-// A Binding is what a queue collects.
+// A Binding subscribes a queue to a topic or a pattern.
 type Binding struct {
 	Filter  string // a name or a pattern, in canonical form
 	Pattern bool
-	QoS     uint8  // at most, with which it is delivered; at 0 nothing is kept for a consumer who is away
-	NoLocal string // what comes from this origin is left out
-	Data    any    // its owner's; a durable broker stores it only if it is a string
-	// Selector leaves out the messages that it does not match.
+	QoS     uint8  // the maximum QoS of deliveries; at 0 nothing is kept while there is no consumer
+	NoLocal string // messages with this Message.Origin are skipped
+	Data    any    // for the caller's use; a durable broker stores it only if it is a string
+	// Selector skips the messages that it does not match.
 	Selector *Selector
-	// Guard leaves out the topics that the subscriber may not receive. Nil keeps the guard of the binding that this one
-	// replaces, and otherwise checks nothing.
+	// Guard skips the topics that the subscriber may not receive. If Guard is nil, the binding inherits the guard of
+	// the binding that it replaces; without one, nothing is checked.
 	Guard Guard
 }
 
-// ConsumerOptions say how a consumer takes. The zero value is one among equals.
+// ConsumerOptions configure a consumer. With the zero value, consumers share a queue's messages round-robin.
 type ConsumerOptions struct {
-	Priority  int    // who has credit and the highest one is served first
-	Exclusive bool   // it alone, or not at all
-	Origin    string // of what the same client sends: it finds room in a full queue for as much as it has in hand
+	Priority  int  // among consumers with credit, the highest priority is served first
+	Exclusive bool // the consumer must be the queue's only one
+	// Origin is the Message.Origin of the messages that the same client sends. That client may exceed the limits of a
+	// full queue by as much as the consumer holds unsettled.
+	Origin string
 
 	Selector  *Selector // messages that do not match stay in the queue for other consumers
-	NoLocal   bool      // so do messages from Origin
+	NoLocal   bool      // messages from Origin stay in the queue for other consumers
 	Browse    bool      // deliver each waiting message once, and leave it in the queue
-	NoBackoff bool      // messages that it returns skip Settings.Rest, and so keep their order
-	Guard     Guard     // is asked before each delivery; nil checks nothing
+	NoBackoff bool      // messages that the consumer returns skip the backoff, and so keep their order
+	Guard     Guard     // checked before each delivery; nil checks nothing
 
-	// GroupLimit is how many unsettled messages of one group the consumer may hold; fewer if they are large. The group's
-	// others wait in the queue, and later messages overtake them. 0 keeps the order of the whole queue.
+	// GroupLimit is how many unsettled messages of one group the consumer may hold; fewer if they are large. The
+	// group's other messages wait in the queue, and later messages overtake them. 0 keeps the order of the whole queue.
 	GroupLimit       int
-	GroupsLastValues bool // GroupLimit goes by Message.OrderKey
-	// RetriesAlone limits a group to one message while that is being retried. A GroupLimit implies it.
+	GroupsLastValues bool // GroupLimit groups messages by Message.OrderKey instead of Message.Group
+	// RetriesAlone withholds a group's other messages while one of them is being retried. A GroupLimit implies
+	// RetriesAlone.
 	RetriesAlone bool
 }
 
 var (
-	// ErrNoAddress says that there is no such address.
+	// ErrNoAddress means that the address or queue does not exist.
 	ErrNoAddress = errors.New("broker: no such address")
-	// ErrFull says that a queue has no room for another message. Room says when it is worth another try.
+	// ErrFull means that a queue has no room for another message. Room signals when to retry.
 	ErrFull = journal.ErrFull
-	// ErrAway says that the node that has the address can not be reached, or did not take the message.
+	// ErrAway means that the node that owns the address is unreachable, or did not accept the message.
 	ErrAway = errors.New("broker: the remote node did not accept the message")
-	// ErrDoubt is an ErrAway where the message may have arrived all the same.
+	// ErrDoubt is an ErrAway after which the message may have been accepted nevertheless.
 	ErrDoubt = fmt.Errorf("%w, or its confirmation was lost", ErrAway)
-	// ErrExclusive says that another consumer has the queue for himself, that this one wants it so and there are others, or that a subscription is in use
-	// for another topic.
+	// ErrExclusive means that the queue has an exclusive consumer or its maximum of consumers, that exclusive access
+	// was requested to a queue with consumers, or that a subscription is in use and cannot be changed or shared.
 	ErrExclusive = errors.New("broker: exclusive access conflict on queue or subscription")
 )
 
-// LocalOnly returns the error for a feature that a client asked of another node's destination.
+// LocalOnly returns the error for a feature that a client cannot use on another node's destination.
 func LocalOnly(feature string) error {
 	return fmt.Errorf("%w; to use it on another node's destination, connect to that node",
 		&address.DestinationError{Code: address.UnsupportedName, Detail: feature})

@@ -9,7 +9,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A Position says how far a queue has been browsed. The zero value is the start. It stays valid as messages come and go.
+// A Position records how far a queue has been browsed, as the last sequence number read for each priority. The zero
+// value is the start. A Position stays valid as messages are added and removed.
 type Position [MaxPriority + 1]uint64
 
 // A Pager is a Queue that can be browsed in parts, without keeping state for the reader.
@@ -19,7 +20,7 @@ type Pager interface {
 	Page(at *Position, s *Selector, limit int) ([]*Message, error)
 }
 
-// pageBytes is the size at which a page ends.
+// pageBytes is the size at which a result of Page ends.
 const pageBytes = 256 << 10
 
 // Page implements Pager.
@@ -42,16 +43,17 @@ func (q *queue) page(at *Position, s *Selector, limit int, last uint64) (page []
 	return page, nil
 }
 
-// Browse implements Queue. It brings the whole backlog into memory; BrowsePages does not.
+// Browse implements Queue. It reads the whole backlog into memory; BrowsePages does not.
 func (q *queue) Browse() (all []*Message) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.expiry.sweep(time.Now())
-	all, _ = q.first(math.MaxInt, math.MaxInt) // it fails only when the journal has stopped, which Sync reports
+	all, _ = q.first(math.MaxInt, math.MaxInt) // fails only if the journal has stopped, which Sync reports
 	return all
 }
 
-// first returns waiting messages up to a count, or until it has read that many bytes from disk.
+// first returns up to count waiting messages. If the queue has paged-out messages, first also stops once the messages
+// total that many bytes.
 func (q *queue) first(count, bytes int) ([]*Message, error) {
 	all, at, last, paged := []*Message{}, new(Position), q.numbers, q.pager.pageCount() > 0
 	for len(all) < count && (bytes > 0 || !paged) {
@@ -64,8 +66,8 @@ func (q *queue) first(count, bytes int) ([]*Message, error) {
 	return all, nil
 }
 
-// BrowsePages visits the waiting messages that match, up to limit at a time. On a local queue it leaves out those that
-// arrive meanwhile, so it ends however fast they do.
+// BrowsePages visits the waiting messages that match, up to limit at a time. On a local queue it skips messages that
+// arrive meanwhile, so it terminates however fast they arrive.
 func BrowsePages(from Queue, s *Selector, limit int, visit func([]*Message) error) error {
 	var next func(*Position) ([]*Message, error)
 	switch q := from.(type) {
@@ -91,7 +93,7 @@ func BrowsePages(from Queue, s *Selector, limit int, visit func([]*Message) erro
 }
 
 // read advances to the next message that the reader wants, among those with numbers up to last. It returns nil at the
-// end, and may release the queue's lock on the way.
+// end. The queue's lock must be held, and read may release it temporarily.
 func (at *Position) read(q *queue, o *ConsumerOptions, last uint64) (*Delivery, error) {
 	for {
 		switch d, end := at.seek(q, o); {
@@ -111,8 +113,8 @@ func (at *Position) read(q *queue, o *ConsumerOptions, last uint64) (*Delivery, 
 	}
 }
 
-// seek advances to the next message that the reader wants, or up to a placeholder, and returns that. It returns neither
-// one nor the end after scanStep others.
+// seek advances to the next message that the reader wants, or up to a placeholder, and returns it. After skipping
+// scanStep messages it returns nil and false, so that the caller can yield the lock.
 func (at *Position) seek(q *queue, o *ConsumerOptions) (found *Delivery, end bool) {
 	for range scanStep {
 		d := q.backlog.firstUnread(at)
@@ -144,11 +146,11 @@ type browser struct {
 	options  ConsumerOptions
 	at       Position
 	credit   int
-	reading  int // calls of read in progress
+	reading  int // the number of calls of read in progress
 	closed   bool
 }
 
-// A browserSet has a queue's browsers.
+// A browserSet holds a queue's browsers.
 type browserSet struct {
 	q   *queue
 	all []*browser
@@ -194,7 +196,8 @@ func (bs *browserSet) end() {
 	bs.all = nil
 }
 
-// step delivers as far as credit allows. It is not done if it stopped early in a long search, or at a placeholder.
+// step delivers as far as credit allows. done is false if step interrupted a long search, or stopped at the placeholder
+// holder.
 func (b *browser) step() (holder *Delivery, done bool) {
 	for ; b.credit > 0 && !b.options.withdrawn(); b.credit-- {
 		d, end := b.at.seek(b.queue, &b.options)
@@ -219,7 +222,7 @@ func (b *browser) read() {
 	b.reading--
 }
 
-// notify delivers new arrivals without releasing the queue's lock.
+// notify delivers new arrivals without releasing the queue's lock. A goroutine continues any long search or disk read.
 func (b *browser) notify() {
 	if b.reading > 0 {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// An allowance is room beyond a queue's limits.
+// An allowance is an amount of room in a queue: either its limits, or extra room beyond them.
 type allowance struct{ messages, bytes int }
 
 // limitName is a limit's key in the configuration.
@@ -27,9 +27,9 @@ const (
 // capacity enforces a queue's limits, and tells refused senders when there is free space.
 type capacity struct {
 	q     *queue
-	quota quota      // of all messages, except those that count against a binding's
+	quota quota      // counts all messages, except those that count against a binding's quota
 	total int        // the size of all messages in memory, and of the pages
-	full  *fullError // set from a refusal until there is space for all who were refused
+	full  *fullError // set from a refusal until the refused senders are woken
 }
 
 func newCapacity(q *queue) capacity { return capacity{q: q} }
@@ -39,7 +39,8 @@ func (cp *capacity) settings() *Settings { return &cp.quota.settings }
 func (cp *capacity) memory() int         { return cp.total }
 func (cp *capacity) addMemory(bytes int) { cp.total += bytes }
 
-// check returns nil if all the messages fit. Otherwise the sender can wait for Room.
+// check returns nil if all the messages fit. Otherwise it returns an error on which the sender can wait with Room, or
+// ErrNoAddress if the queue is deleted.
 func (cp *capacity) check(limits *quota, extra allowance, messages ...*Message) error {
 	if cp.q.deleted {
 		return ErrNoAddress
@@ -63,7 +64,8 @@ func (cp *capacity) refuse(limit limitName, limits *quota, messages []*Message) 
 	return cp.full
 }
 
-// exceeded returns the limit that the messages would exceed, after making what room it can.
+// exceeded returns the limit that the messages would exceed, or withinLimits. Before it reports a limit, it drops
+// expired messages if a sweep is due, and allows the extra room of consumerSet.heldBy.
 func (cp *capacity) exceeded(limits *quota, extra allowance, messages ...*Message) limitName {
 	if cp.measure(limits, extra, messages) == withinLimits {
 		return withinLimits
@@ -73,12 +75,13 @@ func (cp *capacity) exceeded(limits *quota, extra allowance, messages ...*Messag
 	return cp.measure(limits, allowance{max(extra.messages, own.messages), max(extra.bytes, own.bytes)}, messages)
 }
 
-// measure returns the limit that the messages would exceed as things stand. An empty queue takes any one message.
+// measure returns the limit that the messages would exceed, without changing the queue. An empty queue accepts a single
+// message of any size.
 func (cp *capacity) measure(limits *quota, extra allowance, messages []*Message) limitName {
 	count, bytes := limits.messages-extra.messages, limits.size-extra.bytes
 	most := cp.maxima(&limits.settings)
 	ring := cp.q.options.ring > 0 && !slices.ContainsFunc(messages, (*Message).delayed)
-	if ring { // waiting messages make room, unacknowledged ones cannot
+	if ring { // a ring drops waiting messages to make room, but cannot drop unacknowledged ones
 		count, bytes, messages = count-cp.q.backlog.count(), bytes-cp.q.backlog.size(), messages[len(messages)-1:]
 	}
 	if limits.messages == 0 && len(messages) > 1 {
@@ -104,13 +107,13 @@ func (cp *capacity) measure(limits *quota, extra allowance, messages []*Message)
 	return withinLimits
 }
 
-// fullError is an ErrFull that ends.
+// A fullError is an ErrFull whose room channel is closed when the queue has space again.
 type fullError struct {
 	limit           limitName
 	value           int
 	room            chan struct{}
-	messages, bytes int           // that were refused with it; the queue's lock guards them
-	left            atomic.Uint64 // how many messages left the queue since
+	messages, bytes int           // the total refused with this error; guarded by the queue's lock
+	left            atomic.Uint64 // how many messages have left the queue since the first refusal
 }
 
 func newFullError(limit limitName, s Settings) *fullError {
@@ -123,7 +126,8 @@ func newFullError(limit limitName, s Settings) *fullError {
 func (f *fullError) Error() string { return fmt.Sprintf("%v (%s is %d)", ErrFull, f.limit, f.value) }
 func (f *fullError) Unwrap() error { return ErrFull }
 
-// Room is closed when it is worth another try to send what a queue refused with that error. Nil: it was refused for something else, or nobody knows.
+// Room returns a channel that is closed when a send that failed with err is worth retrying. It returns nil if err did
+// not come from a queue's limits, or if the broker cannot tell when there will be room.
 func Room(err error) <-chan struct{} {
 	if full := asFull(err); full != nil {
 		return full.room
@@ -137,8 +141,11 @@ func asFull(err error) *fullError {
 	return full
 }
 
-// Patiently sends until there is room, or there was none for as long as patience. It is for clients that can not be told that one message was refused: who
-// reads from one does so no further meanwhile. It ends early once here says that nobody waits any more.
+// Patiently calls send, and retries while it fails because a queue is full. It gives up when the queue has made no
+// progress for the timeout patience, or when here reports that the client has gone.
+//
+// Patiently is for protocols that cannot refuse a single message. The caller stops reading from the client meanwhile,
+// which applies backpressure.
 func Patiently(patience time.Duration, here func() bool, send func() error) error {
 	err := send()
 	if Room(err) == nil {
@@ -156,19 +163,19 @@ func Patiently(patience time.Duration, here func() bool, send func() error) erro
 				return err
 			}
 			left = 0
-			late.Reset(patience) // another one was faster
+			late.Reset(patience) // another sender took the room
 		case <-late.C:
-			return send() // what is expired leaves when somebody asks
+			return send() // a send to a full queue also drops expired messages
 		case <-look.C:
 			if !here() {
 				return err
 			}
-			if once := send(); Room(once) == nil { // there may be room for one, and not for all
+			if once := send(); Room(once) == nil { // there may be room for one message, but not for all senders
 				return once
 			}
 			if now := asFull(err).left.Load(); now > left {
 				left = now
-				late.Reset(patience) // it moves
+				late.Reset(patience) // the queue is draining
 			}
 		}
 	}
@@ -179,8 +186,9 @@ func (cp *capacity) overfull() bool {
 	return cp.quota.messages > most.messages || cp.quota.size > most.bytes
 }
 
-// freed wakes refused senders once there is space for all of them, or an eighth of the queue is free. Waking them for
-// each message would refuse a thousand to accept one.
+// freed is called when a message has left the queue. It wakes the refused senders once there is space for all of them,
+// or an eighth of the queue is free. Waking them for each message could cause a thousand refusals for one accepted
+// send.
 func (cp *capacity) freed() {
 	if cp.full == nil {
 		return
@@ -193,7 +201,7 @@ func (cp *capacity) freed() {
 	}
 }
 
-// wake has those who were refused try again.
+// wake signals the refused senders to retry.
 func (cp *capacity) wake() {
 	if cp.full != nil {
 		close(cp.full.room)
@@ -201,7 +209,7 @@ func (cp *capacity) wake() {
 	}
 }
 
-// discardStub drops a stub that is in no page.
+// discardStub drops a paged-out message whose stub was already removed from its page.
 func (cp *capacity) discardStub(s *stub, why drops.Reason) {
 	s.erase(cp.q.broker.journal, true)
 	s.quota.messages--
@@ -209,10 +217,11 @@ func (cp *capacity) discardStub(s *stub, why drops.Reason) {
 	s.usage.Release(s.quotaSize)
 	cp.q.gaps.left(s.number)
 	cp.freed()
-	cp.q.countDrop(why, &standIns[0]) // a stored queue has a label
+	cp.q.countDrop(why, &standIns[0]) // the message is not needed, because a stored queue has a label
 }
 
-// policy returns what a subscription does when it is full. Without the topic's settings it needs the queue's lock.
+// policy returns the subscription's effective FullPolicy. If topic is nil, the queue's own settings apply and the
+// queue's lock must be held.
 func (cp *capacity) policy(topic *Settings) FullPolicy {
 	if topic == nil {
 		topic = cp.settings()
@@ -224,13 +233,13 @@ func (cp *capacity) policy(topic *Settings) FullPolicy {
 	return topic.WhenFull
 }
 
-// configure puts other settings in force, for what comes from now on.
+// configure replaces the queue's settings. It drops no messages. It takes the queue's lock.
 func (cp *capacity) configure(s Settings) {
 	cp.q.mu.Lock()
 	defer cp.q.mu.Unlock()
 	s = s.withDefaults()
 	if s.DeadLetter != (address.Destination{}) && keyOf(s.DeadLetter) == keyOf(cp.q.of) {
-		s.Attempts = 0 // it is there already: who looks at dead letters ten times does not lose them
+		s.Attempts = 0 // this is the dead-letter queue; returning its messages repeatedly must not drop them
 	}
 	cp.quota.settings = s
 	cp.wake()
@@ -248,7 +257,7 @@ func (cp *capacity) maxima(s *Settings) allowance {
 	return most
 }
 
-// release frees the room of a message that has left the queue for good.
+// release frees the quota, memory and journal entries of a message that has left the queue permanently.
 func (cp *capacity) release(d *Delivery) {
 	if d.stored != nil {
 		d.stored.erase(cp.q.broker.journal, d.charge.share == nil)

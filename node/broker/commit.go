@@ -34,6 +34,7 @@ func (b *Memory) Commit(batch Batch, done func(error)) {
 	}
 }
 
+// commit applies a batch in memory, completely or not at all. The caller must have opened a journal group.
 func (batch Batch) commit(b *Memory) error {
 	if len(batch.Sends) == 1 && len(batch.Settlements) == 0 {
 		return b.receive(batch.Sends[0].To, batch.Sends[0])
@@ -49,7 +50,7 @@ func (batch Batch) commit(b *Memory) error {
 		return err
 	}
 	for _, m := range t.publishes {
-		if b.send(m.To, m, committed) != nil { // the topic or its last subscriber went after plan
+		if b.send(m.To, m, committed) != nil { // the topic or its last subscription was deleted after plan
 			b.Drops.Add(drops.NoSubscribers, m.To.Name, 1)
 		}
 	}
@@ -65,11 +66,11 @@ func (batch Batch) commit(b *Memory) error {
 type transaction struct {
 	broker    *Memory
 	parts     map[*queue]*Batch
-	publishes []*Message            // to topics
-	cost      int                   // the memory it needs
-	disk      int                   // and the disk space
-	holding   int                   // the largest holding among its receivers
-	growth    map[journal.Payer]int // of what each user stores
+	publishes []*Message            // the messages that go to topics
+	cost      int                   // the memory that the batch needs
+	disk      int                   // the disk space that the batch needs
+	holding   int                   // the largest journal.Request.Held among the receiving queues
+	growth    map[journal.Payer]int // the change in each payer's storage usage
 	dead      []*deadLetter
 	assured   map[assuredKey]*assuredSends
 }
@@ -81,7 +82,7 @@ type assuredSends struct {
 	messages []*Message
 }
 
-// An assuredKey stands for a quota, which may not exist yet.
+// An assuredKey identifies a subscription's quota, which may not have been created yet.
 type assuredKey struct {
 	queue    *queue
 	binding  *activeBinding
@@ -95,7 +96,7 @@ func (t *transaction) part(q *queue) *Batch {
 	return t.parts[q]
 }
 
-// plan sorts a batch by queue and adds up its cost.
+// plan splits a batch by queue, sums its cost, and checks the limits of the assured subscriptions.
 func (t *transaction) plan(batch Batch) error {
 	settled := make(map[*Delivery]bool, len(batch.Settlements))
 	for _, s := range batch.Settlements {
@@ -153,7 +154,7 @@ func (t *transaction) planPublish(p *addressState, m *Message) error {
 	return err
 }
 
-// expect notes a message for an assured target. It needs the lock of that queue.
+// expect records a message for an assured target, for plan to check. The lock of the target's queue must be held.
 func (t *transaction) expect(x target, topic *Settings, m *Message) {
 	key := assuredKey{queue: x.queue}
 	if x.quotaFor(topic) != x.queue.capacity.limits() {
@@ -206,7 +207,8 @@ func (t *transaction) commitQueues() error {
 	return nil
 }
 
-// check reports whether a locked queue can do its part.
+// check returns an error if q cannot apply its part of the batch, and adds that part's needs to the transaction. The
+// queue's lock must be held.
 func (t *transaction) check(q *queue, part *Batch) error {
 	var freed allowance
 	for _, s := range part.Settlements {
@@ -229,7 +231,7 @@ func (t *transaction) check(q *queue, part *Batch) error {
 	for i, m := range part.Sends {
 		p := direct(q, m)
 		r := p.request()
-		if i > 0 { // the message that it would displace may be gone by then
+		if i > 0 { // an earlier send may displace the same message, so only the first gets the refund
 			r.Quota = m.quotaSize()
 		}
 		t.growth[r.Payer] += r.Quota

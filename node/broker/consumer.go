@@ -15,9 +15,9 @@ type consumer struct {
 	credit    int
 	held      priorityList
 	heldBytes int
-	scan      *scan                 // nil if it takes every message
-	blocked   priorityList          // what waits for it, being of its groups
-	groups    map[string]*heldGroup // by key; only if it limits groups
+	scan      *scan                 // nil if the consumer takes every message
+	blocked   priorityList          // messages of the consumer's groups that wait until it can take them
+	groups    map[string]*heldGroup // by groupKey; empty unless the consumer limits groups
 	closed    bool
 	away      bool
 }
@@ -103,13 +103,14 @@ func (c *consumer) Close() {
 
 // A Revoker is a Consumer whose credit can be taken back.
 type Revoker interface {
-	// Revoke takes back up to that much credit, and returns how much it took.
+	// Revoke takes back credit for up to that many deliveries, and returns how much it took.
 	Revoke(deliveries int) int
-	// Drain delivers what the credit allows, then takes back the rest and returns it. It may block.
+	// Drain delivers as many messages as the credit allows, then revokes the remaining credit and returns it. It may
+	// block.
 	Drain() (unused int)
 }
 
-// Revoke is Revoker.Revoke for any Consumer. One that is no Revoker keeps its credit.
+// Revoke is Revoker.Revoke for any Consumer. If c is not a Revoker, it keeps its credit and Revoke returns 0.
 func Revoke(c Consumer, deliveries int) int {
 	if r, ok := c.(Revoker); ok {
 		return r.Revoke(deliveries)
@@ -117,7 +118,7 @@ func Revoke(c Consumer, deliveries int) int {
 	return 0
 }
 
-// Drain is Revoker.Drain for any Consumer. One that is no Revoker keeps its credit.
+// Drain is Revoker.Drain for any Consumer. If c is not a Revoker, it keeps its credit and Drain returns 0.
 func Drain(c Consumer) (unused int) {
 	if r, ok := c.(Revoker); ok {
 		return r.Drain()
@@ -137,7 +138,7 @@ func (c *consumer) Drain() int {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
 	q := c.queue
-	defer q.dispatcher.dispatch() // for the others, after a load
+	defer q.dispatcher.dispatch() // other consumers may take the messages that were loaded
 	for {
 		holder := c.awaited()
 		lent := holder != nil && !q.loader.affordable()
@@ -147,8 +148,8 @@ func (c *consumer) Drain() int {
 	}
 }
 
-// awaited delivers what is in memory. It returns the placeholder that must be loaded before the consumer can use the
-// rest of its credit, if any.
+// awaited delivers the messages that are in memory. It returns the placeholder that must be loaded before the consumer
+// can use the rest of its credit, if any.
 func (c *consumer) awaited() *Delivery {
 	q := c.queue
 	next := q.dispatcher.deliver()

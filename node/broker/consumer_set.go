@@ -8,13 +8,13 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A consumerSet has a queue's consumers, and counts those with credit.
+// A consumerSet holds a queue's consumers, and counts those with credit.
 type consumerSet struct {
 	q         *queue
-	attached  []*consumer        // not suspended; the highest priority first
-	users     map[*consumer]bool // suspended ones too
-	scans     []*scan            // of the attached ones that do not take every message
-	credited  int                // how many have credit
+	attached  []*consumer        // the consumers that are not suspended, highest priority first
+	users     map[*consumer]bool // all consumers, including suspended ones
+	scans     []*scan            // the scans of the attached consumers that do not take every message
+	credited  int                // how many consumers have credit
 	exclusive bool
 }
 
@@ -35,7 +35,7 @@ func (cs *consumerSet) add(r Receiver, o ConsumerOptions) (*consumer, error) {
 	if most := q.options.most; cs.exclusive || o.Exclusive && cs.count() > 0 || most > 0 && cs.count() >= most {
 		return nil, ErrExclusive
 	}
-	// The first consumer is what frees the queue's memory, so only a large selector gets it refused.
+	// The queue needs a consumer to free its memory, so the first one is refused only if its selector is large.
 	force := cs.count() == 0 && o.Selector.Size() <= queueOverhead
 	_, err := q.broker.admission().Admit(journal.Request{
 		Kind: budget.Subscriptions, Memory: o.cost(), Held: cs.count() * o.cost(), Overdraw: force,
@@ -65,7 +65,7 @@ func (cs *consumerSet) remove(c *consumer) {
 	cs.exclusive = cs.exclusive && !c.options.Exclusive
 }
 
-// end closes the consumers of a deleted queue, and drops what they hold.
+// end closes the consumers of a deleted queue, and drops their unsettled messages.
 func (cs *consumerSet) end() {
 	for c := range cs.users {
 		c.credit, c.closed = 0, true
@@ -102,7 +102,8 @@ func (cs *consumerSet) attach(c *consumer) {
 	}
 }
 
-// detach takes a consumer out of the turn.
+// detach stops dispatching to a consumer. It revokes the consumer's credit, unassigns its groups, and makes the
+// messages that were reserved for it available to other consumers.
 func (cs *consumerSet) detach(c *consumer) {
 	i := slices.Index(cs.attached, c)
 	if i < 0 {
@@ -129,8 +130,9 @@ func (cs *consumerSet) spend(c *consumer, credit int) int {
 	return credit
 }
 
-// heldBy is the extra room for a sender that also consumes from this queue: as much as it holds unacknowledged, or a
-// handler that sends before it acknowledges would wait for itself. The cap stops one that never acknowledges.
+// heldBy returns the extra room for a sender that also consumes from this queue: as much as it holds unacknowledged.
+// Without that room, a handler that sends before it acknowledges would deadlock on a full queue. The room is capped at
+// the queue's limits, to stop a client that never acknowledges.
 func (cs *consumerSet) heldBy(origin string, s *Settings) (own allowance) {
 	for _, c := range cs.attached {
 		if origin != "" && c.options.Origin == origin {
@@ -140,7 +142,7 @@ func (cs *consumerSet) heldBy(origin string, s *Settings) (own allowance) {
 	return allowance{min(own.messages, s.Messages), min(own.bytes, s.Bytes)}
 }
 
-// startScan has a consumer search for its messages, if it has taken any so far.
+// startScan gives a consumer a scan, unless it has one, so that it can skip messages.
 func (cs *consumerSet) startScan(c *consumer) {
 	if c.scan == nil {
 		if c.scan = (&scan{consumer: c}); !c.away {
@@ -149,7 +151,7 @@ func (cs *consumerSet) startScan(c *consumer) {
 	}
 }
 
-// hasOther reports whether a consumer other than its holder could get a message now.
+// hasOther reports whether a consumer other than the one that holds d could receive the message.
 func (cs *consumerSet) hasOther(d *Delivery) bool {
 	if cs.q.options.firstOnly || d.Message.Group != "" {
 		return false

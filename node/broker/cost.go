@@ -9,8 +9,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// What things cost in the memory budget, in bytes. The figures include table entries and the state that a protocol
-// keeps for the same thing.
+// The fixed costs of objects in the memory budget, in bytes. The figures include table entries and the state that a
+// protocol keeps for the same object.
 const (
 	addressOverhead  = 512
 	queueOverhead    = 2048
@@ -26,13 +26,14 @@ const (
 
 func nameCost(d address.Destination) int { return len(d.Name) + len(d.Queue) + len(d.Parameters) }
 
-// indexCost assumes that a name shares no trie node with another.
+// indexCost returns the memory of a name in a trie, assuming that it shares no node with another name.
 func indexCost(name string, s address.Syntax) int {
 	return len(name) + trieNodeOverhead*(1+strings.Count(name, string([]byte{s.Separator})))
 }
 
 func bindingCost(b Binding, s address.Syntax) int {
-	cost := bindingOverhead + b.Selector.Size() + 2*len(b.Filter) // protocols also keep the client's spelling
+	// The filter counts twice, because protocols also keep it as the client wrote it.
+	cost := bindingOverhead + b.Selector.Size() + 2*len(b.Filter)
 	if b.Pattern {
 		cost += indexCost(b.Filter, s) + 16*len(b.scope().Patterns)
 	}
@@ -51,7 +52,7 @@ func (o *ConsumerOptions) cost() int {
 func deliveryCost(matched []*Binding) int { return deliveryOverhead + 16*len(matched) }
 
 func (m *Message) cost() int {
-	rounding := min(max(len(m.Body), len(m.AMQP))/8, 8<<10) // by the allocator
+	rounding := min(max(len(m.Body), len(m.AMQP))/8, 8<<10) // the allocator rounds sizes up
 	cost := messageOverhead + m.size() + rounding + nameCost(m.To) + len(m.Origin) + len(m.User)
 	if m.failure != nil {
 		cost += copyOverhead + 32*len(m.Headers) + len(m.failure.original.LastValue)
@@ -59,7 +60,7 @@ func (m *Message) cost() int {
 	return cost
 }
 
-// What things take in the journal, in bytes, at most.
+// The functions below give upper bounds for sizes in the journal, in bytes.
 
 func (m *Message) diskSize() int { return m.size() + nameCost(m.To) + len(m.User) }
 
@@ -71,18 +72,19 @@ func deliveryDiskSize(matched []*Binding) int {
 	return size
 }
 
-// entryDiskSize is for an address, queue or binding with that many bytes of names.
+// entryDiskSize returns the journal size of an address, queue or binding whose names total that many bytes.
 func entryDiskSize(names int) int { return 128 + names }
 
-// A sharedBody charges a topic message once, however many subscriptions hold it.
+// A sharedBody is a reference count for a published message, so that the message is charged and stored once, however
+// many subscriptions hold it.
 type sharedBody struct {
 	holders atomic.Int32
 	kind    budget.Kind
 	cost    int         // 0 until the first holder has paid; only the publisher writes it
-	content journal.Ref // the stored message, if any; written like cost
+	content journal.Ref // the message's journal entry, if any; only the publisher writes it
 }
 
-// newSharedBody returns a share held by the caller.
+// newSharedBody returns a sharedBody with one reference, which the caller must release.
 func newSharedBody() *sharedBody {
 	s := &sharedBody{}
 	s.holders.Store(1)

@@ -10,11 +10,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A deadLetter is a failed message between its queue and the dead-letter address.
+// A deadLetter is a failed message in transit from its queue to the dead-letter address.
 type deadLetter struct {
 	delivery *Delivery
 	from     *queue
-	to       address.Destination // zero means discard
+	to       address.Destination // the dead-letter address
 	reason   string
 }
 
@@ -22,8 +22,8 @@ type deadLetter struct {
 type failure struct {
 	original     *Message
 	queue        address.Destination // zero for a subscription
-	subscription ID                  // zero unless it is durable
-	filter       string              // of the binding that matched, if any
+	subscription ID                  // zero unless the queue was a named subscription
+	filter       string              // the filter of the binding that matched, if any
 }
 
 func (h Header) describesFailure() bool {
@@ -44,8 +44,8 @@ func failureHeaders(original *Message, added []Header) (headers []Header, types 
 	return append(headers, added...), types
 }
 
-// headerHistory returns the sender's headers followed by those of each failure, and the types of the sender's. That is
-// how they are stored, so that a requeued message is as it was.
+// headerHistory returns the sender's headers followed by those that each failure added, and the types of the sender's
+// headers. The journal stores headers in this form, so that Requeue can restore the original message.
 func headerHistory(m *Message) ([]Header, []PropertyType) {
 	if m.failure == nil {
 		return m.Headers, m.Types
@@ -54,8 +54,8 @@ func headerHistory(m *Message) ([]Header, []PropertyType) {
 	return slices.Concat(earlier, m.Headers[slices.IndexFunc(m.Headers, Header.describesFailure):]), types
 }
 
-// add takes a message that failed for good. The caller moves the result, if any, after unlocking the queue. Until
-// then the message keeps its room, and counts as held.
+// add takes a message that has failed permanently. If add returns a dead letter, the caller must call its move method
+// after unlocking the queue. Until then the message counts as held, and against the queue's limits.
 func (f *failedMessages) add(d *Delivery) *deadLetter {
 	to, ok := f.target(d)
 	if !ok {
@@ -71,7 +71,7 @@ func (f *failedMessages) add(d *Delivery) *deadLetter {
 	return letter
 }
 
-// move takes a dead letter to its dead-letter address, or has it wait in its queue for room there.
+// move sends a dead letter to its dead-letter address. If there is no room, the message stays in its queue for a retry.
 func (letter *deadLetter) move() {
 	q, err := letter.from, letter.forward()
 	q.mu.Lock()
@@ -81,7 +81,8 @@ func (letter *deadLetter) move() {
 	}
 }
 
-// conclude takes a dead letter out of its queue after forward, unless there was no room for it.
+// conclude handles the result of forward, and reports whether the dead letter has left its queue. The message stays
+// only if the dead-letter address was full.
 func (f *failedMessages) conclude(letter *deadLetter, err error) (left bool) {
 	switch f.moving--; {
 	case err == nil:
@@ -113,7 +114,7 @@ func (letter *deadLetter) forward() error {
 	if matched := letter.delivery.Matched; len(matched) > 0 {
 		m.failure.filter = matched[0].Filter
 	}
-	// A tight budget does not hold up a message that frees its memory on leaving, unless it is overdrawn already.
+	// The memory budget does not refuse a move that frees the original's memory, unless the budget is already exceeded.
 	how, paid := fresh, letter.delivery.charge
 	frees := paid.share == nil && b.Budget.Used()-int64(paid.cost) <= b.Budget.Limit()
 	overdraft := b.Budget.InOverdraft() // the backlog was accepted under a higher limit
@@ -130,17 +131,18 @@ func (letter *deadLetter) forward() error {
 	return err
 }
 
-// The pause before a queue tries a full dead-letter queue again. It doubles while there is no room.
+// The first and the longest pause before a queue retries a full dead-letter queue. The pause doubles after each
+// refusal.
 const (
 	firstRetryPause = time.Millisecond
 	lastRetryPause  = 250 * time.Millisecond
 )
 
-// untimed is Delivery.backoff for a failed message that waits for room in the dead-letter queue.
+// untimed is the sentinel in Delivery.backoff for a dead letter that waits for room in the dead-letter queue.
 var untimed = &time.Timer{}
 
-// failedMessages moves a queue's dead letters. Those that find no space stay in the queue. They count as waiting and
-// can be browsed, purged and moved, but are not delivered.
+// failedMessages moves a queue's dead letters. Dead letters that find no room stay in the queue, where they count as
+// waiting and can be browsed, purged and moved, but are not delivered.
 type failedMessages struct {
 	q      *queue
 	kept   map[address.Destination][]*deadLetter // by dead-letter address, in order
@@ -157,7 +159,7 @@ func (f *failedMessages) target(d *Delivery) (address.Destination, bool) {
 	return to, to != (address.Destination{}) && keyOf(to) != keyOf(f.q.of)
 }
 
-// keep has a dead letter wait in its queue, behind the others for its address.
+// keep parks a dead letter in its queue, behind the others for the same address, and schedules a retry.
 func (f *failedMessages) keep(letter *deadLetter) {
 	f.q.backlog.park(letter.delivery)
 	recordDelivery(f.q, letter.delivery, 0)
@@ -185,7 +187,8 @@ func (f *failedMessages) retryLater(to address.Destination, pause time.Duration)
 	})
 }
 
-// retry tries the first dead letter for an address, and reports whether it has left, and whether any are left to try.
+// retry forwards the first parked dead letter for an address. moved reports whether it left the queue; more is false if
+// there was none to forward.
 func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
 	q, b := f.q, f.q.broker
 	b.journal.Begin()
@@ -194,7 +197,7 @@ func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
 	defer q.mu.Unlock()
 	letters := f.kept[to]
 	first := slices.IndexFunc(letters, func(l *deadLetter) bool { return l.delivery.backoff != nil })
-	if first < 0 { // the others were purged, or have expired
+	if first < 0 { // all remaining ones were purged or have expired
 		delete(f.kept, to)
 		return false, false
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 )
 
-// clockCheck is the longest sleep of a schedule. Delivery times follow the wall clock, which may be set meanwhile.
+// clockCheck is the longest time that a schedule's timer runs. Delivery times follow the wall clock, which may be
+// adjusted meanwhile.
 const clockCheck = time.Minute
 
 // DeliveryTime returns the Message.DeliverAt for a delay in milliseconds from now, rounded up.
@@ -22,14 +23,15 @@ func DeliveryTime(delay int64) int64 {
 
 func (m *Message) delayed() bool { return m.DeliverAt != 0 && m.DeliverAt > time.Now().UnixMilli() }
 
-// A schedule has the messages whose delivery time has not come. They count against their queue's limits, and join its
-// end when they are due. Beyond the window they are paged out in sorted runs. The queue's lock guards it.
+// A schedule holds a queue's delayed messages. They count against the queue's limits, and join the end of the queue
+// when they are due. Beyond the window they are paged out, in pages sorted by due time. The queue's lock guards the
+// schedule.
 type schedule struct {
 	q        *queue
 	pending  dueHeap[*Delivery]
-	pageable int // the size of those among them that could be paged out
+	pageable int // the size of the pending messages that could be paged out
 	pages    dueHeap[*page]
-	open     *page // that was filled last
+	open     *page // the page that was appended to last
 	stubs    int
 	timer    *time.Timer
 }
@@ -64,7 +66,7 @@ func (h *dueHeap[T]) Pop() any {
 	return x
 }
 
-// Len counts the messages.
+// Len returns the number of delayed messages, in memory and on disk.
 func (s *schedule) Len() int    { return len(s.pending) + s.stubs }
 func (s *schedule) onDisk() int { return s.stubs }
 
@@ -89,7 +91,7 @@ func (s *schedule) add(d *Delivery) {
 	}
 }
 
-// insert is add without the timer.
+// insert is add without releasing due messages or setting the timer.
 func (s *schedule) insert(d *Delivery) {
 	if heap.Push(&s.pending, d); s.q.pager.pageable(d) {
 		s.pageable += d.charge.size
@@ -97,7 +99,7 @@ func (s *schedule) insert(d *Delivery) {
 	}
 }
 
-// trim pages out all that it can, once that is more than the window.
+// trim pages out all pageable messages once their size exceeds the window.
 func (s *schedule) trim() {
 	if s.pageable == 0 || s.pageable <= s.q.pager.window() {
 		return

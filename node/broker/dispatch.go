@@ -8,14 +8,15 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 )
 
-// minBlocked is the size of the messages that may always be set aside for the consumers of their groups.
+// minBlocked is how many bytes of messages may always wait in the consumers' blocked lists, however small the paging
+// window is.
 const minBlocked = 64 << 10
 
 // A dispatcher chooses the consumer for each message.
 type dispatcher struct {
 	q      *queue
-	turn   int                    // which consumer is served next
-	groups map[uint32][]*consumer // by the hash of a group, of which there are few
+	turn   int                    // the round-robin index of the next consumer
+	groups map[uint32][]*consumer // the consumers that message groups are assigned to, by groupOf bucket
 }
 
 func newDispatcher(q *queue) dispatcher { return dispatcher{q: q} }
@@ -55,7 +56,8 @@ func (dp *dispatcher) deliver() *Delivery {
 			return nil
 		case c.credit == 0 || d.Message.Group != "" && c.options.withdrawn():
 			if blocked := q.backlog.block(d, c); q.entry != nil && blocked > max(q.pager.window(), minBlocked) {
-				for _, other := range q.consumers.active() { // they now skip such messages, which can then be paged out
+				// Scanning consumers skip such messages instead of blocking them, so the messages can be paged out.
+				for _, other := range q.consumers.active() {
 					q.consumers.startScan(other)
 				}
 			}
@@ -93,13 +95,15 @@ func (dp *dispatcher) candidate() (first *Delivery) {
 	return first
 }
 
-// standsBy reports whether another consumer gets all messages. Searching for this one would only load pages in vain.
+// standsBy reports whether another consumer gets all messages of the queue. A search for a standby consumer would load
+// pages needlessly.
 func (c *consumer) standsBy() bool {
 	return c.queue.options.firstOnly && c != c.queue.consumers.active()[0]
 }
 
-// choose returns the consumer of a message's group, even without credit. Otherwise it takes turns among the consumers
-// of the highest priority that have credit and accept the message.
+// choose returns the consumer that the message's group is assigned to, even if that consumer has no credit. Otherwise
+// it chooses round-robin among the highest-priority consumers that have credit and accept the message, and assigns the
+// group to that consumer. It returns nil if no consumer qualifies.
 func (dp *dispatcher) choose(d *Delivery) *consumer {
 	if c := dp.holder(d); c != nil {
 		return c
@@ -137,8 +141,8 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 	return best
 }
 
-// holder returns the consumer that has a message's group, if any. A group gets a further holder for the messages that
-// its holders' selectors reject, which would otherwise never be delivered.
+// holder returns the consumer that the message's group is assigned to, if any. A group gets an additional consumer for
+// messages that the selectors of its current consumers reject; those messages would otherwise never be delivered.
 func (dp *dispatcher) holder(d *Delivery) *consumer {
 	if d.Message.Group == "" || len(dp.groups) == 0 {
 		return nil
@@ -151,7 +155,7 @@ func (dp *dispatcher) holder(d *Delivery) *consumer {
 	return nil
 }
 
-// releaseGroups makes a consumer's groups available to the others.
+// releaseGroups unassigns a consumer's message groups, so that other consumers can take them.
 func (dp *dispatcher) releaseGroups(c *consumer) {
 	released := false
 	for bucket, holders := range dp.groups {
@@ -176,7 +180,7 @@ func groupOf(group string) uint32 {
 	return h.Sum32() % 1024
 }
 
-// unblock hands a consumer what waits for it alone.
+// unblock delivers the messages in a consumer's blocked list, as far as its credit allows.
 func (dp *dispatcher) unblock(c *consumer) {
 	for d := c.blocked.first(); d != nil && c.credit > 0 && !c.options.withdrawn(); d = c.blocked.first() {
 		if dp.resumeGroup(d) {
@@ -199,7 +203,8 @@ func (dp *dispatcher) handUnlessExpired(d *Delivery, c *consumer) {
 	}
 }
 
-// update hands out what waits, as far as somebody takes it. Of what is left a ring keeps the newest.
+// update delivers waiting messages as far as credit allows, drops the oldest messages of an overfull ring queue, and
+// notifies the browsers.
 func (dp *dispatcher) update() {
 	q := dp.q
 	if q.consumers.withCredit() > 0 {
@@ -213,6 +218,7 @@ func (dp *dispatcher) update() {
 	q.browsers.notify()
 }
 
+// hand delivers d to c and spends one credit. It drops the message instead if the consumer's guard forbids it.
 func (dp *dispatcher) hand(d *Delivery, c *consumer) {
 	if c.forbids(d) {
 		dp.q.capacity.discard(d, drops.NotAuthorized)

@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// self finds the Memory in a type that embeds it.
+// self lets memoryOf find the Memory inside a type that embeds it.
 func (b *Memory) self() *Memory { return b }
 
 // memoryOf returns the Memory behind a broker, or nil.
@@ -37,9 +37,9 @@ func JournalOf(b Broker) *journal.Journal {
 	return nil
 }
 
-// Sync waits until a durable broker has stored all changes so far. Send, SendAll, Commit and Apply do that themselves.
-// Everything else takes effect in memory first, so a protocol calls Sync before it passes on a delivery or confirms
-// anything. After an error it must drop the connection.
+// Sync waits until a durable broker has stored all changes so far. Send, SendAll, Commit and Apply wait for that
+// themselves. All other operations take effect in memory first, so a protocol must call Sync before it passes on a
+// delivery or confirms anything. After an error, the protocol must close the client's connection.
 func Sync(b Broker) error { return inDoubt(JournalOf(b).Sync()) }
 
 func inDoubt(err error) error {
@@ -49,12 +49,13 @@ func inDoubt(err error) error {
 	return nil
 }
 
-// A storageError is the end of the journal. It is also an ErrDoubt, because the last write may have been stored.
+// A storageError means that the journal has stopped. It is also an ErrDoubt, because the last write may have been
+// stored.
 type storageError struct{ error }
 
 func (e storageError) Unwrap() []error { return []error{e.error, ErrDoubt} }
 
-// Stage is Broker.Send for a caller that calls Sync before it confirms the message.
+// Stage is Broker.Send without the wait for the journal. The caller must call Sync before it confirms the message.
 func Stage(b Broker, m *Message) error {
 	if local := durable(b); local != nil && m.To.Host == "" {
 		return local.disk.inRecord(local, func() error { return local.receive(m.To, m) })
@@ -62,7 +63,7 @@ func Stage(b Broker, m *Message) error {
 	return b.Send(m.To, m)
 }
 
-// StageChange is ApplyWait for a caller that calls Sync before it confirms the change.
+// StageChange is ApplyWait without the wait for the journal. The caller must call Sync before it confirms the change.
 func StageChange(b Broker, change Change) error {
 	if durable(b) != nil {
 		return change.apply(b)
@@ -70,7 +71,7 @@ func StageChange(b Broker, change Change) error {
 	return ApplyWait(b, change)
 }
 
-// stage commits a batch within one record of the journal, if there is one.
+// stage commits a batch in memory and, on a durable broker, within one journal record. It does not wait for the disk.
 func (batch Batch) stage(b *Memory) error {
 	return b.disk.inRecord(b, func() error {
 		err := batch.commit(b)
@@ -96,7 +97,8 @@ func (s *diskSpace) limit(j *journal.Journal, bytes int64) {
 	}
 }
 
-// inRecord makes a change that adds messages within one record. A full disk gets a second try without what has expired.
+// inRecord runs change, which adds messages, in a journal group, so that its writes are stored in one record. If the
+// disk is full, inRecord drops expired messages and retries once. The caller must hold no broker lock.
 func (s *diskSpace) inRecord(b *Memory, change func() error) error {
 	for retried := false; ; retried = true {
 		if err := b.journal.Err(); err != nil {
@@ -111,7 +113,7 @@ func (s *diskSpace) inRecord(b *Memory, change func() error) error {
 	}
 }
 
-// freeExpired gives up the disk space of expired messages, at most once in sweepEvery.
+// freeExpired frees the disk space of expired messages, at most once per sweepEvery.
 func (s *diskSpace) freeExpired(b *Memory) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,7 +132,7 @@ func (s *diskSpace) freeExpired(b *Memory) {
 	s.swept = time.Now()
 }
 
-// complete reports a refusal at once, and a success when it is stored.
+// complete calls done at once for an error or without a journal, and otherwise once the changes so far are stored.
 func complete(j *journal.Journal, err error, done func(error)) {
 	if err != nil || j == nil {
 		done(err)
@@ -196,8 +198,8 @@ func (d *Delivery) StoredID() uint64 {
 	return d.stored.entry.ID
 }
 
-// Reclaim gives a consumer the waiting messages that it held before a restart, whatever its credit. It may wait for
-// the disk.
+// Reclaim redelivers to a consumer the waiting messages that it held before a restart, regardless of its credit. held
+// selects those messages by their StoredID. Reclaim may wait for the disk.
 func Reclaim(to Consumer, held func(storedID uint64) bool) {
 	c, ok := to.(*consumer)
 	if !ok {
@@ -224,7 +226,7 @@ func Reclaim(to Consumer, held func(storedID uint64) bool) {
 			at[p] = math.MaxUint64
 		}
 		at[s.priority] = s.number - 1
-		if d, _ := at.read(q, &ConsumerOptions{}, s.number); d != nil { // otherwise it has expired
+		if d, _ := at.read(q, &ConsumerOptions{}, s.number); d != nil { // nil if the message has expired
 			q.backlog.take(d)
 			q.unacked.assign(d, c)
 		}

@@ -37,7 +37,7 @@ func (x Encoded) AppendTo(b []byte) []byte {
 	return e
 }
 
-// bodyOffset returns where the body lies in the AMQP encoding, or -1.
+// bodyOffset returns the offset of the body in the AMQP encoding, or -1 if the body is not part of it.
 func bodyOffset(m *Message) int {
 	if !m.BodyInAMQP {
 		return -1
@@ -76,7 +76,7 @@ func (x Encoded) Decode(d *journal.Decoder) {
 		d.Require(m.Types[i] <= DoubleProperty)
 	}
 	content := d.Bytes
-	if m.size() > 512 { // the body must not pin a second copy of large headers
+	if m.size() > 512 { // copy, so that the body does not keep a second copy of large headers in memory
 		content = func() []byte { return bytes.Clone(d.Bytes()) }
 	}
 	if m.AMQP = content(); !m.BodyInAMQP {
@@ -125,7 +125,7 @@ func readSettings(d *journal.Decoder) (s Settings) {
 	s.Messages, s.Bytes, s.Attempts, s.Rest = int(d.Int()), int(d.Int()), int(d.Int()), time.Duration(d.Int())
 	s.DeadLetter = d.Destination()
 	d.Flags(&s.PerBinding)
-	// Earlier releases stored the defaults as numbers.
+	// A limit equal to its default counts as unset, because some releases store the defaults as numbers.
 	s.defaultMessages, s.defaultBytes = s.Messages == defaultMessages, s.Bytes == defaultBytes
 	return s
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 )
 
-// sweepEvery is how often a full queue looks for what is expired: that is a walk over all that waits.
+// sweepEvery is the minimum interval between the expiry sweeps that a full queue or a full disk triggers. A sweep
+// visits every waiting message.
 const sweepEvery = time.Second
 
 // expiry drops a queue's expired messages.
@@ -26,7 +27,7 @@ func (e *expiry) sweepIfDue() {
 	}
 }
 
-// sweep drops what is expired, and says how much that was.
+// sweep drops the expired waiting messages, and returns how many.
 func (e *expiry) sweep(now time.Time) (dropped int) {
 	if e.expiring == 0 {
 		return 0

@@ -9,14 +9,15 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A subscription without room for one of the node's events loses it, so that it holds up no other. It gets a notice in
-// the event's place, beyond its limits. The notice is an ordinary message, so every protocol delivers and stores it.
+// A subscription without room for one of the node's events loses the event, so that it does not delay other
+// subscriptions. In place of the event it gets a notice, which may exceed its limits. The notice is an ordinary
+// message, so every protocol delivers and stores it.
 
 // MissedEvents is the Type of a notice. It is part of the stored format.
 const MissedEvents = "events.missed"
 
 // Events come in batches, which would overflow a small limit however fast the consumer is. A subscription with a
-// consumer therefore takes this many events beyond its limits, for this long after it became full.
+// consumer therefore accepts up to burstEvents events beyond its limits, for up to burstTime after it became full.
 const (
 	burstEvents = 1024
 	burstTime   = 500 * time.Millisecond
@@ -29,24 +30,25 @@ func SetNotice(b Broker, notice func(missed *Message) *Message) {
 	}
 }
 
-// isEvent reports whether a message is an event or a notice. No client can send to their topics.
+// isEvent reports whether a message is an event or a notice. Clients cannot send to the topics of events.
 func isEvent(m *Message, s address.Syntax) bool { return s.HiddenWords(m.To.Name) > 1 }
 
 func isNotice(m *Message, s address.Syntax) bool { return m.Type == MissedEvents && isEvent(m, s) }
 
-// A burst is the events that a full subscription has taken.
+// A burst counts the events that a full subscription has accepted beyond its limits.
 type burst struct {
 	began  time.Time
 	events int
 }
 
-// gaps makes sure that each event that a subscription misses is followed by a notice. One notice covers a topic's
-// losses until a consumer gets it or a later event finds room. Nil stands for a queue that never had an event.
+// gaps ensures that each event that a subscription misses is followed by a notice. One notice covers a topic's losses
+// until a consumer gets the notice or a later event finds room. A queue that never had an event has a nil *gaps.
 type gaps struct {
 	q         *queue
-	lastEvent uint64            // its number in the queue
+	lastEvent uint64            // the sequence number of the last accepted event
 	unread    map[string]uint64 // by topic: the number of the last notice, until it is delivered or dropped
-	// Further notices are withheld until a message leaves, or a consumer that never acknowledges could pile them up.
+	// overdrawn is set once a notice has exceeded the limits. Further notices are withheld until a message leaves the
+	// queue, because a consumer that never acknowledges could otherwise accumulate them without bound.
 	overdrawn bool
 	withheld  []*Delivery
 }
@@ -58,7 +60,8 @@ func (q *queue) eventGaps() *gaps {
 	return q.gaps
 }
 
-// offer adds an event, or returns why it was missed. The publisher has reserved its memory and disk space.
+// offer adds an event, or returns why the subscription missed it. The publisher has reserved the event's memory and
+// disk space.
 func (g *gaps) offer(p *placement) error {
 	err := g.checkRoom(p)
 	if err == nil {
@@ -79,7 +82,7 @@ func (g *gaps) checkRoom(p *placement) error {
 		return ErrFull
 	}
 	r := p.request()
-	if p.stored() { // it is paged out at once if memory is short
+	if p.stored() { // a stored message is paged out at once if memory is short
 		r.Memory, r.Held = stubCost, q.capacity.memory()
 	}
 	r.Disk = 0
@@ -90,12 +93,12 @@ func (g *gaps) checkRoom(p *placement) error {
 	return nil
 }
 
-// extendBurst reports whether a full subscription may take one more event, and counts that.
+// extendBurst counts one more event beyond the limits, and reports whether the subscription may accept it.
 func (g *gaps) extendBurst(limits *quota) bool {
 	if len(g.q.consumers.active()) == 0 {
 		return false
 	}
-	if limits.burst == nil || limits.messages == 0 { // a consumer that keeps up needs no storage
+	if limits.burst == nil || limits.messages == 0 { // a consumer that keeps up starts a new burst each time
 		limits.burst = &burst{began: time.Now()}
 	}
 	limits.burst.events++
@@ -118,7 +121,7 @@ func (g *gaps) notify(missed *placement) {
 	p.force()
 }
 
-// withhold stores a notice that no consumer gets yet.
+// withhold adds a notice to the backlog in an unlimited backoff, so that it is stored but not yet delivered.
 func (g *gaps) withhold(p *placement) {
 	q := g.q
 	own, _ := p.memory()
@@ -134,7 +137,7 @@ func (g *gaps) withhold(p *placement) {
 	g.withheld = append(g.withheld, d)
 }
 
-// deliverWithheld puts the withheld notices in line, so that a later event cannot overtake them.
+// deliverWithheld makes the withheld notices deliverable, so that a later event cannot overtake them.
 func (g *gaps) deliverWithheld() {
 	for _, d := range g.withheld {
 		if d.backoff != nil {
@@ -145,7 +148,7 @@ func (g *gaps) deliverWithheld() {
 	g.withheld, g.overdrawn = nil, false
 }
 
-// track notes an event, or a notice that no consumer has had.
+// track records the sequence number of an event, or of a notice that was not delivered yet.
 func (g *gaps) track(m *Message, number uint64) {
 	if m.Type != MissedEvents {
 		g.lastEvent = max(g.lastEvent, number)
@@ -157,14 +160,14 @@ func (g *gaps) track(m *Message, number uint64) {
 	g.unread[m.To.Name] = max(g.unread[m.To.Name], number)
 }
 
-// restore takes a stored event or notice, in any order.
+// restore tracks an event or notice that was read from the journal. Calls may come in any order.
 func (g *gaps) restore(d *Delivery) {
 	if d.Message.Type != MissedEvents || !d.Again {
 		g.track(d.Message, d.number)
 	}
 }
 
-// taken notes that a message no longer waits. If it is a notice, it covers no later loss.
+// taken records that a message no longer waits. If the message is a notice, it covers no later loss.
 func (g *gaps) taken(number uint64) {
 	if g == nil {
 		return
@@ -176,8 +179,8 @@ func (g *gaps) taken(number uint64) {
 	}
 }
 
-// left notes that a message has left the queue for good. Its callers may be walking the backlog, so timers release the
-// withheld notices.
+// left records that a message has left the queue permanently. Its callers may be iterating over the backlog, so the
+// withheld notices are released by their timers instead of directly.
 func (g *gaps) left(number uint64) {
 	if g == nil {
 		return

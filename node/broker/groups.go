@@ -2,23 +2,25 @@ package broker
 
 import "slices"
 
-// maxGroupBytes is the size of one group's unsettled messages at which a consumer with a GroupLimit gets no more of it.
+// maxGroupBytes is the size of a group's unsettled messages at which a consumer with a GroupLimit gets no more messages
+// of that group.
 const maxGroupBytes = 1 << 20
 
-// A heldGroup is a message group at a consumer that limits groups. It exists while the consumer holds some of its
-// messages, or has some set aside. The queue's lock guards it.
+// A heldGroup is the state of one message group at a consumer that limits groups. It exists while the consumer holds
+// messages of the group, or some are set aside for it. The queue's lock guards it.
 type heldGroup struct {
 	consumer        *consumer
 	key             string
 	held, heldBytes int
 	retries         int // the held messages that have failed before
-	// The messages that dispatch has passed because the group was at its limit, with placeholders for pages. They come
-	// before all others of the group that wait.
+	// aside has the messages that dispatch skipped because the group was at its limit, with placeholders for pages.
+	// They precede all other waiting messages of the group.
 	aside      priorityList
-	asideBytes int // of those in memory
+	asideBytes int // the size of the messages in aside that are in memory
 }
 
-// OrderKey returns what the message must keep its order within: its group, or else its last value. It may be empty.
+// OrderKey returns the key within which the message must keep its order: its group, or else its last-value key. It is
+// empty if the message has neither.
 func (m *Message) OrderKey() string {
 	if m.Group == "" && m.LastValue != "" {
 		return "\x00" + m.LastValue
@@ -37,7 +39,7 @@ func (o *ConsumerOptions) groupKey(m *Message) string {
 	return m.Group
 }
 
-// countHeld counts a delivery in (1) or out (-1) of those that the consumer holds.
+// countHeld adds a delivery to (sign 1) or subtracts it from (sign -1) the totals of what the consumer holds.
 func (c *consumer) countHeld(d *Delivery, sign int) {
 	c.heldBytes += sign * d.charge.size
 	key := c.options.groupKey(d.Message)
@@ -64,8 +66,8 @@ func (g *heldGroup) forgetIfEmpty() {
 	}
 }
 
-// atLimit reports whether the consumer must settle one of the group's messages before it gets another. What it holds
-// cannot be paged out, so its groups share the queue's window.
+// atLimit reports whether the consumer must settle one of the group's messages before it gets another. Unsettled
+// messages cannot be paged out, so the consumer's groups share the queue's window as a size limit.
 func (g *heldGroup) atLimit() bool {
 	c := g.consumer
 	if g.retries > 0 || c.options.GroupLimit <= 0 {
@@ -80,7 +82,7 @@ func (g *heldGroup) deliverable() bool {
 	return g.consumer.credit > 0 && !g.atLimit() && !g.consumer.options.withdrawn()
 }
 
-// wantedPage returns the placeholder that keeps the consumer from the group's next message, if any.
+// wantedPage returns the placeholder that must be loaded before the consumer can get the group's next message, if any.
 func (g *heldGroup) wantedPage() *Delivery {
 	if d := g.aside.first(); d.page != nil && g.deliverable() {
 		return d
@@ -88,7 +90,7 @@ func (g *heldGroup) wantedPage() *Delivery {
 	return nil
 }
 
-// blockingGroup returns the group of a message if the message must be set aside for it.
+// blockingGroup returns the message's group if the message must be set aside, and otherwise nil.
 func (c *consumer) blockingGroup(d *Delivery) *heldGroup {
 	if g := c.groups[c.options.groupKey(d.Message)]; g != nil && (g.aside.count > 0 || g.atLimit()) {
 		return g
@@ -96,7 +98,8 @@ func (c *consumer) blockingGroup(d *Delivery) *heldGroup {
 	return nil
 }
 
-// activeBytes is the size of what the consumer holds, without the groups that have fallen behind. Those may be stuck.
+// activeBytes returns the size of the consumer's unsettled messages. It excludes groups that are at their limit and
+// have messages set aside, because those groups may be stuck.
 func (c *consumer) activeBytes() int {
 	bytes := c.heldBytes
 	for _, g := range c.queue.backlog.groupsBehind() {
@@ -107,7 +110,8 @@ func (c *consumer) activeBytes() int {
 	return bytes
 }
 
-// setAside moves a waiting message out of the way of other groups, and to disk if its group has enough in memory.
+// setAside moves a waiting message to its group's aside list, so that other groups can proceed. It pages the message
+// out if the group has used its share of the window.
 func (bl *backlog) setAside(d *Delivery, g *heldGroup) {
 	bl.unlink(d)
 	bl.linkAside(d, g)
@@ -153,7 +157,8 @@ func (bl *backlog) overtakenGroup(d *Delivery) *heldGroup {
 	return nil
 }
 
-// precedesEndOf reports whether d comes before a message, or before the last of a page.
+// precedesEndOf reports whether d comes before other or, if other is a placeholder, before the last message of its
+// page.
 func precedesEndOf(d, other *Delivery) bool {
 	if other.page != nil && d.Message.priority == other.Message.priority {
 		return d.number < other.page.tail().number
@@ -161,8 +166,8 @@ func precedesEndOf(d, other *Delivery) bool {
 	return deliveryOrder(d, other) < 0
 }
 
-// restoreAside returns all that is set aside for a consumer to the waiting list. It merges the groups in order, which
-// takes one pass over that list and keeps the pages full.
+// restoreAside returns all messages that are set aside for a consumer to the waiting list. It merges the groups in
+// order, which takes one pass over that list and keeps the pages full.
 func (bl *backlog) restoreAside(c *consumer) {
 	var groups []*heldGroup
 	for _, g := range bl.behind {
@@ -189,7 +194,7 @@ func (bl *backlog) restoreAside(c *consumer) {
 	}
 }
 
-// restore moves a message that was set aside, or the first of such a page, to the waiting list.
+// restore moves a message that was set aside to the waiting list. For a placeholder, it moves the page's first stub.
 func (bl *backlog) restore(d *Delivery) {
 	pg := &bl.q.pager
 	if d.page != nil {
@@ -200,8 +205,9 @@ func (bl *backlog) restore(d *Delivery) {
 	bl.insertBefore(d, pg.after(nil, d.Message.Priority(), d.number))
 }
 
-// resumeGroup delivers the earliest message that was set aside and can go now, if that comes before another message,
-// which may be nil. A group whose next message is on disk holds nobody up: the loader fetches that.
+// resumeGroup delivers the earliest deliverable message that was set aside, provided that it precedes before, which may
+// be nil. It reports whether there was such a message. A group whose next message is on disk is skipped until the
+// loader has fetched that message.
 func (dp *dispatcher) resumeGroup(before *Delivery) bool {
 	var first *heldGroup
 	for _, g := range dp.q.backlog.groupsBehind() {

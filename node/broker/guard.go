@@ -11,15 +11,15 @@ import (
 // A Guard tells the broker what a subscriber or consumer may receive at this moment. The broker asks before it gives a
 // message to a subscription, and again before it delivers one. Package destinations makes the guards of clients.
 type Guard interface {
-	// Scope returns nil if the permission is gone. It neither blocks nor calls the broker.
+	// Scope returns nil if the permission was withdrawn. It must not block or call the broker.
 	Scope() *Scope
 }
 
-// A Scope is the part of a binding's topics that its subscriber may receive. It must not be changed once in use.
+// A Scope is the subset of a binding's topics that its subscriber may receive. It must not be modified once in use.
 type Scope struct {
-	User      string   // whose storage quota the subscription counts against
-	Temporary bool     // the temporary topic of that name, and not the ordinary one
-	Narrowed  bool     // only the topics that match one of Patterns
+	User      string   // the user whose storage quota the subscription counts against
+	Temporary bool     // the binding is for the temporary topic of that name, not the ordinary one
+	Narrowed  bool     // only the topics that match one of Patterns are included
 	Patterns  []string // in canonical form
 
 	recent atomic.Int32 // the pattern that matched last, which is tried first
@@ -48,7 +48,8 @@ func (s *Scope) includes(topic *address.Destination, b *Memory) bool {
 	return false
 }
 
-// matchQuickly is Syntax.Match. It runs for each delivery, so it decides by the pattern's literal start where it can.
+// matchQuickly is Syntax.Match with a fast path. It runs for each delivery, so it decides from the pattern's literal
+// prefix where it can.
 func matchQuickly(s address.Syntax, pattern, name string) bool {
 	for i := range len(pattern) {
 		c := pattern[i]
@@ -72,7 +73,7 @@ func (x *Binding) permits(topic *address.Destination, b *Memory) bool {
 	return x.Guard == nil || x.Guard.Scope().includes(topic, b)
 }
 
-// scope returns the binding's current scope, which is empty if the permission is gone.
+// scope returns the binding's current scope, which includes no topic if the permission was withdrawn.
 func (x *Binding) scope() *Scope {
 	if x.Guard == nil {
 		return &Scope{}
@@ -83,11 +84,11 @@ func (x *Binding) scope() *Scope {
 	return &Scope{Narrowed: true}
 }
 
-// withdrawn reports whether a consumer has lost its permission. Its messages wait for others until it is closed.
+// withdrawn reports whether a consumer has lost its permission. Such a consumer gets no further deliveries.
 func (o *ConsumerOptions) withdrawn() bool { return o.Guard != nil && o.Guard.Scope() == nil }
 
-// forbids reports whether a subscription holds a message that it collected under wider permissions than its
-// consumer has now.
+// forbids reports whether d is outside the current permissions of a subscription's consumer. That happens if the
+// subscription collected the message under wider permissions.
 func (c *consumer) forbids(d *Delivery) bool {
 	if c.options.Guard == nil || c.queue.of.Routing != address.Unrouted {
 		return false
@@ -107,7 +108,8 @@ func SetGuard(subscription Queue, filter string, g Guard) {
 	}
 }
 
-// setGuard needs the broker's write lock.
+// setGuard replaces the binding's guard, and stores its scope if that has changed. The broker's write lock must be
+// held.
 func (x *activeBinding) setGuard(g Guard) {
 	x.Guard = g
 	x.queue.billing.setOwner(x.scope().User)
@@ -120,8 +122,8 @@ func (x *activeBinding) setGuard(g Guard) {
 	}
 }
 
-// StoreScopes has a durable broker store what its guards say now. After a restart, a subscription collects by its
-// stored scope until its subscriber is back. Call it when permissions have changed.
+// StoreScopes makes a durable broker store the current scopes of its subscriptions. After a restart, a subscription
+// uses its stored scope until its subscriber reconnects. Call StoreScopes when permissions have changed.
 func StoreScopes(b Broker) {
 	m := durable(b)
 	if m == nil {
@@ -138,7 +140,7 @@ func StoreScopes(b Broker) {
 	}
 }
 
-// appendScope appends nothing for the zero Scope.
+// appendScope encodes a scope. It appends nothing for the zero Scope.
 func appendScope(e journal.Encoder, s *Scope) journal.Encoder {
 	if s.User == "" && !s.Temporary && !s.Narrowed {
 		return e

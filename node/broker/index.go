@@ -2,13 +2,14 @@ package broker
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// bindingIndex finds the bindings that match a topic. A lookup does not depend on how many others there are, and
-// nothing is cached, so changing subscriptions costs publishers nothing. The broker's lock guards it.
+// bindingIndex finds the bindings that match a topic. The cost of a lookup does not depend on the number of unrelated
+// bindings, and nothing is cached, so changing subscriptions does not slow publishers. The broker's lock guards the
+// index.
 type bindingIndex struct {
 	exact    map[string]*bindingSet
 	patterns trie[bindingSet]
 	count    int
-	serial   uint64 // numbers bindings
+	serial   uint64 // the last serial given to a binding
 }
 
 // bindingSet holds the bindings that have the same filter.
@@ -76,8 +77,9 @@ func (ix *bindingIndex) match(sets []*bindingSet, topic address.Destination, s a
 type patternSearch struct {
 	trie     *trie[bindingSet]
 	one, any string
-	// The multi-word wildcards already expanded below another one. The first expansion has the most words left and
-	// covers all later ones; repeating them would take exponential time for patterns such as #.#.#.x.
+	// expanded has the multi-word wildcards that were already expanded below another such wildcard. The first expansion
+	// has the most words left and covers all later ones; repeating them would take exponential time for patterns such
+	// as #.#.#.x.
 	expanded map[*trieNode[bindingSet]]bool
 }
 

@@ -10,12 +10,14 @@ import (
 )
 
 const (
-	maxAhead = 4 << 20 // half of that is read before consumers ask for it, a quarter at a time
-	maxReads = 4       // at once in a broker; each needs buffers outside the budget
-	// loadTimeout is how long consumers that hold much wait for room in the budget. After that they are taken to
-	// acknowledge in batches, and get more, or they would wait for ever.
+	maxAhead = 4 << 20 // bounds read-ahead: half of this is kept loaded, in reads of a quarter
+	maxReads = 4       // concurrent reads per broker; each needs buffers outside the budget
+	// loadTimeout is how long a load waits for room in the memory budget while the consumers hold many messages. After
+	// that the consumers are assumed to acknowledge in batches, and get more messages; otherwise they would wait
+	// forever.
 	loadTimeout = time.Second
-	// maxLent is the memory that such consumers get in all. It is outside the budget, so it does not stop publishers.
+	// maxLent limits the total memory that is loaded for such consumers. This "lent" memory is counted outside the
+	// budget, so that it does not block publishers.
 	maxLent = 64 << 20
 )
 
@@ -23,28 +25,29 @@ const (
 type loader struct {
 	q       *queue
 	busy    bool
-	turn    int         // among the pages that are wanted
-	taken   int         // bytes delivered since it last looked ahead
-	waiting *time.Timer // for room in the budget; nil if it does not wait
-	overdue bool        // it has waited in vain, and nothing was settled since
+	turn    int         // the round-robin index among the wanted pages
+	taken   int         // bytes delivered since the last read-ahead check
+	waiting *time.Timer // runs while the loader waits for room in the budget; otherwise nil
+	overdue bool        // loadTimeout has passed, and nothing was settled since
 }
 
 func newLoader(q *queue) loader { return loader{q: q} }
 
 func (l *loader) delivered(bytes int) { l.taken += bytes }
 
-// A load is the reading of the first messages of a page.
+// A load is one disk read, of the first messages of a page.
 type load struct {
-	group    *heldGroup // whose list has the page; nil for the waiting list
+	group    *heldGroup // the group whose aside list has the page; nil for the waiting list
 	priority int
-	number   uint64 // of the first
+	number   uint64 // the number of the first message
 	ids      []uint64
 	reserved charge
 	messages map[uint64]*Message
 	err      error
 }
 
-// fetch starts loading a page that consumers need or soon will. next is the one at which dispatch stopped, if any.
+// fetch starts a background load of a page that consumers need or soon will. next is the placeholder at which dispatch
+// stopped, if any.
 func (l *loader) fetch(next *Delivery) {
 	if l.busy || l.q.broker.journal.Err() != nil {
 		return
@@ -71,7 +74,8 @@ func (l *loader) fetch(next *Delivery) {
 	}()
 }
 
-// wanted takes turns between the pages at which consumers wait, and the one that the window is about to reach.
+// wanted returns the placeholder to load next, or nil. It chooses round-robin among the pages that consumers wait for
+// and the next page to read ahead.
 func (l *loader) wanted(next *Delivery) *Delivery {
 	q := l.q
 	if ahead := min(q.pager.window(), maxAhead); next == nil && l.taken > ahead/8 {
@@ -119,20 +123,22 @@ func (l *loader) firstPageWithin(bytes int) *Delivery {
 func (l *loader) affordable() bool {
 	little := l.loadSize()
 	holdsLittle := func(c *consumer) bool { return c.credit > 0 && c.activeBytes() <= little }
-	failing := l.q.backlog.hasFailed() && l.q.backlog.resident() > l.q.pager.fullWindow() // what failed stays in memory
+	// Messages in backoff cannot be paged out, so loading more for a failing consumer would fill the memory.
+	failing := l.q.backlog.hasFailed() && l.q.backlog.resident() > l.q.pager.fullWindow()
 	return !l.q.broker.Budget.Above(tight) || !failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
 }
 
 func (l *loader) canLend() bool { return l.q.broker.lent.Load() < maxLent }
 
-// keepsUp reports whether a consumer has read what it was given, and asks for more. A message that waits for an earlier
-// one of its group does not count.
+// keepsUp reports whether a consumer has credit and has passed its last delivery on to its client. A delivery that may
+// be waiting for an earlier one of its group need not have been passed on.
 func (c *consumer) keepsUp() bool {
 	last := c.held.last()
 	return c.credit > 0 && (last == nil || last.WasSeen() || c.options.groupKey(last.Message) != "")
 }
 
-// awaitMemory has dispatch try again, because other queues may free memory without a settlement in this one.
+// awaitMemory schedules another dispatch after loadTimeout, because other queues may free memory without any settlement
+// in this queue.
 func (l *loader) awaitMemory() {
 	if l.waiting != nil {
 		return
@@ -149,7 +155,8 @@ func (l *loader) awaitMemory() {
 	l.waiting = timer
 }
 
-// settled reports whether the loader waited for the room that a settlement frees.
+// settled ends the loader's wait for memory after a settlement, and reports whether it was waiting. If so, the caller
+// must dispatch.
 func (l *loader) settled() bool {
 	waited := l.waiting != nil
 	if l.overdue = false; waited {
@@ -159,7 +166,8 @@ func (l *loader) settled() bool {
 	return waited
 }
 
-// loadSize is how much a load reads beyond its first message. It shrinks to nothing as the budget fills.
+// loadSize returns the size at which a load stops; a load always reads at least one message. The size shrinks to 0 as
+// the memory budget fills.
 func (l *loader) loadSize() int {
 	size := int64(min(l.q.pager.fullWindow(), maxAhead) / 4)
 	if b := l.q.broker.Budget; b != nil {
@@ -173,7 +181,7 @@ func (l *loader) begin(holder *Delivery, lent bool) *load {
 	if lent {
 		size = maxAhead / 4
 	}
-	if holder.group != nil { // or the groups would push each other's messages out again
+	if holder.group != nil { // otherwise the groups would page out each other's messages
 		size /= len(l.q.backlog.groupsBehind())
 	}
 	for s := range holder.page.stubs() {
@@ -187,7 +195,8 @@ func (l *loader) begin(holder *Delivery, lent bool) *load {
 	return x
 }
 
-// overdraw is the opposite of refund. It keeps the room that clients need to consume a backlog beyond the budget.
+// overdraw takes the memory of a charge, even beyond the budget; refund undoes it. It also extends the budget's
+// overdraft, so that clients keep the room they need to consume a backlog that exceeds the budget.
 func (c charge) overdraw(b *Memory) {
 	if c.lent {
 		b.lent.Add(int64(c.cost))
@@ -197,17 +206,19 @@ func (c charge) overdraw(b *Memory) {
 	}
 }
 
-// A pageReader reads messages from the journal for all queues. That waits for the disk, so callers hold no lock.
+// A pageReader reads messages from the journal for all queues. Reading waits for the disk, so callers must hold no
+// lock.
 type pageReader struct {
 	journal *journal.Journal
-	reads   chan struct{} // has an element for each read in progress
+	reads   chan struct{} // a semaphore with one element for each read in progress
 }
 
 func newPageReader(j *journal.Journal) pageReader {
 	return pageReader{j, make(chan struct{}, maxReads)}
 }
 
-// read leaves out the messages that were deleted meanwhile. An error means that the journal has stopped.
+// read returns the messages with these journal IDs, omitting those deleted meanwhile. An error means that the journal
+// has stopped.
 func (r *pageReader) read(ids []uint64) (map[uint64]*Message, error) {
 	r.reads <- struct{}{}
 	defer func() { <-r.reads }()
@@ -234,8 +245,8 @@ func decodeMessage(item journal.Item) (*Message, error) {
 	return m, nil
 }
 
-// finish puts the messages in the place of their stubs, as far as those are still there. It trims first, so that
-// the caller finds them in memory.
+// finish replaces the stubs that are still in the queue with the loaded messages. It trims the queue beforehand, not
+// afterwards, so that the caller finds those messages in memory.
 func (l *loader) finish(x *load) error {
 	q, b := l.q, l.q.broker
 	if x.reserved.refund(b); x.err != nil {
@@ -262,7 +273,7 @@ func (l *loader) finish(x *load) error {
 	return nil
 }
 
-// fromStub is the opposite of shed.
+// fromStub rebuilds a delivery from its stub and its loaded message. It is the inverse of pager.toStub.
 func (l *loader) fromStub(s *stub, m *Message, lent bool) *Delivery {
 	q := l.q
 	m = asDelivered(m, s.retained)
@@ -270,14 +281,14 @@ func (l *loader) fromStub(s *stub, m *Message, lent bool) *Delivery {
 	paid.cost = deliveryCost(s.matched) + storedOverhead + m.cost()
 	paid.overdraw(q.broker)
 	q.capacity.addMemory(s.size)
-	s.usage.Release(s.quotaSize - m.quotaSize()) // in case decoding has changed its size
+	s.usage.Release(s.quotaSize - m.quotaSize()) // in case decoding has changed the message's size
 	return &Delivery{
 		Message: m, Matched: s.matched, Attempt: s.attempt, Again: s.again, Giver: q, number: s.number, since: s.since,
 		charge: paid, stored: new(s.storedDelivery), decliners: s.decliners,
 	}
 }
 
-// asDelivered returns a stored message as a delivery has it, which may have come because the message was retained.
+// asDelivered returns m, or a copy with Stored set if the delivery was made because m was retained.
 func asDelivered(m *Message, retained bool) *Message {
 	if retained && !m.Stored {
 		m = new(*m)

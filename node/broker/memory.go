@@ -13,19 +13,20 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Memory is a Broker that holds everything in memory. Its contents end with the process, unless Restore gave it a
-// journal. The zero value is ready to use; the exported fields must not change once it is in use.
+// Memory is the implementation of Broker. By default it keeps everything in memory, and its contents are lost when the
+// process exits; Restore makes it durable. The zero value is ready to use. The exported fields must not change once it
+// is in use.
 type Memory struct {
-	Syntax address.Syntax // of names; zero means address.DefaultSyntax
-	Budget *budget.Budget // bounds everything it holds; nil means no overall bound
-	Drops  *drops.Counter // is told of every dropped message; may be nil
+	Syntax address.Syntax // the syntax of names and patterns; zero means address.DefaultSyntax
+	Budget *budget.Budget // limits the broker's total memory; nil means no overall limit
+	Drops  *drops.Counter // counts every dropped message; may be nil
 
-	journal *journal.Journal // nil unless it is durable
+	journal *journal.Journal // nil unless the broker is durable
 	reader  pageReader
 	disk    diskSpace
-	window  int // replaces the size that follows from the budget, for tests
+	window  int // overrides pager.fullWindow, for tests
 
-	lent                                          atomic.Int64 // see maxLent
+	lent                                          atomic.Int64 // bytes loaded outside the budget; see maxLent
 	dropped, received, acknowledged, deadLettered atomic.Uint64
 
 	whole    sync.Mutex // held while several queues are locked, which rules out deadlock between them
@@ -41,8 +42,8 @@ type Memory struct {
 	index     bindingIndex
 }
 
-// Dropped counts messages that found no room in a subscription, or failed and reached no dead-letter queue.
-// The Drops field receives these and all other kinds of drop.
+// Dropped returns the number of messages that found no room in a subscription, or that failed and reached no
+// dead-letter queue. The Drops field counts these and all other kinds of drop.
 func (b *Memory) Dropped() uint64 { return b.dropped.Load() }
 
 // Version implements Broker.
@@ -85,7 +86,7 @@ func (b *Memory) Send(to address.Destination, m *Message) error {
 	return inDoubt(b.journal.Sync())
 }
 
-// receive sends and counts a client's message.
+// receive sets the arrival time of a client's message, sends it, and counts it.
 func (b *Memory) receive(to address.Destination, m *Message) error {
 	err := b.send(to, stamped(m), fresh)
 	if err == nil {
@@ -94,6 +95,8 @@ func (b *Memory) receive(to address.Destination, m *Message) error {
 	return err
 }
 
+// send adds a message to a queue, or publishes it to a topic's subscriptions. It takes the broker's read lock, and does
+// not wait for the journal.
 func (b *Memory) send(to address.Destination, m *Message, how sendKind) error {
 	b.mu.RLock()
 	p, q, err := b.addresses.lookup(to)
@@ -125,7 +128,8 @@ func (b *Memory) send(to address.Destination, m *Message, how sendKind) error {
 	return r.fanOut(b, m, body, how)
 }
 
-// rejects reports whether a mandatory message would vanish in this topic.
+// rejects reports whether a Mandatory message must be refused because no subscription of this auto-created topic would
+// keep it. A message that a subscriber's selector filtered out is not refused.
 func (p *addressState) rejects(m *Message, r *route) bool {
 	return m.Mandatory && p.disposable() && !r.filtered && !r.keeps()
 }
@@ -141,8 +145,8 @@ func (b *Memory) Subscription(id ID, s Settings) (Queue, error) {
 	return q, nil
 }
 
-// Sweep drops expired messages, pages out what the budget has no room for, and deletes empty auto-created addresses
-// that were not used since the last sweep. Call it periodically.
+// Sweep drops expired messages, pages out messages for which the memory budget has no room, and deletes empty
+// auto-created addresses that were not used since the last sweep. Call it periodically.
 func (b *Memory) Sweep() {
 	now := time.Now()
 	for _, q := range b.queues.snapshot(b) {
@@ -170,8 +174,8 @@ func (b *Memory) Queue(d address.Destination) (Queue, error) {
 	return q, nil
 }
 
-// CreateQueue makes the named queue of an existing address. What that collects from its topic counts against the
-// storage quota of a.User, or of each sender if it is Lasting.
+// CreateQueue creates the named queue a.Queue on an existing address. The messages that the queue collects from its
+// topic count against the storage quota of a.User, or of their senders if a.Lasting is set.
 func CreateQueue(b Broker, a Address) (err error) {
 	if m := memoryOf(b); m != nil {
 		_, err = m.addresses.openQueue(m, a)

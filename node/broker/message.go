@@ -8,47 +8,48 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A Message is what travels, whatever protocol brought it. Nobody changes it once it was sent.
+// A Message is the protocol-independent form of a message. It must not be modified after it is sent.
 type Message struct {
-	arrival int64 // see Arrival; first, so that it is aligned for atomic use
+	arrival int64 // see Arrival; the first field, so that it is aligned for atomic access
 
-	To            address.Destination // where it was sent
+	To            address.Destination // the destination that the sender chose
 	Body          []byte
 	ContentType   string
-	Headers       []Header // the application's own, in their order
+	Headers       []Header // application headers, in the sender's order
 	ReplyTo       string   // fully qualified
 	CorrelationID string
-	Expires       time.Time // it is not delivered after that; zero: never
-	LastValue     string    // it takes the place of one that waits with the same value here
-	Group         string    // all of a group go to one consumer
-	Origin        string    // the connection that it came from
+	Expires       time.Time // the message is not delivered after this time; zero means never
+	LastValue     string    // in a last-value queue, the message replaces a waiting one with this key
+	Group         string    // all messages of a group go to the same consumer
+	Origin        string    // identifies the sender's connection
 	User          string    // the sender's verified user; empty if anonymous
 
 	Text   bool  // the body is text
-	QoS    uint8 // 0: it may be lost with its receiver's connection
-	Retain bool  // it stands for its topic: who subscribes later gets it first
-	Stored bool  // it comes because of that
-	// Mandatory makes a send to an Abandoned topic fail with ErrNoAddress. It is for senders that did not ask for a topic.
+	QoS    uint8 // at 0, the message may be lost with its receiver's connection
+	Retain bool  // the message becomes its topic's retained message, which new subscribers get first
+	Stored bool  // this copy is delivered because it is the topic's retained message
+	// Mandatory makes a send to an Abandoned topic fail with ErrNoAddress. It is for senders that did not ask for a
+	// topic.
 	Mandatory bool
 
 	Durable    bool           // the sender asked for persistence; a durable broker stores messages either way
-	BodyInAMQP bool           // Body is part of AMQP, and takes no memory of its own
-	Bulk       bool           // its sender has many in flight, so writes to consumers may be coalesced
+	BodyInAMQP bool           // Body is a slice of the AMQP field, and takes no memory of its own
+	Bulk       bool           // the sender has many messages in flight, so writes to consumers may be coalesced
 	priority   int8           // relative to DefaultPriority
 	ID         string         // the sender's message id, if any
 	Type       string         // the sender's name for this kind of message: JMSType, or the AMQP subject
-	Timestamp  int64          // when it was sent according to the sender, in Unix milliseconds; 0 if unknown
-	DeliverAt  int64          // it is not delivered before this time, in Unix milliseconds
-	Types      []PropertyType // of Headers, by index; those beyond its end are Untyped
+	Timestamp  int64          // the send time according to the sender, in Unix milliseconds; 0 if unknown
+	DeliverAt  int64          // the earliest delivery time, in Unix milliseconds
+	Types      []PropertyType // the types of Headers, by index; headers beyond its end are Untyped
 	AMQP       []byte         // the encoded sections of a message that arrived over AMQP, for AMQP receivers
 
 	failure *failure // set on a dead letter
 }
 
-// Header is a property that an application gave.
+// A Header is an application-defined property of a message.
 type Header struct{ Key, Value string }
 
-// Header is the value of the application's first header of that name; empty: there is none.
+// Header returns the value of the first header with that key, or "" if there is none.
 func (m *Message) Header(key string) string {
 	for i := range m.Headers {
 		if m.Headers[i].Key == key {
@@ -58,7 +59,7 @@ func (m *Message) Header(key string) string {
 	return ""
 }
 
-// Headers that a dead letter has.
+// Headers that the broker adds to a dead letter.
 const (
 	OriginalAddress = "original-address"
 	OriginalQueue   = "original-queue"
@@ -66,7 +67,7 @@ const (
 
 func (m *Message) expired(now time.Time) bool { return !m.Expires.IsZero() && !now.Before(m.Expires) }
 
-// size is about what it takes of memory.
+// size estimates the message's memory in bytes. Settings.Bytes limits the sum of these sizes.
 func (m *Message) size() int {
 	n := 256 + len(m.Body) + len(m.ContentType) + len(m.ReplyTo) + len(m.CorrelationID) + len(m.LastValue) + len(m.Group)
 	n += len(m.ID) + len(m.Type) + len(m.Types) + len(m.AMQP)
@@ -79,36 +80,38 @@ func (m *Message) size() int {
 	return n
 }
 
-// A Delivery is a message on its way to a consumer. One of Accept, Return and Reject settles it; what comes after that changes nothing.
+// A Delivery is one attempt to deliver a message to a consumer. Accept, Return or Reject settles it; only the first of
+// these calls has an effect. Inside a queue, a Delivery also represents a waiting message.
 type Delivery struct {
 	Message *Message
-	// Matched are the bindings that it came by; nobody changes them. None for an anycast queue.
+	// Matched lists the bindings that matched the message, and must not be modified. It is empty for a message that was
+	// sent directly to a queue.
 	Matched []*Binding
-	// Attempt counts how often it was tried, this time included.
+	// Attempt counts the delivery attempts, including this one.
 	Attempt int
-	// Again: some consumer may have had it before.
+	// Again is the redelivered flag: a consumer may have received the message before.
 	Again bool
-	// leastRest is in milliseconds; see ReturnAfter.
+	// leastRest is the minimum redelivery backoff in milliseconds; see ReturnAfter.
 	leastRest atomic.Uint32
-	// Giver is who hears what becomes of it.
+	// Giver is the source of the delivery, and receives its outcome.
 	Giver Giver
 
-	consumer       *consumer   // who has it; nil: it waits
-	blocked        *consumer   // whom it waits for; nil: for anybody
-	group          *heldGroup  // set while it is in that group's list
-	backoff        *time.Timer // set while it waits out a pause before redelivery
+	consumer       *consumer   // the consumer that holds the delivery; nil while it waits
+	blocked        *consumer   // the consumer whose blocked list has the delivery, if any
+	group          *heldGroup  // the group whose aside list has the delivery, if any
+	backoff        *time.Timer // set while the delivery is in backlog.backoff
 	previous, next *Delivery
-	number         uint64 // its place
-	since          uint64 // when its message came: later than its place says, if it took the one of another
+	number         uint64 // the sequence number, which is the position in the queue
+	since          uint64 // the sequence number at arrival; above number if it replaced a last value; 0 while delayed
 	charge         charge
 	decliners      *decliner
-	stored         *storedDelivery        // nil if it is not stored
+	stored         *storedDelivery        // nil if the delivery is not in the journal
 	page           *page                  // set in a placeholder for messages on disk
 	reason         atomic.Pointer[string] // see Explain
 	seen, declined atomic.Bool
 }
 
-// QoS is that of this delivery: the message's, or what its bindings allow.
+// QoS returns the effective QoS: the message's, capped by the highest QoS among the matched bindings.
 func (d *Delivery) QoS() uint8 {
 	if len(d.Matched) == 0 {
 		return d.Message.QoS
@@ -120,16 +123,17 @@ func (d *Delivery) QoS() uint8 {
 	return min(allowed, d.Message.QoS)
 }
 
-// Seen notes that it left for the consumer: if it comes back, it is marked.
+// Seen records that the delivery was sent to the client. If the message returns to the queue, its next delivery has
+// Again set.
 func (d *Delivery) Seen() { d.seen.Store(true) }
 
-// Unseen takes Seen back: it did not reach the consumer after all.
+// Unseen undoes Seen, for a delivery that did not reach the client after all.
 func (d *Delivery) Unseen() { d.seen.Store(false) }
 
-// Accept says that the consumer is through with it.
+// Accept acknowledges the delivery, which removes the message from its queue.
 func (d *Delivery) Accept() { d.Giver.Settle(d, Accepted) }
 
-// Return puts it back in its place. failed: it was tried, and counts as an attempt.
+// Return puts the message back at its position in the queue. If failed is set, the delivery counts as an attempt.
 func (d *Delivery) Return(failed bool) {
 	if failed {
 		d.Seen()
@@ -139,36 +143,37 @@ func (d *Delivery) Return(failed bool) {
 	d.Giver.Settle(d, Returned)
 }
 
-// Reject says that no consumer will ever take it: it is a dead letter.
+// Reject settles the delivery as unprocessable, which makes the message a dead letter.
 func (d *Delivery) Reject() { d.Giver.Settle(d, Rejected) }
 
-// WasSeen says whether Seen was called.
+// WasSeen reports whether the delivery is marked as Seen.
 func (d *Delivery) WasSeen() bool { return d.seen.Load() }
 
-// Outcome is what became of a delivery.
+// An Outcome is the way in which a delivery is settled.
 type Outcome uint8
 
-// The outcomes.
+// The values of Outcome.
 const (
-	Accepted Outcome = iota // it is over
-	Returned                // it goes back; it was tried if it was seen
-	Rejected                // it is a dead letter
+	Accepted Outcome = iota // the message is removed from its queue
+	Returned                // the message is requeued; this counts as an attempt if the delivery was Seen
+	Rejected                // the message becomes a dead letter
 )
 
-// A Giver gave deliveries. Settle may be called by anybody at any time; only the first one counts.
+// A Giver is a source of deliveries, such as a queue. Settle may be called from any goroutine at any time; only the
+// first call for a delivery has an effect.
 type Giver interface {
 	Settle(d *Delivery, how Outcome)
 }
 
-// list is deliveries in the order of their numbers.
+// A list is an intrusive doubly linked list of deliveries, sorted by Delivery.number.
 type list struct {
 	first, last *Delivery
-	recent      *Delivery // that came between others
-	read        *Delivery // where after last ended
+	recent      *Delivery // search hint for insert: the last delivery that was inserted out of order
+	read        *Delivery // search hint for after: the result of its last search
 	count       int
 }
 
-// insert puts d in its place. Nearly always that is at one of the ends, or near where the one before it went.
+// insert adds d in sorted position. That is nearly always at one end of the list, or near the previous insertion.
 func (l *list) insert(d *Delivery) {
 	after := l.last
 	if after != nil && d.number < after.number {
@@ -178,7 +183,7 @@ func (l *list) insert(d *Delivery) {
 	l.insertAfter(d, after)
 }
 
-// insertAfter puts d behind another, or first if that is nil.
+// insertAfter inserts d behind after, or at the front if after is nil.
 func (l *list) insertAfter(d, after *Delivery) {
 	d.previous = after
 	if after == nil {
@@ -194,11 +199,11 @@ func (l *list) insertAfter(d, after *Delivery) {
 	l.count++
 }
 
-// before is the last one that comes before a number; nil: none does. Some other comes after it.
+// before returns the last delivery with a lower number, or nil. The list must contain a delivery with a higher number.
 func (l *list) before(number uint64) *Delivery {
 	at, next := l.recent, l.first
 	if at != nil && int64(at.number-number) > int64(number-l.first.number) {
-		at = nil // the way from the front is shorter
+		at = nil // searching from the front is shorter
 	}
 	for at != nil && at.number > number {
 		at = at.previous

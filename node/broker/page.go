@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	pageLength   = 1024 // stubs
-	pageClasses  = 64   // so that finding one stays quick
-	pageOverhead = 576  // with its placeholder
+	pageLength   = 1024 // the maximum of stubs in a page
+	pageClasses  = 64   // the maximum of classes in a page, so that a linear search stays fast
+	pageOverhead = 576  // includes the page's placeholder
 	classCost    = 48 + declinerCost
-	stubCost     = 16 // about, in a page and in the journal's index
+	stubCost     = 16 // the approximate memory of a stub, in a page and in the journal's index
 )
 
-// A stub stands for a delivery whose message is only on disk. It has all that is needed to count, order and drop it.
+// A stub is the in-memory record of a paged-out delivery, whose message is only on disk. It has everything needed to
+// count, order and drop the delivery. It is unrelated to the transports of package stubs.
 type stub struct {
 	class
 	storedDelivery
@@ -29,7 +30,7 @@ type stub struct {
 	again, retained    bool
 }
 
-// A class is the pointers of a stub, which most stubs of a page have in common.
+// A class holds the pointer fields of a stub. Most stubs of a page share one class.
 type class struct {
 	quota     *quota
 	usage     *journal.Usage
@@ -58,7 +59,8 @@ func stubOf(d *Delivery) stub {
 
 func (s *stub) expired(now time.Time) bool { return s.expires != 0 && s.expires <= now.UnixMilli() }
 
-// A row is a stub as numbers. Those that change most often come first, which keeps the mask of changes in one byte.
+// A row is a stub as an array of integers. The fields that change most often come first, so that the bit mask of
+// changed fields usually fits in one byte.
 type row [13]int64
 
 func bit(set bool) int64 {
@@ -68,14 +70,14 @@ func bit(set bool) int64 {
 	return 0
 }
 
-// A page is a run of stubs in order. Each is packed as its differences from the one before, in about six bytes.
+// A page is an ordered sequence of stubs. Each stub is delta-encoded against the previous one, in about six bytes.
 type page struct {
 	first, last row
 	packed      []byte // the stubs after the first
 	classes     []class
 	count       int
-	expires     int64 // no stub expires earlier; 0: none does
-	cost        int   // what the budget was charged
+	expires     int64 // no stub expires before this time; 0 if no stub expires
+	cost        int   // the bytes charged to the memory budget
 }
 
 func (p *page) row(s *stub) row {
@@ -132,7 +134,7 @@ func (p *page) push(s *stub) {
 	p.last = r
 }
 
-// advance turns a row into the next, and returns the rest of packed.
+// advance applies the first delta in packed to r, and returns the rest of packed.
 func (r *row) advance(packed []byte) []byte {
 	changed, n := binary.Uvarint(packed)
 	for packed = packed[n:]; changed != 0; changed &= changed - 1 {
@@ -160,7 +162,7 @@ func (p *page) stubs() iter.Seq[stub] {
 	}
 }
 
-// size is the memory of the page.
+// size returns the memory of the page in bytes.
 func (p *page) size() int {
 	if p.count == 0 {
 		return 0

@@ -6,25 +6,27 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 )
 
-// A stored queue keeps a window of its waiting messages in memory. The others are stubs in pages, and each page has a
-// placeholder in the waiting list, numbered like its first stub. No other delivery of that list has a number within a
-// page's, so the list stays in order, and whoever reaches a placeholder has the page loaded (loader.go).
-// A group's list of messages that are set aside is paged in the same way. A nil group means the waiting list.
+// A stored queue keeps only a window of its waiting messages in memory. The others are paged out: each is reduced to a
+// stub in a page (page.go). Each page has a placeholder, which is a Delivery in the waiting list with the number of the
+// page's first stub. No other delivery in that list has a number within the page's range, so the list stays sorted. A
+// reader that reaches a placeholder has the page loaded (loader.go).
+//
+// A group's aside list is paged in the same way. Where a function takes a group, nil means the waiting list.
 
 const maxWindow = 64 << 20
 
-// How full the memory budget is, in percent, when paging changes its ways. Large holders are refused from 70.
+// Thresholds for the use of the memory budget, in percent. From 70 percent, the budget refuses its large holders.
 const (
-	crowded = 40 // windows shrink
-	tight   = 60 // consumers get more only when they have little
+	crowded = 40 // above this, windows shrink
+	tight   = 60 // above this, pages are loaded only for consumers that hold little
 )
 
-// A pager replaces waiting messages by stubs, and counts those.
+// A pager replaces waiting messages with stubs, and counts the stubs and pages. The queue's lock guards it.
 type pager struct {
 	q                      *queue
 	pages, messages, bytes int
-	asideBytes             int // of bytes, those in the groups' lists
-	unpageable             int // bytes that the last trim had to leave beyond the window
+	asideBytes             int // the part of bytes that is in the groups' aside lists
+	unpageable             int // the bytes beyond the window that the last trim could not page out
 }
 
 func newPager(q *queue) pager { return pager{q: q} }
@@ -33,7 +35,7 @@ func (pg *pager) pageCount() int { return pg.pages }
 func (pg *pager) stubCount() int { return pg.messages }
 func (pg *pager) size() int      { return pg.bytes }
 
-// standIns are the messages of placeholders, by priority.
+// standIns are the dummy messages that placeholders point to, one for each priority.
 var standIns = func() (all [MaxPriority + 1]Message) {
 	for p := range all {
 		all[p].SetPriority(p)
@@ -41,7 +43,7 @@ var standIns = func() (all [MaxPriority + 1]Message) {
 	return all
 }()
 
-// fullWindow is the size of the waiting messages that a queue keeps in memory while the budget has room.
+// fullWindow returns how many bytes of waiting messages the queue keeps in memory while the budget has room.
 func (pg *pager) fullWindow() int {
 	return cmp.Or(pg.q.broker.window, int(min(cmp.Or(pg.q.broker.Budget.Limit()/64, maxWindow), maxWindow)))
 }
@@ -56,7 +58,8 @@ func (pg *pager) window() int {
 	return 0
 }
 
-// pageable reports whether a stub can stand for a delivery. A last value must be found by its key.
+// pageable reports whether a delivery can be paged out. A message with a last-value key cannot, because the backlog
+// must find it by that key.
 func (pg *pager) pageable(d *Delivery) bool {
 	return d.stored != nil && pg.q.options.lastValueOf(d.Message) == ""
 }
@@ -67,26 +70,27 @@ func (pg *pager) bypassesMemory() bool {
 	return q.entry != nil && q.held() > 0 && q.broker.Budget.Above(tight) && q.capacity.memory() > pg.fullWindow()
 }
 
-// spill pages a new message out if it still waits and is beyond the window.
+// spill pages out a new message if it is still waiting and lies beyond the window.
 func (pg *pager) spill(d *Delivery) {
 	q := pg.q
 	if d.stored == nil || !d.inLine() {
 		return
 	}
 	window := pg.window()
-	// Behind a short run of pages it stays, or a consumer could never catch up with memory.
+	// A message that follows only a few paged-out ones stays in memory. Otherwise a consumer could never catch up and
+	// would always read from disk.
 	afterPage := d.previous != nil && d.previous.page != nil
 	if q.backlog.resident() > window || afterPage && pg.bytes-pg.asideBytes > min(window, maxAhead)/2 {
 		pg.pageOut(d)
 	}
 }
 
-// inLine reports whether a delivery is in its queue's waiting list, or in a group's.
+// inLine reports whether a delivery is in its queue's waiting list or in a group's aside list.
 func (d *Delivery) inLine() bool {
 	return d.charge.quota != nil && d.consumer == nil && d.blocked == nil && d.backoff == nil
 }
 
-// pageOut replaces a delivery that is inLine by a stub, if it can.
+// pageOut replaces a delivery with a stub, if it is pageable. The delivery must be inLine.
 func (pg *pager) pageOut(d *Delivery) {
 	if pg.pageable(d) {
 		s := pg.toStub(d)
@@ -95,7 +99,7 @@ func (pg *pager) pageOut(d *Delivery) {
 	}
 }
 
-// toStub frees the memory of a delivery, and returns the stub that takes over its room in the queue.
+// toStub frees the memory of a delivery, and returns the stub that takes over its share of the queue's limits.
 func (pg *pager) toStub(d *Delivery) stub {
 	s, c := stubOf(d), d.charge
 	if d.charge = (charge{}); c.share != nil {
@@ -123,8 +127,8 @@ func (pg *pager) pack(g *heldGroup, s *stub, next *Delivery) {
 	pg.tallyStub(g, s, 1)
 }
 
-// extensible reports whether d is a page that can take n more stubs. One where a scan stands cannot, because that
-// would skip them.
+// extensible reports whether d is a placeholder whose page can take n more stubs. A page that a scan's cursor points to
+// cannot, because the scan would skip the new stubs.
 func (pg *pager) extensible(d *Delivery, n int) bool {
 	if d == nil || d.page == nil || !d.page.fits(n) {
 		return false
@@ -137,8 +141,8 @@ func (pg *pager) extensible(d *Delivery, n int) bool {
 	return true
 }
 
-// unpack takes the first stub out of a placeholder. It calls place, which may put something before the placeholder,
-// and then removes that if it is empty.
+// unpack removes the first stub from a placeholder's page and passes it to place, which may insert a delivery before
+// the placeholder. If the page is then empty, unpack removes the placeholder.
 func (pg *pager) unpack(holder *Delivery, place func(*stub)) {
 	p := holder.page
 	s := p.pop()
@@ -166,7 +170,8 @@ func (pg *pager) tallyStub(g *heldGroup, s *stub, sign int) {
 	pg.q.expiry.tally(s.expires != 0, sign)
 }
 
-// recharge makes the budget follow a page's size. The messages were accepted, so that cannot be refused.
+// recharge updates the memory budget to a page's current size. The budget cannot refuse that, because the messages were
+// already accepted.
 func (pg *pager) recharge(p *page) {
 	if more := p.size() - p.cost; more != 0 {
 		p.cost += more
@@ -175,8 +180,8 @@ func (pg *pager) recharge(p *page) {
 	}
 }
 
-// after returns the first of a list with that priority and a higher number. It splits a page that has
-// stubs on both sides.
+// after returns the first delivery or placeholder in the list of g that has the given priority and a higher number. If
+// number falls within a page, after splits that page.
 func (pg *pager) after(g *heldGroup, priority int, number uint64) *Delivery {
 	level := pg.q.backlog.listOf(g).level(priority)
 	next, previous := level.after(number), level.last
@@ -192,7 +197,7 @@ func (pg *pager) after(g *heldGroup, priority int, number uint64) *Delivery {
 	return previous
 }
 
-// trim pages out what is beyond the window, such as the messages that selectors and browsers have passed.
+// trim pages out the messages beyond the window, such as those that were loaded for selectors and browsers.
 func (pg *pager) trim() {
 	if pg.q.entry == nil {
 		return
@@ -210,7 +215,7 @@ func (pg *pager) trim() {
 	pg.unpageable = max(pg.q.backlog.resident()-window, 0)
 }
 
-// trimList pages out all but the first bytes of a list, and joins its pages.
+// trimList pages out all but the first keep bytes of a list, and merges adjacent pages.
 func (pg *pager) trimList(l *priorityList, keep int) {
 	for _, d := range l.appendTo(nil) {
 		if d.page == nil {

@@ -13,22 +13,22 @@ import (
 type sendKind uint8
 
 const (
-	fresh     sendKind = iota // all
-	moved                     // the disk and those of its queues: it only changes its place in the memory budget
-	committed                 // none: its transaction was admitted
-	replayed                  // all, but it is a retained message for a new subscriber, and may use the disk's reserve
+	fresh     sendKind = iota // a new message: all limits apply
+	moved                     // a dead letter: queue and disk limits apply, but not the memory budget
+	committed                 // part of an admitted transaction: no limit refuses it
+	replayed                  // a retained message for a new subscriber: like fresh, but may use the disk reserve
 )
 
-// A placement is one message on its way into one queue. Its methods need the queue's lock.
+// A placement adds one message to one queue. Its methods require the queue's lock.
 type placement struct {
 	queue   *queue
 	message *Message
-	matched []*Binding  // by which it comes from a topic
-	limits  *quota      // that it counts against
+	matched []*Binding  // the bindings that matched, if the message comes from a topic
+	limits  *quota      // the quota that the message counts against
 	body    *sharedBody // nil unless other queues may hold the message too
 }
 
-// direct places a message that was sent to the queue itself.
+// direct returns the placement for a message that was sent directly to the queue.
 func direct(q *queue, m *Message) placement {
 	return placement{queue: q, message: m, limits: q.capacity.limits()}
 }
@@ -58,7 +58,7 @@ func (p *placement) memory() (own, body int) {
 	return own, body
 }
 
-// request returns all that the message needs here. The disk space of a shared body is not included.
+// request returns the admission request for the message in this queue. It excludes the disk space of a shared body.
 func (p *placement) request() journal.Request {
 	q, m := p.queue, p.message
 	own, body := p.memory()
@@ -66,10 +66,10 @@ func (p *placement) request() journal.Request {
 		Payer: q.billing.payerOf(m), Usage: q.billing.recent(), Kind: budget.Messages, Memory: own + body,
 		Held: q.capacity.memory(),
 	}
-	if len(q.consumers.active()) == 0 { // so that one user with many small queues is refused before the others are
+	if len(q.consumers.active()) == 0 { // rank by the payer's total: a user with many small queues is refused first
 		r.Held = max(q.capacity.memory()+budget.Idle, q.broker.admission().Quotas.Used(r.Payer, r.Usage))
 	}
-	if r.Payer.User != "" && (m.failure == nil || r.Payer.Receiver) { // a dead letter's sender was admitted long ago
+	if r.Payer.User != "" && (m.failure == nil || r.Payer.Receiver) { // a dead letter's sender was checked on sending
 		r.Quota = m.quotaSize()
 	}
 	if old := q.backlog.displacedBy(m); old != nil {
@@ -84,7 +84,8 @@ func (p *placement) request() journal.Request {
 	return r
 }
 
-// refundOf returns what a payer gets back when a waiting message, or the first of a page, leaves.
+// refundOf returns the storage quota that payer regains when d leaves the queue. For a placeholder, that is the quota
+// of the page's first message.
 func refundOf(d *Delivery, payer journal.Payer) int {
 	if d.page != nil {
 		if s := d.page.head(); s.usage != nil && s.usage.Payer == payer {
@@ -96,7 +97,7 @@ func refundOf(d *Delivery, payer journal.Payer) int {
 	return 0
 }
 
-// admit adds a message that is within the queue's limits, if the request is granted.
+// admit adds the message to the queue if admission control grants r. The caller must have checked the queue's limits.
 func (p *placement) admit(r journal.Request) error {
 	q, m := p.queue, p.message
 	ticket, err := q.broker.admission().Admit(r)
@@ -112,7 +113,7 @@ func (p *placement) admit(r journal.Request) error {
 		q.backlog.enqueue(d)
 	case m.expired(time.UnixMilli(m.DeliverAt)):
 		q.capacity.discard(d, drops.Expired)
-	default: // also if it is due, so that it cannot overtake one whose timer is late
+	default: // even if it is already due, so that it cannot overtake a delayed message whose timer is late
 		q.numbers++
 		d.number = q.numbers
 		recordDelivery(q, d, 0)
@@ -121,14 +122,15 @@ func (p *placement) admit(r journal.Request) error {
 	return nil
 }
 
-// force adds a message that was admitted earlier, as with its transaction.
+// force adds a message without checking limits, because it was admitted earlier, for example with its transaction.
 func (p *placement) force() {
 	own, body := p.memory()
 	payer := p.queue.billing.payerOf(p.message)
 	_ = p.admit(journal.Request{Payer: payer, Kind: budget.Messages, Memory: own + body, Overdraw: true}) // cannot fail
 }
 
-// charge counts a message whose memory was taken against the queue's limits and the payer's quota.
+// charge counts the message against the queue's limits and the payer's storage quota. Its memory must already be taken
+// from the budget.
 func (p *placement) charge(payer journal.Payer) charge {
 	q := p.queue
 	own, body := p.memory()
@@ -147,7 +149,7 @@ func (p *placement) charge(payer journal.Payer) charge {
 	return c
 }
 
-// put adds a message that was sent to a queue.
+// put adds a message that was sent directly to a queue. It takes the queue's lock.
 func put(q *queue, m *Message, how sendKind) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -162,8 +164,8 @@ func put(q *queue, m *Message, how sendKind) error {
 	return p.admit(r)
 }
 
-// offer adds a message that was published to a topic, unless this subscription has to lose it. See dropReason for its
-// errors. What can refuse the publisher was decided by a publishRequest.
+// offer adds a published message to the subscription, or returns why the subscription loses it; see dropReason. The
+// limits that refuse the publisher were already checked by a publishRequest. offer takes the queue's lock.
 func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKind) error {
 	q := t.queue
 	q.mu.Lock()
@@ -200,7 +202,8 @@ func (t *target) placement(m *Message, topic *Settings, body *sharedBody) placem
 	return placement{queue: t.queue, message: m, matched: t.matched, limits: t.quotaFor(topic), body: body}
 }
 
-// keeps reports whether a subscription takes a message: at QoS 0 nothing is kept for an absent consumer.
+// keeps reports whether the subscription takes a message. Without an active consumer, it takes none whose effective QoS
+// is 0.
 func (q *queue) keeps(qos uint8, matched []*Binding) bool {
 	return len(q.consumers.active()) > 0 ||
 		qos > 0 && slices.ContainsFunc(matched, func(b *Binding) bool { return b.QoS > 0 })

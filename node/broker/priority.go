@@ -35,7 +35,7 @@ func (s prioritySet) rest() prioritySet { return s &^ (1 << s.highest()) }
 // A priorityList holds deliveries in deliveryOrder, in one list for each priority.
 type priorityList struct {
 	normal list
-	others *[MaxPriority + 1]list // most queues never need them
+	others *[MaxPriority + 1]list // allocated on first use; most queues have only the default priority
 	used   prioritySet            // the lists that are not empty
 	count  int
 }
@@ -57,7 +57,7 @@ func (l *priorityList) insert(d *Delivery) {
 	l.count++
 }
 
-// insertBefore puts d before another of its priority, or last if that is nil.
+// insertBefore inserts d before next, which must have the same priority, or at the end if next is nil.
 func (l *priorityList) insertBefore(d, next *Delivery) {
 	p := d.Message.Priority()
 	level := l.level(p)
@@ -93,7 +93,7 @@ func (l *priorityList) last() *Delivery {
 	return l.level(bits.TrailingZeros16(uint16(l.used))).last
 }
 
-// oldest returns the earliest arrival among its deliveries and other, which may be nil.
+// oldest returns the earliest arrival among the list's deliveries and other, which may be nil.
 func (l *priorityList) oldest(other *Delivery) *Delivery {
 	for s := l.used; s != 0; s = s.rest() {
 		if d := l.level(s.highest()).first; other == nil || d.number < other.number {

@@ -25,7 +25,7 @@ const (
 
 var propertyTypeNames = []string{"", "string", "boolean", "byte", "short", "int", "long", "float", "double"}
 
-// String returns the type's name in JMS, or nothing for Untyped.
+// String returns the type's name in JMS, or "" for Untyped.
 func (t PropertyType) String() string { return propertyTypeNames[t] }
 
 func (t PropertyType) parse(text string) (any, error) {
@@ -79,7 +79,7 @@ func formatProperty(value any) (string, PropertyType) {
 	return fmt.Sprint(value), StringProperty
 }
 
-// formatFloat writes a number so that Go, Java and JavaScript all read it.
+// formatFloat formats a number so that Go, Java and JavaScript can all parse it.
 func formatFloat(f float64, bits int) string {
 	switch size := math.Abs(f); {
 	case math.IsInf(f, 1):
@@ -92,7 +92,8 @@ func formatFloat(f float64, bits int) string {
 	return strconv.FormatFloat(f, 'g', -1, bits)
 }
 
-// AddProperty appends a typed header. Unsigned integers are widened; a value that is no boolean or number becomes text.
+// AddProperty appends a typed header. Unsigned integers are widened; a value that is neither a boolean nor a number
+// becomes a string.
 func (m *Message) AddProperty(key string, value any) {
 	m.Headers = append(m.Headers, Header{Key: key})
 	m.setProperty(len(m.Headers)-1, value)
@@ -105,7 +106,8 @@ func (m *Message) setProperty(i int, value any) {
 	m.Headers[i].Value, m.Types[i] = formatProperty(value)
 }
 
-// DeclareType gives Headers[i] the type of that name. It fails if the header's text is not of the type.
+// DeclareType sets the type of Headers[i] by its JMS name. It fails if the name is unknown, or if the header's text is
+// not a valid value of the type.
 func (m *Message) DeclareType(i int, name string) error {
 	h, t := m.Headers[i], slices.Index(propertyTypeNames, name)
 	if t <= 0 {

@@ -7,25 +7,26 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A message to a topic must not be confirmed if a subscription that may not lose it has no room. So those are checked
-// before any subscription gets it. Publishers at the same instant can each overshoot a limit by one message.
+// A publish must not be confirmed if a subscription that may not lose the message (an assured target) is full. All
+// assured targets are therefore checked before any subscription gets the message. Concurrent publishers can each exceed
+// a limit by one message.
 
-// refusesAt reports whether a limit that is reached refuses the publisher.
+// refusesAt reports whether reaching limit refuses the publisher under this policy.
 func (p FullPolicy) refusesAt(limit limitName, limits *quota) bool {
 	isDefault := limit == maxMessages && limits.settings.defaultMessages ||
 		limit == maxBytes && limits.settings.defaultBytes
 	return p == RefuseWhenFull || p == RefuseUnlessLimited && isDefault
 }
 
-// copyCost is the memory that a subscription needs for a message whose body is paid.
+// copyCost returns the memory that the subscription needs for a message whose body is already paid for.
 func (t *target) copyCost(m *Message) int {
 	if t.queue.entry != nil && !mayBeLost(m, t.matched) {
-		return stubCost // it is paged out at once if memory is short
+		return stubCost // a stored message is paged out at once if memory is short
 	}
 	return deliveryCost(t.matched)
 }
 
-// mark finds the targets that may not lose a message.
+// mark sets assured on the targets that may not lose m.
 func (r *route) mark(m *Message) {
 	for i := range r.targets {
 		t := &r.targets[i]
@@ -39,7 +40,7 @@ func (r *route) mark(m *Message) {
 	}
 }
 
-// check returns an error if an assured target has no room for messages. It needs the queue's lock.
+// check returns an error if an assured target has no room for the messages. The queue's lock must be held.
 func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 	q := t.queue
 	if q.deleted {
@@ -64,15 +65,16 @@ func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 	return nil
 }
 
-// A publishRequest adds up all that can refuse a publisher, so that one decision covers all subscriptions.
+// A publishRequest sums the memory, disk space and storage quota that a publish needs, so that one admission decision
+// covers all subscriptions.
 type publishRequest struct {
 	journal.Request
-	// all has it include the memory of subscriptions that may lose the message, as a transaction must.
+	// all includes the memory of subscriptions that may lose the message, as a transaction requires.
 	all bool
 }
 
-// publish adds a message on a marked route. It calls assured for each such target, with the lock of that queue. The
-// broker's lock must be held.
+// publish adds the needs of one message to the request. The route must be marked, and the broker's lock must be held.
+// publish calls assured for each assured target, with the lock of that target's queue held.
 func (d *publishRequest) publish(
 	b *Memory, p *addressState, r *route, m *Message, assured func(*target) error,
 ) (err error) {
@@ -84,7 +86,7 @@ func (d *publishRequest) publish(
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {
 			d.Disk, stored = d.Disk+deliveryDiskSize(t.matched), true
 		}
-		if event && !t.assured { // its holding is left out, or the largest subscriber would hold up all
+		if event && !t.assured { // Held is left out, or the largest subscriber would block the event for all
 			d.Memory += t.copyCost(m)
 		} else if t.assured || d.all || t.queue.of.Queue != "" {
 			t.queue.mu.Lock()
@@ -100,7 +102,7 @@ func (d *publishRequest) publish(
 	if stored {
 		d.Disk += m.diskSize()
 	}
-	if d.all || d.Memory > 0 && !m.Retain { // otherwise the topic pays for the body
+	if d.all || d.Memory > 0 && !m.Retain { // the retained index pays for the body of a retained message
 		d.Memory += m.cost()
 	}
 	if m.Retain {
@@ -109,7 +111,7 @@ func (d *publishRequest) publish(
 	return nil
 }
 
-// copy adds one subscription's copy of a message. It needs the lock of that queue.
+// copy adds the needs of one subscription's copy of a message. The lock of that queue must be held.
 func (d *publishRequest) copy(t *target, topic *Settings, m *Message) {
 	p := t.placement(m, topic, nil)
 	r := p.request()
@@ -121,7 +123,8 @@ func (d *publishRequest) copy(t *target, topic *Settings, m *Message) {
 	}
 }
 
-// retain adds the change of a topic's retained message. Neither a quota nor a full disk prevents clearing one.
+// retain adds the needs of replacing or clearing a topic's retained message. Neither a quota nor a full disk prevents
+// clearing.
 func (d *publishRequest) retain(b *Memory, p *addressState, m *Message) {
 	switch old := b.retained.of(p); {
 	case len(m.Body) > 0:
@@ -136,8 +139,8 @@ func (d *publishRequest) retain(b *Memory, p *addressState, m *Message) {
 	}
 }
 
-// admitPublish marks a route and decides on a message for it. The caller releases the memory once it has served the
-// assured targets.
+// admitPublish marks the route and decides whether to accept m. It returns the memory that it reserved, which the
+// caller must release after the assured targets have taken the message.
 func admitPublish(b *Memory, p *addressState, r *route, m *Message, how sendKind) (memory int, err error) {
 	if r.mark(m); how == committed {
 		return 0, nil

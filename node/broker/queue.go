@@ -11,24 +11,24 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// queue implements Queue by coordinating its parts. Its lock guards them, except bindings, and is held while consumers
-// are handed their deliveries, so each gets them in order.
+// queue implements Queue by coordinating its parts. The queue's lock, mu, guards all parts except bindings, which the
+// broker's lock guards. mu is held while receivers are called, so each consumer gets its deliveries in order.
 type queue struct {
 	broker    *Memory
-	id        ID                  // of a named subscription
-	of        address.Destination // zero for a subscription
+	id        ID                  // zero unless the queue is a named subscription
+	of        address.Destination // the queue's address; zero for a subscription
 	serial    uint64
-	label     string         // its name in the log; empty for an anonymous subscription
-	entry     *journal.Entry // nil unless it is stored; set at creation
+	label     string         // the name in logs; empty for an anonymous subscription
+	entry     *journal.Entry // nil unless the queue is stored in the journal; set at creation
 	options   options
-	volatile  bool // it ends with its last consumer; set at creation
+	volatile  bool // the queue is deleted when its last consumer closes; set at creation
 	transient bool // see Settings; set at creation
 	shared    bool // see SubscribeOptions; guarded by the broker's lock
 	bindings  queueBindings
 
 	mu         sync.Mutex
 	deleted    bool
-	numbers    uint64 // the last number given to a message or consumer
+	numbers    uint64 // the last sequence number given to a message or consumer
 	capacity   capacity
 	billing    billing
 	backlog    backlog
@@ -59,14 +59,14 @@ func labelOf(of address.Destination, id ID) string {
 	case id != (ID{}):
 		return id.Protocol + " subscription " + cmp.Or(id.Name, id.Owner)
 	case of.Temporary:
-		return "temporary queue" // its name is a secret
+		return "temporary queue" // the name of a temporary queue is a secret
 	case of != (address.Destination{}):
 		return of.String()
 	}
 	return ""
 }
 
-// cost is what the empty queue takes from the memory budget.
+// cost returns what the empty queue takes from the memory budget.
 func (q *queue) cost() (budget.Kind, int) {
 	if q.of == (address.Destination{}) {
 		return budget.Subscriptions, queueOverhead + len(q.label) + 2*(len(q.id.User)+len(q.id.Owner)+len(q.id.Name))
@@ -74,11 +74,11 @@ func (q *queue) cost() (budget.Kind, int) {
 	return budget.Addresses, queueOverhead + len(q.label) + nameCost(q.of)
 }
 
-// options are those of a destination's parameters.
+// options are the queue options that a destination's parameters set.
 type options struct {
-	firstOnly, purge, lastValue bool   // firstOnly: one consumer gets all, and the others stand by
-	most, ring                  int    // consumers, and messages; 0: any number
-	valueKey                    string // the header that says the last value; empty: Message.LastValue
+	firstOnly, purge, lastValue bool   // firstOnly: the first consumer gets all messages; the others stand by
+	most, ring                  int    // the maximum of consumers, and of waiting messages; 0 means no limit
+	valueKey                    string // the header with the last-value key; empty means Message.LastValue
 }
 
 func readOptions(d address.Destination) (o options) {
@@ -95,7 +95,7 @@ func readOptions(d address.Destination) (o options) {
 
 // Settle implements Giver.
 func (q *queue) Settle(d *Delivery, how Outcome) {
-	if how != Accepted { // it may move to a dead-letter queue
+	if how != Accepted { // a move to the dead-letter queue must be stored atomically
 		q.broker.journal.Hold()
 		defer q.broker.journal.Release()
 	}
@@ -113,7 +113,7 @@ func (q *queue) Settle(d *Delivery, how Outcome) {
 // Bind implements Queue.
 func (q *queue) Bind(b Binding) { _ = q.bind(b, true) } // fails only on a deleted queue
 
-// Collect implements Queue. A new subscription that is refused before it has a consumer ends.
+// Collect implements Queue. If the first binding of an idle named subscription is refused, the subscription is deleted.
 func (q *queue) Collect(b Binding) error {
 	q.broker.mu.Lock()
 	err := q.bindings.replace(b, false)
@@ -127,7 +127,7 @@ func (q *queue) Collect(b Binding) error {
 	return err
 }
 
-// clear drops what waits. ErrExclusive: there are consumers.
+// clear drops all waiting and delayed messages. It fails with ErrExclusive if the queue has consumers.
 func (q *queue) clear() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -157,7 +157,7 @@ func (q *queue) Delete() {
 	q.end()
 }
 
-// end drops all that it holds.
+// end marks the queue as deleted, drops its messages, and ends its consumers and browsers.
 func (q *queue) end() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -170,10 +170,11 @@ func (q *queue) end() {
 	q.dispatcher.end()
 }
 
-// held counts the messages that consumers have, and those that are moving to the dead-letter queue.
+// held counts the unsettled messages, including those that are moving to the dead-letter queue.
 func (q *queue) held() int { return q.unacked.count() + q.failed.inTransit() }
 
-// endIfIdle deletes it if nobody uses it and nothing is in it, and says whether it did.
+// endIfIdle marks the queue as deleted if it has no messages, consumers or browsers. It reports whether the queue is
+// deleted. The caller must then remove the queue from the broker's tables.
 func (q *queue) endIfIdle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -181,7 +182,7 @@ func (q *queue) endIfIdle() bool {
 	return q.deleted
 }
 
-// unassigned counts the messages that no consumer has, delayed ones included.
+// unassigned counts the messages that no consumer holds, including delayed ones.
 func (q *queue) unassigned() int { return q.backlog.count() + q.delayed.Len() }
 
 // lastValueOf returns the key by which a message replaces another in a last-value queue, if it has one.
@@ -195,5 +196,5 @@ func (o *options) lastValueOf(m *Message) string {
 	return m.LastValue
 }
 
-// ordered reports whether later messages must not overtake this one. It needs no lock.
+// ordered reports whether later messages must not overtake m. It needs no lock.
 func (o *options) ordered(m *Message) bool { return m.Group != "" || o.lastValueOf(m) != "" }

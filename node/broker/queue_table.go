@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A queueTable has the queues and subscriptions that are not deleted. The broker's lock guards it.
+// A queueTable holds the queues and subscriptions that are not deleted. The broker's lock guards it.
 type queueTable struct {
 	set    map[*queue]bool
 	byID   map[ID]*queue
@@ -63,13 +63,13 @@ func (t *queueTable) open(b *Memory, id ID, s Settings, force bool) (*queue, err
 	return q, nil
 }
 
-// delete removes a queue, and drops what it holds.
+// delete removes a queue from all tables and drops its messages.
 func (t *queueTable) delete(q *queue) {
 	t.forget(q)
 	q.end()
 }
 
-// forget removes a queue from all tables.
+// forget removes a queue and its bindings from all tables. It leaves the messages and consumers to queue.end.
 func (t *queueTable) forget(q *queue) {
 	b := q.broker
 	if !t.has(q) {
@@ -83,7 +83,7 @@ func (t *queueTable) forget(q *queue) {
 	b.addresses.removeNamedQueue(q)
 }
 
-// snapshot takes the lock and returns all queues.
+// snapshot returns all queues. It takes the broker's read lock.
 func (t *queueTable) snapshot(b *Memory) []*queue {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

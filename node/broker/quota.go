@@ -13,7 +13,7 @@ import (
 type quota struct {
 	settings       Settings
 	messages, size int
-	burst          *burst // nil unless the last event found it full
+	burst          *burst // nil unless the quota was full at the last event
 }
 
 // The default limits. They do not apply to messages that are stored on disk.
@@ -32,7 +32,7 @@ func (s Settings) withDefaults() Settings {
 	return s
 }
 
-// withoutDefaults is the opposite of withDefaults.
+// withoutDefaults undoes withDefaults.
 func (s Settings) withoutDefaults() Settings {
 	if s.defaultMessages {
 		s.Messages, s.defaultMessages = 0, false
@@ -43,11 +43,11 @@ func (s Settings) withoutDefaults() Settings {
 	return s
 }
 
-// A charge is what a message takes from a quota and from the budget, from entering a queue until leaving it for good.
+// A charge records what a message takes from a quota and from the memory budget while it is in a queue.
 type charge struct {
-	quota      *quota         // nil once it is released
+	quota      *quota         // nil once the charge is released
 	share      *sharedBody    // nil if cost includes the message itself
-	usage      *journal.Usage // of the user who pays; may be nil
+	usage      *journal.Usage // the paying user's storage usage; may be nil
 	size, cost int
 	lent       bool // the cost is outside the budget: see maxLent
 }
@@ -63,7 +63,7 @@ func (c charge) refund(b *Memory) {
 
 func (q *queue) countDrop(why drops.Reason, m *Message) {
 	if q.broker.journal.Err() != nil {
-		return // it stays in the journal
+		return // the journal has stopped, so the message is still stored
 	}
 	if why == drops.QueueFull || why == drops.MemoryLimit || why == drops.StorageLimit || why == drops.Undeliverable {
 		q.broker.dropped.Add(1)
@@ -71,7 +71,7 @@ func (q *queue) countDrop(why drops.Reason, m *Message) {
 	q.broker.Drops.Add(why, cmp.Or(q.label, m.To.Name), 1)
 }
 
-// errOffline is a subscription's answer to a QoS 0 message while it has no consumer.
+// errOffline means that a subscription without an active consumer did not keep a QoS 0 message.
 var errOffline = errors.New("broker: the subscriber is offline")
 
 // dropReason classifies an error of target.offer.

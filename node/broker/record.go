@@ -7,8 +7,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// These functions write a durable broker's journal entries, which a restorer reads. An entry holds the result of a
-// decision, so a replay depends on neither the clock nor the configuration.
+// The functions in this file write a durable broker's journal entries, which a restorer reads. An entry holds the
+// result of a decision, so a replay depends on neither the clock nor the configuration.
 
 func recordAddress(t journal.Ticket, p *addressState) {
 	if p.entry == nil && !p.Temporary {
@@ -62,14 +62,15 @@ func (s *sharedBody) record(t journal.Ticket, m *Message) journal.Ref {
 	return s.content
 }
 
-// A storedDelivery is a delivery's entries in the journal. It has a reference of its own to the message, unless its
-// delivery holds a share.
+// A storedDelivery refers to a delivery's entry in the journal, and to that of its message. It owns a reference to the
+// message's entry, unless the delivery's charge has a sharedBody, which then owns the reference.
 type storedDelivery struct {
 	entry, content journal.Ref
 	shared         bool // other entries may refer to the message
 }
 
-// mayBeLost reports whether a message that came by these bindings, if any, was promised to nobody.
+// mayBeLost reports whether a message has no delivery guarantee: it came through a binding, and either its effective
+// QoS is 0 or its topic is temporary.
 func mayBeLost(m *Message, matched []*Binding) bool {
 	return len(matched) > 0 && ((&Delivery{Message: m, Matched: matched}).QoS() == 0 || m.To.Temporary)
 }
@@ -97,7 +98,7 @@ func recordDelivery(q *queue, d *Delivery, backoff time.Duration) {
 		attempt: d.Attempt, again: d.Again || d.consumer != nil, retained: d.Message.Stored,
 	}
 	if recordStub(q, &s, notBefore); d.stored.entry.ID == 0 {
-		d.stored.entry.ID = s.entry.ID // only once, because StoredID reads it without the lock
+		d.stored.entry.ID = s.entry.ID // written only once, because StoredID reads it without the lock
 	}
 	d.stored.entry.Size = s.entry.Size
 }
@@ -111,7 +112,7 @@ func recordStub(q *queue, s *stub, notBefore time.Time) {
 	s.entry = q.broker.admission().Accepted().SetPaged(s.entry, journal.Delivery, e)
 }
 
-// erase deletes the delivery, and gives up the message if it has a reference to that.
+// erase deletes the delivery's entry. If referenced is set, it also releases the reference to the message's entry.
 func (s *storedDelivery) erase(j *journal.Journal, referenced bool) {
 	if j.Drop(s.entry); referenced {
 		j.Drop(s.content)

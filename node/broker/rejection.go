@@ -9,16 +9,17 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// DeadLetterReason is the header of a dead letter that says why its last consumer gave it up, if that is known.
+// DeadLetterReason is the header that says why a dead letter's last consumer gave up on it, if that is known.
 const DeadLetterReason = "dead-letter-reason"
 
-// MaxReason is the length in bytes to which a reason is cut.
+// MaxReason is the length in bytes to which a reason is truncated.
 const MaxReason = 1024
 
-// Explain says why the consumer is about to return or reject the message, in case that makes it a dead letter.
+// Explain records why the consumer is about to return or reject the message. If the message becomes a dead letter, the
+// reason is its DeadLetterReason header.
 func (d *Delivery) Explain(reason string) {
 	reason = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) { // not every protocol can carry them, and terminals obey them
+		if unicode.IsControl(r) { // some protocols cannot carry control characters, and terminals obey them
 			return ' '
 		}
 		return r
@@ -27,7 +28,7 @@ func (d *Delivery) Explain(reason string) {
 	d.reason.Store(&reason)
 }
 
-// Reason returns what Explain was told.
+// Reason returns the sanitized reason from Explain, or "".
 func (d *Delivery) Reason() string {
 	if reason := d.reason.Load(); reason != nil {
 		return *reason
@@ -35,7 +36,7 @@ func (d *Delivery) Reason() string {
 	return ""
 }
 
-// A SizeRefuser is a Giver that has a way of its own to settle a message that is too large for its consumer.
+// A SizeRefuser is a Giver with its own handling of a message that is too large for its consumer.
 type SizeRefuser interface{ RefuseSize(d *Delivery) }
 
 // TooLarge settles a delivery that its consumer's protocol or limits cannot carry, so that later ones can follow.
@@ -51,8 +52,9 @@ func (d *Delivery) TooLarge(reason string) {
 	}
 }
 
-// RefuseSize implements SizeRefuser. The message goes to another consumer if there is one, and otherwise becomes a
-// dead letter. Without a dead-letter queue, a queue keeps it for a later consumer.
+// RefuseSize implements SizeRefuser. The message goes to another consumer if there is one, and otherwise becomes a dead
+// letter. Without a dead-letter address, a queue keeps the message for a later consumer, and a subscription drops it. A
+// subscription also drops a copy whose delivery is not guaranteed.
 func (q *queue) RefuseSize(d *Delivery) {
 	q.mu.Lock()
 	if d.consumer == nil {
@@ -65,7 +67,8 @@ func (q *queue) RefuseSize(d *Delivery) {
 	case q.consumers.hasOther(d), !hasTarget && !subscription:
 		how = Returned
 	case subscription && (!hasTarget || q.id == ID{} || q.transient || d.QoS() == 0 || d.Message.Stored):
-		// Nobody was promised this copy, and a dead letter for each subscriber would flood the dead-letter queue.
+		// Drop this copy: it has no dead-letter address, or its delivery is not guaranteed and a dead letter for each
+		// subscriber would flood the dead-letter queue.
 		q.unacked.takeBack(d)
 		q.capacity.discard(d, drops.TooLarge)
 	}
@@ -87,7 +90,7 @@ func (d *Delivery) Decline() { d.declined.Store(true) }
 // WasDeclined reports whether Decline was called.
 func (d *Delivery) WasDeclined() bool { return d.declined.Load() }
 
-// exclude keeps a message that is about to wait again away from this consumer.
+// exclude prevents this consumer from receiving a message that is about to be requeued.
 func (c *consumer) exclude(d *Delivery) {
 	if d.decliners = (&decliner{c.serial, d.decliners}); !d.charge.lent {
 		d.charge.cost += declinerCost

@@ -13,23 +13,24 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A restorer rebuilds a broker from journal entries. It ignores the limits, which may have been lowered: what was
-// confirmed must not be lost. The stored data is changed only after all of it was read.
+// A restorer rebuilds a broker from journal entries. It ignores the limits, which may have been lowered, because
+// confirmed messages must not be lost. It changes the stored data only after it has read all of it.
 type restorer struct {
 	broker  *Memory
 	journal *journal.Journal
 
-	places     map[uint64]*addressState
-	queues     map[uint64]*queue
-	deliveries map[*queue][]*Delivery // that may not be paged out, or may drop others; they are placed last
+	places map[uint64]*addressState
+	queues map[uint64]*queue
+	// deliveries has those that cannot be paged out or may replace others. fill adds them last.
+	deliveries map[*queue][]*Delivery
 	backoffs   map[*Delivery]time.Time
 	unbound    map[unboundKey]*activeBinding
 	messages   int
 	redeclared []redeclaration
-	obsolete   []*journal.Entry // such as the bindings of a queue whose deletion the crash interrupted
+	obsolete   []*journal.Entry // such as the bindings of a queue whose deletion a crash interrupted
 }
 
-// An unboundKey is a binding by which deliveries came, and that was removed or replaced since.
+// An unboundKey identifies a binding that stored deliveries matched, and that has since been removed or replaced.
 type unboundKey struct {
 	queue   *queue
 	filter  string
@@ -52,7 +53,7 @@ func (r *restorer) run() error {
 	r.queues, r.unbound = map[uint64]*queue{}, map[unboundKey]*activeBinding{}
 	r.places, r.deliveries, r.backoffs = map[uint64]*addressState{}, map[*queue][]*Delivery{}, map[*Delivery]time.Time{}
 	err := r.readAll()
-	if b.journal = r.journal; err != nil { // set only now, so that rebuilding records nothing
+	if b.journal = r.journal; err != nil { // set only after readAll, so that rebuilding writes nothing to the journal
 		return err
 	}
 	if err := r.journal.Recover(journal.Delivery, r.readDeliveries); err != nil {
@@ -116,7 +117,8 @@ func (r *restorer) checkSyntax() error {
 	return nil
 }
 
-// recordConfigured stores what the broker had before, and the journal did not.
+// recordConfigured stores the addresses, queues and bindings that existed before Restore and are missing from the
+// journal, and rewrites the redeclared ones.
 func (r *restorer) recordConfigured() {
 	ticket := r.broker.admission().Accepted()
 	for _, x := range r.redeclared {
@@ -152,7 +154,8 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 	case of == (address.Destination{}):
 		q, _ = b.queues.open(b, id, settings, true) // cannot fail with force
 	case q == nil && p != nil:
-		q, _ = b.addresses.addNamedQueue(b, p, Address{Destination: of, Lasting: true}) // its binding has the owner
+		// readBinding restores the owner of the named queue.
+		q, _ = b.addresses.addNamedQueue(b, p, Address{Destination: of, Lasting: true})
 	case q == nil:
 		return false
 	}
@@ -183,13 +186,13 @@ func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
 	return true
 }
 
-// A referrer is an entry that refers to a message, which always outlives it.
+// A referrer is a journal entry that refers to a message. The message's entry always outlives it.
 type referrer struct {
 	message uint64
 	use     func(m *Message, body *sharedBody) error
 }
 
-// resolve reads messages in the order of the log, one at a time, and passes each to the entries that refer to it.
+// resolve reads messages in journal order, one at a time, and passes each to the entries that refer to it.
 func (r *restorer) resolve(all []referrer) (err error) {
 	slices.SortStableFunc(all, func(a, b referrer) int { return cmp.Compare(a.message, b.message) })
 	ids := make([]uint64, len(all))
@@ -209,7 +212,7 @@ func (r *restorer) resolve(all []referrer) (err error) {
 			err = all[0].use(m, body)
 		}
 		if r.messages++; err != nil {
-			body.content = journal.Ref{} // or the release could delete it
+			body.content = journal.Ref{} // otherwise the release could delete the stored message
 		}
 		body.release(r.broker)
 	})
@@ -242,7 +245,8 @@ func (r *restorer) readRetained() error {
 	return r.resolve(all)
 }
 
-// readDeliveries puts the deliveries of one part of the journal into their queues, which page out what is too much.
+// readDeliveries adds the deliveries from one part of the journal to their queues, which page out those beyond their
+// windows.
 func (r *restorer) readDeliveries(items []journal.Item) error {
 	all := make([]referrer, 0, len(items))
 	for _, item := range items {
@@ -297,7 +301,7 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	}
 }
 
-// readMatched finds the bindings by which a delivery came, and returns the quota that it counts against.
+// readMatched sets the bindings that a delivery matched, and returns the quota that the delivery counts against.
 func (r *restorer) readMatched(q *queue, d *Delivery, fields *journal.Decoder) *quota {
 	limits := q.capacity.limits()
 	for i := range fields.Count() {
@@ -306,7 +310,7 @@ func (r *restorer) readMatched(q *queue, d *Delivery, fields *journal.Decoder) *
 		if i == 0 && x != nil {
 			limits = x.quotaFor(r.topicSettings(d.Message.To))
 		}
-		if x == nil || x.QoS != binding.QoS { // it was removed or replaced since
+		if x == nil || x.QoS != binding.QoS { // the binding has since been removed or replaced
 			key := unboundKey{q, binding.Filter, binding.Pattern, binding.QoS}
 			if x = r.unbound[key]; x == nil {
 				x = newActiveBinding(q, binding)
@@ -325,7 +329,8 @@ func (r *restorer) topicSettings(topic address.Destination) *Settings {
 	return r.broker.addresses.settingsByName(topic.Name)
 }
 
-// fill puts the last of a queue's messages in their places, and lets time pass for all.
+// fill adds the deliveries that readDelivery deferred to their queue, and then releases the delayed messages that are
+// due.
 func (r *restorer) fill(q *queue, all []*Delivery) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

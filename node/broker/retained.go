@@ -16,7 +16,7 @@ import (
 type retainedMessage struct {
 	*Message
 	share *sharedBody
-	usage *journal.Usage // of its sender
+	usage *journal.Usage // the sender's storage usage
 	entry *journal.Entry
 	node  *trieNode[retainedMessage] // nil for a temporary topic, which no filter finds
 }
@@ -90,7 +90,8 @@ func (b *Memory) Retained(filter string, pattern bool) []*Message {
 	return b.retained.match(filter, pattern, b.syntax())
 }
 
-// set makes m the topic's retained message and pays for body. An empty message clears the topic.
+// set makes m the topic's retained message, and charges body to the memory budget. A message with an empty body clears
+// the retained message.
 func (ix *retainedIndex) set(b *Memory, p *addressState, m *Message, body *sharedBody, force bool) error {
 	if len(m.Body) == 0 {
 		ix.remove(b, p)
@@ -99,10 +100,10 @@ func (ix *retainedIndex) set(b *Memory, p *addressState, m *Message, body *share
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	cost, r := m.cost()+indexCost(p.Name, b.syntax()), p.retained
-	// A value that no subscription still holds can always be updated, as long as it does not grow.
+	// A retained message that no subscription still holds can always be replaced by one that is no larger.
 	force = force || r != nil && r.share.cost >= cost && r.share.holders.Load() == 1
 	admission, payer := b.admission(), journal.Payer{User: m.User}
-	ticket, err := admission.Admit(journal.Request{ // the publishRequest had the quota and the disk
+	ticket, err := admission.Admit(journal.Request{ // the publishRequest has checked the quota and the disk
 		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)), Overdraw: force,
 	})
 	if err != nil {

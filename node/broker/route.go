@@ -14,24 +14,26 @@ import (
 // A route lists the subscriptions that one message to a topic reaches, each once.
 type route struct {
 	targets  []target
-	settings *Settings // of the topic; nil if the broker was never configured
+	settings *Settings // the topic's settings; nil if the broker was never configured
 	filtered bool      // a subscriber's selector rejected the message
 
-	sets        []*bindingSet // scratch space
+	sets        []*bindingSet // scratch space: the binding sets whose filter matched
 	overlapping []*activeBinding
 }
 
-// A target is a subscription, with the bindings by which a message reaches it.
+// A target is a subscription on a route, with the bindings that matched the message.
 type target struct {
-	*activeBinding // the oldest of them, whose quota the message counts against
+	*activeBinding // the oldest matching binding; the message counts against its quota
 	matched        []*Binding
-	assured        bool // its room was checked for the publisher, so it must not drop the message for lack of that
+	// assured means that the subscription may not lose the message. Its capacity is checked before the publisher is
+	// accepted, so a limit that refuses publishers must not drop the message afterwards.
+	assured bool
 }
 
 var routePool = sync.Pool{New: func() any { return &route{} }}
 
-// newRoute looks up the subscribers of a topic that want m, or all if m is nil. The broker's lock must be held; the
-// caller frees the route.
+// newRoute finds the subscriptions of a topic that accept m, or all its subscriptions if m is nil. The caller must hold
+// the broker's lock, and must free the route.
 func newRoute(b *Memory, p *addressState, m *Message) *route {
 	r := routePool.Get().(*route)
 	r.settings = b.addresses.topicSettings(p)
@@ -77,8 +79,8 @@ func (r *route) free() {
 	routePool.Put(r)
 }
 
-// keeps reports whether any subscription would keep a confirmed message. A monitor of all topics does not count: it
-// must not decide whether a bare name is a queue or a topic.
+// keeps reports whether any subscription would keep a QoS 1 message. A subscription to all topics (see monitor) does
+// not count, because it must not decide whether a bare name is a queue or a topic.
 func (r *route) keeps() bool {
 	return slices.ContainsFunc(r.targets, func(t target) bool {
 		if len(t.matched) == 1 && t.monitor() {
@@ -90,14 +92,16 @@ func (r *route) keeps() bool {
 	})
 }
 
+// monitor reports whether the binding's filter is a single wildcard, as used to monitor all topics.
 func (b *Binding) monitor() bool { return b.Pattern && len(b.Filter) == 1 }
 
-// fanOut gives a message to every subscription on a route. One without room that is not assured loses it, and the
-// others do not. If the memory budget leaves nobody with the message, its sender is refused instead.
+// fanOut offers a message to every subscription on the route. A full subscription that is not assured loses the message
+// without affecting the others. If no subscription takes the message and the memory budget was a cause, fanOut returns
+// that error so that the publisher is refused.
 func (r *route) fanOut(b *Memory, m *Message, body *sharedBody, how sendKind) error {
 	var refusal error
 	var short []*queue
-	kept := m.Retain || isEvent(m, b.syntax()) // a subscription that misses an event is told
+	kept := m.Retain || isEvent(m, b.syntax()) // a subscription that misses an event gets a notice instead
 	for _, t := range r.targets {
 		switch err := t.offer(m, r.settings, body, how); {
 		case err == nil:
@@ -133,7 +137,7 @@ func (b *Memory) Abandoned(d address.Destination) bool {
 	return !r.keeps()
 }
 
-// Abandoned is Memory.Abandoned for any Broker. It is false for one that cannot tell.
+// Abandoned is Memory.Abandoned for any Broker. It returns false if b has no such method.
 func Abandoned(b Broker, d address.Destination) bool {
 	x, ok := b.(interface {
 		Abandoned(address.Destination) bool

@@ -5,22 +5,23 @@ import "runtime"
 // scanStep is how many messages a selector may reject before the queue's lock is released for others.
 const scanStep = 128
 
-// A scan is the progress of a consumer with a selector through the waiting messages. It remembers which ones the
-// consumer rejected, so a backlog is examined once. The queue's lock guards it.
+// A scan is a selective consumer's progress through the waiting messages. It remembers which messages the consumer does
+// not want, so that a backlog is examined only once. The queue's lock guards it.
 type scan struct {
 	consumer *consumer
 	cursors  [MaxPriority + 1]cursor
-	match    *Delivery // what advance found; valid only during one turn of dispatch
+	match    *Delivery // the result of advance; valid only during one iteration of dispatch
 	page     *Delivery // the placeholder at which advance stopped, if any
-	rejected int       // since the last match
+	rejected int       // messages skipped since the last match
 	behind   bool      // a long search continues in the background, and dispatch does not wait for it
-	yielded  bool      // it passed over a message only because another consumer has its group
+	yielded  bool      // the scan skipped a message only because another consumer has its group
 }
 
-// A cursor marks the rejected messages of one priority.
+// A cursor marks the messages of one priority that a scan has rejected.
 type cursor struct {
-	passed *Delivery // this one and all before it
-	// After moving back for a returned message: also those numbered above resumeAfter, up to resume.
+	passed *Delivery // this delivery and all before it are rejected
+	// After the cursor has moved back for a returned message, the deliveries numbered above resumeAfter, up to and
+	// including resume, are also rejected.
 	resume      *Delivery
 	resumeAfter uint64
 }
@@ -51,7 +52,7 @@ func (s *scan) accepts(d *Delivery) bool {
 	return true
 }
 
-// advance looks for the consumer's next message. It returns false if one step was not enough to tell.
+// advance looks for the consumer's next message. It returns false if it rejected scanStep messages without a result.
 func (s *scan) advance() bool {
 	waiting, left := s.consumer.queue.backlog.ready(), scanStep
 	s.match, s.page = nil, nil
@@ -79,7 +80,7 @@ func (s *scan) advance() bool {
 	return true
 }
 
-// search sets match, or leaves the search to the background.
+// search sets match, or continues the search in a goroutine if it takes more than one step.
 func (s *scan) search() {
 	if s.behind || s.advance() {
 		return
@@ -105,7 +106,7 @@ func (s *scan) catchUp() {
 	}
 }
 
-// yield lets others take the queue's lock.
+// yield briefly releases the queue's lock, so that other goroutines can take it.
 func (q *queue) yield() {
 	q.mu.Unlock()
 	runtime.Gosched()

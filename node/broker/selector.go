@@ -21,7 +21,7 @@ func ParseSelector(text string) (*Selector, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
 	}
-	text = strings.Clone(text) // it must not pin the client's frame
+	text = strings.Clone(text) // the selector must not keep the client's frame in memory
 	parsed, err := selector.Parse(text)
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func stringOrNull(s string) selector.Value {
 	return selector.String(s)
 }
 
-// operand reads a property without allocating. Its text was checked when it got its type.
+// operand converts a property to a selector value without allocating. The text was validated when its type was set.
 func operand(t PropertyType, text string) selector.Value {
 	switch t {
 	case Untyped:

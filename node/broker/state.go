@@ -7,14 +7,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A State is what waits in a queue, or for a subscription, and who takes it.
+// A State has the message and consumer counts of an address, a named queue or a subscription.
 type State struct {
-	// At is the address; of a subscription: what it collects, where that is one thing.
+	// At is the address. A subscription has one State for each of its bindings, with the filter as At.Name.
 	At           address.Destination
-	Subscription string // its name; empty: it is an address, or a queue of one
-	Waiting      int    // messages that no consumer has
-	Held         int    // messages that consumers have and did not settle
-	Consumers    int    // of a topic: those who subscribed
+	Subscription string // the subscription's name; empty for an address or a named queue
+	Waiting      int    // messages that no consumer holds
+	Held         int    // messages that are delivered but not settled
+	Consumers    int    // active consumers; for a topic, its subscriptions
 }
 
 // States implements Broker.
@@ -23,7 +23,7 @@ func (b *Memory) States() []State {
 	all := make([]State, 0, b.addresses.count()+b.queues.subscriptionCount())
 	for p := range b.addresses.all() {
 		if p.Temporary {
-			continue // its name is a secret
+			continue // the name of a temporary address is a secret
 		}
 		s := State{At: p.Destination}
 		if p.queue != nil {
@@ -59,7 +59,7 @@ func (b *Memory) States() []State {
 	return all
 }
 
-// report says what is in a queue now.
+// report sets the counts in s. It takes the queue's lock.
 func (q *queue) report(s *State) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -76,8 +76,8 @@ func (b *Memory) Configure(settings func(name string) Settings) {
 // Stats are a broker's totals, for monitoring.
 type Stats struct {
 	Addresses, Queues, Bindings, Consumers int    // Queues includes subscriptions
-	Retained, Waiting, Unacknowledged      int    // messages now
-	Received, Acknowledged, DeadLettered   uint64 // messages since the start
+	Retained, Waiting, Unacknowledged      int    // current message counts
+	Received, Acknowledged, DeadLettered   uint64 // message counts since the broker started
 }
 
 // Stats returns the current totals. It visits every queue.

@@ -7,8 +7,9 @@ import (
 
 // Subscriber is a Broker with the named subscriptions of JMS. Its methods are atomic with respect to each other.
 type Subscriber interface {
-	// Subscribe adds a consumer to a subscription, which it creates if necessary. A different topic, selector or
-	// no-local option empties and replaces an unused subscription, and is ErrExclusive for one in use.
+	// Subscribe adds a consumer to a subscription, which it creates if necessary. If the topic, selector or no-local
+	// option differs, Subscribe empties and replaces an unused subscription, and fails with ErrExclusive for one in
+	// use.
 	Subscribe(s SubscribeOptions, r Receiver, o ConsumerOptions) (Consumer, error)
 	// FindSubscription returns the binding of an existing subscription.
 	FindSubscription(id ID) (Binding, bool)
@@ -18,11 +19,11 @@ type Subscriber interface {
 
 // SubscribeOptions describe a subscription with one binding.
 type SubscribeOptions struct {
-	ID       ID // zero for a private subscription that ends with its consumer
+	ID       ID // zero for a private subscription that is deleted when its consumer closes
 	Settings Settings
 	Binding  Binding
-	Shared   bool // several consumers may divide its messages
-	Volatile bool // it ends with its last consumer
+	Shared   bool // several consumers may share the subscription's messages
+	Volatile bool // the subscription is deleted when its last consumer closes
 }
 
 var errNoSubscriber = fmt.Errorf("broker: named subscriptions: %w", errors.ErrUnsupported)
@@ -122,7 +123,7 @@ func (q *queue) deleteIfOrphaned() {
 	if !q.volatile {
 		return
 	}
-	q.broker.mu.Lock() // keeps Subscribe from joining it meanwhile
+	q.broker.mu.Lock() // keeps Subscribe from adding a consumer meanwhile
 	q.mu.Lock()
 	orphaned := q.consumers.count() == 0
 	q.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 // unacked tracks deliveries until they are settled.
 type unacked struct {
 	q    *queue
-	held int // by consumers
+	held int // the number of deliveries that consumers hold
 }
 
 func newUnacked(q *queue) unacked { return unacked{q: q} }
@@ -19,7 +19,7 @@ func (u *unacked) count() int { return u.held }
 // assign delivers a message without using credit.
 func (u *unacked) assign(d *Delivery, c *consumer) {
 	d.consumer = c
-	recordDelivery(u.q, d, 0) // a crash marks it as redelivered, but does not use up an attempt
+	recordDelivery(u.q, d, 0) // after a crash the message is marked as redelivered, but keeps this attempt
 	d.Attempt++
 	c.held.insert(d)
 	c.countHeld(d, 1)
@@ -54,11 +54,12 @@ func (u *unacked) takeBack(d *Delivery) {
 	u.held--
 }
 
-// requeue puts a delivery where it was, or returns it as a dead letter if it has no attempts left.
+// requeue puts a message back at its position in the queue. If the message has no attempts left, requeue returns the
+// resulting dead letter, if any. tried says whether this delivery counts as an attempt.
 func (u *unacked) requeue(d *Delivery, from *consumer, tried bool) *deadLetter {
 	q := u.q
 	settings := &d.charge.quota.settings
-	attempt := d.Attempt // whoever had it may still look at it
+	attempt := d.Attempt // d.Attempt must not change, because the previous consumer may still read it
 	if !tried {
 		attempt--
 	}
@@ -84,7 +85,7 @@ func (u *unacked) requeue(d *Delivery, from *consumer, tried bool) *deadLetter {
 	return nil
 }
 
-// renew moves a message to another delivery, so that who had this one cannot settle it for the next.
+// renew moves a message to a new Delivery, so that the previous consumer cannot settle the next attempt through d.
 func (u *unacked) renew(d *Delivery) *Delivery {
 	next := &Delivery{
 		Message: d.Message, Matched: d.Matched, Attempt: d.Attempt, Again: d.Again || d.seen.Load(), Giver: u.q,
@@ -97,8 +98,9 @@ func (u *unacked) renew(d *Delivery) *Delivery {
 // maxBackoff is the longest backoff, as a multiple of the first.
 const maxBackoff = 100
 
-// backoffOf returns the pause before a redelivery. It doubles from the third failure, so that a short outage makes no
-// dead letters. A message with a group or a last value has none, because later ones would overtake it.
+// backoffOf returns the pause before a redelivery. The pause starts at the third failure and then doubles, so that a
+// short outage causes no dead letters. A message with a group or a last-value key has no pause, because later messages
+// would overtake it.
 func (u *unacked) backoffOf(m *Message, tries int, first time.Duration) time.Duration {
 	if tries < 3 || first <= 0 || u.q.options.ordered(m) {
 		return 0
@@ -106,8 +108,9 @@ func (u *unacked) backoffOf(m *Message, tries int, first time.Duration) time.Dur
 	return first * time.Duration(min(1<<min(tries-3, 16), maxBackoff))
 }
 
-// ReturnAfter is Return(true) for a message that must not come again before a pause of up to a day. It does nothing and
-// reports false if the message cannot rest; the consumer can then keep it for that long.
+// ReturnAfter is Return(true) with a minimum pause before redelivery, capped at one day. A consumer with NoBackoff gets
+// no pause. If the message must keep its order, or does not come from a local queue, ReturnAfter does nothing and
+// reports false; the consumer can then hold the delivery for that long itself.
 func (d *Delivery) ReturnAfter(pause time.Duration) bool {
 	if q, ok := d.Giver.(*queue); !ok || q.options.ordered(d.Message) {
 		return false
