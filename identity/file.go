@@ -33,7 +33,7 @@ func Load(path string) (*Key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("identity: load a key: %w", err)
 	}
-	// Windows has no such bits: Go invents them.
+	// Windows has no Unix permission bits; Go only synthesizes them.
 	if open := stat.Mode().Perm() & 0o077; open != 0 && runtime.GOOS != "windows" {
 		return nil, fmt.Errorf("identity: %s: other users can access this key (mode %04o): run chmod 600 on it", path, stat.Mode().Perm())
 	}
@@ -75,7 +75,8 @@ func (k *Key) Save(path string) error {
 	return nil
 }
 
-// renameNew stands in for os.Link where the file system has no links.
+// renameNew replaces os.Link on file systems without hard links. Its check that the target does not exist is not
+// atomic.
 func renameNew(from, to string) error {
 	if _, err := os.Lstat(to); err == nil {
 		return &fs.PathError{Op: "rename", Path: to, Err: fs.ErrExist}

@@ -79,7 +79,7 @@ func checkNonce(nonce string) error {
 	return nil
 }
 
-// check says whether runtime is the URL of k's runtime at some node.
+// check returns an error unless runtime is the URL of k's runtime, in any domain.
 func (k *Key) check(runtime address.Address) error {
 	if !runtime.IsRuntime() {
 		return fmt.Errorf("identity: %q is not a runtime URL", runtime)

@@ -27,8 +27,8 @@ func (k *Key) SignSignal(s Signal) (key, signature string, err error) {
 	return k.public, k.sign(s.text()), nil
 }
 
-// VerifySignal checks that key signed s and is the key that s.From names. The error is ErrOtherKey, ErrSignature, or says what is
-// malformed.
+// VerifySignal checks that key signed s and is the key that s.From names. The error is ErrOtherKey or ErrSignature, or
+// says what is malformed.
 func VerifySignal(s Signal, key, signature string) error {
 	if err := s.check(); err != nil {
 		return err

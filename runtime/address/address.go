@@ -7,19 +7,19 @@ import (
 	"unicode/utf8"
 )
 
-// MaxLength is the longest address taken, in bytes.
+// MaxLength is the maximum length of an address in bytes.
 const MaxLength = 512
 
-// Address is a parsed address in canonical form. The zero value is no address. Two addresses are the same if and only
-// if they are ==.
+// Address is a parsed address in canonical form. The zero value means no address. Addresses can be compared with ==.
 type Address struct {
 	url   string
 	parts parts
 }
 
-// parts says what url is made of. It is one number so that comparing addresses, and keeping them as keys, stays cheap: from the
-// lowest bits up, 4 of the class, 8 of the length of the scheme, 11 each of where the domain begins, and where the host and the first path segment end,
-// and 19 of a hash, by which two addresses mostly differ before anybody looks at their bytes.
+// parts packs the class, offsets and hash of a URL into one number, so that addresses are cheap to compare and to use
+// as map keys. From the lowest bit up it holds the class (4 bits), the scheme's length (8), the domain's start (11),
+// the host's end (11), the first path segment's end (11) and a hash (19). The hash tells most addresses apart without
+// comparing their bytes.
 type parts uint64
 
 func (p parts) class() Class     { return Class(p & 0xf) }
@@ -32,7 +32,7 @@ func partsOf(class Class, schemeEnd, domainStart, hostEnd, entityEnd int, url st
 	return parts(class) | parts(schemeEnd)<<4 | parts(domainStart)<<12 | parts(hostEnd)<<23 | parts(entityEnd)<<34 | hashOf(url)<<45
 }
 
-// hashOf takes eight bytes at a time.
+// hashOf returns a 19-bit hash of url.
 func hashOf(url string) parts {
 	const factor = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 	h := uint64(len(url))
@@ -47,9 +47,9 @@ func hashOf(url string) parts {
 	return parts(h >> 45)
 }
 
-// Parse reads scheme "://" host [ "/" path ]. The ASCII letters of scheme and host are put in lower case, hyperty-runtime
-// becomes runtime, and one trailing slash goes. Everything else stays as it is: two paths that differ in a byte are two addresses.
-// Neither query nor fragment means anything; "#" may stand in a path (a child object), "?" may not.
+// Parse parses scheme "://" host [ "/" path ]. It converts the ASCII letters of scheme and host to lower case, replaces
+// the scheme hyperty-runtime with runtime, and removes one trailing slash. The path is otherwise kept byte for byte. An
+// address has no query or fragment: a path may contain "#" (a child object), but not "?".
 func Parse(s string) (Address, error) {
 	if s == "" {
 		return Address{}, errors.New("address: empty")
@@ -101,7 +101,7 @@ func Parse(s string) (Address, error) {
 	return build(scheme, host, path), nil
 }
 
-// MustParse is Parse for addresses that stand in the program. It panics where Parse gives an error.
+// MustParse is like Parse, but panics on an error. It is for addresses that are known to be valid.
 func MustParse(s string) Address {
 	a, err := Parse(s)
 	if err != nil {
@@ -120,7 +120,8 @@ func build(scheme, host, path string) Address {
 	return Address{url, partsOf(classOf(scheme, host, path), len(scheme), hostEnd-len(domainOf(scheme, host)), hostEnd, hostEnd+entity, url)}
 }
 
-// lower puts ASCII letters in lower case. Other letters have cases that differ from one table to the next.
+// lower converts ASCII letters to lower case. It leaves other letters alone, because their case mapping differs between
+// Unicode tables.
 func lower(s string) string {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c >= 'A' && c <= 'Z' {
@@ -143,7 +144,7 @@ func malformed(s, why string) error {
 	return errors.New("address: " + quote(s) + ": " + why)
 }
 
-// quote shows text in which anything but printable ASCII stands as \xNN.
+// quote quotes s for an error message, writing every byte that is not printable ASCII as \xNN.
 func quote(s string) string {
 	const hex = "0123456789abcdef"
 	b := []byte{'"'}
@@ -181,22 +182,22 @@ func hostByte(c byte) bool {
 	return strings.IndexByte("-@:%._+~#=[]!$&'*", c) >= 0
 }
 
-// String is the canonical form. It is empty for the zero Address.
+// String returns the canonical form, which is empty for the zero Address.
 func (a Address) String() string { return a.url }
 
-// IsZero says whether a is no address.
+// IsZero reports whether a is the zero Address.
 func (a Address) IsZero() bool { return a.url == "" }
 
-// Class is the row of the routing table that a belongs to.
+// Class returns the routing class of a.
 func (a Address) Class() Class { return a.parts.class() }
 
-// Hash is the same for addresses that are. It is 19 bits wide, and no secret: who wants names that meet in it finds them.
+// Hash returns a 19-bit hash that is equal for equal addresses. It is not keyed, so an attacker can find collisions.
 func (a Address) Hash() uint32 { return uint32(a.parts >> 45) }
 
-// Scheme is the part before "://".
+// Scheme returns the part before "://".
 func (a Address) Scheme() string { return a.url[:a.parts.schemeEnd()] }
 
-// Host is the part between "://" and the path, port and user included.
+// Host returns the part between "://" and the path, including any port and user.
 func (a Address) Host() string {
 	if a.IsZero() {
 		return ""
@@ -204,14 +205,14 @@ func (a Address) Host() string {
 	return a.url[a.parts.schemeEnd()+3 : a.parts.hostEnd()]
 }
 
-// Path is empty or begins with a slash.
+// Path returns the path, which is empty or begins with a slash.
 func (a Address) Path() string { return a.url[a.parts.hostEnd():] }
 
-// Domain is whose Message Node and Domain Registry answer for a: the host without a leading "msg-node." or "registry.",
-// and without a user. It is empty for global:// addresses, which belong to whichever domain asks.
+// Domain returns the domain whose node and registry are responsible for a: the host without a user and without a
+// leading "msg-node." or "registry.". It is empty for global:// addresses, which belong to the sender's domain.
 func (a Address) Domain() string { return a.url[a.parts.domainStart():a.parts.hostEnd()] }
 
-// domainOf is the domain of an address with that scheme and host: the end of the host.
+// domainOf returns the domain for a scheme and host. The result is always a suffix of host.
 func domainOf(scheme, host string) string {
 	if scheme == "global" {
 		return ""
@@ -227,7 +228,7 @@ func domainOf(scheme, host string) string {
 	return host
 }
 
-// Entity is a without what comes after the first path segment: the thing that the Domain Registry has an entry of, or
+// Entity returns a truncated after its first path segment. That is the address that the registry has an entry for, or
 // the runtime that a component belongs to.
 func (a Address) Entity() Address {
 	if a.parts.entityEnd() == len(a.url) {
@@ -239,25 +240,25 @@ func (a Address) Entity() Address {
 	return a
 }
 
-// IsRuntime says whether a is a runtime URL itself, and not a component of one.
+// IsRuntime reports whether a is a runtime URL itself, and not a component of a runtime.
 func (a Address) IsRuntime() bool {
 	return a.parts.class() == Runtime && a.parts.entityEnd() == len(a.url)
 }
 
-// Within says whether a is the entity or runtime b, or lies below it.
+// Within reports whether a is the entity or runtime b, or an address below it.
 //
 //go:noinline
 func (a Address) Within(b Address) bool { return !a.IsZero() && a.Entity() == b }
 
-// ID is the first path segment.
+// ID returns the first path segment.
 func (a Address) ID() string {
 	return strings.TrimPrefix(a.url[a.parts.hostEnd():a.parts.entityEnd()], "/")
 }
 
-// Join is a component or a sub-resource of a. sub has no leading slash.
+// Join returns the address of a component or sub-resource of a. sub has no leading slash, and is not validated.
 func (a Address) Join(sub string) Address {
 	return build(a.Scheme(), a.Host(), a.Path()+"/"+sub)
 }
 
-// Less is the order of the canonical forms, byte by byte. The lower of two runtimes decides for both.
+// Less compares the canonical forms byte by byte. Two runtimes use this order to break ties: the lower one decides.
 func (a Address) Less(b Address) bool { return a.url < b.url }

@@ -2,25 +2,25 @@ package address
 
 import "strings"
 
-// Class says which way an address may take at all.
+// Class is the kind of an address, which determines the routes that a message to it can take.
 type Class uint8
 
 // The classes, in the order in which they are tested.
 const (
 	None       Class = iota // the zero Address
-	Backend                 // a function of a service provider: always the Message Node (steps 4-5)
-	Signalling              // a component that sets up peer connections: always the Message Node (step 25)
+	Backend                 // a service of the provider; always routed through the node (steps 4-5)
+	Signalling              // a component that sets up direct connections; always through the node (step 25)
 	Runtime                 // a runtime or a component of one
 	Publish                 // <object>/changes and the like: local subscribers and the domain's node
-	Entity                  // a Hyperty, a data object, a user: found by the Domain Registry (steps 8-17)
-	Shared                  // a destination, queue:// or topic://, which Message Nodes have
+	Entity                  // an endpoint, data object or user; looked up in the registry (steps 8-17)
+	Shared                  // a queue:// or topic:// destination, hosted by a node
 )
 
 var classNames = [...]string{"none", "backend", "signalling", "runtime", "publish", "entity", "destination"}
 
 func (c Class) String() string { return classNames[c] }
 
-// classOf is the table. host and path are canonical; path is empty or begins with a slash.
+// classOf classifies an address. host and path must be canonical; path is empty or begins with a slash.
 func classOf(scheme, host, path string) Class {
 	switch scheme {
 	case "domain", "global", "domain-idp":
@@ -40,13 +40,13 @@ func classOf(scheme, host, path string) Class {
 	return Entity
 }
 
-// below is what comes after the first segment of a path, without the slash between them.
+// below returns the part of a path after its first segment, without the leading slash.
 func below(path string) string {
 	_, sub, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	return sub
 }
 
-// classOfComponent takes the part of a runtime's path after its id.
+// classOfComponent classifies a runtime address by the part of its path after the runtime ID.
 func classOfComponent(sub string) Class {
 	name, _, _ := strings.Cut(sub, "/")
 	switch name {
@@ -59,7 +59,7 @@ func classOfComponent(sub string) Class {
 	return Runtime
 }
 
-// publishes says whether the sub-path of an entity has many listeners.
+// publishes reports whether the sub-path of an entity is a publish address, which can have many listeners.
 func publishes(sub string) bool {
 	first, _, _ := strings.Cut(sub, "/")
 	switch first {

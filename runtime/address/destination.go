@@ -2,12 +2,12 @@ package address
 
 import "strings"
 
-// Routing says how the messages to a destination are shared out.
+// Routing is the routing type of a destination: how its messages are distributed.
 type Routing uint8
 
-// The routings. Two destinations of one name that differ in theirs are two destinations.
+// The routing types. A queue and a topic with the same name are different destinations.
 const (
-	Unrouted  Routing = iota // it is not said
+	Unrouted  Routing = iota // not specified
 	Anycast                  // each message goes to one consumer: a queue
 	Multicast                // each message goes to all subscriptions: a topic
 )
@@ -16,21 +16,21 @@ var routingNames = [...]string{"", "anycast", "multicast"}
 
 func (r Routing) String() string { return routingNames[r] }
 
-// Other is anycast of multicast, and multicast of anycast.
+// Other returns Anycast for Multicast, and Multicast for Anycast.
 func (r Routing) Other() Routing { return Anycast + Multicast - r }
 
-// A Destination is what the clients of a Message Node send to and take from: a queue or a topic, whatever it is called in their protocol
-// (Addressing Behavior Use Cases, 1). It is a value, and comparable.
+// A Destination is a queue or topic on a node, independent of how a client's protocol spells it. It is a comparable
+// value.
 type Destination struct {
-	Host       string // the Message Node that has it, in lower case; empty: the own one
+	Host       string // the hosting node, in lower case; empty for the local node
 	Routing    Routing
-	Name       string // in the canonical form: words and dots
-	Queue      string // one queue of it alone; empty: all that there is
-	Temporary  bool   // it ends with the connection that made it
-	Parameters string // as in a query, in the order of their keys
+	Name       string // canonical form: words joined by the separator
+	Queue      string // the QUEUE of ADDRESS::QUEUE; empty for all queues of the address
+	Temporary  bool   // deleted when the connection that created it ends
+	Parameters string // in URI query form, sorted by key
 }
 
-// Scheme is what a URI of it begins with, without the colon.
+// Scheme returns the URI scheme of d, without the colon.
 func (d Destination) Scheme() string {
 	scheme := "topic"
 	if d.Routing == Anycast {
@@ -42,7 +42,8 @@ func (d Destination) Scheme() string {
 	return scheme
 }
 
-// String is the fully qualified name, which means the same in each protocol that reads URIs: queue:///orders. Reading it gives d again.
+// String returns the fully qualified name, such as queue:///orders, which means the same in every protocol that accepts
+// URIs. Parsing the result returns d.
 func (d Destination) String() string {
 	b := []byte(d.Scheme() + "://" + d.Host + "/")
 	b = appendEncoded(b, d.Name, "")
@@ -55,7 +56,7 @@ func (d Destination) String() string {
 	return string(b)
 }
 
-// appendEncoded writes the path of a URI. What could be read as something else is percent-encoded, and each byte of also.
+// appendEncoded appends a URI path. It percent-encodes every byte that a parser could misread, and every byte in also.
 func appendEncoded(b []byte, path, also string) []byte {
 	const digits = "0123456789ABCDEF"
 	for i := 0; i < len(path); i++ {
@@ -83,14 +84,13 @@ const (
 	UnsupportedName    = "UNSUPPORTED"
 )
 
-// DestinationError says why a destination can not be used. Kind is its code with the detail, such as MALFORMED(empty-name), which clients
-// may go by.
+// DestinationError says why a destination cannot be used. Clients may rely on its Kind, such as MALFORMED(empty-name).
 type DestinationError struct {
 	Code   string
 	Detail string
 }
 
-// Kind is the code, and the detail in brackets.
+// Kind returns the code, followed by any detail in parentheses.
 func (e *DestinationError) Kind() string {
 	if e.Detail == "" {
 		return e.Code
@@ -98,12 +98,12 @@ func (e *DestinationError) Kind() string {
 	return e.Code + "(" + e.Detail + ")"
 }
 
-// Denied says whether it is a matter of rights.
+// Denied reports whether the cause is a missing permission.
 func (e *DestinationError) Denied() bool {
 	return e.Code == NotAuthorized || e.Code == NoAutoCreate && strings.Contains(e.Detail, "permission")
 }
 
-// Missing says whether the name is good, and nothing has it.
+// Missing reports whether the name is valid but the destination or its host does not exist.
 func (e *DestinationError) Missing() bool {
 	return e.Code == DestinationMissing || e.Code == NoAutoCreate || e.Code == UnknownHost
 }

@@ -5,44 +5,44 @@ import (
 	"unicode/utf8"
 )
 
-// A Dialect is how the clients of one transport write destinations. Its zero value is that of the client libraries (queue("orders")), but for
-// the Syntax, which all of a node share.
+// A Dialect describes how the clients of one protocol write destinations. Syntax must be set, and is the same for all
+// dialects of a node. The zero values of the other fields give the client libraries' dialect, as in queue("orders").
 type Dialect struct {
 	Syntax   Syntax
 	Levels   bool     // MQTT: levels, + and #, and $share
-	Brackets bool     // OpenWire: > is the wildcard for the rest, and # is a letter
-	Plain    bool     // ? is a letter in names that are no URI
-	Prefixes []Prefix // the longest one that fits counts
-	Longest  int      // bytes of a name; 0: 65535
+	Brackets bool     // OpenWire: > matches the remaining words, and # is an ordinary character
+	Plain    bool     // ? is an ordinary character, except in URIs
+	Prefixes []Prefix // the longest matching prefix applies
+	Longest  int      // maximum length of a name in bytes; 0 means 65535
 }
 
-// Prefix says of what follows it what it is.
+// Prefix is a name prefix, such as /queue/, that determines the type of the destination after it.
 type Prefix struct {
 	Text      string
 	Routing   Routing
 	Temporary bool
 }
 
-// A Reading is what a text means in a dialect.
+// A Reading is the result of parsing a destination in a dialect.
 type Reading struct {
-	Destination // Routing is Unrouted where the text does not say it
+	Destination // Routing is Unrouted if the text does not specify it
 	Pattern     bool
-	Group       string // that shares the subscription (MQTT)
+	Group       string // the group of an MQTT shared subscription
 	Form        Form
 }
 
-// Write is a canonical name as clients of this dialect write it without a prefix.
+// Write formats a canonical name as clients of this dialect write it, without a prefix.
 func (d *Dialect) Write(name string) string {
 	return Form{syntax: d.Syntax, levels: d.Levels}.Write(name)
 }
 
 const longestName = 65535
 
-// Queue reads what an application calls a queue: a name, or a URI (use cases 4 and 5: foo, queue://foo and queue:///foo are one). The error is a
-// *DestinationError.
+// Queue parses a queue's name or URI as an application writes it: foo, queue://foo and queue:///foo are the same queue.
+// The error is a *DestinationError.
 func Queue(text string) (Destination, error) { return called(text, Anycast) }
 
-// Topic reads what an application calls a topic.
+// Topic is like Queue, but parses a topic.
 func Topic(text string) (Destination, error) { return called(text, Multicast) }
 
 func called(text string, routing Routing) (Destination, error) {
@@ -57,7 +57,8 @@ func called(text string, routing Routing) (Destination, error) {
 	return r.Destination, nil
 }
 
-// Read reads a text in which nothing is escaped by the transport any more. The error is a *DestinationError.
+// Read parses a destination. The caller must already have removed the protocol's own escaping. The error is a
+// *DestinationError.
 func (d *Dialect) Read(text string) (r Reading, err error) {
 	if text == "" {
 		return r, malformedName("empty-name")
@@ -106,7 +107,7 @@ func (d *Dialect) Read(text string) (r Reading, err error) {
 	if r.Name, r.Pattern, err = d.name(path, r.Form.encoded); err != nil {
 		return r, err
 	}
-	// Control characters are legal in MQTT topics, so the URI of a topic can encode them. Nothing else has any.
+	// MQTT allows control characters in topics, so a topic's URI may encode them. They are invalid anywhere else.
 	if hasControl(r.Queue) || hasControl(r.Parameters) || r.Routing == Anycast && hasControl(r.Name) {
 		return r, malformedName("control-char")
 	}
@@ -116,7 +117,7 @@ func (d *Dialect) Read(text string) (r Reading, err error) {
 	return r, nil
 }
 
-// check is step 2: which characters may stand in a name at all.
+// check validates the length and encoding of text. controls allows control characters other than NUL.
 func (d *Dialect) check(text string, controls bool) error {
 	longest := d.Longest
 	if longest == 0 {
@@ -143,7 +144,7 @@ func hasControl(text string) bool {
 	return false
 }
 
-// cutShare cuts $share/GROUP/ off (step 3).
+// cutShare removes a leading $share/GROUP/ and returns the filter and the group.
 func cutShare(text string) (filter, group string, err error) {
 	rest, ok := strings.CutPrefix(text, "$share/")
 	if !ok {
@@ -156,7 +157,7 @@ func cutShare(text string) (filter, group string, err error) {
 	return filter, group, nil
 }
 
-// scheme reads the four schemes, in any case, and gives what follows.
+// scheme parses one of the four destination schemes, ignoring case, and returns the text after "://".
 func (r *Reading) scheme(text string) (rest string, ok bool) {
 	colon := strings.IndexByte(text, ':')
 	if colon < 5 || !strings.HasPrefix(text[colon:], "://") {
@@ -177,7 +178,7 @@ func (r *Reading) scheme(text string) (rest string, ok bool) {
 	return text[colon+3:], true
 }
 
-// prefix applies the longest prefix that fits (step 5), and gives what follows.
+// prefix applies the longest matching prefix to r, and returns the text after it.
 func (d *Dialect) prefix(text string, r *Reading) string {
 	longest := -1
 	for i := range d.Prefixes {
@@ -193,7 +194,7 @@ func (d *Dialect) prefix(text string, r *Reading) string {
 	return text[len(p.Text):]
 }
 
-// cutQueue is step 7: address::queue.
+// cutQueue splits ADDRESS::QUEUE. queue is empty if path has no "::".
 func cutQueue(path string) (name, queue string, err error) {
 	i := strings.IndexByte(path, ':')
 	if i >= 0 {
@@ -209,7 +210,7 @@ func cutQueue(path string) (name, queue string, err error) {
 	return name, queue, nil
 }
 
-// name is step 8: the words of a name.
+// name converts a path to a canonical name, and reports whether it contains a wildcard.
 func (d *Dialect) name(path string, encoded bool) (name string, pattern bool, err error) {
 	if d.Levels && !encoded {
 		return d.levels(path)
@@ -229,7 +230,7 @@ func (d *Dialect) name(path string, encoded bool) (name string, pattern bool, er
 	return name, pattern, nil
 }
 
-// levels reads the levels of MQTT.
+// levels converts an MQTT topic name or filter to a canonical name.
 func (d *Dialect) levels(path string) (name string, pattern bool, err error) {
 	s := d.Syntax
 	if name, ok := s.translated(path); ok {
@@ -260,7 +261,8 @@ func (d *Dialect) levels(path string) (name string, pattern bool, err error) {
 	return string(b), pattern, nil
 }
 
-// uriLevels reads a URI of MQTT: names are as in all others, but a slash is a separator too, and + and # are wildcards.
+// uriLevels converts the path of a URI from an MQTT client. The path is read as in other dialects, except that a slash
+// is also a separator, and + and # are wildcards.
 func (d *Dialect) uriLevels(path string) (name string, pattern bool, err error) {
 	b := make([]byte, 0, len(path))
 	for more := true; more; {
@@ -281,7 +283,7 @@ func (d *Dialect) uriLevels(path string) (name string, pattern bool, err error) 
 	return name, pattern, nil
 }
 
-// translated is the usual case: levels of which none holds a character that means something. Else it says no.
+// translated is the fast path of levels. It reports false if path contains a character with a special meaning.
 func (s Syntax) translated(path string) (name string, ok bool) {
 	var short [64]byte
 	b := short[:0]
@@ -301,7 +303,7 @@ func (s Syntax) translated(path string) (name string, ok bool) {
 	return string(b), true
 }
 
-// brackets puts the wildcard of OpenWire in the place of ours, and makes ours a letter.
+// brackets replaces OpenWire's trailing > with the multi-word wildcard, and escapes words that look like that wildcard.
 func (d *Dialect) brackets(path string) string {
 	words := d.Syntax.Split(path)
 	for i, word := range words {
@@ -315,7 +317,7 @@ func (d *Dialect) brackets(path string) string {
 	return strings.Join(words, string(d.Syntax.Separator))
 }
 
-// decode undoes percent-encoding, once. What it gives is to be a good name too.
+// decode removes one layer of percent-encoding and validates the result.
 func (d *Dialect) decode(s string) (string, error) {
 	i := strings.IndexByte(s, '%')
 	if i < 0 {

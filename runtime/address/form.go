@@ -2,19 +2,19 @@ package address
 
 import "strings"
 
-// Form is how a client wrote a destination, so that it gets names in the form that it knows.
+// Form records how a client wrote a destination, so that names can be sent back to it in the same notation.
 type Form struct {
 	syntax  Syntax
 	prefix  string
 	encoded bool
 	levels  bool
-	dots    bool // a URI of MQTT that has no levels
+	dots    bool // an MQTT client's URI whose path has no slash
 }
 
-// IsURI says whether it was a URI.
+// IsURI reports whether the client wrote a URI.
 func (f Form) IsURI() bool { return f.encoded }
 
-// Write is a canonical name in that form.
+// Write formats a canonical name in the client's notation.
 func (f Form) Write(name string) string {
 	if !f.levels {
 		if !f.encoded {
@@ -45,7 +45,8 @@ func (f Form) Write(name string) string {
 	return string(b)
 }
 
-// appendLevel writes a word as a level. The three characters that no level can hold are the one thing that is not read back as it was.
+// appendLevel appends a word as an MQTT topic level. It percent-encodes /, + and #, which a level cannot contain. This
+// is the only conversion that parsing does not reverse.
 func appendLevel(b []byte, word string) []byte {
 	for i := 0; i < len(word); i++ {
 		switch word[i] {

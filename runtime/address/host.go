@@ -2,7 +2,7 @@ package address
 
 import "strings"
 
-// host takes the host off a path (step 4): what stands before its first slash. Without a slash there is none.
+// host moves the text before the first slash of path into r.Host. A path without a slash has no host.
 func (r *Reading) host(path *string) error {
 	host, rest, ok := strings.Cut(*path, "/")
 	if !ok {
@@ -22,7 +22,7 @@ func (r *Reading) host(path *string) error {
 	return nil
 }
 
-// validHost takes a name, an IPv4 address or an IPv6 address in brackets, with a port or without.
+// validHost accepts a host name, an IPv4 address or a bracketed IPv6 address, with an optional port.
 func validHost(host string) bool {
 	name, port, ported := host, "", false
 	letters := "-."

@@ -2,15 +2,17 @@ package address
 
 import "strings"
 
-// wildcard ends an address that stands for all that lies below the rest of it.
+// wildcard is the suffix of an address that matches every address below its prefix.
 const wildcard = "/*"
 
-// IsWildcard says whether a listener at a takes what comes to the addresses below it: a is a path under an entity or runtime, and ends in "/*".
+// IsWildcard reports whether a is a path below an entity or runtime that ends in "/*". A listener at such an address
+// receives the messages to all addresses below the prefix.
 func (a Address) IsWildcard() bool {
 	return a.parts.entityEnd() < len(a.url) && strings.HasSuffix(a.url, wildcard)
 }
 
-// Wildcard is the nearest one above a: of x/a/b it is x/a/*, and of x/a/* it is x/*. It is the zero Address if there is none.
+// Wildcard returns the nearest wildcard address above a: x/a/* for x/a/b, and x/* for x/a/*. It returns the zero
+// Address if there is none.
 func (a Address) Wildcard() Address {
 	end := a.parts.entityEnd()
 	below := strings.TrimSuffix(a.url[end:], wildcard)
@@ -20,7 +22,8 @@ func (a Address) Wildcard() Address {
 	return build(a.Scheme(), a.Host(), a.url[a.parts.hostEnd():end]+below[:strings.LastIndexByte(below, '/')]+wildcard)
 }
 
-// KnownAs is what a listener at a is known by to others: a itself where many listen, else the entity or runtime that it is a part of.
+// KnownAs returns the address under which other runtimes know a listener at a: a itself if it is a publish address, and
+// otherwise the entity or runtime that a belongs to.
 func (a Address) KnownAs() Address {
 	if a.Class() == Publish {
 		return a
@@ -28,8 +31,8 @@ func (a Address) KnownAs() Address {
 	return a.Entity()
 }
 
-// IsRuntimeID says whether s has the form of a runtime's id: 32 characters of lower-case base32, the fingerprint of a key
-// (docs/internals/protocol.md, Identity).
+// IsRuntimeID reports whether s has the form of a runtime ID, which is a key's fingerprint in 32 characters of
+// lower-case base32 (docs/internals/protocol.md, Identity).
 func IsRuntimeID(s string) bool {
 	if len(s) != 32 {
 		return false
@@ -42,8 +45,8 @@ func IsRuntimeID(s string) bool {
 	return true
 }
 
-// Namesake is the runtime that an entity is named after: the one of the entity's domain whose id the entity has for an id. It is
-// the zero Address if the entity's id does not have the form of a runtime's.
+// Namesake returns the runtime that has the same host and ID as the entity a. It returns the zero Address if a is not
+// an entity, or if its ID does not have the form of a runtime ID.
 func (a Address) Namesake() Address {
 	if a.Class() != Entity || !IsRuntimeID(a.ID()) {
 		return Address{}

@@ -2,12 +2,12 @@ package address
 
 import "strings"
 
-// parameters are the keys that a destination may have, in order.
+// parameters lists the allowed parameter keys of a destination, sorted.
 var parameters = [...]string{
 	"consumer-priority", "durable", "exclusive", "last-value", "last-value-key", "max-consumers", "non-destructive", "purge-on-no-consumers", "ring-size",
 }
 
-// readParameters reads a query and puts it in order.
+// readParameters validates a URI query and returns it sorted by key.
 func readParameters(query string) (string, error) {
 	if query == "" {
 		return "", nil
@@ -61,7 +61,7 @@ func validParameter(key, value string) bool {
 	return value == "true" || value == "false"
 }
 
-// Parameter is the value of a parameter; empty: it has none.
+// Parameter returns the value of a parameter, or "" if it is not set.
 func (d Destination) Parameter(key string) string {
 	for rest, more := d.Parameters, d.Parameters != ""; more; {
 		var pair string

@@ -2,24 +2,24 @@ package address
 
 import "strings"
 
-// Syntax is what the names of destinations are made of: words with a separator between them. In a pattern a word may be a wildcard. Within a
-// word the separator and the backslash have a backslash before them, and so has a word that only looks like a wildcard: text and words
-// determine each other.
+// Syntax defines destination names: words joined by a separator. In a pattern, a word may be a wildcard. A backslash
+// escapes a separator or backslash within a word, and a literal word that looks like a wildcard. Each list of words
+// therefore has exactly one canonical text.
 type Syntax struct {
 	Separator byte
-	One       byte // stands for exactly one word
-	Any       byte // stands for any number of words, none too
+	One       byte // wildcard for exactly one word
+	Any       byte // wildcard for zero or more words
 }
 
-// DefaultSyntax is news.europe.sport, news.*.sport and news.#.
+// DefaultSyntax is the syntax of names such as news.europe.sport, news.*.sport and news.#.
 var DefaultSyntax = Syntax{'.', '*', '#'}
 
-// wild says whether a word, as it stands in a name, is a wildcard.
+// wild reports whether a word, in its escaped form, is a wildcard.
 func (s Syntax) wild(word string) bool {
 	return len(word) == 1 && (word[0] == s.One || word[0] == s.Any)
 }
 
-// next cuts the first word off; more says whether there is another one.
+// next splits off the first word of name. more reports whether another word follows.
 func (s Syntax) next(name string) (word, rest string, more bool) {
 	for i := 0; i < len(name); i++ {
 		switch name[i] {
@@ -34,7 +34,7 @@ func (s Syntax) next(name string) (word, rest string, more bool) {
 	return name, "", false
 }
 
-// Split gives the words of a name, as they stand in it.
+// Split returns the words of a name, still escaped.
 func (s Syntax) Split(name string) []string {
 	words := make([]string, 0, 8)
 	for more := true; more; {
@@ -45,7 +45,8 @@ func (s Syntax) Split(name string) []string {
 	return words
 }
 
-// canonical puts a name in its one form, in which a backslash that escapes nothing is doubled. pattern: there is a wildcard in it.
+// canonical returns the canonical form of a name, in which a backslash that escapes nothing is doubled. pattern reports
+// whether the name contains a wildcard.
 func (s Syntax) canonical(text string) (name string, pattern bool) {
 	if strings.IndexByte(text, '\\') < 0 {
 		return text, s.pattern(text)
@@ -79,7 +80,7 @@ func (s Syntax) canonical(text string) (name string, pattern bool) {
 	return string(b), pattern
 }
 
-// pattern says whether there is a wildcard in a name without backslashes.
+// pattern reports whether a name without backslashes contains a wildcard.
 func (s Syntax) pattern(name string) bool {
 	for i := 0; i < len(name); i++ {
 		if c := name[i]; (c == s.One || c == s.Any) && (i == 0 || name[i-1] == s.Separator) && (i+1 == len(name) || name[i+1] == s.Separator) {
@@ -96,7 +97,7 @@ func btoi(b bool) int {
 	return 0
 }
 
-// escaped says whether all backslashes of a word escape something.
+// escaped reports whether every backslash in word is part of a valid escape.
 func (s Syntax) escaped(word string) bool {
 	if len(word) == 2 && s.wild(word[1:]) {
 		return true
@@ -128,7 +129,7 @@ func (s Syntax) tidied(b []byte, word string) []byte {
 	return b
 }
 
-// appendLiteral writes a word that means nothing but itself.
+// appendLiteral appends word, escaped so that none of its characters has a special meaning.
 func (s Syntax) appendLiteral(b []byte, word string) []byte {
 	if s.wild(word) {
 		return append(b, '\\', word[0])
@@ -142,7 +143,7 @@ func (s Syntax) appendLiteral(b []byte, word string) []byte {
 	return b
 }
 
-// literal is what a word of a name says.
+// literal removes the escapes from a word of a canonical name.
 func (s Syntax) literal(word string) string {
 	if strings.IndexByte(word, '\\') < 0 {
 		return word
@@ -160,7 +161,8 @@ func (s Syntax) literal(word string) string {
 	return string(b)
 }
 
-// Hidden says whether only a pattern that names the first word has anything to do with a name: it begins with $ (MQTT-4.7.2-1, for all protocols).
+// Hidden reports whether name begins with $. A pattern matches such a name only if it spells out the first word
+// (MQTT-4.7.2-1, applied to all protocols).
 func Hidden(name string) bool { return name != "" && name[0] == '$' }
 
 // HiddenWords returns how many of a name's first words a pattern must spell out in order to match it: one if the name is
@@ -174,14 +176,14 @@ func (s Syntax) HiddenWords(name string) int {
 	return 1 + btoi(first == "$SYS" && second == "events")
 }
 
-// Match says whether a pattern stands for a name.
+// Match reports whether pattern matches name.
 func (s Syntax) Match(pattern, name string) bool { return s.match(pattern, name, false) }
 
-// Covers says whether a pattern stands for all that another one stands for. It may say no where it does, if both hold wildcards for any
-// number of words.
+// Covers reports whether pattern matches every name that the pattern other matches. It may return a false negative if
+// both contain multi-word wildcards.
 func (s Syntax) Covers(pattern, other string) bool { return s.match(pattern, other, true) }
 
-// cursor is the unread words of a name.
+// cursor holds the unread words of a name.
 type cursor struct {
 	rest string
 	more bool

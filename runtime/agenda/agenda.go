@@ -1,16 +1,16 @@
-// Package agenda keeps what is due when: a priority queue by time, with a number to break ties, so that its order never
-// depends on how it was filled.
+// Package agenda provides Agenda, a timer queue ordered by due time. An ID breaks ties, so the order never depends on
+// the order of insertion. An Agenda is not safe for concurrent use.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package agenda
 
-// Agenda holds items with the time at which they are due. The zero value is empty. An item that is no longer wanted stays
-// until its time, and is then for the owner to ignore: it compares the time and the id that it got with those it remembers.
+// Agenda is a priority queue of items by due time. The zero value is empty. Items cannot be cancelled: the owner
+// ignores a stale item when it comes due, by comparing its time and ID with the current ones.
 //
-// Most are added in the order in which they are due (deadlines that are all as far away), so those stand in a queue, and only others in
-// a heap.
+// Most items are added in due order, because their timeouts are equal. Those go into a FIFO queue, and only the others
+// into a heap.
 type Agenda[T any] struct {
-	queue []item[T] // from head on, in order
+	queue []item[T] // queue[head:] is sorted
 	head  int
 	heap  []item[T]
 }
@@ -22,10 +22,10 @@ type item[T any] struct {
 
 func (a *item[T]) before(b *item[T]) bool { return a.at < b.at || a.at == b.at && a.id < b.id }
 
-// Len is the number of items, those no longer wanted included.
+// Len returns the number of items, including stale ones.
 func (a *Agenda[T]) Len() int { return len(a.queue) - a.head + len(a.heap) }
 
-// Add notes that value is due at. Of two items due at the same time the one with the lower id comes first.
+// Add schedules value for the time at. Of two items with the same time, the one with the lower id comes first.
 func (a *Agenda[T]) Add(at, id uint64, value T) {
 	x := item[T]{at, id, value}
 	if a.head == len(a.queue) || !x.before(&a.queue[len(a.queue)-1]) {
@@ -49,14 +49,14 @@ func (a *Agenda[T]) Add(at, id uint64, value T) {
 	}
 }
 
-// queued says whether the first item is that of the queue.
+// queued reports whether the earliest item is in the queue rather than the heap.
 //
 //go:noinline
 func (a *Agenda[T]) queued() bool {
 	return a.head < len(a.queue) && (len(a.heap) == 0 || a.queue[a.head].before(&a.heap[0]))
 }
 
-// First is the item that is due first. ok is false if there is none.
+// First returns the earliest item. ok is false if the agenda is empty.
 func (a *Agenda[T]) First() (at, id uint64, value T, ok bool) {
 	var x *item[T]
 	switch {
@@ -70,7 +70,7 @@ func (a *Agenda[T]) First() (at, id uint64, value T, ok bool) {
 	return x.at, x.id, x.value, true
 }
 
-// Remove takes the first item out.
+// Remove removes the earliest item. The agenda must not be empty.
 func (a *Agenda[T]) Remove() {
 	if a.queued() {
 		a.queue[a.head] = item[T]{}

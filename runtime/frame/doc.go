@@ -1,8 +1,9 @@
-// Package frame is the one codec of what travels in binary: the relay envelope between a runtime and its Message Node, and
-// the session frame between two runtimes (docs/internals/protocol.md, Relay envelope; docs/internals/frames.md).
+// Package frame encodes and decodes the two binary formats: the relay Envelope between a runtime and its node
+// (docs/internals/protocol.md, Relay envelope), and the Header of a session frame between two runtimes
+// (docs/internals/frames.md).
 //
-// Nothing here keeps state or allocates for payload: a session frame is a header that this package reads and writes, and
-// payload bytes that only the bodies touch.
+// The package keeps no state and never allocates for payloads. A session frame is a header followed by payload bytes,
+// which only the hosts handle.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package frame

@@ -18,7 +18,7 @@ func Encrypted(f []byte) bool {
 	return n > 0 && n < len(f) && f[n]&flagEncrypted != 0
 }
 
-// MarkEncrypted sets or clears the mark in a whole header.
+// MarkEncrypted sets or clears the encrypted flag. head must be a complete header.
 func MarkEncrypted(head []byte, encrypted bool) {
 	_, n := Varint(head)
 	if head[n] &^= flagEncrypted; encrypted {

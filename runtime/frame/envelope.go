@@ -11,34 +11,34 @@ const (
 
 // Reasons of a NOTICE.
 const (
-	NoticeNoRuntime  = 1 // no such runtime now
-	NoticeNoSessions = 2 // the peer has no sessions
+	NoticeNoRuntime  = 1 // the runtime is not connected
+	NoticeNoSessions = 2 // the peer does not support sessions
 	NoticeTooBig     = 3
 	NoticeFull       = 4 // the node's queue to the peer is full
 	NoticeForbidden  = 5 // the node does not let these two runtimes exchange messages
 
-	// A host also makes these itself, for its core.
-	NoticeNotEncrypted = 6 // the frame cannot be encrypted for the peer, and has to be
-	NoticeResend       = 7 // frames were lost for want of the right key, and the next ones will pass
+	// A host also generates the following notices for its own core.
+	NoticeNotEncrypted = 6 // encryption is required, but is not possible for this peer
+	NoticeResend       = 7 // frames were lost because a key was missing; later ones will pass
 	NoticeEncrypted    = 8 // frames to the peer are encrypted from now on; never from a node
 )
 
-// MaxHandle is the highest handle that may be defined.
+// MaxHandle is the highest handle that a NAME envelope may define.
 const MaxHandle = 4095
 
-// NoticeHead is how much of the frame a NOTICE repeats.
+// NoticeHead is the maximum number of bytes of a frame that a NOTICE quotes.
 const NoticeHead = 24
 
-// Envelope is one binary message between a runtime and its Message Node.
+// Envelope is one binary message between a runtime and its node.
 type Envelope struct {
 	Kind    byte
 	Handle  uint64
 	Runtime string // NAME: the runtime URL, not parsed
 	Reason  byte   // NOTICE
-	Frame   []byte // FORWARD: the session frame. NOTICE: its first bytes. Shares memory with what was read
+	Frame   []byte // FORWARD: the session frame. NOTICE: its first bytes. Aliases the input
 }
 
-// ReadEnvelope reads one binary message. It does not look into the session frame.
+// ReadEnvelope parses one binary message. It does not validate the session frame inside.
 func ReadEnvelope(b []byte) (Envelope, error) {
 	if len(b) == 0 {
 		return Envelope{}, errors.New("frame: empty envelope")

@@ -13,8 +13,9 @@ var (
 	errNumber  = errors.New("frame: a number is out of range")
 )
 
-// Read reads a header from head, its length field included; payload is how many bytes follow it in the frame. A header
-// that can not be read whole, with unknown flags, or with lengths that do not fit the payload, is an error.
+// Read parses the header in head, which includes the length field. payload is the number of bytes that follow the
+// header in the frame. Read fails if the header is truncated, has unknown flags, or has lengths that do not add up to
+// payload.
 func Read(head []byte, payload int) (h Header, err error) {
 	if err = h.Read(head, payload); err != nil {
 		return Header{}, err
@@ -22,7 +23,8 @@ func Read(head []byte, payload int) (h Header, err error) {
 	return h, nil
 }
 
-// Read is the same into h, whose Chunks are used again. After an error h holds nothing of use.
+// Read is like the function Read, but parses into h and reuses the memory of h.Chunks. After an error, the contents of
+// h are undefined.
 func (h *Header) Read(head []byte, payload int) error { return h.read(head, payload, 0) }
 
 func (h *Header) read(head []byte, payload int, ignoredFlags uint8) error {
@@ -47,14 +49,14 @@ func (h *Header) read(head []byte, payload int, ignoredFlags uint8) error {
 	return nil
 }
 
-// Quote is what the start of a frame with chunks, as a NOTICE returns it, says about that frame.
+// Quote identifies a frame with chunks from the first bytes that a NOTICE quotes.
 type Quote struct {
 	Src         uint64 // long frames
 	Tag         uint32 // short frames
 	First, Last uint64 // chunk numbers of a short frame
 }
 
-// ReadQuote reports false if the frame has no chunks or too little of it is quoted.
+// ReadQuote parses the quoted start of a frame. It reports false if the frame has no chunks or the quote is too short.
 func ReadQuote(start []byte) (q Quote, ok bool) {
 	r := reader{b: start}
 	r.varint() // header length
@@ -76,8 +78,9 @@ func ReadQuote(start []byte) (q Quote, ok bool) {
 	return q, r.wrong == nil
 }
 
-// reader takes values from b; after the first that is not whole or out of range, wrong is set and all values
-// are zero. It counts where it is, for to cut b would be to write a pointer with each value, which is dear while the collector is at work.
+// reader decodes values from b. The first truncated or out-of-range value sets wrong, and all later reads return zero.
+// The reader advances an index instead of reslicing b, because a pointer write costs a write barrier while the garbage
+// collector runs.
 type reader struct {
 	b     []byte
 	at    int
@@ -203,7 +206,7 @@ func (r *reader) hello() (h Hello) {
 	return h
 }
 
-// clear makes c the zero Chunk. Its strings are rarely set, and to write them anyhow costs more than to look.
+// clear resets c to the zero Chunk. The strings are rarely set, and testing them is cheaper than overwriting them.
 func (c *Chunk) clear() {
 	if c.From != "" || c.To != "" {
 		c.From, c.To = "", ""

@@ -5,13 +5,13 @@ import (
 	"errors"
 )
 
-// MaxHeader is the longest header of a session frame, its length field left out.
+// MaxHeader is the maximum size of a session frame's header in bytes, excluding its length field.
 const MaxHeader = 4096
 
 // MaxContinues is how many earlier incarnations a hello can name.
 const MaxContinues = 8
 
-// MaxLane is the longest name of a lane, in bytes.
+// MaxLane is the maximum length of a lane's name in bytes.
 const MaxLane = 64
 
 const (
@@ -24,10 +24,10 @@ const (
 	flagAckNow  = 1 << 0
 )
 
-// flagAckLater stands among the flags of the first chunk, because the frame's own are all taken.
+// flagAckLater is stored in the flags of the first chunk, because the frame's flags have no free bit.
 const flagAckLater = 1 << 6
 
-// ChunkFlags say what a chunk is.
+// ChunkFlags describe the kind of a chunk.
 type ChunkFlags uint8
 
 // The flags of a chunk.
@@ -40,19 +40,20 @@ const (
 	Refuse ChunkFlags = 1 << 5
 )
 
-// FeatureTaken in Hello.Features says that the sender reads TAKEN chunks and allows a window per receiving address.
+// FeatureTaken in Hello.Features says that the sender understands TAKEN chunks (application acknowledgements) and
+// allows a window per receiving address.
 const FeatureTaken = 1 << 1
 
-// FeatureAckNow in Hello.Features says that the sender reads the flag of Header.AckNow.
+// FeatureAckNow in Hello.Features says that the sender understands Header.AckNow.
 const FeatureAckNow = 1 << 2
 
-// FeatureAckLater in Hello.Features says that the sender reads the flag of Header.AckLater.
+// FeatureAckLater in Hello.Features says that the sender understands Header.AckLater.
 const FeatureAckLater = 1 << 3
 
-// Control reports whether the chunk speaks about the streams and is no part of a message.
+// Control reports whether the chunk carries control information instead of a part of a message.
 func (f ChunkFlags) Control() bool { return f&(Def|Taken|Refuse) != 0 }
 
-// HasPayload says whether payload bytes of the frame belong to such a chunk.
+// HasPayload reports whether a chunk with these flags has payload bytes in the frame.
 func (f ChunkFlags) HasPayload() bool { return f&(Tomb|Def|Taken|Refuse) == 0 }
 
 func (f ChunkFlags) valid() bool {
@@ -69,22 +70,22 @@ func (f ChunkFlags) valid() bool {
 	return true
 }
 
-// Continue says: below Fork my numbers mean what they meant in incarnation Inc.
+// Continue declares that the sender's chunk numbers below Fork mean the same as in its earlier incarnation Inc.
 type Continue struct{ Inc, Fork uint64 }
 
-// Hello says everything about the sender's view (session.md part 2).
+// Hello is the handshake part of a long header: the sender's view of the session (docs/internals/session.md).
 type Hello struct {
 	Src, Dst, Have uint64
 	Base           uint64
 	Continues      []Continue
-	Set            uint8  // carriers that the session may use: 1 relay, 2 direct
-	Lane           string // of the session
+	Set            uint8  // bit set of the paths that the session may use: 1 relay, 2 direct
+	Lane           string // the session's lane
 	Window         uint64
 	Largest        uint64
 	Features       uint64
 }
 
-// Chunk is the description of one number.
+// Chunk describes one numbered chunk of a frame.
 type Chunk struct {
 	Flags    ChunkFlags
 	Flow     uint64 // DEF and BEGIN
@@ -96,7 +97,7 @@ type Chunk struct {
 	Count    uint64 // TAKEN: how many numbers the range has
 }
 
-// Header is all of a session frame but its payload.
+// Header is a session frame without its payload.
 type Header struct {
 	Long       bool
 	Tag        uint32 // short frames
@@ -109,7 +110,7 @@ type Header struct {
 	AckLater   bool // with chunks, to a peer with FeatureAckLater: nobody waits for their acknowledgement
 }
 
-// Tag ties a short frame to one pair of lives: FNV-1a-32 over (source inc, destination inc).
+// Tag returns the value that ties a short frame to one pair of incarnations: FNV-1a-32 over src and dst.
 func Tag(src, dst uint64) uint32 {
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:], src)
@@ -121,8 +122,9 @@ func Tag(src, dst uint64) uint32 {
 	return h
 }
 
-// Append appends h with its length field in front. Chunks with payload must have their Length set; the payload follows in
-// their order. A header that Read would refuse for its size or for its numbers is an error, and b comes back as it was.
+// Append appends h, preceded by its length field. Each chunk with payload must have its Length set, and the caller
+// appends the payloads in chunk order. If Read would reject the header's size or numbers, Append returns b unchanged
+// and an error.
 func (h *Header) Append(b []byte) ([]byte, error) {
 	if !h.inRange() {
 		return b, errNumber
@@ -135,7 +137,7 @@ func (h *Header) Append(b []byte) ([]byte, error) {
 		return b[:start], errors.New("frame: header too long")
 	case size < 1<<6:
 		b[start] = byte(size)
-	default: // its length takes two bytes
+	default: // the length field needs two bytes
 		b = append(b, 0)
 		copy(b[start+2:], b[start+1:])
 		AppendVarint(b[:start], uint64(size))
@@ -143,7 +145,7 @@ func (h *Header) Append(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// inRange says whether Read takes the numbers of h.
+// inRange reports whether Read would accept the numbers in h.
 func (h *Header) inRange() bool {
 	last := h.First + uint64(len(h.Chunks))
 	switch {
@@ -270,8 +272,8 @@ func (c *Chunk) append(b []byte, run bool) []byte {
 	return b
 }
 
-// HeadSize is how many bytes at the start of a session frame are its header, the length field included. It is 0 if the frame
-// is shorter than it says, or says that its header is too long.
+// HeadSize returns the size of a session frame's header, including the length field. It returns 0 if f is shorter than
+// the declared header, or if the declared length is 0 or above MaxHeader.
 func HeadSize(f []byte) int {
 	size, n := Varint(f)
 	if n == 0 || size == 0 || size > MaxHeader || size > uint64(len(f)-n) {
@@ -280,7 +282,7 @@ func HeadSize(f []byte) int {
 	return n + int(size)
 }
 
-// Size is how many bytes Append takes for a chunk in a run.
+// Size returns the encoded size of the chunk's descriptor in a frame with several chunks.
 func (c *Chunk) Size() int {
 	n := 1
 	if c.Flags&Def != 0 {

@@ -16,7 +16,7 @@ func AppendVarint(b []byte, v uint64) []byte {
 	return append(b, 0xc0|byte(v>>56), byte(v>>48), byte(v>>40), byte(v>>32), byte(v>>24), byte(v>>16), byte(v>>8), byte(v))
 }
 
-// Varint reads the number at the start of b. n is how many bytes it took, 0 if b is too short.
+// Varint decodes the number at the start of b. n is its size in bytes, or 0 if b is too short.
 func Varint(b []byte) (v uint64, n int) {
 	if len(b) == 0 {
 		return 0, 0
@@ -32,7 +32,7 @@ func Varint(b []byte) (v uint64, n int) {
 	return v, n
 }
 
-// varintSize is how many bytes AppendVarint takes for v.
+// varintSize returns the number of bytes that AppendVarint writes for v.
 func varintSize(v uint64) int {
 	switch {
 	case v < 1<<6:

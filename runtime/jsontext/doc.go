@@ -1,7 +1,7 @@
-// Package jsontext reads JSON (RFC 8259) without encoding/json, which would be half of what a page loads. A Scanner goes over a text and makes
-// nothing; Parse makes values of a small one.
+// Package jsontext parses JSON (RFC 8259) without encoding/json, which would double the size of the WebAssembly module.
+// A Scanner validates text without building values. Parse builds a tree of Values, and is meant for small texts.
 //
-// Both take bytes of a stranger: they are strict, bounded, never panic, and say what is wrong and where.
+// Both accept untrusted input: they are strict, limit nesting, never panic, and report what is wrong and where.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package jsontext

@@ -5,10 +5,10 @@ import (
 	"unicode/utf8"
 )
 
-// MaxDepth is how deep objects and arrays may stand in each other, the outermost counted.
+// MaxDepth is the maximum nesting depth of objects and arrays, counting the outermost one.
 const MaxDepth = 128
 
-// Valid says whether b is one JSON value (RFC 8259) in UTF-8, no deeper than MaxDepth.
+// Valid reports whether b is one JSON value (RFC 8259) in UTF-8, nested no deeper than MaxDepth.
 func Valid(b []byte) bool {
 	if !utf8.Valid(b) {
 		return false
@@ -22,7 +22,8 @@ func Valid(b []byte) bool {
 	return s.At == len(b)
 }
 
-// Scanner goes over JSON once. Its methods say what is wrong, or nothing; At is then where.
+// Scanner makes one pass over JSON. Its scanning methods return a description of the syntax error, or "" on success.
+// After an error, At is the error's offset.
 type Scanner struct {
 	JSON []byte
 	At   int
@@ -30,10 +31,10 @@ type Scanner struct {
 
 const problemEnd = "unexpected end of input"
 
-// Where names the byte that the scanner stands at.
+// Where formats the current offset for an error message.
 func (s *Scanner) Where() string { return " (byte " + strconv.Itoa(s.At) + ")" }
 
-// Unexpected names the byte that can not stand here.
+// Unexpected returns an error text that says what was wanted and which character is at the current offset.
 func (s *Scanner) Unexpected(wanted string) string {
 	if s.At >= len(s.JSON) {
 		return problemEnd
@@ -45,7 +46,8 @@ func (s *Scanner) Unexpected(wanted string) string {
 	return "expected " + wanted + ", got " + Quote(string(s.JSON[s.At:s.At+size]))
 }
 
-// Quote shows text for an error: in ASCII, cut where it is long. Package strconv would bring a table of what can be printed.
+// Quote quotes text for an error message, escaped to ASCII and truncated if long. strconv.Quote would add its table of
+// printable characters to the WebAssembly module.
 func Quote(text string) string {
 	const most = 40
 	b := []byte{'"'}
@@ -68,7 +70,7 @@ func Quote(text string) string {
 
 const hexDigits = "0123456789abcdef"
 
-// Peek is the byte that the scanner stands at; 0 at the end.
+// Peek returns the current byte, or 0 at the end of the input.
 func (s *Scanner) Peek() byte {
 	if s.At < len(s.JSON) {
 		return s.JSON[s.At]
@@ -76,7 +78,7 @@ func (s *Scanner) Peek() byte {
 	return 0
 }
 
-// Space passes white space.
+// Space skips white space.
 func (s *Scanner) Space() {
 	for s.At < len(s.JSON) {
 		switch s.JSON[s.At] {
@@ -88,7 +90,7 @@ func (s *Scanner) Space() {
 	}
 }
 
-// Value passes one value. depth is how many more containers may open.
+// Value skips one value. depth is the number of nesting levels still allowed.
 func (s *Scanner) Value(depth int) string {
 	switch c := s.Peek(); {
 	case c == '"':
@@ -120,7 +122,7 @@ func (s *Scanner) word(w string) string {
 	return ""
 }
 
-// Container passes an object or an array whose items item passes.
+// Container scans an object or array that closes with the byte end. It calls item to scan each member or element.
 func (s *Scanner) Container(depth int, end byte, item func(int) string) string {
 	if depth == 0 {
 		return "deeper than " + strconv.Itoa(MaxDepth)
@@ -156,7 +158,7 @@ func (s *Scanner) member(depth int) string {
 	return s.Value(depth)
 }
 
-// Key passes a key and its colon.
+// Key scans an object key and the colon after it.
 func (s *Scanner) Key() (Token, string) {
 	if s.Peek() != '"' {
 		return Token{}, s.Unexpected("a key")
@@ -174,13 +176,13 @@ func (s *Scanner) Key() (Token, string) {
 	return key, ""
 }
 
-// Token is a string as it stands in the JSON, without its quotes.
+// Token is a JSON string without its quotes, with its escapes not yet decoded.
 type Token struct {
 	raw     []byte
 	escapes bool
 }
 
-// Text passes a string.
+// Text scans a string. The current byte must be the opening quote.
 func (s *Scanner) Text() (Token, string) {
 	s.At++
 	start, escapes := s.At, false

@@ -17,8 +17,8 @@ func hexDigit(c byte) (rune, bool) {
 	return 0, false
 }
 
-// Bytes is the string that a token stands for. A surrogate without its other half becomes U+FFFD. It shares memory with the
-// JSON where there are no escapes.
+// Bytes returns the decoded string. An unpaired surrogate becomes U+FFFD. If the token has no escapes, the result
+// shares memory with the input.
 func (t Token) Bytes() []byte {
 	if !t.escapes {
 		return t.raw
@@ -61,7 +61,7 @@ func (t Token) Bytes() []byte {
 	return out
 }
 
-// unit is the number that four hexadecimal digits, proven before, stand for.
+// unit decodes four hexadecimal digits that the scanner has already validated.
 func unit(b []byte) rune {
 	var r rune
 	for _, c := range b[:4] {

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// Kind says what a Value is.
+// Kind is the JSON type of a Value.
 type Kind uint8
 
 // The kinds of values.
@@ -20,19 +20,20 @@ const (
 
 var kindNames = [...]string{"null", "true or false", "a number", "a string", "a list", "an object"}
 
-// String is the kind as an error names it.
+// String returns the name of the kind for error messages.
 func (k Kind) String() string { return kindNames[k] }
 
-// Value is one JSON value that was read whole.
+// Value is a parsed JSON value.
 type Value struct {
 	Kind   Kind
-	Text   string   // a String, without quotes and escapes; else a scalar as it was written
-	Items  []*Value // of an Array or an Object
-	Keys   []string // of an Object, one for each item
-	Offset int      // of its first byte
+	Text   string   // the decoded String, or the source text of another scalar
+	Items  []*Value // elements of an Array, or member values of an Object
+	Keys   []string // keys of an Object, parallel to Items
+	Offset int      // position of the value's first byte in the input
 }
 
-// Parse reads a text that is one value. problem is empty, or says what is wrong and where. An object has each key once.
+// Parse parses a text that consists of one value, and rejects duplicate keys. problem is empty on success, and
+// otherwise says what is wrong and where.
 func Parse(b []byte) (v *Value, problem string) {
 	if !utf8.Valid(b) {
 		return nil, "not UTF-8"
@@ -130,7 +131,7 @@ func (r *reader) item(v *Value, depth int) string {
 	return r.read(item, depth)
 }
 
-// Member is the value of a key of an Object; nil if there is none.
+// Member returns the value for a key of an Object, or nil if there is none.
 func (v *Value) Member(key string) *Value {
 	for i, k := range v.Keys {
 		if k == key {

@@ -1,33 +1,34 @@
-// Package ledger keeps things by numbers that are given one after another: messages, deliveries, sessions. Go's map would hash every
-// number, which takes most of its time where there is no wide multiplication (WebAssembly), and its order must never be seen.
+// Package ledger provides Ledger, a table keyed by sequential IDs such as those of messages, deliveries and sessions. A
+// Go map would spend most of its time hashing in WebAssembly, which has no wide multiplication, and its iteration order
+// must not influence the core. A Ledger is not safe for concurrent use.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package ledger
 
-// Ledger keeps values by their numbers, which are not 0. The zero value is empty. V is a pointer.
+// Ledger maps non-zero IDs to values. The zero value is empty. V should be a pointer type.
 //
-// A number has its place at its lowest bits, so those that follow each other never meet as long as no more are kept than there are
-// places. One whose place is taken goes to a map: whatever numbers come, all are found.
+// The low bits of an ID select its slot, so consecutive IDs do not collide while they fit in the table. An ID whose
+// slot is occupied goes to an overflow map, so any set of IDs works.
 type Ledger[V any] struct {
-	places []place[V] // as many as a power of 2
+	places []place[V] // the slots; the length is a power of 2
 	rest   map[uint64]V
 	placed int
 }
 
 type place[V any] struct {
-	number uint64 // 0: nothing is here
+	number uint64 // 0 if the slot is free
 	value  V
 }
 
-// leastPlaces is how many places there are at first.
+// leastPlaces is the initial number of slots.
 const leastPlaces = 16
 
-// Len is how many values are kept.
+// Len returns the number of values.
 func (l *Ledger[V]) Len() int { return l.placed + len(l.rest) }
 
 func (l *Ledger[V]) at(number uint64) *place[V] { return &l.places[number&uint64(len(l.places)-1)] }
 
-// Get is the value of a number, the zero value if there is none.
+// Get returns the value for an ID, or the zero value if there is none.
 func (l *Ledger[V]) Get(number uint64) (value V) {
 	if len(l.places) > 0 {
 		if p := l.at(number); p.number == number && number != 0 {
@@ -40,7 +41,7 @@ func (l *Ledger[V]) Get(number uint64) (value V) {
 	return value
 }
 
-// Put keeps a value, in the place of the one that the number had before. The number 0 keeps nothing.
+// Put sets the value for an ID, replacing any previous one. It ignores the ID 0.
 func (l *Ledger[V]) Put(number uint64, value V) {
 	if number == 0 {
 		return
@@ -64,7 +65,7 @@ func (l *Ledger[V]) Put(number uint64, value V) {
 			return
 		}
 		if 2*l.placed < len(l.places) {
-			break // more places would help only if they were very many
+			break // the table is sparse, so growing it is unlikely to resolve the collision
 		}
 		l.grow()
 	}
@@ -74,7 +75,7 @@ func (l *Ledger[V]) Put(number uint64, value V) {
 	l.rest[number] = value
 }
 
-// grow doubles the places. Numbers that did not meet before do not now.
+// grow doubles the number of slots. IDs in different slots stay in different slots.
 func (l *Ledger[V]) grow() {
 	before := l.places
 	l.places = make([]place[V], 2*len(before))
@@ -85,7 +86,7 @@ func (l *Ledger[V]) grow() {
 	}
 }
 
-// Remove forgets the value of a number, and gives it, the zero value if there is none.
+// Remove deletes and returns the value for an ID. It returns the zero value if there is none.
 func (l *Ledger[V]) Remove(number uint64) (value V) {
 	if len(l.places) > 0 {
 		if p := l.at(number); p.number == number && number != 0 {
@@ -102,7 +103,7 @@ func (l *Ledger[V]) Remove(number uint64) (value V) {
 	return value
 }
 
-// Values gives all values, in any order.
+// Values returns all values in unspecified order.
 func (l *Ledger[V]) Values() []V {
 	all := make([]V, 0, l.Len())
 	for i := range l.places {

@@ -9,7 +9,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/jsontext"
 )
 
-// Form says what the body of a content is.
+// Form is the encoding of a Content's body.
 type Form uint8
 
 // The forms of a body.
@@ -26,13 +26,13 @@ const (
 	flagResponse = 1 << 3
 )
 
-// MaxNumber is the largest id and the largest code of a content: the largest QUIC varint.
+// MaxNumber is the largest ID or Code of a Content: the largest QUIC varint.
 const MaxNumber = 1<<62 - 1
 
-// A Content is what a session carries as one message, from and to left out.
+// A Content is one message as a session carries it, without the sender's and recipient's addresses.
 type Content struct {
 	Form     Form
-	Request  bool   // an answer with ID is wanted
+	Request  bool   // the sender expects a response with the same ID
 	Response bool   // answers the request ID with Code
 	ID       uint64 // of a request or response
 	Code     uint64 // of a response
@@ -49,7 +49,8 @@ var (
 	errContentJSON  = errors.New("message: JSON body of content is not JSON")
 )
 
-// Append appends c to b. It refuses what ReadContent would refuse, and numbers above MaxNumber; b comes back as it was then.
+// Append appends the encoding of c to b. If ReadContent would reject c, or a number exceeds MaxNumber, Append returns b
+// unchanged and an error.
 func (c *Content) Append(b []byte) ([]byte, error) {
 	if c.Form > CBOR {
 		return b, errors.New("message: unknown content form " + strconv.Itoa(int(c.Form)))
@@ -77,7 +78,7 @@ func (c *Content) Append(b []byte) ([]byte, error) {
 	return append(b, c.Body...), nil
 }
 
-// ReadContent reads one content. Its body shares memory with b, and text and JSON are validated.
+// ReadContent parses a Content and validates a text or JSON body. The body shares memory with b.
 func ReadContent(b []byte) (Content, error) {
 	if len(b) < 2 {
 		return Content{}, errContentShort

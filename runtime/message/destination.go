@@ -8,14 +8,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// What a runtime and its Message Node say to each other of queues and topics (docs/internals/protocol.md, Requests for queues and topics). Each is JSON; of a message the body
-// stands behind it, after a line end.
+// This file defines the messages about queues and topics between a runtime and its node (docs/internals/protocol.md,
+// Requests for queues and topics). Each is a JSON object. A message's body follows the object after a line feed.
 
-// Properties is what is said of a message to a destination besides its body.
+// Properties is the metadata of a message to a destination.
 type Properties struct {
 	ContentType   string      `json:"contentType,omitempty"`
 	Text          bool        `json:"text,omitempty"`
-	Headers       [][2]string `json:"headers,omitempty"` // names and values, in their order
+	Headers       [][2]string `json:"headers,omitempty"` // name-value pairs, in order
 	ReplyTo       string      `json:"replyTo,omitempty"`
 	CorrelationID string      `json:"correlationId,omitempty"`
 	Group         string      `json:"group,omitempty"`
@@ -24,36 +24,37 @@ type Properties struct {
 	Extended
 }
 
-// DestinationRequest is what a runtime asks for.
+// DestinationRequest is a runtime's request to its node about a queue or topic.
 type DestinationRequest struct {
-	ID string `json:"id,omitempty"` // of send: asked again by the same one it is done once
+	ID string `json:"id,omitempty"` // for send: deduplicates retries from the same sender
 	Do string `json:"do"`           // send, consume, accept, return, close, temporary, leave, list, peek, purge, requeue
-	At string `json:"at,omitempty"` // the destination; of temporary: anycast or multicast; of list: a pattern, or nothing
-	// The rest is for some of them. To is the runtime's own address that takes messages: it names the consumer.
+	At string `json:"at,omitempty"` // the destination; for temporary: anycast or multicast; for list: optional pattern
+	// The remaining fields apply to some operations only. To identifies a consumer by the address in the runtime that
+	// receives its messages.
 	To       string `json:"to,omitempty"`
-	Life     string `json:"life,omitempty"`    // of consume and temporary: which run of the program asks; what a former one had is over
-	Durable  string `json:"durable,omitempty"` // the name of a subscription that stays; with close: it is to end
-	Credit   int    `json:"credit,omitempty"`  // deliveries at once
+	Life     string `json:"life,omitempty"`    // for consume, temporary: the program's run; ends what earlier runs held
+	Durable  string `json:"durable,omitempty"` // name of a durable subscription; with close, deletes it
+	Credit   int    `json:"credit,omitempty"`  // maximum number of unsettled deliveries
 	Priority int    `json:"priority,omitempty"`
-	Delivery uint64 `json:"delivery,omitempty"` // of accept: it was handled; of return: it is to come again; of close: it is being handled
-	TTL      int64  `json:"ttl,omitempty"`      // of send: ms after which it is not delivered any more
-	Limit    int    `json:"limit,omitempty"`    // of peek, purge and requeue: at most this many messages
-	Target   string `json:"target,omitempty"`   // of requeue: the queue to use instead of the original one
-	Reason   string `json:"reason,omitempty"`   // of return: why the handler failed
+	Delivery uint64 `json:"delivery,omitempty"` // the delivery to accept or return; for close: the one being handled
+	TTL      int64  `json:"ttl,omitempty"`      // for send: ms until the message expires
+	Limit    int    `json:"limit,omitempty"`    // for peek, purge and requeue: maximum number of messages
+	Target   string `json:"target,omitempty"`   // for requeue: the queue to use instead of the original one
+	Reason   string `json:"reason,omitempty"`   // for return: why the handler failed
 	Properties
 
-	// Concurrency, of consume, is how many handlers run at once. Above 1, other messages may overtake a slow group's.
+	// Concurrency, for consume, is how many handlers run at once. Above 1, other messages may overtake a slow group's.
 	// A client that sends it obeys DestinationDelivery.Follows. Nodes before 0.5.0 ignore it.
 	Concurrency int `json:"concurrency,omitempty"`
 
-	Delay    int64    `json:"delay,omitempty"`     // of SendExtended: ms before it may be delivered
-	Selector string   `json:"selector,omitempty"`  // of ConsumeExtended and browse
-	Position []uint64 `json:"position,omitempty"`  // of browse: from the previous answer
-	Epoch    uint64   `json:"epoch,omitempty"`     // of flow: the consumer's
-	Run      uint64   `json:"nodeEpoch,omitempty"` // of send: refuse unless sends are answered with this epoch
+	Delay    int64    `json:"delay,omitempty"`     // for SendExtended: ms before the message may be delivered
+	Selector string   `json:"selector,omitempty"`  // for ConsumeExtended and browse
+	Position []uint64 `json:"position,omitempty"`  // for browse: Position of the previous answer
+	Epoch    uint64   `json:"epoch,omitempty"`     // for flow: the consumer's epoch
+	Run      uint64   `json:"nodeEpoch,omitempty"` // for send: refuse unless sends are answered with this epoch
 	Pull     *Pull    `json:"pull,omitempty"`
 	Flow     *Flow    `json:"flow,omitempty"`
-	Page     *Page    `json:"page,omitempty"` // of list and subscriptions; nil asks for all rows at once
+	Page     *Page    `json:"page,omitempty"` // for list and subscriptions; nil asks for all rows at once
 }
 
 // A Page selects rows of a listing. Nodes before 0.4.0 ignore it, and answer without Count.
@@ -64,25 +65,25 @@ type Page struct {
 	Client string `json:"client,omitempty"` // only subscriptions of this client
 }
 
-// DestinationDelivery is the head of a message that a consumer gets.
+// DestinationDelivery is the header of a message delivered to a consumer.
 type DestinationDelivery struct {
 	Delivery    uint64 `json:"delivery"`
 	From        string `json:"from"` // the destination
 	Redelivered bool   `json:"redelivered,omitempty"`
 	User        string `json:"user,omitempty"`  // the sender's verified user
 	Epoch       uint64 `json:"epoch,omitempty"` // as in the answer to consume
-	// Follows is the unsettled delivery before this one in its group. If the client returns or skips that, it skips
-	// this one without settling it: the node takes it back.
+	// Follows is the previous unsettled delivery of the same group. If the client returns or skips that delivery, it
+	// also skips this one without settling it, and the node takes it back.
 	Follows uint64 `json:"follows,omitempty"`
 	Properties
 }
 
-// DestinationAnswer is that to a request.
+// DestinationAnswer is the node's answer to a DestinationRequest.
 type DestinationAnswer struct {
 	At    string `json:"at,omitempty"`    // the destination, fully qualified
 	Error string `json:"error,omitempty"` // such as AMBIGUOUS
-	Text  string `json:"text,omitempty"`  // the same for people
-	Maybe bool   `json:"maybe,omitempty"` // it may have been done all the same
+	Text  string `json:"text,omitempty"`  // the error as human-readable text
+	Maybe bool   `json:"maybe,omitempty"` // the operation may have taken effect despite the error
 	// List is the answer to list.
 	List []DestinationState `json:"list,omitempty"`
 	// Reason is a stable code for the cause of an error, such as queue-full.
@@ -90,7 +91,7 @@ type DestinationAnswer struct {
 	// Epoch answers consume. It changes when the node has given the consumer's messages to others.
 	// In the answer to a send, it changes when the node restarts.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// Lease is how many ms after the consume request those messages are still the consumer's, at least.
+	// Lease is the minimum time, in ms after the consume request, for which the consumer keeps its unsettled messages.
 	Lease int64 `json:"lease,omitempty"`
 	// Count is how many messages were purged or requeued, or for peek how many are waiting. For a Page, it
 	// is the number of rows on all pages.
@@ -109,23 +110,23 @@ type DestinationAnswer struct {
 
 // QueuedMessage is a waiting message, as peek shows it.
 type QueuedMessage struct {
-	From string `json:"from,omitempty"` // of browse: the destination
+	From string `json:"from,omitempty"` // for browse: the destination
 	User string `json:"user,omitempty"`
 	Size int    `json:"size"` // of the whole body
 	Body []byte `json:"body"` // may be truncated
 	Properties
 }
 
-// DestinationState says what waits in a queue, or for a subscription, and who takes it.
+// DestinationState reports the message and consumer counts of a queue, topic or subscription.
 type DestinationState struct {
-	At           string `json:"at"`                     // fully qualified; of a subscription: what it collects
-	Subscription string `json:"subscription,omitempty"` // the name of one that stays
-	Waiting      int    `json:"waiting"`                // messages that nobody has
-	Held         int    `json:"held"`                   // messages that consumers have, and are not through with
-	Consumers    int    `json:"consumers"`              // of a topic: subscriptions
+	At           string `json:"at"`                     // fully qualified; for a subscription, its topic
+	Subscription string `json:"subscription,omitempty"` // name of a durable subscription
+	Waiting      int    `json:"waiting"`                // messages that no consumer holds
+	Held         int    `json:"held"`                   // messages delivered but not yet settled
+	Consumers    int    `json:"consumers"`              // for a topic, the number of subscriptions
 	ID           string `json:"id,omitempty"`           // the subscription's unique name, from 0.3.0
 	User         string `json:"user,omitempty"`         // as in SubscriptionState, from 0.4.0
-	Client       string `json:"client,omitempty"`       // likewise
+	Client       string `json:"client,omitempty"`       // as in SubscriptionState, from 0.4.0
 }
 
 // SubscriptionState describes a durable subscription or a persistent MQTT session.
@@ -134,7 +135,7 @@ type SubscriptionState struct {
 	Protocol string   `json:"protocol"`
 	Name     string   `json:"name"`
 	Topics   []string `json:"topics"`           // fully qualified names and patterns
-	User     string   `json:"user,omitempty"`   // this and Client only for a client that may manage it
+	User     string   `json:"user,omitempty"`   // User and Client are shown only to those who may manage it
 	Client   string   `json:"client,omitempty"` // client ID, AMQP container or runtime ID
 
 	Waiting   int `json:"waiting"`
@@ -147,7 +148,7 @@ func (s SubscriptionState) Compare(other SubscriptionState) int {
 	return cmp.Or(slices.Compare(s.Topics, other.Topics), cmp.Compare(s.Name, other.Name), cmp.Compare(s.ID, other.ID))
 }
 
-// Refusal is what the node said, as the error that it was there.
+// Refusal converts the answer's Error back into an *address.DestinationError.
 func (a *DestinationAnswer) Refusal() error {
 	code, detail, _ := strings.Cut(strings.TrimSuffix(a.Error, ")"), "(")
 	return &address.DestinationError{Code: code, Detail: detail}

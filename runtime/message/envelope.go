@@ -2,20 +2,21 @@ package message
 
 import "strconv"
 
-// MaxID is the largest id of a message: the largest integer that every JSON reader keeps whole.
+// MaxID is the largest message ID: the largest integer that every JSON parser represents exactly.
 const MaxID = 1<<53 - 1
 
-// An Envelope is a message as it travels in JSON.
+// An Envelope is a message in the JSON protocol between a runtime and its node.
 type Envelope struct {
 	ID   uint64
 	Type Type
-	From string // as it was written, not parsed
-	To   string // as it was written, not parsed
-	Body []byte // one JSON object, or nothing. Shares memory with what was read
+	From string // not parsed or canonicalized
+	To   string // not parsed or canonicalized
+	Body []byte // one JSON object, or empty; shares memory with the input of Parse
 	User string // the sender's verified user, as a node reports it. Append leaves it out, so it is never passed on
 }
 
-// An Error says which field of a message is wrong, and why. The field is "json" where it is none in particular.
+// An Error says which field of a message is invalid, and why. Field is "json" if the error is not in a particular
+// field.
 type Error struct{ Field, Problem string }
 
 func (e *Error) Error() string { return "message: " + e.Field + ": " + e.Problem }

@@ -23,13 +23,13 @@ func (x *Extended) Used() bool {
 		x.Timestamp != 0 || x.Transit != nil
 }
 
-// Transit is the part of a message that only nodes tell each other.
+// Transit holds the message properties that only nodes exchange.
 type Transit struct {
 	AMQP       []byte `json:"amqp,omitempty"`   // the encoded AMQP sections
 	BodyAt     int    `json:"bodyAt,omitempty"` // if positive, the body was cut out of AMQP at this offset
 	Persistent bool   `json:"persistent,omitempty"`
-	TTL        int64  `json:"ttl,omitempty"`     // of a delivery: ms left
-	Attempt    int    `json:"attempt,omitempty"` // of a delivery: 1 the first time
+	TTL        int64  `json:"ttl,omitempty"`     // in a delivery: ms until the message expires
+	Attempt    int    `json:"attempt,omitempty"` // in a delivery: the attempt number, from 1
 }
 
 // Pull marks a consume or browse request that a node makes for one of its clients. The messages then include Transit,
@@ -41,7 +41,7 @@ type Pull struct {
 	GroupLimit int `json:"groupLimit,omitempty"`
 }
 
-// Flow settles deliveries of a Pull consumer and sets its credit. Repeating it does no harm.
+// Flow settles deliveries of a Pull consumer and sets its credit. It is idempotent.
 type Flow struct {
 	Accept  []uint64 `json:"accept,omitempty"`
 	Return  []uint64 `json:"return,omitempty"`  // after a failed attempt

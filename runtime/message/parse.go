@@ -7,11 +7,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/jsontext"
 )
 
-// maxKeys is how many keys beside the five a message may have. Each is remembered, to find the one that stands there twice.
+// maxKeys limits the keys of a message other than those in fieldNames. The parser stores each to detect duplicates.
 const maxKeys = 32
 
-// Parse reads one message. Other keys than the five and "user" are passed over; a key that stands there twice is an error. With an
-// error, which is an *Error, the fields that could be read are set all the same, so that it can be answered.
+// Parse parses one message. It ignores keys other than id, type, from, to, body and user, and rejects duplicate keys.
+// The error is an *Error. Even then the fields that could be parsed are set, so that the caller can send a response.
 func Parse(b []byte) (Envelope, error) {
 	p := parser{Scanner: jsontext.Scanner{JSON: b}}
 	if err := p.message(); err != nil {
@@ -38,7 +38,7 @@ type parser struct {
 	seen     [maxKeys]string
 	keys     int
 	has      [len(fieldNames)]bool
-	wrong    *Error // the first field that is wrong; reading goes on
+	wrong    *Error // the first invalid field; parsing continues after it
 }
 
 func (p *parser) complain(field, problem string) {
@@ -102,7 +102,7 @@ func (p *parser) message() error {
 	return nil
 }
 
-// once refuses a key that was there before.
+// once records a key, and returns an error text if it is a duplicate or there are too many keys.
 func (p *parser) once(name []byte, known int) string {
 	if known != fieldNone {
 		if p.has[known] {

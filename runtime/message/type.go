@@ -1,10 +1,10 @@
 package message
 
-// Type says what a message asks for, or that it answers.
+// Type is the operation that a message requests, or Response.
 type Type uint8
 
-// The types. Those up to Event can travel in a session, with these numbers; the others belong to the talk between a
-// runtime and its Message Node.
+// The message types. Those up to Event can be sent in a session, where these numbers are the wire format. The others
+// are used only between a runtime and its node.
 const (
 	None Type = iota
 	Create
@@ -31,7 +31,7 @@ var typeNames = [...]string{
 
 const longestTypeName = len("unsubscribe")
 
-// String is the name as it is written in JSON. It is empty for None and for numbers that are no type.
+// String returns the type's name in JSON. It is empty for None and for unknown values.
 func (t Type) String() string {
 	if int(t) < len(typeNames) {
 		return typeNames[t]
@@ -39,7 +39,7 @@ func (t Type) String() string {
 	return ""
 }
 
-// TypeNamed is the type of that name; case does not matter. It is None for any other name.
+// TypeNamed returns the type with the given name, ignoring case, or None if there is none.
 func TypeNamed[T string | []byte](name T) Type {
 	if len(name) > longestTypeName {
 		return None

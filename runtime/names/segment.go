@@ -1,13 +1,13 @@
 package names
 
-// perSegment is how many slots a segment has: to split one is all that a table ever does at once.
+// perSegment is the number of slots in a segment. A table grows by splitting one segment at a time.
 const perSegment = 256
 
-// segment finds numbers by hashes. Those that meet stand one behind the other (linear probing).
+// segment is a fixed-size hash table from hashes to numbers, with linear probing.
 type segment struct {
-	depth uint // so many upper bits are alike in all hashes here
+	depth uint // number of high bits that all hashes in the segment share
 	used  int
-	slots [perSegment]uint64 // hash and number; 0: free
+	slots [perSegment]uint64 // hash<<32 | number; 0 if free
 }
 
 func (t *Table) segment(hash uint32) *segment { return t.directory[hash>>(32-t.depth)] }
@@ -23,7 +23,7 @@ func (s *segment) add(hash, number uint32) {
 	s.used++
 }
 
-// remove frees the slot of a number, and moves up those behind it that would not be found any more.
+// remove frees the slot of a number, and shifts later entries back so that probing still finds them.
 func (s *segment) remove(hash, number uint32) {
 	i := int(hash) % perSegment
 	for uint32(s.slots[i]) != number {
@@ -40,7 +40,7 @@ func (s *segment) remove(hash, number uint32) {
 	s.slots[i] = 0
 }
 
-// split makes two segments of the one that a hash leads to.
+// split replaces the segment for hash with two segments, and doubles the directory if necessary.
 func (t *Table) split(hash uint32) {
 	s := t.segment(hash)
 	if s.depth == t.depth {
@@ -58,7 +58,7 @@ func (t *Table) split(hash uint32) {
 			halves[h>>(31-s.depth)&1].add(h, uint32(slot))
 		}
 	}
-	width := 1 << (t.depth - s.depth) // of the directory, that leads to it
+	width := 1 << (t.depth - s.depth) // number of directory entries that point to s
 	first := int(hash>>(32-t.depth)) &^ (width - 1)
 	for i := range width {
 		t.directory[first+i] = halves[2*i/width]

@@ -1,14 +1,14 @@
 package names
 
-// Table numbers strings, from 1 on. Numbers that were given back are given again. Make one with New.
+// Table assigns numbers to strings, starting at 1, and reuses the numbers of removed strings. Create one with New.
 type Table struct {
 	seed      uint64
-	depth     uint // so many bits of a hash lead to a segment
+	depth     uint // number of high hash bits that index the directory
 	directory []*segment
 	pages     []*page
 	text      text
-	last      uint32 // the highest number given so far
-	free      uint32 // given back last; its place says which was before it
+	last      uint32 // the highest number assigned so far
+	free      uint32 // head of the list of free numbers, linked through place.at
 	count     int
 }
 
@@ -17,26 +17,26 @@ const (
 	perPage  = 1 << pageBits
 )
 
-// page says where names are, by the lower bits of their numbers.
+// page holds the locations of names, indexed by the low bits of their numbers.
 type page [perPage]place
 
 type place struct {
-	at   uint32 // in the text; of a number that is free: the next one
+	at   uint32 // position in Table.text; for a free number, the next free number
 	size uint16
 }
 
-// New is an empty table. The seed has nobody outside know which names meet in it.
+// New returns an empty table. The seed keys the hash, so that outsiders cannot predict which names collide.
 func New(seed uint64) *Table { return &Table{seed: seed, directory: []*segment{{}}} }
 
-// Len is how many names there are.
+// Len returns the number of names.
 func (t *Table) Len() int { return t.count }
 
-// Last is the highest number that was ever given.
+// Last returns the highest number ever assigned.
 func (t *Table) Last() uint32 { return t.last }
 
 func (t *Table) place(number uint32) *place { return &t.pages[number>>pageBits][number&(perPage-1)] }
 
-// Name is the one with that number, which must be in use.
+// Name returns the name with the given number, which must be in use.
 func (t *Table) Name(number uint32) string { return string(t.name(number)) }
 
 func (t *Table) name(number uint32) []byte {
@@ -44,7 +44,7 @@ func (t *Table) name(number uint32) []byte {
 	return t.text.get(p.at, int(p.size))
 }
 
-// Find is the number of a name; 0: it has none.
+// Find returns the number of a name, or 0 if the name is not in the table.
 func (t *Table) Find(name string) uint32 {
 	hash := t.hash(name)
 	s := t.segment(hash)
@@ -56,7 +56,7 @@ func (t *Table) Find(name string) uint32 {
 	return 0
 }
 
-// Add gives a name a number that it has not yet.
+// Add inserts a name and returns its number. The name must not be in the table, and must be at most 512 bytes long.
 func (t *Table) Add(name string) uint32 {
 	number := t.free
 	if number != 0 {
@@ -78,7 +78,7 @@ func (t *Table) Add(name string) uint32 {
 	return number
 }
 
-// Remove gives a number back.
+// Remove deletes the name with the given number, which must be in use, and frees the number for reuse.
 func (t *Table) Remove(number uint32) {
 	p := t.place(number)
 	hash := t.hash(string(t.name(number)))
@@ -89,7 +89,7 @@ func (t *Table) Remove(number uint32) {
 	t.count--
 }
 
-// hash is keyed, and takes eight bytes at a time.
+// hash returns the hash of name, keyed with the table's seed.
 func (t *Table) hash(name string) uint32 {
 	const factor = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 	h := t.seed ^ uint64(len(name))

@@ -1,16 +1,16 @@
 package names
 
-// text keeps strings, in blocks that are never moved. A place has a length that is a multiple of unit, and what is given back serves another of that
-// length.
+// text is an arena that stores strings in blocks that never move. Each allocation is a multiple of unit bytes, and each
+// size has its own free list.
 type text struct {
 	blocks []*block
-	used   int // units of the last block
+	used   int // units allocated from the last block
 	free   [maxUnits + 1]uint32
 }
 
 const (
 	unit      = 8
-	blockBits = 13 // of places, in units
+	blockBits = 13 // low bits of a position: the offset within its block, in units
 	perBlock  = 1 << blockBits
 	maxUnits  = 512 / unit
 )
@@ -19,13 +19,13 @@ type block [perBlock * unit]byte
 
 func units(size int) int { return max(1, (size+unit-1)/unit) }
 
-// get is what lies at a place, to be read at once.
+// get returns the bytes at a position. The result aliases the arena, so the caller must not keep it.
 func (x *text) get(at uint32, size int) []byte {
 	from := int(at&(perBlock-1)) * unit
 	return x.blocks[at>>blockBits][from : from+size : from+size]
 }
 
-// put keeps a string of at most 512 bytes.
+// put stores a string of at most 512 bytes and returns its position.
 func (x *text) put(s string) uint32 {
 	n := units(len(s))
 	at := x.free[n]
@@ -44,7 +44,8 @@ func (x *text) put(s string) uint32 {
 	return at
 }
 
-// drop gives a place back. In it stands which one was given back before, and one more than it, for 0 is none.
+// drop adds an allocation to the free list for its size. The link is stored in the freed bytes. Links are positions
+// plus one, so that 0 can end the list.
 func (x *text) drop(at uint32, size int) {
 	n := units(size)
 	link, next := x.get(at, 4), x.free[n]

@@ -1,11 +1,11 @@
-// Package order puts things in order. It is not generic on purpose: package slices would be compiled anew for every type of
-// element, and cost the module 90 KB.
+// Package order provides sorting and binary search for the core. It is deliberately not generic: package slices is
+// compiled once per element type, which would add 90 KB to the WebAssembly module.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package order
 
-// Sort sorts n things by exchanging them (heap sort: no recursion, no worst case). Equal ones end in any order, so less should
-// tell all apart.
+// Sort sorts n elements with heapsort, which needs no recursion and is O(n log n) in the worst case. The sort is not
+// stable, so less should define a total order.
 func Sort(n int, less func(i, j int) bool, swap func(i, j int)) {
 	if n < 2 {
 		return
@@ -35,7 +35,7 @@ func Sort(n int, less func(i, j int) bool, swap func(i, j int)) {
 	}
 }
 
-// Search is sort.Search. That package would add reflection to the WebAssembly module.
+// Search is equivalent to sort.Search. Package sort would add reflection to the WebAssembly module.
 func Search(n int, reached func(int) bool) int {
 	low := 0
 	for low < n {

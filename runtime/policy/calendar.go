@@ -6,7 +6,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/jsontext"
 )
 
-// moment reads a date, weekday or time into the number that at returns for it.
+// moment parses a date, weekday or time into the numeric form that the function at returns.
 func (r *reader) moment(c *condition, v *jsontext.Value, where string) (n int) {
 	text, bound := fold(v.Text), c.operator > like
 	ok, expected := false, ""

@@ -5,7 +5,8 @@ const (
 	day    = 24 * 60 * minute
 )
 
-// at is what the clock gives for an attribute: a date as yyyymmdd, a weekday from 0 for Sunday, a time as hhmm.
+// at returns the value of a time attribute at the given local time: a date as yyyymmdd, a weekday with 0 for Sunday, or
+// a time as hhmm.
 func at(a attribute, local uint64) int {
 	days := int(local / day)
 	switch a {
@@ -18,7 +19,8 @@ func at(a attribute, local uint64) int {
 	return civil(days)
 }
 
-// civil is the date so many days after 1 January 1970, as yyyymmdd. Years begin in March here, so that the leap day is their last one.
+// civil converts days since 1 January 1970 to yyyymmdd. The calculation starts years in March, so that the leap day is
+// the last day of a year.
 func civil(days int) int {
 	days += 719_468 // since 1 March of year 0
 	era, day := days/146_097, days%146_097

@@ -1,11 +1,11 @@
 package policy
 
-// condition is one comparison, or several joined by a word.
+// condition is one comparison, or a combination of conditions with "and", "or" or "not".
 type condition struct {
 	operator  operator
 	attribute attribute
-	texts     []string // that a textual attribute is compared with
-	numbers   []int    // that a number is compared with
+	texts     []string // operands for a text attribute
+	numbers   []int    // operands for a time attribute
 	parts     []*condition
 }
 
@@ -25,7 +25,7 @@ const (
 
 var operatorNames = [...]string{"and", "or", "not", "equals", "in", "like", "greaterThan", "lessThan", "between"}
 
-// attribute is something that is known of a message, a peer or a node.
+// attribute is a property of a message, peer or node that a condition can test.
 type attribute uint8
 
 const (
@@ -46,10 +46,10 @@ var attributeNames = [...]string{
 	"source", "domain", "scheme", "dst", "dstDomain", "dstScheme", "peer", "user", "date", "weekday", "time",
 }
 
-// ofTime says whether the attribute is a number that the clock gives.
+// ofTime reports whether the attribute is a date, weekday or time.
 func (a attribute) ofTime() bool { return a >= date }
 
-// asked says whether the attribute is known where a question is asked.
+// asked reports whether the attribute is available in rules for the question q.
 func (a attribute) asked(q Question) bool {
 	switch a {
 	case target, targetDomain, targetScheme:
@@ -84,7 +84,8 @@ func (a attribute) text(f *Facts) string {
 	return from.String()
 }
 
-// holds evaluates the condition. A comparison with a user that is not known counts as unknown, also below a "not".
+// holds evaluates the condition. The user is known only for incoming messages. For others, a comparison with the user
+// yields the value of unknown, which is inverted below a "not" so that the negation yields that value too.
 func (c *condition) holds(f *Facts, unknown bool) bool {
 	switch c.operator {
 	case and:
@@ -130,7 +131,7 @@ func (c *condition) holdsAt(n int) bool {
 		return n < c.numbers[0]
 	case between:
 		first, last := c.numbers[0], c.numbers[1]
-		if first > last { // over midnight, or over the week's end
+		if first > last { // the range wraps around midnight or the end of the week
 			return n >= first || n <= last
 		}
 		return n >= first && n <= last
@@ -143,9 +144,9 @@ func (c *condition) holdsAt(n int) bool {
 	return false
 }
 
-// matches says whether text is as pattern says, where * stands for any text.
+// matches reports whether text matches pattern, in which * matches any text.
 func matches(pattern, text string) bool {
-	star, back := -1, 0 // where the last star stood, and where the text after it began
+	star, back := -1, 0 // the last star in pattern, and where the text after its match begins
 	p, t := 0, 0
 	for t < len(text) {
 		switch {

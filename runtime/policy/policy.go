@@ -2,63 +2,63 @@ package policy
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// Question is what rules decide. Each question has rules of its own.
+// Question is a kind of decision that rules make. Each question has its own rules.
 type Question uint8
 
-// The questions, in the order in which a message meets them.
+// The questions, in the order in which they are asked for a message.
 const (
-	Message Question = iota // may this message pass? Asked where it leaves, and where it arrives
-	Node                    // may the Message Node of that domain be used?
+	Message Question = iota // may this message pass? Asked at both the sender and the receiver
+	Node                    // may the node of that domain be used?
 	Path                    // how may a message travel to that runtime?
-	Peer                    // may that runtime have a peer connection with this one?
+	Peer                    // may that runtime have a direct connection with this one?
 	questions
 )
 
 var questionNames = [questions]string{"message", "node", "path", "peer"}
 
-// String is the word for the question.
+// String returns the question's key in a policy document.
 func (q Question) String() string { return questionNames[q] }
 
 // Decision is the answer to a question.
 type Decision uint8
 
-// The decisions. Wait and Only answer Path; Ask stands for the answer of Message and Path.
+// The decisions. Wait and Only apply to Path only, and Ask to Message and Path.
 const (
-	Open Decision = iota // no rule applies: whoever asks has a default
-	No                   // of Path: by Message Nodes only
-	Yes                  // of Path: by the Message Node at once, and by a peer connection as soon as there is one
-	Wait                 // by a peer connection if one can be set up, and until that is known not at all (step 18 to the letter)
-	Only                 // by a peer connection, or not at all
+	Open Decision = iota // no rule applies; the caller uses its default
+	No                   // deny; for Path: use the relay only
+	Yes                  // allow; for Path: use the relay until a direct connection is ready
+	Wait                 // hold messages until a direct connection is ready or has failed (strict step 18)
+	Only                 // use a direct connection, or do not send
 	Ask                  // the application decides
 )
 
-// Facts are what conditions look at.
+// Facts are the values that conditions test.
 type Facts struct {
-	From, To address.Address // of the message; From alone is the peer or the node that is asked about
-	Peer     address.Address // Path: the runtime that it goes to
+	From, To address.Address // the message's addresses; for Peer and Node, From is the peer or node
+	Peer     address.Address // for Path: the recipient's runtime
 	Local    uint64          // the time on the local wall clock: ms since 1970, as if that clock showed UTC
 	Incoming bool            // the message is from another runtime; only then is User known
 	User     string          // the verified user of its sender; empty if anonymous
 }
 
-// Set is all the rules of a runtime. A nil Set has none.
+// Set holds all the rules of a runtime. A nil Set has no rules.
 type Set struct {
 	policies [questions]policy
 }
 
-// policy is the rules for one question, in the order of their priorities.
+// policy holds the rules for one question, sorted by priority.
 type policy struct {
 	algorithm algorithm
 	rules     []*rule
-	timed     bool // a condition looks at the clock
+	timed     bool // some condition depends on the time
 }
 
-// algorithm says which of several rules that apply decides.
+// algorithm selects the deciding rule when several rules apply.
 type algorithm uint8
 
 const (
-	blockOverrides algorithm = iota // one that says no, else the first
-	allowOverrides                  // one that does not, else the first
+	blockOverrides algorithm = iota // any rule that denies, otherwise the first rule
+	allowOverrides                  // the first rule that does not deny, otherwise deny
 	firstApplicable
 )
 
@@ -66,13 +66,13 @@ var algorithmNames = [...]string{"blockOverrides", "allowOverrides", "firstAppli
 
 type rule struct {
 	decision Decision
-	priority int             // the lowest comes first
-	number   int             // among those written
-	own      address.Address // who in this runtime it is for; zero: everybody
+	priority int             // lower values come first
+	number   int             // position in the document; breaks ties
+	own      address.Address // the local address that the rule is limited to; zero for all
 	when     *condition      // nil: always
 }
 
-// last is the priority of rules that have none.
+// last is the priority of a rule that specifies none.
 const last = 1 << 30
 
 func (r *rule) before(other *rule) bool {
@@ -93,7 +93,7 @@ func (r *rule) decide(f *Facts) Decision {
 	return Open
 }
 
-// Decide answers a question. Open: no rule applies.
+// Decide answers a question. It returns Open if no rule applies.
 func (s *Set) Decide(q Question, f *Facts) Decision {
 	if s == nil {
 		return Open
@@ -115,7 +115,8 @@ func (s *Set) Decide(q Question, f *Facts) Decision {
 	return first
 }
 
-// Until is how long an answer given now holds, on the clock of Facts.Local. 0: as long as the Set does.
+// Until returns when a decision made at the time local expires, on the clock of Facts.Local. It returns 0 if the
+// question's rules do not depend on the time.
 func (s *Set) Until(q Question, local uint64) uint64 {
 	if s == nil || !s.policies[q].timed {
 		return 0
@@ -123,7 +124,7 @@ func (s *Set) Until(q Question, local uint64) uint64 {
 	return (local/minute + 1) * minute
 }
 
-// Timed says whether any answer hangs on the clock.
+// Timed reports whether any rule depends on the time. s must not be nil.
 func (s *Set) Timed() bool {
 	for q := range s.policies {
 		if s.policies[q].timed {

@@ -9,13 +9,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// Limits of what is read.
+// Limits on the size of a policy.
 const (
-	maxRules  = 1000 // of one question
+	maxRules  = 1000 // per question
 	maxParams = 10_000
 )
 
-// An Error says what is wrong with rules, and where: message.rules[2].condition.operator.
+// An Error describes an invalid policy. Where is a path such as message.rules[2].condition.operator.
 type Error struct{ Where, Problem string }
 
 func (e *Error) Error() string {
@@ -25,7 +25,7 @@ func (e *Error) Error() string {
 	return "policy: " + e.Where + ": " + e.Problem
 }
 
-// Read reads a set of rules, which is one JSON object (docs/policy.md). The error is an *Error.
+// Read parses a policy, which is one JSON object (docs/policy.md). The error is an *Error.
 func Read(text []byte) (*Set, error) {
 	switch head := string(text[:min(len(text), 3)]); {
 	case head == "\ufeff":
@@ -40,7 +40,7 @@ func Read(text []byte) (*Set, error) {
 	r := reader{}
 	s := r.set(root)
 	if r.wrong != nil {
-		if strings.IndexByte(string(text), '\n') >= 0 { // otherwise it was serialised from an object
+		if strings.IndexByte(string(text), '\n') >= 0 { // a single line was probably serialised from an object
 			r.wrong.Problem += jsontext.Position(text, locate(root, "", r.wrong.Where).Offset)
 		}
 		return nil, r.wrong
@@ -62,7 +62,7 @@ func locate(v *jsontext.Value, here, path string) *jsontext.Value {
 	return v
 }
 
-// reader keeps the first thing that is wrong. What it gives after that is of no use.
+// reader converts JSON values to rules and records the first error. After an error its results are meaningless.
 type reader struct {
 	question Question
 	groups   *jsontext.Value
@@ -77,7 +77,7 @@ func (r *reader) fail(where, problem string) {
 	}
 }
 
-// The functions that only say where something is, or what it should be, stand in many places: inlined they are 10 KB of the module.
+// The helpers that build error messages have many call sites. Inlining them would add 10 KB to the WebAssembly module.
 
 //go:noinline
 func item(where string, i int) string { return where + "[" + strconv.Itoa(i) + "]" }
@@ -90,7 +90,7 @@ func below(where, key string) string {
 	return where + "." + key
 }
 
-// object refuses what is no object, and keys that stand in none of the names.
+// object records an error if v is not an object, or has a key that is not in names.
 func (r *reader) object(v *jsontext.Value, where string, names ...string) {
 	if !r.is(v, jsontext.Object, where) {
 		return
@@ -131,7 +131,7 @@ func list(names []string) string {
 	return text
 }
 
-// word is the place of a string in a list of names.
+// word returns the index of the string v in names, ignoring case. If there is none, it records an error and returns 0.
 func (r *reader) word(v *jsontext.Value, where string, names []string) int {
 	if !r.is(v, jsontext.String, where) {
 		return 0
@@ -205,7 +205,7 @@ func (r *reader) rule(v *jsontext.Value, number int, where string) *rule {
 	return x
 }
 
-// target is whom a rule of scope hyperty is for.
+// target returns the address that a rule with scope hyperty is limited to, or the zero Address for a global rule.
 func (r *reader) target(v *jsontext.Value, where string) address.Address {
 	scope, target := v.Member("scope"), v.Member("target")
 	narrow := scope != nil && r.word(scope, below(where, "scope"), []string{"global", "hyperty"}) == 1
@@ -247,13 +247,14 @@ func (r *reader) decision(v *jsontext.Value, where string) Decision {
 	return Open
 }
 
-// The words of rules for Path, and what they mean.
+// The decision keywords of Path rules, and the corresponding decisions.
 var (
 	pathWords     = []string{"ask", "never", "upgrade", "wait", "only"}
 	pathDecisions = [...]Decision{Ask, No, Yes, Wait, Only}
 )
 
-// Answered is the decision that an application gave in a word: those of rules, and yes and no. Other words are no answer: Ask.
+// Answered converts an application's answer to a Decision. It accepts "yes", "no" and, for Path, the keywords of Path
+// rules. It returns Ask for any other word.
 func Answered(q Question, word string) Decision {
 	switch word {
 	case "yes":
@@ -276,7 +277,7 @@ func (r *reader) number(v *jsontext.Value, where string) int {
 	return n
 }
 
-// digits reads the number that text begins with, up to last. Without a digit nothing is cut off.
+// digits parses the decimal number at the start of text, capped at last. If there is no digit, rest equals text.
 func digits(text string) (n int, rest string) {
 	i := 0
 	for ; i < len(text) && text[i] >= '0' && text[i] <= '9'; i++ {
@@ -331,7 +332,7 @@ func (r *reader) joined(v *jsontext.Value, where string) *condition {
 	return c
 }
 
-// params reads one value or a list of them; with in also the name of a group.
+// params parses one value or a list of values. The operator "in" also accepts the name of a group.
 func (r *reader) params(c *condition, v *jsontext.Value, where string) {
 	if c.operator == in && v.Kind == jsontext.String {
 		group := (*jsontext.Value)(nil)
@@ -372,13 +373,13 @@ func (r *reader) params(c *condition, v *jsontext.Value, where string) {
 		}
 	}
 	if index(c.texts, "*") >= 0 {
-		c.operator = like // it matches all
+		c.operator = like // "*" matches everything
 	}
 }
 
-// text is what an attribute is compared with, in its canonical form.
+// text returns the canonical form of a value that c's attribute is compared with.
 func (r *reader) text(c *condition, text, where string) string {
-	if c.attribute == user { // compared as it is written
+	if c.attribute == user { // user names are compared verbatim
 		if c.operator != like && text != "*" && strings.IndexByte(text, '*') >= 0 {
 			r.needsLike(text, where)
 		}

@@ -1,16 +1,16 @@
-// Package pool lends values that live as long as one Step, and keeps those that are over: what comes with every message is not allocated.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
+// Package pool reuses objects, so that the core does not allocate for each message. A Pool lends values for the
+// duration of one Step, and a Spare is a free list. Neither is safe for concurrent use.
 package pool
 
-// Pool lends values until they are all taken back. V is a pointer: the type of what it leads to would be compiled anew for each pool.
-// The zero value has none to lend.
+// Pool lends values until Reset reclaims them all. V should be a pointer type, so that all pools share one compiled
+// instantiation. The zero value is an empty pool.
 type Pool[V any] struct {
 	values []V
 	lent   int
 }
 
-// Lend gives a value that is good until Reset, with what whoever had it before left in it; nil if there is none, and Add is due.
+// Lend returns a value that is valid until Reset, and still has its previous contents. If no value is free, Lend
+// returns nil, and the caller should allocate one and call Add.
 func (p *Pool[V]) Lend() (v V) {
 	if p.lent < len(p.values) {
 		v = p.values[p.lent]
@@ -19,12 +19,12 @@ func (p *Pool[V]) Lend() (v V) {
 	return v
 }
 
-// Add lends one more value, v.
+// Add adds v to the pool as a lent value, and returns it. Call it only after Lend has returned nil.
 func (p *Pool[V]) Add(v V) V {
 	p.values = append(p.values, v)
 	p.lent++
 	return v
 }
 
-// Reset takes all values back.
+// Reset reclaims all lent values.
 func (p *Pool[V]) Reset() { p.lent = 0 }

@@ -1,12 +1,12 @@
 package pool
 
-// spareMost is how many values a Spare keeps.
+// spareMost is the maximum number of values in a Spare.
 const spareMost = 1024
 
-// Spare keeps values that are over, to be used again. V is a pointer, as of a Pool. The zero value has none.
+// Spare is a bounded free list. V should be a pointer type, as for Pool. The zero value is empty.
 type Spare[V any] struct{ values []V }
 
-// Take gives a value, with what whoever had it before left in it; nil if there is none.
+// Take removes and returns a value, which still has its previous contents. It returns nil if the list is empty.
 func (s *Spare[V]) Take() (v V) {
 	if n := len(s.values); n > 0 {
 		v = s.values[n-1]
@@ -15,7 +15,7 @@ func (s *Spare[V]) Take() (v V) {
 	return v
 }
 
-// Give keeps a value that nobody uses any more.
+// Give adds a value that is no longer in use. If the list is full, the value is dropped.
 func (s *Spare[V]) Give(v V) {
 	if len(s.values) < spareMost {
 		s.values = append(s.values, v)

@@ -1,22 +1,22 @@
-// Package random is the machine's only source of chance: a generator that is seeded by the body and kept in the snapshot, so
-// that equal events give equal effects.
+// Package random is the core's only source of randomness. The host seeds the Source, and its state is part of the
+// snapshot, so equal events produce equal effects. A Source is not safe for concurrent use.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package random
 
 import "github.com/hyroute/hyroute/runtime/snapshot"
 
-// Source is a SplitMix64 generator (Steele, Lea and Flood, OOPSLA 2014). It is not for secrets: keys and nonces of proofs
-// are the body's.
+// Source is a SplitMix64 generator (Steele, Lea and Flood, OOPSLA 2014). It is not cryptographically secure. Keys and
+// authentication nonces are generated outside the core.
 type Source struct{ state uint64 }
 
-// New is a source that starts from seed.
+// New returns a source with the given seed.
 func New(seed uint64) *Source { return &Source{seed} }
 
-// Reseed starts anew from seed.
+// Reseed restarts the sequence from seed.
 func (s *Source) Reseed(seed uint64) { s.state = seed }
 
-// Uint64 is the next 64 bits.
+// Uint64 returns the next 64 random bits.
 func (s *Source) Uint64() uint64 {
 	s.state += 0x9e3779b97f4a7c15
 	z := s.state
@@ -25,10 +25,10 @@ func (s *Source) Uint64() uint64 {
 	return z ^ z>>31
 }
 
-// Below is a number in [0, n). n must not be 0.
+// Below returns a number in [0, n). n must not be 0.
 func (s *Source) Below(n uint64) uint64 { return s.Uint64() % n }
 
-// Nonce is 32 bits, never 0.
+// Nonce returns a random non-zero 32-bit number.
 func (s *Source) Nonce() uint32 {
 	for {
 		if v := uint32(s.Uint64()); v != 0 {

@@ -1,7 +1,9 @@
-// Package resolver decides where a message goes next: the 25 steps of docs/internals/rethink.md as one table
-// (route.go), over what is known of listeners, of Domain Registry entries, of Message Node stubs and of peer stubs.
+// Package resolver decides where a message goes next. It implements the 25 routing steps of docs/internals/rethink.md
+// (route.go). A Resolver holds the routing tables: local listeners, cached registry entries, the transports to nodes
+// and peers, and the policy.
 //
-// It asks nobody and waits for nothing: when something has to be found out first, the decision says what.
+// The resolver does no I/O and never waits. If it lacks information, the Route says what to ask for. A Resolver belongs
+// to one core and is not safe for concurrent use.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package resolver

@@ -5,39 +5,40 @@ import (
 	"github.com/hyroute/hyroute/runtime/names"
 )
 
-// Entry is what is known of a remote entity: a Domain Registry entry, or that there is none.
+// Entry is the cached result of a registry lookup for a remote entity. The result may be negative.
 type Entry struct {
-	Runtime  address.Address // where it lives; zero: nowhere now
-	Sessions bool            // that runtime speaks sessions
-	Code     uint64          // of the answer
-	Until    uint64          // it is believed up to then
+	Runtime  address.Address // the runtime that hosts the entity; zero if there is none
+	Sessions bool            // Runtime supports sessions
+	Code     uint64          // status code of the registry's answer
+	Until    uint64          // expiry time in ms
 }
 
-// entries keeps very many of them: flat records by the numbers of their names, in the order of their last use.
+// entries is an LRU cache of registry entries. Its records hold no pointers, and are indexed by the number that the
+// names table gives to the entity's address.
 type entries struct {
 	names          *names.Table
 	pages          []*[perPage]record
 	runtimes       runtimes
 	newest, oldest uint32
-	removed        uint64 // how many went: a Hint from before may lead to another entry
+	removed        uint64 // count of removals; a removal invalidates every Hint, because numbers are reused
 }
 
-// Hint is where the entry of an address was found last, for whoever sends there again and again: it decides nothing, and spares the search. The zero
-// value leads nowhere.
+// Hint remembers where the cache entry of an address was last found, so that a repeated send skips the search. A Hint
+// never changes a routing decision. The zero value is an empty hint.
 type Hint struct {
 	removed uint64
 	number  uint32
-	own     bool // its domain is that of this runtime
+	own     bool // the address is in this runtime's domain
 }
 
 const perPage = 1024
 
 type record struct {
-	runtime      uint32 // 0: nowhere
+	runtime      uint32 // number in entries.runtimes; 0 if there is no runtime
 	newer, older uint32
 	code         uint16
 	sessions     bool
-	used         uint8 // when it was moved up last: a moment
+	used         uint8 // Resolver.moment when the record was last moved to the front
 	until        uint64
 }
 
@@ -45,13 +46,13 @@ func newEntries(seed uint64) entries { return entries{names: names.New(seed)} }
 
 func (x *entries) record(number uint32) *record { return &x.pages[number/perPage][number%perPage] }
 
-// get is the entry with that number.
 func (x *entries) get(number uint32) Entry {
 	r := x.record(number)
 	return Entry{x.runtimes.get(r.runtime), r.sessions, uint64(r.code), r.until}
 }
 
-// put notes an entry of an entity, which is the one used last then. With most entries the one that was not used for the longest time goes.
+// put stores the entry of an entity as the most recently used one. If the entity is new and the cache already has most
+// entries, put evicts the least recently used one.
 func (x *entries) put(entity address.Address, e Entry, used uint8, most int) {
 	number := x.names.Find(entity.String())
 	if number != 0 {
@@ -77,7 +78,8 @@ func (x *entries) remove(number uint32) {
 	x.removed++
 }
 
-// use makes an entry the one used last, once in 16 s at most: that reaches for three others.
+// use marks an entry as the most recently used one. It does so at most once per 16 s interval, because relinking
+// touches three other records.
 func (x *entries) use(number uint32, now uint8) {
 	if r := x.record(number); r.used != now {
 		r.used = now
@@ -111,16 +113,16 @@ func (x *entries) unlink(number uint32) {
 	}
 }
 
-// runtimes gives runtimes numbers, for there are far fewer than entities that live there.
+// runtimes interns runtime addresses as reference-counted numbers. There are far fewer runtimes than entities.
 type runtimes struct {
 	numbers map[address.Address]uint32
-	held    []heldRuntime // by number, the first one not in use
+	held    []heldRuntime // indexed by number; index 0 is unused
 	free    []uint32
 }
 
 type heldRuntime struct {
 	runtime address.Address
-	count   int // of the entries that name it
+	count   int // how many entries refer to the runtime
 }
 
 func (x *runtimes) get(number uint32) address.Address {
@@ -130,7 +132,7 @@ func (x *runtimes) get(number uint32) address.Address {
 	return x.held[number].runtime
 }
 
-// hold counts one entry more that names a runtime.
+// hold adds a reference to a runtime and returns its number, which is 0 for the zero Address.
 func (x *runtimes) hold(runtime address.Address) uint32 {
 	if runtime.IsZero() {
 		return 0
@@ -153,7 +155,7 @@ func (x *runtimes) hold(runtime address.Address) uint32 {
 	return number
 }
 
-// release takes hold back.
+// release drops a reference that hold added.
 func (x *runtimes) release(number uint32) {
 	if number == 0 {
 		return
@@ -166,13 +168,13 @@ func (x *runtimes) release(number uint32) {
 	}
 }
 
-// Remember notes the registry's answer about an entity.
+// Remember caches the registry's answer about an entity.
 func (r *Resolver) Remember(entity address.Address, code uint64, runtime address.Address, sessions bool) {
 	e := Entry{Code: code}
 	r.last = decision{}
 	switch {
 	case code == 200 && runtime == r.self:
-		// Nobody listens here: the entry is about to go.
+		// The registry names this runtime, but no listener is here, so the registration is about to be removed.
 		e.Code, e.Until = 404, r.now+r.numbers.Absent
 	case code == 200 && runtime.IsRuntime():
 		e.Runtime, e.Sessions, e.Until = runtime, sessions, r.now+r.numbers.Found
@@ -184,10 +186,10 @@ func (r *Resolver) Remember(entity address.Address, code uint64, runtime address
 	r.entries.put(entity, e, r.moment(), r.numbers.Entries)
 }
 
-// moment is the lower bits of the time in steps of 16 s.
+// moment returns the low 8 bits of the time in units of about 16 s.
 func (r *Resolver) moment() uint8 { return uint8(r.now >> 14) }
 
-// Forget drops what is known of an entity.
+// Forget removes the cached entry of an entity.
 func (r *Resolver) Forget(entity address.Address) {
 	r.last = decision{}
 	if number := r.entries.names.Find(entity.String()); number != 0 {
@@ -195,13 +197,13 @@ func (r *Resolver) Forget(entity address.Address) {
 	}
 }
 
-// Known is what is known of an entity now; false if nothing is, or nothing fresh enough.
+// Known returns the cached entry of an entity. It reports false if there is none or the entry has expired.
 func (r *Resolver) Known(entity address.Address) (Entry, bool) {
 	e, _, ok := r.known(entity, nil)
 	return e, ok
 }
 
-// known is Known, with the number of the entry.
+// known is like Known, but also returns the entry's number. It uses and updates hint, which may be nil.
 func (r *Resolver) known(entity address.Address, hint *Hint) (e Entry, number uint32, ok bool) {
 	if hint != nil && hint.number != 0 && hint.removed == r.entries.removed {
 		number = hint.number
@@ -215,13 +217,13 @@ func (r *Resolver) known(entity address.Address, hint *Hint) (e Entry, number ui
 	return r.entries.get(number), number, true
 }
 
-// Recent says whether it was found only just now where an entity lives, so that asking again would tell nothing new.
+// Recent reports whether the entity's runtime was looked up so recently that another lookup would be pointless.
 func (r *Resolver) Recent(entity address.Address) bool {
 	e := r.Stale(entity)
 	return !e.Runtime.IsZero() && r.now+r.numbers.Found < e.Until+r.numbers.Absent
 }
 
-// Stale is what was last known of an entity, however old; zero if nothing.
+// Stale returns the cached entry of an entity even if it has expired, or the zero Entry if there is none.
 func (r *Resolver) Stale(entity address.Address) Entry {
 	if number := r.entries.names.Find(entity.String()); number != 0 {
 		return r.entries.get(number)

@@ -5,24 +5,24 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// listeners are the addresses that are listened at in this runtime.
+// listeners is the set of addresses that have a listener in this runtime.
 type listeners struct {
 	at    map[address.Address]bool
-	alike [1024]uint32 // how many of them have the same lowest bits of the hash: most addresses are found not to be there without a look at their bytes
-	wild  int          // those that stand for what lies below them
-	last  hearing      // as was asked last
+	alike [1024]uint32 // listeners per hash bucket; rules out most addresses without a map lookup
+	wild  int          // number of wildcard listeners
+	last  hearing      // the last successful result of Listener
 
-	refused map[address.Address]bool // entities that the registry did not give to this runtime
+	refused map[address.Address]bool // entities whose registration the registry refused
 }
 
-// hearing is who takes what comes to an address.
+// hearing pairs a recipient address with the address of the listener that receives its messages.
 type hearing struct{ to, listener address.Address }
 
 func (l *listeners) has(a address.Address) bool {
 	return l.alike[a.Hash()%uint32(len(l.alike))] > 0 && l.at[a]
 }
 
-// Listen and Unlisten note who listens in this runtime.
+// Listen records that this runtime has a listener at a.
 func (r *Resolver) Listen(a address.Address) {
 	l := &r.local
 	r.last, l.last = decision{}, hearing{}
@@ -36,7 +36,7 @@ func (r *Resolver) Listen(a address.Address) {
 	}
 }
 
-// Unlisten takes Listen back.
+// Unlisten removes the listener at a.
 func (r *Resolver) Unlisten(a address.Address) {
 	l := &r.local
 	r.last, l.last, r.sender = decision{}, hearing{}, address.Address{}
@@ -50,13 +50,13 @@ func (r *Resolver) Unlisten(a address.Address) {
 	}
 }
 
-// ListensAt says whether somebody in this runtime listens at exactly a.
+// ListensAt reports whether this runtime has a listener at exactly a.
 func (r *Resolver) ListensAt(a address.Address) bool { return r.local.at[a] }
 
-// Listeners is how many listen in this runtime.
+// Listeners returns the number of listeners in this runtime.
 func (r *Resolver) Listeners() int { return len(r.local.at) }
 
-// Listening is where they listen, in the order of the addresses.
+// Listening returns the addresses of all listeners, sorted.
 func (r *Resolver) Listening() []address.Address {
 	all := make([]address.Address, 0, len(r.local.at))
 	for a := range r.local.at {
@@ -66,8 +66,8 @@ func (r *Resolver) Listening() []address.Address {
 	return all
 }
 
-// SetRefused notes whether the registry has refused an entity. If so, its listeners here get nothing, and messages to
-// it go to its owner.
+// SetRefused records whether the registry has refused an entity. The local listeners of a refused entity receive
+// nothing, and messages to the entity go to the runtime that owns it.
 func (r *Resolver) SetRefused(entity address.Address, refused bool) {
 	r.last = decision{}
 	if r.local.refused == nil {
@@ -83,10 +83,11 @@ func (r *Resolver) Refused(a address.Address) bool {
 	return len(r.local.refused) > 0 && a.Class() == address.Entity && r.local.refused[a.Entity()]
 }
 
-// Listens says whether somebody in this runtime takes what comes to a.
+// Listens reports whether a listener in this runtime receives messages sent to a.
 func (r *Resolver) Listens(a address.Address) bool { return !r.Listener(a).IsZero() && !r.Refused(a) }
 
-// Listener is the address that he listens at: a itself, or else the wildcard that is the nearest above it. Zero: there is nobody.
+// Listener returns the address of the listener for a: a itself, or else the nearest wildcard above it. It returns the
+// zero Address if there is no listener. Wildcards do not match publish addresses.
 func (r *Resolver) Listener(a address.Address) address.Address {
 	l := &r.local
 	if a == l.last.to {

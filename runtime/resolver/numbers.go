@@ -1,16 +1,16 @@
 package resolver
 
-// Numbers are the lifetimes and limits of what is known. Times are in milliseconds.
+// Numbers holds the resolver's cache lifetimes and size limits. Times are in milliseconds.
 type Numbers struct {
-	Found   uint64 // an entry that was found is believed for so long
-	Absent  uint64 // that there is none, for so long
-	Silent  uint64 // that the registry does not answer, or the entry is disconnected
+	Found   uint64 // lifetime of an entry that names a runtime
+	Absent  uint64 // lifetime of a "not found" entry
+	Silent  uint64 // lifetime of an entry if the registry did not answer or the entity is disconnected
 	Entries int
-	Answers int // of the application that are remembered
-	Nodes   int // of domains that nobody named at the start, but rules allow
+	Answers int // limit on cached policy answers from the application
+	Nodes   int // limit on nodes of domains that the policy allows but New was not given
 }
 
-// DefaultNumbers are the defaults.
+// DefaultNumbers returns the default lifetimes and limits.
 func DefaultNumbers() Numbers {
 	return Numbers{Found: 5 * 60_000, Absent: 2000, Silent: 5000, Entries: 100_000, Answers: 1000, Nodes: 16}
 }

@@ -5,23 +5,25 @@ import (
 	"github.com/hyroute/hyroute/runtime/policy"
 )
 
-// SetPolicy puts rules in force, in place of those before; nil: there are none.
+// SetPolicy replaces the rules and discards the application's cached answers. A nil Set means no rules.
 func (r *Resolver) SetPolicy(s *policy.Set) {
 	r.last, r.admitted = decision{}, admission{}
 	r.rules, r.answers = s, nil
 	r.eras++
 }
 
-// Succeed makes this the resolver of a new life, whose routes and rules are others than those of the former one.
+// Succeed continues the counters of the previous incarnation's resolver, so that route numbers, hints and eras from
+// that resolver are not mistaken for current ones.
 func (r *Resolver) Succeed(former *Resolver) {
 	r.route.Number = former.route.Number
-	r.entries.removed = former.entries.removed + 1 // hints lead to the former one's entries
+	r.entries.removed = former.entries.removed + 1 // invalidates hints into the former cache
 	if former.eras > 0 {
 		r.eras = former.eras + 1
 	}
 }
 
-// Era changes whenever a rule may give another answer than before. 0: there were never any rules.
+// Era returns the policy generation, which changes whenever a rule may give a different answer. It is 0 if no policy
+// was ever set.
 func (r *Resolver) Era() uint64 {
 	if r.rules == nil || !r.rules.Timed() {
 		return r.eras << 32
@@ -29,7 +31,7 @@ func (r *Resolver) Era() uint64 {
 	return r.eras<<32 | (r.wall+r.now-r.wallAt)/60_000
 }
 
-// SetClock notes the time on the local wall clock: ms since 1970, as if that clock showed UTC.
+// SetClock sets the local wall-clock time, in ms since 1970 as if that clock showed UTC.
 func (r *Resolver) SetClock(local uint64) {
 	r.last, r.admitted = decision{}, admission{}
 	r.wall, r.wallAt = local, r.now
@@ -38,7 +40,8 @@ func (r *Resolver) SetClock(local uint64) {
 	}
 }
 
-// decide answers a question, and says until when the answer holds; 0: until the rules change.
+// decide evaluates the policy for a question, using the application's cached answer if a rule says to ask. until is
+// when the decision expires, or 0 if it holds until the rules change.
 func (r *Resolver) decide(q policy.Question, f policy.Facts) (d policy.Decision, until uint64) {
 	if r.rules == nil {
 		return policy.Open, 0
@@ -58,7 +61,7 @@ func (r *Resolver) decide(q policy.Question, f policy.Facts) (d policy.Decision,
 	return d, until
 }
 
-// earlier is the earlier one of two times, of which 0 is never.
+// earlier returns the earlier of two times, where 0 means never.
 func earlier(a, b uint64) uint64 {
 	if a == 0 || b != 0 && b < a {
 		return b
@@ -66,7 +69,7 @@ func earlier(a, b uint64) uint64 {
 	return a
 }
 
-// consult is decide for the route that is being made, which is remembered for no longer than the answer holds.
+// consult calls decide for the route being computed, and makes the cached route expire no later than the decision.
 func (r *Resolver) consult(q policy.Question, f policy.Facts) policy.Decision {
 	d, until := r.decide(q, f)
 	r.last.until = earlier(r.last.until, until)
@@ -79,15 +82,15 @@ type Inquiry struct {
 	From, To, Peer address.Address // as in policy.Facts
 }
 
-// answer is what the application said.
+// answer is the application's cached answer to an Inquiry.
 type answer struct {
 	about    Inquiry
 	decision policy.Decision
-	until    uint64 // it holds; 0: for as long as the rules do
+	until    uint64 // expiry time; 0 means until the rules change
 }
 
-// Answer notes what the application said, for as long as the rules are in force, or for so many ms. The oldest is forgotten when there are
-// too many.
+// Answer caches the application's decision for lasts ms, or until the rules change if lasts is 0. If the cache is full,
+// Answer evicts the oldest answer.
 func (r *Resolver) Answer(about Inquiry, d policy.Decision, lasts uint64) {
 	r.eras++
 	a := answer{about: about, decision: d}
@@ -107,7 +110,7 @@ func (r *Resolver) Answer(about Inquiry, d policy.Decision, lasts uint64) {
 	r.last, r.admitted = decision{}, admission{}
 }
 
-// admission is whether messages between two addresses may come in, as was asked last.
+// admission caches the last policy decision about an incoming message.
 type admission struct {
 	from, to address.Address
 	user     string
@@ -115,7 +118,8 @@ type admission struct {
 	decision policy.Decision
 }
 
-// Admits says whether a message from elsewhere may go to a listener here: anything but policy.No and policy.Ask lets it.
+// Admits returns the policy's decision on an incoming message from an anonymous sender. Every decision except policy.No
+// and policy.Ask allows delivery.
 func (r *Resolver) Admits(from, to address.Address) policy.Decision {
 	return r.AdmitsUser(from, to, "")
 }
@@ -133,14 +137,14 @@ func (r *Resolver) AdmitsUser(from, to address.Address, user string) policy.Deci
 	return a.decision
 }
 
-// Welcomes says whether a runtime may have a peer connection with this one. known: what holds where no rule applies.
+// Welcomes reports whether a runtime may have a direct connection with this one. If no rule applies, it returns known.
 func (r *Resolver) Welcomes(runtime address.Address, known bool) bool {
 	d, _ := r.decide(policy.Peer, policy.Facts{From: runtime})
 	return d == policy.Yes || d == policy.Open && known
 }
 
-// MayUse says whether the Message Node of that domain may be used: the own one, those that were named at the start, and what rules say of
-// others, of which there are a few at most.
+// MayUse reports whether the node of a domain may be used. The runtime's own domain and those given to New are always
+// allowed. Other domains need a rule that allows them, and are limited to Numbers.Nodes.
 func (r *Resolver) MayUse(domain string) bool {
 	if domain == r.self.Domain() {
 		return true
@@ -155,7 +159,7 @@ func (r *Resolver) MayUse(domain string) bool {
 	return err == nil && r.consult(policy.Node, policy.Facts{From: node}) == policy.Yes
 }
 
-// further is how many nodes are used that were not named at the start.
+// further counts the nodes in use whose domains were not given to New.
 func (r *Resolver) further() (n int) {
 	for domain := range r.nodes {
 		if domain != r.self.Domain() && !r.domains[domain] {

@@ -5,36 +5,37 @@ import (
 	"github.com/hyroute/hyroute/runtime/policy"
 )
 
-// Resolver knows what a decision needs. It does nothing by itself.
+// Resolver holds the routing tables and makes routing decisions from them. Create one with New.
 type Resolver struct {
 	self    address.Address
 	numbers Numbers
 	now     uint64
-	direct  bool            // peer connections are possible here
-	domains map[string]bool // whose nodes may be used
+	direct  bool            // the host supports direct connections
+	domains map[string]bool // domains whose nodes may be used without a rule
 	local   listeners
 	entries entries
 	nodes   map[string]uint64
 	peers   map[address.Address]PeerStub
-	route   Route // made last
+	route   Route // the result of the last decision
 	last    decision
-	sender  address.Address // found to be ours last
+	sender  address.Address // the last address that Ours accepted
 
 	rules    *policy.Set
-	eras     uint64 // how often there were other rules
-	wall     uint64 // on the local wall clock, at wallAt
+	eras     uint64 // counts changes to the rules, the clock and the application's answers
+	wall     uint64 // local wall-clock time at wallAt
 	wallAt   uint64
 	admitted admission
 	answers  []answer
 }
 
-// PeerStub is what is known of the peer connection to a runtime.
+// PeerStub describes the direct connection to a runtime.
 type PeerStub struct {
 	Stub uint64
-	Live bool // validated: traffic may use it
+	Live bool // the connection is validated and may carry traffic
 }
 
-// New makes the resolver of runtime self, which may use the nodes of its own domain and of domains. Nothing that it says hangs on the seed.
+// New returns the resolver of runtime self, which may use the nodes of its own domain and of domains. direct says
+// whether the host supports direct connections. seed keys a hash table and affects no result.
 func New(self address.Address, domains []string, direct bool, seed uint64, numbers Numbers) *Resolver {
 	r := &Resolver{
 		self: self, numbers: numbers, direct: direct,
@@ -50,19 +51,19 @@ func New(self address.Address, domains []string, direct bool, seed uint64, numbe
 	return r
 }
 
-// Advance moves the time on.
+// Advance sets the current time. Time never moves backwards.
 func (r *Resolver) Advance(now uint64) { r.now = max(r.now, now) }
 
-// Self is the own runtime URL.
+// Self returns the URL of this runtime.
 func (r *Resolver) Self() address.Address { return r.self }
 
-// SetNode notes which stub stands for the node of a domain.
+// SetNode records the transport that connects to a domain's node.
 func (r *Resolver) SetNode(domain string, stub uint64) { r.nodes[domain] = stub }
 
-// Node is the stub of a domain's node. 0: none is deployed.
+// Node returns the transport to a domain's node, or 0 if none is deployed.
 func (r *Resolver) Node(domain string) uint64 { return r.nodes[domain] }
 
-// SetPeer notes the peer connection to a runtime; the zero PeerStub: there is none.
+// SetPeer records the direct connection to a runtime. The zero PeerStub removes it.
 func (r *Resolver) SetPeer(runtime address.Address, p PeerStub) {
 	r.last = decision{}
 	if p == (PeerStub{}) {

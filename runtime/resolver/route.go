@@ -5,53 +5,53 @@ import (
 	"github.com/hyroute/hyroute/runtime/policy"
 )
 
-// By says what moves a message on.
+// By is the kind of a routing decision: the next hop, a rejection, or a question that must be answered first.
 type By uint8
 
-// The ways on.
+// The kinds of routing decisions.
 const (
-	ByLocal       By = iota + 1 // a listener in this runtime
-	BySession                   // the session with Peer
-	ByNode                      // a plain message by the node of Domain
-	ByNone                      // it is rejected for Reason
-	ByLookup                    // the Domain Registry has to be asked first about Entity
-	ByApplication               // the application has to be asked first, by Inquiry
+	ByLocal       By = iota + 1 // deliver to a listener in this runtime
+	BySession                   // send in the session with Peer
+	ByNode                      // send as a plain JSON message through the node of Domain
+	ByNone                      // reject for Reason
+	ByLookup                    // first look up the recipient in the registry of Domain
+	ByApplication               // first ask the application Question
 )
 
-// Route is a decision.
+// Route is a routing decision.
 type Route struct {
-	Number   uint64 // another one for each decision
+	Number   uint64 // increases with each new decision
 	By       By
 	Peer     address.Address // BySession
-	Direct   bool            // BySession: peer connections may be used
-	Wait     bool            // BySession: it is to wait for one, as long as one may come
-	Only     bool            // BySession: nothing else may be used
-	Stay     bool            // BySession: it may not leave one for a faster relay
-	Stub     uint64          // of the peer connection that is live, if it is
-	Domain   string          // whose node carries it, or is asked
-	Question policy.Question // ByApplication: what it is asked; of a path it is to Peer
-	Reason   string          // ByNone: the rejection; else why it is not direct
-	Steps    Steps           // that it took
+	Direct   bool            // BySession: a direct connection may be used
+	Wait     bool            // BySession: wait for a direct connection while one is still possible
+	Only     bool            // BySession: use nothing but a direct connection
+	Stay     bool            // BySession: do not leave a direct connection for a faster relay
+	Stub     uint64          // transport of the direct connection, if it is live or Only is set
+	Domain   string          // domain of the node that carries the message or answers the lookup
+	Question policy.Question // ByApplication: the question; policy.Path is about the path to Peer
+	Reason   string          // ByNone: why the message is rejected; otherwise why it is not direct
+	Steps    Steps           // the routing steps taken
 }
 
-// decision is the last one that Route made: most often the next message goes the same way.
+// decision holds the arguments and expiry of the last Route call. The next message usually takes the same route.
 type decision struct {
 	from, to     address.Address
 	never, plain bool
 	made         bool
-	entry        uint32 // that it hangs on
-	expires      uint64 // when that is too old
-	until        uint64 // when rules have to be asked again; 0: when they change
+	entry        uint32 // number of the cache entry that the route depends on, or 0
+	expires      uint64 // when that entry expires
+	until        uint64 // when the policy must be evaluated again; 0 means when it changes
 }
 
-// Route decides where a message from a listener here goes. never keeps it off peer connections; plain: it is part of the
-// JSON world.
+// Route decides where a message from a local sender goes. never forbids direct connections. plain means that the
+// message travels as a JSON envelope instead of in a session. hint belongs to the address to, and may be nil.
 //
-// The steps are those of Routing Address Resolve. The Message Node is used at once while a peer connection is set up
-// behind it (steps 18-22), so only the registry's answer is ever waited for.
+// The steps are those of reTHINK's Routing Address Resolve. By default the relay is used at once while a direct
+// connection is set up in the background (steps 18-22), so a message waits only for the registry.
 //
-// The Route is good until the next call. It has the same number for as long as the same is asked and nothing changed. The hint is that of to; nil:
-// there is none.
+// The result is valid until the next call. Its Number stays the same while consecutive calls have the same arguments
+// and the tables do not change.
 func (r *Resolver) Route(from, to address.Address, never, plain bool, hint *Hint) *Route {
 	l := &r.last
 	if l.made && l.to == to && l.from == from && l.never == never && l.plain == plain && (l.until == 0 || r.now < l.until) &&
@@ -66,7 +66,7 @@ func (r *Resolver) Route(from, to address.Address, never, plain bool, hint *Hint
 	return &r.route
 }
 
-// Onward is Route for a message of which it is known whether its sender is ours.
+// Onward is like Route, but the caller says whether the sender is local, and the decision is not cached.
 func (r *Resolver) Onward(from, to address.Address, never, plain, ours bool, hint *Hint) *Route {
 	r.last = decision{}
 	r.route = Route{Number: r.route.Number + 1, Steps: stepsCheckSender}
@@ -120,11 +120,11 @@ func (r *Resolver) onward(from, to address.Address, never, plain bool, hint *Hin
 	}
 }
 
-// toEntity is steps 6 to 25 for a Hyperty or a data object.
+// toEntity performs steps 6 to 25 for an endpoint or a data object.
 func (r *Resolver) toEntity(from, to address.Address, never bool, hint *Hint) {
 	domain := to.Domain()
 	if hint != nil && hint.own {
-		domain = r.self.Domain() // the same, but nobody has to look at the bytes of to
+		domain = r.self.Domain() // an equal string, which compares faster
 	} else if !r.MayUse(domain) {
 		r.reject("refused")
 		return
@@ -134,7 +134,7 @@ func (r *Resolver) toEntity(from, to address.Address, never bool, hint *Hint) {
 	known, number, ok := r.known(entity, hint)
 	r.last.entry, r.last.expires = number, known.Until
 	if !ok {
-		// The name says where it lives: nothing has to be asked.
+		// An entity that is named after its runtime needs no lookup.
 		if runtime := entity.Namesake(); !runtime.IsZero() && runtime != r.self {
 			r.bySession(from, to, runtime, never)
 			return
@@ -155,7 +155,7 @@ func (r *Resolver) toEntity(from, to address.Address, never bool, hint *Hint) {
 	r.bySession(from, to, known.Runtime, never)
 }
 
-// bySession chooses between the peer connection and the node for a session's traffic.
+// bySession chooses between the direct connection and the relay for a session's traffic.
 func (r *Resolver) bySession(from, to, peer address.Address, never bool) {
 	if !r.MayUse(peer.Domain()) {
 		r.reject("refused")
@@ -198,7 +198,8 @@ func (r *Resolver) bySession(from, to, peer address.Address, never bool) {
 	}
 }
 
-// byNode sends a plain message by the node of a domain; global addresses, which have none, belong to the own one.
+// byNode routes a plain message through the node of a domain. Global addresses have no domain, and use this runtime's
+// own node.
 func (r *Resolver) byNode(domain string) {
 	if domain == "" {
 		domain = r.self.Domain()
@@ -220,8 +221,8 @@ func (r *Resolver) ask(q policy.Question) {
 	*d = Route{Number: d.Number, By: ByApplication, Question: q, Peer: d.Peer, Steps: d.Steps}
 }
 
-// Ours says whether from may send from here: an address that is listened at in this runtime, a sub-resource of one, or a component of the
-// runtime (step 3).
+// Ours reports whether this runtime may send as from (step 3). The sender must be an address with a local listener, a
+// sub-resource of such an entity, or a component of this runtime.
 func (r *Resolver) Ours(from address.Address) bool {
 	if from == r.sender {
 		return !from.IsZero()
@@ -234,7 +235,7 @@ func (r *Resolver) Ours(from address.Address) bool {
 	return ours
 }
 
-// String is the word that stands in effects.
+// String returns the name of b as it appears in effects.
 func (b By) String() string {
 	return [...]string{"", "local", "session", "node", "none", "lookup", "application"}[b]
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// Snapshot writes what is known, or reads it into a resolver that New just made. Listeners, node stubs and rules are their owner's to tell again.
+// Snapshot writes the resolver's state, or reads it into a resolver fresh from New. Listeners, node transports and
+// rules are not included: the caller must set them again.
 func (r *Resolver) Snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.now)
 	c.Uint64(&r.wall)
@@ -33,7 +34,7 @@ func (r *Resolver) Snapshot(c *snapshot.Codec) {
 	})
 }
 
-// Snapshot writes or reads it.
+// Snapshot writes or reads the inquiry.
 func (q *Inquiry) Snapshot(c *snapshot.Codec) {
 	c.Byte((*uint8)(&q.Question))
 	c.Address(&q.From)
@@ -46,7 +47,7 @@ type peerEntry struct {
 	PeerStub
 }
 
-// snapshotEntries goes from the entry that was not used for the longest time to the one used last.
+// snapshotEntries writes or reads the cache entries from least to most recently used, which preserves their order.
 func (r *Resolver) snapshotEntries(c *snapshot.Codec) {
 	x := &r.entries
 	number := x.oldest

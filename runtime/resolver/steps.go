@@ -22,7 +22,7 @@ const (
 		stepDirectImpossible | stepDirectUnwanted | stepRelayMeanwhile
 )
 
-// Asked adds the registry query, if the decision got beyond it.
+// Asked returns s with the steps of the registry query added, if s has any later step.
 func (s Steps) Asked() Steps {
 	if s&stepsAfterQuery != 0 {
 		s |= stepsQueryRegistry
@@ -30,7 +30,8 @@ func (s Steps) Asked() Steps {
 	return s
 }
 
-// Impossible replaces the set-up of a direct connection, which cannot begin now, with the relay.
+// Impossible returns s with the steps that set up a direct connection replaced by the relay step. It is for a
+// connection attempt that cannot start yet.
 func (s Steps) Impossible() Steps { return s&^stepsConnect | stepDirectImpossible }
 
 // List returns the step numbers in ascending order.

@@ -1,5 +1,6 @@
-// Package snapshot writes the machine's state as bytes and reads it back. One function a type does both, so that writer and
-// reader can not disagree.
+// Package snapshot serializes the core's state. A Codec either writes or reads, so each type has one function for both
+// directions, and the two cannot disagree. Seal and Unseal add and verify a checksum. A Codec is not safe for
+// concurrent use.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package snapshot
@@ -10,7 +11,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Codec writes or reads, one value after the other. After the first error all reads give zero values.
+// Codec writes or reads a sequence of values. After the first error, all reads yield zero values.
 type Codec struct {
 	b       []byte
 	reading bool
@@ -27,22 +28,22 @@ func (c *Codec) Version(v *uint64) {
 // Since reports whether the snapshot has the fields added in that format version. One without a version has them all.
 func (c *Codec) Since(version uint64) bool { return c.version == 0 || c.version >= version }
 
-// Writer is a codec that writes.
+// Writer returns a codec that writes.
 func Writer() *Codec { return &Codec{} }
 
 // WriterInto is Writer, but reuses the memory of buffer.
 func WriterInto(buffer []byte) *Codec { return &Codec{b: buffer[:0]} }
 
-// Reader is a codec that reads b.
+// Reader returns a codec that reads b.
 func Reader(b []byte) *Codec { return &Codec{b: b, reading: true} }
 
-// Reading says which way it goes.
+// Reading reports whether the codec reads rather than writes.
 func (c *Codec) Reading() bool { return c.reading }
 
-// Bytes is what was written.
+// Bytes returns the bytes written so far.
 func (c *Codec) Bytes() []byte { return c.b }
 
-// Err is the first error, or that bytes were left over; it is asked for at the end.
+// Err returns the first error. Call it after the last value, because unread bytes also count as an error.
 func (c *Codec) Err() error {
 	if c.err == nil && c.reading && len(c.b) > 0 {
 		return errors.New("snapshot: bytes left over")
@@ -50,7 +51,7 @@ func (c *Codec) Err() error {
 	return c.err
 }
 
-// Fail makes the codec give err.
+// Fail records err unless there is an earlier error, and discards the buffer.
 //
 //go:noinline
 func (c *Codec) Fail(err error) {
@@ -60,7 +61,7 @@ func (c *Codec) Fail(err error) {
 	c.b = nil
 }
 
-// Uint64 is a number in base 128, low groups first.
+// Uint64 writes or reads a number as an unsigned LEB128 varint.
 func (c *Codec) Uint64(v *uint64) {
 	if !c.reading {
 		x := *v
@@ -87,7 +88,7 @@ func (c *Codec) Uint64(v *uint64) {
 	}
 }
 
-// Uint32 is a smaller number.
+// Uint32 writes or reads a 32-bit number as a varint.
 //
 //go:noinline
 func (c *Codec) Uint32(v *uint32) {
@@ -96,7 +97,7 @@ func (c *Codec) Uint32(v *uint32) {
 	*v = uint32(x)
 }
 
-// Byte is one of 256.
+// Byte writes or reads an 8-bit number as a varint.
 //
 //go:noinline
 func (c *Codec) Byte(v *uint8) {
@@ -105,7 +106,7 @@ func (c *Codec) Byte(v *uint8) {
 	*v = uint8(x)
 }
 
-// Int is a number that is not negative.
+// Int writes or reads a non-negative int.
 //
 //go:noinline
 func (c *Codec) Int(v *int) {
@@ -114,7 +115,7 @@ func (c *Codec) Int(v *int) {
 	*v = int(x)
 }
 
-// Bool is a flag.
+// Bool writes or reads a boolean.
 //
 //go:noinline
 func (c *Codec) Bool(v *bool) {
@@ -126,7 +127,7 @@ func (c *Codec) Bool(v *bool) {
 	*v = x != 0
 }
 
-// String is text.
+// String writes or reads a length-prefixed string.
 func (c *Codec) String(v *string) {
 	n := c.Length(len(*v))
 	if !c.reading {
@@ -137,7 +138,7 @@ func (c *Codec) String(v *string) {
 	c.b = c.b[n:]
 }
 
-// Address is an address or none.
+// Address writes or reads an address, which may be zero.
 func (c *Codec) Address(v *address.Address) {
 	s := v.String()
 	c.String(&s)
@@ -154,8 +155,8 @@ func (c *Codec) Address(v *address.Address) {
 	}
 }
 
-// Length writes n, or reads how many elements follow. Every element takes at least one byte, so a length that the bytes
-// can not hold is an error and gives 0.
+// Length writes n, or reads the number of elements that follow. Every element takes at least one byte, so a length
+// above the number of remaining bytes is an error and yields 0.
 func (c *Codec) Length(n int) int {
 	x := uint64(n)
 	c.Uint64(&x)
@@ -191,7 +192,7 @@ func sum(b []byte) uint64 {
 	return h
 }
 
-// Seal puts a check sum behind b: what is restored may have lain on a disk for long.
+// Seal appends a checksum to b, so that Unseal can detect corruption in storage.
 func Seal(b []byte) []byte {
 	h := sum(b)
 	for i := range sealSize {
@@ -200,7 +201,7 @@ func Seal(b []byte) []byte {
 	return b
 }
 
-// Unseal takes the check sum off again. It fails for bytes that Seal did not give, or that were changed since.
+// Unseal verifies and removes the checksum that Seal appended.
 func Unseal(b []byte) ([]byte, error) {
 	n := len(b) - sealSize
 	if n < 0 {
