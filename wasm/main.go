@@ -1,5 +1,5 @@
-// Command wasm is hyroute.wasm: the machine behind the exports that ABI.md describes. It is a reactor: a body calls
-// _initialize once, and main never.
+// Command wasm is hyroute.wasm: the core, with the exports that ABI.md describes. It is a WASI reactor: the host calls
+// _initialize once, and never calls main.
 package main
 
 import _ "github.com/hyroute/hyroute/wasm/exports"

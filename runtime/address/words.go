@@ -165,8 +165,8 @@ func (s Syntax) literal(word string) string {
 // (MQTT-4.7.2-1, applied to all protocols).
 func Hidden(name string) bool { return name != "" && name[0] == '$' }
 
-// HiddenWords returns how many of a name's first words a pattern must spell out in order to match it: one if the name is
-// Hidden, and two under $SYS.events, so that a permission for $SYS.# does not reveal the node's events.
+// HiddenWords returns how many of a name's first words a pattern must spell out in order to match it: one if the name
+// is Hidden, and two under $SYS.events, so that a permission for $SYS.# does not reveal the node's events.
 func (s Syntax) HiddenWords(name string) int {
 	if !Hidden(name) {
 		return 0

@@ -1,5 +1,5 @@
-// Package jsontext parses JSON (RFC 8259) without encoding/json, which would double the size of the WebAssembly module.
-// A Scanner validates text without building values. Parse builds a tree of Values, and is meant for small texts.
+// Package jsontext parses JSON (RFC 8259) without encoding/json, which would make up half of what a page downloads. A
+// Scanner validates text without building values. Parse builds a tree of Values, and is meant for small texts.
 //
 // Both accept untrusted input: they are strict, limit nesting, never panic, and report what is wrong and where.
 //

@@ -1,8 +1,3 @@
-// Package ledger provides Ledger, a table keyed by sequential IDs such as those of messages, deliveries and sessions. A
-// Go map would spend most of its time hashing in WebAssembly, which has no wide multiplication, and its iteration order
-// must not influence the core. A Ledger is not safe for concurrent use.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package ledger
 
 // Ledger maps non-zero IDs to values. The zero value is empty. V should be a pointer type.

@@ -24,10 +24,11 @@ type Properties struct {
 	Extended
 }
 
-// DestinationRequest is a runtime's request to its node about a queue or topic.
+// DestinationRequest is a runtime's request to its node about a queue or topic. Its operations include send,
+// consume, accept, return, close, temporary, leave, list, peek, purge and requeue.
 type DestinationRequest struct {
 	ID string `json:"id,omitempty"` // for send: deduplicates retries from the same sender
-	Do string `json:"do"`           // send, consume, accept, return, close, temporary, leave, list, peek, purge, requeue
+	Do string `json:"do"`           // the operation
 	At string `json:"at,omitempty"` // the destination; for temporary: anycast or multicast; for list: optional pattern
 	// The remaining fields apply to some operations only. To identifies a consumer by the address in the runtime that
 	// receives its messages.

@@ -1,7 +1,3 @@
-// Package order provides sorting and binary search for the core. It is deliberately not generic: package slices is
-// compiled once per element type, which would add 90 KB to the WebAssembly module.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package order
 
 // Sort sorts n elements with heapsort, which needs no recursion and is O(n log n) in the worst case. The sort is not

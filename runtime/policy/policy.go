@@ -124,7 +124,7 @@ func (s *Set) Until(q Question, local uint64) uint64 {
 	return (local/minute + 1) * minute
 }
 
-// Timed reports whether any rule depends on the time. s must not be nil.
+// Timed reports whether any rule depends on the time.
 func (s *Set) Timed() bool {
 	for q := range s.policies {
 		if s.policies[q].timed {

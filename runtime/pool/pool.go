@@ -1,5 +1,3 @@
-// Package pool reuses objects, so that the core does not allocate for each message. A Pool lends values for the
-// duration of one Step, and a Spare is a free list. Neither is safe for concurrent use.
 package pool
 
 // Pool lends values until Reset reclaims them all. V should be a pointer type, so that all pools share one compiled

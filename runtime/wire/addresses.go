@@ -2,18 +2,18 @@ package wire
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// addresses remembers the addresses read last, for the same few come again and again: a hit saves a parse and its
-// allocation. It never changes what is read.
+// addresses is a direct-mapped cache of parsed addresses. The same few addresses recur, and a hit saves a parse and an
+// allocation. The cache never changes a result.
 type addresses [256]parsed
 
-// parsed is an address under the text it was read from.
+// parsed is a cached address and the encoded text that it was parsed from.
 type parsed struct {
 	raw     string
 	inList  bool
 	address address.Address
 }
 
-// slot is where raw is, if it is remembered at all, and where it is to be remembered if not.
+// slot returns the cache slot for raw. The slot may be empty or hold another address.
 func (a *addresses) slot(raw []byte) *parsed {
 	// FNV-1a over the last bytes: addresses of one domain differ at the end.
 	h := uint32(2166136261)

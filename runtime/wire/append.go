@@ -30,7 +30,7 @@ func AppendEffects(b []byte, effects []engine.Effect) []byte {
 	return f.out
 }
 
-// AppendFrame appends a frame: the time and what happened, one line each.
+// AppendFrame appends an input frame: one line for the time, then one line per event.
 func AppendFrame(b []byte, now engine.Instant, events ...engine.Event) []byte {
 	b = strconv.AppendUint(append(b, "at now="...), uint64(now), 10)
 	f := fields{out: append(b, '\n')}
@@ -41,7 +41,7 @@ func AppendFrame(b []byte, now engine.Instant, events ...engine.Event) []byte {
 	return f.out
 }
 
-// AppendOpen appends the line that a machine is made from, its line feed included.
+// AppendOpen appends the "open" line, which configures a new core, including its line feed.
 func AppendOpen(b []byte, c engine.Config) []byte {
 	f := fields{out: b}
 	f.open(&c)

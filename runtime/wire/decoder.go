@@ -6,8 +6,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// Decoder reads what the Append functions write. The zero value is ready. It is used by one goroutine at a time; what it
-// has read never depends on what it read before.
+// Decoder parses the text form that the Append functions write. The zero value is ready to use. A Decoder is not safe
+// for concurrent use. Its results never depend on earlier input.
 type Decoder struct {
 	known   addresses
 	fields  fields
@@ -15,8 +15,8 @@ type Decoder struct {
 	effects []engine.Effect
 }
 
-// Frame reads a whole frame: the time, then the events. The events are new each time, the slice is used again by the next
-// call. The error is an *Error.
+// Frame parses an input frame: the time, then the events. The events are newly allocated, but the next call reuses the
+// slice. The error is an *Error.
 func (d *Decoder) Frame(b []byte) (now engine.Instant, events []engine.Event, err error) {
 	head, rest, ok := bytes.Cut(b, lineFeed)
 	if !ok {
@@ -41,7 +41,7 @@ func (d *Decoder) Frame(b []byte) (now engine.Instant, events []engine.Event, er
 	return now, d.events, nil
 }
 
-// Effects reads the lines of effects. The effects are new each time, the slice is used again by the next call. The error is
+// Effects parses one effect per line. The effects are newly allocated, but the next call reuses the slice. The error is
 // an *Error.
 func (d *Decoder) Effects(b []byte) ([]engine.Effect, error) {
 	clear(d.effects)
@@ -66,7 +66,7 @@ func (d *Decoder) Event(b []byte) (engine.Event, error) { return d.event(b, 1) }
 // Effect reads the line of one effect, without its line feed. The error is an *Error.
 func (d *Decoder) Effect(b []byte) (engine.Effect, error) { return d.effect(b, 1) }
 
-// Open reads the line that a machine is made from. The line feed at its end may be missing. The error is an *Error.
+// Open parses the "open" line, which configures a new core. The final line feed is optional. The error is an *Error.
 func (d *Decoder) Open(b []byte) (engine.Config, error) {
 	b = bytes.TrimSuffix(b, lineFeed)
 	verb, rest := split(b)
@@ -135,8 +135,8 @@ func (d *Decoder) begin(rest []byte) {
 	d.fields = fields{mode: reading, rest: rest, addresses: &d.known}
 }
 
-// end says what is wrong with a line whose fields were read in their order: the first value that can not be read, or else
-// what is left over. list walks over the same fields once more.
+// end finishes a line after its fields have been read. It returns an error for the first invalid value, or else for
+// leftover text. To classify a leftover key, it calls list, which must visit the same fields again.
 func (d *Decoder) end(line []byte, number int, list func(*fields)) error {
 	f := &d.fields
 	if f.code == "" && len(f.rest) == 0 {

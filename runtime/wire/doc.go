@@ -1,9 +1,11 @@
-// Package wire is the text form of events and effects, both ways: one line an event or an effect, as wasm/ABI.md fixes it.
+// Package wire encodes and decodes the core's events and effects in the two forms that wasm/ABI.md specifies. The
+// Append functions and Decoder handle the text form, which has one line per event or effect. Packer and Unpacker handle
+// the packed binary form. Each Decoder, Packer and Unpacker must be used by one goroutine at a time.
 //
-// Every value has exactly one form. What this package writes it reads back as the same value, and what it takes it would
-// have written byte for byte, addresses excepted: those are put in canonical form. A line in any other form is refused with
-// an *Error that names line, verb and key. The field list of each type stands once, in events.go and effects.go, and serves
-// writer and reader.
+// In the text form, every value has exactly one encoding. Decoding returns the value that was encoded, and encoding
+// reproduces any accepted line byte for byte, except that addresses are canonicalized. Any other line is rejected with
+// an *Error that names the line, verb and key. The field list of each type appears once, in events.go or effects.go,
+// and drives both directions.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package wire

@@ -2,7 +2,7 @@ package wire
 
 import "github.com/hyroute/hyroute/runtime/engine"
 
-// effect walks over the field list of an effect, its verb first.
+// effect writes or reads the fields of an effect.
 func (f *fields) effect(e engine.Effect) {
 	switch e := e.(type) {
 	case *engine.DeployNodeStub:
@@ -80,7 +80,7 @@ func (f *fields) effect(e engine.Effect) {
 	}
 }
 
-// newEffect is the empty effect of a verb, nil if there is none.
+// newEffect returns an empty effect for a verb, or nil if the verb is unknown.
 func newEffect(verb []byte) engine.Effect {
 	switch string(verb) {
 	case "deploy-node-stub":

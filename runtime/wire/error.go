@@ -2,27 +2,27 @@ package wire
 
 import "strconv"
 
-// Code says in one word why a text was refused. The words are the same in every codec of the grammar; the vectors in
-// testdata name them.
+// Code is the reason why a line was rejected. Every implementation of the grammar uses the same codes, and the test
+// vectors in testdata refer to them.
 type Code string
 
-// The reasons to refuse a text.
+// The reasons for rejecting a line.
 const (
-	Malformed   Code = "malformed"    // the shape of a line: no verb, no "=", two spaces, no line feed at the end
+	Malformed   Code = "malformed"    // bad syntax: no verb, no "=", two spaces, or no final line feed
 	UnknownVerb Code = "unknown-verb" // no such event or effect
 	UnknownKey  Code = "unknown-key"  // the verb has no such key
-	RepeatedKey Code = "repeated-key" // the key came before
-	WrongOrder  Code = "wrong-order"  // the key belongs before the one in front of it
-	MissingKey  Code = "missing-key"  // the verb can not do without it
-	BadValue    Code = "bad-value"    // the value can not be read, or has another form than the one it is written in
-	BadAddress  Code = "bad-address"  // the value is text, but no address
+	RepeatedKey Code = "repeated-key" // the key appears twice
+	WrongOrder  Code = "wrong-order"  // the key belongs earlier in the line
+	MissingKey  Code = "missing-key"  // a required key is missing
+	BadValue    Code = "bad-value"    // the value is invalid, or not in its canonical encoding
+	BadAddress  Code = "bad-address"  // the value is valid text, but not an address
 )
 
-// Error says what is wrong in a text, and where.
+// Error describes invalid input and its location.
 type Error struct {
 	Line int    // the first line is 1
-	Verb string // as it stands there; empty if there is none
-	Key  string // empty if the fault is not at a key
+	Verb string // as written; empty if the line has none
+	Key  string // empty if the error is not about a key
 	Code Code
 	Why  string
 }
@@ -38,8 +38,8 @@ func (e *Error) Error() string {
 	return s + ": " + e.Why
 }
 
-// excerpt makes input fit to stand in an error: short, and in quotes where it holds bytes that do something to a terminal.
-// strconv quotes as well, but brings 5 KB of tables into the module.
+// excerpt formats input for an error message. It truncates the input, and quotes it if any byte needs escaping.
+// strconv.Quote would add 5 KB of tables to the WebAssembly module.
 func excerpt(input []byte) string {
 	const most = 64
 	cut := input[:min(len(input), most)]

@@ -2,7 +2,7 @@ package wire
 
 import "github.com/hyroute/hyroute/runtime/engine"
 
-// event walks over the field list of an event, its verb first.
+// event writes or reads the fields of an event.
 func (f *fields) event(e engine.Event) {
 	switch e := e.(type) {
 	case *engine.EndpointRegistered:
@@ -63,17 +63,17 @@ func (f *fields) event(e engine.Event) {
 	}
 }
 
-// statuses are the words of engine.Status.
+// statuses holds the names of the engine.Status values.
 var statuses = []string{"created", "in-progress", "live", "disconnected", "failed"}
 
-// wish is a word, or left out where the sender has none.
+// wish writes or reads a path preference, which is "never" or omitted.
 func (f *fields) wish(key string, v *engine.Wish) {
 	if f.begin(key, *v != engine.WishNever) && f.only("never") {
 		*v = engine.WishNever
 	}
 }
 
-// newEvent is the empty event of a verb, nil if there is none.
+// newEvent returns an empty event for a verb, or nil if the verb is unknown.
 func newEvent(verb []byte) engine.Event {
 	switch string(verb) {
 	case "endpoint-registered":

@@ -9,33 +9,33 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// mode is what a walk over the field list of a type is for.
+// mode is the purpose of a pass over a type's field list.
 type mode uint8
 
 const (
 	writing mode = iota
 	reading
-	asking // does the list have the key that is asked for?
+	asking // checking whether the list has fields.key
 )
 
-// fields walks over the field list of one type, writing or reading. The methods below are called once per field, in the
-// order in which the keys stand on the line. Each asks begin whether there is a value to write or to read: the module is paid
-// for by the kilobyte, so what they share stands there once.
+// fields writes or reads the field list of one type. Its methods are called once per field, in the order of the keys on
+// the line. The logic that they share is in begin, to keep the WebAssembly module small.
 type fields struct {
 	mode mode
-	out  []byte // writing: what has been written
+	out  []byte // writing: the output
 
-	rest      []byte // reading: what follows the fields read so far, each with its space in front
-	raw       []byte // reading: the value that is read now, or what is left of a list
-	key       string // reading: of the value; asking: asked for
-	code      Code   // reading: what is wrong; nothing is read any more once it is set
+	rest      []byte // reading: the unread fields, each preceded by a space
+	raw       []byte // reading: the current value, or the rest of a list
+	key       string // reading: the current key; asking: the key to look for
+	code      Code   // reading: the error; once it is set, nothing more is read
 	why       string
-	known     bool // asking: the answer
+	known     bool // asking: the key was found
 	addresses *addresses
 }
 
-// line walks over a whole line: its verb, and its keys in their order with a space between them, each with where its value is. What is held
-// otherwise than its type says is marked by one of the types below.
+// line writes or reads a whole line. keys lists the keys in order, separated by spaces, and values has a pointer for
+// each key. The pointer's type selects the encoding. The types bits and steps select an encoding other than that of
+// their underlying type.
 func (f *fields) line(verb, keys string, values ...any) {
 	if f.mode == writing {
 		f.out = append(f.out, verb...)
@@ -79,12 +79,12 @@ func (f *fields) line(verb, keys string, values ...any) {
 }
 
 type (
-	bits  uint64  // random ones
-	steps []uint8 // numbers, not bytes
+	bits  uint64  // random bits, encoded in hex
+	steps []uint8 // routing steps, encoded as a list of numbers
 )
 
-// begin says whether the method of a field has something to do: to append the value to out, for which the key has been
-// written, or to read raw. A value that is empty is not written.
+// begin starts a field and reports whether there is a value to process. When writing, it appends the key unless the
+// value is empty. When reading, it puts the value in f.raw if key is the next key on the line.
 func (f *fields) begin(key string, empty bool) bool {
 	switch f.mode {
 	case writing:
@@ -114,7 +114,7 @@ func (f *fields) begin(key string, empty bool) bool {
 	return end > 0
 }
 
-// require is begin for a field that is always there.
+// require is like begin for a mandatory field.
 func (f *fields) require(key string) bool {
 	if f.begin(key, false) {
 		return true
@@ -126,7 +126,7 @@ func (f *fields) require(key string) bool {
 	return false
 }
 
-// fail notes what is wrong with the value that is read.
+// fail records an error for the current value. It does nothing if why is empty.
 func (f *fields) fail(code Code, why string) {
 	if why != "" {
 		f.code, f.why = code, why
@@ -141,14 +141,14 @@ func (f *fields) getNumber(raw []byte, limit uint64) uint64 {
 	return v
 }
 
-// notZero fails for a value that would have been left out.
+// notZero rejects an explicit zero, because the canonical encoding omits the key.
 func (f *fields) notZero(zero bool) {
 	if zero && f.code == "" {
 		f.fail(BadValue, "zero: leave the key out")
 	}
 }
 
-// number is a decimal number; zero is left out.
+// number writes or reads a decimal number. Zero is omitted.
 func (f *fields) number(key string, v *uint64) {
 	if !f.begin(key, *v == 0) {
 		return
@@ -161,8 +161,8 @@ func (f *fields) number(key string, v *uint64) {
 	f.notZero(*v == 0)
 }
 
-// time is a number of milliseconds; zero is left out. A time after the last that a line can name is written as that one: both
-// never come.
+// time writes or reads a time in milliseconds. Zero is omitted. A time above MaxNumber is written as MaxNumber, which
+// is equivalent because neither is ever reached.
 func (f *fields) time(key string, v *uint64) {
 	if f.mode == writing && *v > MaxNumber {
 		last := uint64(MaxNumber)
@@ -171,12 +171,12 @@ func (f *fields) time(key string, v *uint64) {
 	f.number(key, v)
 }
 
-// count is a number that the program holds as an int.
+// count is like number for an int.
 func (f *fields) count(key string, v *int) {
 	n := uint64(*v)
 	f.number(key, &n)
 	if f.mode != reading {
-		return // what is written may be shared: nothing is stored to it
+		return // a value being written may be shared, so it must not be stored to
 	}
 	if n > maxInt {
 		n = 0
@@ -185,10 +185,10 @@ func (f *fields) count(key string, v *int) {
 	*v = int(n)
 }
 
-// maxInt is the largest int: less than MaxNumber where an int has 32 bits.
+// maxInt is the largest int. It is less than MaxNumber on 32-bit platforms.
 const maxInt = uint64(^uint(0) >> 1)
 
-// always is a number that is written even if it is zero.
+// always writes or reads a mandatory number, which may be zero.
 func (f *fields) always(key string, v *uint64) {
 	if !f.require(key) {
 		return
@@ -200,14 +200,15 @@ func (f *fields) always(key string, v *uint64) {
 	*v = f.getNumber(f.raw, MaxNumber)
 }
 
-// flag is 1 or left out.
+// flag writes or reads a boolean: 1 for true, omitted for false.
 func (f *fields) flag(key string, v *bool) {
 	if f.begin(key, !*v) && f.only("1") {
 		*v = true
 	}
 }
 
-// only writes the one word that a value can be, or says whether it was read.
+// only handles a field that has one possible value. When writing, it appends word and returns false. When reading, it
+// reports whether the value is word.
 func (f *fields) only(word string) bool {
 	if f.mode == writing {
 		f.out = append(f.out, word...)
@@ -219,7 +220,7 @@ func (f *fields) only(word string) bool {
 	return f.code == ""
 }
 
-// text is any text; the empty one is left out.
+// text writes or reads a string. The empty string is omitted.
 func (f *fields) text(key string, v *string) {
 	if !f.begin(key, *v == "") {
 		return
@@ -237,8 +238,8 @@ func (f *fields) getText(raw []byte, inList bool) string {
 	return s
 }
 
-// word is one of a few words, held as its place among them. It is always written; a value beyond them is not, so that the
-// reader says what is missing.
+// word writes or reads a mandatory enum, whose value is an index into words. An out-of-range value is not written, so
+// the reader reports a missing key.
 func (f *fields) word(key string, v *uint8, words []string) {
 	if f.mode == writing && int(*v) >= len(words) || !f.require(key) {
 		return
@@ -258,7 +259,7 @@ func (f *fields) word(key string, v *uint8, words []string) {
 	f.fail(BadValue, why)
 }
 
-// bits is a number of 64 random bits, in 16 hex digits; zero is left out.
+// bits writes or reads 64 bits as 16 hex digits. Zero is omitted.
 func (f *fields) bits(key string, v *uint64) {
 	if !f.begin(key, *v == 0) {
 		return
@@ -287,7 +288,7 @@ func (f *fields) getHex(b []byte) []byte {
 	return data
 }
 
-// bytes is lower-case hex; no bytes are left out.
+// bytes writes or reads bytes as lower-case hex. An empty slice is omitted.
 func (f *fields) bytes(key string, v *[]byte) {
 	if !f.begin(key, len(*v) == 0) {
 		return
@@ -299,7 +300,7 @@ func (f *fields) bytes(key string, v *[]byte) {
 	*v = f.getHex(make([]byte, 0, len(f.raw)/2))
 }
 
-// address is the canonical form; the zero Address is left out.
+// address writes or reads an address in canonical form. The zero Address is omitted.
 func (f *fields) address(key string, v *address.Address) {
 	if !f.begin(key, v.IsZero()) {
 		return

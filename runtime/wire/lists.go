@@ -12,16 +12,16 @@ var (
 	colon = []byte{':'}
 )
 
-// Items of a list are separated by commas; a list without items is left out.
+// The items of a list are separated by commas. An empty list is omitted.
 
-// separate stands in front of item i when a list is written.
+// separate writes the comma before item i, unless it is the first item.
 func (f *fields) separate(i int) {
 	if i > 0 {
 		f.out = append(f.out, ',')
 	}
 }
 
-// item cuts the next item off a list that is read. ok is false at its end, and after a fault.
+// item returns the next item of the list being read. ok is false at the end of the list, and after an error.
 func (f *fields) item() (item []byte, ok bool) {
 	if f.raw == nil || f.code != "" {
 		return nil, false
@@ -69,7 +69,7 @@ func (f *fields) textList(key string, v *[]string) {
 	}
 }
 
-// steps are small numbers.
+// steps writes or reads a list of routing step numbers.
 func (f *fields) steps(key string, v *[]uint8) {
 	if !f.begin(key, len(*v) == 0) {
 		return
@@ -86,7 +86,7 @@ func (f *fields) steps(key string, v *[]uint8) {
 	}
 }
 
-// parts are msg:offset:length.
+// parts writes or reads a list of msg:offset:length triples.
 func (f *fields) parts(key string, v *[]engine.Part) {
 	if !f.begin(key, len(*v) == 0) {
 		return

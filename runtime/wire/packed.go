@@ -5,78 +5,78 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// The packed form says the same as the text, in bytes: what comes with every message is a record of numbers, everything else is
-// its line. wasm/ABI.md has the table.
+// The packed form is the binary equivalent of the text form. Events and effects that occur for every message have their
+// own record kinds, and all others are embedded as text lines. wasm/ABI.md specifies the records.
 
 // The kinds of records.
 const (
 	recordLine   = 1 // length, the line of any event or effect
-	recordDefine = 2 // handle, length, an address: what the handle means from now on
+	recordDefine = 2 // handle, length, address: binds the handle to the address
 
-	recordPosted    = 3 // msg, from, to, size, options, and what the options say
+	recordPosted    = 3 // msg, from, to, size, options, then the options' values
 	recordFrame     = 4 // stub, handle, frame, size, length of head, head
-	recordTaken     = 5 // first delivery, how many: they were taken in that order
+	recordTaken     = 5 // first delivery, count: acknowledged by the application in that order
 	recordAnswered  = 6 // msg
 	recordTime      = 7
 	recordBlocked   = 8  // stub
 	recordWritable  = 9  // stub
 	recordUserFrame = 10 // as recordFrame, then length of user, user
 
-	recordTransmit  = 16 // stub, handle, pad, length of head, head, how many parts, msg offset length of each
-	recordHold      = 17 // session, first number, frame, offset, how many, length of each: they stand behind each other
+	recordTransmit  = 16 // stub, handle, pad, length of head, head, part count, (msg, offset, length) each
+	recordHold      = 17 // session, first number, frame, offset, count, each length: contiguous chunks
 	recordDrop      = 18 // session, first, last
 	recordDeliver   = 19 // delivery, session, first, last, path, from, to
-	recordDelivers  = 20 // first delivery, session, first number, how many, path, from, to: messages of one chunk each; session 0: posted ones
-	recordDelivered = 21 // first msg, how many: each settled as delivered, and released
+	recordDelivers  = 20 // first delivery, session (0: local), first number, count, path, from, to
+	recordDelivered = 21 // first msg, count: each is settled as delivered, and released
 	recordRelease   = 22 // msg
 	recordWake      = 23 // at
-	recordForward   = 24 // stub, first msg, how many: each forwarded, settled as taken, and released
+	recordForward   = 24 // stub, first msg, count: each is forwarded, settled as taken, and released
 )
 
-// What comes after the size of a message that was posted.
+// The option bits of recordPosted. The comments give each option's value.
 const (
-	optionWish     = 1 << iota // never
-	optionPlain                // 1
+	optionWish     = 1 << iota // "never"; no bytes follow
+	optionPlain                // true; no bytes follow
 	optionDeadline             // number
 	optionAnswer               // number
 	optionLane                 // length, text
-	optionResponse             // 1
-	optionLazy                 // 1
+	optionResponse             // true; no bytes follow
+	optionLazy                 // true; no bytes follow
 	options        = 1<<iota - 1
 )
 
-// afresh is the first byte of a frame before which both sides forget all handles.
+// afresh, as the first byte of a frame, tells both sides to discard all handles first.
 const afresh = 1
 
 // MaxHandles is one above the highest handle.
 const MaxHandles = 1 << 17
 
-// packed is how many addresses a Packer gives a handle at a time, and one: it gives those of others anew.
+// packed is one more than the highest handle that a Packer assigns. After that handle, it reuses handles from 1.
 const packed = 1024
 
-// maxRun is how many events one record stands for at most.
+// maxRun is the maximum number of consecutive messages, chunks or deliveries that one record describes.
 const maxRun = 1 << 16
 
 var paths = [...]string{"local", "relay", "direct"}
 
-// A Packer writes the packed form of what goes one way. It gives addresses handles: its Unpacker must read all that it writes,
-// in order. The zero value has given none.
+// A Packer writes the packed form for one direction. It replaces addresses with numeric handles, so one Unpacker must
+// read all of its output, in order. The zero value is ready to use.
 type Packer struct {
 	handles map[address.Address]uint64
-	named   []address.Address // by handle
+	named   []address.Address // indexed by handle
 	next    uint64
-	recent  [4]known // some of them: most often an address is the one of a moment ago
-	turn    uint     // which of the recent ones gives way next
+	recent  [4]known // recently used handles, checked before the map
+	turn    uint     // the entry of recent to replace next
 	text    []byte
 }
 
-// Forget begins anew: no address has a handle.
+// Forget discards all handles.
 func (p *Packer) Forget() {
 	p.handles, p.named, p.next = nil, nil, 0
 	clear(p.recent[:])
 }
 
-// handle gives the handle of a, which is defined first if need be. 0 is the zero Address.
+// handle returns the handle of a, and first appends its definition if it has none. The zero Address has handle 0.
 //
 //go:noinline
 func (p *Packer) handle(b []byte, a address.Address) ([]byte, uint64) {
@@ -117,7 +117,7 @@ func (p *Packer) define(b []byte, a address.Address) ([]byte, uint64) {
 	return append(b, s...), h
 }
 
-// pair gives the handles of two addresses. Defining the second may take the first one's handle.
+// pair returns the handles of two addresses. Defining to may reuse the handle of from, which is then defined again.
 func (p *Packer) pair(b []byte, from, to address.Address) (_ []byte, f, t uint64) {
 	b, f = p.handle(b, from)
 	size := len(b)
@@ -127,7 +127,7 @@ func (p *Packer) pair(b []byte, from, to address.Address) (_ []byte, f, t uint64
 	return b, f, t
 }
 
-// putNumbers appends numbers, seven bits a byte, the lowest first; all bytes but the last have the highest bit set.
+// putNumbers appends numbers as unsigned LEB128 varints.
 //
 //go:noinline
 func putNumbers(b []byte, numbers ...uint64) []byte {
@@ -145,7 +145,7 @@ func (p *Packer) line(b []byte) []byte {
 	return append(putNumbers(b, recordLine, uint64(len(p.text))), p.text...)
 }
 
-// AppendFrame appends a frame: the time and what happened. anew begins it with Forget, on both sides.
+// AppendFrame appends an input frame: the time, then the events. If anew is set, both sides first discard all handles.
 func (p *Packer) AppendFrame(b []byte, anew bool, now engine.Instant, events ...engine.Event) []byte {
 	flags := uint64(0)
 	if anew {
@@ -223,7 +223,7 @@ func (p *Packer) posted(b []byte, e *engine.MessagePosted) []byte {
 	return b
 }
 
-// AppendEffects appends effects.
+// AppendEffects appends effects, and merges consecutive ones into one record where possible.
 func (p *Packer) AppendEffects(b []byte, effects []engine.Effect) []byte {
 	for i := 0; i < len(effects); i++ {
 		n := 1
@@ -275,7 +275,8 @@ func (p *Packer) transmit(b []byte, e *engine.Transmit) []byte {
 	return b
 }
 
-// holds writes the holds at the start of effects that stand behind each other in one frame, and says how many they are.
+// holds appends one record for the leading Hold effects that cover contiguous chunks of one frame. It returns how many
+// effects the record covers.
 func holds(b []byte, first *engine.Hold, effects []engine.Effect) ([]byte, int) {
 	n, offset := 1, first.Offset+first.Length
 	for ; n < len(effects) && n < maxRun; n++ {
@@ -292,7 +293,8 @@ func holds(b []byte, first *engine.Hold, effects []engine.Effect) ([]byte, int) 
 	return b, n
 }
 
-// delivers writes the deliveries at the start of effects that differ in nothing but their numbers.
+// delivers appends one record for the leading Deliver effects that differ only in their consecutive numbers, and
+// returns how many it covers. Only local messages and messages of one chunk are merged.
 func (p *Packer) delivers(b []byte, first *engine.Deliver, effects []engine.Effect) ([]byte, int) {
 	path := 0
 	for path < len(paths) && paths[path] != first.Path {
@@ -317,7 +319,7 @@ func (p *Packer) delivers(b []byte, first *engine.Deliver, effects []engine.Effe
 	return putNumbers(b, recordDeliver, first.Delivery, first.Session, first.First, first.Last, uint64(path), from, to), 1
 }
 
-// following makes a delivery the next one of a run.
+// following advances e to the next delivery of a run.
 func following(e *engine.Deliver) {
 	e.Delivery++
 	if e.Session == 0 {
@@ -328,7 +330,7 @@ func following(e *engine.Deliver) {
 	}
 }
 
-// delivered says how many messages with consecutive numbers the effects begin with that are settled as delivered and released.
+// delivered counts the leading pairs of Settle ("delivered") and Release effects with consecutive message numbers.
 func delivered(first *engine.Settle, effects []engine.Effect) (n int) {
 	for n < maxRun && over(effects[2*n:], first.Msg+uint64(n), "delivered") {
 		n++
@@ -336,7 +338,8 @@ func delivered(first *engine.Settle, effects []engine.Effect) (n int) {
 	return n
 }
 
-// forwarded says how many messages with consecutive numbers the effects begin with that are forwarded by one stub, settled as taken and released.
+// forwarded counts the leading triples of Forward, Settle ("taken") and Release effects that have the same transport
+// and consecutive message numbers.
 func forwarded(first *engine.Forward, effects []engine.Effect) (n int) {
 	for ; n < maxRun && 3*n < len(effects); n++ {
 		msg := first.Msg + uint64(n)
@@ -347,7 +350,7 @@ func forwarded(first *engine.Forward, effects []engine.Effect) (n int) {
 	return n
 }
 
-// over says whether the effects begin with the end of that message.
+// over reports whether effects begins with a plain Settle of msg with the given outcome, followed by its Release.
 func over(effects []engine.Effect, msg uint64, outcome string) bool {
 	if len(effects) < 2 {
 		return false

@@ -9,28 +9,28 @@ import (
 	"github.com/hyroute/hyroute/runtime/resolver"
 )
 
-// An Unpacker reads what a Packer writes. The zero value knows no handle. It is used by one goroutine at a time.
+// An Unpacker reads what a Packer writes. The zero value is ready to use. It is not safe for concurrent use.
 type Unpacker struct {
 	decoder Decoder
-	named   []named // by handle
-	before  []named // the same, before it was begun anew in this call
+	named   []named // indexed by handle
+	before  []named // named as it was before this frame reset it, for rollback
 	anew    bool
-	undo    []known    // what was defined in this call, and what it meant before
-	pair    [2]known   // of the message that was posted last, in this call
+	undo    []known    // handles defined in this call, with their previous addresses
+	pair    [2]known   // from and to of the last posted message in this call
 	line    int        // number of the record, for errors
-	users   [64]string // read before, so that steady traffic allocates nothing
+	users   [64]string // cache of user names, so that steady traffic allocates nothing
 
-	// What is read, and how far. To cut it would be to write a pointer with each value, which is dear while the collector is at work.
+	// The input and the read offset. Reslicing would cost a write barrier per value while the garbage collector runs.
 	in  []byte
 	at  int
-	v   [5]uint64 // read last
-	why string    // what is wrong; nothing is read any more once it is set
-	bad error     // of a line
+	v   [5]uint64 // the result of numbers
+	why string    // the first error; once it is set, nothing more is read
+	bad error     // the error from an embedded text line
 
 	events  []engine.Event
 	effects []engine.Effect
 
-	// Those that come with every message are lent, until the next call.
+	// Per-message events and effects are pooled, and are valid until the next call.
 	posted   pool.Pool[*engine.MessagePosted]
 	received pool.Pool[*engine.FrameReceived]
 	taken    pool.Pool[*engine.DeliveryTaken]
@@ -44,23 +44,23 @@ type Unpacker struct {
 	parts    []engine.Part
 }
 
-// named is what a handle means, and what the machine found out about it.
+// named is the address of a handle, with the resolver's lookup hint for it.
 type named struct {
 	address.Address
 	hint resolver.Hint
 }
 
-// known is an address, and its handle.
+// known pairs an address with its handle.
 type known struct {
 	address address.Address
 	handle  uint64
 }
 
-// Forget begins anew: no handle means anything.
+// Forget discards all handles.
 func (u *Unpacker) Forget() { u.named = u.named[:0] }
 
-// Frame reads a whole frame: the time, then the events, which are good until the next call. After an error, which is an
-// *Error, no handle means anything else than before.
+// Frame parses an input frame: the time, then the events. The events may alias b, and are valid until the next call.
+// The error is an *Error. After an error, all handles are as they were before the call.
 func (u *Unpacker) Frame(b []byte) (now engine.Instant, events []engine.Event, err error) {
 	u.begin(b)
 	u.events = u.events[:0]
@@ -86,10 +86,10 @@ func (u *Unpacker) Frame(b []byte) (now engine.Instant, events []engine.Event, e
 	return now, u.events, nil
 }
 
-// Anew says whether the last frame began with Forget.
+// Anew reports whether the last frame discarded all handles.
 func (u *Unpacker) Anew() bool { return u.anew }
 
-// Effects reads effects, which are good until the next call. The error is an *Error.
+// Effects parses effects, which are valid until the next call. The error is an *Error.
 func (u *Unpacker) Effects(b []byte) ([]engine.Effect, error) {
 	u.begin(b)
 	u.effects = u.effects[:0]
@@ -116,7 +116,7 @@ func (u *Unpacker) begin(b []byte) {
 	u.pair = [2]known{}
 }
 
-// end gives what was wrong, and then takes back what was defined since.
+// end returns the error of this call, if any. On an error it also rolls back the call's handle definitions.
 func (u *Unpacker) end() error {
 	if u.why == "" && u.bad == nil {
 		return nil
@@ -152,7 +152,7 @@ func (u *Unpacker) byte() byte {
 	return u.in[u.at-1]
 }
 
-// numbers reads n numbers up to MaxNumber, good until the next are read. From the first that can not be read all are 0.
+// numbers reads n varints of at most MaxNumber. The result is valid until the next read, and is 0 from an error on.
 //
 //go:noinline
 func (u *Unpacker) numbers(n int) *[5]uint64 {
@@ -190,7 +190,7 @@ func (u *Unpacker) number() uint64 { return u.numbers(1)[0] }
 //go:noinline
 func (u *Unpacker) count() int { return u.size(u.number()) }
 
-// size is n as an int.
+// size converts n to an int, and fails if it does not fit.
 func (u *Unpacker) size(n uint64) int {
 	if n > maxInt {
 		u.fail("a number is too large")
@@ -199,7 +199,7 @@ func (u *Unpacker) size(n uint64) int {
 	return int(n)
 }
 
-// run is how many numbers a record stands for that begin with first.
+// run validates the count n of a record whose numbers start at first. It returns n, or 0 if n is out of range.
 func (u *Unpacker) run(first, n uint64) int {
 	if n < 1 || n > maxRun || first+n > MaxNumber {
 		u.fail("count out of range")
@@ -208,7 +208,7 @@ func (u *Unpacker) run(first, n uint64) int {
 	return int(n)
 }
 
-// take gives the next n bytes.
+// take returns the next n bytes, without copying them.
 func (u *Unpacker) take(n uint64) []byte {
 	if n > uint64(len(u.in)-u.at) {
 		u.fail("unexpected end of frame")
@@ -226,7 +226,7 @@ func (u *Unpacker) take(n uint64) []byte {
 //go:noinline
 func (u *Unpacker) bytes() []byte { return u.take(u.number()) }
 
-// address is what the handle h means.
+// address returns the address of handle h, and fails if h is undefined. Handle 0 is the zero Address.
 func (u *Unpacker) address(h uint64) address.Address {
 	if h == 0 {
 		return address.Address{}
@@ -248,7 +248,7 @@ func (u *Unpacker) define() {
 		u.fail("no such handle")
 		return
 	}
-	// The same text as that of a line is to be the same string: to compare two that are one is cheap.
+	// Reuse the text decoder's cached address, because strings that share memory compare faster.
 	a := u.decoder.known.slot(raw).address
 	if a.String() != string(raw) {
 		var err error
@@ -311,7 +311,7 @@ func (u *Unpacker) event(kind byte) {
 	}
 }
 
-// user reads the user of a frame. sender differs between peers, and selects the place in the cache.
+// user reads the user of a frame. sender differs between peers, and selects the cache slot.
 func (u *Unpacker) user(sender uint64) string {
 	raw, known := u.bytes(), &u.users[sender%uint64(len(u.users))]
 	if *known != string(raw) {
@@ -429,7 +429,7 @@ func (u *Unpacker) effect() {
 	}
 }
 
-// frame reads what is to be transmitted. Its header is copied, for the input is not the reader's to keep.
+// frame reads a Transmit effect. It copies the header, because the caller may reuse the input.
 func (u *Unpacker) frame() {
 	e := u.transmit.Lend()
 	if e == nil {
@@ -475,7 +475,7 @@ func (u *Unpacker) delivers(e engine.Deliver, n int) {
 	}
 }
 
-// over is the end of a message: how it was settled, and its release.
+// over appends the Settle and Release effects that finish a message.
 func (u *Unpacker) over(msg uint64, outcome string) {
 	e := u.settle.Lend()
 	if e == nil {

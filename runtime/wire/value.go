@@ -2,7 +2,7 @@ package wire
 
 import "unicode/utf8"
 
-// MaxNumber is the largest number on a line: the largest that every body holds exactly (2^53 - 1).
+// MaxNumber is the largest number in the ABI: 2^53 - 1, the largest integer that every host represents exactly.
 const MaxNumber = 1<<53 - 1
 
 const (
@@ -10,7 +10,7 @@ const (
 	upperHex = "0123456789ABCDEF"
 )
 
-// escaped says whether a byte of a value is written %XX.
+// escaped reports whether a byte of a value must be written as %XX.
 func escaped(c byte, inList bool) bool {
 	return c <= ' ' || c > '~' || c == '%' || c == ',' && inList
 }
@@ -27,7 +27,7 @@ func appendText(b []byte, s string, inList bool) []byte {
 	return append(b, s[start:]...)
 }
 
-// plain says whether raw stands for itself: no escape in it, and nothing that should be one.
+// plain reports whether raw has no escapes and no bytes that need one.
 func plain(raw []byte, inList bool) bool {
 	for _, c := range raw {
 		if escaped(c, inList) {
@@ -37,7 +37,7 @@ func plain(raw []byte, inList bool) bool {
 	return true
 }
 
-// readText takes the escapes out of raw. why is empty if raw is in the one form it can have.
+// readText decodes the escapes in raw. why is empty if raw is canonically encoded, and otherwise describes the error.
 func readText(raw []byte, inList bool) (s, why string) {
 	if plain(raw, inList) {
 		return string(raw), ""
@@ -89,7 +89,7 @@ func appendHex(b, data []byte) []byte {
 	return b
 }
 
-// hexValue is 16 for what is no lower-case hex digit.
+// hexValue returns the value of a lower-case hex digit, or 16 for any other byte.
 func hexValue(c byte) byte {
 	switch {
 	case c >= '0' && c <= '9':
@@ -100,7 +100,7 @@ func hexValue(c byte) byte {
 	return 16
 }
 
-// readHex appends the bytes of raw to b.
+// readHex decodes the hex digits in raw and appends the bytes to b.
 func readHex(b, raw []byte) (data []byte, why string) {
 	if len(raw)%2 != 0 {
 		return nil, "an odd number of hex digits"
@@ -115,7 +115,7 @@ func readHex(b, raw []byte) (data []byte, why string) {
 	return b, ""
 }
 
-// readNumber reads a decimal number up to limit, zero included.
+// readNumber parses a decimal number from 0 to limit, without leading zeros.
 func readNumber(raw []byte, limit uint64) (v uint64, why string) {
 	if len(raw) == 0 {
 		return 0, "empty where a number is needed"
@@ -124,7 +124,7 @@ func readNumber(raw []byte, limit uint64) (v uint64, why string) {
 		if c < '0' || c > '9' {
 			return 0, excerpt(raw) + " is not a decimal number"
 		}
-		// 16 digits never wrap around, and the limit ends longer ones.
+		// limit is at most MaxNumber, so this check fails before v can overflow.
 		if v = v*10 + uint64(c-'0'); v > limit {
 			return 0, excerpt(raw) + " is too large"
 		}

@@ -1,4 +1,4 @@
-// Command build makes hyroute.wasm as it ships.
+// Command build builds hyroute.wasm as it is released.
 //
 //	go run ./wasm/build [-tags LIST] [-raw] [-program PACKAGE] bin/hyroute.wasm
 package main

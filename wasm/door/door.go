@@ -1,7 +1,3 @@
-// Package door is what stands behind the exports of the module: the machine, reached by text and bytes. It holds no
-// pointer arithmetic and needs no WebAssembly, so the native program runs the very same code.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package door
 
 import (
@@ -11,13 +7,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 
-// Version is the number that abi_version gives.
+// Version is the ABI version, which the export abi_version returns.
 const Version = 7
 
 var errShut = errors.New("door: there is no machine yet: open or restore first")
 
-// Door holds one machine. The zero value has none. What its methods return is valid until the next call of one of them. An
-// error means that the call changed nothing.
+// Door holds one core. The zero value has none until Open or Restore succeeds. The bytes that a method returns are
+// valid until the next method call. A call that returns an error has changed nothing.
 type Door struct {
 	machine  *engine.Engine
 	decoder  wire.Decoder
@@ -26,7 +22,7 @@ type Door struct {
 	out      []byte
 }
 
-// Open makes the machine from an open line and gives the effects of its start. A machine that was there before is gone.
+// Open creates a core from an "open" line, replacing any previous core, and returns its initial effects as text.
 func (d *Door) Open(line []byte) ([]byte, error) {
 	config, err := d.decoder.Open(line)
 	if err != nil {
@@ -40,14 +36,14 @@ func (d *Door) Open(line []byte) ([]byte, error) {
 	return d.answer(effects), nil
 }
 
-// use puts a machine in the place of the one before. What that one's handles meant is gone with it.
+// use replaces the core, and discards the address handles of the previous one.
 func (d *Door) use(machine *engine.Engine) {
 	d.machine = machine
 	d.packer.Forget()
 	d.unpacker.Forget()
 }
 
-// Step reads one frame and steps the machine; it gives the effects.
+// Step passes one text frame to the core and returns the effects as text.
 func (d *Door) Step(frame []byte) ([]byte, error) {
 	if d.machine == nil {
 		return nil, errShut
@@ -61,7 +57,7 @@ func (d *Door) Step(frame []byte) ([]byte, error) {
 	return d.answer(effects), nil
 }
 
-// StepPacked is Step for a packed frame; it gives packed effects.
+// StepPacked is like Step, but the frame and the effects are in the packed form.
 func (d *Door) StepPacked(frame []byte) ([]byte, error) {
 	if d.machine == nil {
 		return nil, errShut
@@ -79,7 +75,7 @@ func (d *Door) StepPacked(frame []byte) ([]byte, error) {
 	return d.out, nil
 }
 
-// Snapshot gives the whole state of the machine.
+// Snapshot returns the core's whole state.
 func (d *Door) Snapshot() ([]byte, error) {
 	if d.machine == nil {
 		return nil, errShut
@@ -93,7 +89,7 @@ func (d *Door) Snapshot() ([]byte, error) {
 
 func (d *Door) compact() bool { return d.machine != nil && d.machine.Compact() }
 
-// Restore makes the machine from what Snapshot gave. A machine that was there before is gone.
+// Restore creates a core from the result of Snapshot, replacing any previous core.
 func (d *Door) Restore(snapshot []byte) error {
 	machine, err := engine.Restore(snapshot)
 	if err != nil {

@@ -1,32 +1,33 @@
 package door
 
-// MaxInput is the largest input taken, in bytes: far above what the bounded tables can make a snapshot of.
+// MaxInput is the maximum input size in bytes. It is far above the largest snapshot of the core's bounded tables.
 const MaxInput = 64 << 20
 
-// Port is a Door with the two buffers that a body shares with it, and the numbers that cross the border: what the exports
-// of the same names do. A WebAssembly instance has one thread, so it needs no lock. The zero value is ready.
+// Port wraps a Door with the input and output buffers that the host shares with the module. Its methods implement the
+// exports of the same names. A method that returns an int32 returns the length of the output, or on failure the negated
+// length of the error text. A WebAssembly instance has one thread, so Port has no lock. The zero value is ready to use.
 type Port struct {
 	door   Door
 	input  []byte
 	output []byte
 }
 
-// Input is a buffer of at least size bytes, nil if size is below 0 or above MaxInput.
+// Input returns the input buffer, with at least size bytes. It returns nil if size is negative or above MaxInput.
 func (p *Port) Input(size int32) []byte {
 	if size < 0 || size > MaxInput {
 		return nil
 	}
-	// A large input is rare (a snapshot), and its buffer must not stay for ever.
+	// Large inputs (snapshots) are rare, so a large buffer is released at the next small input.
 	if p.input == nil || cap(p.input) < int(size) || cap(p.input) > 1<<20 && size <= 1<<16 {
 		p.input = make([]byte, max(int(size), 1<<16))
 	}
 	return p.input
 }
 
-// Output is what the last call gave: the answer, or why it was refused.
+// Output returns the result of the last call, or its error text.
 func (p *Port) Output() []byte { return p.output }
 
-// Open is Door.Open on the first size bytes of the input. It gives the length of the output, below 0 for a refusal.
+// Open calls Door.Open with the first size bytes of the input.
 func (p *Port) Open(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
@@ -34,7 +35,7 @@ func (p *Port) Open(size int32) int32 {
 	return p.give(p.door.Open(p.input[:size]))
 }
 
-// Step is Door.Step on the first size bytes of the input. It gives the length of the output, below 0 for a refusal.
+// Step calls Door.Step with the first size bytes of the input.
 func (p *Port) Step(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
@@ -42,7 +43,7 @@ func (p *Port) Step(size int32) int32 {
 	return p.give(p.door.Step(p.input[:size]))
 }
 
-// StepPacked is Door.StepPacked on the first size bytes of the input. It gives the length of the output, below 0 for a refusal.
+// StepPacked calls Door.StepPacked with the first size bytes of the input.
 func (p *Port) StepPacked(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
@@ -50,10 +51,10 @@ func (p *Port) StepPacked(size int32) int32 {
 	return p.give(p.door.StepPacked(p.input[:size]))
 }
 
-// Snapshot is Door.Snapshot. It gives the length of the output, below 0 for a refusal.
+// Snapshot calls Door.Snapshot.
 func (p *Port) Snapshot() int32 { return p.give(p.door.Snapshot()) }
 
-// Restore is Door.Restore on the first size bytes of the input. It gives 0, or a number below 0 for a refusal.
+// Restore calls Door.Restore with the first size bytes of the input. It returns 0 on success.
 func (p *Port) Restore(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
@@ -61,7 +62,7 @@ func (p *Port) Restore(size int32) int32 {
 	return p.give(nil, p.door.Restore(p.input[:size]))
 }
 
-// Compact reports whether the machine was opened with compact=1.
+// Compact reports whether the core was opened with compact=1.
 func (p *Port) Compact() bool { return p.door.compact() }
 
 func (p *Port) holds(size int32) bool { return size >= 0 && int(size) <= len(p.input) }
@@ -69,7 +70,7 @@ func (p *Port) holds(size int32) bool { return size >= 0 && int(size) <= len(p.i
 //go:noinline
 func (p *Port) outside() int32 { return p.refuse("door: the length is outside of the input buffer") }
 
-// give stands in every export.
+// give stores the output or error text, and returns the export's result. Inlining would copy it into every export.
 //
 //go:noinline
 func (p *Port) give(output []byte, err error) int32 {

@@ -4,9 +4,9 @@ package door
 
 import "github.com/hyroute/hyroute/runtime/engine"
 
-// Poison is the address that traps. The build tag "trap" is for tests of the bodies only: a module built with it traps when
-// a message to this address is posted, after the machine took the step and before anybody learns of its effects. That is
-// the worst moment: the state has moved on, and nobody knows. No other build has the address or the trap.
+// Poison is an address that makes the module trap. It exists only with the build tag "trap", which is for testing
+// hosts. The trap occurs when a message is posted to Poison, after the core's step and before the host sees the
+// effects. That is the worst case, because the state has changed without the host's knowledge.
 const Poison = "hyperty://trap.example/poison"
 
 func trap(events []engine.Event) {

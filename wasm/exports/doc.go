@@ -1,5 +1,6 @@
-// Package exports is the table of the module's exports: pointers and numbers for ABI.md, and nothing else. What they do
-// stands in package door. On other platforms than wasip1 the package is empty.
+// Package exports declares the WebAssembly module's exports, as wasm/ABI.md specifies them. They pass pointers and
+// lengths to one global door.Port, which needs no lock because an instance has one thread. On platforms other than
+// wasip1 the package is empty.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package exports

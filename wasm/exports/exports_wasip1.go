@@ -9,22 +9,22 @@ import (
 
 var port door.Port
 
-// ABIVersion is the version of the contract.
+// ABIVersion returns the version of the ABI.
 //
 //go:wasmexport abi_version
 func ABIVersion() int32 { return door.Version }
 
-// Input is where the body puts the next input, nil if size is out of range.
+// Input returns the buffer into which the host writes the next input, or nil if size is out of range.
 //
 //go:wasmexport input
 func Input(size int32) unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(port.Input(size))) }
 
-// Open makes the machine.
+// Open creates the core.
 //
 //go:wasmexport open
 func Open(size int32) int32 { return port.Open(size) }
 
-// Step steps the machine.
+// Step passes a text frame to the core.
 //
 //go:wasmexport step
 func Step(size int32) int32 {
@@ -32,7 +32,7 @@ func Step(size int32) int32 {
 	return port.Step(size)
 }
 
-// StepPacked steps the machine, in the packed form.
+// StepPacked passes a packed frame to the core.
 //
 //go:wasmexport step_packed
 func StepPacked(size int32) int32 {
@@ -42,16 +42,16 @@ func StepPacked(size int32) int32 {
 
 var steps uint
 
-// breathe gives Go's collector a turn, once in a while. It has no thread of its own here, and a machine that allocates next to nothing
-// does not help it either: once begun it would not end, and as long as it is at work each pointer that is written is noted for it, which
-// makes a Step twice as dear.
+// breathe yields to Go's garbage collector every 64 steps. The collector has no thread of its own here, and the core
+// allocates too little to assist it, so a collection would otherwise never finish. While one is running, write barriers
+// double the cost of a step.
 func breathe() {
 	if steps++; steps%64 == 0 {
 		runtime.Gosched()
 	}
 }
 
-// Snapshot gives the machine's whole state.
+// Snapshot writes the core's whole state to the output.
 //
 //go:wasmexport snapshot
 func Snapshot() int32 {
@@ -61,12 +61,12 @@ func Snapshot() int32 {
 	return port.Snapshot()
 }
 
-// Restore makes the machine from a snapshot.
+// Restore creates the core from a snapshot.
 //
 //go:wasmexport restore
 func Restore(size int32) int32 { return port.Restore(size) }
 
-// Output is where the last call put its output.
+// Output returns a pointer to the output of the last call.
 //
 //go:wasmexport output
 func Output() unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(port.Output())) }

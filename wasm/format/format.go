@@ -1,6 +1,3 @@
-// Package format reads and writes what the file of a WebAssembly module is made of.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package format
 
 import (
@@ -8,10 +5,10 @@ import (
 	"encoding/binary"
 )
 
-// Head is what each module begins with.
+// Head is the magic number and version at the start of every module.
 const Head = "\x00asm\x01\x00\x00\x00"
 
-// Sections, by their numbers.
+// Section IDs.
 const (
 	CustomSection   = 0
 	TypeSection     = 1
@@ -25,13 +22,13 @@ const (
 	DataSection     = 11
 )
 
-// Section is a part of a module.
+// Section is one section of a module, with its contents unparsed.
 type Section struct {
 	ID   byte
 	Body []byte
 }
 
-// Split gives the sections of a module. It is false if the file is none.
+// Split returns the sections of a module. ok is false if the module has a wrong header or is truncated.
 func Split(module []byte) (sections []Section, ok bool) {
 	rest, ok := bytes.CutPrefix(module, []byte(Head))
 	for r := (Reader{Rest: rest}); ok && len(r.Rest) > 0; ok = !r.Failed {
@@ -40,7 +37,7 @@ func Split(module []byte) (sections []Section, ok bool) {
 	return sections, ok
 }
 
-// Join makes a module of sections.
+// Join assembles a module from sections.
 func Join(sections []Section) []byte {
 	module := []byte(Head)
 	for _, s := range sections {
@@ -49,12 +46,12 @@ func Join(sections []Section) []byte {
 	return module
 }
 
-// AppendSized appends how long a is, and a.
+// AppendSized appends the length of a, followed by a.
 func AppendSized(b, a []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(a))), a...)
 }
 
-// AppendSigned appends v in base 128, with its sign (signed LEB128). Numbers without one are those of binary.AppendUvarint.
+// AppendSigned appends v as signed LEB128. For unsigned LEB128, use binary.AppendUvarint.
 func AppendSigned(b []byte, v int64) []byte {
 	for {
 		c := byte(v & 0x7f)
@@ -66,7 +63,8 @@ func AppendSigned(b []byte, v int64) []byte {
 	}
 }
 
-// Reader takes from the front of Rest. Once something is missing, Failed is set, and all that it gives is zero.
+// Reader consumes values from the start of Rest. A truncated or invalid value sets Failed, and all later reads return
+// zero.
 type Reader struct {
 	Rest   []byte
 	Failed bool
@@ -74,7 +72,7 @@ type Reader struct {
 
 func (r *Reader) fail() { r.Rest, r.Failed = nil, true }
 
-// Take gives the next n bytes, as they lie.
+// Take returns the next n bytes, without copying them.
 func (r *Reader) Take(n uint64) []byte {
 	if n > uint64(len(r.Rest)) {
 		r.fail()
@@ -85,7 +83,7 @@ func (r *Reader) Take(n uint64) []byte {
 	return taken
 }
 
-// Byte gives the next one.
+// Byte returns the next byte.
 func (r *Reader) Byte() byte {
 	if b := r.Take(1); len(b) > 0 {
 		return b[0]
@@ -93,7 +91,7 @@ func (r *Reader) Byte() byte {
 	return 0
 }
 
-// Number gives the next number without a sign.
+// Number returns the next unsigned LEB128 number.
 func (r *Reader) Number() uint64 {
 	v, n := binary.Uvarint(r.Rest)
 	if n <= 0 {
@@ -104,7 +102,7 @@ func (r *Reader) Number() uint64 {
 	return v
 }
 
-// Signed gives the next number with a sign.
+// Signed returns the next signed LEB128 number.
 func (r *Reader) Signed() int64 {
 	v := int64(0)
 	for shift := 0; shift < 70; shift += 7 {

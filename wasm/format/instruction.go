@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// Instructions, by the names of the specification.
+// Opcodes, named as in the WebAssembly specification.
 const (
 	OpUnreachable  = 0x00
 	OpNop          = 0x01
@@ -33,33 +33,33 @@ const (
 	OpI32Ne        = 0x47
 	OpI32Add       = 0x6a
 	OpI32ShrU      = 0x76
-	OpPrefix       = 0xfc // of further ones
+	OpPrefix       = 0xfc // introduces an extended opcode
 
-	// They stand behind OpPrefix.
+	// Extended opcodes, which follow OpPrefix.
 	MemoryCopy = 10
 	MemoryFill = 11
 
-	// NoValue is the type of a block that gives none.
+	// NoValue is the block type of a block without a result.
 	NoValue = 0x40
 )
 
 var (
-	// ErrCut says that a function ends in the midst of something.
+	// ErrCut means that a function body is truncated.
 	ErrCut     = errors.New("it is cut off")
 	errUnknown = errors.New("an instruction that Go's compiler does not use")
 )
 
-// Instruction is one of a function.
+// Instruction is one instruction of a function body.
 type Instruction struct {
 	Op    byte
-	Value int64  // a local, a constant, the depth of a branch, the type of a block, what stands behind OpPrefix; else nothing of use
-	Bytes []byte // as it is written
+	Value int64  // the immediate: an index, constant, branch depth, block type or extended opcode; otherwise unused
+	Bytes []byte // the whole encoded instruction
 }
 
-// Is says whether it is that instruction, with that value.
+// Is reports whether x has the given opcode and immediate.
 func (x *Instruction) Is(op byte, value int64) bool { return x.Op == op && x.Value == value }
 
-// Instruct makes an instruction that is followed by these numbers.
+// Instruct returns an instruction with unsigned immediates.
 func Instruct(op byte, numbers ...uint64) Instruction {
 	x := Instruction{Op: op, Bytes: []byte{op}}
 	for i, n := range numbers {
@@ -71,7 +71,7 @@ func Instruct(op byte, numbers ...uint64) Instruction {
 	return x
 }
 
-// Constant makes OpI32Const or OpI64Const.
+// Constant returns an instruction that pushes n. op must be OpI32Const or OpI64Const.
 func Constant(op byte, n uint64) Instruction {
 	return Instruction{op, int64(n), AppendSigned([]byte{op}, int64(n))}
 }
@@ -94,7 +94,7 @@ func Instructions(r *Reader) ([]Instruction, error) {
 	return list, nil
 }
 
-// read reads what stands behind the first byte.
+// read reads the immediates that follow the opcode.
 func (x *Instruction) read(r *Reader) error {
 	switch op := x.Op; {
 	case OpBlock <= op && op <= OpIf:
@@ -113,7 +113,7 @@ func (x *Instruction) read(r *Reader) error {
 	case op == OpCallIndirect, 0x28 <= op && op <= 0x3e: // loads and stores
 		r.Number()
 		r.Number()
-	case op == 0x3f, op == 0x40: // the size of the memory
+	case op == 0x3f, op == 0x40: // memory.size and memory.grow
 		r.Byte()
 	case op == 0x43: // f32.const
 		r.Take(4)
@@ -129,7 +129,8 @@ func (x *Instruction) read(r *Reader) error {
 		default:
 			return errUnknown
 		}
-	case op <= 1, op == 5, op == OpEnd, op == OpReturn, op == 0x1a, op == 0x1b, 0x45 <= op && op <= 0xc4: // they stand alone
+	case op <= 1, op == 5, op == OpEnd, op == OpReturn, op == 0x1a, op == 0x1b, 0x45 <= op && op <= 0xc4:
+		// These instructions have no immediates.
 	default:
 		return errUnknown
 	}

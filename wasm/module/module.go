@@ -1,6 +1,3 @@
-// Package module builds hyroute.wasm. It is the one place that knows how.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package module
 
 import (
@@ -18,12 +15,12 @@ import (
 // Core is the main package of hyroute.wasm.
 const Core = "github.com/hyroute/hyroute/wasm"
 
-// small are packages that are compiled without inlining, which makes the module smaller. No message passes through them.
+// small lists the packages that are compiled without inlining, to shrink the module. They are not on the hot path.
 var small = []string{"policy", "jsontext", "snapshot"}
 
-// Build compiles the module from the sources as they stand, with build tags, in a folder of their Go module. worse says why the
-// module, though sound, is larger or slower than it could be: nil unless it was made by a Go that package strip or quicken does not
-// know. err holds what the compiler said.
+// Build compiles and optimizes the module from the current sources, with the given build tags. The working directory
+// must be inside hyroute's Go module. worse is a warning that the module works but is larger or slower than usual,
+// because package strip or quicken does not support this Go version. err includes the compiler's output.
 func Build(tags ...string) (wasm []byte, worse, err error) {
 	if wasm, err = Compile(Core, tags...); err != nil {
 		return nil, nil, err
@@ -46,7 +43,7 @@ func Optimize(wasm []byte) (optimized []byte, worse error) {
 	if err := strip.CheckVersion(wasm); err != nil {
 		return wasm, err
 	}
-	// The code that starts the module is not the compiler's any more, so it comes last.
+	// strip.Start replaces the compiler's start-up code, so it must follow the steps that expect compiler output.
 	for _, better := range []func([]byte) ([]byte, error){strip.Lines, quicken.Code, strip.Start, strip.Names} {
 		if changed, err := better(wasm); err != nil {
 			worse = errors.Join(worse, err)
@@ -57,7 +54,7 @@ func Optimize(wasm []byte) (optimized []byte, worse error) {
 	return wasm, worse
 }
 
-// Link compiles a program for WASI, as Go's linker leaves it.
+// Link builds a program for WASI and returns the linker's output unchanged.
 func Link(program string, flags ...string) ([]byte, error) {
 	folder, err := os.MkdirTemp("", "hyroute-module-")
 	if err != nil {
