@@ -7,13 +7,14 @@ import (
 )
 
 const (
-	// flushTimeout is how long closing waits for progress with what the application has handed over.
+	// flushTimeout is how long a flush may go without delivering anything before it is abandoned.
 	flushTimeout = 10 * time.Second
-	// Grace is how long it waits for anything else, and for a node that is away.
+	// Grace bounds the other waits during a close, including the wait for a disconnected node.
 	Grace = time.Second
 )
 
-// Close flushes all layers, and then has them leave. It returns the errors of Flush, with joined ones taken apart.
+// Close flushes all layers concurrently, and then calls their Leave methods. It returns the errors of Flush, with
+// joined errors split into their parts.
 func Close(p Port, layers ...Layer) (errs []error) {
 	var group sync.WaitGroup
 	results := make([]error, len(layers))
@@ -40,13 +41,13 @@ func Close(p Port, layers ...Layer) (errs []error) {
 	return errs
 }
 
-// Flushes holds the time limits of all that a runtime is closing. They wait for one connection, so they share their
-// progress. The zero value is ready to use.
+// Flushes holds the timeouts of all flushes in progress in one runtime. The flushes compete for one connection, so
+// progress of any one of them restarts every timeout. The zero value is ready to use.
 type Flushes struct {
-	renewals sync.Map // of *func()
+	renewals sync.Map // keys are *func(), each of which restarts one timeout
 }
 
-// Progressed starts the time of every flush anew, because one of them has delivered something.
+// Progressed restarts the timeout of every flush. A flush calls it when it has delivered something.
 func (f *Flushes) Progressed() {
 	for renew := range f.renewals.Range {
 		(*renew.(*func()))()
@@ -74,7 +75,7 @@ func WithFlushTimeout(parent context.Context, p Port) (context.Context, context.
 	return ctx, cancel
 }
 
-// flushContext also ends when the node has been away for Grace.
+// flushContext is like WithFlushTimeout, but the context also ends when the node has been disconnected for Grace.
 func flushContext(p Port) (context.Context, context.CancelFunc) {
 	ctx, cancel := WithFlushTimeout(p.Context(), p)
 	expire := func() { cancel(context.DeadlineExceeded) }

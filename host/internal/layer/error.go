@@ -9,7 +9,7 @@ import (
 // A Code is a value of host.Code.
 type Code string
 
-// The codes that layers make or look at.
+// The codes that layers return or test for.
 const (
 	BadOption          Code = "bad-option"
 	Cancelled          Code = "cancelled"
@@ -30,7 +30,7 @@ const (
 	UnsupportedPayload Code = "unsupported-payload"
 )
 
-// Error has the fields of host.Error, into which the host turns it for the application.
+// Error has the fields of host.Error. The host converts it to that type before the application sees it.
 type Error struct {
 	Code   Code
 	Reason string
@@ -55,7 +55,8 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// ErrorOf returns the *Error in err. For nil and for other errors it returns one without a code.
+// ErrorOf returns the *Error in err's chain. If there is none, or err is nil, it returns an Error without a code. The
+// result is never nil.
 func ErrorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
@@ -63,7 +64,7 @@ func ErrorOf(err error) *Error {
 	return &Error{Err: err}
 }
 
-// Passing reports whether the error may be due to a restart or failover of the other side.
+// Passing reports whether the error may be transient, caused by a restart or failover of the other side.
 func (e *Error) Passing() bool {
 	switch e.Code {
 	case NoSuchRuntime, NoMessageNode, NoAnswer, Expired, SessionReset:
@@ -72,7 +73,7 @@ func (e *Error) Passing() bool {
 	return false
 }
 
-// WaitError is the error of a call whose context has ended. It names the node if that is unreachable.
+// WaitError returns the error for a call whose context has ended. If the node is unreachable, the error says why.
 func WaitError(ctx context.Context, p Port) *Error {
 	e := &Error{Code: Cancelled, Maybe: true, Err: context.Cause(ctx)}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(e.Err, context.DeadlineExceeded) {
@@ -84,7 +85,8 @@ func WaitError(ctx context.Context, p Port) *Error {
 	return e
 }
 
-// Undelivered is the error of a flush whose context has ended. what names the things that may be lost.
+// Undelivered returns the error for a flush whose context has ended. The argument what describes the data that may be
+// lost.
 func Undelivered(ctx context.Context, p Port, to, what string) *Error {
 	e := WaitError(ctx, p)
 	e.To, e.Reason, e.Err = to, "undelivered", fmt.Errorf("could not deliver %s: %w", what, e.Err)

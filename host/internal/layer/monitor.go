@@ -5,13 +5,14 @@ import (
 	"sync"
 )
 
-// A Monitor is a mutex whose users can wait, with a context, for the state that it guards.
+// A Monitor is a mutex combined with a condition variable whose waits a context can cancel. Only Update wakes waiters;
+// a plain Unlock does not.
 type Monitor struct {
 	sync.Mutex
 	changed chan struct{} // closed by the next Update; nil while nobody waits
 }
 
-// Update runs change with the lock held, and wakes those who wait.
+// Update runs change with the lock held, and wakes all calls of Await.
 func (m *Monitor) Update(change func()) {
 	m.Lock()
 	defer m.Unlock()

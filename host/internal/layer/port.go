@@ -1,5 +1,3 @@
-// Package layer is the boundary between a runtime and the features above it: rooms, streams and queues. A feature
-// implements Layer and sees only a Port. web/src/layers/port.ts has the same names.
 package layer
 
 import (
@@ -9,34 +7,37 @@ import (
 
 // A Port is a layer's view of its runtime. Its methods are safe for concurrent use. Errors are *Error.
 type Port interface {
-	// Self changes once if the runtime guessed its domain wrong.
+	// Self identifies the runtime. The result changes once if the runtime guessed its domain wrong.
 	Self() Self
 	Node() Node
-	// Ready waits until the node has accepted the runtime and Self is final. It outlasts passing errors, such as a
-	// failed token fetch.
+	// Ready waits until the node has accepted the runtime and Self is final. It keeps waiting after transient errors,
+	// such as a failed token fetch.
 	Ready(ctx context.Context) error
-	// Watch calls back, on the loop, until stop is called. The callback must not block.
+	// Watch calls callback on the loop for each Change, until stop is called. The callback must not block.
 	Watch(callback func(Change)) (stop func())
 	// Open registers an address of this runtime.
 	Open(address string) (Endpoint, error)
-	// Request posts a request, in the order of the calls. wait returns its answer, or an error if ctx ends first or
-	// the status is 400 or more. Neither may be called on the loop.
+	// Request posts a request. Requests are sent in the order of the calls. wait returns the answer, or an error if ctx
+	// ends first or the status is 400 or more. Neither Request nor wait may be called on the loop.
 	Request(ctx context.Context, m Outgoing) (wait func() (*Incoming, error))
 	// Send posts a message and never blocks. done runs on the loop, or before Send returns, and must not block.
 	Send(m Outgoing, done func(error))
-	// RenewLogin gets a token that is newer than since. It reports false if there is no way to.
+	// RenewLogin gets a token that is newer than since. It reports false if it cannot get one.
 	RenewLogin(ctx context.Context, since time.Time) bool
-	// LearnPrekey takes the signed prekey of the runtime above an address, which spares the first message a lookup.
+	// LearnPrekey records the signed prekey of the runtime that an address belongs to, so that the first message to
+	// that runtime needs no lookup.
 	LearnPrekey(address, prekey string)
-	// HasRulesFor reports whether the pins or the policy may treat a service's address unlike others of its domain.
+	// HasRulesFor reports whether the pins or the policy may treat a service's address differently from other addresses
+	// in its domain.
 	HasRulesFor(service string) bool
-	// Now, WithDeadline and After count system sleep. Now is for durations, and is not the time of day.
+	// Now returns a time for measuring durations, not the time of day. Now, WithDeadline and After include the time
+	// that the system spends asleep.
 	Now() time.Time
 	// WithDeadline bounds a call by the deadline of ctx, or else by DefaultTimeout.
 	WithDeadline(ctx context.Context) (context.Context, context.CancelFunc)
-	// After calls back in a goroutine of its own, unless stop is called or the runtime stops first.
+	// After calls callback in a new goroutine after delay, unless stop is called or the runtime stops first.
 	After(delay time.Duration, callback func()) (stop func())
-	// Flushes is the same at each call.
+	// Flushes returns the runtime's flush timeouts. Every call returns the same value.
 	Flushes() *Flushes
 	// Warn tells the application of a problem that no call can return.
 	Warn(problem error)
@@ -46,16 +47,18 @@ type Port interface {
 
 // A Layer is a feature above the sessions of a runtime.
 type Layer interface {
-	// Owns reports whether a message is the layer's own. The application does not see those among the restored ones.
+	// Owns reports whether a message belongs to the layer. Such messages are hidden from the application when pending
+	// messages are restored from a store.
 	Owns(Header) bool
-	// Receive handles a control packet that the layer owns, on the loop. It calls done once, also on the loop: at once,
-	// or from the callback of a Send.
+	// Receive handles a control packet that the layer owns. It runs on the loop and calls done exactly once, also on
+	// the loop: either immediately or from the callback of a Send.
 	Receive(packet *Incoming, done func(taken bool))
-	// Flush takes no more calls and delivers what the application has handed over. The error says what it could not.
+	// Flush rejects further calls and delivers what the application has already submitted. The error describes what
+	// could not be delivered.
 	Flush(ctx context.Context) error
-	// Leave tells the node and the peers, after Flush.
+	// Leave tells the node and the peers that the runtime is closing. It is called after Flush.
 	Leave(ctx context.Context)
-	// Stop fails whatever is pending, without waiting. A runtime that breaks calls neither Flush nor Leave.
+	// Stop fails all pending operations without waiting. A runtime that fails calls neither Flush nor Leave.
 	Stop(cause *Error)
 }
 
@@ -64,7 +67,7 @@ type Self struct {
 	Runtime string
 	Address string
 	Domain  string
-	Run     string // tells this run of the program from others with the same key
+	Run     string // distinguishes this run of the program from other runs with the same key
 }
 
 // Node is the state of the connection to the runtime's own node.
@@ -74,25 +77,25 @@ type Node struct {
 	Err       error // why it is not connected, if that is known
 }
 
-// A Change is something that may call for recovery.
+// A Change is a connectivity event after which a layer may have to recover its state.
 type Change string
 
-// The changes.
+// The values of Change.
 const (
 	Up    Change = "up"    // the node has accepted the runtime
-	Down  Change = "down"  // the connection to it has ended
-	Reset Change = "reset" // a peer or a service went, returned or restarted
+	Down  Change = "down"  // the connection to the node has ended
+	Reset Change = "reset" // a peer or a service disconnected, reconnected or restarted
 )
 
 // An Endpoint is an open address.
 type Endpoint interface {
 	Address() string
-	// Listen passes messages to receive, which may block, one at a time.
+	// Listen passes messages to receive, one at a time. receive may block.
 	Listen(receive func(*Incoming))
 	Close()
 }
 
-// A Header is enough of a message to tell whose it is.
+// A Header holds the fields of a message that determine which layer owns it.
 type Header struct {
 	From, To string
 	Control  uint64
@@ -103,16 +106,16 @@ type Outgoing struct {
 	From      string // empty for the runtime's own address
 	To        string
 	Body      []byte
-	Tail      []byte // of Send: follows Body
+	Tail      []byte // Send only: appended to Body
 	JSON      bool   // Body is JSON
-	Control   uint64 // of Send: makes it a control packet, which is a response with ID 0 and this code
+	Control   uint64 // Send only: if set, sends a control packet, a response with ID 0 and this code
 	Lane      string
 	RelayOnly bool
-	Deadline  time.Duration     // for the delivery, and again for an answer; 0 means the defaults of host.Draft
-	Left      func()            // of Send: called on the loop whenever a part of the message leaves the session's queue
-	Lazy      bool              // nobody waits for its delivery, so the acknowledgement may ride on other traffic
-	Until     context.Context   // of Send, optional: when it ends, nobody waits for the outcome any more
-	Took      func(path string) // of Send, optional: called before done with the path of a delivered message
+	Deadline  time.Duration     // applies to the delivery, and again to the answer; 0 means host.Draft's defaults
+	Left      func()            // Send only: called on the loop whenever a chunk leaves the session's queue
+	Lazy      bool              // nobody waits for the delivery, so the acknowledgement may be piggybacked
+	Until     context.Context   // Send only, optional: ends when the sender stops waiting for the outcome
+	Took      func(path string) // Send only, optional: called before done with the path of a delivered message
 }
 
 // Incoming is a message, an answer or a control packet.
@@ -120,9 +123,9 @@ type Incoming struct {
 	From, To string
 	User     string
 	Path     string
-	Peer     string // of a control packet: the sender's runtime, or empty for this one
+	Peer     string // control packets only: the sender's runtime, or empty for this runtime
 	Body     []byte
-	Status   uint64                         // of an answer
+	Status   uint64                         // answers only
 	Reply    func(status uint64, value any) // nil unless the sender waits; value travels as JSON
 	Source   any                            // for the port's own use
 }

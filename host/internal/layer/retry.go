@@ -21,8 +21,9 @@ func Sleep(ctx context.Context, p Port, delay time.Duration) bool {
 	return false
 }
 
-// Retry repeats attempt until it succeeds, and otherwise returns its last error. pause gets each error and the number
-// of tries so far, and returns how long to wait, or 0 if the error is final.
+// Retry repeats attempt until it succeeds. pause receives each error and the number of tries so far, and returns how
+// long to wait, or 0 if the error is final. Retry returns the last error if that is final, ctx ends or the runtime
+// stops.
 func Retry(ctx context.Context, p Port, attempt func() error, pause func(e *Error, tries int) time.Duration) error {
 	for tries := 1; ; tries++ {
 		err := attempt()
@@ -35,8 +36,8 @@ func Retry(ctx context.Context, p Port, attempt func() error, pause func(e *Erro
 	}
 }
 
-// WithFreshLogin repeats a forbidden attempt once with a fresh token, which may carry a newly granted permission.
-// It is not for sends, because later ones would overtake them.
+// WithFreshLogin runs attempt and, if that is forbidden, repeats it once with a fresh token, which may carry a newly
+// granted permission. Do not use it for sends, because later sends would overtake the repeated one.
 func WithFreshLogin(ctx context.Context, p Port, attempt func() error) error {
 	began := p.Now()
 	err := attempt()

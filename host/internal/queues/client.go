@@ -1,4 +1,3 @@
-// Package queues is the client of the node's queues and topics (docs/internals/queue-protocol.md).
 package queues
 
 import (
@@ -18,10 +17,10 @@ import (
 // A Client is the queue layer of one runtime.
 type Client struct {
 	port      layer.Port
-	endpoint  func() (layer.Endpoint, error) // sends the requests; as a part of the runtime it proves whose they are
+	endpoint  func() (layer.Endpoint, error) // sends the requests; its address proves which runtime they come from
 	consumers atomic.Uint64
 	holds     atomic.Bool // the node may have consumers or temporary queues of this run
-	answered  atomic.Bool // the service exists
+	answered  atomic.Bool // the queue service has answered at least once, so it exists
 
 	consuming     context.Context // ends when no more handlers may start
 	stopConsuming context.CancelFunc
@@ -47,20 +46,21 @@ func New(port layer.Port) *Client {
 
 func (x *Client) service() string { return "hyperty://" + x.port.Self().Domain + "/destinations" }
 
-// awaitLogin fails if the node keeps refusing the tokens, for which a request would wait until its deadline.
+// awaitLogin returns an error if the node keeps refusing the runtime's tokens. Without this check, a request would wait
+// until its deadline.
 func (x *Client) awaitLogin(ctx context.Context) error {
 	if node := x.port.Node(); node.Connected || !node.Renewable {
 		return nil
 	}
 	ctx, cancel := x.port.WithDeadline(ctx)
 	defer cancel()
-	if err := x.port.Ready(ctx); !x.port.Node().Connected { // queues work without the runtime's name
+	if err := x.port.Ready(ctx); !x.port.Node().Connected { // queues work even if the runtime's name is refused
 		return err
 	}
 	return nil
 }
 
-// Send enqueues a message once, however often the request is repeated.
+// Send enqueues a message. It sets q.ID to a random value, so that the node can deduplicate retries.
 func (x *Client) Send(ctx context.Context, q *message.DestinationRequest, body []byte) error {
 	q.ID = rand.Text()
 	_, err := x.Ask(ctx, q, body)
@@ -105,7 +105,7 @@ func (x *Client) Browse(ctx context.Context, at, selector string) iter.Seq2[*mes
 	}
 }
 
-// outgoing encodes a request. The endpoint is open.
+// outgoing encodes a request. The client's endpoint must already be open.
 func (x *Client) outgoing(q *message.DestinationRequest, body []byte) layer.Outgoing {
 	from, _ := x.endpoint()
 	head, _ := json.Marshal(q) // it has only strings, integers and booleans
@@ -113,8 +113,9 @@ func (x *Client) outgoing(q *message.DestinationRequest, body []byte) layer.Outg
 	return layer.Outgoing{From: from.Address(), To: x.service(), RelayOnly: true, Body: content}
 }
 
-// acknowledge repeats a counted accept or return until the node has it. The node holds an unsettled delivery as long
-// as this runtime lives.
+// acknowledge sends an accept or return request, and retries until it is delivered or the runtime stops. Retrying is
+// necessary because the node holds an unsettled delivery for as long as this runtime lives. The caller must have
+// incremented x.acks.
 func (x *Client) acknowledge(m layer.Outgoing) {
 	x.port.Send(m, func(err error) {
 		if err == nil {
@@ -125,14 +126,14 @@ func (x *Client) acknowledge(m layer.Outgoing) {
 	})
 }
 
-// Owns is false, because a restored send to a queue is the application's.
+// Owns always reports false, because a restored send to a queue belongs to the application.
 func (*Client) Owns(layer.Header) bool { return false }
 
-// Receive ignores the packet: the protocol has none.
+// Receive ignores the packet, because the queue protocol has no control packets.
 func (*Client) Receive(_ *layer.Incoming, done func(bool)) { done(true) }
 
-// Flush starts no more handlers, and waits for the requests and acknowledgements in flight. Running handlers get a
-// short time first, because one often makes the program close just before it returns.
+// Flush stops starting handlers, and waits for the requests and acknowledgements in flight. It first gives running
+// handlers layer.Grace to finish, because a handler often triggers the close just before it returns.
 func (x *Client) Flush(ctx context.Context) error {
 	x.stopConsuming()
 	grace, cancel := context.WithTimeout(ctx, layer.Grace)
@@ -154,14 +155,14 @@ func (x *Client) Flush(ctx context.Context) error {
 	return layer.Undelivered(ctx, x.port, x.service(), what)
 }
 
-// Leave has the node release this runtime's consumers and temporary queues at once.
+// Leave asks the node to release this runtime's consumers and temporary queues immediately.
 func (x *Client) Leave(ctx context.Context) {
 	if !x.holds.Load() || !x.port.Node().Connected {
 		return
 	}
 	if _, err := x.endpoint(); err == nil {
 		q := &message.DestinationRequest{Do: "leave", Life: x.port.Self().Run}
-		_, _ = x.port.Request(ctx, x.outgoing(q, nil))() // otherwise the node does so when it misses the runtime
+		_, _ = x.port.Request(ctx, x.outgoing(q, nil))() // on failure, the node releases them once the runtime is gone
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	renewInterval = 4 * time.Second
 	// closeTimeout bounds each wait of a closing consumer.
 	closeTimeout = 5 * time.Second
-	// defaultCredit is how many messages the node sends ahead unless told otherwise.
+	// defaultCredit is the node's default for the number of prefetched messages.
 	defaultCredit = 64
 )
 
@@ -33,7 +33,7 @@ type Options struct {
 	Selector    string
 }
 
-// A Handler gets a delivery. An error returns the message to the node.
+// A Handler processes a delivery. If it returns an error, the message is returned to the node.
 type Handler func(head *message.DestinationDelivery, body []byte) error
 
 // A Consumer receives the messages of a queue or topic until Close, or until its context ends.
@@ -94,10 +94,10 @@ func (x *Client) Consume(ctx context.Context, at address.Destination, handler Ha
 	return c, nil
 }
 
-// Address is where the node delivers.
+// Address returns the address to which the node delivers the consumer's messages.
 func (c *Consumer) Address() string { return c.endpoint.Address() }
 
-// attach creates the consumer on the node, or confirms it.
+// attach creates the consumer on the node, or renews its lease if it already exists.
 func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options) (message.DestinationAnswer, error) {
 	for {
 		q := &message.DestinationRequest{
@@ -108,7 +108,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			q.Do, q.Selector = message.ConsumeExtended, o.Selector
 		}
 		answer, err := c.client.Ask(ctx, q, nil)
-		if q.To == c.endpoint.Address() { // it changes if the runtime had guessed its domain wrong
+		if q.To == c.endpoint.Address() { // the address changes if the runtime guessed its domain wrong
 			return answer, err
 		}
 	}
@@ -142,10 +142,11 @@ func readDelivery(content []byte) (head message.DestinationDelivery, body []byte
 	return head, body, err
 }
 
-// receive returns at once if there are workers. A slow group's messages would otherwise fill the session's window.
+// receive is the endpoint's listener. With a worker pool it never blocks, because the messages of a slow group would
+// otherwise fill the session's window.
 func (c *Consumer) receive(m *layer.Incoming) {
 	if m.From != c.client.service() {
-		return // only the node may name the sender's user
+		return // only the node is trusted to state the sender's user
 	}
 	head, body, err := readDelivery(m.Body)
 	if c.workers == nil {
@@ -155,14 +156,15 @@ func (c *Consumer) receive(m *layer.Incoming) {
 	}
 }
 
-// handle runs the handler, unless reading the delivery has failed with err, and settles the delivery.
+// handle runs the handler, and then accepts or returns the delivery. err is the error from decoding the delivery; if it
+// is not nil, the delivery is returned without running the handler.
 func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
 	x := c.client
 	if c.returns.skips(head) {
 		return
 	}
 	if c.shared && !c.lease.covers(c.ctx, head.Epoch) || !c.begin(head.Delivery) {
-		return // the node requeues it
+		return // the node requeues the message
 	}
 	defer x.work.Update(func() {
 		delete(c.running, head.Delivery)
@@ -180,7 +182,7 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 	x.acknowledge(x.outgoing(&outcome, nil))
 }
 
-// begin reports whether a handler may start.
+// begin reports whether a handler may start, and if so records the delivery as running.
 func (c *Consumer) begin(delivery uint64) bool {
 	x := c.client
 	x.work.Lock()
@@ -193,8 +195,8 @@ func (c *Consumer) begin(delivery uint64) bool {
 	return true
 }
 
-// lastRunning waits until at most one handler runs, which may be the caller, and returns its delivery. The node lets a
-// closing consumer keep only one.
+// lastRunning waits up to closeTimeout until at most one handler is running, which may be the caller. It returns that
+// handler's delivery, or 0. The node lets a closing consumer keep only one delivery.
 func (c *Consumer) lastRunning(ctx context.Context) (delivery uint64) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
@@ -208,7 +210,7 @@ func (c *Consumer) lastRunning(ctx context.Context) (delivery uint64) {
 	return delivery
 }
 
-// Close ends the consumer, and with forget its durable subscription.
+// Close ends the consumer. If forget is true, it also deletes the durable subscription. Later calls return nil.
 func (c *Consumer) Close(ctx context.Context, forget bool) (err error) {
 	c.closed.Do(func() {
 		c.closing.Store(true)

@@ -9,16 +9,16 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// lease tracks whether a consumer's prefetched messages are still its own. The node gives them to other consumers when
-// this one has been away too long, and then starts a new epoch.
+// lease tracks whether a consumer still owns its prefetched messages. If the consumer is disconnected for too long, the
+// node gives those messages to other consumers and starts a new epoch.
 type lease struct {
 	ask  func(context.Context) (message.DestinationAnswer, error) // sends the consume request
 	port layer.Port
 	term atomic.Pointer[leaseTerm]
 
 	busy   chan struct{} // a lock that allows one request at a time
-	stale  uint64        // the epoch that was last found to be over
-	length time.Duration // of the latest term
+	stale  uint64        // the latest epoch that is known to have ended
+	length time.Duration // duration of the latest term
 }
 
 type leaseTerm struct {
@@ -40,7 +40,7 @@ func (l *lease) renew(ctx context.Context) error {
 	return l.request(ctx)
 }
 
-// request renews the lease. The lock is held.
+// request renews the lease. The caller must hold the lock.
 func (l *lease) request(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return layer.WaitError(ctx, l.port)
@@ -54,21 +54,24 @@ func (l *lease) request(ctx context.Context) error {
 	return err
 }
 
-// valid checks both clocks, because the monotonic one stops while the computer sleeps.
+// valid reports whether the current term has this epoch and has not expired. It checks both the monotonic clock and the
+// wall clock, because the monotonic clock stops while the computer sleeps.
 func (l *lease) valid(epoch uint64) bool {
 	term, now := l.term.Load(), l.port.Now()
 	return term.epoch == epoch && now.Before(term.until) && now.Round(0).Before(term.until)
 }
 
-// covers reports whether a delivery of this epoch may be handled. If in doubt it asks the node, until ctx ends.
+// covers reports whether a delivery of this epoch may be handled. If the lease is not valid for the epoch, covers asks
+// the node, and retries until ctx ends.
 func (l *lease) covers(ctx context.Context, epoch uint64) bool {
 	if epoch == 0 || l.valid(epoch) { // older nodes have no epochs
 		return true
 	}
 	defer l.lock()()
 	for confirmed := 0; !l.valid(epoch); {
-		// One late confirmation may itself be stale. Two mean that the link is slower than the lease, which then starts
-		// now, so that the messages behind this one do not wait as long again.
+		// A confirmation that arrives after its term has expired may be stale. Two in a row mean that the round trip
+		// takes longer than the lease. The term is then counted from this moment, so that the following messages do not
+		// each wait as long.
 		if confirmed == 2 {
 			l.term.Store(&leaseTerm{epoch, l.port.Now().Add(l.length)})
 			break

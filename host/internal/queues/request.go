@@ -13,22 +13,23 @@ import (
 )
 
 const (
-	// A queue service that has never answered gets the time of a failover. Any other gets the whole deadline.
+	// maxRetries limits the retries to a queue service that has never answered, to about the duration of a failover. A
+	// service that is known to exist is retried until the deadline.
 	maxRetries = 30
 	retryDelay = 500 * time.Millisecond
 
 	probeDelay     = 2 * time.Second
-	peerProbeDelay = 12 * time.Second // the node answers for a peer node out of turn, after 10 s at most
+	peerProbeDelay = 12 * time.Second // the node answers for a peer node out of order, after at most 10 s
 )
 
 var errReplyLost = errors.New("the node restarted before it answered")
 
-// reasonsByStatus stand in for the reason that older nodes leave out.
+// reasonsByStatus supplies the reason for older nodes, which send only a status.
 var reasonsByStatus = map[uint64]string{
 	400: "bad-request", 401: "login-required", 403: "forbidden", 404: "not-found", 503: "unavailable",
 }
 
-// newerOperations names what an older node lacks if it does not know an operation.
+// newerOperations maps each operation that older nodes do not know to the features that need it, for error messages.
 var newerOperations = map[string]string{
 	message.SendExtended:    "Values, Priority, Delay, MessageID, Type and Timestamp",
 	message.ConsumeExtended: "selectors",
@@ -66,7 +67,8 @@ func (x *Client) Ask(
 	return answer, err
 }
 
-// pause returns how long to wait after an error that may be due to a restart or failover of the node, or 0.
+// pause returns the delay before retrying after an error that may be due to a restart or failover of the node. It
+// returns 0 if the error is final.
 func (x *Client) pause(e *layer.Error, tries int) time.Duration {
 	exists := e.Maybe || x.answered.Load()
 	if e.Code == layer.SessionReset || e.Code == layer.NoSuchRuntime && tries <= maxRetries ||
@@ -76,8 +78,8 @@ func (x *Client) pause(e *layer.Error, tries int) time.Duration {
 	return 0
 }
 
-// try fails with SessionReset if the reply is lost. The node answers in order, so that is the case when a later probe
-// is answered first. A timeout could not tell it from a slow link or disk.
+// try sends the request once, and fails with SessionReset if the reply is lost. The node answers in order, so the reply
+// is lost if a later probe is answered first. A timeout could not distinguish a lost reply from a slow link or disk.
 func (x *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.Incoming, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -86,7 +88,7 @@ func (x *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.I
 		delay = peerProbeDelay
 	}
 	defer x.port.After(delay, func() {
-		probe := x.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // of nothing, so it has no effect
+		probe := x.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
 		probe.Deadline = probeDelay
 		send := func() error {
 			_, err := x.port.Request(ctx, probe)()

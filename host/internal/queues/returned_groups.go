@@ -7,15 +7,16 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// maxReturnedGroups is the highest credit. An entry that has outlasted as many others has no follower left.
+// maxReturnedGroups equals the highest possible credit. Once that many newer entries exist, no prefetched delivery can
+// still follow an entry, so the entry may be deleted.
 const maxReturnedGroups = 4096
 
-// returnedGroups finds the deliveries that would overtake a failed one of their group. The node takes those back by
-// itself.
+// returnedGroups detects deliveries that must be skipped, because they would overtake a returned delivery of the same
+// message group. The node requeues the skipped deliveries without being asked.
 type returnedGroups struct {
 	mu      sync.Mutex
 	last    map[string]returned // by group
-	entries int                 // ever added
+	entries int                 // number of entries ever added
 }
 
 // returned is the last delivery of a group that was returned or skipped.
@@ -40,7 +41,8 @@ func (r *returnedGroups) add(head *message.DestinationDelivery) {
 	}
 }
 
-// skips must be called for each delivery, in its group's order.
+// skips reports whether the delivery directly follows one that was returned or skipped. It must be called for every
+// delivery, in the order of its group.
 func (r *returnedGroups) skips(head *message.DestinationDelivery) bool {
 	r.mu.Lock()
 	last, found := r.last[head.Group]

@@ -8,19 +8,20 @@ type job struct {
 	run   func()
 }
 
-// A workerPool runs jobs side by side, but one group's in order. The node's credit bounds how many it holds.
+// A workerPool runs jobs concurrently, except that the jobs of one group run one at a time and in order. The consumer's
+// credit bounds the number of queued jobs.
 type workerPool struct {
 	mu     sync.Mutex
 	idle   int              // how many more workers may start
-	ready  []job            // at most one of each group
-	behind map[string][]job // by each group that is ready or running: its later jobs
+	ready  []job            // at most one job per group
+	behind map[string][]job // the waiting jobs of each group that has a ready or running job
 }
 
 func newWorkerPool(concurrency int) *workerPool {
 	return &workerPool{idle: concurrency, behind: map[string][]job{}}
 }
 
-// add does not block.
+// add starts or queues a job. It never blocks.
 func (p *workerPool) add(j job) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,7 +46,8 @@ func (p *workerPool) work(j job) {
 	}
 }
 
-// next returns a worker's next job. The group that it has finished joins the end, so groups take turns.
+// next returns the next job for a worker that has finished a job of the given group. That group's next job goes to the
+// end of the ready queue, so groups are served round-robin.
 func (p *workerPool) next(finished string) (j job, found bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

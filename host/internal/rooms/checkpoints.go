@@ -9,15 +9,17 @@ import (
 
 const maxUnreported = 2048 // as many as a room has members
 
-// With a secret, checkpoints adds the batches without messages that let a member notice withheld ones: before its
-// first message, and before a broadcast that follows a send (docs/internals/room-protocol.md, "Secrets").
+// checkpoints adds checkpoints to the send log in a room with a secret. A checkpoint is a batch that has counts but no
+// messages, and lets a member detect that messages were withheld. One is added before a member's first message, and one
+// before a broadcast that follows a send (docs/internals/room-protocol.md, "Secrets").
 type checkpoints struct {
 	roster *Roster
 	log    *sendLog
-	// Those that were sent a batch since the last checkpoint for all. They stay if the node says that they have left.
+	// unreported holds the members that were sent a batch since the last broadcast checkpoint. A member stays in the
+	// list even if the node reports that it has left.
 	unreported   []*history
 	checked      int  // the roster's version at the latest broadcast
-	allUseCounts bool // no member is of version 0.3.0, which could not open a checkpoint for all
+	allUseCounts bool // no member runs version 0.3.0, which cannot decrypt a broadcast checkpoint
 }
 
 // beforeSend returns the counts for the batch of a message to one member.
@@ -54,7 +56,8 @@ func (c *checkpoints) beforeBroadcast() {
 	c.unreported = nil
 }
 
-// start tells a member which broadcast is its first. Without that, it expects the very first.
+// start tells a member, once, the position of the first broadcast that it will receive. Otherwise the member expects
+// position 0.
 func (c *checkpoints) start(p *peer) {
 	if position := c.log.everyone.position; !p.started && position > 0 {
 		c.log.addCheckpoint(c.roster.view, p.number, &p.recipient, roomwire.BroadcastCount(position))

@@ -1,5 +1,3 @@
-// Package rooms is the client of rooms (docs/internals/room-protocol.md). State and its parts do no I/O and no locking;
-// Membership does both.
 package rooms
 
 import (
@@ -33,7 +31,7 @@ func New(port layer.Port) *Client { return &Client{port: port, memberships: map[
 // Label names a room in errors.
 func Label(name string) string { return fmt.Sprintf("room %.200q", name) }
 
-// Options configure a membership. They have been checked.
+// Options configure a membership. The caller must have validated them.
 type Options struct {
 	State       json.RawMessage
 	DirectLimit int
@@ -80,7 +78,7 @@ func isMemberID(id string) bool {
 	return strings.HasPrefix(id, "runtime://") && strings.HasPrefix(id, runtimeOf(id)+"/rooms/")
 }
 
-// Receive takes a packet that came one way.
+// Receive passes a one-way packet to the membership that it is addressed to.
 func (c *Client) Receive(in *layer.Incoming, done func(bool)) {
 	c.mu.Lock()
 	m := c.memberships[in.To]
@@ -88,7 +86,7 @@ func (c *Client) Receive(in *layer.Incoming, done func(bool)) {
 	done(m != nil && m.takePacket(in))
 }
 
-// Flush hands over the messages and states of all memberships.
+// Flush rejects further joins, and delivers the pending messages, states and log entries of all memberships.
 func (c *Client) Flush(ctx context.Context) error {
 	return c.each(func(m *Membership) error { return m.flush(ctx) })
 }
@@ -116,7 +114,7 @@ func (c *Client) close() []*Membership {
 	return slices.Collect(maps.Values(c.memberships))
 }
 
-// each takes a step of closing in all rooms at once.
+// each rejects further joins, runs step concurrently for all memberships, and joins the errors.
 func (c *Client) each(step func(*Membership) error) error {
 	var group sync.WaitGroup
 	all := c.close()

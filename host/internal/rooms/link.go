@@ -17,30 +17,33 @@ const (
 
 const directPath = "direct"
 
-// A link sends the log to one member, or to the node, and goes back to the last acknowledgement after any failure.
+// A link sends the batches of the sendLog to one member, or to the node. After any failure it resends from the last
+// acknowledged batch (go-back-N).
 type link struct {
 	log            *sendLog
 	id             string
 	sender, target uint64
 	greeted        bool
-	path           string // of the latest packet that was answered; empty before that
+	path           string // the path of the latest answered packet; empty before the first answer
 	probed         uint64 // the log's last batch at the latest probe
 
-	cursor       uint64 // in the log
-	sent         uint64 // the highest batch that was for the receiver
+	cursor       uint64 // the last batch of the log that the link has examined
+	sent         uint64 // the highest batch that was sent to the receiver
 	acknowledged uint64
 
 	packets, bytes int           // in flight
-	lazyPackets    int           // of those, the ones that nobody waits for; they do not count against maxPackets
-	request        *Transmission // the latest one, until it is answered
-	oneWay         bool          // the receiver has accepted a packet and offered this; the session's acknowledgements replace answers
-	hurried        bool          // an empty packet is due, which has the receiver acknowledge the lazy ones
-	attempt        int
-	paused         bool
-	retryDelay     time.Duration
+	lazyPackets    int           // packets in flight that nobody waits for; they do not count against maxPackets
+	request        *Transmission // the latest request, until it is answered
+	// oneWay: the receiver has accepted a packet and offered one-way mode, in which the session's acknowledgements
+	// replace answers.
+	oneWay     bool
+	hurried    bool // a packet is due, even if empty, so that the lazy packets are acknowledged
+	attempt    int
+	paused     bool
+	retryDelay time.Duration
 }
 
-// settled returns up to which batch the receiver needs nothing.
+// settled returns the highest sequence number up to which the receiver needs no more batches.
 func (l *link) settled() uint64 {
 	if l.acknowledged >= l.sent {
 		return l.cursor
@@ -72,7 +75,7 @@ func (l *link) next(maxMessages int) *Transmission {
 	return t
 }
 
-// probe returns an empty packet, whose answer tells the path, or nil if none is due.
+// probe returns an empty packet whose answer reveals the path to the receiver, or nil if no probe is due.
 func (l *link) probe() *Transmission {
 	if l.paused || l.packets > 0 || l.path == directPath || l.path != "" && l.probed == l.log.last {
 		return nil
@@ -84,7 +87,7 @@ func (l *link) probe() *Transmission {
 	return t
 }
 
-// pause doubles the time for which the link waits, and returns it.
+// pause pauses the link and returns the delay, which doubles with each call up to longest.
 func (l *link) pause(longest time.Duration) time.Duration {
 	l.paused, l.retryDelay = true, min(max(2*l.retryDelay, firstRetry), longest)
 	return l.retryDelay
@@ -94,7 +97,7 @@ func (l *link) pause(longest time.Duration) time.Duration {
 type Transmission struct {
 	To     string // a member's ID; empty for the node
 	Packet []byte
-	OneWay bool // it is a control packet and no request
+	OneWay bool // the packet is sent as a control packet, not as a request
 	Lazy   bool // nobody waits for its acknowledgement
 
 	link    *link
@@ -103,7 +106,7 @@ type Transmission struct {
 	isProbe bool
 }
 
-// count adds it to what its link has in flight, or with -1 takes it off.
+// count adds the packet to its link's in-flight counters if change is 1, and removes it if change is -1.
 func (t *Transmission) count(change int) {
 	l := t.link
 	l.packets, l.bytes = l.packets+change, l.bytes+change*len(t.Packet)
@@ -117,13 +120,13 @@ func (t *Transmission) count(change int) {
 	}
 }
 
-// Taken returns the answer that the delivery of a one-way packet stands for.
+// Taken returns the answer that is implied by the successful delivery of a one-way packet.
 func (t *Transmission) Taken(path string) roomwire.Answer {
 	return roomwire.Answer{Last: t.sent, Path: path, OneWay: true}
 }
 
-// Finish applies the receiver's answer, if there is one. If the result is not 0, the link waits until the caller has
-// paused for that long and called Resume.
+// Finish records the outcome of the transmission. answer is used only if answered is true. If the result is not 0, the
+// link is paused, and the caller must call Resume after that delay.
 func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time.Duration) {
 	l := t.link
 	if t.count(-1); t.attempt != l.attempt {
@@ -143,7 +146,7 @@ func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time
 		last = l.acknowledged
 	}
 	l.oneWay = answered && answer.OneWay && l.target != 0 && last >= t.sent
-	if last >= t.sent { // more, if another route has served the receiver
+	if last >= t.sent { // last is greater if the receiver got later batches by another route
 		l.acknowledged, l.cursor, l.sent = max(l.acknowledged, last), max(l.cursor, last), max(l.sent, last)
 		l.retryDelay = 0
 		return 0

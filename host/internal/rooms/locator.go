@@ -10,10 +10,12 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// locateInterval is how long a node's service may be silent before the member asks whether it still has the room.
+// locateInterval is how long a room service may leave a request unanswered before the member asks whether that service
+// still hosts the room.
 const locateInterval = time.Second
 
-// A locator knows which service has the member's room: the domain's well-known one, or one that this has named.
+// A locator tracks which service hosts the member's room: the domain's well-known service (home), or the service of one
+// cluster node, to which the well-known service has redirected the member.
 type locator struct {
 	m    *Membership
 	home string
@@ -22,7 +24,7 @@ type locator struct {
 	address   string
 	stay      context.Context // ends when the room is no longer at that address
 	leave     context.CancelFunc
-	stopTimer func() // nil unless the service owes an answer
+	stopTimer func() // nil unless an answer from the service is outstanding
 }
 
 func newLocator(m *Membership) *locator {
@@ -38,10 +40,11 @@ func (l *locator) current() (address string, stay context.Context) {
 	return l.address, l.stay
 }
 
-// movable reports whether the member may use another service. Rules for the well-known one would not apply to that.
+// movable reports whether the member may be redirected to another service. It may not if pins or policy rules exist for
+// the well-known service, because they would not apply to the other one.
 func (l *locator) movable() bool { return !l.m.port.HasRulesFor(l.home) }
 
-// mayFollow reports whether the member can go where the well-known service directs it.
+// mayFollow reports whether the member may follow a redirect to address.
 func (l *locator) mayFollow(address string) bool {
 	id, ownDomain := strings.CutPrefix(address, "runtime://"+l.m.port.Self().Domain+"/")
 	id, isService := strings.CutSuffix(id, roomwire.NodeServicePath)
@@ -58,7 +61,8 @@ func (l *locator) moveTo(address string) {
 	}
 }
 
-// watch notes a request to a service. The caller reports its outcome.
+// watch starts the locateInterval timer for a request to a service other than the well-known one. The caller must pass
+// the outcome of the request to finished.
 func (l *locator) watch(to string) (finished func(error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,7 +105,8 @@ func (l *locator) disarm() {
 	}
 }
 
-// isElsewhere asks the well-known service. One that does not know the question has all rooms itself.
+// isElsewhere asks the well-known service whether the room has moved away from address. A service that does not know
+// the Locate request hosts all rooms itself.
 func (l *locator) isElsewhere(ctx context.Context, address string) bool {
 	m := l.m
 	answer, err := m.post(ctx, m.endpoint.Address(), l.home, roomwire.Request{Do: roomwire.Locate, Room: m.name})()

@@ -23,7 +23,8 @@ type sendLog struct {
 
 	batches []ownBatch
 	latest  map[roomwire.Slot]uint64
-	// For each value of To, the last batch that was dropped. A recipient that lacks it has missed messages.
+	// tombstones holds the last dropped batch, without its body, for each value of To. A recipient that has not
+	// received that batch has missed messages.
 	tombstones map[uint64]ownBatch
 
 	last              uint64
@@ -31,7 +32,7 @@ type sendLog struct {
 	reached           uint64 // the highest batch that any member has
 	dropped           uint64
 	bytes             int
-	unreached         int // bytes after reached
+	unreached         int // bytes in the batches after reached
 	unreachedMessages int
 	maxMessages       int // in one batch; 0: no limit
 }
@@ -39,10 +40,10 @@ type sendLog struct {
 // A recipient is one member, or with an empty id all of them.
 type recipient struct {
 	id       string
-	position uint64 // how many batches without a key it was sent
+	position uint64 // the number of batches without a key that were addressed to the recipient
 }
 
-// An ownBatch has what is needed to seal a batch, which happens when it is first sent.
+// An ownBatch is a batch of this member, with the data needed to encrypt it. It is encrypted when it is first sent.
 type ownBatch struct {
 	roomwire.Batch
 	roomwire.Place
@@ -109,8 +110,8 @@ func (l *sendLog) supersede(slot roomwire.Slot) {
 	l.batches = slices.Delete(l.batches, i, i+1)
 }
 
-// read returns one packet's worth of the batches after cursor that are for a member, or with 0 for anyone. It stops
-// at maxMessages, unless that is 0.
+// read returns up to one packet of the batches after cursor that are addressed to member, or of all batches if member
+// is 0. It adds no more batches once it has maxMessages messages, unless maxMessages is 0. next is the new cursor.
 func (l *sendLog) read(cursor, member uint64, maxMessages int) (batches []roomwire.Batch, next uint64) {
 	wanted := func(b *ownBatch) bool { return b.Seq > cursor && (member == 0 || b.IsFor(member)) }
 	if cursor < l.dropped {
@@ -141,7 +142,7 @@ func (l *sendLog) read(cursor, member uint64, maxMessages int) (batches []roomwi
 	return batches, l.last
 }
 
-// seal encrypts a batch, if that is due, and returns by how much it has grown.
+// seal encrypts a batch if the room has a secret and the batch is still plaintext. It returns the growth in bytes.
 func (l *sendLog) seal(b *ownBatch) (growth int) {
 	if l.sealer == nil || b.sealed {
 		return 0
@@ -151,7 +152,7 @@ func (l *sendLog) seal(b *ownBatch) (growth int) {
 	return len(b.Body) - plain
 }
 
-// forget drops what is kept about the recipients that are gone.
+// forget deletes the tombstones of the recipients for which gone returns true.
 func (l *sendLog) forget(gone func(to uint64) bool) {
 	maps.DeleteFunc(l.tombstones, func(to uint64, _ ownBatch) bool { return gone(to) })
 }
@@ -161,7 +162,7 @@ func (l *sendLog) hasUnreached(to uint64) bool {
 	return slices.ContainsFunc(l.batches[l.indexAfter(l.reached):], func(b ownBatch) bool { return b.To == to })
 }
 
-// reach notes that a member has this batch.
+// reach records that some member has received the batches up to seq.
 func (l *sendLog) reach(seq uint64) {
 	if seq <= l.reached {
 		return
@@ -173,7 +174,7 @@ func (l *sendLog) reach(seq uint64) {
 	l.reached = min(seq, l.last)
 }
 
-// drop forgets the batches up to this one.
+// drop removes the batches up to and including seq, and leaves tombstones for them.
 func (l *sendLog) drop(seq uint64) {
 	l.reach(seq)
 	count := l.indexAfter(seq)

@@ -22,18 +22,19 @@ const (
 	unsupported       = "unsupported" // the reason when nothing listens at a service's address
 )
 
-// A Membership moves packets between a member's endpoint and its state.
+// A Membership is one member of a room. It moves packets between the member's endpoint and its State, and is safe for
+// concurrent use.
 type Membership struct {
 	port         layer.Port
 	name         string
 	locator      *locator
-	secret       *roomwire.Secret // nil if it has none
+	secret       *roomwire.Secret // nil in a room without a secret
 	endpoint     layer.Endpoint
 	registration *registration
-	alive        context.Context // its cause is a *layer.Error
+	alive        context.Context // ends with the membership; its cause is a *layer.Error
 	cancel       context.CancelCauseFunc
 	due          chan struct{} // holds a token while the publisher may have packets
-	hasLog       atomic.Bool   // it is open, or being opened
+	hasLog       atomic.Bool   // the stored log is open or being opened
 	log          atomic.Pointer[stored.Log]
 	uploading    *atomic.Int64 // see stored.Room
 
@@ -43,7 +44,7 @@ type Membership struct {
 	complained time.Time
 }
 
-// Status is a membership at one moment.
+// Status is a snapshot of a membership.
 type Status struct {
 	Self            Member
 	Connected       bool
@@ -72,7 +73,8 @@ func newMembership(port layer.Port, uploading *atomic.Int64, name string, o Opti
 	return m, nil
 }
 
-// awaitJoin waits until the member list is known. Released nodes do not compare secrets, so the member does too.
+// awaitJoin waits until the member list is known. It also checks the secret, because older nodes do not compare
+// secrets.
 func (m *Membership) awaitJoin(ctx context.Context) error {
 	wrong := false
 	err := m.await(ctx, func() bool {
@@ -116,7 +118,8 @@ func (m *Membership) Find(member string) (uint64, error) {
 	return 0, cmp.Or(m.Err(), m.notFound(member))
 }
 
-// Next waits for an event. It reports false if ctx has ended, or the membership has and all events are read.
+// Next waits for the next event. It reports false if ctx has ended, or if the membership has ended and all events have
+// been read.
 func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
 	if ctx.Err() == nil {
 		m.monitor.Await(ctx, func() bool {
@@ -127,7 +130,7 @@ func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
 	return e, ok
 }
 
-// Publish queues a message, and waits until the sender may go on.
+// Publish queues a message, and then waits until the send window is open. It does not wait for delivery.
 func (m *Membership) Publish(ctx context.Context, slot roomwire.Slot, form message.Form, body []byte) error {
 	m.monitor.Lock()
 	err := m.usable()
@@ -149,12 +152,13 @@ func (m *Membership) Publish(ctx context.Context, slot roomwire.Slot, form messa
 	return m.await(ctx, m.state.Publisher.WindowOpen)
 }
 
-// SetState replaces the member's state, and waits until the node has taken or refused it or a later one.
+// SetState replaces the member's state, and waits until the node has accepted or refused that state or a later one.
 func (m *Membership) SetState(ctx context.Context, state json.RawMessage) error {
 	return m.registration.setState(ctx, state)
 }
 
-// Remove has the node remove the other member with this ID or address, and waits until that is gone from the list.
+// Remove asks the node to remove the other member with this ID or address, and waits until that member is gone from the
+// member list.
 func (m *Membership) Remove(ctx context.Context, member string) error {
 	m.monitor.Lock()
 	roster := &m.state.Roster
@@ -172,7 +176,8 @@ func (m *Membership) Remove(ctx context.Context, member string) error {
 	return m.await(ctx, func() bool { return roster.Find(id) == 0 })
 }
 
-// Leave hands over what is undelivered, and leaves even if that fails.
+// Leave flushes undelivered data, and leaves the room even if the flush fails. If ctx has no deadline, the flush
+// timeout applies.
 func (m *Membership) Leave(ctx context.Context) error {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelCauseFunc
@@ -184,7 +189,8 @@ func (m *Membership) Leave(ctx context.Context) error {
 	return err
 }
 
-// flush takes no more calls, and waits until the messages, the state and the entries of the log are handed over.
+// flush rejects further calls, and waits until the pending messages, the state and the log entries have been delivered
+// to the members or the node.
 func (m *Membership) flush(ctx context.Context) error {
 	if m.alive.Err() != nil {
 		return nil
@@ -193,7 +199,8 @@ func (m *Membership) flush(ctx context.Context) error {
 		m.leaving = true
 		m.state.Publisher.Hurry()
 	})
-	// Messages may wait behind the log's upload, whose progress counts only while it is flushed.
+	// The log is flushed concurrently, because messages may be queued behind its upload, and the upload counts as
+	// progress only while the log is being flushed.
 	unstored := make(chan int, 1)
 	go func() { unstored <- m.flushLog(ctx) }()
 	packetSender{m}.confirm(ctx)
@@ -231,7 +238,7 @@ func (m *Membership) flushLog(ctx context.Context) int {
 	return 0
 }
 
-// depart tells the node, if it can be reached, and ends the membership.
+// depart sends the leave request if the node is reachable, and ends the membership.
 func (m *Membership) depart(ctx context.Context) {
 	if m.alive.Err() == nil {
 		m.registration.leave(ctx)
@@ -241,7 +248,7 @@ func (m *Membership) depart(ctx context.Context) {
 
 func (m *Membership) end(cause error) { m.monitor.Update(func() { m.cancel(cause) }) }
 
-// usable returns why the membership takes no more calls, or nil. The lock is held.
+// usable returns the reason why the membership accepts no more calls, or nil. The caller must hold m.monitor.
 func (m *Membership) usable() error {
 	if m.alive.Err() == nil && m.leaving {
 		return m.left()
@@ -249,7 +256,7 @@ func (m *Membership) usable() error {
 	return m.Err()
 }
 
-// await waits until done, which runs with the lock held, returns true.
+// await waits until done returns true, and fails if ctx or the membership ends first. done runs with m.monitor held.
 func (m *Membership) await(ctx context.Context, done func() bool) (err error) {
 	settled := m.monitor.Await(ctx, func() bool {
 		if done() {
@@ -274,7 +281,7 @@ func (m *Membership) notFound(member string) error {
 	return m.failure(layer.NotFound, "not-found", fmt.Sprintf("%q is not one of the other members", member))
 }
 
-// complain warns the application, unless it was warned recently. The lock is held.
+// complain warns the application, at most once per complaintInterval. The caller must hold m.monitor.
 func (m *Membership) complain(problem error) {
 	if now := m.port.Now(); now.Sub(m.complained) > complaintInterval {
 		m.complained = now
@@ -282,13 +289,13 @@ func (m *Membership) complain(problem error) {
 	}
 }
 
-// blockedBySettings reports whether a limit or a policy holds packets back. Other failures pass by themselves.
+// blockedBySettings reports whether a limit or a policy blocks packets. Other failures are transient.
 func blockedBySettings(e *layer.Error) bool {
 	return strings.HasSuffix(e.Reason, "-limit") || e.Code == layer.NoPeerConnection ||
 		e.Code == layer.Refused && e.Reason == ""
 }
 
-// request posts a request. Its result turns a refusal into an error with the reason.
+// request posts a request. wait returns the decoded answer, and converts a refusal into an error with its reason.
 func (m *Membership) request(ctx context.Context, out layer.Outgoing) (wait func() (roomwire.Answer, error)) {
 	response := m.port.Request(ctx, out)
 	return func() (answer roomwire.Answer, err error) {
@@ -297,7 +304,7 @@ func (m *Membership) request(ctx context.Context, out layer.Outgoing) (wait func
 			if err := json.Unmarshal(in.Body, &answer); err != nil {
 				return answer, m.failure(layer.UnsupportedPayload, "", err.Error())
 			}
-			answer.Path = cmp.Or(answer.Path, in.Path) // released members do not report it
+			answer.Path = cmp.Or(answer.Path, in.Path) // older members do not report the path
 			return answer, nil
 		}
 		return answer, m.explain(err, "rooms")
@@ -309,7 +316,7 @@ func (m *Membership) post(ctx context.Context, from, to string, q roomwire.Reque
 	text, _ := roomwire.Marshal(q) // the state is valid JSON
 	return m.request(ctx, layer.Outgoing{
 		From: from, To: to, Body: text, JSON: true, RelayOnly: true, Deadline: requestTimeout,
-		Lazy: true, // the answer acknowledges it
+		Lazy: true, // the answer carries the acknowledgement
 	})
 }
 
@@ -325,7 +332,7 @@ func (m *Membership) explain(failure error, service string) error {
 	return m.failure(layer.Refused, answer.Reason, answer.Text)
 }
 
-// putToken fills a channel of capacity 1 without waiting.
+// putToken signals a channel of capacity 1 without blocking.
 func putToken(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

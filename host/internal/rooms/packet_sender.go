@@ -9,10 +9,10 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// confirmTime is how long a member that leaves waits for acknowledgements that were kept back.
+// confirmTime is how long a leaving member waits for delayed acknowledgements.
 const confirmTime = 250 * time.Millisecond
 
-// A packetSender posts the packets of a membership's publisher, and tells it their outcomes.
+// A packetSender posts the packets of a membership's Publisher, and reports their outcomes to the Publisher.
 type packetSender struct{ *Membership }
 
 // run posts the packets, in order, until the membership ends.
@@ -36,7 +36,7 @@ func (s packetSender) run() {
 func (s packetSender) send(t *Transmission, service string) {
 	out := layer.Outgoing{
 		From: s.endpoint.Address(), To: cmp.Or(t.To, service), Body: t.Packet, Deadline: layer.DefaultTimeout,
-		RelayOnly: t.To == "", Lazy: t.Lazy || t.To == "", // the node's answer acknowledges it
+		RelayOnly: t.To == "", Lazy: t.Lazy || t.To == "", // the node's answer carries the acknowledgement
 	}
 	if !t.OneWay {
 		wait := s.request(s.alive, out)
@@ -54,7 +54,8 @@ func (s packetSender) send(t *Transmission, service string) {
 func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error) {
 	s.monitor.Lock()
 	delay := t.Finish(answer, err == nil)
-	if err != nil && !t.OneWay && blockedBySettings(layer.ErrorOf(err)) { // the request that follows tells why
+	// A failed one-way packet is resent as a request, whose error has the reason.
+	if err != nil && !t.OneWay && blockedBySettings(layer.ErrorOf(err)) {
 		s.complain(err)
 	}
 	s.monitor.Unlock()

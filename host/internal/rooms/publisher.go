@@ -7,41 +7,45 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// In bytes that no member has yet: beyond the first, senders wait; beyond the second, they are refused.
+// Limits on the bytes that no member has received yet. Above sendWindow, senders wait. Above maxUnreached, new messages
+// are refused.
 const (
 	sendWindow   = 1 << 20
 	maxUnreached = 16 << 20
 )
 
-// Recipients with nothing pending may use this much more. The sum stays below the size at which the log drops batches.
+// reserve is the extra space above maxUnreached for recipients that have nothing pending. The sum of the two stays
+// below roomwire.MaxBacklog, at which the log drops batches.
 const reserve = 8 << 20
 
-// Under a rate limit, a packet for the node has about this part of a second's messages. The node takes a packet whole
-// and counts it afterwards.
+// packetsPerSecond limits the size of packets to the node under a rate limit: each holds about 1/packetsPerSecond of
+// one second's messages. The node accepts a whole packet and counts its messages afterwards.
 const packetsPerSecond = 4
 
-// A Publisher gets a member's messages to the others: on a link to each of them, or on one link to the node. The relay
-// counts a packet as one message. So under a rate limit, messages go to the node unless all links are on direct paths.
+// A Publisher delivers a member's messages to the other members, either over one link per member or over a single link
+// to the node. The relay counts a packet as one message, so under a rate limit messages go through the node unless all
+// links use direct paths.
 type Publisher struct {
 	roster      *Roster
 	directLimit int
 	log         sendLog
 	checkpoints checkpoints
 	links       map[uint64]*link
-	node        *link // nil while it is not used
+	node        *link // the link to the node; nil while unused
 	flushing    bool
 	terms       roomwire.Terms
 	relayed     bool // under a rate limit, some link is on the relay
 }
 
-// Direct reports whether the member sends to each other one itself.
+// Direct reports whether the member sends to every other member itself, without fan-out by the node.
 func (p *Publisher) Direct() bool { return p.hasLinks() && !p.relayed }
 
 func (p *Publisher) hasLinks() bool {
 	return len(p.roster.peers) < p.directLimit && !p.terms.ReadOnly && !p.terms.ViaNode
 }
 
-// rate returns the limit on messages per second, or 0. A member that leaves has no time to keep to it.
+// rate returns the limit on messages per second, or 0 for none. It returns 0 during a flush, because a leaving member
+// has no time to pace its messages.
 func (p *Publisher) rate() int {
 	if p.flushing {
 		return 0
@@ -49,7 +53,7 @@ func (p *Publisher) rate() int {
 	return p.terms.Rate
 }
 
-// setTerms takes effect with the next reroute.
+// setTerms records new terms and, if they differ, drops all links. The next reroute creates links for the new terms.
 func (p *Publisher) setTerms(terms roomwire.Terms) {
 	if terms != p.terms {
 		p.terms = terms
@@ -58,13 +62,14 @@ func (p *Publisher) setTerms(terms roomwire.Terms) {
 	}
 }
 
-// startOver drops all links, and with them their pauses and what they know of paths.
+// startOver drops all links, including their backoff state and known paths.
 func (p *Publisher) startOver() {
 	clear(p.links)
 	p.node, p.relayed = nil, false
 }
 
-// Add queues a message, unless too much is pending. Messages to one stalled member do not block those to others.
+// Add queues a message. It reports false if too much is pending. Messages to one stalled member do not block messages
+// to other members.
 func (p *Publisher) Add(slot roomwire.Slot, form message.Form, value []byte) bool {
 	excess := p.log.unreached - maxUnreached
 	if excess > 0 && (slot.To != 0 && excess > reserve || p.log.hasUnreached(slot.To)) {
@@ -76,26 +81,27 @@ func (p *Publisher) Add(slot roomwire.Slot, form message.Form, value []byte) boo
 	} else if peer := p.roster.peers[slot.To]; peer != nil {
 		to, counts = &peer.recipient, p.checkpoints.beforeSend(peer, slot.Key)
 	} else {
-		to = &recipient{} // it has left
+		to = &recipient{} // the recipient has left
 	}
 	p.log.add(p.roster.view, slot, to, counts, form, value)
 	return true
 }
 
-// WindowOpen reports whether senders may go on.
+// WindowOpen reports whether senders may queue more messages without waiting.
 func (p *Publisher) WindowOpen() bool {
 	overRate := p.rate() > 0 && p.node != nil && p.log.unreachedMessages > p.rate()
 	return p.log.unreached <= sendWindow && !overRate || p.flushing && p.Flushed()
 }
 
-// Hurry asks for the acknowledgements that members keep back, so that Flush shows the node nothing that has arrived.
+// Hurry asks members for their delayed acknowledgements, so that Flush does not send the node batches that have already
+// been delivered.
 func (p *Publisher) Hurry() {
 	for _, l := range p.links {
 		l.hurried = l.oneWay && l.lazyPackets > 0
 	}
 }
 
-// Confirmed reports whether no member keeps an acknowledgement back.
+// Confirmed reports whether no delayed acknowledgement is outstanding.
 func (p *Publisher) Confirmed() bool {
 	for _, l := range p.links {
 		if l.lazyPackets > 0 {
@@ -117,12 +123,12 @@ func (p *Publisher) Flush() {
 	p.reroute()
 }
 
-// Flushed reports whether every batch is with its recipients or with the node.
+// Flushed reports whether every batch has reached its recipients or the node.
 func (p *Publisher) Flushed() bool {
 	return len(p.log.batches) == 0 || p.node != nil && p.node.settled() == p.log.last
 }
 
-// progress grows when a member or the node acknowledges more.
+// progress returns a number that grows whenever a member or the node acknowledges more batches.
 func (p *Publisher) progress() uint64 {
 	delivered := p.log.dropped
 	if p.node != nil {
@@ -170,7 +176,7 @@ func (p *Publisher) followPaths() {
 	}
 }
 
-// reroute adapts the links to the member list. A new link starts with the oldest batch; receivers drop what they have.
+// reroute adapts the links to the member list. A new link starts with the oldest batch; receivers drop duplicates.
 func (p *Publisher) reroute() {
 	peers, direct := p.roster.peers, p.hasLinks()
 	p.log.forget(func(to uint64) bool { return to != 0 && peers[to] == nil })

@@ -19,13 +19,14 @@ const (
 	Changed
 )
 
-// An Event is something that the application is told.
+// An Event is a message or a membership change that is reported to the application.
 type Event struct {
 	Kind   Kind
 	Member Member
-	Reason string // of Left
+	Reason string // Left only
 
-	// Of a Message. In the queue, Body holds the rest of a batch.
+	// The following fields are set only for a Message. While the event is queued, Body holds the unread rest of a
+	// batch.
 	Slot roomwire.Slot
 	Path string
 	Form message.Form
@@ -49,7 +50,8 @@ func (e *Event) memberSlot() (slot memberSlot, supersedes bool) {
 	return memberSlot{e.Member.ID, e.Slot}, e.Kind == Changed || e.Slot.Key != ""
 }
 
-// A Queue holds unread events. Senders never wait for a reader, so on overflow its messages are replaced by a Gap.
+// A Queue holds unread events. Senders never wait for a reader, so on overflow the queued messages are replaced by a
+// Gap. If that frees too little, all other events are dropped too.
 type Queue struct {
 	events list.List // of *Event
 	latest map[memberSlot]*list.Element

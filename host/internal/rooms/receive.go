@@ -5,7 +5,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// receive takes a feed from a service, or a packet from a member.
+// receive is the endpoint's listener. It handles a feed from a room service, or a packet from a member.
 func (m *Membership) receive(in *layer.Incoming) {
 	var last uint64
 	service, _ := m.locator.current()
@@ -30,7 +30,8 @@ func (m *Membership) receive(in *layer.Incoming) {
 	}
 }
 
-// takePacket takes a packet that came one way. False tells the sender to ask what this member has.
+// takePacket handles a one-way packet. If it reports false, the sender falls back to a request, whose answer says which
+// batches this member has.
 func (m *Membership) takePacket(in *layer.Incoming) (taken bool) {
 	packet, err := roomwire.ReadPacket(in.Body)
 	if err != nil || m.alive.Err() != nil {

@@ -28,12 +28,12 @@ type registration struct {
 	syncDue      chan struct{}
 	awaySince    atomic.Pointer[time.Time] // nil while the node knows the member
 
-	// Guarded by the membership's lock. Versions count the changes of the member's state.
+	// The following fields are guarded by Membership.monitor. version counts the changes of the member's state.
 	version  int
-	settled  int // the latest version that the node took or refused
-	saved    int // the latest one that it took
+	settled  int // the latest version that the node accepted or refused
+	saved    int // the latest version that the node accepted
 	accepted json.RawMessage
-	refusal  error    // the latest
+	refusal  error    // the node's latest refusal of a state
 	removed  []string // the IDs of the latest members that this one removed
 }
 
@@ -54,7 +54,8 @@ func (g *registration) run() {
 			switch {
 			case nodeIsAway(e):
 				return retryDelay
-			case !g.isFinal(e) && (wasMember || e.Code == layer.Unauthorized): // it waits for limits, name and login
+			// A limit, a name or a login may become available again.
+			case !g.isFinal(e) && (wasMember || e.Code == layer.Unauthorized):
 				return 4 * retryDelay
 			}
 			return 0
@@ -91,7 +92,7 @@ func (g *registration) watchLogin() {
 	}
 }
 
-// isFinal reports whether trying again cannot bring a member back.
+// isFinal reports whether an error is permanent, so that rejoining cannot succeed.
 func (g *registration) isFinal(e *layer.Error) bool {
 	if e.Code == layer.Unauthorized {
 		return !g.m.port.Node().Renewable
@@ -156,7 +157,7 @@ func (g *registration) joinAt(ctx context.Context, service string, q roomwire.Re
 	}
 }
 
-// duringStay returns a context that ends with the registration, or when the room leaves its present service.
+// duringStay returns a context that ends with the registration, or when the room moves away from its current service.
 func (g *registration) duringStay() (context.Context, context.CancelFunc) {
 	_, stay := g.m.locator.current()
 	ctx, cancel := context.WithCancel(stay)
@@ -167,8 +168,9 @@ func (g *registration) duringStay() (context.Context, context.CancelFunc) {
 	}
 }
 
-// poll returns nil when the node has forgotten the member, or a final error. Its requests may overlap: one that a
-// dying node took must not delay the next.
+// poll sends sync requests periodically and after state changes. It returns nil if the member must join again or the
+// registration has ended, and otherwise a permanent error. Requests may overlap, because a request to a failing node
+// must not delay the next one.
 func (g *registration) poll() error {
 	ctx, cancel := g.duringStay()
 	defer cancel()
@@ -239,7 +241,7 @@ func (g *registration) setAway(away bool) {
 	}
 }
 
-// unsaved reports whether the node may lack the member's state. The lock is held.
+// unsaved reports whether the node may lack the member's latest state. The caller must hold Membership.monitor.
 func (g *registration) unsaved() bool { return g.settled < g.version }
 
 func (g *registration) setState(ctx context.Context, state json.RawMessage) (err error) {
@@ -264,7 +266,7 @@ func (g *registration) setState(ctx context.Context, state json.RawMessage) (err
 	return cmp.Or(err, refusal)
 }
 
-// remove has the node remove another member.
+// remove asks the node to remove another member, and retries after transient errors.
 func (g *registration) remove(ctx context.Context, id string, number uint64) error {
 	m := g.m
 	err := layer.Retry(ctx, m.port, func() (err error) {
@@ -284,7 +286,7 @@ func (g *registration) remove(ctx context.Context, id string, number uint64) err
 	return err
 }
 
-// leave tells the node, if it can be reached.
+// leave stops the registration, and sends the leave request if the node is connected.
 func (g *registration) leave(ctx context.Context) {
 	m := g.m
 	g.stop()
@@ -297,8 +299,8 @@ func (g *registration) leave(ctx context.Context) {
 	}
 }
 
-// postWithState posts a request, with the member's state if the node may lack it. If a new state makes the request
-// invalid, that state is refused, and the result is no error.
+// postWithState posts a request, and includes the member's state if the node may lack it. If a new state makes the
+// request invalid, wait records the refusal for setState, and returns refused as true with a nil error.
 func (g *registration) postWithState(
 	ctx context.Context, service string, q roomwire.Request,
 ) (wait func() (answer roomwire.Answer, refused bool, err error)) {
@@ -329,7 +331,7 @@ func (g *registration) postWithState(
 	}
 }
 
-// request asks the service that has the room.
+// request sends q to the service that hosts the room, and waits for the answer.
 func (g *registration) request(ctx context.Context, q roomwire.Request) error {
 	service, _ := g.m.locator.current()
 	_, err := g.m.post(ctx, g.m.endpoint.Address(), service, q)()

@@ -22,11 +22,12 @@ type Member struct {
 	ReadOnly bool
 }
 
-// A history is what this member has exchanged with another, under whatever numbers the node has listed that.
+// A history records what this member has exchanged with another member. It is kept by member ID, so it survives a
+// change of that member's number.
 type history struct {
 	recipient
-	last    uint64           // the highest batch received from it
-	started bool             // it was told, or can tell, which broadcast is its first
+	last    uint64           // the highest batch received from the member
+	started bool             // the member was told, or can infer, which broadcast is its first
 	opener  *roomwire.Opener // nil in a room without a secret
 }
 
@@ -36,26 +37,28 @@ type peer struct {
 	*history
 	number    uint64
 	guest     bool // listed only within one feed, for a broadcast over the HTTP API
-	confirmed bool // the node has listed it since the latest welcome
+	confirmed bool // the node has listed the member since the latest welcome
 }
 
 // A Roster is the member list, and how far each member's messages have been received.
 type Roster struct {
 	Self      Member
-	Problem   string // the latest one that the application has not been warned of
+	Problem   string // the latest problem that has not been reported to the application
 	events    *Queue
 	secret    *roomwire.Secret
 	strangers map[uint64]bool // during the first join, the earlier members that do not share the secret
 
-	number     uint64 // this member's; 0 before the first welcome
+	number     uint64 // this member's number; 0 before the first welcome
 	view       uint64 // the highest member number so far
-	version    int    // counts the members that came and went
+	version    int    // incremented whenever a member is added or removed
 	announcing bool   // changes are reported as events
 	peers      map[uint64]*peer
 	byID       map[string]*peer
 
-	departed      []*history // that may return and then resend; with a secret all, because the node could replay them
-	forgottenView uint64     // the highest view in the batches of those that were dropped from there
+	// departed: former members that may return and resend; with a secret, all former members, because the node could
+	// replay their batches.
+	departed      []*history
+	forgottenView uint64 // the highest view in the batches of the members evicted from departed
 }
 
 // Members returns all members, in the order they joined.
@@ -92,8 +95,8 @@ func (r *Roster) Lookup(number uint64) string {
 	return ""
 }
 
-// ReceivePacket takes a packet from a verified address, and returns the sender's position if it is a member that may
-// send.
+// ReceivePacket handles a packet from a verified address. isMember reports whether the sender is a member that may
+// send. If so, last is the highest batch received from that member.
 func (r *Roster) ReceivePacket(from, path string, packet roomwire.Packet) (last uint64, isMember bool) {
 	p := r.byID[from]
 	if p == nil || p.ReadOnly || p.number != packet.Sender || packet.Target != r.number {
@@ -107,7 +110,8 @@ func (r *Roster) ReceivePacket(from, path string, packet roomwire.Packet) (last 
 	return p.last, true
 }
 
-// receive takes a batch. Every route delivers in order and without holes, so it is the next one or a duplicate.
+// receive handles a batch. Every route delivers in order and without gaps, so the batch is either the next one or a
+// duplicate.
 func (r *Roster) receive(p *peer, b roomwire.Batch, path string) {
 	if p == nil || b.Seq <= p.last || !b.IsFor(r.number) {
 		return
@@ -184,7 +188,8 @@ func (r *Roster) historyOf(e *roomwire.Event) *history {
 	return h
 }
 
-// openState decrypts the state in an event, and reports whether its member shares this one's secret or lack of one.
+// openState decrypts the state in an event in place. It reports whether the event's member and this member have the
+// same secret, or both have none.
 func (r *Roster) openState(e *roomwire.Event, opener *roomwire.Opener) bool {
 	if opener == nil {
 		return !roomwire.IsSealed(e.State)
@@ -196,7 +201,7 @@ func (r *Roster) openState(e *roomwire.Event, opener *roomwire.Opener) bool {
 	return ok && !stale && e.ID != r.Self.ID
 }
 
-// exclude keeps a member out of the list, so that nothing is sent to it or taken from it.
+// exclude keeps a member out of the list, so that nothing is sent to it or accepted from it.
 func (r *Roster) exclude(e *roomwire.Event) {
 	r.remove(r.byID[e.ID], roomwire.ReasonLost)
 	r.Problem = "ignoring the member " + e.ID + ", because the secrets differ"
@@ -247,7 +252,7 @@ func (r *Roster) announce(e Event) {
 	}
 }
 
-// runtimeOf cuts runtime://domain/key off the start of a member's ID.
+// runtimeOf returns the runtime://domain/key prefix of a member's ID.
 func runtimeOf(id string) string {
 	if parts := strings.SplitN(id, "/", 5); len(parts) == 5 {
 		return id[:len(id)-len(parts[4])-1]

@@ -13,13 +13,13 @@ type State struct {
 	Events      Queue
 	Roster      Roster
 	Publisher   Publisher
-	Removed     bool // by another member
-	WrongSecret bool // the first join found only members with another secret, or none
+	Removed     bool // another member has removed this one
+	WrongSecret bool // the first join found other members, but none that shares this member's secret or lack of one
 	MaxMessage  int  // in bytes
-	// IncompleteUntil is how long members from before a restart of the node may still return.
+	// IncompleteUntil is the time until which members from before a restart of the node may still rejoin.
 	IncompleteUntil time.Time
 
-	epoch    uint64 // of the service that last welcomed the member
+	epoch    uint64 // the epoch of the service that last welcomed the member
 	nextFeed uint64
 	sealer   *roomwire.Sealer // nil in a room without a secret
 	vetted   bool             // the node has compared the secrets
@@ -45,7 +45,7 @@ func newState(self Member, directLimit int, secret *roomwire.Secret) *State {
 // Ready reports whether the first join is complete.
 func (s *State) Ready() bool { return s.Roster.announcing }
 
-// ListedState returns the member's state as the node is given it.
+// ListedState returns the member's state as it is sent to the node: encrypted if the room has a secret.
 func (s *State) ListedState() json.RawMessage {
 	self := &s.Roster.Self
 	if s.sealer == nil {
@@ -54,7 +54,7 @@ func (s *State) ListedState() json.RawMessage {
 	return s.sealer.State(self.Address, self.State)
 }
 
-// Previous returns what a member presents when it joins again. All are 0 before the first welcome.
+// Previous returns the values that describe the previous membership in a rejoin. All are 0 before the first welcome.
 func (s *State) Previous() (number, epoch uint64, digest uint32) {
 	digest = uint32(s.Roster.number)
 	for other := range s.Roster.peers {
@@ -63,7 +63,8 @@ func (s *State) Previous() (number, epoch uint64, digest uint32) {
 	return s.Roster.number, s.epoch, digest
 }
 
-// ApplyFeed takes a packet from the node, unless it belongs to a membership that has ended.
+// ApplyFeed applies a feed from the node. It ignores a feed that is out of sequence or belongs to an earlier
+// membership.
 func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) {
 	if feed.Index > 0 && (feed.Index != s.nextFeed || feed.Epoch != s.epoch) {
 		return
@@ -97,7 +98,7 @@ func (s *State) apply(e *roomwire.Event, now time.Time) {
 			s.MaxMessage -= roomwire.BatchOverhead
 		}
 		s.setTerms(e.Terms)
-		s.Publisher.node = nil // it has none of the batches
+		s.Publisher.node = nil // the node has none of the batches
 	case roomwire.NewTerms:
 		s.setTerms(e.Terms)
 	case roomwire.Present:

@@ -33,7 +33,7 @@ func OpenLog(ctx context.Context, m *Membership, o stored.Options) (*stored.Log,
 	return l, nil
 }
 
-// A logView shows a log the state of its membership.
+// A logView gives a stored.Log access to the state of its membership. Each method locks Membership.monitor.
 type logView struct{ m *Membership }
 
 func (v logView) usable() error {
