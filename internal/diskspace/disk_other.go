@@ -2,5 +2,5 @@
 
 package diskspace
 
-// measure cannot tell on this system, so a full disk shows only as failed writes.
+// measure is not supported on this system, so a full disk shows only as failed writes.
 func measure(string) (free, total int64, ok bool) { return 0, 0, false }

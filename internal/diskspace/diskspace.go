@@ -1,6 +1,5 @@
-// Package diskspace measures file systems.
 package diskspace
 
-// Of returns the bytes that an ordinary user can still write to the file system of dir, and its size. ok is false if
-// the system cannot tell.
+// Of returns the bytes available to an unprivileged user on the file system that contains dir, and the total size of
+// that file system. ok is false if they cannot be determined.
 func Of(dir string) (free, total int64, ok bool) { return measure(dir) }

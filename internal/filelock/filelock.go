@@ -1,4 +1,3 @@
-// Package filelock keeps two processes from using one folder or file.
 package filelock
 
 import (

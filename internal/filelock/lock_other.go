@@ -7,5 +7,5 @@ import (
 	"os"
 )
 
-// lock can not keep others away here, and a folder that two use is worse than none.
+// lock always fails on this platform, because refusing to use a folder is safer than letting two processes share it.
 func lock(*os.File) error { return errors.New("file locking is not supported on this platform") }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// lock locks a file for as long as it is open. The system lets go when the process dies.
+// lock locks a file for as long as it is open. The operating system releases the lock when the process dies.
 func lock(f *os.File) error {
 	for {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)

@@ -1,4 +1,3 @@
-// Package fsync makes changes to a folder survive a power failure.
 package fsync
 
 import (

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Pending reports whether bytes have arrived that nobody has read. It may be called while a Read waits. It is false
+// Pending reports whether conn has unread bytes. It may be called while a Read is blocked. It always reports false
 // unless conn is a plain TCP connection.
 func Pending(conn net.Conn) bool {
 	n := 0

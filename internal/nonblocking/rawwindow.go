@@ -7,21 +7,21 @@ import (
 
 const (
 	windowLength = 20 * time.Millisecond
-	denseCalls   = 32 // so many within half a window open one
+	denseCalls   = 32 // this many calls within half of windowLength open a window
 )
 
-// A rawWindow says when a system call that cannot block may bypass Go's scheduler.
+// A rawWindow decides when a non-blocking system call may bypass Go's scheduler.
 //
-// An ordinary call in an idle process wakes the runtime's monitor thread (sysmon), which costs a fifth of the CPU time
-// of a small message. A raw call lets it sleep, but then nothing preempts a goroutine that goes on to compute. The
-// monitor also wakes for the next timer, so raw calls are allowed only while the window's timer is pending. Sparse
-// traffic opens no window, because the timer would cost more than it saves.
+// An ordinary system call in an idle process wakes the Go runtime's monitor thread (sysmon), which costs a fifth of the
+// CPU time of a small message. A raw call leaves sysmon asleep, but then nothing preempts a goroutine that goes on to
+// compute. Sysmon also wakes for the next timer, so raw calls are allowed only while the window's timer is pending.
+// Sparse traffic opens no window, because the timer would cost more than it saves.
 type rawWindow struct {
 	open    atomic.Bool
 	timer   *time.Timer
 	origin  time.Time
-	calls   atomic.Int64 // ordinary ones
-	counted atomic.Int64 // when calls was last a multiple of denseCalls, since origin
+	calls   atomic.Int64 // counts ordinary, non-raw calls
+	counted atomic.Int64 // the time, relative to origin, at which calls was last a multiple of denseCalls
 }
 
 func newRawWindow() *rawWindow {
@@ -31,7 +31,8 @@ func newRawWindow() *rawWindow {
 	return w
 }
 
-// allow reports whether the next call may be raw. The call that opens a window may not: it shows the monitor the timer.
+// allow reports whether the next call may be raw. The call that opens a window must be an ordinary one, so that sysmon
+// wakes and sees the timer.
 func (w *rawWindow) allow() bool {
 	if w.open.Load() {
 		return true
@@ -45,7 +46,7 @@ func (w *rawWindow) allow() bool {
 	return false
 }
 
-// close lets the next call open another window, if it comes soon.
+// close ends the window. The next call opens a new one if it comes within half of windowLength.
 func (w *rawWindow) close() {
 	w.counted.Store(int64(time.Since(w.origin)))
 	w.calls.Store(denseCalls - 1)

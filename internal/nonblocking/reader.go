@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// reader reads a TCP connection like its Read method, but with raw system calls where they pay.
+// reader reads a TCP connection like its Read method, but uses raw system calls when they are cheaper.
 type reader struct {
 	conn net.Conn
 	raw  syscall.RawConn
@@ -18,8 +18,8 @@ type reader struct {
 	err  error
 }
 
-// NewReader returns a reader of conn that takes less CPU time for each of many small messages, or else conn itself.
-// Only one goroutine may read at a time.
+// NewReader returns a reader of conn that uses less CPU time per small message. It returns conn itself unless conn is a
+// plain TCP connection on a supported system. Only one goroutine may read at a time.
 func NewReader(conn net.Conn) io.Reader {
 	raw := rawConn(conn)
 	if raw == nil {
@@ -44,7 +44,7 @@ func (r *reader) Read(b []byte) (int, error) {
 	r.data = nil
 	switch {
 	case err != nil:
-		err = errors.Unwrap(err) // its operation is called raw-read
+		err = errors.Unwrap(err) // drop the OpError whose operation is "raw-read"
 	case r.err != nil:
 		err = os.NewSyscallError("read", r.err)
 	case r.n == 0:

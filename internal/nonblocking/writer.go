@@ -1,6 +1,3 @@
-// Package nonblocking makes small messages on a TCP connection cheap. A goroutine that must not block can write a lone
-// message itself, which is much faster than waking a writer goroutine for it. All of it relies on package net, which
-// keeps every socket in non-blocking mode.
 package nonblocking
 
 import (
@@ -8,19 +5,21 @@ import (
 	"syscall"
 )
 
-// Writer writes what the system takes at once. Its owner makes sure that nobody else writes at the same time.
+// A Writer writes as many bytes as the operating system accepts without blocking. Its owner must ensure that nothing
+// else writes to the connection at the same time.
 type Writer struct {
-	memory  tryWriter // in place of the rest
+	memory  tryWriter // if set, used instead of the other fields
 	raw     syscall.RawConn
 	call    func(fd uintptr) // made once, so that Write allocates nothing
 	data    []byte
 	written int
 }
 
-// A tryWriter is a connection in memory, which can write without waiting by itself.
+// A tryWriter is an in-memory connection that has its own non-blocking write.
 type tryWriter interface{ TryWrite([]byte) int }
 
-// New returns nil unless conn is in memory, or is a plain TCP connection on a system that can do this.
+// New returns a Writer for conn. It returns nil unless conn is an in-memory connection, or a plain TCP connection on a
+// supported system.
 func New(conn net.Conn) *Writer {
 	if memory, ok := conn.(tryWriter); ok {
 		return &Writer{memory: memory}
@@ -46,7 +45,8 @@ func rawConn(conn net.Conn) syscall.RawConn {
 	return raw
 }
 
-// Write returns how many bytes the system took. An error counts as none: the ordinary write of the rest reports it.
+// Write returns the number of bytes that were written. After an error it returns 0; the caller's ordinary write of the
+// remaining bytes then reports the error.
 func (w *Writer) Write(data []byte) int {
 	if w.memory != nil {
 		return w.memory.TryWrite(data)

@@ -19,34 +19,36 @@ const (
 // Config describes the runtime of an Endpoint.
 type Config struct {
 	Runtime address.Address
-	Key     *identity.Key // nil: it does not encrypt
+	Key     *identity.Key // nil disables encryption
 	// Strict reports whether plaintext is forbidden with a peer. It may be nil.
 	Strict func(peer address.Address) bool
 	Now    func() time.Time
 }
 
-// Output is where an Endpoint sends. Its methods must not call the Endpoint, or keep the slices.
+// Output receives everything that an Endpoint sends. Its methods must not call the Endpoint or retain the slices.
 type Output interface {
-	// Forward sends the frame that the pieces make up.
+	// Forward sends one frame, which is the concatenation of pieces.
 	Forward(handle uint64, pieces [][]byte) error
 	// Notify gives the core a notice about one of its handles.
 	Notify(handle uint64, reason byte, quote []byte)
-	// Lookup asks the node for a peer's prekey. The answer goes to Answered.
+	// Lookup asks the node for a peer's prekey. The owner passes the answer to Endpoint.Answered.
 	Lookup(peer address.Address)
-	// Offer tells a peer that a frame was dropped, and to which prekey it can encrypt. That goes to its Offered.
+	// Offer tells a peer that one of its frames was dropped, and which prekey to encrypt to. The peer passes the offer
+	// to its Endpoint.Offered.
 	Offer(peer address.Address, signedPrekey string, required bool)
 	// Publish gives the node a new prekey.
 	Publish(signedPrekey string)
 }
 
-// An Endpoint stands between the core and the successive sockets to one node. It is not safe for concurrent use.
+// An Endpoint encrypts and decrypts the frames between the core and one node, across reconnections. It is not safe for
+// concurrent use.
 type Endpoint struct {
 	config   Config
 	keys     keyring
 	peers    peerTable
 	handles  handles
 	out      Output
-	encrypts bool      // this runtime and the node both support it
+	encrypts bool      // both this runtime and the node support encryption
 	buffer   [1][]byte // for the frame being encrypted
 }
 
@@ -59,7 +61,8 @@ func New(c Config) *Endpoint {
 	return e
 }
 
-// Connect begins a socket, and returns the signed prekey for its open, if any. capable: the node distributes prekeys.
+// Connect resets the per-socket state for a new socket. capable says whether the node distributes prekeys. Connect
+// returns the signed prekey to send in the open request, or "" if encryption is off.
 func (e *Endpoint) Connect(out Output, capable bool) string {
 	e.out, e.encrypts = out, capable && e.config.Key != nil
 	e.handles = handles{byURL: map[address.Address]uint64{}}
@@ -73,7 +76,8 @@ func (e *Endpoint) Connect(out Output, capable bool) string {
 	return e.keys.current.signed
 }
 
-// Rotate replaces the prekey if that is due. Traffic does so too; call it now and then for the sake of idle runtimes.
+// Rotate replaces the prekey if it is due, and deletes expired keys. Send and Receive call it too; the owner must call
+// it periodically so that idle runtimes also rotate.
 func (e *Endpoint) Rotate() {
 	if e.keys.current == nil {
 		return
@@ -93,16 +97,17 @@ func (e *Endpoint) strict(url address.Address) bool {
 	return e.config.Strict != nil && e.config.Strict(url)
 }
 
-// Name notes what the core means by a handle from now on.
+// Name records the address that the core has assigned to a handle.
 func (e *Endpoint) Name(handle uint64, url address.Address) { e.handles.define(handle, url) }
 
-// Send encrypts and forwards a frame of the core, holds it for a lookup, or returns it in a notice. The first piece
-// has the whole header.
+// Send encrypts and forwards a frame from the core. If the peer's prekey is unknown, it holds the frame during a
+// lookup. If the peer is known not to encrypt, the frame is forwarded as plaintext, or rejected with a notice if the
+// peer is strict. The first piece must contain the whole header.
 func (e *Endpoint) Send(handle uint64, pieces [][]byte) error {
 	url := e.handles.url(handle)
 	switch {
 	case url.IsZero() && e.config.Key != nil:
-		return nil // a handle of an earlier socket, which may mean a strict peer
+		return nil // the handle is from an earlier socket, and may refer to a strict peer
 	case !e.encrypts && !e.strict(url):
 		return e.out.Forward(handle, pieces)
 	case !e.encrypts:
@@ -125,7 +130,7 @@ func (e *Endpoint) send(p *peer, handle uint64, pieces [][]byte) error {
 	if p.key == nil || p.key.exhausted() {
 		var err error
 		if p.key, err = newSendKey(e.keys.owner, e.keys.current.public, p.url, p.prekey); err != nil {
-			p.status = unknown // it signed a point of low order
+			p.status = unknown // the peer's prekey is a low-order point
 			e.notify(p.url, frame.NoticeNotEncrypted, pieces[0])
 			return nil
 		}
@@ -142,7 +147,7 @@ func (e *Endpoint) send(p *peer, handle uint64, pieces [][]byte) error {
 	return e.out.Forward(handle, e.buffer[:])
 }
 
-// notify tells the core why frames to a peer were lost, if it has named the peer. f is one of them, or nil.
+// notify sends the core a notice about a peer, if the core has a handle for that peer. f is an affected frame, or nil.
 func (e *Endpoint) notify(url address.Address, reason byte, f []byte) {
 	if handle, ok := e.handles.byURL[url]; ok {
 		e.handles.targets[handle].reported = false
@@ -164,8 +169,8 @@ func (e *Endpoint) offer(p *peer, required bool) {
 	}
 }
 
-// Receive returns a frame as the peer's core made it, in new memory, or nil if it must be dropped. from is the node's
-// claim, which an encrypted frame proves.
+// Receive returns a copy of the frame, decrypted if necessary, or nil if the frame must be dropped. from is the sender
+// according to the node; only an encrypted frame proves it.
 func (e *Endpoint) Receive(from address.Address, f []byte) (opened []byte, encrypted bool) {
 	if !from.IsRuntime() && e.config.Key != nil {
 		return nil, false // the core may still know the handle from an earlier socket
@@ -184,7 +189,7 @@ func (e *Endpoint) Receive(from address.Address, f []byte) (opened []byte, encry
 	case e.strict(from):
 		e.offer(p, true)
 	case p.status == keyed:
-		e.lookUp(p) // it may have restarted as a build that does not encrypt
+		e.lookUp(p) // the peer may have restarted as a build that does not encrypt
 	default:
 		e.change(p, plain, prekey{})
 		return slices.Clone(f), false
@@ -214,19 +219,20 @@ func (e *Endpoint) open(p *peer, f []byte) []byte {
 	return f
 }
 
-// change records what a peer has, and sends what waited for that.
+// change records a peer's status and prekey, and sends the frames that were held for the lookup.
 func (e *Endpoint) change(p *peer, to status, key prekey) {
 	if p.status == to && p.prekey == key {
 		return
 	}
-	// The node has returned the frames that were sent in the wrong form.
+	// Frames were lost if there was no room to hold them, or if the node rejected them because they were encrypted for
+	// a plaintext peer or the reverse.
 	lost := p.dropped || p.status != unknown && p.status != to
 	p.status, p.prekey, p.key = to, key, nil
 	if to != unknown {
 		handle, named := e.handles.byURL[p.url]
 		for _, f := range e.peers.takeHeld(p) {
 			if named && e.send(p, handle, [][]byte{f}) != nil {
-				break // the session repeats them
+				break // the session retransmits the remaining frames
 			}
 		}
 	}
@@ -235,7 +241,8 @@ func (e *Endpoint) change(p *peer, to status, key prekey) {
 	}
 }
 
-// Learn takes a peer's signed prekey from the node, or "" if it has none. An invalid one changes nothing.
+// Learn records a peer's signed prekey as reported by the node; text is "" if the peer has none. An invalid prekey is
+// ignored.
 func (e *Endpoint) Learn(url address.Address, text string) {
 	if e.encrypts && url.IsRuntime() {
 		e.learn(e.peers.get(url), text)
@@ -256,7 +263,7 @@ func (e *Endpoint) learn(p *peer, text string) (valid bool) {
 	return false
 }
 
-// Answered takes the node's answer to a Lookup.
+// Answered handles the node's answer to Output.Lookup.
 func (e *Endpoint) Answered(url address.Address, code uint64, text string) {
 	p := e.peers.byURL[url]
 	if p == nil {
@@ -280,7 +287,7 @@ func (e *Endpoint) Answered(url address.Address, code uint64, text string) {
 	}
 }
 
-// Offered takes a peer's Offer.
+// Offered handles an offer that a peer sent with Output.Offer.
 func (e *Endpoint) Offered(url address.Address, text string, required bool) {
 	p := e.peers.byURL[url]
 	switch {
@@ -294,7 +301,7 @@ func (e *Endpoint) Offered(url address.Address, text string, required bool) {
 	}
 }
 
-// Noticed takes a NOTICE from the node, and reports whether the core should get it as it is.
+// Noticed handles a NOTICE from the node, and reports whether to pass it on to the core unchanged.
 func (e *Endpoint) Noticed(handle uint64, reason byte, quote []byte) (pass bool) {
 	url := e.handles.url(handle)
 	p := e.peers.byURL[url]

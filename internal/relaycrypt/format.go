@@ -1,5 +1,3 @@
-// Package relaycrypt encrypts session frames end to end, between two runtimes that share a node. It does no I/O.
-// docs/internals/relay-encryption.md has the format and the rules.
 package relaycrypt
 
 import (
@@ -96,7 +94,8 @@ func exportCipher(context exporter) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// An introduction lets the recipient derive a key, and proves who made it. It has frame.IntroductionSize bytes.
+// An introduction is the key exchange data that is attached to frames until the recipient confirms the key. It lets the
+// recipient derive the key and authenticate the sender. It has frame.IntroductionSize bytes.
 type introduction []byte
 
 func (i introduction) recipient() []byte     { return i[:prefixSize] }
@@ -135,7 +134,8 @@ func newSendKey(from signer, own prekey, to address.Address, theirs prekey) (*se
 
 func (k *sendKey) exhausted() bool { return k.counter == maxCounter }
 
-// seal encrypts a frame in place and appends its trailer. confirmed is the peer's key that this side has.
+// seal encrypts a frame in place and appends its trailer. confirmed is the ID of the peer's send key that this side has
+// derived, which tells the peer to stop attaching its introduction.
 func (k *sendKey) seal(f []byte, confirmed uint32) []byte {
 	k.counter++
 	head, end := frame.HeadSize(f), len(f)
@@ -150,7 +150,7 @@ func (k *sendKey) seal(f []byte, confirmed uint32) []byte {
 // A receiveKey decrypts what one sendKey encrypted.
 type receiveKey struct {
 	aead    cipher.AEAD
-	highest uint32 // counter
+	highest uint32 // the highest counter accepted so far
 }
 
 // newReceiveKey verifies an introduction and derives its key.
@@ -170,7 +170,7 @@ func newReceiveKey(i introduction, from, to address.Address, private hpke.Privat
 	return &receiveKey{aead: aead}, err
 }
 
-// open returns the frame as it was before seal, in new memory, unless it was altered.
+// open decrypts a frame into new memory. It reports false if authentication fails.
 func (k *receiveKey) open(s *sealedFrame) ([]byte, bool) {
 	f := append(make([]byte, 0, len(s.head)+len(s.ciphertext)-frame.TagSize), s.head...)
 	f, err := k.aead.Open(f, s.nonce, s.ciphertext, s.head)

@@ -12,7 +12,7 @@ import (
 const (
 	prekeyLife     = time.Hour
 	keyLife        = 2*prekeyLife - 2*time.Minute // so that a check each minute deletes a key within two hours
-	maxReceiveKeys = 1 << 14                      // of one prekey
+	maxReceiveKeys = 1 << 14                      // per prekey
 )
 
 var (
@@ -26,8 +26,8 @@ type keyring struct {
 	current, previous *generation // previous may be nil
 }
 
-// A generation is a prekey with the keys derived from it. They are deleted together, because the prekey would derive
-// a deleted key again from a replayed introduction, without its counter.
+// A generation is a prekey together with the receive keys derived from it. They are deleted together. Otherwise a
+// replayed introduction would derive a deleted key again with a reset counter, and old frames would be accepted.
 type generation struct {
 	private hpke.PrivateKey
 	public  prekey
@@ -60,7 +60,8 @@ func (r *keyring) rotate(now time.Time) {
 	r.current, r.previous = newGeneration(r.owner, private, now), r.current
 }
 
-// deleteOld deletes the previous prekey by its age. After system sleep, the next rotation would be too late.
+// deleteOld deletes the previous prekey once it is older than keyLife. After system sleep, waiting for the next
+// rotation would keep the key too long.
 func (r *keyring) deleteOld(now time.Time) {
 	if r.previous != nil && !within(now, r.previous.created, keyLife) {
 		r.previous = nil
@@ -98,7 +99,8 @@ func (r *keyring) open(peer address.Address, s *sealedFrame) (f []byte, introduc
 	return nil, false, errNoKey
 }
 
-// within reports whether two times are less than d apart on the wall clock, which goes on while the machine sleeps.
+// within reports whether two times are less than d apart on the wall clock, which keeps running while the computer
+// sleeps.
 func within(a, b time.Time, d time.Duration) bool {
 	apart := a.UnixMilli() - b.UnixMilli()
 	return max(apart, -apart) < d.Milliseconds()

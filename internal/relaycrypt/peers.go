@@ -9,7 +9,7 @@ import (
 const (
 	maxPeers     = 1 << 14
 	maxHeldBytes = 4 << 20
-	heldOverhead = 512 // per held frame, so that fewer than maxPeers can have one
+	heldOverhead = 512 // charged per held frame, so that fewer than maxPeers peers can have held frames
 )
 
 // status is what is known about a peer's prekey.
@@ -17,7 +17,7 @@ type status uint8
 
 const (
 	unknown status = iota
-	plain          // it has none
+	plain          // the peer has no prekey
 	keyed
 )
 
@@ -26,7 +26,7 @@ type peer struct {
 	status status
 	prekey prekey
 	key    *sendKey // nil until the next frame
-	theirs uint32   // the ID of the key under which its last frame was opened
+	theirs uint32   // the ID of the key that decrypted the peer's latest frame
 
 	held    [][]byte // frames that wait for a lookup
 	dropped bool     // there was no room to hold a frame
@@ -35,13 +35,13 @@ type peer struct {
 	used               bool // since the last rotation
 }
 
-// A peerTable is a cache: all that it knows can be looked up again.
+// A peerTable caches the peers' prekeys and send keys. Any entry can be recreated by a lookup.
 type peerTable struct {
 	byURL     map[address.Address]*peer
 	heldBytes int
 }
 
-// get finds or adds a peer.
+// get finds or adds a peer. If the table is full, it evicts an arbitrary peer that has no held frames.
 func (t *peerTable) get(url address.Address) *peer {
 	p := t.byURL[url]
 	if p == nil {
@@ -89,7 +89,7 @@ func (t *peerTable) rotated() {
 	}
 }
 
-// reconnected keeps only the prekeys, and those only if the new socket can use them.
+// reconnected resets the table for a new socket. If keep is true, the known prekeys are retained.
 func (t *peerTable) reconnected(keep bool) {
 	t.heldBytes = 0
 	for url, p := range t.byURL {
@@ -99,7 +99,7 @@ func (t *peerTable) reconnected(keep bool) {
 	}
 }
 
-// handles are the NAMEs that this side sent on one socket.
+// handles maps the handles that this side defined with NAME on one socket to addresses, and back.
 type handles struct {
 	targets []target // by handle
 	byURL   map[address.Address]uint64
@@ -120,7 +120,7 @@ func (h *handles) define(handle uint64, url address.Address) {
 	h.targets[handle], h.byURL[url] = target{url: url}, handle
 }
 
-// url is zero for an undefined handle.
+// url returns the address of a handle, or the zero address if the handle is undefined.
 func (h *handles) url(handle uint64) address.Address {
 	if handle >= uint64(len(h.targets)) {
 		return address.Address{}

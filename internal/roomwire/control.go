@@ -1,4 +1,3 @@
-// Package roomwire defines the messages between room members and the node (docs/internals/room-protocol.md).
 package roomwire
 
 import (
@@ -37,19 +36,22 @@ const (
 	Locate = "locate"
 )
 
-// Version is what a member states in its join. Members without it know neither Terms nor removal.
+// Version is the protocol version that a member sends in its join. Members that send none support neither Terms nor
+// removal.
 const Version = 1
 
-// PacketCode is the code of the control packets in which members send a Packet one way.
+// PacketCode is the code of the control packets that carry a Packet one way, without an answer.
 const PacketCode = 102
 
-// So many packets and bytes may be in flight to one receiver before their sender asks for a prompt acknowledgement.
+// Limits on the packets and bytes in flight to one receiver, beyond which the sender asks for an immediate
+// acknowledgement.
 const (
 	MaxLazyPackets = 32
 	MaxLazyBytes   = 8 << 10
 )
 
-// MaxDirectLimit is the largest room in which members may send to each other. A runtime has no more direct connections.
+// MaxDirectLimit is the size of the largest room in which members may send to each other directly. It matches a
+// runtime's limit on direct connections.
 const MaxDirectLimit = 64
 
 // MaxRemoved is how many of its latest removals a member repeats when it joins again.
@@ -57,35 +59,36 @@ const MaxRemoved = 32
 
 // A Request goes from a member to the node.
 type Request struct {
-	Do      string          `json:"do"`
-	ID      string          `json:"id,omitempty"` // Prove: the member that may use the sender's address; Remove: the member
+	Do string `json:"do"`
+	// ID is, in Prove, the member that may use the sender's address, and in Remove, the member to remove.
+	ID      string          `json:"id,omitempty"`
 	Version int             `json:"version,omitempty"`
 	Room    string          `json:"room,omitempty"`
-	Run     string          `json:"run,omitempty"` // tells this run of the program from others with the same key
+	Run     string          `json:"run,omitempty"` // distinguishes this run from others with the same key
 	Address string          `json:"address,omitempty"`
 	Proof   string          `json:"proof,omitempty"`
 	State   json.RawMessage `json:"state,omitempty"`
-	Check   string          `json:"check,omitempty"`   // Join: of the member's Secret, if it has one
+	Check   string          `json:"check,omitempty"`   // Join: Secret.Check, if the member has a secret
 	Lost    bool            `json:"lost,omitempty"`    // Leave: some messages could not be sent
-	Last    uint64          `json:"last,omitempty"`    // Leave: none are Lost if the node has this batch
-	Lazy    bool            `json:"lazy,omitempty"`    // Join: reports of its batches' progress may come late
+	Last    uint64          `json:"last,omitempty"`    // Leave: Lost is ignored if the node has this batch
+	Lazy    bool            `json:"lazy,omitempty"`    // Join: the node may delay Progress events
 	Movable bool            `json:"movable,omitempty"` // Join: the member follows Answer.Service and the Moved event
 
-	// A member that joins again describes its previous membership.
-	Number  uint64   `json:"number,omitempty"` // in Remove, that of the other member
+	// In a rejoin, the following fields describe the member's previous membership.
+	Number  uint64   `json:"number,omitempty"` // in Remove: the number of the member to remove
 	Epoch   uint64   `json:"epoch,omitempty"`
 	Digest  uint32   `json:"digest,omitempty"`  // the sum of all member numbers in its list, modulo 2^32
-	Away    int64    `json:"away,omitempty"`    // milliseconds without a node
-	Removed []string `json:"removed,omitempty"` // IDs that it removed, which a restarted node has forgotten
+	Away    int64    `json:"away,omitempty"`    // milliseconds since the member lost the node
+	Removed []string `json:"removed,omitempty"` // IDs it removed, which a restarted node has forgotten
 }
 
 // An Answer is the response to a Request or a Packet.
 type Answer struct {
-	Last    uint64 `json:"last,omitempty"`   // the highest batch that the receiver has of this sender
-	Path    string `json:"path,omitempty"`   // by which a member's packet arrived
-	OneWay  bool   `json:"oneWay,omitempty"` // the member takes packets one way, and refuses those that it cannot use
+	Last    uint64 `json:"last,omitempty"`   // the highest batch that the receiver has from this sender
+	Path    string `json:"path,omitempty"`   // the path by which a member's packet arrived
+	OneWay  bool   `json:"oneWay,omitempty"` // the member accepts one-way packets, and refuses unusable ones
 	Proof   string `json:"proof,omitempty"`
-	Service string `json:"service,omitempty"` // that has the room, unless it is the one that answers
+	Service string `json:"service,omitempty"` // the service that hosts the room, if not the answering one
 	Reason  string `json:"reason,omitempty"`
 	Text    string `json:"text,omitempty"`
 }
@@ -96,13 +99,13 @@ const NotMember = "not-member"
 // Types of an Event.
 const (
 	Welcome  = "welcome"  // Number is the receiver's; the member list follows
-	Present  = "member"   // a member is there, or changed its state
+	Present  = "member"   // a member is present, or has changed its state
 	Complete = "complete" // members that were not listed since Welcome are gone
-	Ready    = "ready"    // the others know of the receiver
+	Ready    = "ready"    // the other members have been told of the receiver
 	Left     = "leave"    // with the receiver's own Number: it was removed
 	NewTerms = "terms"    // the receiver's Terms have changed
 	Progress = "progress"
-	Moved    = "moved" // the service no longer has the room
+	Moved    = "moved" // the service no longer hosts the room
 	NewOwner = "owner" // the log service has restarted
 )
 
@@ -121,12 +124,13 @@ const RemovedText = "another member has removed this one from the room"
 // Terms say what a member may send, and how.
 type Terms struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
-	Rate     int  `json:"rate,omitempty"`    // messages per second that the node takes; 0: no limit
-	ViaNode  bool `json:"viaNode,omitempty"` // it may not message some members itself
+	Rate     int  `json:"rate,omitempty"`    // messages per second that the node accepts; 0: no limit
+	ViaNode  bool `json:"viaNode,omitempty"` // the member may not send to some members directly
 }
 
-// ListedID returns a member's ID as a Present event spells it. That of a read-only member ends with a slash. The address
-// is the same, so members without a Version can send to it, but they find no member for the packets that come from it.
+// ListedID returns a member's ID as it appears in a Present event. The ID of a read-only member gets a trailing slash.
+// Both forms are the same address, so members without a Version can still send to the read-only member. They cannot
+// match its packets to a listed ID, however, and so reject them.
 func ListedID(id string, readOnly bool) string {
 	if readOnly {
 		return id + "/"
@@ -147,12 +151,12 @@ type Event struct {
 	State   json.RawMessage `json:"state,omitempty"`
 	Reason  string          `json:"reason,omitempty"`
 	Reached uint64          `json:"reached,omitempty"` // the receiver's highest batch that any member has
-	Settled uint64          `json:"settled,omitempty"` // all members have its batches up to this one
+	Settled uint64          `json:"settled,omitempty"` // all members have the receiver's batches up to this one
 	Wait    int64           `json:"wait,omitempty"`    // ms in which members from before a restart may return
 	Secrets bool            `json:"secrets,omitempty"` // Welcome: the node's limits allow for the overhead of a Secret
-	Guest   bool            `json:"guest,omitempty"`   // Present: it is listed only for one batch, without join and leave
-	Prekey  string          `json:"prekey,omitempty"`  // Present: of its runtime, for encryption between members
-	Terms                   // of the receiver; in Present, only ReadOnly, and of that member
+	Guest   bool            `json:"guest,omitempty"`   // Present: listed for one batch only, with no join or leave
+	Prekey  string          `json:"prekey,omitempty"`  // Present: the prekey of the member's runtime
+	Terms                   // the receiver's; in Present, only ReadOnly of the listed member
 }
 
 // CheckName returns why a room cannot have this name, or nil.

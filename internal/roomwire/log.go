@@ -29,8 +29,8 @@ const (
 	LogAllowReuse        = "allow-reuse"
 )
 
-// LogVersion is in each LogAnswer. Nodes of 0.3.0 send none. They know neither the last two operations, nor the fields
-// of a LogRequest from Create on, which they ignore.
+// LogVersion is the protocol version in each LogAnswer. Nodes of version 0.3.0 send none. They do not support
+// LogDeletePermanently or LogAllowReuse, and they ignore the fields of LogRequest from Create on.
 const LogVersion = 2
 
 // Reasons for which the node refuses a LogRequest.
@@ -52,8 +52,8 @@ type LogPosition struct {
 type LogRequest struct {
 	Do    string `json:"do"`
 	Room  string `json:"room"`
-	Check string `json:"check,omitempty"` // of the room's secret
-	ID    uint64 `json:"id,omitempty"`    // delete: only this log, so that a repeated request spares its successor
+	Check string `json:"check,omitempty"` // Secret.Check of the room's secret
+	ID    uint64 `json:"id,omitempty"`    // delete: only this log, so that a retry cannot delete a newer one
 
 	Writer uint64 `json:"writer,omitempty"` // append
 	First  uint64 `json:"first,omitempty"`  // the writer's number for the first entry
@@ -68,15 +68,16 @@ type LogRequest struct {
 	Offset   int    `json:"offset,omitempty"`   // of the part
 
 	Create bool `json:"create,omitempty"` // append: only if the room has no log
-	// Own is how many of the bytes that an append or snapshot adds are the sender's own. By default all are.
+	// Own is the number of bytes added by an append or snapshot that are attributed to the sender. nil means all.
 	Own *int `json:"own,omitempty"`
 
 	// Rewrite marks a snapshot that differs from the items that it replaces. All positions become invalid.
-	Rewrite  bool           `json:"rewrite,omitempty"`
-	Checked  bool           `json:"checked,omitempty"`  // snapshot: its sender vouches that it stands for what it replaces
+	Rewrite bool `json:"rewrite,omitempty"`
+	// Checked means that the sender of a snapshot vouches that it matches the replaced items.
+	Checked  bool           `json:"checked,omitempty"`
 	Added    int            `json:"added,omitempty"`    // snapshot: how many of its bytes are new
-	Payers   map[string]int `json:"payers,omitempty"`   // snapshot: how many of the others each user has stored
-	NewCheck *string        `json:"newCheck,omitempty"` // rewrite: of another secret; the position must be the end
+	Payers   map[string]int `json:"payers,omitempty"`   // snapshot: how many of its other bytes each user has stored
+	NewCheck *string        `json:"newCheck,omitempty"` // rewrite: a new secret's Check; the position must be the end
 }
 
 // A LogSummary describes a log. Its ID is 0 if the room has none.
@@ -89,19 +90,20 @@ type LogSummary struct {
 	MaxBytes      int    `json:"maxBytes"`
 }
 
-// A LogAnswer is the response to a LogRequest. That to a read is followed by batches, or by a snapshot's first part.
+// A LogAnswer is the response to a LogRequest. The answer to a read is followed by batches, or by the first part of a
+// snapshot.
 type LogAnswer struct {
 	Info    LogSummary `json:"info"`
 	Version int        `json:"version,omitempty"`
-	// Unchecked is the ID of the log's snapshot, unless that was sent with Checked.
+	// Unchecked is the ID of the log's snapshot if that snapshot was stored without LogRequest.Checked.
 	Unchecked uint64 `json:"unchecked,omitempty"`
 
 	LogPosition             // read: before the batches, or after the snapshot; append: the log's end
 	End         uint64      `json:"end,omitempty"`      // the index of the log's last entry
-	Snapshot    uint64      `json:"snapshot,omitempty"` // its ID, if one follows
+	Snapshot    uint64      `json:"snapshot,omitempty"` // the ID of the snapshot that follows, if any
 	Marks       [][2]uint64 `json:"marks,omitempty"`    // each recent writer and its last number, if End is reached
 
-	Offset   int  `json:"offset,omitempty"`   // snapshot: the part to send next; the size when there is none
+	Offset   int  `json:"offset,omitempty"`   // snapshot: the offset to send next, or the size when done
 	Replaced bool `json:"replaced,omitempty"` // the log now starts with this snapshot
 	Deleted  bool `json:"deleted,omitempty"`  // delete: there was such a log
 }
@@ -135,7 +137,7 @@ func (b *LogBatch) Append(out []byte) []byte {
 	return AppendSized(AppendSized(appendNumbers(out, b.Writer, b.First), []byte(b.User)), b.Body)
 }
 
-// Skip returns the batch without its first n entries, of which it must have that many.
+// Skip returns the batch without its first n entries. The batch must have at least n entries.
 func (b LogBatch) Skip(n uint64) LogBatch {
 	for b.First += n; n > 0; n-- {
 		_, b.Body, _ = CutSized(b.Body)

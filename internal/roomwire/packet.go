@@ -25,7 +25,7 @@ type Batch struct {
 	Key  string // if set, a later batch with the same Key and To supersedes this one
 	Body []byte // empty in a tombstone, which stands for a batch that the sender no longer has
 
-	Messages int // in Body; only its sender counts them
+	Messages int // the number of messages in Body; set only by the sender, and not transmitted
 }
 
 // A Slot identifies the batches of one sender that supersede each other.
@@ -70,7 +70,7 @@ func countMessages(body []byte) (count int, wellFormed bool) {
 type Packet struct {
 	Sender   uint64
 	Target   uint64 // 0 for the node
-	After    uint64 // the receiver takes the packet only if it has this batch
+	After    uint64 // the receiver accepts the packet only if it already has this batch
 	Batches  []Batch
 	Messages int // counted by ReadPacket
 }

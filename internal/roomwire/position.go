@@ -17,8 +17,8 @@ var positionSyntax = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\d{1,15}\.\d{1,15}(?:\.\d{1,15}-\d{1,15})*$`)
 })
 
-// ParsePosition reads the text of a position. ahead has writers, each with the number of its last entry that the
-// reader got before the log had it.
+// ParsePosition parses the text form of a position. Each pair in ahead is a writer and the number of its last entry
+// that the reader received directly, before reading it from the log.
 func ParsePosition(text string) (p LogPosition, ahead [][2]uint64, ok bool) {
 	if strings.Count(text, "-") > MaxAhead || !positionSyntax().MatchString(text) {
 		return p, nil, false

@@ -21,7 +21,7 @@ const (
 	MinStrongSecret = 16
 	SealOverhead    = 28   // nonce and tag
 	BatchOverhead   = 64   // at most, for a batch with one message
-	MaxSealedState  = 5600 // what MaxState grows to
+	MaxSealedState  = 5600 // the size of a state of MaxState bytes after encryption
 )
 
 // ReasonWrongSecret is the reason for refusing a member whose secret, or lack of one, no other member shares.
@@ -30,11 +30,12 @@ const ReasonWrongSecret = "wrong-secret"
 const (
 	nonceSize   = 12
 	statePrefix = `"hyroute-sealed:`
-	// The first byte of a sealed batch. These are also those of a Yjs pull and of awareness, so the node passes on what a
-	// read-only provider sends, and the receivers check it.
+	// Values of the first byte of an encrypted batch. They equal the first bytes of a Yjs pull and of a Yjs awareness
+	// message, so the node forwards what a read-only provider sends, and the receivers check it.
 	batchFormat  = 0
 	countsFormat = 4
-	// States from this version on come from members that send and understand counts. 0.3.0 counts from 1.
+	// firstVersion is the lowest state version of members that send and understand counts. Members of release 0.3.0
+	// number their states from 1.
 	firstVersion = 1 << 32
 )
 
@@ -48,7 +49,7 @@ func WrongSecretText(hasSecret bool) string {
 	return "the room's members use a secret, and this join has none"
 }
 
-// IsSealed reports whether a state is that of a member with a secret.
+// IsSealed reports whether a state is encrypted, which means that its member has a secret.
 func IsSealed(state json.RawMessage) bool { return bytes.HasPrefix(state, []byte(statePrefix)) }
 
 // A Secret holds the keys of one room (docs/internals/room-protocol.md, "Secrets"). It is safe for concurrent use.
@@ -64,7 +65,8 @@ func NewSecret(secret, room string) *Secret {
 	return s
 }
 
-// Check returns a text by which the node can tell whether two members have the same secret. It is empty for nil.
+// Check returns a fingerprint with which the node can tell whether two members have the same secret. It returns "" for
+// a nil Secret.
 func (s *Secret) Check() string {
 	if s == nil {
 		return ""
@@ -72,7 +74,8 @@ func (s *Secret) Check() string {
 	return hex.EncodeToString(s.derive("check", 16))
 }
 
-// Seal encrypts data for all members, also later ones. context is authenticated, but not included.
+// Seal encrypts data for all members, including those that join later. context is authenticated as additional data, and
+// is not part of the result.
 func (s *Secret) Seal(context string, plain []byte) []byte {
 	return s.stored.Seal(nil, nil, plain, []byte(context))
 }
@@ -83,13 +86,15 @@ func (s *Secret) Open(context string, sealed []byte) ([]byte, bool) {
 	return plain, err == nil
 }
 
-// SealNumbered is Seal with a number in the nonce, where Open and version 0.3.0 take no notice of it.
+// SealNumbered is like Seal, but embeds a number in the nonce, which NumberOf extracts. Open and release 0.3.0 ignore
+// the number.
 func (s *Secret) SealNumbered(context string, plain []byte, number uint32) []byte {
 	nonce := s.numberedNonce(context, plain, number)
 	return must(cipher.NewGCM(s.block("stored"))).Seal(slices.Clone(nonce), nonce, plain, []byte(context))
 }
 
-// NumberOf returns the number in data that Open has turned into plain, or 0 if it was made by Seal.
+// NumberOf returns the number that SealNumbered embedded in sealed, or 0 if Seal made it. plain must be the result of a
+// successful Open of sealed.
 func (s *Secret) NumberOf(context string, sealed, plain []byte) uint32 {
 	if number := binary.BigEndian.Uint32(sealed); bytes.HasPrefix(sealed, s.numberedNonce(context, plain, number)) {
 		return number
@@ -97,7 +102,8 @@ func (s *Secret) NumberOf(context string, sealed, plain []byte) uint32 {
 	return 0
 }
 
-// numberedNonce depends on all that is encrypted, so other data gets another nonce.
+// numberedNonce returns the number followed by a MAC of the number, the context and the plaintext, so that different
+// data gets a different nonce.
 func (s *Secret) numberedNonce(context string, plain []byte, number uint32) []byte {
 	head := binary.BigEndian.AppendUint32(nil, number)
 	mac := hmac.New(sha256.New, s.derive("nonce", 32))
@@ -121,7 +127,7 @@ func (s *Secret) derive(label string, size int) []byte {
 	return must(hkdf.Expand(sha256.New, s.root, label, size))
 }
 
-// must is for calls that fail only on a wrong size.
+// must panics on an error. It is for calls that fail only if a size is wrong.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
@@ -135,7 +141,8 @@ type Sealer struct {
 	version uint64 // of the latest state
 }
 
-// State returns what the node is given in place of a state.
+// State encrypts a state with the next version number, and returns the JSON string that is sent to the node in its
+// place.
 func (s *Sealer) State(address string, state json.RawMessage) json.RawMessage {
 	if s.version++; state == nil {
 		state = json.RawMessage("null")
@@ -144,11 +151,12 @@ func (s *Sealer) State(address string, state json.RawMessage) json.RawMessage {
 	return append(stateEncoding.AppendEncode([]byte(statePrefix), sealed), '"')
 }
 
-// A Place says where a batch stands among those of its sender.
+// A Place is the position of a batch among its sender's batches. It is authenticated, so that recipients can detect
+// missing batches.
 type Place struct {
-	Recipient string // the ID of the member To, and empty for a broadcast
+	Recipient string // the ID of the member that Batch.To names; empty for a broadcast
 	Position  uint64 // how many earlier batches have the same Recipient and no Key
-	Counts    []byte // if set, it tells recipients how many batches of the other kind, broadcast or not, came before
+	Counts    []byte // optional: the number of earlier batches of the other kind, broadcast or addressed
 }
 
 // BroadcastCount returns the Counts of a batch for one member.
@@ -159,14 +167,14 @@ func AppendSendCount(counts []byte, id string, position uint64) []byte {
 	return appendNumbers(AppendSized(counts, []byte(id)), position)
 }
 
-// Batch returns the body that is sent in place of the batch's.
+// Batch encrypts a batch, and returns the body to send in place of b.Body.
 func (s *Sealer) Batch(b *Batch, p Place) []byte {
 	format, plain := byte(batchFormat), appendNumbers(nil, p.Position)
 	if p.Counts != nil {
 		format, plain = countsFormat, AppendSized(plain, p.Counts)
 	}
 	sealed := s.key.Seal([]byte{format}, nil, append(plain, b.Body...), b.context(format, p.Recipient))
-	// Empty messages make up the number, which the node's rate limits count.
+	// Pad with empty messages up to the original message count, because the node's rate limits count messages.
 	return append(AppendMessage(nil, message.Bytes, sealed), make([]byte, max(b.Messages-1, 0))...)
 }
 
@@ -178,11 +186,13 @@ func (b *Batch) context(format byte, recipient string) []byte {
 	return slices.Concat(appendNumbers([]byte(kind), b.Seq, b.View, b.To, uint64(len(b.Key))), []byte(b.Key+recipient))
 }
 
-// An Opener decrypts the states and batches of one other member, and notices those that are old or missing.
+// An Opener decrypts the states and batches of one other member, and detects replayed or missing ones.
 type Opener struct {
-	JoinedLater   bool   // all its broadcasts are for the receiver; this matters only for a member of 0.3.0
-	ForgottenView uint64 // batches up to it may have arrived before, if the receiver has forgotten the member since
-	View          uint64 // the highest of its batches so far
+	// JoinedLater: the member joined after the receiver, so all its broadcasts are expected; used only for members of
+	// release 0.3.0.
+	JoinedLater   bool
+	ForgottenView uint64 // batches up to this view may be replays from before the receiver forgot the member
+	View          uint64 // the highest view in the member's batches so far
 
 	key        cipher.AEAD
 	version    uint64
@@ -210,7 +220,8 @@ func (o *Opener) State(address string, listed json.RawMessage) (state json.RawMe
 	return state, stale, true
 }
 
-// Batch undoes Sealer.Batch for the member with the ID self. missed says that this or an earlier batch is lost.
+// Batch decrypts a batch for the member with the ID self, and reverses Sealer.Batch. missed reports that this batch or
+// an earlier one is lost.
 func (o *Opener) Batch(b *Batch, self string) (body []byte, missed, ok bool) {
 	form, sealed, _ := NextMessage(b.Body)
 	if form != message.Bytes || len(sealed) == 0 || sealed[0] != batchFormat && sealed[0] != countsFormat {
@@ -234,7 +245,7 @@ func (o *Opener) Batch(b *Batch, self string) (body []byte, missed, ok bool) {
 	if b.To == 0 && !o.UsesCounts() && !o.JoinedLater {
 		sequence.start(position)
 	}
-	tombstone := counts == nil && len(body) == 0 // it may stand for a batch with a key, so it does not count
+	tombstone := counts == nil && len(body) == 0 // it may replace a batch with a key, so the position stays
 	skipped := sequence.skips(position, b.Key == "" && !tombstone)
 	skippedOther := counts != nil && o.followCounts(b, counts, self, len(body) == 0)
 	return body, tombstone || skipped || skippedOther, true
@@ -265,20 +276,21 @@ func (o *Opener) open(sealed, context []byte) (number uint64, rest []byte, ok bo
 	return number, r.rest, err == nil && r.err == nil
 }
 
-// positions follows a sender's broadcasts, or its batches for the receiver alone.
+// positions tracks the next expected position in one sequence of a sender: its broadcasts, or its batches for the
+// receiver alone.
 type positions struct {
 	started bool
 	next    uint64
 }
 
-// start sets the first position, unless that is known.
+// start sets the first position, unless the sequence has already started.
 func (p *positions) start(position uint64) {
 	if !p.started {
 		p.started, p.next = true, position
 	}
 }
 
-// skips moves to a position, and reports whether it was not the next one.
+// skips moves to position, or past it if advance is true, and reports whether position was not the expected one.
 func (p *positions) skips(position uint64, advance bool) bool {
 	skipped := position != p.next
 	if p.started, p.next = true, position; advance {

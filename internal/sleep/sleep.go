@@ -1,4 +1,3 @@
-// Package sleep has a pause that a context can end.
 package sleep
 
 import (

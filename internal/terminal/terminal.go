@@ -1,5 +1,3 @@
-// Package terminal escapes text from other programs so that it stays text when printed: it cannot move the cursor,
-// change colours, reverse the writing direction, or forge a line or column.
 package terminal
 
 import (
@@ -33,7 +31,8 @@ func JSON(encoded []byte) []byte {
 	return out
 }
 
-// isControl leaves joiners alone, which emoji and several scripts need.
+// isControl reports whether r must be escaped. Zero-width joiners are not escaped, because emoji and several scripts
+// need them.
 func isControl(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }

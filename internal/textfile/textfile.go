@@ -1,5 +1,3 @@
-// Package textfile reads the files that users save: configuration, policies, keys, certificates, tokens and passcodes.
-// Editors and shells add byte order marks, write UTF-16 and end lines in CR LF; none of that is content.
 package textfile
 
 import (
@@ -42,8 +40,8 @@ func Decode(data []byte) []byte {
 	return text
 }
 
-// utf16Order returns the byte order of UTF-16 text, or nil for other text. Without a mark, it is known by the zero
-// byte of a first character in Latin-1.
+// utf16Order returns the byte order of UTF-16 text, or nil for other text. Without a byte order mark, UTF-16 is
+// recognized by the zero byte of the first character, which must then be in Latin-1.
 func utf16Order(data []byte) binary.ByteOrder {
 	switch {
 	case len(data) < 2:
@@ -55,11 +53,12 @@ func utf16Order(data []byte) binary.ByteOrder {
 	return nil
 }
 
-// FirstLine returns the decoded first line without its end. It does not wait for the end of a terminal's input.
+// FirstLine returns the decoded first line without its line ending. Unless the input is UTF-16, it does not wait for
+// EOF, so it can read from a terminal.
 func FirstLine(r io.Reader) (string, error) {
 	in := bufio.NewReader(r)
 	data, err := in.ReadBytes('\n')
-	if err == nil && utf16Order(data) != nil { // that byte may be half of another character
+	if err == nil && utf16Order(data) != nil { // in UTF-16, the byte 0x0a may be half of another character
 		var rest []byte
 		rest, err = io.ReadAll(in)
 		data = slices.Concat(data, rest)

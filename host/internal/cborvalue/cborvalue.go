@@ -1,5 +1,3 @@
-// Package cborvalue converts between Go values and the CBOR that JavaScript clients use for values that JSON cannot
-// hold (docs/values.md).
 package cborvalue
 
 import (
@@ -47,7 +45,7 @@ func Unmarshal(data []byte, v any) error {
 		*untyped = value
 		return err
 	}
-	// The library does not know JavaScript's tags, so it is given the same value without them.
+	// The CBOR library does not know JavaScript's tags, so the value is re-encoded without them first.
 	value, err := decode(data, forTyped)
 	if err != nil {
 		return err

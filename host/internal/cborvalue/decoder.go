@@ -97,7 +97,8 @@ func (d *decoder) items(count uint64, indefinite bool) ([]any, error) {
 	return items, nil
 }
 
-// scalar hides whether the sender wrote a JavaScript number as an integer or as a float.
+// scalar normalizes a number for the target, so that the result does not depend on whether the sender encoded a
+// JavaScript number as an integer or as a float.
 func (d *decoder) scalar(value any) any {
 	switch n := value.(type) {
 	case int64:
@@ -173,7 +174,7 @@ func (d *decoder) tagged(tag uint64, content any) (any, error) {
 	return cbor.Tag{Number: tag, Content: content}, nil
 }
 
-// finite replaces the numbers that JSON lacks with nil.
+// finite replaces NaN and infinities, which JSON cannot represent, with nil.
 func finite[T float32 | float64](floats []T) []*T {
 	out := make([]*T, len(floats))
 	for i, f := range floats {

@@ -22,7 +22,7 @@ var cores embed.FS
 
 const firstRelease = "0.1.0"
 
-// releases lists the archived versions in reverse name order, so that the likeliest is usually tried first.
+// releases lists the archived versions in reverse name order, so that the newest is usually tried first.
 func releases() []string {
 	files, _ := cores.ReadDir("cores") // embedded, so it cannot fail
 	var versions []string

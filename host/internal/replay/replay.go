@@ -1,9 +1,3 @@
-// Package replay recovers the state of the core from a store's journal, whichever version of hyroute wrote it.
-//
-// A journal holds the core's inputs. A core with different logic may number, acknowledge or settle messages differently
-// for the same inputs, and its state would then contradict what peers have seen. So every step carries a checksum of
-// its effects, and a replay counts only if it reproduces them all. If the current core does not, the journal goes to
-// the archived core of an earlier release, which reduces it to a snapshot that the current core can migrate.
 package replay
 
 import (
@@ -36,8 +30,8 @@ type Step struct {
 // Result is a replayed journal.
 type Result struct {
 	Core     machine.Machine // the current core, in the state after the last step; the caller closes it
-	Effects  [][]byte        // the binding effects of each step, as text
-	Migrated bool            // the journal is another version's, so the current core must not append to it
+	Effects  [][]byte        // the effects of each step that Checksum covers, as text
+	Migrated bool            // another version wrote the journal, so the current core must not append to it
 }
 
 // Run replays a journal. restore creates the current core from a snapshot.
@@ -131,7 +125,8 @@ func (j Journal) play(step stepFunc) ([][]byte, error) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Checksum is the CRC-32C of the binding lines among a step's effects. It is part of the store format.
+// Checksum returns the CRC-32C of those effects of a step that peers or the application rely on after a restart (see
+// binding). It is part of the store format.
 func Checksum(effects []byte) (sum uint32) {
 	for line := range bytes.Lines(effects) {
 		if binding(line) {

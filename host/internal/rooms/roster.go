@@ -55,8 +55,8 @@ type Roster struct {
 	peers      map[uint64]*peer
 	byID       map[string]*peer
 
-	// departed: former members that may return and resend; with a secret, all former members, because the node could
-	// replay their batches.
+	// departed holds former members that may return and resend; with a secret, all former members, because the node
+	// could replay their batches.
 	departed      []*history
 	forgottenView uint64 // the highest view in the batches of the members evicted from departed
 }

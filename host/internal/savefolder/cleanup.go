@@ -15,12 +15,13 @@ import (
 
 const maxIdle = 7 * 24 * time.Hour
 
-// Files of a later format version are left to the release that wrote them.
+// partialName matches the partial files of this format version. Files of a later version are left to the release that
+// wrote them.
 var partialName = regexp.MustCompile(`^\.hyroute-(1-[0-9a-f]{32}|[A-Z2-7]{26})\.part$`)
 
 // listPartials returns the partial files, oldest first.
 func listPartials(root *os.Root) (files []fs.FileInfo) {
-	entries, _ := fs.ReadDir(root.FS(), ".") // a folder may be writable only
+	entries, _ := fs.ReadDir(root.FS(), ".") // the folder may be write-only
 	for _, entry := range entries {
 		if partialName.MatchString(entry.Name()) {
 			if info, err := root.Lstat(entry.Name()); err == nil {
@@ -45,12 +46,13 @@ func deleteExpired(root *os.Root) {
 	}
 }
 
-// deleteOldest reports whether there was a partial file to delete.
+// deleteOldest deletes the oldest partial file that is not in use, and reports whether there was one.
 func deleteOldest(root *os.Root) bool {
 	return slices.ContainsFunc(listPartials(root), func(file fs.FileInfo) bool { return deleteUnused(root, file) })
 }
 
-// hasRoom reports whether size bytes may fit, if need be in the space of the partial files that are not in use.
+// hasRoom reports whether size bytes may fit on the disk, counting unused partial files as free space. It reports true
+// if the free space is unknown.
 func hasRoom(root *os.Root, size int64) bool {
 	free, _, known := diskspace.Of(root.Name())
 	if !known || size <= free {

@@ -1,5 +1,3 @@
-// Package savefolder stores streams as files, and keeps what has arrived of cut ones
-// (docs/internals/stored-formats.md#partial-files).
 package savefolder
 
 import (
@@ -19,7 +17,7 @@ import (
 
 const cleanupInterval = time.Hour
 
-// A Folder stores files under names that others choose.
+// A Folder stores files in one directory, under names that untrusted senders choose. It is safe for concurrent use.
 type Folder struct {
 	root        *os.Root
 	saving      sync.RWMutex // read-locked by each save
@@ -72,8 +70,8 @@ func (f *Folder) Close() error {
 	return f.root.Close()
 }
 
-// Save stores a stream, which it reads through content. It calls resumed first if it has some bytes already. After a
-// failure, size is what is kept.
+// Save stores the stream s, whose bytes it reads through content. If it resumes from a partial file, it first calls
+// resumed with the number of bytes already stored. After a failure, size is the number of bytes kept for resuming.
 func (f *Folder) Save(s *streams.Incoming, content io.Reader, resumed func(int64)) (path string, size int64, _ error) {
 	f.saving.RLock()
 	defer f.saving.RUnlock()
@@ -117,7 +115,8 @@ func (f *Folder) Save(s *streams.Incoming, content io.Reader, resumed func(int64
 	return "", size, withoutPath(err)
 }
 
-// claim makes s the writer of a partial file, unless that has one whose sender is alive.
+// claim makes s the writer of the partial file with this key. It reports false if s ends first, or if another stream is
+// writing the file and its sender is still alive.
 func (f *Folder) claim(key string, s *streams.Incoming) bool {
 	for s.Context().Err() == nil {
 		f.mu.Lock()

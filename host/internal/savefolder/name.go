@@ -8,7 +8,8 @@ import (
 )
 
 var (
-	// Hidden files configure shells and tools, a dash starts an option, and the rest are Windows devices.
+	// specialName matches names that need a prefix: hidden files, which configure shells and tools, names that look
+	// like command options, and Windows device names.
 	specialName   = regexp.MustCompile(`(?i)^[.-]|^(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)`)
 	fileExtension = regexp.MustCompile(`(\.tar)?\.[[:alnum:]]{1,16}$`)
 )

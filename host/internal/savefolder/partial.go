@@ -15,14 +15,14 @@ import (
 
 var errPartialChanged = errors.New("another program changed the partial file")
 
-// A partial is a hidden file that is being written. It is locked, so that other processes leave it alone.
+// A partial is a hidden file that is being written. It is locked, so that other processes neither use nor delete it.
 type partial struct {
 	root      *os.Root
 	name      string
 	file      *os.File
 	size      int64
 	resumable bool
-	written   streams.Checksums // of what the file should hold
+	written   streams.Checksums // covers the bytes that the file should hold
 }
 
 func temporaryName() string { return ".hyroute-" + rand.Text() + ".part" }
@@ -34,11 +34,11 @@ func createTemporary(root *os.Root) (*partial, error) {
 	if err != nil {
 		return nil, err
 	}
-	filelock.Lock(file) // where that fails, it does for the cleanup too
+	filelock.Lock(file) // if locking is unsupported, cleanup cannot lock and delete the file either
 	return &partial{root: root, name: name, file: file}, nil
 }
 
-// openPartial opens or creates the file with a key. It returns nil if that cannot be locked.
+// openPartial opens or creates the resumable partial file with this key. It returns nil if the file cannot be locked.
 func openPartial(root *os.Root, key string) *partial {
 	name := ".hyroute-1-" + key + ".part"
 	if file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666); err == nil {
@@ -54,14 +54,14 @@ func openPartial(root *os.Root, key string) *partial {
 	return p
 }
 
-// lockPartial opens a file, or returns nil if that is in use or not a regular one.
+// lockPartial opens and locks an existing file. It returns nil if that fails, or if the file is not a regular file.
 func lockPartial(root *os.Root, name string) *partial {
 	file, err := root.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return nil
 	}
 	if filelock.Lock(file) == nil {
-		// Until then, another process may have completed and renamed it.
+		// Another process may have completed and renamed the file before the lock was acquired.
 		opened, err := file.Stat()
 		named, _ := root.Lstat(name)
 		if err == nil && opened.Mode().IsRegular() && os.SameFile(opened, named) {
@@ -72,7 +72,7 @@ func lockPartial(root *os.Root, name string) *partial {
 	return nil
 }
 
-// resume cuts the file down to what the sender's begins with.
+// resume truncates the file to the prefix that it has in common with the sender's file.
 func (p *partial) resume(r *streams.Resumer) error {
 	equal, err := r.Resume(p.file, p.size, &p.written)
 	if err != nil {
@@ -85,7 +85,7 @@ func (p *partial) resume(r *streams.Resumer) error {
 	return p.file.Truncate(equal)
 }
 
-// Write appends. On a full disk, it takes the space of partial files that are not in use.
+// Write appends to the file. If the disk is full, it deletes unused partial files, oldest first, and tries again.
 func (p *partial) Write(b []byte) (written int, err error) {
 	for {
 		n, err := p.file.Write(b[written:])
@@ -97,7 +97,8 @@ func (p *partial) Write(b []byte) (written int, err error) {
 	}
 }
 
-// publish gives the complete file a safe form of name, with a number added if that is taken.
+// publish syncs and verifies the complete file, and gives it a safe form of name, with a number added if that name is
+// taken. It returns the name that it used.
 func (p *partial) publish(name string) (string, error) {
 	if err := p.file.Sync(); err != nil {
 		p.resumable = false // the cache may hold bytes that the disk has lost
@@ -108,7 +109,8 @@ func (p *partial) publish(name string) (string, error) {
 		return "", err
 	}
 	if p.resumable {
-		// A crash must not leave the key as a second link to the result, which a later stream would then change.
+		// Rename the file first. Otherwise a crash could leave the keyed name as a second hard link to the result,
+		// which a later stream would then modify.
 		temporary := temporaryName()
 		if err := p.root.Rename(p.name, temporary); err != nil {
 			return "", err
@@ -142,7 +144,7 @@ func (p *partial) verify() (fs.FileInfo, error) {
 	return info, err
 }
 
-// unchangedSince reports whether the file is as it was, and its name still leads to it.
+// unchangedSince reports whether the file still has the same size and modification time, and p.name still refers to it.
 func (p *partial) unchangedSince(before fs.FileInfo) bool {
 	now, err := p.file.Stat()
 	named, _ := p.root.Lstat(p.name)
@@ -166,7 +168,7 @@ func (p *partial) link(name string) error {
 	return err
 }
 
-// close reports whether it has deleted the file.
+// close closes the file, and deletes it unless keep is true. It reports whether the file was deleted.
 func (p *partial) close(keep bool) bool {
 	defer p.file.Close()
 	return !keep && p.root.Remove(p.name) == nil

@@ -10,15 +10,16 @@ import (
 // ErrChanged says that a file no longer has the bytes that were read from it or written to it.
 var ErrChanged = errors.New("its content changed during the transfer")
 
-// Checksums remember a file's bytes as they pass, so that a second reading can show that they are one version of it.
-// Modification times cannot: they miss writes through a memory map, and any program can set them.
+// Checksums records hashes of a file's bytes as they are transferred, so that a second read can verify that the file
+// has not changed. Modification times are not enough: they miss writes through a memory map, and any program can set
+// them.
 type Checksums struct {
-	blocks []uint64     // of the whole blocks
-	tail   maphash.Hash // of the rest. A CRC would miss changes to pages that contain their own CRC.
+	blocks []uint64     // one hash for each complete block
+	tail   maphash.Hash // hash of the remaining bytes. A CRC would miss changes to pages that contain their own CRC.
 	size   int64
 }
 
-// Add takes the next bytes.
+// Add hashes the next bytes of the file.
 func (c *Checksums) Add(b []byte) {
 	for len(b) > 0 {
 		n := min(len(b), BlockSize-int(c.size%BlockSize))
@@ -32,7 +33,7 @@ func (c *Checksums) Add(b []byte) {
 	}
 }
 
-// truncate forgets the bytes from size on, which is the end of a block.
+// truncate discards the checksums from size on. If size is less than c.size, it must be a block boundary.
 func (c *Checksums) truncate(size int64) {
 	if size < c.size {
 		c.blocks, c.size = c.blocks[:size/BlockSize], size
@@ -40,7 +41,8 @@ func (c *Checksums) truncate(size int64) {
 	}
 }
 
-// Verify reads the file again, and returns how many of its first bytes are as they were.
+// Verify reads the file again, and returns the length of the prefix that is unchanged. It returns ErrChanged at the
+// first block that differs.
 func (c *Checksums) Verify(ctx context.Context, file io.ReaderAt) (equal int64, err error) {
 	buffer := make([]byte, min(BlockSize, c.size))
 	for equal < c.size && ctx.Err() == nil {

@@ -13,10 +13,11 @@ import (
 	"github.com/hyroute/hyroute/host/internal/layer"
 )
 
-// FirstWindow is the credit that accepts a stream.
+// FirstWindow is the initial credit. Granting it accepts the stream.
 const FirstWindow = 4 << 20
 
-// Incoming is the receiving end: it buffers what the credit allows, and grants more as that is read.
+// Incoming is the receiving end of a stream. It buffers as many bytes as the credit allows, and grants more credit as
+// they are read. The first Read accepts the stream.
 type Incoming struct {
 	From, To, User string
 	Offer          Offer
@@ -30,7 +31,7 @@ type Incoming struct {
 	pieces                [][]byte
 	limit, received, read int64
 	complete              bool
-	kept                  *resumeWindow // set if what is read outlasts a failure
+	kept                  *resumeWindow // set if the bytes that are read are kept for resuming after a failure
 }
 
 func newIncoming(link *link, user string) *Incoming {
@@ -57,7 +58,7 @@ func (s *Incoming) CannotStore(cause error) { s.link.fail("cancelled", cause) }
 // Cancelled reports whether Cancel ended the stream.
 func (s *Incoming) Cancelled() bool { return s.cancelled.Load() }
 
-// Alive asks whether the sender is still there, and fails the stream if it is not.
+// Alive pings the sender and waits for the result. If the sender does not respond, Alive fails the stream.
 func (s *Incoming) Alive() bool { return s.link.probe() }
 
 func (s *Incoming) accepted() bool {
@@ -66,7 +67,8 @@ func (s *Incoming) accepted() bool {
 	return s.limit > 0
 }
 
-// startAt tells the sender that the bytes before offset are stored, and marks the rest as worth keeping.
+// startAt tells the sender to skip the bytes before offset, and marks the stream as one whose bytes are kept after a
+// failure.
 func (s *Incoming) startAt(offset int64, roundTrip time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +79,7 @@ func (s *Incoming) startAt(offset int64, roundTrip time.Duration) {
 	}
 }
 
-// salvageable reports whether buffered bytes are to be read although the stream has failed.
+// salvageable reports whether Read should still return buffered bytes after the stream has failed.
 func (s *Incoming) salvageable() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +101,8 @@ func (s *Incoming) Read(p []byte) (int, error) {
 	return 0, context.Cause(s.link.ctx)
 }
 
-// take moves buffered bytes to p, and extends the sender's credit if that is worth a packet.
+// take moves buffered bytes to p. It extends the sender's credit when that can grow by at least an eighth of the
+// window.
 func (s *Incoming) take(p []byte) (n int, complete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +145,8 @@ func (s *Incoming) receive(p Packet) {
 	}
 }
 
-// keep buffers a piece. Small ones are copied and merged, because each would keep its whole frame in memory.
+// keep buffers a piece. Small pieces are copied and merged, because each would otherwise keep its whole frame in
+// memory.
 func (s *Incoming) keep(piece []byte) {
 	const small = MaxBody / 2
 	switch last := len(s.pieces) - 1; {
@@ -173,7 +177,8 @@ func (s *Incoming) serve(handler Handler) {
 	s.mu.Unlock()
 }
 
-// atEnd waits to see whether anything follows: a handler may read every byte without ever seeing io.EOF.
+// atEnd reads once more and reports whether the stream is complete. A handler may read every byte without ever seeing
+// io.EOF.
 func (s *Incoming) atEnd() bool {
 	_, err := s.Read(make([]byte, 1))
 	return err == io.EOF

@@ -1,4 +1,3 @@
-// Package streams sends and receives streams of any size (docs/internals/stream-protocol.md).
 package streams
 
 import (
@@ -18,8 +17,8 @@ const (
 	// MaxPerSender limits the open streams from one runtime, whichever addresses it uses.
 	MaxPerSender = 256
 	maxIncoming  = 1024
-	// maxQueuedPackets may wait in a session's queue for one address. Packets in flight do not count, so the session's
-	// window alone sets the rate.
+	// maxQueuedPackets limits the packets for one address that wait in a session's queue. Packets in flight do not
+	// count, so the session's window alone sets the rate.
 	maxQueuedPackets = 16
 	// maxWindow is above the largest session window, so that credit limits only a slow reader.
 	maxWindow    = 24 << 20
@@ -49,7 +48,8 @@ type Layer struct {
 	closed *layer.Error
 }
 
-// New returns the layer. public makes the errors that the application sees, since some are causes of its contexts.
+// New returns the stream layer of a runtime. public converts an error to the type that the application sees. The layer
+// must convert errors itself, because they become the causes of contexts that the application can inspect.
 func New(port layer.Port, public func(error) error) *Layer {
 	return &Layer{
 		port: port, public: public, links: map[key]*link{},
@@ -68,11 +68,12 @@ type Transfer struct {
 	Source   io.Reader               // an io.ReaderAt, if the offer is resumable
 	Progress func(bytes, size int64) // may be nil
 	Resumed  func(bytes int64)       // may be nil
-	// Reread, if not nil, is called at the source's end. It returns the same bytes for a second reading, or nil.
+	// Reread, if not nil, is called at the end of the source. It returns a reader of the same bytes, which is used to
+	// verify that the source has not changed, or nil to skip that check.
 	Reread func() io.ReaderAt
 }
 
-// Send returns when the stream has ended, with the bytes that arrived.
+// Send sends a stream and blocks until it has ended. It returns the number of bytes that arrived, even after a failure.
 func (t *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
 	var id [8]byte
 	rand.Read(id[:]) // never fails
@@ -104,7 +105,7 @@ func (t *Layer) add(l *link) bool {
 	return closed == nil && !full
 }
 
-// full reports whether another stream from a runtime would exceed a limit. mu is held.
+// full reports whether another stream from a runtime would exceed a limit. The caller must hold t.mu.
 func (t *Layer) full(peer string) bool {
 	all, same := 0, 0
 	for key, l := range t.links {
@@ -134,7 +135,8 @@ func (t *Layer) all() []*link {
 	return slices.Collect(maps.Values(t.links))
 }
 
-// unreachable fails the streams that wait to go the same way as one that timed out. Each would take as long again.
+// unreachable is called when a packet of the stream failed has timed out. It fails the streams that are still waiting
+// to be offered on the same route, because each of them would otherwise wait for its own timeout in turn.
 func (t *Layer) unreachable(failed *link, err error) {
 	for _, l := range t.all() {
 		sameWay := l.local == failed.local && l.remote == failed.remote && l.offer.RelayOnly == failed.offer.RelayOnly
@@ -144,7 +146,7 @@ func (t *Layer) unreachable(failed *link, err error) {
 	}
 }
 
-// window is the most credit that one incoming stream may have.
+// window returns the maximum credit of one incoming stream.
 func (t *Layer) window() int64 {
 	return min(maxWindow, sharedWindow/max(t.incoming.Load(), 1))
 }
@@ -192,7 +194,7 @@ func (t *Layer) linkOf(m *layer.Incoming, packet Packet) *link {
 	return link
 }
 
-// refuse makes new streams fail, and returns the open ones.
+// refuse makes new streams fail with cause, and returns the open streams.
 func (t *Layer) refuse(cause *layer.Error) []*link {
 	t.mu.Lock()
 	t.closed = cause
@@ -200,8 +202,8 @@ func (t *Layer) refuse(cause *layer.Error) []*link {
 	return t.all()
 }
 
-// Flush waits for handlers that have read everything: they often make the program close just before they return.
-// Other streams are not waited for. Their own calls report that they were cut off.
+// Flush waits up to layer.Grace for handlers that have read their whole stream, because a handler often triggers the
+// close just before it returns. It does not wait for other streams, whose own calls report the interruption.
 func (t *Layer) Flush(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -214,7 +216,7 @@ func (t *Layer) Flush(ctx context.Context) error {
 	return nil
 }
 
-// Leave fails all streams, and waits until their peers know.
+// Leave fails all streams, and waits until their last packets are settled or ctx ends.
 func (t *Layer) Leave(ctx context.Context) {
 	links := t.all()
 	t.Stop(&layer.Error{Code: layer.Closed})

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// A limiter has a number of places for each address, and gives them out in turn.
+// A limiter is a counting semaphore for each address. places is the capacity of each semaphore.
 type limiter struct {
 	places int
 
@@ -15,10 +15,10 @@ type limiter struct {
 
 type target struct {
 	places chan struct{}
-	users  int // holding a place or waiting for one
+	users  int // goroutines that hold a slot or wait for one
 }
 
-// acquire waits for a place, and returns nil if ctx ends first. free may be called repeatedly.
+// acquire waits for a slot, and returns the function that frees it, or nil if ctx ends first. free is idempotent.
 func (p *limiter) acquire(ctx context.Context, to string) (free func()) {
 	places := p.use(to, 1)
 	select {
@@ -33,7 +33,7 @@ func (p *limiter) acquire(ctx context.Context, to string) (free func()) {
 	}
 }
 
-// use changes the number of a target's users, and returns its places.
+// use adjusts the reference count of an address's semaphore, and returns the semaphore.
 func (p *limiter) use(to string, change int) chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()

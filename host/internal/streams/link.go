@@ -14,7 +14,8 @@ import (
 
 const (
 	pingInterval = 2 * time.Second
-	// Data may queue for long on a slow path. It is the pings that detect a lost peer.
+	// dataQueueTime is added to the deadline of data packets, which may be queued for a long time on a slow path.
+	// Pings, not this deadline, detect a lost peer.
 	dataQueueTime = 5 * time.Minute
 	// maxSilence is how long a sender may ignore a ping while another stream waits for its partial file.
 	maxSilence   = 3 * time.Second
@@ -39,16 +40,16 @@ var failures = map[string]struct {
 
 var errFinished = errors.New("host: the stream has finished")
 
-// link is one end's connection to the other: it sends packets, checks that the peer is alive, and ends exactly
-// once. No method blocks, so the loop may call them.
+// A link is one end of a stream's connection. It sends packets, checks that the peer is alive, and ends exactly once.
+// No method except probe blocks, so the others may be called on the loop.
 type link struct {
-	peer     string // of an incoming stream: the sender's runtime, or empty for this one
+	peer     string // incoming streams only: the sender's runtime, or empty for this runtime
 	owner    *Layer
 	key      key
 	local    string
 	remote   string
 	offer    Offer
-	onPacket func(Packet) // gets the packets that are specific to one role
+	onPacket func(Packet) // handles the packets that are specific to the sender or the receiver
 
 	ctx      context.Context // its cause is the outcome
 	cancel   context.CancelCauseFunc
@@ -69,7 +70,8 @@ func newLink(owner *Layer, key key, local, remote string, offer Offer) *link {
 	return l
 }
 
-// send posts a packet. If that is not delivered, the stream fails. left and settled may be nil.
+// send posts a packet, and fails the stream if the packet is not delivered. left is called as the packet leaves the
+// session's queue, and settled receives the outcome. Both may be nil.
 func (l *link) send(packet Packet, left func(), settled func(error)) {
 	packet.ID, packet.FromReceiver = l.key.id, l.key.incoming()
 	m := layer.Outgoing{
@@ -102,8 +104,8 @@ func (l *link) undelivered(err error) {
 	l.end(err, nil)
 }
 
-// ask sends an offer or a ping, and calls answered or ends the stream. A peer that knows the stream answers before it
-// acknowledges; others only acknowledge.
+// ask sends an offer or a ping. It calls answered if the peer responds, and otherwise ends the stream. A peer that
+// knows the stream responds before it acknowledges the packet; any other peer only acknowledges it.
 func (l *link) ask(packet Packet, left, answered func()) {
 	heard := l.heard.Load()
 	l.send(packet, left, func(error) {
@@ -132,14 +134,16 @@ func (l *link) keepAlive() {
 	})
 }
 
-// probe reports whether the peer is alive, and otherwise ends the stream without waiting for its timeout.
+// probe pings the peer, blocks until the result is known, and reports whether the peer is alive. A peer that is silent
+// for maxSilence ends the stream, regardless of the stream's timeout.
 func (l *link) probe() bool {
 	waiting, answered := context.WithCancel(l.ctx)
 	defer answered()
 	if !l.ended.Load() {
 		l.ask(Packet{Kind: KindPing}, nil, answered)
 	}
-	// The answer may queue behind data, which in turn may be from a peer that has died since.
+	// The pong may be queued behind data, so any packet extends the wait. Data alone proves nothing, because the peer
+	// may have died since sending it.
 	for heard := l.heard.Load(); layer.Sleep(waiting, l.owner.port, maxSilence); heard = l.heard.Load() {
 		if l.heard.Load() == heard {
 			l.fail("peer-lost", errors.New("it was silent when the file was offered again"))
@@ -181,14 +185,14 @@ func (l *link) fail(reason string, cause error) {
 	l.abort(reason, text, l.failure(reason, cause))
 }
 
-// abort ends the stream here with err, and tells the peer the reason and text.
+// abort ends the stream locally with err, and sends the reason and text to the peer.
 func (l *link) abort(reason, text string, err error) {
 	abort := Abort{Reason: reason, Text: text[:min(len(text), maxAbortText)]}
 	body, _ := json.Marshal(abort) // strings always encode
 	l.end(err, &Packet{Kind: KindAbort, Body: body})
 }
 
-// close ends the stream because its runtime does.
+// close ends the stream because its runtime is closing.
 func (l *link) close(cause *layer.Error) {
 	err := *cause
 	err.To, err.Maybe = l.remote, l.inDoubt.Load()
@@ -205,7 +209,8 @@ func (l *link) failure(reason string, cause error) *layer.Error {
 	return &layer.Error{Code: code, Reason: reason, To: l.remote, Maybe: l.inDoubt.Load(), Err: err}
 }
 
-// end sets the outcome. Pings are answered until the last packet, if there is one, is settled.
+// end sets the outcome and sends the last packet, if there is one. Only the first call has an effect. The link keeps
+// answering pings until the last packet is settled.
 func (l *link) end(outcome error, last *Packet) {
 	if l.ended.Swap(true) {
 		return

@@ -12,13 +12,13 @@ import (
 	"github.com/hyroute/hyroute/host/internal/layer"
 )
 
-// The pauses between offers to a receiver that has no room.
+// Bounds of the backoff between offers to a receiver that has too many open streams.
 const (
 	firstOfferPause = 100 * time.Millisecond
 	maxOfferPause   = 2 * time.Second
 )
 
-// wakeup tells one waiting goroutine to look again.
+// A wakeup signals one waiting goroutine to check its condition again.
 type wakeup chan struct{}
 
 func newWakeup() wakeup { return make(wakeup, 1) }
@@ -40,17 +40,18 @@ func (w wakeup) wait(ctx context.Context) bool {
 	}
 }
 
-// outgoing is the sending end: it reads the source as far as the receiver's credit reaches.
+// outgoing is the sending end of a stream. It sends the source as far as the receiver's credit allows.
 type outgoing struct {
 	link                   *link
 	limit, sent, arrived   atomic.Int64
 	asked, hashed, skipped atomic.Int64 // the offsets of CHECK, HASH and SKIP
 	credited, progressed   wakeup
 	reread                 func() io.ReaderAt // nil once the source is verified, or if it cannot be
-	read                   Checksums          // of the bytes that were skipped or sent; only run uses it
+	read                   Checksums          // covers the bytes that were skipped or sent; only run uses it
 }
 
-// run waits for the stream's turn, offers it until the receiver has room, and sends the source.
+// run waits until fewer than MaxPerSender streams to the address are open, repeats the offer until the receiver has
+// room, and sends the source.
 func (s *outgoing) run(offer []byte, source io.Reader) {
 	link := s.link
 	free := link.owner.turns.acquire(link.ctx, link.remote)
@@ -72,7 +73,7 @@ func (s *outgoing) run(offer []byte, source io.Reader) {
 	s.copy(source)
 }
 
-// offer reports whether the receiver has taken the stream.
+// offer sends the offer once, and reports whether the receiver had room for the stream.
 func (s *outgoing) offer(body []byte) bool {
 	link := s.link
 	free := link.owner.queued.acquire(link.ctx, link.remote)
@@ -154,7 +155,7 @@ func (s *outgoing) wait(ctx context.Context, transfer Transfer) error {
 	}
 }
 
-// sendHashes sends the hashes that the receiver asks for, until it accepts.
+// sendHashes sends the block hashes that the receiver asks for, until the receiver accepts the stream.
 func (s *outgoing) sendHashes(source io.ReaderAt) {
 	link := s.link
 	blocks := blockHasher{source: source, size: link.offer.Length()}
@@ -212,8 +213,9 @@ func (s *outgoing) copy(source io.Reader) {
 	}
 }
 
-// track notes a piece that is about to be sent. Before the last one it fails the stream if the source has changed, so
-// that not even a receiver that only counts bytes takes a mix of versions for the whole.
+// track adds a piece that is about to be sent to the checksums. Before the last piece, it fails the stream if the
+// source has changed. Even a receiver that only counts bytes therefore never mistakes a mix of versions for a complete
+// file.
 func (s *outgoing) track(piece []byte, last bool) {
 	if s.reread == nil {
 		return

@@ -20,10 +20,10 @@ type blockHash = [sha256.Size]byte
 type blockHasher struct {
 	source       io.ReaderAt
 	size, offset int64
-	block        []byte // the one that was hashed last
+	block        []byte // the most recently hashed block
 }
 
-// next returns io.EOF if the source is shorter than size.
+// next returns the hash of the next block, or io.EOF if the source is shorter than size.
 func (h *blockHasher) next() (blockHash, error) {
 	if h.block == nil {
 		h.block = make([]byte, min(BlockSize, h.size))
@@ -46,7 +46,8 @@ type Resumer struct {
 	hashes        []blockHash // received, and not yet compared
 }
 
-// Key names the partial file of the stream. It is empty if the stream cannot be resumed, or is too small for that.
+// Key returns the key that identifies the stream's partial file. It waits for the sender's hash of the first block. The
+// key is empty if the stream is not resumable, has only one block, or has already been accepted.
 func (r *Resumer) Key() (string, error) {
 	s := r.stream
 	if !s.Offer.Resumable || s.Offer.Length() <= BlockSize || s.accepted() {
@@ -63,8 +64,8 @@ func (r *Resumer) Key() (string, error) {
 	return hex.EncodeToString(key[:16]), nil
 }
 
-// Resume follows Key. It returns how many of the stored bytes equal the sender's, and makes Read start after them.
-// It adds those bytes to kept.
+// Resume compares the stored bytes with the sender's, returns the length of the common prefix, and makes Read start
+// after it. It adds the prefix to kept. Call it only after Key has returned a key.
 func (r *Resumer) Resume(stored io.ReaderAt, length int64, kept *Checksums) (equal int64, err error) {
 	size := r.stream.Offer.Length()
 	if length = min(length, size); length < size {
@@ -125,13 +126,13 @@ func (r *Resumer) receive(p Packet) {
 	s.arrived.signal()
 }
 
-// A resumeWindow limits the credit of a stream whose bytes are kept. If the receiver is killed, all that it had
-// allowed is sent twice, so it allows only what the path needs.
+// A resumeWindow limits the credit of a resumable stream to a small multiple of the bandwidth-delay product. If the
+// receiver is killed, all bytes within its credit must be sent again, so excess credit wastes bandwidth.
 type resumeWindow struct {
 	roundTrip time.Duration
 	size      int64
 	since     time.Time
-	read      int64 // since then
+	read      int64 // bytes read in the interval that began at since
 }
 
 // update counts bytes that were read, and returns the window.

@@ -47,7 +47,7 @@ type Packet struct {
 	Body         []byte
 }
 
-// Header encodes all but the body, which follows it.
+// Header encodes the packet's header. The body follows it on the wire.
 func (p Packet) Header() []byte {
 	b := append(make([]byte, 0, headerSize), byte(p.Kind))
 	if p.FromReceiver {
@@ -86,7 +86,7 @@ func ParseOffer(body []byte) (o Offer, ok bool) {
 
 func (o Offer) timeout() time.Duration { return time.Duration(o.Timeout) * time.Millisecond }
 
-// Length is the stated size, or -1.
+// Length returns the declared size, or -1 if there is none.
 func (o Offer) Length() int64 {
 	if o.Size == nil {
 		return -1
@@ -94,7 +94,7 @@ func (o Offer) Length() int64 {
 	return *o.Size
 }
 
-// Allows reports whether the stream may reach so many bytes, and with final, end there.
+// Allows reports whether the declared size permits the stream to reach total bytes and, if final is true, to end there.
 func (o Offer) Allows(total int64, final bool) bool {
 	return o.Size == nil || total == *o.Size || total < *o.Size && !final
 }

@@ -15,19 +15,20 @@ func writerID(e envelopes) uint64 {
 	return firstChainedWriter + randomID()%markKeys
 }
 
-// An appendChain makes a writer's appends. With a secret, readers take a hole in its numbers for a gap, unless the
-// entry after it vouches for the hole. So this keeps track of the last entry that the log has.
+// An appendChain sends a writer's append requests. In a room with a secret, readers treat skipped entry numbers as a
+// gap, unless the next entry declares the skip. The chain therefore tracks the writer's last stored entry.
 type appendChain struct {
 	stored uint64
 	logID  uint64
-	// At or after the entry stored. The node refuses an append with it if the log was lost or rolled back.
+	// position is a log position at or after the writer's last stored entry. The node refuses an append with this
+	// position if the log was lost or rolled back.
 	position roomwire.LogPosition
 }
 
-// append returns when the count entries of body are stored.
+// append sends the count entries in body, and returns when the node has stored or refused them.
 func (c *appendChain) append(s *service, q roomwire.LogRequest, body []byte, count int) error {
 	ctx, e := context.Background(), envelopes{s.room.Secret}
-	if c.stored > 0 && c.position.Run == 0 { // a node of 0.3.0 tells positions only to readers
+	if c.stored > 0 && c.position.Run == 0 { // a 0.3.0 node reports positions only in answers to reads
 		answer, _, err := s.call(ctx, roomwire.LogRequest{Do: roomwire.LogRead}, nil)
 		if err != nil {
 			return err

@@ -2,13 +2,14 @@ package stored
 
 import "github.com/hyroute/hyroute/internal/roomwire"
 
-// A cursor is which entries a reader has: those of the log up to Index, and those that came straight from their
-// writers. Each writer's entries come in order on both routes, so one number for each writer describes the latter.
+// A cursor records which entries a reader has: the stored entries up to Index, and the early entries that came directly
+// from their writers. Each writer's entries arrive in order on both routes, so one number per writer describes the
+// early entries.
 type cursor struct {
 	roomwire.LogPosition
-	ahead  map[uint64]uint64 // by writer: the last entry that came early, until the log has reached it
-	stored map[uint64]uint64 // by writer: its last entry up to Index; nil until the node has told
-	parsed []uint64          // the writers in the position that it was made from, in their order
+	ahead  map[uint64]uint64 // each writer's last early entry, until the stored entries reach it
+	stored map[uint64]uint64 // each writer's last entry up to Index; nil until the node has reported them
+	parsed []uint64          // the writers in the parsed position, in order
 }
 
 func parseCursor(position string) (c cursor, ok bool) {
@@ -23,10 +24,11 @@ func parseCursor(position string) (c cursor, ok bool) {
 
 func (c *cursor) position() string { return roomwire.FormatPosition(c.LogPosition, c.ahead) }
 
-// hasMarks reports whether it can tell if an early entry is new.
+// hasMarks reports whether the cursor knows each writer's last stored entry, which it needs to tell whether an early
+// entry is new.
 func (c *cursor) hasMarks() bool { return c.stored != nil }
 
-// setMarks takes each writer's last entry up to Index.
+// setMarks records each writer's last entry up to Index.
 func (c *cursor) setMarks(marks [][2]uint64) {
 	c.stored = map[uint64]uint64{}
 	for _, mark := range marks {
@@ -34,18 +36,18 @@ func (c *cursor) setMarks(marks [][2]uint64) {
 	}
 }
 
-// skipTo moves over entries that are no longer in the log.
+// skipTo advances past entries that are no longer in the log.
 func (c *cursor) skipTo(index uint64) { c.Index, c.stored = index, nil }
 
 func (c *cursor) cameEarly(writer, number uint64) bool { return number <= c.ahead[writer] }
 
-// takeStored moves over the next entry of the log.
+// takeStored advances past the next stored entry.
 func (c *cursor) takeStored(writer, number uint64) {
 	c.Index++
 	c.reach(writer, number)
 }
 
-// expected returns the number of the only entry that may come early from a writer now, or 0 if none may.
+// expected returns the number of the only early entry that can be accepted next from a writer, or 0 if none can.
 func (c *cursor) expected(writer uint64) uint64 {
 	if c.stored == nil || c.ahead[writer] == 0 && len(c.ahead) >= roomwire.MaxAhead {
 		return 0

@@ -7,10 +7,11 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// envelopes make and open what the node stores. With a secret, the node can neither read it nor give it another number.
+// envelopes encodes and decodes the entries and snapshots that the node stores. With a secret they are encrypted and
+// bound to their numbers, so the node can neither read nor renumber them.
 type envelopes struct{ secret *roomwire.Secret }
 
-// sealEntry takes a form and the value.
+// sealEntry encrypts an entry if the room has a secret. content is a form byte followed by the value.
 func (e envelopes) sealEntry(writer, number uint64, content []byte) []byte {
 	if e.secret == nil {
 		return content
@@ -25,7 +26,8 @@ func (e envelopes) openEntry(writer, number uint64, entry []byte) (content []byt
 	return e.secret.Open(entryContext(writer, number), entry)
 }
 
-// vouchForHole seals the first entry of a body again, to say that the log may lack so many numbers before it.
+// vouchForHole re-encrypts the first entry of body to declare how many entry numbers directly before it may be missing
+// from the log.
 func (e envelopes) vouchForHole(writer, number uint64, body []byte, skipped uint64) []byte {
 	if e.secret == nil || skipped == 0 {
 		return body
@@ -36,14 +38,15 @@ func (e envelopes) vouchForHole(writer, number uint64, body []byte, skipped uint
 	return append(roomwire.AppendSized(nil, entry), rest...)
 }
 
-// skippedBefore returns what vouchForHole has said in an entry that was opened with the secret.
+// skippedBefore returns the count that vouchForHole declared in an entry, or 0. content is the decrypted entry.
 func (e envelopes) skippedBefore(writer, number uint64, entry, content []byte) uint64 {
 	return uint64(e.secret.NumberOf(entryContext(writer, number), entry, content))
 }
 
 func entryContext(writer, number uint64) string { return fmt.Sprintf("entry %d %d", writer, number) }
 
-// sealSnapshot includes the position, which tells readers which later entries the snapshot already contains.
+// sealSnapshot encodes a snapshot, and encrypts it if the room has a secret. The included position tells readers which
+// later entries the snapshot already contains.
 func (e envelopes) sealSnapshot(index uint64, position string, content []byte) []byte {
 	plain := append(roomwire.AppendSized(nil, []byte(position)), content...)
 	if e.secret == nil {
@@ -52,7 +55,7 @@ func (e envelopes) sealSnapshot(index uint64, position string, content []byte) [
 	return e.secret.Seal(fmt.Sprintf("snapshot %d", index), plain)
 }
 
-// openSnapshot returns an empty position for a snapshot that is unreadable.
+// openSnapshot reverses sealSnapshot. It returns an empty position if the snapshot is unreadable.
 func (e envelopes) openSnapshot(index uint64, snapshot []byte) (position string, content []byte) {
 	if e.secret != nil {
 		snapshot, _ = e.secret.Open(fmt.Sprintf("snapshot %d", index), snapshot)

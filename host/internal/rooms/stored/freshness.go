@@ -9,29 +9,30 @@ import (
 )
 
 const (
-	firstChainedWriter = 1 << 49 // writers from this ID on vouch for every hole in their numbers; 0.3.0 has lower ones
+	firstChainedWriter = 1 << 49 // writers from this ID on declare every skipped number; 0.3.0 uses lower IDs
 	markKeys           = 1 << 48 // a writer's key is its ID modulo this, so that no key is an ID
 	maxInPosition      = 32
 	maxWriters         = 1 << 16
 )
 
+// A mark records how far the application has read one writer's entries.
 type mark struct {
 	last   uint64 // the writer's last entry that the application has
-	stored uint64 // the last one that came from the log; a later snapshot contains it
+	stored uint64 // the writer's last entry that came from the log; a later snapshot contains it
 	exact  bool   // false if a snapshot may contain later entries
 }
 
-// freshness keeps a node from repeating, reordering or silently dropping the items of a log with a secret
-// (docs/internals/room-log-protocol.md, "Secrets"). It follows each writer's numbers, which its entries authenticate.
-// Without a secret it accepts everything. appendChain is the writer's side.
+// freshness detects when a node replays, reorders or silently drops the items of a log with a secret
+// (docs/internals/room-log-protocol.md, "Secrets"). It tracks each writer's entry numbers, which the encryption
+// authenticates. Without a secret it accepts everything. appendChain is its counterpart in the writer.
 type freshness struct {
 	envelopes envelopes
 	marks     map[uint64]mark
-	recent    []uint64 // the keys for the position, with the latest writer last
+	recent    []uint64 // the keys of the writers to list in a position, most recent last
 	complete  bool     // a writer without a mark has no earlier entries
 }
 
-// newFreshness takes the marks out of a cursor that was just parsed.
+// newFreshness extracts the marks from a cursor that was just parsed, and removes them from the cursor.
 func newFreshness(e envelopes, c *cursor) freshness {
 	f := freshness{envelopes: e, marks: map[uint64]mark{}}
 	if e.secret == nil {
@@ -53,7 +54,8 @@ func newFreshness(e envelopes, c *cursor) freshness {
 	return f
 }
 
-// open reports false if the entry is unreadable, repeated or overtaken. missed says that its predecessor is missing.
+// open decrypts an entry. ok is false if the entry is unreadable, a duplicate or out of order. missed reports that
+// earlier entries of the writer are missing.
 func (f *freshness) open(writer, number uint64, entry []byte) (content []byte, missed, ok bool) {
 	m, known := f.marks[writer%markKeys]
 	if content, ok = f.envelopes.openEntry(writer, number, entry); !ok || number <= m.last {
@@ -65,7 +67,7 @@ func (f *freshness) open(writer, number uint64, entry []byte) (content []byte, m
 	return content, missed, true
 }
 
-// take notes that the application gets an entry.
+// take records that an entry is passed to the application.
 func (f *freshness) take(writer, number uint64, stored bool) {
 	if f.envelopes.secret == nil {
 		return
@@ -84,10 +86,11 @@ func (f *freshness) take(writer, number uint64, stored bool) {
 	}
 }
 
-// skipped notes that the application has been told of a gap, which may hide the first entries of any writer.
+// skipped records that the application was told of a gap, which may hide the first entries of any writer.
 func (f *freshness) skipped() { f.complete = false }
 
-// restart continues from a snapshot's cursor, unless that would take the reader back.
+// restart continues from a snapshot's cursor. It reports false, and keeps its marks, if that would move the reader
+// backwards.
 func (f *freshness) restart(reader, snapshot *cursor) bool {
 	if f.envelopes.secret == nil {
 		return true
@@ -107,7 +110,8 @@ func (f *freshness) restart(reader, snapshot *cursor) bool {
 	return true
 }
 
-// position returns the cursor's with the marks of the latest writers, for whoever continues from there.
+// position returns the cursor's position with the marks of the most recent writers appended, so that a reader that
+// resumes there can continue the checks.
 func (f *freshness) position(c *cursor) string {
 	room := roomwire.MaxAhead - 1 - len(c.ahead)
 	if f.envelopes.secret == nil || c.Index == 0 || room < 1 {

@@ -1,4 +1,3 @@
-// Package stored is the client of a room's log (docs/stored-rooms.md). web/src/layers/rooms/stored has the same parts.
 package stored
 
 import (
@@ -14,10 +13,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// addressSuffix follows a member's ID in the address at which it takes entries.
+// addressSuffix is appended to a member's ID to form the address at which the member receives early entries.
 const addressSuffix = "-log"
 
-// A Room is what a log needs of its membership.
+// A Room is the view that a Log has of its membership.
 type Room struct {
 	Port   layer.Port
 	Name   string
@@ -28,10 +27,10 @@ type Room struct {
 
 	Uploading *atomic.Int64 // the bytes in flight from all logs of the runtime, which share one uplink
 
-	Usable     func() error                           // why the membership takes no more calls
-	Member     func(id string) (user string, ok bool) // ok: it is in the list, and may send
-	Recipients func() []string                        // the others' IDs, if this member sends to each one itself
-	Explain    func(failure error) error              // gives a failed request the node's reason
+	Usable     func() error                           // why the membership accepts no more calls, or nil
+	Member     func(id string) (user string, ok bool) // ok means that the member is listed and may send
+	Recipients func() []string                        // the other members' IDs, if this member sends to each itself
+	Explain    func(failure error) error              // adds the node's reason to the error of a request
 }
 
 // Options are those of host.RoomLogOptions.
@@ -59,7 +58,7 @@ type Log struct {
 	readers map[*reader]bool
 }
 
-// New returns a log that has not asked the node yet.
+// New returns a log that has not contacted the node yet. Call Open before any other use.
 func New(room Room, o Options) (*Log, error) {
 	endpoint, err := room.Port.Open(room.ID + addressSuffix)
 	if err != nil {
@@ -70,7 +69,7 @@ func New(room Room, o Options) (*Log, error) {
 	stopClosing := context.AfterFunc(alive, endpoint.Close)
 	l.room, l.stop = room, func() {
 		if stopClosing() {
-			endpoint.Close() // at once, so that the log can be opened again
+			endpoint.Close() // synchronously, so that the log can be opened again
 		}
 		cancel()
 	}
@@ -82,7 +81,7 @@ func New(room Room, o Options) (*Log, error) {
 	return l, nil
 }
 
-// randomID identifies a writer or a snapshot.
+// randomID returns a random ID for a writer or a snapshot.
 func randomID() uint64 { return 1<<48 + rand.Uint64N(1<<48) }
 
 // Open waits for the node's first answer. After an error the log is unusable.
@@ -105,7 +104,7 @@ func (l *Log) Info() roomwire.LogSummary { return *l.service.info.Load() }
 // Pending returns how many entries the node has neither stored nor refused.
 func (l *Log) Pending() int { return l.writer.pending() }
 
-// Rejoined repeats the requests in flight, which a node that has restarted would never answer.
+// Rejoined resends the requests in flight, because a node that has restarted would never answer them.
 func (l *Log) Rejoined() { l.service.repeat() }
 
 // Flush waits for the pending entries, and returns how many are left when ctx or the membership ends.
@@ -141,7 +140,8 @@ func (l *Log) Append(ctx context.Context, values ...Value) error {
 	}
 }
 
-// Read passes items to yield until that returns false. With follow, the end of ctx and leaving are no errors.
+// Read passes the items after a position to yield, until yield returns false. Without follow, Read returns once it has
+// caught up with the log. With follow, it waits for new items, and returns nil when ctx ends or the member leaves.
 func (l *Log) Read(ctx context.Context, after string, follow bool, yield func(*Item) bool) error {
 	r := &reader{log: l, follow: follow, yield: yield, arrived: make(chan struct{}, 1)}
 	if after != "" {
@@ -193,7 +193,8 @@ func (l *Log) Delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// With the ID, a repeated request spares a log that was begun meanwhile. No log has the ID 1.
+	// The ID keeps a retry from deleting a log that was created in the meantime. No log has the ID 1, so that value
+	// deletes nothing.
 	q := roomwire.LogRequest{Do: roomwire.LogDelete, ID: max(answer.Info.ID, 1)}
 	return layer.WithFreshLogin(ctx, l.room.Port, func() error {
 		_, _, err := l.service.call(ctx, q, nil)
@@ -201,7 +202,7 @@ func (l *Log) Delete(ctx context.Context) error {
 	})
 }
 
-// DeletePermanently deletes the log, and has the node refuse any later one in this room.
+// DeletePermanently deletes the log, and makes the node refuse any new log in this room.
 func (l *Log) DeletePermanently(ctx context.Context) error {
 	if err := l.room.Usable(); err != nil {
 		return err
@@ -228,7 +229,7 @@ func (l *Log) receive(in *layer.Incoming) {
 	if !l.live || !writes {
 		return
 	}
-	batches, _ := roomwire.ReadLogBatches(in.Body) // what is malformed here comes from the node, if it is stored
+	batches, _ := roomwire.ReadLogBatches(in.Body) // malformed entries are read from the node, if it stores them
 	for _, b := range batches {
 		if b.User = user; b.Writer != l.writer.id {
 			l.offer(earlyBatch{b, in.Path})

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	idlePause     = 500 * time.Millisecond // between reads, while the members' own entries come first anyway
+	idlePause     = 500 * time.Millisecond // between reads, while all entries arrive early anyway
 	maxEarly      = 4 << 20
 	batchOverhead = 1024
 )
@@ -32,29 +32,29 @@ type Item struct {
 	Value
 }
 
-// An earlyBatch has entries that may not be stored yet.
+// An earlyBatch holds entries that came directly from their writer, and may not be stored yet.
 type earlyBatch struct {
 	roomwire.LogBatch
 	path string
 }
 
-// A page is the result of a read. The payload of a snapshot is all of it.
+// A page is the result of one read. For a snapshot, payload holds all parts.
 type page struct {
 	roomwire.LogAnswer
 	payload []byte
 	err     error
 }
 
-// A reader merges what the node has stored with what comes straight from the members.
+// A reader merges the entries that the node has stored with the early entries that come directly from members.
 type reader struct {
 	log     *Log
 	follow  bool
 	yield   func(*Item) bool
 	cursor  cursor
 	fresh   freshness
-	goal    *uint64 // the index at which the reader is current; nil before the first answer
+	goal    *uint64 // the index at which the reader has caught up; nil before the first answer
 	current bool
-	stopped bool // the caller wants no more
+	stopped bool // yield has returned false
 
 	mu         sync.Mutex
 	early      []earlyBatch
@@ -108,11 +108,12 @@ func (r *reader) run(ctx context.Context) error {
 	}
 }
 
-// await yields early entries until the next page has come, which it does also when the reader must end.
+// await yields early entries until the next page arrives or yield returns false. A page also arrives, with an error,
+// when the context or the membership ends.
 func (r *reader) await(pages <-chan page, endPause func()) page {
 	for {
 		if !r.readEarly() {
-			endPause() // the node has the entries that are missing before those
+			endPause() // fetch the missing earlier entries from the node without delay
 		}
 		if r.stopped {
 			return page{}
@@ -140,7 +141,7 @@ func (r *reader) fetch(ctx context.Context, q roomwire.LogRequest) (p page) {
 	}
 }
 
-// readPage reports whether the page had entries, and all of them had come early.
+// readPage yields the items of a page. known reports that the page had entries, and all of them had arrived early.
 func (r *reader) readPage(p *page, marks bool) (known bool, err error) {
 	if r.goal == nil {
 		r.goal = &p.End
@@ -207,7 +208,8 @@ func (r *reader) readStored(b *roomwire.LogBatch) {
 	r.emitValue(r.entry(b, "relay", true), content, ok)
 }
 
-// readEarly yields the early entries that are next, and reports whether none are left.
+// readEarly yields the early entries that are next in their writer's sequence. It reports false if some must wait for
+// missing earlier entries.
 func (r *reader) readEarly() bool {
 	r.mu.Lock()
 	batches := r.early

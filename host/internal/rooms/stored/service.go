@@ -18,19 +18,20 @@ const (
 	uploadPoll     = time.Second
 )
 
-// A service makes requests to the node's log service. All of them can be repeated, so it tries until it has an answer.
+// A service sends requests to the node's log service. All requests are idempotent, so it retries until it gets an
+// answer or a permanent error.
 type service struct {
 	room     *Room
 	from, to string
 	check    string
 	info     atomic.Pointer[roomwire.LogSummary] // nil until the first answer
 	version  atomic.Int64                        // of the node's log service
-	// uploadUntil is how long the latest upload may take on a slow link, behind those of the runtime's other logs.
-	// Nothing tells how far it has got.
+	// uploadUntil estimates when the latest upload will finish on a slow link, behind the uploads of the runtime's
+	// other logs. The actual progress of an upload is not observable.
 	uploadUntil atomic.Pointer[time.Time]
 
 	mu        sync.Mutex
-	current   context.Context // ends at the next repeat, or with the membership
+	current   context.Context // ends at the next call of repeat, or with the membership
 	interrupt context.CancelFunc
 }
 
@@ -80,7 +81,7 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 		}
 		in, err := s.try(ctx, out, isRead)
 		switch reason := layer.ErrorOf(err).Reason; {
-		case err != nil: // a repeated write is recognised after the check of permissions, but before all others
+		case err != nil: // the node detects a repeated write after it checks permissions, but before other checks
 			return answer, nil, inDoubt(err, maybe && (reason == roomwire.ReasonForbidden || reason == "read-only"))
 		case in != nil:
 			if payload, err = roomwire.ReadLogMessage(in.Body, &answer); err != nil {
@@ -93,7 +94,7 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 	}
 }
 
-// watchUpload counts the time of an upload as progress of a flush, until stop is called.
+// watchUpload reports flush progress periodically while an upload may still be running, until stop is called.
 func (s *service) watchUpload(ctx context.Context) (stop func()) {
 	ctx, stop = context.WithCancel(ctx)
 	go func() {
@@ -106,7 +107,7 @@ func (s *service) watchUpload(ctx context.Context) (stop func()) {
 	return stop
 }
 
-// try returns neither an answer nor an error when it is time for another try.
+// try sends the request once. It returns nil, nil if the caller should retry.
 func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*layer.Incoming, error) {
 	s.mu.Lock()
 	attempt, cancel := context.WithCancel(s.current)

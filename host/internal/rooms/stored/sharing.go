@@ -17,7 +17,8 @@ const (
 	failurePause   = 2 * time.Second
 )
 
-// sharing sends new entries straight to other members. It repeats nothing: what they miss, they read from the node.
+// sharing sends new entries directly to the other members. It never retries, because members read missed entries from
+// the node.
 type sharing struct {
 	room *Room
 
@@ -27,7 +28,7 @@ type sharing struct {
 
 type link struct {
 	unconfirmed atomic.Int64
-	failed      atomic.Pointer[time.Time] // most likely, the member has not opened the log
+	failed      atomic.Pointer[time.Time] // time of the last failure; usually the member has not opened the log
 }
 
 func (s *sharing) send(b roomwire.LogBatch) {

@@ -17,17 +17,18 @@ const (
 
 // An appendCall is one call of Append.
 type appendCall struct {
-	left int   // entries
-	err  error // the first
+	left int   // entries that are neither stored nor refused
+	err  error // the first error
 	done chan struct{}
 }
 
 type pendingEntry struct {
-	data []byte // with its length
+	data []byte // the encoded entry, with its length prefix
 	call *appendCall
 }
 
-// A writer numbers a member's entries, and has the node store them. One batch is in flight, so the rest share the next.
+// A writer numbers a member's entries and uploads them to the node. Only one batch is in flight at a time; entries
+// added meanwhile go into the next batch.
 type writer struct {
 	id        uint64
 	service   *service
@@ -48,7 +49,7 @@ func (w *writer) pending() int {
 	return len(w.queue)
 }
 
-// add returns nil if too much is pending.
+// add queues entries, and starts the send goroutine if the queue was empty. It returns nil if too much is pending.
 func (w *writer) add(values []Value) *appendCall {
 	w.monitor.Lock()
 	defer w.monitor.Unlock()
@@ -67,14 +68,14 @@ func (w *writer) add(values []Value) *appendCall {
 			b.Body = append(b.Body, data...)
 		}
 	}
-	w.share(b) // with the lock, which keeps the order
+	w.share(b) // under the lock, so that batches are shared in order
 	return c
 }
 
-// send runs until the queue is empty.
+// send uploads batches until the queue is empty.
 func (w *writer) send() {
 	for more := true; more; {
-		// A log that is trimmed loses whole batches, so they must be a small part of it.
+		// The node trims a log by whole batches, so a batch must be small compared with the log.
 		limit := min(batchBytes, w.service.info.Load().MaxBytes/4)
 		w.monitor.Lock()
 		q := roomwire.LogRequest{Do: roomwire.LogAppend, Writer: w.id, First: w.first, Whole: w.whole}
@@ -102,7 +103,7 @@ func (w *writer) flush(ctx context.Context) (left int) {
 	defer w.service.watchUpload(ctx)()
 	var settled uint64
 	w.monitor.Await(ctx, func() bool {
-		if w.service.room.Alive.Err() != nil { // the entries fail, and left stays what it was before
+		if w.service.room.Alive.Err() != nil { // the pending entries fail, and left keeps its previous value
 			return true
 		}
 		if settled != 0 && w.first > settled {

@@ -1,0 +1,2 @@
+// Package diskspace reports the free and total space of file systems.
+package diskspace
