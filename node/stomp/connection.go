@@ -19,7 +19,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// connection is a client. But for what its subscriptions get, one goroutine does it all.
+// connection is the state of one client connection. The goroutine that runs Server.Serve owns it; deliveries reach the
+// client through the writer.
 type connection struct {
 	server  *Server
 	remote  string
@@ -27,25 +28,26 @@ type connection struct {
 	account *budget.Account
 	reader  *Reader
 	writer  *writer.Writer[outgoing]
-	version Version // 0: it has not said who it is
+	version Version // 0 until CONNECT has succeeded
 	login   *auth.Login
-	client  string // the id that durable subscriptions hang on
+	client  string // the client-id header, which scopes the names of durable subscriptions
 	session string
 	beats   *time.Ticker
 
 	forwards inbound.Pipeline
 
 	subscriptionsMu sync.Mutex               // held to change subscriptions, and by other goroutines to read them
-	subscriptions   map[string]*subscription // by the client's id
-	numbers         map[uint64]*subscription
-	number          uint64
-	temporaries     map[string]*temporary // by the name that this client gave
+	subscriptions   map[string]*subscription // keyed by the id that the client chose
+	numbers         map[uint64]*subscription // keyed by subscription.place
+	number          uint64                   // the last subscription.place assigned
+	temporaries     map[string]*temporary    // keyed by the name that the client chose
 	transactions    map[string]*transaction
-	held            int      // what they take of memory
-	last            resolved // most often a client sends to one destination
+	held            int      // total size of the open transactions, in bytes
+	last            resolved // cached, because most clients keep sending to one destination
 }
 
-// resolved is what a name meant a moment ago.
+// resolved is a cached resolution of a destination name. It is valid while the configuration version and the user stay
+// the same.
 type resolved struct {
 	name, hint string
 	version    uint64
@@ -54,11 +56,11 @@ type resolved struct {
 	adopted    bool
 }
 
-// temporary is a destination that ends with the connection.
+// temporary is a destination that is deleted when the connection ends.
 type temporary struct {
 	address.Destination
 	subscriptions int
-	release       func() // it counts as a subscription itself
+	release       func() // returns its share of the limits, where it counts as one subscription
 }
 
 func (c *connection) id() string {
@@ -68,7 +70,7 @@ func (c *connection) id() string {
 	return c.session
 }
 
-// handle does what a frame asks for, and sends the receipt.
+// handle executes a client frame and sends the receipt, if the frame asks for one.
 func (c *connection) handle(f *Frame) error {
 	if c.version == 0 {
 		if f.Command != "CONNECT" && f.Command != "STOMP" {
@@ -100,7 +102,9 @@ func (c *connection) handle(f *Frame) error {
 	case "BEGIN", "COMMIT", "ABORT":
 		err = c.transact(f)
 	case "DISCONNECT":
-		c.end(slices.Collect(maps.Values(c.subscriptions))...) // before the receipt: what this client leaves is there for others then
+		// End the subscriptions before the receipt, so that other consumers can get the unacknowledged messages by
+		// then.
+		c.end(slices.Collect(maps.Values(c.subscriptions))...)
 		err = errGoodbye
 	default:
 		return complain("MALFORMED", "unexpected %s frame from a connected client", f.Command)
@@ -117,7 +121,7 @@ func (c *connection) handle(f *Frame) error {
 	return err
 }
 
-// send is SEND. Where it goes is decided at once, also in a transaction.
+// send handles SEND. It resolves the destination immediately, even inside a transaction.
 func (c *connection) send(f *Frame) error {
 	size := len(f.Body)
 	for _, h := range f.Headers {
@@ -172,7 +176,8 @@ func (c *connection) target(f *Frame) (resolved, error) {
 	return c.last, nil
 }
 
-// resolve says which destination a name means to this client. A temporary one has a name of the client's own, and another one that others know.
+// resolve resolves a destination name for this client, and creates a temporary destination on its first use. A
+// temporary destination has two names: the client's own alias, and a generated name that other clients use.
 func (c *connection) resolve(name, hint string, use destinations.Use) (r destinations.Resolution, err error) {
 	if err := checkDestination(name); err != nil {
 		return r, err
@@ -202,7 +207,7 @@ func (c *connection) createTemporary(name string, request destinations.Request) 
 	return r, nil
 }
 
-// message makes a SEND frame a message.
+// message converts a SEND frame to a broker message.
 func (c *connection) message(f *Frame, to address.Destination) (*broker.Message, error) {
 	_, bytes := f.Get("content-length")
 	m := &broker.Message{
@@ -234,7 +239,7 @@ func (c *connection) message(f *Frame, to address.Destination) (*broker.Message,
 			if h.Key == "expiration" && ms > 0 {
 				ms = time.Now().UnixMilli() + min(ms, never)
 			}
-			if ms > 0 && ms < time.Now().UnixMilli()+never && m.Expires.IsZero() { // since 1970
+			if ms > 0 && ms < time.Now().UnixMilli()+never && m.Expires.IsZero() { // ms is Unix time here
 				m.Expires = time.UnixMilli(ms)
 			}
 		default:
@@ -246,11 +251,12 @@ func (c *connection) message(f *Frame, to address.Destination) (*broker.Message,
 	return m, c.server.readProperties(f, m)
 }
 
-// never is a time in milliseconds that nobody waits for: some say so what has no end.
+// never is 100 years in milliseconds. Some clients give a time at least this far ahead to mean "no expiry".
 const never = 100 * 365 * 24 * 3600 * 1000
 
-// qualified is a name as everybody understands it: a bare one may mean something else by the time it is used. A client gets what comes to a temporary
-// queue of its own, also if it does not subscribe to it: clients of some servers never do.
+// qualified returns the fully qualified form of a reply-to name, because a bare name may resolve differently by the
+// time it is used. For a temporary destination it also subscribes the client implicitly, because clients written for
+// some other brokers never subscribe to their reply queue.
 func (c *connection) qualified(name string) (string, error) {
 	if _, ok := c.server.Resolver.Temporary(destinations.STOMP, name); !ok {
 		return c.server.Resolver.QualifyFor(c.login.User(), destinations.STOMP, name), nil
@@ -264,7 +270,7 @@ func (c *connection) qualified(name string) (string, error) {
 	return c.temporaries[name].String(), nil
 }
 
-// leave ends everything that hangs on the connection.
+// leave releases everything that the connection holds: its login, subscriptions, temporary destinations and memory.
 func (c *connection) leave() {
 	if c.beats != nil {
 		c.beats.Stop()
@@ -272,7 +278,7 @@ func (c *connection) leave() {
 	if c.login != nil {
 		c.login.Close()
 	}
-	c.writer.Close() // first: what was written is settled then, and does not come again
+	c.writer.Close() // must precede s.close, so that written ack:auto messages are settled and not redelivered
 	for _, s := range c.subscriptions {
 		s.close()
 		s.release()
@@ -284,7 +290,8 @@ func (c *connection) leave() {
 	c.account.Close()
 }
 
-// end ends subscriptions, and gives back what is not settled when all that was on its way is written.
+// end stops the subscriptions, waits until their in-flight messages are written, and then returns the unacknowledged
+// messages to their queues.
 func (c *connection) end(all ...*subscription) {
 	for _, s := range all {
 		if s.consumer != nil {
@@ -307,13 +314,13 @@ func (c *connection) flush() {
 	}
 }
 
-// outgoing is a frame, or a message that a subscription got. With neither it is a heart-beat.
+// outgoing is an item in the writer's queue: a frame, a delivery or a flush marker. The zero value is a heart-beat.
 type outgoing struct {
 	frame        *Frame
 	delivery     *broker.Delivery
 	subscription *subscription
 	number       uint64
-	all          chan struct{} // closed when all before it is written
+	all          chan struct{} // flush marker: closed once all earlier items are written
 }
 
 // awaitStored holds receipts and messages back until the changes behind them are on disk.
@@ -332,7 +339,7 @@ func (c *connection) encode(b []byte, o outgoing) []byte {
 		if c.writer.TryReserveHeaders(c.account, o.delivery.Message) != nil {
 			return o.subscription.omit(b, o.delivery, o.number)
 		}
-		o.delivery.Seen() // or perhaps not, if the connection breaks now
+		o.delivery.Seen() // the write can still fail, but the client may have seen the message
 		return o.subscription.append(b, o.delivery, o.number)
 	case o.all != nil:
 		return b
@@ -340,7 +347,8 @@ func (c *connection) encode(b []byte, o outgoing) []byte {
 	return append(b, '\n')
 }
 
-// written settles what needs no answer, and lets as much follow.
+// written is called after the items were written. It completes flushes, accepts ack:auto deliveries and replenishes
+// their credit.
 func (c *connection) written(items []outgoing) {
 	for i := range items {
 		if items[i].all != nil {
@@ -353,7 +361,7 @@ func (c *connection) written(items []outgoing) {
 	}
 }
 
-// readMessageID reads what an ACK names: the message-id of a MESSAGE, which is also its ack header.
+// readMessageID parses the ID in an ACK or NACK. The message-id and ack headers of a MESSAGE both carry this ID.
 func readMessageID(id string) (session string, subscription, number uint64, ok bool) {
 	parts := strings.Split(id, "-")
 	if len(parts) != 3 {

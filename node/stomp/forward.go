@@ -7,10 +7,10 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 )
 
-// smallReceipt is the longest receipt that may wait in memory without being counted.
+// smallReceipt is the length of the longest receipt ID that may be queued without being charged to the memory budget.
 const smallReceipt = 256
 
-// errForwarded means that a SEND is on its way to a peer node, and gets its receipt later.
+// errForwarded means that a SEND is in flight to a peer node, and gets its receipt later.
 var errForwarded = errors.New("stomp: the message is being forwarded")
 
 // A forwardError is the failure of an earlier SEND, whose receipt the ERROR frame must name.

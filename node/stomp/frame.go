@@ -12,10 +12,10 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/inbound"
 )
 
-// Version is that of the protocol: 10, 11 or 12.
+// Version is a STOMP protocol version: 10, 11 or 12.
 type Version int
 
-// The versions.
+// The supported protocol versions.
 const (
 	V10 Version = 10
 	V11 Version = 11
@@ -24,17 +24,17 @@ const (
 
 func (v Version) String() string { return "1." + strconv.Itoa(int(v-V10)) }
 
-// Frame is one of the protocol. Where a header is repeated the first one counts (STOMP 1.2, "Repeated Header Entries").
+// Frame is a STOMP frame. If a header is repeated, the first one applies (STOMP 1.2, "Repeated Header Entries").
 type Frame struct {
 	Command string
 	Headers []Header
 	Body    []byte
 }
 
-// Header is a header, with nothing escaped.
+// Header is a frame header, with its key and value unescaped.
 type Header struct{ Key, Value string }
 
-// Get is the value of a header; ok: it is there.
+// Get returns the value of the first header with the key, and whether there is such a header.
 func (f *Frame) Get(key string) (value string, ok bool) {
 	for i := range f.Headers {
 		if f.Headers[i].Key == key {
@@ -44,20 +44,20 @@ func (f *Frame) Get(key string) (value string, ok bool) {
 	return "", false
 }
 
-// Value is that of a header, or empty.
+// Value returns the value of the first header with the key, or "" if there is none.
 func (f *Frame) Value(key string) string {
 	value, _ := f.Get(key)
 	return value
 }
 
-// Limits bound what a frame may cost.
+// Limits bounds the size of a frame.
 type Limits struct {
-	Headers int // in a frame
-	Line    int // bytes of a header
-	Body    int // bytes
+	Headers int // maximum number of headers in a frame
+	Line    int // maximum length of a header line, in bytes
+	Body    int // maximum length of the body, in bytes
 }
 
-// What a frame can be refused for. The connection can not be read on after any of them.
+// Errors that Reader.Read returns for an invalid frame. The stream cannot be read further after any of them.
 var (
 	ErrCommand = errors.New("stomp: unknown command")
 	ErrHeader  = errors.New("stomp: a header has no colon")
@@ -69,24 +69,25 @@ var (
 	ErrEnd     = errors.New("stomp: the frame does not end with a NUL")
 )
 
-// Reader reads frames. The version is what escapes hang on; until there is one they are those of CONNECT, which has none.
+// Reader reads frames from a stream. Version selects the header escapes. It starts as V10, which has no escapes, as
+// CONNECT requires.
 type Reader struct {
 	Version Version
 	Limits  Limits
 	in      *bufio.Reader
 	line    []byte
-	charge  inbound.Charge // for the latest frame
+	charge  inbound.Charge // memory charged for the most recent frame
 }
 
-// NewReader reads from r.
+// NewReader returns a Reader that reads from r and refuses frames that exceed l.
 func NewReader(r io.Reader, l Limits) *Reader {
 	return &Reader{Version: V10, Limits: l, in: bufio.NewReaderSize(r, 16<<10)}
 }
 
-// Buffered says whether there is more that was read already.
+// Buffered reports whether the Reader holds input that it has not parsed yet.
 func (r *Reader) Buffered() bool { return r.in.Buffered() > 0 }
 
-// Read reads the next frame. Line ends before it are heart-beats.
+// Read reads the next frame. It skips empty lines before the frame, which are heart-beats.
 func (r *Reader) Read() (*Frame, error) {
 	r.charge.Release()
 	if cap(r.line) > 4<<10 {
@@ -135,7 +136,8 @@ func (r *Reader) Read() (*Frame, error) {
 	return f, r.body(f)
 }
 
-// readCommand reads the first line of a frame, and no further than a command may be long: whatever it is, it is answered at once.
+// readCommand reads the first line of a frame. It fails as soon as the line is too long for a command, so that a client
+// that does not speak STOMP gets an error immediately.
 func (r *Reader) readCommand() ([]byte, error) {
 	r.line = r.line[:0]
 	for {
@@ -200,7 +202,8 @@ func (r *Reader) body(f *Frame) error {
 	}
 }
 
-// readLine gives a line without its end, good until the next call. Who forgot the empty line behind the headers is told so at the NUL: nothing may follow.
+// readLine returns a header line without its line ending. The result is valid until the next call. A NUL causes ErrNUL
+// immediately, because a client that omitted the empty line after the headers may send nothing more.
 func (r *Reader) readLine(limit int) ([]byte, error) {
 	r.line = r.line[:0]
 	for {
@@ -254,7 +257,7 @@ func known(command []byte) string {
 	return ""
 }
 
-// Unescape undoes the escapes of a header: in 1.2 \r \n \c \\, in 1.1 all but the first, in 1.0 none.
+// Unescape decodes a header's key or value. STOMP 1.2 has the escapes \r, \n, \c and \\; 1.1 lacks \r; 1.0 has none.
 func Unescape(v Version, s string) (string, error) {
 	i := strings.IndexByte(s, '\\')
 	if i < 0 || v == V10 {
@@ -283,7 +286,7 @@ func Unescape(v Version, s string) (string, error) {
 	return string(b), nil
 }
 
-// appendEscaped writes a header's key or value. In 1.0 what can not be said is left out.
+// appendEscaped appends a header's key or value. STOMP 1.0 has no escapes, so line breaks are dropped there.
 func appendEscaped(b []byte, v Version, s string) []byte {
 	if strings.IndexByte(s, '\\') < 0 && strings.IndexByte(s, ':') < 0 && strings.IndexByte(s, '\n') < 0 && strings.IndexByte(s, '\r') < 0 {
 		return append(b, s...)
@@ -309,7 +312,8 @@ func appendEscaped(b []byte, v Version, s string) []byte {
 	return b
 }
 
-// appendHeader writes a header. One that can not be said is left out: a NUL ends a frame to some clients, and 1.0 escapes nothing.
+// appendHeader appends a header line. It omits a header that cannot be encoded: one that contains a NUL, which some
+// clients take for the end of the frame, or in STOMP 1.0 one whose key contains a colon or a line break.
 func appendHeader(b []byte, v Version, key, value string) []byte {
 	if strings.IndexByte(key, 0) >= 0 || strings.IndexByte(value, 0) >= 0 || v == V10 && strings.ContainsAny(key, ":\r\n") {
 		return b
@@ -318,11 +322,11 @@ func appendHeader(b []byte, v Version, key, value string) []byte {
 	return append(appendEscaped(b, v, value), '\n')
 }
 
-// Append writes a frame. Its length is said, so that the body may be anything.
+// Append appends the encoded frame to b. A non-empty body gets a content-length header, so it may contain any bytes.
 func (f *Frame) Append(b []byte, v Version) []byte {
 	b = append(append(b, f.Command...), '\n')
 	if f.Command == "CONNECT" || f.Command == "CONNECTED" {
-		v = V10 // has no escapes, for nobody knows yet which
+		v = V10 // these frames have no escapes, because the version is still being negotiated
 	}
 	for i := range f.Headers {
 		b = appendHeader(b, v, f.Headers[i].Key, f.Headers[i].Value)

@@ -11,7 +11,7 @@ import (
 // unsupported describes a header of ActiveMQ, Artemis or RabbitMQ that has no equivalent here.
 type unsupported struct {
 	advice  string
-	neutral []string // values that ask for nothing
+	neutral []string // values that request no special behaviour
 	refused bool     // ignoring it would lose or misdeliver messages; other headers only cause a warning
 }
 
@@ -75,7 +75,7 @@ var subscribeHeaders = map[string]unsupported{
 	"activemq.maximumPendingMessageLimit": ignored(queueLimit, "0"),
 }
 
-// findUnsupported returns the rule for a header of SEND or SUBSCRIBE that will not have its effect, if there is one.
+// findUnsupported reports whether a header of SEND or SUBSCRIBE is unsupported, and returns the rule for it.
 func findUnsupported(command string, h Header) (rule unsupported, found bool) {
 	value := strings.TrimSpace(h.Value)
 	switch h.Key {
@@ -110,7 +110,8 @@ func findUnsupported(command string, h Header) (rule unsupported, found bool) {
 	return rule, found && value != "" && !slices.Contains(rule.neutral, strings.ToLower(value))
 }
 
-// checkHeaders refuses a SEND or SUBSCRIBE that asks for delivery that it would not get, and warns of mere tuning.
+// checkHeaders refuses a SEND or SUBSCRIBE that asks for unsupported delivery semantics. An unsupported header that
+// only tunes delivery causes a warning.
 func (s *Server) checkHeaders(f *Frame) error {
 	for _, h := range f.Headers {
 		switch rule, found := findUnsupported(f.Command, h); {
@@ -125,7 +126,7 @@ func (s *Server) checkHeaders(f *Frame) error {
 	return nil
 }
 
-// ignoreHeader logs once that a header has no effect, unless the configuration expects that.
+// ignoreHeader logs once that a header has no effect, unless the header is listed in ignoreHeaders.
 func (s *Server) ignoreHeader(key, advice string) {
 	if s.Logger == nil || s.Resolver.IgnoresHeader(key) {
 		return
@@ -194,11 +195,11 @@ func (o *options) number(fallback int, keys ...string) int {
 	return n
 }
 
-// lenient reads headers that only tune delivery, for which an invalid value is no error.
+// lenient returns a copy of o whose errors are discarded. It is for headers that only tune delivery.
 func (o *options) lenient() *options { return &options{frame: o.frame} }
 
-// durableName returns the name of a durable subscription, or "" for an ordinary one. impliedBy is the header that
-// asks for it, if that is one which clients also send without meaning a durable subscription.
+// durableName returns the name of a durable subscription, or "" for an ordinary one. impliedBy names the header that
+// requested durability if that header is ambiguous, because clients also send it for other reasons.
 func (o *options) durableName() (name, impliedBy string) {
 	// The last spelling is a typo that ActiveMQ still accepts.
 	key, _ := o.first([]string{

@@ -12,7 +12,7 @@ import (
 
 const (
 	typesHeader = "property-types"
-	// idHeader is the sender's message id. STOMP's own message-id names a delivery, for ACK.
+	// idHeader carries the sender's message ID. STOMP's own message-id identifies a delivery, for use in ACK.
 	idHeader = "JMSMessageID"
 )
 
@@ -71,7 +71,8 @@ func numeric(set func(*broker.Message, int64)) setter {
 	}
 }
 
-// lenient is for common words: a value such as priority:high is the application's own.
+// lenient makes a setter ignore invalid values. It is for headers with common names, where a value such as
+// priority:high belongs to the application.
 func lenient(set setter) setter {
 	return func(m *broker.Message, value string) bool {
 		set(m, value)

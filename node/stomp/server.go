@@ -1,6 +1,3 @@
-// Package stomp lets clients of STOMP 1.0, 1.1 and 1.2 use the destinations of a Message Node, by TCP and by WebSocket.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package stomp
 
 import (
@@ -28,23 +25,23 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Subprotocols are those of WebSocket, the newest first.
+// Subprotocols lists the WebSocket subprotocols of STOMP, newest first.
 var Subprotocols = []string{"v12.stomp", "v11.stomp", "v10.stomp"}
 
 const (
-	writeLimit = 30 * time.Second // until it takes what is written to it
-	leastBeat  = time.Second
-	grace      = 2 // a heart-beat may be late by as much as it is long
-	unread     = 1024
+	writeLimit = 30 * time.Second // write timeout
+	leastBeat  = time.Second      // shortest interval between heart-beats to a client
+	grace      = 2                // read timeout, in heart-beat intervals
+	unread     = 1024             // queued output items at which reading from the client pauses
 )
 
-// Server serves clients. Broker and Resolver must be set.
+// Server serves STOMP clients. Broker and Resolver must be set.
 type Server struct {
 	Broker   broker.Broker
 	Resolver *destinations.Resolver
-	Logger   *slog.Logger  // nil: none
-	Beat     time.Duration // how often a client that wants heart-beats gets one at most, and is to send one; 10 s
-	Patience time.Duration // how long a client waits for room in a full queue before it is refused; 10 s
+	Logger   *slog.Logger  // nil: no logging
+	Beat     time.Duration // heart-beat interval that the server offers and asks for; default 10 s
+	Patience time.Duration // how long a SEND waits for room in a full queue before it is refused; default 10 s
 	Limits   Limits        // zero: 128 headers of 128 KiB, bodies of limits.messageSize or 16 MiB
 
 	Auth   *auth.Authenticator // nil: the Resolver's users, with default limits
@@ -55,7 +52,8 @@ type Server struct {
 	ignored   atomic.Pointer[sync.Map] // the headers that ignoreHeader has logged
 }
 
-// warnNotPersistent logs once that persistent:true has no effect in memory. Too many clients set it to refuse it.
+// warnNotPersistent logs once that persistent:true has no effect without a journal. The header is not refused, because
+// too many clients set it.
 func (s *Server) warnNotPersistent() {
 	if !s.Resolver.IgnoresHeader("persistent") {
 		s.warnNotStored("a STOMP client sent persistent:true")
@@ -93,10 +91,10 @@ func (s *Server) Serve(conn net.Conn) {
 	}
 }
 
-// fault is what a client did wrong. It is told so, and the connection ends, as the protocol has it.
+// fault is an error to report to the client in an ERROR frame. STOMP requires closing the connection afterwards.
 type fault struct {
-	message string // a code, or a few words
-	why     string
+	message string // the message header: an error code
+	why     string // the body: an explanation
 }
 
 func (f *fault) Error() string { return f.message + ": " + f.why }
@@ -105,7 +103,7 @@ func complain(message, why string, more ...any) error {
 	return &fault{message, fmt.Sprintf(why, more...)}
 }
 
-// serve reads until something ends the connection. Nil: the client said goodbye.
+// serve reads and handles frames until the connection ends. It returns nil after DISCONNECT.
 func (c *connection) serve() error {
 	for {
 		f, err := c.reader.Read()
@@ -128,7 +126,7 @@ func (c *connection) serve() error {
 
 var errGoodbye = errors.New("stomp: the client disconnected")
 
-// errorCodes are the message headers of ERROR frames.
+// errorCodes maps errors to the message header of the ERROR frame.
 var errorCodes = []struct {
 	code   string
 	causes []error
@@ -189,7 +187,7 @@ func (c *connection) refuse(f *Frame, err error) {
 	c.writer.End(outgoing{frame: e})
 }
 
-// connect is CONNECT, or STOMP.
+// connect handles a CONNECT or STOMP frame.
 func (c *connection) connect(f *Frame) error {
 	version := newest(f)
 	if version == 0 {
@@ -237,7 +235,8 @@ func (c *connection) authenticate(f *Frame) (err error) {
 	return err
 }
 
-// newest is the highest version that a client speaks and this server too; 0: there is none. Who does not say speaks 1.0.
+// newest returns the highest version that both the client and the server support, or 0 if there is none. A client that
+// sends no accept-version header speaks 1.0.
 func newest(f *Frame) (best Version) {
 	offered, ok := f.Get("accept-version")
 	if !ok {
@@ -253,7 +252,8 @@ func newest(f *Frame) (best Version) {
 	return best
 }
 
-// readBeats reads how often a client can send a heart-beat, and how often it wants one. 0: not at all.
+// readBeats parses the heart-beat header: the intervals at which the client can send heart-beats and wants to receive
+// them. An interval of 0 means none.
 func readBeats(text string) (sends, wants time.Duration, err error) {
 	if text == "" {
 		return 0, 0, nil

@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// subscriptionSize is the memory of a subscription beyond its names and what the broker counts.
+// subscriptionSize estimates the bytes that a subscription uses, excluding its names and what the broker counts.
 const subscriptionSize = 512
 
 // request is what a SUBSCRIBE asks for.
@@ -81,7 +81,7 @@ func (c *connection) subscribe(f *Frame) error {
 	if err != nil {
 		return err
 	}
-	priority, _ := strconv.Atoi(r.Parameter("consumer-priority")) // checked when the name was read
+	priority, _ := strconv.Atoi(r.Parameter("consumer-priority")) // validated when the destination name was parsed
 	o := broker.ConsumerOptions{Priority: cmp.Or(q.priority, priority), Exclusive: q.exclusive, Origin: c.id()}
 	o.Guard = s.guard
 	if r.Routing == address.Anycast || r.Queue != "" || r.Host != "" {
@@ -136,7 +136,8 @@ func (c *connection) register(q *request, hint string) (s *subscription, r desti
 	return s, r, nil
 }
 
-// count takes one subscription's share of the limits and the budget.
+// count charges one subscription to the login's limits and to the memory budget. held is the number that the connection
+// already has. The caller must call release to undo the charge.
 func (c *connection) count(held, nameBytes int) (release func(), err error) {
 	uncount, err := c.login.Subscribe(held)
 	if err != nil {
@@ -210,7 +211,8 @@ func (s *subscription) sendCopies(messages []*broker.Message) error {
 	for _, m := range messages {
 		size += 256 + len(m.Body)
 	}
-	if err := c.account.Reserve(size); err != nil { // the page keeps messages that are consumed meanwhile
+	// Charge for the page, because it keeps messages in memory even if they are consumed meanwhile.
+	if err := c.account.Reserve(size); err != nil {
 		return err
 	}
 	defer c.account.Release(size)

@@ -22,7 +22,8 @@ const (
 	ackEach               // client-individual
 )
 
-// How many messages a subscription gets before the first ones are settled. For clients that acknowledge, prefetch-count says another number.
+// Default prefetch counts: how many unsettled messages a subscription may have. prefetchAuto applies to ack:auto.
+// prefetch applies to the other modes, where the prefetch-count header overrides it.
 const (
 	prefetchAuto = 256
 	prefetch     = 1000
@@ -32,10 +33,10 @@ const (
 type subscription struct {
 	connection *connection
 	id         string
-	place      uint64 // among all that the client ever had
-	prefix     string // of its message-ids
-	named      bool   // by the client; else, in 1.0, by its destination
-	implied    bool   // by a reply-to; the client's own for that destination takes its place
+	place      uint64 // sequence number among the connection's subscriptions, from 1
+	prefix     string // prefix of the message-id headers
+	named      bool   // the client gave an id; in STOMP 1.0 the destination can serve as the id
+	implied    bool   // created for a reply-to header; an explicit SUBSCRIBE to the destination replaces it
 	ack        ackMode
 	form       address.Form
 	alias      string // what the client calls a temporary destination
@@ -48,8 +49,8 @@ type subscription struct {
 	durable    bool
 
 	mu      sync.Mutex
-	pending []unsettled // in the order of their numbers
-	number  uint64
+	pending []unsettled // unacknowledged deliveries, sorted by number
+	number  uint64      // number of the last delivery
 }
 
 type unsettled struct {
@@ -85,16 +86,16 @@ func (s *subscription) close() {
 
 // acknowledgement is an ACK or a NACK.
 type acknowledgement struct {
-	subscription uint64 // its place; 0: of an earlier connection, with which the message went back
+	subscription uint64 // subscription.place, or 0 if the subscription has ended and the message was already returned
 	number       uint64
 	outcome      broker.Outcome
 	reason       string // of a NACK
 }
 
-// reasonHeader of a NACK says why the client gives the message up.
+// reasonHeader is the NACK header in which the client says why it refuses the message.
 const reasonHeader = "reason"
 
-// acknowledge is ACK and NACK.
+// acknowledge handles ACK and NACK.
 func (c *connection) acknowledge(f *Frame) error {
 	a, err := c.readAcknowledgement(f)
 	if err != nil {
@@ -118,7 +119,8 @@ func (c *connection) acknowledge(f *Frame) error {
 	return nil
 }
 
-// readAcknowledgement tolerates a message that is settled already, by a cumulative ACK or by UNSUBSCRIBE.
+// readAcknowledgement parses an ACK or NACK. It tolerates a message that is already settled, by a cumulative ACK or by
+// UNSUBSCRIBE.
 func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error) {
 	id := f.Value("id")
 	if c.version < V12 || id == "" {
@@ -144,14 +146,15 @@ func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error
 	return a, o.err
 }
 
-// gave says whether the client got a message of that number.
+// gave reports whether the subscription has made a delivery with the number n.
 func (s *subscription) gave(n uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return n > 0 && n <= s.number
 }
 
-// take gives what an acknowledgement settles: one message, or also all before it.
+// take removes and returns the deliveries that an acknowledgement settles: the named one and, with ack:client, all
+// earlier ones.
 func (s *subscription) take(a acknowledgement) []unsettled {
 	done := s.remove(a.number, s.ack == ackCumulative)
 	if a.reason != "" {
@@ -183,7 +186,7 @@ func (s *subscription) remove(n uint64, withEarlier bool) []unsettled {
 	return done
 }
 
-// omit passes over a message whose headers are too large. A browser gets a placeholder.
+// omit skips a message whose headers are too large. A browsing subscription gets a placeholder instead.
 func (s *subscription) omit(b []byte, d *broker.Delivery, number uint64) []byte {
 	if s.use == destinations.Browse {
 		return s.append(b, &broker.Delivery{Message: oversize.Placeholder(d.Message, oversize.Headers)}, number)
@@ -193,13 +196,13 @@ func (s *subscription) omit(b []byte, d *broker.Delivery, number uint64) []byte 
 	return b
 }
 
-// ours are headers of a MESSAGE that mean something, so that no application's can stand there.
+// ours holds the header names that the server reserves in a MESSAGE. Application headers with these names are dropped.
 var ours = map[string]bool{
 	"destination": true, "message-id": true, "subscription": true, "ack": true, "content-length": true, "content-type": true, "reply-to": true,
 	"correlation-id": true, "message-group": true, "expires": true, "redelivered": true, "": true,
 }
 
-// append writes a MESSAGE.
+// append appends the MESSAGE frame for a delivery to b.
 func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byte {
 	v, m := s.connection.version, d.Message
 	id := s.prefix + strconv.FormatUint(number, 10)

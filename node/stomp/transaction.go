@@ -13,9 +13,9 @@ import (
 
 const (
 	openTransactions = 64
-	sendingSize      = 640      // memory of an uncommitted SEND beyond its text
-	unchargedSize    = 4 << 10  // of a client's open transactions, so that it can acknowledge on a full node
-	transactionSize  = 64 << 20 // default of limits.transactionSize, for all that a client has open
+	sendingSize      = 640      // bytes that an uncommitted SEND uses beyond its headers and body
+	unchargedSize    = 4 << 10  // transaction bytes exempt from the budget, so that a client can ACK on a full node
+	transactionSize  = 64 << 20 // default of limits.transactionSize, which covers all of a client's open transactions
 )
 
 // transaction collects sends and acknowledgements for one commit.
@@ -26,14 +26,15 @@ type transaction struct {
 	size             int
 }
 
-// sending is a message, and the frame that says where it goes.
+// sending is a message to send, with its SEND frame, from which the destination can be resolved again.
 type sending struct {
 	frame   *Frame
 	message *broker.Message
-	went    bool // to another node, or dropped: it goes once, also if what stays here is tried again
+	went    bool // already forwarded to a peer node or dropped, so a retry must skip the message
 }
 
-// transaction is the one that a frame belongs to; nil: none. It grows by that much.
+// transaction returns the transaction that the frame names, or nil if it names none. It charges size bytes to that
+// transaction.
 func (c *connection) transaction(f *Frame, size int) (*transaction, error) {
 	name, ok := f.Get("transaction")
 	if !ok {
@@ -58,7 +59,7 @@ func (c *connection) grow(t *transaction, size int) error {
 // charged returns how many of the last size bytes of the open transactions count against the memory budget.
 func (c *connection) charged(size int) int { return min(size, max(c.held-unchargedSize, 0)) }
 
-// transact is BEGIN, COMMIT and ABORT.
+// transact handles BEGIN, COMMIT and ABORT.
 func (c *connection) transact(f *Frame) error {
 	name := f.Value("transaction")
 	t := c.transactions[name]
@@ -106,8 +107,8 @@ func (c *connection) commit(t *transaction) error {
 	return nil
 }
 
-// deliver commits all or nothing. STOMP cannot refuse a message without disconnecting, so it waits for room in a full
-// queue. The destinations were resolved for user.
+// deliver commits the sends and settlements atomically. STOMP cannot refuse a message without disconnecting, so deliver
+// waits for room in a full queue. user is the user for whom the destinations were resolved.
 func (c *connection) deliver(all []sending, settlements []broker.Settlement, user *destinations.User) error {
 	err := broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.Open, func() error {
 		if err := c.source.Denied(); err != nil {
@@ -121,7 +122,8 @@ func (c *connection) deliver(all []sending, settlements []broker.Settlement, use
 	return nil
 }
 
-// try makes one attempt. It resolves the names again if they are stale, or if an address has gone since.
+// try makes one attempt to commit. It resolves the destination names again if stale is set, or if an address has been
+// deleted since they were resolved.
 func (c *connection) try(all []sending, settlements []broker.Settlement, stale bool) error {
 	for again := stale; ; again = true {
 		messages := make([]*broker.Message, 0, len(all))
@@ -159,8 +161,9 @@ func (c *connection) try(all []sending, settlements []broker.Settlement, stale b
 	}
 }
 
-// dropsReply drops a message to a deleted temporary destination if the sender wants no receipt. Otherwise each
-// requester that leaves early would cost the responder its connection.
+// dropsReply reports whether to drop a message silently, and counts the drop. That applies if err says that the
+// temporary destination was deleted and the sender wants no receipt. Otherwise each requester that leaves early would
+// cause the responder to be disconnected.
 func (c *connection) dropsReply(f *Frame, err error) bool {
 	refused, ok := errors.AsType[*address.DestinationError](err)
 	if !ok || refused.Code != address.DestinationMissing {
