@@ -15,9 +15,9 @@ func (s *Server) Owns(id broker.ID) bool {
 	return id.Protocol == destinations.MQTT || id.Protocol == shareProtocol
 }
 
-// DeleteSubscription ends a session as if it had expired, or takes all members out of a shared subscription. It fails
-// with broker.ErrInUse while one of the clients is connected. Ending a session may end its shared subscriptions, so
-// allow is asked for their topics.
+// DeleteSubscription ends a session as if it had expired, or removes all members from a shared subscription. It fails
+// with broker.ErrInUse while one of the clients is connected. Ending a session may delete its shared subscriptions, so
+// DeleteSubscription first calls allow with the topic of each, and stops at an error.
 func (s *Server) DeleteSubscription(id broker.ID, allow func(topic string) error) error {
 	if id.Protocol == shareProtocol {
 		return s.deleteShare(id)
@@ -64,7 +64,8 @@ func (s *Server) deleteShare(id broker.ID) error {
 	return nil
 }
 
-// holdOffline takes a client ID as a connection does, unless one has it. A client that connects waits for release.
+// holdOffline reserves a client ID with a placeholder connection. It fails if a connection already has the ID. A client
+// that connects with the ID blocks until release is called.
 func (s *Server) holdOffline(name owner) (release func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

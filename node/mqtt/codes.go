@@ -11,7 +11,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// codeOf is what MQTT 5 says of an error.
+// codeOf returns the MQTT 5 reason code for an error.
 func codeOf(err error) packets.Code {
 	var code packets.Code
 	var refused *address.DestinationError
@@ -45,7 +45,8 @@ func isLimit(err error) bool {
 	return ok
 }
 
-// connectCode is the CONNACK code for a refusal. Before MQTT 5, a malformed CONNECT gets no answer [MQTT-3.1.4-1].
+// connectCode returns the CONNACK code for a refused CONNECT. ok is false if no CONNACK may be sent: before MQTT 5, a
+// malformed CONNECT gets no answer [MQTT-3.1.4-1].
 func connectCode(err error, version byte) (code packets.Code, ok bool) {
 	switch code = codeOf(err); {
 	case errors.Is(err, auth.ErrDenied):
@@ -71,7 +72,7 @@ func connectCode(err error, version byte) (code packets.Code, ok bool) {
 	return code, false
 }
 
-// refusal is the code of a filter that is not granted.
+// refusal returns the SUBACK code for a filter that was refused with err.
 func (c *connection) refusal(err error) byte {
 	if c.version < 5 {
 		return packets.ErrUnspecifiedError.Code

@@ -83,8 +83,8 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 	return nil
 }
 
-// origin identifies the client in its messages. It is a hash because each queued message keeps it, and a client ID
-// can have 64 KiB.
+// origin returns the broker.Message.Origin of the client's messages. It is a hash because each queued message keeps it,
+// and a client ID can be 64 KiB long.
 func (o owner) origin() string {
 	sum := sha256.Sum256([]byte(o.user + "\x00" + o.client))
 	return hex.EncodeToString(sum[:16])
@@ -129,17 +129,18 @@ func (c *connection) reviewFilters() {
 	}
 }
 
-// removeForbiddenFilters applies this login's permissions to a session that an earlier login left.
+// removeForbiddenFilters applies this login's permissions to a resumed session, and removes the subscriptions that they
+// do not allow.
 func (c *connection) removeForbiddenFilters() {
 	s := c.session
 	s.filtersMu.Lock()
 	defer s.filtersMu.Unlock()
-	c.login.OnChange(c.reviewFilters) // under the lock, so that it finds this login's guards
+	c.login.OnChange(c.reviewFilters) // registered under the lock, so that reviewFilters sees this login's guards
 	before := len(s.filters)
 	for filter, x := range s.filters {
 		if x.admit(c); x.guard.Check() != nil || x.to.Temporary && x.shared != (broker.ID{}) {
 			s.remove(filter)
-		} else if x.release == nil { // restored; if the user is over its limit by now, it stays uncounted
+		} else if x.release == nil { // restored from the journal; stays uncounted if the user is over its limit
 			x.release, _ = c.login.Subscribe(0)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/hyroute/hyroute/node/writer"
 )
 
-// connection is a client that is there. One goroutine reads and does all that it asks for.
+// connection is the state of one client connection. The goroutine that runs Server.Serve reads and handles its packets.
 type connection struct {
 	forwards inbound.Pipeline
 	server   *Server
@@ -30,25 +30,25 @@ type connection struct {
 	reader   packetReader
 	writer   *writer.Writer[outgoing]
 	account  *budget.Account // input buffers and topic aliases
-	gone     chan struct{}
+	gone     chan struct{}   // closed once leave has finished
 
 	// Set by CONNECT.
 	version   byte
 	name      owner
-	origin    string // tells clients apart: an id is its user's own
+	origin    string // hash of the user and the client ID; see owner.origin
 	login     *auth.Login
 	keepAlive time.Duration
-	packet    uint32 // the largest that the client takes; 0: any
+	packet    uint32 // the client's Maximum Packet Size; 0: unlimited
 	bridge    bool   // see bridging
-	terse     bool   // the client wants codes, and no reasons
-	quota     uint16 // how many deliveries of QoS 1 and 2 it takes before the first ones are settled
+	terse     bool   // the client wants no reason strings (Request Problem Information is 0)
+	quota     uint16 // the client's Receive Maximum: its limit of unacknowledged QoS 1 and 2 deliveries
 	session   *session
 	will      *will
 
 	aliases       map[uint16]string
 	publisher     publisher
 	lastTopic     topicName      // used by the writer's goroutine only
-	lastPermitted permittedTopic // likewise
+	lastPermitted permittedTopic // used by the writer's goroutine only
 }
 
 func newConnection(s *Server, conn net.Conn) *connection {
@@ -66,7 +66,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	return c
 }
 
-// serve reads until something ends the connection.
+// serve performs the handshake, and then reads and handles packets until the connection ends.
 func (c *connection) serve() error {
 	if err := c.handshake(); err != nil {
 		return err
@@ -86,18 +86,18 @@ func (c *connection) serve() error {
 	}
 }
 
-// putOut ends the connection, and returns when it is gone.
+// putOut disconnects the client because another connection takes over its session, and waits for the cleanup.
 func (c *connection) putOut() {
 	c.source.StopWithin(packets.ErrSessionTakenOver, time.Second)
 	<-c.gone
 }
 
-// farewell says why the connection ends, where the protocol has a word for it.
+// farewell sends an MQTT 5 client a DISCONNECT with the reason code for err, if there is one.
 func (c *connection) farewell(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = packets.ErrKeepAliveTimeout
 	}
-	// Without a code, it was the client that ended the connection.
+	// An error without a specific code means that the client ended the connection.
 	if code := codeOf(err); c.version == 5 && code != packets.ErrUnspecifiedError {
 		c.refuse(packets.Disconnect, 0, code, err)
 	}
@@ -133,7 +133,7 @@ func (c *connection) handle(in incoming) error {
 			}
 			c.session.expiry = c.server.keeps(p.Properties.SessionExpiryInterval)
 		}
-		if p.ReasonCode == packets.CodeSuccess.Code { // else it is sent [MQTT-3.14.4-3]
+		if p.ReasonCode == packets.CodeSuccess.Code { // any other code publishes the will [MQTT-3.14.4-3]
 			c.will.discard()
 			c.will = nil
 		}
@@ -142,7 +142,8 @@ func (c *connection) handle(in incoming) error {
 	return nil
 }
 
-// leave ends what hangs on the connection.
+// leave cleans up after the connection has ended. It hands the will to the session, which then expires or waits for a
+// reconnect.
 func (c *connection) leave() {
 	defer func() {
 		c.server.mu.Lock()
@@ -173,11 +174,11 @@ func (c *connection) leave() {
 	c.session.rest(c.will, time.Now())
 }
 
-// outgoing is a packet, or a delivery of a subscription, with the id that it has if it is to be acknowledged.
+// outgoing is an item in the writer's queue: either a control packet or a delivery.
 type outgoing struct {
 	packet  *packets.Packet
 	flight  *flight
-	flushed chan struct{} // closed when it is written
+	flushed chan struct{} // if not nil, closed once the item is written
 }
 
 // awaitStored holds packets back until the changes behind them are on disk.
@@ -196,7 +197,7 @@ func (o outgoing) needsSync() bool {
 	return d.Message.QoS > 0 || d.Message.Retain || d.StoredID() != 0
 }
 
-// refuse says what is wrong, in MQTT 5 with the reason.
+// refuse sends a packet of the given kind with an error code. In MQTT 5 it includes why as the reason string.
 func (c *connection) refuse(kind byte, id uint16, code packets.Code, why error) {
 	c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: kind}, PacketID: id, ReasonCode: code.Code, Properties: packets.Properties{ReasonString: why.Error()}})
 }
@@ -205,7 +206,8 @@ func (c *connection) send(p *packets.Packet) {
 	p.ProtocolVersion = c.version
 	p.Mods.DisallowProblemInfo = c.terse
 	if c.packet > 0 {
-		p.Mods.MaxSize = max(c.packet, 10) - 9 // the codec leaves the header out, and the reason if it does not fit
+		// The codec omits a reason string that exceeds MaxSize, but does not count the packet's header.
+		p.Mods.MaxSize = max(c.packet, 10) - 9
 	}
 	if reason := &p.Properties.ReasonString; len(*reason) > maxReason {
 		*reason = strings.ToValidUTF8((*reason)[:maxReason], "") + "..."

@@ -18,7 +18,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// written settles what needs no answer, and lets as much follow.
+// written is called after the items were written. It settles QoS 0 and omitted deliveries, and lets further deliveries
+// follow.
 func (c *connection) written(items []outgoing) {
 	size := 0
 	for i := range items {
@@ -44,7 +45,7 @@ func (c *connection) written(items []outgoing) {
 	}
 }
 
-// omit ends a delivery that was left out, as if the client had acknowledged it.
+// omit settles a delivery that appendPublish skipped, as if the client had acknowledged it.
 func (c *connection) omit(f *flight) {
 	c.session.record.journal.Hold() // the identifier and its message change together
 	defer c.session.record.journal.Release()
@@ -58,14 +59,15 @@ func (c *connection) omit(f *flight) {
 	}
 }
 
-// appendPublish writes a delivery. One that is larger than the client takes [MQTT-3.1.2-25], or expired while it waited for its turn, is left out as if
-// it had been sent, and so is one whose topic is too long in the words of MQTT.
+// appendPublish appends the PUBLISH for a delivery to b. It skips the delivery and sets f.omitted if the message has
+// expired, is no longer permitted, exceeds the client's maximum packet size [MQTT-3.1.2-25], or has a topic or headers
+// too large to send.
 func (c *connection) appendPublish(b []byte, f *flight) []byte {
 	m, of := f.delivery.Message, f.subscription
 	p := packets.Packet{
 		FixedHeader:     packets.FixedHeader{Type: packets.Publish, Qos: f.qos, Dup: f.sent && f.qos > 0, Retain: m.Stored},
 		ProtocolVersion: c.version, PacketID: f.id,
-		Mods: packets.Mods{AllowResponseInfo: true}, // else the codec leaves out where answers go
+		Mods: packets.Mods{AllowResponseInfo: true}, // without this the codec omits the response topic
 	}
 	if of == of.session.main {
 		for _, b := range f.delivery.Matched {
@@ -90,7 +92,7 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 		}
 		c.tell(&p.Properties, m)
 		if f.delivery.Again && !f.sent {
-			// DUP is for what was sent to this very client.
+			// DUP only marks a repeat to the same client, so a property marks other redeliveries.
 			p.Properties.User = append(p.Properties.User, packets.UserProperty{Key: "redelivered", Val: "true"})
 		}
 	}
@@ -103,7 +105,7 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 	return c.writer.Append(b, m.Body)
 }
 
-// obstacle returns why a message must not be sent, if anything.
+// obstacle returns the reason why a message must not be sent, or "" if there is none.
 func (c *connection) obstacle(f *flight) drops.Reason {
 	switch m := f.delivery.Message; {
 	case !f.sent && !m.Expires.IsZero() && !time.Now().Before(m.Expires):
@@ -114,13 +116,14 @@ func (c *connection) obstacle(f *flight) drops.Reason {
 	return ""
 }
 
-// A permittedTopic caches the last topic that a user was found to have the permission for.
+// A permittedTopic caches the last topic that a user was allowed to consume.
 type permittedTopic struct {
 	user *destinations.User
 	name string
 }
 
-// mayConsume checks each message of the session's queue, which keeps those in flight from one login to the next.
+// mayConsume reports whether the login may consume from topic. Each message of the session's queue is checked, because
+// the session keeps its in-flight messages from one login to the next.
 func (c *connection) mayConsume(topic *address.Destination) bool {
 	asked := permittedTopic{c.login.User(), topic.Name}
 	if asked == c.lastPermitted {
@@ -133,7 +136,8 @@ func (c *connection) mayConsume(topic *address.Destination) bool {
 	return permitted
 }
 
-// appendPublishHeader encodes a PUBLISH up to its payload, which the codec would copy.
+// appendPublishHeader encodes a PUBLISH without its payload, which the codec would copy. payload is the payload's
+// length.
 func appendPublishHeader(b []byte, p *packets.Packet, payload int) []byte {
 	buffer := bytes.NewBuffer(b)
 	if err := p.PublishEncode(buffer); err != nil {
@@ -144,7 +148,7 @@ func appendPublishHeader(b []byte, p *packets.Packet, payload int) []byte {
 	return slices.Replace(buffer.Bytes(), len(b)+1, buffer.Len()-rest, length...)
 }
 
-// describe says what the options of a subscription have to do with a message that it gets.
+// describe applies the subscription's identifier and Retain As Published option to an outgoing PUBLISH.
 func (x *subscription) describe(p *packets.Packet, m *broker.Message) {
 	options := x.options.Load()
 	if options.Identifier > 0 && p.ProtocolVersion == 5 {
@@ -166,13 +170,13 @@ func (t *topicName) write(form address.Form, name string) string {
 	return t.text
 }
 
-// tell says in the properties of MQTT 5 what there is to say of a message.
+// tell fills in the MQTT 5 properties of an outgoing message.
 func (c *connection) tell(p *packets.Properties, m *broker.Message) {
 	if sendable(m.ContentType) {
 		p.ContentType = m.ContentType
 	}
 	if m.ReplyTo != "" {
-		// A topic never means two things to MQTT, so it is what the client that asked wrote [MQTT-3.3.2-15].
+		// MQTT topics are unambiguous, so this restores the topic exactly as the requester wrote it [MQTT-3.3.2-15].
 		if topic := c.server.Resolver.UnqualifyFor(c.login.User(), destinations.MQTT, m.ReplyTo); sendable(topic) {
 			p.ResponseTopic = topic
 		}
@@ -184,7 +188,8 @@ func (c *connection) tell(p *packets.Properties, m *broker.Message) {
 		p.PayloadFormat, p.PayloadFormatFlag = 1, true
 	}
 	if !m.Expires.IsZero() {
-		p.MessageExpiryInterval = uint32(max(1, (time.Until(m.Expires)+time.Second-1)/time.Second)) // less what it waited here, in whole seconds
+		// The interval is the remaining lifetime, rounded up to whole seconds.
+		p.MessageExpiryInterval = uint32(max(1, (time.Until(m.Expires)+time.Second-1)/time.Second))
 	}
 	for _, h := range m.Headers {
 		if sendable(h.Key) && sendable(h.Value) && !destinations.IsUserHeader(h.Key) {
@@ -197,13 +202,13 @@ func (c *connection) tell(p *packets.Properties, m *broker.Message) {
 	}
 }
 
-// largestPacket is a fixed header with the highest remaining length that it can state.
+// largestPacket is the size of the largest MQTT packet: a fixed header plus the maximum remaining length.
 const largestPacket = 5 + 1<<28 - 1
 
-// longest is the longest string of MQTT, in bytes.
+// longest is the maximum length of an MQTT string, in bytes.
 const longest = 65535
 
-// sendable says whether a string can stand in a packet. Other protocols take others.
+// sendable reports whether s is a valid MQTT string. Messages from other protocols may contain strings that are not.
 func sendable(s string) bool {
 	return len(s) <= longest && utf8.ValidString(s) && strings.IndexByte(s, 0) < 0
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// flight is a delivery on its way to the client.
+// flight is an unsettled delivery to the client, either in flight or waiting to be sent.
 type flight struct {
 	delivery     *broker.Delivery
 	subscription *subscription
 	consumer     broker.Consumer
 	qos          uint8
-	id           uint16
-	sent         bool
+	id           uint16 // packet identifier; 0 until it is first sent, and for QoS 0
+	sent         bool   // may have been sent on an earlier connection, so a repeat sets DUP
 	entry        *journal.Entry
-	omitted      drops.Reason // why it was skipped as if it had been sent; empty: it was not
-	excess       string       // with drops.TooLarge: the reason for the broker
-	released     bool         // QoS 2: the client has it, and is to say that it forgot its id
+	omitted      drops.Reason // why appendPublish skipped the message; empty if it did not
+	excess       string       // with drops.TooLarge: the explanation to give the broker
+	released     bool         // QoS 2: PUBREC has arrived, and PUBCOMP is awaited
 }
 
 // settle tells the broker the result, given the reason code and string of the client's answer.
@@ -36,7 +36,7 @@ func (f *flight) settle(code byte, text string) {
 	f.delivery.Reject()
 }
 
-// launch sends a delivery, or has it wait for its turn.
+// launch sends a delivery, or parks it until the client can accept it.
 func (s *session) launch(f *flight) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +49,8 @@ func (s *session) launch(f *flight) {
 	s.unpark()
 }
 
-// takes says whether the client takes it now. No more is written at once than what may stand before the answer to a ping.
+// takes reports whether f can be sent immediately. Unwritten output is limited to about mostBacklog bytes, so that it
+// does not delay a PINGRESP for long. The caller holds s.mu.
 func (s *session) takes(f *flight) bool {
 	return s.connection != nil && s.backlog < mostBacklog && (f.qos == 0 || s.quota > 0)
 }
@@ -69,7 +70,8 @@ func (s *session) put(f *flight) {
 	s.connection.writer.Put(outgoing{flight: f})
 }
 
-// unpark sends what waits, as far as the client takes it. What needs no answer passes those that wait for one, if they are not too many.
+// unpark sends as many parked deliveries as the client can accept. QoS 0 deliveries overtake those that wait for the
+// client's Receive Maximum, unless window or more of those are ahead. The caller holds s.mu.
 func (s *session) unpark() {
 	for passed := 0; passed < min(len(s.parked), window); {
 		f := s.parked[passed]
@@ -84,7 +86,7 @@ func (s *session) unpark() {
 	}
 }
 
-// wrote makes room for what waits.
+// wrote subtracts written bytes from the backlog, and sends parked deliveries.
 func (s *session) wrote(bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +110,7 @@ func (s *session) expects(p *packets.Packet) bool {
 	return f == nil || (kind == packets.Puback) == (f.qos == 1) && (kind != packets.Pubcomp || f.released)
 }
 
-// answered is PUBACK, PUBREC and PUBCOMP. A message that an MQTT 5 client refuses becomes a dead letter.
+// answered handles PUBACK, PUBREC and PUBCOMP. A message that an MQTT 5 client refuses becomes a dead letter.
 func (s *session) answered(c *connection, p *packets.Packet) {
 	s.record.journal.Hold() // the identifier and its message change together
 	s.mu.Lock()
@@ -143,7 +145,8 @@ func (s *session) answered(c *connection, p *packets.Packet) {
 	}
 }
 
-// replenish lets another delivery follow one that was accepted.
+// replenish grants credit for one more delivery after f was settled. If the subscription has ended, it instead closes
+// the consumer after the last unsettled delivery.
 func (s *session) replenish(f *flight) {
 	s.mu.Lock()
 	x := f.subscription
@@ -161,7 +164,8 @@ func (s *session) replenish(f *flight) {
 	}
 }
 
-// retire ends a subscription. What the client has of it already is his to finish [MQTT-3.10.4-3]; others get the rest.
+// retire ends a subscription that has its own consumer. The client may still acknowledge the messages that it was sent
+// [MQTT-3.10.4-3]. Unsent messages return to the queue.
 func (s *session) retire(x *subscription) {
 	x.consumer.Suspend()
 	x.consumer.Resume(x) // with no credit
@@ -190,16 +194,16 @@ func (s *session) retire(x *subscription) {
 	}
 }
 
-// drop frees the id of a flight.
+// drop removes a flight and frees its packet identifier. The caller holds s.mu.
 func (s *session) drop(f *flight) {
 	s.record.journal.Delete(f.entry)
 	delete(s.flights, f.id)
 	if i := slices.Index(s.order, f); i >= 0 {
-		copy(s.order[1:], s.order[:i]) // acknowledgements come in order, so this is the short side
+		copy(s.order[1:], s.order[:i]) // acknowledgements usually come in order, so i is small
 		s.order[0], s.order = nil, s.order[1:]
 		s.quota++
 	} else if i := slices.Index(s.parked, f); i >= 0 {
-		s.parked = slices.Delete(s.parked, i, i+1) // the client remembers it from its last connection
+		s.parked = slices.Delete(s.parked, i, i+1) // the client acknowledges a delivery from its previous connection
 	}
 }
 

@@ -59,7 +59,7 @@ func readUserProperties(all []packets.UserProperty, m *broker.Message) error {
 	return nil
 }
 
-// appendNodeProperties tells a receiver a message's priority and property types.
+// appendNodeProperties appends the user properties that carry a message's priority and property types.
 func appendNodeProperties(all []packets.UserProperty, m *broker.Message) []packets.UserProperty {
 	if m.Priority() != broker.DefaultPriority {
 		all = append(all, packets.UserProperty{Key: priorityProperty, Val: strconv.Itoa(m.Priority())})

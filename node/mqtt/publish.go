@@ -26,7 +26,7 @@ type receivedPacket struct {
 	size   int // reserved for it
 }
 
-// forgetReceived reports whether the identifier was known.
+// forgetReceived removes the packet identifier of a received QoS 2 message, and reports whether it was known.
 func (s *session) forgetReceived(id uint16) bool {
 	x, known := s.received[id]
 	if known {
@@ -37,8 +37,8 @@ func (s *session) forgetReceived(id uint16) bool {
 	return known
 }
 
-// publish handles a PUBLISH, which reading may have refused already. The message is in its queues before the client
-// gets the acknowledgement.
+// publish handles a PUBLISH. refused is set if the reader has already refused the packet. The message is in its queues
+// before the client gets the acknowledgement.
 func (c *connection) publish(p *packets.Packet, refused error) error {
 	if code := p.PublishValidate(mostAliases); code != packets.CodeSuccess {
 		return code
@@ -72,13 +72,13 @@ func (c *connection) forward(p *packets.Packet, m *broker.Message) error {
 	})
 }
 
-// publishOnce handles QoS 2.
+// publishOnce handles a QoS 2 PUBLISH. A duplicate is acknowledged without being delivered again.
 func (c *connection) publishOnce(p *packets.Packet, refused error) error {
 	s, sum := c.session, digest(p)
 	before, known := s.received[p.PacketID]
 	switch {
 	case known && refused != nil:
-		return refused // without its payload, it cannot be told from a message that was accepted
+		return refused // the payload was skipped, so the packet cannot be compared with the accepted one
 	case refused != nil, known && before.digest == sum:
 		return c.answerPublish(p, packets.Pubrec, refused)
 	case !known && c.version == 5 && len(s.received) >= mostReceived:
@@ -92,7 +92,8 @@ func (c *connection) publishOnce(p *packets.Packet, refused error) error {
 	return c.answerPublish(p, packets.Pubrec, refused)
 }
 
-// deliverOnce sends a QoS 2 message and remembers its identifier. A stored session stores both in one step.
+// deliverOnce sends a QoS 2 message and remembers its identifier. A stored session writes both to the journal
+// atomically.
 func (c *connection) deliverOnce(p *packets.Packet, sum uint64) error {
 	s := c.session
 	ticket, err := s.record.admit(s.name, 0)
@@ -137,14 +138,15 @@ func (c *connection) answerPublish(p *packets.Packet, kind byte, refused error) 
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// digest tells a message that comes again from another one with its id: programs that are started again, and kept nothing of what they had under way,
-// begin with the same ids. It is stored, so it must not depend on the process.
+// digest hashes the topic and payload, to distinguish a retransmission from a new message with the same packet
+// identifier. A client that restarts without its in-flight state reuses identifiers. The digest is stored, so it must
+// be the same in every process.
 func digest(p *packets.Packet) uint64 {
 	topic := crc32.ChecksumIEEE([]byte(p.TopicName))
 	return uint64(crc32.Update(topic, crc32.IEEETable, p.Payload))<<32 | uint64(crc32.Checksum(p.Payload, castagnoli))
 }
 
-// fatal says whether a client that can not be told otherwise is put out for a message that went nowhere.
+// fatal reports whether to disconnect a client whose message was refused, when no reason code can tell it so.
 func (c *connection) fatal(qos byte, err error) bool {
 	var refused *address.DestinationError
 	if errors.As(err, &refused) && refused.Code == address.MalformedName {
@@ -153,7 +155,7 @@ func (c *connection) fatal(qos byte, err error) bool {
 	return (qos > 0 || isLimit(err)) && !c.server.Resolver.AcknowledgesFailures()
 }
 
-// unalias puts a topic in the place of its alias (MQTT 5).
+// unalias records the MQTT 5 topic alias that a PUBLISH defines, or replaces the alias that it uses with the topic.
 func (c *connection) unalias(p *packets.Packet) error {
 	alias := p.Properties.TopicAlias
 	if alias == 0 {
@@ -167,7 +169,7 @@ func (c *connection) unalias(p *packets.Packet) error {
 			return err
 		}
 		c.account.Release(len(c.aliases[alias]))
-		c.aliases[alias] = strings.Clone(p.TopicName) // which is a part of the packet
+		c.aliases[alias] = strings.Clone(p.TopicName) // TopicName points into the packet
 		return nil
 	}
 	var ok bool
@@ -200,7 +202,8 @@ func (c *connection) deliver(p *packets.Packet) error {
 	})
 }
 
-// awaitRoom retries a send, and meanwhile answers pings [MQTT-3.12.4-1] and takes acknowledgements.
+// awaitRoom retries a send while its queue is full. Meanwhile it answers pings [MQTT-3.12.4-1] and handles
+// acknowledgements.
 func (c *connection) awaitRoom(send func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.Open, send) }()
@@ -222,7 +225,7 @@ func (c *connection) awaitRoom(send func() error) error {
 	}
 }
 
-// released is PUBREL: the client will not send that message again.
+// released handles PUBREL, by which the client confirms that it will not send the message again.
 func (c *connection) released(p *packets.Packet) error {
 	code := packets.CodeSuccess
 	if !c.session.forgetReceived(p.PacketID) {
@@ -235,7 +238,7 @@ func (c *connection) released(p *packets.Packet) error {
 func (c *connection) acknowledge(kind byte, id uint16, code packets.Code) {
 	p := &packets.Packet{FixedHeader: packets.FixedHeader{Type: kind}, PacketID: id, ReasonCode: code.Code}
 	if kind == packets.Pubrel {
-		p.FixedHeader.Qos = 1 // as the protocol has it
+		p.FixedHeader.Qos = 1 // MQTT requires these flags on PUBREL
 	}
 	c.send(p)
 }

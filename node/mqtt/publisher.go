@@ -22,12 +22,12 @@ type publisher struct {
 	pipelined bool // send may return errForward
 	topics    map[string]topic
 	bytes     int // reserved for topics
-	// The cache holds for this resolver version and these permissions.
+	// The cache is valid only for this resolver version and this user.
 	version uint64
 	user    *destinations.User
 
-	record   func() *journal.Entry // if set, it adds an entry atomically with the next message
-	recorded *journal.Entry
+	record   func() *journal.Entry // if set, adds a journal entry atomically with the next message
+	recorded *journal.Entry        // the entry that record returned
 }
 
 // errForward means that a message is addressed to a peer node, and is left for the connection's pipeline.
@@ -55,7 +55,8 @@ func (p *publisher) send(name string, m *broker.Message, user *destinations.User
 	}
 }
 
-// stage does not wait for the disk: the connection's writer does, before it acknowledges.
+// stage sends a message to the broker without waiting for the disk. The connection's writer waits for the disk before
+// it sends the acknowledgement.
 func (p *publisher) stage(m *broker.Message) error {
 	b := p.server.Broker
 	if p.record == nil {

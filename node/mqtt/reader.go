@@ -28,11 +28,11 @@ type packetReader struct {
 	in      *bufio.Reader
 	account *budget.Account
 	version byte
-	limit   int // bytes of one packet
+	limit   int // maximum packet size, in bytes
 
 	reading   chan incoming // a read in progress; nil: none
 	postponed []incoming
-	bytes     int  // of postponed
+	bytes     int  // memory reserved for postponed
 	paused    bool // no reading ahead until postponed is empty
 }
 
@@ -54,7 +54,8 @@ func (r *packetReader) next() (in incoming) {
 	return r.read()
 }
 
-// ahead returns a channel for the next unread packet, or nil if no more can be held. Pass the packet to sort.
+// ahead returns a channel for the next unread packet, or nil if no more packets can be buffered. The caller must pass
+// the packet to sort.
 func (r *packetReader) ahead() <-chan incoming {
 	if r.reading == nil && !r.paused && r.bytes < maxReadAhead {
 		result := make(chan incoming, 1)
@@ -64,7 +65,7 @@ func (r *packetReader) ahead() <-chan incoming {
 	return r.reading
 }
 
-// sort handles a packet from ahead if it may overtake a PUBLISH. Anything else, errors too, is postponed.
+// sort handles a packet from ahead if it may overtake a PUBLISH. It postpones other packets, and errors.
 func (r *packetReader) sort(in incoming, handle func(incoming) error) {
 	r.reading = nil
 	if in.err == nil {
@@ -147,7 +148,8 @@ func clearUnusedFlags(first byte) byte {
 	return first &^ (dup | qos | retain)
 }
 
-// decode reads what a packet of its type holds. The codec panics on some that are cut off.
+// decode validates a packet's body and decodes it into p. It recovers because the codec panics on some truncated
+// packets.
 func decode(p *packets.Packet, body []byte) (err error) {
 	defer func() {
 		if recover() != nil {

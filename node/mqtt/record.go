@@ -6,8 +6,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A sessionRecord writes the journal entries of a session that outlives its connection (docs/internals/data-format.md). The broker
-// stores the session's messages. The zero value stores nothing.
+// A sessionRecord writes the journal entries of a session that outlives its connection (see
+// docs/internals/data-format.md). The broker stores the session's messages. The zero value stores nothing.
 type sessionRecord struct {
 	journal   *journal.Journal
 	admission *journal.Admission
@@ -15,11 +15,12 @@ type sessionRecord struct {
 	lastID    *journal.Entry
 }
 
-// entrySize is about what an entry takes in the journal, without its names.
+// entrySize is the approximate size of a journal entry in bytes, excluding its names.
 const entrySize = 64
 
-// admit asks for the room of a new entry with that many bytes of names. A consumer may need it, so it can use the
-// disk's reserve. The broker charges the user for the session's bindings and messages.
+// admit requests disk space for a new entry whose names take the given number of bytes. A client may need the entry in
+// order to consume, so the request may use the disk's reserve. The broker charges the user for the session's bindings
+// and messages.
 func (r *sessionRecord) admit(name owner, names int) (journal.Ticket, error) {
 	if r.journal == nil {
 		return journal.Ticket{}, nil
@@ -43,7 +44,7 @@ func (r *sessionRecord) session(name owner, expiry uint32, disconnected time.Tim
 	}
 }
 
-// filter stores a subscription in the place of an earlier one, if any.
+// filter stores the subscription x, and atomically deletes the entry of replaced unless that is nil.
 func (r *sessionRecord) filter(ticket journal.Ticket, x, replaced *subscription) {
 	if r.journal == nil {
 		return
@@ -64,8 +65,9 @@ func (r *sessionRecord) received(ticket journal.Ticket, id uint16, digest uint64
 	return ticket.Add(journal.MQTTReceived, r.fields().Uint(uint64(id)).Uint(digest))
 }
 
-// sent stores the packet identifier of a message to the client. Messages of queues and shared subscriptions go to any
-// consumer after a restart, so for them it only ensures that the identifier is not used again at once.
+// sent stores the packet identifier of a message to the client. own is true for a message from the session's own queue.
+// Messages of other queues and of shared subscriptions go to any consumer after a restart, so for them sent only
+// ensures that a QoS 2 identifier is not reused immediately.
 func (r *sessionRecord) sent(f *flight, own bool) {
 	if r.journal == nil {
 		return

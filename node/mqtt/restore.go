@@ -16,7 +16,8 @@ import (
 )
 
 // Restore loads the sessions and wills that a durable broker has stored. Call it once, before Serve. Clients that were
-// connected count as disconnected now. Unreadable data stops the broker's journal with the cause.
+// connected count as having disconnected at the time of the call. Unreadable data makes the broker's journal fail with
+// the cause.
 func (s *Server) Restore() {
 	j := broker.JournalOf(s.Broker)
 	if j == nil {
@@ -53,14 +54,14 @@ type restorer struct {
 	server         *Server
 	journal        *journal.Journal
 	queues, shares map[broker.ID]broker.StoredSubscription
-	sessions       map[uint64]*restoredSession // by entry
+	sessions       map[uint64]*restoredSession // keyed by journal entry ID
 	wills          map[owner]*will
 }
 
 type restoredSession struct {
 	*session
 	disconnected time.Time
-	sent         map[uint64]*flight // by the stored ID of the delivery, which they lack as yet
+	sent         map[uint64]*flight // keyed by the delivery's stored ID; reclaim attaches the deliveries
 }
 
 func (r *restorer) read() error {
@@ -85,7 +86,8 @@ func (r *restorer) read() error {
 	return nil
 }
 
-// part reads entries that belong to a session, and deletes those whose session has ended.
+// part wraps the reader for a kind of entry that belongs to a session. The wrapper deletes entries whose session has
+// ended.
 func (r *restorer) part(
 	read func(*restoredSession, *journal.Entry, *journal.Decoder),
 ) func(*journal.Entry, *journal.Decoder) {
@@ -139,7 +141,7 @@ func (r *restorer) readFilter(s *restoredSession, e *journal.Entry, d *journal.D
 	}
 }
 
-// reserve returns how much of size the memory budget granted: all or nothing.
+// reserve reserves size bytes of the memory budget and returns size, or returns 0 if the budget has no room.
 func (s *restoredSession) reserve(size int) int {
 	if s.account.Reserve(size) != nil {
 		return 0
@@ -167,7 +169,7 @@ func (s *restoredSession) readLastID(e *journal.Entry, d *journal.Decoder) {
 	s.record.lastID, s.last = e, uint16(d.Uint())
 }
 
-// reclaim pairs the packet identifiers in flight with their messages, which must be sent again under the same ones.
+// reclaim pairs the in-flight packet identifiers with their messages, which must be resent with the same identifiers.
 func (s *restoredSession) reclaim() {
 	if len(s.sent) == 0 {
 		return
@@ -179,7 +181,7 @@ func (s *restoredSession) reclaim() {
 	}
 	s.parked = nil
 	for _, f := range s.sent {
-		if f.delivery == nil { // it expired
+		if f.delivery == nil { // the message has expired
 			s.drop(f)
 		}
 	}
@@ -187,7 +189,7 @@ func (s *restoredSession) reclaim() {
 
 func (r *restorer) readWill(e *journal.Entry, d *journal.Decoder) {
 	if w := decodeWill(r.server, e, d); d.Err() == nil {
-		r.wills[w.name].publishRestored() // of a connection that was being replaced
+		r.wills[w.name].publishRestored() // an earlier will belongs to a connection that was being replaced
 		r.wills[w.name] = w
 	}
 }

@@ -1,7 +1,3 @@
-// Package mqtt lets clients of MQTT 3.1, 3.1.1 and 5 use the destinations of a Message Node, by TCP and by WebSocket. Packets are read and written by
-// the codec of mochi-mqtt; sessions and subscriptions are the broker's.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package mqtt
 
 import (
@@ -23,31 +19,31 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Subprotocols are those of WebSocket.
+// Subprotocols lists the WebSocket subprotocols of MQTT.
 var Subprotocols = []string{"mqtt", "mqttv3.1"}
 
 const (
-	writeLimit   = 30 * time.Second // until it takes what is written to it
-	unread       = 1024
-	window       = 256  // deliveries that a session has from one queue before the first ones are settled
-	mostReceived = 1024 // of QoS 1 and 2 that a client may have under way to us
-	mostAliases  = 64
-	mostConnect  = 1 << 20 // bytes of a CONNECT: nobody else has memory here
-	maxReason    = 2048    // bytes of a reason string
-	mostBacklog  = 256 << 10
-	mostReasons  = 10         // in one SUBACK
-	bridging     = 0x80       // in the version: the client is another broker, which wants nothing back and the retain flag as it was
-	never        = 0xffffffff // a session expiry that does not come
+	writeLimit   = 30 * time.Second // write timeout
+	unread       = 1024             // queued output items at which reading from the client pauses
+	window       = 256              // maximum unsettled deliveries that a session has from one queue
+	mostReceived = 1024             // the server's Receive Maximum: in-flight QoS 1 and 2 messages from a client
+	mostAliases  = 64               // the server's Topic Alias Maximum
+	mostConnect  = 1 << 20          // maximum bytes of a CONNECT, which is read before authentication
+	maxReason    = 2048             // maximum bytes of a reason string
+	mostBacklog  = 256 << 10        // unwritten payload bytes at which further deliveries are parked
+	mostReasons  = 10               // maximum refusals explained in one SUBACK
+	bridging     = 0x80             // protocol version bit of a bridge; implies No Local and Retain As Published
+	never        = 0xffffffff       // the session expiry interval that means "never"
 )
 
-// Server serves clients. Broker and Resolver must be set.
+// Server serves MQTT clients. Broker and Resolver must be set.
 type Server struct {
 	Broker   broker.Broker
 	Resolver *destinations.Resolver
-	Logger   *slog.Logger  // nil: none
-	Packet   int           // bytes of one; 0: limits.messageSize, or 16 MiB
-	Expiry   time.Duration // the longest that a session is kept for a client that is away; 0: limits.sessionExpiry, or a week
-	Patience time.Duration // how long a client of 3.1.1 waits for room in a full queue before its connection ends; 10 s
+	Logger   *slog.Logger  // nil: no logging
+	Packet   int           // maximum packet size in bytes; 0: limits.messageSize, or 16 MiB
+	Expiry   time.Duration // maximum lifetime of an offline session; 0: limits.sessionExpiry, or a week
+	Patience time.Duration // how long a PUBLISH before MQTT 5 waits for room in a full queue; default 10 s
 
 	Auth   *auth.Authenticator // nil: the Resolver's users, with default limits
 	Budget *budget.Budget      // nil: unlimited
@@ -58,10 +54,10 @@ type Server struct {
 	mu       sync.Mutex
 	sessions map[owner]*session
 	shares   map[broker.ID]*share
-	holders  map[owner]*connection // who has a client id now, or waits for the one before
+	holders  map[owner]*connection // the newest connection of each client ID; it may be waiting for the previous one
 }
 
-// owner names a session: a client id is its user's own.
+// owner identifies a session. Client IDs are scoped to their user.
 type owner struct{ user, client string }
 
 func (o owner) queueID() broker.ID {
@@ -87,10 +83,10 @@ func (s *Server) Serve(conn net.Conn) {
 	}
 }
 
-// errGoodbye says that the client ended the connection as it should.
+// errGoodbye means that the client ended the connection with DISCONNECT.
 var errGoodbye = errors.New("mqtt: the client disconnected")
 
-// keeps is for how many seconds a session is kept whose client asks for that many.
+// keeps limits a requested session expiry interval, in seconds, to the server's maximum.
 func (s *Server) keeps(seconds uint32) uint32 {
 	longest := cmp.Or(s.Expiry, s.Resolver.Limits().SessionExpiry, 7*24*time.Hour)
 	return min(seconds, uint32(min(never-1, int64(longest/time.Second))))
@@ -110,7 +106,7 @@ func (s *Server) formOf(filter string) address.Form {
 	return read.Form
 }
 
-// plainFilter stands for any filter without a prefix.
+// plainFilter is an arbitrary filter without a prefix, for looking up the default form of topics.
 const plainFilter = "a"
 
 // drop reports a lost message by its topic, which may point into a packet.
@@ -118,7 +114,8 @@ func (s *Server) drop(reason drops.Reason, topic string) {
 	s.Drops.Add(reason, "MQTT topic "+topic[:min(len(topic), 200)], 1)
 }
 
-// attach gives a connection its session, new or old. Another connection that has it is put out.
+// attach gives a connection a new or resumed session, and first disconnects any other connection with the same client
+// ID. present is the Session Present flag for the CONNACK.
 func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err error) {
 	name := c.name
 	expiry := s.keeps(p.Properties.SessionExpiryInterval)
@@ -141,7 +138,7 @@ func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err err
 	if old != nil && !p.Connect.Clean && old.claim(c) {
 		c.session = old
 		old.expiry = expiry
-		return c.version > 3, nil // 3.1 has no word for it
+		return c.version > 3, nil // MQTT 3.1 has no Session Present flag
 	}
 	if old != nil {
 		old.end()
@@ -160,7 +157,7 @@ func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err err
 	return false, nil
 }
 
-// join gives the queue that the members of a group take from.
+// join adds a member to a shared subscription, which it creates if necessary, and returns the subscription's queue.
 func (s *Server) join(id broker.ID, b broker.Binding) (broker.Queue, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,6 +178,7 @@ func (s *Server) join(id broker.ID, b broker.Binding) (broker.Queue, error) {
 	return x.queue, nil
 }
 
+// part removes a member from a shared subscription, and deletes the subscription with its last member.
 func (s *Server) part(id broker.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

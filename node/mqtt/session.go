@@ -15,18 +15,19 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// session is what stays when a client goes, for as long as it said.
+// session is the state of a client ID. It outlives a connection by the session expiry interval.
 type session struct {
 	server  *Server
 	name    owner
 	queue   broker.Queue
 	account *budget.Account
-	main    *subscription // of all filters that are not shared, so that they give one copy of a message
+	main    *subscription // the one consumer for all bound filters, so that overlapping filters deliver one copy
 	record  sessionRecord
-	// restored are the bindings of main at the restart, for the messages from before it. It never changes.
+	// restored holds the bindings of main as they were at the restart, for messages queued before it. It does not
+	// change after Restore.
 	restored map[string]*subscription
 
-	// Only the connection that has the session touches these.
+	// Only the connection that owns the session accesses these fields.
 	expiry   uint32 // seconds
 	received map[uint16]receivedPacket
 
@@ -35,18 +36,18 @@ type session struct {
 	bindings  map[string]*subscription // of main, by canonical filter
 
 	mu         sync.Mutex
-	connection *connection // nil: the client is away
+	connection *connection // nil while the client is offline
 	ended      bool
-	flights    map[uint16]*flight
-	order      []*flight              // those with an id, the oldest first
-	parked     []*flight              // that wait until the client can take more
-	leaving    map[*subscription]bool // that are over, but for what the client has of them
-	quota      int
-	backlog    int // bytes that the connection has to write
-	last       uint16
-	timers     []*time.Timer // of a client that is away
-	will       *will         // nil: none, or it was sent
-	over       chan struct{} // closed when nothing is left of it
+	flights    map[uint16]*flight     // keyed by packet identifier
+	order      []*flight              // in-flight QoS 1 and 2 deliveries, oldest first
+	parked     []*flight              // deliveries that wait until the client can accept more
+	leaving    map[*subscription]bool // ended subscriptions that still have unsettled deliveries
+	quota      int                    // how many more QoS 1 and 2 deliveries the client accepts
+	backlog    int                    // payload bytes queued in the connection's writer
+	last       uint16                 // the last packet identifier assigned
+	timers     []*time.Timer          // session expiry and will delay, while the client is offline
+	will       *will                  // nil if there is none, or it was published
+	over       chan struct{}          // closed once end has released everything
 }
 
 // newSession returns a session without a connection. entry is nil unless it is being restored.
@@ -94,9 +95,10 @@ func (s *session) subscriptionOf(b *broker.Binding) *subscription {
 	return removed
 }
 
-// resume gives the session its connection: what was under way comes again, then what waits [MQTT-4.4.0-1].
+// resume starts deliveries to a new connection. It resends the in-flight messages before the queued ones
+// [MQTT-4.4.0-1].
 func (s *session) resume(c *connection) {
-	s.main.consumer.Resume(s.main) // it gives nothing yet, and what is settled from now on counts
+	s.main.consumer.Resume(s.main) // no credit yet, but settlements take effect from here on
 	s.mu.Lock()
 	var again []*flight
 	s.order = slices.DeleteFunc(s.order, func(f *flight) bool {
@@ -129,11 +131,12 @@ func (s *session) resume(c *connection) {
 	}
 }
 
-// suspend ends the connection.
+// suspend detaches the session from a connection that has ended. Deliveries from queues and shared subscriptions go
+// back to the broker, and the session's own unwritten QoS 0 messages are dropped.
 func (s *session) suspend(c *connection) {
-	c.writer.Close() // first: what was written is settled then, and does not come again
+	c.writer.Close() // first, so that written QoS 0 messages are settled and not redelivered
 	s.main.consumer.Suspend()
-	// Without a connection the session may be ended, which must wait until the rest is done.
+	// Once s.connection is nil, another goroutine may call end. Holding filtersMu makes end wait for this cleanup.
 	s.filtersMu.Lock()
 	defer s.filtersMu.Unlock()
 	s.mu.Lock()
@@ -148,7 +151,7 @@ func (s *session) suspend(c *connection) {
 		x.close()
 	}
 	s.abandon()
-	var lost []*flight // as their senders took into account
+	var lost []*flight // unwritten QoS 0 deliveries, which may be lost
 	for _, o := range c.writer.Left() {
 		if o.flight != nil && o.flight.qos == 0 {
 			lost = append(lost, o.flight)
@@ -156,7 +159,7 @@ func (s *session) suspend(c *connection) {
 	}
 	s.mu.Lock()
 	for _, f := range s.order {
-		f.sent = true // perhaps
+		f.sent = true // it may have reached the client
 	}
 	s.parked = slices.DeleteFunc(s.parked, func(f *flight) bool {
 		if f.qos == 0 {
@@ -173,7 +176,8 @@ func (s *session) suspend(c *connection) {
 	}
 }
 
-// rest has the session wait for its client, for as long as it said. The will is published after its delay, or when the session ends before.
+// rest keeps the offline session until its expiry interval has passed since disconnected. The will is published after
+// its delay or when the session ends, whichever comes first.
 func (s *session) rest(w *will, disconnected time.Time) {
 	s.record.session(s.name, s.expiry, disconnected)
 	away := max(time.Since(disconnected), 0)
@@ -199,7 +203,7 @@ func (s *session) rest(w *will, disconnected time.Time) {
 	}
 }
 
-// testify publishes the will, unless the client is back or it was published.
+// testify publishes the will, unless the client has reconnected or the will was already published.
 func (s *session) testify() {
 	s.mu.Lock()
 	will := s.will
@@ -208,7 +212,7 @@ func (s *session) testify() {
 	will.publish()
 }
 
-// claim gives it to a connection, unless it is over.
+// claim assigns the session to a connection and discards a pending will. It returns false if the session has ended.
 func (s *session) claim(c *connection) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -228,7 +232,8 @@ func (s *session) stopTimers() {
 	s.timers = nil
 }
 
-// end forgets the session with all that it holds, unless a client has it.
+// end deletes the session with its subscriptions and messages, and publishes a pending will. It does nothing while a
+// client is connected.
 func (s *session) end() {
 	s.mu.Lock()
 	if s.connection != nil {

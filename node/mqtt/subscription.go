@@ -20,23 +20,25 @@ import (
 // subscriptionSize is the memory of a subscription beyond what the broker counts for its binding.
 const subscriptionSize = 384
 
-// subscription is a filter. Those that are shared, and queues, have a consumer of their own; all others are bindings of the session's one queue.
+// subscription is a session's subscription to one topic filter. A shared subscription, or a filter that names a queue
+// or a remote destination, has its own consumer. Every other filter is a binding of the session's queue.
 type subscription struct {
 	session  *session
 	options  atomic.Pointer[packets.Subscription]
 	to       destinations.Resolution
-	guard    *destinations.Guard // nil from a restart until the client is back
+	guard    *destinations.Guard // nil after a restart, until the client reconnects
 	filter   string              // in canonical form
 	selector *broker.Selector
 	queue    broker.Queue
 	consumer broker.Consumer
-	shared   broker.ID // zero: it is not, or a queue, which always is
-	held     int       // deliveries that are not settled; the session's lock guards it
+	shared   broker.ID // ID of the shared subscription; zero for other filters, including queues
+	held     int       // number of unsettled deliveries; guarded by session.mu
 	release  func()    // returns its share of the user's subscription limit; nil if it has none
 	entry    *journal.Entry
 	size     int // bytes reserved for it
 
-	// Filters that differ only in spelling, such as a/b and topic:///a/b, share one binding: that of the newest.
+	// Filters that differ only in spelling, such as a/b and topic:///a/b, form a linked list. Only the binding of the
+	// newest is in effect.
 	binding      broker.Binding
 	older, newer *subscription
 }
@@ -58,7 +60,8 @@ func (x *subscription) Ended(cause error) {
 	}
 }
 
-// open begins to take from a queue, as soon as credit is granted. One that went, with nothing in it, is made again.
+// open creates the subscription's consumer, which receives nothing until it is granted credit. If the queue was deleted
+// meanwhile, open resolves the filter again, which can recreate the queue.
 func (x *subscription) open(c *connection) error {
 	priority, _ := strconv.Atoi(x.to.Parameter("consumer-priority")) // it was checked; empty: 0
 	options := broker.ConsumerOptions{Priority: priority, Origin: c.origin, Guard: x.guard}
@@ -74,7 +77,7 @@ func (x *subscription) open(c *connection) error {
 		if problem != nil {
 			return problem
 		}
-		if r.Destination != x.to.Destination { // the guard is for another one
+		if r.Destination != x.to.Destination { // the guard covers only the old destination
 			return fmt.Errorf("the filter now means %s, and not %s", r.Destination, x.to.Destination)
 		}
 		if x.queue, err = c.server.Broker.Queue(r.Destination); err != nil {
@@ -89,7 +92,7 @@ func (x *subscription) open(c *connection) error {
 	return nil
 }
 
-// close gives back what is not settled: others get it.
+// close closes the subscription's consumer, which returns its unsettled messages to the queue.
 func (x *subscription) close() {
 	if x.consumer == nil {
 		return
@@ -148,7 +151,7 @@ func (x *subscription) unbind() {
 	}
 }
 
-// remove ends the subscription to a filter, and reports whether there was one. filtersMu is held.
+// remove ends the subscription to a filter, and reports whether there was one. The caller holds s.filtersMu.
 func (s *session) remove(filter string) bool {
 	x := s.filters[filter]
 	if x == nil {
@@ -161,7 +164,7 @@ func (s *session) remove(filter string) bool {
 	return true
 }
 
-// count takes the subscription's share of the limits and the budget.
+// count charges the subscription to the login's limits and to the memory budget. uncount reverses it.
 func (x *subscription) count(login *auth.Login, filter string) (err error) {
 	s := x.session
 	if x.release, err = login.Subscribe(len(s.filters)); err != nil {
@@ -220,7 +223,8 @@ func (c *connection) subscribe(p *packets.Packet) error {
 	return nil
 }
 
-// take makes a subscription. begin gives it what waits in its queue, or what its topics stand for: clients expect that behind the answer.
+// take creates or replaces the subscription to a filter. begin, if not nil, starts the delivery of queued or retained
+// messages. Call it after sending the SUBACK, because clients expect that order.
 func (c *connection) take(f packets.Subscription, selector *broker.Selector) (begin func(), err error) {
 	s := c.session
 	s.filtersMu.Lock()
@@ -240,13 +244,13 @@ func (c *connection) take(f packets.Subscription, selector *broker.Selector) (be
 			cmp.Or(before, x).size = x.size
 		}
 	}
-	ticket := broker.AdmissionOf(s.server.Broker).Accepted() // a client that comes back subscribes again
+	ticket := broker.AdmissionOf(s.server.Broker).Accepted() // a reconnecting client must be able to resubscribe
 	if err == nil && (before == nil || selector.Size() > before.selector.Size()) {
 		ticket, err = s.record.admit(s.name, len(f.Filter)+len(r.Name)+len(selector.String()))
 	}
 	if err == nil && before != nil && before.consumer != nil && before.to.Destination == r.Destination &&
 		before.selector.String() == selector.String() {
-		before.options.Store(&f) // what the client has of it goes on, and so does what follows
+		before.options.Store(&f) // keep the consumer, so that its deliveries continue
 		s.record.filter(ticket, before, before)
 		return nil, nil
 	}
@@ -280,7 +284,7 @@ func (x *subscription) configure(f *packets.Subscription, r *destinations.Resolu
 	case r.Routing == address.Anycast || r.Queue != "" || r.Host != "":
 	case r.Group != "":
 		x.shared = broker.ID{Protocol: shareProtocol, Owner: r.Group, Name: r.Name}
-		x.shared.User = x.selector.String() // like another filter, another selector makes another group
+		x.shared.User = x.selector.String() // each selector forms its own group, as each filter does
 		x.binding = broker.Binding{Filter: r.Name, Pattern: r.Pattern, QoS: 2, Selector: x.selector}
 	default:
 		x.binding = broker.Binding{Filter: r.Name, Pattern: r.Pattern, QoS: f.Qos, Data: x, Selector: x.selector}

@@ -9,7 +9,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// Decoded, each of these takes many times its size on the wire.
+// These limits exist because a decoded filter or user property takes many times its size on the wire.
 const (
 	maxFiltersPerPacket = 1 << 16
 	maxUserProperties   = 1 << 14

@@ -12,8 +12,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// will is the message to publish for a client that disconnects abnormally. A nil will does nothing. Exactly one of
-// publish and discard ends it.
+// will is the message to publish for a client that disconnects abnormally. Exactly one of publish and discard must be
+// called; both accept a nil will.
 type will struct {
 	server *Server
 	login  principal
@@ -23,8 +23,8 @@ type will struct {
 	size   int             // reserved from the budget
 }
 
-// smallWill is the size up to which a will counts as a part of its connection: neither a full disk nor the user's
-// storage quota keeps such a client from consuming.
+// smallWill is the size up to which a will is exempt from the storage quota and may use the disk's reserve. Neither a
+// full disk nor a used-up quota then keeps its client from connecting to consume.
 const smallWill = 1 << 10
 
 // newWill admits the will of a CONNECT. A durable node stores it, and publishes it after a crash.
@@ -59,7 +59,7 @@ func newWill(s *Server, login *auth.Login, name owner, p *packets.Packet) (*will
 
 func (w *will) payer() journal.Payer { return journal.Payer{User: w.name.user} }
 
-// quotaSize is what the will counts against its user's storage quota.
+// quotaSize returns the bytes that the will counts against its user's storage quota.
 func (w *will) quotaSize() int {
 	p, x := w.packet, &w.packet.Properties
 	size := len(p.TopicName) + len(p.Payload) + len(x.ContentType) + len(x.ResponseTopic) + len(x.CorrelationData)
@@ -72,7 +72,7 @@ func (w *will) quotaSize() int {
 	return size
 }
 
-// release gives back its memory and its share of the quota.
+// release returns the will's memory to the budget and its size to the storage quota.
 func (w *will) release() {
 	w.server.Budget.Release(budget.Buffers, w.size)
 	broker.AdmissionOf(w.server.Broker).Quotas.Charge(w.payer(), -w.quotaSize(), nil)
@@ -85,7 +85,7 @@ func (w *will) delay() time.Duration {
 	return time.Duration(w.packet.Properties.WillDelayInterval) * time.Second
 }
 
-// publish sends the will with the permissions that its user has now. Its expiry also counts from now.
+// publish sends the will with its user's current permissions. The message's expiry interval starts at this call.
 func (w *will) publish() {
 	if w == nil {
 		return
@@ -93,7 +93,7 @@ func (w *will) publish() {
 	j := broker.JournalOf(w.server.Broker)
 	w.release()
 	if j.Err() != nil {
-		return // the next owner of the queues publishes it
+		return // the will stays stored, and the next node to open the journal publishes it
 	}
 	defer j.Delete(w.entry)
 	p, resolver := publisher{server: w.server}, w.server.Resolver

@@ -12,17 +12,17 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A principal is whose permissions apply to a will: a login, or what was stored of one.
+// A principal supplies the permissions for a will. It is either a live login or a storedLogin.
 type principal interface {
-	// Reevaluate returns the user with the permissions that it has now, or why it has none.
+	// Reevaluate returns the user with its current permissions, or an error if the login is no longer valid.
 	Reevaluate() (*destinations.User, error)
 }
 
 type storedLogin struct {
-	auth    *auth.Authenticator // of a restored will; may be nil
+	auth    *auth.Authenticator // set for a restored will; may be nil
 	user    *destinations.User
 	expires time.Time
-	claims  []byte // of its token; earlier releases stored only the rights that followed from them
+	claims  []byte // the token's claims; empty in entries that store only the derived permissions
 }
 
 func (l storedLogin) Reevaluate() (*destinations.User, error) {
@@ -45,7 +45,7 @@ type storedWill struct {
 // AppendTo implements journal.Value.
 func (w *storedWill) AppendTo(b []byte) []byte {
 	p, x, user := w.packet, &w.packet.Properties, w.login.user
-	var rights []destinations.Right // those of other users are in the configuration
+	var rights []destinations.Right // stored only for a token; other users' permissions are in the configuration
 	token := user != nil && user.FromToken
 	if token {
 		rights = user.Rights
@@ -98,7 +98,8 @@ func decodeWill(s *Server, e *journal.Entry, d *journal.Decoder) *will {
 	return w
 }
 
-// publishRestored publishes a will before its client can reconnect, unless that would make the start wait for a peer.
+// publishRestored publishes a restored will synchronously, before its client can reconnect. A will for a peer node is
+// published in the background, so that startup does not wait for the peer.
 func (w *will) publishRestored() {
 	if w == nil {
 		return
