@@ -12,13 +12,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A name is an address as a client wrote it, with the type that its capabilities or annotations give.
+// A name is an address as a client wrote it, with the routing type that its capabilities or annotations give.
 type name struct {
 	text string
 	hint address.Routing
 }
 
-// terminusName reads the type hint of a source or target. Both types together say nothing.
+// terminusName returns the name of a source or target. Capabilities that claim both queue and topic give no type hint.
 func terminusName(text string, capabilities codec.Value) name {
 	queue := capabilities.Has("queue") || capabilities.Has("temporary-queue")
 	topic := capabilities.Has("topic") || capabilities.Has("temporary-topic")
@@ -70,7 +70,7 @@ func (a *addresses) resolve(n name, use destinations.Use) (r destinations.Resolu
 	case err != nil || !d.Temporary || d.Host != "":
 	case !d.Form.IsURI():
 		n.text, err = a.expand(n.text, d.Routing)
-	case !a.server.Broker.Has(d.Destination): // the resolver would create it again for its owner
+	case !a.server.Broker.Has(d.Destination): // otherwise the resolver would recreate it for its owner
 		err = errTemporaryGone
 	}
 	if err != nil {
@@ -79,7 +79,7 @@ func (a *addresses) resolve(n name, use destinations.Use) (r destinations.Resolu
 	return a.server.Resolver.Resolve(a.request(n, use))
 }
 
-// expand returns the address behind an alias, which it creates on first use.
+// expand returns the URI of the temporary destination behind an alias, and creates the destination on first use.
 func (a *addresses) expand(text string, routing address.Routing) (string, error) {
 	if known, ok := a.aliases[text]; ok {
 		return known.uri, nil
@@ -96,7 +96,7 @@ func (a *addresses) expand(text string, routing address.Routing) (string, error)
 	return d.String(), nil
 }
 
-// createTemporary creates a temporary destination, which counts as a subscription.
+// createTemporary creates a temporary destination, which counts against the subscription limit until remove is called.
 func (a *addresses) createTemporary(n name) (d address.Destination, remove func(), err error) {
 	release, err := a.login.Subscribe(a.temporaries)
 	if err != nil {
@@ -117,7 +117,7 @@ func (a *addresses) createTemporary(n name) (d address.Destination, remove func(
 	}, nil
 }
 
-// qualify returns a reply address as all protocols understand it, and whether the name was an alias.
+// qualify returns a reply address in the form that all protocols understand, and whether the name was an alias.
 func (a *addresses) qualify(n name) (uri string, aliased bool, err error) {
 	d, err := a.server.Resolver.Read(a.transport, n.text)
 	switch d.Routing = cmp.Or(d.Routing, n.hint); {
@@ -136,12 +136,12 @@ func (a *addresses) close() {
 	}
 }
 
-// A route is a name for sending, with its last resolution.
+// A route is a name that a client sends to, with its cached resolution.
 type route struct {
 	name
 	to      address.Destination
 	adopted bool
-	version uint64 // of the resolver; 0 if unresolved
+	version uint64 // the resolver's version at the time of resolution; 0 if unresolved
 	user    *destinations.User
 }
 
@@ -158,13 +158,13 @@ func (r *route) refresh(a *addresses) error {
 	return err
 }
 
-// A send is a message that the broker has not taken yet.
+// A send is a message that the broker has not accepted yet, with its route.
 type send struct {
 	message *broker.Message
 	route   *route
 }
 
-// address sets the message's destination. With force it ignores the last resolution.
+// address sets the message's destination. With force it ignores the cached resolution.
 func (s send) address(a *addresses, force bool) error {
 	if force {
 		s.route.version = 0
@@ -174,7 +174,7 @@ func (s send) address(a *addresses, force bool) error {
 	return err
 }
 
-// cost is about the memory that the message holds.
+// cost estimates the message's memory use in bytes.
 func (s send) cost() int {
 	m := s.message
 	cost := 640 + 2*len(m.AMQP) + 64*len(m.Headers) // the properties are held both encoded and decoded

@@ -7,13 +7,13 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
-// A receipt says how to answer an incoming delivery.
+// A receipt identifies an incoming delivery, and says whether it needs a disposition.
 type receipt struct {
 	id      uint32
-	settled bool // by the client, which expects no answer
+	settled bool // the client has settled the delivery, and expects no disposition
 }
 
-// An assembly joins the transfers of one incoming delivery.
+// An assembly reassembles an incoming delivery from its transfer frames.
 type assembly struct {
 	receipt
 	active      bool
@@ -24,7 +24,8 @@ type assembly struct {
 	size, charged int
 }
 
-// add keeps the payload of a transfer. After the last one it returns the message, which shares no memory with frames.
+// add appends the payload of a transfer. After the last transfer it returns the message, which shares no memory with
+// the frames. It sets a.err if the message exceeds limit or the memory budget.
 func (a *assembly) add(payload []byte, more bool, limit int, account *budget.Account) (message []byte) {
 	const partCost = 64
 	if a.size += len(payload); a.err == nil && a.size > limit {

@@ -8,12 +8,12 @@ import (
 
 const (
 	fullQueueTimeout = 10 * time.Second
-	fullQueueRetry   = time.Second // a queue signals room only once it has plenty
+	fullQueueRetry   = time.Second // needed because a queue signals room only once it has plenty
 )
 
 // An operation is a send or a commit that may find a queue full.
 type operation struct {
-	cost int // in the memory budget while it waits
+	cost int // bytes charged to the memory budget while the operation waits
 	try  func() error
 	done func(error)
 }
@@ -23,7 +23,7 @@ type operation struct {
 type backlog struct {
 	connection *connection
 	waiting    fifo[operation]
-	since      time.Time // of the last progress
+	since      time.Time // when the backlog last made progress
 	closed     bool
 }
 
@@ -68,7 +68,7 @@ func (b *backlog) await(room <-chan struct{}) {
 	b.connection.mailbox.post(b.run)
 }
 
-// close gives each operation a last try.
+// close tries each waiting operation once more, and fails those whose queue is still full.
 func (b *backlog) close() {
 	b.closed = true
 	b.run()

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	idleTimeout    = 30 * time.Second // as announced; the connection ends after twice that
+	idleTimeout    = 30 * time.Second // announced to the client; the connection ends after twice this time
 	minIdleTimeout = 100 * time.Millisecond
 	maxContainerID = 1024
 	channelMax     = 4095
@@ -30,7 +30,7 @@ var (
 	errClosed    = errors.New("the client closed the connection")
 )
 
-// A connection is one client.
+// A connection is the state of one client connection. mu guards the fields below it, and all sessions and links.
 type connection struct {
 	server  *Server
 	conn    net.Conn
@@ -47,13 +47,13 @@ type connection struct {
 	heartbeat time.Duration
 
 	mu           sync.Mutex
-	written      sync.Cond // the writer has had a turn, or has failed
+	written      sync.Cond // signalled when the writer has taken a batch, or has failed
 	output       output
 	ended        bool
 	sessions     map[uint16]*session
 	discarding   map[uint16]bool     // channels whose session the node has ended, until the client answers
 	ready        fifo[*consumerLink] // links that may have something to send
-	backlogs     map[*backlog]bool   // those that are not empty, also of detached links
+	backlogs     map[*backlog]bool   // the non-empty backlogs, including those of detached links
 	consumers    int
 	addresses    *addresses
 	transactions transactions
@@ -71,7 +71,8 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	return c
 }
 
-// read is called when all buffered frames are handled, so their answers leave in one write.
+// read refills the input buffer. It runs only when all buffered frames are handled, and wakes the writer then, so that
+// their answers leave in one write.
 func (c *connection) read(b []byte) (int, error) {
 	c.mu.Lock()
 	if c.output.size() > 0 || c.output.accepted.count > 0 || c.ready.len() > 0 {
@@ -179,7 +180,7 @@ func (c *connection) run() (err error) {
 	return err
 }
 
-// finishBacklogs delays the end while messages of properly closed links wait for room in a queue.
+// finishBacklogs delays the end of the connection while messages from cleanly closed links wait for room in a queue.
 func (c *connection) finishBacklogs() {
 	for len(c.backlogs) > 0 && !c.ended && c.source.Cause() == nil {
 		c.written.Wait()
@@ -233,7 +234,8 @@ func (c *connection) write() {
 	}
 }
 
-// nextBatch lets the ready links take turns until a batch is full.
+// nextBatch handles the mailbox's events, and lets the ready links take turns until a batch is full. It returns the
+// bytes to write, and whether the connection has ended.
 func (c *connection) nextBatch() (batch *[]byte, last bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -247,7 +249,8 @@ func (c *connection) nextBatch() (batch *[]byte, last bool) {
 	return c.output.take(), c.ended
 }
 
-// reviewPermissions detaches the consumers that a reload no longer allows. Sends are checked one by one.
+// reviewPermissions detaches the consumers whose permission was withdrawn. Producers need no review, because each send
+// is checked.
 func (c *connection) reviewPermissions() {
 	for _, s := range c.sessions {
 		for _, l := range s.links {
@@ -258,7 +261,7 @@ func (c *connection) reviewPermissions() {
 	}
 }
 
-// describe encodes an error for this client. Nil becomes null.
+// describe encodes an error as an AMQP error for this client. A nil error becomes null.
 func (c *connection) describe(err error) codec.Value {
 	if err == nil {
 		return codec.Value{}

@@ -8,7 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
-// How many messages a link takes from its queue before they are written, however much credit the client gives.
+// These windows limit how many unwritten messages a link takes from its queue, however much credit the client gives.
 const (
 	consumerWindow = 1024
 	browserWindow  = 16 // a browser's messages are not charged to the memory budget
@@ -22,21 +22,21 @@ type consumerLink struct {
 	consumer   broker.Consumer
 	presettled bool
 	sizeLimit  uint64 // the client's max-message-size; 0 means none
-	endedEarly error  // the consumer ended before the attach was answered
+	endedEarly error  // why the broker ended the consumer; checked before the attach is answered
 
-	granted     int // credit passed to the broker, for messages that are not sent yet
+	granted     int // credit passed to the broker for messages that are not sent yet
 	pending     fifo[*broker.Delivery]
 	scheduled   bool // in connection.ready
 	stalled     bool // in transmitter.stalled
 	drain       drainState
-	uncommitted int // acknowledgements in open transactions
+	uncommitted int // number of acknowledgements in open transactions
 }
 
 type drainState struct {
 	requested bool
 	running   bool // broker.Drain has not returned
-	stale     bool // a flow came while it ran
-	exhausted bool // the queue had less than the credit
+	stale     bool // a flow frame arrived while broker.Drain ran
+	exhausted bool // the queue had fewer messages than the link has credit
 }
 
 func attachConsumer(base *link, a *codec.Attach) error {
@@ -100,7 +100,7 @@ func (l *consumerLink) review() {
 }
 
 func (l *consumerLink) enqueue(d *broker.Delivery) {
-	if l.role != nil { // otherwise closing the consumer returns it
+	if l.role != nil { // otherwise closing the consumer returns the delivery
 		l.pending.push(d)
 		l.schedule()
 	}
@@ -131,7 +131,7 @@ func (l *consumerLink) flow(f codec.Flow) {
 	}
 }
 
-// adjustGrant makes the broker's credit follow the client's.
+// adjustGrant grants or revokes the broker consumer's credit to match the client's link credit.
 func (l *consumerLink) adjustGrant() {
 	if l.drain.running || l.drain.exhausted {
 		return
@@ -143,13 +143,13 @@ func (l *consumerLink) adjustGrant() {
 	if want > l.granted {
 		l.consumer.Grant(want - l.granted)
 		l.granted = want
-		l.connection.mailbox.flush() // a backlog's messages have waited already
+		l.connection.mailbox.flush() // messages that were already queued must not wait for coalescing
 	} else if want < l.granted {
 		l.granted -= broker.Revoke(l.consumer, l.granted-want)
 	}
 }
 
-// pump sends what credit, the session's window and the current batch allow.
+// pump sends as many pending deliveries as link credit, the session's window and the current batch allow.
 func (l *consumerLink) pump() {
 	if l.scheduled = false; l.role == nil {
 		return
@@ -162,7 +162,7 @@ func (l *consumerLink) pump() {
 		}
 		if t.link == nil {
 			if l.granted--; !t.start(l, l.pending.pop()) {
-				l.drain.exhausted, l.drain.stale = false, true // its credit is still to be used
+				l.drain.exhausted, l.drain.stale = false, true // the skipped delivery used no link credit
 				continue
 			}
 			l.credit, l.count = l.credit-1, l.count+1
@@ -181,7 +181,8 @@ func (l *consumerLink) pump() {
 	}
 }
 
-// continueDrain gives up the remaining credit once the queue is known to have nothing more.
+// continueDrain advances a drain that the client requested. Once the queue is known to be empty, it uses up the
+// remaining link credit and reports that in a flow frame.
 func (l *consumerLink) continueDrain() {
 	if l.credit == 0 || l.drain.exhausted {
 		l.credit, l.count, l.drain = 0, l.count+l.credit, drainState{}

@@ -7,10 +7,11 @@ import (
 	"sync"
 )
 
-// A container is a client's identity across connections, the client ID of JMS. Each user has its own IDs.
+// A container is a client's identity across connections, which JMS calls the client ID. IDs are scoped to their user.
 type container struct{ user, id string }
 
-// origin marks the container's messages for no-local consumers. It is short, since each message is charged for it.
+// origin returns a hash that marks the container's messages for no-local consumers. It is short, because each message
+// is charged for it.
 func (c container) origin() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", c.user, c.id))
 	return base64.RawStdEncoding.EncodeToString(sum[:15])
@@ -19,12 +20,12 @@ func (c container) origin() string {
 // containers enforces sole-connection-for-container.
 type containers struct {
 	mu          sync.Mutex
-	connections map[container]int // or soleConnection
+	connections map[container]int // number of connections, or soleConnection
 }
 
 const soleConnection = -1
 
-// claim reports whether a connection may use the container. If so, it must call release.
+// claim reports whether a connection may use the container. If so, the connection must later call release.
 func (all *containers) claim(c container, sole bool) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
-// maxTransactions lets each session have one open while it declares the next.
+// maxTransactions limits a connection's open transactions. Each session can have one open while it declares the next.
 const maxTransactions = 2 * (channelMax + 1)
 
 var localCoordinator = codec.Encode(&codec.Coordinator{
@@ -47,16 +47,16 @@ func coordinate(l *producerLink, r receipt, body codec.Value) error {
 	return nil
 }
 
-// transactions are those of one connection.
+// transactions holds the transactions of one connection.
 type transactions struct {
 	connection *connection
 	open       map[string]*transaction
 	serial     uint64
-	size       int
-	unfinished int // open, or discharged and waiting
+	size       int // total bytes of their uncommitted sends
+	unfinished int // number that are open, or discharged and waiting to commit
 }
 
-// lastCost is what the last of the unfinished transactions takes from the memory budget.
+// lastCost returns the memory budget charge for the most recently counted unfinished transaction.
 func (all *transactions) lastCost() int {
 	if all.unfinished <= unchargedTransactions {
 		return 0

@@ -1,11 +1,12 @@
 package amqp
 
 // A deliveryTable maps delivery IDs to unsettled deliveries. IDs are consecutive and mostly settled in order, so recent
-// ones are a list, which is faster than a map. Those that stay while later ones are settled move to a map.
+// deliveries are kept in a list, which is faster than a map. Deliveries that stay unsettled while later ones are
+// settled move to a map.
 type deliveryTable struct {
-	recent fifo[sentDelivery] // from the ID first on; zero where settled
+	recent fifo[sentDelivery] // indexed by ID minus first; a settled entry is zero
 	first  uint32
-	live   int // in recent
+	live   int // number of unsettled entries in recent
 	old    map[uint32]sentDelivery
 }
 
@@ -66,7 +67,7 @@ func (t *deliveryTable) delete(id uint32) {
 	}
 }
 
-// all iterates in no particular order. The caller may delete meanwhile.
+// all iterates over the deliveries in no particular order. The caller may delete entries during the iteration.
 func (t *deliveryTable) all(yield func(uint32, sentDelivery) bool) {
 	for id, sent := range t.old {
 		if !yield(id, sent) {

@@ -18,10 +18,10 @@ type handshake struct {
 	auth  *auth.Authenticator
 
 	login   *auth.Login
-	refusal error // to be reported in a close frame, which unlike SASL has a text that clients show
+	refusal error // reported later in a close frame, because clients show its text but not SASL's
 }
 
-// run returns nil if AMQP frames follow. Then either login or refusal is set.
+// run performs the handshake. If it returns nil, AMQP frames follow, and either login or refusal is set.
 func (h *handshake) run() error {
 	header, err := h.input.take(codec.HeaderSize)
 	if string(header) == codec.ProtocolSASL {

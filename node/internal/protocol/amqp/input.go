@@ -13,23 +13,23 @@ import (
 
 const (
 	readBuffer     = 16 << 10
-	loginFrameSize = 64 << 10  // until the connection is open; room for a token
-	maxFrameSize   = 256 << 10 // room for an attach that repeats the longest address in its link name
+	loginFrameSize = 64 << 10  // limit until the connection is open; large enough for a token
+	maxFrameSize   = 256 << 10 // large enough for an attach that repeats the longest address in its link name
 )
 
-// A frame is valid until the next one is read.
+// A frame is a received frame. It is valid until the next one is read.
 type frame struct {
 	codec.Frame
 	refused error // the memory budget had no room for this transfer's payload
 }
 
-// input reads frames, in place if they fit its buffer.
+// input reads frames, without copying those that fit its buffer.
 type input struct {
 	buffer *bufio.Reader
 	charge inbound.Charge
 	limit  int
-	burst  int  // bytes that arrived together
-	more   bool // the last read was large, so the next one may bring the rest
+	burst  int  // estimated bytes that arrived together
+	more   bool // the last read nearly filled the buffer, so the next one may continue the burst
 }
 
 // filled records the size of a read.
@@ -40,7 +40,7 @@ func (in *input) filled(n int) {
 	in.more = n > readBuffer/8*7
 }
 
-// bulk reports whether a message of this size arrived together with many like it.
+// bulk reports whether the current burst is large enough to hold bulkMessages messages of this size.
 func (in *input) bulk(size int) bool { return in.burst >= bulkMessages*(size+codec.TransferOverhead) }
 
 // readerFunc makes a function an io.Reader.

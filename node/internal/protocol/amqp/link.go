@@ -4,7 +4,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
-// What a link takes from the memory budget: its handle, and while attached its state and its attach frame.
+// The bytes that a link is charged in the memory budget. handleCost lasts while the handle is in use. linkCost, plus
+// twice the size of the attach frame, lasts while the link is attached.
 const (
 	handleCost = 128
 	linkCost   = 768
@@ -33,7 +34,8 @@ func attachLink(s *session, f *frame) error {
 		return err
 	case a.Handle > handleMax:
 		return errorf(codec.FramingError, "handle %d exceeds the handle-max of %d", a.Handle, handleMax)
-	case s.links[a.Handle] != nil: // despite its name, the specification has this error close the connection
+	// The specification requires closing the connection here, although handle-in-use is named as a session error.
+	case s.links[a.Handle] != nil:
 		return errorf(codec.HandleInUse, "handle %d is already attached", a.Handle)
 	}
 	if err := s.connection.account.Reserve(handleCost); err != nil {

@@ -7,11 +7,11 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 )
 
-// A write costs as much as several messages. So while a producer sends in bulk, its messages to each consumer are
-// coalesced into fewer writes. Other producers' messages are written at once.
+// A network write costs as much as handling several messages. While a producer sends in bulk, its messages to each
+// consumer are therefore coalesced into fewer writes. Other producers' messages are written immediately.
 const (
-	bulkMessages  = 64 // so many arrive together
-	coalesceCount = 128
+	bulkMessages  = 64  // messages that must arrive together to count as bulk
+	coalesceCount = 128 // queued events at which coalescing ends early
 	coalesceDelay = 2 * time.Millisecond
 )
 
@@ -30,7 +30,7 @@ type mailbox struct {
 	events []event
 	spare  []event
 	awake  bool        // the writer was woken for these events
-	timer  *time.Timer // wakes it for coalesced ones
+	timer  *time.Timer // wakes the writer for coalesced events
 }
 
 // put adds an event. With coalesce, the writer is not woken until more have come or coalesceDelay has passed.
@@ -67,7 +67,7 @@ func (m *mailbox) wake() {
 	}
 }
 
-// dispatch handles the events so far. The connection's lock must be held.
+// dispatch handles the queued events. The caller must hold connection.mu.
 func (m *mailbox) dispatch() {
 	m.mu.Lock()
 	events := m.events

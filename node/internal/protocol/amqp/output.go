@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	writeBatch  = 64 << 10       // no more transfers are encoded once this much waits; also their largest frame
-	outputLimit = 3 * writeBatch // no more frames are read once this much waits
+	writeBatch  = 64 << 10       // pending bytes at which encoding transfers pauses; also their largest frame
+	outputLimit = 3 * writeBatch // pending bytes at which handling input frames pauses
 )
 
-// buffers are shared, so that an idle connection holds none.
+// buffers is a pool of output buffers, so that an idle connection holds none.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // output collects frames for the next write.
 type output struct {
 	buffer    *[]byte
-	frameSize int   // the largest that the client accepts
+	frameSize int   // the client's max-frame-size
 	err       error // a frame was too large for the client
 	accepted  acceptedRange
 }
@@ -92,7 +92,7 @@ func (o *output) flushAccepted() {
 	o.encode(a.channel, &d)
 }
 
-// take returns what is to be written, or nil. Pass it to recycle afterwards.
+// take returns the pending output, or nil. The caller passes the buffer to recycle after writing it.
 func (o *output) take() (b *[]byte) {
 	o.flushAccepted()
 	b, o.buffer = o.buffer, nil

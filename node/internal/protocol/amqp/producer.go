@@ -11,18 +11,19 @@ import (
 )
 
 const (
-	// producerCredit bounds the deliveries of a link that are on the wire or unanswered.
+	// producerCredit limits the deliveries of a link that are in flight or unanswered.
 	producerCredit = 1000
-	// maxCachedAddress is the longest address that an anonymous relay remembers, outside the memory budget.
+	// maxCachedAddress is the length of the longest address that an anonymous relay caches. The cache is not charged to
+	// the memory budget.
 	maxCachedAddress = 256
 )
 
-// A producerLink takes messages from the client, for a destination or for the transaction coordinator.
+// A producerLink receives messages from the client, for a destination or for the transaction coordinator.
 type producerLink struct {
 	*link
 	connection  *connection
 	coordinator bool
-	relay       bool   // each message names its destination
+	relay       bool   // anonymous relay: each message names its destination
 	route       *route // the target; on a relay, the last destination
 	incoming    assembly
 	unanswered  uint32
@@ -60,7 +61,8 @@ func (l *producerLink) openTarget(requested codec.Value) (actual codec.Value, er
 	l.route, l.relay = &route{name: terminusName(t.Address, t.Capabilities)}, t.Address == ""
 	if err == nil && !l.relay {
 		if err = l.route.refresh(l.connection.addresses); !l.route.adopted {
-			l.route.hint = l.route.to.Routing // a later namesake of the other type must not break the link
+			// Fix the type, so that creating an address of the same name and the other type cannot break the link.
+			l.route.hint = l.route.to.Routing
 		}
 	}
 	t.Durable = 0
@@ -80,7 +82,7 @@ func (l *producerLink) flow(f codec.Flow) {
 	}
 }
 
-// transfer takes one frame of a delivery. An error ends the link.
+// transfer handles one frame of a delivery. An error ends the link.
 func (l *producerLink) transfer(t *codec.Transfer, f *frame) error {
 	c, in := l.connection, &l.incoming
 	switch {
@@ -125,7 +127,8 @@ func (l *producerLink) readOptions(t *codec.Transfer) (err error) {
 	return err
 }
 
-// receive acts on a complete delivery. Unless it returns an error, it sees to the answer.
+// receive handles a complete delivery. If it returns an error, the caller must answer the delivery; otherwise receive
+// has arranged for the answer.
 func (l *producerLink) receive(raw []byte) error {
 	r, t := l.incoming.receipt, l.incoming.transaction
 	var parsed codec.Message
@@ -185,7 +188,8 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 	return s, s.address(c.addresses, false)
 }
 
-// submit gives a message to the broker, or to the backlog if its queue is full or others wait already.
+// submit passes a message to the broker. It adds the message to the backlog instead if its queue is full or earlier
+// messages are waiting.
 func (l *producerLink) submit(r receipt, s send) {
 	if l.backlog.empty() {
 		if err := l.put(s); broker.Room(err) == nil {
@@ -207,7 +211,8 @@ func (l *producerLink) put(s send) error {
 	})
 }
 
-// retryIfSwept tries again if an unused address was deleted after its name was resolved.
+// retryIfSwept calls try, and calls it once more with again set if an unused address was deleted after its name was
+// resolved.
 func retryIfSwept(try func(again bool) error) error {
 	if err := try(false); !errors.Is(err, broker.ErrNoAddress) {
 		return err
@@ -228,7 +233,8 @@ func (l *producerLink) forward(r receipt, s send) error {
 	return nil
 }
 
-// answer accepts or refuses a delivery. A refusal also dooms its transaction, since clients commit without waiting.
+// answer accepts or refuses a delivery. A refusal also forces its transaction to roll back, because clients commit
+// without waiting for the outcomes of their sends.
 func (l *producerLink) answer(r receipt, t *transaction, err error) {
 	c := l.connection
 	if err != nil && t != nil {
@@ -270,7 +276,8 @@ func (l *producerLink) answered() {
 
 func (l *producerLink) stop(orderly bool) {
 	l.incoming.discard(l.connection.account)
-	if !orderly || l.coordinator { // otherwise it goes on: clients send and close without waiting for outcomes
+	// After an orderly detach the backlog keeps running, because clients send and close without waiting for outcomes.
+	if !orderly || l.coordinator {
 		l.backlog.close()
 	}
 	if l.coordinator {

@@ -1,7 +1,3 @@
-// Package amqp serves queues and topics to AMQP 1.0 clients, including JMS through Qpid JMS (docs/amqp.md).
-//
-// Each connection has a reading and a writing goroutine. They share one lock for all protocol state, and neither holds
-// it during network I/O. The broker and timers reach a connection only through its mailbox.
 package amqp
 
 import (
@@ -20,7 +16,7 @@ import (
 // Subprotocols are the WebSocket subprotocols of AMQP.
 var Subprotocols = []string{"amqp"}
 
-// Server serves clients. Budget and Drops may be nil.
+// Server serves AMQP clients. Budget and Drops may be nil; the other exported fields must be set.
 type Server struct {
 	Broker   broker.Broker
 	Resolver *destinations.Resolver
@@ -50,7 +46,8 @@ func (s *Server) messageSize() int { return cmp.Or(s.Resolver.Limits().MessageSi
 
 func (s *Server) transactionSize() int { return cmp.Or(s.Resolver.Limits().TransactionSize, 64<<20) }
 
-// warnNotStored logs once that the node is in memory. JMS asks for persistence by default, so that is not refused.
+// warnNotStored logs once that a client asked for persistence on a node without a journal. The request is not refused,
+// because JMS asks for persistence by default.
 func (s *Server) warnNotStored(request string) {
 	s.notStored.IfMissing(broker.JournalOf(s.Broker), s.Logger, request)
 }

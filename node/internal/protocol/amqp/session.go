@@ -8,12 +8,14 @@ import (
 
 const (
 	handleMax = 65535
-	// sessionWindow is renewed by every flow. Link credit and the memory budget do the limiting.
+	// sessionWindow is the window that every flow frame announces anew. Link credit and the memory budget impose the
+	// real limits.
 	sessionWindow = math.MaxInt32
-	sessionCost   = 1024 // in the memory budget
+	sessionCost   = 1024 // bytes charged to the memory budget
 )
 
-// A session numbers the transfers of its links. The node answers on the client's channel and handle numbers.
+// A session is an AMQP session, which numbers the transfers of its links. The node uses the same channel and handle
+// numbers as the client.
 type session struct {
 	connection *connection
 	channel    uint16
@@ -52,7 +54,8 @@ func beginSession(c *connection, f *frame) error {
 	return nil
 }
 
-// failSession ends a channel's session with an error. Frames that cross the end are discarded until the client answers.
+// failSession ends a channel's session with an error. Further frames on the channel are discarded until the client
+// answers with its own end frame.
 func failSession(c *connection, channel uint16, err error) {
 	if s := c.sessions[channel]; s != nil {
 		endSessions(map[uint16]*session{channel: s}, false)
@@ -69,7 +72,7 @@ func endSessions(sessions map[uint16]*session, orderly bool) {
 	for _, s := range sessions {
 		for _, l := range s.links {
 			if consumer, ok := l.role.(*consumerLink); ok {
-				consumer.consumer.Suspend() // or it would be handed what the others return
+				consumer.consumer.Suspend() // or it would receive the messages that the other links return
 			}
 		}
 		s.unsettled.abandon(nil, orderly)
@@ -120,7 +123,7 @@ func (s *session) transfer(f *frame) error {
 	}
 	s.nextIncoming++
 	l, err := s.link(t.Handle)
-	if err != nil || l.role == nil { // the node's detach may have crossed it
+	if err != nil || l.role == nil { // the client may not have seen the node's detach yet
 		return err
 	}
 	if producer, ok := l.role.(*producerLink); ok {
@@ -166,7 +169,8 @@ func (s *session) flow(f *frame) error {
 	return err
 }
 
-// remaining is what is left of an allowance that the client gave when it had counted seen. The counters wrap.
+// remaining returns what is left of a window or link credit. The client granted allowance when its count of transfers
+// or deliveries was seen, and the node's count is sent. The counters wrap around.
 func remaining(allowance, seen, sent uint32) uint32 {
 	inFlight := uint32(max(int32(sent-seen), 0))
 	return allowance - min(allowance, inFlight)

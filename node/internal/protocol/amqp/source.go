@@ -31,7 +31,7 @@ type subscriptionData struct {
 	shared  bool
 }
 
-// encode returns a string, which is what a durable broker stores.
+// encode returns d as a string, because a durable broker stores only strings as binding data.
 func (d subscriptionData) encode() string { return strconv.FormatBool(d.shared) + " " + d.address }
 
 func decodeSubscriptionData(data any) (subscriptionData, bool) {
@@ -60,7 +60,7 @@ func (s *source) open(l *link, a *codec.Attach) (t codec.Source, err error) {
 	if err != nil {
 		return t, err
 	}
-	// JMS applications expect redelivery in order, so only a delay that was asked for applies.
+	// JMS applications expect redelivery in order, so a redelivery delay applies only if it is explicitly configured.
 	s.options.NoBackoff = s.connection.jms && !s.connection.server.Resolver.SetsRedeliveryDelay(s.from.Name)
 	priority, _ := strconv.Atoi(s.from.Parameter("consumer-priority")) // checked when the name was read
 	s.options.Priority = cmp.Or(int(a.Properties.Get("priority").Int()), priority)
@@ -108,7 +108,7 @@ func (s *source) readOptions(t *codec.Source) (err error) {
 	return err
 }
 
-// resolve finds the destination. The mode copy browses a queue and means nothing on a topic.
+// resolve finds the destination. The distribution mode "copy" browses a queue, and has no effect on a topic.
 func (s *source) resolve(t *codec.Source) (err error) {
 	n, addresses := terminusName(t.Address, t.Capabilities), s.connection.addresses
 	if t.DistributionMode == "copy" && n.hint != address.Multicast {
@@ -123,7 +123,8 @@ func (s *source) resolve(t *codec.Source) (err error) {
 	return err
 }
 
-// identify names a subscription. The links that share one append a bar and a suffix to its name.
+// identify returns the broker's ID for a named subscription. Links that share a subscription append "|" and a suffix to
+// its name.
 func (s *source) identify(linkName string, shared, global bool) broker.ID {
 	c := s.connection.container
 	id := broker.ID{Protocol: destinations.AMQP, User: c.user, Owner: c.id, Name: linkName}
@@ -135,7 +136,7 @@ func (s *source) identify(linkName string, shared, global bool) broker.ID {
 		id.Owner = ""
 	}
 	if !s.durable {
-		id.Protocol += "-volatile" // JMS keeps the two kinds of name apart
+		id.Protocol += "-volatile" // in JMS, durable and non-durable names are separate namespaces
 	}
 	return id
 }
@@ -198,8 +199,8 @@ func (s *source) consume(r broker.Receiver) (broker.Consumer, error) {
 	}, r, options)
 }
 
-// unsubscribe deletes a durable subscription after a closing detach. If it has other consumers it stays, which is an
-// error only for a link that came to delete it.
+// unsubscribe deletes a durable subscription after a closing detach. A subscription with other consumers is not
+// deleted. That is an error only for a link that was attached just to delete it (see recovered).
 func (s *source) unsubscribe() error {
 	if !s.durable {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// maxUnsynced bounds the output of a connection that waits for the disk.
+// maxUnsynced limits the bytes of a connection's output that can wait for the journal to sync.
 const maxUnsynced = 1 << 20
 
 // A syncedConn holds each write back until the journal has stored the changes before it, so that the client sees no
@@ -37,7 +37,7 @@ func newSyncedConn(conn net.Conn, j *journal.Journal, b *budget.Budget) *syncedC
 	return c
 }
 
-// SetWriteDeadline does nothing: each write gets its deadline when it leaves.
+// SetWriteDeadline does nothing, because send sets a deadline for each write to the underlying connection.
 func (*syncedConn) SetWriteDeadline(time.Time) error { return nil }
 
 func (c *syncedConn) Write(b []byte) (int, error) {

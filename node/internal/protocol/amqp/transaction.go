@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	transactionCost = 256 // in the memory budget
-	// unchargedTransactions of a connection cost nothing, so that it can acknowledge on a full node. JMS declares the
-	// next while it discharges the last.
+	transactionCost = 256 // bytes charged to the memory budget
+	// unchargedTransactions is how many of a connection's transactions are exempt from the memory budget, so that a
+	// client can acknowledge on a full node. JMS needs two: it declares the next while it discharges the previous one.
 	unchargedTransactions = 2
 )
 
@@ -21,12 +21,12 @@ type transaction struct {
 	connection *connection
 	owner      *producerLink
 	id         string
-	accepted   codec.Value // the answer to its transfers
+	accepted   codec.Value // the encoded delivery state that accepts a transfer in this transaction
 
 	sends            []send
 	acknowledgements []acknowledgement // the broker has charged for these deliveries
 	size             int
-	failure          error // why it can only roll back
+	failure          error // if set, the transaction can only roll back
 	discharged       bool
 	aborted          bool // the client asked for a rollback
 }
@@ -49,7 +49,7 @@ func (t *transaction) fail(err error) {
 
 func (t *transaction) addSend(s send) error {
 	c, cost := t.connection, s.cost()
-	if t.discharged { // between two frames of the message
+	if t.discharged { // discharged between two frames of the message
 		return errUnknownTransaction
 	}
 	if limit := c.server.transactionSize(); c.transactions.size+cost > limit {
@@ -68,7 +68,7 @@ func (t *transaction) addAcknowledgement(a acknowledgement) {
 	t.acknowledgements = append(t.acknowledgements, a)
 }
 
-// commit makes one attempt, unless the transaction is to roll back.
+// commit makes one attempt to commit. It commits nothing if the transaction is aborted or has failed.
 func (t *transaction) commit() error {
 	if t.aborted {
 		return nil
@@ -85,7 +85,7 @@ func (t *transaction) commitBatch(resolveAgain bool) error {
 	for _, s := range t.sends {
 		if err := s.address(c.addresses, resolveAgain); err == nil {
 			batch.Sends = append(batch.Sends, s.message)
-		} else if err != errTemporaryGone { // a reply whose requester has left is no reason to redo the work
+		} else if err != errTemporaryGone { // a reply whose requester has left must not fail the commit
 			return err
 		}
 	}
@@ -120,7 +120,8 @@ func (t *transaction) end(committed bool) {
 			returned = append(returned, failed.settlement(a.delivery))
 		}
 	}
-	// One commit, so that other consumers get them in order. It fails if one of them is no longer held.
+	// Return the messages in one commit, so that other consumers get them in order. The commit fails if the consumer no
+	// longer holds one of them.
 	batch := broker.Batch{Settlements: returned, Staged: true}
 	if len(returned) > 0 && broker.CommitWait(c.server.Broker, batch) != nil {
 		for _, s := range returned {

@@ -18,12 +18,12 @@ type transmitter struct {
 	stalled []*consumerLink // waiting for the session's window, or for another link's message
 	nextID  uint32
 	scratch []byte
-	charge  inbound.Charge // for large headers
+	charge  inbound.Charge // memory charged for large message headers
 
-	link       *consumerLink // whose message is being sent, or nil
+	link       *consumerLink // the link whose message is being sent, or nil
 	delivery   *broker.Delivery
 	id         uint32
-	head, body []byte // not sent yet
+	head, body []byte // the parts of the message that are not sent yet
 }
 
 // admits reports whether a link can send a frame now. If not, the link gets another turn later.
@@ -35,7 +35,7 @@ func (t *transmitter) admits(l *consumerLink) bool {
 		}
 	case t.session.connection.output.size() >= writeBatch:
 		l.schedule()
-	case t.link == nil && len(t.stalled) > 0: // they waited for this link's last message
+	case t.link == nil && len(t.stalled) > 0: // the stalled links waited for this link's last message
 		t.resume()
 		l.schedule()
 	default:
@@ -44,7 +44,7 @@ func (t *transmitter) admits(l *consumerLink) bool {
 	return false
 }
 
-// resume gives the stalled links their turn. The one that is sending goes last, so the others are next after it.
+// resume schedules the stalled links. The link that is sending is scheduled last, so that it cannot starve the others.
 func (t *transmitter) resume() {
 	for _, l := range t.stalled {
 		if l.stalled = false; l != t.link {
@@ -56,7 +56,7 @@ func (t *transmitter) resume() {
 	}
 }
 
-// start makes a delivery the message being sent. It returns false, with the delivery settled, if that is too large.
+// start begins sending a delivery. If the message is too large for the link, start settles it and returns false.
 func (t *transmitter) start(l *consumerLink, d *broker.Delivery) bool {
 	head, body, obstacle := t.encode(l, d)
 	if obstacle != "" && l.source.options.Browse {
@@ -74,7 +74,8 @@ func (t *transmitter) start(l *consumerLink, d *broker.Delivery) bool {
 	return true
 }
 
-// encode returns a message in two parts and pays for the first, or says why the link cannot have it.
+// encode returns the encoded message in two parts, and charges head to the memory budget. If the message is too large
+// for the link or the budget, obstacle says why.
 func (t *transmitter) encode(l *consumerLink, d *broker.Delivery) (head, body []byte, obstacle string) {
 	head, body = convert.Encode(t.scratch[:0], d, l.source.from.Form)
 	if cap(head) <= maxScratch {

@@ -14,11 +14,11 @@ type outcome uint8
 const (
 	undecided outcome = iota
 	accepted
-	released   // it goes back as if never delivered
-	failed     // it goes back, and the attempt counts
-	rejected   // it is a dead letter
-	declined   // released, for other consumers only
-	failedHere // failed, for other consumers only
+	released   // requeued as if never delivered
+	failed     // requeued, and counted as a delivery attempt
+	rejected   // becomes a dead letter
+	declined   // like released, but only for other consumers
+	failedHere // like failed, but only for other consumers
 )
 
 var outcomeStates = [...]codec.Value{
@@ -88,7 +88,7 @@ func (o outcome) apply(d *broker.Delivery) { d.Giver.Settle(d, o.settlement(d).O
 type sentDelivery struct {
 	link     *consumerLink
 	delivery *broker.Delivery
-	enlisted bool // an open transaction has its outcome
+	enlisted bool // an open transaction holds its outcome
 }
 
 // unsettled holds the deliveries of a session that the client has not settled.
@@ -109,7 +109,7 @@ type decision struct {
 func (u *unsettled) disposition(f *frame) error {
 	var d codec.Disposition
 	if err := codec.DecodeDisposition(f.Body, &d); err != nil || !d.Receiver {
-		return err // the node settles what it receives at once
+		return err // a sender's disposition is ignored: the node settles incoming deliveries itself
 	}
 	x, err := u.readState(d.State)
 	if err != nil {
@@ -142,7 +142,8 @@ func (u *unsettled) readState(state codec.Value) (x decision, err error) {
 	if state.Descriptor() == codec.TypeTransactionalState {
 		x.transaction, state, err = u.session.connection.transactions.fromState(state)
 	}
-	if err == errUnknownTransaction { // settled after the discharge: what is still held was rolled back
+	// The client settles after the discharge. A delivery that is still unsettled by then was rolled back.
+	if err == errUnknownTransaction {
 		return decision{outcome: failed}, nil
 	}
 	if err == nil {
@@ -154,7 +155,8 @@ func (u *unsettled) readState(state codec.Value) (x decision, err error) {
 	return x, err
 }
 
-// offsets finds the deliveries in a range without counting through it, since it may span billions.
+// offsets returns the sorted offsets from first of the unsettled deliveries in a range. It scans the table instead of
+// the range, which may span billions of IDs.
 func (u *unsettled) offsets(first, span uint32) (found []uint32) {
 	for id := range u.byID.all {
 		if id-first <= span {
@@ -201,14 +203,15 @@ func (u *unsettled) discharge(a acknowledgement, committed bool) (held bool) {
 	return held
 }
 
-// abandon forgets the deliveries of a link, or with nil of all links. Closing the consumer then returns them.
+// abandon forgets the unsettled deliveries of l, or of all links if l is nil. Closing the consumer then returns them to
+// their queue.
 func (u *unsettled) abandon(l *consumerLink, orderly bool) {
 	for id, sent := range u.byID.all {
 		if l != nil && sent.link != l {
 			continue
 		}
 		u.byID.delete(id)
-		// Before it closes, Qpid JMS reports what the application saw. The rest was only prefetched.
+		// Before it closes, Qpid JMS settles the messages that the application saw. The rest were only prefetched.
 		unseen := orderly && (u.session.connection.jms || sent.link.source.defaultOutcome == released)
 		if !unseen {
 			sent.delivery.Seen()

@@ -52,7 +52,7 @@ func AppendPrefix(b []byte, kind Kind, size int) []byte {
 	return binary.BigEndian.AppendUint32(append(b, shortCodes[kind]+wide), uint32(size))
 }
 
-// AppendText appends a Binary, String or Symbol. In the last two, invalid UTF-8 is replaced.
+// AppendText appends a Binary, String or Symbol. In a String or Symbol, it replaces invalid UTF-8 with U+FFFD.
 func AppendText(b []byte, kind Kind, text string) []byte {
 	if kind != Binary {
 		text = strings.ToValidUTF8(text, "\uFFFD")

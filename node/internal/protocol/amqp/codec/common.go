@@ -2,8 +2,8 @@ package codec
 
 import "encoding/binary"
 
-// Every message costs a transfer and a disposition in each direction. This file reads and writes their usual forms in
-// one pass. Any other form takes the general path, and FuzzCommonForms checks that both paths agree.
+// Every message needs a transfer and a disposition in each direction, so this file has fast paths for their usual
+// encodings. Any other encoding takes the general path, and FuzzCommonForms checks that both paths agree.
 
 // commonList returns the fields of a short list with the descriptor d.
 func commonList(v Value, d Descriptor) ([]byte, bool) {
@@ -14,7 +14,7 @@ func commonList(v Value, d Descriptor) ([]byte, bool) {
 	return b[5:], true
 }
 
-// commonUint reads a uint or null at b[i]. It returns the next index, or one beyond len(b) for another type.
+// commonUint reads a uint or null at b[i]. It returns the index of the next field, or len(b)+1 for any other type.
 func commonUint(b []byte, i int) (Optional, int) {
 	if i >= len(b) {
 		return Optional{}, i
@@ -41,7 +41,7 @@ func commonFlag(b []byte, i int) (bool, int) {
 	return false, len(b) + 1
 }
 
-// DecodeTransfer is Decode for a zero Transfer.
+// DecodeTransfer is a faster Decode for a Transfer. *t must be zero.
 func DecodeTransfer(v Value, t *Transfer) error {
 	b, ok := commonList(v, TypeTransfer)
 	handle, i := commonUint(b, 0)
@@ -58,7 +58,7 @@ func DecodeTransfer(v Value, t *Transfer) error {
 	return Decode(v, t)
 }
 
-// DecodeDisposition is Decode for a zero Disposition.
+// DecodeDisposition is a faster Decode for a Disposition. *d must be zero.
 func DecodeDisposition(v Value, d *Disposition) error {
 	if b, ok := commonList(v, TypeDisposition); ok && len(b) > 0 && b[0] == codeTrue {
 		first, i := commonUint(b, 1)
@@ -87,7 +87,7 @@ func AppendTransfer(b []byte, channel uint16, handle, id uint32, settled, more b
 	return AppendBool(AppendBool(append(b, codeUint0), settled), more)
 }
 
-// AppendHeader is Append for a Header.
+// AppendHeader is Append with a fast path for an empty Header.
 func AppendHeader(b []byte, h *Header) []byte {
 	if *h == (Header{}) {
 		return append(b, codeDescribed, codeSmallUlong, byte(TypeHeader), codeList0)

@@ -20,7 +20,8 @@ func Append(b []byte, c Composite) []byte {
 // Encode returns c as a Value.
 func Encode(c Composite) Value { return Trusted(Append(nil, c)) }
 
-// visit is c.fields(f). A call through the interface would move both to the heap, for every frame.
+// visit calls c.fields(f) on the concrete type. A call through the interface would make c and f escape to the heap for
+// every frame.
 func (f *fields) visit(c Composite) {
 	switch c := c.(type) {
 	case *Open:

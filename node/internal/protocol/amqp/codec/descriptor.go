@@ -47,7 +47,7 @@ const (
 	TypeSelectorFilter        Descriptor = 0x468c00000004
 )
 
-// descriptors maps the symbolic form, which a peer may send instead.
+// descriptors maps symbolic descriptors, which a peer may send instead, to numeric ones.
 var descriptors = map[string]Descriptor{
 	"amqp:open:list":                    TypeOpen,
 	"amqp:begin:list":                   TypeBegin,

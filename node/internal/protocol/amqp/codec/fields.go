@@ -27,7 +27,7 @@ type fields struct {
 	writing   bool
 	b         []byte // the output, or the fields not yet read
 	index     int
-	mandatory bool // the next field
+	mandatory bool // the next field is required
 
 	input Value
 	name  string
@@ -70,7 +70,7 @@ func (f *fields) next() (v Value) {
 	return v
 }
 
-// read returns the next field. Strings and symbols pass for each other, since clients mix them up.
+// read returns the next field. Strings and symbols are interchangeable, because clients mix them up.
 func (f *fields) read(kind Kind) Value {
 	v := f.next()
 	if got := v.Kind(); got == kind || got == Null || v.IsText() && (kind == String || kind == Symbol) {

@@ -96,7 +96,7 @@ func OpenEnvelope(b []byte) (e Envelope) {
 			_ = Decode(section, &e.Header) // Parse has checked it
 		case TypeMessageAnnotations:
 			e.Annotations = content
-		case TypeDeliveryAnnotations: // meant for one hop only
+		case TypeDeliveryAnnotations: // dropped, because they apply to one hop only
 		default:
 			e.Bare = b
 			return e

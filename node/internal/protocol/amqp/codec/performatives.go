@@ -164,7 +164,7 @@ func (d *Disposition) fields(f *fields) {
 	f.value(&d.State)
 }
 
-// Detach ends a link. Without Closed, a durable terminus stays.
+// Detach ends a link. Unless Closed is set, a durable terminus is kept.
 type Detach struct {
 	Handle uint32
 	Closed bool

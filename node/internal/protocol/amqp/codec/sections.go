@@ -1,6 +1,6 @@
 package codec
 
-// Header is the section of a message that changes on its way. TTL is in milliseconds.
+// Header is the message section that intermediaries may change. TTL is in milliseconds.
 type Header struct {
 	Durable       bool
 	Priority      Optional

@@ -1,5 +1,3 @@
-// Package codec reads and writes the AMQP 1.0 wire format. Input is validated in place, without allocating, before
-// anything is decoded from it, so a size, count or nesting depth that a client claims costs no memory.
 package codec
 
 import (
@@ -39,7 +37,7 @@ var widths = [16]int{0x5: 1, 0x6: 2, 0x7: 4, 0x8: 8, 0x9: 16, 0xa: 1, 0xb: 4, 0x
 
 func hasLength(code byte) bool { return code >= codeBinary8 }
 
-// fixedSize returns the size of the first value in b if it is whole and has a fixed width, and otherwise 0.
+// fixedSize returns the size of the first value in b if that value is complete and has a fixed width, and otherwise 0.
 func fixedSize(b []byte) int {
 	if len(b) == 0 || b[0] == codeDescribed || hasLength(b[0]) || kinds[b[0]] == invalid || len(b) <= widths[b[0]>>4] {
 		return 0

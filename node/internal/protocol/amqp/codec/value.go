@@ -83,13 +83,15 @@ var kinds = [256]Kind{
 	codeMap8: Map, codeMap8 + wide: Map, codeArray8: Array, codeArray8 + wide: Array,
 }
 
-// A Value is a view of one valid encoded value. The zero Value is null. An accessor for another kind returns zero.
+// A Value is a view of one valid encoded value. The zero Value is null. An accessor that does not match the value's
+// kind returns its zero value.
 type Value struct {
 	code byte
 	data []byte // what follows the format code
 }
 
-// Trusted returns the first value of bytes that were validated before, or written by this package.
+// Trusted returns the first value in b without validating it. b must have been validated before, or written by this
+// package.
 func Trusted(b []byte) Value {
 	v, _ := next(b)
 	return v
@@ -187,7 +189,8 @@ func (v Value) Text() string { return string(v.Bytes()) }
 // Is reports whether the value is this string or symbol.
 func (v Value) Is(text string) bool { return v.IsText() && string(v.Bytes()) == text }
 
-// Described returns the two parts of a described value. Any other value is returned as it is, with Unknown.
+// Described returns the descriptor and the inner value of a described value. For any other value it returns Unknown and
+// the value itself.
 func (v Value) Described() (Descriptor, Value) {
 	if v.Kind() != Described {
 		return Unknown, v
@@ -269,7 +272,7 @@ func (v Value) Get(key string) Value {
 	return Value{}
 }
 
-// Has reports whether a field that holds one symbol or several contains this one.
+// Has reports whether v is the given symbol, or a list or array that contains it.
 func (v Value) Has(symbol string) bool {
 	for element := range v.Elements() {
 		if element.Is(symbol) {

@@ -9,8 +9,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
-// Adopt validates m.AMQP, which Encode trusts, and makes it agree with m: the reply address becomes m.ReplyTo, and a
-// user-id other than m.User is removed. It is for messages in which those two meant something else to the sender.
+// Adopt validates m.AMQP, which Encode trusts, and updates it to match m: the reply address becomes m.ReplyTo, and a
+// user-id other than m.User is removed. Use it when the sender's reply address or user-id is not valid on this node as
+// written, for example when the reply address is a connection's alias.
 func Adopt(m *broker.Message) error {
 	var parsed codec.Message
 	if err := parsed.Parse(m.AMQP); err != nil {
@@ -31,6 +32,6 @@ func Adopt(m *broker.Message) error {
 		rest = after
 	}
 	m.AMQP = slices.Concat(m.AMQP[:len(m.AMQP)-len(parsed.Bare)], codec.Append(nil, &p), rest)
-	m.Body, m.BodyInAMQP = bytes.Clone(m.Body), false // it must not pin the old encoding
+	m.Body, m.BodyInAMQP = bytes.Clone(m.Body), false // the body must not keep the old encoding in memory
 	return nil
 }

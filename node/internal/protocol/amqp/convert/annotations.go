@@ -21,7 +21,7 @@ const (
 // lastValue is the application property for broker.Message.LastValue.
 const lastValue = "last-value"
 
-// jmsTypes are the schemes in the order of their numbers in destinationType and replyType.
+// jmsTypes lists the address schemes, indexed by their value in the destinationType and replyType annotations.
 var jmsTypes = [...]string{"queue", "topic", "temp-queue", "temp-topic"}
 
 // DestinationType returns the type that a JMS client gave the "to" address, if any.

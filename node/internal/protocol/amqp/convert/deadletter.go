@@ -13,9 +13,10 @@ const expiryField = 8
 // failureKeys are the headers in which the node describes a dead letter's last failure.
 var failureKeys = []string{broker.OriginalAddress, broker.OriginalQueue, broker.DeadLetterReason}
 
-// appendRevised appends the leading sections of a bare message that dead-lettering has made untrue, and returns the
-// rest. A dead letter or a requeued message has no expiry, and clients such as Qpid JMS hide one whose old expiry has
-// passed. JMS cannot read annotations, so a dead letter's headers also become application properties.
+// appendRevised appends new versions of the leading sections of a bare message that dead-lettering has made outdated,
+// and returns the rest unchanged. A dead letter or a requeued message has no expiry, so the old expiry is removed;
+// clients such as Qpid JMS hide a message whose expiry has passed. JMS cannot read annotations, so a dead letter's
+// failure headers also become application properties.
 func appendRevised(b []byte, m *broker.Message, bare []byte) (head, rest []byte) {
 	properties, rest := cutSection(bare, codec.TypeProperties)
 	stale, dead := m.Expires.IsZero() && hasExpiry(properties), m.Header(broker.OriginalAddress) != ""
@@ -48,13 +49,13 @@ func appendRevised(b []byte, m *broker.Message, bare []byte) (head, rest []byte)
 			revised = true
 		}
 	}
-	if !revised { // the sender's encoding stays
+	if !revised { // keep the sender's encoding
 		return s.b[:s.section], rest
 	}
 	return s.end(), after
 }
 
-// cutSection removes the first of validated sections if it is of this type.
+// cutSection splits off the first section if it has the descriptor d. sections must have been validated.
 func cutSection(sections []byte, d codec.Descriptor) (section codec.Value, rest []byte) {
 	if len(sections) > 0 {
 		if first := codec.Trusted(sections); first.Descriptor() == d {

@@ -1,5 +1,3 @@
-// Package convert translates between AMQP messages and the broker's, by the table in docs/amqp.md. A message that
-// arrives over AMQP keeps its encoding for AMQP receivers.
 package convert
 
 import (
@@ -16,7 +14,7 @@ const (
 	maxJSON       = 32 << 20
 	maxDelay      = 100 * 365 * 24 * 3600 * 1000 // in milliseconds; keeps times from overflowing
 
-	// opaqueType is the content type of a bare message whose body has no other form.
+	// opaqueType is the content type used when a body cannot be converted, and the encoded bare message replaces it.
 	opaqueType = "application/x-amqp-message"
 )
 
@@ -24,8 +22,8 @@ func refuse(condition, format string, args ...any) error {
 	return &codec.Error{Condition: condition, Description: fmt.Sprintf(format, args...)}
 }
 
-// Decode converts a message from the verified user. It keeps raw, which parsed was read from. The caller sets To,
-// ReplyTo and Origin.
+// Decode converts a message that the authenticated user sent. parsed must have been parsed from raw, which the result
+// retains. The caller sets To, ReplyTo and Origin.
 func Decode(raw []byte, parsed *codec.Message, user string) (*broker.Message, error) {
 	p := &parsed.Properties
 	if user != "" && len(p.UserID) > 0 && string(p.UserID) != user {
@@ -83,12 +81,12 @@ func decodeProperties(m *broker.Message, properties codec.Value) error {
 		switch {
 		case !k.IsText():
 			return refuse(codec.DecodeError, "the keys of application properties must be strings")
-		case destinations.IsUserHeader(key): // it cannot be stripped without changing the bare message
+		case destinations.IsUserHeader(key): // stripping it would change the immutable bare message
 			return refuse(codec.NotAllowed, "the property %s is reserved for the node", destinations.UserHeader)
 		case key == lastValue || key == "_AMQ_LVQ_NAME":
 			m.LastValue, _ = v.Format()
 		}
-		if v.IsText() { // spares boxing the most common type
+		if v.IsText() { // avoids an interface allocation for the most common type
 			m.Headers = append(m.Headers, broker.Header{Key: key, Value: v.Text()})
 			m.Types = append(m.Types, broker.StringProperty)
 		} else if value := v.Scalar(); value != nil {

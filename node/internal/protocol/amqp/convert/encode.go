@@ -11,8 +11,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Encode returns a delivery as an AMQP message in two parts: the first is appended to b, and the second belongs to the
-// message. form is how the receiver wrote its source address.
+// Encode returns a delivery as an AMQP message in two parts. head is appended to b. tail shares memory with the message
+// and must not be modified. form is the form in which the receiver wrote its source address.
 func Encode(b []byte, d *broker.Delivery, form address.Form) (head, tail []byte) {
 	m := d.Message
 	sent := codec.OpenEnvelope(m.AMQP)
@@ -58,7 +58,8 @@ func appendProperties(b []byte, m *broker.Message, form address.Form) []byte {
 	return codec.Append(b, &p)
 }
 
-// appendApplication writes the headers. Keys must be unique, so of repeated ones the first counts, as in STOMP.
+// appendApplication writes the headers as application properties. Keys must be unique, so the first of repeated headers
+// wins, as in STOMP.
 func appendApplication(b []byte, m *broker.Message) []byte {
 	s, seen := beginMap(b, codec.TypeApplicationProperties, codec.String), map[string]bool{}
 	for i, h := range m.Headers {

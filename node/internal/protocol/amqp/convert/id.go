@@ -12,7 +12,7 @@ import (
 
 // Prefixes that let a message or correlation ID pass through another protocol and come back with its type.
 const (
-	uuidPrefix   = "ID:AMQP_UUID:" // these three as in Qpid JMS
+	uuidPrefix   = "ID:AMQP_UUID:" // this and the next two are those of Qpid JMS
 	ulongPrefix  = "ID:AMQP_ULONG:"
 	binaryPrefix = "ID:AMQP_BINARY:"
 	bytesPrefix  = "hyroute-bytes:" // MQTT correlation data that is not UTF-8
