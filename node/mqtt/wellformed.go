@@ -113,7 +113,8 @@ func (s *scanner) binary() []byte { return s.take(int(s.integer(2))) }
 
 func (s *scanner) text() []byte {
 	b := s.binary()
-	s.require(utf8.Valid(b) && bytes.IndexByte(b, 0) < 0, "a string contains NUL or invalid UTF-8") // [MQTT-1.5.4-1, -2]
+	// [MQTT-1.5.4-1, -2]
+	s.require(utf8.Valid(b) && bytes.IndexByte(b, 0) < 0, "a string contains NUL or invalid UTF-8")
 	return b
 }
 

@@ -107,8 +107,9 @@ func (c *connection) commit(t *transaction) error {
 	return nil
 }
 
-// deliver commits the sends and settlements atomically. STOMP cannot refuse a message without disconnecting, so deliver
-// waits for room in a full queue. user is the user for whom the destinations were resolved.
+// deliver commits the sends and settlements, atomically for this node's destinations. STOMP cannot refuse a message
+// without disconnecting, so deliver waits for room in a full queue. user is the user for whom the destinations were
+// resolved.
 func (c *connection) deliver(all []sending, settlements []broker.Settlement, user *destinations.User) error {
 	err := broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.Open, func() error {
 		if err := c.source.Denied(); err != nil {
