@@ -28,7 +28,7 @@ import { Writer } from "./writer.ts";
 
 /** Implements `Room.openLog`. */
 export async function openLog(port: Port, name: string, membership: Membership, o: RoomLogOptions): Promise<RoomLog> {
-  checkOptions("log option", o, ["live", "trim"], ["deadline", "signal"]);
+  checkOptions("log option", o, ["live", "trim", "quiet"], ["deadline", "signal"]);
   const label = labelOf(name);
   const deadline = duration("deadline", o.deadline) ?? defaultDeadline;
   const { departure } = membership;
@@ -41,7 +41,7 @@ export async function openLog(port: Port, name: string, membership: Membership, 
       Promise.race([ended, parts.service.call({ do: "info" })]),
     );
     const text = `${label}: the node keeps the log only in memory; start it with --data to store it`;
-    if (!info.durable) port.warn({ code: "log-in-memory", text });
+    if (!info.durable && !o.quiet) port.warn({ code: "log-in-memory", text });
     return new OpenLog(name, parts, membership);
   } catch (error) {
     parts.stop(error as HyrouteError);
