@@ -141,6 +141,72 @@ test("a member without the option gets the stored document, and its edits are st
   }
 });
 
+/** Joins as a provider of 0.4.0 that answers from `doc`, and broadcasts nothing. */
+async function earlierProvider(t, name, doc) {
+  const room = await (await login(t)).join(`${name}.yjs`);
+  const [pull, exchange, answer, whole] = [0, 1, 2, 3];
+  const message = (kind, payload) => Uint8Array.of(kind, whole, ...payload);
+  const earlier = { room, pulls: 0 };
+  room.on("join", (member) => room.send(member, message(pull, Y.encodeStateVector(doc))));
+  room.on("message", async ({ member, value }) => {
+    if (value[0] !== pull && value[0] !== exchange) return;
+    earlier.pulls++;
+    await room.send(member, message(answer, Y.encodeStateAsUpdate(doc, value.subarray(2))));
+  });
+  return earlier;
+}
+
+/** Returns a function that stores an edit of `doc` with no broadcast, join or leave, like an author that has left. */
+async function lateAuthor(t, name, doc) {
+  const log = await (await (await login(t)).join(`${name}.yjs`)).openLog({ live: false });
+  return (edit) => {
+    const updates = [];
+    doc.once("update", (update) => updates.push(update));
+    edit(doc.getText());
+    return log.append(updates[0]);
+  };
+}
+
+for (const [who, right] of [
+  ["a writer", undefined],
+  ["a read-only member", { observe: true }],
+]) {
+  test(`${who} without the option gets what an earlier provider has only read from the log`, async (t) => {
+    const [name, doc, read] = [`late.${randomUUID()}`, new Y.Doc(), new Y.Doc()];
+    const earlier = await earlierProvider(t, name, read);
+    const plain = await editor(t, name, { store: false, right });
+    const storeLate = await lateAuthor(t, name, doc);
+    const pulls = earlier.pulls;
+    await storeLate((text) => text.insert(0, "late words"));
+    // The earlier provider reads the entry only after it was asked for it. Until then, no member has it.
+    await until(earlier.room, "message", () => earlier.pulls > pulls);
+    assert.equal(plain.text.toString(), "");
+    Y.applyUpdate(read, Y.encodeStateAsUpdate(doc));
+    await reads(plain, "late words");
+
+    // A deletion alone does not show in a state vector.
+    await storeLate((text) => text.delete(0, 5));
+    Y.applyUpdate(read, Y.encodeStateAsUpdate(doc));
+    await reads(plain, "words");
+    assert.deepEqual(plain.errors, []);
+  });
+}
+
+test("a member passes on what it has read from the log when the one that had that task leaves", async (t) => {
+  const first = await editor(t, "successor");
+  const second = await editor(t, "successor");
+  const plain = await editor(t, "successor", { store: false });
+  const storeLate = await lateAuthor(t, "successor", new Y.Doc());
+  first.text.insert(0, "a");
+  await Promise.all([first.whenSaved, reads(second, "a"), reads(plain, "a")]);
+  // The first member leaves before it has read the entry.
+  t.mock.method(first.room, "broadcast", async () => undefined);
+  await storeLate((text) => text.insert(0, "a"));
+  await reads(second, "aa");
+  await first.destroy();
+  await reads(plain, "aa");
+});
+
 test("a read-only member loads the document alone, and saves nothing", async (t) => {
   await store(t, "read", "stored");
   const reader = await editor(t, "read", { right: { observe: true } });

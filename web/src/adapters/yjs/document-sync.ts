@@ -2,6 +2,7 @@ import type { Doc } from "yjs";
 import type { LeaveReason, Member, Room } from "../../index.ts";
 import { type Channel, Kind, type Packet } from "./channel.ts";
 import { Comparisons } from "./comparisons.ts";
+import { LogWatch } from "./log-watch.ts";
 import type { Note } from "./note.ts";
 import { keyOf, type Peer, Peers } from "./peers.ts";
 import { PlainSync } from "./plain-sync.ts";
@@ -37,6 +38,7 @@ export class DocumentSync {
   readonly #replica: Replica;
   readonly #comparisons: Comparisons;
   readonly #plain: PlainSync;
+  readonly #logWatch: LogWatch;
   // The requests that came before this member could answer them.
   readonly #deferred = new Map<Peer, Note>();
   // The IDs of the members that may return.
@@ -45,6 +47,8 @@ export class DocumentSync {
   #repairDue: string[] | undefined;
   // What the application's document held back at the start.
   #blocked: Uint8Array[] = [];
+  // This member has read something from the log while it was not the one to pass that on.
+  #keepsLog = false;
   #writes = false;
   #synced = false;
   // The document has been compared with a source since the start, or since the last gap.
@@ -59,7 +63,14 @@ export class DocumentSync {
     this.#channel = channel;
     this.#hooks = hooks;
     this.#peers = new Peers(room);
-    this.#replica = new Replica(room, channel, doc, origin, { ...hooks, passesOnLog: () => this.#passesOnLog() });
+    this.#replica = new Replica(room, channel, doc, origin, {
+      ...hooks,
+      passesOnLog: () => this.#isFirstWithLog && this.#someLackLog,
+      keptLog: () => {
+        // What it loads at first is part of the comparison with its source.
+        this.#keepsLog ||= this.#stored !== undefined && !this.#isFirstWithLog;
+      },
+    });
     const answered = ({ member }: Peer): void => hooks.answered(member);
     this.#comparisons = new Comparisons(room, channel, this.#replica, this.#peers, {
       apply: (packet) => this.#apply(packet),
@@ -71,6 +82,7 @@ export class DocumentSync {
       isReady: () => this.#ready,
       answered,
     });
+    this.#logWatch = new LogWatch(room, doc, () => this.#plain.pullAll());
   }
 
   start(): void {
@@ -89,6 +101,7 @@ export class DocumentSync {
   stop(): void {
     this.#stopped = true;
     this.#replica.stop();
+    this.#logWatch.stop();
     clearTimeout(this.#timer);
   }
 
@@ -108,6 +121,7 @@ export class DocumentSync {
     const peer = this.#peers.remove(member);
     this.#deferred.delete(peer);
     if (peer.writes) this.#lostWriter(peer, reason === "left");
+    this.#reviewLog();
   }
 
   /** Follows a change of `readOnly`, of another member or of this one. */
@@ -123,6 +137,7 @@ export class DocumentSync {
     this.#plain.reset(peer);
     if (writes) this.#review(peer);
     else this.#lostWriter(peer, false);
+    this.#reviewLog();
   }
 
   /** Recovers from missed messages, of one member or of any. */
@@ -156,6 +171,7 @@ export class DocumentSync {
     if (packet.kind === Kind.pull) this.#hooks.show(peer.member);
     if (packet.kind === Kind.pull || packet.kind === Kind.exchange) {
       this.#plain.respond(peer, packet);
+      this.#reviewLog();
       return;
     }
     this.#apply(packet);
@@ -191,6 +207,7 @@ export class DocumentSync {
         peer.setStatus(note, packet.broadcast);
         this.#review(peer);
         this.#seekSource();
+        this.#reviewLog();
         break;
       case Kind.receipt:
         if ((note.count ?? 0) >= peer.unconfirmed) peer.unconfirmed = 0;
@@ -292,7 +309,7 @@ export class DocumentSync {
   }
 
   #askAnother(timeout: number): void {
-    const mayAnswer = (peer: Peer): boolean => peer.isReady || (peer.writes && peer.usesNotes === false);
+    const mayAnswer = (peer: Peer): boolean => peer.isReady || peer.isPlainWriter;
     const next = this.#peers.all.find((peer) => mayAnswer(peer) && !this.#comparisons.isOpen(peer));
     this.#timer = undefined;
     if (next) this.#compare(next);
@@ -309,6 +326,7 @@ export class DocumentSync {
     if (!unshared) for (const peer of this.#peers.all) peer.mayDiffer = false;
     this.#announce(unshared);
     if (this.#repairDue) this.#repair();
+    this.#reviewLog();
     if (!wasSynced) this.#hooks.synced();
   }
 
@@ -351,6 +369,7 @@ export class DocumentSync {
     // Its later edits build on those that were not sent or not accepted.
     else if (writes) this.#announce(true);
     else this.#repair();
+    this.#reviewLog();
   }
 
   /** A member has left, or may no longer write. If it has `delivered` all its messages, nothing is usually missing. */
@@ -387,9 +406,38 @@ export class DocumentSync {
     if (this.#writes) this.#comparisons.sendDigest(undefined, { left });
   }
 
-  // An entry that no member has broadcast, such as one from the HTTP API, would not reach members without storage.
-  #passesOnLog(): boolean {
-    const isFirst = !this.#peers.first(({ status, isReady }) => isReady && !!status?.stores);
-    return this.#ready && isFirst && this.#peers.all.some(({ status }) => !status?.stores);
+  /**
+   * An entry that no member has broadcast, such as one that was saved after its author had left, reaches members
+   * without storage only if somebody passes it on. This takes up or gives up that task.
+   */
+  #reviewLog(): void {
+    if (!this.#ready || this.#stopped) return;
+    if (this.#hooks.stores) this.#takeOverLog();
+    else if (this.#watchesLog) this.#logWatch.start();
+    else this.#logWatch.stop();
+  }
+
+  // The member that had the task may have left before it read as far as this one.
+  #takeOverLog(): void {
+    if (!this.#keepsLog || !this.#isFirstWithLog) return;
+    this.#keepsLog = false;
+    if (!this.#someLackLog) return;
+    if (!this.#peers.oldest) this.#exchangeWithPlain();
+    this.#repair();
+  }
+
+  // Members without notes keep to themselves what they read from the log, and do not say whether they have `store`.
+  get #watchesLog(): boolean {
+    if (this.#peers.hub) return false;
+    const peers = this.#peers.all;
+    return peers.some(({ isPlainWriter }) => isPlainWriter) && !peers.some(({ sharesLog }) => sharesLog);
+  }
+
+  get #isFirstWithLog(): boolean {
+    return this.#ready && !this.#peers.first(({ sharesLog }) => sharesLog);
+  }
+
+  get #someLackLog(): boolean {
+    return this.#peers.all.some(({ status }) => !status?.stores);
   }
 }

@@ -43,6 +43,16 @@ export class Peer {
     return this.writes && !!this.status?.ready;
   }
 
+  /** Whether it may write, and is known not to use notes. */
+  get isPlainWriter(): boolean {
+    return this.writes && this.usesNotes === false;
+  }
+
+  /** Whether it is ready and follows the log, so that it can pass that on. */
+  get sharesLog(): boolean {
+    return this.isReady && !!this.status?.stores;
+  }
+
   setStatus(status: Note, broadcast: boolean): void {
     // A member greets only those that are new to it. If it is not new to the room itself, the two have been apart.
     this.mayDiffer ||= !broadcast && !!status.ready && (this.joinedLater || !!this.status);

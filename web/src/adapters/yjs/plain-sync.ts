@@ -37,7 +37,12 @@ export class PlainSync {
 
   /** Pulls from a member that may write, unless that was done. */
   pullOnce(peer: Peer): void {
-    if (peer.usesNotes === false && peer.writes && !this.#pulled.has(peer)) this.#ask(Kind.pull, peer);
+    if (peer.isPlainWriter && !this.#pulled.has(peer)) this.#ask(Kind.pull, peer);
+  }
+
+  /** Pulls from all members that may write. */
+  pullAll(): void {
+    for (const peer of this.#peers.all) if (peer.isPlainWriter) this.#ask(Kind.pull, peer);
   }
 
   /** Notes that a member was pulled from, by a request with a note. */

@@ -10,6 +10,8 @@ export interface ReplicaHooks {
   keptLocal(transaction: Transaction): void;
   /** Whether this member has to broadcast what it reads from the log. */
   passesOnLog(): boolean;
+  /** The log has brought something new, which was not broadcast. */
+  keptLog(): void;
 }
 
 /** A member's copy of the document. It applies the updates of others, and numbers and broadcasts its own. */
@@ -71,5 +73,6 @@ export class Replica {
     this.#summary = undefined;
     if (this.#room.self.readOnly) this.#hooks.keptLocal(transaction);
     else if (origin !== this.#origin || (this.#passingOn ?? this.#hooks.passesOnLog())) this.broadcast(update);
+    else if (this.#passingOn === undefined) this.#hooks.keptLog();
   };
 }
