@@ -1,5 +1,3 @@
-// Package archive reads and writes the file of hyroute export and import (docs/internals/stored-formats.md). It holds
-// one record in memory at a time, and never seeks.
 package archive
 
 import (
@@ -98,7 +96,7 @@ func (w *Writer) frame(kind byte, payload []byte) (err error) {
 	return err
 }
 
-// A Reader returns only what has the right checksum.
+// A Reader reads an archive. It returns only data whose checksum is correct.
 type Reader struct {
 	Header
 
@@ -131,7 +129,8 @@ func NewReader(in io.Reader, journal int) (*Reader, error) {
 	return r, nil
 }
 
-// Records visits all records, each valid until the next. It returns nil only if the whole archive was intact.
+// Records visits all records. A record is valid only during its visit. Records returns nil only if the whole archive
+// was intact.
 func (r *Reader) Records(visit func(record []byte) error) error {
 	for {
 		switch kind, payload, err := r.frame(); {
@@ -149,7 +148,7 @@ func (r *Reader) Records(visit func(record []byte) error) error {
 	}
 }
 
-// expectEnd refuses two archives in one file, of which the second would be lost.
+// expectEnd refuses data after the end frame, such as a second archive, which would otherwise be lost.
 func (r *Reader) expectEnd() error {
 	switch _, err := r.in.ReadByte(); err {
 	case io.EOF:
@@ -183,7 +182,7 @@ func (r *Reader) checked(n int) ([]byte, error) {
 	return b[:n], nil
 }
 
-// read grows the buffer only as data arrives, whatever length a frame claims.
+// read reads n bytes. It grows the buffer only as data arrives, because a damaged frame may claim any length.
 func (r *Reader) read(n int) ([]byte, error) {
 	for r.buffer = r.buffer[:0]; len(r.buffer) < n; {
 		have, step := len(r.buffer), min(n-len(r.buffer), bufferSize)

@@ -13,10 +13,10 @@ import (
 
 const maxPart = 512 << 10
 
-// A Batch is blobs that are written at the same time, and that one group of the journal then keeps or gives up.
+// A Batch is a set of blobs that are written concurrently, and then kept or discarded in one group of the journal.
 type Batch struct {
 	store *Store
-	after uint64 // the mark at its beginning
+	after uint64 // Store.mark when the Batch began
 
 	mu      sync.Mutex
 	highest uint64
@@ -46,8 +46,8 @@ func (s *Store) Begin(ctx context.Context) (*Batch, error) {
 	return &Batch{store: s, after: s.mark, highest: s.mark}, nil
 }
 
-// End keeps some of the blobs, and makes garbage of all other messages so far. Call it in the journal's group that
-// refers to the kept ones.
+// End keeps the given blobs, and lists the Batch's other messages as garbage. Call it in the journal's group that
+// stores the references to the kept blobs.
 func (b *Batch) End(kept []Ref) {
 	var used []uint64
 	for _, r := range kept {
@@ -106,7 +106,7 @@ type Writer struct {
 	written int
 }
 
-// NewWriter admits a blob of that size, or returns why there is no room.
+// NewWriter returns a Writer for a blob of that size, or the Admission's error if there is no room.
 func (b *Batch) NewWriter(size int) (*Writer, error) {
 	if _, err := b.store.admission.Admit(journal.Request{Disk: size}); err != nil {
 		return nil, err

@@ -2,10 +2,11 @@ package blob
 
 import "context"
 
-// Files shows how a stream lies on the disk. NATS appends messages to files of FileSize. It frees a deleted message
-// only by writing its file again, which it does once less than half of that is needed, and never to the last one.
+// Files describes how a stream is laid out on disk. NATS appends messages to files of FileSize. It frees a deleted
+// message only by rewriting its file, which it does once less than half of the file is live, and never for the last
+// file.
 //
-// Of a replicated stream, both methods describe the copy that takes the most space.
+// For a replicated stream, Size and List describe the copy that takes the most space.
 type Files interface {
 	// Size returns the bytes of all files.
 	Size(ctx context.Context) (int64, error)

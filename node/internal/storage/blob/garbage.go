@@ -13,7 +13,7 @@ import (
 
 const (
 	garbageCost  = 112 // the memory of a list, without its data
-	collectLimit = 64  // lists that share a sync of the journal
+	collectLimit = 64  // the most lists that are deleted after one sync of the journal
 	maxPause     = time.Minute
 )
 
@@ -54,16 +54,17 @@ func readSpans(d *journal.Decoder) (list spans) {
 	return list
 }
 
-// garbage is the journal's lists of messages that are still to be deleted.
+// garbage holds the lists of messages that are still to be deleted. Each list is an entry of the journal.
 type garbage struct {
 	admission *journal.Admission
 	wake      chan struct{}
-	// deleting is a lock. It keeps limit from returning while a sequence is being deleted that may be used again.
+	// deleting is a lock, held during deletions. It keeps limit from returning while a sequence that may be reused is
+	// being deleted.
 	deleting chan struct{}
 
 	mu      sync.Mutex
 	lists   []*journal.Entry // the oldest first
-	done    int              // how many were deleted
+	done    int              // the number of lists deleted since Open
 	limited bool             // nothing is deleted before the first call of limit
 	budget  *budget.Budget
 	memory  int
@@ -143,7 +144,7 @@ func (g *garbage) ready() int {
 	return min(len(g.lists), collectLimit)
 }
 
-// progress counts the lists since Open that were deleted, and all of them.
+// progress returns how many lists were deleted since Open, and that number plus the lists that remain.
 func (g *garbage) progress() (done, all int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -178,8 +179,8 @@ func (g *garbage) deleteOldest(ctx context.Context, stream Stream, deleted func(
 	return nil
 }
 
-// Collect deletes garbage until ctx ends. It calls listed when the journal has stored some, and deleted after each
-// message.
+// Collect deletes garbage until ctx ends or the journal stops. It calls listed when the journal has stored garbage
+// lists, and deleted after each deleted message.
 func (s *Store) Collect(ctx context.Context, listed, deleted func()) {
 	count := func() {
 		s.usage.update(func(t *totals) { t.deleted++ })

@@ -20,7 +20,7 @@ const (
 // A partCopy is the result of copying a part.
 type partCopy struct {
 	part
-	copy uint64 // its sequence
+	copy uint64 // the sequence of the copy
 	err  error
 }
 
@@ -41,7 +41,7 @@ func (p *Packer) move(ctx context.Context, parts []part) error {
 	return nil
 }
 
-// inBatch calls use, which must end the Batch.
+// inBatch takes the Turn lock, begins a Batch and calls use, which must end the Batch.
 func (p *Packer) inBatch(ctx context.Context, use func(*Batch) error) error {
 	select {
 	case p.Turn <- struct{}{}:
@@ -64,7 +64,7 @@ func (p *Packer) moveSome(ctx context.Context, b *Batch, parts []part) (failure 
 		for _, c := range copies {
 			r := refs.Get(c.owner)
 			switch {
-			case r.ID != c.blob: // it was discarded meanwhile
+			case r.ID != c.blob: // the blob was discarded meanwhile
 			case errors.Is(c.err, journal.ErrDamaged):
 				p.damaged[c.sequence] = true
 			case c.err != nil:
@@ -95,7 +95,7 @@ func (b *Batch) copyParts(ctx context.Context, parts []part) []partCopy {
 		copiers.Go(func() {
 			sequence, err := b.copyPart(ctx, x)
 			copies[i] = partCopy{x, sequence, err}
-			if errors.Is(err, context.DeadlineExceeded) { // the others would wait as long
+			if errors.Is(err, context.DeadlineExceeded) { // the other copies would time out too
 				cancel()
 			}
 			<-turns
@@ -118,7 +118,7 @@ func (b *Batch) copyPart(ctx context.Context, x part) (uint64, error) {
 	return b.put(ctx, b.store.stream.PutInReserve, message)
 }
 
-// closeFile fills the last file with garbage, so that NATS begins another one and can write this one again.
+// closeFile fills the last file with garbage, so that NATS starts a new file and can rewrite this one.
 func (p *Packer) closeFile(ctx context.Context, f *usedFile) error {
 	left, overhead := int(FileSize-f.Size), p.Files.Overhead()
 	if !p.hasRoom(int64(left), f.live) {

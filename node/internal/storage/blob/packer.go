@@ -20,15 +20,15 @@ const (
 	summaryRoom  = 256 // about what the journal writes when a part has moved
 )
 
-// Owners hold the Refs of all blobs, each under a name.
+// Owners gives a Packer access to the Refs of all blobs, each under a name.
 type Owners interface {
 	// Blobs yields the Refs. They may change meanwhile.
 	Blobs() iter.Seq2[string, Ref]
-	// Change calls apply within a group of the journal. Until that returns, only it changes Refs.
+	// Change calls apply within a group of the journal. Nothing else may change a Ref until apply returns.
 	Change(apply func(Refs))
 }
 
-// Refs are those of Owners, during a Change.
+// Refs reads and updates the Refs of Owners during a Change.
 type Refs interface {
 	// Get returns the zero Ref if the name has no blob.
 	Get(name string) Ref
@@ -42,14 +42,15 @@ type Packer struct {
 	Store  *Store
 	Files  Files
 	Owners Owners
-	// Turn is a lock with room for one. Whoever calls the Store's Verify or Begin holds it, until the Batch has ended.
+	// Turn is a channel of capacity 1 that serves as a lock. A caller of the Store's Verify or Begin must hold it,
+	// after Begin until the Batch has ended.
 	Turn chan struct{}
 	// Copied is called when the stream has copies of parts, and Moved when the journal's next record refers to them.
 	Copied, Moved func()
 
 	damaged map[uint64]bool // the sequences of parts that cannot be copied
-	// Files that begin after limit hold only what the Packer has written since the last change of a blob. Leaving them
-	// alone makes sure that it comes to rest.
+	// Files that begin after the sequence limit hold only what the Packer has written since a blob was last added or
+	// discarded. The Packer skips those files, which guarantees that packing ends.
 	limit   uint64
 	changes uint64
 
@@ -105,7 +106,7 @@ func (p *Packer) measure(ctx context.Context) error {
 	return nil
 }
 
-// awaitDeletions returns when the garbage so far is deleted. That can take long, so it goes on measuring.
+// awaitDeletions waits until the garbage listed so far is deleted. That can take long, so it keeps measuring the files.
 func (p *Packer) awaitDeletions(ctx context.Context) error {
 	for done, goal := p.Store.garbage.progress(); done < goal; done, _ = p.Store.garbage.progress() {
 		err := sleep.For(ctx, lookInterval/10)
@@ -122,8 +123,8 @@ func (p *Packer) awaitDeletions(ctx context.Context) error {
 // interval is the time between measurements, which take longer with more files.
 func (p *Packer) interval() time.Duration { return lookInterval * time.Duration(1+p.seen.files>>32) }
 
-// tolerated returns how much waste may stay. Moving parts costs writes, so that is much while there is room, and little
-// once writers are about to need it.
+// tolerated returns how many bytes of waste may stay. Moving parts costs writes, so the allowance is large while there
+// is room, and small once writers are about to need the space.
 func tolerated(t totals, room journal.Room) int64 {
 	disk := room.Disk - 2*room.Refused // the largest message counts twice
 	quota := room.Quota - room.Refused - t.inherited
@@ -138,7 +139,8 @@ func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
 	if t.waste() < keep+minGain {
 		return 0, nil
 	}
-	if err := p.awaitDeletions(ctx); err != nil { // or the files would seem emptier than NATS finds them
+	// Without this wait, the files would seem emptier than NATS finds them.
+	if err := p.awaitDeletions(ctx); err != nil {
 		return 0, err
 	}
 	files, err := p.Files.List(ctx)
@@ -154,7 +156,7 @@ func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
 	if s.waste() <= keep {
 		return idle, nil
 	}
-	wanted := s.waste() - keep*3/4 // more than is due, so that the next deletion needs no survey
+	wanted := s.waste() - keep*3/4 // free more than necessary, so that the next deletion needs no survey
 	plan := s.plan(wanted, p.limit, func(x part) bool { return !p.damaged[x.sequence] })
 	if len(plan) > 0 {
 		return p.carryOut(ctx, plan, idle)
@@ -166,7 +168,7 @@ func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
 	return idle, nil
 }
 
-// parts yields those of all blobs.
+// parts yields the parts of all blobs.
 func (p *Packer) parts(yield func(part) bool) {
 	overhead := p.Files.Overhead() + checksumSize
 	for owner, r := range p.Owners.Blobs() {
@@ -178,7 +180,8 @@ func (p *Packer) parts(yield func(part) bool) {
 	}
 }
 
-// carryOut takes one file at a time, so that the copies need little room. It returns idle if it could move nothing.
+// carryOut moves parts out of the planned files, one file at a time, so that the copies need little room. It returns
+// how long to pause, which is idle if it could move nothing.
 func (p *Packer) carryOut(ctx context.Context, plan []*usedFile, idle time.Duration) (pause time.Duration, err error) {
 	pause = idle
 	lowest := p.Store.Reclaimable()
@@ -206,9 +209,9 @@ func (p *Packer) carryOut(ctx context.Context, plan []*usedFile, idle time.Durat
 	return pause, nil
 }
 
-// leaving returns the parts that should move out of a file, or none if the disk has no room for that. A small file is
-// emptied, so that halving does not make ever more files. So is one of a replicated stream, or a copy whose files begin
-// at other messages would only gain holes.
+// leaving returns the parts that should move out of a file, or none if the disk has no room for them. A small file is
+// emptied, so that repeated halving does not create ever more files. A file of a replicated stream is emptied too,
+// because a replica with other file boundaries would otherwise only gain holes.
 func (p *Packer) leaving(f *usedFile) []part {
 	fits := func(parts []part) bool {
 		var size int64

@@ -22,7 +22,7 @@ type part struct {
 	size     int64 // in a file
 }
 
-// A usedFile is a File with what is still needed of it.
+// A usedFile is a File with the size and number of its live parts.
 type usedFile struct {
 	File
 	live  int64
@@ -39,8 +39,8 @@ func (f *usedFile) sparse() bool { return 2*f.live < f.Size }
 // worthwhile reports whether moving the file's parts frees more than their markers take.
 func (f *usedFile) worthwhile() bool { return f.gain() >= minGain+int64(f.count)*MarkerSize }
 
-// beyondHalf returns the parts without which the file is sparse. They are its last ones, because NATS writes a file
-// again at once only when a deletion leaves the first message.
+// beyondHalf returns the parts that must move for the file to become sparse. It picks the last parts, because NATS
+// rewrites a file at once only if a deletion leaves the first message in place.
 func (f *usedFile) beyondHalf() []part {
 	from := len(f.parts)
 	for left := f.live; from > 0 && 2*left >= f.Size; left -= f.parts[from].size {
@@ -90,7 +90,7 @@ func (s *survey) end() uint64 {
 	return s.files[len(s.files)-1].Last
 }
 
-// waste leaves out what NATS will free by itself.
+// waste returns the bytes of deleted messages, except those that NATS will free by itself.
 func (s *survey) waste() (total int64) {
 	for _, f := range s.files {
 		if f == s.last || !f.sparse() {

@@ -14,12 +14,12 @@ const checksumSize = 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A Ref says where a blob is. Whoever owns the blob keeps it in an entry of the journal.
+// A Ref says where a blob is stored. The blob's owner keeps the Ref in an entry of the journal.
 type Ref struct {
 	ID       uint64 // random
 	Size     int
 	partSize int
-	parts    []uint64 // their sequences
+	parts    []uint64 // the sequences of the blob's messages
 }
 
 // Encode appends the fields of a Ref.
@@ -55,7 +55,8 @@ func (r Ref) intact(part int, message []byte) bool {
 	return len(message) > checksumSize && binary.BigEndian.Uint32(message) == r.checksum(part, message[checksumSize:])
 }
 
-// checksum also covers whose part it is, because a stream from another backup has others at the same sequences.
+// checksum covers a part's data, the blob's ID and the part's index, because a stream restored from another backup has
+// other parts at the same sequences.
 func (r Ref) checksum(part int, data []byte) uint32 {
 	place := journal.Encoder{}.Uint(r.ID).Uint(uint64(part))
 	return crc32.Update(crc32.Checksum(place, castagnoli), castagnoli, data)

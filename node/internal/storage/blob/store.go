@@ -1,8 +1,3 @@
-// Package blob keeps byte strings that never change in a stream beside the journal, so that a replay need not read
-// them (docs/internals/data-format.md#offloaded-logs).
-//
-// The journal stays the only authority: a blob exists while an entry refers to it. The stream has no fence of its own.
-// A message is deleted only once the journal has stored that it is garbage, which a former owner cannot do.
 package blob
 
 import (
@@ -54,8 +49,8 @@ type Stream interface {
 // State counts a stream's messages, and has the sequences between which they lie.
 type State struct{ Messages, First, Last uint64 }
 
-// A Store is one owner's use of a stream. Verify and Begin are for one goroutine, which calls neither during a Batch.
-// The other methods are safe for concurrent use.
+// A Store reads and writes the blobs of one journal while this node owns it. Calls of Verify and Begin must not overlap
+// with each other or with an open Batch. The other methods are safe for concurrent use.
 type Store struct {
 	stream    Stream
 	admission *journal.Admission
@@ -71,12 +66,12 @@ type Store struct {
 
 	mu        sync.Mutex
 	markEntry *journal.Entry // nil until the first Batch
-	mark      uint64         // each message up to it is referred to, listed as garbage, or deleted
-	parts     uint64         // how many are referred to
-	highest   uint64         // of those
+	mark      uint64         // the high-water mark: each message up to it is referenced, listed as garbage, or deleted
+	parts     uint64         // the number of referenced parts
+	highest   uint64         // the highest sequence of a referenced part
 }
 
-// Open restores the Store's own entries. The caller then retains its blobs.
+// Open restores the Store's own entries from the journal. The caller must then Retain each blob that it refers to.
 func Open(stream Stream, admission *journal.Admission, logger *slog.Logger) (*Store, error) {
 	s := &Store{stream: stream, admission: admission, journal: admission.Journal(), logger: logger}
 	s.usage.journal = s.journal
@@ -107,7 +102,7 @@ func (s *Store) Bytes() int64 { return s.usage.get().blobs }
 // Retain claims a blob to which a replayed entry refers.
 func (s *Store) Retain(r Ref) { s.count(r, 1) }
 
-// Discard gives a blob up. Call it in the journal's group that removes the reference.
+// Discard lists a blob as garbage. Call it in the journal's group that removes the reference.
 func (s *Store) Discard(r Ref) {
 	s.count(r, -1)
 	s.garbage.add(spansOf(r.parts))
@@ -120,7 +115,8 @@ func (s *Store) count(r Ref, sign int) {
 	s.usage.count(r, sign)
 }
 
-// Read returns a range of a blob. needed reports whether the Ref is still in use.
+// Read returns a range of a blob. After a failed read it calls needed, and returns ErrDiscarded if that reports that
+// the Ref is no longer in use.
 func (s *Store) Read(r Ref, offset, size int, needed func() bool) ([]byte, error) {
 	ctx := s.journal.Context()
 	_, settle := s.stream.Limits()
@@ -143,7 +139,8 @@ func (s *Store) Read(r Ref, offset, size int, needed func() bool) ([]byte, error
 	}
 }
 
-// unlessFenced writes to the journal to find out whether what looks like damage is the work of a later owner.
+// unlessFenced returns damage, unless a test write to the journal fails. The write fails if a later owner has taken
+// over, whose deletions look like damage.
 func (s *Store) unlessFenced(damage error) error {
 	s.mu.Lock()
 	s.setMark(s.mark)
@@ -159,11 +156,11 @@ func (s *Store) setMark(sequence uint64) {
 	s.markEntry = s.admission.Accepted().Set(s.markEntry, journal.BlobMark, journal.Encoder{}.Uint(sequence))
 }
 
-// Missing returns at least how many parts of blobs the stream lacked at the last verification.
+// Missing returns a lower bound for the number of parts that the stream lacked at the last verification.
 func (s *Store) Missing() int { return int(s.missing.Load()) }
 
-// compare returns the stream's state, and at least how many of the parts that are referred to it lacks. NATS takes a
-// lost file for deleted messages, so only the numbers show a loss.
+// compare returns the stream's state, and a lower bound for the number of referenced parts that it lacks. NATS treats a
+// lost file as deleted messages, so only the counts show a loss.
 func (s *Store) compare(ctx context.Context) (state State, missing uint64, err error) {
 	_, settle := s.stream.Limits()
 	for start := time.Now(); ; sleep.For(ctx, retryPause) {
@@ -185,8 +182,8 @@ func (s *Store) compare(ctx context.Context) (state State, missing uint64, err e
 	}
 }
 
-// skipLostNumbers writes empty messages to a stream that has lost its end. A new blob must not get the number of a
-// lost one, or discarding the lost one would delete it.
+// skipLostNumbers writes one-byte filler messages to a stream that has lost its end. A new part must not get the
+// sequence of a lost one, or discarding the lost blob would delete the new part.
 func (s *Store) skipLostNumbers(ctx context.Context, last uint64) (uint64, error) {
 	s.mu.Lock()
 	highest := s.highest
@@ -205,8 +202,8 @@ func (s *Store) skipLostNumbers(ctx context.Context, last uint64) (uint64, error
 	return last, nil
 }
 
-// Verify compares the stream with the journal, if that is due. It reports missing blobs, whose logs alone are lost, and
-// lists as garbage what failed writes and former owners have left.
+// Verify compares the stream with the journal, if verifyInterval has passed or a request has failed. It logs missing
+// blobs, which affect only their own room logs, and lists as garbage what failed writes and former owners have left.
 func (s *Store) Verify(ctx context.Context) error {
 	if !s.Started() || !s.doubted.Load() && time.Since(s.verified) < verifyInterval {
 		return nil

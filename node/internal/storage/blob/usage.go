@@ -9,8 +9,8 @@ import (
 // uncounted is the waste that the quota leaves out, because the last file can have that much.
 const uncounted = FileSize
 
-// usage counts a stream against the journal's quota: its blobs, or its files once those are much larger. So a deletion
-// makes room only when the disk has it too.
+// usage charges a stream to the journal's quota: the size of its blobs, or of its files once those are much larger. A
+// deletion therefore frees quota only when it has also freed disk space.
 type usage struct {
 	journal *journal.Journal
 
@@ -21,7 +21,7 @@ type usage struct {
 
 // totals are what is known about the size of a stream.
 type totals struct {
-	blobs, parts int64 // those that are referred to
+	blobs, parts int64 // the bytes and the parts of the referenced blobs
 	files        int64 // as last measured, plus what was written since
 	measured     bool
 	overhead     int64 // of each part in a file
@@ -29,9 +29,9 @@ type totals struct {
 	// would refuse all writes until the last of it is freed.
 	inherited int64
 
-	written int64  // since Open
+	written int64  // bytes since Open
 	changes uint64 // how often a blob was added or discarded
-	deleted uint64 // messages
+	deleted uint64 // the number of deleted messages
 }
 
 // waste is the part of the files that no blob needs.
@@ -80,7 +80,8 @@ func (u *usage) wrote(message []byte) {
 	})
 }
 
-// measure takes the size of the files, as measured after the totals were those of before.
+// measure records the size of the files. before holds the totals from just before the measurement, so that the bytes
+// written since can be added.
 func (u *usage) measure(size, overhead int64, before totals) {
 	u.update(func(t *totals) {
 		t.files = size + t.written - before.written

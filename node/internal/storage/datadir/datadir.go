@@ -1,4 +1,3 @@
-// Package datadir creates, checks and locks a node's data folder (docs/durability.md).
 package datadir
 
 import (
@@ -58,7 +57,7 @@ func AdviseRestore(err error) error {
 
 func damaged(cause error) error { return AdviseRestore(fmt.Errorf("it is damaged: %w", cause)) }
 
-// damagedFor gives a member the better remedy that it has.
+// damagedFor reports damage with the remedy that suits the node. A cluster member can copy its data from the others.
 func damagedFor(want Manifest, cause error) error {
 	if want.Member == "" {
 		return damaged(cause)
@@ -67,8 +66,8 @@ func damagedFor(want Manifest, cause error) error {
 		"--cluster-member (docs/cluster.md#replacing-a-member), and otherwise restore a backup", cause)
 }
 
-// Open locks a folder, and creates it for this domain and member if it holds no data. Before that, admit may refuse a
-// member's folder; a new one then stays free for another name.
+// Open locks a folder, and initializes it for this domain and member if it holds no data. For a member, Open first
+// calls admit, which may refuse; a new folder then stays free for another name.
 func Open(path string, want Manifest, admit func(*Folder) error) (_ *Folder, err error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, err
@@ -100,7 +99,8 @@ func (f *Folder) load(want Manifest, admit func(*Folder) error) (err error) {
 		return err
 	}
 	key := filepath.Join(f.Path, keyFile)
-	_ = os.Chmod(key, 0o600) // a restore or a volume mount may have widened it; Load checks
+	// A restore or a volume mount may have widened the key's permissions. Load checks them.
+	_ = os.Chmod(key, 0o600)
 	f.Key, err = identity.Load(key)
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		return damaged(err)
@@ -142,8 +142,8 @@ func Inspect(path string, want Manifest) (m Manifest, err error) {
 	return m, streamsErr
 }
 
-// checkUnused refuses a folder with files that a new node would destroy. It overwrites the first two, and NATS moves
-// the account folders that it finds beside its own.
+// checkUnused refuses a folder with files that a new node would destroy. The node overwrites position and reserve, and
+// NATS moves the account folders $G and $SYS.
 func checkUnused(path string) error {
 	for _, name := range []string{"position", "reserve", "$G", "$SYS"} {
 		if _, err := os.Lstat(filepath.Join(path, name)); err == nil {
@@ -187,7 +187,7 @@ func writeAtomically(path string, content []byte) error {
 // ReplaceKey gives a single node another key.
 func (f *Folder) ReplaceKey(key *identity.Key) error {
 	path := filepath.Join(f.Path, keyFile)
-	os.Remove(path + ".new") // of an import that was killed
+	os.Remove(path + ".new") // left by an import that was killed
 	if err := key.Save(path + ".new"); err != nil {
 		return err
 	}

@@ -18,17 +18,18 @@ const (
 	fullProbeInterval = 10 * time.Second // while room is short
 )
 
-// An account measures the room on external servers. The account's limit can be read. A server's limit shows only when a
-// write is refused, so a ballast holds the room that is needed from then on.
+// An account measures the free space on external NATS servers. The account's limit can be read, but a server's limit
+// shows only when a write is refused. A ballast bucket therefore holds the space that is needed after such a refusal.
 type account struct {
 	js      jetstream.JetStream
 	options Options
 	ballast natsconn.Ballast
-	blobs   atomic.Int64 // their bytes, which share the servers' capacity with the journal
+	blobs   atomic.Int64 // the bytes of all blobs, which share the servers' capacity with the journal
 
-	mu       sync.Mutex
-	held     int64 // the ballast's size after the last measurement
-	capacity int64 // of the streams and the ballast when a write was refused; 0: there was room for all the ballast
+	mu   sync.Mutex
+	held int64 // the ballast's size after the last measurement
+	// capacity is the size of the streams plus the ballast when a write was refused, or 0 if the whole ballast fitted.
+	capacity int64
 	probed   time.Time
 	warning  sync.Once
 }
@@ -38,7 +39,7 @@ func newAccount(js jetstream.JetStream, o Options) *account {
 	return &account{js: js, options: o, ballast: ballast}
 }
 
-// measure returns the free bytes, those of the ballast included, and how many of them new messages must leave. refused
+// measure returns the free bytes, including the ballast, and how many of them new messages must leave unused. refused
 // says that a write has found no room since the last call.
 func (a *account) measure(ctx context.Context, refused bool) (free, reserve int64, err error) {
 	a.mu.Lock()
@@ -52,13 +53,15 @@ func (a *account) measure(ctx context.Context, refused bool) (free, reserve int6
 		unused, limit = unlimited, unlimited
 	}
 	journal, err := a.js.Stream(ctx, a.options.Stream)
-	if errors.Is(err, jetstream.ErrStreamNotFound) { // the ballast must not take the account's last stream
+	// Create no ballast before the journal exists, because the account may allow only one more stream.
+	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return unused, reserveOf(limit), nil
 	} else if err != nil {
 		return 0, 0, err
 	}
 	stored, own := int64(journal.CachedInfo().State.Bytes), journal.CachedInfo().Config.MaxBytes
-	if own > 0 && storage.MaxBytesRequired { // no other stream can take its room, so it needs no ballast
+	// The journal's max_bytes is reserved for it, so it needs no ballast.
+	if own > 0 && storage.MaxBytesRequired {
 		return min(unused, own-stored), reserveOf(own), nil
 	}
 	// Full servers replicate nothing, not even the ballast's removal.
@@ -71,7 +74,7 @@ func (a *account) measure(ctx context.Context, refused bool) (free, reserve int6
 		return 0, 0, err
 	}
 	all := stored + a.blobs.Load()
-	if refused || held < a.held { // any node may have made room
+	if refused || held < a.held { // a smaller ballast means that some node had a write refused
 		a.capacity, a.probed = max(all+held, 1), time.Now()
 	}
 	if a.held = held; a.capacity == 0 || a.probeDue(all) {
@@ -81,7 +84,7 @@ func (a *account) measure(ctx context.Context, refused bool) (free, reserve int6
 		free, reserve = min(free, a.capacity-all), reserveOf(min(limit, a.capacity))
 		err = errors.Join(err, a.resize(ctx, max(min(free, reserve)/2, 0)))
 	}
-	if own > 0 { // an operator has set it
+	if own > 0 { // an operator has set max_bytes on the stream
 		free, reserve = min(free, own-stored), min(reserve, reserveOf(own))
 	}
 	if err != nil && !natsconn.Full(err) && !natsconn.Temporary(err) && ctx.Err() == nil {
@@ -99,7 +102,7 @@ func (a *account) probeDue(stored int64) bool {
 	return since > probeInterval || short && since > fullProbeInterval
 }
 
-// probe fills the whole ballast. If that is refused, it has found the capacity.
+// probe grows the ballast to its full size. If the servers refuse that, probe records their capacity.
 func (a *account) probe(ctx context.Context, stored, free, limit int64) error {
 	size := reserveOf(limit)
 	if limit < unlimited { // the rest of the reserve stays free, and the limit is not reached
@@ -121,7 +124,8 @@ func (a *account) resize(ctx context.Context, size int64) (err error) {
 	switch {
 	case a.held > size+tolerance:
 		if err = a.ballast.Shrink(ctx, size); err == nil {
-			a.held = 0 // until it is measured, or the next measurement would take this for a refused write
+			// Reset held, or the next measurement would take the smaller ballast for a refused write.
+			a.held = 0
 		}
 	case a.held < size:
 		a.held, err = a.ballast.Grow(ctx, size)

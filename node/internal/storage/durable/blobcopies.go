@@ -26,7 +26,7 @@ type BlobCopies struct {
 	Member  string
 	Members int
 
-	largest string // the member with the largest copy at the last Size
+	largest string // the member with the largest copy at the last call of Size
 }
 
 // A filesQuestion asks all other members for the size of their files, or one for the list.
@@ -41,8 +41,8 @@ type filesAnswer struct {
 	Files  []blob.File `json:"files,omitempty"`
 }
 
-// Serve answers the other members until the connection closes. While its copy is not current, packing would not make
-// it smaller, and so the member reports no size.
+// Serve answers the other members until the connection closes. While current returns false, the member reports no size,
+// because packing would not shrink a copy that is out of date.
 func (c *BlobCopies) Serve(current func() bool) error {
 	_, err := c.Conn.Subscribe(c.Subject, func(m *nats.Msg) {
 		var q filesQuestion

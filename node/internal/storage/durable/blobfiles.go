@@ -37,7 +37,7 @@ type BlobFiles struct {
 	scanned map[string]blob.File // by name; valid while the size is the same
 }
 
-// NewBlobFiles needs Options with a Dir.
+// NewBlobFiles returns the BlobFiles of the data folder o.Dir, which must be set.
 func NewBlobFiles(o Options) *BlobFiles {
 	streams := filepath.Join(o.Dir, server.JetStreamStoreDir, server.DEFAULT_GLOBAL_ACCOUNT, "streams")
 	return &BlobFiles{dir: filepath.Join(streams, o.BlobStream, "msgs"), subject: o.BlobSubject}
@@ -120,8 +120,8 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// scanFile reads only the starts of the records, up to one that is unfinished or damaged. A wrong result could waste
-// writes, but never loses data: it only decides which parts move.
+// scanFile describes a block file. It reads only the record headers, up to the first unfinished or damaged record. A
+// wrong result could waste writes but never loses data, because it only decides which parts move.
 func scanFile(path string) (f blob.File, err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -133,7 +133,7 @@ func scanFile(path string) (f blob.File, err error) {
 		return f, err
 	}
 	f.Size = info.Size()
-	var window []byte // from offset on
+	var window []byte // the bytes already read, starting at offset
 	buffer := make([]byte, 4<<10)
 	for offset := int64(0); offset+recordOverhead <= f.Size; {
 		if len(window) < recordStart {

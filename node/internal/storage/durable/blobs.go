@@ -21,7 +21,7 @@ type blobStream struct {
 	stream   stream
 	subject  string
 	replicas int
-	space    *space // the journal's; nil if it is only read
+	space    *space // shared with the journal; nil if the stream is only read
 }
 
 // ReadBlobs returns the stream of a journal's blobs, for reading while no node runs.
@@ -45,7 +45,8 @@ func (b *blobStream) Create(ctx context.Context) error {
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		config := b.stream.config(b.replicas)
 		config.Subjects = []string{b.subject}
-		config.Duplicates = 100 * time.Millisecond // the least; at each start, NATS reads all messages of this window
+		// This is the shortest window that NATS allows. At each start, NATS reads all messages within the window.
+		config.Duplicates = 100 * time.Millisecond
 		_, err = natsconn.CreateStream(ctx, b.stream.js, config, natsconn.BlobShare)
 	}
 	return err
@@ -62,7 +63,7 @@ func (b *blobStream) State(ctx context.Context) (blob.State, error) {
 	return blob.State{Messages: info.State.Msgs, First: info.State.FirstSeq, Last: info.State.LastSeq}, hasLeader(info)
 }
 
-// Put leaves the disk's reserve alone, also in the middle of a blob that was admitted.
+// Put refuses to use the disk's reserve, even in the middle of a blob that was admitted.
 func (b *blobStream) Put(ctx context.Context, message []byte) (uint64, error) {
 	if free, reserve := b.space.get(); free-int64(len(message)) < reserve {
 		return 0, journal.ErrDiskFull
@@ -98,7 +99,7 @@ func (b *blobStream) Get(ctx context.Context, sequence uint64) ([]byte, error) {
 	return data, err
 }
 
-// Delete needs room, because NATS writes a marker, and may write what is left of the file again.
+// Delete removes a message. That needs disk space, because NATS writes a marker and may rewrite the rest of the file.
 func (b *blobStream) Delete(ctx context.Context, sequence uint64) error {
 	b.space.prepare(blob.FileSize / 2)
 	if err := b.space.claim(0); err != nil {
@@ -107,7 +108,8 @@ func (b *blobStream) Delete(ctx context.Context, sequence uint64) error {
 	b.stream.willRead(sequence, sequence)
 	_, err := b.stream.ask(ctx, "STREAM.MSG.DELETE.", fmt.Appendf(nil, `{"seq":%d,"no_erase":true}`, sequence))
 	if hasCode(err, jetstream.ErrorCode(server.JSStreamMsgDeleteFailedF)) ||
-		hasCode(err, jetstream.ErrorCode(server.JSSequenceNotFoundErrF)) { // the codes do not tell whether it is gone
+		// These codes do not tell whether the message is gone.
+		hasCode(err, jetstream.ErrorCode(server.JSSequenceNotFoundErrF)) {
 		if _, gone := b.stream.getMessage(ctx, sequence); errors.Is(gone, ErrDamaged) {
 			return nil
 		}

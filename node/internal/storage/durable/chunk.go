@@ -24,7 +24,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A chunk is one message of the stream.
 type chunk struct {
-	format   byte // the highest that any record so far has needed
+	format   byte // the highest format that any record so far has needed
 	kind     byte
 	owner    uint64 // random for each takeover
 	sequence uint64
@@ -40,7 +40,7 @@ func (c chunk) encode() []byte {
 	return withChecksum(append(b, c.payload...))
 }
 
-// withChecksum fills in the first four bytes.
+// withChecksum writes the checksum of the rest of b into its first four bytes.
 func withChecksum(b []byte) []byte {
 	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
 	return b

@@ -17,7 +17,7 @@ func PeekFormat(ctx context.Context, js jetstream.JetStream, o Options) (int, er
 	return int(c.format), err
 }
 
-// setFormat is called before the first chunk of that format is written.
+// setFormat records and reports the journal's format. Call it before the first chunk of that format is written.
 func (l *fencedLog) setFormat(format byte) {
 	l.format = format
 	if l.onFormat != nil {

@@ -24,8 +24,9 @@ const (
 	settleTime = 10 * time.Second
 )
 
-// A fencedLog is a journal.Log in a stream. Each write names the sequence that it must get, so it fails once another
-// owner has written. That holds only with one write in flight: in a pipeline, the write after a failed one fits again.
+// A fencedLog is a journal.Log in a JetStream stream. Each write states the sequence that it must get, so it fails once
+// another owner has written. This fencing works only with one write in flight: in a pipeline, the write after a failed
+// one would match the stream's sequence again.
 type fencedLog struct {
 	stream     stream
 	space      *space
@@ -43,7 +44,7 @@ type fencedLog struct {
 // ErrUnfinishedImport means that the stream holds only a part of an archive. Its last chunk then has keep 0.
 var ErrUnfinishedImport = errors.New("an import has not finished; run hyroute import again")
 
-// newLog does not touch the stream yet. The caller must close the watermark.
+// newLog opens the watermark, but not yet the stream. The caller must close the watermark.
 func newLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog, error) {
 	l := &fencedLog{
 		stream: stream{js: js, name: o.Stream, beforeRead: o.BeforeRead}, space: newSpace(js, o), logger: o.Logger,
@@ -81,7 +82,7 @@ func openLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog
 	return l, nil
 }
 
-// retry repeats a request until it succeeds, fails for good, or ctx ends.
+// retry repeats a request until it succeeds, fails permanently, or ctx ends.
 func (l *fencedLog) retry(ctx context.Context, request func(context.Context) error) error {
 	start, warnAfter := time.Now(), warnInterval
 	for timeout := firstTimeout; ; {
@@ -137,8 +138,8 @@ func (l *fencedLog) findEnd(ctx context.Context) error {
 	return err
 }
 
-// checkedEnd returns the stream's last sequence. NATS cuts a file off at a bad checksum without failing, so only the
-// comparison with what is known to be stored shows the loss.
+// checkedEnd returns the stream's last sequence, or an ErrDamaged if that is below l.last. NATS silently truncates a
+// file at a bad checksum, so only this comparison shows the loss.
 func (l *fencedLog) checkedEnd(ctx context.Context) (uint64, error) {
 	last, err := l.stream.last(ctx)
 	if err == nil && last < l.last {
@@ -147,7 +148,8 @@ func (l *fencedLog) checkedEnd(ctx context.Context) (uint64, error) {
 	return last, err
 }
 
-// read gets a chunk. If it is missing and the stream has grown beyond end, another owner has trimmed it.
+// read returns a chunk. If the chunk is missing and the stream has grown beyond end, another owner has trimmed it, and
+// read returns ErrLost.
 func (l *fencedLog) read(ctx context.Context, sequence, end uint64) (chunk, error) {
 	c, err := l.stream.get(ctx, sequence)
 	if errors.Is(err, ErrDamaged) {
@@ -178,13 +180,14 @@ func (l *fencedLog) write(ctx context.Context, kind byte, keep uint64, payload [
 		return err
 	}
 	l.last, l.keep = next, keep
-	c.payload = data[headerSize:] // the caller may reuse its own
+	c.payload = data[headerSize:] // the caller may reuse payload
 	l.tail.add(c)
 	l.watermark.raise(next)
 	return nil
 }
 
-// verify finds out who has the sequence that a write was refused. It returns nil for an earlier try of that write.
+// verify checks which owner wrote the sequence for which a write was refused. It returns nil if an earlier attempt of
+// the same write was stored, and ErrLost if another owner wrote the chunk.
 func (l *fencedLog) verify(ctx context.Context, sequence uint64) error {
 	if last, err := l.checkedEnd(ctx); err != nil || last < sequence {
 		return cmp.Or(err, errors.New("an earlier write is still being replicated"))

@@ -8,7 +8,7 @@ import (
 // A Position is a data folder's watermark while no Store has it open.
 type Position struct {
 	options Options
-	stored  uint64 // at the start; 0 once the journal has been compared with it
+	stored  uint64 // the watermark at the start; 0 once the journal has been compared with it
 }
 
 // OpenPosition checks the watermark of o.Dir. It creates a missing one, with a warning unless the folder is new.
@@ -29,8 +29,8 @@ func OpenPosition(o Options, newFolder bool) (*Position, error) {
 	return &Position{o, stored}, nil
 }
 
-// Follow records how far a replicated journal reaches, so that this member can notice a lost end before it has ever
-// owned the queues. It is not safe for concurrent use.
+// Follow records the last sequence of a replicated journal, so that this member can detect a truncated journal even if
+// it has never owned the queues. Follow is not safe for concurrent use.
 func (p *Position) Follow(last uint64) {
 	if last < p.stored {
 		p.options.Logger.Error("the cluster has lost the end of its journal; restore a backup (docs/durability.md)",
@@ -48,7 +48,8 @@ func (p *Position) Follow(last uint64) {
 const unchecked = "so the node cannot tell whether the journal has lost its end. " +
 	"If the data was copied or restored, confirmed messages may be missing."
 
-// warnIfUnchecked reports a watermark that was too far behind the end of the journal to vouch for it.
+// warnIfUnchecked warns if the journal is new, or if the watermark is too far behind to show that the journal is
+// complete.
 func warnIfUnchecked(o Options, watermark, end uint64) {
 	switch {
 	case o.Dir == "" && end == 0:

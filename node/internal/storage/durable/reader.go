@@ -32,7 +32,7 @@ func (l *fencedLog) Read(ctx context.Context, first, last uint64, visit func(uin
 	return nil
 }
 
-// readStored returns between one and count chunks. It may run beside a write.
+// readStored returns between one and count chunks. It may run concurrently with a write.
 func (l *fencedLog) readStored(ctx context.Context, first, count uint64) (chunks []chunk, err error) {
 	if chunks, count = l.tail.read(first, count); len(chunks) > 0 {
 		return chunks, nil
@@ -49,7 +49,8 @@ func (l *fencedLog) readStored(ctx context.Context, first, count uint64) (chunks
 		if problem != nil {
 			return problem
 		}
-		if current.CachedInfo().State.FirstSeq > first { // by a later owner, if the journal still needs it
+		// The chunk was trimmed. If this journal still needs it, a later owner did that.
+		if current.CachedInfo().State.FirstSeq > first {
 			return ErrLost
 		}
 		return err

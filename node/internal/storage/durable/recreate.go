@@ -10,8 +10,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
-// recreateStreams creates those of a single node's streams that have lost their settings. NATS ignores the files of
-// such a stream until then. A member gets the settings from its cluster.
+// recreateStreams creates a single node's streams again if their files exist but their settings are lost. Until then
+// NATS ignores those files. A cluster member gets the settings from its cluster instead.
 func recreateStreams(ctx context.Context, js jetstream.JetStream, o Options) error {
 	if o.Dir == "" || o.Replicas > 1 {
 		return nil

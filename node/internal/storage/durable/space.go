@@ -22,15 +22,18 @@ const (
 	writeMargin = 256 << 10 // for NATS's own files
 )
 
-// space tracks the room for the stream. NATS stops a stream at its first failed write, so the disk must never fill up:
-// new messages leave a reserve, and a ballast file is given up if another program takes that.
+// space tracks the free space for the stream. NATS stops a stream at its first failed write, so the disk must never
+// fill up. New messages therefore leave a reserve, and a ballast file is deleted if another program uses up that
+// reserve.
 type space struct {
 	options Options
-	account *account // without a folder
+	account *account // set only for external servers, which have no data folder
 
 	free, reserve atomic.Int64
-	ballast       atomic.Int64 // the size of the file, which counts as free because a write that needs its room gets it
-	refusals      atomic.Int64 // of writes, for JetStream's storage limits, since the last measurement
+	// ballast is the size of the ballast file. It counts as free, because the file is deleted if a write needs the
+	// space.
+	ballast  atomic.Int64
+	refusals atomic.Int64 // writes refused for JetStream's storage limits since the last measurement
 
 	mu   sync.Mutex // guards the ballast file
 	full bool       // as last logged
@@ -45,7 +48,7 @@ func newSpace(js jetstream.JetStream, o Options) *space {
 	return s
 }
 
-// FreeBytes measures the disk of a folder.
+// FreeBytes returns the free space on the disk that holds dir.
 func FreeBytes(dir string) int64 {
 	free, _ := diskSpace(dir)
 	return free
@@ -60,7 +63,7 @@ func (s *space) get() (free, reserve int64) {
 	return s.free.Load() + s.ballast.Load(), s.reserve.Load()
 }
 
-// claim returns an error while a write of that size could fill the disk.
+// claim deducts a write of that size from the free space. It returns an error if the write could fill the disk.
 func (s *space) claim(size int) error {
 	if s.options.Dir == "" {
 		s.free.Add(-int64(size))
@@ -77,14 +80,15 @@ func (s *space) claim(size int) error {
 	return nil
 }
 
-// prepare gives up the ballast if NATS needs its room to write that much of its own accord.
+// prepare deletes the ballast if NATS needs the space to write size bytes by itself, as when it rewrites a file.
 func (s *space) prepare(size int64) {
 	if s.options.Dir != "" && s.free.Load() < size+writeMargin {
 		s.free.Store(s.measureDisk(size + writeMargin))
 	}
 }
 
-// observe takes the result of a write. If JetStream was full, sends are refused and room is made for the next try.
+// observe records the result of a write. If JetStream was full, new messages are refused, and on external servers the
+// ballast shrinks to make room for the next attempt.
 func (s *space) observe(ctx context.Context, err error) {
 	if err == nil && s.account == nil {
 		s.refusals.Store(0)
@@ -133,7 +137,7 @@ func (s *space) measureDisk(needed int64) int64 {
 		s.ballast.Store(0)
 		os.Remove(path)
 	}
-	s.reserve.Store(reserve + size) // its room is not for new messages
+	s.reserve.Store(reserve + size) // new messages must not use the ballast's space
 	free, _ = diskSpace(s.options.Dir)
 	return free
 }
@@ -147,7 +151,7 @@ func writeBallast(path string, size int64) error {
 	return errors.Join(err, file.Close())
 }
 
-// measureAccount leaves the last measurement standing if it fails.
+// measureAccount measures the space on external servers. If that fails, the last measurement stays in effect.
 func (s *space) measureAccount(ctx context.Context) {
 	refusals := s.refusals.Load()
 	free, reserve, err := s.account.measure(ctx, refusals > 0)

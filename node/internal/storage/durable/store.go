@@ -1,5 +1,3 @@
-// Package durable stores a broker's journal in one JetStream stream, which has one writer at a time
-// (docs/internals/data-format.md).
 package durable
 
 import (
@@ -35,8 +33,8 @@ var (
 
 // Options say where a journal is.
 type Options struct {
-	Stream                  string // also its subject
-	BlobStream, BlobSubject string // for its blobs
+	Stream                  string // the journal's stream, and also its subject
+	BlobStream, BlobSubject string // the stream and subject for blobs
 	Replicas                int    // of a new stream
 	Dir                     string // the data folder of an embedded NATS server; empty for an external one
 	Logger                  *slog.Logger
@@ -46,11 +44,12 @@ type Options struct {
 	BeforeRead func(stream string, first, last uint64)
 	// UseBlobs, if set, gets the BlobStream before Restore is called.
 	UseBlobs func(blob.Stream)
-	// Restore, if set, claims the entries that are not the broker's, before that deletes the unclaimed ones.
+	// Restore, if set, claims the entries that do not belong to the broker. It runs before the broker deletes the
+	// unclaimed entries.
 	Restore func(*journal.Journal) error
 }
 
-// A Store is one term of ownership of a stream.
+// A Store is a node's open journal, from its takeover of the stream until it closes or loses the stream.
 type Store struct {
 	memory  *broker.Memory
 	journal *journal.Journal

@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
 
-// codeSequenceInFlight is one of JetStream's error codes.
+// codeSequenceInFlight is JetStream's error code for an expected sequence that conflicts with a write in flight.
 const codeSequenceInFlight = 10164
 
 func hasCode(err error, code jetstream.ErrorCode) bool {
@@ -22,7 +22,7 @@ func hasCode(err error, code jetstream.ErrorCode) bool {
 	return ok && refusal.ErrorCode == code
 }
 
-// A stream makes single requests to JetStream.
+// A stream makes requests about one JetStream stream, without retries.
 type stream struct {
 	js         jetstream.JetStream
 	name       string
@@ -116,8 +116,9 @@ func (s *stream) ask(ctx context.Context, operation string, request []byte) ([]b
 	return answer.Message.Data, nil
 }
 
-// scan reads consecutive chunks from any replica. It stops at the first problem, which get then diagnoses. Unlike a
-// consumer, a direct get needs no placement, which could choose the server whose failure caused the takeover.
+// scan reads consecutive chunks from any replica. It stops at the first problem, which the caller can diagnose with
+// get. It uses a direct get because a JetStream consumer could be placed on the server whose failure caused the
+// takeover.
 func (s *stream) scan(ctx context.Context, from, count uint64) (chunks []chunk) {
 	const maxCount, maxBytes = 4096, 4 << 20
 	s.willRead(from, from+min(count, maxCount)-1)
@@ -146,12 +147,12 @@ func (s *stream) scan(ctx context.Context, from, count uint64) (chunks []chunk) 
 	}
 }
 
-// put stores a message if it gets that sequence.
+// put stores a message only if it gets that sequence.
 func (s *stream) put(ctx context.Context, sequence uint64, data []byte) error {
 	header := nats.Header{jetstream.ExpectedLastSeqHeader: {strconv.FormatUint(sequence-1, 10)}}
 	_, err := s.js.PublishMsg(ctx, &nats.Msg{Subject: s.name, Header: header, Data: data})
 	return err
 }
 
-// maxPayload leaves room for headers, and for the base64 of get.
+// maxPayload returns the largest payload of a chunk. It leaves room for headers, and for the base64 in get's reply.
 func (s *stream) maxPayload() int { return int(min(s.js.Conn().MaxPayload()/2, 1<<20)) }

@@ -10,8 +10,8 @@ const (
 	chunkOverhead = 64      // no more than JetStream adds, so that the tail covers that file
 )
 
-// A tail keeps the chunks that were written last, so that nobody reads them from the file that JetStream is writing.
-// JetStream would keep that file in memory for ten seconds: behind a fast sender, hundreds of megabytes.
+// A tail caches the most recently written chunks, so that readers do not touch the file that JetStream is writing.
+// JetStream would keep each such file in memory for ten seconds, which takes hundreds of megabytes with a fast sender.
 type tail struct {
 	mu     sync.Mutex
 	chunks []chunk // consecutive
@@ -35,7 +35,8 @@ func (t *tail) add(c chunk) {
 
 func (c chunk) cost() int { return len(c.payload) + chunkOverhead }
 
-// read returns up to count chunks from first on. If it lacks the first, it returns how many to read from the stream.
+// read returns up to count chunks, starting at the sequence first. If that chunk is not cached, read instead returns
+// how many chunks to read from the stream.
 func (t *tail) read(first, count uint64) (chunks []chunk, missing uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -65,7 +65,7 @@ func (l *fencedLog) inspect(ctx context.Context, replicas int) error {
 	return l.retry(ctx, l.findEnd)
 }
 
-// replayUnchanged visits all records, and fails if there are more by then.
+// replayUnchanged visits all records. It returns ErrChanged if the stream has grown meanwhile.
 func (l *fencedLog) replayUnchanged(ctx context.Context, visit func(position uint64, record []byte) error) error {
 	l.last++ // Replay stops before the last chunk, which is otherwise a takeover
 	err := l.Replay(ctx, visit)
@@ -84,8 +84,8 @@ func (l *fencedLog) replayUnchanged(ctx context.Context, visit func(position uin
 	return err
 }
 
-// checkUnused accepts what a node stores without clients, and what is left once all messages are consumed. Every
-// subscription has a binding or a session, so queues need not count.
+// checkUnused returns ErrNotEmpty unless the journal holds only what a node stores without clients, or what is left
+// once all messages are consumed. Queues need not count, because every subscription also has a binding or a session.
 func (l *fencedLog) checkUnused(ctx context.Context) error {
 	size, used := 0, map[uint64]bool{}
 	err := l.replayUnchanged(ctx, func(position uint64, record []byte) error {
@@ -108,13 +108,13 @@ func (l *fencedLog) checkUnused(ctx context.Context) error {
 	return err
 }
 
-// An Importer replaces an unused journal. Until Commit, each chunk has keep 0, with which no node starts.
+// An Importer replaces an unused journal. Until Commit, each chunk has keep 0, which keeps nodes from starting.
 type Importer struct {
 	log     *fencedLog
 	first   uint64 // the sequence of its first chunk
 	pending []byte
 
-	committed bool // or perhaps, if that write got no answer
+	committed bool // Commit has tried its write, which may be stored even after an error
 }
 
 // BeginImport marks the stream as unfinished, and deletes what an earlier import left. The caller must Close.
@@ -184,7 +184,7 @@ func (im *Importer) flush(ctx context.Context) error {
 	return nil
 }
 
-// write fails where a node would wait, because no consumer can make room.
+// write appends a chunk. Unlike a node, it fails instead of waiting for room, because no consumer can free space.
 func (im *Importer) write(ctx context.Context, kind byte, keep uint64, payload []byte) error {
 	l := im.log
 	if free, reserve := l.Space(); len(payload) > 0 && free-int64(len(payload)) < reserve {

@@ -18,8 +18,8 @@ import (
 
 const watermarkName = "position"
 
-// A watermark keeps, outside the stream, a sequence that the stream has reached. It may lag but is never ahead, so a
-// failure to update it is harmless.
+// A watermark keeps, outside the stream, a sequence that the stream has reached, so that a truncated stream can be
+// detected. It may lag but is never ahead, so a failure to update it is harmless.
 type watermark interface {
 	raise(sequence uint64)
 	flush(ctx context.Context)
@@ -51,7 +51,8 @@ type fileWatermark struct {
 // watermarkFiles keeps a Position and a Store from reading what the other has half written.
 var watermarkFiles sync.Mutex
 
-// openFileWatermark replaces a damaged file, which costs no more than a missing one.
+// openFileWatermark opens or creates the position file, and returns its sequence. It treats a damaged file like a
+// missing one, and logs the damage.
 func openFileWatermark(o Options) (_ watermark, sequence uint64, err error) {
 	stream := o.Stream
 	file, err := os.OpenFile(filepath.Join(o.Dir, watermarkName), os.O_RDWR|os.O_CREATE, 0o600)

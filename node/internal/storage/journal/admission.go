@@ -7,8 +7,8 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 )
 
-// The refusals of an Admission, beside budget.ErrExceeded. Each is an ErrFull, which every protocol can report.
-// Package broker exports them, and clients see their texts.
+// These errors and budget.ErrExceeded are the reasons for which an Admission refuses a request. Every refusal matches
+// ErrFull, which every protocol can report. Package broker exports the errors, and clients see their texts.
 var (
 	ErrFull           = errors.New("broker: the queue is full")
 	ErrQuota          = errors.New("broker: the user's storage quota is used up")
@@ -16,50 +16,51 @@ var (
 		"broker: the node's disk is full, or limits.disk is reached; consume messages or free disk space")}
 )
 
-// A refusal makes its cause an ErrFull.
+// A refusal wraps an error so that it also matches ErrFull.
 type refusal struct{ error }
 
 func (e refusal) Is(target error) bool { return target == ErrFull || errors.Is(e.error, target) }
 
-// A Request says what something needs in order to be stored. A need of 0 is never refused.
+// A Request lists the quota, memory and disk space that a write needs. A need of 0 is never refused.
 type Request struct {
 	Payer Payer
-	Quota int    // how much more the payer would store
+	Quota int    // additional bytes that the payer would store
 	Usage *Usage // an earlier result of Quotas.Charge for any payer, which saves a lookup; may be nil
 
 	Memory   int
 	Kind     budget.Kind
-	Held     int  // the size by which the budget ranks the holder
-	Overdraw bool // the memory is taken even beyond the budget
+	Held     int  // the size by which the budget ranks the holder of the memory
+	Overdraw bool // take the memory even if that exceeds the budget
 
-	Disk int // about the size of its entries
-	// Reserve lets it use a part of the disk's reserve. That is for what clients need in order to consume or to free
-	// space, and can still be refused.
+	Disk int // the approximate size of the new entries
+	// Reserve lets the request use a part of the disk's reserve. It is meant for writes that clients need in order to
+	// consume or to free space. The request can still be refused.
 	Reserve bool
 }
 
-// An Admission decides whether the disk, the memory budget and the payer's quota have room for something. It is the
-// only source of a Ticket, and so of writes to the journal. The zero value admits everything. It is safe for concurrent
-// use.
+// An Admission decides whether the disk, the memory budget and the payer's quota have room for a write. It is the only
+// source of Tickets, without which no entry can be added or changed. The zero value admits everything. An Admission is
+// safe for concurrent use.
 type Admission struct {
 	Budget *budget.Budget // may be nil; must not change once it is in use
 	Quotas Quotas
 
-	journal *Journal // nil on a node in memory
+	journal *Journal // nil on an in-memory node
 }
 
-// Attach makes the node durable. Call it before the node has clients.
+// Attach sets the journal to which Tickets write, which makes the node durable. Call it before the node has clients.
 func (a *Admission) Attach(j *Journal) {
-	if a.journal != j { // each part that restores itself calls it, and an earlier one may be running
+	// Each component calls Attach when it restores its state, and an earlier one may already be reading the field.
+	if a.journal != j {
 		a.journal = j
 	}
 }
 
-// Journal returns what was attached, or nil.
+// Journal returns the attached journal, or nil.
 func (a *Admission) Journal() *Journal { return a.journal }
 
-// Admit returns a Ticket or a refusal, and never waits. On success the memory is taken, and the caller releases it.
-// The quota is only checked: the caller charges what it then keeps.
+// Admit returns a Ticket, or an error that matches ErrFull, and never waits for room. On success r.Memory is taken from
+// the budget, and the caller must release it. The quota is only checked: the caller charges what it then keeps.
 func (a *Admission) Admit(r Request) (Ticket, error) {
 	if limit := a.Quotas.exceeded(r.Payer, r.Quota, r.Usage); limit > 0 {
 		const format = "%w (limits.perUser.storage or the user's storage is %d bytes)"
@@ -77,6 +78,7 @@ func (a *Admission) Admit(r Request) (Ticket, error) {
 	return Ticket{a.journal}, nil
 }
 
-// Accepted returns the Ticket for writes that follow from something admitted earlier, such as the state of a delivery,
-// and for the configuration. They may use the whole reserve, so clients must not be able to pile them up.
+// Accepted returns a Ticket without checking any limit. It is for the configuration, and for writes that follow from an
+// earlier admission, such as the state of a delivery. These writes may use the disk's whole reserve, so clients must
+// not be able to cause an unbounded number of them.
 func (a *Admission) Accepted() Ticket { return Ticket{a.journal} }

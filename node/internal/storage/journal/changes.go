@@ -2,7 +2,7 @@ package journal
 
 import "encoding/binary"
 
-// VisitChanges passes the entry of each change in a record, and its kind, which is 0 for a deletion.
+// VisitChanges calls visit with the entry ID and kind of each change in a record. The kind of a deletion is 0.
 func VisitChanges(position uint64, record []byte, visit func(id uint64, kind Kind)) error {
 	return readChanges(position, record, func(c change) { visit(c.id, c.kind) })
 }
@@ -24,7 +24,7 @@ func OldestRelease(format int) string {
 // FormatOf returns the lowest format that has all the kinds in a record.
 func FormatOf(record []byte) (format byte) {
 	format = 1
-	_ = readChanges(0, record, func(c change) { // whoever reads a malformed record reports it
+	_ = readChanges(0, record, func(c change) { // a malformed record is reported when it is replayed
 		format = max(format, c.kind.Format())
 	})
 	return format

@@ -1,20 +1,22 @@
 package journal
 
-// maxPending is the size of the next record at which Begin makes senders wait, on a disk with much room.
+// maxPending is the size of the pending record at which Begin makes senders wait, if the disk has plenty of room.
 const maxPending = 8 << 20
 
-// claims hands out disk space. The journal's lock guards it.
+// claims accounts for the disk space that was granted to writes that are not stored yet. Journal.mu guards it.
 type claims struct {
 	inFlight int64 // the size of the record that is being written
-	promised int64 // since that record; otherwise concurrent writers could all be given the same room
-	// base is the lowest size of the live entries since the disk became full, or 0 while it is not. What they grow by
-	// comes out of the reserve, however the disk became full: by messages, another program or a lowered quota.
+	// promised is the space granted since the last record was sealed. Counting it keeps concurrent writers from being
+	// granted the same space.
+	promised int64
+	// base is the lowest total size of the live entries since the disk became full, or 0 while it is not full. Growth
+	// above base counts against the reserve, whether messages, another program or a lowered quota filled the disk.
 	base int64
-	// refused is the size of the largest request that found no room, until Journal.Room takes it.
+	// refused is the size of the largest request that found no room. Journal.Room reads and resets it.
 	refused int64
 }
 
-// unwritten returns size plus what was promised and is not in the next record yet.
+// unwritten returns size plus the granted bytes that are not in the pending record yet.
 func (x *claims) unwritten(t *table, size int64) int64 {
 	return size + max(x.promised-int64(len(t.pending)), 0)
 }
@@ -25,8 +27,9 @@ func (x *claims) fits(c *compactor, t *table, size int64) bool {
 	return x.inFlight+int64(len(t.pending))+size <= c.room(t, c.space(t, size))
 }
 
-// recordFull reports whether senders should wait for the next record. Records shrink with the free space, because the
-// largest one needs its room twice. On a full disk nobody waits: the writer may be stuck, and the sender is refused.
+// recordFull reports whether senders should wait until the pending record is sealed. The size limit shrinks with the
+// free space, because compaction needs room for a second copy of the largest record. On a full disk recordFull returns
+// false: the writer may be stuck, and the sender is refused instead.
 func (x *claims) recordFull(c *compactor, t *table) bool {
 	pending := int64(len(t.pending))
 	if pending <= t.segmentSize {

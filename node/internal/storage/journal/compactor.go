@@ -5,42 +5,42 @@ import (
 	"log/slog"
 )
 
-// A compactor keeps the log proportional to the live entries. A log can only lose its front, so the entries that pin
-// the front are written again, a few with each record.
+// A compactor keeps the log's size proportional to the live entries. A log can be trimmed only at its front, so the
+// compactor appends the live entries of the oldest segment again, a few with each record.
 type compactor struct {
 	log    Log
 	slack  int64
 	logger *slog.Logger
 
 	// Guarded by the journal's lock.
-	quota int64 // for the records that are still needed; 0: none
-	blobs int64 // what else counts against the quota
+	quota int64 // the limit for the untrimmable records plus blobs; 0 means no limit
+	blobs int64 // bytes outside the log that count against the quota
 	// changed is the offset of the last record that had other changes than those of compaction.
 	changed int64
 	paused  bool // the sizes of replayed entries are not known yet
-	refused bool // a message found no room, and there may be garbage to free
+	refused bool // a write found no room, and there may be garbage to free
 	running bool
 	runs    uint64
 
 	// Used only by the writer.
-	read              map[*segment][]change // what has yet to move of the segments that were read for that
-	obsolete, trimmed int64                 // offsets up to which the log may be trimmed, and was
+	read              map[*segment][]change // the changes of loaded segments that have yet to be moved
+	obsolete, trimmed int64                 // the offsets up to which the log may be trimmed, and has been
 }
 
-// settlementSize is about what is written for a paged entry until it is consumed.
+// settlementSize estimates the bytes that are still written for a paged entry until it is consumed.
 const settlementSize = 32
 
-// A diskSpace is Log.Space, as new entries and compaction have to see it.
+// A diskSpace is the result of Log.Space, adjusted for the needs of compaction and of consumers.
 type diskSpace struct {
-	// free leaves out the room to write the largest segment again, which is freed only when all of it has moved.
+	// free excludes the room to copy the largest segment, because a segment is freed only after all of it has moved.
 	free int64
-	// reserve grows with the backlog, so that all of that can be consumed on a full disk.
+	// reserve grows with the backlog, so that the whole backlog can be consumed on a full disk.
 	reserve int64
-	// margin is the part of the reserve that a Request may ask for. The largest segment has another such part.
+	// margin is the part of the reserve that a Request may use. Copying the largest segment may use as much again.
 	margin int64
 }
 
-// space measures as if the current segment had more bytes.
+// space returns the disk space as it would be if the current segment grew by more bytes.
 func (c *compactor) space(t *table, more int64) diskSpace {
 	free, reserve := c.log.Space()
 	largest, margin := max(t.closed.largest(), t.current.live+more), reserve/8
@@ -55,12 +55,12 @@ func (c *compactor) room(t *table, s diskSpace) int64 {
 	return s.free - s.reserve
 }
 
-// short reports whether space matters more than the cost of writing entries again.
+// short reports whether space is so scarce that freeing it matters more than the cost of writing entries again.
 func (c *compactor) short(t *table) bool { return c.refused || c.room(t, c.space(t, 0)) < c.slack/16 }
 
-// wasteful reports whether the log from a segment on has more garbage than it costs to write all live entries again.
-// So a backlog that stays is rewritten at most once for each time that other traffic has written as much. more is what
-// the log will have grown by.
+// wasteful reports whether the log, starting at the segment from, has more garbage than it costs to write all live
+// entries again. With enough free space, a lasting backlog is therefore rewritten at most once each time that other
+// traffic has written as many bytes. more is the number of bytes by which the log is about to grow.
 func (c *compactor) wasteful(t *table, from *segment, more int64) bool {
 	tolerated, s := t.live+c.slack, c.space(t, 0)
 	if c.short(t) {
@@ -75,7 +75,8 @@ func (c *compactor) wasteful(t *table, from *segment, more int64) bool {
 	return t.end+more-from.offset-t.live > max(tolerated, int64(len(t.closed)+1)*2*recordOverhead)
 }
 
-// pinned reports whether a few entries hold back much garbage, as a queue's own entry does while its backlog drains.
+// pinned reports whether a few live entries keep much garbage from being trimmed, as a queue's own entry does while its
+// backlog drains.
 func (c *compactor) pinned(t *table) bool {
 	const lookAhead = 16
 	tolerated := c.slack
@@ -94,30 +95,32 @@ func (c *compactor) due(t *table) bool {
 	return c.movable(t) && (c.wasteful(t, t.oldest, 0) || c.pinned(t))
 }
 
-// movable reports whether the oldest segment may be written again. It is freed only when all of it has moved, and that
-// must not use up the room for acknowledgements.
+// movable reports whether the oldest segment may be written again. A segment is freed only after all of it has moved,
+// and the copy must not use up the room for acknowledgements.
 //
-// A segment that compaction has written since the last change stays. So an idle journal is written again at most once,
-// whatever the estimates of garbage and room say.
+// A segment that compaction has written since the last other change is not movable. An idle journal is therefore
+// rewritten at most once, even if the estimates of garbage and free space are wrong.
 func (c *compactor) movable(t *table) bool {
 	if c.paused || t.oldest == t.current || t.oldest.offset > c.changed {
 		return false
 	}
 	size, pending := t.oldest.live, int64(len(t.pending))
 	if s := c.space(t, size); t.current.live > 2*t.segmentSize && s.free-s.reserve < size+pending {
-		return false // together they could be too large to move again, so it waits for the next record
+		// Merged with the current segment, the oldest could become too large to move again. Wait for the next record.
+		return false
 	}
 	free, reserve := c.log.Space()
 	return size+pending+min(size, c.slack/4) < free-reserve/8 // a Log needs room beyond what it writes
 }
 
-// stepSize is how much a step moves: as much as the record has already, so that compaction keeps up with any load.
+// stepSize returns how many bytes one step moves. That is more than the pending record holds, so that compaction keeps
+// up with any load.
 func (c *compactor) stepSize(t *table) int {
 	return len(t.pending) + int(c.slack/16) + 32*recordOverhead
 }
 
-// plan returns the segments that must be read for the next step. It leaves out those that need not move once the
-// earlier ones have, such as the messages in flight on a node without a backlog.
+// plan returns the segments that must be read for the next step. It omits segments that need not move once the earlier
+// ones have moved, such as those with the messages in flight on a node without a backlog.
 func (c *compactor) plan(t *table) (segments []*segment) {
 	if !c.due(t) {
 		return nil
@@ -134,8 +137,8 @@ func (c *compactor) plan(t *table) (segments []*segment) {
 	return segments
 }
 
-// load reads the planned segments, unless the last step has left some of them. It needs no lock, because only the
-// writer changes their positions.
+// load reads the planned segments, except those of which the last step has left unmoved changes in c.read. It needs no
+// lock, because only the writer changes the positions of segments.
 func (c *compactor) load(ctx context.Context, segments []*segment) (err error) {
 	earlier := c.read
 	if c.read = nil; len(segments) > 0 {
@@ -151,8 +154,8 @@ func (c *compactor) load(ctx context.Context, segments []*segment) (err error) {
 	return nil
 }
 
-// step adds old entries to the current record. It stops at a segment with paged entries that was not read. A large
-// segment moves in many steps, and so becomes many small ones.
+// step copies the oldest live entries into the pending record. It stops at a segment with paged entries that load has
+// not read. A large segment moves in many steps, and so becomes many small segments.
 func (c *compactor) step(t *table) error {
 	if len(t.pending) > 0 {
 		c.changed = t.end
@@ -164,8 +167,8 @@ func (c *compactor) step(t *table) error {
 	}
 	c.running = due
 	for limit := len(t.pending) + c.stepSize(t); due && len(t.pending) < limit && c.movable(t); {
-		// Compaction makes garbage too, which must not keep it going for ever. So it judges the log as this record will
-		// leave it, and anew for each segment: what it has moved out of one is no reason to begin the next.
+		// Compaction creates garbage too, which must not keep it running forever. The test therefore includes the
+		// pending record, and is repeated for each segment: garbage left in one segment is no reason to move the next.
 		s := t.oldest
 		if !c.wasteful(t, s, int64(len(t.pending))+recordOverhead) && !c.pinned(t) {
 			break
@@ -182,7 +185,7 @@ func (c *compactor) step(t *table) error {
 	return nil
 }
 
-// trim frees obsolete records once that is worth a request.
+// trim frees obsolete records once they are large enough to justify a request to the Log.
 func (c *compactor) trim(ctx context.Context, urgent bool) {
 	if size := c.obsolete - c.trimmed; size < c.slack && (!urgent || size < c.slack/16) {
 		return

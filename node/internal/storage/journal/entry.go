@@ -33,18 +33,18 @@ const (
 	kinds
 )
 
-// A Value appends its encoding, which must always be the same. It takes no locks.
+// A Value is entry content that is encoded on demand. AppendTo must always append the same bytes, and take no locks.
 type Value interface{ AppendTo(b []byte) []byte }
 
-// An Entry is a stored item whose content is also in memory. Paged entries are not: see Ref.
+// An Entry is a stored item whose content is also kept in memory. For paged entries, see Ref.
 type Entry struct {
 	id    uint64
 	data  []byte
-	value Value // replaces data
+	value Value // if set, the content, in place of data
 
-	segment        *segment // that has its latest version; nil once it is deleted
+	segment        *segment // holds the entry's latest version; nil once the entry is deleted
 	previous, next *Entry
-	size           uint32 // in that segment
+	size           uint32 // the encoded size of the latest version
 	kind           Kind
 }
 
@@ -56,7 +56,7 @@ func (e *Entry) ID() uint64 {
 	return e.id
 }
 
-// Data returns the content of a recovered entry, until it is changed.
+// Data returns the content of a recovered entry. The result is valid until the entry is changed.
 func (e *Entry) Data() []byte { return e.data }
 
 // Fields returns a Decoder for Data.

@@ -69,7 +69,7 @@ func (d *Decoder) Err() error {
 	return nil
 }
 
-// Require fails the Decoder unless ok, and reports whether it is still valid.
+// Require marks the Decoder as failed unless ok is true, and reports whether the Decoder is still valid.
 func (d *Decoder) Require(ok bool) bool {
 	if !ok {
 		d.rest, d.failed = nil, true
@@ -102,7 +102,7 @@ func (d *Decoder) Int() int64 {
 	return int64(n>>1) ^ -int64(n&1)
 }
 
-// Count reads the Uint that precedes a list.
+// Count reads the length that precedes a list. The Decoder fails if fewer bytes than that are left.
 func (d *Decoder) Count() int {
 	if n := d.Uint(); d.Require(n <= uint64(len(d.rest))) {
 		return int(n)
@@ -110,7 +110,7 @@ func (d *Decoder) Count() int {
 	return 0
 }
 
-// Bytes returns a part of the input.
+// Bytes reads a length and that many bytes. The result shares memory with the input.
 func (d *Decoder) Bytes() []byte { return d.take(d.Uint()) }
 
 // Strings reads strings.

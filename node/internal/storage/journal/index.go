@@ -10,21 +10,21 @@ const (
 	groupCost = 112 // the memory of a group, with its share of the map
 )
 
-// An index locates the paged entries. Entries with neighbouring IDs mostly lie in the same segment and have as many
-// references, so it stores sets of IDs, and a backlog costs a few bits for each entry.
+// An index maps the IDs of paged entries to their locations. Entries with neighbouring IDs mostly have the same segment
+// and reference count, so the index stores bitmaps of IDs, and a backlog costs a few bits for each entry.
 type index struct {
 	blocks map[uint64][]group // by ID / blockSize
 	groups int
-	charge func(bytes int) // is told how its memory changes; may be nil
+	charge func(bytes int) // called when the index's memory use changes; may be nil
 }
 
 // A location is what the index knows of an entry.
 type location struct {
-	segment    *segment // that has its latest version; nil if there is no such entry
-	references int      // 0: it was replayed, and nobody has claimed it yet
+	segment    *segment // holds the entry's latest version; nil if there is no such entry
+	references int      // 0 for a replayed entry that has not been retained yet
 }
 
-// A group is the entries of a block that have the same location.
+// A group is a bitmap of the entries in one block of IDs that have the same location.
 type group struct {
 	location
 	members [blockSize / 64]uint64

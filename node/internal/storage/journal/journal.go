@@ -1,9 +1,3 @@
-// Package journal keeps a set of entries durable. It packs their changes into records, appends one record at a time to
-// a Log, and compacts the log by writing old entries again (docs/internals/data-format.md). Messages and deliveries are paged:
-// memory has only an index of them, and their content is read back from the log.
-//
-// Every write needs a Ticket from the node's Admission. Changes do not wait for the disk. Whoever tells a client of
-// one first calls Sync or AfterSync.
 package journal
 
 import (
@@ -15,7 +9,8 @@ import (
 )
 
 var (
-	// ErrStopped wraps the cause for which a journal stores nothing more. Unsynced changes may have been stored.
+	// ErrStopped means that the journal stores nothing more. The returned errors also wrap the cause. Changes that were
+	// not synced may or may not have been stored.
 	ErrStopped = errors.New("the journal has stopped")
 	// ErrDamaged means that stored data is missing or unreadable.
 	ErrDamaged = errors.New("the stored queue data is damaged")
@@ -27,11 +22,11 @@ var (
 type Log interface {
 	// Replay visits the records from the last Append's keep onwards.
 	Replay(ctx context.Context, visit func(position uint64, record []byte) error) error
-	// Read visits the records from one position to another, both included. The visitor may keep them. An error is
-	// final, unless the records have become obsolete.
+	// Read visits the records from first to last, both included. The visitor may keep them. An error stops the journal,
+	// unless the records have become obsolete.
 	Read(ctx context.Context, first, last uint64, visit func(position uint64, record []byte) error) error
-	// Append stores a record whole or not at all. Records before keep are then obsolete; 0 means all earlier ones.
-	// An error is final.
+	// Append stores a record atomically. Records before the position keep are then obsolete; a keep of 0 means all
+	// earlier records. An error stops the journal.
 	Append(ctx context.Context, record []byte, keep uint64) (position uint64, err error)
 	// Trim frees the space of obsolete records.
 	Trim(ctx context.Context) error
@@ -39,8 +34,8 @@ type Log interface {
 	Space() (free, reserve int64)
 }
 
-// A Journal is safe for concurrent use. A nil Journal stands for a node in memory: Hold, Begin, Release, Sync, Err,
-// Recovered and deleting a nil Entry or a zero Ref do nothing.
+// A Journal is a durable set of entries, and is safe for concurrent use. An in-memory node has a nil Journal, on which
+// Hold, Begin, Release, Sync, Err, Recovered and deleting a nil Entry or a zero Ref do nothing.
 type Journal struct {
 	log      Log
 	ctx      context.Context
@@ -50,16 +45,16 @@ type Journal struct {
 	segments segmentCache
 
 	mu        sync.Mutex
-	work      sync.Cond // for the writer
-	senders   sync.Cond // for Begin
+	work      sync.Cond // wakes the writer
+	senders   sync.Cond // wakes the callers of Begin
 	table     table
 	compactor compactor
 	claims    claims
 	recovered map[Kind][]*Entry
 	groups    int    // open groups, which the end of a record must not split
-	sealing   bool   // the writer waits for them
+	sealing   bool   // the writer is waiting for the open groups to end
 	sealed    uint64 // how many records were passed to the writer
-	awaited   bool   // somebody waits for the next record, even if it stays empty
+	awaited   bool   // a caller waits for the next record, so it is sealed even if it stays empty
 }
 
 // Open replays a log and starts writing to it. ctx bounds only the replay. The log may exceed twice the size of the
@@ -83,7 +78,7 @@ func Open(ctx context.Context, log Log, slack int64, logger *slog.Logger) (*Jour
 	return j, nil
 }
 
-// Recovered hands over the replayed entries of a kind, in the order of their creation. A second call returns none.
+// Recovered returns the replayed entries of a kind, in the order of their creation. A second call returns none.
 func (j *Journal) Recovered(kind Kind) []*Entry {
 	if j == nil {
 		return nil
@@ -101,7 +96,7 @@ func (j *Journal) Adopt(e *Entry, v Value) {
 	e.data, e.value = nil, v
 }
 
-// Delete removes an entry, which may be nil or deleted.
+// Delete removes an entry. It does nothing if e is nil or already deleted.
 func (j *Journal) Delete(e *Entry) {
 	if e != nil {
 		j.delete(e)
@@ -116,7 +111,7 @@ func (j *Journal) delete(e *Entry) {
 	}
 }
 
-// unlock also wakes the writer, if it has a record to seal.
+// unlock releases j.mu, and wakes the writer if a record is ready to be sealed.
 func (j *Journal) unlock() {
 	if j.groups == 0 && (j.sealing || j.dirty()) {
 		j.work.Signal()
@@ -126,8 +121,8 @@ func (j *Journal) unlock() {
 
 func (j *Journal) dirty() bool { return j.awaited || len(j.table.pending) > 0 }
 
-// Hold opens a group: the changes until Release are stored together or not at all. It never waits, and groups may nest.
-// Nothing in a group may wait for the journal or call Begin.
+// Hold opens a group: the changes until Release are stored atomically. Hold never waits, and groups may nest. Code
+// inside a group must not wait for the journal or call Begin, because no record is sealed while a group is open.
 func (j *Journal) Hold() {
 	if j != nil {
 		j.addGroups(1)
@@ -147,8 +142,8 @@ func (j *Journal) addGroups(n int) {
 	j.groups += n
 }
 
-// Begin is Hold for new messages. It gives way to the writer, which overlapping groups would starve, so the caller must
-// hold no lock that a group needs.
+// Begin is Hold for new messages. It waits while the pending record is full, and while the writer is trying to seal it,
+// since overlapping groups would starve the writer. The caller must hold no lock that an open group needs.
 func (j *Journal) Begin() {
 	if j == nil {
 		return
@@ -161,7 +156,7 @@ func (j *Journal) Begin() {
 	j.groups++
 }
 
-// claim reports whether the disk has room for about size bytes.
+// claim reserves about size bytes of disk space, and reports whether there was room. A refusal wakes the compactor.
 func (j *Journal) claim(size int, reserve bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -173,21 +168,22 @@ func (j *Journal) claim(size int, reserve bool) bool {
 	return granted
 }
 
-// SetQuota refuses new messages once the log has that many bytes, as if the disk were full. 0 means no quota.
+// SetQuota makes the journal refuse new messages, as on a full disk, once the log and the blobs take that many bytes. 0
+// means no quota.
 func (j *Journal) SetQuota(bytes int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.compactor.quota = bytes
 }
 
-// CountBlobs adds to the bytes that are stored beside the log, and count against its quota.
+// CountBlobs adjusts the number of bytes that are stored outside the log but count against its quota.
 func (j *Journal) CountBlobs(bytes int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.compactor.blobs += bytes
 }
 
-// Horizon returns the number of the record that completes the changes and open groups so far.
+// Horizon returns the number of the record that completes all changes and open groups so far. Pass it to Wait.
 func (j *Journal) Horizon() uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -198,7 +194,7 @@ func (j *Journal) Horizon() uint64 {
 	return j.sealed + 1
 }
 
-// Sync waits until all changes so far are stored. The error is an ErrStopped.
+// Sync waits until all changes so far are stored. Any error matches ErrStopped. Do not call Sync inside a group.
 func (j *Journal) Sync() error {
 	if j == nil {
 		return nil
@@ -213,7 +209,7 @@ func (j *Journal) Wait(horizon uint64) error { return j.progress.wait(horizon) }
 // block.
 func (j *Journal) AfterSync(done func(error)) { j.progress.notify(j.Horizon(), done) }
 
-// write stores one record after the other, until the journal stops.
+// write is the writer goroutine's loop. It stores one record at a time until the journal stops.
 func (j *Journal) write() error {
 	var buffer []byte
 	for {
@@ -253,7 +249,8 @@ type sealedRecord struct {
 	urgent          bool     // disk space is short
 }
 
-// seal waits for changes and ends their record. The next one is collected in buffer.
+// seal waits until a record is due and no group is open, runs one compaction step, and returns the finished record. The
+// next record is collected in buffer.
 func (j *Journal) seal(buffer []byte) (s sealedRecord, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -276,7 +273,7 @@ func (j *Journal) seal(buffer []byte) (s sealedRecord, err error) {
 	return s, j.ctx.Err()
 }
 
-// Fail stops the journal at once. The first cause counts.
+// Fail stops the journal at once. Err reports the cause of the first call.
 func (j *Journal) Fail(cause error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -291,7 +288,7 @@ func (j *Journal) Close() {
 	j.running.Wait()
 }
 
-// Context ends when the journal stops.
+// Context returns a context that is cancelled when the journal stops.
 func (j *Journal) Context() context.Context { return j.ctx }
 
 // Err returns why the journal has stopped, or nil.
@@ -304,10 +301,10 @@ func (j *Journal) Err() error {
 
 // Stats are a journal's totals, for monitoring.
 type Stats struct {
-	LiveBytes, LogBytes  int64  // of the entries, and of the records that a replay would read
+	LiveBytes, LogBytes  int64  // the size of the live entries, and of the records that a replay would read
 	BlobBytes            int64  // see CountBlobs
 	Records, Compactions uint64 // since Open
-	Full                 bool   // the disk has no room for new messages
+	Full                 bool   // the disk has little or no room for new messages
 }
 
 // Stats returns the current totals.

@@ -1,8 +1,8 @@
 package journal
 
 // A Ref is a counted reference to a paged entry: a message, a delivery or a block of a room's log, whose content is
-// only in the log. Its holder remembers the size, which spares the journal a table of them. The zero Ref refers to
-// nothing.
+// only in the log. The Ref carries the entry's size, so that the journal needs no table of sizes. The zero Ref refers
+// to nothing.
 type Ref struct {
 	ID   uint64
 	Size uint32 // in the log
@@ -29,7 +29,7 @@ func (t *table) setPaged(r Ref, kind Kind, data []byte) Ref {
 	return r
 }
 
-// Retain adds a reference to a paged entry. The first one claims an entry that was replayed.
+// Retain adds a reference to a paged entry. A replayed entry must be retained before EndRecovery, or it is deleted.
 func (j *Journal) Retain(r Ref) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -42,7 +42,7 @@ func (j *Journal) Retain(r Ref) {
 	}
 }
 
-// Drop gives up a reference, which may be zero. The last one deletes the entry.
+// Drop releases a reference, and deletes the entry if that was the last one. It ignores the zero Ref.
 func (j *Journal) Drop(r Ref) {
 	if r.ID == 0 {
 		return
@@ -63,8 +63,9 @@ func (t *table) drop(r Ref) {
 	}
 }
 
-// EndRecovery deletes the replayed paged entries that nobody has retained, and lets compaction begin. From then on
-// charge is told of the memory that the index takes and frees; it must not block.
+// EndRecovery deletes the replayed paged entries that were not retained, and lets compaction begin. It calls charge
+// with the index's memory use, and later with each change of it. charge runs under the journal's lock and must not
+// block.
 func (j *Journal) EndRecovery(charge func(bytes int)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -2,7 +2,7 @@ package journal
 
 import "sync"
 
-// progress counts the stored records, and tells those who wait for one.
+// progress counts the stored records, and notifies the callers that wait for one.
 type progress struct {
 	mu        sync.Mutex
 	changed   sync.Cond

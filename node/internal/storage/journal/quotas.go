@@ -6,20 +6,21 @@ import (
 	"sync/atomic"
 )
 
-// A Payer is whose quota something counts against. What a user sent and what waits for it are counted separately, so
-// a backlog of its own does not cost it the messages that it subscribes to. Nothing is counted without a user.
+// A Payer identifies the quota that stored bytes count against. The messages that a user has sent and those that wait
+// for the user as a Receiver are counted separately, so that the user's own backlog does not block the user's
+// subscriptions. Nothing is counted if User is empty.
 type Payer struct {
 	User     string
 	Receiver bool
-	// ForOthers counts the edits of others that a user stores in a room's log. The node cannot verify whose they are, so
-	// they need a limit, but they must not use up the user's own quota.
+	// ForOthers selects the quota for edits that a user stores in a room's log on behalf of others. The node cannot
+	// verify their authors, so these edits need a limit, but they must not use up the user's own quota.
 	ForOthers bool
 }
 
-// A Usage is the bytes that one payer has stored. A nil Usage counts nothing.
+// A Usage counts the bytes that one payer has stored. A nil Usage counts nothing.
 type Usage struct {
 	Payer
-	bytes atomic.Int64 // far below zero once it is removed from its table
+	bytes atomic.Int64 // far below zero once Sweep has removed the Usage from its Quotas
 }
 
 // Release gives back n bytes.
@@ -29,8 +30,8 @@ func (u *Usage) Release(n int) {
 	}
 }
 
-// Quotas counts storage by user, also without a limit: a reload may set one. It is not stored, because restoring the
-// entries counts them again.
+// Quotas counts storage by user, even without a limit, because a configuration reload may set one. The counts are not
+// stored: restoring the entries counts them again.
 type Quotas struct {
 	all   sync.Map // *Usage by Payer
 	limit atomic.Pointer[func(user string) int]
@@ -72,7 +73,8 @@ func (q *Quotas) exceeded(p Payer, n int, recent *Usage) int {
 	return 0
 }
 
-// Charge counts n bytes, even beyond the quota. recent is as in Request.Usage.
+// Charge counts n bytes, even beyond the quota, and returns the Usage on which to release them. recent is as in
+// Request.Usage.
 func (q *Quotas) Charge(p Payer, n int, recent *Usage) *Usage {
 	if p.User == "" {
 		return nil
@@ -98,7 +100,7 @@ func (q *Quotas) Sweep() {
 	}
 }
 
-// Totals returns the bytes of all who store any.
+// Totals returns the stored bytes of every payer that has any.
 func (q *Quotas) Totals() map[Payer]int {
 	totals := map[Payer]int{}
 	for p, u := range q.all.Range {

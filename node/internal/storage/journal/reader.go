@@ -18,8 +18,8 @@ type Item struct {
 // Fields returns a Decoder for the content.
 func (x Item) Fields() *Decoder { return &Decoder{rest: x.data} }
 
-// Read visits messages or blocks in the order of ids. It may leave out those that are deleted. It waits for the log,
-// so the caller must hold no lock and no group. An error means that the journal has stopped.
+// Read visits messages or room log blocks in the order of ids, and may skip deleted ones. It waits for the log, so the
+// caller must hold no lock and have no open group. An error means that the journal has stopped.
 func (j *Journal) Read(ids []uint64, visit func(Item)) error {
 	var changes []change
 	for _, id := range ids {
@@ -31,7 +31,8 @@ func (j *Journal) Read(ids []uint64, visit func(Item)) error {
 			}
 			i, found = searchChanges(changes, id)
 		}
-		if found { // a copy, so that one entry does not keep its whole segment in memory
+		// The data is copied, so that one entry does not keep its whole segment in memory.
+		if found {
 			visit(Item{Ref{id, changes[i].size}, bytes.Clone(changes[i].data)})
 		}
 	}
@@ -56,7 +57,8 @@ func (j *Journal) segmentWith(id uint64) ([]change, error) {
 		if _, found := searchChanges(changes, id); found {
 			return changes, nil
 		}
-		if now, _ := j.locate(id); now == s { // otherwise compaction has moved it, and the segment may be trimmed
+		// If the entry is no longer in s, it was moved or deleted and s may have been trimmed, which is no damage.
+		if now, _ := j.locate(id); now == s {
 			j.Fail(cmp.Or(err, errIncomplete(stored.first)))
 			return nil, j.Err()
 		}
@@ -67,7 +69,7 @@ func errIncomplete(position uint64) error {
 	return fmt.Errorf("%w: an entry is missing from the records at %d", ErrDamaged, position)
 }
 
-// locate returns an entry's segment, and a copy of it.
+// locate returns an entry's segment, and a copy of the segment that can be read without the lock.
 func (j *Journal) locate(id uint64) (s *segment, now segment) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -77,8 +79,8 @@ func (j *Journal) locate(id uint64) (s *segment, now segment) {
 	return s, now
 }
 
-// Recover visits the replayed paged entries of a kind, a segment at a time. Their content is valid during the visit.
-// The caller retains those that it needs, changes none, and then calls EndRecovery.
+// Recover visits the replayed paged entries of a kind, one segment at a time. Their content is valid only during the
+// visit. The caller retains the entries that it needs, changes none, and then calls EndRecovery.
 func (j *Journal) Recover(kind Kind, visit func([]Item) error) error {
 	var all []*segment
 	j.mu.Lock()
@@ -146,14 +148,14 @@ func readSegment(ctx context.Context, log Log, first, last uint64) (changes []ch
 	return latest, size, nil
 }
 
-// A segmentCache keeps the messages of the segments that were read last, because a reader mostly continues where it
-// stopped, and the subscribers of a topic read the same.
+// A segmentCache keeps the messages of the most recently read segments, because a reader usually continues where it
+// stopped, and the subscribers of a topic read the same segments.
 type segmentCache struct {
 	log      Log
 	capacity int // in bytes; the last segment is kept whatever its size
 
 	mu     sync.Mutex
-	recent []cachedSegment // the latest last
+	recent []cachedSegment // oldest first
 	size   int
 }
 
@@ -178,7 +180,7 @@ func (c *segmentCache) read(ctx context.Context, first, last uint64) ([]change, 
 	return c.add(first, last, changes, size), nil
 }
 
-// add returns the messages among the changes of a segment whose records have that size.
+// add caches and returns a segment's changes, except for deliveries. size is the size of the segment's records.
 func (c *segmentCache) add(first, last uint64, changes []change, size int) (messages []change) {
 	const overhead = 64 // of a change or cachedSegment
 	needed := 0
@@ -187,7 +189,8 @@ func (c *segmentCache) add(first, last uint64, changes []change, size int) (mess
 			messages, needed = append(messages, x), needed+len(x.data)
 		}
 	}
-	if needed < size/2 { // as with a message to many subscriptions
+	// Copy the messages if they are a small part of the records, as when a message has many subscriptions.
+	if needed < size/2 {
 		size = needed
 		for i := range messages {
 			messages[i].data = bytes.Clone(messages[i].data)

@@ -2,14 +2,14 @@ package journal
 
 import "math"
 
-// Room is how many bytes are left for what is stored beside the log.
+// Room says how many bytes are left for data that is stored outside the log.
 type Room struct {
 	Disk, Quota int64 // for new messages; negative beyond the limit
 	Usable      int64 // of the disk and its reserve, for work that gives the space back
 	Refused     int64 // the size of the largest request that found no room since the last call of Journal.Room
 }
 
-// Room measures the room.
+// Room returns the space that is left, and resets the Refused counter.
 func (j *Journal) Room() Room {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -1,17 +1,17 @@
 package journal
 
-// A segment is a run of records that is read back and trimmed as one.
+// A segment is a run of consecutive records that is read back and trimmed as a unit.
 type segment struct {
 	first, last    uint64 // the positions of its stored records; 0 while there is none
 	unstored       bool   // it has changes that are not stored yet
 	offset         int64  // the size of all records before it
-	live           int64  // the size of the entries that still depend on it
-	entries, paged int    // how many those are, and how many of them are paged
+	live           int64  // the size of the entries whose latest version it holds
+	entries, paged int    // the number of those entries, and how many of them are paged
 	previous, next *segment
 	rank           int // its index in a segmentHeap, once it is closed
 }
 
-// A segmentHeap has the segment with the most live bytes first. It implements heap.Interface.
+// A segmentHeap is a max-heap of segments by live bytes. It implements heap.Interface.
 type segmentHeap []*segment
 
 func (h segmentHeap) Len() int           { return len(h) }
@@ -34,7 +34,7 @@ func (h *segmentHeap) Pop() any {
 	return s
 }
 
-// largest returns the live bytes of the first segment, if any.
+// largest returns the live bytes of the largest segment, or 0 if the heap is empty.
 func (h segmentHeap) largest() int64 {
 	if len(h) == 0 {
 		return 0

@@ -15,14 +15,14 @@ const recordOverhead = 160
 
 // A table knows where the latest version of each live entry is, and encodes changes for the next record.
 type table struct {
-	first, last     *Entry // those in memory, in the order of their latest versions
-	index           index  // the paged ones
+	first, last     *Entry // the list of in-memory entries, in the order of their latest versions
+	index           index  // the paged entries
 	oldest, current *segment
-	closed          segmentHeap // those before current
+	closed          segmentHeap // the segments before current
 	segmentSize     int64
 	lastID          uint64
 	live            int64
-	paged           int   // entries
+	paged           int   // the number of paged entries
 	end             int64 // the size of all sealed records
 	pending         []byte
 }
@@ -80,7 +80,7 @@ func (t *table) unlink(e *Entry) {
 	e.segment, e.previous, e.next = nil, nil, nil
 }
 
-// enter notes that the current segment has a paged entry. Its earlier version, if any, must leave first.
+// enter records a paged entry in the current segment. Call leave first for its earlier version, if any.
 func (t *table) enter(r Ref, references int) {
 	t.index.set(r.ID, location{t.current, references})
 	t.current.paged, t.paged = t.current.paged+1, t.paged+1
@@ -93,7 +93,7 @@ func (t *table) leave(s *segment, size uint32) {
 	t.count(s, -1, -int64(size))
 }
 
-// count changes what depends on a segment, and forgets an earlier segment that is no longer needed.
+// count adjusts a segment's live entries and bytes. It removes a closed segment that has no live entries left.
 func (t *table) count(s *segment, entries int, size int64) {
 	s.entries, s.live, t.live = s.entries+entries, s.live+size, t.live+size
 	if s == t.current {
@@ -170,7 +170,7 @@ func (t *table) replay(ctx context.Context, log Log) (map[Kind][]*Entry, error) 
 	return byKind, err
 }
 
-// apply replays one change. The size of a paged entry counts only once it is claimed.
+// apply replays one change. The size of a paged entry is counted only when Retain claims the entry.
 func (t *table) apply(c change, byID map[uint64]*Entry) {
 	t.lastID = max(t.lastID, c.id)
 	if at := t.index.find(c.id); at.segment != nil {

@@ -1,7 +1,7 @@
 package journal
 
-// A Ticket is an Admission's permission to write. Deleting needs none. On a node in memory, and for the zero Ticket,
-// nothing is written and the results are zero.
+// A Ticket is an Admission's permission to write. Deleting needs no Ticket. On an in-memory node, and with the zero
+// Ticket, the methods write nothing and return zero values.
 type Ticket struct{ journal *Journal }
 
 // Add creates an entry with a copy of data.

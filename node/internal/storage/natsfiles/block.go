@@ -99,8 +99,9 @@ func (p blockParser) nextIntact(bad int) int {
 	return at
 }
 
-// intactWithin reports whether a bad record's length is wrong, and makes it end with a later record. Otherwise the
-// length is trusted, so that a message's data is not searched for what looks like a record.
+// intactWithin reports whether clearing one bit of a bad record's length leads to an intact record, which shows that
+// the length is wrong. Otherwise nextIntact trusts the length, so that a message's data is not searched for bytes that
+// look like a record.
 func (p blockParser) intactWithin(bad int) bool {
 	length := p.length(bad)
 	for bit := 1; bit < length; bit <<= 1 {

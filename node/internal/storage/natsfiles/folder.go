@@ -1,8 +1,3 @@
-// Package natsfiles checks the files of an embedded NATS server, and removes damage from them
-// (docs/internals/damage.md).
-//
-// NATS cannot be left to do that: at a bad record it cuts off the rest of the file, and goes on as if those messages
-// had been deleted. This package therefore reads the files itself, before NATS does and while NATS runs.
 package natsfiles
 
 import (
@@ -22,7 +17,7 @@ const (
 	streamsDir = "jetstream/$G/streams"
 	raftDir    = "jetstream/$SYS/_js_"
 
-	// startBlocks bounds what a start reads of one stream without need, to about 1 GiB.
+	// startBlocks limits the check at start-up to about 1 GiB of a stream whose index is current.
 	startBlocks = 256
 	// checkRate is how many bytes the background check reads in a second.
 	checkRate = 8 << 20
@@ -39,7 +34,8 @@ type Damage struct {
 	Cause string
 	// Unfinished means that only the last write to the file is incomplete.
 	Unfinished bool
-	// AfterCrash means that a power failure can leave this on a healthy member, which mends it from its Raft log.
+	// AfterCrash means that a power failure can cause this damage on a healthy member, which repairs it from its Raft
+	// log.
 	AfterCrash bool
 
 	store store
@@ -58,7 +54,7 @@ func (d Damage) Remains() bool {
 	return now != nil && now.Cause == d.Cause
 }
 
-// unreadable returns nil for a file that NATS has removed, and for one that only this user may not read.
+// unreadable returns the Damage for a read error. It returns nil if NATS has removed the file or permission is denied.
 func (s store) unreadable(path string, block int, err error) *Damage {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return nil

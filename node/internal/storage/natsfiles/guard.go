@@ -34,8 +34,8 @@ type checkedBlock struct {
 	at    time.Time
 }
 
-// Check returns the damage of the files that hold a stream's messages from first to last, or nil. It reads at most
-// two of those files, which is as far as one request to NATS goes.
+// Check returns the damage in the files that hold a stream's messages from first to last, or nil. It covers at most two
+// of those files, because one request to NATS reads no further.
 func (g *Guard) Check(stream string, first, last uint64) *Damage {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// keptDir holds damaged files as they were found.
+	// keptDir holds unchanged copies of damaged files.
 	keptDir          = "damaged"
 	unfinishedSuffix = ".unfinished"
 	timeLayout       = "20060102T150405.000Z"
@@ -25,7 +25,7 @@ type Remedy bool
 const (
 	// KeepIntact keeps all intact records.
 	KeepIntact Remedy = true
-	// CutOff keeps those before the damage. A member's Raft log refills only the end of a stream, and not a gap.
+	// CutOff keeps the records before the damage. A member's Raft log refills only the end of a stream, and not a gap.
 	CutOff Remedy = false
 )
 
@@ -71,7 +71,7 @@ func (f Folder) Repair(d Damage, remedy Remedy) (kept string, err error) {
 	return kept, rewriteBlock(d, remedy, kept)
 }
 
-// setFileAside is for a file that is made anew when it is missing.
+// setFileAside moves a damaged file to the path kept. It is for files that are recreated when they are missing.
 func setFileAside(path, kept string) error {
 	err := fsync.Rename(path, kept)
 	if errors.Is(err, fs.ErrNotExist) {

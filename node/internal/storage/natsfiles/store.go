@@ -133,7 +133,7 @@ func (s store) indexIsCurrent(blocks []int) bool {
 	return err == nil && bytes.HasSuffix(last, lastChecksum)
 }
 
-// namesIn returns nothing for a directory that is missing, since NATS removes directories while it runs.
+// namesIn lists a directory. It ignores errors, since NATS removes directories while it runs.
 func namesIn(dir string) (names []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
