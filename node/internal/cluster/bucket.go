@@ -36,7 +36,7 @@ func openBucket(ctx context.Context, conn *natsconn.Conn) (*bucket, error) {
 	return b, natsconn.Retry(ctx, func(ctx context.Context) (err error) {
 		b.stream, err = conn.JetStream.Stream(ctx, "KV_"+kv.Bucket())
 		if errors.Is(err, jetstream.ErrStreamNotFound) {
-			return jetstream.ErrNoStreamResponse // this server has yet to learn of a new bucket
+			return jetstream.ErrNoStreamResponse // this server does not know the new bucket yet
 		}
 		return err
 	})
@@ -44,14 +44,14 @@ func openBucket(ctx context.Context, conn *natsconn.Conn) (*bucket, error) {
 
 func (b *bucket) subject(key string) string { return "$KV." + b.kv.Bucket() + "." + key }
 
-// confirm shows that a quorum is reachable.
+// confirm writes to the bucket, which succeeds only if a quorum is reachable.
 func (b *bucket) confirm(ctx context.Context) error {
 	_, err := b.kv.Put(ctx, "quorum", nil)
 	return err
 }
 
-// swap stores data if the key has the expected revision. It returns what the key holds then: data, another node's
-// value, or nothing.
+// swap stores data if the key has the expected revision. It returns what the key holds afterwards: data, another node's
+// value, or the zero value if the key does not exist.
 func (b *bucket) swap(ctx context.Context, url address.Address, expected uint64, data []byte) (now stored, err error) {
 	key := keyOf(url)
 	err = natsconn.Retry(ctx, func(ctx context.Context) error {
@@ -74,7 +74,7 @@ func (b *bucket) swap(ctx context.Context, url address.Address, expected uint64,
 	return now, err
 }
 
-// after returns the first value above a revision, or nothing.
+// after returns the first value above a revision, or the zero value if there is none.
 func (b *bucket) after(ctx context.Context, revision uint64) (stored, error) {
 	return storedOf(b.stream.GetMsg(ctx, revision+1, jetstream.WithGetMsgSubject(b.subject(entryKeys+"*"))))
 }
@@ -102,10 +102,11 @@ func (b *bucket) scan(ctx context.Context, visit func(stored) error) error {
 	defer silent.Stop()
 	watcher, err := b.kv.Watch(ctx, entryKeys+"*", jetstream.IgnoreDeletes())
 	if err != nil {
-		return errors.Join(err, jetstream.ErrNoStreamResponse) // its errors are not of the types that Retry knows
+		// Retry does not recognize the errors of Watch as temporary.
+		return errors.Join(err, jetstream.ErrNoStreamResponse)
 	}
 	err = context.DeadlineExceeded
-	for e := range watcher.Updates() { // to the end, or the watcher's goroutine would stay blocked
+	for e := range watcher.Updates() { // drain the channel, or the watcher's goroutine would stay blocked
 		if ctx.Err() != nil {
 			continue
 		}

@@ -1,5 +1,3 @@
-// Package cluster is the engine of a node that shares its domain with others: subscriptions over core NATS, and the
-// registry in a JetStream key-value bucket (docs/cluster.md).
 package cluster
 
 import (
@@ -32,9 +30,9 @@ const BeaconSubject = meshPrefix + mesh.Everyone
 
 // Config describes a Member. Only Conn is required.
 type Config struct {
-	Conn    *natsconn.Conn // stays the caller's to close
-	Entries int            // in the registry at most
-	Timeout time.Duration  // of silence, after which a node counts as gone
+	Conn    *natsconn.Conn // the caller closes it
+	Entries int            // the maximum number of registry entries
+	Timeout time.Duration  // how long a node may be silent before it counts as gone
 	Logger  *slog.Logger
 	// Reroutes is mesh.Config.Reroutes.
 	Reroutes bool
@@ -49,7 +47,8 @@ type Member struct {
 	group  sync.WaitGroup
 }
 
-// Join loads the registry, waiting for JetStream until ctx ends. The node that gets the Member starts its mesh.
+// Join loads the registry, waiting for JetStream until ctx ends. It does not start the mesh: the node that uses the
+// Member adds its handlers and then does that.
 func Join(ctx context.Context, c Config) (*Member, error) {
 	if c.Timeout = cmp.Or(c.Timeout, DefaultTimeout); c.Timeout < MinTimeout {
 		return nil, fmt.Errorf("the cluster timeout must be at least %v, got %v", MinTimeout, c.Timeout)
@@ -75,13 +74,13 @@ func Join(ctx context.Context, c Config) (*Member, error) {
 // Mesh returns the connection to the other nodes.
 func (m *Member) Mesh() *mesh.Mesh { return m.mesh }
 
-// Ready returns an error while the node is cut off from the others, or stands aside.
+// Ready returns an error while the node is cut off from the others, or is out of service (see mesh.ErrAside).
 func (m *Member) Ready() error { return m.mesh.Ready() }
 
 // Stats returns the mesh's counters.
 func (m *Member) Stats() mesh.Stats { return m.mesh.Stats() }
 
-// Close leaves the cluster and fails the changes under way. Further calls do nothing.
+// Close leaves the cluster and fails the registry changes in flight. Further calls do nothing.
 func (m *Member) Close() {
 	m.cancel()
 	m.mesh.Close()

@@ -15,8 +15,8 @@ const (
 	tombstoneLife = 5 * time.Minute
 )
 
-// A follower fetches the changes that the mesh did not bring, because their writer died or this node was cut off. It
-// polls, since a watcher needs many seconds to recover from the loss of its server.
+// A follower fetches the registry changes that the mesh did not deliver, because their writer died or this node was cut
+// off. It polls, since a JetStream watcher needs many seconds to recover from the loss of its server.
 type follower struct {
 	bucket  *bucket
 	replica *replica
@@ -43,7 +43,7 @@ func (f *follower) run(ctx context.Context) {
 
 func (f *follower) poll(ctx context.Context, now time.Time) error {
 	if now.Sub(f.current) > tombstoneLife/2 {
-		return f.load(ctx) // removals may have left no trace by now
+		return f.load(ctx) // tombstones that this node missed may have been purged
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -82,7 +82,8 @@ func (f *follower) load(ctx context.Context) error {
 	return nil
 }
 
-// purge removes old tombstones. One that is missed is found again when a node starts.
+// purge removes old tombstones from the replica, and from the bucket if this node is their assignee. A tombstone that
+// stays in the bucket is found again when a node starts.
 func (f *follower) purge(ctx context.Context, before time.Time) error {
 	for {
 		t, ok := f.replica.takeTombstone(before)

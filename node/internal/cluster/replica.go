@@ -95,7 +95,7 @@ func (r *replica) replace(url address.Address, after *engine.Entry) {
 	r.observer(before, after)
 }
 
-// advance notes that nothing up to a revision is missing, and returns the highest revision of which that is true.
+// advance records that no revision up to this one is missing, and returns the highest revision for which that holds.
 func (r *replica) advance(revision uint64) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,7 +133,7 @@ func (r *replica) forget(url address.Address, revision uint64) bool {
 	return true
 }
 
-// takeTombstone returns the oldest tombstone, if it was seen before a time.
+// takeTombstone removes and returns the oldest tombstone, if it was seen before the given time.
 func (r *replica) takeTombstone(before time.Time) (t tombstone, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -30,13 +30,13 @@ type store struct {
 	mesh    *mesh.Mesh
 	pending *mesh.Table
 	limit   int
-	writing [1024]sync.Mutex // by hash of the URL, so that local changes do not conflict in the bucket
+	writing [1024]sync.Mutex // striped by URL, so that local changes do not conflict in the bucket
 }
 
 func newStore(ctx context.Context, b *bucket, r *replica, m *mesh.Mesh, limit int) *store {
 	m.Handle(mesh.RegistryChange, func(_ *mesh.Peer, record []byte) {
 		if revision, n := binary.Uvarint(record); n > 0 {
-			_ = r.apply(stored{revision, record[n:]}) // the follower meets a bad value too, and logs it
+			_ = r.apply(stored{revision, record[n:]}) // the follower also reads a bad value, and logs it
 		}
 	})
 	return &store{ctx: ctx, bucket: b, replica: r, mesh: m, pending: m.Table(mesh.PendingNames, nil), limit: limit}
@@ -45,8 +45,8 @@ func newStore(ctx context.Context, b *bucket, r *replica, m *mesh.Mesh, limit in
 // Observe implements node.Cluster.
 func (s *store) Observe(observer func(before, after *engine.Entry)) { s.replica.observe(observer) }
 
-// Read implements engine.Store. A name whose registration is held up is not reported as unknown, or receivers would
-// refuse the messages that its runtime has already sent.
+// Read implements engine.Store. For a name whose registration is delayed it returns errPending. If the name were
+// reported as unknown, receivers would refuse the messages that its runtime has already sent.
 func (s *store) Read(url address.Address) (engine.Entry, error) {
 	e, err := s.replica.entries.Read(url)
 	if err != nil && (s.pending.Own(url.String()) != "" || len(s.pending.Rows(url.String())) > 0) {
@@ -61,7 +61,7 @@ func (s *store) Find(by engine.Query) ([]engine.Entry, error) { return s.replica
 // Count serves engine.Count.
 func (s *store) Count(runtime address.Address) int { return s.replica.entries.Count(runtime) }
 
-// Change implements engine.Store. When it returns, every reachable node reads the result.
+// Change implements engine.Store. When it returns, every reachable node has applied the change.
 func (s *store) Change(url address.Address, change func(*engine.Entry) (*engine.Entry, error)) error {
 	written, err := s.write(url, change)
 	if written {

@@ -55,7 +55,7 @@ func encode(url address.Address, e *engine.Entry) ([]byte, error) {
 	return json.Marshal(v)
 }
 
-// decode returns no entry for a tombstone.
+// decode parses a stored value. The entry is nil for a tombstone.
 func decode(data []byte) (url address.Address, e *engine.Entry, err error) {
 	var v value
 	if err := json.Unmarshal(data, &v); err != nil {

@@ -1,8 +1,3 @@
-// Package lease elects the node that owns a domain's queues, by compare-and-set on one JetStream key.
-//
-// The holder renews the key and also announces itself over core NATS. Others take over only when both have stopped, so
-// an election inside JetStream does not cost a healthy holder its lease. No clocks are compared. For a moment two nodes
-// can each believe that they hold the lease: the journal's fence, not this package, keeps the data safe.
 package lease
 
 import (
@@ -29,10 +24,11 @@ const (
 	electionTime = 7 * time.Second
 )
 
-// OpenFormat is the highest format of the journal with which a holder lets every node start: that of 0.3.0.
+// OpenFormat is the highest journal format with which a holder lets nodes of every release start. It is the format of
+// release 0.3.0.
 //
 // A node finishes its start when it hears that the holder is serving, and remembers that for the term. Releases up to
-// 0.4.0 check nothing else, so with a higher format the holder announces only the format, which they ignore.
+// 0.4.0 check nothing else. With a higher format, the holder therefore announces only Format, which they ignore.
 const OpenFormat = 2
 
 // Subject is the domain's subject on which the holder announces itself.
@@ -49,9 +45,9 @@ var (
 type Lease struct {
 	*view
 	// Set these before Acquire. The functions may be nil.
-	Node     uint64      // its ID in the mesh, by which others know the holder
-	Eligible func() bool // the node may take the lease now
-	Unfit    func() bool // the node must give it up
+	Node     uint64      // this node's ID in the mesh, by which others identify the holder
+	Eligible func() bool // reports whether the node may take the lease
+	Unfit    func() bool // reports whether the node must give up the lease
 
 	conn     *nats.Conn
 	subject  string
@@ -107,7 +103,7 @@ func (l *Lease) Acquire(ctx context.Context) (*Term, error) {
 		case eligible && holder.Term == "":
 			l.write(ctx, id, holder.Revision)
 		case !eligible && !l.Heard():
-			l.read(ctx) // only the key shows whether a holder behind a broken link lives
+			l.read(ctx) // only the key shows whether a holder behind a broken link is alive
 		}
 		select {
 		case <-changed:
@@ -146,7 +142,7 @@ type Term struct {
 
 	lease  *Lease
 	end    context.CancelCauseFunc
-	format atomic.Pointer[func() int] // nil until it serves
+	format atomic.Pointer[func() int] // nil until Serve is called
 	group  sync.WaitGroup
 }
 
@@ -192,21 +188,21 @@ func (l *Lease) publish(h Holder) {
 	l.announced(h)
 	if l.conn.IsConnected() { // a buffered announcement would be stale on arrival
 		text, _ := json.Marshal(h)
-		_ = l.conn.Publish(l.subject, text) // a lost one only counts as silence
+		_ = l.conn.Publish(l.subject, text) // a lost announcement only counts as silence
 	}
 }
 
-// Serve tells the nodes that the holder is ready for clients. format returns that of its journal, from 1 up.
+// Serve tells the nodes that the holder is ready for clients. format returns the journal's format, which is at least 1.
 func (t *Term) Serve(format func() int) {
 	t.format.Store(&format)
 	t.announce(false)
 }
 
-// AdmitOldNodes tells the nodes of releases up to 0.4.0 that the holder is serving, whatever the format. It cannot
-// choose among them.
+// AdmitOldNodes tells the nodes of releases up to 0.4.0 that the holder is serving, whatever the format. The
+// announcement is a broadcast, so it admits all of them.
 func (t *Term) AdmitOldNodes() { t.announce(true) }
 
-// Resign ends the term. If it still holds the lease, another node can take over without waiting.
+// Resign ends the term. If this node still holds the lease, another node can take over without waiting.
 func (t *Term) Resign() {
 	t.end(nil)
 	t.group.Wait()

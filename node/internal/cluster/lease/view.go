@@ -19,15 +19,15 @@ type Holder struct {
 	Resigned bool   `json:"resigned,omitempty"`
 }
 
-// Node returns the holder's Lease.Node. Nodes up to 0.4.0 name none.
+// Node returns the holder's Lease.Node. named is false for holders of releases up to 0.4.0, which send no ID.
 func (h Holder) Node() (node uint64, named bool) {
 	var random string
 	_, err := fmt.Sscanf(h.Term, termFormat, &node, &random)
 	return node, err == nil
 }
 
-// A view is what one node knows of the lease. It measures silence in ticks that it has seen, so a node that was paused
-// does not take its own absence for the holder's.
+// A view is what one node knows of the lease. It measures silence in ticks that the node has processed, so a node that
+// was paused does not mistake its own pause for the holder's silence.
 type view struct {
 	limit int
 
@@ -75,7 +75,7 @@ func (v *view) announced(h Holder) {
 	}
 }
 
-// stored notes a value of the key. Only a new revision is a sign of life.
+// stored records a value of the key. Only a new revision shows that the holder is alive.
 func (v *view) stored(term string, revision uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

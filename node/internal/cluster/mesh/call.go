@@ -20,8 +20,8 @@ type Calls struct {
 	waiting sync.Map // chan []byte by call ID
 }
 
-// Calls adds them before Start. The handler runs in a goroutine of its own for each request. Its reply arrives after
-// whatever it has set in a Table.
+// Calls sets up requests between nodes, and must be called before Start. The handler runs in a new goroutine for each
+// request. Its reply arrives after any Table changes that it has made.
 func (m *Mesh) Calls(handler func(from *Peer, request []byte) (reply []byte)) *Calls {
 	c := &Calls{}
 	m.Handle(call, func(from *Peer, record []byte) {

@@ -6,21 +6,22 @@ import (
 	"slices"
 )
 
-// A standing is a node's claim to be in service. A lower one wins. The values are part of the protocol between nodes.
+// A standing says whether a node is in service. In a conflict the lower value wins. The values are part of the protocol
+// between nodes.
 type standing byte
 
 const (
-	unreported standing = iota // a node up to 0.4.0, which never stands aside
+	unreported standing = iota // a node of a release up to 0.4.0, which never goes out of service
 	serving
-	waiting // it will serve once it reaches all that do
-	unfit   // it cannot serve whatever the others do
+	waiting // will serve once it has links to all serving nodes
+	unfit   // cannot serve, whatever the others do
 )
 
 // A graph has the latest report of each node that this one reaches, directly or through others.
 type graph map[uint64]report
 
-// apart reports whether two nodes lack a link. Both must say so, because the last report of a node that has crashed
-// still lists its links. Nodes that do not report are taken to agree.
+// apart reports whether two nodes lack a link. Neither may list the other, because the last report of a node that has
+// crashed still lists its links. A node that sends no reports lists nothing, but two such nodes count as linked.
 func apart(a, b report) bool {
 	if a.standing == unreported && b.standing == unreported {
 		return false
@@ -28,7 +29,7 @@ func apart(a, b report) bool {
 	return !a.lists(b.id) && !b.lists(a.id)
 }
 
-// missing counts the nodes to which one has no link.
+// missing counts the nodes to which r's node has no link.
 func (g graph) missing(r report) (count int) {
 	for id, other := range g {
 		if id != r.id && apart(r, other) {
@@ -38,8 +39,8 @@ func (g graph) missing(r report) (count int) {
 	return count
 }
 
-// choose returns the nodes that are to be in service, all of which have links to each other. Every node computes the
-// same from the same reports. Nodes in service come first, so acting on the result does not change it.
+// choose returns the nodes that should be in service, all of which have links to each other. Every node computes the
+// same result from the same reports. Serving nodes rank first, so acting on the result does not change it.
 func (g graph) choose() (chosen []report) {
 	missing := map[uint64]int{}
 	for id, r := range g {
@@ -67,7 +68,7 @@ func breakTie(a, b report) int {
 	return 1
 }
 
-// rival returns the chosen node that keeps another out of service.
+// rival returns a chosen node to which the given node has no link, and which therefore keeps it out of service.
 func (g graph) rival(of report) (rival report, found bool) {
 	if g.missing(of) == 0 {
 		return report{}, false

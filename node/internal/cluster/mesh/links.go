@@ -8,15 +8,15 @@ import (
 
 const (
 	reportHead = 8 + 8 + 2
-	// reportLife is how many timeouts the report of a node that nobody reaches is kept.
+	// reportLife is for how many timeouts the report of an unreachable node is kept.
 	reportLife = 4
 )
 
-// A report is what a node says about itself.
+// A report is a node's link-state advertisement: its standing and its peers.
 type report struct {
 	id, version uint64
 	standing    standing
-	owner       bool     // of the queues
+	owner       bool     // the node owns the queues
 	peers       []uint64 // sorted
 
 	age int // ticks since it arrived
@@ -52,7 +52,7 @@ func readReport(record []byte) (r report, ok bool) {
 	return r, true
 }
 
-// links learns who reaches whom, by link-state flooding. Mesh.mu guards it.
+// links learns which nodes are connected to each other, by link-state flooding. Mesh.mu guards it.
 type links struct {
 	mesh    *Mesh
 	own     report
@@ -74,7 +74,7 @@ func (l *links) announce(s standing, owner bool) {
 	l.mesh.Broadcast(linkReport, next.encode())
 }
 
-// greet gives a new peer all reports.
+// greet sends all known reports to a new peer.
 func (l *links) greet(p *Peer) {
 	l.announce(l.own.standing, l.own.owner)
 	p.out.add(linkReport, true, l.own.encode())
@@ -83,7 +83,8 @@ func (l *links) greet(p *Peer) {
 	}
 }
 
-// receive keeps a newer report, and passes it to the peers that its author does not reach.
+// receive stores a report that is newer than the known one, and forwards it to the peers that its author does not
+// reach.
 func (l *links) receive(from *Peer, record []byte) {
 	r, ok := readReport(record)
 	if !ok || r.id == l.mesh.id || r.version <= l.reports[r.id].version {
@@ -100,7 +101,7 @@ func (l *links) receive(from *Peer, record []byte) {
 	}
 }
 
-// graph follows the reports from this node on.
+// graph returns the reports of this node and of all nodes that it reaches, directly or through others.
 func (l *links) graph() graph {
 	g := graph{l.own.id: l.own}
 	for next := slices.Clone(l.own.peers); len(next) > 0; next = next[1:] {

@@ -1,6 +1,3 @@
-// Package mesh connects the nodes of a cluster over core NATS. Each pair has an ordered stream of records that
-// survives lost NATS messages, and ends when either side falls silent. It does not wait for JetStream, so it keeps
-// working during elections (docs/cluster.md).
 package mesh
 
 import (
@@ -58,18 +55,19 @@ type Transport interface {
 // Config describes one node of a mesh. All fields but Reroutes are required.
 type Config struct {
 	Transport Transport
-	Timeout   time.Duration // of silence, after which a peer is gone
+	Timeout   time.Duration // how long a peer may be silent before it counts as gone
 	Logger    *slog.Logger
 	// Confirm succeeds only on the side of a partition that has the quorum.
 	Confirm func(context.Context) error
-	// Reroutes says that the Transport may find a way round a broken link, so that the node waits before it stands aside.
+	// Reroutes says that the Transport may find a way around a broken link. The node then waits longer before it goes
+	// out of service.
 	Reroutes bool
 }
 
 // A Mesh is one node's view of the others. Handlers run one at a time and must not block.
 type Mesh struct {
 	config   Config
-	id       uint64 // of this run
+	id       uint64 // random for each run of the node
 	tick     time.Duration
 	handlers [256]func(from *Peer, record []byte)
 	tables   []*Table
@@ -109,7 +107,7 @@ func New(c Config) *Mesh {
 // Handle sets the handler of a kind. The record is valid only during the call.
 func (m *Mesh) Handle(kind Kind, handler func(from *Peer, record []byte)) { m.handlers[kind] = handler }
 
-// OnCutOff sets the handler that runs when this node loses the cluster or stands aside.
+// OnCutOff sets the handler that runs when this node loses the cluster or goes out of service. Call it before Start.
 func (m *Mesh) OnCutOff(handler func()) { m.quorum.onCutOff = handler }
 
 // Start joins the mesh, and gives running nodes a moment to send their tables.
@@ -122,7 +120,7 @@ func (m *Mesh) Start() error {
 		m.stops = append(m.stops, stop)
 	}
 	m.quorum.lastTick.Store(new(time.Now()))
-	m.group.Go(func() { // apart from check, which must run even while Publish blocks
+	m.group.Go(func() { // separate from check, which must run even while Publish blocks
 		for open := true; open; open = m.pause() {
 			m.beacon(0)
 		}
@@ -135,7 +133,7 @@ func (m *Mesh) Start() error {
 	for m.pause() && m.Stats().Nodes <= len(m.Peers()) {
 	}
 	m.mu.Lock()
-	m.service.tick() // before the first client comes
+	m.service.tick() // decide on service before the first client connects
 	m.mu.Unlock()
 	m.Sync()
 	return nil
@@ -177,7 +175,7 @@ func (m *Mesh) ID() uint64 { return m.id }
 // Timeout returns Config.Timeout.
 func (m *Mesh) Timeout() time.Duration { return m.config.Timeout }
 
-// Peers returns the nodes that are reachable now. The caller does not change the slice.
+// Peers returns the nodes that are currently reachable. The caller must not change the slice.
 func (m *Mesh) Peers() []*Peer { return *m.live.Load() }
 
 // ErrCutOff means that this node cannot reach the majority of its cluster.
@@ -264,8 +262,8 @@ func (m *Mesh) publish(subject string, packet []byte) {
 	}
 }
 
-// receive handles a packet. Whoever gives up on a stream begins the next with a higher epoch, so both sides always
-// start afresh together.
+// receive handles a packet. A node that gives up on a stream begins the next one with a higher epoch, so both sides
+// always reset together.
 func (m *Mesh) receive(packet []byte) {
 	h, data, ok := readHeader(packet)
 	m.mu.Lock()
@@ -312,7 +310,7 @@ func (m *Mesh) admit(p *Peer) {
 	m.config.Logger.Info("a node joined", "node", subjectOf(p.id), "nodes", len(m.Peers())+1)
 }
 
-// remove reports whether the peer had been admitted.
+// remove ends a peer's stream and deletes its table rows. It reports whether the peer had been admitted.
 func (m *Mesh) remove(p *Peer, cause string) bool {
 	delete(m.peers, p.id)
 	p.cancel()

@@ -16,7 +16,7 @@ type header struct {
 	flags       byte
 	from, epoch uint64
 	offset      uint64 // of this piece in the sender's stream
-	handled     uint64 // bytes of the opposite stream
+	handled     uint64 // acknowledges this many bytes of the opposite stream
 }
 
 func (h header) append(b []byte) []byte {
@@ -35,13 +35,13 @@ func readHeader(packet []byte) (h header, data []byte, ok bool) {
 	return header{packet[1], number(0), number(1), number(2), number(3)}, packet[headerSize:], true
 }
 
-// Sender returns the ID of the node that sent a packet, or 0 if it is no packet.
+// Sender returns the ID of the node that sent a packet, or 0 if the packet is malformed.
 func Sender(packet []byte) uint64 {
 	h, _, _ := readHeader(packet)
 	return h.from
 }
 
-// recordSize returns how many bytes the record at the start of b needs, as far as b shows.
+// recordSize returns the size of the record at the start of b, or that of a record header if b has no complete one.
 func recordSize(b []byte) int {
 	if len(b) < recordHead {
 		return recordHead
@@ -52,7 +52,7 @@ func recordSize(b []byte) int {
 // Field encodes a string as a part of a record.
 func Field(s string) []byte { return append(binary.AppendUvarint(nil, uint64(len(s))), s...) }
 
-// CutField reads a Field. It returns nothing of a malformed record.
+// CutField reads a Field and returns the rest of the record. It returns zero values if the record is malformed.
 func CutField(record []byte) (field string, rest []byte) {
 	size, n := binary.Uvarint(record)
 	if n <= 0 || size > uint64(len(record)-n) {

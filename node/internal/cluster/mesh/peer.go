@@ -10,7 +10,7 @@ const (
 	ackEvery  = 256 << 10 // bytes
 )
 
-// A Peer is another node, for the life of one stream. A node that returns is a new Peer.
+// A Peer is another node, for the duration of one stream. A node that reconnects is a new Peer.
 type Peer struct {
 	mesh      *Mesh
 	id, epoch uint64
@@ -49,7 +49,8 @@ func (p *Peer) Send(kind Kind, parts ...[]byte) bool {
 	return !p.Gone() && p.out.add(kind, false, parts...)
 }
 
-// write sends all that is queued as one packet, so batching never delays a lone record.
+// write is the peer's sending goroutine. Each packet takes as much of the queued data as fits, and never waits for
+// more.
 func (p *Peer) write() {
 	m, subject := p.mesh, subjectOf(p.id)
 	var packet []byte
@@ -65,7 +66,9 @@ func (p *Peer) write() {
 			}
 			continue
 		}
-		h.handled = p.handled.Load() // after next, which took the request for an acknowledgement
+		// Read handled after next has cleared the request for an acknowledgement, so that the acknowledgement is not
+		// stale.
+		h.handled = p.handled.Load()
 		h.append(packet[:0])
 		m.publish(subject, packet)
 		end := h.offset + uint64(len(packet)-headerSize)
@@ -75,7 +78,7 @@ func (p *Peer) write() {
 	}
 }
 
-// receive takes the part of a packet that continues the stream. What follows a gap will be sent again.
+// receive handles the part of a packet that continues the stream. It drops data after a gap, which the peer resends.
 func (p *Peer) receive(h header, data []byte) {
 	p.silent = 0
 	p.out.acknowledge(h.handled)

@@ -15,13 +15,13 @@ type quorum struct {
 	lastTick atomic.Pointer[time.Time]
 
 	// Guarded by Mesh.mu.
-	size       int // of the cluster; shrinks only when a node says goodbye or Confirm succeeds
+	size       int // the cluster's size; shrinks only when a node shuts down gracefully or Confirm succeeds
 	unheard    int // ticks since the node's own beacon came back
 	minority   int // ticks without a majority
 	confirming bool
 }
 
-// stalled reports whether the process has stood still for so long that its peers gave up on it.
+// stalled reports whether the process was paused for so long that its peers have timed it out.
 func (q *quorum) stalled() bool { return time.Since(*q.lastTick.Load()) > q.mesh.config.Timeout }
 
 func (q *quorum) tick(limit int, stalled bool) {

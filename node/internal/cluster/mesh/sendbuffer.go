@@ -12,17 +12,17 @@ const (
 	resendTicks = 3 // an idle peer acknowledges once a tick
 )
 
-// A sendBuffer keeps a stream's bytes until they are acknowledged, and goes back to the first after a loss.
+// A sendBuffer keeps a stream's bytes until they are acknowledged. After a loss it resends all of them (go-back-N).
 type sendBuffer struct {
-	ready chan struct{} // next may have a packet
+	ready chan struct{} // signalled when the method next may have a packet
 
 	mu          sync.Mutex
-	bytes       bytes.Buffer // from acked on
+	bytes       bytes.Buffer // the stream from the offset acked onwards
 	acked, sent uint64
 	stuck       int  // ticks without progress
-	due         bool // a packet must go even without data
+	due         bool // a packet must be sent even without data
 	barriers    []barrier
-	asked       bool // for the acknowledgement of all barriers
+	asked       bool // an acknowledgement that covers all barriers has been requested
 }
 
 type barrier struct {
@@ -57,7 +57,7 @@ func (s *sendBuffer) signal() {
 	}
 }
 
-// ping has a packet sent now.
+// ping requests a packet at once, even if there is no data.
 func (s *sendBuffer) ping() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

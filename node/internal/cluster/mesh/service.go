@@ -7,18 +7,19 @@ import (
 	"sync/atomic"
 )
 
-// Durations, in timeouts.
+// These durations are multiples of Config.Timeout.
 const (
-	// A node that was taken out of service returns when its links have held for this long. The time grows with each
-	// repeat, so that a link that comes and goes moves clients once.
+	// A node that was taken out of service returns when its links have been stable for a hold-down time. That time
+	// grows by holdStep with each repeat, up to maxHold, so that a flapping link moves clients only once.
 	holdStep, maxHold = 5, 15
-	forgiveAfter      = 60 // in service, until the hold is back at one step
+	forgiveAfter      = 60 // time in service after which the hold-down time is reset
 	recently          = 5
 	// A queue owner that is cut off keeps the queues for this long, because an election in NATS looks the same.
 	ownerGrace = 5
 )
 
-// ErrAside means that this node leaves the clients to the others, because it does not reach all of them.
+// ErrAside means that this node is out of service and leaves the clients to the other nodes, because it does not reach
+// all of them.
 var ErrAside = errors.New("this node stands aside")
 
 var (
@@ -28,16 +29,17 @@ var (
 
 // A View is what a node knows of the links in its cluster.
 type View struct {
-	Nodes      []uint64 // that it reaches, directly or through others, and itself
-	Missing    int      // those to which it has no link
-	Unreported bool     // some of them do not report their links, and pass on no reports
+	Nodes      []uint64 // this node, and those that it reaches directly or through others
+	Missing    int      // the number of Nodes to which this node has no link
+	Unreported bool     // some Nodes do not report their links, and forward no reports
 	// Eligible says that the node is in service or may soon be, so that it may take the queues.
 	Eligible bool
 	// Unfit says that the node must give the queues up.
 	Unfit bool
-	// A peer has recently shut down, or fallen silent.
+	// RecentGoodbye and RecentLoss say that a peer has recently shut down gracefully, or timed out.
 	RecentGoodbye, RecentLoss bool
-	// OutranksLost says that the last peer to be lost will stand aside for this node, if it still runs.
+	// OutranksLost says that the most recently lost peer, if it still runs, will go out of service in favour of this
+	// node.
 	OutranksLost bool
 }
 
@@ -49,21 +51,22 @@ type service struct {
 	view   atomic.Pointer[View]
 	hidden atomic.Pointer[error]
 	owner  atomic.Bool
-	// wasCutOff follows the quorum by one decision, so that no client comes in between.
+	// wasCutOff is quorum.cutOff as of the last service decision. It keeps clients out between the return of the quorum
+	// and the next decision.
 	wasCutOff atomic.Bool
 
 	// Guarded by Mesh.mu. The numbers are ticks.
 	standing      standing
-	doubt         int // in service although not chosen
-	hold, held    int // that it must be chosen before it returns, and that it has been
-	penalty       int // the last hold
-	served        int // since it returned
+	doubt         int // time in service despite an obstacle
+	hold, held    int // the required hold-down time, and how much of it has passed
+	penalty       int // the last hold-down time
+	served        int // time since the node returned to service
 	cutOff        int
-	goodbye, loss int // until they are no longer recent
+	goodbye, loss int // time until the last shutdown, or timeout, of a peer is no longer recent
 	outranksLost  bool
 }
 
-// left notes the end of a peer that had been admitted.
+// left records that an admitted peer is gone. goodbye says that the peer shut down gracefully.
 func (s *service) left(p *Peer, goodbye bool) {
 	s.outranksLost = !goodbye && s.mesh.links.outranks(p.id)
 	if goodbye {
@@ -74,7 +77,7 @@ func (s *service) left(p *Peer, goodbye bool) {
 	}
 }
 
-// tick follows that of the quorum.
+// tick decides whether the node is in service. It runs after the quorum's tick.
 func (s *service) tick() {
 	m := s.mesh
 	s.goodbye, s.loss = max(0, s.goodbye-1), max(0, s.loss-1)
@@ -96,7 +99,8 @@ func (s *service) tick() {
 	s.publish(g)
 }
 
-// obstacle returns why this node should not be in service, and for how many ticks that may be a passing state.
+// obstacle returns why this node should not be in service, or nil. patience is for how many ticks a serving node
+// tolerates the obstacle, which may be transient.
 func (s *service) obstacle(g graph) (patience int, obstacle error) {
 	m := s.mesh
 	patience, long := m.limit()/4, m.limit()*3/2
@@ -116,7 +120,7 @@ func (s *service) obstacle(g graph) (patience int, obstacle error) {
 	return patience, errBrokenLink
 }
 
-// stay takes a node out of service when an obstacle lasts.
+// stay takes a serving node out of service once an obstacle has lasted for more than patience ticks.
 func (s *service) stay(obstacle error, patience int) {
 	m := s.mesh
 	s.served++
@@ -136,7 +140,7 @@ func (s *service) stay(obstacle error, patience int) {
 	s.standAside(obstacle)
 }
 
-// enter puts a node into service when nothing has been against it for long enough.
+// enter puts a node into service once there has been no obstacle for the hold-down time.
 func (s *service) enter(obstacle error) {
 	m := s.mesh
 	s.standing, s.doubt = waiting, 0
@@ -167,7 +171,7 @@ func (s *service) peerFading() bool {
 	return slices.ContainsFunc(s.mesh.Peers(), func(p *Peer) bool { return p.silent > s.mesh.limit()/4 })
 }
 
-// standAside sends the clients away, unless the quorum has done so.
+// standAside takes the node out of service, and sends its clients to other nodes unless the quorum has done so.
 func (s *service) standAside(cause error) {
 	if s.aside.Swap(&cause) != nil {
 		return
@@ -192,16 +196,17 @@ func (s *service) publish(g graph) {
 	s.view.Store(&v)
 }
 
-// View returns what the node knew at its last tick. The caller does not change it.
+// View returns what the node knew at its last tick. The caller must not change the result.
 func (m *Mesh) View() *View { return m.service.view.Load() }
 
 // Aside reports whether this node is out of service although it may have a quorum.
 func (m *Mesh) Aside() bool { return m.service.aside.Load() != nil }
 
-// SetOwner says whether this node owns the queues. If so, it is preferred when one of two nodes must stand aside.
+// SetOwner says whether this node owns the queues. The owner wins a tie when one of two nodes must go out of service.
 func (m *Mesh) SetOwner(owner bool) { m.service.owner.Store(owner) }
 
-// SetHidden names a node that serves although it is not in the View, or none with "". This node stands aside for it.
+// SetHidden names a node that is running although it is not in the View, which takes this node out of service. An empty
+// name clears that.
 func (m *Mesh) SetHidden(node string) {
 	if node == "" {
 		m.service.hidden.Store(nil)

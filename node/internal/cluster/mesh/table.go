@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// A Table shows each node's keys and values to all others, for as long as that node is reachable.
+// A Table replicates each node's keys and values to all others, for as long as that node is reachable.
 type Table struct {
 	mesh    *Mesh
 	kind    Kind
@@ -56,7 +56,7 @@ func (t *Table) Own(key string) string {
 	return t.own[key]
 }
 
-// Rows returns the other nodes' values for a key. The caller does not change the slice.
+// Rows returns the other nodes' values for a key. The caller must not change the slice.
 func (t *Table) Rows(key string) []Row {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -95,7 +95,7 @@ func (t *Table) sendAll(to *Peer) {
 	}
 }
 
-// forget reads without the lock, since only handlers change remote.
+// forget deletes a peer's rows. It reads without t.mu, since remote changes only under Mesh.mu, which the caller holds.
 func (t *Table) forget(p *Peer) {
 	for key, rows := range t.remote {
 		if slices.ContainsFunc(rows, p.wrote) {

@@ -19,10 +19,10 @@ import (
 const clusterSize = 3
 
 // Admit returns an error if a server of this name must not join the cluster. It waits until another member has
-// answered, and at the cluster's first start for both.
+// answered, or both others at the cluster's first start.
 //
-// JetStream gives a vote, but no replica, to any new name that it hears, and takes two servers of one name for the
-// same voter. So the question is put by a temporary server without JetStream.
+// JetStream gives a vote, but no replica, to any new name that it hears, and treats two servers with one name as the
+// same voter. Admit therefore asks through a temporary server without JetStream.
 func (e Embedded) Admit(ctx context.Context, newFolder bool) error {
 	return e.withProbe(func(a admission, others *survey) error {
 		a.newFolder = newFolder
@@ -97,7 +97,7 @@ func (a admission) run(ctx context.Context, others *survey) error {
 	return ctx.Err()
 }
 
-// refuse tells the operator which name to use.
+// refuse returns an error that tells the operator which name to use.
 func (a admission) refuse(ctx context.Context, members map[string]string, others *survey) error {
 	var names, down []string
 	for _, id := range slices.Sorted(maps.Keys(members)) {
@@ -119,7 +119,7 @@ func (a admission) refuse(ctx context.Context, members map[string]string, others
 		a.name, strings.Join(names, ", "), advice)
 }
 
-// removeStrangers takes the vote from stopped servers that hold no replica. Version 0.2.0 let them join.
+// removeStrangers removes stopped servers that have a vote but hold no replica. Version 0.2.0 let such servers join.
 func (a admission) removeStrangers(ctx context.Context, ids []string) {
 	for _, id := range ids {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)

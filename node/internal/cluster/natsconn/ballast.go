@@ -19,8 +19,9 @@ func Full(err error) bool {
 		hasCode(err, server.JSStreamStoreFailedF) && strings.Contains(err.Error(), server.ErrMaxBytes.Error())
 }
 
-// A Ballast is a bucket of filler on external servers, which is given up when they are full. A full JetStream refuses
-// every write, even the acknowledgements that would free space, and clients cannot see a server's limit.
+// A Ballast is a bucket of filler data on external servers, which is deleted to make room when they are full. A full
+// JetStream refuses every write, even the acknowledgements that would free space, and clients cannot see a server's
+// limit.
 type Ballast struct {
 	JetStream jetstream.JetStream
 	Bucket    string
@@ -82,7 +83,7 @@ func (b Ballast) Shrink(ctx context.Context, size int64) error {
 	return stream.Purge(ctx, jetstream.WithPurgeSequence(state.LastSeq+1-keep))
 }
 
-// MakeRoom gives up some filler if that is a cure for the error of a write. It reports whether it did.
+// MakeRoom deletes some filler if cause says that JetStream is full. It reports whether it deleted any.
 func (b Ballast) MakeRoom(ctx context.Context, cause error) bool {
 	if !Full(cause) {
 		return false

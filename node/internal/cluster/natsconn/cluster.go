@@ -24,12 +24,12 @@ const (
 	copyWindow = 1 << 20
 )
 
-// Cluster joins embedded servers.
+// Cluster configures the routes between embedded servers.
 type Cluster struct {
 	Listen  string        // host:port for the other members
 	Members []string      // host:port of every member, this one included
 	Secret  string        // the same on every member
-	Domain  string        // likewise, or the members would look joined and share nothing
+	Domain  string        // the same too, or the members would look joined and share nothing
 	Timeout time.Duration // until a silent route is dropped; default: that of nats-server
 }
 
@@ -49,7 +49,7 @@ func (c *Cluster) configure(o *server.Options) error {
 		o.Routes = append(o.Routes, &url.URL{Scheme: "nats-route", Host: member})
 	}
 	o.JetStreamMaxCatchup = copyWindow
-	o.ConnectErrorReports, o.ReconnectErrorReports = 60, 60 // it tries once a second
+	o.ConnectErrorReports, o.ReconnectErrorReports = 60, 60 // NATS tries to connect once a second
 	// nats-server starts routes only after its client listener. The token for that port never leaves the process.
 	o.DontListen, o.Host, o.Port = false, "127.0.0.1", server.RANDOM_PORT
 	o.Cluster.TLSConfig, err = mutualTLS(c.Secret, c.Domain)

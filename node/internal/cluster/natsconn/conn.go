@@ -1,5 +1,3 @@
-// Package natsconn connects a node to NATS with JetStream: to a server embedded in the process, alone or as a member
-// of a cluster, or to an external cluster.
 package natsconn
 
 import (
@@ -16,7 +14,7 @@ import (
 )
 
 const (
-	missedPings      = 2 // in one timeout
+	missedPings      = 2 // pings in each timeout; a connection that misses them all is dropped
 	handshakeTimeout = 10 * time.Second
 	attemptTimeout   = 3 * time.Second
 	reportInterval   = 10 * time.Second
@@ -93,7 +91,7 @@ func (c *Conn) Bucket(ctx context.Context, config jetstream.KeyValueConfig) (jet
 	return c.LargeBucket(ctx, config, 0)
 }
 
-// LargeBucket is Bucket for one that holds more than a few values.
+// LargeBucket is Bucket for a bucket that holds more than a few values. See Share for its size limit.
 func (c *Conn) LargeBucket(
 	ctx context.Context, config jetstream.KeyValueConfig, share Share,
 ) (bucket jetstream.KeyValue, err error) {

@@ -31,24 +31,24 @@ type streamCount struct {
 	Committed uint64 `json:"committed"`
 }
 
-// lacking returns at least how many of the other replica's messages this one should have and has not. The other must
-// have applied all that this one has, or it may hold messages that were deleted since.
+// lacking returns a lower bound for the number of messages that the other replica has and this one has lost. The other
+// replica must have applied all that this one has, or it may still hold messages that were deleted since.
 func (own streamCount) lacking(other streamCount) uint64 {
 	newer := other.Last - min(own.Last, other.Last)
 	return other.Messages - min(own.Messages+newer, other.Messages)
 }
 
-// A countCheck finds out whether one replica lacks messages. NATS takes a lost file for deleted messages, so a replica
+// A countCheck finds out whether one replica lacks messages. NATS treats a lost file as deleted messages, so a replica
 // with a gap still follows its leader.
 type countCheck struct {
-	own      *streamCount // waits for the other members to reach it
+	own      *streamCount // this member's count, kept until the others have applied as much
 	compared bool         // there has been a result
-	lacking  uint64       // by the last result
-	repeated bool         // the result before was also a lack
+	lacking  uint64       // missing messages in the last result
+	repeated bool         // the last two results both found missing messages
 }
 
-// observe takes this member's count, and those that the others gave afterwards. A replica lacks messages only if it
-// has fewer than all others, since one of them may have kept deleted messages.
+// observe compares this member's count with the counts that the others reported afterwards. A replica lacks messages
+// only if it has fewer than all others, since one of them may have kept deleted messages.
 func (c *countCheck) observe(own streamCount, others []streamCount) {
 	if c.own == nil {
 		c.own = &own
@@ -89,7 +89,7 @@ func (r *Replicas) Serve() error {
 		status := r.Status()
 		report := copyReport{Current: status.following, Damaged: status.Damage != nil}
 		report.Streams = counts(r.Server.localReplicas())
-		answer, _ := json.Marshal(report) // it has only numbers
+		answer, _ := json.Marshal(report) // a copyReport always encodes
 		_ = question.Respond(answer)      // the other member asks again
 	})
 	return err
@@ -118,7 +118,7 @@ func askMembers(ctx context.Context, conn *Conn, ids []string) map[string]copyRe
 	return reports
 }
 
-// countChecks are those of a member's streams, by name.
+// countChecks holds the countCheck of each of a member's streams, by name.
 type countChecks map[string]*countCheck
 
 // observe compares the replicas that can be compared, and forgets the others.
@@ -161,8 +161,8 @@ func (checks countChecks) err() error {
 	return nil
 }
 
-// mayFetchAgain reports whether the member with this peer id may give up its copy. Both others must be current, so that
-// the cluster goes on meanwhile, and one must be whole. Of two damaged members, the one with the lower id goes first.
+// mayFetchAgain reports whether the member with this peer id may discard its copy. Both others must be current, so that
+// the cluster keeps working meanwhile, and one must be undamaged. Of two damaged members, the lower id goes first.
 func mayFetchAgain(id string, reports map[string]copyReport) bool {
 	whole := 0
 	for other, report := range reports {

@@ -23,22 +23,22 @@ type FileCheck struct {
 	member    bool
 	freeBytes func() int64
 	logger    *slog.Logger
-	restart   func(whileStopped func() error) error // of the server
+	restart   func(whileStopped func() error) error // restarts the server
 
 	handling  sync.Mutex                       // held while a running server's damage is dealt with
-	found     atomic.Pointer[natsfiles.Damage] // and still in use
+	found     atomic.Pointer[natsfiles.Damage] // damage in a file that is still in use
 	repairs   atomic.Uint64
 	lastCheck atomic.Int64 // Unix seconds
 }
 
 // FileStats describe the state of an embedded server's files.
 type FileStats struct {
-	Damaged   int // in use, or set aside
+	Damaged   int // damaged files that are in use or set aside
 	Repairs   uint64
 	LastCheck time.Time // when a file was last checked
 }
 
-// Stats is safe for concurrent use.
+// Stats returns the current state of the files. It is safe for concurrent use.
 func (c *FileCheck) Stats() FileStats {
 	stats := FileStats{len(c.folder.Kept()), c.repairs.Load(), time.Unix(c.lastCheck.Load(), 0)}
 	if c.found.Load() != nil {
@@ -89,7 +89,7 @@ func (c *FileCheck) discardCopy(cause error) error {
 	return nil
 }
 
-// copyIsWhole deletes what a member has set aside.
+// copyIsWhole deletes the damaged files that a member has set aside, once its new copy is complete.
 func (c *FileCheck) copyIsWhole() {
 	if len(c.folder.Kept()) > 0 {
 		c.logger.Warn("this member has a whole copy of the data again")
@@ -111,8 +111,8 @@ func (c *FileCheck) run(ctx context.Context) {
 	}
 }
 
-// BeforeRead keeps a single node's NATS from meeting damage when it reads these messages of a stream. A member needs
-// no such care, because the others have what NATS cuts off.
+// BeforeRead checks and repairs the files with these messages of a stream, before a single node's NATS reads them. It
+// does nothing on a cluster member, because the other members still have what NATS truncates.
 func (c *FileCheck) BeforeRead(stream string, first, last uint64) {
 	if c.member {
 		return

@@ -18,7 +18,8 @@ import (
 
 const (
 	maxPayload = 8 << 20
-	// JetStream's default limit is a share of the space that was free at the start. The disk is the better judge.
+	// unlimitedStore replaces JetStream's default limit, which is a share of the space that was free at the start. The
+	// disk's actual free space is the better limit.
 	unlimitedStore = 1 << 60
 )
 
@@ -26,7 +27,7 @@ const (
 type Embedded struct {
 	Dir     string
 	Name    string   // unique in the cluster, and the same after a restart
-	Cluster *Cluster // nil: alone, with no port
+	Cluster *Cluster // nil for a single server, which opens no port
 	// RewriteInterval is how often files that are mostly deleted are written again; default: two minutes.
 	RewriteInterval time.Duration
 	MaxStore        int64        // bytes; default: what the disk holds

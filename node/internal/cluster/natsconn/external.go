@@ -27,7 +27,7 @@ type External struct {
 	Replicas    int      // default: 3 on a cluster, otherwise 1
 }
 
-// options read the files anew for each connection, so that renewed ones are used.
+// options returns NATS options that read the files again for each connection, so that renewed credentials are used.
 func (e External) options() (options []nats.Option) {
 	if e.Credentials != "" {
 		options = append(options, credentialsFile(e.Credentials).option())
@@ -46,7 +46,7 @@ func (e External) options() (options []nats.Option) {
 	return options
 }
 
-// CheckFiles reads the credentials and certificates.
+// CheckFiles returns an error if the credentials or certificates cannot be loaded.
 func (e External) CheckFiles() error {
 	for _, option := range e.options() {
 		if err := option(&nats.Options{}); err != nil {
@@ -56,7 +56,7 @@ func (e External) CheckFiles() error {
 	return nil
 }
 
-// Connect connects to one of the servers, and moves on when that is silent for the timeout.
+// Connect connects to one of the servers. The connection moves to another when its server is silent for the timeout.
 func (e External) Connect(domain string, timeout time.Duration, logger *slog.Logger) (*Conn, error) {
 	options := append(e.options(),
 		nats.SetCustomDialer(strictDialer{timeout}), nats.FlusherTimeout(timeout),
@@ -88,7 +88,8 @@ func standalone(c *Conn, timeout time.Duration) bool {
 		server.IsNatsErr(answer.Error, server.JSClusterRequiredErr)
 }
 
-// requireJetStream closes a connection whose account has no JetStream. Other errors may pass with an election.
+// requireJetStream closes a connection whose account has no JetStream. It ignores other errors, which may be caused by
+// an election.
 func requireJetStream(c *Conn, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

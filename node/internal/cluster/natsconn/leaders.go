@@ -9,7 +9,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// AskLeaders returns what their leaders say about streams, by name. It leaves out those whose leader does not answer.
+// AskLeaders asks the leader of each stream for its state, and returns the answers by stream name. It omits streams
+// whose leader does not answer.
 func (c *Conn) AskLeaders(ctx context.Context, streams []string) map[string]*jetstream.StreamInfo {
 	var mu sync.Mutex
 	var group sync.WaitGroup
@@ -33,8 +34,8 @@ func (c *Conn) AskLeaders(ctx context.Context, streams []string) map[string]*jet
 	return answers
 }
 
-// StepDown asks the external server of this connection to pass on the lead of these streams. It reports whether the
-// server led any.
+// StepDown asks the external server of this connection to give up the leadership of these streams. It reports whether
+// the server led any.
 func (c *Conn) StepDown(ctx context.Context, streams []string) (led bool) {
 	for name, info := range c.AskLeaders(ctx, streams) {
 		if info.Cluster != nil && len(info.Cluster.Replicas) > 0 && info.Cluster.Leader == c.NATS.ConnectedServerName() {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// assumedStorage stands in for the limit of an account that has none.
+	// assumedStorage is the limit that is assumed for an account that has none.
 	assumedStorage = 2 << 30
 	minStreamBytes = 64 << 10
 )

@@ -12,9 +12,9 @@ import (
 )
 
 var (
-	// nats-server has no callback for these.
+	// storageFailure matches the log lines of a storage failure, for which nats-server has no callback.
 	storageFailure = regexp.MustCompile(`(?i)critical write error|will be disabled|disabling jetstream`)
-	// Warnings of every start and stop of a cluster, and of every start after a crash.
+	// routine matches the warnings that come with every start and stop of a cluster, and every start after a crash.
 	routine = regexp.MustCompile(
 		`Waiting for routing|Stream state outdated|prior state|contact with a meta leader|Metalayer blocking snapshot|` +
 			`Plaintext passwords`)

@@ -20,8 +20,9 @@ func nameKey(id string) string { return "member." + id }
 
 var errReplaced = errors.New("this member has left the cluster, because another has started with its --cluster-member")
 
-// ClaimName stores the member's name, which NATS forgets while a member is down. Until ctx ends, it closes the server
-// if another claims the name: Admit cannot see a member that is paused or cut off, and the two would share one vote.
+// ClaimName stores the member's name, which NATS forgets while a member is down. Until ctx ends, a goroutine closes the
+// server if another server claims the name. That is needed because Admit cannot see a member that is paused or cut off,
+// and the two servers would share one vote.
 func (s *Server) ClaimName(ctx context.Context, c *Conn) error {
 	bucket, err := c.Bucket(ctx, jetstream.KeyValueConfig{Bucket: nodeBucket})
 	if err != nil {
@@ -62,7 +63,8 @@ func (s *Server) Replaced() error {
 	return nil
 }
 
-// latestClaim asks the leader, since a replaced member's own replica may never get the claim. It is empty on failure.
+// latestClaim returns the latest claim of a name, or the zero value on failure. It asks the leader, since a replaced
+// member's own replica may never get the claim.
 func latestClaim(ctx context.Context, c *Conn, key string) server.StoredMsg {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

@@ -20,18 +20,18 @@ type replica struct {
 	peers     []string // the ids of the other members
 }
 
-// progress follows one replica. Under load a follower is always a little behind, so it is measured by how long it takes
-// to reach a sequence that the leader has reported.
+// progress tracks whether one replica is current. Under load a follower is always a little behind, so its lag is the
+// time that it takes to reach a sequence that the leader has reported.
 type progress struct {
 	current bool
 	target  uint64
-	since   time.Time // when the leader had the target; zero once it is reached
-	leader  uint64    // its latest sequence
+	since   time.Time // when the leader had the target; zero once the replica has reached it
+	leader  uint64    // the leader's latest sequence
 	heard   bool
 	placed  bool // the leader counts this server as a replica
 }
 
-// aim takes an answer of the leader.
+// aim records an answer of the leader, and makes its sequence the target unless an earlier target still applies.
 func (p *progress) aim(last uint64, placed bool, asked time.Time) {
 	p.leader, p.heard, p.placed = last, true, placed
 	if p.since.IsZero() || last < p.target || !p.current && asked.Sub(p.since) > joinLag {
@@ -39,7 +39,8 @@ func (p *progress) aim(last uint64, placed bool, asked time.Time) {
 	}
 }
 
-// observe takes the local state. Without a target nothing changes: a stream without a leader stores nothing.
+// observe compares the local replica with the target. Without a target nothing changes, because a stream without a
+// leader stores nothing.
 func (p *progress) observe(own replica, now time.Time) {
 	switch lag := now.Sub(p.since); {
 	case p.since.IsZero():

@@ -24,8 +24,8 @@ const (
 
 // Replicas watches whether a member has its own copy of every stream and bucket.
 //
-// It compares the local sequence with the leader's. NATS's own "current" does not serve: the leader keeps it for a
-// member that has lost its folder, and withdraws it from a healthy one for every write in flight. It also
+// It compares the local sequence with the leader's. NATS's own "current" flag is unreliable: the leader keeps it set
+// for a member that has lost its folder, and clears it on a healthy one for every write in flight. Replicas also
 // compares the number of messages with the other members, and has a damaged or incomplete copy fetched again.
 type Replicas struct {
 	Server *Server
@@ -56,7 +56,7 @@ func (r *Replicas) Status() ReplicaStatus {
 	switch status := r.status.Load(); {
 	case status == nil:
 		return ReplicaStatus{Err: errNotCompared}
-	case time.Since(status.checked) > maxLag: // the process has stood still
+	case time.Since(status.checked) > maxLag: // the process was paused
 		return ReplicaStatus{Total: status.Total, Err: errNotCompared}
 	default:
 		return *status
@@ -95,8 +95,8 @@ func (r *Replicas) Run(ctx context.Context) {
 	}
 }
 
-// replaceCopy fetches the member's copy again if the others allow it. Until then the member keeps its vote, which the
-// cluster may need, but leads no stream, so that nobody reads or copies from it.
+// replaceCopy fetches the member's copy again if mayFetchAgain allows it. Until then the member keeps its vote, which
+// the cluster may need, but leads no stream, so that no other member reads or copies from it.
 func (r *Replicas) replaceCopy(damage error, others map[string]copyReport) {
 	if !mayFetchAgain(r.Server.peerID(), others) {
 		r.Server.StepDown()
@@ -114,7 +114,7 @@ func (r *Replicas) replaceCopy(damage error, others map[string]copyReport) {
 	}
 }
 
-// check also returns what the other members say about their copies.
+// check compares the replicas once. It also returns what the other members say about their copies.
 func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[string]copyReport) {
 	r.list(ctx, ready)
 	asked := time.Now()

@@ -32,7 +32,7 @@ func Retry(ctx context.Context, call func(context.Context) error) error {
 	}
 }
 
-// Temporary says whether an election or a reconnection may cure an error.
+// Temporary reports whether an error may go away after an election or a reconnection.
 func Temporary(err error) bool {
 	if api, ok := errors.AsType[*jetstream.APIError](err); ok {
 		switch server.ErrorIdentifier(api.ErrorCode) {

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// activeWithin is above the interval of Raft's heartbeats.
+// activeWithin is how recently a follower must have answered to count as active. It exceeds Raft's heartbeat interval.
 const activeWithin = 1500 * time.Millisecond
 
 // Unrouted returns the name of a member that follows a stream's leader although this server has no route to it, or "".
@@ -39,13 +39,13 @@ func (s *Server) streams() (names []string) {
 	return names
 }
 
-// StepDown passes the lead of this server's streams to a follower that has answered in the last three seconds. It
+// StepDown passes the leadership of this server's streams to a follower that has answered in the last three seconds. It
 // reports whether the server led any.
 func (s *Server) StepDown() (led bool) {
 	running := s.running.Load()
 	for _, name := range s.streams() {
 		if running.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, name) {
-			_ = running.JetStreamStepdownStream(server.DEFAULT_GLOBAL_ACCOUNT, name) // the stream is gone
+			_ = running.JetStreamStepdownStream(server.DEFAULT_GLOBAL_ACCOUNT, name) // fails if the stream is gone
 			led = true
 		}
 	}

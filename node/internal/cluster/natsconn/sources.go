@@ -8,8 +8,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
-// crashPatience is how long a member waits for the others if a power failure explains its damage. They may have had
-// the same failure, and be waiting too.
+// crashPatience is how long a member waits for the others if a power failure explains its damage. The others may have
+// had the same failure, and be waiting too.
 const crashPatience = 20 * time.Second
 
 // awaitSources waits until both other members serve, so that this one can give up its damaged copy. It returns false

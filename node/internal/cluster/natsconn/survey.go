@@ -19,7 +19,8 @@ const (
 	reportLife     = 5 * time.Second
 )
 
-// A survey collects what the other servers say of the cluster. They answer without a leader, and in every release.
+// A survey collects what the other servers report about the cluster. Its requests work without a leader, and with every
+// release.
 type survey struct {
 	conn    *nats.Conn
 	inbox   *nats.Subscription

@@ -1,7 +1,3 @@
-// Package reroute moves a node's connections away from an external NATS server that has lost a link to another.
-//
-// NATS passes a message over one route at most. So the clients of two servers without a link do not hear each other,
-// while those of a third hear both.
 package reroute
 
 import (
@@ -13,9 +9,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
 
-const maxPause = 8 // timeouts between two surveys that change nothing
+const maxPause = 8 // the longest pause between two surveys, in timeouts
 
-// A Rerouter looks after the connections of one node.
+// A Rerouter moves the connections of one node between external NATS servers.
 type Rerouter struct {
 	// Conns maps each connection to the stream that it needs most.
 	Conns   map[*natsconn.Conn]string
@@ -24,7 +20,7 @@ type Rerouter struct {
 	suspected atomic.Bool
 }
 
-// Suspect says that another node is not heard. The Rerouter finds out whether a server is to blame.
+// Suspect reports that another node is silent. The Rerouter then checks whether a NATS server is the cause.
 func (r *Rerouter) Suspect() { r.suspected.Store(true) }
 
 // Run works until ctx ends.
@@ -57,8 +53,8 @@ func (r *Rerouter) leadersAnswer(ctx context.Context) bool {
 	return true
 }
 
-// reroute moves each connection for which another server hears more, twice in a row. A node or a server that has
-// failed is missed everywhere, and so moves nothing.
+// reroute moves each connection to a server that hears more than its current one in two consecutive rounds. A node or
+// server that has failed is missing at every server, and so causes no move.
 func (r *Rerouter) reroute(ctx context.Context) {
 	var streams []string
 	var model *natsconn.Conn
@@ -79,6 +75,6 @@ func (r *Rerouter) reroute(ctx context.Context) {
 		}
 		conn.Logger.Warn("moving to a NATS server that reaches more of the cluster",
 			"from", conn.NATS.ConnectedServerName(), "to", s.probes[to].conn.NATS.ConnectedServerName())
-		_ = conn.MoveTo(s.probes[to].url) // fails only when it is closed
+		_ = conn.MoveTo(s.probes[to].url) // fails only if the connection is closed
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
 
-// signs are what a server hears: nodes, the queue owner and the leaders of streams.
+// signs is the set of senders that a server hears: nodes, the queue owner and the leaders of streams.
 type signs map[string]bool
 
 func (s signs) exceed(other signs) bool {
@@ -32,8 +32,8 @@ func (s signs) exceed(other signs) bool {
 // A round has the signs of each server, by its ID.
 type round map[string]signs
 
-// better returns the server that hears most, among those that in every round hear all that this one does and more.
-// It returns "" if there is none.
+// better returns the server that hears most, among those that hear a strict superset of the current server's signs in
+// every round. It returns "" if there is none.
 func better(current string, rounds ...round) (best string) {
 	last := rounds[len(rounds)-1]
 	for _, id := range slices.Sorted(maps.Keys(last)) {
@@ -54,7 +54,7 @@ type probe struct {
 type survey struct {
 	probes  map[string]probe // by server ID
 	streams []string
-	period  time.Duration // at least two beacons
+	period  time.Duration // the length of a round; covers at least two beacons
 }
 
 func openSurvey(model *natsconn.Conn, streams []string, period time.Duration) *survey {

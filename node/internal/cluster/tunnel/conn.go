@@ -10,9 +10,9 @@ import (
 
 const forever = time.Duration(math.MaxInt64)
 
-// A conn is a stream as the owner's protocol servers see it.
+// A conn presents a stream to the queue owner's protocol servers as a net.Conn.
 type conn struct {
-	net.Conn // a pipe with the input, for its read deadline
+	net.Conn // a pipe that carries the input, and provides the read deadline
 	stream   *stream
 	remote   remoteAddr
 	deadline atomic.Pointer[time.Time] // for writes
@@ -78,7 +78,7 @@ func (c *conn) SetDeadline(t time.Time) error {
 	return c.SetReadDeadline(t)
 }
 
-// A framedConn stands for a WebSocket.
+// A framedConn is a conn for a WebSocket client, whose message boundaries are kept.
 type framedConn struct{ *conn }
 
 // WriteEach implements writer.Framed.

@@ -30,8 +30,8 @@ func Dial(ctx context.Context, nc *natsconn.Conn, subject string, timeout time.D
 	return l, nil
 }
 
-// Forward joins a client to the listener until either ends, and closes the client. A WebSocket message that arrives in
-// parts is charged to memory until it is whole.
+// Forward relays between a client and the listener until either side ends, and then closes the client. A WebSocket
+// message that arrives in parts is charged to the memory budget until it is complete.
 func (l *Link) Forward(protocol string, client net.Conn, memory *budget.Budget) {
 	defer client.Close()
 	s := newStream(l, l.lastStream.Add(1))
@@ -49,8 +49,8 @@ func (l *Link) Forward(protocol string, client net.Conn, memory *budget.Budget) 
 	} else {
 		download(client, s)
 	}
-	// Closing a socket with unread input resets it, and the client would miss the last frame. And if the client has
-	// left, its last input still has to go up.
+	// Wait briefly for the upload. Closing a socket with unread input resets it, and the client would miss the last
+	// frame. Also, the last input of a client that has left must still be forwarded.
 	if half, ok := client.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil || s.ctx.Err() == nil {
 		select {
 		case <-uploaded:

@@ -1,8 +1,3 @@
-// Package tunnel carries client connections from any node to the queue owner over core NATS, so that nodes need no
-// route to each other but NATS.
-//
-// A Link joins two nodes and multiplexes streams. Each stream has a window, so a slow client holds up nobody else. Core
-// NATS can lose messages: a gap in the numbering, or silence, ends the link, and its clients connect again.
 package tunnel
 
 import (
@@ -22,10 +17,10 @@ const (
 	kindPing   byte = iota // payload: bytes received on the link so far
 	kindOpen               // payload: a request as JSON
 	kindPart               // bytes that do not end a message
-	kindData               // bytes that do
+	kindData               // bytes that end a message
 	kindCredit             // payload: bytes that the stream may send in addition
 	kindEOF                // the sender writes no more
-	kindClose              // nor does it read
+	kindClose              // the sender neither writes nor reads any more
 )
 
 const (
@@ -87,7 +82,8 @@ func (l *Link) keepAlive(ctx context.Context, limit int64) {
 	}
 }
 
-// maxChunk asks each time, because the connection may move to a server with another max_payload.
+// maxChunk returns the largest payload of a frame. It is not cached, because the connection may move to a server with
+// another max_payload.
 func (l *Link) maxChunk() int { return max(1, min(maxChunk, int(l.conn.NATS.MaxPayload())-headerSize)) }
 
 func (l *Link) ping() { l.send(kindPing, 0, binary.BigEndian.AppendUint64(nil, l.received.Load())) }
@@ -106,7 +102,8 @@ func (l *Link) Close() {
 	l.room.Broadcast()
 }
 
-// send waits for the link's window if the frame has client data. A failure ends the link.
+// send publishes a frame. If the frame has client data, send first waits for the link's window. A failure ends the
+// link.
 func (l *Link) send(kind byte, id uint64, payload []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,7 +127,8 @@ func numbered(frame []byte, number uint64) bool {
 	return len(frame) >= headerSize && binary.BigEndian.Uint64(frame[1:]) == number
 }
 
-// receive never waits for a client. An empty message is the peer's Close, or NATS's report that nobody listens.
+// receive handles a frame, and never waits for a client. An empty message ends the link: it is the peer's Close, or
+// NATS's "no responders" status.
 func (l *Link) receive(m *nats.Msg) {
 	if !numbered(m.Data, l.expected) || l.ctx.Err() != nil {
 		l.Close()

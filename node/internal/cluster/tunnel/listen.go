@@ -45,7 +45,7 @@ func Listen(
 			context.AfterFunc(l.ctx, func() { links.Delete(l.peer) })
 			l.receive(m)
 		case len(m.Data) > 0:
-			_ = m.Respond(nil) // its link has ended here; if this is lost, the next ping asks again
+			_ = m.Respond(nil) // the sender's link has ended here; if this reply is lost, the next ping gets another
 		}
 	})
 	if err != nil {

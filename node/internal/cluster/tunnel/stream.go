@@ -19,7 +19,7 @@ type stream struct {
 
 	credit   atomic.Int64
 	credited chan struct{}
-	consumed int // read, and not yet given back as credit
+	consumed int // bytes that were read, and not yet returned as credit
 
 	mu      sync.Mutex
 	unread  batch
@@ -88,8 +88,8 @@ func (s *stream) read() (batch, bool) {
 	}
 }
 
-// write sends b, with the last chunk as a frame of this kind. Each wait for the window may last as long as limit
-// returns.
+// write sends b in chunks, the last of them as a frame of the kind last. limit returns the timeout of each wait for the
+// stream's window.
 func (s *stream) write(b []byte, last byte, limit func() time.Duration) (written int, err error) {
 	for written < len(b) {
 		if err := s.awaitCredit(limit); err != nil {
