@@ -19,8 +19,8 @@ import (
 
 const (
 	clusterName = "hyroute"
-	// copyWindow bounds the bytes in flight to a member that copies a stream. With NATS's 64 MiB, pings wait behind them
-	// on a slow link, the route is dropped, and the copy starts again.
+	// copyWindow bounds the bytes in flight to a member that copies a stream. With NATS's default of 64 MiB, pings wait
+	// behind the data on a slow link, the route is dropped, and the copy starts again.
 	copyWindow = 1 << 20
 )
 
