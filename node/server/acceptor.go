@@ -17,7 +17,7 @@ import (
 
 const handshakeTimeout = 10 * time.Second
 
-// awaitLogin is Authenticator.AwaitLogin for the sockets of one protocol.
+// An awaitLogin registers a socket that has not logged in yet. It is Authenticator.AwaitLogin, bound to one protocol.
 type awaitLogin func(net.Conn) (*auth.PendingSocket, bool)
 
 func awaiting(a *auth.Authenticator, protocol string) awaitLogin {
@@ -26,8 +26,8 @@ func awaiting(a *auth.Authenticator, protocol string) awaitLogin {
 	}
 }
 
-// accept serves at most limit connections at once. It returns when the listener is closed and they have all ended,
-// which the end of ctx enforces.
+// accept serves the connections of l, at most limit at once, and closes any beyond that. It returns when l is closed
+// and all connections have ended. Cancelling ctx closes the connections.
 func accept(
 	ctx context.Context, l net.Listener, serve func(net.Conn), limit int, await awaitLogin, logger *slog.Logger,
 ) {

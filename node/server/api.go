@@ -11,7 +11,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/rooms"
 )
 
-// withAPI answers the calls of the HTTP API, and passes other requests on.
+// withAPI returns a handler that serves the HTTP API and passes other requests to next. If another node owns the
+// queues, API calls are forwarded to that node.
 func (s *Server) withAPI(life context.Context, next http.Handler) http.Handler {
 	gateway := s.owner.gateway
 	forwarder := httpapi.NewForwarder(func(term string, conn net.Conn) {
@@ -35,13 +36,14 @@ func (s *Server) withAPI(life context.Context, next http.Handler) http.Handler {
 	}
 }
 
-// ServesAPI reports whether the HTTP API is on, by Config.API or the configuration file.
+// ServesAPI reports whether Config.API or the configuration file enables the HTTP API.
 func (s *Server) ServesAPI() bool { return s.config.API || s.settings.Load().API }
 
-// startAPI runs also where the API is off, because other nodes of the cluster may have it on.
+// startAPI starts the HTTP API's service. The service runs even if the API is disabled on this node, because other
+// nodes of the cluster may have it enabled and forward their calls here.
 func (q *queues) startAPI(runtime host.Options) (err error) {
 	dial := func(ctx context.Context, network, at string) (net.Conn, error) {
-		if at != pipeHost { // whatever address a caller names
+		if at != pipeHost { // a caller's address must not make the node dial another host
 			return nil, errors.New("the HTTP API reaches only the clients of this node")
 		}
 		return runtime.Dial(ctx, network, at)
@@ -55,7 +57,7 @@ func (q *queues) startAPI(runtime host.Options) (err error) {
 		return err
 	}
 	q.forwardedCalls = newPipeListener()
-	// The other node ends idle connections.
+	// There is no idle timeout, because the forwarding node closes idle connections.
 	server := &http.Server{Handler: q.api, ReadTimeout: httpapi.BodyTimeout, IdleTimeout: -1}
 	q.group.Go(func() { _ = server.Serve(q.forwardedCalls) })
 	q.group.Go(func() {

@@ -12,13 +12,13 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
-// A certificate follows its files: each handshake checks whether they have changed.
+// A certificate is a TLS key pair that is reloaded when its files change. Each handshake checks the files.
 type certificate struct {
 	files  destinations.TLS
 	logger *slog.Logger
 
 	mu      sync.Mutex
-	stamps  [2]fileStamp // of the last attempt to load
+	stamps  [2]fileStamp // the state of both files at the last attempt to load them
 	current *tls.Certificate
 }
 
@@ -51,7 +51,8 @@ func (c *certificate) load() error {
 	return nil
 }
 
-// get keeps the old certificate while the files are unusable, as they are halfway through a renewal.
+// get returns the current certificate, after reloading it if the files have changed. It keeps the previous certificate
+// while the files are unusable, as they are halfway through a renewal.
 func (c *certificate) get() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,13 +20,13 @@ import (
 	"github.com/hyroute/hyroute/node/turn"
 )
 
-// Config describes a node. The zero value is an open node for localhost that listens nowhere.
+// Config describes a node. The zero value is a node for the domain localhost that needs no login and has no listeners.
 type Config struct {
-	Domain string // in the addresses of its clients; default: localhost
+	Domain string // the domain in the clients' addresses; default: localhost
 
-	// Addresses to listen on. Empty: no such listener.
+	// These are the addresses to listen on. An empty address disables its listener.
 	Listen  string // HTTP and WebSocket; without it, mount the Server in your own http.Server
-	STOMP   string // TCP; over WebSocket STOMP, MQTT and AMQP are always served
+	STOMP   string // TCP; STOMP, MQTT and AMQP over WebSocket are always served
 	MQTT    string
 	AMQP    string
 	Metrics string // HTTP: /metrics, /healthz and /readyz
@@ -34,27 +34,27 @@ type Config struct {
 
 	// Without DataDir or NATS, queues and topics are kept in memory (docs/durability.md).
 	DataDir        string        // folder for an embedded NATS server
-	Cluster        *Cluster      // joins that server with those of two other nodes
-	NATS           *NATS         // external servers instead
-	ClusterTimeout time.Duration // until a silent node counts as failed; default: 2 s
+	Cluster        *Cluster      // joins the embedded server with those of two other nodes
+	NATS           *NATS         // external NATS servers, instead of DataDir
+	ClusterTimeout time.Duration // how long a node may be silent before it counts as failed; default: 2 s
 
 	ConfigFile string               // YAML, as for hyroute serve --config; Reload reads it again
-	Settings   *destinations.Config // the same as a value; set at most one of the two
-	TLS        destinations.TLS     // overrides the tls section
+	Settings   *destinations.Config // the configuration as a value; set at most one of ConfigFile and Settings
+	TLS        destinations.TLS     // overrides the configuration's tls section
 
 	TURN           *turn.Config     // nil: no TURN server. Realm defaults to Domain
 	ICEServers     []node.ICEServer // external STUN and TURN servers
-	PublicURL      string           // of the WebSocket, if a proxy stands in front
+	PublicURL      string           // the WebSocket URL that clients use, if the node is behind a proxy
 	Origins        []string         // hosts whose pages may connect; empty: all
-	TrustedProxies []netip.Prefix   // whose X-Forwarded-For header gives the client's address
+	TrustedProxies []netip.Prefix   // proxies whose X-Forwarded-For header gives the client's address
 	Web            fs.FS            // static files; nil: none
 	API            bool             // serve the HTTP API at /api/v1/ (docs/http-api.md)
 	AllowUnsigned  bool             // admit runtimes without a key
-	OfflineAfter   time.Duration    // until a silent runtime counts as offline; default: 40 s
-	RoomGrace      time.Duration    // until a disconnected room member counts as gone; default: 4 s
+	OfflineAfter   time.Duration    // how long a silent runtime still counts as online; default: 40 s
+	RoomGrace      time.Duration    // how long a disconnected room member stays in the room; default: 4 s
 	DrainDelay     time.Duration    // how long Close keeps serving after /readyz begins to fail
 	QueueMetrics   string           // pattern of the queues and topics that get metrics of their own; empty: none
-	Acceptors      []Acceptor       // further protocols
+	Acceptors      []Acceptor       // additional protocols
 	Logger         *slog.Logger     // nil: no log
 }
 
@@ -101,7 +101,7 @@ func nodeLimits(l destinations.Limits) node.Limits {
 	return node.Limits{
 		Clients: l.Connections + auth.SpareSockets, Entries: l.Names, Allocations: l.Names, AllEntries: l.RegistryEntries,
 		EntrySize: l.EntrySize, Message: l.JSONMessageSize, FrameQueue: l.RelayBuffer, Queue: l.SendBuffer,
-		Subscriptions: math.MaxInt, // the authenticator has this limit, and follows reloads
+		Subscriptions: math.MaxInt, // the authenticator enforces this limit, and applies reloaded values
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
-// fileStats is zero with external servers.
+// fileStats returns the results of the checks for damaged files. They are zero with external NATS servers.
 func (s *storage) fileStats() natsconn.FileStats {
 	if s.embedded == nil {
 		return natsconn.FileStats{}
@@ -17,10 +17,10 @@ func (s *storage) fileStats() natsconn.FileStats {
 	return s.embedded.Files().Stats()
 }
 
-// copyIsComplete is false while a member's copy is damaged, or is being fetched.
+// copyIsComplete returns false while this cluster member's replica of the data is damaged or is still being fetched.
 func (s *storage) copyIsComplete() bool { return s.replicas == nil || s.replicas.Status().Err == nil }
 
-// locateDamage adds the files that a report of a damaged journal is about.
+// locateDamage extends an error about a damaged journal with the paths of the affected files or their folder.
 func (s *storage) locateDamage(err error) error {
 	folder := natsfiles.Folder(s.config.DataDir)
 	journal := s.journalOptions().Stream

@@ -11,13 +11,15 @@ import (
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 )
 
-// eventSources is the part of events that runs on every node, whoever owns the queues. Nil stands for no events.
+// eventSources is the part of event publishing that runs on every node, not only on the queue owner. A nil
+// *eventSources means that the node publishes no events.
 type eventSources struct {
 	config  destinations.Events
 	members *events.Members
 }
 
-// newEventSources needs a cluster member whose mesh has not started, or nil.
+// newEventSources returns nil if no events are configured. member is nil on a single node; otherwise its mesh must not
+// have started yet.
 func newEventSources(config destinations.Events, member *cluster.Member) *eventSources {
 	if len(config.Publish) == 0 {
 		return nil
@@ -43,7 +45,7 @@ func (e *eventSources) stopping() {
 	}
 }
 
-// newPublisher returns the queue owner's part, or nil.
+// newPublisher returns the part of event publishing that runs on the queue owner, or nil if no events are configured.
 func (e *eventSources) newPublisher(
 	ctx context.Context, s Services, logs *roomlog.Store, storage *storage,
 ) (*events.Publisher, error) {
@@ -63,7 +65,7 @@ func (e *eventSources) newPublisher(
 	if err != nil {
 		return nil, err
 	}
-	_ = p.Allow(ctx) // before any log changes; Run tries again
+	_ = p.Allow(ctx) // must precede any change to a room log; after a failure, Run tries again
 	if e.config.Publishes("log.changed") {
 		logs.OnChange(p.LogChanged)
 	}

@@ -11,24 +11,25 @@ import (
 
 const (
 	admitInterval = 250 * time.Millisecond
-	maxUnanswered = 20 // questions, after which a node is reported
+	maxUnanswered = 20 // queries without a sufficient answer, after which an error is logged
 )
 
-// A formatAdmission is the owner's check of which other nodes read the stored format, for one term.
+// A formatAdmission tracks which other nodes can read the stored journal format. The queue owner keeps one for each
+// term of its lease.
 type formatAdmission struct {
 	formats    *formats
 	term       *lease.Term
 	answers    *nats.Subscription
-	candidates map[uint64]candidate // by ID in the mesh
+	candidates map[uint64]candidate // the other nodes, by mesh ID
 }
 
 type candidate struct {
-	format     int // the highest that it reads; 0 without an answer
+	format     int // the highest format that the node reads; 0 until it answers
 	unanswered int
 }
 
-// admit lets nodes of 0.4.0 into service if they read the stored format, and reports the nodes that stay out. Later
-// releases check the format themselves. It returns at the end of the term.
+// admit lets nodes of release 0.4.0 into service if they can read the stored format, and logs an error for each node
+// that cannot. Later releases check the format themselves. admit returns when the lease term ends.
 func (f *formats) admit(term *lease.Term) {
 	messages := make(chan *nats.Msg, 1024)
 	answers, err := f.conn.NATS.ChanSubscribe(f.conn.NATS.NewInbox(), messages)
@@ -50,7 +51,8 @@ func (f *formats) admit(term *lease.Term) {
 	}
 }
 
-// ask repeats the question, because both it and the announcement that follows an answer can be lost.
+// ask queries the other nodes for their formats. The query is repeated, because both the query and the announcement
+// that follows an answer can be lost.
 func (a *formatAdmission) ask() {
 	format := a.formats.stored.get()
 	if format <= lease.OpenFormat {

@@ -19,31 +19,33 @@ const (
 	formatWait    = 2 * time.Second
 )
 
-// A reader is a node's answer to the question which formats it reads. Nodes before 0.4.0 do not answer.
+// A reader is a node's answer to the query for the journal formats that it can read. Nodes older than 0.4.0 do not
+// answer.
 type reader struct {
-	id      uint64 // in the mesh
-	format  int    // the highest
-	release string // empty from 0.4.0
+	id      uint64 // the node's mesh ID
+	format  int    // the highest format that the node reads
+	release string // empty if the node runs 0.4.0
 }
 
-// parseReader leaves the fields that an answer lacks at zero.
+// parseReader parses an answer. Fields that the answer lacks stay zero.
 func parseReader(answer *nats.Msg) (r reader) {
 	_, _ = fmt.Sscanf(string(answer.Data), formatAnswer, &r.id, &r.format, &r.release)
 	return r
 }
 
-// formats keeps the journal of a cluster readable for all nodes in service: the format rises only when they all read
-// it, and a node that does not read it stays out (docs/internals/data-format.md#formats-in-a-cluster).
+// formats keeps the journal of a cluster readable for all nodes in service. The format is raised only when they can all
+// read the new one, and a node that cannot read the stored format stays out of service
+// (docs/internals/data-format.md#formats-in-a-cluster).
 type formats struct {
 	conn   *natsconn.Conn
 	mesh   *mesh.Mesh
 	stored *storedFormat
-	// embedded says that the number of nodes is known. One that is away could be old, and would then never again be
-	// able to own the queues.
+	// embedded is true in a cluster of embedded NATS servers, where the number of nodes is known. An absent member
+	// could run an old release, and could not own the queues again if the format were raised without it.
 	embedded bool
 }
 
-// announceFormat answers the other nodes until the connection closes.
+// announceFormat answers the other nodes' format queries until conn closes.
 func announceFormat(conn *natsconn.Conn, m *mesh.Mesh, stored *storedFormat, embedded bool) (*formats, error) {
 	answer := fmt.Appendf(nil, formatAnswer, m.ID(), journal.Format, web.Version())
 	_, err := conn.NATS.Subscribe(conn.Subject(formatSubject), func(question *nats.Msg) {
@@ -52,7 +54,7 @@ func announceFormat(conn *natsconn.Conn, m *mesh.Mesh, stored *storedFormat, emb
 	return &formats{conn, m, stored, embedded}, err
 }
 
-// allRead returns an error unless all nodes read this version's format. f is nil on a single node.
+// allRead returns an error unless all nodes can read this release's journal format. f is nil on a single node.
 func (f *formats) allRead(ctx context.Context) error {
 	if f == nil {
 		return nil
@@ -67,8 +69,8 @@ func (f *formats) allRead(ctx context.Context) error {
 	return f.peersRead(ctx, peers, journal.Format)
 }
 
-// eventsGate returns the check that the other nodes read stored events, or nil if none is needed. Events do not wait
-// for a member that is away.
+// eventsGate returns a function that checks whether the other nodes can read stored events, or nil if no check is
+// needed. Unlike allRead, the check ignores absent members.
 func (f *formats) eventsGate() func(context.Context) error {
 	format := int(journal.Event.Format())
 	if f == nil || f.stored.get() >= format {

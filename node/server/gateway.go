@@ -17,7 +17,7 @@ import (
 // ownerWait is how long a new connection waits for a failover.
 const ownerWait = 15 * time.Second
 
-// A gateway passes STOMP, MQTT and AMQP connections between this node and the holder of the lease.
+// A gateway tunnels client connections and HTTP API calls between this node and the queue owner, which holds the lease.
 type gateway struct {
 	conn      *natsconn.Conn
 	lease     *lease.Lease
@@ -28,7 +28,7 @@ type gateway struct {
 
 	mu   sync.Mutex
 	term string
-	link *tunnel.Link // to the holder of that term
+	link *tunnel.Link // the tunnel to the queue owner of term
 }
 
 func openGateway(ctx context.Context, conn *natsconn.Conn, m *mesh.Mesh, memory *budget.Budget) (*gateway, error) {
@@ -48,7 +48,8 @@ func (g *gateway) listen(term *lease.Term, serve func(string, net.Conn)) error {
 	return tunnel.Listen(term.Context, g.conn, g.subject(term.ID), g.timeout, serve)
 }
 
-// awaitOwner returns the term of the node that serves the queues, or "" if the client had better try another node.
+// awaitOwner waits up to ownerWait for a node to serve the queues, and returns the ID of that node's lease term. It
+// returns "" if the client should try another node.
 func (g *gateway) awaitOwner(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, ownerWait)
 	defer cancel()
@@ -88,7 +89,8 @@ func (g *gateway) forward(ctx context.Context, term, protocol string, conn net.C
 	link.Forward(protocol, conn, g.budget)
 }
 
-// dial shares one link among all connections. The link to an earlier owner is ended by that node, or by its silence.
+// dial returns the link to the owner of term, which all forwarded connections share. dial does not close the link to a
+// previous owner: that node closes it, or it times out.
 func (g *gateway) dial(ctx context.Context, term string) (*tunnel.Link, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

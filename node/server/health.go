@@ -17,7 +17,7 @@ var (
 	errNoQuorum = errors.New("the other members of the cluster have stopped, so nothing can be stored or registered")
 )
 
-// withHealth answers /healthz and /readyz, and passes other requests on.
+// withHealth returns a handler that answers /healthz and /readyz, and passes other requests to next.
 func withHealth(ready func() error, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/healthz" && r.URL.Path != "/readyz" {
@@ -33,15 +33,16 @@ func withHealth(ready func() error, next http.Handler) http.Handler {
 	})
 }
 
-// A startupGate lets the HTTP listeners answer health checks while the node starts. Other requests wait for a single
-// node. A node of a cluster refuses them, because its wait has no end and the client can try another.
+// A startupGate lets the HTTP listeners answer health checks while the node starts. On a single node, other requests
+// wait until the node has started. A cluster node refuses them, because its start can take indefinitely long and the
+// client can try another node.
 type startupGate struct {
 	clustered bool
 	opened    chan struct{}
 
-	// Set by open.
+	// open sets these fields before it closes opened.
 	auth     *auth.Authenticator
-	handlers map[string]http.Handler // by listener
+	handlers map[string]http.Handler // by listener name
 }
 
 func newStartupGate(clustered bool) *startupGate {
@@ -66,7 +67,7 @@ func (g *startupGate) pending() error {
 	return errLoading
 }
 
-// await is an awaitLogin that counts sockets once there are limits.
+// await is the awaitLogin of the HTTP listeners. Until the gate opens, it admits sockets without counting them.
 func (g *startupGate) await(conn net.Conn) (*auth.PendingSocket, bool) {
 	if g.pending() != nil {
 		return nil, true
@@ -74,7 +75,7 @@ func (g *startupGate) await(conn net.Conn) (*auth.PendingSocket, bool) {
 	return awaiting(g.auth, HTTP)(conn)
 }
 
-// handler serves one listener of a node that runs until life ends.
+// handler returns the handler for the named listener. The context life ends when the node stops.
 func (g *startupGate) handler(life context.Context, listener string) http.Handler {
 	cause := g.pending()
 	starting := withHealth(func() error { return cause }, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

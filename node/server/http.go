@@ -14,7 +14,8 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 )
 
-// newHTTPServer bounds connections that are not WebSockets, and what each can hold.
+// newHTTPServer returns a server with timeouts and a header size limit that keeps at most limit connections open. A
+// connection stops counting once it is upgraded to a WebSocket.
 func newHTTPServer(handler http.Handler, limit int, await awaitLogin, logger *slog.Logger) *http.Server {
 	var open atomic.Int64
 	var pending sync.Map // net.Conn to *auth.PendingSocket
@@ -47,8 +48,9 @@ func newHTTPServer(handler http.Handler, limit int, await awaitLogin, logger *sl
 	}
 }
 
-// limitUpgrades refuses a WebSocket from an address that has too many sockets without a login. Behind a proxy this is
-// the first place that knows the address, and a refusal here holds no socket for a closing handshake.
+// limitUpgrades refuses a WebSocket upgrade from an IP address that has too many sockets without a login. Behind a
+// proxy, this is the first place where the client's address is known. Refusing before the upgrade also avoids holding
+// the socket for a WebSocket closing handshake.
 func limitUpgrades(a *auth.Authenticator, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != "" {
@@ -64,7 +66,8 @@ func limitUpgrades(a *auth.Authenticator, next http.Handler) http.Handler {
 	})
 }
 
-// behindProxies sets RemoteAddr to the nearest hop that is not a trusted proxy. Hops before it are the client's claim.
+// behindProxies sets RemoteAddr to the nearest hop in X-Forwarded-For that is not a trusted proxy. Earlier hops are
+// ignored, because the client can forge them.
 func behindProxies(proxies []netip.Prefix, next http.Handler) http.Handler {
 	trusted := func(ip netip.Addr) bool {
 		return slices.ContainsFunc(proxies, func(p netip.Prefix) bool { return p.Contains(ip.Unmap()) })
@@ -84,7 +87,7 @@ func behindProxies(proxies []netip.Prefix, next http.Handler) http.Handler {
 			if err != nil || !trusted(remote.Addr()) {
 				break
 			}
-			remote = netip.AddrPortFrom(ip, remote.Port()) // the proxy's port tells the sockets of one client apart
+			remote = netip.AddrPortFrom(ip, remote.Port()) // the proxy's port distinguishes a client's sockets
 		}
 		forwarded := *r
 		forwarded.RemoteAddr = remote.String()

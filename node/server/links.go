@@ -15,24 +15,27 @@ import (
 
 const (
 	linkInterval = 250 * time.Millisecond
-	// liveWindow is for how long a Raft leader takes a silent follower for a possible successor.
+	// liveWindow is how long a Raft leader still considers a silent follower a possible successor.
 	liveWindow = 3 * time.Second
-	// hiddenTime is longer than a node that has crashed still looks alive, or one that starts needs for its routes.
+	// hiddenTime is the minimum time for which a node must be alive outside the mesh before it is reported as hidden.
+	// It is longer than a crashed node still looks alive, and longer than a starting node needs to set up its routes.
 	hiddenTime = 2 * time.Second
-	// stepDownPause lets a leader work although its successor hands the lead back, as a damaged member does.
+	// stepDownPause is the minimum time between two step-downs. It lets a leader make progress even if its successor
+	// hands the leadership back, as a damaged member does.
 	stepDownPause = 5 * time.Second
 )
 
-// A linkWatch deals with the broken links that the mesh cannot see or mend (docs/internals/node.md#partial-partitions).
+// A linkWatch handles the broken links between nodes that the mesh cannot detect or repair
+// (docs/internals/node.md#partial-partitions). Only the goroutine that watchLinks starts uses it.
 type linkWatch struct {
 	mesh     *mesh.Mesh
 	lease    *lease.Lease
 	gateway  *gateway
-	relay    *natsconn.Conn    // that of the mesh
+	relay    *natsconn.Conn    // the NATS connection that the mesh uses
 	embedded *natsconn.Server  // nil with external servers
-	rerouter *reroute.Rerouter // nil unless they form a cluster
+	rerouter *reroute.Rerouter // nil unless external servers form a cluster
 
-	strange      lease.Holder // the owner, as it was first seen outside the mesh
+	strange      lease.Holder // the lease holder at the time when it was first seen outside the mesh
 	missingSince time.Time    // zero while this node has all links
 	hiddenSince  time.Time
 	steppedDown  time.Time
@@ -70,8 +73,9 @@ func (w *linkWatch) check(ctx context.Context) {
 	}
 }
 
-// hiddenOwner finds a queue owner that lives outside the mesh. The mesh has then split, and both parts reach JetStream
-// through a server that has no node, or whose node passes on no reports.
+// hiddenOwner describes the queue owner if it is alive but not in this node's mesh, and otherwise returns "". In that
+// case the mesh has split, and both parts reach JetStream through a NATS server that has no node, or whose node does
+// not forward reports.
 func (w *linkWatch) hiddenOwner(view *mesh.View) string {
 	holder, _ := w.lease.Holder()
 	if holder.Term == "" {
@@ -92,7 +96,8 @@ func (w *linkWatch) hiddenOwner(view *mesh.View) string {
 	return ""
 }
 
-// hiddenMember finds a member that only a member up to 0.4.0 reaches, which passes on no reports.
+// hiddenMember describes a member that is reachable only through a member of release 0.4.0 or older, since those
+// releases do not forward reports. It returns "" if there is no such member.
 func (w *linkWatch) hiddenMember(ctx context.Context, view *mesh.View) string {
 	if !unaccounted(view) || view.OutranksLost {
 		return ""
@@ -105,11 +110,11 @@ func (w *linkWatch) hiddenMember(ctx context.Context, view *mesh.View) string {
 	return ""
 }
 
-// unaccounted reports whether a member is missing of which the remaining one could not tell.
+// unaccounted reports whether a member is missing and the remaining member sends no reports that could explain why.
 func unaccounted(view *mesh.View) bool { return view.Unreported && len(view.Nodes) < clusterSize }
 
-// passLead moves the leaders of streams away from a broken link. Among three servers, Raft would do so too, but by two
-// elections. Among more, it does not notice a link to a server without a replica.
+// passLead moves the Raft leadership of streams away from a broken link. With three servers, Raft would do that itself,
+// but would need two elections. With more servers, Raft does not notice a broken link to a server that has no replica.
 func (w *linkWatch) passLead(ctx context.Context, view *mesh.View) {
 	age := lasted(&w.missingSince, view.Missing > 0 || view.RecentLoss && unaccounted(view))
 	if time.Since(w.steppedDown) < stepDownPause {
@@ -131,7 +136,7 @@ func (w *linkWatch) passLead(ctx context.Context, view *mesh.View) {
 	}
 }
 
-// lasted returns for how long a condition has held, and keeps its start.
+// lasted returns how long a condition has held. It records the start in *since, and clears *since when holds is false.
 func lasted(since *time.Time, holds bool) time.Duration {
 	if !holds {
 		*since = time.Time{}
@@ -143,8 +148,8 @@ func lasted(since *time.Time, holds bool) time.Duration {
 	return time.Since(*since)
 }
 
-// unreachable counts the nodes that this one should reach and does not. With external NATS, nodes may come and go, so
-// one that has stopped does not count.
+// unreachable counts the nodes that this node should reach but cannot. With external NATS servers the set of nodes is
+// not fixed, so a node that has stopped does not count.
 func (s *Server) unreachable() int {
 	stats := s.member.Stats()
 	if s.config.Cluster != nil {

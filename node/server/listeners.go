@@ -23,11 +23,12 @@ func (e *ListenError) Error() string {
 
 func (e *ListenError) Unwrap() error { return e.Err }
 
-// listeners are the sockets of a node. All are bound before any client is served, so a node starts whole or not at all.
+// listeners holds the listening sockets of a node. All are bound before any client is served, so a node starts either
+// completely or not at all.
 type listeners struct {
 	addresses map[string]net.Addr
 	tcp       map[string]net.Listener
-	stun      net.PacketConn // nil also if the TURN server answers STUN
+	stun      net.PacketConn // nil if STUN is off, or if the TURN server answers STUN requests
 	turn      *turn.Server
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/logouts"
 )
 
-// followLogouts must run before the mesh of a cluster starts.
+// followLogouts creates and runs this node's table of logouts. In a cluster, it must be called before the mesh starts.
 func (s *Server) followLogouts(ctx context.Context) {
 	var others *mesh.Mesh
 	if s.member != nil {
@@ -19,7 +19,7 @@ func (s *Server) followLogouts(ctx context.Context) {
 	s.group.Go(func() { table.Run(ctx) })
 }
 
-// openLogouts must run before the protocols restore their wills.
+// openLogouts opens the queue owner's store of logouts. It must be called before MQTT restores its will messages.
 func (q *queues) openLogouts() (err error) {
 	if q.logouts, err = logouts.Open(q.services.logouts, broker.AdmissionOf(q.broker)); err == nil {
 		q.group.Go(func() { q.logouts.Run(q.ctx) })

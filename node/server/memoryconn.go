@@ -11,8 +11,8 @@ import (
 
 const memoryConnBuffer = 256 << 10
 
-// A memoryConn is one end of a connection within the process. Unlike net.Pipe it has a buffer, so a write does not
-// wait for the reader's goroutine, and two readers that answer each other's ping do not block each other.
+// A memoryConn is one end of an in-process connection. Unlike net.Pipe it is buffered, so a write does not wait for the
+// reading goroutine, and two readers that answer each other's pings do not deadlock.
 type memoryConn struct{ in, out *byteQueue }
 
 func newMemoryConns() (a, b *memoryConn) {
@@ -20,7 +20,8 @@ func newMemoryConns() (a, b *memoryConn) {
 	return &memoryConn{back, there}, &memoryConn{there, back}
 }
 
-// InProcess marks a connection that cannot die silently, so that a busy node does not replace its own runtime's.
+// InProcess marks the connection as one that cannot fail silently, so that the node's own runtime does not replace it
+// when a busy node is slow to answer.
 func (*memoryConn) InProcess() {}
 
 func (c *memoryConn) Read(b []byte) (int, error) {
@@ -57,7 +58,7 @@ func (c *memoryConn) Write(b []byte) (n int, err error) {
 	}
 }
 
-// TryWrite writes what fits at once, whatever the deadline; see package nonblocking.
+// TryWrite writes as much of b as fits without blocking, and ignores the deadline. See package nonblocking.
 func (c *memoryConn) TryWrite(b []byte) int {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
@@ -89,7 +90,7 @@ func (c *memoryConn) SetWriteDeadline(t time.Time) error {
 func (*memoryConn) LocalAddr() net.Addr  { return pipeAddr{} }
 func (*memoryConn) RemoteAddr() net.Addr { return pipeAddr{} }
 
-// pipeAddr is the address that net.Pipe has. Limits by address do not apply to it.
+// A pipeAddr is the same address that net.Pipe reports. Limits per IP address do not apply to it.
 type pipeAddr struct{}
 
 func (pipeAddr) Network() string { return "pipe" }
@@ -108,7 +109,7 @@ func newByteQueue() *byteQueue {
 	return q
 }
 
-// add takes as much as fits. The lock is held.
+// add appends as much of b as fits in the buffer. The caller must hold q.mu.
 func (q *byteQueue) add(b []byte) (int, error) {
 	if q.reader.closed || q.writer.closed {
 		return 0, io.ErrClosedPipe
@@ -125,7 +126,7 @@ func (q *byteQueue) update(change func()) {
 	q.writer.ready.Broadcast()
 }
 
-// A queueEnd is the reading or the writing end of a byteQueue, whose lock guards it.
+// A queueEnd is the reading or the writing end of a byteQueue. The queue's mu guards it.
 type queueEnd struct {
 	ready    sync.Cond
 	deadline time.Time
@@ -142,7 +143,8 @@ func (e *queueEnd) err() error {
 	return nil
 }
 
-// wait returns after a change, or at the deadline. Only a call that has to wait pays for a timer.
+// wait blocks until the queue changes or the deadline passes. The caller must hold the queue's mu. The timer is created
+// here so that calls that do not block need none.
 func (e *queueEnd) wait() {
 	if !e.deadline.IsZero() {
 		defer time.AfterFunc(time.Until(e.deadline), func() {

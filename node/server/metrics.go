@@ -15,8 +15,8 @@ import (
 
 const namespace = "hyroute"
 
-// A collector reads the counters of the node and the broker at each scrape. Only collectQueues puts client text
-// in labels, so without it clients cannot create series.
+// A collector reads the counters of the node and the broker at each scrape. Only collectQueues puts client-chosen names
+// in labels, so clients cannot create time series unless Config.QueueMetrics is set.
 type collector struct{ *Server }
 
 // Describe implements prometheus.Collector.

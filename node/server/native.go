@@ -16,7 +16,7 @@ import (
 const (
 	deliveryTimeout = time.Hour // how long a consumer may take to handle a message
 	startTimeout    = time.Minute
-	reviewPause     = 50 * time.Millisecond // a review visits every client, so a wave of expiries shares one
+	reviewPause     = 50 * time.Millisecond // a review visits every client, so changes in a burst share one review
 )
 
 // A nativeService serves queues, topics and rooms to hyroute clients, from a runtime that belongs to the node.
@@ -26,7 +26,8 @@ type nativeService struct {
 	rooms   *rooms.Service
 }
 
-// connectNative returns when hyperty://<domain>/destinations is registered. Requests wait until listen.
+// connectNative starts the node's own runtime and the room services, and returns when hyperty://<domain>/destinations
+// is registered. Requests to that address wait until listen is called.
 func connectNative(
 	ctx context.Context, s Services, logs *roomlog.Store, options host.Options, grace time.Duration,
 ) (*nativeService, error) {
@@ -43,7 +44,7 @@ func connectNative(
 	n := &nativeService{runtime: r}
 	o := roomOptions(s, grace)
 	o.OpensLog, o.Cluster = logs.Opens, s.rooms.partitions()
-	if err = rooms.StartLogs(r, logs, o); err == nil { // first, so that whoever has joined finds it
+	if err = rooms.StartLogs(r, logs, o); err == nil { // first, so that a client that has joined finds the log service
 		n.rooms, err = rooms.Start(r, o)
 	}
 	if err != nil {

@@ -54,7 +54,8 @@ func newObserver(registry prometheus.Registerer, logger *slog.Logger) *observer 
 	return o
 }
 
-// warn logs at most lines of one kind per interval. The next line says how many were left out.
+// warn logs a warning, rate-limited for each kind to the given number of lines per logInterval. The next line that is
+// logged says how many were suppressed.
 func (o *observer) warn(kind string, lines int, text string, attributes ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -14,23 +14,26 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
 )
 
-// reopenPause lets a healthier node take the lease first.
+// reopenPause is the delay before a node tries to open the queues again. In a cluster, it lets a healthier node take
+// the lease first.
 const reopenPause = time.Second
 
 var errNoQueues = errors.New("queues and topics are unavailable until storage has recovered")
 
-// ownership runs the queues while this node owns them: always on a single node, and in a cluster while it has the lease.
+// ownership runs the queues while this node owns them. A single node always owns them; a cluster node owns them while
+// it holds the lease.
 type ownership struct {
-	open    func(context.Context) (*queues, error) // also sets current
+	open    func(context.Context) (*queues, error) // loads the queues and stores them in current
 	current atomic.Pointer[queues]
 	gateway *gateway // nil on a single node
-	formats *formats // likewise
+	formats *formats // nil on a single node
 	logger  *slog.Logger
-	failed  chan error // why the stored data is unusable
+	failed  chan error // tells start that the stored data is unusable
 	group   sync.WaitGroup
 }
 
-// start returns when some node serves the queues. Ownership lasts until ctx ends.
+// start returns when this node or another one serves the queues. The goroutine that it starts runs the queues, or
+// competes for the lease, until ctx ends.
 func (o *ownership) start(ctx context.Context) error {
 	if o.gateway == nil {
 		q, err := o.open(ctx)
@@ -58,7 +61,7 @@ func (o *ownership) start(ctx context.Context) error {
 	}
 }
 
-// runAlone replays the journal again whenever it fails.
+// runAlone runs the queues of a single node until ctx ends. Whenever they fail, it reopens them from the journal.
 func (o *ownership) runAlone(ctx context.Context, q *queues) {
 	for err := o.hold(ctx, q); ctx.Err() == nil; {
 		o.logger.Error("queues and topics have stopped; trying again", "error", err)
@@ -136,7 +139,7 @@ func (o *ownership) hold(ctx context.Context, q *queues) (cause error) {
 	return cause
 }
 
-// serve serves a connection here, or passes it to the owner.
+// serve serves a connection on this node, or forwards it to the queue owner.
 func (o *ownership) serve(ctx context.Context, protocol string, conn net.Conn) {
 	if o.gateway != nil {
 		if term := o.gateway.awaitOwner(ctx); term != "" && o.current.Load() == nil {
@@ -155,7 +158,7 @@ func (o *ownership) serveLocally(protocol string, conn net.Conn) {
 	}
 }
 
-// available says whether some node serves the queues.
+// available reports whether this node or another one serves the queues.
 func (o *ownership) available() bool {
 	if o.gateway == nil {
 		return o.current.Load() != nil

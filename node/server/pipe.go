@@ -6,10 +6,12 @@ import (
 	"sync"
 )
 
-// pipeHost stands for the node itself in the URL of its own runtime. Proxy settings do not apply to localhost.
+// pipeHost is the host in the URL with which in-process runtimes reach the node. It uses localhost because proxy
+// settings do not apply to that name.
 const pipeHost = "localhost:0"
 
-// A pipeListener connects the node's own runtime to the node in memory, so that needs no listener or certificate.
+// A pipeListener is an in-memory net.Listener. The node's own runtime connects through it, and so needs no TCP listener
+// or certificate.
 type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -20,7 +22,7 @@ func newPipeListener() *pipeListener {
 	return &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// dial reaches peer nodes over the network.
+// dial connects to the listener if host is pipeHost. It dials any other host, such as a peer node, over the network.
 func (l *pipeListener) dial(ctx context.Context, network, host string) (net.Conn, error) {
 	if host != pipeHost {
 		return new(net.Dialer).DialContext(ctx, network, host)
@@ -36,7 +38,7 @@ func (l *pipeListener) dial(ctx context.Context, network, host string) (net.Conn
 	}
 }
 
-// offer has the listener accept a connection from elsewhere.
+// offer passes an existing connection to Accept, or closes the connection if the listener is closed.
 func (l *pipeListener) offer(conn net.Conn) {
 	select {
 	case l.conns <- conn:

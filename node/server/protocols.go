@@ -21,16 +21,16 @@ import (
 type Acceptor struct {
 	Name         string   // for logs and Server.Addr
 	Listen       string   // TCP address; empty: WebSocket only
-	Subprotocols []string // under which it is served at /ws
-	// New is called at the start, and on a durable node whenever it loads the queues. It returns the function that serves
-	// one connection until it ends. That function admits the client with Services.Auth, and learns of revocation and
-	// shutdown from the login's OnEnd.
+	Subprotocols []string // the WebSocket subprotocols that select this protocol at /ws
+	// New is called whenever the node loads the queues: at the start, and on a durable node also after a storage
+	// failure or a failover. It returns a function that serves one connection until the connection ends. That function
+	// admits the client with Services.Auth, and learns of revocation and shutdown from the login's OnEnd.
 	New func(Services) func(net.Conn)
 }
 
 // Services are the parts of a node that all protocols share.
 type Services struct {
-	Broker   broker.Broker // forwards sends for peer nodes
+	Broker   broker.Broker // also forwards sends to peer nodes
 	Resolver *destinations.Resolver
 	Auth     *auth.Authenticator
 	Budget   *budget.Budget
@@ -38,7 +38,7 @@ type Services struct {
 	Logger   *slog.Logger
 
 	native  *native.Service // nil until it is created
-	node    *node.Node      // likewise
+	node    *node.Node      // nil until it is created
 	logouts *logouts.Table
 	events  *eventSources // nil if the node publishes no events
 	rooms   *nodeRooms    // nil on a single node

@@ -13,7 +13,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Clients choose the names of queues, so both their number and their length are limited.
+// Clients choose the names of queues, so both the number of measured queues and the length of a label are limited.
 const (
 	maxMeasuredQueues = 1000
 	maxLabel          = 200
@@ -34,7 +34,8 @@ type queueDepth struct {
 	waiting, held, consumers int
 }
 
-// collectQueues reports the deepest queues and durable subscriptions that match, and returns how many it left out.
+// collectQueues reports metrics for the queues and durable subscriptions that match pattern. If there are more than
+// maxMeasuredQueues, it reports those with the most messages, and returns how many it omitted.
 func collectQueues(out chan<- prometheus.Metric, q *queues, pattern string) (omitted int) {
 	all := depths(q, pattern)
 	slices.SortFunc(all, func(a, b queueDepth) int {
@@ -51,12 +52,12 @@ func collectQueues(out chan<- prometheus.Metric, q *queues, pattern string) (omi
 
 func depths(q *queues, pattern string) (all []queueDepth) {
 	matches, err := q.services.Resolver.Matcher(pattern)
-	if err != nil { // loadSettings has checked it
+	if err != nil { // loadSettings has validated the pattern
 		return nil
 	}
 	for _, s := range q.broker.States() {
 		if isQueue := s.At.Routing == address.Anycast || s.At.Queue != ""; isQueue && matches(s.At) {
-			s.At.Parameters = "" // or a changed setting would start a new series
+			s.At.Parameters = "" // otherwise a changed setting would start a new time series
 			all = append(all, queueDepth{s.At.String(), "", s.Waiting, s.Held, s.Consumers})
 		}
 	}
@@ -70,7 +71,8 @@ func depths(q *queues, pattern string) (all []queueDepth) {
 	return all
 }
 
-// labelValue returns valid UTF-8. A name that is cut ends in a digest, because a duplicate would fail the whole scrape.
+// labelValue converts a name to a label value in valid UTF-8. A truncated name ends in a hash of the full name, because
+// duplicate labels would fail the whole scrape.
 func labelValue(name string) string {
 	if len(name) > maxLabel {
 		digest := sha256.Sum256([]byte(name))

@@ -23,20 +23,20 @@ import (
 )
 
 const (
-	sweepInterval = time.Minute // for unused queues and topics
+	sweepInterval = time.Minute // how often unused queues and topics are removed
 	lingerTimeout = 500 * time.Millisecond
 
 	dropShutdown drops.Reason = "shutdown"
 )
 
-// queues are what runs on one node of a domain only: the broker, its journal, the protocol servers, and the queue and
-// room services. They are built anew whenever a node becomes the owner.
+// queues holds the parts that run only on a domain's queue owner: the broker, its journal, the protocol servers, and
+// the queue and room services. A node creates a new value each time it loads the queues.
 type queues struct {
 	services  Services
 	broker    *federation.Broker
-	journal   *durable.Store // nil in memory
+	journal   *durable.Store // nil on a node without storage
 	logs      *roomlog.Store
-	events    *events.Publisher // nil if none are configured
+	events    *events.Publisher // nil if no events are configured
 	native    *nativeService
 	protocols map[string]func(net.Conn)
 
@@ -45,12 +45,12 @@ type queues struct {
 	forwardedCalls *pipeListener
 
 	webhooks      *webhook.Service
-	firstWebhooks []*webhook.Config // with which it starts
+	firstWebhooks []*webhook.Config // the webhooks that start configures
 
 	ctx     context.Context
 	stop    context.CancelFunc
 	group   sync.WaitGroup
-	serving atomic.Int64 // connections
+	serving atomic.Int64 // the number of connections being served
 }
 
 // newQueues creates an empty broker. Nothing runs until start.
@@ -67,7 +67,8 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	return q, err
 }
 
-// start leaves what it has started to close, also after an error. Without storage the queues stay in memory.
+// start replays the journal and starts the services. If storage is nil, the queues stay in memory. The caller must call
+// close or abort, even after an error.
 func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime host.Options) (err error) {
 	if storage != nil {
 		if q.journal, err = storage.openJournal(ctx, q.broker.Memory, q.logs); err != nil {
@@ -92,7 +93,7 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 	if err := q.startAPI(runtime); err != nil {
 		return c.inFolder(err)
 	}
-	if q.journal != nil && q.journal.Err() != nil { // the protocols have read their entries only now
+	if q.journal != nil && q.journal.Err() != nil { // the protocols decode their journal entries after the replay
 		return c.inFolder(q.journal.Err())
 	}
 	q.group.Go(func() { q.native.followPresence(q.ctx) })
@@ -102,16 +103,16 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 			q.broker.Sweep()
 		}
 	})
-	if q.events != nil { // once all subscriptions are in place
+	if q.events != nil { // started after all subscriptions are in place
 		q.group.Go(func() { q.events.Run(q.ctx) })
 	}
-	q.native.listen() // last, because clients of an earlier owner are sending already
+	q.native.listen() // last, because clients of the previous owner are already sending
 	return nil
 }
 
-// serve serves a connection until it or the queues end.
+// serve serves a connection until the connection ends or the queues stop.
 func (q *queues) serve(protocol string, conn net.Conn) {
-	if protocol == HTTP { // calls of the API from another node
+	if protocol == HTTP { // HTTP API calls that another node forwards
 		q.forwardedCalls.offer(conn)
 		return
 	}
@@ -119,7 +120,8 @@ func (q *queues) serve(protocol string, conn net.Conn) {
 	defer q.serving.Add(-1)
 	defer conn.Close()
 	defer context.AfterFunc(q.ctx, func() { conn.Close() })()
-	if protocol == STOMP || protocol == MQTT || protocol == AMQP { // another Acceptor may log in without its address
+	// Only the built-in protocols count as pending, because another Acceptor may log in without the socket's address.
+	if protocol == STOMP || protocol == MQTT || protocol == AMQP {
 		pending, ok := awaiting(q.services.Auth, protocol)(conn)
 		if !ok {
 			return
@@ -132,22 +134,23 @@ func (q *queues) serve(protocol string, conn net.Conn) {
 	}
 }
 
-// linger discards input until either side closes. Closing a socket with unread input resets it, and a client that is
-// still sending would lose its last confirmations and the error.
+// linger discards input until either side closes or lingerTimeout passes. Closing a socket with unread input resets it,
+// and a client that is still sending would lose its last confirmations and the error.
 func linger(conn net.Conn) {
 	if conn.SetReadDeadline(time.Now().Add(lingerTimeout)) == nil {
 		_, _ = io.Copy(io.Discard, conn)
 	}
 }
 
-// awaitClients gives connections a short time to end.
+// awaitClients waits up to drainTimeout for all connections to end.
 func (q *queues) awaitClients() {
 	for deadline := time.Now().Add(drainTimeout); q.serving.Load() > 0 && time.Now().Before(deadline); {
 		time.Sleep(5 * time.Millisecond)
 	}
 }
 
-// abort is close for a node that may no longer write to the journal.
+// abort stops the queues without storing pending changes. It replaces close when the node may no longer write to the
+// journal.
 func (q *queues) abort() {
 	q.stop()
 	if q.journal != nil {
@@ -157,7 +160,7 @@ func (q *queues) abort() {
 	q.logs.Unload()
 }
 
-// close stores what is pending. In memory, it reports the remaining messages as dropped.
+// close stops the queues and stores pending changes. Without storage, it reports the remaining messages as dropped.
 func (q *queues) close() {
 	defer q.logs.Unload()
 	q.release()

@@ -14,9 +14,10 @@ import (
 
 const roomsReadyWait = 5 * time.Second
 
-// nodeRooms runs this node's share of a cluster's rooms, whoever owns the queues. It is nil on a single node.
+// nodeRooms runs this node's share of a cluster's rooms, regardless of which node owns the queues. A single node has a
+// nil *nodeRooms.
 type nodeRooms struct {
-	key      *identity.Key // of its runtime; new at each start
+	key      *identity.Key // the key of the rooms' runtime; new at each start
 	url      address.Address
 	cluster  *rooms.Cluster
 	resolver *destinations.Resolver // for permissions and limits; its broker stays empty
@@ -37,7 +38,7 @@ func newNodeRooms(c *Config, settings *settings) (n *nodeRooms, err error) {
 	return n, err
 }
 
-// runtime returns the URL of its runtime, or zero.
+// runtime returns the URL of the rooms' runtime, or zero on a single node.
 func (n *nodeRooms) runtime() (url address.Address) {
 	if n != nil {
 		url = n.url
@@ -45,7 +46,7 @@ func (n *nodeRooms) runtime() (url address.Address) {
 	return url
 }
 
-// partitions returns what places rooms on the nodes, or nil.
+// partitions returns the rooms.Cluster that assigns rooms to nodes, or nil on a single node.
 func (n *nodeRooms) partitions() *rooms.Cluster {
 	if n == nil {
 		return nil
@@ -53,12 +54,12 @@ func (n *nodeRooms) partitions() *rooms.Cluster {
 	return n.cluster
 }
 
-// join comes before the mesh starts.
+// join creates the rooms.Cluster. It must be called before the mesh starts.
 func (n *nodeRooms) join(s *Server) {
 	n.cluster = rooms.NewCluster(s.member.Mesh(), s.owner.gateway.lease, s.config.Logger)
 }
 
-// start serves rooms until ctx ends.
+// start starts the room service, which runs until ctx ends.
 func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	if n == nil {
 		return nil
@@ -75,7 +76,7 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	})
 	brief, cancel := context.WithTimeout(ctx, roomsReadyWait)
 	defer cancel()
-	_ = r.Ready(brief) // a node that is cut off gets no rooms, and its runtime keeps trying
+	_ = r.Ready(brief) // not fatal: a partitioned node is assigned no rooms, and its runtime keeps trying
 	services := s.services
 	services.Resolver, services.node = n.resolver, s.node
 	return n.cluster.Start(r, roomOptions(services, s.config.RoomGrace))

@@ -1,6 +1,3 @@
-// Package server embeds a node in a Go program: relay, registry, rooms, queues and topics, all client protocols,
-// logins, TLS and metrics. It is what hyroute serve runs. Start with [Start] and [Config]; docs/node.md is the
-// introduction.
 package server
 
 import (
@@ -34,7 +31,7 @@ type Server struct {
 	settings  atomic.Pointer[settings]
 	services  Services // without Broker and Resolver, which belong to the queues
 	key       *identity.Key
-	storage   *storage        // nil in memory
+	storage   *storage        // nil if the queues are kept in memory
 	member    *cluster.Member // nil on a single node
 	node      *node.Node
 	owner     *ownership
@@ -48,7 +45,7 @@ type Server struct {
 	stop      context.CancelFunc
 	group     sync.WaitGroup
 	draining  atomic.Bool
-	failure   atomic.Pointer[error] // of an HTTP listener
+	failure   atomic.Pointer[error] // the error with which an HTTP listener failed
 	reloading sync.Mutex
 	closing   sync.Once
 }
@@ -77,7 +74,7 @@ func (s *Server) serveHTTP(l net.Listener, handler http.Handler, limit int, awai
 // reTHINK clients.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handler.ServeHTTP(w, r) }
 
-// MetricsHandler serves the Prometheus metrics. It asks for no login.
+// MetricsHandler returns the handler for the Prometheus metrics. The handler requires no login.
 func (s *Server) MetricsHandler() http.Handler {
 	return promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{})
 }
@@ -114,7 +111,7 @@ func (s *Server) Services() Services {
 // TURN returns the TURN server, or nil.
 func (s *Server) TURN() *turn.Server { return s.listeners.turn }
 
-// PeerID returns the id by which peer nodes know this one, or "" if it has neither node.key nor storage.
+// PeerID returns the ID by which peer nodes know this node, or "" if this node has neither node.key nor storage.
 func (s *Server) PeerID() string {
 	if s.settings.Load().Node.Key == "" && s.storage == nil {
 		return ""
@@ -122,7 +119,7 @@ func (s *Server) PeerID() string {
 	return s.key.ID()
 }
 
-// Ready returns why the node should get no new clients, or nil.
+// Ready returns nil if the node is ready for new clients, and otherwise the reason why not. /readyz reports the result.
 func (s *Server) Ready() error {
 	switch failure := s.failure.Load(); {
 	case s.draining.Load():
@@ -135,7 +132,7 @@ func (s *Server) Ready() error {
 		return s.storage.format.readable()
 	case s.config.Cluster != nil:
 		return cmp.Or(s.storage.embedded.Replaced(), s.member.Ready(), s.quorum(), s.storage.replicas.Status().Err)
-	case s.member != nil: // not the queues: during a failover, a load balancer would drop every node
+	case s.member != nil: // ignores the queues, or a load balancer would drop every node during a failover
 		return s.member.Ready()
 	case !s.owner.available():
 		return errNoQueues
@@ -143,7 +140,8 @@ func (s *Server) Ready() error {
 	return nil
 }
 
-// quorum covers what the mesh does not: members that stop cleanly leave it, but JetStream still needs two.
+// quorum returns an error if fewer than two members are running. The mesh does not check this, because members that
+// stop cleanly leave the mesh, but JetStream still needs two.
 func (s *Server) quorum() error {
 	if 2*s.member.Stats().Nodes < clusterSize {
 		return errNoQuorum
@@ -151,8 +149,8 @@ func (s *Server) quorum() error {
 	return nil
 }
 
-// Reload reads the configuration, the token keys and the certificate again, and applies them to connected clients
-// too. After an error nothing has changed.
+// Reload reads the configuration, the token keys and the certificate again, and also applies them to connected clients.
+// If Reload returns an error, nothing has changed.
 func (s *Server) Reload() error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
@@ -173,7 +171,7 @@ func (s *Server) Reload() error {
 	memory := s.services.Budget
 	before := memory.Limit()
 	if memory.SetLimit(int64(next.Limits.Memory)); memory.Limit() < before {
-		memory.AllowOverdraft() // or the backlog could lock out its own consumers
+		memory.AllowOverdraft() // otherwise the backlog could lock out the consumers that would drain it
 	}
 	s.services.Auth.Apply(next.rules)
 	s.node.ReviewNames()
@@ -185,7 +183,8 @@ func (s *Server) Reload() error {
 	return nil
 }
 
-// configureQueues tries the change on empty queues if another node owns the real ones, so that all refuse alike.
+// configureQueues applies new settings to the resolvers of the queues and the rooms. If this node does not own the
+// queues, it tries the settings on an empty broker, so that all nodes refuse the same settings.
 func (s *Server) configureQueues(next *settings) (err error) {
 	q := s.owner.current.Load()
 	if q == nil {
@@ -199,8 +198,9 @@ func (s *Server) configureQueues(next *settings) (err error) {
 	return s.services.rooms.configure(s.config.Domain, next.Config)
 }
 
-// Close drains the node: it refuses new clients, tells each connected one in its own protocol, and returns when
-// everything has stopped. Without storage, queued messages are logged as dropped. Further calls do nothing.
+// Close shuts the node down gracefully. It refuses new clients, notifies each connected client in that client's
+// protocol, and returns when everything has stopped. Without storage, queued messages are logged as dropped. Further
+// calls do nothing.
 func (s *Server) Close() {
 	s.closing.Do(func() {
 		s.draining.Store(true)
@@ -217,7 +217,7 @@ func (s *Server) Close() {
 	})
 }
 
-// release stops whatever start has started.
+// release stops everything that start has started. It also works after start has failed partway.
 func (s *Server) release() {
 	s.workers.Close()
 	if s.node != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/hyroute/hyroute/node/native"
 )
 
-// settings are the configuration file, fully validated, with the keys and the certificate that it names.
+// settings holds the validated configuration, with the keys and the certificate that it names.
 type settings struct {
 	destinations.Config
 	rules       *auth.Rules
@@ -57,7 +57,7 @@ func loadSettings(c *Config) (*settings, error) {
 	return s, err
 }
 
-// read reads the file. Relative paths in it start from its directory.
+// read reads the configuration file, and resolves relative paths in it against the file's directory.
 func (s *settings) read(file string) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *settings) read(file string) error {
 	return nil
 }
 
-// locate adds the file to an error, and the line if the error begins with a key.
+// locate prefixes an error with the file name, and with the line number if the error begins with a configuration key.
 func (s *settings) locate(file string, err error) error {
 	if file == "" {
 		return err
@@ -131,7 +131,7 @@ func (s *settings) checkLimits() error {
 		{"names", l.Names, 1, "1"},
 		{"registryEntries", l.RegistryEntries, 2, "2"},
 		{"entrySize", l.EntrySize, 256, "256"},
-		{"jsonMessageSize", l.JSONMessageSize, 128 << 10, "128KiB"}, // it bounds binary messages too
+		{"jsonMessageSize", l.JSONMessageSize, 128 << 10, "128KiB"}, // this limit also applies to binary messages
 		{"relayBuffer", l.RelayBuffer, 64 << 10, "64KiB"},
 		{"sendBuffer", l.SendBuffer, 128 << 10, "128KiB"},
 		{"bulkRelay", l.BulkRelay, 64 << 10, "64KiB"},
@@ -148,7 +148,7 @@ func (s *settings) checkLimits() error {
 	if l.SessionExpiry < 0 {
 		return fmt.Errorf("limits.sessionExpiry must be positive, got %v", l.SessionExpiry)
 	}
-	// Zero could mean none, unlimited or the default.
+	// An explicit zero is refused, because it could mean none, unlimited or the default.
 	zeros := map[string]int{"memory": l.Memory, "connections": l.Connections, "failedLogins": l.FailedLogins,
 		"pendingLogins": l.PendingLogins,
 		"names":         l.Names, "registryEntries": l.RegistryEntries, "messageSize": l.MessageSize}
@@ -164,7 +164,8 @@ func (s *settings) checkLimits() error {
 	return nil
 }
 
-// mayReplace refuses a reload that needs a restart, or that would open the node because a file was cut short.
+// mayReplace returns an error if the change from old to s needs a restart. That includes removing access restrictions,
+// because a truncated file could otherwise open the node.
 func (s *settings) mayReplace(old *settings) error {
 	switch {
 	case !maps.Equal(s.Peers, old.Peers) || s.Node.Key != old.Node.Key:

@@ -30,11 +30,11 @@ const (
 	replicasWait = 2 * time.Second
 )
 
-// Start starts a node and returns when it is ready for clients. A node of a cluster waits for the others,
-// but may still be copying their data: see Ready.
+// Start starts a node and returns when it accepts clients. A cluster node waits for the other nodes, but may still be
+// copying their data when Start returns; see [Server.Ready].
 func Start(c Config) (*Server, error) { return StartContext(context.Background(), c) }
 
-// StartContext is Start that gives up when ctx ends. After it has returned, ctx has no effect.
+// StartContext is like [Start], but gives up when ctx ends. After StartContext has returned, ctx has no effect.
 func StartContext(ctx context.Context, c Config) (*Server, error) {
 	if err := c.fill(); err != nil {
 		return nil, err
@@ -63,10 +63,10 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 	return s, nil
 }
 
-// start accepts clients only when everything else runs.
+// start starts the parts of the node in dependency order. It accepts clients only when everything else is running.
 func (s *Server) start(ctx context.Context, settings *settings) error {
 	gate := newStartupGate(s.config.clustered())
-	if gate.clustered { // even its storage may wait for the others
+	if gate.clustered { // first, because even opening the storage may wait for the other nodes
 		if err := s.openHTTP(ctx, gate, settings); err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	if err := s.listeners.openUDP(&s.config, s.services.Auth); err != nil {
 		return err
 	}
-	if !gate.clustered { // last, so that whoever has seen this port can count on the others
+	if !gate.clustered { // last, so that an open HTTP port implies that the other ports are open
 		if err := s.openHTTP(ctx, gate, settings); err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	return nil
 }
 
-// openHTTP binds the HTTP listeners, and answers health checks from then on.
+// openHTTP binds the HTTP and metrics listeners. Until the gate opens, they answer only health checks.
 func (s *Server) openHTTP(ctx context.Context, gate *startupGate, settings *settings) error {
 	own := []Acceptor{{Name: HTTP, Listen: s.config.Listen}, {Name: Metrics, Listen: s.config.Metrics}}
 	if err := s.listeners.openTCP(own, s.tlsConfig()); err != nil {
@@ -241,7 +241,8 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	return err
 }
 
-// watchReplicas waits briefly for them. A long copy goes on after the start, so that /readyz and the metrics show it.
+// watchReplicas starts checking this member's replicas, and waits up to replicasWait for them to be current. A longer
+// copy continues after the node has started, so that /readyz and the metrics can show it.
 func (s *Server) watchReplicas(ctx context.Context) error {
 	if err := s.storage.watchReplicas(ctx, s.member.Ready); err != nil {
 		return err
@@ -266,7 +267,7 @@ func (s *Server) openQueues(ctx context.Context) (*queues, error) {
 	err = q.start(ctx, &s.config, s.storage, host.Options{Domain: domain, Key: s.key, Dial: s.pipe.dial})
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
-	if latest := s.settings.Load(); err == nil && latest != settings { // reloaded during the replay
+	if latest := s.settings.Load(); err == nil && latest != settings { // Reload ran during the journal replay
 		err = q.services.Resolver.Configure(domain, latest.Config)
 		q.webhooks.Configure(latest.webhooks)
 	}

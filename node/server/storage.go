@@ -21,27 +21,28 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
 )
 
-// minPayload holds a registry entry of the default size. Everything else is split to fit.
+// minPayload is the smallest NATS max_payload that fits a registry entry of the default size. All other data is split
+// to fit.
 const minPayload = 8 << 10
 
-// storage is a durable node's NATS: embedded in the data folder, or external.
+// storage holds a durable node's connections to NATS, and the embedded NATS server if the node has a data folder.
 type storage struct {
 	config *Config
-	// These three are nil with external servers.
+	// folder, position and embedded are nil with external servers.
 	folder   *datadir.Folder
 	position *durable.Position
 	embedded *natsconn.Server
 	replicas *natsconn.Replicas // nil unless the node is a member of an embedded cluster
 	rerouter *reroute.Rerouter  // nil unless external servers form a cluster
-	// Each kind of traffic has its own connection, so that none waits for another. A single node has only the first.
+	// Each kind of traffic has its own connection, so that none waits for another. A single node has only journal.
 	journal, relay, tunnel *natsconn.Conn
 	formats                *formats            // nil on a single node
 	blobFiles              blob.Files          // nil with external servers
-	blobCopies             *durable.BlobCopies // as replicas
+	blobCopies             *durable.BlobCopies // nil unless the node is a member of an embedded cluster
 	format                 storedFormat
 }
 
-// open leaves what it has started to close, also after an error.
+// open starts the embedded server, if any, and connects to NATS. The caller must call close, even after an error.
 func (s *storage) open(ctx context.Context) (err error) {
 	c := s.config
 	if c.DataDir != "" {
@@ -64,7 +65,8 @@ func (s *storage) open(ctx context.Context) (err error) {
 	if err != nil || !c.clustered() {
 		return c.inFolder(err)
 	}
-	if s.relay, err = s.connect(timeout / 2); err != nil { // it must find another server before the node is given up
+	// The relay connection has half the timeout, so that it finds another server before this node is considered failed.
+	if s.relay, err = s.connect(timeout / 2); err != nil {
 		return err
 	}
 	if s.tunnel, err = s.connect(timeout); err != nil {
@@ -80,7 +82,7 @@ func (s *storage) open(ctx context.Context) (err error) {
 	}
 	s.blobFiles = s.blobCopies
 	s.replicas = &natsconn.Replicas{Server: s.embedded, Conn: s.tunnel}
-	return s.replicas.Serve() // at once, because members that start together compare their copies
+	return s.replicas.Serve() // immediately, because members that start together compare their replicas
 }
 
 func (s *storage) embed(ctx context.Context) (err error) {
@@ -134,7 +136,7 @@ func (s *storage) connect(timeout time.Duration) (*natsconn.Conn, error) {
 	return natsconn.External(*s.config.NATS).Connect(s.config.Domain, timeout, s.config.Logger)
 }
 
-// key returns the node's stored key. In a cluster the first node creates it for all.
+// key returns the node's stored key. All nodes of a cluster share one key, which the first node creates.
 func (s *storage) key(ctx context.Context) (*identity.Key, error) {
 	if !s.config.clustered() {
 		return s.folder.Key, nil
@@ -163,7 +165,7 @@ func (s *storage) key(ctx context.Context) (*identity.Key, error) {
 	return identity.FromSeed(seed)
 }
 
-// openJournal takes the journal over and replays it into an empty broker.
+// openJournal makes this node the journal's writer, and replays the journal into an empty broker.
 func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *roomlog.Store) (*durable.Store, error) {
 	o := s.journalOptions()
 	o.Restore = logs.Restore
@@ -181,7 +183,8 @@ func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *
 func (s *storage) journalOptions() durable.Options {
 	o := durable.Options{
 		Stream: s.journal.Name("journal"), Replicas: s.journal.Replicas, Dir: s.config.DataDir, Logger: s.config.Logger,
-		BlobStream: s.journal.Name("logs"), BlobSubject: s.journal.Subject("logs"), // one that accounts already permit
+		// The blob subject is one that NATS accounts already permit.
+		BlobStream: s.journal.Name("logs"), BlobSubject: s.journal.Subject("logs"),
 	}
 	if s.embedded != nil {
 		o.BeforeRead = s.embedded.Files().BeforeRead

@@ -28,7 +28,7 @@ const (
 type Cluster struct {
 	Members []string // host:port at which each member listens, this one included
 	Listen  string   // this member's address for the others
-	Secret  string   // at least 32 random characters, the same on all; it authenticates and encrypts their traffic
+	Secret  string   // at least 32 random characters, the same on all members; authenticates and encrypts their traffic
 	Name    string   // unique, and fixed at the first start; default: the host name and Listen
 }
 
@@ -36,9 +36,9 @@ type Cluster struct {
 type NATS struct {
 	URLs        []string // nats:// or tls://; may hold a token, or a user and a password
 	Credentials string   // .creds file
-	CA          string   // PEM file; default: the system's
+	CA          string   // PEM file; default: the system's root certificates
 	Cert, Key   string   // PEM files of a client certificate
-	Replicas    int      // of new streams; default: 3 on a NATS cluster, otherwise 1
+	Replicas    int      // replicas of new streams; default: 3 on a NATS cluster, otherwise 1
 }
 
 func (c *Config) durable() bool   { return c.DataDir != "" || c.NATS != nil }
@@ -94,7 +94,8 @@ func (c *Cluster) check() error {
 	return nil
 }
 
-// listensOnListedPort is false for a typing error, but also behind a port mapping.
+// listensOnListedPort reports whether an address in Members has the port of Listen. A mismatch may be a typo, but is
+// legitimate behind a port mapping.
 func (c *Cluster) listensOnListedPort() bool {
 	_, port, _ := net.SplitHostPort(c.Listen)
 	return slices.ContainsFunc(c.Members, func(member string) bool { return strings.HasSuffix(member, ":"+port) })
@@ -111,7 +112,7 @@ func (n *NATS) check() error {
 		if !strings.Contains(text, "://") {
 			text = "nats://" + text
 		}
-		u, err := url.Parse(text) // its error would show the password
+		u, err := url.Parse(text) // err is not reported, because it would show the password
 		if err != nil || u.Hostname() == "" || !slices.Contains([]string{"nats", "tls", "ws", "wss"}, u.Scheme) {
 			return fmt.Errorf("--nats: URL %d is not nats://host:port or tls://host:port; percent-encode any password", i+1)
 		}
@@ -129,13 +130,13 @@ func (n *NATS) check() error {
 func (c *Config) manifest() datadir.Manifest {
 	m := datadir.Manifest{Domain: c.Domain}
 	if c.Cluster != nil {
-		host, _ := os.Hostname() // without it, the address must tell the members apart
+		host, _ := os.Hostname() // without a host name, the address alone must distinguish the members
 		m.Member = cmp.Or(c.Cluster.Name, notInMemberName.ReplaceAllString(host+":"+c.Cluster.Listen, "-"))
 	}
 	return m
 }
 
-// checkFolder makes the checks that need no lock.
+// checkFolder checks the data folder as far as that is possible without locking it.
 func (c *Config) checkFolder() error {
 	if c.DataDir == "" {
 		return nil
@@ -155,7 +156,8 @@ func (c *Config) inFolder(err error) error {
 	if errors.Is(err, durable.ErrDamaged) {
 		err = datadir.AdviseRestore(err)
 	}
-	if user := os.Geteuid(); errors.Is(err, os.ErrPermission) && user >= 0 { // in a container it is not the operator
+	// The error names the user, because in a container the node does not run as the operator.
+	if user := os.Geteuid(); errors.Is(err, os.ErrPermission) && user >= 0 {
 		err = fmt.Errorf("%w; the node runs as user %d, who must own the folder and its files", err, user)
 	}
 	return fmt.Errorf("data folder %s: %w", c.DataDir, err)

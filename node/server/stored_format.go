@@ -16,7 +16,8 @@ import (
 	"github.com/hyroute/hyroute/web"
 )
 
-// peekInterval is how often a node reads the format from the journal, while the owner is too old to announce it.
+// peekInterval is how often a node reads the format from the journal while the queue owner runs a release that does not
+// announce the format.
 const peekInterval = 10 * time.Second
 
 var formatInfo = prometheus.NewDesc(namespace+"_storage_format_info",
@@ -37,8 +38,8 @@ func (f *storedFormat) get() int {
 	return f.format
 }
 
-// raise ignores stale news, since a journal's format never falls. It logs each change, as a warning if that rules out a
-// rollback to some release.
+// raise records a higher format. It ignores lower values as stale, since a journal's format never decreases. It logs
+// each change, as a warning if the change rules out a rollback to some release.
 func (f *storedFormat) raise(format int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -54,7 +55,8 @@ func (f *storedFormat) raise(format int) {
 		"format", format, "oldest_release", journal.OldestRelease(format))
 }
 
-// readable returns an error if this node could not take the queues over.
+// readable returns an error if the stored format is too new for this release, so that this node could not take over the
+// queues.
 func (f *storedFormat) readable() error {
 	if format := f.get(); format > journal.Format {
 		const text = "%w: it has format %d, and this version reads format %d"
@@ -70,8 +72,8 @@ func (f *storedFormat) collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// followFormat learns the format on a node of a cluster, once some node serves the queues. It returns an error if this
-// node does not read it.
+// followFormat keeps a cluster node's storedFormat up to date until ctx ends. It must be called after some node has
+// begun to serve the queues. It returns an error if this node cannot read the current format.
 func (s *Server) followFormat(ctx context.Context) error {
 	l := s.owner.gateway.lease
 	holder, changed := l.Holder()

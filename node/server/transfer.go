@@ -14,15 +14,15 @@ import (
 // TransferOptions are the options of Export and Import.
 type TransferOptions struct {
 	WithoutKey bool              // leave the node's private key out
-	Progress   func(bytes int64) // of records so far; may be nil
+	Progress   func(bytes int64) // called with the total size of the records so far; may be nil
 }
 
 // An Archive describes what was exported, imported or checked.
 type Archive struct {
-	Domain  string // of the node that it came from
+	Domain  string // the domain of the exported node
 	Created time.Time
-	Bytes   int64  // of the journal's records
-	KeyID   string // by which peers know the node; empty without the key
+	Bytes   int64  // the total size of the journal records
+	KeyID   string // the ID by which peers know the node; empty if the archive has no key
 }
 
 func describeArchive(h archive.Header) (a Archive) {
@@ -33,7 +33,8 @@ func describeArchive(h archive.Header) (a Archive) {
 	return a
 }
 
-// counting adds the records that visit has taken to Bytes.
+// counting wraps visit so that each record is added to a.Bytes and reported as progress. The wrapper fails once ctx
+// ends.
 func (a *Archive) counting(ctx context.Context, o TransferOptions, visit func([]byte) error) func([]byte) error {
 	return func(record []byte) error {
 		if a.Bytes += int64(len(record)); o.Progress != nil {
@@ -46,8 +47,8 @@ func (a *Archive) counting(ctx context.Context, o TransferOptions, visit func([]
 	}
 }
 
-// Export writes everything that a stopped node or cluster has stored to an archive (docs/command.md). It uses only
-// the Domain, the storage fields and the Logger of c. After an error, Import refuses what was written.
+// Export writes everything that a stopped node or cluster has stored to an archive (docs/command.md). It uses only the
+// Domain, the storage fields and the Logger of c. If Export fails, Import refuses the partial output.
 func Export(ctx context.Context, c Config, out io.Writer, o TransferOptions) (a Archive, err error) {
 	err = withIdleStorage(ctx, &c, mustExist, func(ctx context.Context, s idleStorage) (err error) {
 		h := archive.Header{Domain: c.Domain, Created: time.Now().UTC().Truncate(time.Second)}
@@ -77,8 +78,9 @@ func Export(ctx context.Context, c Config, out io.Writer, o TransferOptions) (a 
 	return a, err
 }
 
-// Import stores an archive in a stopped node or cluster that has no messages or subscriptions, under c's Domain. It
-// marks the target before it reads: if it fails or is killed, no node starts there until an Import has succeeded.
+// Import stores an archive, under c's Domain, in a stopped node or cluster that has no messages or subscriptions. It
+// marks the target before it reads the archive. If Import fails or is killed, no node starts on that storage until
+// another Import has succeeded.
 func Import(ctx context.Context, c Config, in io.Reader, o TransferOptions) (a Archive, err error) {
 	err = withIdleStorage(ctx, &c, mayBeNew, func(ctx context.Context, s idleStorage) error {
 		im, err := durable.BeginImport(ctx, s.journal.JetStream, s.journalOptions())
@@ -130,5 +132,5 @@ func CheckArchive(ctx context.Context, in io.Reader) (Archive, error) {
 // AssistExport runs only the storage of a cluster member, until an Export on another member has succeeded.
 func AssistExport(ctx context.Context, c Config) error { return assist(ctx, &c, mustExist) }
 
-// AssistImport is AssistExport for an Import.
+// AssistImport is like [AssistExport], but waits for an Import on another member.
 func AssistImport(ctx context.Context, c Config) error { return assist(ctx, &c, mayBeNew) }

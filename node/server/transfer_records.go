@@ -12,7 +12,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// exportedRecords are those of an archive: the journal's, with offloaded logs as ordinary entries.
+// exportedRecords produces the records of an archive: those of the journal, with offloaded room logs converted back to
+// ordinary entries.
 type exportedRecords struct {
 	format  int
 	js      jetstream.JetStream

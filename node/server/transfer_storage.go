@@ -24,7 +24,7 @@ const (
 
 var errNodeRunning = errors.New("a node of this domain is running; stop all of them first")
 
-// A folderRule says whether a transfer may create the data folder.
+// A folderRule says whether an export or import may create the data folder.
 type folderRule bool
 
 const (
@@ -55,8 +55,8 @@ func openIdleStorage(ctx context.Context, c *Config, rule folderRule) (s idleSto
 	return s, nil
 }
 
-// withIdleStorage runs a task, and ends it if a node of the domain turns out to be running. A single node's lock on
-// its folder rules that out.
+// withIdleStorage opens the storage and runs task. It cancels task if a node of the domain turns out to be running. A
+// single node needs no such check, because it locks its data folder.
 func withIdleStorage(
 	ctx context.Context, c *Config, rule folderRule, task func(context.Context, idleStorage) error,
 ) error {
@@ -84,7 +84,8 @@ func withIdleStorage(
 	return err
 }
 
-// watchForNodes waits for JetStream, and then for as long as a running node may be silent.
+// watchForNodes calls found if there is traffic from a running node. It returns after JetStream is available and enough
+// time has passed for a running node to have sent something.
 func (s idleStorage) watchForNodes(ctx context.Context, found context.CancelCauseFunc) error {
 	_, err := s.relay.NATS.Subscribe(s.relay.Subject(">"), func(m *nats.Msg) {
 		if m.Subject != s.relay.Subject(doneSubject) {
@@ -109,7 +110,8 @@ func (s idleStorage) watchForNodes(ctx context.Context, found context.CancelCaus
 	return err
 }
 
-// findJournal keeps a wrong domain from giving an empty archive. In a folder, the manifest has the domain.
+// findJournal returns an error if the domain has no journal, so that a wrong domain does not produce an empty archive.
+// A single node needs no such check, because the manifest of its data folder names the domain.
 func (s idleStorage) findJournal(ctx context.Context) error {
 	if !s.config.clustered() {
 		return nil
@@ -164,7 +166,8 @@ func (s idleStorage) replaceKey(ctx context.Context, seed []byte) error {
 	})
 }
 
-// awaitReplicas gives the slowest copy time to catch up before its member stops. A majority has everything already.
+// awaitReplicas gives the slowest replica time to catch up before its member stops. A majority of the replicas already
+// has all data.
 func (s idleStorage) awaitReplicas(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, replicaWait)
 	defer cancel()
@@ -184,7 +187,8 @@ func (s idleStorage) awaitReplicas(ctx context.Context) {
 	}
 }
 
-// dismissAssistants tells the other members that they can stop. One that misses it can be interrupted safely.
+// dismissAssistants tells the members that run AssistExport or AssistImport to stop. A member that misses the message
+// can be interrupted safely.
 func (s idleStorage) dismissAssistants() {
 	conn := s.relay.NATS
 	answers, err := conn.SubscribeSync(conn.NewInbox())
@@ -211,7 +215,7 @@ func assist(ctx context.Context, c *Config, rule folderRule) error {
 	}
 	m, err := done.NextMsgWithContext(ctx)
 	if err == nil && m.Respond(nil) == nil {
-		_ = s.relay.NATS.FlushTimeout(drainTimeout) // the other member stops without the answer too
+		_ = s.relay.NATS.FlushTimeout(drainTimeout) // the other member also stops if the answer is lost
 	}
 	return err
 }

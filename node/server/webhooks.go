@@ -16,7 +16,8 @@ func describeWebhookMetric(name, help string, labels ...string) *prometheus.Desc
 	return prometheus.NewDesc(namespace+"_webhook_"+name, help, append([]string{"webhook"}, labels...), nil)
 }
 
-// startWebhooks must precede whatever publishes, or a new webhook would miss the first messages.
+// startWebhooks starts the configured webhooks. It must be called before anything publishes, or a new webhook would
+// miss the first messages.
 func (q *queues) startWebhooks() {
 	s := q.services
 	q.webhooks = webhook.New(q.ctx, webhook.Options{

@@ -1,15 +1,3 @@
-// Package configfile reads a YAML configuration into a struct. It accepts values as people type them, and refuses
-// anything ambiguous or unread with its line. The YAML library only parses: its own decoder would truncate 100.000 to
-// 100, skip a second document and name Go types in errors.
-//
-// Struct tags:
-//
-//	yaml:"key"        the key; ",inline" merges a struct's keys into its parent
-//	unit:"bytes"      an integer that also accepts 64MiB
-//	unit:"ms"         an integer of milliseconds that also accepts 5s
-//	empty:"refuse"    the key must have a value if it is present; "refuse-all" extends that to nested keys
-//	empty:"warn"      a blank value causes a warning, as it does for every number and switch
-//	shorthand:"true"  a single value in place of the struct sets this field
 package configfile
 
 import (
@@ -22,13 +10,13 @@ import (
 	"time"
 )
 
-// Report is what Decode found out besides the values.
+// A Report holds the line numbers and warnings that Decode collects.
 type Report struct {
-	Lines    map[string]int // by the path of each value, such as users[0].name
+	Lines    map[string]int // line numbers by the path of each value, such as users[0].name
 	Warnings []string
 }
 
-// Decode reads a file into the struct that target points to.
+// Decode decodes YAML into the struct that target points to. After an error, the struct may be partly filled.
 func Decode(data []byte, target any) (Report, error) {
 	report := Report{Lines: map[string]int{}}
 	root, err := readTree(data)
@@ -69,7 +57,7 @@ func (f field) decode(v *value, to reflect.Value) error {
 		case f.required, strings.HasPrefix(empty, "refuse"):
 			return f.fail(v, "the value is missing; give one or remove the key (%s)", quoteHint)
 		case empty == "warn", to.Kind() == reflect.Pointer, to.CanInt(), to.CanFloat():
-			// The default may be more open than what the author meant to write.
+			// Warn, because the default may be more permissive than the value that the author meant to write.
 			f.report.Warnings = append(f.report.Warnings, f.fail(v, "the value is blank, so the default applies").Error())
 		}
 		return nil
@@ -96,7 +84,7 @@ func (f field) decode(v *value, to reflect.Value) error {
 	return nil
 }
 
-// keysOf lists the keys of a struct and the field of each.
+// keysOf returns the YAML keys of a struct type, including those of inline structs, and the field for each key.
 func keysOf(t reflect.Type) (keys []string, fields []reflect.StructField) {
 	for member := range t.Fields() {
 		key, option, _ := strings.Cut(member.Tag.Get("yaml"), ",")

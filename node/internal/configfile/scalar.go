@@ -29,7 +29,8 @@ var (
 	quantity  = regexp.MustCompile(`^([+-]?[\d.][\d.,_' ]*(?:[eE][+-]?\d+)?) *([\pL]*) *`)
 )
 
-// parseNumber reads a number exactly, with or without digit grouping.
+// parseNumber parses a number without rounding, with or without digit grouping. It refuses ambiguous forms such as
+// 1.000 and 010.
 func parseNumber(text string) (*big.Rat, error) {
 	digits := strings.ReplaceAll(strings.TrimSpace(spaces.Replace(text)), "_", "")
 	switch {
@@ -50,7 +51,7 @@ func parseNumber(text string) (*big.Rat, error) {
 	if !decimal.MatchString(digits) {
 		return nil, fmt.Errorf("expected a number such as 100000 or 100 000, got %q", text)
 	}
-	n, _ := new(big.Rat).SetString(digits) // the pattern has checked it
+	n, _ := new(big.Rat).SetString(digits) // cannot fail, because digits matches decimal
 	return n, nil
 }
 
@@ -93,14 +94,14 @@ func ParseSize(text string) (int64, error) {
 	}
 	unit := sizeUnits[strings.ToLower(parts[2])]
 	if n.Mul(n, big.NewRat(unit, 1)); unit > 1 && n.Cmp(big.NewRat(1, 1)) > 0 {
-		n.SetInt(new(big.Int).Quo(n.Num(), n.Denom())) // 0.1GiB is no whole number of bytes
+		n.SetInt(new(big.Int).Quo(n.Num(), n.Denom())) // round down: 0.1GiB is not a whole number of bytes
 	}
 	return whole(n, text)
 }
 
 func durationUnit(name string) time.Duration {
 	if name == "M" {
-		return 0 // minutes or months
+		return 0 // ambiguous: minutes or months
 	}
 	switch strings.ToLower(name) {
 	case "ms", "msec", "millisecond", "milliseconds":

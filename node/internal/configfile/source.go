@@ -78,8 +78,9 @@ func parse(text string) (ast.Node, error) {
 
 const quoteHint = `a value that starts with # or * needs quotes, as in "#"`
 
-// variables holds the ${NAME} references of a file. They are masked before parsing and expanded inside single values
-// afterwards, so they work in {flow: mappings}, are ignored in comments, and cannot change the file's structure.
+// variables holds the ${NAME} references of a file. They are replaced by placeholders before parsing, and expanded
+// inside scalars afterwards. References therefore work in {flow: mappings}, are ignored in comments, and cannot change
+// the file's structure.
 type variables []string
 
 var (

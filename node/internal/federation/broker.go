@@ -1,5 +1,3 @@
-// Package federation gives a node's clients the queues and topics of its peers. The node is a client of each peer's
-// native queue service, and logs in there with its own key.
 package federation
 
 import (
@@ -16,14 +14,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Broker is a broker.Memory that passes operations on destinations with a host to that peer.
+// A Broker wraps a broker.Memory. It passes operations on a destination that has a host to the peer node of that name.
 type Broker struct {
 	*broker.Memory
 	peers sync.Map // *peer by host
 }
 
-// Connect makes the peers reachable through the node's own runtime, and resumes the stored forwards. Those for a host
-// that is no longer a peer stay stored.
+// Connect makes the peers reachable through r, the node's own runtime, and resumes forwarding stored messages. Messages
+// for a host that is no longer a peer stay stored.
 func (b *Broker) Connect(r *host.Runtime, peers map[string]destinations.Peer) {
 	life, j := rand.Text(), broker.JournalOf(b)
 	recovered := recoverForwards(j)
@@ -38,7 +36,8 @@ func (b *Broker) Connect(r *host.Runtime, peers map[string]destinations.Peer) {
 	}
 }
 
-// Leave closes this node's consumers on its peers, so that others get their messages at once.
+// Leave closes this node's consumers on its peers, so that other consumers get their messages immediately. It waits at
+// most a second for the peers to answer.
 func (b *Broker) Leave() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -56,7 +55,7 @@ func (b *Broker) peer(name string) (*peer, error) {
 	return nil, fmt.Errorf("%w: no route to %s", broker.ErrAway, name)
 }
 
-// Queue implements broker.Broker. With a host, d may also be a topic: each consumer then has its own subscription.
+// Queue implements broker.Broker. If d has a host, d may also be a topic; each consumer then has its own subscription.
 func (b *Broker) Queue(d address.Destination) (broker.Queue, error) {
 	if d.Host == "" {
 		return b.Memory.Queue(d)
@@ -99,7 +98,8 @@ func (b *Broker) SendAll(messages []*broker.Message) error {
 }
 
 // Commit implements broker.Async. A single send to a peer is pipelined: it completes later, in order with the other
-// sends to that peer, and blocks only while too many are waiting. Any larger batch waits for its peers.
+// sends to that peer, and Commit blocks only while the backlog for that peer is full, or while messages from before a
+// restart still wait for the destination. For any larger batch, Commit waits until the peers have answered its sends.
 func (b *Broker) Commit(batch broker.Batch, done func(error)) {
 	switch {
 	case len(batch.Sends) != 1 || len(batch.Settlements) > 0:
@@ -132,8 +132,9 @@ func split(batch broker.Batch) (local, remote broker.Batch) {
 	return local, remote
 }
 
-// transact cannot be atomic across nodes. It sends to peers first and acknowledges to them last, so that a failure
-// can duplicate a message but not lose one.
+// transact commits a batch that may involve peers. It cannot be atomic across nodes. It forwards the remote sends
+// first, then commits locally, and settles remote deliveries last, so that a failure can duplicate a message but not
+// lose one.
 func (b *Broker) transact(local, remote broker.Batch) error {
 	settlements := map[*consumer][]broker.Settlement{}
 	for _, s := range remote.Settlements {
@@ -147,7 +148,7 @@ func (b *Broker) transact(local, remote broker.Batch) error {
 	if err == nil {
 		err = broker.CommitWait(b.Memory, local)
 	}
-	if err != nil && forwarded > 0 { // not ErrFull: a caller would wait for room and forward everything again
+	if err != nil && forwarded > 0 { // must not wrap ErrFull, or the caller would retry and forward everything again
 		return fmt.Errorf("%w: only sends to peer nodes were committed (%d): %v", broker.ErrDoubt, forwarded, err)
 	}
 	if err != nil {

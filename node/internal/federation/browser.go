@@ -2,13 +2,14 @@ package federation
 
 import "github.com/hyroute/hyroute/node/broker"
 
-// A browser reads a peer's queue page by page. At the end it looks again whenever it is granted credit or drained.
+// A browser reads a peer's queue page by page, without consuming. After the last page, it asks for more whenever Grant
+// or Drain is called.
 type browser struct {
 	*outlet
 	queue    *queue
 	selector *broker.Selector
 	at       broker.Position
-	reserved int // for the latest page
+	reserved int // bytes of the memory budget that the latest page uses
 }
 
 func startBrowser(q *queue, r broker.Receiver, s *broker.Selector) (broker.Consumer, error) {

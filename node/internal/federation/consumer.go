@@ -16,31 +16,31 @@ import (
 
 const (
 	pullWindow    = 1024            // deliveries requested at once
-	renewInterval = 4 * time.Second // an idle consumer shows that it is alive, and notices a restart
-	maxReasons    = 2048            // in one request, which must stay below the size limit of a message
+	renewInterval = 4 * time.Second // an idle consumer sends a keepalive this often, which also detects a restart
+	maxReasons    = 2048            // failure reasons in one request, which must stay below the message size limit
 	closeWait     = time.Second
 )
 
-// A consumer mirrors a local client's consumer on a peer. Messages stay in the peer's queue until the client
-// acknowledges them, and only as many are requested as it has credit for.
+// A consumer is the proxy for a local client's consumer on a peer. Messages stay in the peer's queue until the client
+// acknowledges them. The consumer requests only as many messages as the client has credit for.
 type consumer struct {
 	*outlet
 	queue    *queue
-	request  message.DestinationRequest // starts it on the peer
+	request  message.DestinationRequest // the request that starts the consumer on the peer
 	endpoint *host.Endpoint
 	gone     chan struct{} // closed when run has ended
 
-	// The outlet's lock guards the rest.
+	// outlet.mu guards the following fields.
 	epoch       uint64
 	received    uint64 // the number of the latest delivery
 	promised    uint64 // after a drain: the number of the last delivery that the peer sent
-	exhausted   bool   // that drain left credit unused
+	exhausted   bool   // the latest drain left credit unused
 	held        map[*broker.Delivery]receipt
 	unsent      message.Flow // settlements for the next request
 	unreachable bool
 }
 
-// A receipt is how the peer knows a delivery.
+// A receipt identifies a delivery to the peer.
 type receipt struct{ epoch, number uint64 }
 
 func startConsumer(q *queue, r broker.Receiver, o broker.ConsumerOptions) (broker.Consumer, error) {
@@ -69,7 +69,8 @@ func startConsumer(q *queue, r broker.Receiver, o broker.ConsumerOptions) (broke
 	return c, nil
 }
 
-// attach starts the consumer on the peer. The peer has requeued or lost the deliveries of any earlier epoch.
+// attach starts the consumer on the peer. If the peer answers with a new epoch, it has requeued or lost the deliveries
+// of earlier epochs, so attach discards those that the client has not received yet.
 func (c *consumer) attach() error {
 	answer, err := c.queue.peer.ask(&c.request)
 	c.mu.Lock()
@@ -83,7 +84,8 @@ func (c *consumer) attach() error {
 	return err
 }
 
-// run keeps the peer informed, one request at a time. Whatever happens meanwhile goes into the next.
+// run sends credit and settlements to the peer in flow requests, one at a time, until the consumer ends. Changes that
+// occur while a request is in flight go into the next request.
 func (c *consumer) run() {
 	defer close(c.gone)
 	defer c.account.Close()
@@ -121,7 +123,8 @@ func (c *consumer) nextFlow() *message.DestinationRequest {
 	return &message.DestinationRequest{Do: "flow", To: c.request.To, Epoch: c.epoch, Flow: &f}
 }
 
-// exchange repeats a flow request until the peer has it, or has started a new epoch. An error ends the consumer.
+// exchange retries a flow request until the peer has accepted it or has started a new epoch. An error ends the
+// consumer.
 func (c *consumer) exchange(q *message.DestinationRequest) error {
 	p := c.queue.peer
 	for start := time.Now(); ; {
@@ -138,7 +141,7 @@ func (c *consumer) exchange(q *message.DestinationRequest) error {
 	}
 }
 
-// passing reports whether a failure may end by itself.
+// passing reports whether err is transient, so that a retry may succeed.
 func passing(err error) bool {
 	refused, ok := errors.AsType[*refusal](err)
 	return errors.Is(err, broker.ErrAway) || ok && refused.answer.Error == "RESOURCE" && refused.answer.Reason != "exclusive"
@@ -159,7 +162,8 @@ func (c *consumer) note(f *message.Flow, answer message.DestinationAnswer, err e
 	return c.closed
 }
 
-// progress ends a drain whose deliveries have all arrived, and asks for more where credit exceeds the window.
+// progress finishes a drain once all its deliveries have arrived. It also wakes run to request more deliveries if the
+// credit exceeds pullWindow. The caller must hold c.mu.
 func (c *consumer) progress() {
 	if c.received < c.promised {
 		return
@@ -173,7 +177,8 @@ func (c *consumer) progress() {
 	c.promised, c.exhausted = 0, false
 }
 
-// receive handles a delivery. While the memory budget is used up it blocks, which makes the peer wait.
+// receive handles a delivery from the peer. It blocks while the memory budget is exhausted, which applies backpressure
+// to the peer.
 func (c *consumer) receive(in *host.Message) {
 	if in.From != c.queue.peer.service() {
 		return
@@ -201,7 +206,8 @@ func (c *consumer) decode(value []byte) (*broker.Delivery, receipt, error) {
 	return d, receipt{head.Epoch, head.Delivery}, err
 }
 
-// admit returns false if there is no memory for the delivery now.
+// admit queues a delivery for the client, or discards it if the consumer is closed or the epoch is stale. It returns
+// false if the memory budget has no room, in which case the caller must retry.
 func (c *consumer) admit(d *broker.Delivery, r receipt) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,7 +215,7 @@ func (c *consumer) admit(d *broker.Delivery, r receipt) bool {
 		return true
 	}
 	if c.account.Reserve(deliveryCost(d.Message)) != nil {
-		c.finishDrain() // the client may be waiting for that before it acknowledges
+		c.finishDrain() // the client may be waiting for the drain before it acknowledges
 		c.exhausted = false
 		return false
 	}
@@ -224,7 +230,7 @@ func (c *consumer) forget(d *broker.Delivery) {
 	c.account.Release(deliveryCost(d.Message))
 }
 
-// holds reports whether the peer, as far as is known, still reserves a delivery for this consumer.
+// holds reports whether the peer, as far as this node knows, still holds d for this consumer.
 func (c *consumer) holds(d *broker.Delivery) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -236,7 +242,8 @@ func (c *consumer) Settle(d *broker.Delivery, how broker.Outcome) {
 	c.settle(broker.Settlement{Delivery: d, Outcome: how})
 }
 
-// RefuseSize implements broker.SizeRefuser. A peer that does not know Flow.TooLarge keeps the message for others.
+// RefuseSize implements broker.SizeRefuser. A peer that does not support Flow.TooLarge keeps the message for other
+// consumers.
 func (c *consumer) RefuseSize(d *broker.Delivery) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -252,7 +259,7 @@ func (c *consumer) settle(all ...broker.Settlement) {
 	c.record(all...)
 }
 
-// record puts settlements into the next request. It needs the lock.
+// record adds settlements to the next flow request. The caller must hold c.mu.
 func (c *consumer) record(all ...broker.Settlement) {
 	for _, s := range all {
 		r, held := c.held[s.Delivery]
@@ -283,7 +290,8 @@ func (c *consumer) record(all ...broker.Settlement) {
 	c.wake()
 }
 
-// Close implements broker.Consumer. It waits briefly, so that the client's next consumer finds the messages back.
+// Close implements broker.Consumer. It waits up to closeWait for the peer to requeue the unacknowledged messages, so
+// that the client's next consumer receives them.
 func (c *consumer) Close() {
 	c.end(nil)
 	c.mu.Lock()

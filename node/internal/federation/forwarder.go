@@ -18,43 +18,43 @@ import (
 
 const (
 	forwardOverhead = 2 << 10  // memory of a forward beyond the message's bytes
-	forwardWindow   = 2 << 20  // in flight to one peer: about a thousand small messages
-	forwardBacklog  = 16 << 20 // in flight or waiting; more blocks the senders
+	forwardWindow   = 2 << 20  // bytes in flight to one peer: about a thousand small messages
+	forwardBacklog  = 16 << 20 // bytes in flight or waiting for one peer; beyond this, senders block
 )
 
-// A forward is a message on its way to a peer.
+// A forward is a message that is queued for a peer, or in flight to it.
 type forward struct {
-	id      string // lets the peer recognize a repeat
+	id      string // lets the peer detect a duplicate
 	to      address.Destination
 	message *broker.Message
 	size    int
 	added   time.Time
 	done    func(error)
-	entry   *journal.Entry // on a durable node
+	entry   *journal.Entry // nil unless the message is stored in the journal
 
-	call  call // zero unless it was posted
-	plain bool // for an old peer: without extended properties
-	doubt bool // an earlier try may have arrived
+	call  call // the request in flight; zero until it is posted
+	plain bool // send without extended properties, for an old peer
+	doubt bool // an earlier attempt may have reached the peer
 }
 
 func newForward(id string, to address.Destination, m *broker.Message) *forward {
 	return &forward{id: id, to: to, message: m, size: forwardOverhead + nativewire.Size(m)}
 }
 
-// A forwarder sends messages to one peer in order, many at a time.
+// A forwarder sends messages to one peer, in order and pipelined.
 //
-// Only one is in flight until the peer has answered. The others then carry the epoch of that answer, which a restarted
-// peer refuses, so that none overtakes an earlier message that has to be sent again.
+// Only one message is in flight until the peer has answered. Later messages carry the epoch from that answer. A peer
+// that has restarted refuses the old epoch, so no message overtakes an earlier one that has to be resent.
 type forwarder struct {
 	peer *peer
 
 	mu                sync.Mutex
 	room              sync.Cond
 	queue             []*forward
-	posted            int // how many at the front of queue are in flight
+	posted            int // the number of messages in flight, which are at the front of queue
 	inFlight, backlog int // bytes
 	running           bool
-	open              bool // the peer answers, so the whole window may be used
+	open              bool // the peer is answering, so the whole window may be used
 	extended          bool // the peer is known to understand message.SendExtended
 	epoch             uint64
 	answered          time.Time
@@ -66,7 +66,8 @@ func newForwarder(p *peer) *forwarder {
 	return f
 }
 
-// add queues a message. Unless it fails, done is called later, in the order of the calls.
+// add queues a message, and blocks while the backlog is full. If add returns nil, done is called later with the result.
+// Results are reported in the order in which the messages were added.
 func (f *forwarder) add(x *forward, done func(error)) error {
 	err := f.reserve(x)
 	if x.done = done; err == nil {
@@ -84,7 +85,8 @@ func (f *forwarder) send(x *forward) error {
 	return <-result
 }
 
-// reserve waits for room in the backlog. Either push or release follows.
+// reserve waits for room in the backlog and reserves memory for x. After it succeeds, the caller must call either push
+// or release.
 func (f *forwarder) reserve(x *forward) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -108,22 +110,23 @@ func (f *forwarder) push(x *forward) {
 	}
 }
 
-// cost includes the runtime's copy.
+// cost returns the memory to reserve for x, including the copy that the runtime holds.
 func (x *forward) cost() int { return 2 * x.size }
 
-// timeLeft counts from the peer's last answer, so a long backlog does not fail while it moves.
+// timeLeft returns the time until x times out. Each answer from the peer restarts the timeout, so a long backlog does
+// not fail while it makes progress. The caller must hold f.mu.
 func (f *forwarder) timeLeft(x *forward) time.Duration {
 	return answerTimeout - min(time.Since(x.added), time.Since(f.answered))
 }
 
-// fill posts as many messages as the window allows.
+// fill posts as many messages as the window allows. The caller must hold f.mu.
 func (f *forwarder) fill() {
 	for f.posted < len(f.queue) && (f.posted == 0 || f.open && f.inFlight < forwardWindow) {
 		x := f.queue[f.posted]
 		if x.call.sent == nil {
 			q := x.request(f.peer)
 			if q.Do == message.SendExtended && !f.extended {
-				if f.open = false; f.posted > 0 { // it may have to be sent again in plain form
+				if f.open = false; f.posted > 0 { // send x alone, because it may have to be resent in plain form
 					return
 				}
 			}
@@ -175,7 +178,8 @@ func (f *forwarder) run() {
 	}
 }
 
-// fallBack reports whether to try an old peer again with only what it knows. That must not change the delivery.
+// fallBack reports whether to resend x without extended properties, because the peer is too old for them, and marks x
+// accordingly. It returns false for a message with a priority or a delay, whose delivery would change.
 func (x *forward) fallBack(err error) bool {
 	refused, ok := errors.AsType[*refusal](err)
 	m := x.message
@@ -196,7 +200,7 @@ func (f *forwarder) front() *forward {
 	return f.queue[0]
 }
 
-// note records what a result says about the peer, and returns the time left for another try.
+// note updates the peer's state from the result of a request, and returns the time left to retry x.
 func (f *forwarder) note(answer message.DestinationAnswer, err error, x *forward) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -211,7 +215,8 @@ func (f *forwarder) note(answer message.DestinationAnswer, err error, x *forward
 	return f.timeLeft(x)
 }
 
-// rewind starts again at the front. It keeps the results of later messages that need no retry.
+// rewind waits for the requests in flight, and then makes fill start again at the front of the queue. It keeps the
+// results of later messages that need no retry.
 func (f *forwarder) rewind() {
 	f.mu.Lock()
 	f.open = false

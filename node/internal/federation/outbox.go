@@ -33,17 +33,18 @@ func recoverForwards(j *journal.Journal) map[string][]*forward {
 	return byHost
 }
 
-// An outbox stores the messages for one peer on a durable node, until the peer has answered. Each keeps its ID across a
-// restart, so the peer takes it once.
+// An outbox keeps the messages for one peer in the journal of a durable node, until the peer has answered. Each message
+// keeps its ID across a restart, so the peer can discard duplicates.
 type outbox struct {
 	peer      *peer
 	journal   *journal.Journal
 	admission *journal.Admission
 	drops     *drops.Counter
-	resent    map[address.Destination]chan struct{} // closed when no message from before the restart is left
+	resent    map[address.Destination]chan struct{} // closed when the destination's recovered messages are done
 }
 
-// add is forwarder.add. record, if not nil, runs atomically with storing the message.
+// add is like forwarder.add, but stores the message before forwarding it. record, if not nil, runs atomically with
+// storing the message.
 func (o *outbox) add(x *forward, record func(), done func(error)) error {
 	if resent := o.resent[withoutParameters(x.to)]; resent != nil {
 		select {
@@ -79,7 +80,7 @@ func (o *outbox) add(x *forward, record func(), done func(error)) error {
 }
 
 func (o *outbox) finish(x *forward, err error, done func(error)) {
-	if errors.Is(err, broker.ErrAway) && o.peer.left.Load() { // the next start sends it
+	if errors.Is(err, broker.ErrAway) && o.peer.left.Load() { // the message stays stored, and is sent after a restart
 		done(fmt.Errorf("%w: %w", broker.ErrDoubt, journal.ErrStopped))
 		return
 	}
@@ -89,7 +90,8 @@ func (o *outbox) finish(x *forward, err error, done func(error)) {
 	done(err)
 }
 
-// resend forwards the recovered messages in the background. A queue that is full holds up only its own messages.
+// resend forwards the recovered messages in the background. Each destination has its own goroutine, so a full queue
+// delays only its own messages.
 func (o *outbox) resend(recovered []*forward) {
 	byDestination := map[address.Destination][]*forward{}
 	for _, x := range recovered {
@@ -120,8 +122,8 @@ func (o *outbox) resendInOrder(recovered []*forward, done chan<- struct{}) {
 	}
 }
 
-// try reports whether a recovered message is done with. Its sender cannot be told of a failure, so it waits for a peer
-// that is down or full.
+// try makes one attempt to forward a recovered message, and reports whether the message was accepted or dropped. It
+// returns false if the peer is down or full: the sender cannot be told of a failure, so the message must be retried.
 func (o *outbox) try(x *forward) bool {
 	if expires := x.message.Expires; !expires.IsZero() && time.Now().After(expires) {
 		o.drops.Add(drops.Expired, x.to.String(), 1)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	consumerOverhead = 16 << 10 // with its goroutine and endpoint
+	consumerOverhead = 16 << 10 // estimated bytes for a consumer, including its goroutine and endpoint
 	deliveryOverhead = 768
 )
 
@@ -17,8 +17,8 @@ func deliveryCost(m *broker.Message) int {
 	return deliveryOverhead + nativewire.Size(m) + 32*len(m.Headers)
 }
 
-// An outlet hands a peer's messages to a local receiver as far as its credit allows. It is the part of broker.Consumer
-// that consumers and browsers share; each has a goroutine that fetches the messages.
+// An outlet passes a peer's messages to a local receiver, as far as the receiver's credit allows. It implements the
+// part of broker.Consumer that consumer and browser share. Each of those has a goroutine that fetches the messages.
 type outlet struct {
 	account *budget.Account
 	work    chan struct{} // wakes the goroutine
@@ -26,7 +26,7 @@ type outlet struct {
 	mu       sync.Mutex
 	receiver broker.Receiver // nil while suspended
 	credit   int
-	ready    []*broker.Delivery // arrived while there was no credit
+	ready    []*broker.Delivery // deliveries that wait for credit
 	drain    *drain
 	closed   bool
 }
@@ -43,7 +43,7 @@ func (o *outlet) wake() {
 	}
 }
 
-// deliver passes on what is ready. mu is held.
+// deliver passes ready deliveries to the receiver while there is credit. The caller must hold o.mu.
 func (o *outlet) deliver() {
 	for ; o.credit > 0 && len(o.ready) > 0; o.credit-- {
 		o.receiver.Deliver(o.ready[0])
@@ -97,7 +97,7 @@ type drain struct {
 	unused int
 }
 
-// finishDrain takes the credit back if Drain is waiting. mu is held.
+// finishDrain revokes the remaining credit and wakes Drain, if a call of Drain is waiting. The caller must hold o.mu.
 func (o *outlet) finishDrain() {
 	if d := o.drain; d != nil {
 		d.unused, o.credit, o.drain = o.credit, 0, nil

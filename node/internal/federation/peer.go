@@ -31,10 +31,10 @@ var errRestarted = errors.New("the peer may have restarted")
 type peer struct {
 	runtime   *host.Runtime
 	domain    string
-	life      string // tells this run of the node from earlier ones with the same key
+	life      string // a random ID that distinguishes this run of the node from earlier runs with the same key
 	budget    *budget.Budget
 	forwarder *forwarder
-	outbox    *outbox // nil on a node in memory
+	outbox    *outbox // nil on a node without storage
 	consumed  atomic.Bool
 	left      atomic.Bool
 }
@@ -42,13 +42,13 @@ type peer struct {
 func (p *peer) service() string { return "hyperty://" + p.domain + "/" + native.Name }
 func (p *peer) client() string  { return p.runtime.URL() + "/" + native.Name }
 
-// name writes a destination as the peer knows it.
+// name returns the name by which the peer knows a destination.
 func (p *peer) name(d address.Destination) string {
 	d.Host = p.domain
 	return d.String()
 }
 
-// withHost makes a node's own reply address usable from another node.
+// withHost adds the host name to a reply address that has none, so that the address is usable from another node.
 func withHost(uri, name string) string { return strings.Replace(uri, ":///", "://"+name+"/", 1) }
 
 // A call is a request in flight.
@@ -70,7 +70,8 @@ func (p *peer) post(q *message.DestinationRequest, body []byte, within time.Dura
 	})}
 }
 
-// wait returns the answer. The error is a *refusal or a broker.ErrAway.
+// wait blocks until the peer answers or the request fails. An error is a *refusal, or wraps broker.ErrAway. For a send
+// that may have arrived, it wraps broker.ErrDoubt.
 func (c call) wait(ctx context.Context) (answer message.DestinationAnswer, err error) {
 	reply, err := c.sent.Response(ctx)
 	if err == nil {
@@ -100,7 +101,8 @@ func (c call) wait(ctx context.Context) (answer message.DestinationAnswer, err e
 	return answer, fmt.Errorf("%w: %v", kind, err)
 }
 
-// ask makes a request that is safe to repeat, and waits out a restart of the peer.
+// ask sends an idempotent request and waits for the answer. If the peer is restarting, ask retries for up to
+// answerTimeout.
 func (p *peer) ask(q *message.DestinationRequest) (message.DestinationAnswer, error) {
 	for deadline := time.Now().Add(answerTimeout); ; {
 		answer, err := p.post(q, nil, time.Until(deadline)).wait(context.Background())
@@ -123,7 +125,7 @@ func (p *peer) pause() bool {
 func (p *peer) leave(ctx context.Context) {
 	if p.left.Store(true); p.consumed.Load() {
 		q := &message.DestinationRequest{Do: "leave", Life: p.life}
-		_, _ = p.post(q, nil, answerTimeout).wait(ctx) // otherwise the consumers time out
+		_, _ = p.post(q, nil, answerTimeout).wait(ctx) // if this fails, the consumers time out on the peer
 	}
 }
 
@@ -131,7 +133,7 @@ func (p *peer) leave(ctx context.Context) {
 type refusal struct {
 	domain   string
 	answer   message.DestinationAnswer
-	outdated bool // the peer does not know the operation
+	outdated bool // the peer is too old to support the operation
 }
 
 func (r *refusal) Error() string {

@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A queue stands for a peer's queue or topic.
+// A queue is the local proxy for a peer's queue or topic.
 type queue struct {
 	peer *peer
 	at   address.Destination
@@ -46,7 +46,7 @@ func (q *queue) Page(at *broker.Position, s *broker.Selector, limit int) (page [
 	return page, nil
 }
 
-// message converts a message from the peer. It has no user, because this node has verified none.
+// message converts a message from the peer. The result has no user, because this node has not authenticated the sender.
 func (q *queue) message(from string, p *message.Properties, body []byte) (*broker.Message, error) {
 	p.ReplyTo = withHost(p.ReplyTo, q.at.Host)
 	m, err := nativewire.Message(p, body, "")
@@ -54,7 +54,7 @@ func (q *queue) message(from string, p *message.Properties, body []byte) (*broke
 		return nil, err
 	}
 	m.To, m.Stored = q.at, p.Retain
-	if q.at.Routing == address.Multicast { // which may be a pattern
+	if q.at.Routing == address.Multicast { // q.at may be a pattern, so use the message's own topic
 		if topic, err := address.Topic(from); err == nil {
 			m.To.Name = topic.Name
 		}
@@ -62,7 +62,8 @@ func (q *queue) message(from string, p *message.Properties, body []byte) (*broke
 	return m, nil
 }
 
-// Only the peer manages the queue, so the rest of broker.Queue has no effect. Use Page to browse: it can fail.
+// Only the peer manages the queue, so the remaining methods of broker.Queue have no effect. To browse, use Page, which
+// can return an error.
 
 func (*queue) Collect(broker.Binding) error        { return errors.ErrUnsupported }
 func (*queue) Bind(broker.Binding)                 {}

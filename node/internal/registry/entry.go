@@ -16,7 +16,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// maxExpires is the longest life of an entry that is not refreshed.
+// maxExpires is the default and the maximum lifetime of an entry that is not refreshed.
 const maxExpires = time.Hour
 
 // A Request is the body of a message to the Domain Registry.
@@ -26,7 +26,7 @@ type Request struct {
 	Attribute string          `json:"attribute"`
 }
 
-// ParseRequest reads the body of a message.
+// ParseRequest parses the body of a message to the registry.
 func ParseRequest(body []byte) (*Request, *refusal.Error) {
 	var r Request
 	if len(body) == 0 {
@@ -38,7 +38,7 @@ func ParseRequest(body []byte) (*Request, *refusal.Error) {
 	return &r, nil
 }
 
-// URL is the entry or the user that the request is about.
+// URL returns the address of the entry or the user that the request is about.
 func (r *Request) URL() (address.Address, *refusal.Error) {
 	if r.Resource == "" {
 		return address.Address{}, refusal.New(400, "body.resource: missing")
@@ -50,7 +50,7 @@ func (r *Request) URL() (address.Address, *refusal.Error) {
 	return url, nil
 }
 
-// entryFields is what a client says of an entry. What it does not say is nil or zero.
+// entryFields holds the fields of an entry as a client sent them. Omitted fields are nil or zero.
 type entryFields struct {
 	url, runtime address.Address
 	user         string
@@ -60,7 +60,8 @@ type entryFields struct {
 	extra        map[string]json.RawMessage
 }
 
-// The members of a value that the node knows, or makes itself.
+// reading maps each known JSON member of a request's value to its parser. Members with a nil parser are set by the
+// node, and are ignored in requests.
 var reading = map[string]func(*entryFields, json.RawMessage) error{
 	"url":          func(f *entryFields, v json.RawMessage) error { return readAddress(v, &f.url) },
 	"hypertyID":    func(f *entryFields, v json.RawMessage) error { return readAddress(v, &f.url) },
@@ -74,7 +75,7 @@ var reading = map[string]func(*entryFields, json.RawMessage) error{
 	"lastModified": nil,
 }
 
-// fields reads the value: an object, or (to update) nothing, or the status alone.
+// fields parses the request's value. The value is an object; in an update it may also be absent, or only the status.
 func (r *Request) fields() (*entryFields, *refusal.Error) {
 	f := &entryFields{}
 	if len(r.Value) == 0 || string(r.Value) == "null" {
@@ -158,7 +159,7 @@ func readExpires(f *entryFields, v json.RawMessage) error {
 	return nil
 }
 
-// apply puts what a client said into e.
+// apply copies the fields that the client sent into e. It fails if the user and the custom data exceed limit bytes.
 func (f *entryFields) apply(e *engine.Entry, limit int) (*engine.Entry, error) {
 	if f.user != "" {
 		e.User = f.user
@@ -201,7 +202,7 @@ func statusText(live bool) string {
 	return "disconnected"
 }
 
-// appendEntry appends an entry as clients see it.
+// appendEntry appends the JSON that clients receive for an entry.
 func appendEntry(b []byte, e *engine.Entry, now time.Time) []byte {
 	text := func(name, value string) {
 		b = append(append(append(b, `,"`...), name...), `":`...)
@@ -209,7 +210,7 @@ func appendEntry(b []byte, e *engine.Entry, now time.Time) []byte {
 	}
 	b = append(b, '{')
 	extra := e.Extra
-	if imitatesKnownMember(extra) { // clients that match names in any letter case keep the last member
+	if imitatesKnownMember(extra) { // custom data goes first: case-insensitive parsers keep the last member
 		b, extra = append(append(b, extra[1:len(extra)-1]...), ','), nil
 	}
 	b = message.AppendString(append(b, `"url":`...), e.URL.String())
@@ -233,7 +234,8 @@ func appendEntry(b []byte, e *engine.Entry, now time.Time) []byte {
 	return append(b, '}')
 }
 
-// imitatesKnownMember reports whether custom data has a member such as "Runtime", which the node has not checked.
+// imitatesKnownMember reports whether custom data has a member that differs from a known one only in letter case, such
+// as "Runtime". The node has not validated such a member.
 func imitatesKnownMember(extra []byte) bool {
 	var members map[string]json.RawMessage
 	if len(extra) == 0 || json.Unmarshal(extra, &members) != nil {
@@ -249,7 +251,7 @@ func imitatesKnownMember(extra []byte) bool {
 	return false
 }
 
-// entryBody is the body of the answer to a read of one entry.
+// entryBody returns the response body for a read of one entry.
 func entryBody(e *engine.Entry, now time.Time) []byte {
 	return readBody(appendEntry([]byte(`,"value":`), e, now), alive(e, now))
 }
@@ -261,7 +263,7 @@ func readBody(value []byte, live bool) []byte {
 	return refusal.New(408, "Temporarily Unavailable").Body(string(value))
 }
 
-// entriesBody is the body of the answer to a read of a user's entries.
+// entriesBody returns the response body for a read of a user's entries, or an error body if they exceed limit bytes.
 func entriesBody(found []engine.Entry, now time.Time, limit int) []byte {
 	if len(found) == 0 {
 		return refusal.New(404, "no such entry").Body("")

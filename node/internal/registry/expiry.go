@@ -10,26 +10,28 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// expiryRetry is how long a node leaves an entry that is due to another node, or waits after a failed write.
+// expiryRetry is the delay before an overdue entry is checked again in a cluster, because another node is assigned to
+// expire it or because the write failed.
 const expiryRetry = 5 * time.Second
 
-// expiry looks at each entry when its time has come. One timer runs for the earliest.
+// expiry checks each entry at its deadline. It keeps the deadlines in a heap, with one timer for the earliest.
 type expiry struct {
 	registry *Registry
 
 	mu      sync.Mutex
 	ended   bool
 	queue   deadlines
-	watched map[address.Address]*deadline // all that is in the queue
+	watched map[address.Address]*deadline // the deadlines in queue, by entry URL
 	timer   func() bool
-	at      time.Time // of the timer; zero: it does not run
+	at      time.Time // when the timer fires; zero if no timer is running
 }
 
 func newExpiry(r *Registry) *expiry {
 	return &expiry{registry: r, watched: map[address.Address]*deadline{}}
 }
 
-// due is when an entry must be looked at: when it ends, or later when it is removed.
+// due returns when an entry must be checked next: a live entry when it expires, and a disconnected entry KeepEntry
+// later, when it is removed.
 func (r *Registry) due(e *engine.Entry) time.Time {
 	if e.Live {
 		return e.Ends()
@@ -37,7 +39,8 @@ func (r *Registry) due(e *engine.Entry) time.Time {
 	return e.Ends().Add(r.KeepEntry)
 }
 
-// watch has an entry looked at by then. Later is not taken up: looking early does no harm, and a refresh costs nothing.
+// watch schedules a check of an entry no later than by. It never postpones an existing deadline: an early check does no
+// harm, and refreshing an entry then needs no heap update.
 func (x *expiry) watch(url address.Address, by time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -57,7 +60,7 @@ func (x *expiry) watch(url address.Address, by time.Time) {
 	x.schedule()
 }
 
-// forget has an entry looked at no more.
+// forget cancels the scheduled check of an entry.
 func (x *expiry) forget(url address.Address) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -67,7 +70,7 @@ func (x *expiry) forget(url address.Address) {
 	}
 }
 
-// schedule makes the timer run for the earliest deadline. mu is held.
+// schedule sets the timer to the earliest deadline. The caller must hold x.mu.
 func (x *expiry) schedule() {
 	if len(x.queue) == 0 || x.ended || !x.at.IsZero() && !x.queue[0].at.Before(x.at) {
 		return
@@ -105,7 +108,8 @@ func (x *expiry) stop() {
 	}
 }
 
-// expire ends what has ended by now. Everything else is looked at again when its time comes.
+// expire marks an expired entry as disconnected, or removes it if it is disconnected already or memory is short. An
+// entry that is not due yet is scheduled for another check.
 func (r *Registry) expire(url address.Address, now time.Time) {
 	if r.Local != nil {
 		defer r.watchAgain(url, now)
@@ -137,7 +141,8 @@ func (r *Registry) watchAgain(url address.Address, now time.Time) {
 	}
 }
 
-// Absent calls the entries of a runtime that is away disconnected.
+// Absent marks the live entries of a runtime as disconnected. It does nothing if the runtime is connected, or if this
+// node has lost contact with its cluster.
 func (r *Registry) Absent(runtime address.Address) {
 	r.changeAll(runtime, func(current *engine.Entry) *engine.Entry {
 		if !current.Live || r.Connected(runtime) || r.CutOff() {
@@ -149,7 +154,7 @@ func (r *Registry) Absent(runtime address.Address) {
 	})
 }
 
-// Returned calls those entries live again, for as long as they last.
+// Returned marks the entries that Absent disconnected as live again, unless they have expired.
 func (r *Registry) Returned(runtime address.Address) {
 	r.changeAll(runtime, func(current *engine.Entry) *engine.Entry {
 		if !current.Absent || !r.Now().Before(current.Ends()) {
@@ -165,7 +170,7 @@ func (r *Registry) Returned(runtime address.Address) {
 func (r *Registry) RemoveAll(runtime address.Address) {
 	r.changeAll(runtime, func(current *engine.Entry) *engine.Entry {
 		if r.Local != nil && r.Connected(runtime) {
-			return current // it opened again while the write waited
+			return current // the runtime reconnected while the write was waiting
 		}
 		return nil
 	})
@@ -184,7 +189,7 @@ func (r *Registry) Forgotten(runtime address.Address) {
 	})
 }
 
-// changeAll changes the entries that a runtime owns.
+// changeAll applies change to each entry that a runtime owns, and logs failures.
 func (r *Registry) changeAll(runtime address.Address, change func(*engine.Entry) *engine.Entry) {
 	found, err := r.Engine.Find(engine.Query{Runtime: runtime})
 	if err != nil {

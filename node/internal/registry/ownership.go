@@ -7,12 +7,12 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Protected reports whether an entity belongs to a user or to the node even while nobody has registered it.
+// Protected reports whether a name is reserved for a user or for the node, even while nobody has registered it.
 func (r *Registry) Protected(entity address.Address) bool {
 	return entity.Domain() == r.Domain && !r.Auth.IsPublic(entity.ID())
 }
 
-// mayOwn decides whether a runtime may register an entity under its login.
+// mayOwn returns an error unless a runtime may register the name entity under its login.
 func (r *Registry) mayOwn(runtime address.Address, login *auth.Login, entity address.Address) *refusal.Error {
 	if id := entity.ID(); address.IsRuntimeID(id) {
 		if id != runtime.ID() {
@@ -32,7 +32,7 @@ func (r *Registry) mayOwn(runtime address.Address, login *auth.Login, entity add
 	return nil
 }
 
-// mayLabel decides whether a client may put a user into a registry entry.
+// mayLabel returns an error unless a client may name user as the user of a registry entry.
 func (r *Registry) mayLabel(login *auth.Login, user string) *refusal.Error {
 	if user == "" || login.MayActAs(user, r.Domain) {
 		return nil
@@ -40,8 +40,8 @@ func (r *Registry) mayLabel(login *auth.Login, user string) *refusal.Error {
 	return &refusal.Error{Code: 403, Name: "name-forbidden", Desc: "body.value.user: the client is not logged in as this user"}
 }
 
-// abandonedBy returns the runtime that holds an entity for the same user but has lost its socket, or zero. A page
-// that reloads with a new key takes its name over at once.
+// abandonedBy returns the runtime that holds the name entity for the same user but has lost its socket, or zero. This
+// lets a page that reloads with a new key take over its name immediately.
 func (r *Registry) abandonedBy(entity address.Address, user string) address.Address {
 	if holder, _ := r.Registered(entity); user != "" && r.Abandoned(holder, user) {
 		return holder
@@ -49,7 +49,7 @@ func (r *Registry) abandonedBy(entity address.Address, user string) address.Addr
 	return address.Address{}
 }
 
-// Review removes the entries that a runtime may not have under its login.
+// Review removes the entries of a runtime that its login does not permit.
 func (r *Registry) Review(runtime address.Address, login *auth.Login) {
 	found, err := r.Engine.Find(engine.Query{Runtime: runtime})
 	if err != nil {
@@ -65,8 +65,8 @@ func (r *Registry) Review(runtime address.Address, login *auth.Login) {
 	}
 }
 
-// Owner is the runtime that an entity belongs to: by allocation, by a live registry entry, or because it bears the
-// runtime's id. It is zero for nobody's.
+// Owner returns the runtime that owns the name entity: the runtime that it is allocated to, else the runtime of its
+// live entry, else the runtime whose ID the name contains. Owner returns zero if the name has no owner.
 func (r *Registry) Owner(entity address.Address) (address.Address, *refusal.Error) {
 	if holder := r.AllocatedTo(entity); !holder.IsZero() {
 		return holder, nil

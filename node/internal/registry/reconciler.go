@@ -14,28 +14,29 @@ const (
 	reconcileWorkers  = 16
 )
 
-// A Reconciler follows the registry of a cluster. It disconnects the entries of runtimes that no node has, which their
-// own node cannot do if it died.
+// A Reconciler applies the changes of a cluster's registry on this node. It also marks entries as disconnected if their
+// runtime is connected to no node, because a node that has crashed cannot do that for its own clients.
 type Reconciler struct {
 	registry *Registry
 
 	mu       sync.Mutex
-	suspects map[address.Address]time.Time // runtimes whose entries may be wrong, and since when
+	suspects map[address.Address]time.Time // runtimes to check, and when each was last passed to Suspect
 }
 
-// NewReconciler returns a Reconciler, which does nothing until it is Run.
+// NewReconciler returns a Reconciler for r. It checks no runtimes until Run is called.
 func NewReconciler(r *Registry) *Reconciler {
 	return &Reconciler{registry: r, suspects: map[address.Address]time.Time{}}
 }
 
-// EntryChanged takes in a change by any node.
+// EntryChanged handles a change that any node of the cluster has made. before is nil for a new entry, and after is nil
+// for a removed one.
 func (c *Reconciler) EntryChanged(before, after *engine.Entry) {
 	r := c.registry
 	r.observe(before, after)
 	if after != nil && after.Live {
 		c.Suspect(after.Runtime)
 	} else if after != nil && after.Absent && before != nil && before.Live {
-		// The runtime may be here, and the writer unable to see that.
+		// The runtime may be connected to this node, although the node that made the change could not see that.
 		r.After(reconcileInterval, func() {
 			if r.ConnectedHere(after.Runtime) {
 				r.Returned(after.Runtime)
@@ -44,14 +45,14 @@ func (c *Reconciler) EntryChanged(before, after *engine.Entry) {
 	}
 }
 
-// Suspect has the entries of a runtime checked later.
+// Suspect schedules a check, after Config.AbsentAfter, of whether a runtime with live entries is still connected.
 func (c *Reconciler) Suspect(runtime address.Address) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.suspects[runtime] = c.registry.Now()
 }
 
-// Run checks the suspects until stop is closed.
+// Run checks the runtimes passed to Suspect until stop is closed.
 func (c *Reconciler) Run(stop <-chan struct{}) {
 	for {
 		select {
@@ -78,7 +79,7 @@ func (c *Reconciler) takeDue() (due []address.Address) {
 	now, cutOff := c.registry.Now(), c.registry.CutOff()
 	for runtime, since := range c.suspects {
 		if cutOff {
-			c.suspects[runtime] = now // this node cannot tell who is away
+			c.suspects[runtime] = now // a partitioned node cannot tell which runtimes are disconnected
 		} else if now.Sub(since) >= c.registry.AbsentAfter {
 			delete(c.suspects, runtime)
 			due = append(due, runtime)
@@ -87,7 +88,8 @@ func (c *Reconciler) takeDue() (due []address.Address) {
 	return due
 }
 
-// check keeps a runtime under suspicion until some node has disconnected its entries.
+// check disconnects the live entries of a runtime that is connected to no node, if this node is assigned to that
+// runtime. It schedules further checks until some node has disconnected the entries.
 func (c *Reconciler) check(runtime address.Address) {
 	r := c.registry
 	entries, _ := r.Engine.Find(engine.Query{Runtime: runtime})

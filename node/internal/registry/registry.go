@@ -1,5 +1,3 @@
-// Package registry is the Domain Registry: which runtime owns a name, who may register one, and when it expires
-// (docs/internals/protocol.md, Registry).
 package registry
 
 import (
@@ -17,11 +15,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// Config is what a Registry needs of its node.
+// Config holds the dependencies and limits that a node gives its Registry.
 type Config struct {
 	Domain string
 	Engine engine.Engine
-	Local  engine.Bus // in a cluster, publishes to this node's subscribers only; nil: the node stands alone
+	Local  engine.Bus // in a cluster, publishes only to this node's subscribers; nil on a single node
 	Auth   *auth.Authenticator
 	Budget *budget.Budget
 	Logger *slog.Logger
@@ -31,21 +29,21 @@ type Config struct {
 	Entries, AllEntries, EntrySize, AnswerSize int // see node.Limits
 	AbsentAfter, KeepEntry                     time.Duration
 
-	Connected     func(runtime address.Address) bool              // to any node
-	ConnectedHere func(runtime address.Address) bool              // to this node
-	Abandoned     func(runtime address.Address, user string) bool // it is this user's, and has lost its socket
+	Connected     func(runtime address.Address) bool              // the runtime is connected to some node
+	ConnectedHere func(runtime address.Address) bool              // the runtime is connected to this node
+	Abandoned     func(runtime address.Address, user string) bool // the runtime belongs to user and has lost its socket
 	AllocatedTo   func(entity address.Address) (runtime address.Address)
-	CutOff        func() bool                // the node has lost its cluster
-	Assigned      func(address.Address) bool // this node does the housekeeping for the address
+	CutOff        func() bool                // this node has lost contact with its cluster
+	Assigned      func(address.Address) bool // this node expires and disconnects entries for the address
 }
 
-// A Registry says which runtime owns a name. Its methods are safe for concurrent use.
+// A Registry records which runtime owns each name. Its methods are safe for concurrent use.
 type Registry struct {
 	Config
 	address  address.Address
 	expiry   *expiry
 	entries  atomic.Int64
-	messages atomic.Uint64 // the id of the latest notification
+	messages atomic.Uint64 // the ID of the latest notification
 }
 
 // New returns a registry over the entries of c.Engine.
@@ -55,21 +53,22 @@ func New(c Config) *Registry {
 	return r
 }
 
-// Address is where clients reach the registry.
+// Address returns the address at which clients reach the registry.
 func (r *Registry) Address() address.Address { return r.address }
 
-// Len counts the entries.
+// Len returns the number of entries, including disconnected ones.
 func (r *Registry) Len() int64 { return r.entries.Load() }
 
 // Close stops the expiry of entries.
 func (r *Registry) Close() { r.expiry.stop() }
 
-// An edit returns the entry that replaces the current one. Either may be nil.
+// An edit returns the entry that replaces the current one. current is nil if there is no entry, and a nil result
+// removes the entry.
 type edit = func(current *engine.Entry) (*engine.Entry, error)
 
-// change changes the entry of a URL, and tells those who wait for it if it came to life or ended.
-// held is the memory that the entry's runtime already has in the registry. In a cluster the reconciler does the
-// accounting and notifying, on every node.
+// change applies an edit to the entry of url, accounts for the entry's memory, and notifies subscribers. held is the
+// memory that the entry's runtime already uses in the registry. In a cluster, observe does the accounting and the
+// notification instead, on every node.
 func (r *Registry) change(url address.Address, held int, change edit) *refusal.Error {
 	var before, after *engine.Entry
 	var oldCost, newCost, reserved int
@@ -90,7 +89,7 @@ func (r *Registry) change(url address.Address, held int, change edit) *refusal.E
 			return next, nil
 		}
 		before, after = current, next
-		// In here, so that it fits the change that was last.
+		// The deadline is updated inside Engine.Change, so that it matches the last of several concurrent changes.
 		if next == nil {
 			r.expiry.forget(url)
 		} else {
@@ -117,7 +116,8 @@ func (r *Registry) change(url address.Address, held int, change edit) *refusal.E
 	return nil
 }
 
-// observe does for a change by any node of a cluster what change does on a single one.
+// observe updates the memory budget, the entry count and the expiry deadline, and notifies local subscribers, after any
+// node of a cluster has changed an entry. On a single node, change does this.
 func (r *Registry) observe(before, after *engine.Entry) {
 	r.Budget.Charge(budget.Registry, entryCost(after)-entryCost(before))
 	r.entries.Add(int64(min(entryCost(after), 1) - min(entryCost(before), 1)))
@@ -153,7 +153,7 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 	if failed != nil {
 		return refusal.EngineFailed(failed)
 	}
-	held := mine * (entryOverhead + len(request.Value)) // as if its other entries were like this one
+	held := mine * (entryOverhead + len(request.Value)) // an estimate that assumes entries of the same size
 	return r.change(v.url, held, func(current *engine.Entry) (*engine.Entry, error) {
 		created := now
 		switch {
@@ -171,7 +171,7 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 	})
 }
 
-// mayRegister says whether a URL can have an entry here.
+// mayRegister returns an error unless url is an entity address in this registry's domain.
 func (r *Registry) mayRegister(url address.Address) *refusal.Error {
 	switch {
 	case url.IsZero():
@@ -186,7 +186,8 @@ func (r *Registry) mayRegister(url address.Address) *refusal.Error {
 	return nil
 }
 
-// Read returns the body of the answer to a read, and the runtime of a single live entry.
+// Read returns the response body for a read request. If the request is for a single entry that is live, owner is the
+// entry's runtime; otherwise it is zero.
 func (r *Registry) Read(request *Request) (body []byte, owner address.Address) {
 	url, refused := request.URL()
 	if refused != nil {
@@ -213,7 +214,7 @@ func (r *Registry) Read(request *Request) (body []byte, owner address.Address) {
 	return entryBody(&entry, now), owner
 }
 
-// owned gives a change only to the runtime that owns the entry.
+// owned applies change to the entry of url. It fails if there is no such entry, or if another runtime owns it.
 func (r *Registry) owned(runtime, url address.Address, change edit) *refusal.Error {
 	return r.change(url, budget.Idle, func(current *engine.Entry) (*engine.Entry, error) {
 		if current == nil {
@@ -265,7 +266,7 @@ func (r *Registry) Delete(runtime address.Address, request *Request) *refusal.Er
 	return r.owned(runtime, url, func(*engine.Entry) (*engine.Entry, error) { return nil, nil })
 }
 
-// Registered is the runtime whose live entry an entity has, or zero.
+// Registered returns the runtime of the live entry for entity, or zero if there is none.
 func (r *Registry) Registered(entity address.Address) (address.Address, *refusal.Error) {
 	e, err := r.Engine.Read(entity)
 	if err == nil && alive(&e, r.Now()) {
@@ -276,7 +277,7 @@ func (r *Registry) Registered(entity address.Address) (address.Address, *refusal
 	return address.Address{}, nil
 }
 
-// notify tells the subscribers of <entity>/registration if an entry came to life, ended or changed its runtime.
+// notify publishes to <entity>/registration if an entry became live, stopped being live, or moved to another runtime.
 func (r *Registry) notify(bus engine.Bus, before, after *engine.Entry) {
 	wasLive, live := before != nil && before.Live, after != nil && after.Live
 	if wasLive == live && (!live || before.Runtime == after.Runtime) {
@@ -292,7 +293,7 @@ func (r *Registry) notify(bus engine.Bus, before, after *engine.Entry) {
 	}
 }
 
-const entryOverhead = 1024 // estimates structs and map slots
+const entryOverhead = 1024 // estimated bytes of an entry's structs and map slots
 
 func entryCost(e *engine.Entry) int {
 	if e == nil {
@@ -301,8 +302,8 @@ func entryCost(e *engine.Entry) int {
 	return entryOverhead + len(e.URL.String()) + len(e.Runtime.String()) + len(e.User) + len(e.Extra)
 }
 
-// keepsOfflineEntries reports whether there is room to remember disconnected entries. They only make an error more
-// precise, so they must not crowd out connected clients.
+// keepsOfflineEntries reports whether there is enough memory to keep disconnected entries. They only make an error more
+// precise, so they must not take memory that connected clients need.
 func (r *Registry) keepsOfflineEntries() bool {
 	return r.Budget.UsedBy(budget.Registry) <= r.Budget.Limit()/4
 }
