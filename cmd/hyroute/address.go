@@ -94,7 +94,7 @@ func (o *addressOptions) explain(w io.Writer, name string) error {
 	return err
 }
 
-// readDestinations reads what is configured; without a file that is nothing.
+// readDestinations reads a node's configuration file. If file is "", it returns the empty configuration.
 func readDestinations(file string) (destinations.Config, error) {
 	if file == "" {
 		return destinations.Config{}, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/hyroute/hyroute/internal/terminal"
 )
 
-// advice says what a person can do about a failure.
+// advice maps an error code to a hint that tells the user how to fix the problem.
 var advice = map[host.Code]string{
 	host.NoMessageNode:      "Start a Message Node with `hyroute serve`, or give its URL with --node.",
 	host.NotFound:           "Check the address and that the receiver is running. `hyroute listen` prints its address.",
@@ -25,13 +25,13 @@ var advice = map[host.Code]string{
 	host.Unauthorized:       "Log in with --token, --token-file or HYROUTE_TOKEN. `hyroute token` creates a token.",
 }
 
-// explain formats an error for the terminal, with advice where there is some.
+// explain formats an error for the terminal, and appends a hint if there is one.
 func explain(err error) string {
 	var e *host.Error
 	if !errors.As(err, &e) {
 		return terminal.Block(err.Error())
 	}
-	text := terminal.Line(strings.TrimPrefix(err.Error(), "host: ")) // it may quote a peer's reply
+	text := terminal.Line(strings.TrimPrefix(err.Error(), "host: ")) // escaped, because it may quote a peer's reply
 	if errors.Is(err, host.ErrForeignDomain) {
 		return text + "\nCheck --node and --domain, or add the other domain's node with --nodes."
 	}

@@ -8,13 +8,14 @@ import (
 	"github.com/hyroute/hyroute/host"
 )
 
-// now is milliseconds since 1970, as pages and this program put them into what they send.
+// now returns the Unix time in milliseconds, the format of the timestamps that the demo page and this command send.
 func now() float64 { return float64(time.Now().UnixMicro()) / 1000 }
 
-// maxClocks is how many others' clocks are known at once.
+// maxClocks is the maximum number of senders whose clock offsets are cached.
 const maxClocks = 1024
 
-// timed is what a message may hold beside its content: a text or a number, and when it was sent.
+// timed holds the JSON fields used to measure latency. A timestamped message has At, its send time, and either Text or
+// Stream and N. A clock request and its reply have Clock.
 type timed struct {
 	Text   *string  `json:"text"`
 	Stream *string  `json:"stream"`
@@ -23,7 +24,7 @@ type timed struct {
 	Clock  *float64 `json:"clock"`
 }
 
-// read takes a value apart. It is false for one that is not of that kind.
+// read decodes a timestamped message, a clock request or a clock reply. ok is false for any other message.
 func read(m *host.Message) (t timed, ok bool) {
 	if m.IsBytes() || m.JSON(&t) != nil {
 		return timed{}, false
@@ -31,13 +32,15 @@ func read(m *host.Message) (t timed, ok bool) {
 	return t, t.Clock != nil || t.At != nil && (t.Text != nil || t.Stream != nil && t.N != nil)
 }
 
-// clocks knows how far the clocks of senders are ahead of ours: without that, nobody can say how long a message took.
+// clocks caches how far each sender's clock is ahead of the local clock, in milliseconds. The offset is needed to
+// compute a message's one-way latency.
 type clocks struct {
 	mu    sync.Mutex
-	ahead map[string]*float64 // nil while it is asked for
+	ahead map[string]*float64 // by sender address; nil until the sender has answered
 }
 
-// delay is how long a message was under way, in ms. It is false until the sender's clock is known, which is asked for.
+// delay returns the latency, in milliseconds, of a message that was sent at time at on the sender's clock. It returns
+// false until the sender's clock offset is known. The first call for a sender starts measuring that offset.
 func (c *clocks) delay(ctx context.Context, r *host.Runtime, from string, at float64) (float64, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +58,8 @@ func (c *clocks) delay(ctx context.Context, r *host.Runtime, from string, at flo
 	return max(now()-(at-*ahead), 0), true
 }
 
-// ask asks a few times: the answer that took the least time knows best.
+// ask measures a sender's clock offset three times, and keeps the sample with the shortest round trip, which is the
+// most accurate.
 func (c *clocks) ask(ctx context.Context, r *host.Runtime, of string) {
 	best := -1.0
 	for range 3 {

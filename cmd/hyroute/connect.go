@@ -16,10 +16,10 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// defaultNode is where `hyroute serve` listens.
+// defaultNode is the URL at which `hyroute serve` listens by default.
 const defaultNode = "ws://localhost:8080/ws"
 
-// connection is what listen and send have in common: how to become a runtime.
+// connection holds the flags with which the client commands create a runtime and connect it to a node.
 type connection struct {
 	login                                  loginFlags
 	node, domain, name, key, module, trace string
@@ -34,7 +34,7 @@ func (o *connection) flags(c *cobra.Command, name string) {
 	f.StringVar(&o.node, "node", defaultNode, "WebSocket `URL` of the Message Node; for a cluster, several separated by commas")
 	f.StringVar(&o.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
 	f.StringToStringVar(&o.nodes, "nodes", nil, "other domains to allow, as `domain=URL` of their Message Node")
-	f.Lookup("nodes").DefValue = "" // or the help has brackets
+	f.Lookup("nodes").DefValue = "" // otherwise the help shows [] as the default
 	f.StringVar(&o.name, name, "", "`name` of this program: the last part of its address (default: the key's fingerprint)")
 	f.StringVar(&o.key, "key", "", "key `file`, created if missing; the same key gives the same address (default: a new key)")
 	f.StringVar(&o.store, "store", "", "`directory` for the key, pending messages and session state; the next run resumes from it, even after a crash")
@@ -49,7 +49,7 @@ func (o *connection) flags(c *cobra.Command, name string) {
 	f.StringVar(&o.trace, "trace", "", "record the core's input and output in this `file`, for hyroute replay")
 }
 
-// connect makes a runtime. closeTrace is to be called when the runtime is closed.
+// connect creates a runtime from the flags. The caller must call closeTrace after closing the runtime.
 func (o *connection) connect(ctx context.Context, listener host.Listener) (r *host.Runtime, closeTrace func() error, err error) {
 	if o.syncStore && o.store == "" {
 		return nil, nil, usageError{errors.New("--sync requires --store")}
@@ -91,7 +91,7 @@ func (o *connection) connect(ctx context.Context, listener host.Listener) (r *ho
 	}
 	r, err = host.Connect(ctx, o.node, options)
 	if err != nil {
-		_ = closeTrace() // the first error is the one to tell
+		_ = closeTrace() // the connection error is the one to report
 		if ctx.Err() != nil {
 			return nil, nil, errInterrupted
 		}
@@ -100,17 +100,18 @@ func (o *connection) connect(ctx context.Context, listener host.Listener) (r *ho
 	return r, closeTrace, nil
 }
 
-// nodeWatch tells a person when the node is lost and found, so that waiting is no riddle.
+// A nodeWatch tells the user when the connection to the node is lost and restored, to explain why a command is waiting.
 type nodeWatch struct {
 	url  string
 	lost time.Time
 	say  func(format string, arguments ...any)
 
 	refused bool        // the last attempt was refused
-	back    *time.Timer // will report the return, unless the node refuses again
+	back    *time.Timer // reports the reconnection, unless the node refuses again first
 }
 
-// refusalWait is how long a refusal may take: a connection is "live" before the node has answered the open.
+// refusalWait is how long to wait for another refusal before reporting a reconnection. A connection has the status
+// "live" before the node has answered the open request.
 const refusalWait = time.Second
 
 func (w *nodeWatch) event(n host.NodeChanged) {
@@ -142,8 +143,8 @@ func (w *nodeWatch) event(n host.NodeChanged) {
 	}
 }
 
-// problem reports trouble with the login token, the store or encryption. The rest concerns single frames, which
-// sessions repair.
+// problem reports problems with the login token, the store or encryption. It ignores other problems, because they
+// concern single frames and sessions recover from them.
 func (w *nodeWatch) problem(p host.Problem) {
 	if strings.Contains(p.Text, "login token") || strings.HasPrefix(p.Text, "store ") ||
 		strings.Contains(p.Text, "encryption") {

@@ -25,7 +25,9 @@ func flagsFromEnvironment(flags *pflag.FlagSet) (err error) {
 	return err
 }
 
-// flagValues splits the value of a repeatable flag at spaces. A flag that needs no value takes yes and no.
+// flagValues converts the text of an environment variable to the values of flag f. The text of a repeatable flag is
+// split at spaces, and that of a list flag also at commas. A flag whose value is optional accepts words such as yes and
+// no.
 func flagValues(f *pflag.Flag, text string) []string {
 	switch f.Value.Type() {
 	case "stringArray":

@@ -68,7 +68,8 @@ func (x *explainCall) run(ctx context.Context, to string, out io.Writer) error {
 	}
 	within, stop := context.WithTimeout(ctx, x.timeout)
 	defer stop()
-	// Before the node is there nothing can be asked about an address. If it stays away, that is what there is to say.
+	// Resolving an address needs the node, so wait for the connection, but for only half of the timeout. If the node
+	// stays unreachable, the explanation says so.
 	soon, enough := context.WithTimeout(within, x.timeout/2)
 	defer enough()
 	notReady := r.Ready(soon)
@@ -90,7 +91,7 @@ func (x *explainCall) run(ctx context.Context, to string, out io.Writer) error {
 		}
 		return err
 	}
-	var unknown error // without a node nothing is known, and that is no answer
+	var unknown error // set if the node is unreachable, which makes the command fail
 	if answer.Reason == string(host.NoMessageNode) {
 		unknown = &host.Error{Code: host.NoMessageNode, To: to, Err: errors.Unwrap(notReady)}
 	}
@@ -107,10 +108,11 @@ func (x *explainCall) run(ctx context.Context, to string, out io.Writer) error {
 	return tell(out, to, &answer)
 }
 
-// directTime is how long --connect waits. The core gives up an attempt after 15 s.
+// directTime is how long --connect waits. The core abandons a connection attempt after 15 s.
 const directTime = 20 * time.Second
 
-// tryDirect explains the route once a direct connection to peer works or has failed.
+// tryDirect attempts a direct connection to peer, and explains the route once the attempt has succeeded, failed or
+// timed out.
 func tryDirect(ctx context.Context, r *host.Runtime, to, peer string) (host.Explanation, error) {
 	trying, stop := context.WithTimeout(ctx, directTime)
 	defer stop()
@@ -126,7 +128,7 @@ func tryDirect(ctx context.Context, r *host.Runtime, to, peer string) (host.Expl
 	return r.Explain(ctx, to)
 }
 
-// ways say who takes a message on.
+// ways maps each value of host.Explanation.By to a description of how the message is routed.
 var ways = map[string]string{
 	"local":       "to a listener of the same program",
 	"session":     "in a session with ",
@@ -168,7 +170,7 @@ func tell(out io.Writer, to string, x *host.Explanation) error {
 	}
 	for _, d := range x.Earlier {
 		path := host.Path("")
-		if d.Reason == "" { // why it is not direct
+		if d.Reason == "" { // a Reason says why the path is not direct
 			path = host.Direct
 		}
 		fmt.Fprintf(&b, "  %s: from %s %s\n", d.At.Local().Format("15:04:05.000"), d.From, wayOf(d.By, d.Peer, d.Reason, path))

@@ -31,7 +31,7 @@ type listener struct {
 	command *cobra.Command
 	seen    atomic.Uint64
 	enough  context.CancelFunc
-	failed  chan struct{} // gets a token when the connection to the node has failed for good
+	failed  chan struct{} // receives a value when the connection to the node has failed permanently
 }
 
 func listenCommand() *cobra.Command {
@@ -90,7 +90,7 @@ func (l *listener) run(ctx context.Context) error {
 	return err
 }
 
-// listen prints the address once others can find it, and then what comes.
+// listen prints the address once it is registered, and prints incoming messages until ctx ends or the runtime fails.
 func (l *listener) listen(ctx context.Context) error {
 	over := make(chan struct{})
 	ctx, cancel := context.WithCancel(ctx)
@@ -101,7 +101,7 @@ func (l *listener) listen(ctx context.Context) error {
 	go func() {
 		defer close(over)
 		for m := range l.runtime.Messages(ctx) {
-			l.take(ctx, m) // and only then it counts, where there is a store
+			l.take(ctx, m) // with a store, the message counts as received only after this call
 		}
 	}()
 	registered := make(chan error, 1)
@@ -130,7 +130,7 @@ func (l *listener) listen(ctx context.Context) error {
 	}
 }
 
-// over says why no messages come any more.
+// over returns the error that ended the stream of messages, or nil if ctx has ended.
 func (l *listener) over(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
@@ -150,11 +150,11 @@ func (l *listener) say() {
 	l.write("Listening at " + at + "\nTo send something: hyroute send " + at + " hello")
 }
 
-// take answers, and prints.
+// take handles one incoming message: it replies if needed, and prints the message.
 func (l *listener) take(ctx context.Context, m *host.Message) {
 	t, isTimed := read(m)
 	if isTimed && t.Clock != nil {
-		// A page asks for the time, to know how long messages are under way.
+		// Answer a clock request, with which the other side measures latency. It is not printed or counted.
 		if m.WantsReply() {
 			m.Reply(map[string]float64{"clock": now()})
 		}
@@ -195,14 +195,14 @@ func (l *listener) take(ctx context.Context, m *host.Message) {
 	l.counted()
 }
 
-// counted ends the command after --count messages and files.
+// counted counts one message or file, and ends the command when --count is reached.
 func (l *listener) counted() {
 	if l.seen.Add(1) == l.count {
 		l.enough()
 	}
 }
 
-// people is a message as people read it.
+// people formats a message as human-readable text.
 func (l *listener) people(m *host.Message, t timed, delay float64, known bool) string {
 	var b strings.Builder
 	from := m.From
@@ -227,7 +227,7 @@ func (l *listener) people(m *host.Message, t timed, delay float64, known bool) s
 	return b.String()
 }
 
-// jsonValue is the value of a message for --json output. Numbers keep all their digits.
+// jsonValue returns the value of a message for --json output. Numbers keep all their digits.
 func jsonValue(m *host.Message) any {
 	var raw json.RawMessage
 	if m.JSON(&raw) != nil {
@@ -249,10 +249,10 @@ func inMillis(ms float64) string {
 	return strconv.FormatFloat(ms, 'f', 0, 64) + " ms"
 }
 
-// presence says it to people.
+// presence maps a presence status to the word that is printed for it.
 var presence = map[string]string{"live": "back", "disconnected": "gone"}
 
-// watch tells when messages begin to go another way, and when the node is lost, until the runtime is closed.
+// watch prints the runtime's events, such as path changes and loss of the node, until the runtime is closed.
 func (l *listener) watch() {
 	node := nodeWatch{url: l.node, say: l.problem}
 	peers := peerWatch{say: l.problem}
@@ -299,7 +299,7 @@ func (l *listener) printPath(e host.PathChanged) {
 	}
 }
 
-// printf prints one line, whatever the arguments contain.
+// printf prints exactly one line, even if the arguments contain line breaks or control characters.
 func (l *listener) printf(format string, arguments ...any) {
 	l.write(terminal.Line(fmt.Sprintf(format, arguments...)))
 }

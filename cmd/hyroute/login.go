@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/internal/textfile"
 )
 
-// loginFlags say where a client command gets its login token.
+// loginFlags holds the flags that give a client command its login token.
 type loginFlags struct{ token, file string }
 
 func (l *loginFlags) flags(c *cobra.Command) {
@@ -51,7 +51,7 @@ func (l *loginFlags) read() (string, error) {
 	return token, nil
 }
 
-// cleanToken removes what editors and copied HTTP headers add around a token.
+// cleanToken removes the byte order mark, white space and "Bearer " prefix that editors and copied HTTP headers add.
 func cleanToken(text string) string {
 	return strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\uFEFF")), "Bearer ")
 }

@@ -1,4 +1,3 @@
-// Command hyroute serves a Message Node with its page, listens at an address, and sends messages.
 package main
 
 import (
@@ -24,7 +23,7 @@ func main() {
 const (
 	exitFailed      = 1
 	exitUsage       = 2
-	exitInterrupted = 130 // as shells have it for SIGINT
+	exitInterrupted = 130 // the shell convention for SIGINT
 )
 
 // errInterrupted ends a command that the user stopped before it was done. Nothing is printed for it.
@@ -33,7 +32,7 @@ var errInterrupted = errors.New("interrupted")
 // usageError is a mistake in the command line.
 type usageError struct{ error }
 
-// run is the whole program but for the process around it.
+// run executes a command line and returns the exit code. It is separate from main so that tests can call it.
 func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writer) int {
 	root := &cobra.Command{
 		Use:   "hyroute",
@@ -86,7 +85,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 	return exitFailed
 }
 
-// exactly is cobra's check of the number of arguments, in words of this program.
+// exactly returns a check that a command has from least to most arguments. what describes them in the usage error.
 func exactly(least, most int, what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {

@@ -41,7 +41,7 @@ func passcodeCommand() *cobra.Command {
 	}
 }
 
-// passcodeDoubt names what an editor or a shell may have done to a passcode without its user seeing it.
+// passcodeDoubt describes an invisible change that an editor or a shell may have made to a passcode, or returns "".
 func passcodeDoubt(passcode string) string {
 	switch {
 	case !utf8.ValidString(passcode):

@@ -25,7 +25,7 @@ type progressBar struct {
 
 type transfer struct {
 	bytes, size int64
-	resumed     int64 // of bytes, from an earlier attempt
+	resumed     int64 // the part of bytes that an earlier attempt transferred
 	start       time.Time
 }
 
@@ -36,7 +36,8 @@ func (b *progressBar) showOn(w io.Writer) {
 	}
 }
 
-// track adds a transfer. update is its progress callback, and done removes it. resumed is read by update.
+// track adds a transfer. update is the transfer's progress callback, and done removes the transfer. The first call of
+// update reads *resumed, the number of bytes that an earlier attempt transferred.
 func (b *progressBar) track(resumed *int64) (update func(bytes, size int64), done func()) {
 	t := &transfer{}
 	update = func(bytes, size int64) {
@@ -57,7 +58,7 @@ func (b *progressBar) track(resumed *int64) (update func(bytes, size int64), don
 	return update, func() { b.erased(func() { delete(b.transfers, t) }) }
 }
 
-// erased runs a function, such as one that prints, while the line is empty.
+// erased erases the bar and calls run with b.mu held, so that output from run does not mix with the bar.
 func (b *progressBar) erased(run func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

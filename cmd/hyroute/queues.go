@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/internal/terminal"
 )
 
-// answerLimit is how long a person waits for an answer of the node.
+// answerLimit is the timeout for delivering an administrative request, and for the answer to a read-only one.
 const answerLimit = 10 * time.Second
 
 func queuesCommand() *cobra.Command {
@@ -71,7 +71,8 @@ func listedName(s host.DestinationState) string {
 	return terminal.Line(s.At + " for " + s.Subscription)
 }
 
-// listedNameWithID tells apart subscriptions that different clients gave the same name. Older nodes send no ID.
+// listedNameWithID appends the subscription's ID to its name, to distinguish subscriptions that different clients gave
+// the same name. Older nodes send no ID.
 func listedNameWithID(s host.DestinationState) string {
 	if s.ID == "" {
 		return listedName(s)
@@ -79,7 +80,7 @@ func listedNameWithID(s host.DestinationState) string {
 	return listedName(s) + " (" + terminal.Line(s.ID) + ")"
 }
 
-// listedOwner follows the name of a subscription whose owner the node has shown.
+// listedOwner returns the user and client to print after a subscription's name, or "" if the node sent neither.
 func listedOwner(s host.DestinationState) (text string) {
 	if s.User != "" {
 		text += "   user=" + terminal.Line(s.User)

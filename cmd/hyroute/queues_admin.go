@@ -16,7 +16,8 @@ import (
 
 const defaultDeadLetters = "queue:///dead-letters"
 
-// deadLettersCommand is separate from queues, where a subcommand would shadow the queue of the same name.
+// deadLettersCommand returns the dead-letters command. Its subcommands are not under queues, where each would shadow a
+// queue of the same name.
 func deadLettersCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dead-letters",
@@ -67,7 +68,7 @@ func requeueCommand() *cobra.Command {
 	return c
 }
 
-// answerPrinter shows the node's answer to the user.
+// An answerPrinter prints the node's answer.
 type answerPrinter func(*cobra.Command, message.DestinationAnswer) error
 
 func reportCount(verb string) answerPrinter {
@@ -104,7 +105,7 @@ func adminCommand(request *message.DestinationRequest, show answerPrinter) *cobr
 			}
 			answer, err := o.administer(c.Context(), func(s queueService) (message.DestinationAnswer, error) {
 				answer, err := s.ask(request)
-				// A queue may have any name, so it comes first.
+				// The name is tried as a queue first, because a queue may have any name, even that of a subscription.
 				if request.Do == "purge" && answer.Error != "" && namesSubscription(request.At) {
 					return s.changeSubscription("purge", request.At, request.Limit)
 				}
@@ -128,7 +129,7 @@ func checkLimit(c *cobra.Command, limit int) error {
 	return nil
 }
 
-// printQueued prints one message. Headers are indented, so that none can pass for the verified user.
+// printQueued prints one message. Headers are indented, so that a header cannot be mistaken for the verified user.
 func printQueued(w io.Writer, m message.QueuedMessage) {
 	for _, field := range [][2]string{
 		{"user", m.User}, {"content-type", m.ContentType}, {"reply-to", m.ReplyTo},

@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// listOptions are the flags of the commands that list.
+// listOptions holds the flags of the commands that list queues or subscriptions.
 type listOptions struct {
 	connection
 	filter message.Page
@@ -25,7 +25,7 @@ func (o *listOptions) flags(c *cobra.Command) {
 	f.BoolVar(&o.asJSON, "json", false, "print one JSON object per line")
 }
 
-// list connects, and returns all pages of the answer to list or subscriptions.
+// list connects, sends the operation do ("list" or "subscriptions"), and returns all pages of the answer combined.
 func (o *listOptions) list(c *cobra.Command, do, pattern string) (message.DestinationAnswer, error) {
 	for _, name := range []string{"user", "client"} {
 		if flag := c.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
@@ -37,7 +37,8 @@ func (o *listOptions) list(c *cobra.Command, do, pattern string) (message.Destin
 	})
 }
 
-// printNothing explains an empty list, for which the user needs these permissions unless there is a filter.
+// printNothing reports an empty list, and names the permissions that the user needs to see items. With --user or
+// --client, it names the manage permission instead.
 func (o *listOptions) printNothing(c *cobra.Command, what, permissions string) error {
 	if o.filter.User+o.filter.Client != "" {
 		what, permissions = "subscriptions", "manage"

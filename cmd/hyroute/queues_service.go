@@ -35,7 +35,7 @@ type queueService struct {
 	from    string
 }
 
-// administer connects for the time of one task.
+// administer connects to the node, runs task, and disconnects.
 func (o *connection) administer(
 	ctx context.Context, task func(queueService) (message.DestinationAnswer, error),
 ) (answer message.DestinationAnswer, err error) {
@@ -50,8 +50,8 @@ func (o *connection) administer(
 	return answer, errors.Join(err, r.Close(), closeTrace())
 }
 
-// ask returns a refusal as both an answer and an error. It never repeats a request, because a second purge would
-// delete other messages.
+// ask sends a request and returns the answer. If the node refuses, ask returns both the answer and an error. It never
+// retries, because a second purge would delete other messages.
 func (s queueService) ask(request *message.DestinationRequest) (answer message.DestinationAnswer, err error) {
 	value, err := json.Marshal(request)
 	if err != nil {
@@ -88,7 +88,7 @@ func adminRefusal(request *message.DestinationRequest, a message.DestinationAnsw
 	return fmt.Errorf("cannot %s: %s", verb, text)
 }
 
-// changeSubscription purges or deletes the subscription with that ID, or that name in hyroute queues.
+// changeSubscription purges or deletes a subscription. name is its ID, or its name as hyroute queues prints it.
 func (s queueService) changeSubscription(verb, name string, limit int) (message.DestinationAnswer, error) {
 	id, err := s.findSubscription(name)
 	if err != nil {

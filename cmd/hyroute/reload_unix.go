@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// askedToReload hears of each SIGHUP.
+// askedToReload returns a channel that receives SIGHUP, and a function that stops the notifications.
 func askedToReload() (<-chan os.Signal, func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGHUP)

@@ -9,7 +9,7 @@ import (
 	"github.com/hyroute/hyroute/internal/terminal"
 )
 
-// restored says what becomes of the messages that a former run with the same --store did not see to their end.
+// restored waits for the messages that an earlier run with the same --store left pending, and reports their outcomes.
 func (s *sender) restored(ctx context.Context, r *host.Runtime) error {
 	var failed error
 	for _, x := range r.Restored() {

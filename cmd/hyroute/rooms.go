@@ -68,8 +68,9 @@ func deleteLogCommand() *cobra.Command {
 	return c
 }
 
-// deleteLog does not join the room, so it needs neither the permission to, nor the room's secret. It never repeats its
-// request, which could delete a log that was begun meanwhile.
+// deleteLog sends an operation to the room log service. It does not join the room, so it needs neither the permission
+// to join nor the room's secret. It never retries, because a second request could delete a log that was started
+// meanwhile.
 func deleteLog(ctx context.Context, r *host.Runtime, operation, room string) error {
 	endpoint, err := r.Register(r.URL()+"/admin", func(*host.Message) {})
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// maxInput is the longest message.
+// maxInput is the maximum size of a message, in bytes.
 const maxInput = 16 << 20
 
 // timeoutSlack lets the runtime report why a request expired before the command gives up on it.
@@ -29,13 +29,13 @@ type sender struct {
 	connection
 	json, request bool
 	bytes, lane   string
-	files         []string // a list, so that a repeated --file is noticed
+	files         []string // a list, so that a repeated --file can be refused
 	fileName      string
 	count         int
 	rate          float64
 	timeout       time.Duration
 	command       *cobra.Command
-	bar           progressBar // also serialises problems
+	bar           progressBar // also serialises the output of problem
 }
 
 func sendCommand() *cobra.Command {
@@ -75,7 +75,8 @@ func sendCommand() *cobra.Command {
 	return c
 }
 
-// value is what is to be sent.
+// value returns the payload that the arguments select: a string, bytes, an io.ReadCloser for --file, or nil for
+// --count.
 func (s *sender) value(args []string) (any, error) {
 	ways := 0
 	for _, used := range []bool{len(args) > 1, s.bytes != "", len(s.files) > 0, s.count > 0} {
@@ -150,7 +151,7 @@ func (s *sender) run(ctx context.Context, args []string) error {
 	running.Go(func() {
 		watch := nodeWatch{url: s.node, say: s.problem}
 		peers := peerWatch{say: s.problem}
-		for e := range r.Events(context.Background()) { // until r is closed, so that nothing goes untold
+		for e := range r.Events(context.Background()) { // runs until r is closed, so that no event is missed
 			switch e := e.(type) {
 			case host.NodeChanged:
 				watch.event(e)
@@ -187,7 +188,7 @@ func (s *sender) problem(format string, arguments ...any) {
 	s.bar.erased(func() { fmt.Fprintln(s.command.ErrOrStderr(), "hyroute:", text) })
 }
 
-// sayWhatItWaitsFor tells a person who has seen nothing for a second that nobody listens there yet.
+// sayWhatItWaitsFor waits a second, and then tells the user if the recipient is not registered yet.
 func (s *sender) sayWhatItWaitsFor(ctx context.Context, r *host.Runtime, to string) {
 	select {
 	case <-ctx.Done():
@@ -199,14 +200,14 @@ func (s *sender) sayWhatItWaitsFor(ctx context.Context, r *host.Runtime, to stri
 	}
 }
 
-// answerClock tells others the time, so that they know how long messages are under way.
+// answerClock replies to a clock request, with which a receiver measures the latency of this command's messages.
 func answerClock(m *host.Message) {
 	if t, ok := read(m); ok && t.Clock != nil && m.WantsReply() {
 		m.Reply(map[string]float64{"clock": now()})
 	}
 }
 
-// outcome is a line of --json.
+// An outcome is the result of one send, as --json prints it.
 type outcome struct {
 	To      string    `json:"to"`
 	Outcome string    `json:"outcome"` // delivered, taken or failed
@@ -216,10 +217,10 @@ type outcome struct {
 	Maybe   bool      `json:"maybe,omitempty"`
 	Error   string    `json:"error,omitempty"`
 	Answer  any       `json:"answer,omitempty"`
-	User    string    `json:"user,omitempty"`    // who replied
+	User    string    `json:"user,omitempty"`    // the user who replied
 	Size    *int64    `json:"size,omitempty"`    // with --file: the bytes that arrived
-	Resumed int64     `json:"resumed,omitempty"` // of those, the ones from an earlier attempt
-	// Restored: a former run with the same --store sent it.
+	Resumed int64     `json:"resumed,omitempty"` // the part of Size that an earlier attempt sent
+	// Restored is true if an earlier run with the same --store sent the message.
 	Restored bool `json:"restored,omitempty"`
 }
 
@@ -252,7 +253,8 @@ func (s *sender) outcomeOf(to string, receipt host.Receipt, err error) outcome {
 
 func (s *sender) ask(ctx context.Context, r *host.Runtime, to string, value any) error {
 	start := time.Now()
-	// The wait for the reply starts only when the request leaves, so the two limits below could add up.
+	// AnswerWithin starts only when the request is transmitted, so it could add to Deadline. The context limits the
+	// total.
 	ctx, cancel := context.WithTimeout(ctx, s.timeout+timeoutSlack)
 	defer cancel()
 	answer, err := r.Ask(ctx, host.Draft{To: to, Value: value, Lane: s.lane, Deadline: s.timeout, AnswerWithin: s.timeout})

@@ -17,7 +17,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 )
 
-// checkFileArgs refuses what does not go with --file.
+// checkFileArgs refuses arguments and flags that cannot be combined with --file.
 func (s *sender) checkFileArgs(c *cobra.Command, args []string) error {
 	switch {
 	case len(s.files) > 1 || len(args) > 1:
@@ -42,7 +42,8 @@ func (s *sender) openFile() (io.ReadCloser, error) {
 	return os.Open(name)
 }
 
-// rereadable lets SendStream notice changes to a regular file on standard input. It hides the file's name and size.
+// rereadable returns a seekable reader if standard input is a regular file, so that SendStream can detect changes to
+// the file. The result hides the file's name and size.
 func rereadable(input io.Reader) io.Reader {
 	file, ok := input.(*os.File)
 	if !ok {

@@ -65,7 +65,7 @@ func checkNode(config server.Config, out io.Writer) error {
 }
 
 func runNode(ctx context.Context, config server.Config, out io.Writer) error {
-	reload, stop := askedToReload() // before anyone learns that the node is up: an unhandled SIGHUP would end it
+	reload, stop := askedToReload() // before the node starts, because an unhandled SIGHUP would kill it
 	defer stop()
 	s, err := server.StartContext(ctx, config)
 	if err != nil && ctx.Err() != nil {
@@ -98,7 +98,7 @@ func logReload(logger *slog.Logger, file string, err error) {
 	}
 }
 
-// startupLines say where the node listens. Scripts read them, so their wording is stable.
+// startupLines returns the lines that say where the node listens. Scripts parse them, so their wording must not change.
 func startupLines(s *server.Server, config server.Config) (lines []string) {
 	host, web, socket := reachable(s.Addr(server.HTTP)), "http://", "ws://"
 	if strings.HasPrefix(s.URL(), "wss:") {
@@ -128,7 +128,7 @@ func startupLines(s *server.Server, config server.Config) (lines []string) {
 	return lines
 }
 
-// listenProblem adds advice to the usual reasons why a listener cannot be opened.
+// listenProblem adds a hint to the common errors from opening a listener.
 func listenProblem(err error) error {
 	e, ok := errors.AsType[*server.ListenError](err)
 	if !ok {
@@ -149,7 +149,8 @@ func listenProblem(err error) error {
 	return err
 }
 
-// reachable returns how a browser on this computer reaches a listener. It prefers localhost, where pages get WebCrypto.
+// reachable returns the host:port at which a browser on this computer reaches a listener. It prefers localhost, because
+// browsers offer WebCrypto there even without TLS.
 func reachable(address net.Addr) string {
 	host, port, err := net.SplitHostPort(address.String())
 	if err != nil {

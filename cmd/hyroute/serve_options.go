@@ -20,10 +20,10 @@ import (
 	"github.com/hyroute/hyroute/web"
 )
 
-// builtPage is where `make build` puts the page.
+// builtPage is the directory in which `make build` puts the demo page.
 const builtPage = "web/dist"
 
-// serveOptions turn the flags of serve into a server.Config.
+// serveOptions holds the flags of serve, and converts them to a server.Config.
 type serveOptions struct {
 	server.Config
 	turn                     turnOptions
@@ -155,7 +155,8 @@ func (o *serveOptions) openLog(w io.Writer) error {
 	return nil
 }
 
-// pageFiles returns the page and the module: from a folder or, without one, from this program or the build directory.
+// pageFiles returns the files of the demo page and the WebAssembly module from folder. If folder is "", it returns the
+// embedded files, or those in builtPage if none are embedded.
 func pageFiles(folder string) (fs.FS, error) {
 	if folder == "" {
 		if files := web.Files(); files != nil {

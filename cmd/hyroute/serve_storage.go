@@ -11,7 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/server"
 )
 
-// storageOptions are the flags of serve for a cluster, embedded or external.
+// storageOptions holds the flags for an embedded cluster or external NATS servers. serve, export and import share them.
 type storageOptions struct {
 	cluster server.Cluster
 	nats    server.NATS
@@ -49,8 +49,8 @@ func unlessZero[T any](value T) *T {
 	return &value
 }
 
-// checkStorageFlags catches what a shell makes of an unset $DIR, quoted or not, and of --data=~/dir. The node would
-// store nothing, or in the wrong place.
+// checkStorageFlags refuses the values that result from an unset shell variable, quoted or not, and from an unexpanded
+// ~ as in --data=~/dir. With such a value, the node would store nothing, or store its data in the wrong place.
 func checkStorageFlags(f *pflag.FlagSet) error {
 	for _, name := range []string{"data", "cluster", "nats"} {
 		switch value := strings.Trim(f.Lookup(name).Value.String(), "[] "); {

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// fact is one thing to be told of a runtime: a JSON line, or its keys and values as text.
+// A fact is one key and value in a line of statistics.
 type fact struct {
 	key   string
 	value any
 }
 
-// printStats prints what the runtime counted: a line for each session, each peer connection and each change of path.
+// printStats prints the runtime's statistics: a line for each session, each peer connection and each path change.
 func (l *listener) printStats(ctx context.Context) {
 	stats, err := l.runtime.Stats(ctx)
 	if err != nil {
-		return // it is going away
+		return // the runtime is closing
 	}
 	millis := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 	for _, s := range stats.Sessions {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// askedForStats says when somebody wants to know what was counted: kill -USR1. stop ends it.
+// askedForStats returns a channel that receives SIGUSR1, the request to print statistics. stop ends the notifications.
 func askedForStats() (asked <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGUSR1)

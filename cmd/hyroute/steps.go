@@ -5,13 +5,13 @@ import (
 	"strconv"
 )
 
-// step is one or more steps of Routing Address Resolve that belong together.
+// A step describes one or more related steps of reTHINK's Routing Address Resolve procedure.
 type step struct {
 	numbers string
 	text    string
 }
 
-// stepTexts describe the routing steps (docs/internals/rethink.md), each row from its first step to its last.
+// stepTexts describes the routing steps (docs/internals/rethink.md). Each row covers the steps from first to last.
 var stepTexts = []struct {
 	first, last uint8
 	text        string
@@ -30,10 +30,11 @@ var stepTexts = []struct {
 	{25, 25, "the direct connection is not ready: use the Message Node"},
 }
 
-// always are the words for step 25 where it is no matter of time.
+// always is the text for step 25 if the message always goes through the node, not only until a direct connection is
+// ready.
 const always = "signalling or multicast: use the Message Node"
 
-// stepsOf puts the steps of a decision into words. by says who takes the message on.
+// stepsOf describes the steps that a routing decision took. by is the decision's host.Explanation.By.
 func stepsOf(by string, taken []uint8) (steps []step) {
 	for _, row := range stepTexts {
 		first, last := uint8(0), uint8(0)

@@ -13,7 +13,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 )
 
-// summary is what became of a stream.
+// A summary is the result of send --count.
 type summary struct {
 	To        string            `json:"to"`
 	Sent      int               `json:"sent"`
@@ -22,10 +22,10 @@ type summary struct {
 	Paths     map[host.Path]int `json:"paths"`
 	MedianMs  float64           `json:"medianMs"`
 	MaxMs     float64           `json:"maxMs"`
-	Error     string            `json:"error,omitempty"` // the first
+	Error     string            `json:"error,omitempty"` // the first error
 }
 
-// stream sends numbers at a rate, and sums up what became of them.
+// stream sends --count numbered messages at --rate, and prints a summary of their outcomes.
 func (s *sender) stream(ctx context.Context, r *host.Runtime, to string) error {
 	name := rand.Text()
 	begun := time.Now()
@@ -34,7 +34,7 @@ func (s *sender) stream(ctx context.Context, r *host.Runtime, to string) error {
 	wake := time.NewTimer(0)
 	defer wake.Stop()
 	for n := 1; n <= s.count; n++ {
-		// Each number has its own time, so that a late one does not make all that follow late.
+		// Each send time is computed from the start, so that one late message does not delay all later ones.
 		wake.Reset(time.Until(begun.Add(time.Duration(float64(n-1) / s.rate * float64(time.Second)))))
 		select {
 		case <-wake.C:
@@ -74,7 +74,7 @@ func (s *sender) stream(ctx context.Context, r *host.Runtime, to string) error {
 	return first
 }
 
-// String is the summary for people.
+// String formats the summary as human-readable text.
 func (s summary) String() string {
 	var by []string
 	for _, p := range slices.Sorted(maps.Keys(s.Paths)) {

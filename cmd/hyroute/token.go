@@ -150,7 +150,7 @@ func (o *tokenOptions) grantRooms(flag string, rooms []string, syntax address.Sy
 		if err := roomwire.CheckName(cmp.Or(unescaped, room)); err != nil {
 			return fmt.Errorf("%s %q: %w", flag, room, err)
 		}
-		if strings.Contains(room, "/") { // the advice must spell the flag's value, and not the topic
+		if strings.Contains(room, "/") { // checked here, so that the error quotes the flag's value, not the topic
 			if err := o.checkRights([]destinations.Right{{Pattern: room}}, syntax); err != nil {
 				return fmt.Errorf("%s %q: %w", flag, room, err)
 			}

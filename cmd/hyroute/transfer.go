@@ -24,7 +24,7 @@ type transferOptions struct {
 	server.TransferOptions
 	config        server.Config
 	storage       storageOptions
-	shared        *pflag.FlagSet // with serve, so they are read from the environment too
+	shared        *pflag.FlagSet // the flags shared with serve, which are also read from the environment
 	assist, check bool
 }
 
@@ -49,7 +49,7 @@ func (o *transferOptions) flags(c *cobra.Command, withoutKey string) {
 	}
 }
 
-// run completes the configuration, and does the task with a progress bar.
+// run completes the configuration from the flags and the environment, and runs task with a progress bar.
 func (o *transferOptions) run(c *cobra.Command, task func(context.Context) (report string, err error)) error {
 	if err := errors.Join(flagsFromEnvironment(o.shared), checkStorageFlags(o.shared)); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (o *transferOptions) importFile(c *cobra.Command, name string) (report stri
 	in, err := openArchive(c.Context(), name, c.InOrStdin())
 	if err != nil && o.check {
 		return "", err
-	} else if err != nil { // the import must fail on the target too, or a script would go on to start an empty node
+	} else if err != nil { // still mark the target as failed, or a script could start an empty node
 		in.ReadCloser = unreadable(err)
 	}
 	defer in.Close()

@@ -14,7 +14,8 @@ import (
 	"github.com/hyroute/hyroute/internal/fsync"
 )
 
-// writeArchive gives the file its name only when it is complete and synced. Only its owner can read it.
+// writeArchive calls write with the named file, or with stdout if name is "-". It writes to a temporary file that only
+// the owner can read, and renames that file once it is complete and synced.
 func writeArchive(name string, stdout io.Writer, write func(io.Writer) error) error {
 	if name == "-" && isTerminal(stdout) {
 		return usageError{errors.New("an archive is not for a terminal; name a file, or use a pipe")}
@@ -76,7 +77,8 @@ func unreadable(cause error) io.ReadCloser {
 	return r
 }
 
-// interruptible lets a signal end the wait for a silent pipe.
+// interruptible wraps in so that a blocked read returns when ctx ends. A signal can then interrupt a read from an idle
+// pipe.
 func interruptible(ctx context.Context, in io.ReadCloser) io.ReadCloser {
 	r, w := io.Pipe()
 	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })

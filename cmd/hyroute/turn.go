@@ -12,7 +12,7 @@ import (
 	"github.com/hyroute/hyroute/node/turn"
 )
 
-// turnOptions are the flags of the TURN server beside a node.
+// turnOptions holds the flags of the node's built-in TURN server.
 type turnOptions struct {
 	listen, ip, ports string
 	private           bool
@@ -29,7 +29,7 @@ func (o *turnOptions) flags(c *cobra.Command) {
 	f.BoolVar(&o.private, "turn-private", false, "let the TURN server relay to private and loopback addresses")
 }
 
-// config returns nil if no TURN server was asked for.
+// config returns the TURN server's configuration, or nil if --turn is not set.
 func (o *turnOptions) config() (*turn.Config, error) {
 	if o.listen == "" {
 		if o.ip != "" || o.private {
@@ -59,7 +59,7 @@ func (o *turnOptions) readPorts(r *turn.PortRange) error {
 	return nil
 }
 
-// describe says where a TURN server is, and who reaches it.
+// describe returns the startup line for a TURN server, with a warning if the server's IP address is private.
 func describe(s *turn.Server) string {
 	line := "The TURN server is at " + s.URL()
 	if ip, private := s.IP(); private {

@@ -17,7 +17,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// playVectors resolves all rows of a file, and says which are as they are to be.
+// playVectors resolves the name in each row of a test vector file, and prints whether the result is the expected one.
 func playVectors(w io.Writer, file string) error {
 	text, err := textfile.Read(file)
 	if err != nil {
@@ -45,7 +45,7 @@ func playVectors(w io.Writer, file string) error {
 	return nil
 }
 
-// want is what a row expects, in the form that play gives.
+// want returns the expected result of a row, in the format that play returns.
 func (v *vector) want() string {
 	if v.Expect.Error != "" {
 		return v.Expect.Error
@@ -124,7 +124,7 @@ func (v *vector) create(b broker.Broker, text string) error {
 	return err
 }
 
-// user has all rights but those that the row denies.
+// user returns a user with all permissions except those that the row denies, or nil if the row denies none.
 func (v *vector) user() *destinations.User {
 	if len(v.Deny) == 0 {
 		return nil
@@ -136,7 +136,7 @@ func (v *vector) user() *destinations.User {
 	}}}
 }
 
-// config is the defaults, three peers and the row's own settings.
+// config returns the default configuration, extended by three peers and the row's own settings.
 func (v *vector) config(transport string) destinations.Config {
 	t := destinations.Transport{
 		LookupPolicy: v.Config.Policy[transport], LookupType: v.Config.Lookup[transport], AutoCreate: v.Config.Auto[transport],
@@ -157,7 +157,7 @@ func (v *vector) config(transport string) destinations.Config {
 		Names:      destinations.Names{Separator: v.Config.Separator, SingleWord: v.Config.Single, AnyWords: v.Config.Any},
 		Transports: map[string]destinations.Transport{transport: t},
 	}
-	// In reverse order, a literal word comes before a wildcard in its place.
+	// In reverse sort order, a literal word comes before a wildcard in the same position.
 	for _, match := range slices.Backward(slices.Sorted(maps.Keys(v.Config.Settings))) {
 		c.Settings = append(c.Settings, destinations.Setting{Match: match, Type: v.Config.Settings[match]})
 	}

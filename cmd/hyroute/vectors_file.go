@@ -13,7 +13,8 @@ import (
 	"github.com/hyroute/hyroute/node/stomp"
 )
 
-// vector is a row of the conformance table: a name as it stands on the wire, and what it means. Nothing exists but what the row says.
+// A vector is a row of the conformance table: a name as it appears on the wire, and its expected resolution. Only the
+// queues and topics that the row lists exist.
 type vector struct {
 	ID       string `json:"id"`
 	Protocol string `json:"protocol"`
@@ -23,13 +24,13 @@ type vector struct {
 		Char  string `json:"char"`
 		Count int    `json:"count"`
 	} `json:"inputRepeat"`
-	HintNote   string   `json:"hint"` // this and the next two are comments
+	HintNote   string   `json:"hint"` // this field and the next two are notes for readers
 	ConfigNote string   `json:"config"`
 	Note       string   `json:"note"`
 	Hint       string   `json:"hintType"`
 	Dynamic    bool     `json:"dynamic"`
 	Exists     []string `json:"exists"` // type:name or type:name::queue
-	Deny       []string `json:"deny"`   // rights that the user does not have
+	Deny       []string `json:"deny"`   // permissions that the user lacks
 	Config     struct {
 		Addresses *bool                              `json:"ac"`
 		Queues    *bool                              `json:"acq"`
@@ -37,7 +38,7 @@ type vector struct {
 		Lookup    map[string]string                  `json:"ltype"`
 		Create    map[string]string                  `json:"ctype"`
 		Auto      map[string][]string                `json:"auto"`
-		Prefixes  map[string]map[string]vectorPrefix `json:"prefixes"` // by transport and text
+		Prefixes  map[string]map[string]vectorPrefix `json:"prefixes"` // by transport, then by prefix
 		Settings  map[string]string                  `json:"settings"` // the type of an unqualified name
 		Conflict  string                             `json:"conflict"`
 		Separator string                             `json:"sep"`
@@ -60,7 +61,7 @@ type vector struct {
 	} `json:"expect"`
 }
 
-// vectorPrefix is written as [type, temporary].
+// A vectorPrefix is the meaning of a name prefix. Its JSON form is [type, temporary].
 type vectorPrefix struct{ anycast, temporary bool }
 
 func (p *vectorPrefix) UnmarshalJSON(text []byte) error {
@@ -81,7 +82,8 @@ var (
 	stompVersions    = map[string]stomp.Version{"": stomp.V12, "1.0": stomp.V10, "1.1": stomp.V11, "1.2": stomp.V12}
 )
 
-// readVectors refuses whatever it would not apply, because a row that is only partly read could pass by accident.
+// readVectors parses a test vector file. It refuses keys and values that it would not apply, because a row that is only
+// partly applied could pass by accident.
 func readVectors(text []byte) ([]vector, error) {
 	var raw []json.RawMessage
 	err := json.Unmarshal(text, &raw)

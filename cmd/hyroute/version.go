@@ -24,7 +24,7 @@ func versionCommand() *cobra.Command {
 	}
 }
 
-// built is the version, and how this program was made.
+// built returns the version with build details: platform, Go version, revision, and whether the demo page is embedded.
 func built() string {
 	revision := ""
 	if info, ok := debug.ReadBuildInfo(); ok {
