@@ -27,7 +27,7 @@ var (
 	algorithms = slices.Concat(secretAlgorithms, rsaAlgorithms, []string{"ES256", "ES384", "ES512"}, ed25519Algorithms)
 )
 
-// signingMethod takes one of algorithms.
+// signingMethod returns the implementation of an algorithm, which must be listed in algorithms.
 func signingMethod(algorithm string) jwt.SigningMethod {
 	if slices.Contains(ed25519Algorithms, algorithm) {
 		return jwt.SigningMethodEdDSA

@@ -1,7 +1,3 @@
-// Package auth signs login tokens, and admits the clients of a node (docs/access.md). A backend needs only [Token].
-//
-// The rest is for code that adds a protocol to a node. An [Authenticator] checks passcodes, keys and tokens, applies
-// the per-connection and per-user limits, and ends logins that expire or are revoked.
 package auth
 
 import (
@@ -25,7 +21,7 @@ import (
 // Options are the settings of an Authenticator that a reload does not change.
 type Options struct {
 	Internal       address.Address // the node's own runtime
-	InternalRooms  address.Address // in a cluster, its second one, which serves this node's rooms
+	InternalRooms  address.Address // in a cluster, the node's second runtime, which serves this node's rooms
 	ReservedNames  []string        // only Internal may register these
 	Observer       Observer        // may be nil
 	TrustedProxies []netip.Prefix  // exempt from limits.pendingLogins
@@ -38,16 +34,16 @@ type Authenticator struct {
 	observer Observer
 	resolver *destinations.Resolver // set by ForResolver
 	rules    atomic.Pointer[Rules]
-	version  atomic.Uint64 // of rules and keys; changed with mu held
+	version  atomic.Uint64 // counts changes of rules, keys and logouts; changed with mu held
 	failures throttle
 	pending  pendingTable
 	presence Presence
 	logouts  Logouts
-	hashing  chan struct{} // bounds the cores that bcrypt takes
+	hashing  chan struct{} // semaphore that limits the cores used by bcrypt
 	changes  chan struct{}
 
 	reviewing sync.Mutex
-	delegates sync.Map // *Login by the address.Address of its delegate
+	delegates sync.Map // maps a delegate's address.Address to the *Login whose credentials it uses
 
 	mu          sync.Mutex
 	draining    bool
@@ -119,7 +115,7 @@ func (a *Authenticator) checkCredentials(c Credentials) (*Login, error) {
 }
 
 func (a *Authenticator) checkPasscode(client Client, c Credentials) (proof, error) {
-	// The throttle is asked inside the semaphore, so that parallel guesses cannot all pass it.
+	// The throttle is checked inside the semaphore, so that parallel guesses cannot all pass it.
 	a.hashing <- struct{}{}
 	defer func() { <-a.hashing }()
 	if err := a.throttled(client); err != nil {
@@ -158,8 +154,8 @@ func (a *Authenticator) login(l *Login, client Client, p proof) (*Login, error) 
 	return l, nil
 }
 
-// authenticate evaluates a proof and calls accept with mu held. Tokens and keys cannot be guessed, so valid ones
-// pass even from an address that is throttled.
+// authenticate evaluates credentials and, if they are valid, calls accept with mu held. Tokens and keys cannot be
+// guessed, so valid ones pass even from an address that is throttled.
 func (a *Authenticator) authenticate(client Client, p proof, accept func(*grant) error) error {
 	for {
 		version := a.version.Load()
@@ -227,11 +223,11 @@ func (a *Authenticator) admit(l *Login, g *grant) error {
 	return nil
 }
 
-// connect counts a login as a connection, if the limits allow. mu is held.
+// connect counts a login as a connection, if the limits allow it. mu is held.
 func (a *Authenticator) connect(l *Login) error {
 	all, own := a.connections, l.account.connections
 	if old := a.runtimes[l.runtime]; old != nil && old.connected && old.account == l.account {
-		all, own = all-1, own-1 // it replaces a socket that may be dead
+		all, own = all-1, own-1 // the new login replaces a socket that may be dead
 	}
 	switch limits := &a.rules.Load().limits; {
 	case all >= limits.Connections:
@@ -251,7 +247,8 @@ func (a *Authenticator) account(key accountKey) *account {
 	return a.accounts[key]
 }
 
-// prune forgets an unused account once its meter is empty, so that reconnecting does not reset a rate. mu is held.
+// prune deletes an unused account once its rate meter is empty, so that reconnecting does not reset a rate limit. mu is
+// held.
 func (a *Authenticator) prune(x *account) {
 	if x.logins > 0 || x.subscriptions > 0 || x.pruning {
 		return
@@ -282,7 +279,7 @@ func (a *Authenticator) Runtime(url address.Address) (*Login, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	rules, l := a.rules.Load(), a.runtimes[url]
-	if l == nil { // its request came through a peer node, or outlived its session
+	if l == nil { // the runtime's request came through a peer node, or outlived its session
 		g, err := rules.evaluate(proof{runtime: url.ID()})
 		if err != nil {
 			return nil, err
@@ -304,7 +301,8 @@ func (a *Authenticator) untracked(protocol string, user *destinations.User) *Log
 	return l
 }
 
-// RuntimeChanges signals, to one receiver, that Runtime may now grant some runtime less than before.
+// RuntimeChanges returns a channel that signals when Runtime may grant some runtime fewer permissions than before. The
+// channel supports only one receiver.
 func (a *Authenticator) RuntimeChanges() <-chan struct{} { return a.changes }
 
 func (a *Authenticator) runtimeChanged(l *Login) {
@@ -325,7 +323,7 @@ func (a *Authenticator) IsPublic(name string) bool {
 	return !slices.Contains(a.options.ReservedNames, name) && a.rules.Load().names.isPublic(name)
 }
 
-// Apply puts new rules in force, for connected clients too. Each Rules value is for one call.
+// Apply puts new rules in force, for connected clients too. A Rules value must be applied only once.
 func (a *Authenticator) Apply(rules *Rules) {
 	if next := rules.verifier; next != nil && next.keys.remote() {
 		if old := a.rules.Load().verifier; old != nil && old.keys.source == next.keys.source {
@@ -354,7 +352,8 @@ func (a *Authenticator) RefreshKeys(ctx context.Context) {
 	}
 }
 
-// awaitKey returns nil once the keys are newer than a token whose key is unknown. Only then can it be called invalid.
+// awaitKey waits until the JWKS has been read again after a token with an unknown key arrived. Only then can the token
+// be called invalid. awaitKey returns nil at once if no JWKS could have the key.
 func (a *Authenticator) awaitKey(c Client, token string) error {
 	for since := time.Now(); ; {
 		v := a.rules.Load().verifier
@@ -366,7 +365,7 @@ func (a *Authenticator) awaitKey(c Client, token string) error {
 			a.observer.KeysUnavailable(err)
 			return ErrUnavailable
 		case cooldown > 0:
-			if err := a.throttled(c); err != nil { // a source of many bad tokens must not hold sockets
+			if err := a.throttled(c); err != nil { // a source of many bad tokens must not keep sockets waiting
 				return err
 			}
 			time.Sleep(cooldown)
@@ -379,13 +378,13 @@ func (a *Authenticator) awaitKey(c Client, token string) error {
 	}
 }
 
-// KeysLoaded is false until a configured JWKS has been read once.
+// KeysLoaded reports whether the configured JWKS has been read at least once. It is true if none is configured.
 func (a *Authenticator) KeysLoaded() bool {
 	v := a.rules.Load().verifier
 	return v == nil || v.keys.ready()
 }
 
-// review evaluates every login again. Signatures are verified without the lock.
+// review evaluates every login again, and ends those that are no longer valid. Signatures are verified without mu.
 func (a *Authenticator) review() {
 	a.reviewing.Lock()
 	defer a.reviewing.Unlock()
@@ -410,7 +409,7 @@ func (a *Authenticator) review() {
 	}
 }
 
-// Drain refuses new logins and ends all present ones with ErrDraining.
+// Drain refuses new logins and ends all existing ones with ErrDraining.
 func (a *Authenticator) Drain() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -5,7 +5,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// noRuntime stands in the proof of an anonymous caller, which gets what a runtime with an unknown key gets.
+// noRuntime is the runtime ID in the proof of a LoginCaller client. It gives a caller without a token the permissions
+// of a runtime with an unknown key.
 const noRuntime = "-"
 
 // LoginCaller admits a client that makes single calls, as over HTTP. The token may be empty. The client counts as a
@@ -15,7 +16,7 @@ func (a *Authenticator) LoginCaller(protocol, token, remote string) (*Login, err
 	return a.login(l, Client{Protocol: protocol, Remote: remote}, proof{token: token, runtime: noRuntime})
 }
 
-// Connect undoes Disconnect. The error is that of Err, or a *LimitError.
+// Connect counts the client as a connection until Disconnect or Close. The error is that of Err, or a *LimitError.
 func (l *Login) Connect() error {
 	a := l.auth
 	a.mu.Lock()
@@ -42,7 +43,7 @@ func (l *Login) MayUseDestinations() error {
 }
 
 // Delegate lets a runtime in this process open with the credentials of this login, until withdraw is called. That
-// runtime counts against no limit: whoever sends through it asks Allow of this login.
+// runtime counts against no limit, so code that sends through it must call Allow on this login.
 func (l *Login) Delegate(url address.Address) (withdraw func()) {
 	l.auth.delegates.Store(url, l)
 	return func() { l.auth.delegates.Delete(url) }
@@ -53,5 +54,6 @@ func (l *Login) openDelegate(url address.Address) (*Login, error) {
 	return l.auth.login(d, l.client(), l.grant.Load().proof)
 }
 
-// Source returns the part of a remote address by which anonymous clients count as one user.
+// Source returns the IPv4 address or IPv6 /64 of a remote address. Anonymous clients with the same source count as one
+// user.
 func Source(remote string) string { return sourceOf(remote) }

@@ -15,7 +15,7 @@ import (
 // userClaim is the name under which conditions and placeholders find the user, whichever claim it came from.
 const userClaim = "user"
 
-// An object is a JSON object. It stands in for structs, whose fields encoding/json would match in any letter case.
+// An object is a JSON object. It is used instead of structs, whose fields encoding/json would match in any letter case.
 type object map[string]json.RawMessage
 
 // find returns a member, or nil if it is absent or null. A name with dots is first taken whole, as in
@@ -44,13 +44,15 @@ func (o object) text(name string) (text string) {
 	return text
 }
 
-// attributes are what conditions and placeholders know of a client. The zero value is an anonymous client.
+// attributes are the client's data that conditions and placeholders can refer to. The zero value is an anonymous
+// client.
 type attributes struct {
 	user   string
 	claims object // nil without a token
 }
 
-// values returns a claim as texts: a single value, the items of a list, or the keys of an object. None is empty.
+// values returns a claim as sorted, distinct, non-empty strings: a single value, the items of a list, or the keys of an
+// object.
 func (a attributes) values(claim string) (texts []string) {
 	var value any
 	if claim == userClaim || claim == "sub" && a.claims == nil {
@@ -104,7 +106,8 @@ func checkCondition(path string, c destinations.Condition) error {
 	return nil
 }
 
-// checkFixedCondition is checkCondition where there is no other user to whom a placeholder could refer.
+// checkFixedCondition is like checkCondition, but also refuses placeholders. It is for conditions that involve no
+// second user to whom a placeholder could refer.
 func checkFixedCondition(path string, c destinations.Condition) error {
 	for claim, values := range c {
 		if i := slices.IndexFunc(values, placeholder.MatchString); i >= 0 {

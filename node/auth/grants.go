@@ -77,7 +77,7 @@ func (g *claimGrant) addName(name string) error {
 	return nil
 }
 
-// rightsOf returns rights with canonical patterns.
+// rightsOf returns the permissions that the entry grants to a client, with canonical patterns.
 func (g *claimGrant) rightsOf(a attributes) (rights []destinations.Right, err error) {
 	separator := string(g.syntax.Separator)
 	escape := strings.NewReplacer(`\`, `\\`, separator, `\`+separator)
@@ -87,7 +87,7 @@ func (g *claimGrant) rightsOf(a attributes) (rights []destinations.Right, err er
 			return nil, err
 		}
 		for _, pattern := range patterns {
-			if address.Hidden(pattern) == address.Hidden(r.pattern.text) { // a value must not lead to the node's $ names
+			if address.Hidden(pattern) == address.Hidden(r.pattern.text) { // a claim must not grant the node's $ names
 				r.right.Pattern = g.escapeWildcards(pattern, r.pattern)
 				rights = append(rights, r.right)
 			}
@@ -96,7 +96,7 @@ func (g *claimGrant) rightsOf(a attributes) (rights []destinations.Right, err er
 	return rights, nil
 }
 
-// escapeWildcards makes a word literal that only a claim's value turned into a wildcard.
+// escapeWildcards escapes each word that is a wildcard only because a claim's value was substituted into it.
 func (g *claimGrant) escapeWildcards(pattern string, from template) string {
 	words := g.syntax.Split(pattern)
 	for i, word := range g.syntax.Split(from.text) {

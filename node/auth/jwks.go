@@ -17,7 +17,8 @@ import (
 	"github.com/hyroute/hyroute/internal/textfile"
 )
 
-// parseJWKS skips keys that it cannot use, as RFC 7517 section 5 asks. A secret that a URL publishes is no secret.
+// parseJWKS parses a JSON Web Key Set. It skips keys that it cannot use, as RFC 7517 section 5 asks. allowSecrets is
+// false for a document from a URL, because a published shared secret is not secret.
 func parseJWKS(document []byte, allowSecrets bool) ([]key, error) {
 	var set object
 	var entries []json.RawMessage
@@ -94,8 +95,9 @@ func parseJWK(entry json.RawMessage, allowSecrets bool) (key, error) {
 
 var coordinateBytes = map[string]int{"P-256": 32, "P-384": 48, "P-521": 66}
 
-// keyValue gives go-jose only the public numbers, in the form that the RFC asks for. It would refuse a key over
-// padding, a coordinate with a zero byte more or less, or a flaw in a certificate or thumbprint that nobody needs.
+// keyValue decodes the key of a JWK. It passes only the key material to go-jose, in the form that the RFC asks for.
+// Otherwise go-jose would refuse a key because of base64 padding, a coordinate with a leading zero byte too many or too
+// few, or a flaw in an unused certificate or thumbprint.
 func keyValue(o object) (any, error) {
 	clean := map[string]string{"kty": o.text("kty"), "crv": o.text("crv")}
 	for _, member := range []string{"n", "e", "x", "y", "k"} {
@@ -127,7 +129,7 @@ func keyValue(o object) (any, error) {
 
 var toBase64URL = strings.NewReplacer("+", "-", "/", "_", "=", "")
 
-// decodeBase64 takes both alphabets, with or without padding.
+// decodeBase64 accepts the standard and the URL alphabet, with or without padding.
 func decodeBase64(text string) ([]byte, error) {
 	return base64.RawURLEncoding.DecodeString(toBase64URL.Replace(text))
 }

@@ -26,7 +26,7 @@ import (
 
 const (
 	fetchTimeout = 5 * time.Second
-	keyCooldown  = 2 * time.Second // between the requests that tokens with unknown keys cause
+	keyCooldown  = 2 * time.Second // minimum time between JWKS requests caused by tokens with unknown keys
 	maxJWKSBytes = 1 << 20
 )
 
@@ -40,7 +40,7 @@ type key struct {
 func (k key) fingerprint() string {
 	material, isSecret := k.value.([]byte)
 	if !isSecret {
-		material, _ = x509.MarshalPKIXPublicKey(k.value) // it takes every type that algorithmsOf does
+		material, _ = x509.MarshalPKIXPublicKey(k.value) // it accepts every public key type that algorithmsOf does
 	}
 	digest := sha256.Sum256(material)
 	return base64.RawURLEncoding.EncodeToString(digest[:16])
@@ -55,8 +55,8 @@ type keySet struct {
 	mu       sync.Mutex // held while source is read
 	document []byte
 	readAt   time.Time // when the last read began
-	readErr  error     // why it failed
-	nextMiss time.Time // before which an unknown key causes no read
+	readErr  error     // why the last read failed, or nil
+	nextMiss time.Time // until this time, an unknown key causes no read
 }
 
 // newKeySet reads all keys that are in files. A URL is left to refresh: the node starts even if the issuer is down.
@@ -132,8 +132,9 @@ func (s *keySet) addPEM(file string) error {
 	return nil
 }
 
-// signer returns the fingerprint of the key that signed a token, or "" if none did. The token of a permit has no
-// signature, and comes with the fingerprint that was found earlier, as known.
+// signer returns the fingerprint of the key that signed a token, or "" if no trusted key did. The token of a permit has
+// no signature. For it, known is the fingerprint that was found at login, and signer checks that this key is still
+// trusted.
 func (s *keySet) signer(t signedToken, known string) string {
 	all := s.fixed
 	if loaded := s.loaded.Load(); loaded != nil {
@@ -161,14 +162,15 @@ func (s *keySet) refresh(ctx context.Context) (changed bool, err error) {
 	return s.load(ctx)
 }
 
-// mayGain reports whether the next JWKS could have the key for a token.
+// mayGain reports whether reading the JWKS again could yield the key for a token.
 func (s *keySet) mayGain(token string) bool {
 	t, _ := parseToken(token)
 	return s.source != "" && !(s.remote() && slices.Contains(secretAlgorithms, t.header.text("alg")))
 }
 
-// refreshSince makes sure that the JWKS was read after a time. Callers share a read, and for one cooldown its
-// error. Otherwise it does nothing during the cooldown, and returns how long that lasts.
+// refreshSince reads the JWKS unless a read began after since. Concurrent callers share one read, and a failed read's
+// error is reused until the cooldown ends. If a read is needed during the cooldown, refreshSince only returns the
+// remaining time.
 func (s *keySet) refreshSince(since time.Time) (changed bool, cooldown time.Duration, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -229,7 +231,7 @@ func (s *keySet) read(ctx context.Context) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(response.Body, maxJWKSBytes))
 }
 
-// checkJWKSURL requires TLS, because whoever can replace the keys can log in as anyone.
+// checkJWKSURL requires TLS except on loopback, because an attacker who can replace the keys can log in as anyone.
 func checkJWKSURL(text string) error {
 	if u, err := url.Parse(text); err == nil && u.Host != "" {
 		loopback := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()

@@ -17,7 +17,7 @@ type Login struct {
 	auth     *Authenticator
 	protocol string
 	remote   string
-	runtime  address.Address // zero for other protocols than the native one
+	runtime  address.Address // zero unless the protocol is the native one
 	internal bool
 	caller   bool // see LoginCaller
 	delegate bool // see Delegate
@@ -29,7 +29,7 @@ type Login struct {
 	// Guarded by Authenticator.mu.
 	connected          bool
 	connectedElsewhere bool   // see Import
-	presentAs          string // the user under which Presence lists it
+	presentAs          string // the user under which Presence lists this login
 	ended              error
 	expiry             *time.Timer
 	onEnd              func(error)
@@ -91,8 +91,8 @@ func (l *Login) AllowN(messages, bytes int) error {
 	return nil
 }
 
-// Subscribe counts a new subscription of a client that holds some already. Call release when the subscription ends,
-// which may be after Close; further calls do nothing. The error is a *LimitError.
+// Subscribe counts a new subscription against the limits. held is how many the client already has. Call release when
+// the subscription ends, which may be after Close; further calls do nothing. The error is a *LimitError.
 func (l *Login) Subscribe(held int) (release func(), err error) {
 	a := l.auth
 	limits := &a.rules.Load().limits
@@ -137,8 +137,8 @@ func (l *Login) MayRegister(name string) error {
 	return l.auth.rules.Load().names.check(l.grant.Load(), name)
 }
 
-// MayActAs reports whether the client may label a registry entry with a user: a bare name, or user://<domain>/<name>.
-// A node that admits everyone leaves labels free unless they name a configured user.
+// MayActAs reports whether the client may label a registry entry with a user: a bare name, or user://<domain>/<name>. A
+// node that admits everyone allows any label that does not name another configured user.
 func (l *Login) MayActAs(label, domain string) bool {
 	if user := l.User(); user != nil && strings.TrimPrefix(label, "user://"+domain+"/") == user.Name {
 		return true
@@ -148,7 +148,7 @@ func (l *Login) MayActAs(label, domain string) bool {
 	return !rules.auth.Restricted() && rules.users[label[strings.LastIndexByte(label, '/')+1:]] == nil
 }
 
-// Refresh replaces the token by another one for the same user. After an error the old token still holds.
+// Refresh replaces the token by another one for the same user. After an error the old token stays in force.
 func (l *Login) Refresh(token string) error {
 	return l.auth.authenticate(l.client(), proof{token: token}, func(g *grant) error {
 		switch {
@@ -176,7 +176,7 @@ func (l *Login) update(g *grant) {
 			}
 		})
 	}
-	if old != nil && (!sameAccess(old, g) || l.auth.RestrictsMessaging()) { // any claim may matter to the rules
+	if old != nil && (!sameAccess(old, g) || l.auth.RestrictsMessaging()) { // any claim may affect auth.messaging
 		l.auth.runtimeChanged(l)
 		if l.onChange != nil {
 			go l.onChange()
@@ -226,7 +226,7 @@ func (l *Login) Disconnect() {
 	l.setConnected(false)
 }
 
-// setConnected keeps the connection counts. Authenticator.mu is held.
+// setConnected updates the connection counts. Authenticator.mu is held.
 func (l *Login) setConnected(connected bool) {
 	defer l.updatePresence()
 	if l.connectedElsewhere = false; l.connected == connected || l.internal {
@@ -259,7 +259,8 @@ func (l *Login) Close() {
 	a.prune(l.account)
 }
 
-// Bind makes this the login that Authenticator.Runtime returns, once the node has accepted the runtime's open.
+// Bind makes this the login that Authenticator.Runtime returns. Call it once the node has accepted the runtime's open
+// request.
 func (l *Login) Bind() {
 	a := l.auth
 	a.mu.Lock()

@@ -17,23 +17,25 @@ var (
 		"that is not in the future")
 )
 
-// keptLogouts is how many logouts stay although auth.jwt.maxAge refuses their tokens. Only a user's own logout can
-// refuse a token without iat once maxAge is removed, and leave such tokens of other users alone.
+// keptLogouts is how many expired logouts are kept although auth.jwt.maxAge already refuses their tokens. If maxAge is
+// removed, only a per-user record can refuse that user's tokens without iat and still admit those of other users.
 const keptLogouts = 4096
 
-// ForgottenLogouts stands in place of a user for the latest logout that has expired. No user can have this name. All
-// earlier tokens had expired by then, and stay expired if auth.jwt.maxAge is raised or removed.
+// ForgottenLogouts is a marker in place of a user name. Its time is that of the latest logout that Expire has deleted.
+// No user can have this name. All earlier tokens had expired by then, and stay expired if auth.jwt.maxAge is raised or
+// removed.
 const ForgottenLogouts = "\x00"
 
-// undatedTokens is another such name. It is present if tokens without iat are refused, since any of them may belong to
-// a forgotten logout. ForgottenLogouts does not imply it: 0.4.0 stored that, and went on admitting these tokens.
+// undatedTokens is a marker like ForgottenLogouts. While it is present, tokens without iat are refused, since any of
+// them may belong to a deleted logout. ForgottenLogouts does not imply it, because data stored by version 0.4.0 has
+// only that marker, and that version admits such tokens.
 const undatedTokens = "\x00iat"
 
 // isMarker reports whether a name in Logouts stands for forgotten logouts, and not for a user.
 func isMarker(name string) bool { return name == ForgottenLogouts || name == undatedTokens }
 
-// Logouts has the time of each user's last logout, and refuses the tokens from before it. It stores nothing, and is
-// safe for concurrent use.
+// Logouts holds the time of each user's last logout, and refuses tokens issued before it. It keeps the times only in
+// memory, and is safe for concurrent use.
 type Logouts struct {
 	auth *Authenticator
 
@@ -44,8 +46,8 @@ type Logouts struct {
 // Logouts returns the users who were logged out.
 func (a *Authenticator) Logouts() *Logouts { return &a.logouts }
 
-// ValidFrom returns the earliest iat that a logout at this time admits. That claim has whole seconds, so a token of the
-// same second may be older than the logout.
+// ValidFrom returns the earliest iat that is accepted after a logout at the given time. iat has whole seconds, so a
+// token from the same second may be older than the logout.
 func ValidFrom(logout time.Time) time.Time { return logout.Truncate(time.Second).Add(time.Second) }
 
 // Next returns the time for a new logout, in whole milliseconds. It is later than now if one of the user's clients has
@@ -95,15 +97,15 @@ func (t *Logouts) At(user string) time.Time {
 	return t.times[user]
 }
 
-// All returns a copy of the times.
+// All returns a copy of the logout times by user, including the markers.
 func (t *Logouts) All() map[string]time.Time {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return maps.Clone(t.times)
 }
 
-// Expire forgets the logouts whose tokens auth.jwt.maxAge refuses by now, except the latest 4,096, and returns their
-// users. In their place it sets markers such as ForgottenLogouts, whose names begin with ForgottenLogouts.
+// Expire deletes the logouts whose tokens auth.jwt.maxAge refuses anyway, except the latest 4,096, and returns their
+// users. In their place it sets markers, whose names begin with ForgottenLogouts.
 func (t *Logouts) Expire(now time.Time) (users []string) {
 	config := t.auth.rules.Load().auth.JWT
 	if config == nil || config.MaxAge == 0 {
@@ -152,14 +154,14 @@ func (t *Logouts) refuses(user string, issued *jwt.NumericDate) bool {
 	return !at.IsZero() && (!credible(issued) || issued.Before(ValidFrom(at)))
 }
 
-// expired reports whether a token is older than a logout that has been forgotten. One that lies in the future does not
-// count: after the clock was set back, it would refuse every token of every user.
+// expired reports whether a token is older than a logout that Expire has deleted. A marker time in the future is
+// ignored: after the clock was set back, it would refuse every token of every user.
 func (t *Logouts) expired(issued *jwt.NumericDate) bool {
 	at := t.At(ForgottenLogouts)
 	return issued != nil && !at.IsZero() && issued.Before(ValidFrom(at)) && ValidFrom(at).Before(time.Now())
 }
 
-// credible is false for an iat that is missing or in the future, as one in milliseconds is.
+// credible reports whether an iat is present and not in the future. An iat in milliseconds is in the future.
 func credible(issued *jwt.NumericDate) bool {
 	return issued != nil && !issued.After(time.Now().Add(clockSkew))
 }

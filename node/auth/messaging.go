@@ -8,8 +8,8 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
-// messaging is auth.messaging. Rules hold in both directions, because the node cannot tell a reply or an
-// acknowledgement from a new message.
+// messaging holds the parsed rules of auth.messaging. Each rule applies in both directions, because the node cannot
+// tell a reply or an acknowledgement from a new message.
 type messaging struct{ rules []messagingRule }
 
 type messagingRule struct {
@@ -81,13 +81,14 @@ type profile struct {
 	sides []ruleSide // one for each rule
 }
 
-// A ruleSide has sorted values for each claim in a rule's to.
+// A ruleSide is one client's data for one rule. It has sorted values for each claim in the rule's "to" condition.
 type ruleSide struct {
-	from       bool       // the client meets the rule's from
-	wants, has [][]string // as the sender, and as the receiver
+	from       bool       // the client meets the rule's "from" condition
+	wants, has [][]string // the values that the client requires as a sender, and offers as a receiver
 }
 
-// profile also returns an error if a rule has too many combinations for this client, which then cannot use it.
+// profile computes a client's profile. It also returns an error if a rule has too many combinations for this client,
+// which then cannot use that rule.
 func (m *messaging) profile(a attributes) (p *profile, problem error) {
 	p = &profile{of: m}
 	for _, rule := range m.rules {
@@ -127,7 +128,8 @@ func overlap(a, b []string) bool {
 	})
 }
 
-// profileOf keeps a grant's profile until a reload, so that both clients are always judged by the same rules.
+// profileOf returns a grant's profile. The profile is cached until a reload, so that both clients are always checked
+// against the same rules.
 func (m *messaging) profileOf(g *grant) *profile {
 	p := g.profile.Load()
 	if p == nil || p.of != m {
@@ -144,8 +146,8 @@ func (m *messaging) profileOf(g *grant) *profile {
 // RestrictsMessaging reports whether MayMessage can be false.
 func (a *Authenticator) RestrictsMessaging() bool { return a.rules.Load().messaging != nil }
 
-// MayMessage reports whether two runtimes may exchange messages and signals. If the other's login is unknown (nil),
-// they may do so only on a node without messaging rules.
+// MayMessage reports whether two runtimes may exchange messages and signals. If the other runtime's login is unknown
+// (nil), they may do so only if l is internal or the node has no messaging rules.
 func (l *Login) MayMessage(other *Login) bool {
 	m := l.auth.rules.Load().messaging
 	switch {

@@ -12,8 +12,8 @@ const (
 	// SpareSockets are accepted beyond limits.connections, so that a client can be told why it is refused.
 	SpareSockets = 1024
 
-	pendingGrace = 5 * time.Second // in which a client logs in, however many share its address
-	pendingBurst = 16              // times limits.pendingLogins may be within their grace at once
+	pendingGrace = 5 * time.Second // time that a client has to log in, however many share its address
+	pendingBurst = 16              // at most this multiple of limits.pendingLogins may be pending at once
 )
 
 // A PendingSocket is a socket that has not logged in. Its methods do nothing on nil, which stands for an exempt socket.
@@ -22,14 +22,14 @@ type PendingSocket struct {
 	client Client
 
 	// Guarded by pendingTable.mu.
-	source *pendingSource // nil once it is done
+	source *pendingSource // nil after Done
 	close  func()         // nil once it was called
 	since  time.Time
-	place  *list.Element // in source.idle; nil while it is busy
+	place  *list.Element // in source.idle; nil while the socket is busy
 }
 
 // A pendingTable limits the pending sockets of each IP address. A fixed count would refuse honest clients that
-// reconnect together from behind one NAT or load balancer, so those beyond the limit only get less time.
+// reconnect together from behind one NAT or load balancer, so sockets beyond the limit only get less time to log in.
 type pendingTable struct {
 	auth *Authenticator
 
@@ -41,13 +41,14 @@ type pendingTable struct {
 type pendingSource struct {
 	name    string
 	count   int
-	closing int       // of count, those that were told to close
+	closing int       // how many of the counted sockets were told to close
 	idle    list.List // of *PendingSocket, longest idle first
 	timer   *time.Timer
 }
 
 // AwaitLogin counts a socket against limits.pendingLogins until a login with the same remote address succeeds, or Done
-// is called. If its IP address has too many, close is called in its own goroutine: later, or at once with ok false.
+// is called. If the IP address has too many pending sockets, close is called in its own goroutine: either after the
+// grace period, or at once, in which case ok is false.
 func (a *Authenticator) AwaitLogin(protocol, remote string, close func()) (s *PendingSocket, ok bool) {
 	if a.exempt(remote) {
 		return nil, true
@@ -77,7 +78,8 @@ func (a *Authenticator) exempt(remote string) bool {
 		slices.ContainsFunc(a.options.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(at.Addr().Unmap()) })
 }
 
-// pendingCeiling leaves half of the free sockets to other addresses.
+// pendingCeiling returns the hard limit on the pending sockets of one address. A burst beyond limits.pendingLogins
+// leaves half of the free sockets to other addresses.
 func (a *Authenticator) pendingCeiling() int {
 	limits := &a.rules.Load().limits
 	a.mu.Lock()
@@ -86,7 +88,7 @@ func (a *Authenticator) pendingCeiling() int {
 	return max(limits.PendingLogins, min(pendingBurst*limits.PendingLogins, free/2))
 }
 
-// SetBusy says whether the socket is waiting for the node. If so, it is counted but not closed.
+// SetBusy records whether the socket is waiting for the node. A busy socket is counted but not closed.
 func (s *PendingSocket) SetBusy(busy bool) {
 	if s != nil {
 		s.table.mu.Lock()
@@ -120,7 +122,8 @@ func (s *PendingSocket) Done() {
 	}
 }
 
-// whileChecking runs a login. Its socket is busy meanwhile, because hashing passcodes can take longer than the grace.
+// whileChecking runs a login and marks its socket busy meanwhile, because hashing passcodes can take longer than the
+// grace period.
 func (t *pendingTable) whileChecking(remote string, login func() (*Login, error)) (*Login, error) {
 	t.mu.Lock()
 	sockets := slices.Clone(t.remotes[remote])
@@ -152,7 +155,7 @@ func (t *pendingTable) setBusy(s *PendingSocket, busy bool) {
 	}
 }
 
-// closeExcess closes sockets beyond the limit as their grace ends. mu is held.
+// closeExcess closes sockets beyond the limit as their grace periods end. mu is held.
 func (t *pendingTable) closeExcess(source *pendingSource) {
 	limit := t.auth.rules.Load().limits.PendingLogins
 	for source.timer == nil && source.count-source.closing > limit && source.idle.Len() > 0 {

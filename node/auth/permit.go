@@ -15,9 +15,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A permit describes a runtime's token, so that a node can judge the runtime while it is away, even after a restart.
-// The runtime's direct peers hold the permit. It has the token's header and claims and the fingerprint of the key that
-// signed them, but no signature, so nobody can log in with it. It is encrypted, because the claims are private.
+// A permit describes a runtime's token, so that a node can authorize the runtime while it is disconnected, even after a
+// restart. The runtime's direct peers hold the permit. It has the token's header and claims and the fingerprint of the
+// key that signed them, but no signature, so nobody can log in with it. It is encrypted, because the claims are
+// private.
 
 var errUnreadablePermit = fmt.Errorf("%w: the permit is not from this node", ErrDenied)
 
@@ -36,9 +37,9 @@ func (l *Login) Permit() string {
 	return permit
 }
 
-// Restore returns a login for a runtime that is away, if the current rules and logouts would admit it with the token
-// of the permit. Without a permit, the runtime is judged by its key. The login expires and is reviewed like any other,
-// and does not count as a connection. The caller closes it.
+// Restore returns a login for a disconnected runtime, if the current rules and logouts would admit it with the token of
+// the permit. Without a permit, the runtime is authorized by its key. The login expires and is checked again on reloads
+// like any other, and does not count as a connection. The caller must close it.
 func (a *Authenticator) Restore(url address.Address, permit string) (*Login, error) {
 	p := proof{runtime: url.ID()}
 	if permit != "" {
@@ -85,7 +86,7 @@ func (a *Authenticator) permitKey() permitKey {
 	return a.options.PermitSecret
 }
 
-// derive is HMAC-SHA256. The label has a space, so its result is never the signature of a token.
+// derive computes an HMAC-SHA256. The input contains a space, so the result is never the signature of a token.
 func (k permitKey) derive(label, text string) []byte {
 	mac := hmac.New(sha256.New, k)
 	mac.Write([]byte("hyroute permit " + label + "\n" + text))

@@ -11,18 +11,18 @@ import (
 // A Connection is one client of a user.
 type Connection struct {
 	Protocol string
-	Runtime  address.Address // zero for other protocols than the native one
+	Runtime  address.Address // zero unless the protocol is the native one
 }
 
-// Presence knows which users are connected: to this node in any protocol, or as runtimes to other nodes of its cluster.
-// Callers of the HTTP API and anonymous clients do not count. It is safe for concurrent use.
+// Presence tracks which users are connected: to this node in any protocol, or as runtimes to other nodes of its
+// cluster. Callers of the HTTP API and anonymous clients do not count. It is safe for concurrent use.
 type Presence struct {
 	mu       sync.Mutex
 	users    map[string][]*Login
 	watchers map[*func(string)]struct{}
 }
 
-// Presence returns who is connected.
+// Presence returns the table of connected users.
 func (a *Authenticator) Presence() *Presence { return &a.presence }
 
 // Online reports whether a user has a connection.
@@ -32,14 +32,14 @@ func (p *Presence) Online(user string) bool {
 	return p.users[user] != nil
 }
 
-// Users returns those who are online, in no order.
+// Users returns the users who are online, in no particular order.
 func (p *Presence) Users() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Collect(maps.Keys(p.users))
 }
 
-// Connections returns those of a user. A runtime that is replacing its socket counts once.
+// Connections returns a user's connections. A runtime that is replacing its socket counts once.
 func (p *Presence) Connections(user string) (all []Connection) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,8 +52,8 @@ func (p *Presence) Connections(user string) (all []Connection) {
 	return all
 }
 
-// Watch calls changed when a user's first connection begins or its last one ends. That runs with locks held, so it must
-// only note the user.
+// Watch calls changed when a user's first connection begins or its last one ends. The callback runs with locks held, so
+// it must only record the user's name.
 func (p *Presence) Watch(changed func(user string)) (stop func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +94,8 @@ func (p *Presence) notify(user string) {
 	}
 }
 
-// updatePresence follows each change of a login's connection, user or end. Authenticator.mu is held.
+// updatePresence must be called whenever a login's connection or user changes, or the login ends. Authenticator.mu is
+// held.
 func (l *Login) updatePresence() {
 	user := ""
 	if (l.connected && !l.caller || l.connectedElsewhere) && (l.ended == nil || l.ended == ErrDraining) {

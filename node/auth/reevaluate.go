@@ -7,8 +7,9 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
-// Reevaluate returns the user with the permissions that the same credentials would give it now, or why they would be
-// refused. It is for what the node does for a client that has gone: after Close, reloads no longer reach User.
+// Reevaluate returns the user with the permissions that the same credentials give under the current rules, or why they
+// would be refused. It is for work that the node does on behalf of a client that has left, because after Close, reloads
+// no longer update the result of User.
 func (l *Login) Reevaluate() (*destinations.User, error) {
 	if l.auth.resolver != nil { // the Resolver has the users
 		return l.User(), nil

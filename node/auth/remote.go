@@ -12,7 +12,7 @@ type RemoteLogin struct {
 	Remote   string             `json:"remote"`
 	User     *destinations.User `json:"user,omitzero"`
 	Token    string             `json:"token,omitzero"`  // to check the login again after a reload
-	Signer   string             `json:"signer,omitzero"` // of the token, for Login.Permit
+	Signer   string             `json:"signer,omitzero"` // fingerprint of the token's key, for Login.Permit
 	Expires  time.Time          `json:"expires,omitzero"`
 	Revoked  bool               `json:"revoked,omitzero"`
 	Delegate bool               `json:"delegate,omitzero"` // see Login.Delegate
@@ -34,8 +34,8 @@ func (l *Login) Export() RemoteLogin {
 	return r
 }
 
-// Import returns the login of a runtime that another node admitted. It does not count as a connection, and expires
-// and is reviewed like any other.
+// Import returns the login of a runtime that another node admitted. The login does not count as a connection. It
+// expires and is checked again on reloads like any other.
 func (a *Authenticator) Import(url address.Address, r RemoteLogin) *Login {
 	l := &Login{auth: a, protocol: destinations.Native, remote: r.Remote, runtime: url, began: time.Now()}
 	l.connectedElsewhere = r.Connected && !r.Delegate && !r.Revoked
@@ -53,7 +53,7 @@ func (a *Authenticator) Import(url address.Address, r RemoteLogin) *Login {
 	return l
 }
 
-// track puts a login without a connection under review and expiry. mu is held.
+// track registers a login that has no connection, so that it expires and is checked again on reloads. mu is held.
 func (a *Authenticator) track(l *Login, g *grant) {
 	key := accountKey{user: g.user.ID()}
 	if g.user == nil {

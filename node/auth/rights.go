@@ -25,8 +25,9 @@ type right struct {
 var errRights = errors.New(
 	"rights must be a list of {pattern, type, send, consume, browse, createAddress, manage, observe}")
 
-// parseRights refuses unknown members: a misspelt "type" would grant more than intended. As no foreign member can be
-// there, another letter case is accepted, which is how some languages write a struct; two spellings of one are not.
+// parseRights parses the rights claim. It refuses unknown members, because a misspelt "type" would grant more than
+// intended. Since no unrelated member can be present, names match in any letter case, as some languages capitalize
+// struct fields. Two spellings of one member are refused.
 func parseRights(claim json.RawMessage) ([]destinations.Right, error) {
 	var entries []object
 	if json.Unmarshal(claim, &entries) != nil {

@@ -40,8 +40,8 @@ type Rules struct {
 	grants    []claimGrant
 	messaging *messaging // nil: everyone may message everyone
 
-	decoy    string   // compared for unknown users, so that timing does not reveal who exists
-	verified sync.Map // user name to a digest of its passcode: a fleet that reconnects pays for bcrypt once
+	decoy    string   // a hash to compare for unknown users, so that timing does not reveal who exists
+	verified sync.Map // user name to a digest of its passcode, so that reconnecting clients cost one bcrypt run
 }
 
 // NewRules validates the auth and limits sections, and reads the key files that they name.
@@ -117,7 +117,7 @@ func checkLimits(l destinations.Limits) error {
 	return nil
 }
 
-// noteRemovals finds the users that earlier rules had and these have not.
+// noteRemovals records the users that were in earlier rules and are missing from these.
 func (r *Rules) noteRemovals(old *Rules) {
 	r.removed = map[string]time.Time{}
 	maps.Copy(r.removed, old.removed)
@@ -132,7 +132,7 @@ func (r *Rules) noteRemovals(old *Rules) {
 // restricted reports whether queues and topics need a login.
 func (r *Rules) restricted() bool { return len(r.users) > 0 || r.auth.Restricted() }
 
-// A proof is what a client presented. It is kept so that new rules can be applied to a live login.
+// A proof holds the credentials that a client presented. It is kept so that new rules can be applied to a live login.
 type proof struct {
 	token      string
 	signer     string // from a permit, whose token has no signature: the fingerprint of the key that signed it
@@ -141,12 +141,12 @@ type proof struct {
 	user, hash string // a configured user, and the hash that its passcode matched
 }
 
-// A grant is what a proof is worth under the current rules.
+// A grant holds the user and permissions that a proof yields under the current rules.
 type grant struct {
 	proof   proof
 	user    *destinations.User // nil: anonymous
 	expires time.Time          // zero: never
-	names   []string           // that auth.grants adds to the user's
+	names   []string           // names that auth.grants adds to those of the user
 	ignored error              // why a claim of the token was not read
 	signer  string             // the fingerprint of the key that signed the token
 	profile atomic.Pointer[profile]
@@ -195,7 +195,7 @@ func (r *Rules) evaluateToken(g *grant) error {
 	return r.applyClaims(g, t)
 }
 
-// applyClaims fills in a grant from what a valid token says.
+// applyClaims fills in a grant from the claims of a valid token.
 func (r *Rules) applyClaims(g *grant, t *verifiedToken) error {
 	if at, removed := r.removed[t.User]; removed && (t.issued == nil || !t.issued.After(at)) {
 		return ErrRevoked

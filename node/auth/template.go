@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// maxExpansions bounds the texts of one template, since several claims that are lists multiply.
+// maxExpansions limits how many strings one template expands to, since several list claims multiply.
 const maxExpansions = 4096
 
 var placeholder = regexp.MustCompile(`\{[^{}]*\}`)
 
-// hole marks the place of a placeholder. It means nothing in a pattern or name, so a template can be checked as one.
+// hole marks the position of a placeholder. It has no special meaning in a pattern or name, so a template can be
+// validated like one.
 const hole = "\x00"
 
 // A template is a configured text with placeholders, such as rooms.{org}.#.
@@ -46,10 +47,10 @@ func (t template) explain(err error) error {
 	return errors.New(text)
 }
 
-// expand returns a text for each combination of the claims' values, and none if a claim is absent. literal returns a
-// value as it must be written to mean only itself, or "" if that is impossible.
+// expand returns a string for each combination of the claims' values, and none if a claim is absent. literal escapes a
+// value so that it matches only itself, or returns "" if that is impossible.
 func (t template) expand(a attributes, literal func(string) string) ([]string, error) {
-	claims := slices.Compact(slices.Sorted(slices.Values(t.claims))) // a claim that stands twice has one value in both
+	claims := slices.Compact(slices.Sorted(slices.Values(t.claims))) // a repeated claim has the same value each time
 	values, count := make([][]string, len(claims)), 1
 	for i, claim := range claims {
 		for _, value := range a.values(claim) {

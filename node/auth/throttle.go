@@ -23,7 +23,8 @@ type throttle struct {
 	counts map[uint64]int
 }
 
-// keys starts a new window if one is due. mu is held.
+// keys returns the keys in counts for an address, and for a user name at that address. It starts a new window if one is
+// due. mu is held.
 func (t *throttle) keys(source, name string) (ofSource, ofName uint64) {
 	if time.Since(t.start) >= failureWindow || len(t.counts) >= maxFailureKeys {
 		t.start, t.seed, t.counts = time.Now(), maphash.MakeSeed(), map[uint64]int{}
@@ -46,8 +47,9 @@ func (t *throttle) fail(source, name string) {
 	t.counts[ofName]++
 }
 
-// mayBeGuess reports whether a refusal counts against limits.failedLogins. A client whose token is genuine but expired
-// or revoked, or an API call without one, must learn that every time: it needs a token, and waiting does not help.
+// mayBeGuess reports whether a refusal counts against limits.failedLogins. A genuine token that is expired or revoked
+// does not count, and neither does an API call without a token. Such a client must be told the real reason every time:
+// it needs a new token, and waiting does not help.
 func mayBeGuess(p proof, refusal error) bool {
 	if p.token == "" {
 		return p.runtime != noRuntime

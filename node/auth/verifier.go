@@ -72,13 +72,13 @@ type verifier struct {
 	keys   *keySet
 }
 
-// A verifiedToken is what a valid token says.
+// A verifiedToken holds the claims of a valid token.
 type verifiedToken struct {
 	Token
 	issued  *jwt.NumericDate // nil: unknown
 	claims  object
 	signer  string // the fingerprint of the key
-	ignored error  // why a claim named rights or names was taken for another application's
+	ignored error  // why a rights or names claim was ignored as belonging to another application
 }
 
 // verify checks the token of a proof.
@@ -104,7 +104,7 @@ func (v *verifier) verify(p proof) (*verifiedToken, error) {
 	case signer == "":
 		var expires *jwt.NumericDate
 		if json.Unmarshal(signed.claims["exp"], &expires) == nil && expires != nil && expires.Before(time.Now()) {
-			return nil, unverified(ErrExpired) // its key may have been retired since
+			return nil, unverified(ErrExpired) // the token's key may have been retired since
 		}
 		return nil, errUnknownKey
 	case signed.header.find("crit") != nil:
@@ -113,7 +113,7 @@ func (v *verifier) verify(p proof) (*verifiedToken, error) {
 	t := &verifiedToken{claims: signed.claims, signer: signer}
 	var expires, notBefore *jwt.NumericDate
 	var audiences jwt.ClaimStrings
-	_ = t.read("iat", &t.issued) // a faulty one counts as missing
+	_ = t.read("iat", &t.issued) // a malformed iat counts as missing
 	err = cmp.Or(t.read("exp", &expires), t.read("nbf", &notBefore), t.read("aud", &audiences), t.read("iss", &t.Issuer),
 		t.readUser(v.config.Claims.User), t.readRights(v.config.Claims.Rights), t.readNames(v.config.Claims.Names))
 	if err != nil {
@@ -173,7 +173,7 @@ func (t *verifiedToken) readUser(configured string) error {
 	return cmp.Or(err, checkUser(t.User, claim))
 }
 
-// readRights refuses a faulty claim only if it was evidently written for this node.
+// readRights reads the rights claim. It refuses a malformed claim only if that was evidently written for this node.
 func (t *verifiedToken) readRights(configured string) (err error) {
 	value := t.claims.find(cmp.Or(configured, "rights"))
 	if value == nil || switchedOff(configured) {
@@ -185,7 +185,7 @@ func (t *verifiedToken) readRights(configured string) (err error) {
 	return err
 }
 
-// readNames refuses a faulty claim only if the configuration names it.
+// readNames reads the names claim. It refuses a malformed claim only if the configuration names that claim.
 func (t *verifiedToken) readNames(configured string) error {
 	if switchedOff(configured) {
 		return nil
@@ -197,7 +197,7 @@ func (t *verifiedToken) readNames(configured string) error {
 	return err
 }
 
-// switchedOff takes the words that the configuration reads as false elsewhere.
+// switchedOff reports whether a configured claim name is one of the words that the configuration reads as false.
 func switchedOff(claim string) bool {
 	return slices.Contains([]string{"off", "false", "no"}, strings.ToLower(claim))
 }

@@ -2,7 +2,7 @@ package auth
 
 import "strings"
 
-// No network address starts like this.
+// workerRemotePrefix starts the remote address of a worker's object. No network address has this prefix.
 const workerRemotePrefix = "worker/"
 
 // WorkerRemote is the remote address of a connection that the node made to an authenticated worker's object.
