@@ -9,14 +9,14 @@ type Auth struct {
 	PublicNames  []string `yaml:"publicNames"`  // names that any client may register; default: all, unless JWT is set
 	RevokedUsers []string `yaml:"revokedUsers"` // refused whatever their credentials
 
-	Grants    []Grant         `yaml:"grants"`    // what users with a token get in addition to its own claims
+	Grants    []Grant         `yaml:"grants"`    // permissions and names for users with a token, beyond its claims
 	Messaging []MessagingRule `yaml:"messaging"` // who may message whom; nil: everyone
 }
 
 // A Condition holds for a user if each of the named claims has one of the listed values.
 type Condition map[string][]string
 
-// A Grant gives rights and names to users with a token. A {claim} in either stands for that claim's value.
+// A Grant gives permissions and names to users with a token. A {claim} in either stands for that claim's value.
 type Grant struct {
 	When   Condition `yaml:"when"` // empty: all users with a token
 	Rights []Right   `yaml:"rights"`
@@ -26,7 +26,7 @@ type Grant struct {
 // A MessagingRule lets two users exchange messages, in both directions, if one meets From and the other To.
 type MessagingRule struct {
 	From Condition `yaml:"from"` // empty: every client
-	To   Condition `yaml:"to"`   // likewise; a {claim} in a value stands for that claim of the From user
+	To   Condition `yaml:"to"`   // empty: every client; a {claim} stands for that claim of the From user
 }
 
 // AllowsAnonymous reports whether a runtime may open without a login.

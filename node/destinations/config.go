@@ -14,8 +14,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Config is what an operator says of destinations, in YAML (docs/configuration.md). Its zero value is a node without peers where everybody may do
-// everything.
+// Config is a node's YAML configuration (docs/configuration.md). Its zero value is a node without peers on which every
+// client may do everything.
 type Config struct {
 	Node       Node                 `yaml:"node"`
 	Peers      map[string]Peer      `yaml:"peers"`
@@ -36,19 +36,20 @@ type Config struct {
 	file configfile.Report // empty unless read from a file
 }
 
-// Node says how destinations may call this node.
+// Node is the node section of the configuration. Aliases are further host names by which destinations may refer to this
+// node.
 type Node struct {
 	Aliases []string `yaml:"aliases"`
-	Key     string   `yaml:"key"` // the file with the key that peers know this node by; empty: a new one each time
+	Key     string   `yaml:"key"` // file with the key that identifies this node to peers; empty: a new key per run
 }
 
 // Peer is another node, whose destinations are reached through this one.
 type Peer struct {
-	URL    string `yaml:"url"`    // of its WebSocket; empty: wss://<host>/ws
-	Domain string `yaml:"domain"` // what it calls itself; empty: as destinations call it, without a port
+	URL    string `yaml:"url"`    // the peer's WebSocket URL; empty: wss://<host>/ws
+	Domain string `yaml:"domain"` // the peer's own domain; empty: the host in destinations, without a port
 }
 
-// Names says what names are made of.
+// Names is the names section of the configuration: the separator, the wildcards and the maximum length of a name.
 type Names struct {
 	Separator  string `yaml:"separator"`
 	SingleWord string `yaml:"singleWord"`
@@ -56,7 +57,8 @@ type Names struct {
 	MaxBytes   int    `yaml:"maxNameBytes" unit:"bytes"`
 }
 
-// Transport says how the clients of one protocol write destinations. What is left out is as docs/configuration.md has it.
+// Transport configures how the clients of one protocol write destinations. Unset fields have the defaults listed in
+// docs/configuration.md.
 type Transport struct {
 	AnycastPrefixes       []string `yaml:"anycastPrefixes"`
 	MulticastPrefixes     []string `yaml:"multicastPrefixes"`
@@ -65,34 +67,37 @@ type Transport struct {
 	CreateType            string   `yaml:"createType"`              // anycast, multicast
 	LookupType            string   `yaml:"lookupType"`              // anycast, multicast
 	LookupPolicy          string   `yaml:"lookupPolicy"`            // adopt, strict, fixed
-	AutoCreate            []string `yaml:"autoCreate" empty:"warn"` // of anycast, multicast
+	AutoCreate            []string `yaml:"autoCreate" empty:"warn"` // any of anycast, multicast
 	OnTypeConflict        string   `yaml:"onTypeConflict"`          // error, capability, address
 	PublishFailure        string   `yaml:"publishFailure"`          // MQTT 3.1.1: close, ack
-	IgnoreHeaders         []string `yaml:"ignoreHeaders"`           // STOMP: unsupported headers to accept without effect
+	IgnoreHeaders         []string `yaml:"ignoreHeaders"`           // STOMP: unsupported headers to ignore
 }
 
-// Setting says something about the addresses that a pattern stands for. The first one that matches counts, field by field.
+// Setting configures the addresses that match a pattern. For each field, the first matching Setting that sets it wins.
 type Setting struct {
 	Match               string `yaml:"match" empty:"refuse"`
-	Type                string `yaml:"type"` // that an unqualified name gets
+	Type                string `yaml:"type"` // the type of a new address with an unqualified name
 	AutoCreateAddresses *bool  `yaml:"autoCreateAddresses"`
 	AutoCreateQueues    *bool  `yaml:"autoCreateQueues"`
 	BothTypes           string `yaml:"bothTypes"` // allow, refuse
 	MaxMessages         int    `yaml:"maxMessages"`
 	MaxBytes            int    `yaml:"maxBytes" unit:"bytes"`
-	WhenFull            string `yaml:"whenFull"`                  // a subscription to the topic: drop, refuse
-	MaxDeliveryAttempts int    `yaml:"maxDeliveryAttempts"`       // -1: there is no end
-	RedeliveryDelay     *int   `yaml:"redeliveryDelay" unit:"ms"` // ms before what failed three times comes again; doubles, up to 100 times as long
-	DeadLetter          string `yaml:"deadLetter"`                // an address, or discard
+	// WhenFull is the policy for a full subscription to the topic: drop or refuse.
+	WhenFull            string `yaml:"whenFull"`
+	MaxDeliveryAttempts int    `yaml:"maxDeliveryAttempts"` // -1: unlimited
+	// RedeliveryDelay is the delay in ms before a message that failed three times is delivered again. It doubles with
+	// each further failure, up to 100 times this value.
+	RedeliveryDelay *int   `yaml:"redeliveryDelay" unit:"ms"`
+	DeadLetter      string `yaml:"deadLetter"` // an address, or discard
 }
 
-// Entry is an address that is there from the start: a URI, or a name and its type.
+// Entry is an address that the node creates at start-up. It is written as a URI, or as a name and a type.
 type Entry struct {
 	Name string `yaml:"name" shorthand:"true"`
 	Type string `yaml:"type"`
 }
 
-// UnmarshalYAML takes both forms.
+// UnmarshalYAML accepts a string, or a mapping with name and type.
 func (e *Entry) UnmarshalYAML(unmarshal func(any) error) error {
 	if unmarshal(&e.Name) == nil {
 		return nil
@@ -106,13 +111,13 @@ func (e *Entry) UnmarshalYAML(unmarshal func(any) error) error {
 	return err
 }
 
-// ConfigError says which entry of a configuration is wrong. Kind is its code and the entry, such as CONFIG_TYPE_MISSING(orders).
+// ConfigError reports an invalid entry of a configuration.
 type ConfigError struct {
 	Code, Entry, Why string
 	Line             int // in the file; 0 if unknown
 }
 
-// Kind is the code, and the entry in brackets.
+// Kind returns the code followed by the entry in parentheses, such as CONFIG_TYPE_MISSING(orders).
 func (e *ConfigError) Kind() string {
 	if e.Entry == "" {
 		return e.Code
@@ -167,7 +172,7 @@ func readRouting(text string) (address.Routing, bool) {
 	return address.Unrouted, false
 }
 
-// Syntax is what names are made of.
+// Syntax returns the separator and wildcards of names, with defaults applied. The error is a *ConfigError.
 func (c *Config) Syntax() (address.Syntax, error) {
 	n := c.Names
 	if n.MaxBytes < 0 {
@@ -183,7 +188,7 @@ func (c *Config) Syntax() (address.Syntax, error) {
 	return address.Syntax{Separator: texts[0][0], One: texts[1][0], Any: texts[2][0]}, nil
 }
 
-// read makes a configured entry an address.
+// read validates a configured entry and returns its address.
 func (e *Entry) read(d *address.Dialect) (address.Destination, error) {
 	r, err := d.Read(e.Name)
 	if err != nil {
@@ -218,13 +223,13 @@ func (e *Entry) read(d *address.Dialect) (address.Destination, error) {
 	return r.Destination, nil
 }
 
-// reserved says whether the first word of a name is $SYS, which is the server's.
+// reserved reports whether the first word of a name is $SYS, which is reserved for the node.
 func reserved(name string, s address.Syntax) bool {
 	rest, ok := strings.CutPrefix(name, "$SYS")
 	return ok && (rest == "" || rest[0] == s.Separator)
 }
 
-// setting is a Setting that is ready for use.
+// setting is a validated and parsed Setting.
 type setting struct {
 	Setting
 	routing    address.Routing
@@ -274,7 +279,7 @@ var fullPolicies = map[string]broker.FullPolicy{
 	"": broker.RefuseUnlessLimited, "drop": broker.DropWhenFull, "refuse": broker.RefuseWhenFull,
 }
 
-// usualDeadLetter is where messages go that were tried ten times, unless a setting says otherwise.
+// usualDeadLetter is the default dead-letter queue. By default, a message goes there after usualAttempts deliveries.
 var usualDeadLetter = address.Destination{Routing: address.Anycast, Name: "dead-letters"}
 
 const (
@@ -282,7 +287,7 @@ const (
 	usualRest     = 100 * time.Millisecond
 )
 
-// settings puts together what is said of an address.
+// settingsOf merges the defaults and all matching addressSettings entries into the settings of one address.
 func (r *rules) settingsOf(name string) broker.Settings {
 	s := broker.Settings{Attempts: usualAttempts, DeadLetter: usualDeadLetter, Rest: usualRest}
 	attempts, dead, rest := false, false, false
@@ -303,11 +308,11 @@ func (r *rules) settingsOf(name string) broker.Settings {
 		}
 	}
 	if isEventTopic(name, r.syntax) {
-		s.WhenFull = cmp.Or(s.WhenFull, broker.DropWhenFull) // the broker tells the subscriber
-		if !attempts {                                       // no later event would correct the loss
+		s.WhenFull = cmp.Or(s.WhenFull, broker.DropWhenFull) // the broker notifies the subscriber of drops
+		if !attempts {                                       // no later event would correct a lost one
 			s.Attempts = 0
 		}
-		if !dead { // others may read the dead letters
+		if !dead { // other users may be able to read the dead letters
 			s.DeadLetter = address.Destination{}
 		}
 	}

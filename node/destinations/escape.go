@@ -9,7 +9,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// foreignWildcards are wildcards in some protocol. A pattern cannot have one as a word by mistake.
+// foreignWildcards are the wildcards of any common protocol. A pattern must escape one to use it as a literal word, so
+// that it cannot do so by mistake.
 var foreignWildcards = []string{"+", ">", "*", "#"}
 
 // EscapeName returns any text as one word of the name of a room, queue or topic.
@@ -24,7 +25,7 @@ func EscapeName(text string, s address.Syntax) string {
 // EscapePattern returns the word of a pattern that matches the word EscapeName(text), and no other.
 func EscapePattern(text string, s address.Syntax) string { return patternWord(EscapeName(text, s), s) }
 
-// PatternOf returns how a pattern spells a name.
+// PatternOf escapes a name so that it can be used as a pattern.
 func PatternOf(name string, s address.Syntax) string {
 	words := s.Split(name)
 	for i, word := range words {

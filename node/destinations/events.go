@@ -11,10 +11,10 @@ import (
 
 // Events is the events section of the configuration (docs/backends.md). The zero value publishes none.
 type Events struct {
-	Publish       []string      `yaml:"publish"`       // of users, rooms, members and logs
+	Publish       []string      `yaml:"publish"`       // any of users, rooms, members and logs
 	Grace         time.Duration `yaml:"grace"`         // how long a user or member may be absent; default: 5 s
-	RecoveryGrace time.Duration `yaml:"recoveryGrace"` // the same when a node starts or stops; default: 30 s
-	LogInterval   time.Duration `yaml:"logInterval"`   // between the events of one log; default: 1 s
+	RecoveryGrace time.Duration `yaml:"recoveryGrace"` // replaces Grace when a node starts or stops; default: 30 s
+	LogInterval   time.Duration `yaml:"logInterval"`   // minimum time between the events of one log; default: 1 s
 }
 
 // eventTypes has the types of event for each value of Events.Publish.
@@ -35,7 +35,7 @@ func (e Events) WithDefaults() Events {
 // Publishes reports whether events of a type, such as user.online, are published.
 func (e Events) Publishes(eventType string) bool { return slices.Contains(e.types(), eventType) }
 
-// Equal reports whether both have the same effect.
+// Equal reports whether two configurations have the same effect.
 func (e Events) Equal(other Events) bool {
 	a, b := e.WithDefaults(), other.WithDefaults()
 	return slices.Equal(a.types(), b.types()) &&

@@ -43,7 +43,7 @@ func readWords(pattern string, s address.Syntax) (_ string, err error) {
 	return strings.Join(words, string(s.Separator)), nil
 }
 
-// readWord returns a word of a pattern as it stands in a name.
+// readWord converts a word of a pattern to the form that it has in a name.
 func readWord(word string, s address.Syntax) (string, error) {
 	switch unescaped := strings.TrimPrefix(word, `\`); {
 	case isWildcard(unescaped, s), unescaped == string(s.Separator):
@@ -70,7 +70,7 @@ func hasQualifier(pattern string) bool {
 	return strings.Contains(pattern, "://") || strings.HasPrefix(pattern, "/")
 }
 
-// adviseOnSlashes offers the valid patterns that one with a bare slash may have meant.
+// adviseOnSlashes returns an error that suggests valid replacements for a pattern with an unescaped slash.
 func adviseOnSlashes(pattern string, s address.Syntax) error {
 	separator := string(s.Separator)
 	literal := strings.NewReplacer(`\\`, `\\`, `\/`, `\/`, "/", `\/`).Replace(pattern)
@@ -94,7 +94,8 @@ func adviseOnSlashes(pattern string, s address.Syntax) error {
 	return errors.New(strings.Join(advice, "; "))
 }
 
-// readTailWildcard turns ActiveMQ's news.> into news.#. Read literally, it would be a subscription that stays silent.
+// readTailWildcard turns ActiveMQ's news.> into news.#. Read literally, the name would give a subscription that never
+// receives a message.
 func readTailWildcard(r *address.Reading, s address.Syntax) error {
 	if !strings.Contains(r.Name, ">") || s.One == '>' || s.Any == '>' {
 		return nil
@@ -119,7 +120,7 @@ func overlaps(s address.Syntax, a, b string) bool {
 	if n := max(s.HiddenWords(a), s.HiddenWords(b)); n > min(len(x), len(y)) || !slices.Equal(x[:n], y[:n]) {
 		return false
 	}
-	// row[j] says whether x[i:] and y[j:] overlap, and below the same for x[i+1:].
+	// row[j] says whether x[i:] and y[j:] overlap. below[j] says the same for x[i+1:] and y[j:].
 	row, below := make([]bool, len(y)+1), make([]bool, len(y)+1)
 	for i := len(x); i >= 0; i-- {
 		row, below = below, row

@@ -36,7 +36,7 @@ func hasLoneBackslash(word string, s address.Syntax) bool {
 	return strings.Contains(unpaired, `\`) && !isWildcard(word[1:], s)
 }
 
-// patternWarnings has the UserPatternWarning of each configured right.
+// patternWarnings returns the UserPatternWarning of each configured permission that has one.
 func (c *Config) patternWarnings() (all []string) {
 	syntax, err := c.Syntax()
 	if err != nil {

@@ -8,21 +8,21 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// An access is a use of a resolved destination. How the client spelled its name is no part of it.
+// An access is a use of a resolved destination. It does not depend on how the client spelled the name.
 type access struct {
 	use     Use
 	to      address.Destination
 	pattern bool
-	shared  bool // other clients take from the same subscription
+	shared  bool // other clients consume from the same subscription
 }
 
-// decide is the one place where the use of a queue or topic is permitted; what it does not permit is refused. For a
-// wildcard subscription that reaches further than the user's permissions, only lists the patterns that it may receive.
-// A nil user is a client of an open node, or the embedding program.
+// decide is the only place that permits the use of a queue or topic. Anything that it does not permit is refused. For a
+// wildcard subscription that is wider than the user's permissions, the result only lists the patterns whose messages
+// the subscription may receive. A nil user is a client of an open node, or the embedding program.
 func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 	s := r.Syntax()
 	switch {
-	case a.to.Temporary: // its name is the permission, so it must be one name
+	case a.to.Temporary: // knowing the name is the permission, so a pattern is refused
 		return nil, !a.pattern && a.use != Manage
 	case u.allows(a.use, a.to, s):
 		return nil, true
@@ -41,7 +41,7 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 	return only, only != nil
 }
 
-// authorize decides a request, before anything is looked up or created.
+// authorize checks a request's permission before its address is looked up or created.
 func (r *Resolver) authorize(q *Request, res *Resolution) error {
 	_, ok := r.decide(q.User, access{q.Use, res.Destination, res.Pattern, res.Group != ""})
 	if !ok || res.Temporary && q.Use != Send && !belongs(res.Name, q.Owner) {
@@ -76,7 +76,7 @@ type Guard struct {
 	last atomic.Pointer[decision]
 }
 
-// A decision holds for as long as the user and the configuration stay the same.
+// A decision is a Guard's cached result. It is valid while the user is unchanged and the node stays open or restricted.
 type decision struct {
 	user  *User
 	open  bool
@@ -119,7 +119,7 @@ func (g *Guard) Check() error {
 // Binding returns the binding that subscribes to the guarded topic or pattern.
 func (g *Guard) Binding(qos uint8, selector *broker.Selector) broker.Binding {
 	b := broker.Binding{Filter: g.to.Name, Pattern: g.pattern, QoS: qos, Selector: selector, Guard: g}
-	if g.shared { // it outlives this consumer's permission
+	if g.shared { // a shared subscription outlives this consumer's permission
 		b.Guard = &broker.Scope{User: g.client.User().ID(), Temporary: g.to.Temporary}
 	}
 	return b

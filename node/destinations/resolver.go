@@ -11,21 +11,22 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Resolver says which destination a name means. Its methods are safe for concurrent use.
+// Resolver resolves names to destinations and checks permissions. Its methods are safe for concurrent use.
 type Resolver struct {
 	broker  broker.Broker
 	rules   atomic.Pointer[rules]
 	version atomic.Uint64
-	making  sync.Mutex // held from the question whether an address exists until it does
+	making  sync.Mutex // held from checking that an address is missing until it is created
 }
 
-// New makes the Resolver of a node, whose domain is one of its aliases, and the addresses that are configured. Errors are a *ConfigError.
+// New returns a node's Resolver and creates the configured addresses. The domain counts as one of the node's aliases.
+// Errors are a *ConfigError.
 func New(domain string, c Config, b broker.Broker) (*Resolver, error) {
 	r := &Resolver{broker: b}
 	return r, r.Configure(domain, c)
 }
 
-// Configure puts a configuration in the place of the one before. After an error that one is still in force, whole.
+// Configure replaces the configuration. After an error, the previous configuration stays in force unchanged.
 func (r *Resolver) Configure(domain string, c Config) error {
 	x, err := c.rules(domain)
 	if err != nil {
@@ -53,19 +54,20 @@ func (r *Resolver) Configure(domain string, c Config) error {
 	return nil
 }
 
-// Peers are the other nodes, by what destinations call them.
+// Peers returns the other nodes, keyed by their host in destinations. The caller must not modify the map.
 func (r *Resolver) Peers() map[string]Peer { return r.rules.Load().peers }
 
-// Settings are those of a subscription to a topic, or to a pattern.
+// Settings returns the settings for a subscription to a topic or pattern.
 func (r *Resolver) Settings(name string) broker.Settings { return r.rules.Load().settingsOf(name) }
 
-// Version is another one whenever a name may mean something else than before.
+// Version returns a number that changes whenever a name may resolve differently than before.
 func (r *Resolver) Version() uint64 { return r.version.Load() + r.broker.Version() }
 
-// Syntax is what names are made of here.
+// Syntax returns this node's separator and wildcards.
 func (r *Resolver) Syntax() address.Syntax { return r.rules.Load().syntax }
 
-// AcknowledgesFailures says whether a client of MQTT 3.1.1, which can not be told, is to believe that what it published arrived.
+// AcknowledgesFailures reports whether a failed publish of an MQTT 3.1.1 client is acknowledged as if it had succeeded.
+// That protocol version has no negative acknowledgement.
 func (r *Resolver) AcknowledgesFailures() bool {
 	return r.rules.Load().transports[MQTT].acknowledgesFailures
 }
@@ -86,14 +88,15 @@ func (r *Resolver) SetsRedeliveryDelay(name string) bool {
 // Limits returns the limits as configured: a zero field means the default.
 func (r *Resolver) Limits() Limits { return r.rules.Load().limits }
 
-// Temporary says whether a client of that transport names a temporary destination of its own: /temp-queue/answers. What it calls so is nothing to
-// others.
+// Temporary parses a name and reports whether it is a client's private name for a temporary destination, such as
+// /temp-queue/answers. Such a name means nothing to other clients.
 func (r *Resolver) Temporary(transport, name string) (address.Destination, bool) {
 	d, err := r.rules.Load().transports[transport].dialect.Read(name)
 	return d.Destination, err == nil && d.Temporary && !d.Form.IsURI()
 }
 
-// Qualify is what a client of that transport calls a destination, as all protocols understand it. What is no name stays as it is.
+// Qualify converts a name in a transport's syntax to a URI that all protocols understand. An invalid name is returned
+// unchanged.
 func (r *Resolver) Qualify(transport, name string) string { return r.QualifyFor(nil, transport, name) }
 
 // QualifyFor is Qualify without revealing what exists to a user who has no permission for it. A bare name that the user
@@ -117,13 +120,13 @@ func (r *Resolver) QualifyFor(user *User, transport, name string) string {
 	return d.Destination.String()
 }
 
-// Unqualify undoes Qualify: what a client of that transport calls a destination in its own words, if that means nothing else; or else a URI as it reads
-// them.
+// Unqualify is the inverse of Qualify. It returns a destination's name in the transport's own syntax if that name
+// resolves to the same destination. Otherwise it returns a URI that the transport can read.
 func (r *Resolver) Unqualify(transport, uri string) string {
 	return r.UnqualifyFor(nil, transport, uri)
 }
 
-// UnqualifyFor undoes QualifyFor.
+// UnqualifyFor is the inverse of QualifyFor.
 func (r *Resolver) UnqualifyFor(user *User, transport, uri string) string {
 	x := r.rules.Load()
 	dialect := &x.transports[transport].dialect
@@ -153,30 +156,32 @@ func (r *Resolver) Read(transport, name string) (address.Reading, error) {
 	return d, err
 }
 
-// Request is a name, and what is wanted of it.
+// Request asks Resolve for the destination of a name, for one use.
 type Request struct {
 	Transport string
-	Name      string // what is left when the transport's own escapes are undone
-	Type      string // anycast or multicast in any case, where something else than the name says it
+	Name      string // after the transport's own escaping has been removed
+	Type      string // anycast or multicast in any letter case, if given separately from the name
 	Use       Use
-	Dynamic   bool // a temporary address with a name that the server makes up
+	Dynamic   bool // create a temporary address with a name that the node generates
 	User      *User
-	Owner     string // whose a temporary address is: he alone takes from it, and has it again if it went; empty: it is anybody's who knows its name
+	// Owner identifies the client for temporary addresses. Only the owner may consume from one, and may recreate it
+	// after it was deleted. If Owner is empty, a new address is open to every client that knows its name.
+	Owner string
 }
 
-// Effect is what became of a destination.
+// Effect says what Resolve did with a destination.
 type Effect string
 
-// The effects.
+// The values of Effect.
 const (
-	Made     Effect = "new"      // it was made for this
-	Existing Effect = "existing" // it was there
-	Pattern  Effect = "pattern"  // it is a pattern, for which nothing is made
-	Forward  Effect = "forward"  // it is another node's to decide
-	Relay    Effect = "relay"    // none is named: each message says where it goes (AMQP)
+	Made     Effect = "new"      // the address was created for this request
+	Existing Effect = "existing" // the address already existed
+	Pattern  Effect = "pattern"  // the name is a pattern, so nothing is created
+	Forward  Effect = "forward"  // the address belongs to another node, which resolves it
+	Relay    Effect = "relay"    // no address is named; each message names its own (AMQP)
 )
 
-// Resolution is what a name means.
+// Resolution is the result of resolving a name.
 type Resolution struct {
 	address.Reading
 	Effect Effect
@@ -185,8 +190,8 @@ type Resolution struct {
 	Adopted bool
 }
 
-// Resolve says which destination is meant, and makes it if it does not exist and may be made: all or nothing. The
-// error is an *address.DestinationError.
+// Resolve returns the destination of a request, and creates it if it does not exist and creation is allowed. A request
+// that fails creates nothing. The error is an *address.DestinationError.
 func (r *Resolver) Resolve(q Request) (Resolution, error) {
 	x := r.rules.Load()
 	t := x.transports[q.Transport]
@@ -213,7 +218,7 @@ func (r *Resolver) Resolve(q Request) (Resolution, error) {
 	return res, nil
 }
 
-// locate says which destination a name means. It creates nothing.
+// locate determines the host and routing type of a request's destination. It creates nothing.
 func (r *Resolver) locate(x *rules, t *transport, q *Request) (Resolution, error) {
 	res, err := x.read(t, q)
 	if err != nil || res.Effect == Relay {
@@ -243,7 +248,7 @@ func (r *Resolver) locate(x *rules, t *transport, q *Request) (Resolution, error
 	return res, nil
 }
 
-// read is what can be said without knowing what exists.
+// read parses and validates a request's name and type, without looking at which addresses exist.
 func (x *rules) read(t *transport, q *Request) (res Resolution, err error) {
 	said, ok := readRouting(q.Type)
 	if q.Type != "" && !ok {
@@ -292,14 +297,14 @@ func (x *rules) read(t *transport, q *Request) (res Resolution, err error) {
 
 func refuse(code, detail string) error { return &address.DestinationError{Code: code, Detail: detail} }
 
-// choose says what an unqualified name is (use case 6, Q-1 and Q-2). What the user has no permission for counts as
-// missing, or the result would reveal that it exists.
+// choose returns the routing type of an unqualified name. An address for which the user has no permission counts as
+// missing, because the result would otherwise reveal that it exists.
 func (r *Resolver) choose(x *rules, t *transport, name string, user *User) (address.Routing, error) {
 	if t.fixed {
 		return t.lookup, nil
 	}
 	has := func(routing address.Routing) bool {
-		// A leftover auto-created topic does not count: it would swallow messages that a new queue would keep.
+		// A leftover auto-created topic does not count: it would drop messages that a new queue would keep.
 		d := address.Destination{Routing: routing, Name: name}
 		return user.knows(d, x.syntax) && r.broker.Has(d) && !broker.Abandoned(r.broker, d)
 	}
@@ -327,7 +332,7 @@ func (x *rules) newType(t *transport, name string) address.Routing {
 	return t.create
 }
 
-// find looks for the address, and makes it.
+// find looks up the address, and creates it if it is missing and creation is allowed.
 func (r *Resolver) find(x *rules, t *transport, q *Request, res Resolution) (Resolution, error) {
 	d := res.Destination
 	d.Parameters = ""
@@ -337,7 +342,7 @@ func (r *Resolver) find(x *rules, t *transport, q *Request, res Resolution) (Res
 	}
 	res.Effect = Made
 	_, has := sealOf(d.Name)
-	returns := q.Use == Consume && has != "" // its owner's, or this would have been refused
+	returns := q.Use == Consume && has != "" // the owner recreates it; authorize has refused everyone else
 
 	ownerless := q.Transport == MQTT || q.Transport == Native && q.Use != Consume // nobody would ever delete it
 	if d.Temporary && !q.Dynamic && !returns && (res.Form.IsURI() || ownerless) {
@@ -369,7 +374,7 @@ func (r *Resolver) create(x *rules, a broker.Address) error {
 	return broker.CreateQueue(r.broker, a)
 }
 
-// refusers are all that do not let an address be made (use case 3).
+// refusers lists the levels that forbid creating an address automatically: protocol, broker and permission.
 func (r *Resolver) refusers(x *rules, t *transport, q *Request, d address.Destination) (by []string) {
 	if !t.autoCreate[d.Routing] {
 		by = append(by, "protocol")

@@ -13,13 +13,13 @@ const (
 	minRoomLogBytes     = 1 << 10
 )
 
-// A RoomLog is the retention of the logs of the rooms that a pattern stands for (docs/stored-rooms.md). The first one
-// that matches counts.
+// A RoomLog sets the retention of the logs of the rooms that match a pattern (docs/stored-rooms.md). The first matching
+// entry applies.
 type RoomLog struct {
 	Match    string        `yaml:"match" empty:"refuse"`
 	MaxBytes int           `yaml:"maxBytes" unit:"bytes"` // default: 64 MiB
 	MaxAge   time.Duration `yaml:"maxAge"`                // default: none
-	Trim     bool          `yaml:"trim"`                  // drop the oldest entries to keep within both
+	Trim     bool          `yaml:"trim"`                  // drop the oldest entries to stay within both limits
 }
 
 func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
@@ -30,7 +30,7 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 			err = wrong("CONFIG_MATCH_MISSING", "roomLogs", "each entry needs a match pattern, such as chat.#")
 		case l.MaxBytes < minRoomLogBytes && (l.MaxBytes != 0 || c.Line(path+".maxBytes") > 0):
 			err = wrong("CONFIG_LIMIT_INVALID", l.Match, "maxBytes must be at least 1KiB, got %d bytes", l.MaxBytes)
-		case l.MaxAge < 0 || l.MaxAge == 0 && c.Line(path+".maxAge") > 0: // zero could mean nothing or for ever
+		case l.MaxAge < 0 || l.MaxAge == 0 && c.Line(path+".maxAge") > 0: // zero would be ambiguous
 			err = wrong("CONFIG_LIMIT_INVALID", l.Match, "maxAge must be positive; leave it out for no limit")
 		default:
 			l.Match, err = readPattern(l.Match, syntax)

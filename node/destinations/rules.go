@@ -7,7 +7,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// rules are a Config that is ready for use. They are never changed.
+// rules is a validated and parsed Config. It is immutable.
 type rules struct {
 	syntax     address.Syntax
 	aliases    map[string]bool
@@ -16,12 +16,12 @@ type rules struct {
 	settings   []*setting
 	roomLogs   []RoomLog
 	users      map[string]*User
-	holders    map[string]*User // by their keys
-	other      *User            // any of them with a passcode
+	holders    map[string]*User // by runtime ID
+	other      *User            // any user with a passcode; Login compares against it for unknown users
 	revoked    []string
 	limits     Limits
 	restricted bool                                        // a login is needed even without users
-	addresses  map[address.Destination]address.Destination // by the same without parameters
+	addresses  map[address.Destination]address.Destination // keyed by the address without its parameters
 }
 
 // open reports whether clients need no login.

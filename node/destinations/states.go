@@ -7,7 +7,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Matcher returns a test for the destinations that a name or pattern stands for. The empty pattern matches all.
+// Matcher returns a function that reports whether a destination matches a name or pattern. The empty pattern matches
+// all.
 func (r *Resolver) Matcher(pattern string) (func(address.Destination) bool, error) {
 	if pattern == "" {
 		return func(address.Destination) bool { return true }, nil
@@ -37,8 +38,8 @@ func (r *Resolver) States(pattern string, user *User) (all []broker.State, err e
 	return all, nil
 }
 
-// AuthorizeTopics is Authorize for a subscription to these topics and patterns. One without any, such as an MQTT
-// session without filters, may hold messages of any topic.
+// AuthorizeTopics is Authorize for a subscription to these topics and patterns. A subscription without any, such as an
+// MQTT session without filters, may hold messages of any topic, and so needs the permission for all topics.
 func (r *Resolver) AuthorizeTopics(u *User, use Use, topics []string) error {
 	if len(topics) == 0 {
 		topics = []string{string(r.Syntax().Any)}

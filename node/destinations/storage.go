@@ -15,7 +15,7 @@ func (c *Config) checkStorage() error {
 		return c.locate(err, "limits.perConnection.storage")
 	}
 	check := func(path string, bytes int) error {
-		if bytes < 0 || bytes == 0 && c.Line(path) > 0 { // zero could mean nothing or no limit
+		if bytes < 0 || bytes == 0 && c.Line(path) > 0 { // zero could mean no storage or no limit
 			return c.locate(wrong("CONFIG_LIMIT_INVALID", path, "it must be positive; leave it out for the default"), "%s", path)
 		}
 		return nil

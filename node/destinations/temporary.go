@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// temporaryName is a name that nobody can guess. From it nobody learns who the owner is, but he can prove that it is his, also to a node that was
-// started again.
+// temporaryName returns a name that cannot be guessed. The name does not reveal its owner, but includes a hash from
+// which a node can verify the owner, even after a restart.
 func temporaryName(owner string) string {
 	secret := rand.Text()
 	if owner == "" {
@@ -17,7 +17,8 @@ func temporaryName(owner string) string {
 	return secret + "-" + seal(secret, owner)
 }
 
-// sealOf is the proof in a temporary address's name; empty: it has no owner.
+// sealOf splits a temporary address's name into its random part and its owner hash. The hash is empty if the address
+// has no owner.
 func sealOf(name string) (secret, has string) {
 	secret, has, _ = strings.Cut(name, "-")
 	if len(secret) != secretSize || len(has) != 2*sealSize {
@@ -26,18 +27,19 @@ func sealOf(name string) (secret, has string) {
 	return secret, has
 }
 
-// belongs says whether somebody may take from a temporary address.
+// belongs reports whether a client may consume from a temporary address: it is the owner, or the address has none.
 func belongs(name, owner string) bool {
 	secret, has := sealOf(name)
 	return has == "" || has == seal(secret, owner)
 }
 
-// The bytes of a seal, and the letters of rand.Text.
+// sealSize is the length of an owner hash in bytes. secretSize is the length of the result of rand.Text.
 const (
 	sealSize   = 16
 	secretSize = 26
 )
 
+// seal returns the owner hash, which ties the random part of a temporary name to its owner.
 func seal(secret, owner string) string {
 	sum := sha256.Sum256([]byte(secret + " " + owner))
 	return hex.EncodeToString(sum[:sealSize])

@@ -21,7 +21,7 @@ const (
 	JMSOverAMQP = "jms over amqp"
 )
 
-// transport is one that is ready for use.
+// transport is a validated and parsed Transport.
 type transport struct {
 	dialect              address.Dialect
 	create, lookup       address.Routing
@@ -32,7 +32,7 @@ type transport struct {
 	ignoredHeaders       []string
 }
 
-// prefixed are the transports that know /queue/ and its like without being told.
+// prefixed lists the transports that accept /queue/, /topic/ and their temporary forms by default.
 var prefixed = map[string]bool{STOMP: true, AMQP: true, JMSOverAMQP: true, Native: true}
 
 func (c *Config) transport(name string, syntax address.Syntax) (*transport, error) {

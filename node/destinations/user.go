@@ -11,18 +11,18 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// User is one who may connect. Without any everybody may, and do everything.
+// User is a user who may connect. On a node without users or required logins, every client may do everything.
 type User struct {
 	Name      string   `yaml:"name"`
 	Passcode  string   `yaml:"passcode"` // as `hyroute passcode` prints it
-	Keys      []string `yaml:"keys"`     // ids of runtimes, which prove themselves by them
+	Keys      []string `yaml:"keys"`     // IDs of runtimes that log in as this user with their key
 	Rights    []Right  `yaml:"rights"`
 	Names     []string `yaml:"names"`                // registry names that belong to this user
 	Storage   int      `yaml:"storage" unit:"bytes"` // replaces limits.perUser.storage
 	FromToken bool     `yaml:"-"`                    // described by a token, not by the configuration
 }
 
-// Right is what a user may do with the addresses that a pattern stands for.
+// Right lists a user's permissions for the addresses that match a pattern.
 type Right struct {
 	Pattern       string `yaml:"pattern" empty:"refuse"` // canonical, for all protocols
 	Type          string `yaml:"type" empty:"warn"`      // anycast or multicast; empty: both
@@ -34,10 +34,10 @@ type Right struct {
 	Observe       bool   `yaml:"observe"` // join rooms as a read-only member
 }
 
-// Use is what somebody does with a destination.
+// Use is an operation on a destination that needs a permission.
 type Use string
 
-// The uses.
+// The values of Use.
 const (
 	Send    Use = "send"
 	Consume Use = "consume"
@@ -65,7 +65,7 @@ func (r *Right) allows(use Use) bool {
 	return false
 }
 
-// ID is the user's name; empty: there are no users.
+// ID returns the user's name, or "" for a nil user, which stands for an anonymous client.
 func (u *User) ID() string {
 	if u == nil {
 		return ""
@@ -73,7 +73,7 @@ func (u *User) ID() string {
 	return u.Name
 }
 
-// allows says whether a user may do that with a whole pattern. Nil: there are no users.
+// allows reports whether a user has a permission for a destination or a whole pattern. A nil user has all permissions.
 func (u *User) allows(use Use, d address.Destination, s address.Syntax) bool {
 	if u == nil {
 		return true
@@ -155,10 +155,11 @@ func IsUserHeader(key string) bool {
 	return strings.EqualFold(trimmed, UserHeader)
 }
 
-// ErrLogin says that there is no such user, or that the passcode is another one.
+// ErrLogin means that the user is unknown or has lost access, or that the passcode is wrong.
 var ErrLogin = errors.New("destinations: wrong user name or password")
 
-// Login says who that is. Without configured users it is anybody: nil. ErrLogin.
+// Login returns the user with this name and passcode, or ErrLogin. On a node that needs no login, it returns a nil user
+// and no error.
 func (r *Resolver) Login(name, passcode string) (*User, error) {
 	x := r.rules.Load()
 	if x.open() {
@@ -169,7 +170,7 @@ func (r *Resolver) Login(name, passcode string) (*User, error) {
 	}
 	user, known := x.users[name]
 	if known = known && user.Passcode != ""; !known {
-		user = x.other // so that the time it takes does not tell who there is
+		user = x.other // so that timing does not reveal which users exist
 	}
 	if bcrypt.CompareHashAndPassword([]byte(user.Passcode), []byte(passcode)) != nil || !known {
 		return nil, ErrLogin
@@ -177,7 +178,8 @@ func (r *Resolver) Login(name, passcode string) (*User, error) {
 	return user, nil
 }
 
-// Holder is who has the key of a runtime. Without configured users it is anybody: nil. ErrLogin.
+// Holder returns the user whose keys include a runtime ID, or ErrLogin. On a node that needs no login, it returns a nil
+// user and no error.
 func (r *Resolver) Holder(runtime string) (*User, error) {
 	x := r.rules.Load()
 	if u := x.holders[runtime]; u != nil || x.open() {
@@ -186,7 +188,7 @@ func (r *Resolver) Holder(runtime string) (*User, error) {
 	return nil, ErrLogin
 }
 
-// HashPasscode is a passcode as it stands in a configuration.
+// HashPasscode returns the bcrypt hash of a passcode, for User.Passcode.
 func HashPasscode(passcode string) (string, error) {
 	hash, err := bcrypt.GenerateFromPassword([]byte(passcode), bcrypt.DefaultCost)
 	return string(hash), err

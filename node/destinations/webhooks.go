@@ -15,13 +15,13 @@ type Webhook struct {
 	Name        string        `yaml:"name"` // identifies its subscription, and labels its metrics
 	From        string        `yaml:"from"` // queue:///NAME, or topic:///NAME with or without wildcards
 	URL         string        `yaml:"url"`
-	Secret      string        `yaml:"secret"`      // whsec_ and base64; during a rotation several, between spaces
-	SecretFile  string        `yaml:"secretFile"`  // has the same, and is read again at each reload
+	Secret      string        `yaml:"secret"`      // whsec_ and base64; during a rotation several, separated by spaces
+	SecretFile  string        `yaml:"secretFile"`  // file with the content of Secret; read again at each reload
 	Concurrency int           `yaml:"concurrency"` // requests in flight; default 16
 	Timeout     time.Duration `yaml:"timeout"`     // of one request; default 15 s
 }
 
-// WebhookSource reads a Webhook's From. It refuses what would leave the webhook without messages.
+// WebhookSource parses a Webhook's From. It refuses a source from which the webhook would never receive messages.
 func (r *Resolver) WebhookSource(text string) (address.Reading, error) {
 	x := r.rules.Load()
 	from, err := r.Read(Native, text)

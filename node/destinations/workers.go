@@ -11,7 +11,7 @@ type Worker struct {
 	Names      []string `yaml:"names"` // bare names, or prefixes such as room-*
 	URL        string   `yaml:"url"`
 	Secret     string   `yaml:"secret"`     // shared with the worker, at least 32 bytes
-	User       string   `yaml:"user"`       // whom its objects are logged in as; empty: no user
+	User       string   `yaml:"user"`       // the user that its objects log in as; empty: no user
 	MaxObjects int      `yaml:"maxObjects"` // connected to one node at a time; default 10,000
 }
 
@@ -20,7 +20,7 @@ type Workers []Worker
 
 // Find returns the worker of a name, or nil. An exact name wins over prefixes, and a longer prefix over a shorter one.
 func (all Workers) Find(name string) *Worker {
-	if address.IsRuntimeID(name) { // it belongs to the runtime with that key
+	if address.IsRuntimeID(name) { // such a name belongs to the runtime with that key
 		return nil
 	}
 	var found *Worker

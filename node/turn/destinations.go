@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// reserved are the networks that the IANA registries of special-purpose addresses (RFC 6890) call not globally reachable, or
-// that stand for IPv4 addresses, and which netip has no word for. What is behind them is not for strangers: other machines
-// of the owner, the metadata service of a cloud.
+// reserved lists the networks that netip has no predicate for, and that either are not globally reachable according to
+// the IANA special-purpose address registries (RFC 6890) or embed IPv4 addresses. Clients must not reach them through
+// the relay, because they can lead to the operator's other hosts or a cloud's metadata service.
 var reserved = prefixes(
 	"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "240.0.0.0/4",
 	"::/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20", "5f00::/16", "fec0::/10",
@@ -23,32 +23,33 @@ func prefixes(list ...string) (all []netip.Prefix) {
 	return all
 }
 
-// isPrivate says whether an address is one that the whole internet does not reach.
+// isPrivate reports whether an address is not reachable from the public internet.
 func isPrivate(ip netip.Addr) bool {
 	return !ip.IsGlobalUnicast() || ip.IsPrivate() || slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// destinations is where packets may be sent.
+// destinations decides where relayed packets may be sent.
 type destinations struct {
-	own     map[netip.Addr]bool // addresses of this machine
-	ports   PortRange           // the ports there that are relayed addresses
+	own     map[netip.Addr]bool // this host's public addresses, and the advertised one
+	ports   PortRange           // the ports of relayed addresses on this host
 	private bool
 }
 
-// permit is a turn.PermissionHandler: it is asked for each peer, of which it knows only the IP address.
+// permit is a turn.PermissionHandler. It is called for each peer and sees only the IP address, so packet checks the
+// port.
 func (d *destinations) permit(_ net.Addr, peer net.IP) bool {
 	ip, ok := netip.AddrFromSlice(peer)
 	return ok && d.address(ip.Unmap())
 }
 
 func (d *destinations) address(ip netip.Addr) bool {
-	one := ip.IsGlobalUnicast() || ip.IsLoopback() || ip.IsLinkLocalUnicast() // neither many nor none
+	one := ip.IsGlobalUnicast() || ip.IsLoopback() || ip.IsLinkLocalUnicast() // neither multicast nor unspecified
 	return d.own[ip] || d.private && one || !isPrivate(ip)
 }
 
-// packet says whether a packet may go to an address and port. At this machine only relayed addresses may be reached (two
-// runtimes that both use this server meet there): what else listens here may be kept from the outside by a firewall, and
-// the server is inside.
+// packet reports whether a packet may be sent to an address and port. Unless private is set, only relayed addresses may
+// be reached on this host, which two runtimes need if both use this server. Other services on the host may rely on a
+// firewall that the relay would bypass.
 func (d *destinations) packet(to netip.AddrPort) bool {
 	ip := to.Addr().Unmap()
 	if d.own[ip] && !d.private {
@@ -57,11 +58,11 @@ func (d *destinations) packet(to netip.AddrPort) bool {
 	return d.address(ip)
 }
 
-// ErrNoAddress is what Start says on a machine that nobody can reach, as far as it can see itself.
+// ErrNoAddress is returned by PublicIP and Start if no network interface has an address that clients could reach.
 var ErrNoAddress = errors.New("turn: found no IP address that clients can reach")
 
-// PublicIP is the address at which clients may reach this machine: one of the whole internet if it has one, else one of
-// its private network. It fails if there is neither.
+// PublicIP returns the address at which clients can reach this host. It prefers a public address to a private one, and
+// then IPv4 to IPv6. It returns ErrNoAddress if there is neither a public nor a private address.
 func PublicIP() (netip.Addr, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
@@ -84,7 +85,7 @@ func PublicIP() (netip.Addr, error) {
 	return best, nil
 }
 
-// ownAddresses are those of this machine, and the one that clients are told.
+// ownAddresses returns this host's public addresses, and ip, which is the address advertised to clients.
 func ownAddresses(ip netip.Addr) map[netip.Addr]bool {
 	own := map[netip.Addr]bool{ip: true}
 	all, err := net.InterfaceAddrs()

@@ -6,17 +6,17 @@ import (
 	"sync"
 )
 
-// hairpin keeps packets between two allocations of this server on this machine. The public address may belong to a
-// NAT in front of it, and many NATs do not send such packets back in.
+// hairpin delivers packets between two allocations of this server locally. The public address may belong to a NAT in
+// front of the host, and many NATs do not support hairpinning.
 type hairpin struct {
-	public netip.Addr // of the allocations, as clients are told
-	local  netip.Addr // at which this machine reaches them
+	public netip.Addr // the allocations' address as advertised to clients
+	local  netip.Addr // the address at which this host reaches the allocations
 
 	mu    sync.RWMutex
 	ports map[uint16]bool // of the open allocations
 }
 
-// newHairpin takes the address that the sockets of allocations are bound to.
+// newHairpin takes the advertised address and the address to which the allocations' sockets are bound.
 func newHairpin(public, bound netip.Addr) *hairpin {
 	h := &hairpin{public: public.Unmap(), local: bound, ports: map[uint16]bool{}}
 	switch bound {
@@ -34,18 +34,18 @@ func (h *hairpin) add(port uint16) {
 	h.ports[port] = true
 }
 
-// remove must be called before the socket is closed.
+// remove unregisters an allocation's port. It must be called before the socket is closed.
 func (h *hairpin) remove(port uint16) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.ports, port)
 }
 
-// write sends a packet, by the local address if it is for an allocation.
+// write sends a packet. A packet for another allocation of this server goes to the local address.
 func (h *hairpin) write(socket *net.UDPConn, packet []byte, to netip.AddrPort) (int, error) {
 	ip := to.Addr().Unmap()
 	if ip == h.public {
-		// Held during the write, so that no other local program can take over the port and get the packet.
+		// The lock is held during the write, so that no other local program can take over the port and get the packet.
 		h.mu.RLock()
 		defer h.mu.RUnlock()
 		if h.ports[to.Port()] {
@@ -55,7 +55,8 @@ func (h *hairpin) write(socket *net.UDPConn, packet []byte, to netip.AddrPort) (
 	return socket.WriteToUDPAddrPort(packet, netip.AddrPortFrom(ip, to.Port()))
 }
 
-// source returns the public address for a packet that an allocation wrote, and from for any other.
+// source returns a packet's source address as the client must see it: the public address if an allocation of this
+// server sent the packet, and otherwise from.
 func (h *hairpin) source(from netip.AddrPort) netip.AddrPort {
 	if from.Addr().Unmap() != h.local {
 		return from

@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// quota counts allocations, by user and by network: keys cost nothing, addresses do.
+// quota counts allocations by user and by network. A limit per user is not enough, because anyone can generate new
+// keys, while IP addresses are scarce.
 type quota struct {
 	limits Limits
 
@@ -45,7 +46,7 @@ func add[K comparable](counts map[K]int, key K, by int) {
 	}
 }
 
-// network is what one client is likely to have: an IPv4 address, or an IPv6 /64.
+// network returns what one client is likely to control: an IPv4 address, or an IPv6 /64.
 func network(a net.Addr) netip.Prefix {
 	u, ok := a.(*net.UDPAddr)
 	if !ok {

@@ -14,9 +14,9 @@ import (
 // attempts is how many ports are tried for one allocation.
 const attempts = 256
 
-// relays makes the sockets behind relayed addresses. It is a turn.RelayAddressGenerator.
+// relays opens the sockets of relayed addresses. It is a turn.RelayAddressGenerator.
 type relays struct {
-	ip      netip.Addr // as clients are told
+	ip      netip.Addr // the address advertised to clients
 	bind    netip.Addr
 	ports   PortRange
 	may     *destinations
@@ -29,15 +29,15 @@ func newRelays(ip, bind netip.Addr, ports PortRange, may *destinations) *relays 
 	return r
 }
 
-// Validate has nothing to find fault with: Start looked.
+// Validate always succeeds, because Start has already validated the configuration.
 func (r *relays) Validate() error { return nil }
 
-// AllocatePacketConn opens a socket in the range of ports.
+// AllocatePacketConn opens a UDP socket on a port of the configured range.
 func (r *relays) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketConn, net.Addr, error) {
 	if (c.Network == "udp4") != r.ip.Is4() {
 		return nil, nil, fmt.Errorf("turn: no %s relay at %s", c.Network, r.ip)
 	}
-	if c.RequestedPort != 0 { // the upper one of a pair
+	if c.RequestedPort != 0 { // the upper port of a reserved pair
 		if c.RequestedPort < int(r.ports.First) || c.RequestedPort > int(r.ports.Last) {
 			return nil, nil, fmt.Errorf("turn: port %d is outside of %d-%d", c.RequestedPort, r.ports.First, r.ports.Last)
 		}
@@ -66,7 +66,8 @@ func (r *relays) open(network string, port uint16) (net.PacketConn, net.Addr, er
 	return &relay{UDPConn: socket, port: port, may: r.may, hairpin: r.hairpin}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.ip, port)), nil
 }
 
-// local is where sockets listen: where the server does, in the family of the relayed address.
+// local returns the address that relay sockets bind to: the server's listen address, or the unspecified address if the
+// relayed address is of the other IP family.
 func (r *relays) local() netip.Addr {
 	switch bind := r.bind.Unmap(); {
 	case bind.Is4() == r.ip.Is4():
@@ -80,7 +81,8 @@ func (r *relays) local() netip.Addr {
 
 var errOnlyUDP = errors.New("turn: only UDP is relayed")
 
-// AllocateListener refuses TCP allocations (RFC 6062): a data channel needs none, and they would open connections to anywhere.
+// AllocateListener refuses TCP allocations (RFC 6062). Data channels do not need them, and they would let clients open
+// connections to any host.
 func (r *relays) AllocateListener(turn.AllocateListenerConfig) (net.Listener, net.Addr, error) {
 	return nil, nil, errOnlyUDP
 }
@@ -97,7 +99,7 @@ type relay struct {
 	closing sync.Once
 }
 
-// WriteTo sends a packet, unless it may not go there: then it is lost, as packets are.
+// WriteTo sends a packet. It silently drops a packet to a forbidden destination.
 func (r *relay) WriteTo(packet []byte, to net.Addr) (int, error) {
 	u, ok := to.(*net.UDPAddr)
 	if !ok || !r.may.packet(u.AddrPort()) {
@@ -106,7 +108,8 @@ func (r *relay) WriteTo(packet []byte, to net.Addr) (int, error) {
 	return r.hairpin.write(r.UDPConn, packet, u.AddrPort())
 }
 
-// ReadFrom names another allocation by its relayed address, which is the one that the client has permitted.
+// ReadFrom reads a packet. For a packet from another allocation it returns that allocation's relayed address, which is
+// the address that the client has permitted.
 func (r *relay) ReadFrom(packet []byte) (int, net.Addr, error) {
 	n, from, err := r.ReadFromUDPAddrPort(packet)
 	if err != nil {
@@ -115,7 +118,7 @@ func (r *relay) ReadFrom(packet []byte) (int, net.Addr, error) {
 	return n, net.UDPAddrFromAddrPort(r.hairpin.source(from)), nil
 }
 
-// Close frees the port. A second call must not touch an allocation that has the port by then.
+// Close frees the port. A second call must not unregister another allocation that has taken the port since.
 func (r *relay) Close() error {
 	r.closing.Do(func() { r.hairpin.remove(r.port) })
 	return r.UDPConn.Close()

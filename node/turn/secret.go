@@ -13,8 +13,9 @@ import (
 	"github.com/pion/turn/v5"
 )
 
-// secret is what credentials are made of, as the REST API for TURN has it (draft-uberti-behave-turn-rest-00): the user name
-// says until when it is good and whose it is, the password is its HMAC. It is drawn anew at each start, and never leaves.
+// secret issues and checks credentials as in the TURN REST API (draft-uberti-behave-turn-rest-00). The user name holds
+// the expiry time and the user, and the password is the HMAC of that name. The key is generated at each start and never
+// leaves the process.
 type secret struct {
 	key   []byte
 	realm string
@@ -26,21 +27,21 @@ func newSecret(realm string) secret {
 	return secret{key: key, realm: realm}
 }
 
-// issue gives a user credentials for a time.
+// issue returns credentials for a user that expire after lifetime.
 func (s secret) issue(user string, lifetime time.Duration) (name, password string) {
 	name = strconv.FormatInt(time.Now().Add(lifetime).Unix(), 10) + ":" + user
 	return name, s.password(name)
 }
 
-// password is that of a user name. SHA-1 is the draft's, and as an HMAC still sound.
+// password returns the password for a user name. The draft prescribes SHA-1, which is still secure in an HMAC.
 func (s secret) password(name string) string {
 	mac := hmac.New(sha1.New, s.key)
 	mac.Write([]byte(name))
 	return base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// authenticate is a turn.AuthHandler. Credentials that have run out make no allocation, but keep one that was made in time:
-// a peer connection has no way to exchange them.
+// authenticate is a turn.AuthHandler. Expired credentials cannot create an allocation, but can keep an existing one
+// alive, because a peer connection has no way to replace its credentials.
 func (s secret) authenticate(r *turn.RequestAttributes) (user string, key []byte, ok bool) {
 	until, user, found := strings.Cut(r.Username, ":")
 	seconds, err := strconv.ParseInt(until, 10, 64)

@@ -1,7 +1,3 @@
-// Package turn is the TURN server of a Message Node (RFC 8656): it carries the packets of runtimes that cannot reach each
-// other, for who has credentials of the node, over UDP, and to nowhere that the outside could not reach.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package turn
 
 import (
@@ -20,32 +16,32 @@ import (
 	"github.com/hyroute/hyroute/node"
 )
 
-// Config says what a Server is. Only Realm must be set.
+// Config configures a Server. Only Realm must be set.
 type Config struct {
 	Realm   string     // the node's domain
 	Listen  string     // UDP address; empty: :3478
-	IP      netip.Addr // at which clients reach this machine; invalid: found by PublicIP
-	Ports   PortRange  // of the addresses that it gives away; zero: 49152-65535
-	Private bool       // relay to private and loopback addresses too: for tests, and networks of one owner
+	IP      netip.Addr // advertised to clients; zero: the address in Listen, or else PublicIP
+	Ports   PortRange  // ports of relayed addresses; zero: 49152-65535
+	Private bool       // also relay to private and loopback addresses: for tests and trusted networks
 	Limits  Limits
 	Logger  *slog.Logger // nil: none
-	Users   Users        // nil: credentials hold until they run out
+	Users   Users        // nil: credentials are valid until they expire
 }
 
-// Users lets credentials end early. Its methods are safe for concurrent use.
+// Users lets the node revoke credentials before they expire. Its methods are safe for concurrent use.
 type Users interface {
 	// Active reports whether a user may still create and refresh allocations.
 	Active(user string) bool
 }
 
-// PortRange is a range of ports, both ends in it.
+// PortRange is an inclusive range of ports.
 type PortRange struct{ First, Last uint16 }
 
-// Limits bound what clients can cost. A field that is zero has its default.
+// Limits bounds the resources that clients can use. A field that is zero has its default.
 type Limits struct {
-	Lifetime   time.Duration // of credentials; 24 h
-	PerUser    int           // allocations of one runtime, which makes one or two for each peer connection; 128
-	PerAddress int           // allocations of one IPv4 address or one IPv6 /64; 512
+	Lifetime   time.Duration // of credentials; default 24 h
+	PerUser    int           // allocations of one runtime, which needs one or two per peer connection; default 128
+	PerAddress int           // allocations of one IPv4 address or one IPv6 /64; default 512
 }
 
 // Server is a running TURN server. Its methods are safe for concurrent use.
@@ -56,12 +52,13 @@ type Server struct {
 	secret  secret
 	urls    []string
 	ip      netip.Addr
-	private bool // the address is of a private network
+	private bool // ip belongs to a private network
 	limits  Limits
 	quota   *quota
 }
 
-// Start starts a server. It fails if the address is taken, or no client could reach this machine.
+// Start starts a server. It fails if the configuration is invalid, the address is in use, or this host has no address
+// that clients could reach.
 func Start(c Config) (*Server, error) {
 	if err := c.fill(); err != nil {
 		return nil, err
@@ -138,7 +135,8 @@ func (s *Server) authenticate(r *turn.RequestAttributes) (user string, key []byt
 // Addr is the UDP address that the server listens on. It answers STUN there too.
 func (s *Server) Addr() net.Addr { return s.addr }
 
-// STUNPort is the port at which all of this machine's addresses answer STUN, or 0 if the server listens at only one.
+// STUNPort returns the port at which all of this host's addresses answer STUN, or 0 if the server listens on only one
+// address.
 func (s *Server) STUNPort() int {
 	if at := s.addr.(*net.UDPAddr); at.IP.IsUnspecified() {
 		return at.Port
@@ -152,10 +150,10 @@ func (s *Server) Issue(user string) (node.ICEServer, time.Duration) {
 	return node.ICEServer{URLs: s.urls, Username: name, Credential: password}, s.limits.Lifetime
 }
 
-// IP is the address that clients are told, and whether it is of a private network, where only that network reaches it.
+// IP returns the address advertised to clients, and whether it is private and so reachable only from its own network.
 func (s *Server) IP() (ip netip.Addr, private bool) { return s.ip, s.private }
 
-// URL is what clients are told.
+// URL returns the turn: URL that is advertised to clients.
 func (s *Server) URL() string { return s.urls[0] }
 
 // Close ends the server and all its allocations.
