@@ -6,6 +6,6 @@
 //
 // Authenticator.mu guards the tables of logins and accounts, and the state of each Login. It is taken after
 // Authenticator.reviewing, and before the locks of Presence, Logouts and an account. The rules and each login's
-// permissions are behind atomic pointers, so checking a message does not take Authenticator.mu. Tokens and passcodes
-// are verified without it.
+// permissions are behind atomic pointers, so [Login.Allow] and [Login.MayMessage] do not take Authenticator.mu. Tokens
+// and passcodes are verified without it.
 package auth

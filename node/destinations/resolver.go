@@ -19,8 +19,7 @@ type Resolver struct {
 	making  sync.Mutex // held from checking that an address is missing until it is created
 }
 
-// New returns a node's Resolver and creates the configured addresses. The domain counts as one of the node's aliases.
-// Errors are a *ConfigError.
+// New returns a Resolver with domain as an alias, and creates the configured addresses. Errors are a *ConfigError.
 func New(domain string, c Config, b broker.Broker) (*Resolver, error) {
 	r := &Resolver{broker: b}
 	return r, r.Configure(domain, c)
@@ -66,8 +65,7 @@ func (r *Resolver) Version() uint64 { return r.version.Load() + r.broker.Version
 // Syntax returns this node's separator and wildcards.
 func (r *Resolver) Syntax() address.Syntax { return r.rules.Load().syntax }
 
-// AcknowledgesFailures reports whether a failed publish of an MQTT 3.1.1 client is acknowledged as if it had succeeded.
-// That protocol version has no negative acknowledgement.
+// AcknowledgesFailures reports whether a failed MQTT 3.1.1 publish gets an ack. That version has no negative ack.
 func (r *Resolver) AcknowledgesFailures() bool {
 	return r.rules.Load().transports[MQTT].acknowledgesFailures
 }
@@ -95,8 +93,7 @@ func (r *Resolver) Temporary(transport, name string) (address.Destination, bool)
 	return d.Destination, err == nil && d.Temporary && !d.Form.IsURI()
 }
 
-// Qualify converts a name in a transport's syntax to a URI that all protocols understand. An invalid name is returned
-// unchanged.
+// Qualify converts a transport's name to a URI that all protocols understand. An invalid name is returned unchanged.
 func (r *Resolver) Qualify(transport, name string) string { return r.QualifyFor(nil, transport, name) }
 
 // QualifyFor is Qualify without revealing what exists to a user who has no permission for it. A bare name that the user
@@ -164,8 +161,7 @@ type Request struct {
 	Use       Use
 	Dynamic   bool // create a temporary address with a name that the node generates
 	User      *User
-	// Owner identifies the client for temporary addresses. Only the owner may consume from one, and may recreate it
-	// after it was deleted. If Owner is empty, a new address is open to every client that knows its name.
+	// Owner alone may consume from or recreate a new temporary address. Empty: anyone with its name may consume.
 	Owner string
 }
 
@@ -297,8 +293,7 @@ func (x *rules) read(t *transport, q *Request) (res Resolution, err error) {
 
 func refuse(code, detail string) error { return &address.DestinationError{Code: code, Detail: detail} }
 
-// choose returns the routing type of an unqualified name. An address for which the user has no permission counts as
-// missing, because the result would otherwise reveal that it exists.
+// choose returns a bare name's routing type. To hide their existence, it ignores addresses the user may not access.
 func (r *Resolver) choose(x *rules, t *transport, name string, user *User) (address.Routing, error) {
 	if t.fixed {
 		return t.lookup, nil

@@ -19,7 +19,7 @@ const (
 	maxPeekedSize = 2 << 20
 )
 
-// finishIf serves an operation that needs more than a Broker's own methods.
+// finishIf serves an operation that needs an optional broker interface, or refuses it if the broker lacks that.
 func (r *request) finishIf(supported bool, serve func() (message.DestinationAnswer, error)) {
 	if supported {
 		r.finish(serve())
@@ -43,7 +43,7 @@ func (r *request) administer() (answer message.DestinationAnswer, err error) {
 	}
 	answer.At = queue.String()
 	if queue == r.service.Resolver.Settings(queue.Name).DeadLetter && !r.service.Broker.Has(queue) {
-		return answer, nil // it exists only once a message has failed
+		return answer, nil // the dead-letter queue exists only once a message has failed
 	}
 	switch r.Do {
 	case "peek":
@@ -68,14 +68,14 @@ func (r *request) requeue(queue address.Destination) (moved int, err error) {
 		return r.authorize(destinations.Send, to)
 	}}
 	if r.Target != "" {
-		// Whoever chooses the target can read the messages there.
+		// A client that chooses the target could read the messages there, so it needs the browse permission.
 		if err = r.authorize(destinations.Browse, queue); err != nil {
 			return 0, err
 		}
 		if o.To, err = r.localQueue(r.Target, destinations.Send); err != nil {
 			return 0, err
 		}
-		if _, err = r.resolve(o.To.String(), destinations.Send); err != nil { // creates it, as a send would
+		if _, err = r.resolve(o.To.String(), destinations.Send); err != nil { // creates the target, as a send would
 			return 0, err
 		}
 	}

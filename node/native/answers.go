@@ -4,7 +4,7 @@ import "sync"
 
 const (
 	maxRemembered     = 16_384 // sends, of all clients together
-	maxRememberedName = 256    // bytes; a repeated send to a longer name is confirmed without it
+	maxRememberedName = 256    // bytes; a repeated send to a longer name is confirmed without the name
 	maxRequestID      = 64
 )
 
@@ -17,7 +17,7 @@ type answers struct {
 	mu      sync.Mutex
 	pending map[string][]sendResult // sends that the broker has not completed, with the repeats that wait for them
 	given   map[string]string       // the destinations of successful sends
-	order   []string                // a ring of given's keys, the oldest at next
+	order   []string                // a ring buffer of the keys of given; the oldest is at index next
 	next    int
 }
 

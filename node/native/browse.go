@@ -18,10 +18,10 @@ import (
 // maxPage is how many messages one answer to browse holds.
 const maxPage = 256
 
-// maxShown is the largest encoded message that, with the rest of a page, fits an answer of 16 MiB.
+// maxShown is the size of the largest encoded message that, with the rest of a page, fits in an answer of 16 MiB.
 const maxShown = 14 << 20
 
-// browse serves one page of a queue. The client holds the position, so there is nothing to clean up after it.
+// browse serves one page of a queue. The client holds the position, so the node keeps no state to clean up.
 func (r *request) browse() {
 	r.withDestination(destinations.Browse, func(from destinations.Resolution) { r.finish(r.page(from.Destination)) })
 }
@@ -58,7 +58,7 @@ func (r *request) page(from address.Destination) (answer message.DestinationAnsw
 	return answer, err
 }
 
-// fit replaces what is shown of m by a placeholder if it is too large for an answer.
+// fit returns shown, which describes m, or a placeholder if it is too large for an answer.
 func fit(shown message.QueuedMessage, m *broker.Message) message.QueuedMessage {
 	if nativewire.MaxSize(m) <= maxShown {
 		return shown

@@ -11,49 +11,53 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// absence is how long a client may be away until what it had is for others: a connection that breaks is mostly back in no time.
+// absence is the grace period after which a disconnected client loses its consumers and temporary addresses. Most
+// broken connections are restored well within it.
 const absence = 5 * time.Second
 
-// maxSilence ends the queue consumers of a client that is frozen, or whose departure went unnoticed. Clients renew
-// every few seconds, and at least once a minute in a background tab.
+// maxSilence is the time without a request after which a client's queue consumers end. It covers a client that is
+// frozen, or whose departure went unnoticed. Clients renew every few seconds, and at least once a minute in a
+// background tab.
 const maxSilence = 5 * time.Minute
 
-// client is a runtime that has something here. All that happens to it happens in its line.
+// client is the state of a runtime that has consumers or temporary addresses. Except for its atomic fields, it is
+// changed only in the client's line (see lines).
 type client struct {
 	runtime     address.Address
-	life        string // which run of the program it is: another one knows nothing of what this one had
+	life        string // identifies the run of the program; a new run inherits nothing from this one
 	login       *currentLogin
 	consumers   map[string]*consumer
-	begun       int                 // consumers so far
-	inLane      [lanes]atomic.Int64 // bytes on their way in each lane
+	begun       int                 // number of consumers started so far
+	inLane      [lanes]atomic.Int64 // bytes in flight in each lane
 	temporaries []temporary
-	silence     *time.Timer // runs out after maxSilence without a request
-	end         *time.Timer // when it was away too long; nil: it is there
+	silence     *time.Timer // fires after maxSilence without a request
+	end         *time.Timer // fires when the client has been away for absence; nil while it is present
 }
 
-// currentLogin follows a client from one connection's login to the next, for the guards of its consumers.
+// currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.
 type currentLogin struct{ atomic.Pointer[auth.Login] }
 
 // User implements destinations.Principal.
 func (l *currentLogin) User() *destinations.User { return l.Load().User() }
 
-// temporary is an address that ends with its client.
+// temporary is an address that is deleted when its client leaves.
 type temporary struct {
 	address.Destination
-	release func() // of its place in the subscription limits
+	release func() // frees its slot in the subscription limits
 }
 
 // subscriptions counts what the subscription limits apply to.
 func (c *client) subscriptions() int { return len(c.consumers) + len(c.temporaries) }
 
-// client gives what a runtime has here; nil: nothing.
+// client returns a runtime's state, or nil if it has none.
 func (s *Service) client(runtime address.Address) *client {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.clients[runtime]
 }
 
-// living is the client for a request that gives it something. What a former life had is over.
+// living returns the state of a client's current run, and creates it if necessary. It first ends the state of an
+// earlier run.
 func (s *Service) living(runtime address.Address, life string, login *auth.Login) *client {
 	c := s.client(runtime)
 	if c != nil && c.life == life {
@@ -72,7 +76,7 @@ func (s *Service) living(runtime address.Address, life string, login *auth.Login
 	return c
 }
 
-// leave ends all that a client has here.
+// leave ends a client's consumers and deletes its temporary addresses. c may be nil.
 func (s *Service) leave(c *client) {
 	if c == nil {
 		return
@@ -97,8 +101,8 @@ func (s *Service) leave(c *client) {
 	c.temporaries = nil
 }
 
-// Present says whether a runtime is there. One that is not gets nothing more of queues that others take from as well, and after a while all that it has
-// is over.
+// Present tells the service whether a runtime is connected. A disconnected runtime gets no more messages from shared
+// queues. After a grace period, its consumers and temporary addresses end.
 func (s *Service) Present(runtime string, is bool) {
 	url, err := address.Parse(runtime)
 	if err != nil {
@@ -124,11 +128,12 @@ func (s *Service) Present(runtime string, is bool) {
 	})
 }
 
+// inLine appends act to a client's line. It does not wait, and the line's size limit does not apply.
 func (s *Service) inLine(runtime address.Address, act func()) {
 	s.lines.add(runtime.String(), 0, act)
 }
 
-// back goes on with a client that was away.
+// back records that the client is active, and resumes its consumers if it was away.
 func (c *client) back() {
 	c.silence.Reset(maxSilence)
 	if c.end == nil {
@@ -141,14 +146,15 @@ func (c *client) back() {
 	}
 }
 
-// Review ends what clients have and may not have any more, after users or their rights changed.
+// Review checks all clients again after users or their permissions have changed. It removes the clients whose login is
+// no longer valid, and closes the consumers that are no longer permitted.
 func (s *Service) Review() {
 	defer broker.StoreScopes(s.Broker) // for all protocols: the node calls Review after every such change
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for url, c := range s.clients {
 		if login, err := s.login(url); err == nil {
-			c.login.Store(login) // at once, however long its line is
+			c.login.Store(login) // takes effect at once, however long the client's line is
 		}
 		s.inLine(url, func() {
 			login, err := s.login(url)
@@ -175,7 +181,7 @@ func (s *Service) Close() {
 	}
 }
 
-// drop closes a consumer. If its client still wants it, it asks again.
+// drop closes a consumer. A client that still wants the consumer repeats its consume request.
 func (c *client) drop(x *consumer) {
 	if c.consumers[x.to] == x {
 		delete(c.consumers, x.to)
@@ -192,7 +198,8 @@ func (c *client) dropShared() {
 	}
 }
 
-// close ends a consumer as its client wishes. What that is still at work with stays his until he says what became of it.
+// close ends a consumer at its client's request. On a shared queue or a durable subscription that is not being deleted,
+// the delivery that the client is still processing stays with the client until it is settled.
 func (c *client) close(x *consumer, q *message.DestinationRequest) {
 	forget := q.Durable != "" && x.durable
 	if x.keep(q.Delivery) && !forget && (x.shared || x.durable) {

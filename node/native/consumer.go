@@ -15,7 +15,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// consumer implements broker.Receiver: each delivery is a message to the client, which says when it is through with it.
+// consumer implements broker.Receiver. It sends each delivery to the client as a message, and the client settles the
+// delivery with a later request.
 type consumer struct {
 	service *Service
 	client  *client
@@ -25,33 +26,33 @@ type consumer struct {
 	guard   *destinations.Guard
 	queue   broker.Queue
 	durable bool
-	shared  bool // other clients take from the queue as well
-	closing bool // it has what its client is at work with, and gets nothing more
-	recalls bool // a failure takes the later deliveries of its group back
+	shared  bool // other clients consume from the queue as well
+	closing bool // the consumer only waits for its last delivery to be settled
+	recalls bool // when a delivery fails, the later ones of its group are taken back
 	window  int
 	pull    *pull // replaces window for another node's consumer
 	taker   broker.Consumer
-	epoch   uint64        // tells it from earlier consumers at the same address
-	release func()        // of its place in the subscription limits
-	transit atomic.Int64  // the budget taken by deliveries on their way to it
-	posted  atomic.Int64  // the encoded size of those
-	inLane  *atomic.Int64 // the same for all consumers that share its lane
+	epoch   uint64        // distinguishes this consumer from earlier ones at the same address
+	release func()        // frees its slot in the subscription limits
+	transit atomic.Int64  // memory budget used by its deliveries in flight
+	posted  atomic.Int64  // encoded size of its deliveries in flight
+	inLane  *atomic.Int64 // like posted, for all consumers that share its lane
 
 	mu       sync.Mutex
 	number   uint64 // of the last delivery
 	pending  map[uint64]*broker.Delivery
-	unsent   []uint64    // of those, in order
-	sent     workload    // the others
-	credit   int         // granted, and not yet used; a pull does not count it
+	unsent   []uint64    // the pending deliveries that have not been sent, in order
+	sent     workload    // the pending deliveries that have been sent
+	credit   int         // granted to the broker and not yet used; ignored with pull
 	granting bool        // a call of grant waits in the client's line
-	stalled  *time.Timer // tries unsent again while the memory budget is short
+	stalled  *time.Timer // retries the unsent deliveries when there was no room for them
 }
 
-// mostFlight is how many bytes a consumer has at once, if that is more than one message: a session holds only so much.
-// One with an idle handler gets more, or a large message that is slow would hold up all others.
+// mostFlight limits the unsettled bytes of a consumer, unless they are a single message, because a session's buffer is
+// limited. A consumer with an idle handler may exceed it, or one slow large message would block all others.
 const mostFlight = 1 << 20
 
-// stallRetry is how often a consumer asks the memory budget again for a delivery.
+// stallRetry is how often a consumer tries again to send a delivery for which there was no room.
 const stallRetry = 250 * time.Millisecond
 
 // consume starts a consumer, or renews its lease: clients repeat the request in case the node has forgotten them.
@@ -156,7 +157,7 @@ func (x *consumer) grant() {
 	}
 }
 
-// grantLater is grant for a caller that holds mu, and must not call the broker.
+// grantLater schedules grant. It is for a caller that holds mu and therefore must not call the broker.
 func (x *consumer) grantLater() {
 	if !x.granting {
 		x.granting = true
@@ -199,7 +200,7 @@ func (x *consumer) stop() {
 	x.release()
 }
 
-// prime gives a new consumer what its topics stand for.
+// prime gives a new consumer the retained messages of its topics.
 func (x *consumer) prime(b broker.Binding) {
 	for _, m := range x.service.Broker.Retained(b.Filter, b.Pattern) {
 		stored := *m
@@ -224,7 +225,7 @@ func (x *consumer) Deliver(d *broker.Delivery) {
 	}
 }
 
-// passOver gives back a delivery that is too large, and lets another take its place.
+// passOver returns a delivery that is too large to the broker, and grants credit for another one.
 func (x *consumer) passOver(d *broker.Delivery, reason string) {
 	d.TooLarge(reason)
 	if x.pull == nil {
@@ -235,7 +236,7 @@ func (x *consumer) passOver(d *broker.Delivery, reason string) {
 	x.pull.grant()
 }
 
-// send sends what the client has room for. mu is held, which keeps the order.
+// send transmits the unsent deliveries that the client has room for. mu is held, which keeps them in order.
 func (x *consumer) send() {
 	for len(x.unsent) > 0 {
 		n := x.unsent[0]
@@ -259,7 +260,7 @@ func (x *consumer) send() {
 	}
 }
 
-// retry sends what the memory budget held back.
+// retry sends the deliveries that were held back for lack of memory budget or room in the runtime.
 func (x *consumer) retry() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -273,7 +274,7 @@ func (x *consumer) retry() {
 // Ended implements broker.EndReceiver. The client learns the cause when it renews the consumer.
 func (x *consumer) Ended(error) { x.service.inLine(x.client.runtime, x.lost) }
 
-// lost closes a consumer that can not be reached, until it asks again.
+// lost closes a consumer that has ended or cannot be reached. The client's next renewal starts a new one.
 func (x *consumer) lost() {
 	if !x.closing {
 		x.client.drop(x)
@@ -288,7 +289,7 @@ func (x *consumer) sentDelivery(n uint64) *broker.Delivery {
 	return x.pending[n]
 }
 
-// take gives a delivery that the client has and did not settle yet, and sends what has room now.
+// take removes and returns a sent, unsettled delivery, or returns nil. It then sends the deliveries that have room.
 func (x *consumer) take(n uint64) *broker.Delivery {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -302,7 +303,7 @@ func (x *consumer) take(n uint64) *broker.Delivery {
 	return d
 }
 
-// settle ends a delivery: the client handled it, or could not, and it comes again.
+// settle accepts a delivery if the client handled it, and otherwise returns it for redelivery.
 func (x *consumer) settle(n uint64, handled bool, reason string) {
 	var followers []*broker.Delivery
 	if !handled {
@@ -328,7 +329,7 @@ func (x *consumer) settle(n uint64, handled bool, reason string) {
 	}
 }
 
-// pause has others get what comes to a queue while the client is away.
+// pause suspends the consumer of a shared queue while its client is away, so that other consumers get the messages.
 func (x *consumer) pause() {
 	if x.shared {
 		x.taker.Suspend()
@@ -350,7 +351,8 @@ func (x *consumer) resume() {
 	x.grant()
 }
 
-// keep gives all back that the client did not come to, and takes no more. It says whether a delivery is left, which the client is at work with.
+// keep starts closing the consumer: it stops new deliveries, and returns all pending ones except number n, which the
+// client is still processing. It reports whether that delivery is still pending.
 func (x *consumer) keep(n uint64) bool {
 	x.closing = true
 	x.taker.Suspend()

@@ -10,31 +10,31 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A TrackingRuntime also reports when it is done with a message. That lets the service charge the runtime's copies of
-// deliveries to the memory budget.
+// A TrackingRuntime is a Runtime that also reports when it has finished with a message. That lets the service charge
+// the runtime's copies of deliveries to the memory budget.
 type TrackingRuntime interface {
 	// SendTracked is Runtime.Send, but calls done in every case: with nil if the message was delivered.
 	SendTracked(to, lane string, value []byte, done func(error))
 }
 
-// transitOverhead is about what the runtime keeps for a message besides its bytes.
+// transitOverhead estimates the memory that the runtime uses for a message in addition to its bytes.
 const transitOverhead = 4 << 10
 
-// The runtime's limits (docs/limits.md). It fails a message beyond them, which would end the consumer.
+// The runtime's limits (docs/limits.md). The runtime fails a message that exceeds them, which would end the consumer.
 const (
 	maxEncoded = 16 << 20 // one message
 	maxPosted  = 4 << 20  // to one address, unless it is one message
 	maxInLane  = 32 << 20
 )
 
-// obstacle says why a delivery is too large for the protocol, if it is. mu is held.
+// obstacle returns why a delivery is too large for the protocol, or "" if it fits. mu is held.
 func (x *consumer) obstacle(d *broker.Delivery) string {
 	if nativewire.MaxSize(d.Message) <= maxEncoded {
 		return ""
 	}
 	var follows uint64
 	if x.recalls && d.Message.Group != "" {
-		follows = x.number // at most
+		follows = x.number // an upper bound, which is enough for the size
 	}
 	if size := len(x.head(x.number+1, follows, d)) + len(d.Message.Body); size > maxEncoded {
 		return oversize.Reason(size, "the JavaScript and Go clients' limit", maxEncoded)
@@ -42,7 +42,8 @@ func (x *consumer) obstacle(d *broker.Delivery) string {
 	return ""
 }
 
-// transmit hands a delivery to the runtime. It returns false if that or the memory budget has no room for it now.
+// transmit hands a delivery to the runtime. It returns false if the runtime or the memory budget has no room for the
+// delivery. mu is held.
 func (x *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	s, body := x.service, d.Message.Body
 	follows := x.follows(d.Message)
@@ -79,7 +80,8 @@ func (x *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	return true
 }
 
-// postWhenStored posts a delivery once a durable node has stored the message, and that it was delivered.
+// postWhenStored posts a delivery. A durable node first waits until it has stored the message and the fact of its
+// delivery.
 func (x *consumer) postWhenStored(value []byte, done func(error)) {
 	j := broker.JournalOf(x.service.Broker)
 	if j == nil {
@@ -103,9 +105,10 @@ func (x *consumer) post(value []byte, done func(error)) {
 	}
 }
 
-// reserveTransit pays for a delivery to a consumer that has held bytes in transit. Deliveries are what empties a full
-// node, so a consumer's first one ranks as small whatever its size, and one in the whole node is always possible.
-// Deep prefetching gets an eighth of the budget, because copies for a client that died stay until their deadline.
+// reserveTransit reserves cost bytes of the budget for a delivery to a consumer that already has held bytes in flight.
+// Deliveries are what frees memory on a full node, so a consumer's first delivery is treated as small whatever its
+// size, and one delivery in the whole node is always possible. Deep prefetching gets only an eighth of the budget,
+// because the copies for a dead client stay in memory until their deadline.
 func reserveTransit(b *budget.Budget, cost, held int) bool {
 	const small = 32 << 10
 	if held > 0 {
@@ -119,7 +122,7 @@ func reserveTransit(b *budget.Budget, cost, held int) bool {
 	return b.Reserve(budget.Buffers, cost, min(0, small-cost)) == nil
 }
 
-// head writes the line that precedes the body of a delivery.
+// head returns the JSON line that precedes the body of a delivery.
 func (x *consumer) head(number, follows uint64, d *broker.Delivery) []byte {
 	m, p := d.Message, nativewire.Properties(d.Message)
 	if x.pull != nil {

@@ -7,10 +7,11 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 )
 
-// A delivery names the unsettled one before it in its group. When a handler fails, the client skips the followers that
-// it has prefetched and the node takes them back, so that they do not overtake the retry.
+// Each delivery names the previous unsettled delivery of its message group. When a handler fails, the client skips the
+// later deliveries of that group that it has prefetched (the followers), and the node takes them back, so that they do
+// not overtake the retry.
 
-// follows returns the delivery that the next one of a message's group follows, or 0. mu is held.
+// follows returns the number of the delivery that the next one in a message's group must follow, or 0. mu is held.
 func (x *consumer) follows(m *broker.Message) uint64 {
 	if !x.recalls {
 		return 0
@@ -18,8 +19,8 @@ func (x *consumer) follows(m *broker.Message) uint64 {
 	return x.sent.last(m)
 }
 
-// takeFollowers takes back the later deliveries in the group of one that has failed, and returns them in order. If it
-// has a group, nothing more is delivered until the next grant.
+// takeFollowers takes back the later deliveries in the group of a failed delivery, and returns them in order. If the
+// failed delivery has a group, nothing more is delivered until the next grant.
 func (x *consumer) takeFollowers(failed uint64) (followers []*broker.Delivery) {
 	x.mu.Lock()
 	d := x.sentDelivery(failed)

@@ -2,25 +2,27 @@ package native
 
 import "sync"
 
-// mostWaiting is how many bytes of requests of a client wait; more are refused.
+// mostWaiting is how many bytes of requests may wait in one line. Further requests are refused.
 const mostWaiting = 64 << 20
 
-// perRequest is what a request takes beside its body, about.
+// perRequest estimates the memory of a request in addition to its bytes.
 const perRequest = 1 << 10
 
-// lines do what each client asks for in its order, and clients side by side.
+// lines is a set of serial task queues, called lines. Each client has one, and one more for each peer node that it
+// uses. A line runs its tasks in order on its own goroutine, so different lines run concurrently.
 type lines struct {
 	mu    sync.Mutex
 	lines map[string]line
 }
 
-// line is what waits.
+// line holds the waiting tasks of one queue, and their total size in bytes.
 type line struct {
 	acts   []func()
 	weight int
 }
 
-// add does something when all before it is done that was added for the same client. It says no if too much waits, unless it weighs nothing.
+// add appends a task of weight bytes to a line. It returns false if the line is full. A task of weight 0 is always
+// accepted.
 func (l *lines) add(client string, weight int, act func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,7 +40,7 @@ func (l *lines) add(client string, weight int, act func()) bool {
 	return true
 }
 
-// weight returns how much waits in a client's line.
+// weight returns how many bytes wait in a line.
 func (l *lines) weight(client string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,19 +22,21 @@ var errListTooLong = fmt.Errorf("more than %d rows match; use a narrower pattern
 
 // A listing collects the rows of an answer, and keeps the page that was asked for.
 type listing[T any] struct {
-	page    *message.Page // nil for a client that takes everything at once
+	page    *message.Page // nil for a client that does not use paging
 	rows    []keyed[T]
 	matches int
 }
 
-// A row's key orders it and never changes, so a row that exists throughout is on exactly one page.
+// A keyed is a row with its sort key. The key never changes, so a row that exists throughout a listing is on exactly
+// one page.
 type keyed[T any] struct {
 	key  string
 	size int
 	row  T
 }
 
-// add takes a row with its owner, as far as the client may see that. size is that of its texts.
+// add adds a row if it passes the page's filters. user and client are the row's owner, or empty if the requesting
+// client may not see the owner. size is the length of the row's other strings.
 func (l *listing[T]) add(row T, user, client string, size int, key ...string) {
 	p := l.page
 	if p != nil && (p.User != "" && p.User != user || p.Client != "" && p.Client != client) {
@@ -124,7 +126,8 @@ func (r *request) visitSubscribedTopics(visit func(s broker.State, id, user, cli
 	return nil
 }
 
-// listSubscriptions returns the durable subscriptions whose topics the client may all browse, or all manage.
+// listSubscriptions returns the durable subscriptions for which the client may browse every topic, or manage every
+// topic.
 func (r *request) listSubscriptions() (answer message.DestinationAnswer, err error) {
 	matches, err := r.service.Resolver.Matcher(r.At)
 	if err != nil {
@@ -170,7 +173,8 @@ func describeSubscription(s broker.SubscriptionState, manages bool) message.Subs
 	return shown
 }
 
-// ownerOf is only for a client that manages the subscription. An MQTT group belongs to no one user or client.
+// ownerOf returns a subscription's owner, but only to a client that manages the subscription. An MQTT shared
+// subscription has no single owner.
 func ownerOf(s broker.SubscriptionState, manages bool) (user, client string) {
 	if !manages || s.ID.Protocol == mqttShare {
 		return "", ""

@@ -13,8 +13,8 @@ import (
 // pullTimeout ends a pull consumer whose node has gone silent. A node sends flow every few seconds.
 const pullTimeout = 30 * time.Second
 
-// pullTransit bounds the bytes on their way to a pull consumer. It replaces the bound on unacknowledged bytes, which
-// would stall a client that acknowledges only at the end of a transaction.
+// pullTransit limits the bytes in flight to a pull consumer. It replaces the limit on unacknowledged bytes, which would
+// stall a client that acknowledges only at the end of a transaction.
 const pullTransit = 4 << 20
 
 var errStaleEpoch = errors.New("the epoch is over: the node has restarted, or has closed the consumer")
@@ -46,7 +46,7 @@ func (r *request) flow() (answer message.DestinationAnswer, err error) {
 func (p *pull) apply(f *message.Flow) {
 	x := p.consumer
 	p.silence.Reset(pullTimeout)
-	broker.Revoke(x.taker, math.MaxInt) // so that returned messages come again in queue order
+	broker.Revoke(x.taker, math.MaxInt) // so that returned messages are redelivered in queue order
 	x.mu.Lock()
 	for _, n := range f.Decline {
 		if d := x.pending[n]; d != nil {
@@ -98,7 +98,7 @@ func (p *pull) close(released []uint64) {
 	x.client.drop(x)
 }
 
-// grant gives the credit to a consumer that has none.
+// grant gives the broker credit for the deliveries up to number p.through. The consumer must have no credit left.
 func (p *pull) grant() {
 	if last := p.last(); p.through > last {
 		p.consumer.taker.Grant(int(min(p.through-last, mostWindow)))

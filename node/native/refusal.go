@@ -50,7 +50,7 @@ func classify(err error) (code uint64, kind, reason string) {
 	return 400, name.Kind(), "bad-name"
 }
 
-// shortage returns the reason code of an error that may pass with time, or "" for any other.
+// shortage returns the reason code of an error that may be temporary, or "" for any other error.
 func shortage(err error) string {
 	limit, isLimit := errors.AsType[*auth.LimitError](err)
 	switch {

@@ -10,7 +10,8 @@ import (
 
 const (
 	maxStoredIDs = 65_536 // of all clients together
-	// Recovered IDs are kept apart for a while, or the first client to reconnect could push out those of the others.
+	// Recovered IDs are kept separately for this long, or the first client to reconnect could evict those of the
+	// others.
 	recoveredIDTime = 10 * time.Minute
 	maxRecoveredIDs = 2 * maxStoredIDs
 )
@@ -26,7 +27,7 @@ func keyOf(id string) requestKey {
 // requestIDs stores the IDs of recent sends on a durable node, so that a repeat after a restart is recognized.
 type requestIDs struct {
 	journal *journal.Journal
-	ticket  journal.Ticket // an ID comes with an admitted send, and their number is bounded
+	ticket  journal.Ticket // needs no admission: each ID belongs to an admitted send, and their number is bounded
 
 	mu        sync.Mutex
 	recent    []*journal.Entry // the oldest first
@@ -34,7 +35,7 @@ type requestIDs struct {
 	until     time.Time // when recovered is dropped
 }
 
-// recoverRequestIDs returns nil on a node in memory.
+// recoverRequestIDs loads the stored request IDs. It returns nil on a node without a journal.
 func recoverRequestIDs(a *journal.Admission) *requestIDs {
 	j := a.Journal()
 	if j == nil {

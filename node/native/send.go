@@ -11,7 +11,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// runEpoch tells this run of the service from others. Peers use it to keep pipelined sends in order over a restart.
+// runEpoch returns a random number that identifies this run of the service. Peers use it to keep pipelined sends in
+// order across a restart.
 func (s *Service) runEpoch() uint64 {
 	if s.epoch.Load() == 0 {
 		s.epoch.CompareAndSwap(0, newEpoch())
@@ -19,13 +20,13 @@ func (s *Service) runEpoch() uint64 {
 	return s.epoch.Load()
 }
 
-// newEpoch leaves room to count up within the integers of JavaScript.
+// newEpoch returns a random non-zero number that leaves room to count up within JavaScript's safe integers.
 func newEpoch() uint64 { return 1 + rand.Uint64N(1<<52) }
 
 func (r *request) confirm(at string, err error) {
 	if err == nil {
 		r.reply(200, message.DestinationAnswer{At: at, Epoch: r.service.runEpoch()})
-	} else if !errors.Is(err, journal.ErrStopped) { // then only the next owner of the queues knows the result
+	} else if !errors.Is(err, journal.ErrStopped) { // otherwise only the next queue owner knows the result
 		r.refuse(err)
 	}
 }
@@ -56,7 +57,8 @@ func (r *request) send(to destinations.Resolution) {
 	}
 }
 
-// storeID has the request's ID stored with its message. The result deletes the ID again if a peer node refuses that.
+// storeID arranges for the request's ID to be stored with its message. It returns a wrapper of done that deletes the ID
+// again if a peer node refuses the message.
 func (r *request) storeID(key requestKey, done sendResult) sendResult {
 	var entry *journal.Entry
 	r.record = func() { entry = r.service.ids.add(key) }
@@ -68,7 +70,8 @@ func (r *request) storeID(key requestKey, done sendResult) sendResult {
 	}
 }
 
-// put commits the message without waiting. With retry, an address that has just been swept is resolved again.
+// put commits the message without waiting. If retry is set and the address was deleted after it was resolved, put
+// resolves it once more.
 func (r *request) put(to destinations.Resolution, retry bool, done sendResult) {
 	m, err := r.message()
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// maxOrderedSenders bounds sendOrder. A sender that is forgotten only has to repeat its unanswered sends.
+// maxOrderedSenders bounds each of the two maps of sendOrder. An evicted sender only has to repeat its unanswered
+// sends.
 const maxOrderedSenders = 16_384
 
 // sendOrder keeps a client's pipelined sends from overtaking earlier ones that were lost in a restart of the node.
@@ -31,7 +32,7 @@ func splitID(id string) (prefix string, number uint64) {
 	return prefix, number
 }
 
-// admit reports whether this run of the node has seen the send that another must follow.
+// admit reports whether this run of the node has seen afterID, the send that id must follow. If so, it records id.
 func (o *sendOrder) admit(runtime address.Address, id, afterID string) bool {
 	prefix, number := splitID(id)
 	if number == 0 {

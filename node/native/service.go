@@ -1,7 +1,3 @@
-// Package native lets programs that speak hyroute use the destinations of a Message Node. The node has a runtime of its own for that, with a Hyperty
-// that takes their requests: so each is served exactly once, also when its connection breaks meanwhile (docs/internals/protocol.md, Requests for queues and topics).
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
 package native
 
 import (
@@ -21,22 +17,24 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// Name is what the Hyperty is called: hyperty://<domain>/destinations.
+// Name is the name of the service's endpoint: hyperty://<domain>/destinations.
 const Name = "destinations"
 
-// window is how many deliveries a consumer has at once, unless it says another number.
+// window is the default number of unsettled deliveries of a consumer. mostWindow is the most that a client can ask for.
 const (
 	window     = 64
 	mostWindow = 4096
 )
 
-// lanes are how many consumers of a client hold up nobody else if they hang. More share them: a runtime has 10 000 at most, of all its clients.
+// lanes is the number of independently ordered streams to each client. A stuck consumer blocks only its own lane.
+// Further consumers share lanes, because the node's runtime can have at most 10,000 for all clients together.
 const lanes = 8
 
 // Runtime is what the service needs of its runtime.
 type Runtime interface {
-	// Send sends bytes to an address of a client, in the order of the calls, and does not wait. What its listeners do not take holds up that lane alone.
-	// lost hears, from another goroutine, if they do not get there.
+	// Send sends bytes to an address of a client, in the order of the calls, and does not wait. A message that the
+	// client's listeners do not accept blocks only its own lane. If the message cannot be delivered, lost is called
+	// from another goroutine.
 	Send(to, lane string, value []byte, lost func(error))
 }
 
@@ -52,11 +50,11 @@ type Service struct {
 
 	notStored     journal.Warning
 	admin         broker.Admin             // the Broker; nil if it is not one
-	subscriptions broker.SubscriptionAdmin // likewise
+	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
 
 	lines   lines
 	answers answers
-	ids     *requestIDs // nil on a node in memory
+	ids     *requestIDs // nil on a node without a journal
 	start   sync.Once   // sets ids and the Broker's other interfaces
 	order   sendOrder
 	epoch   atomic.Uint64 // see runEpoch
@@ -64,8 +62,9 @@ type Service struct {
 	clients map[address.Address]*client // by runtime
 }
 
-// Handle serves a request, behind those before it of the same client; others do not wait for it. from is proven to be the client's; it is a component of
-// its runtime. The code is as in HTTP.
+// Handle serves a request after the earlier requests of the same client. It does not wait, and other clients do not
+// wait for the request. The caller must have verified from, which must be an address below the client's runtime URL.
+// reply gets an HTTP status code.
 func (s *Service) Handle(from string, value []byte, reply func(code uint64, answer message.DestinationAnswer)) {
 	s.start.Do(func() {
 		s.ids = recoverRequestIDs(broker.AdmissionOf(s.Broker))
@@ -101,7 +100,7 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 		}
 	}
 	if r.releases() && r.size <= perRequest+6*min(len(r.Reason), broker.MaxReason) { // JSON may escape the reason
-		s.inLine(runtime, r.serve) // never refused, or the client would hold its messages for ever
+		s.inLine(runtime, r.serve) // never refused, or the client would hold its messages forever
 	} else if err := r.enqueue(runtime.String(), r.serve); err != nil {
 		r.refuse(err)
 	}
@@ -129,8 +128,8 @@ type request struct {
 	reply   func(code uint64, answer message.DestinationAnswer)
 }
 
-// decode reads the request, and maps the extended operations to the plain ones. Those ignore the extended fields,
-// whatever their type: older clients pass on any option that an application gives them.
+// decode parses the request, and maps the extended operations to the plain ones. A plain send or consume ignores the
+// extended fields, whatever their type, because older clients pass on any option that an application gives them.
 func (r *request) decode(head []byte) error {
 	err := json.Unmarshal(head, r)
 	switch r.Do {
@@ -162,8 +161,8 @@ type plainRequest struct {
 	Page      any `json:"page"`
 }
 
-// withDestination resolves the request's destination and calls act. A request for another node waits in a line of its
-// own, so a slow peer holds up nothing else.
+// withDestination resolves the request's destination and calls act. A request for another node waits in a separate
+// line, so that a slow peer blocks nothing else.
 func (r *request) withDestination(use destinations.Use, act func(destinations.Resolution)) {
 	d, err := r.resolve(r.At, use)
 	if err == nil && d.Host == "" {
@@ -243,8 +242,8 @@ func (r *request) serve() {
 
 func (r *request) refuse(err error) { r.replyWhenStored(refusal(err)) }
 
-// replyWhenStored replies once a durable node has stored the request's effects. If it cannot, it stays silent, and the
-// client repeats the request to the next owner of the queues.
+// replyWhenStored replies once a durable node has stored the request's effects. If storing fails, no reply is sent, and
+// the client repeats the request to the next node that owns the queues.
 func (r *request) replyWhenStored(code uint64, answer message.DestinationAnswer) {
 	if j := broker.JournalOf(r.service.Broker); j != nil {
 		reply, kept := r.reply, answer // only this path allocates, and it does not keep the body
@@ -288,7 +287,8 @@ func (r *request) temporary() (string, error) {
 	return made.Destination.String(), r.own(r.service.living(r.runtime, r.Life, r.login), made.Destination)
 }
 
-// own ties a new temporary address to its client. It counts as a subscription, and is deleted if that is refused.
+// own ties a new temporary address to its client. The address counts as a subscription, and is deleted if a
+// subscription limit is reached.
 func (r *request) own(c *client, d address.Destination) error {
 	release, err := r.login.Subscribe(c.subscriptions())
 	if err != nil {

@@ -13,11 +13,12 @@ import (
 // mqttShare is the broker.ID.Protocol of MQTT's shared subscriptions. It is part of the stored format.
 const mqttShare = "share"
 
-// Sessions is a protocol server whose subscriptions have state outside the broker, so only it can delete them.
+// Sessions is a protocol server whose subscriptions have state outside the broker, so only that server can delete them.
 type Sessions interface {
 	// Owns reports whether a subscription is one of the server's.
 	Owns(id broker.ID) bool
-	// DeleteSubscription is that of broker.SubscriptionAdmin. allow may refuse the further topics that it would affect.
+	// DeleteSubscription works like the method of broker.SubscriptionAdmin. It calls allow for each further topic that
+	// the deletion would affect, and fails if allow returns an error.
 	DeleteSubscription(id broker.ID, allow func(topic string) error) error
 }
 
@@ -46,8 +47,8 @@ func (r *request) changeSubscription() (answer message.DestinationAnswer, err er
 	return answer, err
 }
 
-// managedSubscription finds the request's subscription. An ID can be guessed, so the refusal is the same for a missing
-// one, unless the client could list all.
+// managedSubscription finds the request's subscription. An ID can be guessed, so a missing subscription gets the same
+// refusal as a forbidden one, unless the client may manage all topics.
 func (r *request) managedSubscription() (s broker.SubscriptionState, err error) {
 	all := r.service.subscriptions.Subscriptions()
 	i := slices.IndexFunc(all, func(s broker.SubscriptionState) bool { return s.ID.UniqueName() == r.At })

@@ -5,10 +5,10 @@ import "github.com/hyroute/hyroute/node/broker"
 // A workload describes the deliveries that a consumer's client has been sent and has not settled. A client that runs
 // several handlers still runs one group's messages one at a time, so not all of them can keep a handler busy.
 type workload struct {
-	concurrency int // of the client's handlers; 0 if it has not said, and then its groups are not tracked
+	concurrency int // number of the client's handlers; 0 if unknown, and then groups are not tracked
 
 	runnable int // ungrouped messages, and one for each group
-	bytes    int // of the bodies; with concurrency, without the groups of several messages, which the broker limits
+	bytes    int // of the bodies; with concurrency, excludes groups of several messages, which the broker limits
 	groups   map[string]groupLoad
 }
 
@@ -17,7 +17,7 @@ type groupLoad struct {
 	last            uint64 // the number of its latest delivery
 }
 
-// countedBytes is a group's part of bytes.
+// countedBytes returns how much a group contributes to w.bytes.
 func (w *workload) countedBytes(g groupLoad) int {
 	if g.messages > 1 && w.concurrent() {
 		return 0
@@ -30,7 +30,7 @@ func (w *workload) concurrent() bool { return w.concurrency > 1 }
 // hasIdleHandler reports whether a message of another group would run at once.
 func (w *workload) hasIdleHandler() bool { return w.concurrent() && w.runnable < w.concurrency }
 
-// last returns the delivery that the next one of a message's group follows, or 0.
+// last returns the number of the latest sent delivery in a message's group, or 0.
 func (w *workload) last(m *broker.Message) uint64 { return w.groups[m.Group].last }
 
 func (w *workload) setLast(m *broker.Message, number uint64) {
@@ -61,8 +61,8 @@ func (w *workload) count(m *broker.Message, sign int) {
 	}
 }
 
-// room returns how many more deliveries a consumer may get that has a window, and pending of them unsettled. While a
-// handler is idle each group counts once, so that slow ones cannot use the window up.
+// room returns how many more deliveries a consumer may get, given its window and the number of unsettled deliveries.
+// While a handler is idle, each group counts once, so that slow groups cannot fill the window.
 func (w *workload) room(window, pending int) int {
 	if !w.hasIdleHandler() {
 		return window - pending

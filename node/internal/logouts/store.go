@@ -10,15 +10,16 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-const entrySize = 32 // in the journal, without the user
+const entrySize = 32 // bytes of a journal entry, without the user's name
 
-// A Store makes logouts on the node that owns the queues, and keeps them in its journal. It is safe for concurrent use.
+// A Store performs logouts on the node that owns the queues, and keeps them in that node's journal. It is safe for
+// concurrent use.
 type Store struct {
 	table     *Table
 	admission *journal.Admission
 
 	mu     sync.Mutex
-	stored map[string]record // empty on a node in memory
+	stored map[string]record // empty on a node without a journal
 }
 
 type record struct {
@@ -26,7 +27,7 @@ type record struct {
 	at    time.Time
 }
 
-// Open applies the stored logouts on all nodes. The caller runs Run.
+// Open loads the stored logouts and applies them on all nodes. The caller must then call Run.
 func Open(t *Table, admission *journal.Admission) (*Store, error) {
 	s := &Store{table: t, admission: admission, stored: map[string]record{}}
 	for _, e := range admission.Journal().Recovered(journal.Logout) {
@@ -40,7 +41,7 @@ func Open(t *Table, admission *journal.Admission) (*Store, error) {
 		s.stored[user] = record{e, at}
 		t.add(user, at)
 	}
-	for user, at := range t.known.All() { // with those that an earlier owner could not store
+	for user, at := range t.known.All() { // includes logouts that an earlier owner could not store
 		t.share(user, at)
 	}
 	if t.setOwner(true); len(s.stored) > 0 {
@@ -49,12 +50,12 @@ func Open(t *Table, admission *journal.Admission) (*Store, error) {
 	return s, nil
 }
 
-// Durable reports whether logouts outlast a restart.
+// Durable reports whether logouts survive a restart.
 func (s *Store) Durable() bool { return s.admission.Journal() != nil }
 
-// LogOut returns when no node admits the user's earlier tokens, and a new token will be accepted. After ErrOldNode
-// nothing has changed. After another error the logout is in force, but may not be stored: a full disk is no reason to
-// leave a user logged in.
+// LogOut logs a user out. It returns once no node admits the user's earlier tokens, and a newly issued token will be
+// accepted. After ErrOldNode nothing has changed. After any other error the logout is in force, but may not be stored:
+// a full disk is no reason to leave a user logged in.
 func (s *Store) LogOut(user string) error {
 	t := s.table
 	if t.anyPeer("") {
@@ -73,10 +74,11 @@ func (s *Store) LogOut(user string) error {
 	return err
 }
 
-// maxWait exceeds the clock skew that auth allows for. Only a clock that was set back leads to more.
+// maxWait limits how long LogOut waits until new tokens are valid. It exceeds the clock skew that package auth allows,
+// so only a clock that was set back would need a longer wait.
 const maxWait = 7 * time.Second
 
-// save may use the disk's reserve, and counts against nobody's quota. mu is held.
+// save writes a logout to the journal. It may use the disk's reserve, and counts against no user's quota. mu is held.
 func (s *Store) save(user string, at time.Time) error {
 	old := s.stored[user]
 	if !s.Durable() || !at.After(old.at) {
@@ -89,7 +91,7 @@ func (s *Store) save(user string, at time.Time) error {
 	return err
 }
 
-// Run keeps the journal in step with the table until ctx ends.
+// Run keeps the journal consistent with the table until ctx ends.
 func (s *Store) Run(ctx context.Context) {
 	defer s.table.setOwner(false)
 	for ticks := time.Tick(sweepInterval); ; {
@@ -102,15 +104,15 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// reconcile stores the logouts that found no room, and deletes those that have expired. Deleting comes last, because
-// the markers must be stored in their place.
+// reconcile stores the logouts that could not be stored earlier, and deletes those that have expired. It deletes last,
+// because the markers that replace expired logouts must be stored first.
 func (s *Store) reconcile() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.table.known.All()
 	for user, at := range known {
 		if s.save(user, at) != nil {
-			return // until the next time
+			return // the next sweep tries again
 		}
 	}
 	for user, r := range s.stored {

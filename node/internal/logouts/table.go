@@ -1,5 +1,3 @@
-// Package logouts stores the logouts of users and takes them to every node of a cluster (docs/http-api.md). Package
-// auth enforces them.
 package logouts
 
 import (
@@ -20,11 +18,11 @@ import (
 const (
 	sweepInterval = time.Minute
 	pollInterval  = 20 * time.Millisecond
-	logoutCost    = 512 // plus the user, four times: in auth, the journal, and two tables of the mesh
+	logoutCost    = 512 // bytes, plus four copies of the name: in auth, the journal, and two mesh tables
 )
 
-// The mesh's table has a row for each user, with the time in Unix milliseconds. The row statusKey, which is no user,
-// says what a node knows. Nodes before 0.4.0 have none.
+// The mesh's table has a row for each user, with the logout time in Unix milliseconds. The row statusKey, which is not
+// a user name, holds a node's status: following or complete. Nodes older than 0.4.0 have no such row.
 const (
 	statusKey = ""
 	following = "following"
@@ -34,16 +32,17 @@ const (
 // ErrOldNode means that a node of the cluster would ignore a logout.
 var ErrOldNode = errors.New("a node of the cluster is older than 0.4.0, and would not log the user out; upgrade it")
 
-// A Table has the logouts that one node knows, whoever owns the queues.
+// A Table holds the logouts that one node knows, whichever node owns the queues.
 type Table struct {
 	known  *auth.Logouts
 	memory *budget.Budget
 	mesh   *mesh.Mesh  // nil on a single node
-	rows   *mesh.Table // likewise
+	rows   *mesh.Table // nil on a single node
 	owner  atomic.Bool
 }
 
-// NewTable needs a mesh that has not started, or nil. The caller runs Run.
+// NewTable returns a node's Table. The mesh must not have started yet, and is nil on a single node. The caller must
+// then call Run.
 func NewTable(known *auth.Logouts, memory *budget.Budget, m *mesh.Mesh) *Table {
 	t := &Table{known: known, memory: memory, mesh: m}
 	if m != nil {
@@ -77,10 +76,10 @@ func (t *Table) set(key, value string) {
 	}
 }
 
-// share shows a logout to the other nodes, also to those that join later.
+// share publishes a logout to the other nodes, including those that join later.
 func (t *Table) share(user string, at time.Time) { t.set(user, strconv.FormatInt(at.UnixMilli(), 10)) }
 
-// flush waits until every node has applied what was shared, or has left the cluster.
+// flush waits until every node has applied the shared logouts, or has left the cluster.
 func (t *Table) flush() {
 	if t.mesh != nil {
 		t.mesh.Sync()
@@ -95,7 +94,8 @@ func (t *Table) setOwner(owner bool) {
 	}
 }
 
-// anyPeer reports whether a node that has sent its table has this status.
+// anyPeer reports whether any node that has sent its table has this status. The empty status means a node older than
+// 0.4.0.
 func (t *Table) anyPeer(status string) bool {
 	return t.mesh != nil && slices.ContainsFunc(t.mesh.Peers(), func(p *mesh.Peer) bool {
 		if !p.Synced() {
@@ -111,8 +111,8 @@ func (t *Table) anyPeer(status string) bool {
 	})
 }
 
-// Await returns when this node has the stored logouts, so that it may admit clients. Beside an old node, which may own
-// the queues and would never say so, it does not wait.
+// Await returns when this node has the stored logouts, so that it may admit clients. It does not wait if the cluster
+// has a node older than 0.4.0, because that node may own the queues and would never report completion.
 func (t *Table) Await(ctx context.Context) error {
 	for !t.owner.Load() && !t.anyPeer(complete) && !t.anyPeer("") {
 		if err := sleep.For(ctx, pollInterval); err != nil {
@@ -140,14 +140,14 @@ func (t *Table) expire(now time.Time) {
 		return
 	}
 	for name, at := range t.known.All() {
-		if isMarker(name) { // first, so that a node that joins gets either these rows or the users'
+		if isMarker(name) { // markers first, so that a joining node gets either them or the users' rows
 			t.share(name, at)
 		}
 	}
 	for _, user := range users {
 		t.memory.Release(budget.API, cost(user))
 		t.set(user, "")
-		if at := t.known.At(user); !at.IsZero() { // it was logged out again meanwhile
+		if at := t.known.At(user); !at.IsZero() { // the user was logged out again meanwhile
 			t.share(user, at)
 		}
 	}

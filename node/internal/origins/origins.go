@@ -1,4 +1,3 @@
-// Package origins decides which pages may use a node, over WebSocket and over the HTTP API.
 package origins
 
 import (
@@ -9,8 +8,8 @@ import (
 	"strings"
 )
 
-// Allowed reports whether a request comes from no page, from one of the node's own host, or from one that matches a
-// pattern. A pattern is a host as for path.Match, and may begin with a scheme.
+// Allowed reports whether a request has no Origin header, or an origin that is the node's own host or matches a
+// pattern. A pattern is a host in the syntax of path.Match, and may begin with a scheme.
 func Allowed(r *http.Request, patterns []string) bool {
 	header := r.Header.Get("Origin")
 	if header == "" {

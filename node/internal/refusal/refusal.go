@@ -1,4 +1,3 @@
-// Package refusal holds the error answers of the node's client protocol (docs/internals/protocol.md).
 package refusal
 
 import (
@@ -11,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// An Error is an answer other than 200.
+// An Error is an answer with a status code other than 200.
 type Error struct {
 	Code int
 	Name string // a stable code for programs; may be empty
@@ -23,7 +22,7 @@ func (e *Error) Error() string { return strconv.Itoa(e.Code) + " " + e.Desc }
 // New returns a refusal with a status code and a description.
 func New(code int, desc string) *Error { return &Error{Code: code, Desc: desc} }
 
-// OverLimit is a refusal whose cause names a limit.
+// OverLimit returns a refusal for an exceeded limit. The text of cause should name the limit.
 func OverLimit(code int, cause error) *Error {
 	return &Error{Code: code, Name: "limit", Desc: cause.Error()}
 }
@@ -33,7 +32,7 @@ func TooManyNames(code, limit int) *Error {
 	return OverLimit(code, fmt.Errorf("too many names: a runtime may have at most %d (limits.names)", limit))
 }
 
-// Body is the refusal as the body of an answer. more is further JSON members.
+// Body returns the refusal as the JSON body of an answer. more holds further JSON members, each preceded by a comma.
 func (e *Error) Body(more string) []byte {
 	b := append(make([]byte, 0, 64+2*len(e.Desc)), `{"code":`...)
 	b = strconv.AppendInt(b, int64(e.Code), 10)
@@ -45,13 +44,13 @@ func (e *Error) Body(more string) []byte {
 	return append(append(b, more...), '}')
 }
 
-// Cause is the text of an error without the name of the package that it comes from.
+// Cause returns the text of an error without its "package: " prefix. The error must have such a prefix.
 func Cause(err error) string {
 	_, text, _ := strings.Cut(err.Error(), ": ")
 	return text
 }
 
-// WrongField says which field of a body could not be read.
+// WrongField returns a refusal that says which field of a body could not be decoded.
 func WrongField(err error) *Error {
 	if t, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && t.Field != "" {
 		return New(400, "body."+t.Field+": cannot be a "+t.Value)

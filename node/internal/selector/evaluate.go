@@ -9,7 +9,7 @@ import (
 // An evaluation applies a selector to one message.
 type evaluation struct {
 	source Source
-	work   int // what is left of maxWork
+	work   int // the remaining work budget, which starts at maxWork
 }
 
 // condition returns true, false or unknown.
@@ -53,7 +53,7 @@ func (e *evaluation) value(n *node) Value {
 	return e.compare(n.op, e.value(n.left), e.value(n.right))
 }
 
-// combine is OR if true is decisive, and AND if false is.
+// combine is three-valued OR if decisive is true, and AND if it is false.
 func combine(decisive bool, a, b Value) Value {
 	switch {
 	case a.is(decisive) || b.is(decisive):
@@ -77,7 +77,7 @@ func (e *evaluation) member(n *node, v Value) Value {
 	return Bool(found != n.negated)
 }
 
-// compare is unknown if either side is NULL, and false for values of unlike types.
+// compare returns unknown if either side is NULL, and false for values of different types.
 func (e *evaluation) compare(op operator, a, b Value) Value {
 	if a.kind == untyped && b.kind == untyped && op >= opLess {
 		if x, y := a.as(integer), b.as(integer); x.kind.numeric() && y.kind.numeric() {

@@ -32,7 +32,8 @@ var (
 	numeral  = regexp.MustCompile(`^(?i:0x[0-9a-f]+l?|\d+l|(\d+\.?\d*|\.\d+)(e[+-]?\d+)?[fd]?)`)
 )
 
-// A lexer reads tokens. After the first error it yields only the end, so the parser unwinds without checking.
+// A lexer reads tokens. After the first error it yields only endToken, so the parser unwinds without checking for
+// errors.
 type lexer struct {
 	text   string
 	offset int
@@ -94,7 +95,7 @@ func (l *lexer) emit(kind tokenKind, text string) {
 	l.offset += len(text)
 }
 
-// quoted reads up to the closing quote. A doubled quote stands for itself.
+// quoted reads up to the closing quote. A doubled quote is a literal quote.
 func (l *lexer) quoted(kind tokenKind, rest string) {
 	quote := rest[:1]
 	for i := 1; i < len(rest); i++ {

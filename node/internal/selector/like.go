@@ -31,7 +31,8 @@ func compilePattern(source string, escape rune) (p pattern, ok bool) {
 	return pattern(out), !escaped
 }
 
-// matches backtracks only to the latest %, so it is at worst quadratic. It gives up when work runs out.
+// matches reports whether s matches the pattern. It backtracks only to the latest %, so it is at worst quadratic. Each
+// step decrements work, and matches returns false when that runs out.
 func (p pattern) matches(s string, work *int) bool {
 	var retryPattern pattern
 	var retryText string

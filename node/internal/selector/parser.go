@@ -48,7 +48,8 @@ type node struct {
 	pattern            pattern  // of LIKE
 }
 
-// A parser has one method for each level of precedence, from or to primary.
+// A parser is a recursive descent parser with one method for each level of precedence, from parser.or to
+// parser.primary.
 type parser struct {
 	lexer
 	terms, items, depth int
@@ -77,7 +78,7 @@ func (p *parser) expect(symbol string) {
 	}
 }
 
-// operator accepts a binary operator from a range.
+// operator consumes the next token if it is a binary operator between first and last, inclusive.
 func (p *parser) operator(first, last operator) (operator, bool) {
 	op := binaryOperators[p.token.text]
 	return op, first <= op && op <= last && p.accept(p.token.text)

@@ -1,5 +1,3 @@
-// Package selector parses and evaluates JMS message selectors: SQL conditions with three-valued logic. The size of a
-// selector and the work of one evaluation are bounded, because clients supply both the selector and the message.
 package selector
 
 import (
@@ -18,7 +16,7 @@ const (
 // ErrInvalid is wrapped by every error of Parse.
 var ErrInvalid = errors.New("invalid selector")
 
-// A Source gives the values of identifiers. It returns the zero Value, NULL, for one it does not have.
+// A Source supplies the values of identifiers. It returns the zero Value, NULL, for an unknown identifier.
 type Source interface{ Lookup(name string) Value }
 
 // A Selector is a parsed condition. It is safe for concurrent use.
@@ -50,7 +48,8 @@ func Parse(text string) (*Selector, error) {
 // Size estimates the selector's memory in bytes.
 func (s *Selector) Size() int { return s.size }
 
-// Matches reports whether the condition is true. It is not if it is unknown, or exceeds the work limit.
+// Matches reports whether the condition is true. It returns false if the result is unknown, or the evaluation exceeds
+// the work limit.
 func (s *Selector) Matches(source Source) bool {
 	e := evaluation{source: source, work: maxWork}
 	return e.condition(s.root).is(true) && e.work >= 0

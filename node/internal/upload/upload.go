@@ -1,6 +1,3 @@
-// Package upload bounds the memory of large messages that clients are still sending to the node's queue service.
-// The broker can refuse a message only when it is complete, and a frame does not say how long its message will be. So
-// once unfinished messages take an eighth of the budget, their senders take turns.
 package upload
 
 import (
@@ -13,37 +10,37 @@ import (
 )
 
 const (
-	freeBytes = 64 << 10        // of each message pass at any time
+	freeBytes = 64 << 10        // this much of each message passes without waiting
 	maxTurn   = 2 * time.Second // so that a slow sender does not hold up the others
-	maxDelay  = 2 * time.Second // of one frame, so that its connection does not look dead
+	maxDelay  = 2 * time.Second // longest delay of one frame, so that its connection does not look dead
 )
 
 // A Gate admits the frames of all connections. The zero value is ready to use.
 type Gate struct {
 	mu    sync.Mutex
 	bytes int       // of all unfinished messages
-	line  []*Meter  // the first has the turn
-	since time.Time // when its turn began
+	line  []*Meter  // the queue of senders; the first has the turn
+	since time.Time // when the current turn began
 }
 
-// A Meter follows one connection's unfinished message. Only that connection's reader uses it.
+// A Meter tracks one connection's unfinished message. Only that connection's reader goroutine uses it.
 type Meter struct {
 	stream  uint32
-	next    uint64 // follows the highest chunk number admitted
-	refused bool   // the chunk numbered next was refused, and later ones must not pass it
+	next    uint64 // the highest chunk number admitted, plus one
+	refused bool   // the chunk numbered next was refused, and later ones must not overtake it
 	bytes   int
-	turn    chan struct{} // closed when its turn begins; nil if it is not in line. The Gate's lock guards it.
+	turn    chan struct{} // closed when the sender's turn begins; nil if it is not queued. Guarded by Gate.mu.
 }
 
-// Admit reports whether a session frame may pass. It delays a frame out of turn, and refuses it if unfinished
-// messages take a quarter of the budget. The session resends a refused frame.
+// Admit reports whether a session frame may pass. It blocks for up to maxDelay while another sender has the turn, and
+// then refuses the frame if unfinished messages use a quarter of the budget. The session resends a refused frame.
 func (g *Gate) Admit(b *budget.Budget, m *Meter, f []byte) bool {
 	if b == nil {
 		return true
 	}
 	h, payload, err := frame.ReadRelayed(f)
 	if err != nil || len(h.Chunks) == 0 {
-		return true // the receiver keeps nothing of it
+		return true // the receiver buffers nothing of such a frame
 	}
 	if h.Long {
 		h.Tag = frame.Tag(h.Hello.Src, h.Hello.Dst)
@@ -74,7 +71,7 @@ func (g *Gate) Admit(b *budget.Budget, m *Meter, f []byte) bool {
 	return true
 }
 
-// await waits for a sender's turn, for at most maxDelay, and reports whether it may go on.
+// await waits at most maxDelay for a sender's turn, and reports whether the sender may continue.
 func (g *Gate) await(b *budget.Budget, m *Meter) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -123,7 +120,8 @@ func (g *Gate) charge(b *budget.Budget, m *Meter, n int) {
 	b.Charge(budget.Buffers, n)
 }
 
-// Release forgets a connection's unfinished message. Call it when the connection ends.
+// Release returns the memory of a connection's unfinished message to the budget, and ends its turn. Call it when the
+// connection ends.
 func (g *Gate) Release(b *budget.Budget, m *Meter) {
 	if m.bytes == 0 {
 		return

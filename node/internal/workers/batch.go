@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	batchMarker   = 0 // no relay envelope starts with it
+	batchMarker   = 0 // no relay envelope starts with this byte
 	entryHead     = 5 // opcode and length
 	maxBatchBytes = 256 << 10
 )
@@ -23,5 +23,5 @@ func (b batch) add(kind websocket.MessageType, data []byte) batch {
 	return append(b, data...)
 }
 
-// lone reports whether the batch has one message.
+// lone reports whether the batch has exactly one message. The batch must not be empty.
 func (b batch) lone() bool { return len(b) == 1+entryHead+int(binary.BigEndian.Uint32(b[2:])) }

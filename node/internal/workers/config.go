@@ -16,7 +16,7 @@ const (
 	defaultMaxObjects = 10_000
 )
 
-// Check validates the workers section. reserved are the names of the node's own services.
+// Check validates the workers section of the configuration. reserved lists the names of the node's own services.
 func Check(workers destinations.Workers, users []destinations.User, reserved ...string) error {
 	seen := map[string]bool{}
 	for i, w := range workers {

@@ -22,8 +22,8 @@ type purpose string
 
 const (
 	purposeDial   purpose = "dial"   // the node opens a socket
-	purposeAccept purpose = "accept" // the object accepts it
-	purposeWake   purpose = "wake"   // the object asks for one
+	purposeAccept purpose = "accept" // the object accepts the socket
+	purposeWake   purpose = "wake"   // the object asks the node to dial it
 )
 
 // A credential is the signed part of an Authorization header (docs/internals/worker-protocol.md).
@@ -36,7 +36,7 @@ func newCredential(domain, name string) credential {
 	return credential{domain: domain, name: name, nonce: rand.Text(), time: time.Now().Unix()}
 }
 
-// parseCredential leaves what is missing empty, which no signature matches.
+// parseCredential parses an Authorization header. Missing fields stay empty, so that verification fails.
 func parseCredential(header string) (c credential, signature string) {
 	fields, _ := url.ParseQuery(strings.TrimPrefix(header, authScheme))
 	c = credential{domain: fields.Get("domain"), name: fields.Get("name"), nonce: fields.Get("nonce")}

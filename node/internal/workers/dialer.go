@@ -1,5 +1,3 @@
-// Package workers connects a node to the Durable Objects of edge workers. An object can hibernate only on a socket
-// that it accepted, so the node dials it when one of its names is needed (docs/cloudflare.md).
 package workers
 
 import (
@@ -33,7 +31,7 @@ type Dialer struct {
 // New returns a Dialer that serves no names until Configure.
 func New(domain string, logger *slog.Logger) *Dialer { return &Dialer{domain: domain, logger: logger} }
 
-// Configure puts a section that passed Check in force. The objects of unchanged workers stay connected.
+// Configure applies a workers section that has passed Check. The objects of unchanged workers stay connected.
 func (d *Dialer) Configure(node Node, workers destinations.Workers) {
 	d.mu.Lock()
 	if d.closed {

@@ -22,7 +22,7 @@ const (
 	dialsPerSecond   = 100
 	firstRetry       = 50 * time.Millisecond
 	maxRetry         = 5 * time.Second
-	retryFor         = 15 * time.Second // after the last sign that an object is needed
+	retryFor         = 15 * time.Second // how long dialling continues after an object was last needed
 	warningInterval  = 10 * time.Second
 
 	closeByObject websocket.StatusCode = 4000 // the node confirms that the runtime has closed
@@ -46,12 +46,12 @@ type pool struct {
 	objects map[string]*object
 }
 
-// An object is connected or being dialled.
+// An object is a Durable Object that is connected or being dialled.
 type object struct {
 	name     string
 	stop     context.CancelFunc
 	activity activity
-	wanted   time.Time // guarded by pool.mu
+	wanted   time.Time // time of the last wake; guarded by pool.mu
 }
 
 func newPool(w destinations.Worker, domain string, node http.Handler, logger *slog.Logger) *pool {
@@ -95,7 +95,7 @@ func (p *pool) dropIdle() bool {
 	return false
 }
 
-// drop is called with mu held.
+// drop disconnects an object and removes it from the pool. mu is held.
 func (p *pool) drop(o *object) {
 	o.stop()
 	if p.objects[o.name] == o {
@@ -103,7 +103,7 @@ func (p *pool) drop(o *object) {
 	}
 }
 
-// maintain connects an object, and again for as long as it is needed.
+// maintain connects an object, and reconnects it with exponential backoff for as long as it is needed.
 func (p *pool) maintain(ctx context.Context, o *object) {
 	pause := firstRetry
 	var busy time.Time
@@ -113,8 +113,8 @@ func (p *pool) maintain(ctx context.Context, o *object) {
 			start := time.Now()
 			err = link.run(ctx)
 			p.logger.Debug("object disconnected", "name", o.name, "cause", err)
-			// An object that was cut off in mid traffic may have stored messages to send. A mere handshake does not
-			// count, or an object that always fails would be dialled for ever.
+			// An object that was disconnected during traffic may have stored messages to send. A handshake alone does
+			// not count as traffic, or an object that always fails would be dialled forever.
 			if last := time.Now().Add(-o.activity.idle()); last.Sub(start) > 5*firstRetry {
 				pause, busy = firstRetry, last
 			}
@@ -173,7 +173,7 @@ func (p *pool) retain(keep func(name string) bool) {
 	}
 }
 
-// close returns when all connections have ended. wake must not be called again.
+// close disconnects all objects and waits for their goroutines. wake must not be called afterwards.
 func (p *pool) close() {
 	p.retain(func(string) bool { return false })
 	p.tasks.Wait()

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	pingInterval = 10 * time.Second // also how long the answer may take: both together fit in the default deadline
+	pingInterval = 10 * time.Second // also the pong timeout; both together fit in the default deadline
 	// A hibernating object does not refresh its registry entry, which has at least 40 minutes left when it falls idle.
 	idleTimeout     = 30 * time.Minute
 	maxMessageBytes = 32 << 20 // the platform's limit; the node applies its own
@@ -25,12 +25,13 @@ const (
 
 var errIdle = errors.New("idle")
 
-// A proxy passes messages between an object's socket and the node, and keeps from the object what would only wake it.
+// A proxy forwards messages between an object's socket and the node. It drops messages that would wake the object
+// without being of use to it.
 type proxy struct {
 	worker, node *websocket.Conn
 	activity     *activity
 	spoke        signal // the object sent a message
-	collected    signal // the node did
+	collected    signal // the node sent a message
 }
 
 // A signal says that something has happened since it was last received or cleared.
@@ -50,13 +51,13 @@ func (s signal) clear() {
 	}
 }
 
-// activity is when an object last had a message.
+// activity holds the time of the last message to or from an object.
 type activity struct{ at atomic.Int64 }
 
 func (a *activity) touch()              { a.at.Store(time.Now().UnixNano()) }
 func (a *activity) idle() time.Duration { return time.Since(time.Unix(0, a.at.Load())) }
 
-// run returns why the connection ended, after closing both sockets.
+// run forwards messages until the connection ends. It closes both sockets and returns the cause.
 func (p *proxy) run(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	var tasks sync.WaitGroup
@@ -119,7 +120,8 @@ func (p *proxy) collect(ctx context.Context, batches chan batch) error {
 	}
 }
 
-// deliver writes batches. Each costs the object a commit, so the next one grows until the object has handled this one.
+// deliver writes batches to the object. Each batch costs the object a storage commit, so the next batch keeps growing
+// until the object has handled the current one.
 func (p *proxy) deliver(ctx context.Context, batches <-chan batch, pings chan<- func()) error {
 	for {
 		var b batch
@@ -141,8 +143,9 @@ func (p *proxy) deliver(ctx context.Context, batches <-chan batch, pings chan<- 
 	}
 }
 
-// awaitHandled waits briefly until the object has handled a batch. A pong shows that, because the platform reads a
-// socket only between events. For a lone message the object's answer does too, which saves the ping.
+// awaitHandled waits at most maxBatchDelay until the object has handled a batch. A pong proves that, because the
+// platform reads a socket only between events. For a batch of one message, the object's answer is also proof, which
+// saves the ping.
 func (p *proxy) awaitHandled(ctx context.Context, b batch, pings chan<- func()) {
 	busy, done := context.WithTimeout(ctx, maxBatchDelay)
 	defer done()
@@ -165,15 +168,16 @@ func (p *proxy) awaitHandled(ctx context.Context, b batch, pings chan<- func()) 
 	<-busy.Done()
 }
 
-// renewsICE recognises new TURN credentials, which are of no use without WebRTC.
+// renewsICE reports whether a message carries new TURN credentials, which are of no use to an object without WebRTC.
 func renewsICE(text []byte) bool {
 	e, err := message.Parse(text)
 	return err == nil && e.From == "mn:/session" && e.Type == message.Update &&
 		bytes.Contains(e.Body, []byte(`"iceServers":`))
 }
 
-// keepAlive sends WebSocket pings, which the platform answers without waking the object: at intervals, and for each
-// function in pings, which it calls on the pong. There is one at a time, because a peer may answer only the latest.
+// keepAlive sends WebSocket pings, which the platform answers without waking the object. It pings at intervals, and for
+// each function received from pings, which it calls when the pong arrives. Only one ping is in flight at a time,
+// because a peer may answer only the latest. keepAlive returns errIdle after idleTimeout without messages.
 func (p *proxy) keepAlive(ctx context.Context, pings <-chan func()) error {
 	for p.activity.idle() < idleTimeout {
 		answered := func() {}

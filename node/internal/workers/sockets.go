@@ -27,7 +27,8 @@ var noRedirects = &http.Client{
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// dialWorker opens an authenticated socket to an object. Its name, which a client chose, never becomes part of the URL.
+// dialWorker opens an authenticated socket to an object. The object's name, which a client chose, never becomes part of
+// the URL.
 func dialWorker(ctx context.Context, w *destinations.Worker, domain, name string) (*websocket.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

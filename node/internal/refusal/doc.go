@@ -1,0 +1,3 @@
+// Package refusal holds the error answers of the node's client protocol (docs/internals/protocol.md). Each is an
+// [Error]. The package keeps no state.
+package refusal
