@@ -54,11 +54,11 @@ func readSubject(d *journal.Decoder) (s Subject) {
 	return s
 }
 
-// An event is due to be published.
+// An event is an event that is due but not yet published.
 type event struct {
 	Type    string
 	Subject Subject
-	// published updates the state that made the event due. What it writes is stored together with the event.
+	// published updates the state that made the event due. Its journal writes are stored atomically with the event.
 	published func(journal.Ticket)
 }
 
@@ -83,7 +83,7 @@ func (e *event) message(sequence int64, now time.Time, syntax address.Syntax) *b
 	return m
 }
 
-// A gap is the data of a notice.
+// A gap is the data of the notice that replaces missed events.
 type gap struct {
 	Type string `json:"type"` // of the missed events
 }
@@ -92,7 +92,7 @@ type gap struct {
 // it reaches the code that would have handled the event.
 func noticeFor(missed *broker.Message) *broker.Message {
 	var e body[Subject]
-	_ = json.Unmarshal(missed.Body, &e) // message wrote it
+	_ = json.Unmarshal(missed.Body, &e) // event.message encoded the body
 	m := newMessage(missed.To, broker.MissedEvents, missed.Timestamp)
 	m.Body, _ = json.Marshal(body[gap]{m.ID, m.Type, e.Timestamp, e.Sequence, gap{e.Type}}) // cannot fail
 	return m

@@ -8,7 +8,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A logState has the changes of a log that are not announced yet. It stays for one interval after each event.
+// A logState holds the changes of one log that are not announced yet. It is kept for one interval after each event, to
+// limit the rate of events.
 type logState struct {
 	room             string
 	changed, deleted uint64 // the number of the latest such change; 0: none
@@ -16,23 +17,23 @@ type logState struct {
 	notBefore        time.Time
 }
 
-// A logTracker turns the changes of logs into events, at most one of each type for a log in each interval. It is safe
-// for concurrent use. Its lock is taken within groups of the journal, so its holder must not wait for the journal.
+// A logTracker turns the changes of logs into events, at most one of each type per log and interval. It is safe for
+// concurrent use. Its lock is taken inside journal groups, so the holder must not wait for the journal.
 type logTracker struct {
 	admission *journal.Admission
 	memory    *account
 	interval  time.Duration
-	held      atomic.Bool // nothing may be stored yet, so changes wait in memory
+	held      atomic.Bool // set until Publisher.Allow succeeds; meanwhile changes are kept only in memory
 
 	mu      sync.Mutex
 	changes uint64
 	states  map[string]*logState
-	ready   []*logState // those with an event that is due
-	waiting []*logState // all others, by notBefore
+	ready   []*logState // states with an event that is due
+	waiting []*logState // all other states, ordered by notBefore
 }
 
-// note reports whether an event has become due. The entry that it writes is part of the log's change, so a crash keeps
-// both or neither.
+// note records a change of a log, and reports whether an event has become due. Its journal entry is written in the same
+// group as the change, so a crash keeps both or neither.
 func (t *logTracker) note(room string, deleted bool) (due bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,7 +107,8 @@ func (t *logTracker) due(now time.Time, limit int) (events []event) {
 	return events
 }
 
-// event returns the event for one of a log's two kinds of change. The last one has the time of the log's next events.
+// event returns the event for one of a log's two kinds of change. next is the earliest time for the log's following
+// events; it is zero unless this is the log's last event in the batch.
 func (t *logTracker) event(s *logState, change *uint64, next time.Time) event {
 	e, number := event{Type: logChanged, Subject: Subject{Room: s.room}}, *change
 	if change == &s.deleted {
@@ -115,7 +117,7 @@ func (t *logTracker) event(s *logState, change *uint64, next time.Time) event {
 	e.published = func(ticket journal.Ticket) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if *change == number { // otherwise the event may be out before the newer change can be read
+		if *change == number { // a newer change stays pending: this event may be delivered before that is readable
 			*change = 0
 			t.store(s, ticket)
 		}

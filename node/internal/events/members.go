@@ -10,18 +10,18 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 )
 
-// disruptionKey is a row that each node changes before it makes clients reconnect. The row also comes and goes with
-// the node, so the others need no further signal for a start or a crash.
+// disruptionKey is the key of a mesh table row that a node changes before it makes clients reconnect. The row also
+// appears and disappears with the node, so other nodes need no separate signal for a start or a crash.
 const disruptionKey = ""
 
-// Members is the Source of the members of rooms. Each node has one for as long as it runs, which its room services
-// report to, and which shares that with the other nodes. It is safe for concurrent use.
+// Members is the Source for the members of rooms. Each node has one for its whole lifetime. The node's room services
+// report to it, and it shares their reports with the other nodes. It is safe for concurrent use.
 type Members struct {
 	table   *mesh.Table // nil on a single node
 	sharing sync.Mutex  // keeps writes to the table in order
 
 	mu          sync.Mutex
-	own         map[Subject]int // two services of a node may have a member while its room moves
+	own         map[Subject]int // a count, because two services of a node may both have a member during a move
 	unshared    []change
 	disruptions int
 	changed     func(Subject)

@@ -14,11 +14,11 @@ type outbox struct {
 	syntax address.Syntax
 
 	sequence int64          // of the last event
-	stored   *journal.Entry // the same, because the next owner's clock may be behind
+	stored   *journal.Entry // the stored sequence, needed because the next owner's clock may be behind
 }
 
-// publish commits the first of the events, as many as have room, and returns their number. The error is the reason
-// why that is none.
+// publish commits a prefix of events, halving it until the broker accepts it, and returns its length. It returns an
+// error only if no event could be committed.
 func (o *outbox) publish(events []event, now time.Time) (n int, err error) {
 	first := max(o.sequence+1, now.UnixMicro()) // the clock keeps it ascending on a node without storage
 	messages := make([]*broker.Message, len(events))
@@ -36,7 +36,7 @@ func (o *outbox) publish(events []event, now time.Time) (n int, err error) {
 func (o *outbox) commit(events []event, messages []*broker.Message, last int64) error {
 	size := 0
 	for _, m := range messages {
-		size += len(m.Body) // more than the entry that it leaves
+		size += len(m.Body) // an upper bound for the size of the event's state entry
 	}
 	admission := broker.AdmissionOf(o.broker)
 	ticket, err := admission.Admit(journal.Request{Disk: size})
@@ -50,7 +50,8 @@ func (o *outbox) commit(events []event, messages []*broker.Message, last int64) 
 			e.published(ticket)
 		}
 	}
-	// Staged, so that an error means that nothing was recorded. Protocols wait for the disk before they deliver.
+	// The batch is staged, so an error means that nothing was recorded. The protocol front ends wait for the disk
+	// before they deliver.
 	err = broker.CommitWait(o.broker, broker.Batch{Sends: messages, Record: record, Staged: true})
 	if err == nil && admission.Journal() == nil {
 		record()

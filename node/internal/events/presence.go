@@ -12,12 +12,12 @@ import (
 type presence struct {
 	subject   Subject
 	live      bool
-	members   int       // of a room: how many are live
+	members   int       // for a room: the number of its live members
 	since     time.Time // when its absence began
 	announced bool
 	entry     *journal.Entry // while it is announced
 	arrival   *list.Element  // while it waits to be announced
-	absence   *list.Element  // during its grace period
+	absence   *list.Element  // after the grace period, until its departure is announced
 	departure *list.Element  // after that, until its end is announced
 }
 
@@ -34,10 +34,11 @@ type presenceTracker struct {
 	arrivals   list.List // a room comes before its members
 	absences   list.List // by since, and so by deadline; a room comes after its members
 	departures list.List // in the same order
-	disrupted  time.Time // when clients were last made to reconnect
+	disrupted  time.Time // when clients were last forced to reconnect
 }
 
-// report takes the state of a user or member that is present, or has been since its last report.
+// report records whether a user or member is present. A subject that is not live must have been present at some time
+// since its previous report.
 func (t *presenceTracker) report(subject Subject, live bool, now time.Time) {
 	var room *presence
 	if subject.Member != "" {
@@ -82,7 +83,8 @@ func unlink(from *list.List, e **list.Element) {
 	}
 }
 
-// restore takes what an earlier owner announced. It is absent until a source reports it.
+// restore loads a subject that an earlier queue owner announced. The subject counts as absent until a Source reports
+// it.
 func (t *presenceTracker) restore(e *journal.Entry, subject Subject) {
 	if t.published[subject.eventType(true)] {
 		p := t.state(subject)
@@ -91,7 +93,7 @@ func (t *presenceTracker) restore(e *journal.Entry, subject Subject) {
 	}
 }
 
-// start begins the grace period of all that was restored.
+// start begins the grace period of all restored subjects, members before rooms.
 func (t *presenceTracker) start(now time.Time) {
 	t.disrupted = now
 	for _, members := range []bool{true, false} {
@@ -103,10 +105,11 @@ func (t *presenceTracker) start(now time.Time) {
 	}
 }
 
-// deadline is when an absence counts. It never falls as since rises.
+// deadline returns when the grace period of an absence that began at since ends. It is monotonic in since, which keeps
+// t.absences ordered by deadline.
 func (t *presenceTracker) deadline(since time.Time) time.Time {
 	usual, from := since.Add(t.config.Grace), t.disrupted
-	if from.After(since) { // a later disruption counts from the absence, so that repeated ones cannot delay it for ever
+	if from.After(since) { // cap at since, so that repeated disruptions cannot postpone the deadline for ever
 		from = since
 	}
 	if extended := from.Add(t.config.RecoveryGrace); extended.After(usual) {

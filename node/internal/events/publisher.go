@@ -1,8 +1,3 @@
-// Package events publishes the node's events on the topics under $SYS.events (docs/backends.md).
-//
-// The Publisher runs on the queue owner. It stores what it has announced in the same record of the journal as the
-// event, and compares that with what its sources report. So a crash loses no event and repeats none, and a full disk
-// only delays them. A full subscription misses them, and gets a notice from the broker.
 package events
 
 import (
@@ -22,11 +17,11 @@ import (
 )
 
 const (
-	batchPause  = 50 * time.Millisecond  // in which changes collect, so that many share a commit
-	retryPause  = 250 * time.Millisecond // while there is no room
+	batchPause  = 50 * time.Millisecond  // changes collect for this long, so that many share a commit
+	retryPause  = 250 * time.Millisecond // after a refused commit
 	warnPause   = time.Minute
 	maxBatch    = 256
-	stateMemory = 384 // beside the subject's strings
+	stateMemory = 384 // bytes per tracked state, in addition to the subject's strings
 )
 
 // The first field of a journal.Event entry. The numbers are part of the stored format.
@@ -38,8 +33,8 @@ const (
 
 // A Source knows which users, or which members, are present on any node of the cluster.
 type Source interface {
-	// Watch calls changed when a subject arrives or goes, and disrupted when clients have to reconnect through no fault
-	// of their own. Neither blocks or calls the Source.
+	// Watch calls changed when a subject arrives or leaves, and disrupted when a node forces clients to reconnect. The
+	// callbacks must not block or call the Source.
 	Watch(changed func(Subject), disrupted func()) (stop func())
 	All() []Subject
 	Has(Subject) bool
@@ -52,7 +47,8 @@ type Options struct {
 	Syntax         address.Syntax
 	Users, Members Source
 	Logger         *slog.Logger
-	// Allowed returns an error while some node could not read the stored events. Nothing is stored until it succeeds.
+	// Allowed returns an error while some node could not read the stored format of events. Nothing is stored until it
+	// succeeds.
 	Allowed func(context.Context) error
 }
 
@@ -93,7 +89,8 @@ func New(o Options) (*Publisher, error) {
 	return p, nil
 }
 
-// restore leaves the entries of events that are not configured alone, in case they are turned on again.
+// restore loads one journal entry. It keeps the entries of event types that are not configured, in case those are
+// enabled again.
 func (p *Publisher) restore(e *journal.Entry) error {
 	switch d := e.Fields(); d.Uint() {
 	case sequenceEntry:
@@ -111,10 +108,10 @@ func (p *Publisher) restore(e *journal.Entry) error {
 	return errors.New("an entry has an unknown type")
 }
 
-// Close frees the Publisher's memory, after Run has returned. What is stored stays.
+// Close releases the Publisher's memory budget, and keeps the stored state. Call it after Run has returned.
 func (p *Publisher) Close() { p.memory.close() }
 
-// LogChanged is for roomlog.Store.OnChange.
+// LogChanged records a change of a room's log. It is the callback for roomlog.Store.OnChange.
 func (p *Publisher) LogChanged(room string, deleted bool) {
 	if p.logs.note(room, deleted) {
 		p.inbox.signal()
@@ -148,8 +145,8 @@ func (p *Publisher) Run(ctx context.Context) {
 	}
 }
 
-// Allow lets events be stored, unless Options.Allowed objects. It raises the journal's format at once, so that no node
-// that cannot read it joins before the first event.
+// Allow enables storing events, unless Options.Allowed returns an error. It raises the journal's format at once, so
+// that a node that cannot read that format cannot join before the first event.
 func (p *Publisher) Allow(ctx context.Context) error {
 	if !p.logs.held.Load() {
 		return nil
@@ -162,7 +159,7 @@ func (p *Publisher) Allow(ctx context.Context) error {
 	return nil
 }
 
-// awaitAllowed returns false if ctx ends first.
+// awaitAllowed retries Allow until it succeeds. It returns false if ctx ends first.
 func (p *Publisher) awaitAllowed(ctx context.Context) bool {
 	for {
 		err := p.Allow(ctx)
@@ -209,7 +206,8 @@ func (p *Publisher) step() (pause time.Duration) {
 	return pause
 }
 
-// An inbox collects what the sources report. It is all the work that connecting and joining do for events.
+// An inbox collects the Sources' reports for the Publisher's goroutine, so that connecting and joining only have to
+// append to a slice.
 type inbox struct {
 	wake chan struct{}
 
@@ -248,8 +246,8 @@ func (b *inbox) take() (changed []Subject, disrupted bool) {
 	return changed, disrupted
 }
 
-// An account counts the trackers' states against the memory budget. They follow from connections, memberships and
-// appends, which are refused when the budget is used up, so they are never refused themselves.
+// An account charges the trackers' states to the memory budget. A charge is never refused, because the connections,
+// memberships and appends that cause it are already refused when the budget is exhausted.
 type account struct {
 	mu     sync.Mutex
 	budget *budget.Budget

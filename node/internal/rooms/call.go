@@ -20,21 +20,21 @@ const (
 
 var errNoReply = &refusal{503, "unavailable", "the room's node has not answered"}
 
-// A call goes from the queue owner to the service that has a room or partition.
+// A call is a request from the queue owner to the service that has a room or partition.
 type call struct {
 	Do      string        `json:"do"`
 	Timeout time.Duration `json:"timeout,omitzero"`
 
-	// Of the coordinator.
+	// These fields are set in calls of the coordinator.
 	Coordinator string          `json:"coordinator,omitzero"`
 	Term        string          `json:"term,omitzero"`
-	Secret      []byte          `json:"secret,omitzero"` // of tickets
+	Secret      []byte          `json:"secret,omitzero"` // the HMAC key of tickets
 	Partitions  partitionSet    `json:"partitions,omitzero"`
 	Handoffs    map[int]handoff `json:"handoffs,omitzero"`
 
-	// For a guest, whose permissions have been checked.
-	Room   string `json:"room,omitzero"`   // in a list, the name after which it begins
-	Member string `json:"member,omitzero"` // to remove, or the guest's own ID
+	// These fields are set in calls for a guest, whose permissions the queue owner has checked.
+	Room   string `json:"room,omitzero"`   // for doList, the name after which the list begins
+	Member string `json:"member,omitzero"` // the member to remove, or the guest's own ID
 	User   string `json:"user,omitzero"`
 	Body   []byte `json:"body,omitzero"`
 }
@@ -51,7 +51,7 @@ type result struct {
 	HasSecret  bool            `json:"hasSecret,omitzero"`
 }
 
-// A failure is an error on its way to another node.
+// A failure is an error in the form in which it is sent to another node.
 type failure struct {
 	Status      uint64 `json:"status"`
 	Reason      string `json:"reason"`

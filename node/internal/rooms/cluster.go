@@ -19,17 +19,17 @@ import (
 const (
 	statusKey      = "node"
 	statusInterval = 250 * time.Millisecond
-	rejoinTime     = 100 * time.Millisecond // for the last feeds to leave a node that stops
+	rejoinTime     = 100 * time.Millisecond // lets a stopping node send its last packets
 )
 
 var errNotOwner = &refusal{503, "unavailable", "the queue owner has changed"}
 
 // A status is what a node tells the others about its service. Nodes before 0.4.0 have none.
 type status struct {
-	Service     string       `json:"service,omitzero"`     // its address; empty while it does not run
-	Coordinator string       `json:"coordinator,omitzero"` // the one that knows which partitions it has
+	Service     string       `json:"service,omitzero"`     // the service's address; empty if it is not running
+	Coordinator string       `json:"coordinator,omitzero"` // ID of the coordinator that knows its partitions
 	Occupied    partitionSet `json:"occupied,omitzero"`
-	Leaving     bool         `json:"leaving,omitzero"` // it stops, or stands aside
+	Leaving     bool         `json:"leaving,omitzero"` // the node is stopping, or mesh.Aside is true
 }
 
 // A Cluster is one node's part in spreading rooms (docs/internals/room-partitions.md). It runs a Service with the
@@ -40,19 +40,19 @@ type Cluster struct {
 	logger  *slog.Logger
 	table   *mesh.Table
 	calls   *mesh.Calls
-	changed chan struct{} // holds a token for the coordinator when a status has changed
+	changed chan struct{} // wakes the coordinator after a status change or a recall
 	service atomic.Pointer[Service]
 	leaving atomic.Bool
 
 	control sync.Mutex // held while partitions are taken or given up; guards the following
-	term    string     // of the coordinator
-	owner   *mesh.Peer // its node; nil for this one
+	term    string     // the lease term of the current coordinator
+	owner   *mesh.Peer // the coordinator's node; nil for this node
 
 	mu     sync.Mutex
 	status status
 }
 
-// NewCluster must be called before the mesh starts.
+// NewCluster returns this node's Cluster. It must be called before the mesh starts.
 func NewCluster(m *mesh.Mesh, l *lease.Lease, logger *slog.Logger) *Cluster {
 	c := &Cluster{mesh: m, lease: l, logger: logger, changed: make(chan struct{}, 1)}
 	c.table = m.Table(mesh.RoomServices, func(*mesh.Peer, string) { putToken(c.changed) })
@@ -61,7 +61,7 @@ func NewCluster(m *mesh.Mesh, l *lease.Lease, logger *slog.Logger) *Cluster {
 	return c
 }
 
-// Start serves rooms on a runtime that only this node has, until that ends.
+// Start serves rooms on a runtime that belongs to this node alone, until the runtime ends.
 func (c *Cluster) Start(runtime *host.Runtime, o Options) error {
 	s, err := newService(runtime, runtime.URL()+roomwire.NodeServicePath, o)
 	if err != nil {
@@ -75,7 +75,7 @@ func (c *Cluster) Start(runtime *host.Runtime, o Options) error {
 	return nil
 }
 
-// Stats returns the numbers of this node's partitions. c may be nil.
+// Stats returns the load of this node's partitions. c may be nil.
 func (c *Cluster) Stats() Stats {
 	if c == nil || c.service.Load() == nil {
 		return Stats{}
@@ -83,7 +83,7 @@ func (c *Cluster) Stats() Stats {
 	return c.service.Load().Stats()
 }
 
-// Leave has the coordinator move this node's rooms to the others, and waits briefly for that.
+// Leave asks the coordinator to move this node's rooms to other nodes, and waits briefly for the move.
 func (c *Cluster) Leave() {
 	s := mover{c.service.Load()}
 	c.leaving.Store(true)
@@ -109,8 +109,8 @@ func (c *Cluster) update(change func(*status)) {
 	c.table.Set(statusKey, string(text))
 }
 
-// statuses returns the status of each node, with that of this one under nil. all is false if some node runs an earlier
-// version, and pending is true while that is not known.
+// statuses returns the status of each node, with this node's under the key nil. all is false if some node runs a
+// version that publishes no status. pending is true while a peer has neither sent a status nor finished syncing.
 func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, all, pending bool) {
 	c.mu.Lock()
 	nodes, all = map[*mesh.Peer]status{nil: c.status}, true
@@ -131,8 +131,8 @@ func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, all, pending bool) {
 	return nodes, all, pending
 }
 
-// watch keeps the status current, and gives up the partitions when the queue owner may serve them elsewhere. While
-// there is no owner, they go on, unless this node stands aside.
+// watch keeps this node's status current, and gives up its partitions when the queue owner may have assigned them
+// elsewhere. While there is no owner, the node keeps serving them, unless the mesh reports that it stands aside.
 func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 	defer c.update(func(own *status) { *own = status{} })
 	maxUnknown, unknown := int(2*c.mesh.Timeout()/statusInterval), 0
@@ -162,7 +162,7 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 	}
 }
 
-// call has a node's service carry out a call. nil stands for this node.
+// call executes q on the service of the given node. A nil peer means this node.
 func (c *Cluster) call(ctx context.Context, to *mesh.Peer, q *call) (r result, err error) {
 	if to == nil {
 		return c.serve(ctx, nil, q)
@@ -215,7 +215,7 @@ func (c *Cluster) serve(ctx context.Context, from *mesh.Peer, q *call) (r result
 	return s.execute(q)
 }
 
-// putToken fills a channel of capacity 1 without waiting.
+// putToken signals a channel of capacity 1 without blocking.
 func putToken(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

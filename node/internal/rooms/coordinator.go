@@ -15,11 +15,11 @@ const moveInterval = 250 * time.Millisecond // between the moves of partitions t
 
 // Tests shorten these.
 var (
-	settleTime = 30 * time.Second // until a new node gets rooms that have members
-	holdTime   = 30 * time.Second // that a partition stays with the queue owner after its last immovable member
+	settleTime = 30 * time.Second // how long a new node waits before it gets rooms that have members
+	holdTime   = 30 * time.Second // how long a partition stays at home after its last immovable member has left
 )
 
-// A place is a service that can have partitions.
+// A place is the coordinator's record of a service to which it can assign partitions.
 type place struct {
 	peer   *mesh.Peer // nil on this node
 	status status     // empty for the coordinator's own service
@@ -27,24 +27,25 @@ type place struct {
 	known  bool // the coordinator knows its partitions
 }
 
-// A coordinator runs on the queue owner, and decides which service has which partition. It ends a partition's stay
-// before it begins the next.
+// A coordinator runs on the queue owner, and assigns partitions to services. It takes a partition from one service
+// before it gives it to the next. A member is immovable if its client cannot follow a room to another service; the
+// partitions of such members are served at home, by the coordinator's own service.
 type coordinator struct {
 	cluster  *Cluster
 	service  *Service // at the well-known address; it has the partitions with immovable members
 	id, term string
-	home     *place // stands for that service
+	home     *place // the place of that service
 
-	// Only run uses these.
+	// Only the goroutine of run uses these fields.
 	nodes    []*place
-	held     [Partitions]time.Time // since when each stays at home
+	held     [Partitions]time.Time // when each partition last had, or was recalled for, an immovable member
 	lastMove time.Time
-	lastLoss time.Time // of a node with partitions, or of the cluster
+	lastLoss time.Time // when a node with partitions, or contact with the cluster, was last lost
 
 	mu       sync.Mutex
 	places   [Partitions]*place // nil while no service has the partition
-	services [Partitions]string // their addresses; empty for home
-	recalled partitionSet       // an immovable member wants to join
+	services [Partitions]string // the address of each partition's service; empty for home
+	recalled partitionSet       // partitions that an immovable member wants to join
 }
 
 func newCoordinator(c *Cluster, s *Service) *coordinator {
@@ -52,7 +53,8 @@ func newCoordinator(c *Cluster, s *Service) *coordinator {
 	return &coordinator{cluster: c, service: s, id: rand.Text(), term: holder.Term, home: &place{}}
 }
 
-// locate returns the address of the service that has a room, which is empty for the coordinator's own.
+// locate returns the address of the service that has a room, or "" for the coordinator's own service. It returns
+// errMoving while no service has the room's partition.
 func (c *coordinator) locate(room string) (service string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,7 +99,7 @@ func (c *coordinator) partitionsAt(at *place) (partitions partitionSet) {
 	return partitions
 }
 
-// forGuest has a place carry out a guest's call.
+// forGuest executes a guest's call on the service at the given place.
 func (c *coordinator) forGuest(ctx context.Context, at *place, q *call) (result, error) {
 	switch {
 	case at == c.home:
@@ -122,7 +124,8 @@ func (c *coordinator) run(ctx context.Context) {
 	}
 }
 
-// survey follows the nodes that come and go. ready is false while one of them may have partitions that look free.
+// survey updates c.nodes from the nodes' statuses. supported is false if some node's version has no partitions. ready
+// is false while a node may still serve partitions that appear unassigned.
 func (c *coordinator) survey(ctx context.Context) (supported, ready bool) {
 	statuses, supported, pending := c.cluster.statuses()
 	c.nodes = slices.DeleteFunc(c.nodes, func(n *place) bool {
@@ -155,7 +158,7 @@ func (c *coordinator) survey(ctx context.Context) (supported, ready bool) {
 	return supported, ready
 }
 
-// takeOver learns which partitions a node has. It has to give up those that are elsewhere by now.
+// takeOver asks a node which partitions it serves, and makes it give up those that are assigned elsewhere.
 func (c *coordinator) takeOver(ctx context.Context, n *place) error {
 	r, err := c.command(ctx, n, &call{Do: doTakeOver, Secret: c.service.gate.secret})
 	if err != nil {
@@ -169,7 +172,7 @@ func (c *coordinator) takeOver(ctx context.Context, n *place) error {
 	return err
 }
 
-// A route is where some partitions are, and where they should be.
+// A route is the source and the destination of a move of partitions.
 type route struct{ from, to *place }
 
 // plan returns the moves to make now.
@@ -224,7 +227,7 @@ func (c *coordinator) staying(immovable partitionSet) (stay partitionSet) {
 	return stay
 }
 
-// mayMoveMembers paces the moves that only improve the balance.
+// mayMoveMembers rate-limits the moves that only improve the balance. A true result counts as a move.
 func (c *coordinator) mayMoveMembers(to *place) bool {
 	may := time.Since(to.seen) >= settleTime && time.Since(c.lastMove) >= moveInterval/2
 	if may {
@@ -249,7 +252,7 @@ func (c *coordinator) carryOut(ctx context.Context, moves map[route]partitionSet
 	}
 }
 
-// move returns the place that did not carry out its part, or nil.
+// move hands partitions over along a route. It returns the place whose call failed, or nil.
 func (c *coordinator) move(ctx context.Context, r route, partitions partitionSet) (failed *place) {
 	handoffs := map[int]handoff{}
 	if r.from != nil {
@@ -268,14 +271,14 @@ func (c *coordinator) move(ctx context.Context, r route, partitions partitionSet
 			handoffs[p] = afterRestart
 		}
 	}
-	c.set(partitions, r.to) // also if the answer is lost
+	c.set(partitions, r.to) // even if the reply to doAdopt is lost
 	if _, err := c.command(ctx, r.to, &call{Do: doAdopt, Handoffs: handoffs}); err != nil {
 		return r.to
 	}
 	return nil
 }
 
-// command has a place carry out a call of the coordinator.
+// command executes a call of the coordinator on the service at the given place.
 func (c *coordinator) command(ctx context.Context, at *place, q *call) (result, error) {
 	if at == c.home {
 		return mover{c.service}.execute(q)

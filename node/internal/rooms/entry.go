@@ -11,7 +11,7 @@ import (
 
 const (
 	entryOverhead = 256
-	referenceCost = 16 // a place in a queue, with room for growth
+	referenceCost = 16 // bytes for one pointer in a queue, including spare capacity
 )
 
 // An entry is an encoded record that the queues of all its recipients share.
@@ -21,26 +21,28 @@ type entry struct {
 	record     []byte
 	charged    int
 	references int
-	freed      func() // may be nil
+	freed      func() // called when the last reference is released; may be nil
 
-	// Of a batch or a change of state.
-	sender    *member
-	batch     roomwire.Batch // without its body
+	// These fields are set only for a batch or a change of state.
+	sender *member
+	batch  roomwire.Batch // without its body
+	// the batch's element in sender.sent.unsettled
 	unsettled *list.Element
+	// unreached is true for a broadcast that no recipient has acknowledged yet.
 	unreached bool
-	lazy      bool   // its sender is far from having to wait
-	reached   func() // called for each recipient that has it; may be nil
+	lazy      bool   // the sender is far from its flow-control limit, so acknowledgements may be delayed
+	reached   func() // called for each recipient that acknowledges the batch; may be nil
 }
 
 func (e *entry) size() int { return len(e.record) + entryOverhead }
 
-// isOrphan reports whether it is a batch that nobody would send again.
+// isOrphan reports whether the entry is a batch whose sender is gone, so that nobody would resend it.
 func (e *entry) isOrphan() bool { return e.unsettled != nil && e.sender.removed }
 
-// awaited reports whether somebody may be waiting for the recipients to acknowledge it.
+// awaited reports whether a client may be waiting for the recipients to acknowledge the entry.
 func (e *entry) awaited() bool { return !e.lazy }
 
-// acknowledged notes that a recipient has the batch.
+// acknowledged records that one recipient has received the batch.
 func (e *entry) acknowledged() {
 	if e.reached != nil {
 		e.reached()
@@ -89,7 +91,7 @@ func (q *entryQueue) push(e *entry) {
 	q.entries, q.bytes = append(q.entries, e), q.bytes+e.size()
 }
 
-// take passes the references to the first n entries to the caller.
+// take removes the first n entries. The caller must release their references.
 func (q *entryQueue) take(n int) []*entry {
 	taken := slices.Clone(q.entries[:n])
 	clear(q.entries[:n])

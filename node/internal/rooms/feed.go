@@ -17,7 +17,8 @@ const (
 	maxPacketSize = 256 << 10
 )
 
-// A sender waits once 1 MiB has reached nobody. These keep what it hears of late well below that.
+// A sender blocks once 1 MiB of its messages is not acknowledged by any recipient. These limits keep delayed progress
+// reports well below that amount.
 const (
 	maxLazyBatches = 64       // of one sender, beyond the last that a recipient has acknowledged
 	maxUnreported  = 64 << 10 // bytes
@@ -26,15 +27,15 @@ const (
 // A feed is the stream of records to one member.
 type feed struct {
 	member     *member
-	roster     []*member // still to be listed, before the queue
+	roster     []*member // members to introduce to this member before the queue is sent
 	queue      entryQueue
 	inFlight   []*packet
 	index      uint64 // of the next packet
-	probeIndex uint64 // the acknowledgement of this packet, or a later one, shows that the member is there
+	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
 	probing    bool   // a packet is due even if it is empty
 	scheduled  bool
-	reportDue  bool   // the member's progress is worth a packet of its own
-	notice     []byte // the record that tells a former member why it is none, until that is sent
+	reportDue  bool   // the progress report must be sent even if there is no other record
+	notice     []byte // the unsent last record, which tells a former member why its membership ended
 }
 
 // A packet is a part of a feed that is in flight.
@@ -44,7 +45,7 @@ type packet struct {
 	data    []byte
 	entries []*entry
 	charged int
-	confirm bool // it announces a join, and counts only once the member has applied it
+	confirm bool // the packet announces a join, so the member acknowledges it only after applying it
 	failed  bool
 	lazy    bool // nobody waits for its acknowledgement
 }
@@ -63,7 +64,8 @@ func (f *feed) push(e *entry) {
 	}
 }
 
-// reportProgress tells the member what has become of its batches. If lazy, that rides on another packet.
+// reportProgress schedules a report to the member on the delivery of its batches. A lazy report waits up to reportDelay
+// for another packet to carry it, unless more than maxUnreported bytes are unreported.
 func (f *feed) reportProgress(bytes int, lazy bool) {
 	m, first := f.member, !f.member.sent.changed
 	m.sent.changed, m.sent.unreported = true, m.sent.unreported+bytes
@@ -85,7 +87,7 @@ func (f *feed) probe() {
 	f.schedule()
 }
 
-// end sends a last event to a member that was released. It skips what was still queued.
+// end sends a last event to a member that was released. Records that were still queued are not sent.
 func (f *feed) end(event roomwire.Event) {
 	f.notice = event.Record()
 	f.schedule()
@@ -100,13 +102,13 @@ func (f *feed) hasOrphans() bool {
 	return has(f.queue.entries) || slices.ContainsFunc(f.inFlight, func(p *packet) bool { return has(p.entries) })
 }
 
-// lag returns about how many bytes the member is behind the fastest one.
+// lag estimates by how many bytes the member is behind the room's fastest member.
 func (f *feed) lag() int { return f.queue.bytes - f.member.room.unreached }
 
-// window returns the bytes in flight from which the member gets no further packet.
+// window returns the member's flow-control window. With that many bytes in flight, it gets only probes.
 func (f *feed) window() int { return roomWindow / len(f.member.room.members) }
 
-// load returns what is in flight.
+// load returns the numbers of prompt and lazy packets in flight, and their total size.
 func (f *feed) load() (prompt, lazy, bytes int) {
 	for _, p := range f.inFlight {
 		if bytes += p.charged; p.lazy {
@@ -116,12 +118,12 @@ func (f *feed) load() (prompt, lazy, bytes int) {
 	return len(f.inFlight) - lazy, lazy, bytes
 }
 
-// waiting reports whether there is something to send.
+// waiting reports whether the feed has something to send.
 func (f *feed) waiting() bool {
 	return f.index == 0 || len(f.roster) > 0 || len(f.queue.entries) > 0 || f.reportDue
 }
 
-// next returns the next packet, or nil if none is due. The error means that memory is short.
+// next returns the next packet, or nil if none is due. An error means that the memory budget is exhausted.
 func (f *feed) next() (*packet, error) {
 	m := f.member
 	if !f.probing && !f.waiting() {
@@ -151,7 +153,7 @@ func (f *feed) next() (*packet, error) {
 
 func (f *feed) start() []byte { return roomwire.StartFeed(f.member.room.partition.epoch, f.index) }
 
-// last returns the packet with the notice.
+// last returns the feed's final packet, which carries the notice.
 func (f *feed) last() *packet {
 	p := &packet{member: f.member, index: f.index, data: append(f.start(), f.notice...)}
 	f.notice = nil

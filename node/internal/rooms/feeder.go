@@ -14,9 +14,9 @@ import (
 
 const (
 	feedTimeout = time.Minute            // a member that takes longer to acknowledge a packet is lost
-	reportDelay = 250 * time.Millisecond // how long progress waits for a packet to ride on
+	reportDelay = 250 * time.Millisecond // how long a progress report waits for a packet to carry it
 	settleDelay = 100 * time.Millisecond // how long the acknowledgement of a lazy packet waits for a round
-	busyPause   = time.Millisecond       // requests that follow a round sooner share the next one
+	busyPause   = time.Millisecond       // requests this soon after a round are batched into the next round
 	memoryRetry = 20 * time.Millisecond
 )
 
@@ -27,16 +27,16 @@ type feeder struct {
 	from    address.Address
 	wake    chan struct{}
 
-	posting   sync.Mutex // held for a round; it comes before the service's lock
+	posting   sync.Mutex // held for a whole round; taken before Service.mu
 	lastRound time.Time
 
-	// The service's lock guards these.
+	// Service.mu guards these fields.
 	due        []*member
-	collecting bool      // a round is about to take what becomes due
-	unreported []*member // their progress waits for reportDelay
+	collecting bool      // the current round will collect newly due feeds, so no wake-up is needed
+	unreported []*member // members whose progress report waits for reportDelay
 	deliveries uint64
 
-	mu          sync.Mutex // the runtime's loop takes this, and cannot wait for the service
+	mu          sync.Mutex // guards the following; separate, because the runtime's loop must not wait for Service.mu
 	finished    []*packet
 	settleTimer *time.Timer
 }
@@ -77,8 +77,8 @@ func (f *feeder) run(ctx context.Context) {
 	}
 }
 
-// serve runs a request's action with the service's lock. Unless the feeder is busy, it also posts the resulting packets,
-// because waking a goroutine costs more than that. They leave with the caller's reply.
+// serve runs a request's action with Service.mu held. Unless the feeder is busy, serve also posts the resulting
+// packets, which is cheaper than waking the feeder's goroutine. The packets are flushed with the caller's reply.
 func (f *feeder) serve(action func()) {
 	if f.posting.TryLock() {
 		if time.Since(f.lastRound) > busyPause {
@@ -94,6 +94,8 @@ func (f *feeder) serve(action func()) {
 	})
 }
 
+// round processes finished packets, runs request unless it is nil, and posts the packets that are due. The caller must
+// hold f.posting.
 func (f *feeder) round(request func()) {
 	var packets []*packet
 	f.service.locked(func() {
@@ -151,7 +153,7 @@ func (f *feeder) post(p *packet, more bool) {
 	})
 }
 
-// finish keeps the outcome of a packet for the next round.
+// finish records the outcome of a packet for the next round. It runs on the runtime's loop.
 func (f *feeder) finish(p *packet, err error) {
 	f.service.options.Budget.Release(budget.Buffers, p.charged)
 	f.mu.Lock()
@@ -164,6 +166,7 @@ func (f *feeder) finish(p *packet, err error) {
 	}
 }
 
+// settle processes the outcomes that finish has recorded. The caller must hold Service.mu.
 func (f *feeder) settle() {
 	f.mu.Lock()
 	finished := f.finished

@@ -20,7 +20,7 @@ const maxIdentity = 1024 // bytes of a member's ID, address and run together
 
 var errNoProof = &refusal{410, roomwire.NotMember, "the proof of the address is missing or from before a restart"}
 
-// A gate decides who a client is and which rooms it may use.
+// A gate authenticates clients and checks their permissions for rooms.
 type gate struct {
 	auth     *auth.Authenticator
 	resolver *destinations.Resolver
@@ -29,12 +29,12 @@ type gate struct {
 
 func newGate(o Options) *gate { return &gate{o.Auth, o.Resolver, []byte(rand.Text())} }
 
-// proof certifies that the owner of an address lets a member use it. Sessions verify one sender address per message,
-// and a join has to come from the member's ID.
+// proof returns an HMAC which certifies that the owner of an address lets the member with this ID use it. It is needed
+// because sessions verify only one sender address per message, and a join must come from the member's ID.
 func (g *gate) proof(owner, id string) string { return g.sign("%q%q", owner, id) }
 
-// ticket certifies to another node's service what only the queue owner has checked: the member's address, and whether
-// its secret is that of the room's log.
+// ticket returns an HMAC which certifies to another service what only the queue owner has checked: the member's
+// address, and whether the member has the secret of the room's log.
 func (g *gate) ticket(id string, q *roomwire.Request, opensLog bool) string {
 	return g.sign("ticket%q%q%q%q%t", id, q.Address, q.Room, q.Check, opensLog)
 }
@@ -78,7 +78,7 @@ func identify(id string, q *roomwire.Request) (address.Address, error) {
 	return runtime, nil
 }
 
-// An admission is what a client may do in a room now.
+// An admission is the result of a permission check: the client's login and its current terms in a room.
 type admission struct {
 	login *auth.Login
 	terms roomwire.Terms
@@ -88,7 +88,7 @@ func (g *gate) topic(room string) address.Destination {
 	return address.Destination{Routing: address.Multicast, Name: roomwire.Topic(g.resolver.Syntax(), room)}
 }
 
-// pattern spells a topic as a right must.
+// pattern formats a topic as it must be written in a permission.
 func (g *gate) pattern(topic address.Destination) string {
 	return destinations.PatternOf(topic.Name, g.resolver.Syntax())
 }
@@ -103,7 +103,7 @@ func (g *gate) admit(m *member) (admission, error) {
 	if err != nil {
 		return admission{}, err
 	}
-	if !writes && m.version < roomwire.Version { // it would send, and not learn that nobody listens
+	if !writes && m.version < roomwire.Version { // such a client would send without learning that nobody receives
 		return admission{}, forbidden("user %q may only observe this room, which needs hyroute 0.3.0 or later",
 			login.User().ID())
 	}
@@ -115,7 +115,7 @@ func (g *gate) permits(user *destinations.User, use destinations.Use, topic addr
 	return g.resolver.Authorize(user, use, topic) == nil
 }
 
-// access reports whether the login may send in a room. The error means that it may not even observe.
+// access reports whether the login may send in a room. It returns an error if the login may not even observe.
 func (g *gate) access(login *auth.Login, room string) (writes bool, err error) {
 	user, topic := login.User(), g.topic(room)
 	writes = g.permits(user, destinations.Send, topic) && g.permits(user, destinations.Consume, topic)
@@ -126,21 +126,22 @@ func (g *gate) access(login *auth.Login, room string) (writes bool, err error) {
 	return writes, err
 }
 
-// needsNode reports whether the node would refuse to relay between a member and another one.
+// needsNode reports whether m must send through the room service, because the node would refuse to relay direct
+// messages from m to some other member.
 func (g *gate) needsNode(m *member) bool {
 	members := m.room.members
 	return g.auth.RestrictsMessaging() && len(members) <= roomwire.MaxDirectLimit &&
 		slices.ContainsFunc(members, func(other *member) bool { return other != m && !m.login.MayMessage(other.login) })
 }
 
-// rate returns the lowest limit on a client's messages per second, or 0.
+// rate returns the lowest limit on a client's messages per second, or 0 if there is none.
 func (g *gate) rate() int {
 	limits := g.resolver.Limits()
 	connection, user := limits.PerConnection.MessagesPerSecond, limits.PerUser.MessagesPerSecond
 	return min(cmp.Or(connection, user), cmp.Or(user, connection))
 }
 
-// allow is admit for a request that counts against the rate limits.
+// allow calls admit, and then counts the request against the rate limits.
 func (g *gate) allow(m *member, messages, bytes int) (admission, error) {
 	a, err := g.admit(m)
 	if err != nil {
@@ -157,12 +158,13 @@ func (g *gate) mayRemove(login *auth.Login, room string) error {
 	return nil
 }
 
-// review returns a member's current terms, or that it has lost its permission. A missing or expired login does not
-// count: the client is disconnected then, and has the grace period to log in again.
+// review returns a member's current terms, or reports that its permission is revoked. A missing or expired login
+// normally does not revoke it: the client is disconnected then, and has the grace period to log in again.
 func (g *gate) review(m *member) (terms roomwire.Terms, revoked bool) {
 	a, err := g.admit(m)
 	if errors.Is(err, auth.ErrLoginRequired) || errors.Is(err, auth.ErrExpired) {
-		// Two reviews in a row, because the news of the disconnection may still be on its way.
+		// Revoke only after two such reviews in a row outside a grace period, because the notification of the
+		// disconnection may still be in flight.
 		again := m.loggedOut
 		m.loggedOut = m.absence == nil
 		return m.terms, again && m.loggedOut

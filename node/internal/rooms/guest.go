@@ -15,15 +15,15 @@ import (
 
 // A guest is a client that uses a room without joining it, as over the HTTP API.
 
-// guestPath follows the node's runtime URL in the ID and address of every guest. Nothing listens there.
+// guestPath is appended to the node's runtime URL to form the ID and address of every guest. Nothing listens there.
 const guestPath = "/api"
 
 const (
 	returnPoll   = 50 * time.Millisecond
-	guestTimeout = 10 * time.Second // of calls other than a broadcast
+	guestTimeout = 10 * time.Second // for all calls except a broadcast
 )
 
-// ErrUnconfirmed means that members may or may not have a guest's broadcast.
+// ErrUnconfirmed means that a guest's broadcast may or may not have reached members.
 var ErrUnconfirmed = errors.New("no member has confirmed the message")
 
 var (
@@ -54,8 +54,8 @@ func (s *Service) Members(login *auth.Login, name string) (members []ListedMembe
 	return r.Members, !r.Incomplete, err
 }
 
-// Remove ends the memberships with this ID or address, and returns their number. An ID that is not in the room now is
-// kept from rejoining by itself.
+// Remove ends the memberships with this ID or address, and returns their number. If none matches, member is recorded as
+// a removed ID, so that a disconnected member cannot rejoin automatically.
 func (s *Service) Remove(login *auth.Login, name, member string) (removed int, err error) {
 	if err := admitGuest(login, name, len(member), s.gate.mayRemove); err != nil {
 		return 0, err
@@ -78,7 +78,8 @@ func (s *Service) mayBroadcast(login *auth.Login, name string) error {
 	return err
 }
 
-// Broadcast sends a guest's message to all members, and waits until one of them has it. It returns their number.
+// Broadcast sends a guest's message to all members, and waits until one of them has acknowledged it. It returns the
+// number of members, which is 0 for an empty room. After ErrUnconfirmed, the message may have been delivered.
 func (s *Service) Broadcast(
 	ctx context.Context, login *auth.Login, name string, form message.Form, value []byte,
 ) (recipients int, err error) {
@@ -95,7 +96,7 @@ func (s *Service) Broadcast(
 	return r.Count, nil
 }
 
-// guests takes the calls of guests to the service that has the room, and carries them out there.
+// guests groups the methods that route a guest's call to the service that has the room, and execute it there.
 type guests struct{ *Service }
 
 func (s guests) callSoon(ctx context.Context, q *call) (result, error) {
@@ -104,7 +105,7 @@ func (s guests) callSoon(ctx context.Context, q *call) (result, error) {
 	return s.call(ctx, q)
 }
 
-// call tries again while the room moves or its members return.
+// call routes and executes q. It retries while the room is moving or its members are returning.
 func (s guests) call(ctx context.Context, q *call) (r result, err error) {
 	for {
 		if c := s.coordinator; c == nil {
@@ -121,7 +122,7 @@ func (s guests) call(ctx context.Context, q *call) (r result, err error) {
 	}
 }
 
-// pause reports whether there is time for another try.
+// pause waits before a retry. It returns false if ctx ends or the service stops first.
 func (s guests) pause(ctx context.Context) bool {
 	select {
 	case <-time.After(returnPoll):
@@ -190,8 +191,9 @@ func (r *room) serveGuest(q *call, reached chan<- bool) (answer result, err erro
 	return answer, err
 }
 
-// postGuest queues a broadcast. Members take batches only from those on their list, so one entry lists the guest, has
-// its batch, and removes it again. The first value in reached says whether any member has got it.
+// postGuest queues a guest's broadcast. Members accept batches only from senders on their member list, so a single
+// entry adds the guest to the list, carries the batch, and removes the guest again. The first value sent on reached
+// says whether any member acknowledged the entry.
 func (r *room) postGuest(id, user string, body []byte, reached chan<- bool) error {
 	if slices.ContainsFunc(r.members, hasSecret) {
 		return errSecret
@@ -211,7 +213,7 @@ func (r *room) postGuest(id, user string, body []byte, reached chan<- bool) erro
 	}
 	leave := roomwire.Event{Type: roomwire.Left, Number: number, Reason: roomwire.ReasonLeft}
 	e := r.newEntry(slices.Concat(listing.Record(), batch.Record(number), leave.Record()), len(r.members))
-	guest := &member{room: r, removed: true} // it gets no feed
+	guest := &member{room: r, removed: true} // marked removed so that nothing is queued for it
 	guest.feed.member = guest
 	e.sender, e.batch, e.unsettled = guest, roomwire.Batch{View: number}, guest.sent.unsettled.PushBack(batch.Seq)
 	e.unreached, r.unreached = true, r.unreached+e.size()

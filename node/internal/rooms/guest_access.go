@@ -7,7 +7,7 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 )
 
-// admitGuest returns an error unless the guest has the permission and is within its rate.
+// admitGuest checks the room name, the guest's permission (by calling may), and its rate limit.
 func admitGuest(login *auth.Login, name string, size int, may func(*auth.Login, string) error) error {
 	if err := login.MayUseDestinations(); err != nil {
 		return err
@@ -29,11 +29,12 @@ func (g *gate) mayRead(login *auth.Login, name string) error {
 
 // A Filter selects the rooms of a listing.
 type Filter struct {
-	prefix  string // begins every name that matches
+	prefix  string // a prefix of every name that matches
 	Matches func(room string) bool
 }
 
-// AdmitListing returns the filter for a guest's pattern. An empty one matches all rooms.
+// AdmitListing checks that a guest may list rooms, and returns the filter for its pattern. An empty pattern matches all
+// rooms.
 func (s *Service) AdmitListing(login *auth.Login, pattern string) (f Filter, err error) {
 	if err := login.MayUseDestinations(); err != nil {
 		return f, err

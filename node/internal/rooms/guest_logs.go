@@ -22,8 +22,8 @@ var errSecretLog = &refusal{409, roomwire.ReasonWrongSecret, "the room has a sec
 // IsDocument reports whether Yjs providers use a room of this name.
 func IsDocument(room string) bool { return strings.HasSuffix(room, yjsSuffix) }
 
-// GuestLogs serves the logs of rooms to guests. They have the permissions that they would have as members, and know no
-// secret.
+// GuestLogs serves the logs of rooms to guests. A guest has the permissions that it would have as a member, but cannot
+// present a room's secret.
 type GuestLogs struct {
 	store *roomlog.Store
 	rooms *Service
@@ -32,14 +32,15 @@ type GuestLogs struct {
 // NewGuestLogs returns the guests' access to a store.
 func NewGuestLogs(store *roomlog.Store, rooms *Service) *GuestLogs { return &GuestLogs{store, rooms} }
 
-// List yields the logs that pass a filter and come after a name, of the rooms that the guest could join.
+// List yields the logs whose names pass f and sort after the given name. It omits rooms that the guest could not join.
 func (g *GuestLogs) List(login *auth.Login, f Filter, after string) iter.Seq[roomlog.Description] {
 	return g.store.List(f.prefix, after, func(room string) bool {
 		return f.Matches(room) && g.rooms.gate.mayRead(login, room) == nil
 	})
 }
 
-// Append adds one entry. wait returns its position once it is stored. With whole, the log is never trimmed.
+// Append adds one entry. wait blocks until the entry is stored, and returns its position. If whole is set, the log is
+// never trimmed afterwards.
 func (g *GuestLogs) Append(
 	ctx context.Context, login *auth.Login, name string, form message.Form, value []byte, whole bool,
 ) (wait func() (position string, err error)) {
@@ -53,8 +54,8 @@ func (g *GuestLogs) Append(
 	return func() (string, error) { return roomwire.FormatPosition(answer.LogPosition, nil), <-stored }
 }
 
-// admitAppend asks the room about its secret if it has no log yet. The first append decides on a log's secret, so it
-// could lock out the members.
+// admitAppend checks that a guest may append. If the room has no log yet, it also checks that no member uses a secret:
+// the first append fixes a log's secret, so a guest's append could lock the members out.
 func (g *GuestLogs) admitAppend(ctx context.Context, login *auth.Login, q *roomwire.LogRequest, size int) error {
 	if err := admitGuest(login, q.Room, size, g.rooms.mayBroadcast); err != nil {
 		return err
@@ -83,8 +84,8 @@ func (g *GuestLogs) Delete(login *auth.Login, name string, permanent bool) (dele
 	return answer.Deleted, <-g.confirm(err)
 }
 
-// Read returns up to limit items after a position, which is empty for the start. It calls reserve with the size of what
-// it is about to load.
+// Read returns up to limit items after a position; an empty position means the start. Before it loads data, it calls
+// reserve with the size in bytes.
 func (g *GuestLogs) Read(login *auth.Login, name, after string, limit int, reserve func(int) error) (*LogPage, error) {
 	if err := admitGuest(login, name, 0, g.rooms.gate.mayRead); err != nil {
 		return nil, err
@@ -100,7 +101,8 @@ func (g *GuestLogs) Read(login *auth.Login, name, after string, limit int, reser
 	return page, err
 }
 
-// confirm yields the outcome of an operation once all that it shows is stored.
+// confirm returns a channel that receives an operation's outcome once all changes so far are stored, so that a guest
+// never sees a result that a crash could undo.
 func (g *GuestLogs) confirm(err error) <-chan error {
 	outcome := make(chan error, 1)
 	g.store.AfterSync(func(failure error) {

@@ -17,7 +17,7 @@ const (
 	LogGap      = "gap"
 )
 
-// A LogItem is an entry, a snapshot or a gap. Nobody has checked that its value is what its form says.
+// A LogItem is an entry, a snapshot or a gap. Value comes from a client, and has not been validated against Form.
 type LogItem struct {
 	Type, Position, User string
 	Form                 message.Form
@@ -27,19 +27,20 @@ type LogItem struct {
 // A LogPage is a part of a log.
 type LogPage struct {
 	Items    []LogItem
-	Position string // from which to continue
-	More     bool   // the log goes on after that
+	Position string // where the next page begins
+	More     bool   // the log has items after Position
 }
 
-// A guestReader turns what the store has into one page of items (docs/internals/room-log-protocol.md).
+// A guestReader reads one page of items from the store (docs/internals/room-log-protocol.md).
 type guestReader struct {
 	store   *roomlog.Store
 	room    string
 	reserve func(bytes int) error
 	limit   int
 
-	at    roomwire.LogPosition
-	ahead map[uint64]uint64 // by writer: the last entry that a snapshot or a member had before the log did
+	at roomwire.LogPosition
+	// by writer: the last entry that the reader got, from a snapshot or a member, ahead of the log
+	ahead map[uint64]uint64
 	items []LogItem
 	bytes int
 }
@@ -121,7 +122,7 @@ func (r *guestReader) readBatches(answer roomwire.LogAnswer, payload []byte) err
 	return err
 }
 
-// add takes a form and a value. Without them, the item is a gap.
+// add appends an item. content is a form byte followed by the value; empty content makes the item a gap.
 func (r *guestReader) add(kind, user string, content []byte) {
 	item := LogItem{Type: LogGap, Position: r.position()}
 	if len(content) > 0 {

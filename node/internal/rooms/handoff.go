@@ -9,33 +9,34 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// Before a partition moves, its members get flushTime to take what is queued for them. Senders repeat the rest.
+// Before a partition moves, its members get flushTime to receive what is queued for them. Senders resend the rest.
 const (
 	flushTime = 500 * time.Millisecond
 	flushPoll = 5 * time.Millisecond
 )
 
-// orphanFlushTime is for messages that nobody would repeat. A member that still lacks one gets a gap. Tests extend it.
+// orphanFlushTime replaces flushTime for batches that nobody would resend. A member that still lacks such a batch
+// afterwards gets a gap. Tests extend this time.
 var orphanFlushTime = 2 * time.Second
 
-// A handoff is what the next service of a partition learns from the previous one.
+// A handoff is the state that a partition's previous service passes to the next one.
 type handoff struct {
 	Epoch    uint64                 `json:"epoch,omitzero"`
-	Wait     time.Duration          `json:"wait,omitzero"` // in which unlisted members may return
+	Wait     time.Duration          `json:"wait,omitzero"` // how long members not listed in Rooms may still return
 	Rooms    map[string]roomHandoff `json:"rooms,omitzero"`
 	Removals []textHash             `json:"removals,omitzero"`
 }
 
 type roomHandoff struct {
-	Members    map[string]uint64 `json:"members"`             // numbers by ID, of those that can go on without a gap
-	Recovering bool              `json:"recovering,omitzero"` // others may return too
-	Closed     bool              `json:"closed,omitzero"`     // but they have missed messages
+	Members    map[string]uint64 `json:"members"`             // numbers by ID, of members that can resume without a gap
+	Recovering bool              `json:"recovering,omitzero"` // unlisted members may return too
+	Closed     bool              `json:"closed,omitzero"`     // unlisted members have missed messages
 }
 
-// afterRestart stands for the handoff of a service that is gone.
+// afterRestart is the handoff to use when the previous service is gone and has left none.
 var afterRestart = handoff{Wait: reconnectTime}
 
-// A mover takes partitions into a service and out of it.
+// A mover groups the methods that move partitions into and out of a Service.
 type mover struct{ *Service }
 
 // execute carries out a call of the coordinator.
@@ -54,7 +55,7 @@ func (s mover) execute(q *call) (r result, err error) {
 	return r, err
 }
 
-// followOwner accepts the tickets of a new queue owner, and tells the members that its predecessor is gone.
+// followOwner switches to the ticket key of a new queue owner, and tells the members that the owner has changed.
 func (s mover) followOwner(secret []byte) {
 	s.locked(func() {
 		s.gate.secret = secret
@@ -75,7 +76,7 @@ func (s mover) adopt(handoffs map[int]handoff) {
 	})
 }
 
-// served returns the partitions that the service has, those of them with members, and those that cannot move.
+// served returns the service's partitions, those that have members, and those that have immovable members.
 func (s mover) served() (all, occupied, immovable partitionSet) {
 	s.locked(func() {
 		for i, p := range s.partitions {
@@ -93,7 +94,7 @@ func (s mover) served() (all, occupied, immovable partitionSet) {
 	return all, occupied, immovable
 }
 
-// handOver flushes and ends those of the partitions that can move.
+// handOver freezes, flushes and drops those of the wanted partitions that have no immovable members.
 func (s mover) handOver(wanted partitionSet) map[int]handoff {
 	var frozen partitionSet
 	s.locked(func() {
@@ -118,7 +119,7 @@ func (s mover) handOver(wanted partitionSet) map[int]handoff {
 	return handoffs
 }
 
-// flushed reports whether the frozen partitions have waited long enough. The lock is held.
+// flushed reports whether the feeds of the frozen partitions are empty or have timed out. The caller must hold s.mu.
 func (s mover) flushed(waited time.Duration) bool {
 	for _, m := range s.members {
 		if m.room.partition.frozen && !m.feed.idle() && (waited < flushTime || m.feed.hasOrphans()) {
@@ -128,7 +129,7 @@ func (s mover) flushed(waited time.Duration) bool {
 	return true
 }
 
-// drop ends partitions at once, and tells their members to join again. The lock is held.
+// drop stops serving partitions at once, and tells their members to join again. The caller must hold s.mu.
 func (s mover) drop(partitions partitionSet) map[int]handoff {
 	handoffs := map[int]handoff{}
 	for i, p := range s.partitions {
@@ -170,7 +171,7 @@ func (r *room) handoff() roomHandoff {
 	before, missed := r.partition.before.Rooms[r.name], slices.ContainsFunc(r.recovery.kept.entries, (*entry).isOrphan)
 	h.Closed = before.Closed || missed || r.recovery.over()
 	if !missed && (h.Recovering || len(r.partition.expected(r.name)) > 0) {
-		maps.Copy(h.Members, before.Members) // still on their way from the move before
+		maps.Copy(h.Members, before.Members) // these have not yet returned from the previous move
 	}
 	for _, m := range r.members {
 		if !m.feed.hasOrphans() {

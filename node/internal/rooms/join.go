@@ -11,7 +11,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A joiner serves join requests. The service's lock is held.
+// A joiner groups the methods that serve join requests. Their caller must hold Service.mu.
 type joiner struct{ *Service }
 
 // join admits a member, or directs it to the service that has its room.
@@ -72,7 +72,7 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 		s.remove(s.byRuntime[url][0], roomwire.ReasonLost)
 	}
 	r := m.room
-	// Not for returning members, or whoever came first after a restart could lock the others out.
+	// Returning members skip the secret check. Otherwise the first client to join after a restart could lock them out.
 	if q.Number == 0 && !r.sharesSecret(m.check) && !opensLog && !s.opensLog(q) {
 		return &refusal{403, roomwire.ReasonWrongSecret, roomwire.WrongSecretText(m.check != "")}
 	}
@@ -87,7 +87,7 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	r.partition.count(m, 1)
 	r.add(m, q)
 	m.report(true)
-	if m.terms.ViaNode { // the others learn that together with the join
+	if m.terms.ViaNode { // the other members get their new terms together with the join
 		for _, other := range r.members {
 			terms := other.terms
 			terms.ViaNode = s.gate.needsNode(other)
@@ -102,12 +102,13 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	return nil
 }
 
-// sharesSecret reports whether the room is empty, or has a member with the secret of this check.
+// sharesSecret reports whether the room is empty, or has a member whose secret has this check value.
 func (r *room) sharesSecret(check string) bool {
 	return len(r.members) == 0 || slices.ContainsFunc(r.members, func(m *member) bool { return m.check == check })
 }
 
-// opensLog reports whether a join has the secret of the room's log, which is always right.
+// opensLog reports whether a join has the secret of the room's log. That secret is accepted even if the current members
+// use another one.
 func (s joiner) opensLog(q *roomwire.Request) bool {
 	return s.options.OpensLog != nil && s.options.OpensLog(q.Room, q.Check)
 }

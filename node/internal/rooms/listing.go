@@ -14,8 +14,8 @@ type ListedRoom struct {
 	Members int    `json:"members"`
 }
 
-// List returns, ordered by name, the first limit rooms whose name is above after and passes include. It leaves out
-// those that the login could not join. complete is false while former members may still return.
+// List returns up to limit rooms, ordered by name, whose names sort after the given one and pass include. It omits
+// rooms that the login could not join. complete is false while former members may still return.
 func (s *Service) List(
 	ctx context.Context, login *auth.Login, include func(room string) bool, after string, limit int,
 ) (rooms []ListedRoom, complete bool, err error) {
@@ -39,7 +39,8 @@ func (s *Service) List(
 	return rooms[:min(limit, len(rooms))], !all.Incomplete, nil
 }
 
-// listAll asks each service that has partitions. It fails unless it has heard of each partition once.
+// listAll collects the rooms of every service that has partitions. It fails unless the replies cover each partition
+// exactly once.
 func (s guests) listAll(ctx context.Context, after string) (all result, err error) {
 	c := s.coordinator
 	if c == nil {
@@ -66,7 +67,7 @@ func (s guests) listAll(ctx context.Context, after string) (all result, err erro
 	return all, nil
 }
 
-// listOwn counts the members that are on their way from another service too.
+// listOwn lists this service's rooms. The counts include members that are expected back after a move.
 func (s guests) listOwn(after string) (r result, err error) {
 	counts := map[string]int{}
 	err = auth.ErrDraining

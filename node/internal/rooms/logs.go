@@ -20,8 +20,8 @@ import (
 
 const (
 	longPoll = 20 * time.Second
-	readCost = 8 << 10 // the memory of a read that waits
-	waitCost = 3 << 10 // of another request that waits, without its bytes
+	readCost = 8 << 10 // bytes charged for a read in progress
+	waitCost = 3 << 10 // bytes charged for any other waiting request, in addition to its size
 )
 
 // A logService serves the logs of rooms. Its requests need no membership, so they can continue as soon as a restarted
@@ -37,7 +37,7 @@ type logService struct {
 	waiting map[string]chan struct{} // by room; closed when its last waiting request is done
 }
 
-// StartLogs serves a store on the node's own runtime until that ends.
+// StartLogs serves a store on the node's own runtime, and runs the store's background work, until the runtime ends.
 func StartLogs(runtime *host.Runtime, store *roomlog.Store, o Options) error {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &logService{store: store, gate: newGate(o), budget: o.Budget, ctx: ctx}
@@ -86,8 +86,8 @@ func (s *logService) handle(m *host.Message) {
 	}
 }
 
-// inOrder runs a request after the earlier ones about its room. One that may wait for an offloaded log gets a
-// goroutine, so that it does not hold up other rooms.
+// inOrder runs a request after the earlier requests for the same room. A request that may wait for an offloaded log, or
+// that follows one, runs in its own goroutine so that it does not block other rooms.
 func (s *logService) inOrder(c *logCall, mayWait bool, run func()) error {
 	s.mu.Lock()
 	_, busy := s.waiting[c.Room]
@@ -161,7 +161,8 @@ func readLogCall(m *host.Message) (c *logCall, payload []byte, err error) {
 	return c, payload, nil
 }
 
-// admit returns the caller's user if it may make this request now. A write counts as one message.
+// admit checks the caller's permission, and returns its user ID. An append or a snapshot part counts as one message
+// against the rate limit.
 func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	login, err := s.gate.auth.Runtime(c.runtime)
 	if err != nil {
@@ -171,7 +172,7 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	if c.Do == roomwire.LogDelete || c.Do == roomwire.LogDeletePermanently || c.Do == roomwire.LogAllowReuse {
 		return user, s.gate.mayRemove(login, c.Room)
 	}
-	if c.NewCheck != nil { // it locks the other members out
+	if c.NewCheck != nil { // changing the secret locks the other members out
 		if err := s.gate.mayRemove(login, c.Room); err != nil {
 			return "", err
 		}
@@ -187,7 +188,7 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	return user, login.Allow(bytes)
 }
 
-// read answers a read or fetch, and holds its memory until the client has the answer.
+// read answers a read or fetch. Its memory stays reserved until the reply is acknowledged or fails.
 func (s *logService) read(c *logCall) {
 	held := readCost
 	defer func() { s.release(c.runtime, held) }()

@@ -14,27 +14,27 @@ import (
 type member struct {
 	room     *room
 	id       string          // the address of its endpoint
-	endpoint address.Address // the same, parsed
+	endpoint address.Address // id, parsed
 	number   uint64
 	runtime  address.Address
 	run      string
 	address  string
 	user     string
-	login    *auth.Login // at its latest admission
+	login    *auth.Login // from the latest permission check
 	version  int
-	movable  bool   // it can follow its room to another service
-	lazy     bool   // reports of its batches' progress may come late
-	check    string // of its secret, if it has one
+	movable  bool   // the client can follow its room to another service
+	lazy     bool   // the client accepts delayed progress reports
+	check    string // the check value of its secret; empty without a secret
 	terms    roomwire.Terms
 	state    json.RawMessage
-	record   []byte // describes it to the others
+	record   []byte // the encoded Present event that describes it to other members
 
 	feed feed
 	sent sentBatches
 
 	heard     time.Time
 	absence   *time.Timer // runs during the grace period
-	loggedOut bool        // at the last review
+	loggedOut bool        // the last review found no valid login and no grace period
 	removed   bool
 	unreserve func()
 }
@@ -53,8 +53,8 @@ func (m *member) presence() roomwire.Event {
 	return e
 }
 
-// introduction is the record for a member that does not know this one yet. Where members may send to each other, it
-// has the current prekey.
+// introduction returns the record that presents m to a member that does not know it yet. In a room small enough for
+// direct messages, the record includes m's current prekey.
 func (m *member) introduction() []byte {
 	prekey := m.room.service.options.Prekey
 	if prekey == nil || len(m.room.members) > roomwire.MaxDirectLimit {
@@ -65,8 +65,8 @@ func (m *member) introduction() []byte {
 	return e.Record()
 }
 
-// mayHearLate reports whether the member can go on sending if it hears only later that this batch has arrived. Under a
-// rate limit, it waits once a second's messages have reached nobody.
+// mayHearLate reports whether the progress report for batch seq can be delayed without blocking the sender. Under a
+// rate limit, a sender blocks once one second's worth of its messages is unacknowledged.
 func (m *member) mayHearLate(seq uint64) bool {
 	nearRate := m.terms.Rate > 0 && 4*m.sent.recent > m.terms.Rate
 	return m.lazy && seq <= m.sent.reached+maxLazyBatches && !nearRate
@@ -79,7 +79,7 @@ func (m *member) endAbsence() {
 	}
 }
 
-// release frees what waits for the member. What it sent stays with the recipients.
+// release frees the member's feed and reservations. The batches that it sent stay queued for their recipients.
 func (m *member) release() {
 	m.removed = true
 	m.endAbsence()
@@ -88,16 +88,16 @@ func (m *member) release() {
 	m.report(false)
 }
 
-// sentBatches follows the delivery of one member's batches.
+// sentBatches tracks the delivery of one member's batches.
 type sentBatches struct {
-	last       uint64    // the highest that the node has taken
-	reached    uint64    // the highest that any recipient has
-	unreached  int       // bytes of broadcasts that no recipient has
+	last       uint64    // the highest sequence number that the node has accepted
+	reached    uint64    // the highest sequence number that any recipient has acknowledged
+	unreached  int       // bytes of broadcasts that no recipient has acknowledged
 	unsettled  list.List // of uint64: the batches that some recipient lacks, in order
 	latest     map[roomwire.Slot]*entry
-	changed    bool // since the last progress event
+	changed    bool // there is progress since the last report
 	recent     int  // messages since the last review
-	unreported int  // bytes of the batches that have changed it
+	unreported int  // bytes of the batches with progress since the last report
 }
 
 func (s *sentBatches) progress() roomwire.Event {

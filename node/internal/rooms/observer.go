@@ -1,10 +1,12 @@
 package rooms
 
-// An Observer follows the members of one Service. Its methods run under the service's lock, and must not block.
+// An Observer is notified of the memberships of one Service. Its methods run under the service's lock, and must not
+// block.
 type Observer interface {
 	// Member reports the start or the end of a membership.
 	Member(room, id, address, user string, present bool)
-	// Stopping precedes the end of memberships that their members will continue, at another node or after a restart.
+	// Stopping is called before the service ends memberships that the clients will resume, on another node or after a
+	// restart.
 	Stopping()
 }
 

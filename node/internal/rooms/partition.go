@@ -8,10 +8,11 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// Partitions is into how many parts the rooms are divided. It and partitionOf are part of the protocol between nodes.
+// Partitions is the number of partitions into which rooms are hashed. This number and partitionOf are part of the
+// protocol between nodes.
 const Partitions = 64
 
-// returnHold is how long newcomers to a room that has moved wait for its members.
+// returnHold is how long, after a room has moved, new joins are held back so that its members can return first.
 var returnHold = 2 * time.Second
 
 var errMoving = &refusal{503, "unavailable", "the room is moving to another node"}
@@ -26,12 +27,13 @@ const allPartitions = ^partitionSet(0)
 func (s partitionSet) has(p int) bool { return s&(1<<p) != 0 }
 func (s *partitionSet) add(p int)     { *s |= 1 << p }
 
-// A partition is the stay of some rooms at one service. On a single node, all rooms share one.
+// A partition is the state of a group of rooms from the time a service adopts them until it gives them up. On a single
+// node, all rooms share one partition.
 type partition struct {
 	epoch     uint64
 	began     time.Time
-	before    handoff // members are deleted from it as they return
-	frozen    bool    // it is about to move, and takes no more members or messages
+	before    handoff // from the previous service; members are deleted from it as they return
+	frozen    bool    // the partition is about to move, and accepts no more members or messages
 	members   int
 	immovable int // members that cannot follow a move
 }
@@ -40,17 +42,17 @@ func newPartition(before handoff) *partition {
 	return &partition{epoch: 1 + rand.Uint64N(1<<48), began: time.Now(), before: before}
 }
 
-// count follows the members as they come and go.
+// count adjusts the member counts by change, which is 1 for a join and -1 for a departure.
 func (p *partition) count(m *member, change int) {
 	if p.members += change; !m.movable {
 		p.immovable += change
 	}
 }
 
-// unknownWait returns for how long members may still return of which the service knows nothing.
+// unknownWait returns how much longer members that the handoff does not list may return.
 func (p *partition) unknownWait() time.Duration { return max(p.before.Wait-time.Since(p.began), 0) }
 
-// expected returns the members of a room that are on their way from the previous service.
+// expected returns the numbers, by ID, of a room's members that have yet to return after a move.
 func (p *partition) expected(room string) map[string]uint64 {
 	if time.Since(p.began) >= reconnectTime {
 		return nil
@@ -58,7 +60,7 @@ func (p *partition) expected(room string) map[string]uint64 {
 	return p.before.Rooms[room].Members
 }
 
-// wait returns for how long a room may only seem to lack members.
+// wait returns how much longer a room's member list may be incomplete because members are still returning.
 func (p *partition) wait(room string) time.Duration {
 	if len(p.expected(room)) > 0 {
 		return reconnectTime - time.Since(p.began)
@@ -66,7 +68,8 @@ func (p *partition) wait(room string) time.Duration {
 	return p.unknownWait()
 }
 
-// holdsNewcomers reports whether a newcomer would find the room without some of its members.
+// holdsNewcomers reports whether new members must wait, because the room is about to move or its members are still
+// returning.
 func (p *partition) holdsNewcomers(room string) bool {
 	return p.frozen || len(p.expected(room)) > 0 && time.Since(p.began) < returnHold
 }
@@ -82,10 +85,10 @@ func (p *partition) mayResume(id string, q *roomwire.Request) bool {
 	if number, listed := room.Members[id]; listed {
 		return number == q.Number
 	}
-	return q.Epoch != p.epoch && q.Epoch != p.before.Epoch && !room.Closed // otherwise that service has removed it
+	return q.Epoch != p.epoch && q.Epoch != p.before.Epoch && !room.Closed // else that service removed it
 }
 
-// arrived notes a join, and reports whether the room now has all its members back from a move.
+// arrived records a join, and reports whether it was the last one that the room expected after a move.
 func (p *partition) arrived(room, id string) bool {
 	before := p.before.Rooms[room]
 	_, listed := before.Members[id]

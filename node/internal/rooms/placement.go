@@ -2,8 +2,8 @@ package rooms
 
 import "slices"
 
-// balance returns the node for each partition, as an index below nodes, given its present one or -1. No node gets more
-// than its share, and as few partitions as possible move. Those to skip get -1.
+// balance assigns each partition to a node, given as an index below nodes. present has the current assignment, with -1
+// for none. No node gets more than its share, and as few partitions as possible move. Partitions in skip get -1.
 func balance(present [Partitions]int, skip partitionSet, nodes int) (next [Partitions]int) {
 	share, load := (Partitions+nodes-1)/nodes, make([]int, nodes)
 	for p, node := range present {

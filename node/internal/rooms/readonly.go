@@ -15,8 +15,9 @@ const (
 	yjsEmptyAnswer = "\x02\x03\x00\x00"
 )
 
-// readOnlyPart returns the messages of a read-only member's batch that may pass. That is none, except that a Yjs
-// provider has to ask for the document. The node decides this, because released providers apply whatever reaches them.
+// readOnlyPart returns the messages of a read-only member's batch that may be delivered. These are only the messages
+// that a Yjs provider needs to read a document. The node has to filter, because released providers apply every update
+// that they receive.
 func readOnlyPart(r *room, b *roomwire.Batch) (body []byte) {
 	if !strings.HasSuffix(r.name, yjsSuffix) {
 		return nil

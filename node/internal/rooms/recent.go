@@ -4,7 +4,7 @@ import "crypto/sha256"
 
 const maxRecent = 1 << 15 // about 2 MiB
 
-// A recentSet remembers the latest hashes that were added.
+// A recentSet holds the last maxRecent hashes that were added.
 type recentSet struct {
 	known map[textHash]struct{}
 	order []textHash // oldest first

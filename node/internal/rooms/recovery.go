@@ -8,39 +8,42 @@ import (
 )
 
 const (
-	// After a short outage, clients are back within this time. Until then, a room may only seem empty.
+	// reconnectTime is how long clients need to return after a short outage. Until then, a room that looks empty may
+	// still have members.
 	reconnectTime = 4 * time.Second
-	// After a long outage, clients try to reconnect only every 20 s.
+	// longOutage is how long clients need to return after a long outage, when they retry only every 20 s.
 	longOutage = 25 * time.Second
-	// Returning members extend a recovery only during this time.
+	// maxExtension is the time from the start of a recovery in which returning members extend it.
 	maxExtension = time.Minute
-	// A member number is a time, possibly from the clock of another node.
+	// maxClockSkew is how far a member number may be in the future. The number is a timestamp, possibly from another
+	// node's clock.
 	maxClockSkew = time.Hour
-	// Senders keep the same batches, and must not have to drop them.
+	// maxKept limits the bytes that a recovery keeps. Senders keep the same batches, and must not have to drop them.
 	maxKept = roomwire.MaxBacklog / 2
 )
 
-// A recovery is the time after a restart in which a room waits for its former members. The node does not know who
-// they are, so it keeps all messages for whoever returns. A room recovers at most once.
+// A recovery is the period after a restart or a move in which a room waits for its former members. After a restart the
+// node does not know who they are, so it keeps all messages for any member that returns. A room recovers at most once
+// in each epoch of its partition.
 type recovery struct {
 	room         *room
 	started, end time.Time
 	timer        *time.Timer
-	returned     map[uint64]uint32 // the digest that each reported, by member number
+	returned     map[uint64]uint32 // by member number: the digest of the member list that the member reported
 	kept         entryQueue
 }
 
 func (c *recovery) active() bool { return c.timer != nil }
 
-// over reports whether the room has recovered in this stay of its partition.
+// over reports whether the room has already finished a recovery in its partition's current epoch.
 func (c *recovery) over() bool { return c.room.service.recovered.has(c.key()) }
 
 func (c *recovery) key() textHash {
 	return hashOf(fmt.Sprint(c.room.partition.epoch, " ", c.room.name))
 }
 
-// makeSpace reports whether another batch can be taken. Rather than hold up senders, the recovery ends early if the
-// returned members miss nobody.
+// makeSpace reports whether the room can accept another batch. When the buffer is full and the digests show that all
+// members have returned, it ends the recovery early so that senders are not blocked.
 func (c *recovery) makeSpace() bool {
 	if c.kept.bytes <= maxKept {
 		return true
@@ -58,7 +61,8 @@ func (c *recovery) makeSpace() bool {
 	return true
 }
 
-// admit reports whether a join continues a membership from before the restart, and if so waits longer for others.
+// admit reports whether a join resumes a membership from before the restart or move. If so, it starts or extends the
+// recovery.
 func (c *recovery) admit(id string, q *roomwire.Request) bool {
 	service, now := c.room.service, time.Now()
 	_, inUse := c.room.find(q.Number)
@@ -105,7 +109,7 @@ func (c *recovery) replay(m *member) {
 func (c *recovery) expire() {
 	switch left := time.Until(c.end); {
 	case !c.active():
-	case c.room.partition.frozen: // the next service goes on waiting
+	case c.room.partition.frozen: // the next service continues the recovery
 	case left > 0:
 		c.timer.Reset(left)
 	default:

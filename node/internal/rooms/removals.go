@@ -6,7 +6,7 @@ import "github.com/hyroute/hyroute/internal/roomwire"
 // again by itself, as it does after being lost.
 type removals struct{ ended recentSet }
 
-// removalKey begins with the room's partition.
+// removalKey hashes a membership. The first byte of the key is the room's partition.
 func removalKey(room, id string) textHash {
 	key := hashOf(room + "\n" + id)
 	key[0] = byte(partitionOf(room))

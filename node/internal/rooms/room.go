@@ -22,10 +22,10 @@ type room struct {
 	service   *Service
 	partition *partition
 	name      string
-	members   []*member // by number
-	highest   uint64    // member number so far
-	entries   uint64    // created so far
-	unreached int       // bytes of broadcasts that no member has
+	members   []*member // sorted by number
+	highest   uint64    // the highest member number so far
+	entries   uint64    // the number of entries created so far
+	unreached int       // bytes of broadcasts that no member has acknowledged
 	recovery  recovery
 }
 
@@ -58,7 +58,8 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	}
 	m.feed.schedule()
 
-	// A broadcast goes to the members that its sender knows, so the join ends only when the others know of it.
+	// A broadcast goes only to the members that its sender knows, so the new member is told Ready once the others have
+	// acknowledged its announcement, or after announceTimeout.
 	announcement := r.newEntry(m.introduction(), len(r.members))
 	announcement.freed = sync.OnceFunc(func() { r.tell(m, roomwire.Event{Type: roomwire.Ready}) })
 	r.service.after(announceTimeout, announcement.freed)
@@ -97,7 +98,7 @@ func (r *room) setState(m *member, state json.RawMessage) {
 	r.announce(e, m)
 }
 
-// setTerms tells a member its new terms, and the others if it has gained or lost the right to send.
+// setTerms tells a member its new terms. If it has gained or lost the permission to send, the others are told too.
 func (r *room) setTerms(m *member, terms roomwire.Terms) {
 	before := m.terms
 	if m.terms = terms; terms == before {
@@ -156,10 +157,11 @@ func (r *room) publish(sender *member, b *roomwire.Batch) error {
 	return nil
 }
 
-// checkBudget returns an error if there is no memory for a batch. The member that lags most then has to go, or it
-// would hold up the room.
+// checkBudget returns an error if the memory budget has no room for a batch. In that case it also removes the slowest
+// member if that lags by more than minEvictedLag, because its queue would block the whole room.
 func (r *room) checkBudget(size int) error {
-	// As a large holder, a room leaves memory for the feeds that empty its queues.
+	// Reserve as a large holder, which the budget refuses early. That leaves memory for the packets that drain the
+	// queues.
 	memory := r.service.options.Budget
 	err := memory.Reserve(budget.Messages, size, roomwire.MaxBacklog)
 	if err == nil {

@@ -1,5 +1,3 @@
-// Package rooms keeps the member lists of rooms and fans out their messages (docs/internals/room-protocol.md). It stores
-// nothing: after a restart, members join again and resend what was not delivered.
 package rooms
 
 import (
@@ -24,7 +22,7 @@ const (
 	defaultGrace      = 4 * time.Second
 	defaultMaxMembers = 2048
 	reviewInterval    = time.Second
-	probeAfter        = 15 * time.Second // of silence; members send a request every 3 s
+	probeAfter        = 15 * time.Second // silence after which a member is probed; members send a request every 3 s
 	memberCost        = 2<<10 + roomwire.MaxState
 )
 
@@ -34,10 +32,10 @@ type Options struct {
 	Resolver   *destinations.Resolver
 	Budget     *budget.Budget
 	Grace      time.Duration // how long a member may be disconnected; default 4 s
-	MaxMembers int           // of one room; default 2,048
+	MaxMembers int           // per room; default 2,048
 	// Prekey returns a runtime's signed prekey, for the member list. It may be nil.
 	Prekey func(runtime address.Address) (prekey string, connected bool)
-	// OpensLog reports whether a room has a log that was written with the secret of this check. It may be nil.
+	// OpensLog reports whether a room has a log whose secret has this check value. It may be nil.
 	OpensLog func(room, check string) bool
 	Observer Observer // may be nil
 	// Cluster makes Start spread the rooms over the nodes. It is nil on a single node.
@@ -61,12 +59,12 @@ type Service struct {
 	stop     context.CancelFunc
 	tasks    sync.WaitGroup
 
-	coordinator *coordinator // of the queue owner in a cluster; otherwise nil
-	needsTicket bool         // members come only by way of the queue owner
+	coordinator *coordinator // set only for the queue owner's well-known service in a cluster
+	needsTicket bool         // a join needs a ticket from the queue owner
 
-	mu         sync.Mutex // guards all rooms, members and entries, and the feeder
+	mu         sync.Mutex // guards the following, all rooms, members and entries, and part of the feeder
 	closed     bool
-	partitions [Partitions]*partition // nil: it is elsewhere
+	partitions [Partitions]*partition // nil for a partition that is served elsewhere
 	rooms      map[string]*room
 	members    map[string]*member   // by ID
 	byRuntime  map[string][]*member // by runtime URL
@@ -109,7 +107,7 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 	s.tasks.Go(func() {
 		for e := range events {
 			if p, ok := e.(host.PresenceChanged); ok && p.Status != "live" {
-				go s.locked(func() { s.disconnected(p.Peer) }) // a reader that waits would miss events
+				go s.locked(func() { s.disconnected(p.Peer) }) // blocking this loop would lose events
 			}
 		}
 		s.release()
@@ -150,7 +148,7 @@ func (s *Service) release() {
 	})
 }
 
-// Stats returns the current numbers.
+// Stats returns the service's current load.
 func (s *Service) Stats() Stats {
 	all, _, _ := mover{s}.served()
 	s.mu.Lock()
@@ -176,7 +174,7 @@ func (s *Service) handle(m *host.Message) {
 		return
 	}
 	answer, err := roomwire.Answer{}, auth.ErrDraining
-	var stays bool // so its next frame can acknowledge the reply
+	var stays bool // the sender is still a member, so its next frame can acknowledge the reply
 	s.feeder.serve(func() {
 		if m.IsBytes() {
 			answer.Last, err = s.publish(m.From, m.Bytes())
@@ -223,7 +221,8 @@ func (s *Service) serve(request *host.Message) (answer roomwire.Answer, err erro
 	return answer, err
 }
 
-// room finds a room, or returns a new one that is not listed yet. Its partition is nil if that is elsewhere.
+// room returns the named room, or a new one that is not in s.rooms yet. The new room's partition is nil if another
+// service has it.
 func (s *Service) room(name string) *room {
 	if r := s.rooms[name]; r != nil {
 		return r
@@ -249,7 +248,7 @@ func (s *Service) removeOther(m *member, q *roomwire.Request) error {
 	return nil
 }
 
-// expel ends a membership for good. The member may be away, or have been lost already.
+// expel ends a membership and keeps it from being resumed. The member may be disconnected or already removed.
 func (s *Service) expel(r *room, id string) {
 	s.removals.add(r.name, id)
 	if m := s.members[id]; m != nil && m.room == r {
@@ -302,8 +301,8 @@ func (s *Service) forget(m *member) {
 	}
 }
 
-// disconnected starts the grace period of a runtime's members. Only the acknowledgement of a later feed ends it: a
-// runtime that returns may be a reloaded page, which is in no room.
+// disconnected starts the grace period of a runtime's members. Only the acknowledgement of a later packet ends the
+// period. A reconnection does not, because the runtime may be a reloaded page, which is in no room.
 func (s *Service) disconnected(runtime string) {
 	for _, m := range s.byRuntime[runtime] {
 		if m.feed.probe(); m.absence != nil {

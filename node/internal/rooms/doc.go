@@ -1,0 +1,15 @@
+// Package rooms keeps the member lists of rooms, fans out their messages (docs/internals/room-protocol.md), and serves
+// their logs. Membership and messages are held only in memory: after a restart, members join again and resend what was
+// not delivered. Logs are stored by package roomlog. StartLogs serves them to runtimes, and GuestLogs to guests, which
+// are clients that use a room without joining it, as over the HTTP API.
+//
+// A Service holds the rooms. A room encodes each batch of messages or event once, as an entry, and queues it in the
+// feed of each recipient. The feeder sends the feeds as packets. The gate checks identities and permissions.
+//
+// In a cluster, rooms are hashed into partitions. Each node's Cluster runs a Service, and the coordinator on the queue
+// owner assigns the partitions to those services (docs/internals/room-partitions.md).
+//
+// Service.mu guards all rooms, members, feeds, entries and partitions of a service. Cluster.control and feeder.posting
+// are taken before it; feeder.mu and coordinator.mu may be taken while it is held. The logService has its own lock, and
+// does not use Service.mu.
+package rooms
