@@ -6,11 +6,12 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// A tombstone is an empty log that marks its room as permanently deleted. It has a check that no secret gives, so that
-// a node of 0.3.0 refuses writers too.
+// tombstoneCheck is the check value of a tombstone, an empty log that marks its room as permanently deleted. No secret
+// produces this value, so a node of version 0.3.0, which does not know tombstones, refuses writers too.
 const tombstoneCheck = "deleted"
 
-// Delete removes the log of a request's room, whatever its secret.
+// Delete removes the log of a request's room, whatever its secret. If q.ID is set, only the log with that ID is
+// removed. A tombstone stays.
 func (s *Store) Delete(q *roomwire.LogRequest) roomwire.LogAnswer {
 	return s.removeIf(q.Room, func(x summary) bool { return !x.tombstone && (q.ID == 0 || q.ID == x.ID) })
 }
@@ -37,7 +38,7 @@ func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAn
 	return a
 }
 
-// remove deletes a log. It needs no disk, also for an offloaded one.
+// remove deletes a log. It reads nothing from the disk, even for an offloaded log.
 func (s *Store) remove(at *slot) {
 	room, j := at.room, s.storage.journal
 	if l := at.log; l != nil {
@@ -72,7 +73,7 @@ func (s *Store) DeletePermanently(room, user string) (roomwire.LogAnswer, error)
 		}
 	case old.head().tombstone:
 		return a, nil
-	default: // frees room, so no limit applies
+	default: // this frees space, so no limit applies
 		s.storage.journal.Hold()
 		s.remove(old)
 		a.Deleted = true

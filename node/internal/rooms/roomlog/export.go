@@ -9,10 +9,10 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// An Exporter turns the records of a journal into those that it would have if no log had been offloaded, so that an
-// archive needs nothing else. Pass all records to Scan, then all to Filter, and then call Finish.
+// An Exporter converts a journal's records into those that it would have if no log had been offloaded, so that an
+// archive is self-contained. Pass all records to Scan, then all to Filter, and then call Finish.
 type Exporter struct {
-	summaries map[uint64][]byte // by entry
+	summaries map[uint64][]byte // by journal entry ID
 	lastID    uint64
 	format    byte
 }
@@ -41,7 +41,8 @@ func (x *Exporter) Scan(record []byte) error {
 // Format returns the format of the resulting records.
 func (x *Exporter) Format() int { return int(max(x.format, journal.RoomLog.Format())) }
 
-// Filter passes on a record without the summaries, and without the blocks of a move that was interrupted.
+// Filter passes a record to visit without the entries about blobs, and without blocks left by an interrupted copy of an
+// offloaded log.
 func (x *Exporter) Filter(record []byte, visit func(record []byte) error) error {
 	kept, err := journal.Filter(record, func(_ uint64, kind journal.Kind, data []byte) bool {
 		return !aboutBlobs(kind) && (kind != journal.RoomBlock || x.summaries[journal.NewDecoder(data).Uint()] == nil)
@@ -52,7 +53,7 @@ func (x *Exporter) Filter(record []byte, visit func(record []byte) error) error 
 	return visit(kept)
 }
 
-// Finish passes on the entries of the offloaded logs.
+// Finish reads the offloaded logs from their blobs, and passes them to visit as journal records.
 func (x *Exporter) Finish(read BlobReader, visit func(record []byte) error) error {
 	for _, id := range slices.Sorted(maps.Keys(x.summaries)) {
 		d := journal.NewDecoder(x.summaries[id])
@@ -72,7 +73,7 @@ func (x *Exporter) Finish(read BlobReader, visit func(record []byte) error) erro
 type BlobReader func(from blob.Ref, offset, size int) ([]byte, error)
 
 func (x *Exporter) export(id uint64, stored summary, read BlobReader, visit func([]byte) error) error {
-	var window []byte // what was read last
+	var window []byte // the range of the blob that was read last
 	start := 0
 	at := func(offset, size int) (_ []byte, err error) {
 		if offset+size > start+len(window) {

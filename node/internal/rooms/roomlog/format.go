@@ -8,7 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// This file has the entries of the journal (docs/internals/data-format.md).
+// This file encodes and restores the journal entries of logs (docs/internals/data-format.md).
 
 func encodeLog(l *log) journal.Encoder {
 	e := journal.Encoder{}.Strings(l.room, l.check).Uint(l.id).Flags(l.whole).Time(l.written).Uint(l.start)
@@ -43,7 +43,7 @@ func readCharges(d *journal.Decoder) charges {
 	return c
 }
 
-// readLog leaves the parts of the snapshot with only their IDs.
+// readLog decodes a RoomLog entry. The parts of the resulting snapshot have only their IDs.
 func readLog(s *storage, d *journal.Decoder) *log {
 	l := &log{storage: s, writers: writers{}}
 	d.Strings(&l.room, &l.check)
@@ -80,7 +80,8 @@ func encodeBatch(log uint64, b *batch, user string) journal.Encoder {
 	return e.Uint(b.start).Uint(b.writer).Uint(b.first).Time(b.time)
 }
 
-// A blockValue is the result of encodePart or encodeBatch, the data, and a batch's forOthers.
+// A blockValue is a RoomBlock entry to encode: the fields from encodePart or encodeBatch, the data, and for a batch its
+// forOthers.
 type blockValue struct {
 	fields, data []byte
 	forOthers    int
@@ -94,7 +95,7 @@ func (v blockValue) AppendTo(b []byte) []byte {
 	return e
 }
 
-// A storedBlock is a batch, or with a count of 0 a part of a snapshot.
+// A storedBlock is a decoded RoomBlock entry: a batch or, if count is 0, a part of a snapshot.
 type storedBlock struct {
 	batch
 	log uint64
@@ -114,7 +115,7 @@ func readBlock(d *journal.Decoder) (b storedBlock) {
 	return b
 }
 
-// restoreSummaries adds the offloaded logs to an index, and returns the numbers of their entries.
+// restoreSummaries adds the offloaded logs to an index, and returns the IDs of their journal entries.
 func restoreSummaries(s *storage, to *index) (ids []uint64, err error) {
 	for _, e := range s.journal.Recovered(journal.OffloadedLog) {
 		d := e.Fields()
@@ -130,7 +131,7 @@ func restoreSummaries(s *storage, to *index) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// restore rebuilds the logs in the journal. It ignores the limits, which may have been lowered: what was confirmed
+// restore rebuilds the logs in the journal. It ignores the limits, which may have been lowered, because confirmed data
 // must not be lost. offloaded is the result of restoreSummaries.
 func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 	logs := map[uint64]*log{}
@@ -150,7 +151,7 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 		}
 		l.writers.note(s, id, last, index).entry = e
 	}
-	if len(logs) == 0 { // spares a node without logs another pass over its messages
+	if len(logs) == 0 { // saves a node without logs another pass over its messages
 		return nil, nil
 	}
 	batches := map[*log][]batch{}
@@ -160,7 +161,7 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 			b := readBlock(d)
 			l := logs[b.log]
 			if _, found := slices.BinarySearch(offloaded, b.log); found {
-				continue // of a move or an upload that was not finished
+				continue // left by an unfinished copy or upload
 			}
 			if !d.Require(l != nil) {
 				return d.Err()
@@ -168,7 +169,7 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 			if b.ref, b.data = item.Ref, nil; b.count > 0 {
 				batches[l] = append(batches[l], b.batch)
 			} else if !l.snapshot.restorePart(b.block) {
-				continue // of an upload that was not finished
+				continue // left by an unfinished upload
 			}
 			s.journal.Retain(b.ref)
 			s.count(&b.block, 1)
@@ -192,7 +193,8 @@ func (x *snapshot) restorePart(b block) bool {
 	return i >= 0
 }
 
-// restorePayers charges a snapshot of 0.3.0, which names no payers, to its sender.
+// restorePayers charges a restored snapshot to the quotas. One stored by version 0.3.0 names no payers, and is charged
+// to its sender.
 func (x *snapshot) restorePayers(s *storage) {
 	if x.payers == nil && len(x.parts) > 0 {
 		x.payers = split(x.parts[0].user, x.charge(), 0)
@@ -200,7 +202,7 @@ func (x *snapshot) restorePayers(s *storage) {
 	s.charge(x.payers, 1)
 }
 
-// restoreBatches reports whether the log is complete.
+// restoreBatches adds the recovered batches in order, and reports whether the log is complete.
 func (l *log) restoreBatches(batches []batch) bool {
 	slices.SortFunc(batches, func(a, b batch) int { return cmp.Compare(a.start, b.start) })
 	if l.end = l.start; len(batches) > 0 {

@@ -12,11 +12,11 @@ import (
 
 const leafSize = 256
 
-// A slot is a room that has a log.
+// A slot is the index entry of a room that has a log.
 type slot struct {
 	room    string
-	log     *log           // nil while it is offloaded and not loaded
-	summary *journal.Entry // only then
+	log     *log           // nil while the log is offloaded and not loaded
+	summary *journal.Entry // set only while log is nil
 }
 
 // unload leaves only the summary in memory.
@@ -31,7 +31,8 @@ func (at *slot) chargeSummary(s *storage, sign int) {
 	s.chargeMemory(cost)
 }
 
-// head returns what is known without the disk. Of a log in memory, that leaves out the payers and the location.
+// head returns what is known about the log without reading the disk. For a log in memory, only the Description, check
+// and tombstone are set.
 func (at *slot) head() summary {
 	if l := at.log; l != nil {
 		return summary{Description: l.describe(), check: l.check, tombstone: l.tombstone}
@@ -39,7 +40,7 @@ func (at *slot) head() summary {
 	return readSummary(at.summary.Fields())
 }
 
-// blob returns the zero Ref for a log in the journal, and for a nil slot.
+// blob returns the blob of an offloaded log. It returns the zero Ref for a log in the journal, and for a nil slot.
 func (at *slot) blob() blob.Ref {
 	switch {
 	case at != nil && at.log == nil:
@@ -50,11 +51,11 @@ func (at *slot) blob() blob.Ref {
 	return blob.Ref{}
 }
 
-// An index has the slots in the order of their names, in leaves that are never empty. Unlike a map it can be listed
-// in pages, and it shrinks. A pointer to a slot is valid until the next add or remove.
+// An index holds the slots sorted by room name, in leaves that are never empty. Unlike a map, it can be listed in
+// pages, and it shrinks. A pointer to a slot is valid until the next add or remove.
 type index struct{ leaves [][]slot }
 
-// seek returns where a room is or would be.
+// seek returns the position at which a room's slot is, or would be inserted.
 func (x *index) seek(room string) (leaf, i int, found bool) {
 	if len(x.leaves) == 0 {
 		return 0, 0, false
@@ -106,7 +107,7 @@ func (x *index) remove(room string) {
 	}
 }
 
-// from yields the slots from a name on. The index must not change meanwhile.
+// from yields the slots in order, starting at the given name. The index must not change meanwhile.
 func (x *index) from(room string) iter.Seq[slot] {
 	return func(yield func(slot) bool) {
 		for leaf, i, _ := x.seek(room); leaf < len(x.leaves); leaf, i = leaf+1, 0 {

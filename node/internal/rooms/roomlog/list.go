@@ -12,7 +12,7 @@ import (
 type Description struct {
 	Room                      string
 	ID                        uint64
-	Entries                   int // after the snapshot
+	Entries                   int // the number of entries after the snapshot
 	EntryBytes, SnapshotBytes int
 	Written                   time.Time
 	Secret                    bool
@@ -22,8 +22,8 @@ func (d Description) fill(info *roomwire.LogSummary) {
 	info.ID, info.Entries, info.EntryBytes, info.SnapshotBytes = d.ID, d.Entries, d.EntryBytes, d.SnapshotBytes
 }
 
-// List yields the logs whose rooms begin with prefix, come after a name and match, in the order of their names. It
-// reads nothing from the disk. match, which may be nil, and the loop's body run without the Store's lock.
+// List yields, in order, the logs whose room names begin with prefix, sort after the given name, and pass match. It
+// reads nothing from the disk. match may be nil. Both match and the loop's body run without the Store's lock.
 func (s *Store) List(prefix, after string, match func(room string) bool) iter.Seq[Description] {
 	return func(yield func(Description) bool) {
 		for room := range s.rooms(prefix, after) {
@@ -36,7 +36,7 @@ func (s *Store) List(prefix, after string, match func(room string) bool) iter.Se
 	}
 }
 
-// rooms yields names as List does. It takes the lock for a few at a time.
+// rooms yields room names in the same order as List. It holds the lock only while it copies up to leafSize names.
 func (s *Store) rooms(prefix, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for from, names := max(prefix, after+"\x00"), make([]string, 0, leafSize); ; names = names[:0] {

@@ -12,14 +12,14 @@ import (
 
 const (
 	maxBlobReads = 8
-	loadedTime   = 30 * time.Second // for which memory keeps an offloaded log that nobody uses
+	loadedTime   = 30 * time.Second // how long an unused offloaded log stays in memory
 )
 
-// A loader brings offloaded logs back: into memory for any request, and into the journal for a change. Its methods
-// need the Store's lock, unless they say otherwise, and release it while they wait.
+// A loader brings offloaded logs back: into memory for any request, and into the journal for a change. Unless noted
+// otherwise, its methods must be called with the Store's lock, and release it while they wait.
 type loader struct {
 	store *Store
-	reads chan struct{} // apart from the journal's, so that a silent stream holds up only offloaded logs
+	reads chan struct{} // a semaphore separate from storage.reads, so a stalled stream blocks only offloaded logs
 }
 
 // load returns a room's log, or nil if it has none.
@@ -51,7 +51,8 @@ func (x *loader) load(room string) (*log, error) {
 	}
 }
 
-// install charges the budget even beyond its limit, as the log was once accepted. It makes room by unloading others.
+// install decodes an offloaded log into its slot. It charges the budget even beyond the limit, because the log was
+// accepted earlier. If memory is short, it first unloads other logs.
 func (x *loader) install(at *slot, data []byte) error {
 	s, stored := &x.store.storage, readSummary(at.summary.Fields())
 	l, err := readHeader(s, stored, data[:stored.headerSize])
@@ -75,7 +76,7 @@ func (x *loader) install(at *slot, data []byte) error {
 	return nil
 }
 
-// unloadIdle frees the memory of the offloaded logs that have been unused for that long. It does not wait.
+// unloadIdle frees the memory of the offloaded logs that have been unused for at least idle. It does not wait.
 func (x *loader) unloadIdle(idle time.Duration) {
 	for l := range x.store.storage.loaded {
 		if time.Since(l.used) >= idle {
@@ -93,7 +94,7 @@ func (x *loader) unload(l *log) {
 	}
 }
 
-// read must be called without the lock.
+// read returns a range of a room's blob. It must be called without the lock.
 func (x *loader) read(room string, from blob.Ref, offset, size int) ([]byte, error) {
 	s := x.store
 	select {
@@ -116,8 +117,8 @@ func (x *loader) read(room string, from blob.Ref, offset, size int) ([]byte, err
 	return data, err
 }
 
-// fill reads the data of copies of a log's blocks, which are in their order. It must be called without the lock, and
-// reports false if the log has changed meanwhile.
+// fill reads the data into blocks, which must be copies of a log's blocks in log order. It must be called without the
+// lock, and reports false if the log has changed meanwhile.
 func (x *loader) fill(room string, from blob.Ref, blocks []*block) (complete bool, err error) {
 	if wanted := inBlob(blocks); len(wanted) > 0 {
 		first, last := wanted[0], wanted[len(wanted)-1]
@@ -134,7 +135,8 @@ func (x *loader) fill(room string, from blob.Ref, blocks []*block) (complete boo
 	return x.store.storage.load(blocks)
 }
 
-// change calls apply, and again after it has copied what that lacks.
+// change calls apply. Whenever apply returns a notCopied error, change copies the missing blocks into the journal and
+// calls apply again.
 func (x *loader) change(apply func() error) error {
 	for {
 		err := apply()
@@ -149,8 +151,9 @@ func (x *loader) change(apply func() error) error {
 	}
 }
 
-// beginMove keeps a log in memory until end is called, which drops the copies if the log has not returned by then.
-// Meanwhile the disk quota does not count the blob as well as its copies.
+// beginMove pins an offloaded log in memory until end is called. If the log has not returned to the journal by then,
+// the last end drops the copied blocks. Meanwhile the blob is left out of the disk quota, so that the data is not
+// counted twice.
 func (x *loader) beginMove(l *log) (end func()) {
 	s, o := l.storage, l.offloaded
 	if o.movers++; o.movers == 1 {
@@ -173,7 +176,8 @@ func (x *loader) beginMove(l *log) (end func()) {
 	}
 }
 
-// copyBlocks returns when the journal has the blocks, or the log is no longer offloaded.
+// copyBlocks copies the needed blocks from the blob into the journal. It stops early if the log changes or is no longer
+// offloaded.
 func (x *loader) copyBlocks(need *notCopied) error {
 	s, l := x.store, need.log
 	for step := 0; l.lacks(need.after); step++ {
@@ -186,7 +190,7 @@ func (x *loader) copyBlocks(need *notCopied) error {
 		}
 		s.mu.Unlock()
 		complete, err := x.fill(l.room, from, some)
-		if err == nil && step > 0 { // or a large log would pile up in the journal's memory
+		if err == nil && step > 0 { // otherwise a large log would pile up in the journal's memory
 			err = s.storage.journal.Sync()
 		}
 		s.mu.Lock()
@@ -201,7 +205,7 @@ func (x *loader) copyBlocks(need *notCopied) error {
 	return nil
 }
 
-// addCopies stores those of some blocks that the log still lacks.
+// addCopies writes the given blocks to the journal, except those that it already has.
 func (l *log) addCopies(some []*block, size int, frees bool) error {
 	s, data := l.storage, map[int][]byte{}
 	for _, b := range some {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	logCost = 2 << 10 // memory, without blocks and writers
+	logCost = 2 << 10 // bytes of memory per log, excluding blocks and writers
 	maxRuns = 1024
 	// emptyLife is how long a log stays after trimming has emptied it, so that the positions in it remain valid.
 	emptyLife = 30 * 24 * time.Hour
@@ -22,34 +22,34 @@ const (
 // A batch holds the entries that one append added.
 type batch struct {
 	block
-	start, count  uint64 // it has the indexes start+1 to start+count
+	start, count  uint64 // the batch has the indexes start+1 to start+count
 	writer, first uint64
 	time          time.Time
-	forOthers     int // the part of its charge that is not its user's own data
+	forOthers     int // the bytes of its charge that its user stores on behalf of others
 }
 
 func (b *batch) payers() charges { return split(b.user, b.charge(), b.forOthers) }
 
 func (b *batch) end() uint64 { return b.start + b.count }
 
-// A run is the appends between two starts of the node. After a backup is restored, other entries get the same indexes
-// again, but in another run.
+// A run is the sequence of appends between two starts of the node. After a backup is restored, new entries reuse
+// indexes, but in another run, so a position with a run ID is unambiguous.
 type run struct {
 	id  uint64
-	end uint64 // 0 for the last one
+	end uint64 // the run's last index; 0 for the latest run
 }
 
-// A log is the entries of one room after the index start, and the snapshot that stands for those before.
+// A log holds one room's entries after the index start, and the snapshot that replaces the earlier ones.
 type log struct {
 	storage   *storage
 	entry     *journal.Entry
 	room      string
-	check     string // of the room's secret
+	check     string // the check value of the room's secret
 	id        uint64
 	whole     bool // a writer has asked never to trim it
 	tombstone bool
 	runs      []run
-	running   bool // the last run is that of this Store
+	running   bool // the last run was started by this Store
 	written   time.Time
 
 	snapshot   snapshot
@@ -57,7 +57,7 @@ type log struct {
 	batches    []batch // the first one may begin before start
 	entryBytes int
 	writers    writers
-	unnumbered uint64 // the writer of AppendUnnumbered
+	unnumbered uint64 // the writer ID that AppendUnnumbered uses
 
 	recent  recentBatches
 	uploads map[uint64]*upload
@@ -65,11 +65,11 @@ type log struct {
 	offloaded *offloaded    // nil for a log in the journal
 	place     *list.Element // in storage.inJournal
 	used      time.Time
-	version   int  // rises with each use or change
-	returned  bool // it was offloaded before
+	version   int  // rises with each use or change; the offloader detects both by it
+	returned  bool // the log has come back to the journal after being offloaded
 }
 
-// newLog returns a log that exists once an append has succeeded.
+// newLog returns an empty log that is neither stored nor indexed yet.
 func newLog(s *storage, room, check string) *log {
 	return &log{storage: s, room: room, check: check, id: randomID(), writers: writers{}}
 }
@@ -79,9 +79,10 @@ func randomID() uint64 { return 1<<48 + rand.Uint64N(1<<48) }
 
 func (l *log) size() int { return l.snapshot.size + l.entryBytes }
 
-// save writes the log's entry, within a group of the journal.
+// save writes the log's journal entry, or its summary if blocks are still only in a blob. The caller must have opened a
+// journal group.
 func (l *log) save() {
-	if l.lacks(0) { // it was trimmed
+	if l.lacks(0) { // an offloaded log was trimmed
 		l.storage.set(l.entry, journal.OffloadedLog, summarize(l, l.offloaded.location).encode())
 		return
 	} else if l.offloaded != nil {
@@ -97,7 +98,8 @@ func (l *log) count(sign int) {
 	l.storage.chargeMemory(sign * logCost)
 }
 
-// has reports whether the entries up to a position are those that its holder has read.
+// has reports whether p is a position in this log's history, so that the entries up to p are those that the client has
+// read.
 func (l *log) has(p roomwire.LogPosition) bool {
 	for i, r := range slices.Backward(l.runs) {
 		if r.id == p.Run {
@@ -107,7 +109,8 @@ func (l *log) has(p roomwire.LogPosition) bool {
 	return false
 }
 
-// trimmable is false if later entries may depend on earlier ones.
+// trimmable reports whether retention may drop the log's oldest entries. It must not if later entries may depend on
+// them.
 func (l *log) trimmable(r destinations.RoomLog) bool { return r.Trim && !l.whole && l.snapshot.id == 0 }
 
 func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, r destinations.RoomLog) error {
@@ -129,7 +132,7 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 		return err
 	}
 	defer s.journal.Release()
-	if l.lacks(0) { // only now, so that a refused append moves nothing
+	if l.lacks(0) { // checked last, so that a refused append copies nothing
 		return &notCopied{log: l}
 	}
 	l.written = time.Now()
@@ -148,7 +151,8 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	return nil
 }
 
-// nextUnnumbered takes a new writer once the last one's number is forgotten, because readers may remember it.
+// nextUnnumbered returns the writer ID and entry number for AppendUnnumbered. If the log has forgotten that writer, it
+// picks a new ID, because readers may remember the old one's numbers.
 func (l *log) nextUnnumbered() (writer, first uint64) {
 	if l.writers.last(l.unnumbered) == 0 {
 		l.unnumbered = randomID()
@@ -201,7 +205,7 @@ func (l *log) retain(r destinations.RoomLog, now time.Time) bool {
 	return len(l.batches) > 0 || !expired(l.written.Add(emptyLife))
 }
 
-// cut drops the entries up to an index, within a group of the journal.
+// cut drops the entries up to an index. The caller must have opened a journal group.
 func (l *log) cut(index uint64) {
 	for l.start = index; len(l.batches) > 0 && l.batches[0].end() <= index; l.batches = l.batches[1:] {
 		b := &l.batches[0]
@@ -216,7 +220,7 @@ func (l *log) cut(index uint64) {
 	}
 }
 
-// expireCaches reports whether recent batches or uploads are left.
+// expireCaches drops old recent batches and stalled uploads, and reports whether any of either are left.
 func (l *log) expireCaches(now time.Time) bool {
 	l.recent.expire(l.storage, now.Add(-recentTime))
 	l.dropUploads(func(u *upload) bool { return now.Sub(u.continued) > uploadTimeout })

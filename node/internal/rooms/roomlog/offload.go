@@ -14,9 +14,9 @@ import (
 
 const (
 	batchLogs   = 128
-	batchBytes  = 4 << 20   // a larger log goes alone
-	copyBytes   = 512 << 10 // of one log at a time
-	writesAhead = 16        // logs that are written at the same time; a cluster then shares their syncs
+	batchBytes  = 4 << 20   // a larger log is offloaded in a batch of its own
+	copyBytes   = 512 << 10 // bytes of one log that are copied at a time
+	writesAhead = 16        // logs written concurrently, so that a cluster can share their syncs
 	maxBackoff  = time.Minute
 )
 
@@ -25,7 +25,7 @@ var errChanged = errors.New("the log has changed")
 // Offloading says where the closed logs of a durable Store go.
 type Offloading struct {
 	Stream blob.Stream
-	Files  blob.Files // nil if they cannot be seen, as on external servers
+	Files  blob.Files // nil if the stream's files are not accessible, as on external servers
 	// Allowed returns an error while some node could not read the journal's next format. It may be nil.
 	Allowed func(context.Context) error
 	Logger  *slog.Logger
@@ -36,20 +36,20 @@ type offloader struct {
 	Offloading
 	store *Store
 	wake  chan struct{}
-	turn  chan struct{} // see blob.Packer
+	turn  chan struct{} // held during a batch, to exclude the blob.Packer
 
-	// Guarded by the Store's lock.
+	// The Store's lock guards these fields.
 	failing bool // the last batch moved nothing, because of an error
-	short   bool // memory was at the last look, so it looks often
-	freeing bool // memory is short, and a batch that is under way will free some
+	short   bool // memory was short at the last pick, so the offloader polls often
+	freeing bool // memory is short, and a batch in progress will free some
 }
 
-// A move is one log on its way out.
+// A move is the state of one log that is being offloaded.
 type move struct {
 	log     *log
 	version int
 	header  []byte
-	blocks  []*block // copies
+	blocks  []*block // copies, for use without the lock
 	blob    blob.Ref
 	err     error
 }
@@ -87,7 +87,7 @@ func (o *offloader) run(ctx context.Context) {
 	}
 }
 
-// pick returns the logs that should leave now, and how long to wait after them.
+// pick returns the logs to offload now, and how long to wait before the next pick.
 func (o *offloader) pick() (moves []*move, pause time.Duration) {
 	s := o.store
 	s.mu.Lock()
@@ -124,7 +124,8 @@ func (o *offloader) pick() (moves []*move, pause time.Duration) {
 	return nil, min(soonest, time.Second)
 }
 
-// offload returns an error if none of the logs could be written.
+// offload writes logs to blobs, and replaces them by summaries. A failure of single logs is an error only if no log was
+// replaced.
 func (o *offloader) offload(ctx context.Context, moves []*move) error {
 	s := &o.store.storage
 	if o.Allowed != nil && !s.blobs.Started() {
@@ -146,7 +147,7 @@ func (o *offloader) offload(ctx context.Context, moves []*move) error {
 			if m.err = context.Cause(ctx); m.err == nil {
 				m.err = o.write(ctx, batch, m)
 			}
-			if errors.Is(m.err, context.DeadlineExceeded) { // the others would wait as long
+			if errors.Is(m.err, context.DeadlineExceeded) { // the other writes would time out too
 				cancel(m.err)
 			}
 			<-turns
@@ -201,7 +202,7 @@ func leading(blocks []*block) []*block {
 	return blocks[:n]
 }
 
-// commit replaces by summaries those logs that nobody has used since they were picked.
+// commit replaces the written logs by summaries, except those that were used since they were picked.
 func (o *offloader) commit(batch *blob.Batch, moves []*move) (count int, failure error) {
 	s := o.store
 	s.mu.Lock()
@@ -213,7 +214,7 @@ func (o *offloader) commit(batch *blob.Batch, moves []*move) (count int, failure
 		switch l := m.log; {
 		case s.log(l.room) != l || l.version != m.version:
 		case m.err != nil:
-			l.use() // so that it does not hold up the others
+			l.use() // moves it to the back, so that it does not block the others
 			failure = cmp.Or(failure, m.err)
 		default:
 			delete(s.active, l)

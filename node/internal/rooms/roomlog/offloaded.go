@@ -8,9 +8,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// offloaded is the state of a log that is in memory, but whose entry in the journal is a summary. Such a log can be
-// read and trimmed. Before any other change, the blocks that will remain are copied into the journal, and the log's
-// next save then replaces the summary.
+// offloaded is the state of a log that is in memory, but whose journal entry is a summary. Such a log can be read and
+// trimmed. Before any other change, the blocks that will remain are copied into the journal, and the log's next save
+// then replaces the summary.
 type offloaded struct {
 	location
 	movers int // requests that are copying its blocks
@@ -25,7 +25,8 @@ type notCopied struct {
 
 func (*notCopied) Error() string { return "the log is offloaded" }
 
-// blocks yields those that a snapshot at an index would leave, and for 0 all.
+// blocks yields the blocks that would remain after a snapshot at the given index. For 0, it yields all blocks,
+// including the snapshot's parts.
 func (l *log) blocks(after uint64) iter.Seq[*block] {
 	return func(yield func(*block) bool) {
 		for i := range l.snapshot.parts {
@@ -41,7 +42,7 @@ func (l *log) blocks(after uint64) iter.Seq[*block] {
 	}
 }
 
-// lacks reports whether some of those blocks are only in a blob.
+// lacks reports whether any of l.blocks(after) is only in the blob, and not in the journal.
 func (l *log) lacks(after uint64) bool {
 	if l.offloaded != nil {
 		for b := range l.blocks(after) {
@@ -53,7 +54,8 @@ func (l *log) lacks(after uint64) bool {
 	return false
 }
 
-// values yields all blocks with the fields that precede their data in the journal.
+// values yields each block with a function that builds its journal value from its data. id is the ID of the log's
+// journal entry.
 func (l *log) values(id uint64) iter.Seq2[*block, func(data []byte) blockValue] {
 	return func(yield func(*block, func([]byte) blockValue) bool) {
 		for i := range l.snapshot.parts {
@@ -72,14 +74,14 @@ func (l *log) values(id uint64) iter.Seq2[*block, func(data []byte) blockValue] 
 	}
 }
 
-// use notes a request about the log.
+// use marks the log as just used, which postpones its offloading.
 func (l *log) use() {
 	if l.used, l.version = time.Now(), l.version+1; l.place != nil {
 		l.storage.inJournal.MoveToBack(l.place)
 	}
 }
 
-// enterJournal and leaveJournal keep the list of the logs that could be offloaded.
+// enterJournal adds the log to the candidates for offloading, and leaveJournal removes it.
 func (l *log) enterJournal() {
 	if l.storage.blobs != nil {
 		l.place = l.storage.inJournal.PushBack(l)
@@ -101,7 +103,8 @@ func (l *log) chargeMemory(sign int) {
 	}
 }
 
-// offload replaces the log's entries by a summary, within a group of the journal. The log must not be used again.
+// offload replaces the log's journal entries by a summary, which it returns. The caller must have opened a journal
+// group, and must not use the log again.
 func (l *log) offload(at location) *journal.Entry {
 	s := l.storage
 	l.recent.clear(s)
@@ -125,7 +128,7 @@ func (l *log) countOffloaded(sign int) {
 	}
 }
 
-// discardBlob is for the group of the journal that replaces or deletes the summary.
+// discardBlob marks the log's blob as garbage. Call it in the journal group that replaces or deletes the summary.
 func (l *log) discardBlob() {
 	l.storage.blobs.Discard(l.offloaded.blob)
 	l.offloaded = nil
@@ -133,7 +136,8 @@ func (l *log) discardBlob() {
 	delete(l.storage.loaded, l)
 }
 
-// returnToJournal ends the state of an offloaded log that lacks no block. The caller then saves it.
+// returnToJournal turns an offloaded log whose blocks have all been copied into an ordinary one. The caller must then
+// save it.
 func (l *log) returnToJournal() {
 	l.discardBlob()
 	for id, w := range l.writers {
@@ -146,21 +150,21 @@ func (l *log) returnToJournal() {
 	l.storage.returns.Add(1)
 }
 
-// setRef notes where the journal has a copy of an offloaded block, or with the zero Ref that it has none.
+// setRef records where the journal has a copy of an offloaded block. The zero Ref means that it has none.
 func (s *storage) setRef(b *block, ref journal.Ref) {
 	s.hold(b, -1)
 	b.ref, b.data = ref, nil
 	s.hold(b, 1)
 }
 
-// sparse reports whether trimming has made garbage of most of an offloaded log's data.
+// sparse reports whether more than half of an offloaded log's blob data has been trimmed.
 func (l *log) sparse() bool {
 	o := l.offloaded
 	return o != nil && len(l.batches) > 0 && l.snapshot.id == 0 &&
 		l.batches[0].offset-o.headerSize > (o.blob.Size-o.headerSize)/2
 }
 
-// inBlob returns those of some blocks whose data is neither in memory nor in the journal.
+// inBlob returns the blocks whose data is neither in memory nor in the journal.
 func inBlob(blocks []*block) []*block {
 	return slices.DeleteFunc(slices.Clone(blocks), func(b *block) bool { return b.data != nil || b.ref.ID != 0 })
 }

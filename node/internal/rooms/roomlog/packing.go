@@ -8,10 +8,10 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// blobOwners lets a blob.Packer move the blobs of offloaded logs. Their names are the rooms.
+// blobOwners lets a blob.Packer move the blobs of offloaded logs. An owner's name is the name of its room.
 type blobOwners struct{ store *Store }
 
-// pack frees the space of deleted logs until ctx ends.
+// pack compacts the stream's files to free the space of deleted logs, until ctx ends.
 func (s *Store) pack(ctx context.Context) {
 	policy := s.storage.policy
 	packer := blob.Packer{

@@ -2,38 +2,39 @@ package roomlog
 
 import "time"
 
-// A Policy says when logs leave the journal.
+// A Policy says when logs are offloaded from the journal.
 type Policy struct {
 	Idle time.Duration // for how long a log must be unused
-	// Threshold is how much the logs in the journal must take, on disk or in memory, before the first one leaves. Until
-	// then the journal keeps its earlier format. Beyond it, logs leave sooner.
+	// Threshold is the size in bytes, on disk or in memory, that the logs in the journal must reach before the first
+	// one is offloaded, unless memory is short. Until then the journal keeps its earlier format. Above Threshold, logs
+	// are offloaded before Idle has passed.
 	Threshold int
 	Observe   func(Stage) // may be nil
 }
 
-// DefaultPolicy is that of each new Store. Only tests change it, to kill a node at each Stage.
+// DefaultPolicy is the Policy of each new Store. Only tests change it, to kill a node at each Stage.
 var DefaultPolicy = Policy{Idle: 10 * time.Minute, Threshold: 64 << 20}
 
-// A Stage is a point on a log's way out of the journal and back.
+// A Stage is a step in offloading a log or bringing it back.
 type Stage string
 
 // The stages, in their order.
 const (
-	StageWriting   Stage = "writing"   // the stream has some of a batch of logs
-	StageWritten   Stage = "written"   // it has all
+	StageWriting   Stage = "writing"   // the stream has part of a batch of logs
+	StageWritten   Stage = "written"   // the stream has the whole batch
 	StageReplaced  Stage = "replaced"  // summaries replace the logs in the journal's next record
-	StageOffloaded Stage = "offloaded" // that is stored
-	StageLoaded    Stage = "loaded"    // memory has a log again
+	StageOffloaded Stage = "offloaded" // that record is stored
+	StageLoaded    Stage = "loaded"    // an offloaded log is in memory again
 	StageCopying   Stage = "copying"   // the journal has copies of blocks, and still the summary
 	StageReturned  Stage = "returned"  // the log replaces its summary in the next record
 	StageDiscarded Stage = "discarded" // the journal has stored that a blob is garbage
-	StageDeleting  Stage = "deleting"  // the stream has deleted some of it
+	StageDeleting  Stage = "deleting"  // the stream has deleted part of that blob
 
 	StagePacking Stage = "packing" // the stream has copies of parts that move to free a file
 	StagePacked  Stage = "packed"  // the summaries in the journal's next record refer to the copies
 )
 
-// Stages lists those through which every log goes, which leaves out packing.
+// Stages lists the stages through which every offloaded log goes. It omits those of packing.
 var Stages = []Stage{
 	StageWriting, StageWritten, StageReplaced, StageOffloaded, StageLoaded, StageCopying, StageReturned, StageDiscarded,
 	StageDeleting,
@@ -45,7 +46,7 @@ func (p Policy) observe(stage Stage) {
 	}
 }
 
-// A pressure is how urgently logs should leave.
+// A pressure is how urgently logs should be offloaded.
 type pressure int
 
 const (
@@ -55,7 +56,8 @@ const (
 	memoryShort
 )
 
-// shortPercent of the budget is below the 70% from which it refuses its largest holders.
+// shortPercent is the use of the memory budget from which memory can count as short. It is below the 70% from which the
+// budget refuses its largest holders.
 const shortPercent = 60
 
 func (s *storage) pressure() pressure {
@@ -71,8 +73,8 @@ func (s *storage) pressure() pressure {
 	return unstarted
 }
 
-// idleTime is how long a log must be unused. It grows with the cost of moving the log back, so that one in use does not
-// go back and forth.
+// idleTime returns how long a log must be unused before it is offloaded. The time grows with the cost of moving the log
+// back, so that a log in use does not move back and forth.
 func (p Policy) idleTime(load pressure, l *log) time.Duration {
 	const perByte = 10 * time.Microsecond
 	idle := time.Duration(l.size()) * perByte

@@ -11,7 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// charges are bytes by payer.
+// charges maps each payer, a user's storage quota account, to the bytes charged to it.
 type charges map[journal.Payer]int
 
 func (c charges) add(more charges) {
@@ -27,7 +27,7 @@ func (c charges) total() (sum int) {
 	return sum
 }
 
-// payers lists those that pay anything, always in the same order.
+// payers lists the payers with a nonzero charge, in a deterministic order.
 func (c charges) payers() []journal.Payer {
 	paying := slices.DeleteFunc(slices.Collect(maps.Keys(c)), func(a journal.Payer) bool { return c[a] == 0 })
 	rank := map[bool]int{true: 1}
@@ -49,8 +49,8 @@ func split(user string, bytes, forOthers int) charges {
 	return charges{{User: user}: bytes - forOthers, {User: user, ForOthers: true}: forOthers}
 }
 
-// divide returns who pays for a snapshot of that many bytes. Those who paid for what it replaces go on paying, but
-// never more than they did. The sender pays for the rest, and for what it says is new.
+// divide returns the charges for a snapshot of the given size. The payers of the data that it replaces keep paying, but
+// never more than before. The sender pays for the rest, and for the bytes that it declares as new.
 func divide(q *roomwire.LogRequest, sender string, bytes int, paid charges) charges {
 	result := charges{}
 	left := min(bytes-min(max(q.Added, 0), bytes), paid.total())

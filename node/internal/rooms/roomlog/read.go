@@ -20,8 +20,8 @@ type page struct {
 	blob    blob.Ref // of an offloaded log
 }
 
-// Read serves a read or a fetch. It may wait for the disk. Before that it calls reserve with the size of the payload,
-// more than once if the log changes meanwhile.
+// Read serves a read or a fetch. It may wait for the disk. Before it does, it calls reserve with the size of the
+// payload, and it calls reserve again if the log changes meanwhile.
 func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roomwire.LogAnswer, []byte, error) {
 	for {
 		p, err := s.page(q)
@@ -72,7 +72,7 @@ func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
 func (p *page) read(l *log, q *roomwire.LogRequest) {
 	a, from := &p.answer, l.batches
 	a.Run, a.Index, a.End = l.runs[len(l.runs)-1].id, max(q.Index, l.start), l.end
-	if l.recent.follow(q.Index) && (q.Run != 0 || l.start == 0) { // a new reader is better off with the snapshot
+	if l.recent.follow(q.Index) && (q.Run != 0 || l.start == 0) { // a new reader should get the snapshot
 		a.Index, from = q.Index, l.recent.batches
 	} else if q.Index < l.snapshot.index {
 		a.Snapshot, p.part = l.snapshot.id, new(l.snapshot.parts[0])
@@ -129,7 +129,7 @@ func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
 	s.waits.leave(q.Room, w)
 }
 
-// waits are the readers that wait for a change, by room. The room need not have a log yet.
+// waits holds the readers that wait for a change, by room. The room need not have a log yet.
 type waits map[string]*wait
 
 type wait struct {

@@ -10,8 +10,8 @@ const (
 	recentBytes = 1 << 20
 )
 
-// recentBatches are a log's latest batches with their data, also if they are no longer in the log. Readers that follow
-// it then need neither the disk, nor a snapshot for the few entries that they lack.
+// recentBatches caches a log's latest batches with their data, even if the log has dropped them. A reader that is
+// nearly up to date then needs neither a disk read nor a whole snapshot.
 type recentBatches struct {
 	batches []batch
 	bytes   int
@@ -30,7 +30,7 @@ func (r *recentBatches) add(s *storage, b batch, data []byte) {
 	r.dropWhile(s, func(*batch) bool { return r.bytes > recentBytes })
 }
 
-// follow reports whether they have all entries after an index.
+// follow reports whether the cache has all entries after an index.
 func (r *recentBatches) follow(index uint64) bool {
 	return len(r.batches) > 0 && r.batches[0].start <= index
 }

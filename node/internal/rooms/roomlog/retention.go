@@ -14,8 +14,8 @@ func tooOld(r destinations.RoomLog, t, now time.Time) bool {
 	return r.MaxAge > 0 && now.Sub(t) >= r.MaxAge
 }
 
-// retain applies the retention to a room's log, as far as it can without the disk. It returns nil if the room has no
-// log then, and reports whether an offloaded one must be loaded to be trimmed.
+// retain applies the retention to a room's log, as far as that is possible without reading the disk. at is nil if the
+// room has no log afterwards. trim reports that an offloaded log must be loaded to be trimmed.
 func (s *Store) retain(room string) (at *slot, trim bool) {
 	at, r := s.index.find(room), s.retention(room)
 	var expired bool
@@ -33,7 +33,7 @@ func (s *Store) retain(room string) (at *slot, trim bool) {
 	return at, trim
 }
 
-// sweep applies the retention to all logs now and then, and when the disk is full, until ctx ends.
+// sweep applies the retention to all logs periodically, and when the disk is full, until ctx ends.
 func (s *Store) sweep(ctx context.Context) {
 	for tick := time.Tick(retentionSweep); ; {
 		select {
@@ -55,8 +55,8 @@ func (s *Store) sweep(ctx context.Context) {
 	}
 }
 
-// trimOffloaded changes only the summary, which works on a full disk. A log whose blob is then mostly garbage returns
-// to the journal, and later gets a smaller one.
+// trimOffloaded trims an offloaded log by changing only its summary, which works on a full disk. If the blob is then
+// mostly garbage, the log returns to the journal, and later gets a smaller blob.
 func (s *Store) trimOffloaded(room string) error {
 	l, err := s.loader.load(room)
 	if l == nil {

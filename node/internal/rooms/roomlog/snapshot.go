@@ -14,13 +14,13 @@ const (
 	uploadTimeout = 2 * time.Minute
 )
 
-// A snapshot stands for the entries up to an index. Its ID is 0 if there is none.
+// A snapshot replaces the entries up to an index. Its ID is 0 if the log has none.
 type snapshot struct {
 	id, index uint64
 	size      int
 	parts     []block
-	checked   bool    // its sender vouches for it
-	payers    charges // of an upload, only what its sender will pay more than before
+	checked   bool    // its sender declared that it has verified the content
+	payers    charges // during an upload, only the increase over what was paid before
 }
 
 func (x *snapshot) charge() int {
@@ -40,8 +40,8 @@ func (x *snapshot) drop(s *storage) {
 	}
 }
 
-// An upload is a snapshot that lacks parts. The journal has the others, but no log refers to them, so a restart drops
-// them.
+// An upload is a snapshot whose parts have not all arrived. The received parts are in the journal, but no log refers to
+// them, so a restart drops them.
 type upload struct {
 	snapshot
 	continued time.Time
@@ -49,7 +49,7 @@ type upload struct {
 
 func (u *upload) received() int { return min(len(u.parts)*roomwire.SnapshotPart, u.size) }
 
-// wants reports whether the snapshot of a request may still replace the log's own.
+// wants reports whether the request's snapshot may still replace the log's current one.
 func (l *log) wants(q *roomwire.LogRequest) bool {
 	if q.Index == 0 || q.Index < l.start {
 		return false
@@ -59,7 +59,7 @@ func (l *log) wants(q *roomwire.LogRequest) bool {
 	return q.Rewrite || q.Index > l.snapshot.index
 }
 
-// upload takes a part of a snapshot that the log wants, and returns the offset of the part that it needs next.
+// upload stores one part of a snapshot that the log wants, and returns the offset of the next part that it needs.
 func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destinations.RoomLog) (next int, err error) {
 	u, s := l.uploads[q.Snapshot], l.storage
 	switch {
@@ -80,7 +80,7 @@ func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destina
 	}
 	defer s.journal.Release()
 	if q.Offset+len(part) == u.size && l.lacks(u.index) {
-		if len(u.parts) == 0 { // nothing else has this upload
+		if len(u.parts) == 0 { // the upload is not in l.uploads, so nothing else would drop it
 			u.drop(s)
 		}
 		return 0, &notCopied{l, u.index, u.size <= l.size()}
@@ -97,8 +97,9 @@ func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destina
 	return u.received(), nil
 }
 
-// admit checks the limits, reserves the sender's quota, and returns who will pay for the snapshot. One that frees space
-// and adds nothing is always welcome, or a full log could never shrink.
+// admit checks the limits, reserves the sender's quota, and returns the charges for the finished snapshot. A snapshot
+// that frees space and adds nothing is exempt from the limits; otherwise a full log could never shrink. On success, the
+// caller must release the journal.
 func (l *log) admit(
 	u *upload, q *roomwire.LogRequest, user string, part int, r destinations.RoomLog,
 ) (charges, journal.Ticket, error) {

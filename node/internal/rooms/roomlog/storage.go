@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	blockOverhead = 32  // what a block counts in a log's size and a user's quota, beside its data
-	blockCost     = 160 // the memory of a block and its place in a log
+	blockOverhead = 32  // bytes that a block adds to a log's size and a user's quota, besides its data
+	blockCost     = 160 // bytes of memory per block, besides its data
 	maxLoads      = 4
 )
 
-// A block is the body of a batch or a part of a snapshot. On a durable node its data is in the journal, or in
-// the blob of an offloaded log, and in memory only if that blob is small.
+// A block is the body of a batch or a part of a snapshot. On a durable node its data is in the journal or in the blob
+// of an offloaded log. The data is also in memory only if that blob is small.
 type block struct {
 	ref    journal.Ref
 	data   []byte
@@ -37,14 +37,14 @@ type storage struct {
 	memory    int                             // charged to the budget
 	changed   func(room string, deleted bool) // may be nil
 	swept     time.Time
-	reads     chan struct{} // limits the reads from the disk, each of which takes a whole segment
+	reads     chan struct{} // limits concurrent disk reads, each of which loads a whole segment
 
 	blobs         *blob.Store // nil if logs are not offloaded
 	policy        Policy
-	term          uint64        // random; a log that was offloaded in the same term continues its run
-	inJournal     list.List     // of the logs that could be offloaded, the last used last
+	term          uint64        // random ID of this Store; a log that it offloaded continues its run
+	inJournal     list.List     // the logs that could be offloaded, least recently used first
 	loaded        map[*log]bool // the offloaded logs in memory
-	summaryMemory int           // the part of memory for the other offloaded logs
+	summaryMemory int           // the part of memory that the summaries of unloaded logs take
 	journalBytes  int           // of the blocks in the journal
 
 	logs, bytes, offloaded             atomic.Int64
@@ -62,9 +62,9 @@ func (s *storage) chargeMemory(n int) {
 	s.budget.Charge(budget.Messages, n)
 }
 
-// begin opens a group of the journal for a block of that size, or returns why there is no room. held is the size of the
-// block's log, and more what the payers would store in addition. A block that frees space may use the disk's reserve.
-// The caller must release the journal.
+// begin checks the limits and opens a journal group for a block of the given size. held is the size of the block's log,
+// and more is the increase of each payer's charge. A block that frees space may use the disk's reserve. On success, the
+// caller must release the journal.
 func (s *storage) begin(size, held int, more charges, frees bool) (journal.Ticket, error) {
 	for _, p := range more.payers() {
 		if ticket, err := s.admission.Admit(journal.Request{Payer: p, Quota: more[p]}); err != nil {
@@ -86,7 +86,7 @@ func (s *storage) begin(size, held int, more charges, frees bool) (journal.Ticke
 	return ticket, nil
 }
 
-// add stores data, between begin and the release of the journal.
+// add stores a block. Call it between begin and the release of the journal.
 func (s *storage) add(ticket journal.Ticket, v blockValue, user string) block {
 	b := block{size: len(v.data), user: user}
 	if s.journal == nil {
@@ -108,7 +108,7 @@ func (s *storage) count(b *block, sign int) {
 	s.bytes.Add(int64(sign * b.charge()))
 }
 
-// hold counts what depends on where a block is.
+// hold accounts for a block's memory and, if it is in the journal, its bytes there. sign is 1 or -1.
 func (s *storage) hold(b *block, sign int) {
 	if s.chargeMemory(sign * (blockCost + len(b.data))); b.ref.ID != 0 {
 		s.journalBytes += sign * b.charge()
@@ -126,7 +126,8 @@ func (s *storage) set(e *journal.Entry, kind journal.Kind, fields journal.Encode
 	return s.admission.Accepted().Set(e, kind, fields)
 }
 
-// load fills in the data of copies of blocks. It needs no lock, and reports false if one was dropped meanwhile.
+// load reads the missing data of blocks from the journal. The blocks must be copies, so no lock is needed. It reports
+// false if one was dropped meanwhile.
 func (s *storage) load(blocks []*block) (complete bool, err error) {
 	var ids []uint64
 	missing := map[uint64]*block{}

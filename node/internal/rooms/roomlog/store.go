@@ -1,7 +1,3 @@
-// Package roomlog keeps the logs of rooms, in the broker's journal or in memory (docs/stored-rooms.md). It knows
-// nothing of members or permissions, and does not look into entries.
-//
-// Changes take effect in memory first. Whoever tells a client of a result waits for AfterSync.
 package roomlog
 
 import (
@@ -23,7 +19,7 @@ import (
 
 const cacheSweep = time.Second
 
-// Errors of a Store, beside those of the budget, the storage quota and the journal.
+// Errors of a Store. It also returns those of the budget, the storage quota and the journal.
 var (
 	ErrLost        = errors.New("the log of this position was deleted, has expired or was lost; read from the start")
 	ErrDeleted     = errors.New("the room's log was deleted permanently")
@@ -50,7 +46,7 @@ type Stats struct {
 	Logs, Bytes          int
 	Offloaded, BlobBytes int // how many of the logs are offloaded, and their size in the stream
 	Reclaimable          int // the bytes of the stream's files that no log needs
-	MissingParts         int // of offloaded logs, which the stream has lost
+	MissingParts         int // parts of offloaded logs that the stream has lost
 }
 
 // Counters count the moves of logs since New.
@@ -60,10 +56,10 @@ type Counters struct{ Offloads, Loads, Returns, Failures uint64 }
 type Store struct {
 	retention func(room string) destinations.RoomLog
 
-	mu      sync.Mutex // no group of the journal is open without it, so its holder may wait in Begin
+	mu      sync.Mutex // held whenever the Store has a journal group open, so its holder may wait in Begin
 	storage storage
 	index   index
-	active  map[*log]bool // those with recent batches or uploads
+	active  map[*log]bool // the logs with recent batches or uploads
 	waits   waits
 
 	loader    loader
@@ -83,11 +79,11 @@ func New(o Options) *Store {
 	return s
 }
 
-// OffloadTo lets closed logs leave the journal. Call it before Restore.
+// OffloadTo enables offloading closed logs from the journal. Call it before Restore.
 func (s *Store) OffloadTo(o Offloading) { s.offloader.Offloading = o }
 
-// OnChange sets what is called when a log gets entries, is rewritten, or is deleted or expires. It runs with the
-// Store's lock, in the journal's group of that change, so it must not wait or use the Store.
+// OnChange sets the function that is called when a log gets entries, is rewritten, is deleted or expires. It runs with
+// the Store's lock held, in the journal group of that change, so it must not block or use the Store.
 func (s *Store) OnChange(changed func(room string, deleted bool)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +125,7 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// Unload frees the memory of a Store that is no longer used. What is stored stays.
+// Unload releases the memory of a Store that is no longer used. Stored data is kept.
 func (s *Store) Unload() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,7 +136,7 @@ func (s *Store) Unload() {
 	}
 }
 
-// AfterSync calls done when all changes so far are stored, or with the reason why they may not be. done must not block.
+// AfterSync calls done once all changes so far are stored, or with an error if they may not be. done must not block.
 func (s *Store) AfterSync(done func(error)) {
 	if j := s.storage.journal; j != nil {
 		j.AfterSync(done)
@@ -149,7 +145,7 @@ func (s *Store) AfterSync(done func(error)) {
 	}
 }
 
-// Stats returns the current totals. It does not wait for a disk that is slow.
+// Stats returns the current totals. It does not take the Store's lock, so a slow disk does not block it.
 func (s *Store) Stats() Stats {
 	x := &s.storage
 	stats := Stats{Logs: int(x.logs.Load()), Bytes: int(x.bytes.Load()), Offloaded: int(x.offloaded.Load())}
@@ -167,8 +163,8 @@ func (s *Store) Counters() Counters {
 	return Counters{x.offloads.Load(), x.loads.Load(), x.returns.Load(), x.failures.Load()}
 }
 
-// MayWait reports whether Info, Append and Snapshot may wait for a room's log, because it is offloaded. If not, the
-// log stays in the journal for a request that follows at once.
+// MayWait reports whether Info, Append and Snapshot may block because the room's log is offloaded. It also marks a log
+// in memory as used, so that it is not offloaded before a request that follows at once.
 func (s *Store) MayWait(room string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +183,7 @@ func (s *Store) Info(q *roomwire.LogRequest) (roomwire.LogAnswer, error) {
 	return s.answer(l, q.Room), err
 }
 
-// Opens reports whether a room has a log that was written with the secret of this check.
+// Opens reports whether a room has a log whose secret has this check value.
 func (s *Store) Opens(room, check string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,13 +195,14 @@ func (s *Store) Opens(room, check string) bool {
 	return !x.tombstone && x.check == check
 }
 
-// Append adds those entries of a batch that the log has not had before, or none.
+// Append adds the entries of a batch, skipping those that the log already has from the same writer. On an error it adds
+// none.
 func (s *Store) Append(q *roomwire.LogRequest, user string, body []byte) (roomwire.LogAnswer, error) {
 	return s.append(q, roomwire.LogBatch{Writer: q.Writer, First: q.First, User: user, Body: body}, true)
 }
 
-// AppendUnnumbered is Append for a caller that never repeats a request. Such callers share one writer, so that they do
-// not make the log forget the others.
+// AppendUnnumbered is Append for a caller that never repeats a request. Such callers share one writer ID, so that they
+// do not evict other writers from the log's table of writers.
 func (s *Store) AppendUnnumbered(q roomwire.LogRequest, user string, body []byte) (roomwire.LogAnswer, error) {
 	return s.append(&q, roomwire.LogBatch{Writer: 1, First: 1, User: user, Body: body}, false)
 }
@@ -242,7 +239,8 @@ func (s *Store) append(q *roomwire.LogRequest, b roomwire.LogBatch, numbered boo
 	return a, nil
 }
 
-// makeRoom prepares for the next try of a refused write. It returns the refusal, or one that makes clients try again.
+// makeRoom handles a refused write. On a full disk it starts a retention sweep. It returns the refusal, or ErrFreeing,
+// which makes clients retry, if the offloader is about to free memory.
 func (s *Store) makeRoom(refusal error) error {
 	if errors.Is(refusal, budget.ErrExceeded) && s.offloader.freeing {
 		return ErrFreeing
@@ -260,7 +258,8 @@ func signal(wake chan struct{}) {
 	}
 }
 
-// Snapshot takes one part of a snapshot. With the last one, it replaces the entries up to the request's position.
+// Snapshot stores one part of a snapshot. With the last part, the snapshot replaces the entries up to the request's
+// position.
 func (s *Store) Snapshot(q *roomwire.LogRequest, user string, part []byte) (roomwire.LogAnswer, error) {
 	if !roomwire.IsLogNumber(q.Snapshot) || q.Offset < 0 || q.Offset >= q.Size ||
 		len(part) != min(q.Size-q.Offset, roomwire.SnapshotPart) {
@@ -276,7 +275,7 @@ func (s *Store) Snapshot(q *roomwire.LogRequest, user string, part []byte) (room
 	err := s.loader.change(func() (err error) {
 		next = q.Size
 		if l, err = s.loader.load(q.Room); err != nil || l != nil && l.snapshot.id == q.Snapshot {
-			return err // a repeat, whose position and secret may be outdated now
+			return err // a repeated request, whose position and secret may be outdated
 		}
 		if l, err = s.open(q); l != nil && l.wants(q) {
 			s.active[l] = true
@@ -297,8 +296,8 @@ func (s *Store) Snapshot(q *roomwire.LogRequest, user string, part []byte) (room
 	return a, nil
 }
 
-// open returns the log of a request's room, or nil if there is none. The request's position must be in it. It releases
-// the lock while it loads an offloaded log.
+// open returns the log of a request's room, or nil if there is none. It fails if the request's position is not in the
+// log or its secret is wrong. It releases the lock while it loads an offloaded log.
 func (s *Store) open(q *roomwire.LogRequest) (*log, error) {
 	at, _ := s.retain(q.Room)
 	if at != nil && at.log == nil {
@@ -326,7 +325,7 @@ func (s *Store) open(q *roomwire.LogRequest) (*log, error) {
 	return l, nil
 }
 
-// log returns a room's log if that is in memory.
+// log returns a room's log if it is in memory, and nil otherwise.
 func (s *Store) log(room string) *log {
 	if at := s.index.find(room); at != nil {
 		return at.log
@@ -346,8 +345,8 @@ func (s *Store) answer(l *log, room string) (a roomwire.LogAnswer) {
 	return a
 }
 
-// Restore makes an unused Store durable: it loads its entries of a journal, and records all later changes there. Call
-// it before the broker ends the journal's recovery.
+// Restore makes an unused Store durable: it loads the logs from a journal, and records all later changes there. Call it
+// before the broker ends the journal's recovery.
 func (s *Store) Restore(j *journal.Journal) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,23 +10,23 @@ import (
 
 // This file has the formats of an offloaded log (docs/internals/data-format.md#offloaded-logs).
 
-// summaryCost is the memory of an offloaded log without its name and data: a journal.Entry of 80 bytes, a slot of 32
-// in a leaf that is half full, and the rounding of the name.
+// summaryCost is the memory of an offloaded log without its name and data: an 80-byte journal.Entry, a 32-byte slot in
+// a half-full leaf, and the allocator's rounding of the name.
 const summaryCost = 80 + 64 + 16
 
-// A summary is what stays in the journal of an offloaded log: all that quotas, retention, deletion and listing need.
-// Memory has only its encoding.
+// A summary is the journal entry that remains of an offloaded log. It has all that quotas, retention, deletion and
+// listing need. Memory holds only its encoding.
 type summary struct {
 	Description
 	check            string
 	whole, tombstone bool
 	oldest           time.Time // of the first batch
-	start            uint64    // trimming can raise it above the blob's
+	start            uint64    // trimming can raise it above the start in the blob's header
 	payers           charges
 	location
 }
 
-// A location is the blob of a log. It has a header, the parts of the snapshot, and the batches.
+// A location identifies the blob of a log. The blob holds a header, the parts of the snapshot, and the batches.
 type location struct {
 	blob       blob.Ref
 	headerSize int
@@ -64,7 +64,8 @@ func readSummary(d *journal.Decoder) (x summary) {
 	return x
 }
 
-// count adds the log to the totals and the quotas, or takes it out. Loading and offloading change neither.
+// count adds the log to the totals and the quotas, or with a sign of -1 subtracts it. Loading and offloading change
+// neither.
 func (x summary) count(s *storage, sign int) {
 	if !x.tombstone {
 		s.logs.Add(int64(sign))
@@ -110,7 +111,7 @@ func encodeHeader(l *log) journal.Encoder {
 	return e
 }
 
-// readHeader returns the log of a summary, and charges nothing for it.
+// readHeader decodes an offloaded log from its summary and its blob's header. It charges nothing to the budget.
 func readHeader(s *storage, x summary, header []byte) (*log, error) {
 	d := journal.NewDecoder(header)
 	fields := journal.NewDecoder(d.Bytes())

@@ -13,14 +13,14 @@ const (
 	writerCost = 192
 )
 
-// A writer is how far a log has one client's entries, so that a repeated append counts once.
+// A writer records the last entry that a log has from one client, so that a repeated append is stored only once.
 type writer struct {
-	last  uint64         // its number for its last entry
-	index uint64         // of that entry
-	entry *journal.Entry // only once a batch with its last entry was dropped
+	last  uint64         // the writer's own number for its last entry
+	index uint64         // the log index of that entry
+	entry *journal.Entry // set only once a batch with the writer's last entry was dropped
 }
 
-// writers are those of one log, by ID.
+// writers holds the writers of one log, by ID.
 type writers map[uint64]*writer
 
 func (all writers) last(id uint64) uint64 {
@@ -43,8 +43,8 @@ func (all writers) note(s *storage, id, last, index uint64) *writer {
 	return w
 }
 
-// keep stores a batch's writer if the batch, which is about to be dropped, is the only record of it. The header
-// of an offloaded log has all writers.
+// keep stores a batch's writer if the batch, which is about to be dropped, is the only record of that writer. An
+// offloaded log does not need this, because its header lists all writers.
 func (all writers) keep(l *log, b *batch) {
 	if w := all[b.writer]; w != nil && w.index == b.end() && l.offloaded == nil {
 		w.entry = l.storage.set(w.entry, journal.RoomWriter, encodeWriter(l.entry.ID(), b.writer, w))
