@@ -15,18 +15,18 @@ import (
 
 const (
 	maxBatch    = 1000
-	messageCost = 1 << 10 // of a message in progress, without its value
+	messageCost = 1 << 10 // bytes charged per message in progress, excluding its value
 
-	maxOptionBytes = 64 << 10 // of a message; the HTTP server allows a single call no more
+	maxOptionBytes = 64 << 10 // per message; the HTTP server has the same limit for a single call
 	maxHeaders     = 64 * maxBatch
-	headerCost     = 64 // without its text
+	headerCost     = 64 // bytes charged per header, excluding its text
 )
 
-// A target is a kind of destination in a batch. Each is served as by its own route.
+// A target is a kind of destination in a batch. It is served by the same function as its own route.
 type target struct {
 	member  string
 	maxBody int
-	options bool // it takes those of queues and topics
+	options bool // it accepts the options of queues and topics
 	begin   func(*Service, *call) pending
 }
 
@@ -43,7 +43,7 @@ var contentTypes = [...]string{
 	message.Bytes: bytesType, message.Text: textType, message.JSON: jsonType, message.CBOR: cborType,
 }
 
-// batch begins all messages in order before it waits for any, so that they share disk syncs and timeouts.
+// batch starts all messages in order before it waits for any, so that they share disk syncs and timeouts.
 func (s *Service) batch(c *call) *response {
 	messages, err := parseBatch(c.value.contentType, c.value.body)
 	if errors.Is(err, errCharset) {
@@ -66,7 +66,7 @@ func (s *Service) batch(c *call) *response {
 		if i > 0 {
 			body = append(body, ',')
 		}
-		r := wait() // its body is an object with members, and a line break
+		r := wait() // r.body is a non-empty JSON object followed by a line break
 		effect = effect || r.tookEffect()
 		body = strconv.AppendInt(append(body, `{"status":`...), int64(r.status), 10)
 		body = append(append(body, ','), r.body[1:len(r.body)-1]...)
@@ -74,8 +74,9 @@ func (s *Service) batch(c *call) *response {
 	return &response{status: 200, contentType: jsonType, body: append(body, "]}\n"...), noEffect: !effect}
 }
 
-// beginAll has a deadline, because each append may wait for an offloaded log or a room that is moving. A short timeout
-// is meant for absent receivers, and does not cut the batch short.
+// beginAll starts the messages of a batch until a deadline, because each append may wait for an offloaded log or a
+// moving room. The deadline is at least defaultTimeout: a shorter timeout is meant for absent receivers, and must not
+// cut the batch short.
 func (s *Service) beginAll(c *call, messages []batchMessage, limit int) []pending {
 	begun, deadline := make([]pending, len(messages)), time.Now().Add(max(c.timeout, defaultTimeout))
 	for i := range messages {
@@ -88,13 +89,13 @@ func (s *Service) beginAll(c *call, messages []batchMessage, limit int) []pendin
 	return begun
 }
 
-// begin points the call to one of its messages, and begins that.
+// begin loads one message of a batch into the call, and starts it.
 func (s *Service) begin(c *call, m *batchMessage, limit int) pending {
 	c.name, c.message, c.optionBytes = m.name, message.DestinationRequest{}, m.optionBytes
 	if m.options != nil {
 		c.message = m.options.message
 	}
-	if m.name == "" { // a path cannot have that
+	if m.name == "" { // the path of a single call cannot have an empty name either
 		return failure(400, "bad-address", "bad-name", "the %s is empty", m.target.member).done
 	}
 	if m.optionBytes > maxOptionBytes {
@@ -114,7 +115,8 @@ func (s *Service) begin(c *call, m *batchMessage, limit int) pending {
 	return m.target.begin(s, c)
 }
 
-// decode returns the value in memory of its own, because a queue is charged for that alone.
+// decode returns the value in its own allocation. A queue is charged only for the value, so the value must not keep the
+// whole request body alive.
 func (m *batchMessage) decode() ([]byte, error) {
 	if m.form == message.JSON || m.form == message.Text {
 		return bytes.Clone(m.value), nil

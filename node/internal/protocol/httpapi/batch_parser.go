@@ -12,13 +12,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A batchMessage is one message of a batch, as it stands in the body.
+// A batchMessage is one message of a batch, before its value is decoded.
 type batchMessage struct {
 	target      *target
 	name        string
 	form        message.Form
 	value       []byte // in base64 unless it is JSON or text; nil if the message has none
-	options     *call  // nil without any
+	options     *call  // nil if the message has no options
 	optionBytes int
 }
 
@@ -29,16 +29,16 @@ func (m *batchMessage) headers() int {
 	return len(m.options.message.Headers)
 }
 
-// A batchParser reads a body in one pass; encoding/json would take longer than the publications. As in the Scanner,
-// methods return a problem, or "".
+// A batchParser reads a body in one pass, because encoding/json would take longer than publishing the messages. Like
+// those of the Scanner, its methods return a description of the problem, or "" on success.
 type batchParser struct {
 	jsontext.Scanner
 	messages []batchMessage
 	seen     []string // the options of the last message
-	headers  int      // of all messages. The budget counts them only afterwards
+	headers  int      // in all messages; limited here, because the budget is charged only after parsing
 }
 
-// parseBatch treats a charset as jsonValue does.
+// parseBatch parses the body of a batch. Like jsonValue, it uses the declared charset only if parsing as UTF-8 fails.
 func parseBatch(contentType string, body []byte) ([]batchMessage, error) {
 	messages, invalid := parseBatchInUTF8(withoutBOM(body))
 	if invalid == nil {

@@ -25,12 +25,12 @@ const (
 	cborType  = "application/cbor"
 	textType  = "text/plain; charset=utf-8"
 	bytesType = "application/octet-stream"
-	formType  = "application/x-www-form-urlencoded" // what curl -d says of any body
+	formType  = "application/x-www-form-urlencoded" // curl -d declares this for any body
 
 	firstBuffer = 16 << 10
 )
 
-// Clients refuse deeper values. The options are valid, so there is no error.
+// cborChecker validates CBOR, with the nesting limit of the clients. The options are valid, so DecMode cannot fail.
 var cborChecker, _ = cbor.DecOptions{
 	MaxNestedLevels: 1000, MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32,
 }.DecMode()
@@ -81,7 +81,8 @@ func (c *call) readValue(memory *budget.Budget, limit int) *response {
 	return nil
 }
 
-// contentType keeps a Yjs update without a type from being taken for text.
+// contentType returns the body's media type. An untyped body for the log of a Yjs document counts as bytes, so that an
+// update is not mistaken for text.
 func (c *call) contentType() string {
 	declared := c.request.Header.Get("Content-Type")
 	if c.route.pattern == logPattern && rooms.IsDocument(c.name) && (declared == "" || declared == formType) {
@@ -90,7 +91,8 @@ func (c *call) contentType() string {
 	return declared
 }
 
-// readBody takes memory as the body arrives, so that announcing a large one costs the node nothing.
+// readBody reads the request body. It reserves memory as the body arrives, so a large Content-Length alone costs the
+// node only the first buffer.
 func (c *call) readBody(memory *budget.Budget, limit int) (body []byte, refusal *response) {
 	length := c.request.ContentLength
 	if length > int64(limit) {
@@ -119,7 +121,7 @@ func (c *call) readBody(memory *budget.Budget, limit int) (body []byte, refusal 
 		return nil, tooBig(limit)
 	}
 	if c.bodyRead.Store(true); len(body) < cap(body) {
-		body = bytes.Clone(body) // a queue is charged for the body alone
+		body = bytes.Clone(body) // a queue is charged only for the length, not the capacity
 	}
 	return body, nil
 }
@@ -159,8 +161,8 @@ func valueOf(contentType string, body []byte) (value, error) {
 	return value{message.Text, contentType, body}, err
 }
 
-// jsonValue looks at the charset only if the body is not JSON in UTF-8: RFC 8259 gives that parameter no meaning, and
-// some libraries add a wrong one.
+// jsonValue checks a body that is declared as JSON. It uses the charset only if the body is not JSON in UTF-8, because
+// RFC 8259 gives that parameter no meaning and some libraries add a wrong one.
 func jsonValue(contentType string, body []byte) (value, error) {
 	if text := withoutBOM(body); checkJSON(text) == nil {
 		return value{message.JSON, contentType, text}, nil
@@ -172,8 +174,8 @@ func jsonValue(contentType string, body []byte) (value, error) {
 	return value{message.JSON, contentType, body}, err
 }
 
-// guessValue reads a body without a type. One that begins like JSON must be JSON, or a quoting mistake in a shell
-// would arrive as a string.
+// guessValue infers the form of a body without a type. A body that begins like JSON must be valid JSON; otherwise a
+// quoting mistake in a shell would be delivered as a string.
 func guessValue(contentType string, body []byte) (value, error) {
 	if text := withoutBOM(body); checkJSON(text) == nil { // as in jsonValue
 		return value{message.JSON, jsonType, text}, nil
@@ -196,8 +198,8 @@ func guessValue(contentType string, body []byte) (value, error) {
 	return value{form: message.Text, body: body}, nil
 }
 
-// resemblesForeignJSON tells JSON in another charset from binary data that happens to begin like it, and has control
-// characters.
+// resemblesForeignJSON reports whether a body looks like JSON in a charset other than UTF-8. Binary data that happens
+// to begin like JSON is recognized by its control characters.
 func resemblesForeignJSON(body []byte) bool {
 	start := bytes.TrimLeft(withoutBOM(body), "\x00\t\n\r ")
 	wide := bytes.HasPrefix(start, []byte{0xff, 0xfe}) || bytes.HasPrefix(start, []byte{0xfe, 0xff})

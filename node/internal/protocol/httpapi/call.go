@@ -32,19 +32,19 @@ type call struct {
 	remote       string // the caller's address, also on the node that the call was forwarded to
 	route        *route
 	name, member string    // from the path
-	escaped      [2]string // name and member, as they stand there
+	escaped      [2]string // name and member before unescaping
 	query        url.Values
 	timeout      time.Duration
-	limit        int                        // of the items in a page
+	limit        int                        // the maximum number of items in a page
 	message      message.DestinationRequest // the options of a send to a queue or topic
-	optionBytes  int                        // count against the rate limits
+	optionBytes  int                        // the size of the options, which counts against the rate limits
 	key          string                     // its Idempotency-Key
 	value        value
-	bodyRead     atomic.Bool // to its end
-	charged      int         // to the memory budget
+	bodyRead     atomic.Bool // the body has been read to its end
+	charged      int         // bytes reserved in the memory budget
 	caller       *caller
-	broadcasts   map[string]chan struct{} // of a batch, by room: closed when the last one has ended
-	// record stores the Idempotency-Key with this response, and returns how to take that back. It may be nil.
+	broadcasts   map[string]chan struct{} // for a batch, by room: closed when the latest broadcast ends
+	// record stores the Idempotency-Key with this response, and returns a function that undoes that. It may be nil.
 	record func(*response) (undo func())
 }
 
@@ -95,7 +95,7 @@ func checkTTL(m *message.DestinationRequest) error {
 	return nil
 }
 
-// quotedKey is a string of RFC 8941, which is how the IETF's draft writes an Idempotency-Key.
+// quotedKey matches an RFC 8941 string, the form in which the IETF draft writes an Idempotency-Key.
 var (
 	quotedKey = regexp.MustCompile(`^"([^"\\]|\\["\\])+"$`)
 	unescaper = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
@@ -133,7 +133,7 @@ func (c *call) setOption(name, text string) (err error) {
 			return errors.New("must be true or false")
 		}
 		m.Retain = m.Retain || on && name == "retain"
-		c.query.Set(name, strconv.FormatBool(on)) // one spelling, also for the digest
+		c.query.Set(name, strconv.FormatBool(on)) // normalized, also for the digest
 	case "header":
 		key, value, found := strings.Cut(text, ":")
 		if !found || key == "" {
@@ -164,11 +164,11 @@ func integer(text string, least, most int64) (int64, error) {
 	return n, nil
 }
 
-// digest identifies what the call asks for. A repeat may have another timeout.
+// digest returns a hash of what the call asks for. It leaves out the timeout, which may differ in a repeat.
 func (c *call) digest() hash {
 	c.query.Del("timeout")
 	sum := sha256.New()
-	if c.route.pattern == logPattern { // it has several operations. The digests of the others are stored without this
+	if c.route.pattern == logPattern { // this path has several methods; stored digests of other paths omit the method
 		fmt.Fprint(sum, c.route.method)
 	}
 	fmt.Fprintf(sum, "%q%q%q%q", c.route.pattern, c.name, c.member, c.query.Encode())

@@ -12,26 +12,28 @@ import (
 
 const (
 	maxIdle        = 30 * time.Second
-	loginCost      = 4 << 10   // plus four times the token
+	loginCost      = 4 << 10   // bytes, plus four times the token's length
 	senderCost     = 512 << 10 // a runtime, its socket and their buffers
 	connectTimeout = 30 * time.Second
 )
 
-// cacheLimit is the memory for idle callers, and again for Idempotency-Keys.
+// cacheLimit returns the bytes that idle callers may take. The same limit applies separately to Idempotency-Keys.
 func cacheLimit(memory *budget.Budget) int { return int(min(memory.Limit()/32, 64<<20)) }
 
 // A callerID is a token, or the IP address of anonymous calls.
 type callerID struct{ token, source string }
 
-// A caller is what the calls with one token share. To the limits it is one connection while it has a call in progress.
+// A caller is the state that all calls with one token share. For the connection limits, it counts as one connection
+// while it has a call in progress.
 type caller struct {
 	id    callerID
 	login *auth.Login
 
+	// held while the sender is created; taken before callerTable.mu
 	connecting sync.Mutex
 
 	// Guarded by callerTable.mu.
-	sender    *sender // nil until it sends to an address
+	sender    *sender // nil until the caller sends to an address
 	calls     int
 	cost      int
 	idle      *list.Element
@@ -39,7 +41,7 @@ type caller struct {
 	dropped   bool
 }
 
-// A callerTable keeps recent callers, because checking a token and starting a runtime cost more than a call.
+// A callerTable caches recent callers, because checking a token and starting a runtime cost more than a call.
 type callerTable struct {
 	options Options
 	closing sync.WaitGroup
@@ -55,7 +57,7 @@ func newCallerTable(o Options) *callerTable {
 	return &callerTable{options: o, callers: map[callerID]*caller{}}
 }
 
-// enter admits a call, which ends with leave.
+// enter logs a caller in if necessary, and counts a call in progress. On success, the call must end with leave.
 func (t *callerTable) enter(token, remote string) (*caller, error) {
 	id := callerID{token: token}
 	if token == "" {
@@ -78,7 +80,8 @@ func (t *callerTable) enter(token, remote string) (*caller, error) {
 	return c, nil
 }
 
-// logIn releases mu while it checks the token, which may take a request to the issuer.
+// logIn checks a token and adds its caller. It is called with t.mu held, and releases it during the check, which may
+// need a request to the token's issuer.
 func (t *callerTable) logIn(id callerID, remote string) (*caller, error) {
 	t.mu.Unlock()
 	login, err := t.options.Auth.LoginCaller(Protocol, id.token, remote)
@@ -130,11 +133,11 @@ func (t *callerTable) endIdle(c *caller) {
 	}
 }
 
-// sender returns the runtime of a caller that has entered.
+// sender returns the runtime of a caller that has entered, and connects it on first use.
 func (t *callerTable) sender(ctx context.Context, c *caller) (*sender, error) {
 	c.connecting.Lock()
 	defer c.connecting.Unlock()
-	if c.sender != nil { // written with both locks
+	if c.sender != nil { // safe to read: it is written with both locks held
 		return c.sender, nil
 	}
 	memory := t.options.Budget
@@ -160,7 +163,7 @@ func (t *callerTable) sender(ctx context.Context, c *caller) (*sender, error) {
 	return nil, err
 }
 
-// drop ends a caller, and with its runtime the calls that wait for that. mu is held.
+// drop removes a caller and closes its runtime, which fails the calls that wait for that runtime. t.mu must be held.
 func (t *callerTable) drop(c *caller) {
 	if c.dropped {
 		return

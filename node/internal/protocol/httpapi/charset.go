@@ -20,11 +20,11 @@ import (
 var (
 	errCharset = errors.New("is not supported; use UTF-8")
 
-	// mime.ParseMediaType would give up at any other parameter that is malformed.
+	// A regular expression is used because mime.ParseMediaType fails if any other parameter is malformed.
 	charsetParameter = regexp.MustCompile(`(?i);\s*charset\s*=\s*["']?([^"';\s]*)["']?`)
 )
 
-// toUTF8 converts a body from the charset that its type declares, and returns the type that it has then.
+// toUTF8 converts a body from the charset that its content type declares, and returns the new content type and body.
 func toUTF8(contentType string, body []byte) (string, []byte, error) {
 	declared := charsetParameter.FindStringSubmatch(contentType)
 	if declared == nil {
@@ -42,7 +42,7 @@ func toUTF8(contentType string, body []byte) (string, []byte, error) {
 	}
 	text, err := charset.NewDecoder().Bytes(body)
 	valid := err == nil
-	if bytes.Contains(text, []byte("\uFFFD")) { // decoders put it in place of invalid bytes
+	if bytes.Contains(text, []byte("\uFFFD")) { // decoders substitute U+FFFD for invalid bytes
 		again, _ := charset.NewEncoder().Bytes(text)
 		valid = bytes.Equal(again, body)
 	}
@@ -54,20 +54,21 @@ func toUTF8(contentType string, body []byte) (string, []byte, error) {
 	return relabelled, withoutBOM(text), nil
 }
 
-// latinCharsets are what libraries declare by default, whatever the body is. Their texts are almost never valid UTF-8,
-// which needs each accented letter to be followed by a symbol. Short words in other scripts often are.
+// latinCharsets are the charsets that libraries declare by default, whatever the body's real encoding. Text in them is
+// almost never valid UTF-8, which would need a symbol after each accented letter. Short words in other scripts often
+// are valid UTF-8, so their charsets are not listed.
 var latinCharsets = []encoding.Encoding{
 	charmap.ISO8859_1, charmap.ISO8859_2, charmap.ISO8859_3, charmap.ISO8859_4, charmap.ISO8859_9, charmap.ISO8859_10,
 	charmap.ISO8859_13, charmap.ISO8859_14, charmap.ISO8859_15, charmap.ISO8859_16,
 	charmap.Windows1250, charmap.Windows1252, charmap.Windows1254, charmap.Windows1257,
 }
 
-// isMislabelledUTF8 reports whether a body that declares a Latin charset is UTF-8, and more than ASCII.
+// isMislabelledUTF8 reports whether a body that declares a Latin charset is valid UTF-8 with non-ASCII characters.
 func isMislabelledUTF8(charset encoding.Encoding, body []byte) bool {
 	return slices.Contains(latinCharsets, charset) && utf8.Valid(body) && utf8.RuneCount(body) < len(body)
 }
 
-// findCharset returns nil if the body is to be read as UTF-8.
+// findCharset returns the encoding with the given name, or nil if the body is to be read as UTF-8.
 func findCharset(name string, body []byte) (encoding.Encoding, error) {
 	switch strings.NewReplacer("-", "", "_", "").Replace(name) {
 	case "", "utf8", "usascii", "ascii":
@@ -104,8 +105,8 @@ func findCharset(name string, body []byte) (encoding.Encoding, error) {
 	return nil, errCharset
 }
 
-// bigEndian tells the byte order of UTF-16. Without a byte order mark, RFC 2781 says big-endian, but .NET sends
-// little-endian. The zero bytes of ASCII characters show which it is.
+// bigEndian reports whether a UTF-16 body is big-endian. Without a byte order mark, RFC 2781 says big-endian, but .NET
+// sends little-endian, so the positions of the zero bytes of ASCII characters decide.
 func bigEndian(body []byte) bool {
 	if bytes.HasPrefix(body, []byte{0xfe, 0xff}) || bytes.HasPrefix(body, []byte{0xff, 0xfe}) {
 		return body[0] == 0xfe

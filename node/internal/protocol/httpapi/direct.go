@@ -27,12 +27,13 @@ const (
 
 const deadlineSlack = 2 * time.Second
 
-// refuseInput keeps a client from taking a message back to the caller for delivered: nobody reads it.
+// refuseInput is a policy that refuses messages to the sender's address. Nobody reads them, so a client must not be
+// told that they were delivered.
 const refuseInput = `{"message": {"rules": [
 	{"decision": false, "condition": {"attribute": "dst", "operator": "equals", "params": %q}}]}}`
 
-// A sender is a runtime that sends to addresses under a caller's login. As an ordinary client of the node, it gets the
-// messaging rules, receipts and encryption, and receivers of every version see its user.
+// A sender is a runtime that sends to addresses under a caller's login. Because it is an ordinary client of the node,
+// the messaging rules, receipts and encryption apply to it, and receivers of every version see its user.
 type sender struct {
 	runtime  *host.Runtime
 	withdraw func()
@@ -91,7 +92,7 @@ func (s *Service) send(c *call) pending {
 			return deliveryFailure(err, c.caller.login.Err())
 		}
 		result := jsonResponse(map[string]bool{"delivered": receipt.Delivered})
-		if !receipt.Delivered { // it went as plain JSON, without a receipt
+		if !receipt.Delivered { // the message was sent as plain JSON, without a receipt
 			result.status = 202
 		}
 		return result
@@ -126,21 +127,23 @@ func (s *Service) draft(c *call) (r *sender, d host.Draft, refusal *response) {
 	return r, d, nil
 }
 
-// admitSends returns the caller's runtime, if that may send the call's value so many times.
+// admitSends checks the rate limits and reserves memory for copies of the call's value, and returns the caller's
+// runtime.
 func (s *Service) admitSends(c *call, copies int) (*sender, error) {
 	size := copies * len(c.value.body)
 	if err := c.caller.login.AllowN(copies, size); err != nil {
 		return nil, err
 	}
-	if err := c.reserve(s.options.Budget, size); err != nil { // the runtime keeps them
+	if err := c.reserve(s.options.Budget, size); err != nil { // the runtime keeps the copies
 		return nil, err
 	}
 	return s.callers.sender(s.ctx, c.caller)
 }
 
-// deliveryContext bounds the wait for the caller's runtime. Only that knows the cause of a failure, and whether the
-// message has left. So its own deadline comes first, and at a shutdown the call waits for it to close. Provisional
-// replies can extend that deadline.
+// deliveryContext returns a context that bounds the wait for the caller's runtime. Only the runtime knows why a send
+// failed and whether the message has left. The context therefore expires after the runtime's own deadline, and a
+// shutdown does not cancel it: the call waits for the runtime to close. The bound is needed because provisional replies
+// can extend the runtime's deadline.
 func (c *call) deliveryContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), c.timeout+deadlineSlack)
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// remoteHeader carries the caller's address. Only calls that come through the cluster's tunnel are read for it.
+// remoteHeader carries the caller's address. It is read only from calls that arrive through the cluster's tunnel.
 const remoteHeader = "Hyroute-Remote"
 
 var forwardedHeaders = []string{"Authorization", "Content-Type", "Content-Encoding", keyHeader}
@@ -21,7 +21,8 @@ type Forwarder struct {
 	transport *http.Transport
 }
 
-// NewForwarder returns a Forwarder. tunnel joins a connection to the owner in a term, until either side ends it.
+// NewForwarder returns a Forwarder. tunnel must connect conn to the queue owner of the given lease term, until either
+// side closes it.
 func NewForwarder(tunnel func(term string, conn net.Conn)) Forwarder {
 	return Forwarder{transport: &http.Transport{
 		DialContext: func(_ context.Context, _, host string) (net.Conn, error) {
@@ -33,7 +34,7 @@ func NewForwarder(tunnel func(term string, conn net.Conn)) Forwarder {
 	}}
 }
 
-// To returns the way to the owner in a term.
+// To returns an Owner that forwards calls to the queue owner of the given lease term.
 func (f Forwarder) To(term string) Owner { return Forwarder{term, f.transport} }
 
 func (f Forwarder) serve(c *call) *response {
@@ -41,7 +42,7 @@ func (f Forwarder) serve(c *call) *response {
 	target.Scheme, target.Host = "http", f.term
 	out := &http.Request{Method: methodOf(in), URL: &target, Header: http.Header{remoteHeader: {c.remote}}}
 	for _, name := range forwardedHeaders {
-		if values := in.Header[name]; values != nil { // the transport may repeat a request that has even an empty key
+		if values := in.Header[name]; values != nil { // even an empty key would let the transport retry the request
 			out.Header[name] = values
 		}
 	}
@@ -72,7 +73,7 @@ func (f Forwarder) roundTrip(request *http.Request) (*response, error) {
 	return r, err
 }
 
-// A forwardedBody notes how the caller's body ended.
+// A forwardedBody wraps the caller's body, and records whether reading it reached the end or failed.
 type forwardedBody struct {
 	call *call
 	err  atomic.Pointer[error]

@@ -1,5 +1,3 @@
-// Package httpapi lets a backend send to clients, queues, topics and rooms with plain HTTP calls (docs/http-api.md).
-// Any node of a cluster takes a call, and the owner of the queues serves it, so one table knows all Idempotency-Keys.
 package httpapi
 
 import (
@@ -25,15 +23,15 @@ const BodyTimeout = 10 * time.Second
 //go:embed openapi.json
 var description []byte
 
-// An Owner serves calls: the Service on this node, or the way to that on another.
+// An Owner serves calls. It is the Service on this node, or a Forwarder to the Service on another node.
 type Owner interface {
 	serve(c *call) *response
 }
 
-// A Front takes the calls that arrive at one node.
+// A Front is the HTTP handler that accepts the calls arriving at one node, and passes them to the Owner.
 type Front struct {
 	Enabled func() bool
-	Owner   func(context.Context) Owner // nil if no node serves the queues
+	Owner   func(context.Context) Owner // returns nil if no node serves the queues
 	Origins []string
 	Budget  *budget.Budget
 	Next    http.Handler // for other paths
@@ -79,8 +77,8 @@ func (f *Front) answer(header http.Header, c *call) *response {
 	return unavailable("no node serves queues, topics and rooms at the moment")
 }
 
-// checkOrigin applies --origins. Without that list, a page of another site also needs a token: any site can make its
-// visitor's browser post a form to a node that only the visitor can reach.
+// checkOrigin applies --origins. Without that list, a cross-origin page needs a token, because any site can make a
+// visitor's browser post a form to a node that only the visitor can reach (cross-site request forgery).
 func (f *Front) checkOrigin(header http.Header, r *http.Request) *response {
 	page := r.Header.Get("Origin")
 	if page == "" {

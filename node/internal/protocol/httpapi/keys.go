@@ -17,13 +17,13 @@ const (
 	replayedHeader = "Idempotent-Replayed"
 
 	keyLifetime = 24 * time.Hour
-	keyCost     = 512 // plus the user and the response, which a durable node holds twice
+	keyCost     = 512 // bytes per key, plus the user and the response, which a durable node holds twice
 	maxKept     = 256 << 10
 )
 
 type hash [16]byte
 
-// Responses to a repeat whose first response is not at hand.
+// These responses answer a repeated call whose original response is not available.
 var (
 	interrupted = problem{
 		Code: "interrupted", Maybe: true,
@@ -69,7 +69,7 @@ func decodeOutcome(e *journal.Entry) (*outcome, error) {
 	return o, d.Err()
 }
 
-// A keyTable makes the calls of a user with the same Idempotency-Key count once.
+// A keyTable ensures that a user's calls with the same Idempotency-Key take effect only once.
 type keyTable struct {
 	admission *journal.Admission
 	journal   *journal.Journal // nil in memory
@@ -112,7 +112,7 @@ func (t *keyTable) once(c *call, run func() *response) *response {
 		}
 		if first.result != nil {
 			replay := *first.result
-			if replay.status == 503 { // that would ask for more repeats, which cannot end differently
+			if replay.status == 503 { // a 503 invites more retries, which would get the same result
 				replay = *interrupted
 			}
 			replay.replayed = true
@@ -128,7 +128,8 @@ func (t *keyTable) once(c *call, run func() *response) *response {
 	return result
 }
 
-// identify returns the id of a call's key. A key that 0.3.0 stored with its quotes keeps that id until it expires.
+// identify returns the ID of a call's key. A key that version 0.3.0 stored with its quotes keeps that ID until it
+// expires.
 func (t *keyTable) identify(user string, c *call) hash {
 	idOf := func(key string) hash {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q%s", user, key))
@@ -144,7 +145,7 @@ func (t *keyTable) identify(user string, c *call) hash {
 	return idOf(c.key)
 }
 
-// claim returns the outcome that has o's key, which is o if there was none.
+// claim registers o unless its key is taken, and returns the outcome that holds the key.
 func (t *keyTable) claim(o *outcome) *outcome {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -154,17 +155,19 @@ func (t *keyTable) claim(o *outcome) *outcome {
 	return t.outcomes[o.id]
 }
 
-// begin sees to it that a durable node has the key before the call can take effect. It returns a refusal, or nil.
+// begin ensures that a durable node stores the key before the call takes effect or, for an atomic route, together with
+// the effect. It returns a refusal, or nil.
 func (t *keyTable) begin(o *outcome, c *call) *response {
 	j := t.journal
 	if j == nil {
 		return nil
 	}
-	// The send decides whether the disk is too full for an atomic call, which may be a reply that is not stored.
+	// For an atomic call, the send itself decides whether the disk is too full, because the message may be a reply that
+	// is not stored.
 	reserve := c.route.atomic || c.route.removes()
 	ticket, err := t.admission.Admit(journal.Request{Payer: o.payer(), Disk: keyCost, Reserve: reserve})
 	switch {
-	case err != nil && c.route.pattern == logoutPattern: // a second logout does less harm than none
+	case err != nil && c.route.pattern == logoutPattern: // proceed: a repeated logout is better than none
 	case err != nil:
 		return refused(503, problem{Reason: "disk-full", Text: "the node has no disk space for the " + keyHeader})
 	case c.route.atomic:
@@ -192,7 +195,7 @@ func (t *keyTable) settle(o *outcome, r *response, route *route) {
 	switch j := t.journal; {
 	case o.stored == nil || route.atomic && !r.effect:
 		return
-	case route.atomic: // in doubt, so what was stored with the message is wrong or gone
+	case route.atomic: // the send is in doubt, so the response stored with the message is wrong or gone
 		j.Hold()
 		j.Delete(o.stored)
 		o.stored = t.admission.Accepted().Add(journal.APICall, o.encode(o.result))
@@ -218,7 +221,8 @@ func (t *keyTable) finish(o *outcome) {
 	}
 }
 
-// keep makes room at the cost of the user who holds most, so that a busy one does not push out the keys of others.
+// keep adds a finished outcome to the cache. It evicts outcomes of the user who holds the most bytes, so that a busy
+// user does not push out the keys of others. t.mu must be held.
 func (t *keyTable) keep(o *outcome) {
 	t.finished.add(o)
 	t.memory.Charge(budget.API, o.cost())
@@ -241,7 +245,7 @@ func (t *keyTable) sweep(now time.Time) {
 	}
 }
 
-// awaitCalls lets the calls in progress store their outcomes, or free their keys.
+// awaitCalls waits up to limit for the calls in progress to store their outcomes or free their keys.
 func (t *keyTable) awaitCalls(limit time.Duration) {
 	t.mu.Lock()
 	outcomes := slices.Collect(maps.Values(t.outcomes))
@@ -256,7 +260,7 @@ func (t *keyTable) awaitCalls(limit time.Duration) {
 	}
 }
 
-// close leaves the stored keys to the next owner of the queues.
+// close releases the table's memory. The stored keys remain for the next owner of the queues.
 func (t *keyTable) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

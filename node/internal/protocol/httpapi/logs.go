@@ -12,7 +12,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// valueMembers name a value within JSON, by its form.
+// valueMembers are the names of the JSON member that holds a value, indexed by the value's form.
 var valueMembers = [...]string{
 	message.Bytes: "bytes", message.Text: "text", message.JSON: "value", message.CBOR: "cbor",
 }
@@ -75,7 +75,7 @@ func (s *Service) readLog(c *call) *response {
 	if err := reserve(size); err != nil {
 		return refusalOf(err)
 	}
-	// encoding/json would hold a large snapshot several times over.
+	// The body is built by hand, because encoding/json would hold several copies of a large snapshot.
 	body := append(make([]byte, 0, size+len(page.Position)+64), `{"items":[`...)
 	for i, item := range page.Items {
 		if i > 0 {
@@ -88,7 +88,8 @@ func (s *Service) readLog(c *call) *response {
 	return &response{status: 200, contentType: jsonType, body: append(body, "}\n"...)}
 }
 
-// appendItem writes an unreadable item as a gap. Members can store anything, and that must not break the response.
+// appendItem appends an item as JSON. It writes an invalid item as a gap, because members can store anything, and that
+// must not break the response.
 func appendItem(b []byte, item rooms.LogItem) []byte {
 	b = message.AppendString(append(b, `{"position":`...), item.Position)
 	if item.Type == rooms.LogGap || item.Form > message.CBOR || item.Form == message.Text && !utf8.Valid(item.Value) ||

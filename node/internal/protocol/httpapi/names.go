@@ -8,13 +8,14 @@ import (
 )
 
 // Many proxies and URL libraries merge the slashes of a path, which turns queue:///orders into queue:/orders. These
-// match the escaped path, so that %2F still names a queue that is really called so.
+// patterns detect that. They match the escaped path, so that %2F can still name a queue whose name really looks so.
 var (
 	mergedAddress     = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*(:|%3[Aa])/[^/]`)
 	mergedDestination = regexp.MustCompile(`(?i)^(temp-)?(queue|topic)(:|%3A)/[^/]`)
 )
 
-// restoreAddress returns the address that a caller wrote, given the parameter of the path before and after unescaping.
+// restoreAddress returns the address that the caller wrote before slashes were merged. escaped and name are the path
+// parameter before and after unescaping.
 func restoreAddress(escaped, name string) string {
 	if !mergedAddress.MatchString(escaped) {
 		return name
@@ -30,7 +31,7 @@ func restoreDestination(escaped, name string, r *destinations.Resolver) string {
 	}
 	withHost := strings.Replace(name, ":/", "://", 1)
 	if path, _, _ := strings.Cut(name, "?"); strings.Count(path, "/") > 1 {
-		d, err := r.Read(destinations.Native, withHost) // it removes this node's own names
+		d, err := r.Read(destinations.Native, withHost) // Read strips this node's own host names
 		if _, peer := r.Peers()[d.Host]; err == nil && (peer || d.Host == "") {
 			return withHost
 		}

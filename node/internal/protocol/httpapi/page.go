@@ -2,8 +2,8 @@ package httpapi
 
 import "iter"
 
-// pageOf returns the body of a listing: up to limit items under a key, and, if there are more, the name after which
-// they follow. all is in the order of the names.
+// pageOf returns the body of a listing: up to limit items under key and, if there are more, the last item's name under
+// "next". all must be sorted by name.
 func pageOf[T any](key string, all iter.Seq[T], limit int, describe func(T) (name string, item any)) map[string]any {
 	body, items, last := map[string]any{}, []any{}, ""
 	for found := range all {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	smallBody    = 4 << 10  // the HTTP server reads and discards it, and keeps the connection
+	smallBody    = 4 << 10  // the HTTP server discards an unread body of this size, and keeps the connection
 	largeAnswer  = 64 << 10 // may not fit the socket's buffer
 	drainTimeout = 2 * time.Second
 	writeTimeout = time.Minute
@@ -29,18 +29,18 @@ type response struct {
 	body        []byte
 	allow       string
 	replayed    bool
-	effect      bool // the call has failed, but took effect or may have
+	effect      bool // the call failed, but took effect or may have
 	noEffect    bool // the call has succeeded, but did nothing: all messages of a batch failed
 }
 
-// tookEffect is also true if the call may have.
+// tookEffect reports whether the call took effect, or may have.
 func (r *response) tookEffect() bool { return r.effect || r.status < 400 && !r.noEffect }
 
-// A pending is an operation that has begun. It waits for the outcome, and is called once. It does not read the name,
-// value or options of its call, which a batch replaces for each message.
+// A pending is a function that waits for the outcome of a started operation. It is called once. It must not read the
+// name, value or options of its call, because a batch replaces those for each message.
 type pending func() *response
 
-// done is the pending of an operation that has ended.
+// done returns r. The method value r.done is the pending of an operation that has already ended.
 func (r *response) done() *response { return r }
 
 // A problem is the body of an error response (docs/errors.md).
@@ -49,7 +49,7 @@ type problem struct {
 	Reason    string `json:"reason,omitempty"`
 	Text      string `json:"text"`
 	Maybe     bool   `json:"maybe"`
-	ReplyCode uint64 `json:"replyCode,omitempty"` // with which the receiver refused a request
+	ReplyCode uint64 `json:"replyCode,omitempty"` // the code with which the receiver refused a request
 	// Reply is that refusal's value, if it is JSON or text.
 	Reply json.RawMessage `json:"reply,omitempty"`
 }
@@ -116,7 +116,7 @@ func refusalOf(err error) *response {
 	return unavailable(err.Error())
 }
 
-// Shared, because allocating them shows in the profile of a publication.
+// These header values are shared, because allocating them is measurable in the profile of a publication.
 var jsonHeader, noSniff, noStore = []string{jsonType}, []string{"nosniff"}, []string{"no-store"}
 
 func (r *response) write(w http.ResponseWriter, c *call, memory *budget.Budget) {
@@ -128,7 +128,7 @@ func (r *response) write(w http.ResponseWriter, c *call, memory *budget.Budget) 
 		_ = control.EnableFullDuplex()
 		w.Header().Set("Connection", "close")
 	}
-	if unread || len(r.body) > smallBody/2 { // the server adds it to a short response that is not flushed
+	if unread || len(r.body) > smallBody/2 { // the server sets it itself for a short, unflushed response
 		w.Header().Set("Content-Length", strconv.Itoa(len(r.body)))
 	}
 	if len(r.body) > largeAnswer {

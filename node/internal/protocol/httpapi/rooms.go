@@ -8,7 +8,8 @@ import (
 	"github.com/hyroute/hyroute/node/internal/rooms"
 )
 
-// broadcast waits for the call's previous broadcast to the same room, but not for those to others.
+// broadcast starts a broadcast to a room. Within a batch, it runs after the previous broadcast to the same room, and
+// concurrently with those to other rooms.
 func (s *Service) broadcast(c *call) pending {
 	ctx, cancel := context.WithTimeout(s.ctx, c.timeout)
 	room, v, previous, ended := c.name, c.value, c.broadcasts[c.name], make(chan struct{})

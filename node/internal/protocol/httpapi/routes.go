@@ -9,7 +9,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// maxMessage is what a session carries, less room for its headers.
+// maxMessage is the largest message that a session carries, minus space for its headers.
 const maxMessage = 16<<20 - 1<<10
 
 const (
@@ -21,9 +21,9 @@ const (
 // A route is one operation. openapi.json describes each.
 type route struct {
 	method  string
-	pattern string // below Prefix. A parameter at its end takes the rest of the path, since names can have slashes
+	pattern string // below Prefix; a final parameter takes the rest of the path, since names can have slashes
 	options []string
-	maxBody int // 0: it takes none
+	maxBody int // 0 if the route takes no body
 	// atomic means that the operation stores its Idempotency-Key together with its effect.
 	atomic bool
 	serve  func(*Service, *call) *response
@@ -58,7 +58,7 @@ var routes = []route{
 	{method: http.MethodGet, pattern: "openapi.json"},
 }
 
-// await serves a call with an operation that a batch can have too.
+// await turns an operation that a batch can start into the handler of a single call.
 func await(begin func(*Service, *call) pending) func(*Service, *call) *response {
 	return func(s *Service, c *call) *response { return begin(s, c)() }
 }
@@ -66,7 +66,7 @@ func await(begin func(*Service, *call) pending) func(*Service, *call) *response 
 // removes reports whether the operation frees space or ends access, which must work on a full disk.
 func (r *route) removes() bool { return r.method == http.MethodDelete || r.pattern == logoutPattern }
 
-// methods returns those that run an operation at the route's path.
+// methods lists the HTTP methods that have an operation at the route's path.
 func (r *route) methods() string {
 	var all []string
 	for i := range routes {
@@ -87,7 +87,8 @@ func methodOf(r *http.Request) string {
 	return r.Method
 }
 
-// match returns the parameters of an escaped path. http.ServeMux would redirect a path that holds a whole address.
+// match matches an escaped path against the route, and returns its parameters. http.ServeMux is not used, because it
+// would redirect a path that contains a whole address.
 func (r *route) match(path string) (parameters [2]string, ok bool) {
 	for i, pattern := 0, r.pattern; ; i++ {
 		literal, rest, hasParameter := strings.Cut(pattern, "{")

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	callCost      = 16 << 10 // its goroutine and HTTP buffers, which outlive a caller that hangs up
+	callCost      = 16 << 10 // a call's goroutine and HTTP buffers, which outlive a caller that hangs up
 	closeTimeout  = 2 * time.Second
 	sweepInterval = 10 * time.Second
 )
@@ -42,13 +42,13 @@ type Service struct {
 	keys    *keyTable
 }
 
-// New returns a Service that serves until ctx ends. The caller runs Run.
+// New returns a Service that serves until ctx ends. The caller must then call Run.
 func New(ctx context.Context, o Options) (*Service, error) {
 	keys, err := newKeyTable(broker.AdmissionOf(o.Queues.Broker), o.Budget)
 	return &Service{options: o, ctx: ctx, callers: newCallerTable(o), keys: keys}, err
 }
 
-// Run forgets idle callers and old keys. When the service ends, it releases everything and returns.
+// Run expires idle callers and old keys. When the Service's context ends, it releases everything and returns.
 func (s *Service) Run() {
 	defer s.keys.close()
 	defer s.keys.awaitCalls(closeTimeout)
@@ -103,7 +103,7 @@ func (s *Service) messageLimit(most int) int {
 }
 
 func (s *Service) perform(c *call) *response {
-	if err := c.caller.login.Err(); err != nil { // while the call waited for its body, or for another with its key
+	if err := c.caller.login.Err(); err != nil { // the login may have ended while the call waited for its body or key
 		return refusalOf(err)
 	}
 	return c.route.serve(s, c)

@@ -12,7 +12,7 @@ type share struct {
 	index    int
 }
 
-// shares orders users by how much their outcomes take. The zero value is empty.
+// shares groups outcomes by user, and orders the users by the memory that their outcomes take. The zero value is empty.
 type shares struct {
 	byUser  map[string]*share
 	largest shareHeap

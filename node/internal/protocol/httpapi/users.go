@@ -12,8 +12,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// userPath follows a runtime's URL in the address at which it takes the messages to its user. A client that does not
-// listen there refuses them at once. At its main address they would wait for a listener, and hold up every call.
+// userPath is appended to a runtime's URL to form the address at which it receives messages to its user. A client that
+// does not listen there refuses them at once. At the client's main address they would wait for a listener, and delay
+// every call.
 const userPath = "/user"
 
 type listedUser struct {
@@ -45,7 +46,8 @@ func (s *Service) authorizeUser(c *call, use destinations.Use) *response {
 	return nil
 }
 
-// rightsHint points to a mistaken right for users. The node cannot warn of those in tokens when it starts.
+// rightsHint returns a hint for an error message if one of the user's permissions has a mistaken pattern for users. The
+// node cannot warn at startup about permissions that come in tokens.
 func rightsHint(user *destinations.User, s address.Syntax) string {
 	for _, right := range user.Rights {
 		if warning := destinations.UserPatternWarning(destinations.PatternOf(right.Pattern, s), s); warning != "" {
@@ -127,7 +129,7 @@ func (s *Service) logOut(c *call) *response {
 	if refusal := s.authorizeUser(c, destinations.Manage); refusal != nil {
 		return refusal
 	}
-	if c.caller.login.User() == nil { // or anybody could store logouts for the day on which the node gets logins
+	if c.caller.login.User() == nil { // else anybody could store logouts that apply once logins are enabled
 		return failure(403, "refused", "forbidden", "this node has no logins, so nobody can be logged out")
 	}
 	if err := c.caller.login.Allow(len(c.name)); err != nil {

@@ -6,7 +6,8 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 )
 
-// uncharged is the part of a frame that needs no budget, so that logins and acknowledgements work on a full node.
+// uncharged is the number of bytes of a frame that need no budget, so that logins and acknowledgements work when the
+// budget is exhausted.
 const uncharged = 16 << 10
 
 // Charge is the budget held for one frame or packet. The zero value is unlimited.
@@ -26,7 +27,7 @@ func (c *Charge) Grow(n int) error {
 	return nil
 }
 
-// Release gives everything back. The Charge can then be used again.
+// Release returns all reserved bytes to the account. The Charge can then be used again.
 func (c *Charge) Release() {
 	if c.size > uncharged {
 		c.Account.Release(c.size - uncharged)

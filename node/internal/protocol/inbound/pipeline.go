@@ -9,8 +9,8 @@ import (
 // pipelineWindow is how many messages of one connection may await confirmation.
 const pipelineWindow = 1024
 
-// A Pipeline lets a connection go on reading while its messages travel to peer nodes. Only the connection's own
-// goroutine calls its methods. The zero value is ready to use.
+// A Pipeline lets a connection keep reading while its messages are forwarded to peer nodes. Only the connection's own
+// goroutine calls its exported methods. The zero value is ready to use.
 type Pipeline struct {
 	window  chan struct{} // nil until the first Send
 	pending sync.WaitGroup
@@ -26,8 +26,9 @@ type pipelinedSend struct {
 	result  error
 }
 
-// Send forwards a message. Calls of confirm come in the order of the sends, and must not block. If one returns an
-// error, the source is stopped with it and nothing more is sent or confirmed.
+// Send forwards a message, and blocks while pipelineWindow messages await confirmation. The confirm callbacks are
+// called in the order of the sends, and must not block. If one returns an error, source is stopped with that error, and
+// nothing more is sent or confirmed.
 func (p *Pipeline) Send(b broker.Broker, source *Reader, m *broker.Message, confirm func(result error) error) error {
 	if p.window == nil {
 		p.window = make(chan struct{}, pipelineWindow)

@@ -1,5 +1,3 @@
-// Package inbound is the reading side that the STOMP and MQTT servers share: idle timeouts, ending a connection from
-// another goroutine, and charging large input to the memory budget.
 package inbound
 
 import (
@@ -22,7 +20,7 @@ const (
 	closeTimeout = 3 * time.Second
 )
 
-// Reader reads from a client and owns the connection's read deadline. Any byte counts as a sign of life.
+// Reader reads from a client and owns the connection's read deadline. Any received byte resets the idle timeout.
 type Reader struct {
 	conn  net.Conn
 	cause atomic.Pointer[error]
@@ -32,7 +30,7 @@ type Reader struct {
 	idle     time.Duration // 0: no timeout
 }
 
-// NewReader starts the time that a client has to log in.
+// NewReader returns a Reader whose reads fail after LoginTimeout, unless Admit is called first.
 func NewReader(conn net.Conn) *Reader {
 	return &Reader{conn: conn, deadline: time.Now().Add(LoginTimeout)}
 }
@@ -67,10 +65,11 @@ func (r *Reader) renewDeadline() error {
 // Open reports whether the connection is neither stopped nor closed, for callers that are not reading.
 func (r *Reader) Open() bool { return r.Cause() == nil && r.renewDeadline() == nil }
 
-// Stop makes reads fail with cause, so that the connection's own goroutine tells the client. The first cause counts.
+// Stop makes reads fail with cause, so that the connection's own goroutine can tell the client. It closes the
+// connection after closeTimeout. Only the first call has an effect.
 func (r *Reader) Stop(cause error) { r.StopWithin(cause, closeTimeout) }
 
-// StopWithin is Stop that closes the connection after the timeout, in case the client is not reading.
+// StopWithin is like Stop, but closes the connection after the given timeout, in case the client is not reading.
 func (r *Reader) StopWithin(cause error, timeout time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,4 +1,3 @@
-// Package nativewire converts between broker messages and their form in the native queue protocol.
 package nativewire
 
 import (
@@ -106,7 +105,7 @@ func restore(m *broker.Message, t *message.Transit) error {
 	return convert.Adopt(m)
 }
 
-// Size is about the encoded size of a message for another node.
+// Size estimates the encoded size of a message for another node.
 func Size(m *broker.Message) int {
 	if m.BodyInAMQP {
 		return HeadSize(m) + len(m.AMQP)
@@ -114,14 +113,14 @@ func Size(m *broker.Message) int {
 	return HeadSize(m) + len(m.AMQP) + len(m.Body)
 }
 
-// MaxSize bounds the size of a message in any answer or delivery, without encoding it. JSON can write a byte of text
-// as six, and base64 adds a third.
+// MaxSize returns an upper bound for the size of a message in any answer or delivery, without encoding it. JSON can
+// escape one byte of text as six, and base64 adds a third.
 func MaxSize(m *broker.Message) int {
 	const fixed = 4 << 10
 	return fixed + 6*(HeadSize(m)+len(m.User)) + (len(m.AMQP)+len(m.Body))/3*4
 }
 
-// HeadSize is about the encoded size of the variable parts of Properties.
+// HeadSize estimates the encoded size of the variable parts of Properties.
 func HeadSize(m *broker.Message) int {
 	n := len(m.To.Name) + len(m.ContentType) + len(m.ReplyTo) + len(m.CorrelationID) + len(m.Group) + len(m.LastValue)
 	for _, h := range m.Headers {

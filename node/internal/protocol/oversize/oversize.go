@@ -1,5 +1,3 @@
-// Package oversize describes a message that one receiver cannot take, in the same way for every protocol. A consumer
-// passes the reason to broker.Delivery.TooLarge; a browser gets a placeholder.
 package oversize
 
 import (
@@ -14,15 +12,16 @@ const OmittedHeader = "hyroute-omitted"
 // Headers is the reason for a message whose headers the memory budget has no room to encode.
 const Headers = "too-large: limits.memory has no room to encode its headers"
 
-// longest bounds each text that a placeholder keeps.
+// longest is the maximum length of each string that a placeholder copies from the message.
 const longest = 4 * broker.MaxReason
 
-// Reason says that a message exceeds the named limit.
+// Reason returns the text which says that a message exceeds the named limit.
 func Reason(size int, name string, limit int) string {
 	return fmt.Sprintf("too-large: %d bytes exceed %s of %d", size, name, limit)
 }
 
-// Placeholder returns a small message to show in place of m. It keeps what identifies m, and why m is a dead letter.
+// Placeholder returns a small message to show in place of m. It keeps the fields that identify m and, for a dead
+// letter, its origin and reason.
 func Placeholder(m *broker.Message, reason string) *broker.Message {
 	p := &broker.Message{To: m.To, User: m.User, ID: m.ID[:min(len(m.ID), longest)], Timestamp: m.Timestamp}
 	p.Headers = []broker.Header{{Key: OmittedHeader, Value: reason}}

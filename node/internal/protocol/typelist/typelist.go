@@ -1,5 +1,3 @@
-// Package typelist carries the types of a message's properties in one text header, as in "count=int,urgent=boolean".
-// STOMP and MQTT use it, because their headers are all strings. Names are percent-encoded.
 package typelist
 
 import (
@@ -36,7 +34,7 @@ func Apply(m *broker.Message, list string) error {
 
 var escaper = strings.NewReplacer("%", "%25", ",", "%2C", "=", "%3D", " ", "%20")
 
-// Of lists the message's headers that are not strings.
+// Of returns the type list for the message's headers that are not strings.
 func Of(m *broker.Message) string {
 	var entries []string
 	for i, t := range m.Types {

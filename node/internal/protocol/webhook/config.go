@@ -34,7 +34,7 @@ type Config struct {
 	warnings    []string
 }
 
-// Warnings lists what Load accepted but may be a mistake. Each starts with its key.
+// Warnings lists the settings that Load accepted but that may be mistakes. Each warning starts with the setting's key.
 func (c *Config) Warnings() []string { return c.warnings }
 
 func (c *Config) warn(key, warning string) {
@@ -101,7 +101,7 @@ func load(w destinations.Webhook, resolver *destinations.Resolver, written func(
 	return c, c.loadKeys(w)
 }
 
-// checkURL does not repeat the URL in its errors.
+// checkURL validates a webhook's URL. Its errors do not include the URL, which may contain a credential.
 func checkURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -122,7 +122,7 @@ func (c *Config) loadKeys(w destinations.Webhook) error {
 		if w.Secret != "" {
 			return errors.New("secretFile: give either secret or secretFile")
 		}
-		if strings.Contains(w.SecretFile, secretPrefix) { // the error of reading it would show the secret
+		if strings.Contains(w.SecretFile, secretPrefix) { // the error from reading it would reveal the secret
 			return errors.New("secretFile: expected the name of a file; a secret itself goes in secret")
 		}
 		data, err := textfile.Read(w.SecretFile)

@@ -13,19 +13,20 @@ import (
 )
 
 const (
-	// firstRetry is the pause after a message's first failure. It doubles up to maxRetryFactor times as much, so ten
-	// attempts take over five minutes; the broker's own pauses would use them up in 13 s.
+	// firstRetry is the pause after a message's first failure. The pause doubles up to maxRetryFactor times this value,
+	// so ten attempts take over five minutes; the broker's own backoff would use them up in 13 s.
 	firstRetry     = time.Second
 	maxRetryFactor = 100
 
-	prefetchFactor = 4        // deliveries for each request in flight, so that none waits for the journal
-	maxOfGroup     = 64       // deliveries; the rest of a group stays in the queue
-	maxHeld        = 1024     // deliveries that do not wait for another of their group
-	maxReadyBytes  = 32 << 20 // of those that are running or could run
-	// No further request starts at this size of messages. Each has a copy, which escaping can make six times as large.
+	prefetchFactor = 4        // deliveries prefetched per concurrent request, so that none waits for the journal
+	maxOfGroup     = 64       // deliveries held per group; the rest of the group stays in the queue
+	maxHeld        = 1024     // deliveries held, excluding those that wait for another of their group
+	maxReadyBytes  = 32 << 20 // bytes of the deliveries that are running or ready to run
+	// No further request starts once the running ones have maxSending bytes of messages. Each request holds a copy of
+	// its message, which JSON escaping can make six times as large.
 	maxSending = 8 << 20
 
-	stopGrace = time.Second // for the requests in flight, which would otherwise be repeated
+	stopGrace = time.Second // lets requests in flight finish, so that they are not repeated
 
 	emptyCheckInterval = 10 * time.Second // long, because the broker can count only all of its subscriptions at once
 )
@@ -47,14 +48,15 @@ func (s *source) Ended(error) { s.dispatcher.ended() }
 type job struct {
 	*broker.Delivery
 	source  *source
-	horizon uint64 // of the journal record that makes it durable
+	horizon uint64 // the journal position at which the message is durable
 	outcome outcome
 }
 
-// A dispatcher posts the messages of a webhook. It runs requests side by side, but one group's in order.
+// A dispatcher posts the messages of a webhook. It runs requests concurrently, but those of one message group one at a
+// time and in order.
 type dispatcher struct {
 	hook     *hook
-	sources  []*source // a second one has what is left of a former topic
+	sources  []*source // a second source drains the subscription of a former topic
 	finished chan *job
 	ended    context.CancelFunc
 
@@ -63,10 +65,10 @@ type dispatcher struct {
 	wake    chan struct{}
 
 	waiting  []*job             // in the queue's order
-	running  int                // requests
-	delayed  map[*job]time.Time // failed, and kept until then because the broker would redeliver them at once
-	busy     map[string]*job    // the running and delayed jobs that have a group
-	sending  int                // the sendingSize of the running ones
+	running  int                // the number of requests in flight
+	delayed  map[*job]time.Time // failed jobs by retry time; the broker would redeliver them at once
+	busy     map[string]*job    // by group: its running or delayed job
+	sending  int                // the total sendingSize of the running jobs
 	throttle throttle
 	config   *Config
 
@@ -80,7 +82,7 @@ func newDispatcher(h *hook, ended context.CancelFunc) *dispatcher {
 	}
 }
 
-// consume adds a source, before run.
+// consume adds a source. It must be called before run.
 func (x *dispatcher) consume(queue broker.Queue) (err error) {
 	s := &source{dispatcher: x}
 	s.consumer, err = queue.Consume(s, broker.ConsumerOptions{GroupLimit: maxOfGroup, GroupsLastValues: true})
@@ -90,7 +92,7 @@ func (x *dispatcher) consume(queue broker.Queue) (err error) {
 	return err
 }
 
-// add takes a delivery from the broker, so it must not block.
+// add accepts a delivery. The broker calls it, so it must not block.
 func (x *dispatcher) add(j *job) {
 	if journal := broker.JournalOf(x.hook.Broker); journal != nil {
 		j.horizon = journal.Horizon()
@@ -104,7 +106,7 @@ func (x *dispatcher) add(j *job) {
 	}
 }
 
-// run returns when ctx has ended and the queue has its unfinished messages back.
+// run dispatches jobs until ctx ends, and then returns the unfinished messages to the queue.
 func (x *dispatcher) run(ctx context.Context) {
 	requests, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -145,7 +147,7 @@ func (x *dispatcher) close() {
 	}
 }
 
-// step starts what can start, and returns the time until something is due.
+// step starts the requests that can start, and returns the time until the next step is due.
 func (x *dispatcher) step(requests context.Context) time.Duration {
 	now, next := time.Now(), time.Hour
 	if config := x.hook.config.Load(); config != x.config {
@@ -171,7 +173,7 @@ func (x *dispatcher) step(requests context.Context) time.Duration {
 	if x.throttle.probing() {
 		window = limit
 	}
-	if window == 0 { // the messages wait in the queue, for other consumers and the operator
+	if window == 0 { // leave messages in the queue, where other consumers and the operator can reach them
 		x.returnWaiting(func(*job) bool { return true })
 	}
 	x.start(requests, limit, now)
@@ -182,8 +184,9 @@ func (x *dispatcher) step(requests context.Context) time.Duration {
 	return next
 }
 
-// room returns how many more jobs to ask for. Those behind a delayed one do not count, nor do those behind a running
-// one while another request could start: a group that fails or is slow must leave room for the others.
+// room returns how many more jobs to ask the broker for. Jobs behind a delayed job of their group do not count, nor do
+// those behind a running job while another request could start. A failing or slow group thus leaves capacity for the
+// others.
 func (x *dispatcher) room(window, limit int) int {
 	ready, queued, bytes := 0, 0, x.sending
 	for _, j := range x.waiting {
@@ -203,7 +206,8 @@ func (x *dispatcher) room(window, limit int) int {
 	return min(window-queued, maxHeld-len(x.delayed)) - x.running - ready
 }
 
-// grant shares the room for further jobs evenly, so that neither an idle source nor a busy one holds up the other.
+// grant divides the credit for further jobs evenly among the sources, so that neither an idle nor a busy source blocks
+// the other.
 func (x *dispatcher) grant(room int) {
 	share := (room + len(x.sources) - 1) / len(x.sources)
 	for _, s := range x.sources {
@@ -221,11 +225,11 @@ func (x *dispatcher) deleteFormerIfEmpty(now time.Time) time.Duration {
 		return x.nextEmptyCheck.Sub(now)
 	}
 	x.nextEmptyCheck = now.Add(emptyCheckInterval)
-	// While it has a topic, a message may still arrive.
+	// While the subscription is bound to a topic, a message may still arrive.
 	if state, found := x.hook.subscription(); found && len(state.Topics)+state.Waiting+state.Held == 0 {
 		x.sources[1].consumer.Close()
 		x.sources = x.sources[:1]
-		_ = x.hook.Broker.DeleteSubscription(state.ID) // an operator may have been faster
+		_ = x.hook.Broker.DeleteSubscription(state.ID) // an operator may have deleted it already
 	}
 	return emptyCheckInterval
 }
@@ -264,12 +268,14 @@ func (x *dispatcher) start(ctx context.Context, limit int, now time.Time) {
 	})
 }
 
-// sendingSize is what a job counts towards maxSending. No single one reaches that, or a slow one would stop all others.
+// sendingSize returns what a job counts towards maxSending. It is capped below that limit, so that one large and slow
+// request cannot block all others.
 func (j *job) sendingSize() int { return min(len(j.Message.Body), maxSending/2) }
 
 func (x *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	defer func() { x.finished <- j }()
-	// A crash must not take back a message that the endpoint has seen: its sender would repeat it under another ID.
+	// Wait until the message is durable. If a crash lost a message that the endpoint has seen, its sender would repeat
+	// it under another ID.
 	if journal := broker.JournalOf(x.hook.Broker); journal != nil && journal.Wait(j.horizon) != nil {
 		j.outcome = outcome{result: Unreachable}
 		return
@@ -292,14 +298,14 @@ func (x *dispatcher) finish(j *job) {
 	case Delivered:
 		x.release(j)
 		j.Accept()
-	case Unreachable: // as with any absent consumer, that uses no attempt
+	case Unreachable: // like the absence of a consumer, this does not count as an attempt
 		x.giveBack(j, false)
 	case Failed:
 		j.Explain("webhook " + x.config.name + ": " + j.outcome.cause)
 		pause, configured := x.retryPause(j)
 		if j.Message.OrderKey() == "" {
 			least := pause
-			if configured { // the broker applies it
+			if configured { // the broker applies the configured delay itself
 				least = j.outcome.retryAfter
 			}
 			if j.ReturnAfter(least) {
@@ -318,7 +324,7 @@ func (x *dispatcher) retryPause(j *job) (pause time.Duration, configured bool) {
 	if configured = x.hook.Resolver.SetsRedeliveryDelay(name); configured {
 		first = settings.Rest
 	}
-	if j.Attempt == settings.Attempts { // it becomes a dead letter
+	if j.Attempt == settings.Attempts { // the last attempt: the message becomes a dead letter
 		return 0, configured
 	}
 	pause = first * time.Duration(min(1<<min(j.Attempt-1, 16), maxRetryFactor))
@@ -338,7 +344,8 @@ func (x *dispatcher) giveBack(j *job, tried bool) {
 	j.Return(tried)
 }
 
-// returnWaiting returns jobs that were not tried. Nothing more arrives until the next grant.
+// returnWaiting returns the selected waiting jobs to the queue without counting an attempt. It revokes the sources'
+// credit first, so nothing more arrives until the next grant.
 func (x *dispatcher) returnWaiting(which func(*job) bool) {
 	for _, s := range x.sources {
 		s.credit -= broker.Revoke(s.consumer, math.MaxInt)

@@ -22,14 +22,14 @@ const (
 	maxRetryAfter    = time.Hour
 )
 
-// A Result is what became of a request.
+// A Result classifies how a request ended.
 type Result uint8
 
 // The results.
 const (
 	Delivered   Result = iota // the endpoint answered with 2xx
-	Failed                    // it gave another answer, or none
-	Unreachable               // there was no connection, so it never saw the message
+	Failed                    // the endpoint gave another answer, or none
+	Unreachable               // no connection was made, so the endpoint never saw the message
 	results
 )
 
@@ -56,7 +56,7 @@ func newTransport(dial dialFunc) *http.Transport {
 		DialContext:            dial,
 		TLSHandshakeTimeout:    defaultTimeout,
 		ForceAttemptHTTP2:      true,
-		HTTP2:                  &http.HTTP2Config{SendPingTimeout: defaultTimeout}, // or a dead connection stays in use
+		HTTP2:                  &http.HTTP2Config{SendPingTimeout: defaultTimeout}, // detects dead connections
 		MaxIdleConnsPerHost:    maxConcurrency,
 		IdleConnTimeout:        time.Minute,
 		MaxResponseHeaderBytes: maxResponseBytes,
@@ -85,15 +85,15 @@ func post(ctx context.Context, transport http.RoundTripper, c *Config, id string
 		return outcome{result: Unreachable, cause: describe(err, c)}
 	}
 	defer response.Body.Close()
-	if response.ContentLength != 0 && response.StatusCode >= 200 { // after 101, cancel would not end the read
+	if response.ContentLength != 0 && response.StatusCode >= 200 { // after a 101, cancel would not end the read
 		defer time.AfterFunc(drainTimeout, cancel).Stop()
 		_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // the status alone decides
 	}
 	return outcomeOf(response)
 }
 
-// newRequest does not mark the request as idempotent. net/http would repeat it on each pooled connection that breaks,
-// without a pause and without using an attempt.
+// newRequest builds a signed request. It does not mark the request as idempotent, because net/http would then retry it
+// on each broken pooled connection, without a pause and without counting an attempt.
 func newRequest(ctx context.Context, c *Config, id string, body []byte) (*http.Request, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {

@@ -22,14 +22,15 @@ func subscriptionID(name string) broker.ID { return broker.ID{Protocol: protocol
 type hook struct {
 	Options
 	config    atomic.Pointer[Config]
-	changed   chan struct{} // the Config was replaced
+	changed   chan struct{} // signals that the Config was replaced
 	transport *http.Transport
 	monitor   monitor
 	cancel    context.CancelFunc
 	done      chan struct{}
 }
 
-// startHook returns once the source collects messages, unless the node has no room for that now.
+// startHook starts a webhook. When it returns, the source already collects messages, unless the broker refused to
+// create it; the hook then keeps retrying.
 func startHook(ctx context.Context, o Options, c *Config) *hook {
 	h := &hook{Options: o, changed: make(chan struct{}, 1), transport: newTransport(o.dial), done: make(chan struct{})}
 	h.monitor.logger, h.monitor.stats.Name = o.Logger.With("webhook", c.name), c.name
@@ -83,7 +84,8 @@ func (h *hook) attach(ctx context.Context) (run func(), err error) {
 	return func() { x.run(ctx) }, nil
 }
 
-// consumeFormerTopic has a webhook that now reads a queue also post what it had collected from a topic.
+// consumeFormerTopic makes a webhook whose source was changed from a topic to a queue also post the messages left in
+// its subscription.
 func (h *hook) consumeFormerTopic(x *dispatcher) error {
 	if h.config.Load().from.Routing != address.Anycast {
 		return nil
@@ -109,7 +111,8 @@ func (h *hook) subscription() (state broker.SubscriptionState, found bool) {
 	return all[i], true
 }
 
-// open finds or creates the queue or subscription. The address is created too, so senders need no permission for that.
+// open finds or creates the queue or subscription. It creates the address too, so that senders need no permission to
+// create it.
 func (h *hook) open() (broker.Queue, error) {
 	c := h.config.Load()
 	settings := h.Resolver.Settings(c.from.Name)

@@ -24,7 +24,7 @@ type monitor struct {
 	stats      Stats
 	logged     time.Time
 	suppressed int
-	failing    bool // according to the last line
+	failing    bool // the last log line reported a failure
 }
 
 func (m *monitor) note(id string, o outcome) {

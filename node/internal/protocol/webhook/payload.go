@@ -14,8 +14,8 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
-// An envelope is the body of a request for a client's message. The signature covers no HTTP header of ours, so all that
-// a backend must trust is in here, and a sender controls only the fields after User.
+// An envelope is the request body for a client's message. The signature covers no custom HTTP headers, so everything
+// that a backend must trust is in the body. A sender controls only the fields after User.
 type envelope struct {
 	Type      string `json:"type"`
 	Timestamp string `json:"timestamp,omitempty"`
@@ -36,10 +36,10 @@ type envelope struct {
 	} `json:"data"`
 }
 
-// payload returns the webhook-id and the body for a delivery. Both are the same for each repeat.
+// payload returns the webhook-id and the body for a delivery. Both stay the same when the delivery is retried.
 func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, body []byte) {
 	m := d.Message
-	if resolver.OnlyNodeSends(m.To) { // an event has this form already, and keeps its ID if it is published again
+	if resolver.OnlyNodeSends(m.To) { // an event already has this form, and keeps its ID if it is republished
 		return m.ID, m.Body
 	}
 	to := m.To
@@ -68,7 +68,7 @@ func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, bo
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false)
-	if encoder.Encode(&e) != nil { // it has checked Value, which therefore cannot add fields
+	if encoder.Encode(&e) != nil { // Value is not valid JSON; the encoder's check keeps it from injecting fields
 		data.Value, data.Text = nil, new(string(m.Body))
 		_ = encoder.Encode(&e) // strings always encode
 	}
@@ -76,8 +76,8 @@ func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, bo
 	return idOf(d, data.Destination), body
 }
 
-// idOf digests what tells a message from all others. The arrival time does so within one process; the content covers
-// a clock that was set back, and the original queue the dead letters that one publication leaves.
+// idOf hashes the fields that distinguish a message from all others. The arrival time is unique within one process. The
+// content covers a clock that was set back, and the original queue distinguishes the dead letters of one publication.
 func idOf(d *broker.Delivery, destination string) string {
 	m := d.Message
 	arrival := m.Arrival()

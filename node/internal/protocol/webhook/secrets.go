@@ -16,10 +16,11 @@ const (
 	maxKeyBytes  = 64
 )
 
-// comment matches to the end of a line. Base64 has slashes, so two of them need white space after them.
+// comment matches a comment up to the end of its line. Base64 can contain slashes, so two slashes start a comment only
+// if white space follows.
 var comment = regexp.MustCompile(`(?m)(#|(^|[ \t])//[ \t])[^\r\n]*`)
 
-// parseSecrets reads secrets between white space or commas. Its warning and its errors show no part of them.
+// parseSecrets reads secrets separated by white space or commas. Its warning and its errors reveal no part of them.
 func parseSecrets(text string) (all keys, warning string, err error) {
 	secrets, ambiguous := unwrap(strings.FieldsFunc(comment.ReplaceAllString(text, ""), separatesSecrets))
 	for _, secret := range secrets {
@@ -41,8 +42,8 @@ func parseSecrets(text string) (all keys, warning string, err error) {
 
 func separatesSecrets(r rune) bool { return unicode.IsSpace(r) || r == ',' }
 
-// unwrap joins the lines into which openssl and base64 break a long secret; a shell may have put a space between them.
-// A second line that could be a secret by itself stays one, and is ambiguous.
+// unwrap joins the lines into which openssl and base64 break a long secret; a shell may have replaced the line break by
+// a space. A second line that is long enough to be a secret by itself is kept separate, and sets ambiguous.
 func unwrap(words []string) (secrets []string, ambiguous bool) {
 	for i, word := range words {
 		switch {

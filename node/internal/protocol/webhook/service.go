@@ -1,6 +1,3 @@
-// Package webhook posts the messages of queues and topics to the URLs in a node's configuration, signed as Standard
-// Webhooks specifies (docs/backends.md). A webhook is an ordinary consumer: the broker stores its messages, counts
-// their attempts and makes the dead letters.
 package webhook
 
 import (
@@ -31,7 +28,7 @@ type Options struct {
 	dial dialFunc // replaces the network in tests
 }
 
-// A Service runs the webhooks of a node while that owns the queues. Its methods are safe for concurrent use.
+// A Service runs the webhooks of a node while the node owns the queues. Its methods are safe for concurrent use.
 type Service struct {
 	options Options
 	ctx     context.Context
@@ -40,7 +37,7 @@ type Service struct {
 	hooks map[string]*hook
 }
 
-// New returns a Service without webhooks. They run until ctx ends.
+// New returns a Service without webhooks. Those that Configure adds run until ctx ends.
 func New(ctx context.Context, o Options) *Service {
 	return &Service{options: o, ctx: ctx, hooks: map[string]*hook{}}
 }
@@ -81,8 +78,9 @@ func (s *Service) Configure(all []*Config) {
 	s.retire(wanted)
 }
 
-// retire stops subscriptions from collecting topics that their webhooks no longer have. It deletes no message: the
-// webhook may be missing by mistake, or only on this node of a cluster.
+// retire unbinds subscriptions from topics that their webhooks no longer consume, and deletes the empty subscriptions
+// of removed webhooks. It deletes no message, because a webhook may be missing by mistake, or only on this node of a
+// cluster.
 func (s *Service) retire(wanted map[string]address.Reading) {
 	b := s.options.Broker
 	for _, state := range s.subscriptions() {
@@ -95,7 +93,7 @@ func (s *Service) retire(wanted map[string]address.Reading) {
 			}
 		}
 	}
-	for _, state := range s.subscriptions() { // counted only now that nothing more arrives
+	for _, state := range s.subscriptions() { // counted after unbinding, when nothing more arrives
 		if _, configured := wanted[state.ID.Name]; configured {
 			continue
 		}
@@ -103,7 +101,7 @@ func (s *Service) retire(wanted map[string]address.Reading) {
 			s.options.Logger.Warn("a removed webhook has undelivered messages; configure it again, or delete them",
 				"webhook", state.ID.Name, "messages", left, "command", "hyroute subscriptions delete "+state.ID.UniqueName())
 		} else {
-			_ = b.DeleteSubscription(state.ID) // an operator may have been faster
+			_ = b.DeleteSubscription(state.ID) // an operator may have deleted it already
 		}
 	}
 }

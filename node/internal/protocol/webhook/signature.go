@@ -6,7 +6,8 @@ import (
 	"encoding/base64"
 )
 
-// keys are the decoded secrets of a webhook. Each signs every request, so a receiver can switch at any time.
+// keys are the decoded secrets of a webhook. Every request is signed with each key, so a receiver can rotate its secret
+// at any time.
 type keys [][]byte
 
 // sign returns the webhook-signature header.

@@ -5,16 +5,16 @@ import "time"
 const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 5 * time.Second
-	// longStreak is how many failures in a row slow a webhook down, whatever their status. Otherwise an endpoint that
-	// fails fast would be sent the whole backlog, which would then wait for its retries in memory.
+	// longStreak is the number of consecutive failures, of any status, after which a webhook slows down. Otherwise an
+	// endpoint that fails fast would be sent the whole backlog, which would then wait in memory for its retries.
 	longStreak = 32
 )
 
-// A throttle spares an endpoint that is down or overloaded. Only a failure to connect makes its pauses grow: any other
-// may be the fault of one message, which must not hold up the rest.
+// A throttle backs off from an endpoint that is down or overloaded. Only a failure to connect makes the pauses grow.
+// Any other failure may be caused by one message, which must not delay the rest.
 type throttle struct {
 	until  time.Time     // no request starts before this
-	pause  time.Duration // the last one; 0 unless the endpoint is unreachable
+	pause  time.Duration // the latest backoff; 0 unless the endpoint is unreachable
 	streak int
 }
 
@@ -43,7 +43,7 @@ func (t *throttle) note(o outcome, now time.Time) {
 			wait = firstPause
 		}
 	case Unreachable:
-		if !t.probing() || !now.Before(t.until) { // otherwise it began before this pause
+		if !t.probing() || !now.Before(t.until) { // otherwise the request began before the current pause
 			t.pause = min(max(2*t.pause, firstPause), lastPause)
 			wait = t.pause
 		}
