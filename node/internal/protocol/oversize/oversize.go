@@ -12,7 +12,7 @@ const OmittedHeader = "hyroute-omitted"
 // Headers is the reason for a message whose headers the memory budget has no room to encode.
 const Headers = "too-large: limits.memory has no room to encode its headers"
 
-// longest is the maximum length of each string that a placeholder copies from the message.
+// longest is the maximum length of the ID and of each header value that a placeholder copies from the message.
 const longest = 4 * broker.MaxReason
 
 // Reason returns the text which says that a message exceeds the named limit.

@@ -19,7 +19,7 @@ type snapshot struct {
 	id, index uint64
 	size      int
 	parts     []block
-	checked   bool    // its sender declared that it has verified the content
+	checked   bool    // its sender vouches that it is equivalent to the entries that it replaces
 	payers    charges // during an upload, only the increase over what was paid before
 }
 
