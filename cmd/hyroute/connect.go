@@ -87,7 +87,8 @@ func (o *connection) connect(ctx context.Context, listener host.Listener) (r *ho
 		if err != nil {
 			return nil, nil, fmt.Errorf("--trace: %w", err)
 		}
-		options.Trace, closeTrace = f, f.Close
+		options.Trace = f
+		closeTrace = f.Close
 	}
 	r, err = host.Connect(ctx, o.node, options)
 	if err != nil {

@@ -78,7 +78,8 @@ func (l *listener) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.runtime, l.failed = r, make(chan struct{}, 1)
+	l.runtime = r
+	l.failed = make(chan struct{}, 1)
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l.enough = cancel
@@ -172,7 +173,8 @@ func (l *listener) take(ctx context.Context, m *host.Message) {
 	}
 	if l.json {
 		line := map[string]any{"event": "message", "from": m.From, "to": m.To, "path": m.Path, "value": jsonValue(m)}
-		if line["encrypted"] = m.Encrypted; m.Encrypted {
+		line["encrypted"] = m.Encrypted
+		if m.Encrypted {
 			line["fingerprint"] = m.Fingerprint()
 		}
 		if m.IsBytes() {
@@ -288,9 +290,11 @@ func (l *listener) watch() {
 }
 
 func (l *listener) printPath(e host.PathChanged) {
-	line, note := map[string]any{"event": "path", "peer": e.Peer, "path": e.Path, "reason": e.Reason}, ""
+	line := map[string]any{"event": "path", "peer": e.Peer, "path": e.Path, "reason": e.Reason}
+	note := ""
 	if e.Path == host.Direct && usesTURN(l.runtime, e.Peer) {
-		line["turn"], note = true, ", through TURN"
+		line["turn"] = true
+		note = ", through TURN"
 	}
 	if l.json {
 		l.line(line)

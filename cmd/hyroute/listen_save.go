@@ -29,7 +29,8 @@ func (l *listener) saveStream(folder *host.SaveFolder, s *host.IncomingStream) e
 	}
 	from := s.From
 	if s.User != "" {
-		line["user"], from = s.User, from+" ("+s.User+")"
+		line["user"] = s.User
+		from = from + " (" + s.User + ")"
 	}
 	if s.Metadata != nil {
 		line["metadata"] = s.Metadata

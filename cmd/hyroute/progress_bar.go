@@ -50,7 +50,9 @@ func (b *progressBar) track(resumed *int64) (update func(bytes, size int64), don
 		if t.start.IsZero() {
 			t.start, t.resumed, b.transfers[t] = now, *resumed, struct{}{}
 		}
-		if t.bytes, t.size = max(bytes, t.resumed), size; b.out != nil && now.Sub(b.drawn) >= barInterval {
+		t.bytes = max(bytes, t.resumed)
+		t.size = size
+		if b.out != nil && now.Sub(b.drawn) >= barInterval {
 			b.drawn = now
 			fmt.Fprint(b.out, eraseLine, b.text(now))
 		}
@@ -73,7 +75,9 @@ func (b *progressBar) text(now time.Time) string {
 	var bytes, size, rate float64
 	known := true
 	for t := range b.transfers {
-		bytes, size, known = bytes+float64(t.bytes), size+float64(t.size), known && t.size >= 0
+		bytes += float64(t.bytes)
+		size += float64(t.size)
+		known = known && t.size >= 0
 		rate += float64(t.bytes-t.resumed) / max(now.Sub(t.start), barInterval).Seconds()
 	}
 	if !known || size == 0 {

@@ -41,7 +41,8 @@ func (o *listOptions) list(c *cobra.Command, do, pattern string) (message.Destin
 // --client, it names the manage permission instead.
 func (o *listOptions) printNothing(c *cobra.Command, what, permissions string) error {
 	if o.filter.User+o.filter.Client != "" {
-		what, permissions = "subscriptions", "manage"
+		what = "subscriptions"
+		permissions = "manage"
 	}
 	_, err := fmt.Fprintf(c.ErrOrStderr(), "No matching %s that you may %s.\n", what, permissions)
 	return err
@@ -56,8 +57,10 @@ func (s queueService) list(do, pattern string, page message.Page) (all message.D
 		if page.User+page.Client != "" && answer.Count == 0 && len(answer.List)+len(answer.Subscriptions) > 0 {
 			return all, errors.New("the node does not support --user and --client; upgrade it")
 		}
-		all.List, all.Subscriptions = append(all.List, answer.List...), append(all.Subscriptions, answer.Subscriptions...)
-		if page.After = answer.Next; page.After == nil {
+		all.List = append(all.List, answer.List...)
+		all.Subscriptions = append(all.Subscriptions, answer.Subscriptions...)
+		page.After = answer.Next
+		if page.After == nil {
 			slices.SortFunc(all.Subscriptions, message.SubscriptionState.Compare)
 			return all, nil
 		}

@@ -49,7 +49,8 @@ func (r *replay) run(files []string) error {
 	if err != nil {
 		return err
 	}
-	out, failed := r.command.OutOrStdout(), 0
+	out := r.command.OutOrStdout()
+	failed := 0
 	for _, name := range files {
 		text, err := textfile.Read(name)
 		if err != nil {

@@ -39,14 +39,17 @@ func deleteLogCommand() *cobra.Command {
 			if err := roomwire.CheckName(args[0]); err != nil {
 				return usageError{err}
 			}
-			operation, done := roomwire.LogDelete, "Deleted the log of %s\n"
+			operation := roomwire.LogDelete
+			done := "Deleted the log of %s\n"
 			switch {
 			case permanent && reuse:
 				return usageError{errors.New("--permanent and --allow-reuse exclude each other")}
 			case permanent:
-				operation, done = roomwire.LogDeletePermanently, "Deleted the log of %s permanently\n"
+				operation = roomwire.LogDeletePermanently
+				done = "Deleted the log of %s permanently\n"
 			case reuse:
-				operation, done = roomwire.LogAllowReuse, "The room %s can have a log again\n"
+				operation = roomwire.LogAllowReuse
+				done = "The room %s can have a log again\n"
 			}
 			r, closeTrace, err := o.connect(c.Context(), nil)
 			if err != nil {

@@ -245,7 +245,8 @@ func (s *sender) outcomeOf(to string, receipt host.Receipt, err error) outcome {
 	if err != nil {
 		o.Outcome, o.Error = "failed", err.Error()
 		if e, ok := errors.AsType[*host.Error](err); ok {
-			o.Code, o.Maybe = e.Code, e.Maybe
+			o.Code = e.Code
+			o.Maybe = e.Maybe
 		}
 	}
 	return o

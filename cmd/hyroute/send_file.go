@@ -70,7 +70,8 @@ func (s *sender) sendFile(ctx context.Context, r *host.Runtime, to string, sourc
 		Name: s.fileName, Type: mime.TypeByExtension(filepath.Ext(cmp.Or(s.fileName, s.files[0]))),
 		Timeout: s.timeout, Progress: update,
 		Resumed: func(bytes int64) {
-			if resumed = bytes; !s.json {
+			resumed = bytes
+			if !s.json {
 				fmt.Fprintf(s.command.ErrOrStderr(), "hyroute: continuing after %s\n", byteCount(float64(bytes)))
 			}
 		},
@@ -79,7 +80,8 @@ func (s *sender) sendFile(ctx context.Context, r *host.Runtime, to string, sourc
 	took := time.Since(start)
 	if s.json {
 		o := s.outcomeOf(to, host.Receipt{Delivered: true, Took: took}, err)
-		o.Size, o.Resumed = &n, resumed
+		o.Size = &n
+		o.Resumed = resumed
 		return errors.Join(s.line(o), err)
 	}
 	if errors.Is(err, &host.Error{Code: host.NoListener, Reason: "no-streams"}) {

@@ -19,7 +19,8 @@ type storageOptions struct {
 }
 
 func (o *storageOptions) flags(f *pflag.FlagSet) {
-	c, n := &o.cluster, &o.nats
+	c := &o.cluster
+	n := &o.nats
 	f.StringSliceVar(&c.Members, "cluster", nil, "cluster `addresses` of all three members: a:6222,b:6222,c:6222")
 	f.StringVar(&c.Listen, "cluster-listen", "", "TCP `address` for the other members, such as :6222")
 	f.StringVar(&c.Secret, "cluster-secret", "", "random `text` that the members share; prefer HYROUTE_CLUSTER_SECRET")

@@ -53,7 +53,8 @@ func (s *sender) stream(ctx context.Context, r *host.Runtime, to string) error {
 		if err != nil {
 			sum.Failed++
 			if first == nil {
-				first, sum.Error = err, err.Error()
+				first = err
+				sum.Error = err.Error()
 			}
 			continue
 		}
@@ -61,8 +62,10 @@ func (s *sender) stream(ctx context.Context, r *host.Runtime, to string) error {
 		sum.Paths[receipt.Path]++
 		took = append(took, float64(receipt.Took.Microseconds())/1000)
 	}
-	if slices.Sort(took); len(took) > 0 {
-		sum.MedianMs, sum.MaxMs = took[len(took)/2], took[len(took)-1]
+	slices.Sort(took)
+	if len(took) > 0 {
+		sum.MedianMs = took[len(took)/2]
+		sum.MaxMs = took[len(took)-1]
 	}
 	if s.json {
 		if err := s.line(sum); err != nil {

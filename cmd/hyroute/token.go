@@ -86,7 +86,9 @@ func (o *tokenOptions) sign(warnings io.Writer) (string, error) {
 		return "", err
 	}
 	o.Audience, o.Issuer = cmp.Or(o.Audience, section.Audience), cmp.Or(o.Issuer, section.Issuer)
-	o.Expires, o.ClaimNames, o.Algorithm = time.Now().Add(o.ttl), section.Claims, section.Algorithm
+	o.Expires = time.Now().Add(o.ttl)
+	o.ClaimNames = section.Claims
+	o.Algorithm = section.Algorithm
 	if o.Claims, err = parseClaims(o.claims); err != nil {
 		return "", usageError{err}
 	}
@@ -121,7 +123,8 @@ func (o *tokenOptions) checkRights(rights []destinations.Right, syntax address.S
 }
 
 func parseClaims(flags []string) (map[string]any, error) {
-	lists, claims := map[string][]string{}, map[string]any{}
+	lists := map[string][]string{}
+	claims := map[string]any{}
 	for _, flag := range flags {
 		name, value, ok := strings.Cut(flag, "=")
 		if !ok || name == "" {
@@ -130,7 +133,9 @@ func parseClaims(flags []string) (map[string]any, error) {
 		if slices.Contains([]string{"sub", "exp", "nbf", "iat", "aud", "iss", "rights", "names"}, name) {
 			return nil, fmt.Errorf("--claim %q: the command sets %s itself, from other flags", flag, name)
 		}
-		if lists[name], claims[name] = append(lists[name], value), value; len(lists[name]) > 1 {
+		lists[name] = append(lists[name], value)
+		claims[name] = value
+		if len(lists[name]) > 1 {
 			claims[name] = lists[name]
 		}
 	}

@@ -54,7 +54,8 @@ func (o *transferOptions) run(c *cobra.Command, task func(context.Context) (repo
 	if err := errors.Join(flagsFromEnvironment(o.shared), checkStorageFlags(o.shared)); err != nil {
 		return err
 	}
-	if o.storage.apply(&o.config); o.config.DataDir == "" && o.config.NATS == nil && !o.check {
+	o.storage.apply(&o.config)
+	if o.config.DataDir == "" && o.config.NATS == nil && !o.check {
 		return usageError{fmt.Errorf("%s needs --data or --nats", c.CommandPath())}
 	}
 	if o.config.Domain == "" {
@@ -66,7 +67,8 @@ func (o *transferOptions) run(c *cobra.Command, task func(context.Context) (repo
 	update, done := bar.track(new(int64))
 	o.Progress = func(bytes int64) { update(bytes, -1) }
 	report, err := task(c.Context())
-	if done(); err != nil && c.Context().Err() != nil {
+	done()
+	if err != nil && c.Context().Err() != nil {
 		fmt.Fprintf(c.ErrOrStderr(), "The %s was interrupted, and must be repeated.\n", c.Name())
 		return errInterrupted
 	} else if err == nil {

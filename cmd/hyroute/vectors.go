@@ -29,7 +29,8 @@ func playVectors(w io.Writer, file string) error {
 	}
 	failed := 0
 	for i := range rows {
-		want, got := rows[i].want(), rows[i].play()
+		want := rows[i].want()
+		got := rows[i].play()
 		if got == want {
 			fmt.Fprintf(w, "pass %s\n", terminal.Line(rows[i].ID))
 			continue

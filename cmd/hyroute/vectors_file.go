@@ -69,8 +69,10 @@ func (p *vectorPrefix) UnmarshalJSON(text []byte) error {
 	if json.Unmarshal(text, &pair) != nil || len(pair) < 1 || len(pair) > 2 {
 		return errors.New(`cfg.prefixes: expected [type, temporary], such as ["anycast", 0]`)
 	}
-	routing, temporary := fmt.Sprint(pair[0]), fmt.Sprint(append(pair, 0)[1])
-	p.anycast, p.temporary = routing == "anycast", temporary == "1" || temporary == "true"
+	routing := fmt.Sprint(pair[0])
+	temporary := fmt.Sprint(append(pair, 0)[1])
+	p.anycast = routing == "anycast"
+	p.temporary = temporary == "1" || temporary == "true"
 	return cmp.Or(
 		checkChoice("cfg.prefixes", routing, "anycast", "multicast"),
 		checkChoice("cfg.prefixes", temporary, "0", "1", "false", "true"),
