@@ -32,7 +32,8 @@ type call struct {
 // block waits for the outcome of the message, the end of ctx, or an early release (see stalls). If the caller is a
 // listener, block has the loop check the call periodically. onProgress, if not nil, gets the provisional responses.
 func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, error) {
-	r, done := s.runtime, s.Done()
+	r := s.runtime
+	done := s.Done()
 	delay := r.loop.stalls.patience(s.posted.reply)
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
@@ -65,7 +66,8 @@ func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, e
 		case <-timer.C:
 		}
 		if c == nil {
-			if c = s.newCall(time.Now().Add(-delay)); c == nil {
+			c = s.newCall(time.Now().Add(-delay))
+			if c == nil {
 				continue // the caller is not a listener, so the timer stays off
 			}
 			released = c.released

@@ -40,7 +40,8 @@ func registrationError(at string, a stubs.Answered) *Error {
 	case a.Reason == "limit" || strings.Contains(a.Text, "too many"): // older nodes give no reason
 		e.Code = TooMany
 	case a.Code == 403 && a.Reason == "":
-		e.Code, e.Err = NameTaken, nil
+		e.Code = NameTaken
+		e.Err = nil
 	}
 	return e
 }
@@ -71,7 +72,8 @@ func (o *outbox) rejection(p *posted, code Code, maybe bool) *Error {
 		}
 	case NoMessageNode, Expired, NoAnswer:
 		domain := cmp.Or(p.event.To.Domain(), r.domain)
-		if e.Err = r.links.get(domain).err; errors.Is(e.Err, stubs.ErrUnauthorized) {
+		e.Err = r.links.get(domain).err
+		if errors.Is(e.Err, stubs.ErrUnauthorized) {
 			e.Code = Unauthorized
 		} else if e.Err == nil && code == NoMessageNode {
 			e.Err = fmt.Errorf("no response from %s", r.nodeURL(domain))

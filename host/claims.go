@@ -56,7 +56,8 @@ func (c *claims) join(e *Endpoint) {
 func (c *claims) part(e *Endpoint) {
 	known := e.at().KnownAs()
 	if x := c.known[known]; x != nil {
-		if delete(x.endpoints, e); len(x.endpoints) == 0 {
+		delete(x.endpoints, e)
+		if len(x.endpoints) == 0 {
 			delete(c.known, known)
 		}
 	}

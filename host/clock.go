@@ -18,14 +18,19 @@ type coreClock struct {
 }
 
 func newCoreClock(l *loop) *coreClock {
-	c, inbox := &coreClock{time: l.runtime.clock}, l.runtime.inbox
+	c := &coreClock{time: l.runtime.clock}
+	inbox := l.runtime.inbox
 	c.timer = time.AfterFunc(time.Hour, func() { inbox.put(c) })
 	c.timer.Stop()
 	return c
 }
 
 // begin resets the clock for a new core, so that start is instant 1.
-func (c *coreClock) begin(start time.Time) { c.start, c.due, c.set = start, 0, 0 }
+func (c *coreClock) begin(start time.Time) {
+	c.start = start
+	c.due = 0
+	c.set = 0
+}
 
 func (c *coreClock) advance(by time.Duration) { c.start = c.start.Add(-by) }
 

@@ -97,7 +97,9 @@ func (d *deadlocks) watch(l *loop, c *call, backlog bool) {
 		d.calls[c.handling] = append(d.calls[c.handling], c)
 	}
 	if time.Since(c.since) >= probeAfter && time.Since(c.probed) >= probeInterval {
-		if c.probed, c.forwards = time.Now(), 0; backlog {
+		c.probed = time.Now()
+		c.forwards = 0
+		if backlog {
 			d.forward(l, c, nil, probeTTL)
 		}
 	}
@@ -113,16 +115,20 @@ func (d *deadlocks) forget(c *call) {
 
 // forward adds c to the path, and sends the probe along the same route and lane as the message of c.
 func (d *deadlocks) forward(l *loop, c *call, path []hop, ttl int) {
-	if c.forwards++; c.forwards > maxFollowed || ttl == 0 || len(path) == maxProbePath {
+	c.forwards++
+	if c.forwards > maxFollowed || ttl == 0 || len(path) == maxProbePath {
 		return
 	}
-	followed, request := &c.posted.event, c.posted.request
+	followed := &c.posted.event
+	request := c.posted.request
 	path = append(slices.Clip(path), hop{At: c.handling.To, Call: c.token, Send: request == 0, Sure: c.sure})
 	l.runtime.post(Draft{
 		From: followed.From.String(), To: followed.To.String(), Lane: followed.Lane, Deadline: probeDeadline,
 		RelayOnly: followed.Wish == engine.WishNever, Value: probe{Version: 1, Request: request, TTL: ttl, Path: path},
 	}, func(content *message.Content, p *posted) {
-		content.Type, content.Response, content.Code = message.Response, true, probeCode
+		content.Type = message.Response
+		content.Response = true
+		content.Code = probeCode
 		p.event.Response = true
 	})
 }
@@ -141,7 +147,8 @@ func (d *deadlocks) received(l *loop, b *mailbox, m *Message) {
 	}
 	blockage := b.blockageOf(m.From, p.Request)
 	last := &p.Path[len(p.Path)-1]
-	last.Queued, last.Sure = blockage.queued, last.Sure && blockage.sure
+	last.Queued = blockage.queued
+	last.Sure = last.Sure && blockage.sure
 	for _, handling := range blockage.by {
 		for _, c := range d.calls[handling] {
 			switch i := slices.IndexFunc(p.Path, func(h hop) bool { return h.Call == c.token }); {

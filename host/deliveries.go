@@ -46,7 +46,10 @@ func (d *deliveries) drop(e *engine.Drop) { d.held.drop(e.Session, e.First, e.La
 func (d *deliveries) dropPlain(number uint64) { delete(d.plain, number) }
 
 // dropAll frees all held content, when the core is replaced or closed.
-func (d *deliveries) dropAll() { d.held, d.plain = held{}, map[uint64]plainIn{} }
+func (d *deliveries) dropAll() {
+	d.held = held{}
+	d.plain = map[uint64]plainIn{}
+}
 
 // endStep passes the messages of the current step to their endpoints' mailboxes.
 func (d *deliveries) endStep() {
@@ -113,7 +116,8 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 		d.loop.tell(&engine.DeliveryRefused{Delivery: e.Delivery, Reason: string(NoListener)})
 		return
 	}
-	m.endpoint, m.delivery.Delivery = endpoint, e.Delivery
+	m.endpoint = endpoint
+	m.delivery.Delivery = e.Delivery
 	if len(endpoint.fresh) == 0 {
 		d.reached = append(d.reached, endpoint)
 	}
@@ -180,12 +184,15 @@ func (d *deliveries) discard(e *engine.Discard) {
 	if !ok || n == nil || unanswered || !asks(in.envelope.Type) {
 		return
 	}
-	code, why := 404, "no listener at this address"
+	code := 404
+	why := "no listener at this address"
 	switch e.Reason {
 	case "not-bound":
-		code, why = 403, "the sender's address is not registered to its runtime"
+		code = 403
+		why = "the sender's address is not registered to its runtime"
 	case "refused":
-		code, why = 403, "refused by the receiver's policy"
+		code = 403
+		why = "refused by the receiver's policy"
 	}
 	b := append([]byte(`{"code":`), strconv.Itoa(code)...)
 	b = append(b, `,"desc":`...)

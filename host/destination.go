@@ -135,7 +135,9 @@ func (r *Runtime) Destinations(ctx context.Context, pattern string) ([]Destinati
 		if err != nil {
 			return nil, publicError(err)
 		}
-		if all, page.After = append(all, answer.List...), answer.Next; page.After == nil {
+		all = append(all, answer.List...)
+		page.After = answer.Next
+		if page.After == nil {
 			return all, nil
 		}
 	}
@@ -202,7 +204,8 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 		return err
 	}
 	q.At = d.is.String()
-	q.ContentType, q.Text = cmp.Or(p.ContentType, contentTypes[form]), form == message.Text || form == message.JSON
+	q.ContentType = cmp.Or(p.ContentType, contentTypes[form])
+	q.Text = form == message.Text || form == message.JSON
 	return publicError(d.runtime.layers.queues.Send(ctx, q, body))
 }
 

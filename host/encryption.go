@@ -93,7 +93,8 @@ func newTrust(o *Options, domain string, node *url.URL) (*trust, error) {
 		if other := t.pins[name]; other != "" && other != id {
 			return nil, badOption("pins: %s has two pins; if their domains differ, set the domain option", name)
 		}
-		t.pins[name], t.ids[id] = id, true
+		t.pins[name] = id
+		t.ids[id] = true
 	}
 	return t, nil
 }

@@ -104,7 +104,8 @@ func (g *domainGuess) fail(p *posted, err error) bool {
 		return false
 	}
 	g.messages[i].stopTimer()
-	g.messages, g.bytes = slices.Delete(g.messages, i, i+1), g.bytes-p.event.Size
+	g.messages = slices.Delete(g.messages, i, i+1)
+	g.bytes -= p.event.Size
 	p.fail(err)
 	return true
 }

@@ -77,7 +77,8 @@ func (h *held) next(session, number uint64) (payload, bool) {
 		return payload{}, false
 	}
 	p := h.latest[h.gone].payload
-	if h.gone++; h.gone == len(h.latest) {
+	h.gone++
+	if h.gone == len(h.latest) {
 		h.settle()
 	}
 	return p, true
@@ -97,7 +98,8 @@ func (h *held) settle() {
 		chunks[c.number] = c.payload
 	}
 	clear(h.latest)
-	h.latest, h.gone = h.latest[:0], 0
+	h.latest = h.latest[:0]
+	h.gone = 0
 }
 
 // drop frees a session's chunks from first to last, inclusive. It iterates over the range or the map, whichever is
@@ -140,7 +142,8 @@ func (h *held) take(session, first, last uint64) (payload, error) {
 			return c, nil
 		}
 	}
-	size, sender := 0, chunks[last].origin
+	size := 0
+	sender := chunks[last].origin
 	for n := first; n <= last; n++ {
 		c, ok := chunks[n]
 		if !ok {

@@ -190,7 +190,8 @@ func (b *inbox) release(flows bool) bool {
 	if b.waits() {
 		b.arm()
 	}
-	b.owned, b.stream = false, time.Time{}
+	b.owned = false
+	b.stream = time.Time{}
 	if flows {
 		b.stream = time.Now()
 	}
@@ -232,7 +233,8 @@ func (b *inbox) take(batch []input) []input {
 	if left := len(b.items) - n; left <= n {
 		copy(b.items, b.items[n:])
 		clear(b.items[max(left, n):])
-		b.items, b.taken = b.items[:left], 0
+		b.items = b.items[:left]
+		b.taken = 0
 	}
 	b.urgent = b.waits()
 	b.room.Broadcast()
@@ -247,6 +249,7 @@ func (b *inbox) close() []weighed {
 	b.late.Stop()
 	b.room.Broadcast()
 	rest := b.items[b.taken:]
-	b.items, b.taken = nil, 0
+	b.items = nil
+	b.taken = 0
 	return rest
 }

@@ -39,7 +39,8 @@ func (l *lives) begin(url address.Address, clock func() time.Time) uint64 {
 	l.lock.Lock()
 	at, lived := l.last[url]
 	l.lock.Unlock()
-	wall, earliest := wallOf(clock()), at+2*tick
+	wall := wallOf(clock())
+	earliest := at + 2*tick
 	if !lived || wall >= earliest {
 		return wall
 	}

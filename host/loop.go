@@ -138,7 +138,8 @@ func (l *loop) feed(events []engine.Event) {
 	// A step handles its events before its timers. After system sleep, the timers get a step of their own first, so
 	// that messages that expired during the sleep are not sent.
 	if l.clock.woke() {
-		if l.feed([]engine.Event{&engine.TimePassed{}}); l.phase == over {
+		l.feed([]engine.Event{&engine.TimePassed{}})
+		if l.phase == over {
 			return
 		}
 		now = l.clock.now()

@@ -29,13 +29,17 @@ func (b *mailbox) orderBy(key func(*Message) string) {
 		return
 	}
 	queued := b.queue[b.popped:]
-	b.key, b.behind, b.queue, b.popped = key, map[string][]*Message{}, nil, 0
+	b.key = key
+	b.behind = map[string][]*Message{}
+	b.queue = nil
+	b.popped = 0
 	b.sort(queued)
 }
 
 func (b *mailbox) push(messages []*Message) {
 	b.mu.Lock()
-	if b.count += len(messages); b.key == nil {
+	b.count += len(messages)
+	if b.key == nil {
 		b.enqueue(messages...)
 	} else {
 		b.sort(messages)
@@ -63,7 +67,8 @@ func (b *mailbox) sort(messages []*Message) {
 // enqueue appends to the queue, reusing the space of popped messages. The caller holds mu.
 func (b *mailbox) enqueue(messages ...*Message) {
 	if b.popped > len(b.queue)/4 && len(b.queue)+len(messages) > cap(b.queue) {
-		b.queue, b.popped = slices.Delete(b.queue, 0, b.popped), 0
+		b.queue = slices.Delete(b.queue, 0, b.popped)
+		b.popped = 0
 	}
 	b.queue = append(b.queue, messages...)
 }
@@ -83,10 +88,13 @@ func (b *mailbox) pop(w *worker) *Message {
 	if b.popped == len(b.queue) {
 		return nil
 	}
-	w.message, b.queue[b.popped] = b.queue[b.popped], nil
+	w.message = b.queue[b.popped]
+	b.queue[b.popped] = nil
 	b.count--
-	if b.popped++; b.popped == len(b.queue) {
-		b.queue, b.popped = b.queue[:0], 0
+	b.popped++
+	if b.popped == len(b.queue) {
+		b.queue = b.queue[:0]
+		b.popped = 0
 	} else {
 		b.wake()
 	}
@@ -97,7 +105,8 @@ func (b *mailbox) pop(w *worker) *Message {
 // keys take turns. The caller holds mu.
 func (b *mailbox) finish(w *worker) {
 	m := w.message
-	if w.message = nil; m == nil || m.key == "" {
+	w.message = nil
+	if m == nil || m.key == "" {
 		return
 	}
 	if others := b.behind[m.key]; len(others) > 0 {
@@ -143,7 +152,9 @@ func (b *mailbox) drain() []*Message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := slices.Collect(b.waiting)
-	b.queue, b.popped, b.count = nil, 0, 0
+	b.queue = nil
+	b.popped = 0
+	b.count = 0
 	clear(b.behind)
 	for _, w := range b.workers {
 		if w.message != nil && w.message.key != "" {
@@ -176,7 +187,8 @@ func (b *mailbox) blockageOf(from string, request uint64) blockage {
 	var found *Message
 	for m := range b.waiting {
 		if m.From == from {
-			if found = m; matches(m) {
+			found = m
+			if matches(m) {
 				break
 			}
 		}

@@ -150,8 +150,13 @@ func (m *Message) ReplyCode(code uint64, value any) *Sent {
 		return m.runtime.post(d, func(_ *message.Content, p *posted) { p.reply = true })
 	}
 	return m.runtime.post(d, func(c *message.Content, p *posted) {
-		c.Type, c.Response, c.ID, c.Code = message.Response, true, m.content.ID, code
-		p.event.Plain, p.event.Response, p.reply = m.plain, true, true
+		c.Type = message.Response
+		c.Response = true
+		c.ID = m.content.ID
+		c.Code = code
+		p.event.Plain = m.plain
+		p.event.Response = true
+		p.reply = true
 		if code >= 200 {
 			m.replied.Store(true)
 		}

@@ -56,7 +56,9 @@ func (in postInput) apply(l *loop) {
 
 // remember adds a message that was restored from the store.
 func (o *outbox) remember(p *posted) {
-	p.start, p.sent.runtime, p.sent.posted = o.runtime.clock.now(), o.runtime, p
+	p.start = o.runtime.clock.now()
+	p.sent.runtime = o.runtime
+	p.sent.posted = p
 	// The store leaves the size and timeouts to the core's snapshot. They are needed if the message is posted again to
 	// a new core.
 	p.event.Size = len(p.content)
@@ -89,7 +91,8 @@ func (o *outbox) slice(part engine.Part, path Path) []byte {
 	if p == nil || part.Offset < 0 || part.Length < 0 || part.Offset > len(p.content) || part.Length > len(p.content)-part.Offset {
 		return nil
 	}
-	p.path, p.left = path, true
+	p.path = path
+	p.left = true
 	if p.watcher != nil && p.watcher.left != nil {
 		p.watcher.left()
 	}
@@ -99,7 +102,8 @@ func (o *outbox) slice(part engine.Part, path Path) []byte {
 // leaves records that a part of a message was sent on path.
 func (o *outbox) leaves(msg uint64, path Path) {
 	if p := o.posted.get(msg); p != nil {
-		p.path, p.left = path, true
+		p.path = path
+		p.left = true
 	}
 }
 
@@ -229,7 +233,8 @@ func (o *outbox) plain(msg uint64, newID func() uint64) (message.Envelope, bool)
 	if e.Type == message.None {
 		e.Type = message.Event
 	}
-	p.path, p.left = Relay, true
+	p.path = Relay
+	p.left = true
 	return e, true
 }
 

@@ -101,7 +101,8 @@ func (k *persistence) keepStep(now engine.Instant, events []engine.Event, effect
 		ends = append(ends, len(k.text))
 	}
 	k.ends = ends
-	parts, from := k.parts[:0], 0
+	parts := k.parts[:0]
+	from := 0
 	for i, c := range contents {
 		parts = append(parts, k.text[from:ends[i]], c)
 		from = ends[i]

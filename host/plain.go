@@ -48,13 +48,16 @@ func contentOf(e message.Envelope) message.Content {
 		}
 	}
 	if e.Type == message.Response {
-		if c.Response, c.Code = true, body.Code; c.Code == 0 {
+		c.Response = true
+		c.Code = body.Code
+		if c.Code == 0 {
 			c.Code = 500
 		}
 	}
 	var text string
 	if len(c.Body) > 0 && c.Body[0] == '"' && json.Unmarshal(c.Body, &text) == nil {
-		c.Form, c.Body = message.Text, []byte(text)
+		c.Form = message.Text
+		c.Body = []byte(text)
 	}
 	return c
 }

@@ -17,7 +17,8 @@ func (r *Runtime) SetPolicy(ctx context.Context, rules string) error {
 	var problem string
 	ask := func(l *loop, job uint64) { l.tell(l.policy.give(job, rules)) }
 	err := r.query(ctx, newQuery(ask, func(_ *loop, e engine.Effect) bool {
-		if problem = e.(*engine.PolicyTaken).Problem; problem == "" {
+		problem = e.(*engine.PolicyTaken).Problem
+		if problem == "" {
 			r.layers.port.usePolicy(rules)
 		}
 		return true
@@ -72,7 +73,8 @@ func (p *policyState) give(job uint64, rules string) engine.Event {
 
 // repeat passes the current policy to a core that has replaced the previous one.
 func (p *policyState) repeat(l *loop) {
-	if p.told = false; p.rules != "" {
+	p.told = false
+	if p.rules != "" {
 		l.tell(p.give(0, p.rules))
 	}
 }
@@ -91,7 +93,8 @@ func (p *policyState) localTime(l *loop) engine.Event {
 	if d := ahead - p.ahead; p.told && d <= 1000 && d >= -1000 {
 		return nil
 	}
-	p.told, p.ahead = true, ahead
+	p.told = true
+	p.ahead = ahead
 	return &engine.ClockSet{Local: uint64(max(local, 0))}
 }
 

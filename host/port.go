@@ -99,7 +99,10 @@ func (p *port) Request(ctx context.Context, m layer.Outgoing) func() (*layer.Inc
 func (p *port) Send(m layer.Outgoing, done func(error)) {
 	out, err := p.runtime.prepare(draftOf(&m), func(c *message.Content, out *posted) {
 		if m.Control != 0 {
-			c.Type, c.Response, c.Code, out.event.Response = message.Response, true, m.Control, true
+			c.Type = message.Response
+			c.Response = true
+			c.Code = m.Control
+			out.event.Response = true
 		}
 	})
 	if err != nil {
@@ -112,7 +115,8 @@ func (p *port) Send(m layer.Outgoing, done func(error)) {
 		stop = context.AfterFunc(m.Until, func() { p.runtime.inbox.put(abandoned{out}) })
 	}
 	out.event.Size, out.watcher = len(out.content), &postWatcher{m.Left, func(err error) {
-		if stop(); err == nil && m.Took != nil {
+		stop()
+		if err == nil && m.Took != nil {
 			m.Took(string(out.path))
 		}
 		done(layerError(err))
@@ -150,7 +154,8 @@ func (p *port) HasRulesFor(service string) bool {
 
 // usePolicy records whether the new policy has address rules. If it has, the layers are notified with layer.Reset.
 func (p *port) usePolicy(rules string) {
-	if p.addressRules.Store(hasAddressRules(rules)); p.addressRules.Load() {
+	p.addressRules.Store(hasAddressRules(rules))
+	if p.addressRules.Load() {
 		p.changed(layer.Reset)
 	}
 }

@@ -65,7 +65,8 @@ var propertyTypes = map[reflect.Kind]string{
 
 // formatProperty returns a value's text and JMS type. kind is empty if no JMS type can hold the value.
 func formatProperty(v reflect.Value) (text, kind string) {
-	switch kind = propertyTypes[v.Kind()]; {
+	kind = propertyTypes[v.Kind()]
+	switch {
 	case kind == "string":
 		return v.String(), kind
 	case kind == "boolean":
@@ -121,7 +122,8 @@ func newDelivered(x *message.DestinationDelivery, body []byte) *Delivered {
 		d.Values = map[string]any{}
 	}
 	for i, h := range slices.Backward(x.Headers) { // of repeated headers the first wins, as in STOMP
-		if d.Headers[h[0]], d.Values[h[0]] = h[1], h[1]; i < len(x.Types) {
+		d.Headers[h[0]], d.Values[h[0]] = h[1], h[1]
+		if i < len(x.Types) {
 			d.Values[h[0]] = parseProperty(h[1], x.Types[i])
 		}
 	}

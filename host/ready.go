@@ -85,7 +85,8 @@ func linkLost(url string, c stubs.Changed) linkState {
 // own node opens or ends.
 func (r *Runtime) setLink(domain string, state linkState) {
 	was := r.links.get(domain).open
-	switch r.links.set(domain, state); {
+	r.links.set(domain, state)
+	switch {
 	case domain != r.domain || state.open == was:
 	case state.open:
 		r.layers.port.changed(layer.Up)
@@ -123,7 +124,8 @@ func (s *linkStates) set(domain string, state linkState) {
 	if s.byDomain == nil {
 		s.byDomain = map[string]linkState{}
 	}
-	if s.byDomain[domain] = state; !state.open && state.err == nil {
+	s.byDomain[domain] = state
+	if !state.open && state.err == nil {
 		delete(s.byDomain, domain)
 	}
 	if s.change != nil {

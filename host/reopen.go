@@ -48,20 +48,23 @@ func (l *loop) confirmDomain() {
 // the node, so its endpoints and pending messages can simply be given to the new one.
 func (l *loop) reopen(domain string) error {
 	r := l.runtime
-	if l.steps(); l.phase == over {
+	l.steps()
+	if l.phase == over {
 		return nil
 	}
 	l.problem(fmt.Sprintf("the node serves domain %q, not %q as assumed; this runtime's addresses change", domain, r.domain))
 	l.transports.disconnect()
 	l.deliveries.dropAll()
-	l.guess.wrong, l.guess.real = r.domain, domain
+	l.guess.wrong = r.domain
+	l.guess.real = domain
 	l.generation++
 	if err := l.setDomain(domain); err != nil {
 		return err
 	}
 
 	// The store keeps the old state until the new one is complete.
-	old, kept := l.machine, l.persistence
+	old := l.machine
+	kept := l.persistence
 	l.persistence = nil
 	defer func() { l.persistence = kept }()
 	effects, err := l.awake(nil)

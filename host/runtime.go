@@ -194,7 +194,8 @@ func (r *Runtime) begin(socket *stubs.Socket, kept *persistence, before *former,
 
 // setDomain derives the runtime URL, and everything that depends on it, from the domain.
 func (l *loop) setDomain(domain string) error {
-	r, o := l.runtime, &l.runtime.options
+	r := l.runtime
+	o := &l.runtime.options
 	own, err := o.Key.RuntimeURL(domain)
 	if err != nil {
 		return &Error{Code: BadAddress, Err: err}
@@ -203,7 +204,8 @@ func (l *loop) setDomain(domain string) error {
 		return err
 	}
 	l.claims = newClaims(own)
-	r.domain, r.url = domain, own
+	r.domain = domain
+	r.url = own
 	r.home.Store(&home{domain, own.String()})
 	return nil
 }

@@ -101,7 +101,8 @@ func (p *posted) snapshot(c *snapshot.Codec) {
 	c.Uint64(&p.event.Msg)
 	c.String(&p.event.Lane)
 	c.Uint64(&p.request)
-	never, whole := p.event.Wish == engine.WishNever, p.content != nil
+	never := p.event.Wish == engine.WishNever
+	whole := p.content != nil
 	for _, flag := range []*bool{&p.event.Plain, &p.left, &never, &whole} {
 		c.Bool(flag)
 	}

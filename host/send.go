@@ -233,7 +233,9 @@ type postWatcher struct {
 
 // fail rejects a message that is not in the outbox.
 func (p *posted) fail(err error) {
-	p.settled, p.content, p.sent.err = true, nil, err
+	p.settled = true
+	p.content = nil
+	p.sent.err = err
 	p.finish()
 }
 
@@ -253,7 +255,8 @@ func (p *posted) finish() {
 		p.watcher.settled(p.sent.err)
 	}
 	if l := p.sent.runtime.loop; p.stall != nil {
-		if l.stalls.settled(p); p.sent.err != nil {
+		l.stalls.settled(p)
+		if p.sent.err != nil {
 			l.problem("undelivered message from a listener: " + p.sent.err.Error())
 		}
 	}
@@ -271,7 +274,8 @@ func (p *posted) inStore() {
 // control packet. The record is returned even with an error.
 func (r *Runtime) prepare(d Draft, kind func(*message.Content, *posted)) (*posted, error) {
 	p := &posted{start: r.clock.now()}
-	p.sent.runtime, p.sent.posted = r, p
+	p.sent.runtime = r
+	p.sent.posted = p
 	if r.options.Store != "" {
 		p.sent.stored = make(chan struct{})
 	}
@@ -306,7 +310,11 @@ func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)) error {
 	e := &p.event
 	if o, ok := d.Value.(delivery.Options); ok {
-		if d.Value, e.Lazy, e.From, e.To = o.Value, o.Lazy, o.From, o.To; o.Done != nil {
+		d.Value = o.Value
+		e.Lazy = o.Lazy
+		e.From = o.From
+		e.To = o.To
+		if o.Done != nil {
 			p.watcher = &postWatcher{settled: o.Done}
 		}
 	}
@@ -318,7 +326,8 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 		if e.To, err = r.address(d.To); err != nil {
 			return &Error{Code: BadAddress, To: d.To, Err: err}
 		}
-		if e.From = r.own.at(); d.From != "" {
+		e.From = r.own.at()
+		if d.From != "" {
 			if e.From, err = r.address(d.From); err != nil {
 				return &Error{Code: BadAddress, To: d.To, Err: err}
 			}
@@ -329,7 +338,8 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 		return err
 	}
 	if d.Type != "" {
-		if c.Type = message.TypeNamed(d.Type); c.Type == message.None || c.Type > message.Event {
+		c.Type = message.TypeNamed(d.Type)
+		if c.Type == message.None || c.Type > message.Event {
 			return badOption("Draft.Type: unknown message type %q", d.Type)
 		}
 	}
@@ -340,7 +350,8 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 		}
 		return &Error{Code: UnsupportedPayload, To: d.To, Err: err}
 	}
-	e.Size, e.Lane = len(p.content), d.Lane
+	e.Size = len(p.content)
+	e.Lane = d.Lane
 	if d.Deadline > 0 {
 		e.Deadline = milliseconds(d.Deadline)
 	}

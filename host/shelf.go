@@ -46,14 +46,17 @@ func (s *shelf[T]) get(number uint64) *T {
 func (s *shelf[T]) put(number uint64, thing *T) {
 	b := s.board(number)
 	if b == nil {
-		if b, s.spare = s.spare, nil; b == nil {
+		b = s.spare
+		s.spare = nil
+		if b == nil {
 			b = &board[T]{}
 		}
 		b.number = number / shelfLength
 		if s.boards == nil {
 			s.boards = map[uint64]*board[T]{}
 		}
-		s.boards[b.number], s.last = b, b
+		s.boards[b.number] = b
+		s.last = b
 	}
 	b.things[number%shelfLength] = thing
 	b.count++
@@ -66,9 +69,11 @@ func (s *shelf[T]) drop(number uint64) {
 		return
 	}
 	b.things[number%shelfLength] = nil
-	if b.count--; b.count == 0 {
+	b.count--
+	if b.count == 0 {
 		delete(s.boards, b.number)
-		s.last, s.spare = nil, b
+		s.last = nil
+		s.spare = b
 	}
 }
 

@@ -48,7 +48,8 @@ func (s *stalls) patience(reply bool) time.Duration {
 // due reports whether the blocked call c should return early. backlog says whether messages are waiting for the
 // listener that made the call.
 func (s *stalls) due(l *loop, c *call, backlog bool) bool {
-	p, waited := c.posted, time.Since(c.since)
+	p := c.posted
+	waited := time.Since(c.since)
 	answers := p.reply || !c.worker.manual && p.event.To.String() == c.handling.From
 	// With a store, a sender may be waiting for this listener to return before it reads the reply.
 	holdsSender := !c.handling.WantsReply() && c.handling.senderWaits() && waited >= time.Second
@@ -104,7 +105,8 @@ func (s *stalls) release(c *call) {
 	if p.stall != nil {
 		return // the message is already counted, because an earlier wait for it was released
 	}
-	if p.stall = s.receivers[p.event.To]; p.stall == nil {
+	p.stall = s.receivers[p.event.To]
+	if p.stall == nil {
 		if s.receivers == nil {
 			s.receivers = map[address.Address]*stall{}
 		}
@@ -121,7 +123,8 @@ func (s *stalls) settled(p *posted) {
 	x := p.stall
 	x.bytes -= p.event.Size
 	x.gone = x.gone && p.sent.err != nil
-	if x.messages--; x.messages == 0 {
+	x.messages--
+	if x.messages == 0 {
 		delete(s.receivers, x.to)
 		s.count.Add(-1)
 	}

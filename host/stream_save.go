@@ -25,7 +25,8 @@ func OpenSaveFolder(dir string) (*SaveFolder, error) {
 func (f *SaveFolder) Save(s *IncomingStream) (path string, size int64, err error) {
 	return f.folder.Save(s.stream, s, func(bytes int64) {
 		s.Resumed = bytes
-		if s.read.Store(bytes); s.Progress != nil {
+		s.read.Store(bytes)
+		if s.Progress != nil {
 			s.Progress(bytes, s.Size)
 		}
 	})

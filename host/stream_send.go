@@ -87,8 +87,10 @@ func (o StreamOptions) offer(r *Runtime, source io.Reader, seeks bool) (offer st
 		Name: cmp.Or(o.Name, name), Type: o.Type, RelayOnly: o.RelayOnly,
 		Timeout: int64(milliseconds(cmp.Or(o.Timeout, defaultDeadline))),
 	}
-	if size = cmp.Or(o.Size, size); size >= 0 {
-		offer.Size, offer.Resumable = &size, seeks && size > streams.BlockSize
+	size = cmp.Or(o.Size, size)
+	if size >= 0 {
+		offer.Size = &size
+		offer.Resumable = seeks && size > streams.BlockSize
 	}
 	if o.Metadata != nil {
 		if _, offer.Metadata, err = r.encode(&o.Metadata); err != nil { // a pointer is always encoded as JSON

@@ -59,7 +59,8 @@ func (t *trace) trapped(err error) {
 	text := fmt.Sprintf("left out, for %v\n%s", err, t.buf)
 	t.buf = append(t.buf[:0], '\n')
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			t.buf = append(append(append(t.buf, "# "...), line...), '\n')
 		}
 	}

@@ -113,7 +113,9 @@ func (t *transports) handle(in stubInput) {
 // blocks only for frames and messages from other programs, when the inbox is full, which gives back-pressure. For those
 // events it may also run the loop.
 func (t *transports) sink(number uint64) func(stubs.Event) {
-	inbox, peers, generation := t.loop.runtime.inbox, t.p2p, t.loop.generation
+	inbox := t.loop.runtime.inbox
+	peers := t.p2p
+	generation := t.loop.generation
 	return func(event stubs.Event) {
 		switch e := event.(type) {
 		case stubs.Frame:
@@ -121,7 +123,8 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 				Stub: number, Handle: e.Handle, Head: e.Head, Size: len(e.Payload), User: e.User,
 			}}
 			sender := origin{user: e.User, encrypted: e.Encrypted || e.Handle == 0} // handle 0 is a direct path (DTLS)
-			in.payload, in.generation = payload{e.Payload, sender}, generation
+			in.payload = payload{e.Payload, sender}
+			in.generation = generation
 			if inbox.putWeighed(in, len(e.Head)+len(e.Payload)+64) {
 				t.loop.runHere()
 			}

@@ -34,7 +34,8 @@ func newTransports(l *loop, first *stubs.Socket) *transports {
 
 // open sets up the WebRTC endpoint, the encryption trust rules and the permits for the runtime with this URL.
 func (t *transports) open(own address.Address) error {
-	r, o := t.loop.runtime, &t.loop.runtime.options
+	r := t.loop.runtime
+	o := &t.loop.runtime.options
 	trust, err := newTrust(o, own.Domain(), r.node)
 	if err != nil {
 		return err
@@ -46,10 +47,13 @@ func (t *transports) open(own address.Address) error {
 	if err != nil {
 		return err
 	}
-	if peers.SetICEServers(o.ICEServers); o.ICEServers == nil {
+	peers.SetICEServers(o.ICEServers)
+	if o.ICEServers == nil {
 		peers.ExpectICEServers()
 	}
-	t.p2p, t.trust, t.hasICE = peers, trust, len(o.ICEServers) > 0
+	t.p2p = peers
+	t.trust = trust
+	t.hasICE = len(o.ICEServers) > 0
 	t.permits = newPermits(r, peers.Revoke)
 	return nil
 }
@@ -248,8 +252,10 @@ func (t *transports) deployNode(e *engine.DeployNodeStub) {
 	}
 	var first *stubs.Socket
 	if own {
-		first, t.first = t.first, nil
-		config.Token, config.TokenFunc = o.Token, o.TokenFunc
+		first = t.first
+		t.first = nil
+		config.Token = o.Token
+		config.TokenFunc = o.TokenFunc
 	} else {
 		config.Sink = withoutUsers(e.Domain, config.Sink)
 	}

@@ -17,7 +17,8 @@ func readURLs(given string, read func(string) (*url.URL, error)) (first *url.URL
 		if err != nil {
 			return nil, "", err
 		}
-		first, items[i] = cmp.Or(first, u), u.String()
+		first = cmp.Or(first, u)
+		items[i] = u.String()
 	}
 	return first, strings.Join(items, ","), nil
 }

@@ -61,13 +61,17 @@ func (r *Runtime) encode(value any) (message.Form, []byte, error) {
 func encode(value any) (form message.Form, body []byte, err error) {
 	switch v := value.(type) {
 	case string:
-		if form, body = message.Text, []byte(v); !utf8.ValidString(v) {
+		form = message.Text
+		body = []byte(v)
+		if !utf8.ValidString(v) {
 			err = errors.New("the string is not valid UTF-8; send it as []byte")
 		}
 	case []byte:
-		form, body = message.Bytes, v
+		form = message.Bytes
+		body = v
 	case json.RawMessage:
-		form, body = message.JSON, v
+		form = message.JSON
+		body = v
 	case CBOR, RawCBOR:
 		form = message.CBOR
 		body, err = v.(cbor.Marshaler).MarshalCBOR()
@@ -121,7 +125,8 @@ func findLoss(value any, body []byte) error {
 	}
 	// Only a top-level struct without exported fields is an error. Nested ones, such as a mutex, are usually not meant
 	// to be sent.
-	if v = reflect.Indirect(v); isOpaque(v) && !encodesItself(v.Type(), message.JSON) {
+	v = reflect.Indirect(v)
+	if isOpaque(v) && !encodesItself(v.Type(), message.JSON) {
 		return fmt.Errorf("value of type %T has no exported fields", value)
 	}
 	return nil
@@ -177,7 +182,8 @@ func inspect(v reflect.Value, form message.Form, depth int) (path, problem strin
 		return inspect(v.Elem(), form, depth+1)
 	case reflect.Slice, reflect.Array:
 		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
-			if path, problem = inspect(v.Index(i), form, depth+1); problem != "" {
+			path, problem = inspect(v.Index(i), form, depth+1)
+			if problem != "" {
 				return fmt.Sprintf("[%d]%s", i, path), problem
 			}
 		}
@@ -199,10 +205,12 @@ func inspectMap(v reflect.Value, form message.Form, depth int) (path, problem st
 		}
 	}
 	for key, element := range v.Seq2() {
-		if _, problem = inspect(key, form, depth+1); problem != "" {
+		_, problem = inspect(key, form, depth+1)
+		if problem != "" {
 			return "[key]", problem
 		}
-		if path, problem = inspect(element, form, depth+1); problem != "" {
+		path, problem = inspect(element, form, depth+1)
+		if problem != "" {
 			return fmt.Sprintf(".%v%s", key, path), problem
 		}
 	}
@@ -218,7 +226,8 @@ func inspectStruct(v reflect.Value, form message.Form, depth int) (path, problem
 		if tag == "-" || !field.IsExported() && !field.Anonymous {
 			continue
 		}
-		if path, problem = inspect(element, form, depth+1); problem != "" {
+		path, problem = inspect(element, form, depth+1)
+		if problem != "" {
 			name, _, _ := strings.Cut(tag, ",")
 			return "." + cmp.Or(name, field.Name) + path, problem
 		}

@@ -116,7 +116,8 @@ func (r *receiver) called(table *workerTable) {
 		r.retired = true
 		table.remove(r.goroutine, &r.worker)
 	}
-	r.calls, r.sampled = min(r.calls+1, sampledCalls), time.Now()
+	r.calls = min(r.calls+1, sampledCalls)
+	r.sampled = time.Now()
 }
 
 // retire stops tracking Receive, because the endpoint is closed, or a listener or a loop over Messages takes over.
