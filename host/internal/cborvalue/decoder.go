@@ -70,7 +70,8 @@ func (d *decoder) value() (value any, err error) {
 
 // head reads the head of an item (RFC 8949 section 3).
 func head(b []byte) (major byte, argument uint64, size int) {
-	major, info := b[0]>>5, b[0]&31
+	major = b[0] >> 5
+	info := b[0] & 31
 	if info < 24 || info > 27 {
 		return major, uint64(info), 1
 	}
@@ -119,7 +120,8 @@ func (d *decoder) scalar(value any) any {
 // mapOf makes a map of alternating keys and values, or a list of pairs if a Go map cannot hold the keys.
 func (d *decoder) mapOf(items []any) any {
 	pairs := make([][2]any, len(items)/2)
-	byText, byScalar := map[string]any{}, map[any]any{}
+	byText := map[string]any{}
+	byScalar := map[any]any{}
 	for i := range pairs {
 		pairs[i] = [2]any(items[2*i:])
 		switch key := pairs[i][0].(type) {
