@@ -62,7 +62,8 @@ func WithFlushTimeout(parent context.Context, p Port) (context.Context, context.
 	renew := func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if stop(); ctx.Err() == nil {
+		stop()
+		if ctx.Err() == nil {
 			stop = p.After(flushTimeout, func() { cancel(context.DeadlineExceeded) })
 		}
 	}

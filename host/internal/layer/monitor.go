@@ -16,7 +16,8 @@ type Monitor struct {
 func (m *Monitor) Update(change func()) {
 	m.Lock()
 	defer m.Unlock()
-	if change(); m.changed != nil {
+	change()
+	if m.changed != nil {
 		close(m.changed)
 		m.changed = nil
 	}
