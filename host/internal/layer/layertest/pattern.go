@@ -133,17 +133,21 @@ func (b bindings) matchBody(parts []any, body []byte) bool {
 			line, body, ok = bytes.Cut(body, []byte("\n"))
 			ok = ok && b.matchJSON(p["line"], line)
 		case p.has("json"):
-			ok, body = b.matchJSON(p["json"], body), nil
+			ok = b.matchJSON(p["json"], body)
+			body = nil
 		case p.has("rest"):
-			ok, body = b.match(p["rest"], string(body)), nil
+			ok = b.match(p["rest"], string(body))
+			body = nil
 		case p.has("sized"):
 			size, n := frame.Varint(body)
 			if ok = n > 0 && size <= uint64(len(body)-n); ok {
-				ok, body = b.matchBody(p.list("sized"), body[n:][:size]), body[n:][size:]
+				ok = b.matchBody(p.list("sized"), body[n:][:size])
+				body = body[n:][size:]
 			}
 		case p.has("bytes"):
 			if ok = p.Int("bytes") <= len(body); ok {
-				ok, body = b.match(p["as"], string(body[:p.Int("bytes")])), body[p.Int("bytes"):]
+				ok = b.match(p["as"], string(body[:p.Int("bytes")]))
+				body = body[p.Int("bytes"):]
 			}
 		default:
 			body, ok = bytes.CutPrefix(body, build([]any{b.expand(part)}))

@@ -112,7 +112,8 @@ func (p *Port) Request(ctx context.Context, m layer.Outgoing) func() (*layer.Inc
 	var failure error
 	settled := make(chan struct{})
 	p.post("request", m, func(in *layer.Incoming, err error) {
-		answer, failure = in, err
+		answer = in
+		failure = err
 		close(settled)
 	})
 	return func() (*layer.Incoming, error) {
@@ -214,7 +215,8 @@ func (e *endpoint) Close() {
 
 func (e *endpoint) Listen(receive func(*layer.Incoming)) {
 	e.port.locked(func() {
-		e.receive, e.idle = receive, true
+		e.receive = receive
+		e.idle = true
 		e.dispatch()
 	})
 }
@@ -224,7 +226,8 @@ func (e *endpoint) dispatch() {
 		return
 	}
 	m := e.waiting[0]
-	e.waiting, e.idle = e.waiting[1:], false
+	e.waiting = e.waiting[1:]
+	e.idle = false
 	go func() {
 		e.receive(m)
 		e.port.locked(func() {

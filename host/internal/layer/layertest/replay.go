@@ -196,7 +196,10 @@ func (r *replay) check(expectations []any) error {
 	for {
 		synctest.Wait()
 		var actions []*action
-		r.port.locked(func() { actions, r.port.actions = r.port.actions, nil })
+		r.port.locked(func() {
+			actions = r.port.actions
+			r.port.actions = nil
+		})
 		if len(actions) == 0 && len(missing) > 0 {
 			return fmt.Errorf("missing %s", marshal(missing[0]))
 		} else if len(actions) == 0 {
