@@ -140,12 +140,14 @@ func (x *Client) Flush(ctx context.Context) error {
 	defer cancel()
 	x.work.Await(grace, func() bool { return x.handlers == 0 })
 	x.work.Update(func() { x.closed = true })
-	missing, pending := 0, 0
+	missing := 0
+	pending := 0
 	x.work.Await(ctx, func() bool {
 		if x.acks+x.requests < pending {
 			x.port.Flushes().Progressed()
 		}
-		missing, pending = x.acks, x.acks+x.requests
+		missing = x.acks
+		pending = x.acks + x.requests
 		return pending == 0
 	})
 	if missing == 0 {

@@ -105,7 +105,8 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 		}
 		if o.Selector != "" {
-			q.Do, q.Selector = message.ConsumeExtended, o.Selector
+			q.Do = message.ConsumeExtended
+			q.Selector = o.Selector
 		}
 		answer, err := c.client.Ask(ctx, q, nil)
 		if q.To == c.endpoint.Address() { // the address changes if the runtime guessed its domain wrong

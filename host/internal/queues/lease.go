@@ -57,7 +57,8 @@ func (l *lease) request(ctx context.Context) error {
 // valid reports whether the current term has this epoch and has not expired. It checks both the monotonic clock and the
 // wall clock, because the monotonic clock stops while the computer sleeps.
 func (l *lease) valid(epoch uint64) bool {
-	term, now := l.term.Load(), l.port.Now()
+	term := l.term.Load()
+	now := l.port.Now()
 	return term.epoch == epoch && now.Before(term.until) && now.Round(0).Before(term.until)
 }
 

@@ -45,14 +45,18 @@ func (x *Client) Ask(
 		return answer, err
 	}
 	closed := false
-	x.work.Update(func() { closed, x.requests = x.closed, x.requests+1 })
+	x.work.Update(func() {
+		closed = x.closed
+		x.requests++
+	})
 	defer x.work.Update(func() { x.requests-- })
 	if closed {
 		return answer, &layer.Error{Code: layer.Closed, To: q.At}
 	}
 	ctx, cancel := x.port.WithDeadline(ctx) // one deadline for all tries
 	defer cancel()
-	m, maybe := x.outgoing(q, body), false
+	m := x.outgoing(q, body)
+	maybe := false
 	err := layer.Retry(ctx, x.port, func() error {
 		reply, err := x.try(ctx, m, q.At)
 		if err == nil {
@@ -116,7 +120,8 @@ func explain(q *message.DestinationRequest, failed layer.Error) *layer.Error {
 		failed.Err = errors.New("the node is too old for " + newerOperations[q.Do] + "; upgrade it")
 	case answer.Text != "":
 		failed.Reason = cmp.Or(answer.Reason, reasonsByStatus[failed.Answer.Status])
-		failed.Maybe, failed.Err = failed.Maybe || answer.Maybe, errors.New(answer.Text)
+		failed.Maybe = failed.Maybe || answer.Maybe
+		failed.Err = errors.New(answer.Text)
 	}
 	return &failed
 }

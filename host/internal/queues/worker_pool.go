@@ -66,6 +66,7 @@ func (p *workerPool) next(finished string) (j job, found bool) {
 }
 
 func shift(jobs []job) (first job, rest []job) {
-	first, jobs[0] = jobs[0], job{}
+	first = jobs[0]
+	jobs[0] = job{}
 	return first, jobs[1:]
 }
