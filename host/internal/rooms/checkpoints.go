@@ -27,7 +27,8 @@ func (c *checkpoints) beforeSend(p *peer, key string) (counts []byte) {
 	if p.opener == nil || !p.opener.UsesCounts() {
 		return nil
 	}
-	if c.start(p); key == "" && !slices.Contains(c.unreported, p.history) {
+	c.start(p)
+	if key == "" && !slices.Contains(c.unreported, p.history) {
 		c.unreported = append(c.unreported[max(0, len(c.unreported)+1-maxUnreported):], p.history)
 	}
 	return roomwire.BroadcastCount(c.log.everyone.position)
@@ -36,7 +37,8 @@ func (c *checkpoints) beforeSend(p *peer, key string) (counts []byte) {
 func (c *checkpoints) beforeBroadcast() {
 	r := c.roster
 	if r.secret != nil && c.checked != r.version {
-		c.checked, c.allUseCounts = r.version, true
+		c.checked = r.version
+		c.allUseCounts = true
 		for _, number := range slices.Sorted(maps.Keys(r.peers)) {
 			if p := r.peers[number]; p.opener.UsesCounts() {
 				c.start(p)

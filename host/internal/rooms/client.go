@@ -50,7 +50,8 @@ func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership,
 		return nil, err
 	}
 	c.mu.Lock()
-	if c.memberships[m.endpoint.Address()] = m; c.closed {
+	c.memberships[m.endpoint.Address()] = m
+	if c.closed {
 		m.end(&layer.Error{Code: layer.Closed, To: Label(name)})
 	}
 	c.mu.Unlock()

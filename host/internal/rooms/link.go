@@ -62,7 +62,8 @@ func (l *link) next(maxMessages int) *Transmission {
 		return nil
 	}
 	packet := roomwire.Packet{Sender: l.sender, Target: l.target, After: l.sent}
-	if packet.Batches, l.cursor = l.log.read(l.cursor, l.target, maxMessages); len(packet.Batches) == 0 && !due {
+	packet.Batches, l.cursor = l.log.read(l.cursor, l.target, maxMessages)
+	if len(packet.Batches) == 0 && !due {
 		return nil
 	}
 	t := &Transmission{To: l.id, Packet: packet.Encode(), OneWay: l.oneWay, link: l, attempt: l.attempt}
@@ -70,7 +71,9 @@ func (l *link) next(maxMessages int) *Transmission {
 		l.sent = b.Seq
 	}
 	t.Lazy = l.oneWay && !due && l.lazyPackets < roomwire.MaxLazyPackets && l.bytes+len(t.Packet) <= roomwire.MaxLazyBytes
-	t.sent, l.greeted, l.hurried = l.sent, true, false
+	t.sent = l.sent
+	l.greeted = true
+	l.hurried = false
 	t.count(1)
 	return t
 }
@@ -80,7 +83,8 @@ func (l *link) probe() *Transmission {
 	if l.paused || l.packets > 0 || l.path == directPath || l.path != "" && l.probed == l.log.last {
 		return nil
 	}
-	l.greeted, l.probed = true, l.log.last
+	l.greeted = true
+	l.probed = l.log.last
 	packet := roomwire.Packet{Sender: l.sender, Target: l.target}
 	t := &Transmission{To: l.id, Packet: packet.Encode(), link: l, attempt: l.attempt, isProbe: true}
 	t.count(1)
@@ -89,7 +93,8 @@ func (l *link) probe() *Transmission {
 
 // pause pauses the link and returns the delay, which doubles with each call up to longest.
 func (l *link) pause(longest time.Duration) time.Duration {
-	l.paused, l.retryDelay = true, min(max(2*l.retryDelay, firstRetry), longest)
+	l.paused = true
+	l.retryDelay = min(max(2*l.retryDelay, firstRetry), longest)
 	return l.retryDelay
 }
 
@@ -109,7 +114,8 @@ type Transmission struct {
 // count adds the packet to its link's in-flight counters if change is 1, and removes it if change is -1.
 func (t *Transmission) count(change int) {
 	l := t.link
-	l.packets, l.bytes = l.packets+change, l.bytes+change*len(t.Packet)
+	l.packets += change
+	l.bytes += change * len(t.Packet)
 	if t.Lazy {
 		l.lazyPackets += change
 	}
@@ -129,7 +135,8 @@ func (t *Transmission) Taken(path string) roomwire.Answer {
 // link is paused, and the caller must call Resume after that delay.
 func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time.Duration) {
 	l := t.link
-	if t.count(-1); t.attempt != l.attempt {
+	t.count(-1)
+	if t.attempt != l.attempt {
 		return 0
 	}
 	if answered {
@@ -147,11 +154,15 @@ func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time
 	}
 	l.oneWay = answered && answer.OneWay && l.target != 0 && last >= t.sent
 	if last >= t.sent { // last is greater if the receiver got later batches by another route
-		l.acknowledged, l.cursor, l.sent = max(l.acknowledged, last), max(l.cursor, last), max(l.sent, last)
+		l.acknowledged = max(l.acknowledged, last)
+		l.cursor = max(l.cursor, last)
+		l.sent = max(l.sent, last)
 		l.retryDelay = 0
 		return 0
 	}
-	l.acknowledged, l.cursor, l.sent = last, last, last
+	l.acknowledged = last
+	l.cursor = last
+	l.sent = last
 	l.attempt++
 	return l.pause(longestRetry)
 }

@@ -54,7 +54,8 @@ func (l *locator) mayFollow(address string) bool {
 func (l *locator) moveTo(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.disarm(); address != l.address || l.stay.Err() != nil {
+	l.disarm()
+	if address != l.address || l.stay.Err() != nil {
 		l.leave()
 		l.address = address
 		l.stay, l.leave = context.WithCancel(l.m.alive)
@@ -83,7 +84,9 @@ func (l *locator) watch(to string) (finished func(error)) {
 }
 
 func (l *locator) arm() {
-	address, stay, leave := l.address, l.stay, l.leave
+	address := l.address
+	stay := l.stay
+	leave := l.leave
 	l.stopTimer = l.m.port.After(locateInterval, func() {
 		l.mu.Lock()
 		silent := stay.Err() == nil && l.stopTimer != nil

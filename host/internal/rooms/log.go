@@ -59,7 +59,9 @@ func (l *sendLog) add(view uint64, slot roomwire.Slot, to *recipient, counts []b
 	b := &l.batches[len(l.batches)-1]
 	body := roomwire.AppendMessage(b.Body, form, value)
 	growth := len(body) - len(b.Body)
-	b.Body, l.bytes, l.unreached = body, l.bytes+growth, l.unreached+growth
+	b.Body = body
+	l.bytes += growth
+	l.unreached += growth
 	b.Messages++
 	l.unreachedMessages++
 	for l.bytes > roomwire.MaxBacklog {
@@ -74,8 +76,10 @@ func (l *sendLog) addCheckpoint(view, number uint64, to *recipient, counts []byt
 }
 
 func (l *sendLog) begin(view uint64, slot roomwire.Slot, to *recipient, counts []byte) {
-	l.last, l.open = l.last+1, slot.Key == ""
-	l.bytes, l.unreached = l.bytes+batchOverhead, l.unreached+batchOverhead
+	l.last++
+	l.open = slot.Key == ""
+	l.bytes += batchOverhead
+	l.unreached += batchOverhead
 	l.batches = append(l.batches, ownBatch{
 		Batch: roomwire.Batch{Seq: l.last, View: view, To: slot.To, Key: slot.Key},
 		Place: roomwire.Place{Recipient: to.id, Position: to.position, Counts: counts},
@@ -98,12 +102,14 @@ func (l *sendLog) fits(view uint64, slot roomwire.Slot, to *recipient, size int)
 
 func (l *sendLog) supersede(slot roomwire.Slot) {
 	old := l.latest[slot]
-	if l.latest[slot] = l.last; old == 0 {
+	l.latest[slot] = l.last
+	if old == 0 {
 		return
 	}
 	i := l.indexAfter(old - 1)
 	size := sizeOf(&l.batches[i].Batch)
-	if l.bytes -= size; old > l.reached {
+	l.bytes -= size
+	if old > l.reached {
 		l.unreached -= size
 		l.unreachedMessages -= l.batches[i].Messages
 	}
@@ -123,7 +129,8 @@ func (l *sendLog) read(cursor, member uint64, maxMessages int) (batches []roomwi
 		}
 		slices.SortFunc(batches, func(a, b roomwire.Batch) int { return cmp.Compare(a.Seq, b.Seq) })
 	}
-	size, messages := 0, 0
+	size := 0
+	messages := 0
 	for i := l.indexAfter(cursor); i < len(l.batches); i++ {
 		b := &l.batches[i]
 		if size >= packetSize || maxMessages > 0 && messages >= maxMessages {
@@ -133,10 +140,13 @@ func (l *sendLog) read(cursor, member uint64, maxMessages int) (batches []roomwi
 			continue
 		}
 		growth := l.seal(b)
-		if l.bytes += growth; b.Seq > l.reached {
+		l.bytes += growth
+		if b.Seq > l.reached {
 			l.unreached += growth
 		}
-		batches, size, messages = append(batches, b.Batch), size+sizeOf(&b.Batch), messages+b.Messages
+		batches = append(batches, b.Batch)
+		size += sizeOf(&b.Batch)
+		messages += b.Messages
 	}
 	l.open = false
 	return batches, l.last
@@ -148,7 +158,8 @@ func (l *sendLog) seal(b *ownBatch) (growth int) {
 		return 0
 	}
 	plain := len(b.Body)
-	b.Body, b.sealed = l.sealer.Batch(&b.Batch, b.Place), true
+	b.Body = l.sealer.Batch(&b.Batch, b.Place)
+	b.sealed = true
 	return len(b.Body) - plain
 }
 

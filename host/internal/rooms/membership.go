@@ -163,7 +163,8 @@ func (m *Membership) Remove(ctx context.Context, member string) error {
 	m.monitor.Lock()
 	roster := &m.state.Roster
 	number := roster.Find(member)
-	id, self := cmp.Or(roster.Lookup(number), member), roster.Self.ID
+	id := cmp.Or(roster.Lookup(number), member)
+	self := roster.Self.ID
 	m.monitor.Unlock()
 	if (id == self || !isMemberID(id)) && number == 0 {
 		return cmp.Or(m.Err(), m.notFound(member))
@@ -213,7 +214,8 @@ func (m *Membership) flush(ctx context.Context) error {
 			delivered = now
 			m.port.Flushes().Progressed()
 		}
-		if missing = missing[:0]; !m.state.Publisher.Flushed() {
+		missing = missing[:0]
+		if !m.state.Publisher.Flushed() {
 			missing = append(missing, "the last messages")
 		}
 		if m.registration.unsaved() {

@@ -65,7 +65,8 @@ func (p *Publisher) setTerms(terms roomwire.Terms) {
 // startOver drops all links, including their backoff state and known paths.
 func (p *Publisher) startOver() {
 	clear(p.links)
-	p.node, p.relayed = nil, false
+	p.node = nil
+	p.relayed = false
 }
 
 // Add queues a message. It reports false if too much is pending. Messages to one stalled member do not block messages
@@ -75,7 +76,8 @@ func (p *Publisher) Add(slot roomwire.Slot, form message.Form, value []byte) boo
 	if excess > 0 && (slot.To != 0 && excess > reserve || p.log.hasUnreached(slot.To)) {
 		return false
 	}
-	to, counts := &p.log.everyone, []byte(nil)
+	to := &p.log.everyone
+	counts := []byte(nil)
 	if slot.To == 0 {
 		p.checkpoints.beforeBroadcast()
 	} else if peer := p.roster.peers[slot.To]; peer != nil {

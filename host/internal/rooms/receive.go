@@ -72,7 +72,8 @@ func (m *Membership) applyFeed(feed roomwire.Feed) {
 		}
 	}
 	m.monitor.Update(func() {
-		if m.state.ApplyFeed(feed, m.port.Now()); m.state.Removed {
+		m.state.ApplyFeed(feed, m.port.Now())
+		if m.state.Removed {
 			m.cancel(m.failure(layer.Refused, roomwire.ReasonRemoved, roomwire.RemovedText))
 		}
 	})

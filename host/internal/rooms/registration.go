@@ -71,7 +71,8 @@ func (g *registration) run() {
 
 // watchLogin ends the membership when the node keeps refusing the login.
 func (g *registration) watchLogin() {
-	port, changed := g.m.port, make(chan struct{}, 1)
+	port := g.m.port
+	changed := make(chan struct{}, 1)
 	defer port.Watch(func(layer.Change) { putToken(changed) })()
 	for g.ctx.Err() == nil {
 		if port.Node().Connected {
@@ -81,7 +82,8 @@ func (g *registration) watchLogin() {
 			}
 		} else if err := port.Ready(g.ctx); g.ctx.Err() == nil && layer.ErrorOf(err).Code == layer.Unauthorized {
 			e := *layer.ErrorOf(err)
-			if e.To = Label(g.m.name); port.Node().Renewable {
+			e.To = Label(g.m.name)
+			if port.Node().Renewable {
 				e.Reason = "token-refused"
 			}
 			g.m.end(&e)
@@ -175,7 +177,9 @@ func (g *registration) poll() error {
 	ctx, cancel := g.duringStay()
 	defer cancel()
 	service, _ := g.m.locator.current()
-	port, results, due := g.m.port, make(chan error), g.syncDue
+	port := g.m.port
+	results := make(chan error)
+	due := g.syncDue
 	g.setAway(false)
 	defer port.Watch(func(change layer.Change) { // on a cluster, the service can restart while the connection stays up
 		if change == layer.Down {
@@ -245,11 +249,13 @@ func (g *registration) setAway(away bool) {
 func (g *registration) unsaved() bool { return g.settled < g.version }
 
 func (g *registration) setState(ctx context.Context, state json.RawMessage) (err error) {
-	m, version := g.m, 0
+	m := g.m
+	version := 0
 	m.monitor.Update(func() {
 		if err = m.usable(); err == nil {
 			g.version++
-			version, m.state.Roster.Self.State = g.version, state
+			version = g.version
+			m.state.Roster.Self.State = state
 		}
 	})
 	if err != nil {
@@ -311,17 +317,21 @@ func (g *registration) postWithState(
 		q.State = m.state.ListedState()
 	}
 	m.monitor.Unlock()
-	finished, response := m.locator.watch(service), m.post(ctx, m.endpoint.Address(), service, q)
+	finished := m.locator.watch(service)
+	response := m.post(ctx, m.endpoint.Address(), service, q)
 	return func() (roomwire.Answer, bool, error) {
 		answer, err := response()
-		if finished(err); !isNew || answer.Service != "" || err != nil && !isInvalid(layer.ErrorOf(err)) {
+		finished(err)
+		if !isNew || answer.Service != "" || err != nil && !isInvalid(layer.ErrorOf(err)) {
 			return answer, false, err
 		}
 		m.monitor.Update(func() {
-			if g.settled = max(g.settled, version); err != nil {
+			g.settled = max(g.settled, version)
+			if err != nil {
 				g.refusal = err
 			} else if version > g.saved {
-				g.saved, g.accepted = version, state
+				g.saved = version
+				g.accepted = state
 			}
 			if !g.unsaved() {
 				m.state.Roster.Self.State = g.accepted

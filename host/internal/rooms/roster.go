@@ -67,7 +67,8 @@ func (r *Roster) Members() []Member {
 	slices.Sort(numbers)
 	members := make([]Member, len(numbers))
 	for i, number := range numbers {
-		if members[i] = r.Self; number != r.number {
+		members[i] = r.Self
+		if number != r.number {
 			members[i] = r.peers[number].Member
 		}
 	}
@@ -116,7 +117,8 @@ func (r *Roster) receive(p *peer, b roomwire.Batch, path string) {
 	if p == nil || b.Seq <= p.last || !b.IsFor(r.number) {
 		return
 	}
-	missed, ok := len(b.Body) == 0, true
+	missed := len(b.Body) == 0
+	ok := true
 	if p.opener != nil {
 		b.Body, missed, ok = p.opener.Batch(&b, r.Self.ID)
 	}
@@ -141,7 +143,9 @@ func (r *Roster) welcome(e *roomwire.Event) {
 	if e.Number != r.number {
 		r.announce(Event{Kind: Gap})
 	}
-	r.number, r.view, r.Self.User = e.Number, max(r.view, e.Number), e.User
+	r.number = e.Number
+	r.view = max(r.view, e.Number)
+	r.Self.User = e.User
 }
 
 func (r *Roster) update(e *roomwire.Event) {
@@ -156,7 +160,8 @@ func (r *Roster) update(e *roomwire.Event) {
 		r.remove(r.peers[e.Number], roomwire.ReasonLost)
 	}
 	if p := r.peers[e.Number]; p != nil {
-		if p.confirmed = true; !bytes.Equal(p.State, e.State) || p.ReadOnly != e.ReadOnly {
+		p.confirmed = true
+		if !bytes.Equal(p.State, e.State) || p.ReadOnly != e.ReadOnly {
 			p.State, p.ReadOnly = e.State, e.ReadOnly
 			r.announce(Event{Kind: Changed, Member: p.Member})
 		}
@@ -183,7 +188,8 @@ func (r *Roster) historyOf(e *roomwire.Event) *history {
 	h := &history{recipient: recipient{id: e.ID}}
 	if r.secret != nil {
 		h.opener = r.secret.Opener(e.ID)
-		h.opener.JoinedLater, h.opener.ForgottenView = e.Number > r.number, r.forgottenView
+		h.opener.JoinedLater = e.Number > r.number
+		h.opener.ForgottenView = r.forgottenView
 	}
 	return h
 }
@@ -196,7 +202,8 @@ func (r *Roster) openState(e *roomwire.Event, opener *roomwire.Opener) bool {
 	}
 	var stale, ok bool
 	if e.State, stale, ok = opener.State(e.Address, e.State); stale && r.byID[e.ID] != nil {
-		e.State, stale = r.byID[e.ID].State, false
+		e.State = r.byID[e.ID].State
+		stale = false
 	}
 	return ok && !stale && e.ID != r.Self.ID
 }
@@ -229,7 +236,8 @@ func (r *Roster) remove(p *peer, reason string) {
 }
 
 func (r *Roster) remember(h *history) {
-	if r.departed = append(r.departed, h); len(r.departed) <= maxDeparted {
+	r.departed = append(r.departed, h)
+	if len(r.departed) <= maxDeparted {
 		return
 	}
 	if oldest := r.departed[0].opener; oldest != nil {

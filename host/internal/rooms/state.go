@@ -29,7 +29,8 @@ type State struct {
 func newState(self Member, directLimit int, secret *roomwire.Secret) *State {
 	s := &State{Events: Queue{latest: map[memberSlot]*list.Element{}}}
 	s.Roster = Roster{Self: self, events: &s.Events, peers: map[uint64]*peer{}, byID: map[string]*peer{}}
-	s.Roster.secret, s.Roster.strangers = secret, map[uint64]bool{}
+	s.Roster.secret = secret
+	s.Roster.strangers = map[uint64]bool{}
 	s.Publisher = Publisher{
 		roster: &s.Roster, directLimit: directLimit, links: map[uint64]*link{},
 		log: sendLog{latest: map[roomwire.Slot]uint64{}, tombstones: map[uint64]ownBatch{}},
@@ -69,7 +70,8 @@ func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) {
 	if feed.Index > 0 && (feed.Index != s.nextFeed || feed.Epoch != s.epoch) {
 		return
 	}
-	s.epoch, s.nextFeed = feed.Epoch, feed.Index+1
+	s.epoch = feed.Epoch
+	s.nextFeed = feed.Index + 1
 	changed := false
 	for _, record := range feed.Records {
 		switch e := record.Event; {
@@ -94,7 +96,8 @@ func (s *State) apply(e *roomwire.Event, now time.Time) {
 		r.welcome(e)
 		s.vetted = e.Secrets
 		s.IncompleteUntil = now.Add(time.Duration(e.Wait) * time.Millisecond)
-		if s.MaxMessage = roomwire.MaxMessage; s.sealer != nil && !e.Secrets {
+		s.MaxMessage = roomwire.MaxMessage
+		if s.sealer != nil && !e.Secrets {
 			s.MaxMessage -= roomwire.BatchOverhead
 		}
 		s.setTerms(e.Terms)
