@@ -27,13 +27,15 @@ type appendChain struct {
 
 // append sends the count entries in body, and returns when the node has stored or refused them.
 func (c *appendChain) append(s *service, q roomwire.LogRequest, body []byte, count int) error {
-	ctx, e := context.Background(), envelopes{s.room.Secret}
+	ctx := context.Background()
+	e := envelopes{s.room.Secret}
 	if c.stored > 0 && c.position.Run == 0 { // a 0.3.0 node reports positions only in answers to reads
 		answer, _, err := s.call(ctx, roomwire.LogRequest{Do: roomwire.LogRead}, nil)
 		if err != nil {
 			return err
 		}
-		if c.position = (roomwire.LogPosition{Run: answer.Run, Index: answer.End}); answer.Info.ID != c.logID {
+		c.position = (roomwire.LogPosition{Run: answer.Run, Index: answer.End})
+		if answer.Info.ID != c.logID {
 			*c = appendChain{}
 		}
 	}
@@ -41,7 +43,9 @@ func (c *appendChain) append(s *service, q roomwire.LogRequest, body []byte, cou
 	answer, _, err := s.call(ctx, q, e.vouchForHole(q.Writer, q.First, body, q.First-1-c.stored))
 	switch {
 	case err == nil && e.secret != nil:
-		if c.stored, c.logID = q.First+uint64(count)-1, answer.Info.ID; answer.Run != 0 {
+		c.stored = q.First + uint64(count) - 1
+		c.logID = answer.Info.ID
+		if answer.Run != 0 {
 			c.position = answer.LogPosition
 		}
 	case layer.ErrorOf(err).Reason == roomwire.ReasonLogLost && c.position.Run != 0:

@@ -37,7 +37,10 @@ func (c *cursor) setMarks(marks [][2]uint64) {
 }
 
 // skipTo advances past entries that are no longer in the log.
-func (c *cursor) skipTo(index uint64) { c.Index, c.stored = index, nil }
+func (c *cursor) skipTo(index uint64) {
+	c.Index = index
+	c.stored = nil
+}
 
 func (c *cursor) cameEarly(writer, number uint64) bool { return number <= c.ahead[writer] }
 

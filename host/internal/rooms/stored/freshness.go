@@ -61,7 +61,8 @@ func (f *freshness) open(writer, number uint64, entry []byte) (content []byte, m
 	if content, ok = f.envelopes.openEntry(writer, number, entry); !ok || number <= m.last {
 		return nil, false, false
 	}
-	hole, exact := number-1-m.last, m.exact || !known && f.complete
+	hole := number - 1 - m.last
+	exact := m.exact || !known && f.complete
 	missed = hole > 0 && exact && writer >= firstChainedWriter &&
 		hole > f.envelopes.skippedBefore(writer, number, entry, content)
 	return content, missed, true
@@ -117,7 +118,8 @@ func (f *freshness) position(c *cursor) string {
 	if f.envelopes.secret == nil || c.Index == 0 || room < 1 {
 		return c.position()
 	}
-	listed, label := f.recent[max(0, len(f.recent)-room):], 2*c.Index
+	listed := f.recent[max(0, len(f.recent)-room):]
+	label := 2 * c.Index
 	if f.complete && len(listed) == len(f.marks) {
 		label++
 	}

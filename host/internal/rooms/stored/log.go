@@ -76,7 +76,8 @@ func New(room Room, o Options) (*Log, error) {
 	l.room.Alive, l.sharing.room = alive, &l.room
 	l.service = newService(&l.room, endpoint.Address())
 	l.writer = &writer{service: l.service, envelopes: l.envelopes, whole: o.NoTrim, first: 1}
-	l.writer.id, l.writer.share = writerID(l.envelopes), l.share
+	l.writer.id = writerID(l.envelopes)
+	l.writer.share = l.share
 	endpoint.Listen(l.receive)
 	return l, nil
 }
@@ -178,7 +179,8 @@ func (l *Log) Snapshot(ctx context.Context, position string, v Value) (bool, err
 	q := roomwire.LogRequest{Do: roomwire.LogSnapshot, LogPosition: c.LogPosition, Snapshot: randomID(), Size: len(data)}
 	for {
 		answer, _, err := l.service.call(ctx, q, data[q.Offset:min(q.Offset+roomwire.SnapshotPart, q.Size)])
-		if q.Offset = max(answer.Offset, 0); err != nil || q.Offset >= q.Size {
+		q.Offset = max(answer.Offset, 0)
+		if err != nil || q.Offset >= q.Size {
 			return answer.Replaced, err
 		}
 	}
@@ -231,7 +233,8 @@ func (l *Log) receive(in *layer.Incoming) {
 	}
 	batches, _ := roomwire.ReadLogBatches(in.Body) // malformed entries are read from the node, if it stores them
 	for _, b := range batches {
-		if b.User = user; b.Writer != l.writer.id {
+		b.User = user
+		if b.Writer != l.writer.id {
 			l.offer(earlyBatch{b, in.Path})
 		}
 	}

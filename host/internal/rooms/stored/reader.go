@@ -95,14 +95,16 @@ func (r *reader) run(ctx context.Context) error {
 			pages <- r.fetch(ctx, q)
 		}(pause)
 		p := r.await(pages, endPause)
-		if endPause(); r.stopped || p.err != nil {
+		endPause()
+		if r.stopped || p.err != nil {
 			return p.err
 		}
 		known, err := r.readPage(&p, marks)
 		if err != nil || r.stopped || r.current && !r.follow {
 			return err
 		}
-		if pause = 0; known && r.cursor.Index == p.End {
+		pause = 0
+		if known && r.cursor.Index == p.End {
 			pause = idlePause
 		}
 	}
@@ -177,7 +179,8 @@ func (r *reader) readBatches(p *page) (known bool, err error) {
 	if err != nil {
 		return false, r.log.failure(layer.UnsupportedPayload, "", err.Error())
 	}
-	if r.cursor.Run = p.Run; p.Index > r.cursor.Index {
+	r.cursor.Run = p.Run
+	if p.Index > r.cursor.Index {
 		r.cursor.skipTo(p.Index)
 		r.fresh.skipped()
 		r.emit(&Item{Type: Gap})
@@ -202,7 +205,8 @@ func (r *reader) readStored(b *roomwire.LogBatch) {
 	if missed {
 		r.emit(&Item{Type: Gap})
 	}
-	if r.cursor.takeStored(b.Writer, b.First); ok {
+	r.cursor.takeStored(b.Writer, b.First)
+	if ok {
 		r.fresh.take(b.Writer, b.First, true)
 	}
 	r.emitValue(r.entry(b, "relay", true), content, ok)
@@ -213,7 +217,8 @@ func (r *reader) readStored(b *roomwire.LogBatch) {
 func (r *reader) readEarly() bool {
 	r.mu.Lock()
 	batches := r.early
-	r.early, r.earlyBytes = nil, 0
+	r.early = nil
+	r.earlyBytes = 0
 	r.mu.Unlock()
 	var kept []earlyBatch
 	for _, early := range batches {

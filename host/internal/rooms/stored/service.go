@@ -60,7 +60,8 @@ func (s *service) ended(ctx context.Context) error {
 }
 
 func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byte) (roomwire.LogAnswer, []byte, error) {
-	q.Room, q.Check = s.room.Name, s.check
+	q.Room = s.room.Name
+	q.Check = s.check
 	backlog := s.room.Uploading.Add(int64(len(payload)))
 	defer s.room.Uploading.Add(-int64(len(payload)))
 	out := layer.Outgoing{

@@ -32,7 +32,8 @@ type link struct {
 }
 
 func (s *sharing) send(b roomwire.LogBatch) {
-	port, members := s.room.Port, s.room.Recipients()
+	port := s.room.Port
+	members := s.room.Recipients()
 	if len(members) == 0 || len(b.Body) > maxShared {
 		return
 	}
@@ -56,7 +57,8 @@ func (s *sharing) send(b roomwire.LogBatch) {
 		}
 		l.unconfirmed.Add(int64(len(body)))
 		port.Send(layer.Outgoing{From: s.room.ID, To: id + addressSuffix, Body: body, Lazy: true}, func(err error) {
-			if l.unconfirmed.Add(-int64(len(body))); err != nil {
+			l.unconfirmed.Add(-int64(len(body)))
+			if err != nil {
 				l.failed.Store(new(port.Now()))
 			}
 		})

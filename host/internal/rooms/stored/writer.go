@@ -63,7 +63,8 @@ func (w *writer) add(values []Value) *appendCall {
 	b := roomwire.LogBatch{Writer: w.id, First: w.first + uint64(len(w.queue))}
 	for i, v := range values {
 		data := roomwire.AppendSized(nil, w.envelopes.sealEntry(w.id, b.First+uint64(i), v.content()))
-		w.queue, w.bytes = append(w.queue, pendingEntry{data, c}), w.bytes+len(data)
+		w.queue = append(w.queue, pendingEntry{data, c})
+		w.bytes += len(data)
 		if len(b.Body) <= maxShared {
 			b.Body = append(b.Body, data...)
 		}
@@ -79,7 +80,8 @@ func (w *writer) send() {
 		limit := min(batchBytes, w.service.info.Load().MaxBytes/4)
 		w.monitor.Lock()
 		q := roomwire.LogRequest{Do: roomwire.LogAppend, Writer: w.id, First: w.first, Whole: w.whole}
-		body, n := slices.Clone(w.queue[0].data), 1
+		body := slices.Clone(w.queue[0].data)
+		n := 1
 		for ; n < len(w.queue) && len(body)+len(w.queue[n].data) <= limit; n++ {
 			body = append(body, w.queue[n].data...)
 		}
@@ -88,12 +90,15 @@ func (w *writer) send() {
 		w.monitor.Update(func() {
 			for _, e := range w.queue[:n] {
 				e.call.err = cmp.Or(e.call.err, err)
-				if e.call.left--; e.call.left == 0 {
+				e.call.left--
+				if e.call.left == 0 {
 					close(e.call.done)
 				}
 			}
 			clear(w.queue[:n])
-			w.queue, w.first, w.bytes = w.queue[n:], w.first+uint64(n), w.bytes-len(body)
+			w.queue = w.queue[n:]
+			w.first += uint64(n)
+			w.bytes -= len(body)
 			more = len(w.queue) > 0
 		})
 	}
@@ -109,7 +114,8 @@ func (w *writer) flush(ctx context.Context) (left int) {
 		if settled != 0 && w.first > settled {
 			w.service.room.Port.Flushes().Progressed()
 		}
-		settled, left = w.first, len(w.queue)
+		settled = w.first
+		left = len(w.queue)
 		return left == 0
 	})
 	return left
