@@ -90,7 +90,8 @@ func (p *partial) Write(b []byte) (written int, err error) {
 	for {
 		n, err := p.file.Write(b[written:])
 		p.written.Add(b[written : written+n])
-		written, p.size = written+n, p.size+int64(n)
+		written += n
+		p.size += int64(n)
 		if !diskFull(err) || !deleteOldest(p.root) {
 			return written, err
 		}
@@ -115,7 +116,8 @@ func (p *partial) publish(name string) (string, error) {
 		if err := p.root.Rename(p.name, temporary); err != nil {
 			return "", err
 		}
-		p.name, p.resumable = temporary, false
+		p.name = temporary
+		p.resumable = false
 	}
 	if !p.unchangedSince(verified) {
 		return "", errPartialChanged
