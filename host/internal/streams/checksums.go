@@ -36,7 +36,8 @@ func (c *Checksums) Add(b []byte) {
 // truncate discards the checksums from size on. If size is less than c.size, it must be a block boundary.
 func (c *Checksums) truncate(size int64) {
 	if size < c.size {
-		c.blocks, c.size = c.blocks[:size/BlockSize], size
+		c.blocks = c.blocks[:size/BlockSize]
+		c.size = size
 		c.tail.Reset()
 	}
 }

@@ -36,7 +36,8 @@ type Incoming struct {
 
 func newIncoming(link *link, user string) *Incoming {
 	s := &Incoming{From: link.remote, To: link.local, User: user, Offer: link.offer, link: link, arrived: newWakeup()}
-	s.Resumer.stream, link.onPacket = s, s.receive
+	s.Resumer.stream = s
+	link.onPacket = s.receive
 	return s
 }
 
@@ -72,7 +73,8 @@ func (s *Incoming) accepted() bool {
 func (s *Incoming) startAt(offset int64, roundTrip time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.received, s.read = offset, offset
+	s.received = offset
+	s.read = offset
 	s.kept = &resumeWindow{roundTrip: roundTrip, size: FirstWindow, since: s.link.owner.port.Now()}
 	if offset > 0 {
 		s.link.send(Packet{Kind: KindSkip, Offset: offset}, nil, nil)
@@ -109,7 +111,8 @@ func (s *Incoming) take(p []byte) (n int, complete bool) {
 	for n < len(p) && len(s.pieces) > 0 {
 		copied := copy(p[n:], s.pieces[0])
 		n += copied
-		if s.pieces[0] = s.pieces[0][copied:]; len(s.pieces[0]) == 0 {
+		s.pieces[0] = s.pieces[0][copied:]
+		if len(s.pieces[0]) == 0 {
 			s.pieces[0], s.pieces = nil, s.pieces[1:]
 		}
 	}
@@ -129,7 +132,8 @@ func (s *Incoming) take(p []byte) (n int, complete bool) {
 func (s *Incoming) receive(p Packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	total, final := p.Offset+int64(len(p.Body)), p.Kind == KindEnd
+	total := p.Offset + int64(len(p.Body))
+	final := p.Kind == KindEnd
 	switch {
 	case p.Kind == KindHash && s.limit == 0:
 		s.Resumer.receive(p)
@@ -140,7 +144,8 @@ func (s *Incoming) receive(p Packet) {
 		s.link.fail("size-mismatch", fmt.Errorf("got %d bytes, expected %d", total, s.link.offer.Length()))
 	default:
 		s.keep(p.Body)
-		s.received, s.complete = total, final
+		s.received = total
+		s.complete = final
 		s.arrived.signal()
 	}
 }

@@ -90,9 +90,11 @@ func (t *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
 // add registers a stream, or ends it and returns false.
 func (t *Layer) add(l *link) bool {
 	t.mu.Lock()
-	closed, full := t.closed, l.key.incoming() && t.full(l.peer)
+	closed := t.closed
+	full := l.key.incoming() && t.full(l.peer)
 	if closed == nil && !full {
-		if t.links[l.key] = l; l.key.incoming() {
+		t.links[l.key] = l
+		if l.key.incoming() {
 			t.incoming.Add(1)
 		}
 	}
@@ -107,10 +109,12 @@ func (t *Layer) add(l *link) bool {
 
 // full reports whether another stream from a runtime would exceed a limit. The caller must hold t.mu.
 func (t *Layer) full(peer string) bool {
-	all, same := 0, 0
+	all := 0
+	same := 0
 	for key, l := range t.links {
 		if key.incoming() && !l.ended.Load() {
-			if all++; l.peer == peer {
+			all++
+			if l.peer == peer {
 				same++
 			}
 		}
@@ -123,7 +127,8 @@ func (t *Layer) remove(l *link) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.links[l.key] == l {
-		if delete(t.links, l.key); l.key.incoming() {
+		delete(t.links, l.key)
+		if l.key.incoming() {
 			t.incoming.Add(-1)
 		}
 	}

@@ -45,7 +45,8 @@ func (p *limiter) use(to string, change int) chan struct{} {
 		t = &target{places: make(chan struct{}, p.places)}
 		p.targets[to] = t
 	}
-	if t.users += change; t.users == 0 {
+	t.users += change
+	if t.users == 0 {
 		delete(p.targets, to)
 	}
 	return t.places

@@ -79,7 +79,8 @@ func (l *link) send(packet Packet, left func(), settled func(error)) {
 		Lane: "hyroute.stream-control", Deadline: l.offer.timeout(), RelayOnly: l.offer.RelayOnly,
 	}
 	if packet.Kind == KindData || packet.Kind == KindEnd || packet.Kind == KindHash {
-		m.Lane, m.Deadline = "hyroute.stream", m.Deadline+dataQueueTime
+		m.Lane = "hyroute.stream"
+		m.Deadline += dataQueueTime
 	}
 	late := l.owner.port.Now().Add(m.Deadline / 2)
 	l.owner.port.Send(m, func(err error) {

@@ -81,7 +81,8 @@ func (s *outgoing) offer(body []byte) bool {
 		return false
 	}
 	defer free()
-	if link.known.Store(true); link.ended.Load() {
+	link.known.Store(true)
+	if link.ended.Load() {
 		return false
 	}
 	answered := newWakeup()
@@ -120,7 +121,8 @@ func (s *outgoing) compared(offset int64) bool {
 
 // wait reports progress until the stream has ended, and returns its outcome.
 func (s *outgoing) wait(ctx context.Context, transfer Transfer) error {
-	link, reported := s.link, int64(-1)
+	link := s.link
+	reported := int64(-1)
 	report := func(bytes int64) {
 		if bytes <= reported {
 			return
@@ -128,7 +130,8 @@ func (s *outgoing) wait(ctx context.Context, transfer Transfer) error {
 		if skipped := s.skipped.Load(); reported < 0 && skipped > 0 && transfer.Resumed != nil {
 			transfer.Resumed(skipped)
 		}
-		if reported = bytes; transfer.Progress != nil {
+		reported = bytes
+		if transfer.Progress != nil {
 			transfer.Progress(bytes, link.offer.Length())
 		}
 	}
@@ -247,7 +250,8 @@ func (s *outgoing) creditAfter(offset int64) int64 {
 
 // write sends as much of piece as the credit allows, and returns that length; 0 if the stream has ended.
 func (s *outgoing) write(piece []byte) int {
-	if piece = piece[:min(int64(len(piece)), s.creditAfter(s.sent.Load()))]; len(piece) == 0 {
+	piece = piece[:min(int64(len(piece)), s.creditAfter(s.sent.Load()))]
+	if len(piece) == 0 {
 		return 0
 	}
 	free := s.link.owner.queued.acquire(s.link.ctx, s.link.remote)
@@ -257,7 +261,8 @@ func (s *outgoing) write(piece []byte) int {
 	packet := Packet{Kind: KindData, Offset: s.sent.Load(), Body: piece}
 	end := s.sent.Add(int64(len(piece)))
 	s.link.send(packet, free, func(err error) {
-		if free(); err == nil && end > s.arrived.Load() {
+		free()
+		if err == nil && end > s.arrived.Load() {
 			s.arrived.Store(end)
 			s.progressed.signal()
 		}

@@ -68,7 +68,8 @@ func (r *Resumer) Key() (string, error) {
 // after it. It adds the prefix to kept. Call it only after Key has returned a key.
 func (r *Resumer) Resume(stored io.ReaderAt, length int64, kept *Checksums) (equal int64, err error) {
 	size := r.stream.Offer.Length()
-	if length = min(length, size); length < size {
+	length = min(length, size)
+	if length < size {
 		length -= length % BlockSize
 	}
 	if length > BlockSize {
@@ -122,7 +123,8 @@ func (r *Resumer) receive(p Packet) {
 		s.link.fail("protocol", errors.New("an unexpected hash"))
 		return
 	}
-	r.hashed, r.hashes = p.Offset, append(r.hashes, blockHash(p.Body))
+	r.hashed = p.Offset
+	r.hashes = append(r.hashes, blockHash(p.Body))
 	s.arrived.signal()
 }
 
@@ -141,7 +143,9 @@ func (w *resumeWindow) update(now time.Time, read int) int64 {
 	w.read += int64(read)
 	if elapsed := now.Sub(w.since); elapsed >= max(w.roundTrip, minInterval) {
 		needed := int64(roundTrips * float64(w.read) * float64(w.roundTrip) / float64(elapsed))
-		w.size, w.since, w.read = min(max(FirstWindow, needed, w.size*3/4), maxWindow), now, 0
+		w.size = min(max(FirstWindow, needed, w.size*3/4), maxWindow)
+		w.since = now
+		w.read = 0
 	}
 	return w.size
 }
