@@ -52,7 +52,8 @@ func start(ctx context.Context, c *code) (*instance, error) {
 		{"abi_version", &version}, {"input", &in.input}, {"output", &in.output}, {"open", &in.open}, {"step_packed", &in.step},
 		{"snapshot", &in.snapshot}, {"restore", &in.restore},
 	} {
-		if *export.function = module.ExportedFunction(export.name); *export.function == nil {
+		*export.function = module.ExportedFunction(export.name)
+		if *export.function == nil {
 			in.close()
 			return nil, fmt.Errorf("machine: the module does not export %s", export.name)
 		}

@@ -33,9 +33,12 @@ func newJournal(frames, size int) journal {
 // begin empties the journal and makes base its starting state. The journal keeps base without copying it. A large
 // snapshot raises the byte limit, so that the cost of snapshots stays proportional to the amount of input.
 func (j *journal) begin(opened bool, base []byte) {
-	j.opened, j.base = opened, base
-	j.text, j.ends = j.text[:0], j.ends[:0]
-	j.frameLimit, j.byteLimit = j.mostFrames, j.mostBytes
+	j.opened = opened
+	j.base = base
+	j.text = j.text[:0]
+	j.ends = j.ends[:0]
+	j.frameLimit = j.mostFrames
+	j.byteLimit = j.mostBytes
 	if !opened {
 		j.byteLimit = max(j.byteLimit, min(len(base), mostJournalBytes))
 	}
@@ -53,7 +56,8 @@ func (j *journal) extend() bool {
 	if len(j.text) >= mostJournalBytes {
 		return false
 	}
-	j.frameLimit, j.byteLimit = 2*j.frameLimit, 2*j.byteLimit
+	j.frameLimit = 2 * j.frameLimit
+	j.byteLimit = 2 * j.byteLimit
 	return true
 }
 
