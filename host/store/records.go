@@ -34,7 +34,8 @@ func appendRecord(b []byte, parts ...[]byte) []byte {
 	for _, p := range parts {
 		b = append(b, p...)
 	}
-	header, payload := b[at:at+headerSize], b[at+headerSize:]
+	header := b[at : at+headerSize]
+	payload := b[at+headerSize:]
 	binary.BigEndian.PutUint32(header, uint32(len(payload)))
 	binary.BigEndian.PutUint32(header[4:], crc32.Checksum(payload, castagnoli))
 	binary.BigEndian.PutUint32(header[8:], crc32.Checksum(header[:8], castagnoli))

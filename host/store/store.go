@@ -107,7 +107,8 @@ func (s *Store) read() (State, error) {
 	if _, err := f.Seek(whole, 0); err != nil {
 		return State{}, fmt.Errorf("store: %w", err)
 	}
-	s.size, s.base = whole, int64(len(magic)+headerSize+len(records[0]))
+	s.size = whole
+	s.base = int64(len(magic) + headerSize + len(records[0]))
 	return State{Base: records[0], Records: records[1:], Torn: torn}, nil
 }
 
@@ -195,7 +196,8 @@ func (s *Store) install(size int64) error {
 	}
 	renameErr := s.rename(s.path(newFile), s.path(stateFile))
 	if renameErr == nil {
-		s.size, s.base = size, size
+		s.size = size
+		s.base = size
 	} else if s.size == 0 {
 		return renameErr
 	}
