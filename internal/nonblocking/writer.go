@@ -51,7 +51,8 @@ func (w *Writer) Write(data []byte) int {
 	if w.memory != nil {
 		return w.memory.TryWrite(data)
 	}
-	w.data, w.written = data, 0
+	w.data = data
+	w.written = 0
 	_ = w.raw.Control(w.call)
 	w.data = nil
 	return max(w.written, 0)
