@@ -64,7 +64,8 @@ func New(c Config) *Endpoint {
 // Connect resets the per-socket state for a new socket. capable says whether the node distributes prekeys. Connect
 // returns the signed prekey to send in the open request, or "" if encryption is off.
 func (e *Endpoint) Connect(out Output, capable bool) string {
-	e.out, e.encrypts = out, capable && e.config.Key != nil
+	e.out = out
+	e.encrypts = capable && e.config.Key != nil
 	e.handles = handles{byURL: map[address.Address]uint64{}}
 	e.peers.reconnected(e.encrypts)
 	if !e.encrypts {
@@ -227,7 +228,9 @@ func (e *Endpoint) change(p *peer, to status, key prekey) {
 	// Frames were lost if there was no room to hold them, or if the node rejected them because they were encrypted for
 	// a plaintext peer or the reverse.
 	lost := p.dropped || p.status != unknown && p.status != to
-	p.status, p.prekey, p.key = to, key, nil
+	p.status = to
+	p.prekey = key
+	p.key = nil
 	if to != unknown {
 		handle, named := e.handles.byURL[p.url]
 		for _, f := range e.peers.takeHeld(p) {
@@ -295,7 +298,8 @@ func (e *Endpoint) Offered(url address.Address, text string, required bool) {
 		e.notify(url, frame.NoticeNotEncrypted, nil)
 	case p != nil && text != "":
 		before := p.status
-		if p.key = nil; e.learn(p, text) && before == keyed {
+		p.key = nil
+		if e.learn(p, text) && before == keyed {
 			e.notify(url, frame.NoticeResend, nil)
 		}
 	}
@@ -308,7 +312,9 @@ func (e *Endpoint) Noticed(handle uint64, reason byte, quote []byte) (pass bool)
 	switch {
 	case (reason == frame.NoticeNoSessions || reason == frame.NoticeNotEncrypted) && e.strict(url):
 		if p != nil {
-			p.status, p.prekey, p.key = unknown, prekey{}, nil
+			p.status = unknown
+			p.prekey = prekey{}
+			p.key = nil
 		}
 		e.notify(url, frame.NoticeNotEncrypted, quote)
 	case reason == frame.NoticeNotEncrypted:

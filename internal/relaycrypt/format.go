@@ -138,7 +138,8 @@ func (k *sendKey) exhausted() bool { return k.counter == maxCounter }
 // derived, which tells the peer to stop attaching its introduction.
 func (k *sendKey) seal(f []byte, confirmed uint32) []byte {
 	k.counter++
-	head, end := frame.HeadSize(f), len(f)
+	head := frame.HeadSize(f)
+	end := len(f)
 	frame.MarkEncrypted(f, true)
 	f = append(append(f, make([]byte, frame.TagSize)...), k.introduction...)
 	f = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(f, k.id), confirmed)
@@ -158,7 +159,8 @@ func newReceiveKey(i introduction, from, to address.Address, private hpke.Privat
 	if !bytes.HasPrefix(own[:], i.recipient()) {
 		return nil, errOtherKey
 	}
-	info, theirs := info(from, to, own), i.prekey()
+	info := info(from, to, own)
+	theirs := i.prekey()
 	if err := verify(from, i.public(), slices.Concat(info, i.encapsulation(), theirs[:]), i.signature()); err != nil {
 		return nil, err
 	}
@@ -196,7 +198,8 @@ func readSealedFrame(f []byte) (s sealedFrame, ok bool) {
 	if head == 0 || trailer == 0 {
 		return s, false
 	}
-	tagEnd, nonce := len(f)-trailer+frame.TagSize, len(f)-frame.NonceSize
+	tagEnd := len(f) - trailer + frame.TagSize
+	nonce := len(f) - frame.NonceSize
 	return sealedFrame{f[:head], f[head:tagEnd], f[tagEnd:nonce], f[nonce:]}, true
 }
 

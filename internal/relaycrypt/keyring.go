@@ -70,7 +70,8 @@ func (r *keyring) deleteOld(now time.Time) {
 
 // open decrypts a frame from a peer. introduced is true for the first frame of a key.
 func (r *keyring) open(peer address.Address, s *sealedFrame) (f []byte, introduced bool, err error) {
-	name, generations := keyName{peer, s.keyID()}, []*generation{r.current, r.previous}
+	name := keyName{peer, s.keyID()}
+	generations := []*generation{r.current, r.previous}
 	if r.previous == nil {
 		generations = generations[:1]
 	}

@@ -74,7 +74,8 @@ func (t *peerTable) takeHeld(p *peer) [][]byte {
 	for _, f := range held {
 		t.heldBytes -= len(f) + heldOverhead
 	}
-	p.held, p.dropped = nil, false
+	p.held = nil
+	p.dropped = false
 	return held
 }
 
@@ -85,7 +86,8 @@ func (t *peerTable) rotated() {
 		if !p.used && len(p.held) == 0 {
 			delete(t.byURL, url)
 		}
-		p.key, p.used = nil, false
+		p.key = nil
+		p.used = false
 	}
 }
 
@@ -93,7 +95,8 @@ func (t *peerTable) rotated() {
 func (t *peerTable) reconnected(keep bool) {
 	t.heldBytes = 0
 	for url, p := range t.byURL {
-		if *p = (peer{url: url, status: p.status, prekey: p.prekey, theirs: p.theirs}); !keep || p.status != keyed {
+		*p = (peer{url: url, status: p.status, prekey: p.prekey, theirs: p.theirs})
+		if !keep || p.status != keyed {
 			delete(t.byURL, url)
 		}
 	}
