@@ -162,7 +162,10 @@ type reader struct {
 	err      error
 }
 
-func (r *reader) fail() { r.rest, r.err = nil, errMalformed }
+func (r *reader) fail() {
+	r.rest = nil
+	r.err = errMalformed
+}
 
 func (r *reader) number() uint64 {
 	value, size := frame.Varint(r.rest)

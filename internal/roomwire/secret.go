@@ -144,7 +144,8 @@ type Sealer struct {
 // State encrypts a state with the next version number, and returns the JSON string that is sent to the node in its
 // place.
 func (s *Sealer) State(address string, state json.RawMessage) json.RawMessage {
-	if s.version++; state == nil {
+	s.version++
+	if state == nil {
 		state = json.RawMessage("null")
 	}
 	sealed := s.key.Seal(nil, nil, append(appendNumbers(nil, s.version), state...), []byte("state"+address))
@@ -169,9 +170,11 @@ func AppendSendCount(counts []byte, id string, position uint64) []byte {
 
 // Batch encrypts a batch, and returns the body to send in place of b.Body.
 func (s *Sealer) Batch(b *Batch, p Place) []byte {
-	format, plain := byte(batchFormat), appendNumbers(nil, p.Position)
+	format := byte(batchFormat)
+	plain := appendNumbers(nil, p.Position)
 	if p.Counts != nil {
-		format, plain = countsFormat, AppendSized(plain, p.Counts)
+		format = countsFormat
+		plain = AppendSized(plain, p.Counts)
 	}
 	sealed := s.key.Seal([]byte{format}, nil, append(plain, b.Body...), b.context(format, p.Recipient))
 	// Pad with empty messages up to the original message count, because the node's rate limits count messages.
@@ -216,7 +219,8 @@ func (o *Opener) State(address string, listed json.RawMessage) (state json.RawMe
 	if !ok || !json.Valid(state) {
 		return nil, false, false
 	}
-	stale, o.version = version < o.version, max(o.version, version)
+	stale = version < o.version
+	o.version = max(o.version, version)
 	return state, stale, true
 }
 
@@ -227,9 +231,11 @@ func (o *Opener) Batch(b *Batch, self string) (body []byte, missed, ok bool) {
 	if form != message.Bytes || len(sealed) == 0 || sealed[0] != batchFormat && sealed[0] != countsFormat {
 		return nil, false, false
 	}
-	sequence, recipient := &o.sends, self
+	sequence := &o.sends
+	recipient := self
 	if b.To == 0 {
-		sequence, recipient = &o.broadcasts, ""
+		sequence = &o.broadcasts
+		recipient = ""
 	}
 	position, body, ok := o.open(sealed[1:], b.context(sealed[0], recipient))
 	var counts []byte
@@ -239,7 +245,8 @@ func (o *Opener) Batch(b *Batch, self string) (body []byte, missed, ok bool) {
 	if _, wellFormed := countMessages(body); !ok || !wellFormed {
 		return nil, false, false
 	}
-	if o.View = max(o.View, b.View); b.View <= o.ForgottenView {
+	o.View = max(o.View, b.View)
+	if b.View <= o.ForgottenView {
 		return nil, true, true
 	}
 	if b.To == 0 && !o.UsesCounts() && !o.JoinedLater {
@@ -286,14 +293,17 @@ type positions struct {
 // start sets the first position, unless the sequence has already started.
 func (p *positions) start(position uint64) {
 	if !p.started {
-		p.started, p.next = true, position
+		p.started = true
+		p.next = position
 	}
 }
 
 // skips moves to position, or past it if advance is true, and reports whether position was not the expected one.
 func (p *positions) skips(position uint64, advance bool) bool {
 	skipped := position != p.next
-	if p.started, p.next = true, position; advance {
+	p.started = true
+	p.next = position
+	if advance {
 		p.next++
 	}
 	return skipped
