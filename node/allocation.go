@@ -32,7 +32,8 @@ func newAllocationTable(cluster *mesh.Mesh) *allocationTable {
 func (t *allocationTable) set(url, runtime address.Address) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.local[url] = runtime; runtime.IsZero() {
+	t.local[url] = runtime
+	if runtime.IsZero() {
 		delete(t.local, url)
 	}
 	if t.shared != nil {
@@ -72,7 +73,8 @@ func (s *session) allocate(b *allocationBody) ([]address.Address, *refusal.Error
 	if b.Value.Number != nil {
 		number = *b.Value.Number
 	}
-	n, limit := s.node, s.node.config.Limits.Allocations
+	n := s.node
+	limit := s.node.config.Limits.Allocations
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if number < 1 || number > limit {

@@ -48,7 +48,8 @@ func (c catalogue) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.Configuration.URL = c.socketURL(r)
 	d.Configuration.Domain = c.config.Domain
 	list, lifetime := c.iceServers(userCatalogue, c.stunURL(r))
-	d.Configuration.ICEServers, d.Configuration.ICEExpires = list, int(lifetime/time.Second)
+	d.Configuration.ICEServers = list
+	d.Configuration.ICEExpires = int(lifetime / time.Second)
 	body, err := json.Marshal(d)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

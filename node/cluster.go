@@ -98,9 +98,11 @@ func (f forwarder) receiveFrame(peer *mesh.Peer, record []byte) {
 	if from == nil {
 		return
 	}
-	payload, reason := record[stampsSize:], byte(frame.NoticeNoRuntime)
+	payload := record[stampsSize:]
+	reason := byte(frame.NoticeNoRuntime)
 	if to != nil {
-		if reason = noticeFor(to.out.frame(from, user, payload)); reason == 0 {
+		reason = noticeFor(to.out.frame(from, user, payload))
+		if reason == 0 {
 			return
 		}
 	}

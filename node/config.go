@@ -87,7 +87,9 @@ const (
 // within d. Each gets a quarter of d: up to two ping intervals pass before the ping is sent, then the ping times out,
 // and then the runtime has AbsentAfter to reconnect.
 func (l *Limits) OfflineAfter(d time.Duration) {
-	l.PingEvery, l.PingLimit, l.AbsentAfter = d/4, d/4, d/4
+	l.PingEvery = d / 4
+	l.PingLimit = d / 4
+	l.AbsentAfter = d / 4
 }
 
 // fill sets the defaults and validates the limits.
@@ -116,7 +118,8 @@ func (l *Limits) fill() error {
 }
 
 func fillLimit[T int | time.Duration](name string, field *T, byDefault, atLeast T) error {
-	if *field = cmp.Or(*field, byDefault); *field >= atLeast {
+	*field = cmp.Or(*field, byDefault)
+	if *field >= atLeast {
 		return nil
 	}
 	if _, duration := any(atLeast).(time.Duration); duration {

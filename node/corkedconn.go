@@ -50,7 +50,8 @@ func (u *corkingHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	u.tcp = &corkedConn{Conn: conn, limit: u.limit, in: nonblocking.NewReader(conn), now: nonblocking.New(conn)}
 	early, _ := buffers.Peek(buffers.Reader.Buffered())
 	u.tcp.ahead.unread = append([]byte(nil), early...)
-	reader, writer := bufio.NewReaderSize(u.tcp, framing), bufio.NewWriterSize(u.tcp, framing)
+	reader := bufio.NewReaderSize(u.tcp, framing)
+	writer := bufio.NewWriterSize(u.tcp, framing)
 	return u.tcp, bufio.NewReadWriter(reader, writer), nil
 }
 
@@ -172,7 +173,8 @@ func (o *corkedConn) tryUncork() bool {
 		}
 	}
 	o.waiting.release()
-	o.corked, o.waiting = false, nil
+	o.corked = false
+	o.waiting = nil
 	return true
 }
 
@@ -207,13 +209,17 @@ func (r *readAhead) read(source io.Reader, b []byte) (int, error) {
 			return 0, err
 		}
 		r.last.Store(int32(n))
-		r.unread, r.burst = r.buffer.bytes[:n], n == readAheadSize // the next read returns any error again
+		// the next read returns any error again
+		r.unread = r.buffer.bytes[:n]
+		r.burst = n == readAheadSize
 	}
 	n := copy(b, r.unread)
 	r.unread = r.unread[n:]
-	if r.left.Store(int32(len(r.unread))); len(r.unread) == 0 {
+	r.left.Store(int32(len(r.unread)))
+	if len(r.unread) == 0 {
 		r.buffer.release()
-		r.buffer, r.unread = nil, nil
+		r.buffer = nil
+		r.unread = nil
 	}
 	return n, nil
 }

@@ -74,7 +74,8 @@ func (d *directory) attach(r *route, c *client) {
 	d.setRemote(r, nil)
 	delete(d.routes, attachmentID{stamp: r.stamp})
 	d.clock = max(d.clock+1, uint64(time.Now().UnixMicro()))
-	r.stamp, c.stamp = d.clock, d.clock
+	r.stamp = d.clock
+	c.stamp = d.clock
 	d.routes[attachmentID{stamp: r.stamp}] = r
 	d.announce(r)
 	if c.returning.Load() || c.internal.Load() {
@@ -206,11 +207,13 @@ func (d *directory) adopt(r *route, a *attachment) {
 
 // setRemote replaces a route's attachment with a, which may be nil. mu is held.
 func (d *directory) setRemote(r *route, a *attachment) {
-	old, memory := r.remote.Load(), d.node.config.Budget
+	old := r.remote.Load()
+	memory := d.node.config.Budget
 	if old.connected() && (!a.connected() || a.id() != old.id()) {
 		r.notifyGone()
 	}
-	if r.remote.Store(a); old != nil {
+	r.remote.Store(a)
+	if old != nil {
 		delete(d.routes, old.id())
 		memory.Release(budget.Registry, old.cost)
 	}
@@ -236,7 +239,8 @@ func (d *directory) ends(peer *mesh.Peer, record []byte) (remote *route, local *
 func (d *directory) frameEnds(peer *mesh.Peer, record []byte) (from *route, user string, to *client) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if from, to = d.ends(peer, record); from != nil {
+	from, to = d.ends(peer, record)
+	if from != nil {
 		user = from.remote.Load().Login.User.ID()
 	}
 	return from, user, to

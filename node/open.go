@@ -98,7 +98,8 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	if err != nil {
 		return refusal.New(400, "from: "+err.Error())
 	}
-	runtime, token := from, ""
+	runtime := from
+	token := ""
 	if e.Type == message.ReOpen {
 		c.returning.Store(true)
 		runtime = from.Entity()
@@ -224,17 +225,23 @@ func loginRefusal(err error) *refusal.Error {
 	r := &refusal.Error{Code: 503, Name: "unavailable", Desc: err.Error()}
 	switch _, limited := errors.AsType[*auth.LimitError](err); {
 	case limited:
-		r.Code, r.Name = 429, "limit"
+		r.Code = 429
+		r.Name = "limit"
 	case errors.Is(err, auth.ErrLoginRequired):
-		r.Code, r.Name = 401, "login-required"
+		r.Code = 401
+		r.Name = "login-required"
 	case errors.Is(err, auth.ErrExpired):
-		r.Code, r.Name = 401, "token-expired"
+		r.Code = 401
+		r.Name = "token-expired"
 	case errors.Is(err, auth.ErrRevoked):
-		r.Code, r.Name = 403, "user-revoked"
+		r.Code = 403
+		r.Name = "user-revoked"
 	case errors.Is(err, auth.ErrUserChanged):
-		r.Code, r.Name = 403, "user-changed"
+		r.Code = 403
+		r.Name = "user-changed"
 	case errors.Is(err, auth.ErrDenied):
-		r.Code, r.Name = 401, "token-invalid"
+		r.Code = 401
+		r.Name = "token-invalid"
 	}
 	return r
 }

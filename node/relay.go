@@ -70,7 +70,8 @@ func (r *relay) name(handle uint64, url string) {
 		r.names = append(r.names, nil)
 	}
 	if old := r.names[handle]; old == nil || old.url != runtime {
-		cost, memory := handleCost(&route{url: runtime}), c.node.config.Budget
+		cost := handleCost(&route{url: runtime})
+		memory := c.node.config.Budget
 		if c.internal.Load() {
 			memory.Charge(budget.Subscriptions, cost)
 		} else if err := memory.Reserve(budget.Subscriptions, cost, len(r.names)*handleOverhead); err != nil {
@@ -137,7 +138,8 @@ func (r *relay) admitFrame(to *route, sessions, internal bool, f []byte) (reason
 	case !sessions:
 		return frame.NoticeNoSessions
 	}
-	switch reason = r.checkEncryption(to, f); {
+	reason = r.checkEncryption(to, f)
+	switch {
 	case reason != 0:
 		return reason
 	case internal && !c.node.uploads.Admit(c.node.config.Budget, &r.upload, f):
@@ -161,7 +163,8 @@ func noticeFor(v verdict) (reason byte) {
 // badEnvelope responds to an invalid binary message, and closes the socket after Limits.Errors of them.
 func (r *relay) badEnvelope(desc string) {
 	r.refuse(refusal.New(400, desc))
-	if r.errors++; r.errors >= r.client.node.config.Limits.Errors {
+	r.errors++
+	if r.errors >= r.client.node.config.Limits.Errors {
 		r.client.socket.closeWith(closeErrors, "too many errors")
 	}
 }
@@ -182,9 +185,11 @@ func (r *relay) allowFrame(f []byte) bool {
 	if login == nil || !login.RateLimited() {
 		return true
 	}
-	messages, size := 1, len(f)
+	messages := 1
+	size := len(f)
 	if header, payload, err := frame.ReadRelayed(f); err == nil {
-		if size = frame.HeadSize(f) + payload; payload == 0 && size <= maxFreeFrame {
+		size = frame.HeadSize(f) + payload
+		if payload == 0 && size <= maxFreeFrame {
 			return true
 		}
 		messages = 0

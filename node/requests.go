@@ -222,8 +222,10 @@ type backlog struct {
 // all jobs, which applies backpressure to the client.
 func (b *backlog) add(size int, job func()) {
 	b.mu.Lock()
-	b.jobs, b.bytes = append(b.jobs, job), b.bytes+requestOverhead+size
-	first, full := b.empty == nil, b.bytes > maxBacklog
+	b.jobs = append(b.jobs, job)
+	b.bytes = b.bytes + requestOverhead + size
+	first := b.empty == nil
+	full := b.bytes > maxBacklog
 	if first {
 		b.empty = make(chan struct{})
 		go b.run()
@@ -253,7 +255,8 @@ func (b *backlog) run() {
 		b.mu.Lock()
 	}
 	close(b.empty)
-	b.empty, b.bytes = nil, 0
+	b.empty = nil
+	b.bytes = 0
 }
 
 // wait blocks until the backlog is empty.

@@ -108,7 +108,8 @@ func (r *router) routeMessage(e *message.Envelope, to address.Address, size int)
 // deliver sends a message to the runtime that owns its address, or else to the subscribers of the address. It reports
 // whether any receiver accepted the message.
 func (r *router) deliver(to address.Address, b []byte) (bool, *refusal.Error) {
-	n, owner := r.client.node, address.Address{}
+	n := r.client.node
+	owner := address.Address{}
 	switch to.Class() {
 	case address.Runtime, address.Signalling:
 		owner = to.Entity()
@@ -137,7 +138,8 @@ func (r *router) deliver(to address.Address, b []byte) (bool, *refusal.Error) {
 
 // deliverTo sends a message to one runtime, at this node or another. signal is true for WebRTC signalling.
 func (r *router) deliverTo(runtime address.Address, signal bool, b []byte) (bool, *refusal.Error) {
-	c, n := r.client, r.client.node
+	c := r.client
+	n := r.client.node
 	to, local, remote := n.routes.locate(runtime)
 	if local == nil && remote == nil {
 		return false, nil

@@ -69,7 +69,8 @@ func (r *route) logOut() {
 	if r.login != nil {
 		r.login.Close()
 	}
-	r.login, r.signalled = nil, nil
+	r.login = nil
+	r.signalled = nil
 	r.sharedLogin.Store(nil)
 }
 
@@ -145,7 +146,8 @@ func (t *routeTable) endSession(r *route) {
 func (t *routeTable) locate(runtime address.Address) (r *route, local *session, remote *attachment) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r = t.byURL[runtime]; r != nil {
+	r = t.byURL[runtime]
+	if r != nil {
 		return r, r.session, r.remote.Load()
 	}
 	return nil, nil, nil
@@ -180,7 +182,8 @@ type openRequest struct {
 func (t *routeTable) open(o *openRequest) *refusal.Error {
 	t.mu.Lock()
 	r := t.ensure(o.runtime)
-	old, previous := r.session, r.client.Load()
+	old := r.session
+	previous := r.client.Load()
 	if err := t.mayOpen(r, o); err != nil {
 		t.drop(r)
 		t.mu.Unlock()
@@ -227,7 +230,8 @@ func (t *routeTable) reopen(o *openRequest, token string) *refusal.Error {
 
 // attach points a route to the client that opened it, and queues the response to the open. mu is held.
 func (t *routeTable) attach(r *route, o *openRequest, token string) {
-	c, prekey := o.client, o.prekey
+	c := o.client
+	prekey := o.prekey
 	c.setSession(r.session, o.login)
 	r.localPrekey.Store(&prekey)
 	t.bindLogin(r, o.login)
@@ -272,7 +276,8 @@ func (t *routeTable) logOutAll() (sessions []*session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.byURL {
-		if r.logOut(); r.session != nil {
+		r.logOut()
+		if r.session != nil {
 			sessions = append(sessions, r.session)
 		}
 	}

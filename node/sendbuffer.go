@@ -64,7 +64,9 @@ func (b *sendBuffer) wrote(bytes int) { b.size.Add(-int64(bytes)) }
 func (b *sendBuffer) makeEssential(l *Limits) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.essential, b.frameLimit, b.limit = true, serviceQueueFactor*l.FrameQueue, serviceQueueFactor*l.Queue
+	b.essential = true
+	b.frameLimit = serviceQueueFactor * l.FrameQueue
+	b.limit = serviceQueueFactor * l.Queue
 }
 
 // text queues a text message.
@@ -228,7 +230,8 @@ func (b *sendBuffer) takeAtMost(limit int) *buffer {
 }
 
 func (b *sendBuffer) takeWaiting() (batch *buffer) {
-	batch, b.waiting = b.waiting, nil
+	batch = b.waiting
+	b.waiting = nil
 	b.growth.took(len(batch.data()), b.frameLimit)
 	if batch != nil {
 		b.lastBatch = len(batch.bytes)
@@ -241,7 +244,8 @@ func (b *sendBuffer) takeWaiting() (batch *buffer) {
 func countText(records []byte) (n int) {
 	for len(records) > 0 {
 		var kind websocket.MessageType
-		if kind, _, records = nextRecord(records); kind == websocket.MessageText {
+		kind, _, records = nextRecord(records)
+		if kind == websocket.MessageText {
 			n++
 		}
 	}
@@ -316,9 +320,11 @@ func (g *limitGrowth) took(batch, baseLimit int) {
 	}
 	if age := time.Since(g.since); age >= time.Second {
 		g.extra = min(g.extra, max(int(float64(g.written/2)/age.Seconds()), batch-baseLimit))
-		g.written, g.since = 0, time.Now()
+		g.written = 0
+		g.since = time.Now()
 	}
-	g.written, g.writing = min(g.written+g.writing, 2*maxLimitGrowth), batch
+	g.written = min(g.written+g.writing, 2*maxLimitGrowth)
+	g.writing = batch
 	g.extra = max(g.extra, g.written/2)
 }
 

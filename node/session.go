@@ -184,7 +184,8 @@ func (s *session) present() {
 		stop()
 	}
 	s.node.config.Budget.Release(budget.Registry, s.charged)
-	s.timers, s.charged = nil, 0
+	s.timers = nil
+	s.charged = 0
 }
 
 // maySubscribe refuses a subscription to a service of the node or to a component of another runtime. A subscription to

@@ -144,7 +144,8 @@ func (s *socket) write() {
 	c := s.client
 	for more := true; more; {
 		var batch *buffer
-		if batch, more = s.out.take(); batch == nil && more {
+		batch, more = s.out.take()
+		if batch == nil && more {
 			return
 		}
 		s.tcp.cork()

@@ -85,7 +85,8 @@ func (s registrationSignal) Receive([]byte) bool {
 
 // awaitRegistration waits up to wakeTimeout for an entity to have a live registry entry, and reports whether it has.
 func (w *wakeups) awaitRegistration(entity address.Address) bool {
-	changed, topic := make(registrationSignal, 1), entity.Join("registration")
+	changed := make(registrationSignal, 1)
+	topic := entity.Join("registration")
 	if w.node.config.Engine.Subscribe(topic, changed) != nil {
 		return false
 	}
