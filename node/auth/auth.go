@@ -132,7 +132,8 @@ func (a *Authenticator) checkPasscode(client Client, c Credentials) (proof, erro
 func (a *Authenticator) Open(url address.Address, token, remote string) (*Login, error) {
 	l := &Login{auth: a, protocol: destinations.Native, remote: remote, runtime: url}
 	if url == a.options.Internal || url == a.options.InternalRooms && !url.IsZero() {
-		l.internal, l.account = true, &account{}
+		l.internal = true
+		l.account = &account{}
 		l.grant.Store(&grant{})
 		return l, nil
 	}
@@ -209,7 +210,8 @@ func (a *Authenticator) admit(l *Login, g *grant) error {
 	if g.user == nil {
 		key.source = sourceOf(l.remote)
 	}
-	l.account, l.began = a.account(key), time.Now()
+	l.account = a.account(key)
+	l.began = time.Now()
 	defer a.prune(l.account)
 	l.grant.Store(g)
 	if !l.delegate && !l.caller {
@@ -225,9 +227,12 @@ func (a *Authenticator) admit(l *Login, g *grant) error {
 
 // connect counts a login as a connection, if the limits allow it. mu is held.
 func (a *Authenticator) connect(l *Login) error {
-	all, own := a.connections, l.account.connections
+	all := a.connections
+	own := l.account.connections
 	if old := a.runtimes[l.runtime]; old != nil && old.connected && old.account == l.account {
-		all, own = all-1, own-1 // the new login replaces a socket that may be dead
+		// the new login replaces a socket that may be dead
+		all--
+		own--
 	}
 	switch limits := &a.rules.Load().limits; {
 	case all >= limits.Connections:
@@ -278,7 +283,8 @@ func (a *Authenticator) Runtime(url address.Address) (*Login, error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	rules, l := a.rules.Load(), a.runtimes[url]
+	rules := a.rules.Load()
+	l := a.runtimes[url]
 	if l == nil { // the runtime's request came through a peer node, or outlived its session
 		g, err := rules.evaluate(proof{runtime: url.ID()})
 		if err != nil {

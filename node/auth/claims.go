@@ -70,7 +70,8 @@ func (a attributes) values(claim string) (texts []string) {
 		texts = slices.Collect(maps.Keys(v))
 	case string:
 		if claim == "scope" || claim == "scp" { // RFC 8693 section 4.2
-			items, texts = nil, strings.Split(v, " ")
+			items = nil
+			texts = strings.Split(v, " ")
 		}
 	}
 	for _, item := range items {

@@ -28,7 +28,8 @@ func newClaimGrants(c destinations.Auth, syntax address.Syntax) (all []claimGran
 		return nil, errors.New("auth.grants: grants are for users with a token, so they need auth.jwt")
 	}
 	for i, entry := range c.Grants {
-		path, g := fmt.Sprintf("auth.grants[%d]", i), claimGrant{syntax: syntax, when: entry.When}
+		path := fmt.Sprintf("auth.grants[%d]", i)
+		g := claimGrant{syntax: syntax, when: entry.When}
 		if len(entry.Rights)+len(entry.Names) == 0 {
 			return nil, fmt.Errorf("%s: a grant needs rights or names", path)
 		}
@@ -130,6 +131,7 @@ func (g *claimGrant) addTo(to *grant, a attributes) error {
 	}
 	rights, rightsErr := g.rightsOf(a)
 	names, namesErr := g.namesOf(a)
-	to.user.Rights, to.names = append(to.user.Rights, rights...), append(to.names, names...)
+	to.user.Rights = append(to.user.Rights, rights...)
+	to.names = append(to.names, names...)
 	return cmp.Or(rightsErr, namesErr)
 }

@@ -38,7 +38,8 @@ func parseJWKS(document []byte, allowSecrets bool) ([]key, error) {
 	var first error
 	for _, entry := range entries {
 		k, err := parseJWK(entry, allowSecrets)
-		if first = cmp.Or(first, err); err == nil {
+		first = cmp.Or(first, err)
+		if err == nil {
 			keys = append(keys, k)
 		}
 	}

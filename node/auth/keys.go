@@ -140,7 +140,8 @@ func (s *keySet) signer(t signedToken, known string) string {
 	if loaded := s.loaded.Load(); loaded != nil {
 		all = slices.Concat(all, *loaded)
 	}
-	id, algorithm := t.header.text("kid"), t.header.text("alg")
+	id := t.header.text("kid")
+	algorithm := t.header.text("alg")
 	for _, k := range all {
 		switch {
 		case !slices.Contains(k.algorithms, algorithm), id != "" && k.id != "" && k.id != id:
@@ -191,7 +192,10 @@ func (s *keySet) load(ctx context.Context) (changed bool, err error) {
 	if s.source == "" {
 		return false, nil
 	}
-	defer func(began time.Time) { s.readAt, s.readErr = began, err }(time.Now())
+	defer func(began time.Time) {
+		s.readAt = began
+		s.readErr = err
+	}(time.Now())
 	document, err := s.read(ctx)
 	if err != nil || s.document != nil && bytes.Equal(document, s.document) {
 		return false, err

@@ -50,7 +50,8 @@ func (l *Login) Internal() bool { return l.internal }
 func (l *Login) OnEnd(f func(error)) {
 	l.auth.mu.Lock()
 	defer l.auth.mu.Unlock()
-	if l.onEnd = f; l.ended != nil {
+	l.onEnd = f
+	if l.ended != nil {
 		go f(l.ended)
 	}
 }
@@ -229,11 +230,13 @@ func (l *Login) Disconnect() {
 // setConnected updates the connection counts. Authenticator.mu is held.
 func (l *Login) setConnected(connected bool) {
 	defer l.updatePresence()
-	if l.connectedElsewhere = false; l.connected == connected || l.internal {
+	l.connectedElsewhere = false
+	if l.connected == connected || l.internal {
 		return
 	}
 	by := -1
-	if l.connected = connected; connected {
+	l.connected = connected
+	if connected {
 		by = 1
 	}
 	l.auth.connections += by

@@ -29,7 +29,8 @@ func newMessaging(c destinations.Auth) (*messaging, error) {
 	}
 	m := &messaging{}
 	for i, entry := range c.Messaging {
-		path, rule := fmt.Sprintf("auth.messaging[%d]", i), messagingRule{from: entry.From}
+		path := fmt.Sprintf("auth.messaging[%d]", i)
+		rule := messagingRule{from: entry.From}
 		if len(entry.From)+len(entry.To) == 0 {
 			return nil, fmt.Errorf("%s: a rule needs from or to; without auth.messaging, all may message all", path)
 		}
@@ -98,7 +99,8 @@ func (m *messaging) profile(a attributes) (p *profile, problem error) {
 			for _, t := range to.values {
 				values, err := t.expand(a, func(value string) string { return value })
 				if side.from {
-					wants, problem = append(wants, values...), errors.Join(problem, err)
+					wants = append(wants, values...)
+					problem = errors.Join(problem, err)
 				}
 			}
 			slices.Sort(wants)

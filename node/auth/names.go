@@ -75,7 +75,8 @@ func (n *names) isPublic(name string) bool {
 
 // check returns why a client may not register a name, or nil.
 func (n *names) check(g *grant, name string) error {
-	user, owners := g.user, n.ownersOf(name)
+	user := g.user
+	owners := n.ownersOf(name)
 	switch {
 	case n.isPublic(name):
 		return nil

@@ -60,7 +60,8 @@ func (a *Authenticator) AwaitLogin(protocol, remote string, close func()) (s *Pe
 	if t.sources[name] == nil {
 		t.sources[name] = &pendingSource{name: name}
 	}
-	if s.source = t.sources[name]; s.source.count >= ceiling {
+	s.source = t.sources[name]
+	if s.source.count >= ceiling {
 		t.limitReached(s.client)
 		go close()
 		return nil, false
@@ -105,19 +106,22 @@ func (s *PendingSocket) Done() {
 	t := s.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	source, remote := s.source, s.client.Remote
+	source := s.source
+	remote := s.client.Remote
 	if source == nil {
 		return
 	}
 	t.setBusy(s, true)
-	if s.source = nil; s.close == nil {
+	s.source = nil
+	if s.close == nil {
 		source.closing--
 	}
 	t.remotes[remote] = slices.DeleteFunc(t.remotes[remote], func(x *PendingSocket) bool { return x == s })
 	if len(t.remotes[remote]) == 0 {
 		delete(t.remotes, remote)
 	}
-	if source.count--; source.count == 0 {
+	source.count--
+	if source.count == 0 {
 		delete(t.sources, source.name)
 	}
 }

@@ -46,7 +46,8 @@ func (p *Presence) Connections(user string) (all []Connection) {
 	seen := map[address.Address]bool{}
 	for _, l := range p.users[user] {
 		if l.runtime.IsZero() || !seen[l.runtime] {
-			all, seen[l.runtime] = append(all, Connection{l.protocol, l.runtime}), true
+			all = append(all, Connection{l.protocol, l.runtime})
+			seen[l.runtime] = true
 		}
 	}
 	return all
@@ -73,7 +74,8 @@ func (p *Presence) move(l *Login, from, to string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if from != "" {
-		if p.users[from] = slices.DeleteFunc(p.users[from], func(x *Login) bool { return x == l }); len(p.users[from]) == 0 {
+		p.users[from] = slices.DeleteFunc(p.users[from], func(x *Login) bool { return x == l })
+		if len(p.users[from]) == 0 {
 			delete(p.users, from)
 			p.notify(from)
 		}
@@ -82,7 +84,8 @@ func (p *Presence) move(l *Login, from, to string) {
 		if p.users == nil {
 			p.users = map[string][]*Login{}
 		}
-		if p.users[to] = append(p.users[to], l); len(p.users[to]) == 1 {
+		p.users[to] = append(p.users[to], l)
+		if len(p.users[to]) == 1 {
 			p.notify(to)
 		}
 	}

@@ -33,7 +33,9 @@ func (l *Login) Claims() []byte {
 
 // UserOfClaims is Login.Reevaluate for the stored result of Login.Claims. It does not check their expiry.
 func (a *Authenticator) UserOfClaims(claims []byte) (*destinations.User, error) {
-	rules, t, g := a.rules.Load(), &verifiedToken{}, &grant{}
+	rules := a.rules.Load()
+	t := &verifiedToken{}
+	g := &grant{}
 	if rules.verifier == nil {
 		return nil, ErrRevoked
 	}

@@ -27,9 +27,11 @@ func (l *Login) Export() RemoteLogin {
 	g := l.grant.Load()
 	r := RemoteLogin{Remote: l.remote, Token: g.proof.token, Expires: g.expires, Revoked: l.ended == ErrRevoked}
 	r.Signer = g.signer
-	if r.Delegate = l.delegate; g.user != nil {
+	r.Delegate = l.delegate
+	if g.user != nil {
 		r.User = new(*g.user)
-		r.User.Passcode, r.User.Keys = "", nil
+		r.User.Passcode = ""
+		r.User.Keys = nil
 	}
 	return r
 }

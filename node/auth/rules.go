@@ -106,8 +106,10 @@ func checkLimits(l destinations.Limits) error {
 	}
 	values := map[string]int{"connections": l.Connections, "failedLogins": l.FailedLogins, "pendingLogins": l.PendingLogins}
 	for scope, q := range map[string]destinations.Quota{"perConnection.": l.PerConnection, "perUser.": l.PerUser} {
-		values[scope+"connections"], values[scope+"subscriptions"] = q.Connections, q.Subscriptions
-		values[scope+"messagesPerSecond"], values[scope+"bytesPerSecond"] = q.MessagesPerSecond, q.BytesPerSecond
+		values[scope+"connections"] = q.Connections
+		values[scope+"subscriptions"] = q.Subscriptions
+		values[scope+"messagesPerSecond"] = q.MessagesPerSecond
+		values[scope+"bytesPerSecond"] = q.BytesPerSecond
 	}
 	for name, value := range values {
 		if value < 0 {
@@ -167,11 +169,13 @@ func (r *Rules) evaluate(p proof) (*grant, error) {
 			return nil, err
 		}
 	case p.user != "":
-		if g.user = r.users[p.user]; g.user == nil || g.user.Passcode != p.hash {
+		g.user = r.users[p.user]
+		if g.user == nil || g.user.Passcode != p.hash {
 			return nil, ErrRevoked
 		}
 	case p.runtime != "":
-		if g.user = r.holders[p.runtime]; g.user == nil && !r.auth.AllowsAnonymous() {
+		g.user = r.holders[p.runtime]
+		if g.user == nil && !r.auth.AllowsAnonymous() {
 			return nil, ErrLoginRequired
 		}
 	case r.restricted():
@@ -206,7 +210,8 @@ func (r *Rules) applyClaims(g *grant, t *verifiedToken) error {
 		}
 	}
 	g.user = &destinations.User{Name: t.User, Names: t.Names, Rights: t.Rights, FromToken: true}
-	g.expires, g.ignored = t.Expires, t.ignored
+	g.expires = t.Expires
+	g.ignored = t.ignored
 	g.signer = t.signer
 	if err := g.user.NormalizeRights(r.syntax); err != nil {
 		return invalidToken("rights: " + err.Error())

@@ -51,10 +51,12 @@ func (t template) explain(err error) error {
 // value so that it matches only itself, or returns "" if that is impossible.
 func (t template) expand(a attributes, literal func(string) string) ([]string, error) {
 	claims := slices.Compact(slices.Sorted(slices.Values(t.claims))) // a repeated claim has the same value each time
-	values, count := make([][]string, len(claims)), 1
+	values := make([][]string, len(claims))
+	count := 1
 	for i, claim := range claims {
 		for _, value := range a.values(claim) {
-			if value = literal(value); value != "" {
+			value = literal(value)
+			if value != "" {
 				values[i] = append(values[i], value)
 			}
 		}
@@ -63,7 +65,9 @@ func (t template) expand(a attributes, literal func(string) string) ([]string, e
 	if count > maxExpansions {
 		return nil, fmt.Errorf("the claims %s have more than %d combinations", strings.Join(claims, ", "), maxExpansions)
 	}
-	parts, texts, chosen := strings.Split(t.text, hole), make([]string, count), map[string]string{}
+	parts := strings.Split(t.text, hole)
+	texts := make([]string, count)
+	chosen := map[string]string{}
 	for n := range texts {
 		rest := n
 		for i, claim := range claims {

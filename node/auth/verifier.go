@@ -61,7 +61,8 @@ func parseToken(text string) (t signedToken, err error) {
 	if json.Unmarshal(decoded[0], &t.header) != nil || json.Unmarshal(decoded[1], &t.claims) != nil {
 		return t, errMalformed
 	}
-	t.signed, t.signature = parts[0]+"."+parts[1], decoded[2]
+	t.signed = parts[0] + "." + parts[1]
+	t.signature = decoded[2]
 	return t, nil
 }
 
@@ -119,7 +120,8 @@ func (v *verifier) verify(p proof) (*verifiedToken, error) {
 	if err != nil {
 		return nil, invalidToken(err.Error())
 	}
-	audience, now := v.config.Audience, time.Now()
+	audience := v.config.Audience
+	now := time.Now()
 	if audience == "" && len(audiences) > 0 {
 		audience = v.domain
 	} else if len(audiences) == 0 { // Cognito's access tokens name the application only here
@@ -168,7 +170,8 @@ func (t *verifiedToken) readUser(configured string) error {
 	var id json.Number
 	err := t.read(claim, &t.User)
 	if err != nil && configured != "" && t.read(claim, &id) == nil { // unlike sub, other ids may be numbers
-		t.User, err = id.String(), nil
+		t.User = id.String()
+		err = nil
 	}
 	return cmp.Or(err, checkUser(t.User, claim))
 }
@@ -180,7 +183,8 @@ func (t *verifiedToken) readRights(configured string) (err error) {
 		return nil
 	}
 	if t.Rights, err = parseRights(value); err != nil && configured == "" && !resemblesRights(value) {
-		t.ignored, err = err, nil
+		t.ignored = err
+		err = nil
 	}
 	return err
 }
@@ -192,7 +196,9 @@ func (t *verifiedToken) readNames(configured string) error {
 	}
 	err := cmp.Or(t.read(cmp.Or(configured, "names"), &t.Names), checkNames(t.Names))
 	if err != nil && configured == "" {
-		t.Names, t.ignored, err = nil, cmp.Or(t.ignored, err), nil
+		t.Names = nil
+		t.ignored = cmp.Or(t.ignored, err)
+		err = nil
 	}
 	return err
 }
