@@ -217,7 +217,8 @@ func (t *addressTable) sweepIfShort(b *Memory, next *addressState) {
 func (t *addressTable) openQueue(b *Memory, a Address) (q *queue, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if _, q, _ = t.lookup(a.Destination); q == nil {
+	_, q, _ = t.lookup(a.Destination)
+	if q == nil {
 		p := t.find(a.Destination)
 		if p == nil || a.Queue == "" {
 			return nil, ErrNoAddress
@@ -235,7 +236,8 @@ func (t *addressTable) openQueue(b *Memory, a Address) (q *queue, err error) {
 }
 
 func (t *addressTable) addNamedQueue(b *Memory, p *addressState, a Address) (*queue, error) {
-	d, force := a.Destination, a.Lasting
+	d := a.Destination
+	force := a.Lasting
 	b.journal.Hold()
 	defer b.journal.Release()
 	q, err := b.queues.add(b, d, ID{}, *p.settings, force)
@@ -243,7 +245,8 @@ func (t *addressTable) addNamedQueue(b *Memory, p *addressState, a Address) (*qu
 		return nil, err
 	}
 	user := cmp.Or(p.user, a.User)
-	if q.billing.setOwner(user); d.Routing == address.Multicast {
+	q.billing.setOwner(user)
+	if d.Routing == address.Multicast {
 		scope := &Scope{User: user, Temporary: d.Temporary} // storing the binding's scope also stores the owner
 		if err := q.bindings.add(Binding{Filter: d.Name, QoS: 2, Guard: scope}, force); err != nil {
 			b.queues.forget(q)

@@ -62,7 +62,8 @@ func (b *Memory) Peek(d address.Destination, limit int) ([]*Message, int, error)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.expiry.sweep(time.Now())
-	waiting, count := q.backlog.count(), orAll(limit)
+	waiting := q.backlog.count()
+	count := orAll(limit)
 	total := waiting + q.delayed.Len()
 	messages, err := q.first(count, peekBytes)
 	if err != nil || len(messages) < waiting {
@@ -139,13 +140,16 @@ type move struct {
 
 // prepare restores the message and finds its target.
 func (mv *move) prepare(o RequeueOptions) (err error) {
-	b, f, m := mv.from.broker, mv.letter.failure, *mv.letter
+	b := mv.from.broker
+	f := mv.letter.failure
+	m := *mv.letter
 	if f != nil {
 		m = *f.original
 		m.Expires = time.Time{}
 	}
 	explicit := o.To != (address.Destination{})
-	m.To, m.Origin = cmp.Or(o.To, m.To), ""
+	m.To = cmp.Or(o.To, m.To)
+	m.Origin = ""
 	mv.restored = &m
 	if f == nil && !explicit {
 		return ErrNoOrigin
@@ -191,7 +195,10 @@ func (mv *move) findSubscription(f *failure) error {
 
 // perform moves the message, unless it has left its queue meanwhile.
 func (mv *move) perform() (done bool, err error) {
-	from, to, d, m := mv.from, mv.to, mv.delivery, mv.restored
+	from := mv.from
+	to := mv.to
+	d := mv.delivery
+	m := mv.restored
 	from.broker.whole.Lock()
 	defer from.broker.whole.Unlock()
 	from.mu.Lock()
@@ -204,9 +211,11 @@ func (mv *move) perform() (done bool, err error) {
 	if to.backlog.withLastValue(m) != nil {
 		return false, errors.New("broker: a newer message with the same last value is waiting")
 	}
-	limits, matched := to.capacity.limits(), []*Binding(nil)
+	limits := to.capacity.limits()
+	matched := []*Binding(nil)
 	if mv.via != nil {
-		limits, matched = mv.via.quotaFor(mv.settings), mv.via.alone[:]
+		limits = mv.via.quotaFor(mv.settings)
+		matched = mv.via.alone[:]
 	}
 	if to.deleted {
 		return false, ErrNoAddress

@@ -45,7 +45,8 @@ func nextArrival() int64 {
 // restoreArrival sets the arrival time of a decoded message. For a dead letter it also sets that of the original
 // message, which Requeue restores.
 func (m *Message) restoreArrival(at int64) {
-	if m.arrival = at; m.failure != nil {
+	m.arrival = at
+	if m.failure != nil {
 		m.failure.original.restoreArrival(at)
 	}
 }

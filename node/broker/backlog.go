@@ -56,7 +56,8 @@ func (bl *backlog) insertBefore(d, next *Delivery) {
 func (bl *backlog) enqueue(d *Delivery) {
 	q := bl.q
 	q.numbers++
-	d.number, d.since = q.numbers, q.numbers
+	d.number = q.numbers
+	d.since = q.numbers
 	if old := bl.withLastValue(d.Message); old != nil {
 		d.number = old.number
 		if old.blocked == nil { // the hint saves insert a search for the position
@@ -67,7 +68,8 @@ func (bl *backlog) enqueue(d *Delivery) {
 		bl.evict(old, drops.Replaced)
 	}
 	recordDelivery(q, d, 0)
-	if bl.add(d); q.pager.bypassesMemory() && d.inLine() {
+	bl.add(d)
+	if q.pager.bypassesMemory() && d.inLine() {
 		q.pager.pageOut(d)
 	}
 	q.dispatcher.update()
@@ -77,7 +79,9 @@ func (bl *backlog) enqueue(d *Delivery) {
 // enqueueStub is enqueue for a delayed message that is paged out.
 func (bl *backlog) enqueueStub(s *stub) {
 	bl.q.numbers++
-	s.number, s.since, s.deliverAt = bl.q.numbers, bl.q.numbers, 0
+	s.number = bl.q.numbers
+	s.since = bl.q.numbers
+	s.deliverAt = 0
 	recordStub(bl.q, s, time.Time{})
 	bl.q.pager.pack(nil, s, nil)
 	bl.q.dispatcher.update()
@@ -263,7 +267,8 @@ func (bl *backlog) firstUnread(at *Position) (d *Delivery) {
 			d = other
 		}
 	}
-	if d = at.next(&bl.backoff, d); bl.blocked > 0 {
+	d = at.next(&bl.backoff, d)
+	if bl.blocked > 0 {
 		for _, c := range bl.q.consumers.active() {
 			d = at.next(&c.blocked, d)
 		}

@@ -80,20 +80,25 @@ func (q *queue) bind(binding Binding, force bool) error {
 }
 
 func (qb *queueBindings) add(binding Binding, force bool) error {
-	q, b := qb.q, qb.q.broker
+	q := qb.q
+	b := qb.q.broker
 	if !b.queues.has(q) {
 		return ErrNoAddress
 	}
-	x, old := newActiveBinding(q, binding), qb.find(binding.Filter)
+	x := newActiveBinding(q, binding)
+	old := qb.find(binding.Filter)
 	if x.Guard == nil && old != nil {
 		x.Guard = old.Guard
 	}
 	x.cost = bindingCost(binding, b.syntax())
 	force = force || old != nil && old.cost >= x.cost
-	owner, admission := x.scope().User, b.admission()
+	owner := x.scope().User
+	admission := b.admission()
 	request := bindingRequest(x, qb.cost)
 	if force {
-		request.Quota, request.Disk, request.Overdraw = 0, 0, true
+		request.Quota = 0
+		request.Disk = 0
+		request.Overdraw = true
 	}
 	ticket, err := admission.Admit(request)
 	if err != nil {

@@ -38,7 +38,8 @@ func (q *queue) page(at *Position, s *Selector, limit int, last uint64) (page []
 		if d == nil {
 			return page, err
 		}
-		page, size = append(page, d.Message), size+d.Message.size()
+		page = append(page, d.Message)
+		size += d.Message.size()
 	}
 	return page, nil
 }
@@ -55,13 +56,17 @@ func (q *queue) Browse() (all []*Message) {
 // first returns up to count waiting messages. If the queue has paged-out messages, first also stops once the messages
 // total that many bytes.
 func (q *queue) first(count, bytes int) ([]*Message, error) {
-	all, at, last, paged := []*Message{}, new(Position), q.numbers, q.pager.pageCount() > 0
+	all := []*Message{}
+	at := new(Position)
+	last := q.numbers
+	paged := q.pager.pageCount() > 0
 	for len(all) < count && (bytes > 0 || !paged) {
 		d, err := at.read(q, &ConsumerOptions{}, last)
 		if d == nil {
 			return all, err
 		}
-		all, bytes = append(all, d.Message), bytes-d.Message.size()
+		all = append(all, d.Message)
+		bytes -= d.Message.size()
 	}
 	return all, nil
 }
@@ -266,7 +271,8 @@ func (b *browser) Drain() (unused int) {
 	b.queue.mu.Lock()
 	defer b.queue.mu.Unlock()
 	b.read()
-	unused, b.credit = b.credit, 0
+	unused = b.credit
+	b.credit = 0
 	return unused
 }
 
@@ -277,7 +283,8 @@ func (b *browser) Suspend() { b.Resume(nil) }
 func (b *browser) Resume(r Receiver) {
 	b.queue.mu.Lock()
 	defer b.queue.mu.Unlock()
-	b.receiver, b.credit = r, 0
+	b.receiver = r
+	b.credit = 0
 }
 
 // Close implements Consumer.
@@ -288,6 +295,7 @@ func (b *browser) Close() {
 }
 
 func (b *browser) end() {
-	b.closed, b.credit = true, 0
+	b.closed = true
+	b.credit = 0
 	b.queue.broker.Budget.Release(budget.Subscriptions, b.options.cost())
 }

@@ -78,7 +78,8 @@ func (cp *capacity) exceeded(limits *quota, extra allowance, messages ...*Messag
 // measure returns the limit that the messages would exceed, without changing the queue. An empty queue accepts a single
 // message of any size.
 func (cp *capacity) measure(limits *quota, extra allowance, messages []*Message) limitName {
-	count, bytes := limits.messages-extra.messages, limits.size-extra.bytes
+	count := limits.messages - extra.messages
+	bytes := limits.size - extra.bytes
 	most := cp.maxima(&limits.settings)
 	ring := cp.q.options.ring > 0 && !slices.ContainsFunc(messages, (*Message).delayed)
 	if ring { // a ring drops waiting messages to make room, but cannot drop unacknowledged ones
@@ -93,16 +94,19 @@ func (cp *capacity) measure(limits *quota, extra allowance, messages []*Message)
 		}
 	}
 	for _, m := range messages {
-		others, more := count, m.size()
+		others := count
+		more := m.size()
 		if old := cp.q.backlog.withLastValue(m); old != nil && !ring && !m.delayed() {
-			others, more = count-1, max(0, more-old.Message.size())
+			others = count - 1
+			more = max(0, more-old.Message.size())
 		} else if count >= most.messages {
 			return maxMessages
 		}
 		if bytes > m.size()-more && more > 0 && bytes+more > most.bytes {
 			return maxBytes
 		}
-		count, bytes = others+1, bytes+more
+		count = others + 1
+		bytes += more
 	}
 	return withinLimits
 }

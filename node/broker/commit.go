@@ -108,7 +108,8 @@ func (t *transaction) plan(batch Batch) error {
 			return ErrSettled
 		}
 		if part := t.part(q); !settled[s.Delivery] { // as with Settle, the first outcome counts
-			part.Settlements, settled[s.Delivery] = append(part.Settlements, s), true
+			part.Settlements = append(part.Settlements, s)
+			settled[s.Delivery] = true
 		}
 	}
 	t.broker.mu.RLock()
@@ -129,7 +130,8 @@ func (t *transaction) plan(batch Batch) error {
 	for _, x := range t.assured {
 		x.queue.mu.Lock()
 		err := x.check(x.topic, x.messages...)
-		if x.queue.mu.Unlock(); err != nil {
+		x.queue.mu.Unlock()
+		if err != nil {
 			return err
 		}
 	}
@@ -235,7 +237,8 @@ func (t *transaction) check(q *queue, part *Batch) error {
 			r.Quota = m.quotaSize()
 		}
 		t.growth[r.Payer] += r.Quota
-		t.disk, t.holding = t.disk+r.Disk, max(t.holding, r.Held)
+		t.disk += r.Disk
+		t.holding = max(t.holding, r.Held)
 	}
 	return q.capacity.check(q.capacity.limits(), freed, part.Sends...)
 }

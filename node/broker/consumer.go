@@ -63,7 +63,8 @@ func (c *consumer) Resume(r Receiver) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !c.closed && c.away {
-		c.receiver, c.away = r, false
+		c.receiver = r
+		c.away = false
 		q.consumers.attach(c)
 	}
 }

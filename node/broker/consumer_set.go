@@ -68,7 +68,8 @@ func (cs *consumerSet) remove(c *consumer) {
 // end closes the consumers of a deleted queue, and drops their unsettled messages.
 func (cs *consumerSet) end() {
 	for c := range cs.users {
-		c.credit, c.closed = 0, true
+		c.credit = 0
+		c.closed = true
 		cs.q.broker.Budget.Release(budget.Subscriptions, c.options.cost())
 		for d := c.held.first(); d != nil; d = c.held.first() {
 			cs.q.unacked.takeBack(d)
@@ -78,7 +79,10 @@ func (cs *consumerSet) end() {
 	for _, c := range cs.attached {
 		NotifyEnd(c.receiver, ErrNoAddress)
 	}
-	cs.attached, cs.users, cs.scans, cs.credited = nil, nil, nil, 0
+	cs.attached = nil
+	cs.users = nil
+	cs.scans = nil
+	cs.credited = 0
 }
 
 func (cs *consumerSet) grant(c *consumer, credit int) {
@@ -124,7 +128,8 @@ func (cs *consumerSet) detach(c *consumer) {
 }
 
 func (cs *consumerSet) spend(c *consumer, credit int) int {
-	if c.credit -= credit; c.credit == 0 && credit > 0 {
+	c.credit -= credit
+	if c.credit == 0 && credit > 0 {
 		cs.credited--
 	}
 	return credit
@@ -136,7 +141,8 @@ func (cs *consumerSet) spend(c *consumer, credit int) int {
 func (cs *consumerSet) heldBy(origin string, s *Settings) (own allowance) {
 	for _, c := range cs.attached {
 		if origin != "" && c.options.Origin == origin {
-			own.messages, own.bytes = own.messages+c.held.count, own.bytes+c.heldBytes
+			own.messages += c.held.count
+			own.bytes += c.heldBytes
 		}
 	}
 	return allowance{min(own.messages, s.Messages), min(own.bytes, s.Bytes)}
@@ -145,7 +151,8 @@ func (cs *consumerSet) heldBy(origin string, s *Settings) (own allowance) {
 // startScan gives a consumer a scan, unless it has one, so that it can skip messages.
 func (cs *consumerSet) startScan(c *consumer) {
 	if c.scan == nil {
-		if c.scan = (&scan{consumer: c}); !c.away {
+		c.scan = (&scan{consumer: c})
+		if !c.away {
 			cs.scans = append(cs.scans, c.scan)
 		}
 	}

@@ -36,7 +36,8 @@ func failureHeaders(original *Message, added []Header) (headers []Header, types 
 	headers = make([]Header, 0, len(original.Headers)+len(added))
 	for i, h := range original.Headers {
 		if !h.describesFailure() {
-			if headers = append(headers, h); i < len(original.Types) {
+			headers = append(headers, h)
+			if i < len(original.Types) {
 				types = append(types, original.Types[i])
 			}
 		}
@@ -73,7 +74,8 @@ func (f *failedMessages) add(d *Delivery) *deadLetter {
 
 // move sends a dead letter to its dead-letter address. If there is no room, the message stays in its queue for a retry.
 func (letter *deadLetter) move() {
-	q, err := letter.from, letter.forward()
+	q := letter.from
+	err := letter.forward()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.failed.conclude(letter, err) {
@@ -84,7 +86,8 @@ func (letter *deadLetter) move() {
 // conclude handles the result of forward, and reports whether the dead letter has left its queue. The message stays
 // only if the dead-letter address was full.
 func (f *failedMessages) conclude(letter *deadLetter, err error) (left bool) {
-	switch f.moving--; {
+	f.moving--
+	switch {
 	case err == nil:
 		f.q.capacity.release(letter.delivery)
 		f.q.broker.deadLettered.Add(1)
@@ -98,7 +101,10 @@ func (f *failedMessages) conclude(letter *deadLetter, err error) (left bool) {
 
 // forward sends a copy of a dead letter to its dead-letter address, with headers that say where it came from.
 func (letter *deadLetter) forward() error {
-	b, q, to, original := letter.from.broker, letter.from, letter.to, letter.delivery.Message
+	b := letter.from.broker
+	q := letter.from
+	to := letter.to
+	original := letter.delivery.Message
 	name := cmp.Or(q.of.Queue, q.of.Name)
 	if q.id != (ID{}) {
 		name = q.id.Owner + "/" + q.id.Name
@@ -109,13 +115,18 @@ func (letter *deadLetter) forward() error {
 		added = append(added, Header{DeadLetterReason, letter.reason})
 	}
 	m.Headers, m.Types = failureHeaders(original, added)
-	m.To, m.Retain, m.Mandatory, m.LastValue, m.Expires = to, false, false, "", time.Time{}
+	m.To = to
+	m.Retain = false
+	m.Mandatory = false
+	m.LastValue = ""
+	m.Expires = time.Time{}
 	m.failure = &failure{original: original, queue: q.of, subscription: q.id}
 	if matched := letter.delivery.Matched; len(matched) > 0 {
 		m.failure.filter = matched[0].Filter
 	}
 	// The memory budget does not refuse a move that frees the original's memory, unless the budget is already exceeded.
-	how, paid := fresh, letter.delivery.charge
+	how := fresh
+	paid := letter.delivery.charge
 	frees := paid.share == nil && b.Budget.Used()-int64(paid.cost) <= b.Budget.Limit()
 	overdraft := b.Budget.InOverdraft() // the backlog was accepted under a higher limit
 	if frees || overdraft || b.journal != nil {
@@ -190,7 +201,8 @@ func (f *failedMessages) retryLater(to address.Destination, pause time.Duration)
 // retry forwards the first parked dead letter for an address. moved reports whether it left the queue; more is false if
 // there was none to forward.
 func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
-	q, b := f.q, f.q.broker
+	q := f.q
+	b := f.q.broker
 	b.journal.Begin()
 	defer b.journal.Release()
 	q.mu.Lock()
@@ -210,7 +222,8 @@ func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
 	q.mu.Unlock()
 	err := letter.forward()
 	q.mu.Lock()
-	if moved = f.conclude(letter, err); !moved {
+	moved = f.conclude(letter, err)
+	if !moved {
 		q.backlog.park(letter.delivery)
 	} else if q.loader.settled() {
 		q.dispatcher.update()

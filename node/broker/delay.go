@@ -93,7 +93,8 @@ func (s *schedule) add(d *Delivery) {
 
 // insert is add without releasing due messages or setting the timer.
 func (s *schedule) insert(d *Delivery) {
-	if heap.Push(&s.pending, d); s.q.pager.pageable(d) {
+	heap.Push(&s.pending, d)
+	if s.q.pager.pageable(d) {
 		s.pageable += d.charge.size
 		s.trim()
 	}
@@ -104,21 +105,24 @@ func (s *schedule) trim() {
 	if s.pageable == 0 || s.pageable <= s.q.pager.window() {
 		return
 	}
-	s.pending, s.pageable = slices.DeleteFunc(s.sorted(), func(d *Delivery) bool {
+	s.pending = slices.DeleteFunc(s.sorted(), func(d *Delivery) bool {
 		if !s.q.pager.pageable(d) {
 			return false
 		}
-		x, p := s.q.pager.toStub(d), s.open
+		x := s.q.pager.toStub(d)
+		p := s.open
 		if p == nil || p.count == 0 || !p.fits(1) || x.due().compare(p.tail().due()) < 0 {
 			s.open = &page{}
 		}
-		if s.open.push(&x); s.open != p {
+		s.open.push(&x)
+		if s.open != p {
 			heap.Push(&s.pages, s.open)
 		}
 		s.stubs++
 		s.q.pager.recharge(s.open)
 		return true
-	}), 0
+	})
+	s.pageable = 0
 }
 
 func (s *schedule) pop() *Delivery {
@@ -132,7 +136,8 @@ func (s *schedule) pop() *Delivery {
 func (s *schedule) popStub() *stub {
 	p := s.pages[0]
 	x := p.pop()
-	if s.stubs--; p.count > 0 {
+	s.stubs--
+	if p.count > 0 {
 		heap.Fix(&s.pages, 0)
 	} else {
 		heap.Pop(&s.pages)
@@ -162,7 +167,11 @@ func (s *schedule) arm() {
 		s.timer.Stop()
 	}
 	if s.Len() == 0 {
-		s.pending, s.pages, s.open, s.timer, s.pageable = nil, nil, nil, nil, 0
+		s.pending = nil
+		s.pages = nil
+		s.open = nil
+		s.timer = nil
+		s.pageable = 0
 		return
 	}
 	first, _ := s.next()
@@ -213,7 +222,8 @@ func (s *schedule) peek(n int) (first []*Message, err error) {
 	cut()
 	var ids []uint64
 	for i, size := 0, 0; i < len(all); i++ {
-		if size += all[i].size; all[i].message == nil {
+		size += all[i].size
+		if all[i].message == nil {
 			ids = append(ids, all[i].id)
 		}
 		if size > peekBytes {

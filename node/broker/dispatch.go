@@ -76,13 +76,16 @@ func (dp *dispatcher) deliver() *Delivery {
 func (dp *dispatcher) candidate() (first *Delivery) {
 	unselective := dp.q.consumers.withCredit()
 	for _, s := range dp.q.consumers.selective() {
-		if s.match = nil; s.consumer.credit == 0 {
+		s.match = nil
+		if s.consumer.credit == 0 {
 			continue
 		}
-		if unselective--; s.consumer.standsBy() {
+		unselective--
+		if s.consumer.standsBy() {
 			continue
 		}
-		if s.search(); s.match != nil && (first == nil || deliveryOrder(s.match, first) < 0) {
+		s.search()
+		if s.match != nil && (first == nil || deliveryOrder(s.match, first) < 0) {
 			first = s.match
 		}
 	}
@@ -121,7 +124,8 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 			continue
 		}
 		if best == nil || c.options.Priority > best.options.Priority {
-			best, at = c, k
+			best = c
+			at = k
 			if c.options.Priority == dp.q.consumers.active()[0].options.Priority {
 				break
 			}
@@ -161,7 +165,8 @@ func (dp *dispatcher) releaseGroups(c *consumer) {
 	for bucket, holders := range dp.groups {
 		if i := slices.Index(holders, c); i >= 0 {
 			released = true
-			if dp.groups[bucket] = slices.Delete(holders, i, i+1); len(holders) == 1 {
+			dp.groups[bucket] = slices.Delete(holders, i, i+1)
+			if len(holders) == 1 {
 				delete(dp.groups, bucket)
 			}
 		}

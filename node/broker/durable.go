@@ -92,7 +92,8 @@ type diskSpace struct {
 func (s *diskSpace) attach(j *journal.Journal) { j.SetQuota(s.quota) }
 
 func (s *diskSpace) limit(j *journal.Journal, bytes int64) {
-	if s.quota = bytes; j != nil {
+	s.quota = bytes
+	if j != nil {
 		s.attach(j)
 	}
 }
@@ -106,7 +107,8 @@ func (s *diskSpace) inRecord(b *Memory, change func() error) error {
 		}
 		b.journal.Begin()
 		err := change()
-		if b.journal.Release(); retried || !errors.Is(err, ErrDiskFull) {
+		b.journal.Release()
+		if retried || !errors.Is(err, ErrDiskFull) {
 			return err
 		}
 		s.freeExpired(b)
@@ -117,7 +119,8 @@ func (s *diskSpace) inRecord(b *Memory, change func() error) error {
 func (s *diskSpace) freeExpired(b *Memory) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, dropped := time.Now(), 0
+	now := time.Now()
+	dropped := 0
 	if now.Sub(s.swept) < sweepEvery {
 		return
 	}

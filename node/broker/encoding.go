@@ -26,12 +26,14 @@ func (x Encoded) AppendTo(b []byte) []byte {
 	for _, t := range types {
 		e = e.Uint(uint64(t))
 	}
-	if e = e.Bytes(m.AMQP); offset >= 0 {
+	e = e.Bytes(m.AMQP)
+	if offset >= 0 {
 		e = e.Uint(uint64(offset)).Uint(uint64(len(m.Body)))
 	} else {
 		e = e.Bytes(m.Body)
 	}
-	if e = appendEnvelope(e, m); m.arrival != 0 {
+	e = appendEnvelope(e, m)
+	if m.arrival != 0 {
 		e = e.Int(m.arrival)
 	}
 	return e
@@ -51,7 +53,8 @@ func bodyOffset(m *Message) int {
 // appendEnvelope appends the fields that dead-lettering changes, and for a dead letter also their earlier values.
 func appendEnvelope(e journal.Encoder, m *Message) journal.Encoder {
 	f := m.failure
-	if e = e.Destination(m.To).Strings(m.LastValue).Flags(m.Retain, m.Mandatory, f != nil); f == nil {
+	e = e.Destination(m.To).Strings(m.LastValue).Flags(m.Retain, m.Mandatory, f != nil)
+	if f == nil {
 		return e
 	}
 	earlier, _ := headerHistory(f.original)
@@ -79,12 +82,14 @@ func (x Encoded) Decode(d *journal.Decoder) {
 	if m.size() > 512 { // copy, so that the body does not keep a second copy of large headers in memory
 		content = func() []byte { return bytes.Clone(d.Bytes()) }
 	}
-	if m.AMQP = content(); !m.BodyInAMQP {
+	m.AMQP = content()
+	if !m.BodyInAMQP {
 		m.Body = content()
 	} else if at, n, size := d.Uint(), d.Uint(), uint64(len(m.AMQP)); d.Require(at <= size && n <= size-at) {
 		m.Body = m.AMQP[at : at+n]
 	}
-	if readEnvelope(d, m); d.More() {
+	readEnvelope(d, m)
+	if d.More() {
 		m.restoreArrival(d.Int())
 	}
 }
@@ -93,7 +98,8 @@ func readEnvelope(d *journal.Decoder, m *Message) {
 	var dead bool
 	m.To = d.Destination()
 	d.Strings(&m.LastValue)
-	if d.Flags(&m.Retain, &m.Mandatory, &dead); !dead {
+	d.Flags(&m.Retain, &m.Mandatory, &dead)
+	if !dead {
 		return
 	}
 	original := *m
@@ -126,7 +132,8 @@ func readSettings(d *journal.Decoder) (s Settings) {
 	s.DeadLetter = d.Destination()
 	d.Flags(&s.PerBinding)
 	// A limit equal to its default counts as unset, because some releases store the defaults as numbers.
-	s.defaultMessages, s.defaultBytes = s.Messages == defaultMessages, s.Bytes == defaultBytes
+	s.defaultMessages = s.Messages == defaultMessages
+	s.defaultBytes = s.Bytes == defaultBytes
 	return s
 }
 

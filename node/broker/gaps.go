@@ -107,7 +107,8 @@ func (g *gaps) extendBurst(limits *quota) bool {
 
 // notify adds a notice for a missed event, unless an earlier one covers it.
 func (g *gaps) notify(missed *placement) {
-	q, notice := g.q, g.q.broker.notice.Load()
+	q := g.q
+	notice := g.q.broker.notice.Load()
 	if notice == nil || g.unread[missed.message.To.Name] > g.lastEvent {
 		return
 	}
@@ -145,7 +146,8 @@ func (g *gaps) deliverWithheld() {
 			g.q.backlog.link(d)
 		}
 	}
-	g.withheld, g.overdrawn = nil, false
+	g.withheld = nil
+	g.overdrawn = false
 }
 
 // track records the sequence number of an event, or of a notice that was not delivered yet.

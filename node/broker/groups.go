@@ -213,7 +213,8 @@ func (dp *dispatcher) resumeGroup(before *Delivery) bool {
 	for _, g := range dp.q.backlog.groupsBehind() {
 		d := g.aside.first()
 		if d.page == nil && (before == nil || deliveryOrder(d, before) < 0) && g.deliverable() {
-			first, before = g, d
+			first = g
+			before = d
 		}
 	}
 	if first != nil {

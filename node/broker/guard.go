@@ -35,7 +35,8 @@ func (s *Scope) includes(topic *address.Destination, b *Memory) bool {
 	if !s.Narrowed {
 		return true
 	}
-	syntax, recent := b.syntax(), int(s.recent.Load())
+	syntax := b.syntax()
+	recent := int(s.recent.Load())
 	if recent < len(s.Patterns) && matchQuickly(syntax, s.Patterns[recent], topic.Name) {
 		return true
 	}

@@ -28,25 +28,32 @@ func (ix *bindingIndex) add(x *activeBinding, s address.Syntax) {
 			n.value = &bindingSet{node: n}
 		}
 		x.set = n.value
-	} else if x.set = ix.exact[x.Filter]; x.set == nil {
-		if ix.exact == nil {
-			ix.exact = map[string]*bindingSet{}
+	} else {
+		x.set = ix.exact[x.Filter]
+		if x.set == nil {
+			if ix.exact == nil {
+				ix.exact = map[string]*bindingSet{}
+			}
+			x.set = &bindingSet{}
+			ix.exact[x.Filter] = x.set
 		}
-		x.set = &bindingSet{}
-		ix.exact[x.Filter] = x.set
 	}
 	ix.serial++
-	x.serial, x.position = ix.serial, len(x.set.members)
+	x.serial = ix.serial
+	x.position = len(x.set.members)
 	x.set.members = append(x.set.members, x)
 	ix.count++
 }
 
 func (ix *bindingIndex) remove(x *activeBinding) {
-	set, last := x.set, len(x.set.members)-1
+	set := x.set
+	last := len(x.set.members) - 1
 	moved := set.members[last]
-	set.members[x.position], moved.position = moved, x.position
+	set.members[x.position] = moved
+	moved.position = x.position
 	set.members[last] = nil
-	set.members, x.set = set.members[:last], nil
+	set.members = set.members[:last]
+	x.set = nil
 	ix.count--
 	switch {
 	case last > 0:
@@ -68,7 +75,8 @@ func (ix *bindingIndex) match(sets []*bindingSet, topic address.Destination, s a
 	search := patternSearch{trie: &ix.patterns, one: string([]byte{s.One}), any: string([]byte{s.Any})}
 	start, words := &ix.patterns.root, s.Split(topic.Name)
 	for hidden := s.HiddenWords(topic.Name); hidden > 0 && start != nil; hidden-- {
-		start, words = ix.patterns.child(start, words[0]), words[1:]
+		start = ix.patterns.child(start, words[0])
+		words = words[1:]
 	}
 	return search.walk(sets, start, words, false)
 }

@@ -67,7 +67,8 @@ func (l *loader) fetch(next *Delivery) {
 		x.messages, x.err = l.q.broker.reader.read(x.ids)
 		l.q.mu.Lock()
 		defer l.q.mu.Unlock()
-		if l.busy = false; l.finish(x) == nil {
+		l.busy = false
+		if l.finish(x) == nil {
 			l.taken = maxAhead
 			l.q.dispatcher.dispatch()
 		}
@@ -79,7 +80,8 @@ func (l *loader) fetch(next *Delivery) {
 func (l *loader) wanted(next *Delivery) *Delivery {
 	q := l.q
 	if ahead := min(q.pager.window(), maxAhead); next == nil && l.taken > ahead/8 {
-		if l.taken = 0; len(q.consumers.active()) > len(q.consumers.selective()) && !q.broker.Budget.Above(tight) {
+		l.taken = 0
+		if len(q.consumers.active()) > len(q.consumers.selective()) && !q.broker.Budget.Above(tight) {
 			next = l.firstPageWithin(ahead / 2)
 		}
 	}
@@ -110,7 +112,8 @@ func (l *loader) firstPageWithin(bytes int) *Delivery {
 			if d.page != nil {
 				return d
 			}
-			if bytes -= d.charge.size; bytes < 0 {
+			bytes -= d.charge.size
+			if bytes < 0 {
 				return nil
 			}
 		}
@@ -148,7 +151,8 @@ func (l *loader) awaitMemory() {
 		l.q.mu.Lock()
 		defer l.q.mu.Unlock()
 		if l.waiting == timer {
-			l.waiting, l.overdue = nil, true
+			l.waiting = nil
+			l.overdue = true
 			l.q.dispatcher.dispatch()
 		}
 	})
@@ -159,7 +163,8 @@ func (l *loader) awaitMemory() {
 // must dispatch.
 func (l *loader) settled() bool {
 	waited := l.waiting != nil
-	if l.overdue = false; waited {
+	l.overdue = false
+	if waited {
 		l.waiting.Stop()
 		l.waiting = nil
 	}
@@ -186,7 +191,8 @@ func (l *loader) begin(holder *Delivery, lent bool) *load {
 	}
 	for s := range holder.page.stubs() {
 		x.ids = append(x.ids, s.content.ID)
-		if x.reserved.cost += s.size; x.reserved.cost >= size {
+		x.reserved.cost += s.size
+		if x.reserved.cost >= size {
 			break
 		}
 	}
@@ -238,8 +244,10 @@ func (r *pageReader) read(ids []uint64) (map[uint64]*Message, error) {
 }
 
 func decodeMessage(item journal.Item) (*Message, error) {
-	m, fields := &Message{}, item.Fields()
-	if (Encoded{m}).Decode(fields); fields.Err() != nil {
+	m := &Message{}
+	fields := item.Fields()
+	(Encoded{m}).Decode(fields)
+	if fields.Err() != nil {
 		return nil, fmt.Errorf("%w (message %d)", fields.Err(), item.ID)
 	}
 	return m, nil
@@ -248,8 +256,10 @@ func decodeMessage(item journal.Item) (*Message, error) {
 // finish replaces the stubs that are still in the queue with the loaded messages. It trims the queue beforehand, not
 // afterwards, so that the caller finds those messages in memory.
 func (l *loader) finish(x *load) error {
-	q, b := l.q, l.q.broker
-	if x.reserved.refund(b); x.err != nil {
+	q := l.q
+	b := l.q.broker
+	x.reserved.refund(b)
+	if x.err != nil {
 		return x.err
 	}
 	q.pager.trim()

@@ -108,7 +108,8 @@ func (b *Memory) send(to address.Destination, m *Message, how sendKind) error {
 		b.mu.RUnlock()
 		return put(q, m, how)
 	}
-	r, body := newRoute(b, p, m), newSharedBody()
+	r := newRoute(b, p, m)
+	body := newSharedBody()
 	defer r.free()
 	defer body.release(b)
 	if p.rejects(m, r) {

@@ -187,9 +187,11 @@ func (l *list) insert(d *Delivery) {
 func (l *list) insertAfter(d, after *Delivery) {
 	d.previous = after
 	if after == nil {
-		d.next, l.first = l.first, d
+		d.next = l.first
+		l.first = d
 	} else {
-		d.next, after.next = after.next, d
+		d.next = after.next
+		after.next = d
 	}
 	if d.next == nil {
 		l.last = d
@@ -201,7 +203,8 @@ func (l *list) insertAfter(d, after *Delivery) {
 
 // before returns the last delivery with a lower number, or nil. The list must contain a delivery with a higher number.
 func (l *list) before(number uint64) *Delivery {
-	at, next := l.recent, l.first
+	at := l.recent
+	next := l.first
 	if at != nil && int64(at.number-number) > int64(number-l.first.number) {
 		at = nil // searching from the front is shorter
 	}
@@ -212,7 +215,8 @@ func (l *list) before(number uint64) *Delivery {
 		next = at.next
 	}
 	for next.number < number {
-		at, next = next, next.next
+		at = next
+		next = next.next
 	}
 	return at
 }
@@ -255,6 +259,7 @@ func (l *list) remove(d *Delivery) {
 	} else {
 		d.next.previous = d.previous
 	}
-	d.previous, d.next = nil, nil
+	d.previous = nil
+	d.next = nil
 	l.count--
 }

@@ -86,7 +86,8 @@ func (p *page) row(s *stub) row {
 			slices.Equal(c.matched, s.matched)
 	})
 	if i < 0 {
-		i, p.classes = len(p.classes), append(p.classes, s.class)
+		i = len(p.classes)
+		p.classes = append(p.classes, s.class)
 	}
 	return row{
 		int64(s.number), int64(s.entry.ID), int64(s.content.ID), int64(s.size), int64(s.content.Size) - int64(s.size),
@@ -119,7 +120,8 @@ func (p *page) push(s *stub) {
 	if s.expires != 0 && (p.expires == 0 || s.expires < p.expires) {
 		p.expires = s.expires
 	}
-	if p.count++; p.count == 1 {
+	p.count++
+	if p.count == 1 {
 		p.first, p.last = r, r
 		return
 	}
@@ -148,7 +150,8 @@ func (r *row) advance(packed []byte) []byte {
 // pop removes the first stub.
 func (p *page) pop() stub {
 	s := p.head()
-	if p.count--; p.count > 0 {
+	p.count--
+	if p.count > 0 {
 		p.packed = p.first.advance(p.packed)
 	}
 	return s

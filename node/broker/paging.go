@@ -101,8 +101,10 @@ func (pg *pager) pageOut(d *Delivery) {
 
 // toStub frees the memory of a delivery, and returns the stub that takes over its share of the queue's limits.
 func (pg *pager) toStub(d *Delivery) stub {
-	s, c := stubOf(d), d.charge
-	if d.charge = (charge{}); c.share != nil {
+	s := stubOf(d)
+	c := d.charge
+	d.charge = (charge{})
+	if c.share != nil {
 		pg.q.broker.journal.Retain(s.content)
 		c.share.release(pg.q.broker)
 	}
@@ -147,7 +149,8 @@ func (pg *pager) unpack(holder *Delivery, place func(*stub)) {
 	p := holder.page
 	s := p.pop()
 	pg.tallyStub(holder.group, &s, -1)
-	if place(&s); p.count > 0 {
+	place(&s)
+	if p.count > 0 {
 		holder.number = p.head().number
 		return
 	}
@@ -184,7 +187,8 @@ func (pg *pager) recharge(p *page) {
 // number falls within a page, after splits that page.
 func (pg *pager) after(g *heldGroup, priority int, number uint64) *Delivery {
 	level := pg.q.backlog.listOf(g).level(priority)
-	next, previous := level.after(number), level.last
+	next := level.after(number)
+	previous := level.last
 	if next != nil {
 		previous = next.previous
 	}
@@ -203,10 +207,12 @@ func (pg *pager) trim() {
 		return
 	}
 	window := pg.window()
-	if pg.unpageable = min(pg.unpageable, pg.q.backlog.resident()); pg.q.backlog.resident() <= 2*window+pg.unpageable {
+	pg.unpageable = min(pg.unpageable, pg.q.backlog.resident())
+	if pg.q.backlog.resident() <= 2*window+pg.unpageable {
 		return
 	}
-	keep, behind := window, pg.q.backlog.groupsBehind()
+	keep := window
+	behind := pg.q.backlog.groupsBehind()
 	for _, g := range behind {
 		pg.trimList(&g.aside, window/(2*len(behind)))
 		keep -= g.asideBytes
@@ -219,7 +225,8 @@ func (pg *pager) trim() {
 func (pg *pager) trimList(l *priorityList, keep int) {
 	for _, d := range l.appendTo(nil) {
 		if d.page == nil {
-			if keep -= d.charge.size; keep < 0 {
+			keep -= d.charge.size
+			if keep < 0 {
 				pg.pageOut(d)
 			}
 			continue

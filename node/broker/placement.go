@@ -44,7 +44,8 @@ func (p *placement) exceedsUnpaged() bool {
 
 // memory returns the cost of the delivery, and that of a shared body that nobody has paid for yet.
 func (p *placement) memory() (own, body int) {
-	if own = deliveryCost(p.matched); p.queue.entry != nil {
+	own = deliveryCost(p.matched)
+	if p.queue.entry != nil {
 		own += storedOverhead
 	}
 	switch {
@@ -60,7 +61,8 @@ func (p *placement) memory() (own, body int) {
 
 // request returns the admission request for the message in this queue. It excludes the disk space of a shared body.
 func (p *placement) request() journal.Request {
-	q, m := p.queue, p.message
+	q := p.queue
+	m := p.message
 	own, body := p.memory()
 	r := journal.Request{
 		Payer: q.billing.payerOf(m), Usage: q.billing.recent(), Kind: budget.Messages, Memory: own + body,
@@ -77,7 +79,8 @@ func (p *placement) request() journal.Request {
 		r.Overdraw = old.Message.cost() >= m.cost()
 	}
 	if p.stored() {
-		if r.Disk = deliveryDiskSize(p.matched); p.body == nil {
+		r.Disk = deliveryDiskSize(p.matched)
+		if p.body == nil {
 			r.Disk += m.diskSize()
 		}
 	}
@@ -99,7 +102,8 @@ func refundOf(d *Delivery, payer journal.Payer) int {
 
 // admit adds the message to the queue if admission control grants r. The caller must have checked the queue's limits.
 func (p *placement) admit(r journal.Request) error {
-	q, m := p.queue, p.message
+	q := p.queue
+	m := p.message
 	ticket, err := q.broker.admission().Admit(r)
 	if err != nil {
 		return err
@@ -136,7 +140,8 @@ func (p *placement) charge(payer journal.Payer) charge {
 	own, body := p.memory()
 	c := charge{quota: p.limits, size: p.message.size(), cost: own}
 	if p.body != nil {
-		if c.share = p.body.hold(); body > 0 {
+		c.share = p.body.hold()
+		if body > 0 {
 			p.body.cost = body
 		}
 	}
@@ -159,7 +164,8 @@ func put(q *queue, m *Message, how sendKind) error {
 	p := direct(q, m)
 	r := p.request()
 	if how != fresh {
-		r.Quota, r.Overdraw = 0, true
+		r.Quota = 0
+		r.Overdraw = true
 	}
 	return p.admit(r)
 }
@@ -180,7 +186,8 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 	if !t.assured && isEvent(m, q.broker.syntax()) {
 		return q.eventGaps().offer(&p)
 	}
-	policy, limit := q.capacity.policy(topic), q.capacity.exceeded(p.limits, allowance{}, m)
+	policy := q.capacity.policy(topic)
+	limit := q.capacity.exceeded(p.limits, allowance{}, m)
 	if limit != withinLimits && !(t.assured && policy.refusesAt(limit, p.limits)) {
 		return ErrFull
 	}
@@ -191,7 +198,8 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 	if !r.Payer.Receiver || t.assured && policy == RefuseWhenFull {
 		r.Quota = 0
 	}
-	if r.Reserve = how == replayed; !r.Reserve {
+	r.Reserve = how == replayed
+	if !r.Reserve {
 		r.Disk = 0
 	}
 	r.Overdraw = r.Overdraw || t.assured || how == moved || how == committed

@@ -73,7 +73,8 @@ func (l *priorityList) insertBefore(d, next *Delivery) {
 func (l *priorityList) remove(d *Delivery) {
 	p := d.Message.Priority()
 	level := l.level(p)
-	if level.remove(d); level.count == 0 {
+	level.remove(d)
+	if level.count == 0 {
 		l.used &^= 1 << p
 	}
 	l.count--

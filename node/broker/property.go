@@ -109,7 +109,8 @@ func (m *Message) setProperty(i int, value any) {
 // DeclareType sets the type of Headers[i] by its JMS name. It fails if the name is unknown, or if the header's text is
 // not a valid value of the type.
 func (m *Message) DeclareType(i int, name string) error {
-	h, t := m.Headers[i], slices.Index(propertyTypeNames, name)
+	h := m.Headers[i]
+	t := slices.Index(propertyTypeNames, name)
 	if t <= 0 {
 		return fmt.Errorf("property %.80q: the type %.40q is not one of %v", h.Key, name, propertyTypeNames[1:])
 	}

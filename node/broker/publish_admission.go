@@ -46,7 +46,8 @@ func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 	if q.deleted {
 		return nil
 	}
-	limits, policy := t.quotaFor(topic), q.capacity.policy(topic)
+	limits := t.quotaFor(topic)
+	policy := q.capacity.policy(topic)
 	limit := q.capacity.exceeded(limits, allowance{}, messages...)
 	if limit != withinLimits && policy.refusesAt(limit, limits) {
 		err = q.capacity.refuse(limit, limits, messages)
@@ -78,13 +79,15 @@ type publishRequest struct {
 func (d *publishRequest) publish(
 	b *Memory, p *addressState, r *route, m *Message, assured func(*target) error,
 ) (err error) {
-	d.Kind, d.Payer = budget.Messages, journal.Payer{User: m.User}
+	d.Kind = budget.Messages
+	d.Payer = journal.Payer{User: m.User}
 	event := isEvent(m, b.syntax())
 	stored := m.Retain && len(m.Body) > 0 && p.entry != nil
 	for i := range r.targets {
 		t := &r.targets[i]
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {
-			d.Disk, stored = d.Disk+deliveryDiskSize(t.matched), true
+			d.Disk += deliveryDiskSize(t.matched)
+			stored = true
 		}
 		if event && !t.assured { // Held is left out, or the largest subscriber would block the event for all
 			d.Memory += t.copyCost(m)
@@ -94,7 +97,8 @@ func (d *publishRequest) publish(
 				err = assured(t)
 			}
 			d.copy(t, r.settings, m)
-			if t.queue.mu.Unlock(); err != nil {
+			t.queue.mu.Unlock()
+			if err != nil {
 				return err
 			}
 		}
@@ -128,11 +132,13 @@ func (d *publishRequest) copy(t *target, topic *Settings, m *Message) {
 func (d *publishRequest) retain(b *Memory, p *addressState, m *Message) {
 	switch old := b.retained.of(p); {
 	case len(m.Body) > 0:
-		if d.Quota += m.quotaSize(); old != nil && old.User == m.User {
+		d.Quota += m.quotaSize()
+		if old != nil && old.User == m.User {
 			d.Quota -= old.quotaSize()
 		}
 	case old != nil:
-		d.Quota, d.Reserve = 0, true
+		d.Quota = 0
+		d.Reserve = true
 	}
 	if d.all {
 		d.Memory, d.Held = d.Memory+indexCost(p.Name, b.syntax()), max(d.Held, budget.Idle)
@@ -142,7 +148,8 @@ func (d *publishRequest) retain(b *Memory, p *addressState, m *Message) {
 // admitPublish marks the route and decides whether to accept m. It returns the memory that it reserved, which the
 // caller must release after the assured targets have taken the message.
 func admitPublish(b *Memory, p *addressState, r *route, m *Message, how sendKind) (memory int, err error) {
-	if r.mark(m); how == committed {
+	r.mark(m)
+	if how == committed {
 		return 0, nil
 	}
 	var d publishRequest

@@ -28,7 +28,8 @@ func (t *queueTable) add(b *Memory, of address.Destination, id ID, s Settings, f
 	t.serial++
 	q := newQueue(b, t.serial, of, id, s.Transient)
 	request := journal.Request{Overdraw: force, Reserve: true}
-	if request.Kind, request.Memory = q.cost(); of.Queue != "" {
+	request.Kind, request.Memory = q.cost()
+	if of.Queue != "" {
 		request.Held = budget.Idle // a named queue is never swept
 	}
 	if !force && storable(q) {
@@ -40,7 +41,8 @@ func (t *queueTable) add(b *Memory, of address.Destination, id ID, s Settings, f
 	}
 	q.capacity.configure(s)
 	if t.set == nil {
-		t.set, t.byID = map[*queue]bool{}, map[ID]*queue{}
+		t.set = map[*queue]bool{}
+		t.byID = map[ID]*queue{}
 	}
 	t.set[q] = true
 	if b.journal != nil {
@@ -57,7 +59,8 @@ func (t *queueTable) open(b *Memory, id ID, s Settings, force bool) (*queue, err
 	if err != nil {
 		return nil, err
 	}
-	if q.volatile = id == (ID{}); !q.volatile {
+	q.volatile = id == (ID{})
+	if !q.volatile {
 		t.byID[id] = q
 	}
 	return q, nil

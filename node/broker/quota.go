@@ -24,10 +24,12 @@ const (
 
 func (s Settings) withDefaults() Settings {
 	if s.Messages == 0 {
-		s.Messages, s.defaultMessages = defaultMessages, true
+		s.Messages = defaultMessages
+		s.defaultMessages = true
 	}
 	if s.Bytes == 0 {
-		s.Bytes, s.defaultBytes = defaultBytes, true
+		s.Bytes = defaultBytes
+		s.defaultBytes = true
 	}
 	return s
 }
@@ -35,10 +37,12 @@ func (s Settings) withDefaults() Settings {
 // withoutDefaults undoes withDefaults.
 func (s Settings) withoutDefaults() Settings {
 	if s.defaultMessages {
-		s.Messages, s.defaultMessages = 0, false
+		s.Messages = 0
+		s.defaultMessages = false
 	}
 	if s.defaultBytes {
-		s.Bytes, s.defaultBytes = 0, false
+		s.Bytes = 0
+		s.defaultBytes = false
 	}
 	return s
 }

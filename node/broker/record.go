@@ -97,7 +97,8 @@ func recordDelivery(q *queue, d *Delivery, backoff time.Duration) {
 		class: class{matched: d.Matched}, storedDelivery: *d.stored, number: d.number, since: d.since,
 		attempt: d.Attempt, again: d.Again || d.consumer != nil, retained: d.Message.Stored,
 	}
-	if recordStub(q, &s, notBefore); d.stored.entry.ID == 0 {
+	recordStub(q, &s, notBefore)
+	if d.stored.entry.ID == 0 {
 		d.stored.entry.ID = s.entry.ID // written only once, because StoredID reads it without the lock
 	}
 	d.stored.entry.Size = s.entry.Size
@@ -114,7 +115,8 @@ func recordStub(q *queue, s *stub, notBefore time.Time) {
 
 // erase deletes the delivery's entry. If referenced is set, it also releases the reference to the message's entry.
 func (s *storedDelivery) erase(j *journal.Journal, referenced bool) {
-	if j.Drop(s.entry); referenced {
+	j.Drop(s.entry)
+	if referenced {
 		j.Drop(s.content)
 	}
 }

@@ -92,7 +92,8 @@ func (d *Delivery) WasDeclined() bool { return d.declined.Load() }
 
 // exclude prevents this consumer from receiving a message that is about to be requeued.
 func (c *consumer) exclude(d *Delivery) {
-	if d.decliners = (&decliner{c.serial, d.decliners}); !d.charge.lent {
+	d.decliners = (&decliner{c.serial, d.decliners})
+	if !d.charge.lent {
 		d.charge.cost += declinerCost
 		c.queue.broker.Budget.Charge(budget.Messages, declinerCost)
 	}

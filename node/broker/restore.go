@@ -50,10 +50,14 @@ func (r *restorer) run() error {
 	b := r.broker
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	r.queues, r.unbound = map[uint64]*queue{}, map[unboundKey]*activeBinding{}
-	r.places, r.deliveries, r.backoffs = map[uint64]*addressState{}, map[*queue][]*Delivery{}, map[*Delivery]time.Time{}
+	r.queues = map[uint64]*queue{}
+	r.unbound = map[unboundKey]*activeBinding{}
+	r.places = map[uint64]*addressState{}
+	r.deliveries = map[*queue][]*Delivery{}
+	r.backoffs = map[*Delivery]time.Time{}
 	err := r.readAll()
-	if b.journal = r.journal; err != nil { // set only after readAll, so that rebuilding writes nothing to the journal
+	b.journal = r.journal
+	if err != nil { // set only after readAll, so that rebuilding writes nothing to the journal
 		return err
 	}
 	if err := r.journal.Recover(journal.Delivery, r.readDeliveries); err != nil {
@@ -169,7 +173,8 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
 	b, q, binding := r.broker, r.queues[d.Uint()], readFilter(d)
 	var selector, data string
-	if d.Strings(&binding.NoLocal, &selector, &data); data != "" {
+	d.Strings(&binding.NoLocal, &selector, &data)
+	if data != "" {
 		binding.Data = data
 	}
 	binding.Guard = readScope(d)
@@ -211,7 +216,8 @@ func (r *restorer) resolve(all []referrer) (err error) {
 		for ; err == nil && len(all) > 0 && all[0].message == item.ID; all = all[1:] {
 			err = all[0].use(m, body)
 		}
-		if r.messages++; err != nil {
+		r.messages++
+		if err != nil {
 			body.content = journal.Ref{} // otherwise the release could delete the stored message
 		}
 		body.release(r.broker)
@@ -275,7 +281,8 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	d.Message = asDelivered(m, retained)
 	notBefore := fields.Time()
 	limits := r.readMatched(q, d, fields)
-	if r.journal.Retain(entry); !d.stored.shared {
+	r.journal.Retain(entry)
+	if !d.stored.shared {
 		r.journal.Retain(body.content)
 		body = nil
 	}
@@ -312,7 +319,8 @@ func (r *restorer) readMatched(q *queue, d *Delivery, fields *journal.Decoder) *
 		}
 		if x == nil || x.QoS != binding.QoS { // the binding has since been removed or replaced
 			key := unboundKey{q, binding.Filter, binding.Pattern, binding.QoS}
-			if x = r.unbound[key]; x == nil {
+			x = r.unbound[key]
+			if x == nil {
 				x = newActiveBinding(q, binding)
 				r.unbound[key] = x
 			}

@@ -59,7 +59,8 @@ func (ix *retainedIndex) match(filter string, pattern bool, s address.Syntax) (f
 			found = append(found, r.Message)
 		}
 	}
-	one, many := string([]byte{s.One}), string([]byte{s.Any})
+	one := string([]byte{s.One})
+	many := string([]byte{s.Any})
 	var walk func(n *trieNode[retainedMessage], words []string)
 	walk = func(n *trieNode[retainedMessage], words []string) {
 		switch {
@@ -99,17 +100,20 @@ func (ix *retainedIndex) set(b *Memory, p *addressState, m *Message, body *share
 	}
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	cost, r := m.cost()+indexCost(p.Name, b.syntax()), p.retained
+	cost := m.cost() + indexCost(p.Name, b.syntax())
+	r := p.retained
 	// A retained message that no subscription still holds can always be replaced by one that is no larger.
 	force = force || r != nil && r.share.cost >= cost && r.share.holders.Load() == 1
-	admission, payer := b.admission(), journal.Payer{User: m.User}
+	admission := b.admission()
+	payer := journal.Payer{User: m.User}
 	ticket, err := admission.Admit(journal.Request{ // the publishRequest has checked the quota and the disk
 		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)), Overdraw: force,
 	})
 	if err != nil {
 		return err
 	}
-	body.kind, body.cost = budget.Retained, cost
+	body.kind = budget.Retained
+	body.cost = cost
 	if r == nil {
 		r = &retainedMessage{}
 		if !p.Temporary {
@@ -176,7 +180,8 @@ func (q *queue) Add(m *Message, binding Binding) {
 		}
 		stored := *r.Message
 		stored.Stored = true
-		m, body = &stored, r.share
+		m = &stored
+		body = r.share
 	}
 	if !binding.permits(&m.To, b) || !binding.Selector.Matches(m) {
 		return
@@ -184,7 +189,8 @@ func (q *queue) Add(m *Message, binding Binding) {
 	t := target{activeBinding: q.bindings.find(binding.Filter), matched: []*Binding{&binding}}
 	settings := b.addresses.topicSettings(p)
 	if t.activeBinding == nil {
-		t.activeBinding, settings = newActiveBinding(q, binding), nil
+		t.activeBinding = newActiveBinding(q, binding)
+		settings = nil
 	}
 	if err := t.offer(m, settings, body, replayed); err != nil {
 		q.countDrop(dropReason(err), m)

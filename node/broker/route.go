@@ -107,7 +107,8 @@ func (r *route) fanOut(b *Memory, m *Message, body *sharedBody, how sendKind) er
 		case err == nil:
 			kept = true
 		case errors.Is(err, budget.ErrExceeded):
-			refusal, short = err, append(short, t.queue)
+			refusal = err
+			short = append(short, t.queue)
 		default:
 			t.queue.countDrop(dropReason(err), m)
 		}

@@ -34,7 +34,8 @@ func (c *cursor) next(l *list) *Delivery {
 	}
 	if c.resume != nil && (d == nil || d.number > c.resumeAfter) {
 		if d != nil && d.number <= c.resume.number {
-			c.passed, d = c.resume, c.resume.next
+			c.passed = c.resume
+			d = c.resume.next
 		}
 		c.resume = nil
 	}
@@ -54,24 +55,29 @@ func (s *scan) accepts(d *Delivery) bool {
 
 // advance looks for the consumer's next message. It returns false if it rejected scanStep messages without a result.
 func (s *scan) advance() bool {
-	waiting, left := s.consumer.queue.backlog.ready(), scanStep
-	s.match, s.page = nil, nil
+	waiting := s.consumer.queue.backlog.ready()
+	left := scanStep
+	s.match = nil
+	s.page = nil
 	for set := waiting.used; set != 0; set = set.rest() {
 		c, level := &s.cursors[set.highest()], waiting.level(set.highest())
 		for d := c.next(level); d != nil; d = c.next(level) {
 			if d.page != nil {
-				if s.page = d; s.rejected < scanStep { // other consumers wait for a short search only
+				s.page = d
+				if s.rejected < scanStep { // other consumers wait for a short search only
 					s.match = d
 				}
 				return true
 			}
 			if s.accepts(d) {
-				s.match, s.rejected = d, 0
+				s.match = d
+				s.rejected = 0
 				return true
 			}
 			c.passed = d
 			s.rejected++
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				return false
 			}
 		}
@@ -97,7 +103,8 @@ func (s *scan) search() {
 func (s *scan) catchUp() {
 	for q := s.consumer.queue; s.behind; {
 		if s.consumer.credit == 0 || s.advance() {
-			s.behind, s.match = false, nil
+			s.behind = false
+			s.match = nil
 			q.dispatcher.update()
 		}
 		if s.behind {
@@ -121,7 +128,8 @@ func (s *scan) inserted(d *Delivery) {
 		return
 	}
 	if c.resume == nil {
-		c.resume, c.resumeAfter = c.passed, 0
+		c.resume = c.passed
+		c.resumeAfter = 0
 	}
 	c.resumeAfter = max(c.resumeAfter, d.number)
 	if passed {
@@ -149,5 +157,7 @@ func (s *scan) removing(d *Delivery) {
 // restart forgets which messages were rejected.
 func (s *scan) restart() {
 	clear(s.cursors[:])
-	s.match, s.page, s.yielded = nil, nil, false
+	s.match = nil
+	s.page = nil
+	s.yielded = false
 }

@@ -43,7 +43,8 @@ func (t *trie[T]) insert(words []string) *trieNode[T] {
 			if child.next != nil {
 				child.next.previous = child
 			}
-			n.firstChild, t.edges[child.trieEdge] = child, child
+			n.firstChild = child
+			t.edges[child.trieEdge] = child
 		}
 		n = child
 	}

@@ -71,7 +71,8 @@ func (u *unacked) requeue(d *Delivery, from *consumer, tried bool) *deadLetter {
 		return nil
 	}
 	next := u.renew(d)
-	if next.Attempt = attempt; d.WasDeclined() && !from.closed {
+	next.Attempt = attempt
+	if d.WasDeclined() && !from.closed {
 		from.exclude(next)
 	}
 	pause := max(u.backoffOf(d.Message, attempt, settings.Rest), time.Duration(d.leastRest.Load())*time.Millisecond)
