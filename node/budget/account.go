@@ -57,5 +57,6 @@ func (a *Account) Close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.budget.Release(a.kind, a.held)
-	a.held, a.closed = 0, true
+	a.held = 0
+	a.closed = true
 }

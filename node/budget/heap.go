@@ -29,7 +29,8 @@ func (b *Budget) LimitHeap(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		metrics.Read(samples)
-		live, stacks := int64(samples[0].Value.Uint64()), int64(samples[1].Value.Uint64())
+		live := int64(samples[0].Value.Uint64())
+		stacks := int64(samples[1].Value.Uint64())
 		debug.SetMemoryLimit(max(b.Limit()/2*3, live/3*4+stacks+runtimeOverhead))
 		select {
 		case <-tick.C:
