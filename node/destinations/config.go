@@ -107,7 +107,8 @@ func (e *Entry) UnmarshalYAML(unmarshal func(any) error) error {
 		Type string `yaml:"type"`
 	}
 	err := unmarshal(&both)
-	e.Name, e.Type = both.Name, both.Type
+	e.Name = both.Name
+	e.Type = both.Type
 	return err
 }
 
@@ -255,7 +256,8 @@ func (s *Setting) read(d *address.Dialect) (*setting, error) {
 	if x.routing, ok = readRouting(s.Type); !ok && s.Type != "" {
 		return nil, wrong("CONFIG_TYPE_INVALID", s.Match, "type must be anycast or multicast, got %q", s.Type)
 	}
-	if x.BothTypes = strings.ToLower(s.BothTypes); x.BothTypes != "" && x.BothTypes != "allow" && x.BothTypes != "refuse" {
+	x.BothTypes = strings.ToLower(s.BothTypes)
+	if x.BothTypes != "" && x.BothTypes != "allow" && x.BothTypes != "refuse" {
 		return nil, wrong("CONFIG_POLICY_INVALID", s.Match, "bothTypes must be allow or refuse, got %q", s.BothTypes)
 	}
 	if _, ok := fullPolicies[strings.ToLower(s.WhenFull)]; !ok {
@@ -290,7 +292,9 @@ const (
 // settingsOf merges the defaults and all matching addressSettings entries into the settings of one address.
 func (r *rules) settingsOf(name string) broker.Settings {
 	s := broker.Settings{Attempts: usualAttempts, DeadLetter: usualDeadLetter, Rest: usualRest}
-	attempts, dead, rest := false, false, false
+	attempts := false
+	dead := false
+	rest := false
 	for _, x := range r.settings {
 		if !r.syntax.Match(x.Match, name) {
 			continue
@@ -298,13 +302,16 @@ func (r *rules) settingsOf(name string) broker.Settings {
 		s.Messages, s.Bytes = cmp.Or(s.Messages, x.MaxMessages), cmp.Or(s.Bytes, x.MaxBytes)
 		s.WhenFull = cmp.Or(s.WhenFull, fullPolicies[strings.ToLower(x.WhenFull)])
 		if x.MaxDeliveryAttempts != 0 && !attempts {
-			s.Attempts, attempts = max(0, x.MaxDeliveryAttempts), true
+			s.Attempts = max(0, x.MaxDeliveryAttempts)
+			attempts = true
 		}
 		if x.RedeliveryDelay != nil && !rest {
-			s.Rest, rest = time.Duration(*x.RedeliveryDelay)*time.Millisecond, true
+			s.Rest = time.Duration(*x.RedeliveryDelay) * time.Millisecond
+			rest = true
 		}
 		if x.DeadLetter != "" && !dead {
-			s.DeadLetter, dead = x.deadLetter, true
+			s.DeadLetter = x.deadLetter
+			dead = true
 		}
 	}
 	if isEventTopic(name, r.syntax) {

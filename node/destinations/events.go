@@ -27,7 +27,8 @@ var eventTypes = map[string][]string{
 
 // WithDefaults fills in the durations that are zero.
 func (e Events) WithDefaults() Events {
-	e.Grace, e.RecoveryGrace = cmp.Or(e.Grace, 5*time.Second), cmp.Or(e.RecoveryGrace, 30*time.Second)
+	e.Grace = cmp.Or(e.Grace, 5*time.Second)
+	e.RecoveryGrace = cmp.Or(e.RecoveryGrace, 30*time.Second)
 	e.LogInterval = cmp.Or(e.LogInterval, time.Second)
 	return e
 }

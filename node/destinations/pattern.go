@@ -109,23 +109,27 @@ func readTailWildcard(r *address.Reading, s address.Syntax) error {
 	case r.Queue != "":
 		return refuse(address.MalformedName, "wildcard-with-fqqn")
 	}
-	r.Name, r.Pattern = strings.TrimSuffix(r.Name, ">")+string(s.Any), true
+	r.Name = strings.TrimSuffix(r.Name, ">") + string(s.Any)
+	r.Pattern = true
 	return nil
 }
 
 // overlaps reports whether some name may match both patterns.
 func overlaps(s address.Syntax, a, b string) bool {
 	x, y := s.Split(a), s.Split(b)
-	one, many := string(s.One), string(s.Any)
+	one := string(s.One)
+	many := string(s.Any)
 	if n := max(s.HiddenWords(a), s.HiddenWords(b)); n > min(len(x), len(y)) || !slices.Equal(x[:n], y[:n]) {
 		return false
 	}
 	// row[j] says whether x[i:] and y[j:] overlap. below[j] says the same for x[i+1:] and y[j:].
-	row, below := make([]bool, len(y)+1), make([]bool, len(y)+1)
+	row := make([]bool, len(y)+1)
+	below := make([]bool, len(y)+1)
 	for i := len(x); i >= 0; i-- {
 		row, below = below, row
 		for j := len(y); j >= 0; j-- {
-			moreX, moreY := i < len(x), j < len(y)
+			moreX := i < len(x)
+			moreY := j < len(y)
 			switch {
 			case moreX && x[i] == many, moreY && y[j] == many:
 				row[j] = moreX && below[j] || moreY && row[j+1]

@@ -96,7 +96,8 @@ func (g *Guard) Shared() *Guard {
 
 // Scope implements broker.Guard.
 func (g *Guard) Scope() *broker.Scope {
-	user, open := g.client.User(), g.resolver.rules.Load().open()
+	user := g.client.User()
+	open := g.resolver.rules.Load().open()
 	if last := g.last.Load(); last != nil && last.user == user && last.open == open {
 		return last.scope
 	}

@@ -303,7 +303,8 @@ func (r *Resolver) choose(x *rules, t *transport, name string, user *User) (addr
 		d := address.Destination{Routing: routing, Name: name}
 		return user.knows(d, x.syntax) && r.broker.Has(d) && !broker.Abandoned(r.broker, d)
 	}
-	usual, other := has(t.lookup), has(t.lookup.Other())
+	usual := has(t.lookup)
+	other := has(t.lookup.Other())
 	switch {
 	case usual && other:
 		return 0, refuse(address.AmbiguousName, "")
@@ -376,7 +377,8 @@ func (r *Resolver) refusers(x *rules, t *transport, q *Request, d address.Destin
 	}
 	addresses, queues, both := x.mayCreate(d.Name)
 	twin := d
-	twin.Routing, twin.Queue = d.Routing.Other(), ""
+	twin.Routing = d.Routing.Other()
+	twin.Queue = ""
 	queued := d.Routing == address.Anycast || d.Queue != ""
 	if !d.Temporary && (!addresses || queued && !queues || !both && r.broker.Has(twin)) {
 		by = append(by, "broker")
@@ -392,7 +394,9 @@ func (x *rules) mayCreate(name string) (addresses, queues, both bool) {
 	bothTypes := ""
 	for _, s := range x.settings {
 		if x.syntax.Match(s.Match, name) {
-			a, q, bothTypes = cmp.Or(a, s.AutoCreateAddresses), cmp.Or(q, s.AutoCreateQueues), cmp.Or(bothTypes, s.BothTypes)
+			a = cmp.Or(a, s.AutoCreateAddresses)
+			q = cmp.Or(q, s.AutoCreateQueues)
+			bothTypes = cmp.Or(bothTypes, s.BothTypes)
 		}
 	}
 	return a == nil || *a, q == nil || *q, bothTypes != "refuse"

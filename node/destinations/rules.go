@@ -36,7 +36,9 @@ func (c *Config) rules(domain string) (*rules, error) {
 		syntax: syntax, aliases: map[string]bool{strings.ToLower(domain): true}, peers: map[string]Peer{}, transports: map[string]*transport{},
 		users: map[string]*User{}, holders: map[string]*User{}, addresses: map[address.Destination]address.Destination{},
 	}
-	x.restricted, x.revoked, x.limits = c.Auth.Restricted(), c.Auth.RevokedUsers, c.Limits
+	x.restricted = c.Auth.Restricted()
+	x.revoked = c.Auth.RevokedUsers
+	x.limits = c.Limits
 	if err := c.checkStorage(); err != nil {
 		return nil, err
 	}

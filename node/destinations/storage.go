@@ -38,7 +38,8 @@ func (c *Config) checkStorage() error {
 // limitStorage gives the broker the disk quota and the users' storage quotas.
 func (x *rules) limitStorage(b broker.Broker) error {
 	broker.LimitDisk(b, int64(x.limits.Disk))
-	usual, own := x.limits.PerUser.Storage, map[string]int{}
+	usual := x.limits.PerUser.Storage
+	own := map[string]int{}
 	for name, u := range x.users {
 		if u.Storage > 0 {
 			own[name] = u.Storage

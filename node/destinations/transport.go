@@ -44,7 +44,8 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 		Syntax: syntax, Longest: c.Names.MaxBytes, Levels: name == MQTT, Brackets: name == OpenWire,
 		Plain: name != JMS && name != JMSOverAMQP && name != OpenWire,
 	}}
-	if x.ignoredHeaders = t.IgnoreHeaders; len(t.IgnoreHeaders) > 0 && name != STOMP {
+	x.ignoredHeaders = t.IgnoreHeaders
+	if len(t.IgnoreHeaders) > 0 && name != STOMP {
 		return nil, wrong("CONFIG_POLICY_INVALID", name, "ignoreHeaders applies to stomp only")
 	}
 	if prefixed[name] {
@@ -75,9 +76,11 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 			x.dialect.Prefixes = append(x.dialect.Prefixes, p.is)
 		}
 	}
-	usual, policy := "anycast", "adopt"
+	usual := "anycast"
+	policy := "adopt"
 	if name == MQTT {
-		usual, policy = "multicast", "fixed"
+		usual = "multicast"
+		policy = "fixed"
 	}
 	var ok, too bool
 	x.create, ok = readRouting(cmp.Or(t.CreateType, usual))
@@ -86,7 +89,8 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 		return nil, wrong("CONFIG_TYPE_INVALID", name, "createType and lookupType must be anycast or multicast")
 	}
 	policy = cmp.Or(strings.ToLower(t.LookupPolicy), policy)
-	x.strict, x.fixed = policy == "strict", policy == "fixed"
+	x.strict = policy == "strict"
+	x.fixed = policy == "fixed"
 	if !x.strict && !x.fixed && policy != "adopt" {
 		return nil, wrong("CONFIG_POLICY_INVALID", name, "lookupPolicy must be adopt, strict or fixed, got %q", policy)
 	}
@@ -100,7 +104,8 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 		}
 		x.autoCreate[r] = true
 	}
-	switch x.conflict = cmp.Or(strings.ToLower(t.OnTypeConflict), "error"); x.conflict {
+	x.conflict = cmp.Or(strings.ToLower(t.OnTypeConflict), "error")
+	switch x.conflict {
 	case "error", "capability", "address":
 	default:
 		return nil, wrong("CONFIG_POLICY_INVALID", name, "onTypeConflict must be error, capability or address")
@@ -127,7 +132,8 @@ func (t Transport) over(base Transport) Transport {
 	inherit(&t.TempAnycastPrefixes, base.TempAnycastPrefixes)
 	inherit(&t.TempMulticastPrefixes, base.TempMulticastPrefixes)
 	inherit(&t.AutoCreate, base.AutoCreate)
-	t.CreateType, t.LookupType = cmp.Or(t.CreateType, base.CreateType), cmp.Or(t.LookupType, base.LookupType)
+	t.CreateType = cmp.Or(t.CreateType, base.CreateType)
+	t.LookupType = cmp.Or(t.LookupType, base.LookupType)
 	t.LookupPolicy = cmp.Or(t.LookupPolicy, base.LookupPolicy)
 	t.OnTypeConflict = cmp.Or(t.OnTypeConflict, base.OnTypeConflict)
 	return t

@@ -169,7 +169,8 @@ func (r *Resolver) Login(name, passcode string) (*User, error) {
 		return nil, ErrLogin
 	}
 	user, known := x.users[name]
-	if known = known && user.Passcode != ""; !known {
+	known = known && user.Passcode != ""
+	if !known {
 		user = x.other // so that timing does not reveal which users exist
 	}
 	if bcrypt.CompareHashAndPassword([]byte(user.Passcode), []byte(passcode)) != nil || !known {

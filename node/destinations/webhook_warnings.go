@@ -52,7 +52,8 @@ func (x *rules) warnOfLevels(text string, from address.Reading) string {
 
 // warnOfCase looks for a name or pattern of the configuration that the source misses only by its letter case.
 func (x *rules) warnOfCase(from address.Reading) string {
-	similar, lower := "", strings.ToLower(from.Name)
+	similar := ""
+	lower := strings.ToLower(from.Name)
 	for _, known := range x.knownNames() {
 		switch folded := strings.ToLower(known); {
 		case folded == strings.ToUpper(known): // it has no letters, so it fits any spelling

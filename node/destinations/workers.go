@@ -32,7 +32,8 @@ func (all Workers) Find(name string) *Worker {
 				return &all[i]
 			}
 			if wild && len(prefix) > longest && strings.HasPrefix(name, prefix) {
-				found, longest = &all[i], len(prefix)
+				found = &all[i]
+				longest = len(prefix)
 			}
 		}
 	}
