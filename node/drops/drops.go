@@ -89,7 +89,9 @@ func (c *Counter) report(reason Reason, repeat bool) {
 	defer c.logging.Unlock()
 	c.mu.Lock()
 	t := c.tallies[reason]
-	count, total, where := t.total-t.logged, t.total, t.where
+	count := t.total - t.logged
+	total := t.total
+	where := t.where
 	t.logged = total
 	if t.timer != nil && repeat && count > 0 {
 		t.timer.Reset(logInterval)
