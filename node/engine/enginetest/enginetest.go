@@ -118,7 +118,8 @@ func testUnsubscribe(t *testing.T, e engine.Engine) {
 }
 
 func testRefused(t *testing.T, e engine.Engine) {
-	one, two := inbox{refuse: true}, inbox{}
+	one := inbox{refuse: true}
+	two := inbox{}
 	must(t, e.Subscribe(url(1), &one))
 	must(t, e.Subscribe(url(1), &two))
 	publish(t, e, url(1), "a", 1)
