@@ -67,7 +67,8 @@ func (b *bus) Unsubscribe(to address.Address, r engine.Receiver) error {
 		return nil
 	}
 	delete(b.receivers, subscription{to, r})
-	if b.counts[to]--; b.counts[to] == 0 {
+	b.counts[to]--
+	if b.counts[to] == 0 {
 		delete(b.counts, to)
 		b.interest.Set(to.String(), "")
 	}

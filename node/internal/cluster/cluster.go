@@ -50,7 +50,8 @@ type Member struct {
 // Join loads the registry, waiting for JetStream until ctx ends. It does not start the mesh: the node that uses the
 // Member adds its handlers and then does that.
 func Join(ctx context.Context, c Config) (*Member, error) {
-	if c.Timeout = cmp.Or(c.Timeout, DefaultTimeout); c.Timeout < MinTimeout {
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	if c.Timeout < MinTimeout {
 		return nil, fmt.Errorf("the cluster timeout must be at least %v, got %v", MinTimeout, c.Timeout)
 	}
 	logger := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))

@@ -52,7 +52,8 @@ func (f *follower) poll(ctx context.Context, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		if revision = next.revision; revision == 0 {
+		revision = next.revision
+		if revision == 0 {
 			f.current = now
 			return f.purge(ctx, now.Add(-tombstoneLife))
 		}
@@ -64,7 +65,8 @@ func (f *follower) poll(ctx context.Context, now time.Time) error {
 
 // load makes the replica equal to the bucket.
 func (f *follower) load(ctx context.Context) error {
-	began, missing := time.Now(), f.replica.snapshot()
+	began := time.Now()
+	missing := f.replica.snapshot()
 	err := natsconn.Retry(ctx, func(context.Context) error { // a scan may outlast an attempt's deadline
 		return f.bucket.scan(ctx, func(s stored) error {
 			delete(missing, s.revision)

@@ -71,10 +71,12 @@ func (r *replica) apply(s stored) error {
 	if s.revision <= r.complete {
 		return nil
 	}
-	if r.ahead[s.revision] = true; s.revision <= r.revisions[url] {
+	r.ahead[s.revision] = true
+	if s.revision <= r.revisions[url] {
 		return nil
 	}
-	if r.revisions[url] = s.revision; e == nil {
+	r.revisions[url] = s.revision
+	if e == nil {
 		r.tombstones = append(r.tombstones, tombstone{url, s.revision, time.Now()})
 	}
 	r.replace(url, e)

@@ -98,7 +98,8 @@ func (s *store) write(url address.Address, change func(*engine.Entry) (*engine.E
 		if err != nil {
 			return false, fmt.Errorf("the registry cannot write to JetStream: %w", err)
 		}
-		if purged = now.revision == 0; purged {
+		purged = now.revision == 0
+		if purged {
 			continue
 		}
 		if err := s.replica.apply(now); err != nil {
