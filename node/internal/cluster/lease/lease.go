@@ -160,7 +160,8 @@ func (t *Term) renew() {
 	defer expiry.Stop()
 	every(t.Context, renewInterval, func() {
 		if before := l.latest(); before.Term == t.ID {
-			if l.write(t.Context, t.ID, before.Revision); l.latest().Revision > before.Revision {
+			l.write(t.Context, t.ID, before.Revision)
+			if l.latest().Revision > before.Revision {
 				expiry.Reset(l.duration + electionTime)
 			}
 		}
@@ -207,7 +208,8 @@ func (t *Term) Resign() {
 	t.end(nil)
 	t.group.Wait()
 	if holder := t.lease.latest(); holder.Term == t.ID {
-		holder.Serving, holder.Resigned = false, true
+		holder.Serving = false
+		holder.Resigned = true
 		t.lease.publish(holder)
 		t.lease.write(context.Background(), "", holder.Revision) // for nodes that start later
 	}

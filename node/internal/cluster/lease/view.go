@@ -86,20 +86,24 @@ func (v *view) stored(term string, revision uint64) {
 
 func (v *view) set(h Holder) {
 	if old := v.holder; h.Term == old.Term {
-		h.Serving, h.Resigned = h.Serving || old.Serving, h.Resigned || old.Resigned
+		h.Serving = h.Serving || old.Serving
+		h.Resigned = h.Resigned || old.Resigned
 		h.Format = max(h.Format, old.Format)
 	}
-	if v.holder.Revision = h.Revision; h != v.holder || v.silence >= v.limit {
+	v.holder.Revision = h.Revision
+	if h != v.holder || v.silence >= v.limit {
 		v.notify()
 	}
-	v.holder, v.silence = h, 0
+	v.holder = h
+	v.silence = 0
 }
 
 func (v *view) age() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.heard = max(0, v.heard-1)
-	if v.silence++; v.silence == v.limit {
+	v.silence++
+	if v.silence == v.limit {
 		v.notify()
 	}
 }
