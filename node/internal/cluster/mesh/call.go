@@ -42,7 +42,8 @@ func (m *Mesh) Calls(handler func(from *Peer, request []byte) (reply []byte)) *C
 
 // Call sends a request, however much is queued already, and waits for the reply.
 func (c *Calls) Call(ctx context.Context, to *Peer, request []byte) ([]byte, error) {
-	id, replied := c.lastID.Add(1), make(chan []byte, 1)
+	id := c.lastID.Add(1)
+	replied := make(chan []byte, 1)
 	c.waiting.Store(id, replied)
 	defer c.waiting.Delete(id)
 	to.out.add(call, true, binary.BigEndian.AppendUint64(nil, id), request)

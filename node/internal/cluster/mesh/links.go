@@ -45,7 +45,8 @@ func readReport(record []byte) (r report, ok bool) {
 		return r, false
 	}
 	r.id, r.version = binary.BigEndian.Uint64(record), binary.BigEndian.Uint64(record[8:])
-	r.standing, r.owner = standing(record[16]), record[17]&1 != 0
+	r.standing = standing(record[16])
+	r.owner = record[17]&1 != 0
 	for id := range slices.Chunk(record[reportHead:], 8) {
 		r.peers = append(r.peers, binary.BigEndian.Uint64(id))
 	}

@@ -96,7 +96,8 @@ func New(c Config) *Mesh {
 	m.quorum.mesh = m
 	m.quorum.lastTick.Store(new(time.Now()))
 	m.links = links{mesh: m, own: report{id: m.id, standing: waiting}, reports: map[uint64]report{}}
-	m.service.mesh, m.service.standing = m, waiting
+	m.service.mesh = m
+	m.service.standing = waiting
 	m.service.view.Store(&View{Nodes: []uint64{m.id}})
 	m.live.Store(&[]*Peer{})
 	m.Handle(linkReport, m.links.receive)
@@ -223,7 +224,8 @@ func (m *Mesh) Assignee(key string) (assignee *Peer) {
 	best := weight(m.id)
 	for _, p := range m.Peers() {
 		if w := weight(p.id); w > best && !p.aside.Load() {
-			best, assignee = w, p
+			best = w
+			assignee = p
 		}
 	}
 	return assignee
@@ -329,12 +331,16 @@ func (m *Mesh) remove(p *Peer, cause string) bool {
 func (m *Mesh) check() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	limit, stalled := m.limit(), m.quorum.stalled()
+	limit := m.limit()
+	stalled := m.quorum.stalled()
 	for _, p := range m.peers {
 		if stalled {
 			m.remove(p, "this node was paused")
-		} else if p.silent++; max(p.silent, p.out.tick()) > limit {
-			m.lose(p)
+		} else {
+			p.silent++
+			if max(p.silent, p.out.tick()) > limit {
+				m.lose(p)
+			}
 		}
 	}
 	m.quorum.tick(limit, stalled)

@@ -52,14 +52,16 @@ func (p *Peer) Send(kind Kind, parts ...[]byte) bool {
 // write is the peer's sending goroutine. Each packet takes as much of the queued data as fits, and never waits for
 // more.
 func (p *Peer) write() {
-	m, subject := p.mesh, subjectOf(p.id)
+	m := p.mesh
+	subject := subjectOf(p.id)
 	var packet []byte
 	var highest uint64
 	for !p.Gone() {
 		h := header{from: m.id, epoch: p.epoch}
 		limit := min(maxPacket, m.config.Transport.MaxPacket()) - headerSize
 		var due bool
-		if packet, due = p.out.next(&h, h.append(packet[:0]), limit); !due {
+		packet, due = p.out.next(&h, h.append(packet[:0]), limit)
+		if !due {
 			select {
 			case <-p.out.ready:
 			case <-p.ctx.Done():
@@ -100,7 +102,8 @@ func (p *Peer) dispatch(data []byte) {
 			continue
 		}
 		n := min(len(data), recordSize(p.partial)-len(p.partial))
-		p.partial, data = append(p.partial, data[:n]...), data[n:]
+		p.partial = append(p.partial, data[:n]...)
+		data = data[n:]
 		if len(p.partial) == recordSize(p.partial) {
 			p.handle(p.partial)
 			p.partial = p.partial[:0]

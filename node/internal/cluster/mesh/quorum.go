@@ -31,7 +31,8 @@ func (q *quorum) tick(limit int, stalled bool) {
 		q.confirming = true
 		m.group.Go(func() { q.confirm(nodes) })
 	}
-	if q.minority++; 2*nodes > q.size {
+	q.minority++
+	if 2*nodes > q.size {
 		q.minority = 0
 	}
 	q.unheard++
@@ -62,7 +63,8 @@ func (q *quorum) confirm(nodes int) {
 	err := m.config.Confirm(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if q.confirming = false; err == nil {
+	q.confirming = false
+	if err == nil {
 		q.size = max(nodes, len(m.Peers())+1)
 	}
 }

@@ -73,7 +73,9 @@ func (s *sendBuffer) barrier() <-chan struct{} {
 	if b.offset == s.acked {
 		close(b.acked)
 	} else {
-		s.barriers, s.asked, s.due = append(s.barriers, b), false, true
+		s.barriers = append(s.barriers, b)
+		s.asked = false
+		s.due = true
 		s.signal()
 	}
 	return b.acked
@@ -88,9 +90,12 @@ func (s *sendBuffer) next(h *header, packet []byte, limit int) ([]byte, bool) {
 	if len(data) == 0 && !s.due {
 		return packet, false
 	}
-	h.offset, s.sent, s.due = s.sent, s.sent+uint64(len(data)), false
+	h.offset = s.sent
+	s.sent += uint64(len(data))
+	s.due = false
 	if len(s.barriers) > 0 && !s.asked {
-		h.flags, s.asked = flagAckNow, s.sent >= s.barriers[len(s.barriers)-1].offset
+		h.flags = flagAckNow
+		s.asked = s.sent >= s.barriers[len(s.barriers)-1].offset
 	}
 	return append(packet, data...), true
 }
@@ -102,7 +107,9 @@ func (s *sendBuffer) acknowledge(offset uint64) {
 		return
 	}
 	s.bytes.Next(int(offset - s.acked))
-	s.acked, s.sent, s.stuck = offset, max(s.sent, offset), 0
+	s.acked = offset
+	s.sent = max(s.sent, offset)
+	s.stuck = 0
 	for len(s.barriers) > 0 && s.barriers[0].offset <= offset {
 		close(s.barriers[0].acked)
 		s.barriers = s.barriers[1:]
@@ -117,7 +124,8 @@ func (s *sendBuffer) tick() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.bytes.Len() > 0 {
-		if s.stuck++; s.stuck%resendTicks == 0 {
+		s.stuck++
+		if s.stuck%resendTicks == 0 {
 			s.sent = s.acked
 		}
 	} else if s.bytes.Cap() > window {

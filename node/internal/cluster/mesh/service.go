@@ -80,7 +80,8 @@ func (s *service) left(p *Peer, goodbye bool) {
 // tick decides whether the node is in service. It runs after the quorum's tick.
 func (s *service) tick() {
 	m := s.mesh
-	s.goodbye, s.loss = max(0, s.goodbye-1), max(0, s.loss-1)
+	s.goodbye = max(0, s.goodbye-1)
+	s.loss = max(0, s.loss-1)
 	s.cutOff++
 	if !m.quorum.cutOff.Load() {
 		s.cutOff = 0
@@ -103,7 +104,8 @@ func (s *service) tick() {
 // tolerates the obstacle, which may be transient.
 func (s *service) obstacle(g graph) (patience int, obstacle error) {
 	m := s.mesh
-	patience, long := m.limit()/4, m.limit()*3/2
+	patience = m.limit() / 4
+	long := m.limit() * 3 / 2
 	if m.config.Reroutes {
 		patience = long
 	}
@@ -136,14 +138,18 @@ func (s *service) stay(obstacle error, patience int) {
 		return
 	}
 	s.penalty = min(s.penalty+holdStep*m.limit(), maxHold*m.limit())
-	s.standing, s.hold, s.held, s.doubt = waiting, s.penalty, 0, 0
+	s.standing = waiting
+	s.hold = s.penalty
+	s.held = 0
+	s.doubt = 0
 	s.standAside(obstacle)
 }
 
 // enter puts a node into service once there has been no obstacle for the hold-down time.
 func (s *service) enter(obstacle error) {
 	m := s.mesh
-	s.standing, s.doubt = waiting, 0
+	s.standing = waiting
+	s.doubt = 0
 	if s.cutOff > 0 || s.hidden.Load() != nil {
 		s.standing = unfit
 	}
@@ -159,7 +165,9 @@ func (s *service) enter(obstacle error) {
 		s.held++
 		s.aside.Store(&errHolding)
 	case !m.links.awaited():
-		s.standing, s.hold, s.served = serving, 0, 0
+		s.standing = serving
+		s.hold = 0
+		s.served = 0
 		if s.aside.Swap(nil) != nil {
 			m.config.Logger.Warn("back in service")
 		}

@@ -76,7 +76,8 @@ func (t *Table) apply(from *Peer, key, value string) {
 	if value != "" {
 		rows = append(rows, Row{from, value})
 	}
-	if t.remote[key] = rows; len(rows) == 0 {
+	t.remote[key] = rows
+	if len(rows) == 0 {
 		delete(t.remote, key)
 	}
 	t.mu.Unlock()
