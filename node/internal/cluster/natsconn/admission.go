@@ -36,10 +36,14 @@ func (e Embedded) withProbe(task func(admission, *survey) error) error {
 	if err != nil {
 		return err
 	}
-	o, system := s.options, server.NewAccount(server.DEFAULT_SYSTEM_ACCOUNT)
+	o := s.options
+	system := server.NewAccount(server.DEFAULT_SYSTEM_ACCOUNT)
 	password := o.Authorization
-	o.ServerName, o.JetStream, o.Authorization = e.Name+suffixMark+rand.Text(), false, ""
-	o.Accounts, o.SystemAccount = []*server.Account{system}, system.Name
+	o.ServerName = e.Name + suffixMark + rand.Text()
+	o.JetStream = false
+	o.Authorization = ""
+	o.Accounts = []*server.Account{system}
+	o.SystemAccount = system.Name
 	o.Users = []*server.User{
 		{Username: "system", Password: password, Account: system}, {Username: "node", Password: password},
 	}
@@ -105,7 +109,8 @@ func (a admission) refuse(ctx context.Context, members map[string]string, others
 		if name == "" {
 			name = cmp.Or(storedName(ctx, a.node, id), "<the lost member's name, from hyroute.json in a backup>")
 		}
-		if names = append(names, name); !others.running(id) {
+		names = append(names, name)
+		if !others.running(id) {
 			down = append(down, name)
 		}
 	}
@@ -125,7 +130,8 @@ func (a admission) removeStrangers(ctx context.Context, ids []string) {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 		var answer server.JSApiMetaServerRemoveResponse
 		reply, err := a.system.NATS.RequestWithContext(ctx, server.JSApiRemoveServer, fmt.Appendf(nil, `{"peer_id":%q}`, id))
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			err = errors.Join(json.Unmarshal(reply.Data, &answer), answer.ToError())
 		}
 		if err != nil {

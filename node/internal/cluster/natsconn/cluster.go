@@ -49,9 +49,13 @@ func (c *Cluster) configure(o *server.Options) error {
 		o.Routes = append(o.Routes, &url.URL{Scheme: "nats-route", Host: member})
 	}
 	o.JetStreamMaxCatchup = copyWindow
-	o.ConnectErrorReports, o.ReconnectErrorReports = 60, 60 // NATS tries to connect once a second
+	// NATS tries to connect once a second
+	o.ConnectErrorReports = 60
+	o.ReconnectErrorReports = 60
 	// nats-server starts routes only after its client listener. The token for that port never leaves the process.
-	o.DontListen, o.Host, o.Port = false, "127.0.0.1", server.RANDOM_PORT
+	o.DontListen = false
+	o.Host = "127.0.0.1"
+	o.Port = server.RANDOM_PORT
 	o.Cluster.TLSConfig, err = mutualTLS(c.Secret, c.Domain)
 	return err
 }

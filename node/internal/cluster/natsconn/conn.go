@@ -95,7 +95,8 @@ func (c *Conn) Bucket(ctx context.Context, config jetstream.KeyValueConfig) (jet
 func (c *Conn) LargeBucket(
 	ctx context.Context, config jetstream.KeyValueConfig, share Share,
 ) (bucket jetstream.KeyValue, err error) {
-	config.Bucket, config.Replicas = c.Name(config.Bucket), c.Replicas
+	config.Bucket = c.Name(config.Bucket)
+	config.Replicas = c.Replicas
 	reported := time.Now()
 	err = Retry(ctx, func(ctx context.Context) error {
 		if bucket, err = c.JetStream.KeyValue(ctx, config.Bucket); errors.Is(err, jetstream.ErrBucketNotFound) {

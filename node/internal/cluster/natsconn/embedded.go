@@ -112,7 +112,8 @@ func (e Embedded) start(files *FileCheck, found []natsfiles.Damage) (*Server, er
 
 func (e Embedded) newServer() (*Server, error) {
 	s := &Server{log: &serverLog{logger: e.logger()}}
-	s.log.wrongKeys.Interval, s.log.sameNames.Interval = reportInterval, reportInterval
+	s.log.wrongKeys.Interval = reportInterval
+	s.log.sameNames.Interval = reportInterval
 	s.options = &server.Options{
 		ServerName: e.Name, DontListen: true, NoSigs: true, Authorization: rand.Text(), AuthTimeout: time.Minute.Seconds(),
 		MaxPayload: maxPayload, WriteDeadline: time.Minute,

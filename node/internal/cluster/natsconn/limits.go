@@ -45,7 +45,8 @@ func AccountStorage(ctx context.Context, js jetstream.JetStream, replicas int) (
 	tier, tiered := info.Tiers[fmt.Sprint("R", copies)]
 	limit := tier.Limits.MaxStore
 	if !tiered { // only a tier's limit counts all replicas as one
-		tier, limit = info.Tier, info.Limits.MaxStore/copies
+		tier = info.Tier
+		limit = info.Limits.MaxStore / copies
 	}
 	return Storage{
 		Limit: limit, StreamLimit: tier.Limits.StoreMaxStreamBytes, MaxBytesRequired: tier.Limits.MaxBytesRequired,

@@ -40,9 +40,13 @@ func (c *Conn) MoveTo(server *url.URL) error {
 // Probe opens a connection like this one to one of the Servers. It does not reconnect, and logs nothing.
 func (c *Conn) Probe(server *url.URL, timeout time.Duration) (*Conn, error) {
 	o := c.NATS.Opts
-	o.Url, o.Servers, o.AllowReconnect = server.String(), nil, false
-	o.Timeout, o.CustomDialer = timeout, strictDialer{timeout}
-	o.DisconnectedErrCB, o.ReconnectToServerCB = nil, nil
+	o.Url = server.String()
+	o.Servers = nil
+	o.AllowReconnect = false
+	o.Timeout = timeout
+	o.CustomDialer = strictDialer{timeout}
+	o.DisconnectedErrCB = nil
+	o.ReconnectToServerCB = nil
 	o.AsyncErrorCB = func(*nats.Conn, *nats.Subscription, error) {}
 	nc, err := o.Connect()
 	if err != nil {

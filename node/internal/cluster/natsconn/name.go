@@ -29,7 +29,9 @@ func (s *Server) ClaimName(ctx context.Context, c *Conn) error {
 		return err
 	}
 	name := s.options.ServerName
-	key, claim, revision := nameKey(peerID(name)), name+suffixMark+rand.Text(), uint64(0)
+	key := nameKey(peerID(name))
+	claim := name + suffixMark + rand.Text()
+	revision := uint64(0)
 	err = Retry(ctx, func(ctx context.Context) (err error) {
 		revision, err = bucket.PutString(ctx, key, claim)
 		return err

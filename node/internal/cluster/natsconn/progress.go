@@ -33,9 +33,12 @@ type progress struct {
 
 // aim records an answer of the leader, and makes its sequence the target unless an earlier target still applies.
 func (p *progress) aim(last uint64, placed bool, asked time.Time) {
-	p.leader, p.heard, p.placed = last, true, placed
+	p.leader = last
+	p.heard = true
+	p.placed = placed
 	if p.since.IsZero() || last < p.target || !p.current && asked.Sub(p.since) > joinLag {
-		p.target, p.since = last, asked
+		p.target = last
+		p.since = asked
 	}
 }
 
@@ -45,7 +48,8 @@ func (p *progress) observe(own replica, now time.Time) {
 	switch lag := now.Sub(p.since); {
 	case p.since.IsZero():
 	case p.placed && own.following && own.last >= p.target:
-		p.current, p.since = p.current || lag <= joinLag, time.Time{}
+		p.current = p.current || lag <= joinLag
+		p.since = time.Time{}
 	case lag > maxLag:
 		p.current = false
 	}

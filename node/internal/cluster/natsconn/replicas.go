@@ -80,7 +80,8 @@ func (r *Replicas) Run(ctx context.Context) {
 		before := r.Status()
 		status, others := r.check(ctx, before.Err == nil)
 		r.status.Store(&status)
-		if pause = checkInterval; status.Err != nil {
+		pause = checkInterval
+		if status.Err != nil {
 			pause = catchUpInterval
 		}
 		if before.Err == nil && status.Err != nil && ctx.Err() == nil {
@@ -119,16 +120,19 @@ func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[st
 	r.list(ctx, ready)
 	asked := time.Now()
 	leaders := r.askLeaders(ctx)
-	local, now := r.Server.localReplicas(), time.Now()
+	local := r.Server.localReplicas()
+	now := time.Now()
 	stale := r.Reachable() != nil || errors.Is(r.Status().Err, errNotCompared)
 	status := ReplicaStatus{Total: len(r.streams), checked: now}
 	var behind []string
 	for _, name := range slices.Sorted(maps.Keys(r.streams)) {
-		p, own := r.streams[name], local[name]
+		p := r.streams[name]
+		own := local[name]
 		if stale {
 			*p = progress{}
 		}
-		if p.observe(own, now); leaders[name] != nil {
+		p.observe(own, now)
+		if leaders[name] != nil {
 			p.aim(leaders[name].State.LastSeq, votes(leaders[name].Cluster, r.Server.options.ServerName), asked)
 			p.observe(own, now)
 			r.Compared(name, leaders[name].State.LastSeq)
@@ -171,9 +175,11 @@ func peersOf(local map[string]replica) (ids []string) {
 func (r *Replicas) list(ctx context.Context, ready bool) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	streams, names := map[string]*progress{}, r.Conn.JetStream.StreamNames(ctx)
+	streams := map[string]*progress{}
+	names := r.Conn.JetStream.StreamNames(ctx)
 	for name := range names.Name() {
-		if streams[name] = r.streams[name]; streams[name] == nil {
+		streams[name] = r.streams[name]
+		if streams[name] == nil {
 			streams[name] = &progress{current: ready}
 		}
 	}

@@ -72,7 +72,8 @@ func (s *survey) add(m *nats.Msg) {
 		s.reports[answer.Server.Name] = r
 	}
 	// An answer without data leaves the report incomplete.
-	if r.received = time.Now(); strings.HasSuffix(m.Subject, "JSZ") {
+	r.received = time.Now()
+	if strings.HasSuffix(m.Subject, "JSZ") {
 		r.jetStream = nil
 		_ = json.Unmarshal(answer.Data, &r.jetStream)
 	} else {
@@ -123,7 +124,8 @@ func (s *survey) running(id string) bool {
 func (s *survey) allNew() bool {
 	names := map[string]bool{}
 	for name, r := range s.complete() {
-		if names[memberName(name)] = true; r.jetStream.Streams > 0 {
+		names[memberName(name)] = true
+		if r.jetStream.Streams > 0 {
 			return false
 		}
 	}
