@@ -28,7 +28,8 @@ func Single(t testing.TB) *Server { return start(t, "single", nil) }
 // Cluster starts three servers, and returns when they can create replicated streams.
 func Cluster(t testing.TB) (servers []*Server) {
 	t.Helper()
-	members, secret := ports.Reserve(t, 3), rand.Text()
+	members := ports.Reserve(t, 3)
+	secret := rand.Text()
 	for i, listen := range members {
 		cluster := &natsconn.Cluster{Listen: listen, Members: members, Secret: secret}
 		servers = append(servers, start(t, fmt.Sprint("n", i), cluster))
