@@ -30,7 +30,8 @@ func (r *Rerouter) Run(ctx context.Context) {
 	for sleep.For(ctx, r.Timeout/2) == nil {
 		suspected := r.suspected.Swap(false)
 		if !suspected && r.leadersAnswer(ctx) {
-			pause, next = 0, time.Time{}
+			pause = 0
+			next = time.Time{}
 			continue
 		}
 		if time.Now().Before(next) {
@@ -59,14 +60,16 @@ func (r *Rerouter) reroute(ctx context.Context) {
 	var streams []string
 	var model *natsconn.Conn
 	for conn, stream := range r.Conns {
-		model, streams = conn, append(streams, stream)
+		model = conn
+		streams = append(streams, stream)
 	}
 	if len(model.Servers()) < 2 {
 		return
 	}
 	s := openSurvey(model, streams, r.Timeout/4)
 	defer s.close()
-	first, second := s.listen(ctx), s.listen(ctx)
+	first := s.listen(ctx)
+	second := s.listen(ctx)
 	for conn := range r.Conns {
 		from := conn.NATS.ConnectedServerId()
 		to := better(from, first, second)
