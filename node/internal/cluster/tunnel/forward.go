@@ -99,7 +99,8 @@ func downloadMessages(client writer.Framed, s *stream, memory *budget.Budget) {
 				return
 			}
 			memory.Release(budget.Buffers, len(partial))
-			partial, b.bytes = nil, b.bytes[end:]
+			partial = nil
+			b.bytes = b.bytes[end:]
 		}
 		if memory.Reserve(budget.Buffers, len(b.bytes), len(partial)) != nil {
 			return

@@ -57,7 +57,8 @@ func (s *stream) receive(kind byte, payload []byte) {
 		signal(s.credited)
 	case kindPart, kindData, kindEOF:
 		s.mu.Lock()
-		s.unread.bytes, s.eof = append(s.unread.bytes, payload...), kind == kindEOF
+		s.unread.bytes = append(s.unread.bytes, payload...)
+		s.eof = kind == kindEOF
 		if kind == kindData {
 			s.unread.ends = append(s.unread.ends, len(s.unread.bytes))
 		}
@@ -95,7 +96,8 @@ func (s *stream) write(b []byte, last byte, limit func() time.Duration) (written
 		if err := s.awaitCredit(limit); err != nil {
 			return written, err
 		}
-		size, kind := min(len(b)-written, s.link.maxChunk(), int(s.credit.Load())), kindPart
+		size := min(len(b)-written, s.link.maxChunk(), int(s.credit.Load()))
+		kind := kindPart
 		if written+size == len(b) {
 			kind = last
 		}
