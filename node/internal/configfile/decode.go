@@ -93,9 +93,11 @@ func keysOf(t reflect.Type) (keys []string, fields []reflect.StructField) {
 			for i := range inner {
 				inner[i].Index = slices.Concat(member.Index, inner[i].Index)
 			}
-			keys, fields = append(keys, innerKeys...), append(fields, inner...)
+			keys = append(keys, innerKeys...)
+			fields = append(fields, inner...)
 		} else if key != "" && key != "-" {
-			keys, fields = append(keys, key), append(fields, member)
+			keys = append(keys, key)
+			fields = append(fields, member)
 		}
 	}
 	return keys, fields

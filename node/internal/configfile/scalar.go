@@ -93,7 +93,8 @@ func ParseSize(text string) (int64, error) {
 		return 0, err
 	}
 	unit := sizeUnits[strings.ToLower(parts[2])]
-	if n.Mul(n, big.NewRat(unit, 1)); unit > 1 && n.Cmp(big.NewRat(1, 1)) > 0 {
+	n.Mul(n, big.NewRat(unit, 1))
+	if unit > 1 && n.Cmp(big.NewRat(1, 1)) > 0 {
 		n.SetInt(new(big.Int).Quo(n.Num(), n.Denom())) // round down: 0.1GiB is not a whole number of bytes
 	}
 	return whole(n, text)

@@ -23,7 +23,8 @@ var documentMarker = regexp.MustCompile(`^(---|\.\.\.)([ \t]+|$)`)
 // singleDocument removes document markers and directives, keeping line numbers, and refuses a second document.
 func singleDocument(text string) (string, error) {
 	lines := strings.Split(text, "\n")
-	started, ended := false, 0
+	started := false
+	ended := 0
 	for i, line := range lines {
 		if strings.ContainsRune(line, 0) {
 			return "", errorAt(i+1, "the file contains a NUL byte; save it as UTF-8 text")
@@ -57,7 +58,8 @@ func parse(text string) (ast.Node, error) {
 	}
 	file, err := parser.ParseBytes([]byte(text), 0)
 	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
-		line, cause := syntax.GetToken().Position.Line, syntax.GetMessage()
+		line := syntax.GetToken().Position.Line
+		cause := syntax.GetMessage()
 		lines := strings.Split(text, "\n")
 		switch source := lines[min(max(line, 1), len(lines))-1]; {
 		case strings.HasPrefix(strings.TrimLeft(source, " "), "\t"):
