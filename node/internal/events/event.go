@@ -33,11 +33,14 @@ type Subject struct {
 
 // eventType returns the type of the event that says whether the subject is present.
 func (s Subject) eventType(present bool) string {
-	arrived, gone := userOnline, userOffline
+	arrived := userOnline
+	gone := userOffline
 	if s.Member != "" {
-		arrived, gone = memberJoined, memberLeft
+		arrived = memberJoined
+		gone = memberLeft
 	} else if s.Room != "" {
-		arrived, gone = roomOccupied, roomVacated
+		arrived = roomOccupied
+		gone = roomVacated
 	}
 	if present {
 		return arrived

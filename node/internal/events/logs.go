@@ -38,9 +38,11 @@ func (t *logTracker) note(room string, deleted bool) (due bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s, due := t.state(room)
-	latest, other := &s.changed, s.deleted
+	latest := &s.changed
+	other := s.deleted
 	if deleted {
-		latest, other = &s.deleted, s.changed
+		latest = &s.deleted
+		other = s.changed
 	}
 	stored := *latest > other
 	t.changes++
@@ -52,7 +54,8 @@ func (t *logTracker) note(room string, deleted bool) (due bool) {
 }
 
 func (t *logTracker) state(room string) (s *logState, created bool) {
-	if s = t.states[room]; s != nil {
+	s = t.states[room]
+	if s != nil {
 		return s, false
 	}
 	s = &logState{room: room}
@@ -87,7 +90,8 @@ func (t *logTracker) due(now time.Time, limit int) (events []event) {
 	defer t.mu.Unlock()
 	for len(t.waiting) > 0 && !now.Before(t.waiting[0].notBefore) {
 		s := t.waiting[0]
-		if t.waiting = t.waiting[1:]; s.changed != 0 || s.deleted != 0 {
+		t.waiting = t.waiting[1:]
+		if s.changed != 0 || s.deleted != 0 {
 			t.ready = append(t.ready, s)
 		} else {
 			delete(t.states, s.room)
@@ -95,7 +99,8 @@ func (t *logTracker) due(now time.Time, limit int) (events []event) {
 		}
 	}
 	for _, s := range t.ready[:min(len(t.ready), limit)] {
-		first, second := &s.changed, &s.deleted
+		first := &s.changed
+		second := &s.deleted
 		if *first > *second {
 			first, second = second, first
 		}
@@ -110,7 +115,8 @@ func (t *logTracker) due(now time.Time, limit int) (events []event) {
 // event returns the event for one of a log's two kinds of change. next is the earliest time for the log's following
 // events; it is zero unless this is the log's last event in the batch.
 func (t *logTracker) event(s *logState, change *uint64, next time.Time) event {
-	e, number := event{Type: logChanged, Subject: Subject{Room: s.room}}, *change
+	e := event{Type: logChanged, Subject: Subject{Room: s.room}}
+	number := *change
 	if change == &s.deleted {
 		e.Type = logDeleted
 	}

@@ -50,8 +50,11 @@ func (m *Members) Member(room, id, address, user string, present bool) {
 	defer m.mu.Unlock()
 	if present {
 		m.own[subject]++
-	} else if m.own[subject]--; m.own[subject] <= 0 {
-		delete(m.own, subject)
+	} else {
+		m.own[subject]--
+		if m.own[subject] <= 0 {
+			delete(m.own, subject)
+		}
 	}
 	if m.changed != nil {
 		m.changed(subject)
@@ -59,7 +62,8 @@ func (m *Members) Member(room, id, address, user string, present bool) {
 	if m.table == nil {
 		return
 	}
-	if m.unshared = append(m.unshared, change{subject, m.own[subject] > 0}); len(m.unshared) == 1 {
+	m.unshared = append(m.unshared, change{subject, m.own[subject] > 0})
+	if len(m.unshared) == 1 {
 		time.AfterFunc(batchPause, m.share)
 	}
 }
@@ -87,7 +91,8 @@ func (m *Members) Stopping() {
 	if m.disrupted != nil {
 		m.disrupted()
 	}
-	if m.disruptions++; m.table != nil {
+	m.disruptions++
+	if m.table != nil {
 		m.table.Set(disruptionKey, strconv.Itoa(m.disruptions))
 	}
 }
@@ -108,7 +113,8 @@ func (m *Members) remoteChange(_ *mesh.Peer, key string) {
 func (m *Members) Watch(changed func(Subject), disrupted func()) (stop func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.changed, m.disrupted = changed, disrupted
+	m.changed = changed
+	m.disrupted = disrupted
 	return func() { m.Watch(nil, nil) }
 }
 

@@ -50,7 +50,8 @@ func (t *presenceTracker) report(subject Subject, live bool, now time.Time) {
 	} else if room != nil && !live && p.live {
 		room.members--
 	}
-	if t.setLive(p, live, now); room != nil {
+	t.setLive(p, live, now)
+	if room != nil {
 		t.setLive(room, room.members > 0, now)
 	}
 }
@@ -71,7 +72,8 @@ func (t *presenceTracker) state(subject Subject) *presence {
 func (t *presenceTracker) setLive(p *presence, live bool, now time.Time) {
 	unlink(&t.absences, &p.absence)
 	unlink(&t.departures, &p.departure)
-	if p.live = live; !live {
+	p.live = live
+	if !live {
 		p.since, p.absence = now, t.absences.PushBack(p)
 	}
 }
@@ -89,7 +91,8 @@ func (t *presenceTracker) restore(e *journal.Entry, subject Subject) {
 	if t.published[subject.eventType(true)] {
 		p := t.state(subject)
 		unlink(&t.arrivals, &p.arrival)
-		p.announced, p.entry = true, e
+		p.announced = true
+		p.entry = e
 	}
 }
 
@@ -108,7 +111,8 @@ func (t *presenceTracker) start(now time.Time) {
 // deadline returns when the grace period of an absence that began at since ends. It is monotonic in since, which keeps
 // t.absences ordered by deadline.
 func (t *presenceTracker) deadline(since time.Time) time.Time {
-	usual, from := since.Add(t.config.Grace), t.disrupted
+	usual := since.Add(t.config.Grace)
+	from := t.disrupted
 	if from.After(since) { // cap at since, so that repeated disruptions cannot postpone the deadline for ever
 		from = since
 	}
@@ -125,7 +129,8 @@ func (t *presenceTracker) due(now time.Time, limit int) (events []event) {
 		if now.Before(t.deadline(p.since)) {
 			break
 		}
-		if unlink(&t.absences, &p.absence); p.announced {
+		unlink(&t.absences, &p.absence)
+		if p.announced {
 			p.departure = t.departures.PushBack(p)
 		} else {
 			t.forget(p)

@@ -65,9 +65,11 @@ type Publisher struct {
 
 // New returns a Publisher with the stored state. Call it before any log changes, and Close when it is no longer used.
 func New(o Options) (*Publisher, error) {
-	config, admission := o.Config.WithDefaults(), broker.AdmissionOf(o.Broker)
+	config := o.Config.WithDefaults()
+	admission := broker.AdmissionOf(o.Broker)
 	p := &Publisher{options: o, outbox: outbox{broker: o.Broker, syntax: o.Syntax}}
-	p.inbox.wake, p.memory.budget = make(chan struct{}, 1), admission.Budget
+	p.inbox.wake = make(chan struct{}, 1)
+	p.memory.budget = admission.Budget
 	p.logs = logTracker{
 		admission: admission, memory: &p.memory, interval: config.LogInterval, states: map[string]*logState{},
 	}
@@ -219,7 +221,8 @@ type inbox struct {
 func (b *inbox) add(subject Subject) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.changed = append(b.changed, subject); len(b.changed) == 1 {
+	b.changed = append(b.changed, subject)
+	if len(b.changed) == 1 {
 		b.signal()
 	}
 }
@@ -241,8 +244,10 @@ func (b *inbox) signal() {
 func (b *inbox) take() (changed []Subject, disrupted bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	changed, disrupted = b.changed, b.disrupted
-	b.changed, b.disrupted = nil, false
+	changed = b.changed
+	disrupted = b.disrupted
+	b.changed = nil
+	b.disrupted = false
 	return changed, disrupted
 }
 
