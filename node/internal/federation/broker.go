@@ -23,7 +23,8 @@ type Broker struct {
 // Connect makes the peers reachable through r, the node's own runtime, and resumes forwarding stored messages. Messages
 // for a host that is no longer a peer stay stored.
 func (b *Broker) Connect(r *host.Runtime, peers map[string]destinations.Peer) {
-	life, j := rand.Text(), broker.JournalOf(b)
+	life := rand.Text()
+	j := broker.JournalOf(b)
 	recovered := recoverForwards(j)
 	for name, config := range peers {
 		p := &peer{runtime: r, domain: config.Domain, life: life, budget: b.Budget}
@@ -112,7 +113,8 @@ func (b *Broker) Commit(batch broker.Batch, done func(error)) {
 }
 
 func split(batch broker.Batch) (local, remote broker.Batch) {
-	local.Staged, local.Record = batch.Staged, batch.Record
+	local.Staged = batch.Staged
+	local.Record = batch.Record
 	for _, m := range batch.Sends {
 		if m.To.Host == "" {
 			local.Sends = append(local.Sends, m)
@@ -167,7 +169,8 @@ func (b *Broker) forwardAll(messages []*broker.Message) (forwarded int, first er
 	}
 	for range messages {
 		err := <-results
-		if first = cmp.Or(first, err); err == nil {
+		first = cmp.Or(first, err)
+		if err == nil {
 			forwarded++
 		}
 	}

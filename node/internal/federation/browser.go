@@ -30,7 +30,9 @@ func (b *browser) run() {
 	defer b.account.Close()
 	for range b.work {
 		b.mu.Lock()
-		credit, closed, draining := b.credit, b.closed, b.drain != nil
+		credit := b.credit
+		closed := b.closed
+		draining := b.drain != nil
 		b.mu.Unlock()
 		if closed {
 			return

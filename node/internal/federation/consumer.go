@@ -79,7 +79,11 @@ func (c *consumer) attach() error {
 		for _, d := range c.ready {
 			c.forget(d)
 		}
-		c.epoch, c.received, c.promised, c.exhausted, c.ready = answer.Epoch, answer.Epoch, 0, false, nil
+		c.epoch = answer.Epoch
+		c.received = answer.Epoch
+		c.promised = 0
+		c.exhausted = false
+		c.ready = nil
 	}
 	return err
 }
@@ -151,12 +155,15 @@ func passing(err error) bool {
 func (c *consumer) note(f *message.Flow, answer message.DestinationAnswer, err error) (closed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unreachable = err != nil; c.unreachable {
+	c.unreachable = err != nil
+	if c.unreachable {
 		c.finishDrain()
-		c.exhausted, f.Drain = false, false
+		c.exhausted = false
+		f.Drain = false
 		c.wake()
 	} else if f.Drain {
-		c.promised, c.exhausted = answer.Through, answer.Through < f.Through
+		c.promised = answer.Through
+		c.exhausted = answer.Through < f.Through
 		c.progress()
 	}
 	return c.closed
@@ -174,7 +181,8 @@ func (c *consumer) progress() {
 	if c.credit > 0 && (c.promised != 0 || c.received%(pullWindow/2) == 0) {
 		c.wake()
 	}
-	c.promised, c.exhausted = 0, false
+	c.promised = 0
+	c.exhausted = false
 }
 
 // receive handles a delivery from the peer. It blocks while the memory budget is exhausted, which applies backpressure

@@ -70,7 +70,8 @@ func newForwarder(p *peer) *forwarder {
 // Results are reported in the order in which the messages were added.
 func (f *forwarder) add(x *forward, done func(error)) error {
 	err := f.reserve(x)
-	if x.done = done; err == nil {
+	x.done = done
+	if err == nil {
 		f.push(x)
 	}
 	return err
@@ -103,8 +104,10 @@ func (f *forwarder) reserve(x *forward) error {
 func (f *forwarder) push(x *forward) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	x.added, f.queue = time.Now(), append(f.queue, x)
-	if f.fill(); !f.running {
+	x.added = time.Now()
+	f.queue = append(f.queue, x)
+	f.fill()
+	if !f.running {
 		f.running = true
 		go f.run()
 	}
@@ -126,7 +129,8 @@ func (f *forwarder) fill() {
 		if x.call.sent == nil {
 			q := x.request(f.peer)
 			if q.Do == message.SendExtended && !f.extended {
-				if f.open = false; f.posted > 0 { // send x alone, because it may have to be resent in plain form
+				f.open = false
+				if f.posted > 0 { // send x alone, because it may have to be resent in plain form
 					return
 				}
 			}
@@ -135,7 +139,8 @@ func (f *forwarder) fill() {
 			}
 			x.call = f.peer.post(q, x.message.Body, f.timeLeft(x))
 		}
-		f.posted, f.inFlight = f.posted+1, f.inFlight+x.size
+		f.posted++
+		f.inFlight += x.size
 	}
 }
 
@@ -193,8 +198,10 @@ func (x *forward) fallBack(err error) bool {
 func (f *forwarder) front() *forward {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.fill(); len(f.queue) == 0 {
-		f.running, f.queue = false, nil
+	f.fill()
+	if len(f.queue) == 0 {
+		f.running = false
+		f.queue = nil
 		return nil
 	}
 	return f.queue[0]
@@ -210,7 +217,10 @@ func (f *forwarder) note(answer message.DestinationAnswer, err error, x *forward
 	case err != nil:
 		f.answered = time.Now()
 	default:
-		f.open, f.epoch, f.extended, f.answered = true, answer.Epoch, answer.Epoch != 0, time.Now()
+		f.open = true
+		f.epoch = answer.Epoch
+		f.extended = answer.Epoch != 0
+		f.answered = time.Now()
 	}
 	return f.timeLeft(x)
 }
@@ -229,14 +239,16 @@ func (f *forwarder) rewind() {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.posted, f.inFlight = 0, 0
+	f.posted = 0
+	f.inFlight = 0
 }
 
 func (f *forwarder) remove(x *forward) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.queue[0], f.queue = nil, f.queue[1:]
-	f.posted, f.inFlight = f.posted-1, f.inFlight-x.size
+	f.posted--
+	f.inFlight -= x.size
 }
 
 func (f *forwarder) release(x *forward) {

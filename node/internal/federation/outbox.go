@@ -21,14 +21,18 @@ func (x *forward) AppendTo(b []byte) []byte {
 func recoverForwards(j *journal.Journal) map[string][]*forward {
 	byHost := map[string][]*forward{}
 	for _, e := range j.Recovered(journal.Forward) {
-		d, m := e.Fields(), broker.Encoded{Message: &broker.Message{}}
-		id, to := string(d.Bytes()), d.Destination()
-		if m.Decode(d); d.Err() != nil {
+		d := e.Fields()
+		m := broker.Encoded{Message: &broker.Message{}}
+		id := string(d.Bytes())
+		to := d.Destination()
+		m.Decode(d)
+		if d.Err() != nil {
 			j.Fail(fmt.Errorf("restore messages for peer nodes: %w", d.Err()))
 			return nil
 		}
 		x := newForward(id, to, m.Message)
-		x.entry, byHost[to.Host] = e, append(byHost[to.Host], x)
+		x.entry = e
+		byHost[to.Host] = append(byHost[to.Host], x)
 	}
 	return byHost
 }
@@ -64,7 +68,8 @@ func (o *outbox) add(x *forward, record func(), done func(error)) error {
 		f.release(x)
 		return err
 	}
-	if x.entry = ticket.AddValue(journal.Forward, x); record != nil {
+	x.entry = ticket.AddValue(journal.Forward, x)
+	if record != nil {
 		record()
 	}
 	x.done = func(err error) { o.finish(x, err, done) }

@@ -87,7 +87,8 @@ func (o *outlet) Drain() (unused int) {
 	o.mu.Unlock()
 	<-d.done
 	o.mu.Lock()
-	unused, d.unused = d.unused, 0
+	unused = d.unused
+	d.unused = 0
 	return unused
 }
 
@@ -100,7 +101,9 @@ type drain struct {
 // finishDrain revokes the remaining credit and wakes Drain, if a call of Drain is waiting. The caller must hold o.mu.
 func (o *outlet) finishDrain() {
 	if d := o.drain; d != nil {
-		d.unused, o.credit, o.drain = o.credit, 0, nil
+		d.unused = o.credit
+		o.credit = 0
+		o.drain = nil
 		close(d.done)
 	}
 }
@@ -112,7 +115,8 @@ func (o *outlet) Suspend() { o.Resume(nil) }
 func (o *outlet) Resume(r broker.Receiver) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.receiver, o.credit = r, 0
+	o.receiver = r
+	o.credit = 0
 	o.wake()
 }
 
@@ -124,6 +128,8 @@ func (o *outlet) end(cause error) {
 		broker.NotifyEnd(o.receiver, cause)
 	}
 	o.finishDrain()
-	o.closed, o.credit, o.ready = true, 0, nil
+	o.closed = true
+	o.credit = 0
+	o.ready = nil
 	o.wake()
 }

@@ -123,7 +123,8 @@ func (p *peer) pause() bool {
 }
 
 func (p *peer) leave(ctx context.Context) {
-	if p.left.Store(true); p.consumed.Load() {
+	p.left.Store(true)
+	if p.consumed.Load() {
 		q := &message.DestinationRequest{Do: "leave", Life: p.life}
 		_, _ = p.post(q, nil, answerTimeout).wait(ctx) // if this fails, the consumers time out on the peer
 	}

@@ -53,7 +53,8 @@ func (q *queue) message(from string, p *message.Properties, body []byte) (*broke
 	if err != nil {
 		return nil, err
 	}
-	m.To, m.Stored = q.at, p.Retain
+	m.To = q.at
+	m.Stored = p.Retain
 	if q.at.Routing == address.Multicast { // q.at may be a pattern, so use the message's own topic
 		if topic, err := address.Topic(from); err == nil {
 			m.To.Name = topic.Name
