@@ -35,7 +35,8 @@ func Open(t *Table, admission *journal.Admission) (*Store, error) {
 		d := e.Fields()
 		d.Strings(&user)
 		at := d.Time()
-		if d.Require(user != ""); d.Err() != nil {
+		d.Require(user != "")
+		if d.Err() != nil {
 			return nil, fmt.Errorf("%w: a logout: %v", journal.ErrDamaged, d.Err())
 		}
 		s.stored[user] = record{e, at}
@@ -44,7 +45,8 @@ func Open(t *Table, admission *journal.Admission) (*Store, error) {
 	for user, at := range t.known.All() { // includes logouts that an earlier owner could not store
 		t.share(user, at)
 	}
-	if t.setOwner(true); len(s.stored) > 0 {
+	t.setOwner(true)
+	if len(s.stored) > 0 {
 		t.flush()
 	}
 	return s, nil
@@ -67,7 +69,8 @@ func (s *Store) LogOut(user string) error {
 	t.share(user, at)
 	err := s.save(user, at)
 	s.mu.Unlock()
-	if t.flush(); err == nil {
+	t.flush()
+	if err == nil {
 		err = s.admission.Journal().Sync()
 	}
 	time.Sleep(min(time.Until(auth.ValidFrom(at)), maxWait))

@@ -87,7 +87,8 @@ func (t *Table) flush() {
 }
 
 func (t *Table) setOwner(owner bool) {
-	if t.owner.Store(owner); owner {
+	t.owner.Store(owner)
+	if owner {
 		t.set(statusKey, complete)
 	} else {
 		t.set(statusKey, following)
