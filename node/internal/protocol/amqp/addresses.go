@@ -66,7 +66,8 @@ func (a *addresses) request(n name, use destinations.Use) destinations.Request {
 
 func (a *addresses) resolve(n name, use destinations.Use) (r destinations.Resolution, err error) {
 	d, err := a.server.Resolver.Read(a.transport, n.text)
-	switch d.Queue = ""; {
+	d.Queue = ""
+	switch {
 	case err != nil || !d.Temporary || d.Host != "":
 	case !d.Form.IsURI():
 		n.text, err = a.expand(n.text, d.Routing)
@@ -120,7 +121,8 @@ func (a *addresses) createTemporary(n name) (d address.Destination, remove func(
 // qualify returns a reply address in the form that all protocols understand, and whether the name was an alias.
 func (a *addresses) qualify(n name) (uri string, aliased bool, err error) {
 	d, err := a.server.Resolver.Read(a.transport, n.text)
-	switch d.Routing = cmp.Or(d.Routing, n.hint); {
+	d.Routing = cmp.Or(d.Routing, n.hint)
+	switch {
 	case err != nil || d.Routing == address.Unrouted:
 		return a.server.Resolver.QualifyFor(a.login.User(), a.transport, n.text), false, nil
 	case d.Temporary && !d.Form.IsURI():
@@ -147,7 +149,8 @@ type route struct {
 
 // refresh resolves the name again if addresses, configuration or permissions have changed.
 func (r *route) refresh(a *addresses) error {
-	version, user := a.server.Resolver.Version(), a.login.User()
+	version := a.server.Resolver.Version()
+	user := a.login.User()
 	if r.version == version && r.user == user {
 		return nil
 	}
@@ -170,7 +173,8 @@ func (s send) address(a *addresses, force bool) error {
 		s.route.version = 0
 	}
 	err := s.route.refresh(a)
-	s.message.To, s.message.Mandatory = s.route.to, s.route.adopted
+	s.message.To = s.route.to
+	s.message.Mandatory = s.route.adopted
 	return err
 }
 

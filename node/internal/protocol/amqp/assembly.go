@@ -28,12 +28,15 @@ type assembly struct {
 // the frames. It sets a.err if the message exceeds limit or the memory budget.
 func (a *assembly) add(payload []byte, more bool, limit int, account *budget.Account) (message []byte) {
 	const partCost = 64
-	if a.size += len(payload); a.err == nil && a.size > limit {
+	a.size += len(payload)
+	if a.err == nil && a.size > limit {
 		a.err = errorf(codec.MessageSizeExceeded, "the message exceeds limits.messageSize (%d bytes)", limit)
 	}
 	if a.err == nil && more {
-		if a.err = account.Reserve(len(payload) + partCost); a.err == nil {
-			a.parts, a.charged = append(a.parts, bytes.Clone(payload)), a.charged+len(payload)+partCost
+		a.err = account.Reserve(len(payload) + partCost)
+		if a.err == nil {
+			a.parts = append(a.parts, bytes.Clone(payload))
+			a.charged = a.charged + len(payload) + partCost
 			return nil
 		}
 	}
@@ -49,5 +52,6 @@ func (a *assembly) add(payload []byte, more bool, limit int, account *budget.Acc
 
 func (a *assembly) discard(account *budget.Account) {
 	account.Release(a.charged)
-	a.parts, a.charged = nil, 0
+	a.parts = nil
+	a.charged = 0
 }

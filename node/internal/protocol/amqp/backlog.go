@@ -34,8 +34,10 @@ func (b *backlog) add(o operation) {
 		o.done(err)
 		return
 	}
-	if b.waiting.push(o); b.waiting.len() == 1 {
-		b.since, b.connection.backlogs[b] = time.Now(), true
+	b.waiting.push(o)
+	if b.waiting.len() == 1 {
+		b.since = time.Now()
+		b.connection.backlogs[b] = true
 		b.run()
 	}
 }

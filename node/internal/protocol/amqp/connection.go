@@ -65,7 +65,9 @@ func newConnection(s *Server, conn net.Conn) *connection {
 		sessions: map[uint16]*session{}, backlogs: map[*backlog]bool{},
 		output: output{frameSize: codec.MinFrameSize},
 	}
-	c.written.L, c.mailbox.wakeup, c.transactions.connection = &c.mu, make(chan struct{}, 1), c
+	c.written.L = &c.mu
+	c.mailbox.wakeup = make(chan struct{}, 1)
+	c.transactions.connection = c
 	c.input = input{limit: loginFrameSize, charge: inbound.Charge{Account: c.account}}
 	c.input.buffer = bufio.NewReaderSize(readerFunc(c.read), readBuffer)
 	return c
@@ -86,13 +88,15 @@ func (c *connection) read(b []byte) (int, error) {
 
 func (c *connection) serve() (err error) {
 	defer func() {
-		if c.account.Close(); err != nil {
+		c.account.Close()
+		if err != nil {
 			linger(c.conn)
 		}
 	}()
 	h := handshake{conn: c.conn, input: &c.input, auth: c.server.Auth}
 	err = h.run()
-	if c.login = h.login; c.login != nil {
+	c.login = h.login
+	if c.login != nil {
 		defer c.login.Close()
 	}
 	if err != nil {
@@ -108,7 +112,8 @@ func (c *connection) serve() (err error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ended, c.output.err = true, nil
+	c.ended = true
+	c.output.err = nil
 	c.output.frame(0, &codec.Close{Error: c.describe(err)})
 	c.mailbox.wake()
 	return err
@@ -139,7 +144,9 @@ func (c *connection) open(refusal error) error {
 		return taken
 	}
 	c.origin, c.jms = c.container.origin(), o.Properties.Get("product").Is("QpidJMS")
-	c.heartbeat, c.input.limit, c.output.frameSize = idle/4, maxFrameSize, int(min(frameSize, math.MaxInt32))
+	c.heartbeat = idle / 4
+	c.input.limit = maxFrameSize
+	c.output.frameSize = int(min(frameSize, math.MaxInt32))
 	c.addresses = newAddresses(c.server, c.login, c.account, c.jms)
 	c.source.Admit(c.login, 2*idleTimeout)
 	c.login.OnChange(func() { c.mailbox.post(c.reviewPermissions) })

@@ -61,14 +61,16 @@ func attachConsumer(base *link, a *codec.Attach) error {
 	if err != nil {
 		return err
 	}
-	l.role, l.consumer = l, consumer
+	l.role = l
+	l.consumer = consumer
 	if err := cmp.Or(l.endedEarly, l.source.guard.Check()); err != nil {
 		return err
 	}
 	l.presettled = a.SenderSettleMode == codec.Some(codec.SendSettled) ||
 		l.source.options.Browse && a.SenderSettleMode != codec.Some(codec.SendUnsettled)
 	answer := answerTo(a)
-	answer.Source, answer.Target = codec.Encode(&terminus), a.Target
+	answer.Source = codec.Encode(&terminus)
+	answer.Target = a.Target
 	if a.Desired.Has("SHARED-SUBS") {
 		answer.Offered = codec.NewSymbols("SHARED-SUBS")
 	}
@@ -87,7 +89,8 @@ func (l *consumerLink) Ended(cause error) {
 		cause = errorf(codec.ResourceDeleted, "the queue or subscription was deleted")
 	}
 	l.connection.mailbox.post(func() {
-		if l.endedEarly = cause; l.role != nil {
+		l.endedEarly = cause
+		if l.role != nil {
 			l.fail(cause)
 		}
 	})
@@ -123,7 +126,8 @@ func (l *consumerLink) flow(f codec.Flow) {
 		l.credit = remaining(f.LinkCredit.N, f.DeliveryCount.N, l.count)
 	}
 	l.drain = drainState{requested: f.Drain, running: l.drain.running, stale: true}
-	if l.adjustGrant(); f.Drain || l.pending.len() > 0 {
+	l.adjustGrant()
+	if f.Drain || l.pending.len() > 0 {
 		l.schedule()
 	}
 	if f.Echo {
@@ -151,7 +155,8 @@ func (l *consumerLink) adjustGrant() {
 
 // pump sends as many pending deliveries as link credit, the session's window and the current batch allow.
 func (l *consumerLink) pump() {
-	if l.scheduled = false; l.role == nil {
+	l.scheduled = false
+	if l.role == nil {
 		return
 	}
 	t := &l.session.transmitter
@@ -161,8 +166,11 @@ func (l *consumerLink) pump() {
 			return
 		}
 		if t.link == nil {
-			if l.granted--; !t.start(l, l.pending.pop()) {
-				l.drain.exhausted, l.drain.stale = false, true // the skipped delivery used no link credit
+			l.granted--
+			if !t.start(l, l.pending.pop()) {
+				// the skipped delivery used no link credit
+				l.drain.exhausted = false
+				l.drain.stale = true
 				continue
 			}
 			l.credit, l.count = l.credit-1, l.count+1
@@ -176,7 +184,8 @@ func (l *consumerLink) pump() {
 		l.granted--
 		released.apply(l.pending.pop())
 	}
-	if l.adjustGrant(); l.drain.requested && !l.drain.running {
+	l.adjustGrant()
+	if l.drain.requested && !l.drain.running {
 		l.continueDrain()
 	}
 }
@@ -189,14 +198,16 @@ func (l *consumerLink) continueDrain() {
 		l.sendFlow(true)
 		return
 	}
-	l.drain.running, l.drain.stale = true, false
+	l.drain.running = true
+	l.drain.stale = false
 	before := l.count
 	go func() {
 		unused := broker.Drain(l.consumer) // may wait for a long scan or a peer node
 		l.connection.mailbox.post(func() {
 			l.granted -= unused
 			empty := unused > 0 || l.count == before && l.pending.len() == 0
-			l.drain.running, l.drain.exhausted = false, empty && !l.drain.stale
+			l.drain.running = false
+			l.drain.exhausted = empty && !l.drain.stale
 			l.schedule()
 		})
 	}()
@@ -205,7 +216,8 @@ func (l *consumerLink) continueDrain() {
 func (l *consumerLink) stop(orderly bool) {
 	l.session.transmitter.forget(l)
 	l.session.unsettled.abandon(l, orderly)
-	if l.pending = (fifo[*broker.Delivery]{}); l.uncommitted > 0 {
+	l.pending = (fifo[*broker.Delivery]{})
+	if l.uncommitted > 0 {
 		l.consumer.Suspend()
 	}
 	l.closeIfDone()

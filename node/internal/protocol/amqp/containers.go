@@ -35,7 +35,8 @@ func (all *containers) claim(c container, sole bool) bool {
 	if all.connections == nil {
 		all.connections = map[container]int{}
 	}
-	if all.connections[c]++; sole {
+	all.connections[c]++
+	if sole {
 		all.connections[c] = soleConnection
 	}
 	return true
@@ -44,7 +45,8 @@ func (all *containers) claim(c container, sole bool) bool {
 func (all *containers) release(c container) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.connections[c]--; all.connections[c] <= 0 {
+	all.connections[c]--
+	if all.connections[c] <= 0 {
 		delete(all.connections, c)
 	}
 }

@@ -42,7 +42,8 @@ func coordinate(l *producerLink, r receipt, body codec.Value) error {
 		return err
 	}
 	delete(all.open, t.id)
-	t.discharged, t.aborted = true, d.Fail
+	t.discharged = true
+	t.aborted = d.Fail
 	l.backlog.add(operation{try: t.commit, done: func(err error) { l.answer(r, nil, t.finish(err)) }})
 	return nil
 }
@@ -83,7 +84,8 @@ func (all *transactions) declare(owner *producerLink, body codec.Value) (*transa
 	}
 	all.serial++
 	t := &transaction{connection: all.connection, owner: owner, id: strconv.FormatUint(all.serial, 10)}
-	t.accepted, all.open[t.id] = t.state(codec.Accepted), t
+	t.accepted = t.state(codec.Accepted)
+	all.open[t.id] = t
 	return t, nil
 }
 

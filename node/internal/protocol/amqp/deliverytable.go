@@ -37,7 +37,8 @@ func (t *deliveryTable) add(id uint32, sent sentDelivery) {
 			break
 		}
 		if oldest := t.recent.pop(); oldest.link != nil {
-			if t.live--; t.old == nil {
+			t.live--
+			if t.old == nil {
 				t.old = map[uint32]sentDelivery{}
 			}
 			t.old[t.first] = oldest

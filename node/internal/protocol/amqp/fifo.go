@@ -16,10 +16,12 @@ func (q *fifo[T]) first() *T { return q.at(0) }
 
 func (q *fifo[T]) pop() (item T) {
 	item, q.items[q.head] = q.items[q.head], item
-	if q.head++; q.head > 4*q.len() {
+	q.head++
+	if q.head > 4*q.len() {
 		n := copy(q.items, q.items[q.head:])
 		clear(q.items[q.head:])
-		q.items, q.head = q.items[:n], 0
+		q.items = q.items[:n]
+		q.head = 0
 	}
 	return item
 }

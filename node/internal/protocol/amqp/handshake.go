@@ -49,7 +49,8 @@ func (h *handshake) authenticate(name, password string) {
 func (h *handshake) sasl() error {
 	name, password, err := h.credentials()
 	if err == nil {
-		if h.authenticate(name, password); !errors.Is(h.refusal, auth.ErrDenied) {
+		h.authenticate(name, password)
+		if !errors.Is(h.refusal, auth.ErrDenied) {
 			return h.send(&codec.SASLOutcome{Code: codec.SASLOK})
 		}
 		err = h.refusal

@@ -34,7 +34,8 @@ type input struct {
 
 // filled records the size of a read.
 func (in *input) filled(n int) {
-	if in.burst = n; in.more {
+	in.burst = n
+	if in.more {
 		in.burst += readBuffer
 	}
 	in.more = n > readBuffer/8*7

@@ -104,7 +104,8 @@ func (l *link) fail(err error) {
 // detach handles the client's detach.
 func (l *link) detach(d *codec.Detach) {
 	role := l.role
-	if l.remove(d.Error.IsNull()); role == nil {
+	l.remove(d.Error.IsNull())
+	if role == nil {
 		return
 	}
 	var err error

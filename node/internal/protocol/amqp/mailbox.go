@@ -37,7 +37,8 @@ type mailbox struct {
 func (m *mailbox) put(e event, coalesce bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch m.events = append(m.events, e); {
+	m.events = append(m.events, e)
+	switch {
 	case m.awake:
 	case !coalesce || len(m.events) >= coalesceCount:
 		m.awake = true
@@ -71,7 +72,9 @@ func (m *mailbox) wake() {
 func (m *mailbox) dispatch() {
 	m.mu.Lock()
 	events := m.events
-	m.events, m.spare, m.awake = m.spare[:0], events, false
+	m.events = m.spare[:0]
+	m.spare = events
+	m.awake = false
 	if m.timer != nil && len(events) > 0 {
 		m.timer.Stop()
 	}

@@ -50,7 +50,8 @@ func (o *output) frame(channel uint16, body codec.Composite) {
 
 // transfer adds one frame of a delivery. The caller keeps it within frameSize.
 func (o *output) transfer(l *consumerLink, id uint32, more bool, head, body []byte) {
-	if o.flushAccepted(); o.err == nil {
+	o.flushAccepted()
+	if o.err == nil {
 		b := o.open()
 		frame := codec.AppendTransfer(*b, l.session.channel, l.handle, id, l.presettled, more, len(head)+len(body))
 		*b = append(append(frame, head...), body...)
@@ -58,7 +59,8 @@ func (o *output) transfer(l *consumerLink, id uint32, more bool, head, body []by
 }
 
 func (o *output) encode(channel uint16, body codec.Composite) {
-	b, start := o.open(), o.size()
+	b := o.open()
+	start := o.size()
 	*b = codec.AppendFrame(*b, codec.FrameAMQP, channel, body)
 	if size := len(*b) - start; size > o.frameSize {
 		o.err = errorf(codec.FrameSizeTooSmall, "an answer of %d bytes exceeds the client's max-frame-size", size)
@@ -95,12 +97,14 @@ func (o *output) flushAccepted() {
 // take returns the pending output, or nil. The caller passes the buffer to recycle after writing it.
 func (o *output) take() (b *[]byte) {
 	o.flushAccepted()
-	b, o.buffer = o.buffer, nil
+	b = o.buffer
+	o.buffer = nil
 	return b
 }
 
 func recycle(b *[]byte) {
-	if *b = (*b)[:0]; cap(*b) <= outputLimit {
+	*b = (*b)[:0]
+	if cap(*b) <= outputLimit {
 		buffers.Put(b)
 	}
 }

@@ -31,7 +31,8 @@ type producerLink struct {
 }
 
 func attachProducer(base *link, a *codec.Attach) (err error) {
-	c, answer := base.session.connection, answerTo(a)
+	c := base.session.connection
+	answer := answerTo(a)
 	l := &producerLink{link: base, connection: c, coordinator: a.Target.Descriptor() == codec.TypeCoordinator}
 	l.backlog.connection = c
 	if l.coordinator {
@@ -43,7 +44,8 @@ func attachProducer(base *link, a *codec.Attach) (err error) {
 		return err
 	}
 	answer.Source, answer.MaxMessageSize = a.Source, uint64(c.server.messageSize())
-	l.role, l.count = l, a.InitialDeliveryCount.N
+	l.role = l
+	l.count = a.InitialDeliveryCount.N
 	l.session.send(answer)
 	l.replenish()
 	return nil
@@ -58,7 +60,8 @@ func (l *producerLink) openTarget(requested codec.Value) (actual codec.Value, er
 		t.NodeProperties = deleteOnClose
 		t.Address, err = l.createNode(terminusName(t.Address, t.Capabilities))
 	}
-	l.route, l.relay = &route{name: terminusName(t.Address, t.Capabilities)}, t.Address == ""
+	l.route = &route{name: terminusName(t.Address, t.Capabilities)}
+	l.relay = t.Address == ""
 	if err == nil && !l.relay {
 		if err = l.route.refresh(l.connection.addresses); !l.route.adopted {
 			// Fix the type, so that creating an address of the same name and the other type cannot break the link.
@@ -84,7 +87,8 @@ func (l *producerLink) flow(f codec.Flow) {
 
 // transfer handles one frame of a delivery. An error ends the link.
 func (l *producerLink) transfer(t *codec.Transfer, f *frame) error {
-	c, in := l.connection, &l.incoming
+	c := l.connection
+	in := &l.incoming
 	switch {
 	case in.active && t.DeliveryID.Or(in.id) != in.id:
 		return errorf(codec.IllegalState, "delivery %d starts before delivery %d is complete", t.DeliveryID.N, in.id)
@@ -97,7 +101,8 @@ func (l *producerLink) transfer(t *codec.Transfer, f *frame) error {
 		*in = assembly{receipt: receipt{id: t.DeliveryID.N}, active: true}
 		l.credit, l.count, l.unanswered = l.credit-1, l.count+1, l.unanswered+1
 	}
-	in.settled, in.active = in.settled || t.Settled, t.More && !t.Aborted
+	in.settled = in.settled || t.Settled
+	in.active = t.More && !t.Aborted
 	if t.Aborted {
 		in.discard(c.account)
 		l.answer(receipt{settled: true}, nil, nil)
@@ -130,7 +135,8 @@ func (l *producerLink) readOptions(t *codec.Transfer) (err error) {
 // receive handles a complete delivery. If it returns an error, the caller must answer the delivery; otherwise receive
 // has arranged for the answer.
 func (l *producerLink) receive(raw []byte) error {
-	r, t := l.incoming.receipt, l.incoming.transaction
+	r := l.incoming.receipt
+	t := l.incoming.transaction
 	var parsed codec.Message
 	if err := cmp.Or(l.incoming.err, parsed.Parse(raw)); err != nil {
 		return err
@@ -161,26 +167,30 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 	if s.message, err = convert.Decode(raw, parsed, c.container.user); err != nil {
 		return s, err
 	}
-	if s.message.Origin = c.origin; s.message.Durable {
+	s.message.Origin = c.origin
+	if s.message.Durable {
 		c.server.warnNotStored("an AMQP client sent a durable message")
 	}
 	s.message.Bulk = c.input.bulk(len(raw))
 	if text := parsed.Properties.ReplyTo; text != "" {
 		uri, aliased, err := c.addresses.qualify(name{text, convert.ReplyType(parsed)})
-		if s.message.ReplyTo = uri; err == nil && aliased {
+		s.message.ReplyTo = uri
+		if err == nil && aliased {
 			err = convert.Adopt(s.message)
 		}
 		if err != nil {
 			return s, err
 		}
 	}
-	if s.route = l.route; l.relay {
+	s.route = l.route
+	if l.relay {
 		to, hint := parsed.Properties.To, convert.DestinationType(parsed)
 		if to.IsNull() {
 			return s, errorf(codec.InvalidField, `a message on a link without a target address needs the "to" property`)
 		}
 		if !to.Is(s.route.text) || hint != s.route.hint {
-			if s.route = (&route{name: name{to.Text(), hint}}); to.Size() <= maxCachedAddress {
+			s.route = (&route{name: name{to.Text(), hint}})
+			if to.Size() <= maxCachedAddress {
 				l.route = s.route
 			}
 		}
@@ -269,7 +279,8 @@ func (l *producerLink) settle(r receipt, state codec.Value) {
 }
 
 func (l *producerLink) answered() {
-	if l.unanswered--; l.role != nil {
+	l.unanswered--
+	if l.role != nil {
 		l.replenish()
 	}
 }

@@ -48,7 +48,8 @@ func beginSession(c *connection, f *frame) error {
 		connection: c, channel: f.Channel, links: map[uint32]*link{},
 		nextIncoming: b.NextOutgoingID, window: b.IncomingWindow,
 	}
-	s.transmitter.session, s.transmitter.charge.Account = s, c.account
+	s.transmitter.session = s
+	s.transmitter.charge.Account = c.account
 	s.unsettled = unsettled{session: s}
 	c.sessions[s.channel] = s
 	return nil
@@ -177,7 +178,9 @@ func remaining(allowance, seen, sent uint32) uint32 {
 }
 
 func (s *session) sendFlow(f codec.Flow) {
-	f.NextIncomingID, f.NextOutgoingID = codec.Some(s.nextIncoming), s.nextOutgoing
-	f.IncomingWindow, f.OutgoingWindow = sessionWindow, sessionWindow
+	f.NextIncomingID = codec.Some(s.nextIncoming)
+	f.NextOutgoingID = s.nextOutgoing
+	f.IncomingWindow = sessionWindow
+	f.OutgoingWindow = sessionWindow
 	s.send(&f)
 }

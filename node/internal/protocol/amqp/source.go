@@ -42,7 +42,8 @@ func decodeSubscriptionData(data any) (subscriptionData, bool) {
 
 // open resolves the source of an attach, and returns the terminus that is in effect.
 func (s *source) open(l *link, a *codec.Attach) (t codec.Source, err error) {
-	if s.recovered = a.Source.IsNull(); s.recovered {
+	s.recovered = a.Source.IsNull()
+	if s.recovered {
 		t, err = s.recover(a)
 	} else {
 		err = codec.Decode(a.Source, &t)
@@ -67,12 +68,15 @@ func (s *source) open(l *link, a *codec.Attach) (t codec.Source, err error) {
 	if s.isTopic() {
 		s.durable, s.shared = t.Durable > 0 && t.ExpiryPolicy == "never", t.Capabilities.Has("shared")
 	}
-	if s.guard = s.connection.server.Resolver.Guard(s.connection.login, s.use, s.from); s.shared {
+	s.guard = s.connection.server.Resolver.Guard(s.connection.login, s.use, s.from)
+	if s.shared {
 		s.guard = s.guard.Shared()
 	}
 	s.options.Guard = s.guard
 	if !s.durable {
-		t.Durable, t.ExpiryPolicy, t.Timeout = 0, "link-detach", 0
+		t.Durable = 0
+		t.ExpiryPolicy = "link-detach"
+		t.Timeout = 0
 	}
 	if (s.durable || s.shared) && (s.from.Host != "" || s.from.Temporary && s.durable) {
 		return t, &address.DestinationError{Code: address.UnsupportedName, Detail: "named-subscription"}
@@ -110,7 +114,8 @@ func (s *source) readOptions(t *codec.Source) (err error) {
 
 // resolve finds the destination. The distribution mode "copy" browses a queue, and has no effect on a topic.
 func (s *source) resolve(t *codec.Source) (err error) {
-	n, addresses := terminusName(t.Address, t.Capabilities), s.connection.addresses
+	n := terminusName(t.Address, t.Capabilities)
+	addresses := s.connection.addresses
 	if t.DistributionMode == "copy" && n.hint != address.Multicast {
 		s.use = destinations.Browse
 		if s.from, err = addresses.resolve(n, s.use); err != nil || !s.isTopic() {
@@ -156,7 +161,8 @@ func (s *source) recover(a *codec.Attach) (codec.Source, error) {
 
 func durableTerminus(b broker.Binding, data subscriptionData) codec.Source {
 	const unsettledState = 2
-	capabilities, filters := []string{"topic"}, []codec.Value{}
+	capabilities := []string{"topic"}
+	filters := []codec.Value{}
 	if data.shared {
 		capabilities = append(capabilities, "shared")
 	}
@@ -176,7 +182,8 @@ func durableTerminus(b broker.Binding, data subscriptionData) codec.Source {
 
 // consume starts the broker's consumer. For a peer node's destination it waits for the peer.
 func (s *source) consume(r broker.Receiver) (broker.Consumer, error) {
-	server, options := s.connection.server, s.options
+	server := s.connection.server
+	options := s.options
 	if !s.isTopic() || s.from.Host != "" {
 		q, err := server.Broker.Queue(s.from.Destination)
 		if err != nil {
@@ -192,7 +199,8 @@ func (s *source) consume(r broker.Receiver) (broker.Consumer, error) {
 	if s.durable {
 		server.warnNotStored("an AMQP client has a durable subscription")
 	}
-	options.Selector, options.NoLocal = nil, false
+	options.Selector = nil
+	options.NoLocal = false
 	return broker.Subscribe(server.Broker, broker.SubscribeOptions{
 		ID: s.subscription, Settings: server.Resolver.Settings(s.from.Name), Binding: binding,
 		Shared: s.shared, Volatile: !s.durable,

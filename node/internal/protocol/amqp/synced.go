@@ -54,7 +54,8 @@ func (c *syncedConn) Write(b []byte) (int, error) {
 	}
 	c.budget.Charge(budget.Buffers, size)
 	c.size += size
-	if c.waiting.push(w); c.waiting.len() == 1 {
+	c.waiting.push(w)
+	if c.waiting.len() == 1 {
 		go c.drain()
 	}
 	return len(b), nil

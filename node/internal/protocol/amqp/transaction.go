@@ -48,7 +48,8 @@ func (t *transaction) fail(err error) {
 }
 
 func (t *transaction) addSend(s send) error {
-	c, cost := t.connection, s.cost()
+	c := t.connection
+	cost := s.cost()
 	if t.discharged { // discharged between two frames of the message
 		return errUnknownTransaction
 	}
@@ -135,5 +136,6 @@ func (t *transaction) end(committed bool) {
 	c.transactions.size -= t.size
 	c.account.Release(t.size + c.transactions.lastCost())
 	c.transactions.unfinished--
-	t.sends, t.acknowledgements = nil, nil
+	t.sends = nil
+	t.acknowledgements = nil
 }

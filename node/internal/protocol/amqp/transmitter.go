@@ -47,11 +47,13 @@ func (t *transmitter) admits(l *consumerLink) bool {
 // resume schedules the stalled links. The link that is sending is scheduled last, so that it cannot starve the others.
 func (t *transmitter) resume() {
 	for _, l := range t.stalled {
-		if l.stalled = false; l != t.link {
+		l.stalled = false
+		if l != t.link {
 			l.schedule()
 		}
 	}
-	if t.stalled = nil; t.link != nil {
+	t.stalled = nil
+	if t.link != nil {
 		t.link.schedule()
 	}
 }
@@ -66,7 +68,11 @@ func (t *transmitter) start(l *consumerLink, d *broker.Delivery) bool {
 		d.TooLarge(obstacle)
 		return false
 	}
-	t.link, t.delivery, t.id, t.head, t.body = l, d, t.nextID, head, body
+	t.link = l
+	t.delivery = d
+	t.id = t.nextID
+	t.head = head
+	t.body = body
 	t.nextID++
 	if !l.presettled && !l.source.options.Browse {
 		t.session.unsettled.byID.add(t.id, sentDelivery{link: l, delivery: d})
@@ -91,14 +97,18 @@ func (t *transmitter) encode(l *consumerLink, d *broker.Delivery) (head, body []
 }
 
 func (t *transmitter) sendFrame() {
-	s, out := t.session, &t.session.connection.output
+	s := t.session
+	out := &t.session.connection.output
 	room := min(out.frameSize, writeBatch) - codec.TransferOverhead
 	head := t.head[:min(len(t.head), room)]
 	body := t.body[:min(len(t.body), room-len(head))]
-	t.head, t.body = t.head[len(head):], t.body[len(body):]
+	t.head = t.head[len(head):]
+	t.body = t.body[len(body):]
 	more := len(t.head)+len(t.body) > 0
 	out.transfer(t.link, t.id, more, head, body)
-	if s.nextOutgoing, s.window = s.nextOutgoing+1, s.window-1; more {
+	s.nextOutgoing++
+	s.window--
+	if more {
 		return
 	}
 	if t.link.presettled {
@@ -108,7 +118,10 @@ func (t *transmitter) sendFrame() {
 }
 
 func (t *transmitter) finish() {
-	t.link, t.delivery, t.head, t.body = nil, nil, nil, nil
+	t.link = nil
+	t.delivery = nil
+	t.head = nil
+	t.body = nil
 	t.charge.Release()
 }
 

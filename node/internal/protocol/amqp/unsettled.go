@@ -115,7 +115,8 @@ func (u *unsettled) disposition(f *frame) error {
 	if err != nil {
 		return sessionError{err}
 	}
-	if x.settled = d.Settled; x.outcome == undecided && !x.settled {
+	x.settled = d.Settled
+	if x.outcome == undecided && !x.settled {
 		return nil
 	}
 	span := d.Last.Or(d.First) - d.First
@@ -194,7 +195,8 @@ func (u *unsettled) decide(id uint32, x decision) {
 // discharge reports whether the client had left a transactional outcome unsettled. A commit then settles the delivery,
 // and a rollback leaves it with the client.
 func (u *unsettled) discharge(a acknowledgement, committed bool) (held bool) {
-	if _, held = u.byID.get(a.id); held && committed {
+	_, held = u.byID.get(a.id)
+	if held && committed {
 		u.byID.delete(a.id)
 		u.session.send(&codec.Disposition{First: a.id, Settled: true, State: outcomeStates[a.outcome]})
 	} else if held {

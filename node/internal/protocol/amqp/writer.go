@@ -24,12 +24,14 @@ func write(conn net.Conn, b []byte) error {
 // writeLoop writes the batches that next returns, until it reports the last one. It sends an empty frame after a
 // heartbeat interval without output; 0 means never.
 func writeLoop(conn net.Conn, wakeup <-chan struct{}, heartbeat time.Duration, next func() (*[]byte, bool)) error {
-	ticks, quiet := time.Tick(heartbeat), false
+	ticks := time.Tick(heartbeat)
+	quiet := false
 	for {
 		b, last := next()
 		var err error
 		if b != nil {
-			err, quiet = write(conn, *b), false
+			err = write(conn, *b)
+			quiet = false
 			recycle(b)
 		} else if !last {
 			select {
