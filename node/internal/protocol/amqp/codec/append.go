@@ -75,7 +75,8 @@ func BeginCompound(b []byte, kind Kind) (out []byte, start int) {
 
 // EndCompound completes a list or map of count elements in its shortest form.
 func EndCompound(b []byte, start, count int) []byte {
-	code, elements := b[start]-wide, b[start+compoundPrefix:]
+	code := b[start] - wide
+	elements := b[start+compoundPrefix:]
 	switch {
 	case count == 0 && code == codeList8:
 		return append(b[:start], codeList0)

@@ -48,10 +48,12 @@ func DecodeTransfer(v Value, t *Transfer) error {
 	t.DeliveryID, i = commonUint(b, i)
 	if ok && handle.Set && i < len(b) && b[i] == codeBinary8 {
 		end := i + 2 + int(b[i+1])
-		t.Handle, t.DeliveryTag = handle.N, b[i+2:end:end]
+		t.Handle = handle.N
+		t.DeliveryTag = b[i+2 : end : end]
 		t.MessageFormat, i = commonUint(b, end)
 		t.Settled, i = commonFlag(b, i)
-		if t.More, i = commonFlag(b, i); i == len(b) {
+		t.More, i = commonFlag(b, i)
+		if i == len(b) {
 			return nil
 		}
 	}
@@ -63,7 +65,8 @@ func DecodeDisposition(v Value, d *Disposition) error {
 	if b, ok := commonList(v, TypeDisposition); ok && len(b) > 0 && b[0] == codeTrue {
 		first, i := commonUint(b, 1)
 		d.Last, i = commonUint(b, i)
-		if d.Settled, i = commonFlag(b, i); first.Set && i < len(b) {
+		d.Settled, i = commonFlag(b, i)
+		if first.Set && i < len(b) {
 			d.Receiver, d.First, d.State = true, first.N, Trusted(b[i:])
 			return nil
 		}

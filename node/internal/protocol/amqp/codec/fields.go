@@ -60,7 +60,8 @@ func (f *fields) fail(problem string) {
 }
 
 func (f *fields) next() (v Value) {
-	if f.index++; len(f.b) > 0 {
+	f.index++
+	if len(f.b) > 0 {
 		v, f.b = next(f.b)
 	}
 	if f.mandatory && v.IsNull() {
@@ -92,13 +93,19 @@ func (f *fields) readNumber(limit uint64) Optional {
 // present reports whether the next field must be written. If not, it writes null.
 func (f *fields) present(set bool) bool {
 	f.index++
-	if set, f.mandatory = set || f.mandatory, false; !set {
+	set = set || f.mandatory
+	f.mandatory = false
+	if !set {
 		f.b = append(f.b, codeNull)
 	}
 	return set
 }
 
-func (f *fields) wrote(b []byte) { f.b, f.end, f.count = b, len(b), f.index }
+func (f *fields) wrote(b []byte) {
+	f.b = b
+	f.end = len(b)
+	f.count = f.index
+}
 
 func (f *fields) value(v *Value) {
 	if !f.writing {

@@ -39,7 +39,8 @@ func framingError(format string, args ...any) error {
 
 // FrameSize validates the first HeaderSize bytes of a frame and returns its size. The error is an *Error.
 func FrameSize(header []byte, limit int) (int, error) {
-	size, offset := int64(binary.BigEndian.Uint32(header)), 4*int64(header[4])
+	size := int64(binary.BigEndian.Uint32(header))
+	offset := 4 * int64(header[4])
 	switch {
 	case size > int64(limit):
 		return 0, framingError("a frame of %d bytes exceeds the max-frame-size of %d", size, limit)

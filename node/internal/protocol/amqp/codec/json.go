@@ -46,9 +46,12 @@ func AppendJSON(b []byte, v Value, limit int) ([]byte, bool) {
 }
 
 func appendJSONCompound(b []byte, v Value, limit int) (out []byte, ok bool) {
-	brackets, separators, i := "[]", ",,", 0
+	brackets := "[]"
+	separators := ",,"
+	i := 0
 	if v.Kind() == Map {
-		brackets, separators = "{}", ",:"
+		brackets = "{}"
+		separators = ",:"
 	}
 	b = append(b, brackets[0])
 	for element := range v.Elements() {
@@ -60,7 +63,8 @@ func appendJSONCompound(b []byte, v Value, limit int) (out []byte, ok bool) {
 		} else {
 			b, ok = AppendJSON(b, element, limit)
 		}
-		if i++; !ok {
+		i++
+		if !ok {
 			return b, false
 		}
 	}

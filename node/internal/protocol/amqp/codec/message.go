@@ -40,7 +40,9 @@ func (m *Message) Parse(b []byte) error {
 		if d >= TypeProperties && m.Bare == nil {
 			m.Bare = b
 		}
-		if b, last = rest, d; d == TypeFooter && m.BodyCount == 0 {
+		b = rest
+		last = d
+		if d == TypeFooter && m.BodyCount == 0 {
 			last = TypeApplicationProperties // tolerate a footer before the body
 		}
 	}
@@ -59,8 +61,10 @@ func (m *Message) add(d Descriptor, section, content Value) error {
 	case TypeApplicationProperties:
 		m.Application = content
 	case TypeData, TypeSequence, TypeValue:
-		if m.BodyCount++; m.BodyCount == 1 {
-			m.BodyType, m.Body = d, content
+		m.BodyCount++
+		if m.BodyCount == 1 {
+			m.BodyType = d
+			m.Body = content
 		}
 		want = [...]Kind{Binary, List, content.Kind()}[d-TypeData]
 	}

@@ -54,7 +54,8 @@ func readLength(b []byte, width int) uint64 {
 
 func check(b []byte, depth int) (rest []byte, err error) {
 	if depth < MaxDepth && len(b) > 3 && b[0] == codeDescribed && b[1] == codeSmallUlong { // the usual descriptor
-		b, depth = b[3:], depth+1
+		b = b[3:]
+		depth++
 	}
 	if depth <= MaxDepth && len(b) > 0 && kinds[b[0]] != invalid && b[0] != codeDescribed {
 		return checkData(b[0], b[1:], depth)
@@ -93,7 +94,8 @@ func checkData(code byte, b []byte, depth int) (rest []byte, err error) {
 		return b[width:], nil
 	}
 	size := readLength(b, width)
-	if b = b[width:]; size > uint64(len(b)) {
+	b = b[width:]
+	if size > uint64(len(b)) {
 		return nil, errTruncated
 	}
 	switch kind := kinds[code]; kind {
@@ -111,7 +113,8 @@ func checkElements(kind Kind, b []byte, width, depth int) (err error) {
 	if len(b) < width {
 		return errTruncated
 	}
-	count, b := readLength(b, width), b[width:]
+	count := readLength(b, width)
+	b = b[width:]
 	var code byte
 	if kind == Array && len(b) > 0 {
 		if code, b, depth, err = checkConstructor(b, depth); err != nil {

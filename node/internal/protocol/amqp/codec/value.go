@@ -255,7 +255,8 @@ func (v Value) Entries() iter.Seq2[Value, Value] {
 		for _, b := v.content(); len(b) > 0 && kinds[v.code] == Map; {
 			var key, value Value
 			key, b = next(b)
-			if value, b = next(b); !yield(key, value) {
+			value, b = next(b)
+			if !yield(key, value) {
 				return
 			}
 		}
