@@ -21,7 +21,8 @@ func Adopt(m *broker.Message) error {
 		return err
 	}
 	p := parsed.Properties
-	if p.ReplyTo = cmp.Or(m.ReplyTo, p.ReplyTo); m.User != "" && string(p.UserID) != m.User {
+	p.ReplyTo = cmp.Or(m.ReplyTo, p.ReplyTo)
+	if m.User != "" && string(p.UserID) != m.User {
 		p.UserID = nil
 	}
 	if p.ReplyTo == parsed.Properties.ReplyTo && len(p.UserID) == len(parsed.Properties.UserID) {
@@ -32,6 +33,8 @@ func Adopt(m *broker.Message) error {
 		rest = after
 	}
 	m.AMQP = slices.Concat(m.AMQP[:len(m.AMQP)-len(parsed.Bare)], codec.Append(nil, &p), rest)
-	m.Body, m.BodyInAMQP = bytes.Clone(m.Body), false // the body must not keep the old encoding in memory
+	// the body must not keep the old encoding in memory
+	m.Body = bytes.Clone(m.Body)
+	m.BodyInAMQP = false
 	return nil
 }

@@ -57,11 +57,13 @@ func beginMap(b []byte, section codec.Descriptor, keys codec.Kind) mapSection {
 }
 
 func (s *mapSection) add(key string, value any) {
-	s.b, s.count = codec.AppendScalar(codec.AppendText(s.b, s.keys, key), value), s.count+2
+	s.b = codec.AppendScalar(codec.AppendText(s.b, s.keys, key), value)
+	s.count += 2
 }
 
 func (s *mapSection) copy(key, value codec.Value) {
-	s.b, s.count = codec.AppendValue(codec.AppendValue(s.b, key), value), s.count+2
+	s.b = codec.AppendValue(codec.AppendValue(s.b, key), value)
+	s.count += 2
 }
 
 func (s *mapSection) end() []byte {

@@ -69,7 +69,8 @@ func hasExpiry(properties codec.Value) bool {
 	if _, fields := properties.Described(); fields.Len() > expiryField {
 		i := 0
 		for field := range fields.Elements() {
-			if i++; i > expiryField {
+			i++
+			if i > expiryField {
 				return field.Int() > 0
 			}
 		}

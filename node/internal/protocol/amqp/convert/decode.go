@@ -52,7 +52,8 @@ func decodeTimes(m *broker.Message, parsed *codec.Message) error {
 		if !key.Is(deliveryTime) && !key.Is(deliveryDelay) || value.IsNull() {
 			continue
 		}
-		ms, now := value.Int(), time.Now().UnixMilli()
+		ms := value.Int()
+		now := time.Now().UnixMilli()
 		switch value.Kind() {
 		case codec.Signed, codec.Unsigned, codec.Timestamp:
 		case codec.Float, codec.Double:
@@ -74,7 +75,8 @@ func decodeProperties(m *broker.Message, properties codec.Value) error {
 		return refuse(codec.ResourceLimitExceeded, "a message can have %d application properties", maxProperties)
 	}
 	if count > 0 {
-		m.Headers, m.Types = make([]broker.Header, 0, count), make([]broker.PropertyType, 0, count)
+		m.Headers = make([]broker.Header, 0, count)
+		m.Types = make([]broker.PropertyType, 0, count)
 	}
 	for k, v := range properties.Entries() {
 		key := k.Text()
@@ -106,9 +108,13 @@ func decodeBody(m *broker.Message, parsed *codec.Message) {
 		m.Body, m.Text, m.BodyInAMQP = body.Bytes(), body.IsText(), true
 	default:
 		if text, ok := bodyAsJSON(parsed); ok {
-			m.Body, m.Text, m.ContentType = text, true, "application/json"
+			m.Body = text
+			m.Text = true
+			m.ContentType = "application/json"
 		} else {
-			m.Body, m.BodyInAMQP, m.ContentType = parsed.Bare, true, opaqueType
+			m.Body = parsed.Bare
+			m.BodyInAMQP = true
+			m.ContentType = opaqueType
 		}
 	}
 }

@@ -61,7 +61,8 @@ func appendProperties(b []byte, m *broker.Message, form address.Form) []byte {
 // appendApplication writes the headers as application properties. Keys must be unique, so the first of repeated headers
 // wins, as in STOMP.
 func appendApplication(b []byte, m *broker.Message) []byte {
-	s, seen := beginMap(b, codec.TypeApplicationProperties, codec.String), map[string]bool{}
+	s := beginMap(b, codec.TypeApplicationProperties, codec.String)
+	seen := map[string]bool{}
 	for i, h := range m.Headers {
 		if !seen[h.Key] && !destinations.IsUserHeader(h.Key) {
 			seen[h.Key] = true
