@@ -78,7 +78,8 @@ func (s *Service) batch(c *call) *response {
 // moving room. The deadline is at least defaultTimeout: a shorter timeout is meant for absent receivers, and must not
 // cut the batch short.
 func (s *Service) beginAll(c *call, messages []batchMessage, limit int) []pending {
-	begun, deadline := make([]pending, len(messages)), time.Now().Add(max(c.timeout, defaultTimeout))
+	begun := make([]pending, len(messages))
+	deadline := time.Now().Add(max(c.timeout, defaultTimeout))
 	for i := range messages {
 		if time.Now().Before(deadline) {
 			begun[i] = s.begin(c, &messages[i], limit)
@@ -91,7 +92,9 @@ func (s *Service) beginAll(c *call, messages []batchMessage, limit int) []pendin
 
 // begin loads one message of a batch into the call, and starts it.
 func (s *Service) begin(c *call, m *batchMessage, limit int) pending {
-	c.name, c.message, c.optionBytes = m.name, message.DestinationRequest{}, m.optionBytes
+	c.name = m.name
+	c.message = message.DestinationRequest{}
+	c.optionBytes = m.optionBytes
 	if m.options != nil {
 		c.message = m.options.message
 	}
@@ -108,7 +111,8 @@ func (s *Service) begin(c *call, m *batchMessage, limit int) pending {
 	if err != nil {
 		return failure(400, "unsupported-payload", "", "%v", err).done
 	}
-	if limit = min(limit, m.target.maxBody); len(body) > limit {
+	limit = min(limit, m.target.maxBody)
+	if len(body) > limit {
 		return tooBig(limit).done
 	}
 	c.value = value{m.form, cmp.Or(c.message.ContentType, contentTypes[m.form]), body}

@@ -67,7 +67,8 @@ func parseBatchInUTF8(body []byte) ([]batchMessage, error) {
 		p.messages = make([]batchMessage, 0, min(len(body)/128, maxBatch))
 		return p.Container(1, ']', p.message)
 	})
-	if p.Space(); problem == "" && p.At < len(body) {
+	p.Space()
+	if problem == "" && p.At < len(body) {
 		problem = p.Unexpected("the end")
 	} else if problem == "" && p.messages == nil {
 		problem = `the body must be {"messages": [...]}`
@@ -121,7 +122,8 @@ func (p *batchParser) message(int) string {
 		return problem
 	})
 	if nullValue && m.value == nil {
-		m.form, m.value = message.JSON, []byte("null")
+		m.form = message.JSON
+		m.value = []byte("null")
 	}
 	switch {
 	case problem != "":
@@ -155,7 +157,8 @@ func (p *batchParser) member(m *batchMessage, key []byte) (problem string) {
 			return "it has more than one destination"
 		}
 		name, problem := p.text()
-		m.target, m.name = &targets[i], string(name)
+		m.target = &targets[i]
+		m.name = string(name)
 		return problem
 	}
 	switch form := slices.IndexFunc(valueMembers[:], func(name string) bool { return name == string(key) }); {
@@ -182,7 +185,8 @@ func (p *batchParser) option(m *batchMessage, name string) (problem string) {
 	if slices.Contains(p.seen, name) {
 		return name + " is given more than once"
 	}
-	if p.seen = append(p.seen, name); m.options == nil {
+	p.seen = append(p.seen, name)
+	if m.options == nil {
 		m.options = &call{}
 	}
 	var text []byte
@@ -192,7 +196,8 @@ func (p *batchParser) option(m *batchMessage, name string) (problem string) {
 			if len(key) == 0 {
 				return "a header needs a name"
 			}
-			if p.headers++; p.headers > maxHeaders {
+			p.headers++
+			if p.headers > maxHeaders {
 				return fmt.Sprintf("a batch may have at most %d headers", maxHeaders)
 			}
 			value, problem := p.text()
@@ -204,7 +209,8 @@ func (p *batchParser) option(m *batchMessage, name string) (problem string) {
 		q.ContentType = string(text)
 	case "retain":
 		text, problem = p.literal()
-		if q.Retain = string(text) == "true"; problem == "" && !q.Retain && string(text) != "false" {
+		q.Retain = string(text) == "true"
+		if problem == "" && !q.Retain && string(text) != "false" {
 			problem = "retain must be true or false"
 		}
 		return problem

@@ -111,7 +111,8 @@ func (c *call) readBody(memory *budget.Budget, limit int) (body []byte, refusal 
 			body = append(make([]byte, 0, size), body...)
 		}
 		n, err := c.request.Body.Read(body[len(body):cap(body)])
-		if body = body[:len(body)+n]; err == io.EOF {
+		body = body[:len(body)+n]
+		if err == io.EOF {
 			break
 		} else if err != nil {
 			return nil, unreadable(err)
@@ -120,7 +121,8 @@ func (c *call) readBody(memory *budget.Budget, limit int) (body []byte, refusal 
 	if len(body) > limit {
 		return nil, tooBig(limit)
 	}
-	if c.bodyRead.Store(true); len(body) < cap(body) {
+	c.bodyRead.Store(true)
+	if len(body) < cap(body) {
 		body = bytes.Clone(body) // a queue is charged only for the length, not the capacity
 	}
 	return body, nil
@@ -139,7 +141,8 @@ func unreadable(err error) *response {
 
 func valueOf(contentType string, body []byte) (value, error) {
 	kind, _, _ := strings.Cut(contentType, ";")
-	switch kind = strings.ToLower(strings.TrimSpace(kind)); {
+	kind = strings.ToLower(strings.TrimSpace(kind))
+	switch {
 	case !utf8.ValidString(contentType):
 		return value{}, errors.New("the Content-Type is not valid UTF-8")
 	case kind == "" || kind == formType:
@@ -221,7 +224,8 @@ func checkJSON(body []byte) error {
 	s := jsontext.Scanner{JSON: body}
 	s.Space()
 	problem := s.Value(jsontext.MaxDepth)
-	if s.Space(); problem == "" && s.At < len(body) {
+	s.Space()
+	if problem == "" && s.At < len(body) {
 		problem = s.Unexpected("the end")
 	}
 	switch {

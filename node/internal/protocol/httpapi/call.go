@@ -52,7 +52,8 @@ type call struct {
 func (c *call) token() (string, *response) {
 	header := c.request.Header.Get("Authorization")
 	scheme, token, _ := strings.Cut(header, " ")
-	if token = strings.TrimSpace(token); header != "" && (token == "" || !strings.EqualFold(scheme, "Bearer")) {
+	token = strings.TrimSpace(token)
+	if header != "" && (token == "" || !strings.EqualFold(scheme, "Bearer")) {
 		return "", failure(401, "unauthorized", "login-required", `Authorization must be "Bearer " and a token`)
 	}
 	return token, nil
@@ -60,13 +61,16 @@ func (c *call) token() (string, *response) {
 
 // readOptions reads the query and the Idempotency-Key.
 func (c *call) readOptions() (err error) {
-	c.timeout, c.limit = defaultTimeout, defaultLimit
+	c.timeout = defaultTimeout
+	c.limit = defaultLimit
 	if keys := c.request.Header[keyHeader]; keys != nil && c.route.method != http.MethodGet {
-		if c.key = unquote(keys[0]); len(keys) > 1 || c.key == "" || len(c.key) > maxKeyLength {
+		c.key = unquote(keys[0])
+		if len(keys) > 1 || c.key == "" || len(c.key) > maxKeyLength {
 			return fmt.Errorf("give one %s of 1 to %d bytes", keyHeader, maxKeyLength)
 		}
 	}
-	if c.optionBytes = len(c.request.URL.RawQuery); c.optionBytes == 0 {
+	c.optionBytes = len(c.request.URL.RawQuery)
+	if c.optionBytes == 0 {
 		return nil
 	}
 	if c.query, err = url.ParseQuery(c.request.URL.RawQuery); err != nil {

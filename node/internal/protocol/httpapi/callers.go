@@ -112,7 +112,8 @@ func (t *callerTable) logIn(id callerID, remote string) (*caller, error) {
 func (t *callerTable) leave(c *caller) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c.calls--; c.calls > 0 || c.dropped {
+	c.calls--
+	if c.calls > 0 || c.dropped {
 		return
 	}
 	c.login.Disconnect()
@@ -120,7 +121,9 @@ func (t *callerTable) leave(c *caller) {
 }
 
 func (t *callerTable) beginIdle(c *caller) {
-	c.idle, c.idleSince, t.idleCost = t.idle.PushBack(c), time.Now(), t.idleCost+c.cost
+	c.idle = t.idle.PushBack(c)
+	c.idleSince = time.Now()
+	t.idleCost += c.cost
 	for limit := cacheLimit(t.options.Budget); t.idleCost > limit && t.idle.Len() > 1; {
 		t.drop(t.idle.Front().Value.(*caller))
 	}
@@ -129,7 +132,8 @@ func (t *callerTable) beginIdle(c *caller) {
 func (t *callerTable) endIdle(c *caller) {
 	if c.idle != nil {
 		t.idle.Remove(c.idle)
-		c.idle, t.idleCost = nil, t.idleCost-c.cost
+		c.idle = nil
+		t.idleCost -= c.cost
 	}
 }
 
@@ -150,10 +154,12 @@ func (t *callerTable) sender(ctx context.Context, c *caller) (*sender, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil && !c.dropped {
-		c.sender, c.cost = s, c.cost+senderCost
+		c.sender = s
+		c.cost += senderCost
 		return s, nil
 	}
-	if memory.Release(budget.API, senderCost); err == nil {
+	memory.Release(budget.API, senderCost)
+	if err == nil {
 		go s.close()
 		err = auth.ErrDraining
 	}

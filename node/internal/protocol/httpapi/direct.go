@@ -106,7 +106,8 @@ func (s *Service) request(c *call) *response {
 	}
 	ctx, cancel := c.deliveryContext()
 	defer cancel()
-	d.From, d.AnswerWithin = r.runtime.URL()+requestPath+strconv.FormatUint(r.requests.Add(1), 10), d.Deadline
+	d.From = r.runtime.URL() + requestPath + strconv.FormatUint(r.requests.Add(1), 10)
+	d.AnswerWithin = d.Deadline
 	reply, err := r.runtime.Ask(ctx, d)
 	if err != nil {
 		return deliveryFailure(err, c.caller.login.Err())
@@ -116,10 +117,12 @@ func (s *Service) request(c *call) *response {
 
 // draft checks a call to an address, and returns the message and the caller's runtime.
 func (s *Service) draft(c *call) (r *sender, d host.Draft, refusal *response) {
-	if d.To, refusal = s.readAddress(c.name); refusal != nil {
+	d.To, refusal = s.readAddress(c.name)
+	if refusal != nil {
 		return nil, d, refusal
 	}
-	d.Value, d.Deadline = c.value.forHost(), c.timeout
+	d.Value = c.value.forHost()
+	d.Deadline = c.timeout
 	r, err := s.admitSends(c, 1)
 	if err != nil {
 		return nil, d, refusalOf(err)
@@ -203,7 +206,8 @@ func deliveryFailure(err, ended error) *response {
 	status, known := deliveryStatuses[e.Code]
 	switch {
 	case e.Answer != nil:
-		status, p.ReplyCode = 424, e.Answer.Code
+		status = 424
+		p.ReplyCode = e.Answer.Code
 		if contentType := contentTypeOf(e.Answer); contentType == textType {
 			p.Reply = message.AppendString(nil, e.Answer.Text())
 		} else if contentType == jsonType && json.Valid(e.Answer.Bytes()) {
@@ -213,7 +217,9 @@ func deliveryFailure(err, ended error) *response {
 	case errors.Is(ended, auth.ErrDenied):
 		status, p.Code, p.Reason, p.Text = 401, "unauthorized", "login-required", ended.Error()
 	default:
-		status, p.Code, p.Reason = 503, "no-message-node", "unavailable"
+		status = 503
+		p.Code = "no-message-node"
+		p.Reason = "unavailable"
 	}
 	return p.response(status)
 }

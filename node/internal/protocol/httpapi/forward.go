@@ -38,8 +38,10 @@ func NewForwarder(tunnel func(term string, conn net.Conn)) Forwarder {
 func (f Forwarder) To(term string) Owner { return Forwarder{term, f.transport} }
 
 func (f Forwarder) serve(c *call) *response {
-	in, target := c.request, *c.request.URL
-	target.Scheme, target.Host = "http", f.term
+	in := c.request
+	target := *c.request.URL
+	target.Scheme = "http"
+	target.Host = f.term
 	out := &http.Request{Method: methodOf(in), URL: &target, Header: http.Header{remoteHeader: {c.remote}}}
 	for _, name := range forwardedHeaders {
 		if values := in.Header[name]; values != nil { // even an empty key would let the transport retry the request
@@ -48,7 +50,8 @@ func (f Forwarder) serve(c *call) *response {
 	}
 	body := &forwardedBody{call: c}
 	if in.ContentLength != 0 {
-		out.Body, out.ContentLength = io.NopCloser(body), in.ContentLength
+		out.Body = io.NopCloser(body)
+		out.ContentLength = in.ContentLength
 	}
 	r, err := f.roundTrip(out.WithContext(in.Context()))
 	if err == nil {

@@ -176,7 +176,8 @@ func (t *keyTable) begin(o *outcome, c *call) *response {
 			return func() { j.Delete(o.stored) }
 		}
 	default:
-		if o.stored = ticket.Add(journal.APICall, o.encode(interrupted)); j.Sync() != nil {
+		o.stored = ticket.Add(journal.APICall, o.encode(interrupted))
+		if j.Sync() != nil {
 			return unavailable("the node's storage has failed")
 		}
 	}
@@ -214,7 +215,8 @@ func (t *keyTable) settle(o *outcome, r *response, route *route) {
 func (t *keyTable) finish(o *outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if close(o.done); o.result == nil || t.closed {
+	close(o.done)
+	if o.result == nil || t.closed {
 		delete(t.outcomes, o.id)
 	} else {
 		t.keep(o)
@@ -265,5 +267,6 @@ func (t *keyTable) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.memory.Release(budget.API, t.finished.cost)
-	t.closed, t.finished = true, shares{}
+	t.closed = true
+	t.finished = shares{}
 }

@@ -38,7 +38,8 @@ func (s *Service) listLogs(c *call) *response {
 }
 
 func (s *Service) appendToLog(c *call) pending {
-	document, trim := rooms.IsDocument(c.name), c.query.Get("trim")
+	document := rooms.IsDocument(c.name)
+	trim := c.query.Get("trim")
 	switch {
 	case document && c.value.form != message.Bytes: // every editor would report the document as damaged
 		return failure(415, "unsupported-payload", "", "the log of a Yjs document takes only updates, as %s", bytesType).done
@@ -96,10 +97,12 @@ func appendItem(b []byte, item rooms.LogItem) []byte {
 		item.Form == message.JSON && checkJSON(item.Value) != nil {
 		return append(b, `,"type":"gap"}`...)
 	}
-	if b = message.AppendString(append(b, `,"type":`...), item.Type); item.User != "" {
+	b = message.AppendString(append(b, `,"type":`...), item.Type)
+	if item.User != "" {
 		b = message.AppendString(append(b, `,"user":`...), item.User)
 	}
-	switch b = append(b, `,"`+valueMembers[item.Form]+`":`...); item.Form {
+	b = append(b, `,"`+valueMembers[item.Form]+`":`...)
+	switch item.Form {
 	case message.JSON:
 		b = append(b, item.Value...)
 	case message.Text:

@@ -14,8 +14,11 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 	if err != nil {
 		return failure(400, "bad-address", "bad-name", "%v", err).done
 	}
-	q, v := &c.message, c.value
-	q.At, q.ContentType, q.Text = to.String(), v.contentType, v.form == message.Text || v.form == message.JSON
+	q := &c.message
+	v := c.value
+	q.At = to.String()
+	q.ContentType = v.contentType
+	q.Text = v.form == message.Text || v.form == message.JSON
 	var record func(at string) (undo func())
 	if c.record != nil {
 		record = func(at string) func() { return c.record(confirmation(at)) }

@@ -56,7 +56,8 @@ type problem struct {
 
 func (p problem) response(status int) *response {
 	r := jsonResponse(p)
-	r.status, r.effect = status, p.Maybe || p.ReplyCode != 0
+	r.status = status
+	r.effect = p.Maybe || p.ReplyCode != 0
 	return r
 }
 
@@ -83,7 +84,8 @@ func Unavailable(w http.ResponseWriter, cause error) {
 
 // refused translates a refusal by the queue or room service, whose statuses are those of the native protocols.
 func refused(status uint64, p problem) *response {
-	switch p.Code = "refused"; p.Reason {
+	p.Code = "refused"
+	switch p.Reason {
 	case "not-found":
 		p.Code = "not-found"
 	case "login-required":
@@ -148,7 +150,8 @@ func (r *response) setHeaders(h http.Header, method string) {
 	if r.contentType == jsonType {
 		h["Content-Type"] = jsonHeader
 	} else if r.contentType != "" {
-		h["Content-Type"], h["X-Content-Type-Options"] = []string{r.contentType}, noSniff
+		h["Content-Type"] = []string{r.contentType}
+		h["X-Content-Type-Options"] = noSniff
 	}
 	if method == http.MethodGet {
 		h["Cache-Control"] = noStore

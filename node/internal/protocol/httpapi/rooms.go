@@ -12,7 +12,10 @@ import (
 // concurrently with those to other rooms.
 func (s *Service) broadcast(c *call) pending {
 	ctx, cancel := context.WithTimeout(s.ctx, c.timeout)
-	room, v, previous, ended := c.name, c.value, c.broadcasts[c.name], make(chan struct{})
+	room := c.name
+	v := c.value
+	previous := c.broadcasts[c.name]
+	ended := make(chan struct{})
 	if c.broadcasts != nil {
 		c.broadcasts[room] = ended
 	}

@@ -96,7 +96,8 @@ func (r *route) match(path string) (parameters [2]string, ok bool) {
 			return parameters, ok && path == ""
 		}
 		end := len(path)
-		if _, pattern, _ = strings.Cut(rest, "}"); pattern != "" {
+		_, pattern, _ = strings.Cut(rest, "}")
+		if pattern != "" {
 			end = strings.IndexByte(path, '/')
 		}
 		if end <= 0 {
@@ -113,7 +114,8 @@ func (c *call) findRoute() *response {
 	served := false
 	for i := 0; i < len(routes) && !served; i++ {
 		if names, ok := routes[i].match(path); ok {
-			c.route, c.escaped = &routes[i], names
+			c.route = &routes[i]
+			c.escaped = names
 			served = methodOf(r) == c.route.method || r.Method == http.MethodOptions
 		}
 	}

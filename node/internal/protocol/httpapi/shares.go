@@ -47,7 +47,8 @@ func (s *shares) takeExpired(now time.Time) (expired []*outcome) {
 func (s *shares) takeOldest(own *share) *outcome {
 	o := own.outcomes[0]
 	own.outcomes[0], own.outcomes = nil, own.outcomes[1:]
-	if own.cost, s.cost = own.cost-o.cost(), s.cost-o.cost(); len(own.outcomes) > 0 {
+	own.cost, s.cost = own.cost-o.cost(), s.cost-o.cost()
+	if len(own.outcomes) > 0 {
 		heap.Fix(&s.largest, own.index)
 	} else {
 		heap.Remove(&s.largest, own.index)
@@ -64,7 +65,8 @@ func (h shareHeap) Less(i, j int) bool { return h[i].cost > h[j].cost }
 
 func (h shareHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
+	h[i].index = i
+	h[j].index = j
 }
 
 func (h *shareHeap) Push(x any) {

@@ -30,7 +30,8 @@ type userReceipt struct {
 
 // authorizeUser returns a refusal unless the caller has a permission for the user whom the call names.
 func (s *Service) authorizeUser(c *call, use destinations.Use) *response {
-	login, resolver := c.caller.login, s.options.Queues.Resolver
+	login := c.caller.login
+	resolver := s.options.Queues.Resolver
 	if err := login.MayUseDestinations(); err != nil {
 		return refusalOf(err)
 	}
@@ -39,7 +40,8 @@ func (s *Service) authorizeUser(c *call, use destinations.Use) *response {
 	}
 	if topic := resolver.UserTopic(c.name); resolver.Authorize(login.User(), use, topic) != nil {
 		const format = "user %q needs the permission %s on the topic %s%s"
-		user, syntax := login.User(), resolver.Syntax()
+		user := login.User()
+		syntax := resolver.Syntax()
 		pattern := destinations.PatternOf(topic.Name, syntax)
 		return failure(403, "refused", "forbidden", format, user.ID(), use, pattern, rightsHint(user, syntax))
 	}
@@ -99,7 +101,8 @@ func (s *Service) sendToUser(c *call) pending {
 	if err != nil {
 		return refusalOf(err).done
 	}
-	sends, value := make([]*host.Sent, len(all)), c.value.forHost()
+	sends := make([]*host.Sent, len(all))
+	value := c.value.forHost()
 	for i, x := range all {
 		sends[i] = r.runtime.Post(host.Draft{To: x.Runtime.String() + userPath, Value: value, Deadline: c.timeout})
 	}
