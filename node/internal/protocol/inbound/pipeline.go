@@ -50,10 +50,12 @@ func (p *Pipeline) Send(b broker.Broker, source *Reader, m *broker.Message, conf
 func (p *Pipeline) complete(source *Reader, s *pipelinedSend, result error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.done, s.result = true, result
+	s.done = true
+	s.result = result
 	for len(p.sends) > 0 && p.sends[0].done {
 		if first := p.sends[0]; p.failure == nil {
-			if p.failure = first.confirm(first.result); p.failure != nil {
+			p.failure = first.confirm(first.result)
+			if p.failure != nil {
 				source.Stop(p.failure)
 			}
 		}

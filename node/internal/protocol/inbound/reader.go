@@ -38,7 +38,8 @@ func NewReader(conn net.Conn) *Reader {
 // Admit replaces the login deadline by an idle timeout, and stops the Reader when the login ends.
 func (r *Reader) Admit(login *auth.Login, idle time.Duration) {
 	r.mu.Lock()
-	r.deadline, r.idle = time.Time{}, idle
+	r.deadline = time.Time{}
+	r.idle = idle
 	r.mu.Unlock()
 	login.OnEnd(r.Stop)
 }
