@@ -55,7 +55,8 @@ func Transit(m *broker.Message, attempt int) *message.Transit {
 	t := &message.Transit{AMQP: m.AMQP, Persistent: m.Durable, TTL: TTL(m), Attempt: attempt}
 	if m.BodyInAMQP {
 		if at := bytes.Index(m.AMQP, m.Body); at > 0 {
-			t.AMQP, t.BodyAt = slices.Concat(m.AMQP[:at], m.AMQP[at+len(m.Body):]), at
+			t.AMQP = slices.Concat(m.AMQP[:at], m.AMQP[at+len(m.Body):])
+			t.BodyAt = at
 		}
 	}
 	return t
@@ -69,7 +70,8 @@ func Message(p *message.Properties, body []byte, user string) (*broker.Message, 
 		ID: p.MessageID, Type: p.MessageType, Timestamp: p.Timestamp,
 	}
 	if priority := p.MessagePriority; priority != nil {
-		if m.SetPriority(*priority); m.Priority() != *priority {
+		m.SetPriority(*priority)
+		if m.Priority() != *priority {
 			return nil, fmt.Errorf("the message priority must be 0 to %d, got %d", broker.MaxPriority, *priority)
 		}
 	}
@@ -98,9 +100,11 @@ func restore(m *broker.Message, t *message.Transit) error {
 	if t.BodyAt > len(t.AMQP) {
 		return fmt.Errorf("bodyAt is %d, but amqp has only %d bytes", t.BodyAt, len(t.AMQP))
 	}
-	if m.AMQP = t.AMQP; t.BodyAt > 0 {
+	m.AMQP = t.AMQP
+	if t.BodyAt > 0 {
 		m.AMQP = slices.Concat(t.AMQP[:t.BodyAt], m.Body, t.AMQP[t.BodyAt:])
-		m.Body, m.BodyInAMQP = m.AMQP[t.BodyAt:][:len(m.Body)], true
+		m.Body = m.AMQP[t.BodyAt:][:len(m.Body)]
+		m.BodyInAMQP = true
 	}
 	return convert.Adopt(m)
 }
