@@ -117,7 +117,8 @@ func checkURL(text string) error {
 }
 
 func (c *Config) loadKeys(w destinations.Webhook) error {
-	key, text := "secret", w.Secret
+	key := "secret"
+	text := w.Secret
 	if w.SecretFile != "" {
 		if w.Secret != "" {
 			return errors.New("secretFile: give either secret or secretFile")
@@ -129,7 +130,8 @@ func (c *Config) loadKeys(w destinations.Webhook) error {
 		if err != nil {
 			return fmt.Errorf("secretFile: %w", err)
 		}
-		key, text = "secretFile", string(data)
+		key = "secretFile"
+		text = string(data)
 	}
 	all, warning, err := parseSecrets(text)
 	if err != nil {

@@ -149,7 +149,8 @@ func (x *dispatcher) close() {
 
 // step starts the requests that can start, and returns the time until the next step is due.
 func (x *dispatcher) step(requests context.Context) time.Duration {
-	now, next := time.Now(), time.Hour
+	now := time.Now()
+	next := time.Hour
 	if config := x.hook.config.Load(); config != x.config {
 		if x.config != nil && config.url != x.config.url {
 			x.throttle = throttle{}
@@ -188,7 +189,9 @@ func (x *dispatcher) step(requests context.Context) time.Duration {
 // those behind a running job while another request could start. A failing or slow group thus leaves capacity for the
 // others.
 func (x *dispatcher) room(window, limit int) int {
-	ready, queued, bytes := 0, 0, x.sending
+	ready := 0
+	queued := 0
+	bytes := x.sending
 	for _, j := range x.waiting {
 		first := x.busy[j.Message.OrderKey()]
 		_, delayed := x.delayed[first]
@@ -260,7 +263,8 @@ func (x *dispatcher) start(ctx context.Context, limit int, now time.Time) {
 			return false
 		}
 		x.sending += j.sendingSize()
-		if x.running++; group != "" {
+		x.running++
+		if group != "" {
 			x.busy[group] = j
 		}
 		go x.request(ctx, j, x.config)
@@ -285,7 +289,8 @@ func (x *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	defer x.hook.Budget.Release(budget.Buffers, cap(body))
 	began := time.Now()
 	j.outcome = post(ctx, x.hook.transport, config, id, body)
-	if j.outcome.took = time.Since(began); ctx.Err() == nil {
+	j.outcome.took = time.Since(began)
+	if ctx.Err() == nil {
 		x.hook.monitor.note(id, j.outcome)
 	}
 }
@@ -319,9 +324,11 @@ func (x *dispatcher) finish(j *job) {
 
 // retryPause returns the time before a failed job's next attempt, and whether a redeliveryDelay is configured for it.
 func (x *dispatcher) retryPause(j *job) (pause time.Duration, configured bool) {
-	name, first := j.Message.To.Name, firstRetry
+	name := j.Message.To.Name
+	first := firstRetry
 	settings := x.hook.Resolver.Settings(name)
-	if configured = x.hook.Resolver.SetsRedeliveryDelay(name); configured {
+	configured = x.hook.Resolver.SetsRedeliveryDelay(name)
+	if configured {
 		first = settings.Rest
 	}
 	if j.Attempt == settings.Attempts { // the last attempt: the message becomes a dead letter

@@ -33,7 +33,8 @@ type hook struct {
 // create it; the hook then keeps retrying.
 func startHook(ctx context.Context, o Options, c *Config) *hook {
 	h := &hook{Options: o, changed: make(chan struct{}, 1), transport: newTransport(o.dial), done: make(chan struct{})}
-	h.monitor.logger, h.monitor.stats.Name = o.Logger.With("webhook", c.name), c.name
+	h.monitor.logger = o.Logger.With("webhook", c.name)
+	h.monitor.stats.Name = c.name
 	h.config.Store(c)
 	ctx, h.cancel = context.WithCancel(ctx)
 	run, err := h.attach(ctx)
@@ -103,7 +104,8 @@ func (h *hook) consumeFormerTopic(x *dispatcher) error {
 
 // subscription returns the state of the webhook's subscription, if it has one.
 func (h *hook) subscription() (state broker.SubscriptionState, found bool) {
-	all, id := h.Broker.Subscriptions(), subscriptionID(h.config.Load().name)
+	all := h.Broker.Subscriptions()
+	id := subscriptionID(h.config.Load().name)
 	i := slices.IndexFunc(all, func(s broker.SubscriptionState) bool { return s.ID == id })
 	if i < 0 {
 		return state, false

@@ -42,7 +42,9 @@ func (m *monitor) note(id string, o outcome) {
 		m.suppressed++
 	default:
 		m.logger.Warn("webhook request failed", "id", id, "error", o.cause, "suppressed", m.suppressed)
-		m.logged, m.suppressed, m.failing = time.Now(), 0, true
+		m.logged = time.Now()
+		m.suppressed = 0
+		m.failing = true
 	}
 }
 

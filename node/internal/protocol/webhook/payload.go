@@ -50,8 +50,12 @@ func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, bo
 	}
 	data := &e.Data
 	data.Destination, data.User, data.ContentType, data.Headers = to.String(), m.User, m.ContentType, headersOf(m)
-	data.ReplyTo, data.CorrelationID, data.Group, data.LastValue = m.ReplyTo, m.CorrelationID, m.Group, m.LastValue
-	data.MessageID, data.MessageType = m.ID, m.Type
+	data.ReplyTo = m.ReplyTo
+	data.CorrelationID = m.CorrelationID
+	data.Group = m.Group
+	data.LastValue = m.LastValue
+	data.MessageID = m.ID
+	data.MessageType = m.Type
 	mediaType, _, _ := strings.Cut(strings.ToLower(m.ContentType), ";")
 	mediaType = strings.TrimSpace(mediaType)
 	isJSON := mediaType == "application/json" || strings.HasSuffix(mediaType, "+json")
@@ -69,7 +73,8 @@ func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, bo
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false)
 	if encoder.Encode(&e) != nil { // Value is not valid JSON; the encoder's check keeps it from injecting fields
-		data.Value, data.Text = nil, new(string(m.Body))
+		data.Value = nil
+		data.Text = new(string(m.Body))
 		_ = encoder.Encode(&e) // strings always encode
 	}
 	body = bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))

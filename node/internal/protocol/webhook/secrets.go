@@ -50,7 +50,8 @@ func unwrap(words []string) (secrets []string, ambiguous bool) {
 		case i == 0 || !isFullLine(words[i-1]) || strings.Contains(word, "_"):
 			secrets = append(secrets, word)
 		case base64.RawStdEncoding.DecodedLen(len(strings.TrimRight(word, "="))) >= minKeyBytes:
-			secrets, ambiguous = append(secrets, word), true
+			secrets = append(secrets, word)
+			ambiguous = true
 		case len(word)%4 == 0 || len(word) >= 16: // not a short remark
 			secrets[len(secrets)-1] += word
 		default:

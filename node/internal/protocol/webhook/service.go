@@ -49,7 +49,8 @@ func (s *Service) Configure(all []*Config) {
 	if s.ctx.Err() != nil {
 		return
 	}
-	replaced, wanted := s.hooks, map[string]address.Reading{}
+	replaced := s.hooks
+	wanted := map[string]address.Reading{}
 	s.hooks = map[string]*hook{}
 	for _, c := range all {
 		if h := replaced[c.name]; h != nil && h.config.Load().from == c.from {
@@ -136,7 +137,8 @@ func (s *Service) Stats() (all []Stats) {
 		delete(backlogs, name)
 		if from := h.config.Load().from; from.Routing == address.Anycast {
 			for _, state := range states() {
-				if state.At.Parameters = ""; state.At == from.Destination {
+				state.At.Parameters = ""
+				if state.At == from.Destination {
 					stats.Backlog += state.Waiting + state.Held
 				}
 			}

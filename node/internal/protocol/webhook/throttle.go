@@ -35,9 +35,12 @@ func (t *throttle) note(o outcome, now time.Time) {
 	var wait time.Duration
 	switch o.result {
 	case Delivered:
-		t.pause, t.streak = 0, 0
+		t.pause = 0
+		t.streak = 0
 	case Failed:
-		if t.pause, t.streak = 0, t.streak+1; o.overloaded {
+		t.pause = 0
+		t.streak++
+		if o.overloaded {
 			wait = max(firstPause, o.retryAfter)
 		} else if t.streak >= longStreak {
 			wait = firstPause
