@@ -211,7 +211,8 @@ func appendEntry(b []byte, e *engine.Entry, now time.Time) []byte {
 	b = append(b, '{')
 	extra := e.Extra
 	if imitatesKnownMember(extra) { // custom data goes first: case-insensitive parsers keep the last member
-		b, extra = append(append(b, extra[1:len(extra)-1]...), ','), nil
+		b = append(append(b, extra[1:len(extra)-1]...), ',')
+		extra = nil
 	}
 	b = message.AppendString(append(b, `"url":`...), e.URL.String())
 	if e.URL.Scheme() == "hyperty" {

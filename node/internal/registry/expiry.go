@@ -149,7 +149,8 @@ func (r *Registry) Absent(runtime address.Address) {
 			return current
 		}
 		next := *current
-		next.Live, next.Absent = false, true
+		next.Live = false
+		next.Absent = true
 		return &next
 	})
 }
@@ -161,7 +162,8 @@ func (r *Registry) Returned(runtime address.Address) {
 			return current
 		}
 		next := *current
-		next.Live, next.Absent = true, false
+		next.Live = true
+		next.Absent = false
 		return &next
 	})
 }
@@ -225,7 +227,8 @@ func (d deadlines) Len() int           { return len(d) }
 func (d deadlines) Less(i, j int) bool { return d[i].at.Before(d[j].at) }
 func (d deadlines) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
-	d[i].index, d[j].index = i, j
+	d[i].index = i
+	d[j].index = j
 }
 func (d *deadlines) Push(x any) {
 	x.(*deadline).index = len(*d)

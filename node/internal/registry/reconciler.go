@@ -76,7 +76,8 @@ func (c *Reconciler) Run(stop <-chan struct{}) {
 func (c *Reconciler) takeDue() (due []address.Address) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, cutOff := c.registry.Now(), c.registry.CutOff()
+	now := c.registry.Now()
+	cutOff := c.registry.CutOff()
 	for runtime, since := range c.suspects {
 		if cutOff {
 			c.suspects[runtime] = now // a partitioned node cannot tell which runtimes are disconnected

@@ -88,7 +88,8 @@ func (r *Registry) change(url address.Address, held int, change edit) *refusal.E
 		if r.Local != nil {
 			return next, nil
 		}
-		before, after = current, next
+		before = current
+		after = next
 		// The deadline is updated inside Engine.Change, so that it matches the last of several concurrent changes.
 		if next == nil {
 			r.expiry.forget(url)
@@ -279,7 +280,8 @@ func (r *Registry) Registered(entity address.Address) (address.Address, *refusal
 
 // notify publishes to <entity>/registration if an entry became live, stopped being live, or moved to another runtime.
 func (r *Registry) notify(bus engine.Bus, before, after *engine.Entry) {
-	wasLive, live := before != nil && before.Live, after != nil && after.Live
+	wasLive := before != nil && before.Live
+	live := after != nil && after.Live
 	if wasLive == live && (!live || before.Runtime == after.Runtime) {
 		return
 	}
