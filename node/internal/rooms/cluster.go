@@ -102,7 +102,8 @@ func (c *Cluster) update(change func(*status)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.status
-	if change(&c.status); c.status != before {
+	change(&c.status)
+	if c.status != before {
 		putToken(c.changed)
 	}
 	text, _ := json.Marshal(c.status)
@@ -113,10 +114,12 @@ func (c *Cluster) update(change func(*status)) {
 // version that publishes no status. pending is true while a peer has neither sent a status nor finished syncing.
 func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, all, pending bool) {
 	c.mu.Lock()
-	nodes, all = map[*mesh.Peer]status{nil: c.status}, true
+	nodes = map[*mesh.Peer]status{nil: c.status}
+	all = true
 	c.mu.Unlock()
 	for _, peer := range c.mesh.Peers() {
-		synced, rows := peer.Synced(), c.table.Rows(statusKey)
+		synced := peer.Synced()
+		rows := c.table.Rows(statusKey)
 		var s status
 		switch i := slices.IndexFunc(rows, func(r mesh.Row) bool { return r.Peer == peer }); {
 		case peer.Gone():
@@ -135,7 +138,8 @@ func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, all, pending bool) {
 // elsewhere. While there is no owner, the node keeps serving them, unless the mesh reports that it stands aside.
 func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 	defer c.update(func(own *status) { *own = status{} })
-	maxUnknown, unknown := int(2*c.mesh.Timeout()/statusInterval), 0
+	maxUnknown := int(2 * c.mesh.Timeout() / statusInterval)
+	unknown := 0
 	for ticks := time.Tick(statusInterval); ; {
 		select {
 		case <-ticks:
@@ -144,7 +148,8 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 		}
 		c.control.Lock()
 		holder, _ := c.lease.Holder()
-		if unknown++; !holder.Serving || holder.Term == c.term && (c.owner == nil || !c.owner.Gone()) {
+		unknown++
+		if !holder.Serving || holder.Term == c.term && (c.owner == nil || !c.owner.Gone()) {
 			unknown = 0
 		}
 		_, all, _ := c.statuses()
@@ -209,7 +214,8 @@ func (c *Cluster) serve(ctx context.Context, from *mesh.Peer, q *call) (r result
 		return r, errNotOwner
 	}
 	if q.Do == doTakeOver {
-		c.term, c.owner = q.Term, from
+		c.term = q.Term
+		c.owner = from
 		c.update(func(own *status) { own.Coordinator = q.Coordinator })
 	}
 	return s.execute(q)

@@ -83,7 +83,8 @@ func (c *coordinator) set(partitions partitionSet, at *place) {
 	defer c.mu.Unlock()
 	for p := range c.places {
 		if partitions.has(p) {
-			if c.places[p] = at; at != nil {
+			c.places[p] = at
+			if at != nil {
 				c.services[p] = at.status.Service
 			}
 		}
@@ -147,10 +148,12 @@ func (c *coordinator) survey(ctx context.Context) (supported, ready bool) {
 		}
 		i := slices.IndexFunc(c.nodes, func(n *place) bool { return n.peer == peer })
 		if i < 0 {
-			i, c.nodes = len(c.nodes), append(c.nodes, &place{peer: peer, seen: time.Now()})
+			i = len(c.nodes)
+			c.nodes = append(c.nodes, &place{peer: peer, seen: time.Now()})
 		}
 		n := c.nodes[i]
-		if n.status = s; !n.known || s.Coordinator != c.id {
+		n.status = s
+		if !n.known || s.Coordinator != c.id {
 			n.known = c.takeOver(ctx, n) == nil
 		}
 		ready = ready && (n.known || time.Since(n.seen) > 2*c.cluster.mesh.Timeout())
@@ -185,11 +188,13 @@ func (c *coordinator) plan(supported bool) map[route]partitionSet {
 			mover{c.cluster.service.Load()}.handOver(allPartitions)
 			return nil
 		}
-		if occupied |= n.status.Occupied; n.known && !n.status.Leaving {
+		occupied |= n.status.Occupied
+		if n.known && !n.status.Leaving {
 			nodes = append(nodes, n)
 		}
 	}
-	table, stay := c.table(), c.staying(immovable)
+	table := c.table()
+	stay := c.staying(immovable)
 	if !supported || len(nodes) == 0 { // an earlier version could become the owner, and would serve all rooms itself
 		stay = allPartitions
 	}
@@ -283,6 +288,7 @@ func (c *coordinator) command(ctx context.Context, at *place, q *call) (result, 
 	if at == c.home {
 		return mover{c.service}.execute(q)
 	}
-	q.Coordinator, q.Term = c.id, c.term
+	q.Coordinator = c.id
+	q.Term = c.term
 	return c.cluster.call(ctx, at.peer, q)
 }

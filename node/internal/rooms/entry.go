@@ -47,7 +47,8 @@ func (e *entry) acknowledged() {
 	if e.reached != nil {
 		e.reached()
 	}
-	if e.endUnreached(); e.batch.Seq > e.sender.sent.reached {
+	e.endUnreached()
+	if e.batch.Seq > e.sender.sent.reached {
 		e.sender.sent.reached = e.batch.Seq
 		e.sender.feed.reportProgress(e.size(), e.lazy)
 	}
@@ -63,7 +64,8 @@ func (e *entry) endUnreached() {
 
 // release drops one reference.
 func (e *entry) release() {
-	if e.references--; e.references > 0 {
+	e.references--
+	if e.references > 0 {
 		return
 	}
 	e.room.service.options.Budget.Release(budget.Messages, e.charged)
@@ -95,7 +97,8 @@ func (q *entryQueue) push(e *entry) {
 func (q *entryQueue) take(n int) []*entry {
 	taken := slices.Clone(q.entries[:n])
 	clear(q.entries[:n])
-	if q.entries = q.entries[n:]; len(q.entries) == 0 {
+	q.entries = q.entries[n:]
+	if len(q.entries) == 0 {
 		q.entries = nil
 	}
 	for _, e := range taken {

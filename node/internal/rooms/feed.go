@@ -67,8 +67,10 @@ func (f *feed) push(e *entry) {
 // reportProgress schedules a report to the member on the delivery of its batches. A lazy report waits up to reportDelay
 // for another packet to carry it, unless more than maxUnreported bytes are unreported.
 func (f *feed) reportProgress(bytes int, lazy bool) {
-	m, first := f.member, !f.member.sent.changed
-	m.sent.changed, m.sent.unreported = true, m.sent.unreported+bytes
+	m := f.member
+	first := !f.member.sent.changed
+	m.sent.changed = true
+	m.sent.unreported += bytes
 	if !lazy || m.sent.unreported > maxUnreported {
 		f.reportNow()
 	} else if first {
@@ -77,13 +79,15 @@ func (f *feed) reportProgress(bytes int, lazy bool) {
 }
 
 func (f *feed) reportNow() {
-	if f.reportDue = f.member.sent.changed; f.reportDue {
+	f.reportDue = f.member.sent.changed
+	if f.reportDue {
 		f.schedule()
 	}
 }
 
 func (f *feed) probe() {
-	f.probing, f.probeIndex = true, f.index
+	f.probing = true
+	f.probeIndex = f.index
 	f.schedule()
 }
 
@@ -111,7 +115,8 @@ func (f *feed) window() int { return roomWindow / len(f.member.room.members) }
 // load returns the numbers of prompt and lazy packets in flight, and their total size.
 func (f *feed) load() (prompt, lazy, bytes int) {
 	for _, p := range f.inFlight {
-		if bytes += p.charged; p.lazy {
+		bytes += p.charged
+		if p.lazy {
 			lazy++
 		}
 	}
@@ -147,7 +152,9 @@ func (f *feed) next() (*packet, error) {
 		small := lazy < roomwire.MaxLazyPackets && bytes+p.charged <= roomwire.MaxLazyBytes
 		p.lazy = small && f.index > 0 && m.absence == nil && !slices.ContainsFunc(p.entries, (*entry).awaited)
 	}
-	f.index, f.probing, f.inFlight = f.index+1, false, append(f.inFlight, p)
+	f.index++
+	f.probing = false
+	f.inFlight = append(f.inFlight, p)
 	return p, nil
 }
 
@@ -163,7 +170,9 @@ func (f *feed) last() *packet {
 func (f *feed) fill(p *packet) error {
 	m := f.member
 	limit := min(max(f.window()/maxInFlight, minPacketSize), maxPacketSize)
-	size, listed, queued := 0, 0, 0
+	size := 0
+	listed := 0
+	queued := 0
 	for ; listed < len(f.roster) && size < limit; listed++ {
 		size += len(f.roster[listed].record)
 	}
@@ -174,18 +183,22 @@ func (f *feed) fill(p *packet) error {
 		return err
 	}
 	if m.sent.changed {
-		m.sent.changed, m.sent.unreported, f.reportDue = false, 0, false
+		m.sent.changed = false
+		m.sent.unreported = 0
+		f.reportDue = false
 		p.data = append(p.data, m.sent.progress().Record()...)
 	}
 	p.charged, p.data, p.entries = size, slices.Grow(p.data, size), f.queue.take(queued)
 	for _, other := range f.roster[:listed] {
 		p.data = append(p.data, other.introduction()...)
 	}
-	if f.roster = f.roster[listed:]; len(f.roster) == 0 {
+	f.roster = f.roster[listed:]
+	if len(f.roster) == 0 {
 		f.roster = nil
 	}
 	for _, e := range p.entries {
-		p.data, p.confirm = append(p.data, e.record...), p.confirm || e.freed != nil
+		p.data = append(p.data, e.record...)
+		p.confirm = p.confirm || e.freed != nil
 	}
 	return nil
 }
@@ -214,7 +227,8 @@ func (f *feed) release() {
 	for _, p := range f.inFlight {
 		p.releaseEntries()
 	}
-	f.roster, f.inFlight = nil, nil
+	f.roster = nil
+	f.inFlight = nil
 }
 
 func (p *packet) releaseEntries() {

@@ -48,13 +48,15 @@ func newFeeder(s *Service, runtime *host.Runtime, from address.Address) *feeder 
 }
 
 func (f *feeder) schedule(m *member) {
-	if f.due = append(f.due, m); len(f.due) == 1 && !f.collecting {
+	f.due = append(f.due, m)
+	if len(f.due) == 1 && !f.collecting {
 		putToken(f.wake)
 	}
 }
 
 func (f *feeder) reportLater(m *member) {
-	if f.unreported = append(f.unreported, m); len(f.unreported) == 1 {
+	f.unreported = append(f.unreported, m)
+	if len(f.unreported) == 1 {
 		f.service.after(reportDelay, func() {
 			for _, m := range f.unreported {
 				m.feed.reportNow()
@@ -100,7 +102,8 @@ func (f *feeder) round(request func()) {
 	var packets []*packet
 	f.service.locked(func() {
 		f.collecting = true
-		if f.settle(); request != nil {
+		f.settle()
+		if request != nil {
 			request()
 		}
 		f.collecting = false
@@ -131,7 +134,8 @@ func (f *feeder) collect() (packets []*packet) {
 			f.service.after(memoryRetry, func() { f.schedule(m) })
 		case p != nil:
 			packets = append(packets, p)
-			if m.feed.scheduled = m.feed.waiting(); m.feed.scheduled {
+			m.feed.scheduled = m.feed.waiting()
+			if m.feed.scheduled {
 				f.schedule(m)
 			}
 		default:
@@ -142,8 +146,11 @@ func (f *feeder) collect() (packets []*packet) {
 }
 
 func (f *feeder) post(p *packet, more bool) {
-	m, post, data := p.member, f.runtime.Post, p.data
-	if p.data = nil; p.confirm { // the runtime makes a copy
+	m := p.member
+	post := f.runtime.Post
+	data := p.data
+	p.data = nil
+	if p.confirm { // the runtime makes a copy
 		post = f.runtime.PostRequest
 	}
 	done := func(err error) { f.finish(p, err) }
@@ -158,7 +165,8 @@ func (f *feeder) finish(p *packet, err error) {
 	f.service.options.Budget.Release(budget.Buffers, p.charged)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p.failed, f.finished = err != nil, append(f.finished, p)
+	p.failed = err != nil
+	f.finished = append(f.finished, p)
 	if p.failed || !p.lazy {
 		putToken(f.wake)
 	} else if len(f.finished) == 1 {

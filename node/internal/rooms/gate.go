@@ -117,7 +117,8 @@ func (g *gate) permits(user *destinations.User, use destinations.Use, topic addr
 
 // access reports whether the login may send in a room. It returns an error if the login may not even observe.
 func (g *gate) access(login *auth.Login, room string) (writes bool, err error) {
-	user, topic := login.User(), g.topic(room)
+	user := login.User()
+	topic := g.topic(room)
 	writes = g.permits(user, destinations.Send, topic) && g.permits(user, destinations.Consume, topic)
 	if !writes && !g.permits(user, destinations.Observe, topic) {
 		err = forbidden("user %q needs the permissions send and consume, or observe, on the topic %s",
@@ -137,7 +138,8 @@ func (g *gate) needsNode(m *member) bool {
 // rate returns the lowest limit on a client's messages per second, or 0 if there is none.
 func (g *gate) rate() int {
 	limits := g.resolver.Limits()
-	connection, user := limits.PerConnection.MessagesPerSecond, limits.PerUser.MessagesPerSecond
+	connection := limits.PerConnection.MessagesPerSecond
+	user := limits.PerUser.MessagesPerSecond
 	return min(cmp.Or(connection, user), cmp.Or(user, connection))
 }
 

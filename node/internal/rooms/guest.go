@@ -180,7 +180,8 @@ func (r *room) serveGuest(q *call, reached chan<- bool) (answer result, err erro
 	case doHasSecret:
 		answer.HasSecret = slices.ContainsFunc(r.members, hasSecret)
 	case doBroadcast:
-		if answer.Count = len(r.members); answer.Count > 0 {
+		answer.Count = len(r.members)
+		if answer.Count > 0 {
 			err = r.postGuest(q.Member, q.User, q.Body, reached)
 		} else if answer.Incomplete {
 			err = errReturning

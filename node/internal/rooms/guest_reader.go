@@ -105,13 +105,15 @@ func (r *guestReader) readSnapshot(answer roomwire.LogAnswer, first []byte) erro
 func (r *guestReader) readBatches(answer roomwire.LogAnswer, payload []byte) error {
 	batches, err := roomwire.ReadLogBatches(payload)
 	trimmed := answer.Index > r.at.Index
-	if r.at = answer.LogPosition; trimmed {
+	r.at = answer.LogPosition
+	if trimmed {
 		r.add(LogGap, "", nil)
 	}
 	for _, b := range batches {
 		for ; len(b.Body) > 0 && !r.full(); b = b.Skip(1) {
 			known := b.First <= r.ahead[b.Writer]
-			if r.at.Index++; r.ahead[b.Writer] <= b.First {
+			r.at.Index++
+			if r.ahead[b.Writer] <= b.First {
 				delete(r.ahead, b.Writer)
 			}
 			if content, _, _ := roomwire.CutSized(b.Body); !known {
@@ -126,7 +128,11 @@ func (r *guestReader) readBatches(answer roomwire.LogAnswer, payload []byte) err
 func (r *guestReader) add(kind, user string, content []byte) {
 	item := LogItem{Type: LogGap, Position: r.position()}
 	if len(content) > 0 {
-		item.Type, item.User, item.Form, item.Value = kind, user, message.Form(content[0]), content[1:]
+		item.Type = kind
+		item.User = user
+		item.Form = message.Form(content[0])
+		item.Value = content[1:]
 	}
-	r.items, r.bytes = append(r.items, item), r.bytes+len(content)+len(item.Position)
+	r.items = append(r.items, item)
+	r.bytes = r.bytes + len(content) + len(item.Position)
 }

@@ -83,7 +83,8 @@ func (s mover) served() (all, occupied, immovable partitionSet) {
 			if p == nil {
 				continue
 			}
-			if all.add(i); p.members > 0 {
+			all.add(i)
+			if p.members > 0 {
 				occupied.add(i)
 			}
 			if p.immovable > 0 {

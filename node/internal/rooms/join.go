@@ -52,7 +52,8 @@ func (s joiner) redirect(m *member, q *roomwire.Request) (answer roomwire.Answer
 		s.coordinator.recall(q.Room)
 		return answer, errMoving
 	}
-	if answer.Service, _ = s.coordinator.locate(q.Room); answer.Service == "" {
+	answer.Service, _ = s.coordinator.locate(q.Room)
+	if answer.Service == "" {
 		return answer, errMoving
 	}
 	answer.Proof = s.gate.ticket(m.id, q, s.opensLog(q))
@@ -82,7 +83,8 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	if m.unreserve, err = s.reserve(login, m.runtime); err != nil {
 		return err
 	}
-	m.user, m.terms = login.User().ID(), admitted.terms
+	m.user = login.User().ID()
+	m.terms = admitted.terms
 	s.rooms[q.Room], s.members[m.id], s.byRuntime[url] = r, m, append(s.byRuntime[url], m)
 	r.partition.count(m, 1)
 	r.add(m, q)

@@ -59,7 +59,8 @@ func (s guests) listAll(ctx context.Context, after string) (all result, err erro
 			return all, errMoving
 		}
 		all.Partitions |= r.Partitions
-		all.Rooms, all.Incomplete = append(all.Rooms, r.Rooms...), all.Incomplete || r.Incomplete
+		all.Rooms = append(all.Rooms, r.Rooms...)
+		all.Incomplete = all.Incomplete || r.Incomplete
 	}
 	if all.Partitions != allPartitions {
 		return all, errMoving

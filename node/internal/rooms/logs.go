@@ -41,7 +41,8 @@ type logService struct {
 func StartLogs(runtime *host.Runtime, store *roomlog.Store, o Options) error {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &logService{store: store, gate: newGate(o), budget: o.Budget, ctx: ctx}
-	s.held, s.waiting = map[address.Address]int{}, map[string]chan struct{}{}
+	s.held = map[address.Address]int{}
+	s.waiting = map[string]chan struct{}{}
 	go func() {
 		<-runtime.Done()
 		stop()
@@ -102,7 +103,8 @@ func (s *logService) inOrder(c *logCall, mayWait bool, run func()) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	earlier, done := s.waiting[c.Room], make(chan struct{})
+	earlier := s.waiting[c.Room]
+	done := make(chan struct{})
 	s.waiting[c.Room] = done
 	go func() {
 		if earlier != nil {
@@ -112,7 +114,8 @@ func (s *logService) inOrder(c *logCall, mayWait bool, run func()) error {
 		s.release(c.runtime, cost)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if close(done); s.waiting[c.Room] == done {
+		close(done)
+		if s.waiting[c.Room] == done {
 			delete(s.waiting, c.Room)
 		}
 	}()
@@ -149,7 +152,8 @@ func readLogCall(m *host.Message) (c *logCall, payload []byte, err error) {
 		return nil, nil, fmt.Errorf("invalid request about a log: %w", err)
 	}
 	sender, err := address.Parse(m.From)
-	if c.runtime = sender.Entity(); err != nil || !c.runtime.IsRuntime() {
+	c.runtime = sender.Entity()
+	if err != nil || !c.runtime.IsRuntime() {
 		return nil, nil, errors.New("the request must come from an address below the client's runtime URL")
 	}
 	if err := roomwire.CheckName(c.Room); err != nil {
@@ -226,7 +230,8 @@ func (s *logService) release(runtime address.Address, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.budget.Release(budget.Buffers, bytes)
-	if s.held[runtime] -= bytes; s.held[runtime] == 0 {
+	s.held[runtime] -= bytes
+	if s.held[runtime] == 0 {
 		delete(s.held, runtime)
 	}
 }

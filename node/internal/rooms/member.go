@@ -49,7 +49,8 @@ func (m *member) describe(state json.RawMessage) {
 
 func (m *member) presence() roomwire.Event {
 	e := roomwire.Event{Type: roomwire.Present, Number: m.number, Address: m.address, User: m.user, State: m.state}
-	e.ID, e.ReadOnly = roomwire.ListedID(m.id, m.terms.ReadOnly), m.terms.ReadOnly
+	e.ID = roomwire.ListedID(m.id, m.terms.ReadOnly)
+	e.ReadOnly = m.terms.ReadOnly
 	return e
 }
 

@@ -44,7 +44,8 @@ func newPartition(before handoff) *partition {
 
 // count adjusts the member counts by change, which is 1 for a join and -1 for a departure.
 func (p *partition) count(m *member, change int) {
-	if p.members += change; !m.movable {
+	p.members += change
+	if !m.movable {
 		p.immovable += change
 	}
 }

@@ -5,9 +5,11 @@ import "slices"
 // balance assigns each partition to a node, given as an index below nodes. present has the current assignment, with -1
 // for none. No node gets more than its share, and as few partitions as possible move. Partitions in skip get -1.
 func balance(present [Partitions]int, skip partitionSet, nodes int) (next [Partitions]int) {
-	share, load := (Partitions+nodes-1)/nodes, make([]int, nodes)
+	share := (Partitions + nodes - 1) / nodes
+	load := make([]int, nodes)
 	for p, node := range present {
-		if next[p] = -1; node >= 0 && !skip.has(p) && load[node] < share {
+		next[p] = -1
+		if node >= 0 && !skip.has(p) && load[node] < share {
 			next[p] = node
 			load[node]++
 		}

@@ -26,7 +26,8 @@ func readOnlyPart(r *room, b *roomwire.Batch) (body []byte) {
 	toOldestWriter := b.To != 0 && b.To == r.oldestWriter()
 	for rest := b.Body; len(rest) > 0; {
 		form, value, next := roomwire.NextMessage(rest)
-		if rest = next; form != message.Bytes || len(value) < 2 {
+		rest = next
+		if form != message.Bytes || len(value) < 2 {
 			continue
 		}
 		if value[0] == yjsPull || value[0] == yjsAwareness || toOldestWriter && string(value) == yjsEmptyAnswer {

@@ -64,7 +64,8 @@ func (c *recovery) makeSpace() bool {
 // admit reports whether a join resumes a membership from before the restart or move. If so, it starts or extends the
 // recovery.
 func (c *recovery) admit(id string, q *roomwire.Request) bool {
-	service, now := c.room.service, time.Now()
+	service := c.room.service
+	now := time.Now()
 	_, inUse := c.room.find(q.Number)
 	_, returned := c.returned[q.Number]
 	switch {
@@ -75,7 +76,8 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 	case c.started.IsZero() && c.over():
 		return false
 	case c.started.IsZero():
-		c.started, c.returned = now, map[uint64]uint32{}
+		c.started = now
+		c.returned = map[uint64]uint32{}
 		c.timer = service.after(service.options.Grace, c.expire)
 	case !c.active():
 		return false
@@ -130,7 +132,8 @@ func (c *recovery) finish() {
 func (c *recovery) release() {
 	if c.active() {
 		c.timer.Stop()
-		c.timer, c.returned = nil, nil
+		c.timer = nil
+		c.returned = nil
 		c.kept.release()
 	}
 }

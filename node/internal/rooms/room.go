@@ -41,7 +41,8 @@ func (r *room) find(number uint64) (index int, found bool) {
 
 func (r *room) add(m *member, q *roomwire.Request) {
 	resumed := r.recovery.admit(m.id, q)
-	if m.number = q.Number; !resumed {
+	m.number = q.Number
+	if !resumed {
 		// The clock keeps numbers ascending across restarts.
 		m.number = max(r.highest+1, uint64(time.Now().UnixMicro()))
 	}
@@ -93,7 +94,8 @@ func (r *room) deleteIfEmpty() {
 func (r *room) setState(m *member, state json.RawMessage) {
 	m.describe(state)
 	e := r.newEntry(m.record, len(r.members))
-	e.sender, e.lazy = m, true
+	e.sender = m
+	e.lazy = true
 	r.supersede(e) // states use the slot without a key
 	r.announce(e, m)
 }
@@ -101,7 +103,8 @@ func (r *room) setState(m *member, state json.RawMessage) {
 // setTerms tells a member its new terms. If it has gained or lost the permission to send, the others are told too.
 func (r *room) setTerms(m *member, terms roomwire.Terms) {
 	before := m.terms
-	if m.terms = terms; terms == before {
+	m.terms = terms
+	if terms == before {
 		return
 	}
 	r.tell(m, roomwire.Event{Type: roomwire.NewTerms, Terms: terms})
@@ -125,7 +128,8 @@ func (r *room) publish(sender *member, b *roomwire.Batch) error {
 		return nil
 	}
 	if sender.terms.ReadOnly {
-		if b.Body = readOnlyPart(r, b); len(b.Body) == 0 { // counts as delivered, so that its later batches can pass
+		b.Body = readOnlyPart(r, b)
+		if len(b.Body) == 0 { // counts as delivered, so that its later batches can pass
 			sent.last = b.Seq
 			sender.feed.reportProgress(0, false)
 			return nil
@@ -192,7 +196,8 @@ func (r *room) supersede(e *entry) {
 		sent.latest = map[roomwire.Slot]*entry{}
 	}
 	old := sent.latest[e.batch.Slot()]
-	if sent.latest[e.batch.Slot()] = e; old == nil {
+	sent.latest[e.batch.Slot()] = e
+	if old == nil {
 		return
 	}
 	for _, m := range r.recipients(e.batch.To) {

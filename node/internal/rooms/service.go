@@ -95,7 +95,8 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 		return nil, fmt.Errorf("start the room service: %w", err)
 	}
 	from, _ := address.Parse(endpoint.Address())
-	o.Grace, o.MaxMembers = cmp.Or(o.Grace, defaultGrace), cmp.Or(o.MaxMembers, defaultMaxMembers)
+	o.Grace = cmp.Or(o.Grace, defaultGrace)
+	o.MaxMembers = cmp.Or(o.MaxMembers, defaultMaxMembers)
 	o.Observer = cmp.Or[Observer](o.Observer, noObserver{})
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{
@@ -135,7 +136,8 @@ func (s *Service) release() {
 	s.stop()
 	s.endpoint.Close()
 	s.locked(func() {
-		if s.closed = true; len(s.members) > 0 {
+		s.closed = true
+		if len(s.members) > 0 {
 			s.options.Observer.Stopping()
 		}
 		for _, m := range s.members {
@@ -144,7 +146,9 @@ func (s *Service) release() {
 		for _, r := range s.rooms {
 			r.recovery.release()
 		}
-		s.rooms, s.members, s.byRuntime = nil, nil, nil
+		s.rooms = nil
+		s.members = nil
+		s.byRuntime = nil
 	})
 }
 
@@ -173,7 +177,8 @@ func (s *Service) handle(m *host.Message) {
 	if !m.WantsReply() {
 		return
 	}
-	answer, err := roomwire.Answer{}, auth.ErrDraining
+	answer := roomwire.Answer{}
+	err := auth.ErrDraining
 	var stays bool // the sender is still a member, so its next frame can acknowledge the reply
 	s.feeder.serve(func() {
 		if m.IsBytes() {
@@ -212,7 +217,8 @@ func (s *Service) serve(request *host.Message) (answer roomwire.Answer, err erro
 	case q.Do == roomwire.Leave:
 		s.remove(m, roomwire.ReasonLeft)
 	default: // a sync, or a join whose answer was lost
-		if m.heard = time.Now(); q.State != nil {
+		m.heard = time.Now()
+		if q.State != nil {
 			if _, err = s.gate.allow(m, 1, len(q.State)); err == nil {
 				m.room.setState(m, q.State)
 			}
@@ -305,7 +311,8 @@ func (s *Service) forget(m *member) {
 // period. A reconnection does not, because the runtime may be a reloaded page, which is in no room.
 func (s *Service) disconnected(runtime string) {
 	for _, m := range s.byRuntime[runtime] {
-		if m.feed.probe(); m.absence != nil {
+		m.feed.probe()
+		if m.absence != nil {
 			continue
 		}
 		var timer *time.Timer
@@ -321,7 +328,8 @@ func (s *Service) disconnected(runtime string) {
 // review applies changed permissions and limits to members, and probes silent ones.
 func (s *Service) review() {
 	for _, m := range s.members {
-		if m.sent.recent = 0; time.Since(m.heard) > probeAfter {
+		m.sent.recent = 0
+		if time.Since(m.heard) > probeAfter {
 			m.heard = time.Now()
 			m.feed.probe()
 		}
