@@ -24,7 +24,8 @@ func (s *Store) AllowReuse(room string) roomwire.LogAnswer {
 func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAnswer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a, at := s.answer(s.log(room), room), s.index.find(room)
+	a := s.answer(s.log(room), room)
+	at := s.index.find(room)
 	if at == nil {
 		return a
 	}
@@ -40,7 +41,8 @@ func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAn
 
 // remove deletes a log. It reads nothing from the disk, even for an offloaded log.
 func (s *Store) remove(at *slot) {
-	room, j := at.room, s.storage.journal
+	room := at.room
+	j := s.storage.journal
 	if l := at.log; l != nil {
 		l.delete()
 		delete(s.active, l)
@@ -51,7 +53,8 @@ func (s *Store) remove(at *slot) {
 		x.count(&s.storage, -1)
 		at.chargeSummary(&s.storage, -1)
 		j.Delete(at.summary)
-		if s.storage.blobs.Discard(x.blob); !x.tombstone {
+		s.storage.blobs.Discard(x.blob)
+		if !x.tombstone {
 			s.storage.report(room, true)
 		}
 	}
@@ -64,7 +67,8 @@ func (s *Store) remove(at *slot) {
 func (s *Store) DeletePermanently(room, user string) (roomwire.LogAnswer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a, old := s.answer(nil, room), s.index.find(room)
+	a := s.answer(nil, room)
+	old := s.index.find(room)
 	cost := split(user, len(room)+blockOverhead, 0)
 	switch {
 	case old == nil:
@@ -80,7 +84,10 @@ func (s *Store) DeletePermanently(room, user string) (roomwire.LogAnswer, error)
 	}
 	defer s.storage.journal.Release()
 	l := newLog(&s.storage, room, tombstoneCheck)
-	l.tombstone, l.whole, l.written, l.snapshot.payers = true, true, time.Now(), cost
+	l.tombstone = true
+	l.whole = true
+	l.written = time.Now()
+	l.snapshot.payers = cost
 	s.storage.charge(cost, 1)
 	l.beginRun()
 	l.save()

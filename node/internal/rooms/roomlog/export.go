@@ -28,7 +28,8 @@ func (x *Exporter) Scan(record []byte) error {
 	}
 	_, err := journal.Filter(record, func(id uint64, kind journal.Kind, data []byte) bool {
 		x.lastID = max(x.lastID, id)
-		if delete(x.summaries, id); kind == journal.OffloadedLog {
+		delete(x.summaries, id)
+		if kind == journal.OffloadedLog {
 			x.summaries[id] = slices.Clone(data)
 		} else if !aboutBlobs(kind) {
 			x.format = max(x.format, kind.Format())

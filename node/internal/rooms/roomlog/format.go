@@ -53,7 +53,8 @@ func readLog(s *storage, d *journal.Decoder) *log {
 	for range d.Count() {
 		l.runs = append(l.runs, run{d.Uint(), d.Uint()})
 	}
-	if l.snapshot.id = d.Uint(); l.snapshot.id != 0 {
+	l.snapshot.id = d.Uint()
+	if l.snapshot.id != 0 {
 		l.snapshot.index = l.start
 	}
 	for range d.Count() {
@@ -104,11 +105,13 @@ type storedBlock struct {
 func readBlock(d *journal.Decoder) (b storedBlock) {
 	b.log = d.Uint()
 	d.Strings(&b.user)
-	if b.count = d.Uint(); b.count > 0 {
+	b.count = d.Uint()
+	if b.count > 0 {
 		b.start, b.writer, b.first, b.time = d.Uint(), d.Uint(), d.Uint(), d.Time()
 	}
 	b.data = d.Bytes()
-	if b.size = len(b.data); d.More() {
+	b.size = len(b.data)
+	if d.More() {
 		b.forOthers = int(d.Uint())
 	}
 	d.Require(b.size > 0)
@@ -138,7 +141,8 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 	for _, e := range s.journal.Recovered(journal.RoomLog) {
 		d := e.Fields()
 		l := readLog(s, d)
-		if l.entry, logs[e.ID()] = e, l; d.Err() != nil {
+		l.entry, logs[e.ID()] = e, l
+		if d.Err() != nil {
 			return nil, d.Err()
 		}
 		l.count(1)
@@ -166,7 +170,9 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 			if !d.Require(l != nil) {
 				return d.Err()
 			}
-			if b.ref, b.data = item.Ref, nil; b.count > 0 {
+			b.ref = item.Ref
+			b.data = nil
+			if b.count > 0 {
 				batches[l] = append(batches[l], b.batch)
 			} else if !l.snapshot.restorePart(b.block) {
 				continue // left by an unfinished upload
@@ -205,15 +211,18 @@ func (x *snapshot) restorePayers(s *storage) {
 // restoreBatches adds the recovered batches in order, and reports whether the log is complete.
 func (l *log) restoreBatches(batches []batch) bool {
 	slices.SortFunc(batches, func(a, b batch) int { return cmp.Compare(a.start, b.start) })
-	if l.end = l.start; len(batches) > 0 {
-		if l.end = batches[0].start; l.snapshot.id == 0 {
+	l.end = l.start
+	if len(batches) > 0 {
+		l.end = batches[0].start
+		if l.snapshot.id == 0 {
 			l.start = l.end
 		}
 	}
 	complete := l.end <= l.start && !slices.ContainsFunc(l.snapshot.parts, func(b block) bool { return b.size == 0 })
 	for _, b := range batches {
 		complete = complete && b.start == l.end
-		if l.add(b); b.time.After(l.written) {
+		l.add(b)
+		if b.time.After(l.written) {
 			l.written = b.time
 		}
 	}

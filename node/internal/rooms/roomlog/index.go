@@ -21,7 +21,8 @@ type slot struct {
 
 // unload leaves only the summary in memory.
 func (at *slot) unload(s *storage, summary *journal.Entry) {
-	at.log, at.summary = nil, summary
+	at.log = nil
+	at.summary = summary
 	at.chargeSummary(s, 1)
 }
 

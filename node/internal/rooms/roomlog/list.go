@@ -19,7 +19,10 @@ type Description struct {
 }
 
 func (d Description) fill(info *roomwire.LogSummary) {
-	info.ID, info.Entries, info.EntryBytes, info.SnapshotBytes = d.ID, d.Entries, d.EntryBytes, d.SnapshotBytes
+	info.ID = d.ID
+	info.Entries = d.Entries
+	info.EntryBytes = d.EntryBytes
+	info.SnapshotBytes = d.SnapshotBytes
 }
 
 // List yields, in order, the logs whose room names begin with prefix, sort after the given name, and pass match. It

@@ -32,14 +32,17 @@ func (x *loader) load(room string) (*log, error) {
 		} else if at.log != nil {
 			return at.log, nil
 		}
-		wanted, size := readSummary(at.summary.Fields()), 0
-		if size = wanted.headerSize; wanted.blob.OnePart() {
+		wanted := readSummary(at.summary.Fields())
+		size := 0
+		size = wanted.headerSize
+		if wanted.blob.OnePart() {
 			size = wanted.blob.Size
 		}
 		s.mu.Unlock()
 		data, err := x.read(room, wanted.blob, 0, size)
 		s.mu.Lock()
-		if at = s.index.find(room); at == nil || at.log != nil || !at.blob().Equal(wanted.blob) {
+		at = s.index.find(room)
+		if at == nil || at.log != nil || !at.blob().Equal(wanted.blob) {
 			continue
 		}
 		if err == nil {
@@ -68,7 +71,10 @@ func (x *loader) install(at *slot, data []byte) error {
 		}
 	}
 	at.chargeSummary(s, -1)
-	l.entry, at.log, at.summary, s.loaded[l] = at.summary, l, nil, true
+	l.entry = at.summary
+	at.log = l
+	at.summary = nil
+	s.loaded[l] = true
 	l.chargeMemory(1)
 	l.use()
 	s.loads.Add(1)
@@ -109,7 +115,8 @@ func (x *loader) read(room string, from blob.Ref, offset, size int) ([]byte, err
 		return s.index.find(room).blob().Equal(from)
 	})
 	if err != nil && !errors.Is(err, blob.ErrDiscarded) && !errors.Is(err, journal.ErrStopped) {
-		if s.storage.failures.Add(1); errors.Is(err, ErrDamaged) {
+		s.storage.failures.Add(1)
+		if errors.Is(err, ErrDamaged) {
 			err = fmt.Errorf("the log of the room %q: %w", room, err)
 			s.offloader.Logger.Error("a closed log cannot be read; restore a backup, or delete the log", "error", err)
 		}
@@ -155,15 +162,19 @@ func (x *loader) change(apply func() error) error {
 // the last end drops the copied blocks. Meanwhile the blob is left out of the disk quota, so that the data is not
 // counted twice.
 func (x *loader) beginMove(l *log) (end func()) {
-	s, o := l.storage, l.offloaded
-	if o.movers++; o.movers == 1 {
+	s := l.storage
+	o := l.offloaded
+	o.movers++
+	if o.movers == 1 {
 		s.journal.CountBlobs(-int64(o.blob.Size))
 	}
 	return func() {
-		if o.movers--; o.movers > 0 {
+		o.movers--
+		if o.movers > 0 {
 			return
 		}
-		if s.journal.CountBlobs(int64(o.blob.Size)); l.offloaded == nil {
+		s.journal.CountBlobs(int64(o.blob.Size))
+		if l.offloaded == nil {
 			s.policy.observe(StageReturned)
 			return
 		}
@@ -179,13 +190,16 @@ func (x *loader) beginMove(l *log) (end func()) {
 // copyBlocks copies the needed blocks from the blob into the journal. It stops early if the log changes or is no longer
 // offloaded.
 func (x *loader) copyBlocks(need *notCopied) error {
-	s, l := x.store, need.log
+	s := x.store
+	l := need.log
 	for step := 0; l.lacks(need.after); step++ {
 		var some []*block
-		size, from := 0, l.offloaded.blob
+		size := 0
+		from := l.offloaded.blob
 		for b := range l.blocks(need.after) {
 			if b.ref.ID == 0 && size < copyBytes {
-				some, size = append(some, new(*b)), size+b.charge()
+				some = append(some, new(*b))
+				size += b.charge()
 			}
 		}
 		s.mu.Unlock()
@@ -207,7 +221,8 @@ func (x *loader) copyBlocks(need *notCopied) error {
 
 // addCopies writes the given blocks to the journal, except those that it already has.
 func (l *log) addCopies(some []*block, size int, frees bool) error {
-	s, data := l.storage, map[int][]byte{}
+	s := l.storage
+	data := map[int][]byte{}
 	for _, b := range some {
 		data[b.offset] = b.data
 	}

@@ -122,11 +122,13 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	if q.Create && l.end > 0 {
 		return ErrExists
 	}
-	size, whole := len(b.Body)+blockOverhead, q.Whole
+	size := len(b.Body) + blockOverhead
+	whole := q.Whole
 	if size > r.MaxBytes || l.size()+size > r.MaxBytes && (whole || !l.trimmable(r)) {
 		return l.fullError(size, r)
 	}
-	s, forOthers := l.storage, othersPart(q, size)
+	s := l.storage
+	forOthers := othersPart(q, size)
 	ticket, err := s.begin(len(b.Body), l.size(), split(b.User, size, forOthers), false)
 	if err != nil {
 		return err
@@ -175,7 +177,8 @@ func (l *log) beginRun() {
 	default:
 		l.runs[len(l.runs)-1].end = l.end
 	}
-	l.runs, l.running = append(l.runs[max(0, len(l.runs)+1-maxRuns):], run{id: randomID()}), true
+	l.runs = append(l.runs[max(0, len(l.runs)+1-maxRuns):], run{id: randomID()})
+	l.running = true
 }
 
 func (l *log) add(b batch) {
@@ -190,7 +193,8 @@ func (l *log) retain(r destinations.RoomLog, now time.Time) bool {
 	if !l.trimmable(r) {
 		return l.tombstone || !expired(l.written)
 	}
-	n, size := 0, l.entryBytes
+	n := 0
+	size := l.entryBytes
 	for ; n < len(l.batches) && (size > r.MaxBytes || expired(l.batches[n].time)); n++ {
 		size -= l.batches[n].charge()
 	}
@@ -198,7 +202,8 @@ func (l *log) retain(r destinations.RoomLog, now time.Time) bool {
 		l.storage.journal.Hold()
 		defer l.storage.journal.Release()
 		l.cut(l.batches[n-1].end())
-		if l.version++; len(l.batches) == 0 || l.offloaded != nil { // otherwise the first batch shows the start
+		l.version++
+		if len(l.batches) == 0 || l.offloaded != nil { // otherwise the first batch shows the start
 			l.save()
 		}
 	}
@@ -238,7 +243,8 @@ func (l *log) delete() {
 	l.recent.clear(s)
 	s.journal.Delete(l.entry)
 	l.count(-1)
-	if l.leaveJournal(); l.offloaded != nil {
+	l.leaveJournal()
+	if l.offloaded != nil {
 		l.discardBlob()
 	}
 	if !l.tombstone {

@@ -66,9 +66,11 @@ func (o *offloader) run(ctx context.Context) {
 		<-o.turn
 		s.mu.Lock()
 		if err != nil {
-			o.failing, o.freeing = true, false
+			o.failing = true
+			o.freeing = false
 		} else if len(moves) > 0 {
-			o.failing, backoff = false, time.Second
+			o.failing = false
+			backoff = time.Second
 		}
 		s.mu.Unlock()
 		wake := o.wake
@@ -77,7 +79,9 @@ func (o *offloader) run(ctx context.Context) {
 			if backoff == time.Second || backoff == maxBackoff {
 				o.Logger.Warn("closed logs stay in the journal for now", "cause", err)
 			}
-			pause, wake, backoff = backoff, nil, min(2*backoff, maxBackoff)
+			pause = backoff
+			wake = nil
+			backoff = min(2*backoff, maxBackoff)
 		}
 		select {
 		case <-time.After(pause):
@@ -92,7 +96,9 @@ func (o *offloader) pick() (moves []*move, pause time.Duration) {
 	s := o.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, size, load := time.Now(), 0, s.storage.pressure()
+	now := time.Now()
+	size := 0
+	load := s.storage.pressure()
 	if load == memoryShort {
 		s.loader.unloadIdle(0)
 		load = s.storage.pressure()
@@ -108,7 +114,8 @@ func (o *offloader) pick() (moves []*move, pause time.Duration) {
 		if idle < policy.idleTime(load, l) || len(l.uploads) > 0 || s.waits[l.room] != nil && idle < policy.Idle {
 			continue
 		}
-		if size += l.size(); size > batchBytes && len(moves) > 0 {
+		size += l.size()
+		if size > batchBytes && len(moves) > 0 {
 			break
 		}
 		m := &move{log: l, version: l.version, header: encodeHeader(l)}
@@ -118,7 +125,8 @@ func (o *offloader) pick() (moves []*move, pause time.Duration) {
 		moves = append(moves, m)
 	}
 	o.short = load == memoryShort
-	if o.freeing = o.short && len(moves) > 0 && !o.failing; len(moves) > 0 {
+	o.freeing = o.short && len(moves) > 0 && !o.failing
+	if len(moves) > 0 {
 		return moves, 0
 	}
 	return nil, min(soonest, time.Second)
@@ -144,7 +152,8 @@ func (o *offloader) offload(ctx context.Context, moves []*move) error {
 	for _, m := range moves {
 		turns <- struct{}{}
 		writers.Go(func() {
-			if m.err = context.Cause(ctx); m.err == nil {
+			m.err = context.Cause(ctx)
+			if m.err == nil {
 				m.err = o.write(ctx, batch, m)
 			}
 			if errors.Is(m.err, context.DeadlineExceeded) { // the other writes would time out too
@@ -165,7 +174,8 @@ func (o *offloader) offload(ctx context.Context, moves []*move) error {
 }
 
 func (o *offloader) write(ctx context.Context, batch *blob.Batch, m *move) error {
-	s, size := &o.store.storage, len(m.header)
+	s := &o.store.storage
+	size := len(m.header)
 	for _, b := range m.blocks {
 		size += b.size
 	}
@@ -180,7 +190,8 @@ func (o *offloader) write(ctx context.Context, batch *blob.Batch, m *move) error
 		}
 		for _, b := range some {
 			if err == nil {
-				err, b.data = w.Write(ctx, b.data), nil
+				err = w.Write(ctx, b.data)
+				b.data = nil
 			}
 		}
 		rest = rest[len(some):]

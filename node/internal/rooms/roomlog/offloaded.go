@@ -76,7 +76,9 @@ func (l *log) values(id uint64) iter.Seq2[*block, func(data []byte) blockValue] 
 
 // use marks the log as just used, which postpones its offloading.
 func (l *log) use() {
-	if l.used, l.version = time.Now(), l.version+1; l.place != nil {
+	l.used = time.Now()
+	l.version++
+	if l.place != nil {
 		l.storage.inJournal.MoveToBack(l.place)
 	}
 }
@@ -153,7 +155,8 @@ func (l *log) returnToJournal() {
 // setRef records where the journal has a copy of an offloaded block. The zero Ref means that it has none.
 func (s *storage) setRef(b *block, ref journal.Ref) {
 	s.hold(b, -1)
-	b.ref, b.data = ref, nil
+	b.ref = ref
+	b.data = nil
 	s.hold(b, 1)
 }
 

@@ -61,7 +61,8 @@ const (
 const shortPercent = 60
 
 func (s *storage) pressure() pressure {
-	memory, limit := s.memory-s.summaryMemory, int(s.budget.Limit())
+	memory := s.memory - s.summaryMemory
+	limit := int(s.budget.Limit())
 	switch {
 	case limit > 0 && (memory > limit/4 || memory > limit/32 && s.budget.Above(shortPercent)):
 		return memoryShort

@@ -56,7 +56,8 @@ func divide(q *roomwire.LogRequest, sender string, bytes int, paid charges) char
 	left := min(bytes-min(max(q.Added, 0), bytes), paid.total())
 	assign := func(a journal.Payer, n int) int {
 		n = max(min(n, paid[a]-result[a], left), 0)
-		result[a], left = result[a]+n, left-n
+		result[a] += n
+		left -= n
 		return n
 	}
 	for _, user := range slices.Sorted(maps.Keys(q.Payers)) {

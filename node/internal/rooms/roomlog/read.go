@@ -70,12 +70,15 @@ func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
 }
 
 func (p *page) read(l *log, q *roomwire.LogRequest) {
-	a, from := &p.answer, l.batches
+	a := &p.answer
+	from := l.batches
 	a.Run, a.Index, a.End = l.runs[len(l.runs)-1].id, max(q.Index, l.start), l.end
 	if l.recent.follow(q.Index) && (q.Run != 0 || l.start == 0) { // a new reader should get the snapshot
-		a.Index, from = q.Index, l.recent.batches
+		a.Index = q.Index
+		from = l.recent.batches
 	} else if q.Index < l.snapshot.index {
-		a.Snapshot, p.part = l.snapshot.id, new(l.snapshot.parts[0])
+		a.Snapshot = l.snapshot.id
+		p.part = new(l.snapshot.parts[0])
 		return
 	}
 	from = from[sort.Search(len(from), func(i int) bool { return from[i].end() > a.Index }):]
@@ -83,7 +86,8 @@ func (p *page) read(l *log, q *roomwire.LogRequest) {
 	for size := 0; n < len(from) && size < pageBytes && size+from[n].size <= roomwire.MaxLogBatch; n++ {
 		size += from[n].charge() + len(from[n].user)
 	}
-	if p.batches = slices.Clone(from[:n]); q.Marks && n == len(from) {
+	p.batches = slices.Clone(from[:n])
+	if q.Marks && n == len(from) {
 		a.Marks = l.writers.marks()
 	}
 }
@@ -94,7 +98,8 @@ func (p *page) blocks() (blocks []*block, size int) {
 	}
 	for i := range p.batches {
 		b := &p.batches[i].block
-		blocks, size = append(blocks, b), size+b.charge()+len(b.user)
+		blocks = append(blocks, b)
+		size = size + b.charge() + len(b.user)
 	}
 	return blocks, size
 }
@@ -146,7 +151,8 @@ func (all waits) join(room string) *wait {
 }
 
 func (all waits) leave(room string, w *wait) {
-	if w.readers--; w.readers == 0 && all[room] == w {
+	w.readers--
+	if w.readers == 0 && all[room] == w {
 		delete(all, room)
 	}
 }

@@ -17,7 +17,8 @@ func tooOld(r destinations.RoomLog, t, now time.Time) bool {
 // retain applies the retention to a room's log, as far as that is possible without reading the disk. at is nil if the
 // room has no log afterwards. trim reports that an offloaded log must be loaded to be trimmed.
 func (s *Store) retain(room string) (at *slot, trim bool) {
-	at, r := s.index.find(room), s.retention(room)
+	at = s.index.find(room)
+	r := s.retention(room)
 	var expired bool
 	switch {
 	case at == nil || r.MaxAge == 0 && !r.Trim:
@@ -48,7 +49,8 @@ func (s *Store) sweep(ctx context.Context) {
 			if _, trim := s.retain(room); trim && !silent {
 				silent = errors.Is(s.trimOffloaded(room), ErrUnavailable)
 			}
-			if s.mu.Unlock(); ctx.Err() != nil {
+			s.mu.Unlock()
+			if ctx.Err() != nil {
 				return
 			}
 		}

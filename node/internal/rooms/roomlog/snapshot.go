@@ -61,7 +61,8 @@ func (l *log) wants(q *roomwire.LogRequest) bool {
 
 // upload stores one part of a snapshot that the log wants, and returns the offset of the next part that it needs.
 func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destinations.RoomLog) (next int, err error) {
-	u, s := l.uploads[q.Snapshot], l.storage
+	u := l.uploads[q.Snapshot]
+	s := l.storage
 	switch {
 	case u == nil && len(l.uploads) >= maxUploads && q.Size > len(part):
 		return 0, ErrBusy
@@ -70,7 +71,8 @@ func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destina
 	case u.index != q.Index || u.size != q.Size || u.parts[0].user != user:
 		return 0, errors.New("another snapshot has this ID")
 	}
-	if u.continued = time.Now(); q.Offset != u.received() {
+	u.continued = time.Now()
+	if q.Offset != u.received() {
 		return u.received(), nil
 	}
 	payers, ticket, err := l.admit(u, q, user, len(part), r)
@@ -103,7 +105,8 @@ func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destina
 func (l *log) admit(
 	u *upload, q *roomwire.LogRequest, user string, part int, r destinations.RoomLog,
 ) (charges, journal.Ticket, error) {
-	growth, paid := u.size-l.snapshot.size, charges{}
+	growth := u.size - l.snapshot.size
+	paid := charges{}
 	paid.add(l.snapshot.payers)
 	for i := 0; i < len(l.batches) && l.batches[i].end() <= u.index; i++ {
 		growth -= l.batches[i].charge()
@@ -112,7 +115,8 @@ func (l *log) admit(
 	if growth > 0 && growth > r.MaxBytes-l.size() {
 		return nil, journal.Ticket{}, l.fullError(growth, r)
 	}
-	payers, more := divide(q, user, u.charge(), paid), charges{}
+	payers := divide(q, user, u.charge(), paid)
+	more := charges{}
 	if growth > 0 || q.Added > 0 {
 		for p, bytes := range payers {
 			more[p] = max(bytes-paid[p], 0)
@@ -130,7 +134,8 @@ func (l *log) replace(u *upload, q *roomwire.LogRequest) {
 	delete(l.uploads, u.id)
 	l.dropUploads(func(other *upload) bool { return q.Rewrite || other.index <= u.index })
 	if q.Rewrite { // readers must start again, and snapshots of what they had read must fail
-		l.runs, l.running = []run{{id: randomID()}}, true
+		l.runs = []run{{id: randomID()}}
+		l.running = true
 		l.recent.clear(l.storage)
 		l.storage.report(l.room, false)
 	}
@@ -138,7 +143,8 @@ func (l *log) replace(u *upload, q *roomwire.LogRequest) {
 		l.check = *q.NewCheck
 	}
 	l.snapshot.drop(l.storage)
-	l.snapshot, l.written = u.snapshot, time.Now()
+	l.snapshot = u.snapshot
+	l.written = time.Now()
 	l.cut(u.index)
 	l.save()
 }

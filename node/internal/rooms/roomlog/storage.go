@@ -110,7 +110,8 @@ func (s *storage) count(b *block, sign int) {
 
 // hold accounts for a block's memory and, if it is in the journal, its bytes there. sign is 1 or -1.
 func (s *storage) hold(b *block, sign int) {
-	if s.chargeMemory(sign * (blockCost + len(b.data))); b.ref.ID != 0 {
+	s.chargeMemory(sign * (blockCost + len(b.data)))
+	if b.ref.ID != 0 {
 		s.journalBytes += sign * b.charge()
 	}
 }
@@ -133,7 +134,8 @@ func (s *storage) load(blocks []*block) (complete bool, err error) {
 	missing := map[uint64]*block{}
 	for _, b := range blocks {
 		if b.data == nil {
-			ids, missing[b.ref.ID] = append(ids, b.ref.ID), b
+			ids = append(ids, b.ref.ID)
+			missing[b.ref.ID] = b
 		}
 	}
 	if len(ids) > 0 {

@@ -130,7 +130,8 @@ func (s *Store) Unload() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.storage.budget.Release(budget.Messages, s.storage.memory)
-	s.storage.budget, s.index = nil, index{}
+	s.storage.budget = nil
+	s.index = index{}
 	if s.storage.blobs != nil {
 		s.storage.blobs.Unload()
 	}
@@ -230,12 +231,14 @@ func (s *Store) append(q *roomwire.LogRequest, b roomwire.LogBatch, numbered boo
 		return roomwire.LogAnswer{}, s.makeRoom(err)
 	}
 	s.index.add(l.room).log, s.active[l] = l, true
-	if l.use(); s.storage.blobs != nil && !s.offloader.short && s.storage.pressure() == memoryShort {
+	l.use()
+	if s.storage.blobs != nil && !s.offloader.short && s.storage.pressure() == memoryShort {
 		signal(s.offloader.wake)
 	}
 	s.waits.wake(q.Room)
 	a := s.answer(l, q.Room)
-	a.Run, a.Index = l.runs[len(l.runs)-1].id, l.end
+	a.Run = l.runs[len(l.runs)-1].id
+	a.Index = l.end
 	return a, nil
 }
 
@@ -292,7 +295,8 @@ func (s *Store) Snapshot(q *roomwire.LogRequest, user string, part []byte) (room
 		s.waits.wake(q.Room)
 	}
 	a := s.answer(l, q.Room)
-	a.Offset, a.Replaced = next, l != nil && l.snapshot.id == q.Snapshot
+	a.Offset = next
+	a.Replaced = l != nil && l.snapshot.id == q.Snapshot
 	return a, nil
 }
 

@@ -37,7 +37,8 @@ func summarize(l *log, at location) summary {
 		Description: l.describe(), check: l.check, whole: l.whole, tombstone: l.tombstone, start: l.start,
 		payers: charges{}, location: at,
 	}
-	if x.payers.add(l.snapshot.payers); len(l.batches) > 0 {
+	x.payers.add(l.snapshot.payers)
+	if len(l.batches) > 0 {
 		x.oldest = l.batches[0].time
 	}
 	for i := range l.batches {
@@ -55,7 +56,8 @@ func (x summary) encode() journal.Encoder {
 
 func readSummary(d *journal.Decoder) (x summary) {
 	d.Strings(&x.Room, &x.check)
-	x.ID, x.Secret = d.Uint(), x.check != ""
+	x.ID = d.Uint()
+	x.Secret = x.check != ""
 	d.Flags(&x.whole, &x.tombstone)
 	x.Written, x.oldest, x.start = d.Time(), d.Time(), d.Uint()
 	x.Entries, x.EntryBytes, x.SnapshotBytes = int(d.Uint()), int(d.Uint()), int(d.Uint())
@@ -88,7 +90,8 @@ func (x summary) due(r destinations.RoomLog, now time.Time) (expired, trimmed bo
 
 // encodeHeader describes a log without its data.
 func encodeHeader(l *log) journal.Encoder {
-	term, first := uint64(0), l.end
+	term := uint64(0)
+	first := l.end
 	if l.running {
 		term = l.storage.term
 	}
@@ -115,7 +118,9 @@ func encodeHeader(l *log) journal.Encoder {
 func readHeader(s *storage, x summary, header []byte) (*log, error) {
 	d := journal.NewDecoder(header)
 	fields := journal.NewDecoder(d.Bytes())
-	l, offset, user := readLog(s, fields), x.headerSize, ""
+	l := readLog(s, fields)
+	offset := x.headerSize
+	user := ""
 	next := func() block {
 		if name := d.Bytes(); string(name) != user { // most batches can share the string
 			user = string(name)
@@ -125,7 +130,9 @@ func readHeader(s *storage, x summary, header []byte) (*log, error) {
 		return b
 	}
 	term := d.Uint()
-	l.running, l.start, l.offloaded = term != 0 && term == s.term, x.start, &offloaded{location: x.location}
+	l.running = term != 0 && term == s.term
+	l.start = x.start
+	l.offloaded = &offloaded{location: x.location}
 	for i := range l.snapshot.parts {
 		l.snapshot.parts[i] = next()
 		l.snapshot.size += l.snapshot.parts[i].size
@@ -133,7 +140,8 @@ func readHeader(s *storage, x summary, header []byte) (*log, error) {
 	l.end = d.Uint()
 	for range d.Count() {
 		b := batch{block: next(), start: l.end, count: d.Uint(), writer: d.Uint(), first: d.Uint(), time: d.Time()}
-		if b.forOthers, l.end = int(d.Uint()), b.end(); l.end > l.start {
+		b.forOthers, l.end = int(d.Uint()), b.end()
+		if l.end > l.start {
 			l.batches, l.entryBytes = append(l.batches, b), l.entryBytes+b.charge()
 		}
 	}

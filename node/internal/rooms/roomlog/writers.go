@@ -38,7 +38,8 @@ func (all writers) note(s *storage, id, last, index uint64) *writer {
 		s.chargeMemory(writerCost)
 	}
 	if index > w.index {
-		w.last, w.index = last, index
+		w.last = last
+		w.index = index
 	}
 	return w
 }
