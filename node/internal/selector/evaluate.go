@@ -30,7 +30,8 @@ func (e *evaluation) value(n *node) Value {
 	case opName:
 		return e.source.Lookup(n.value.text)
 	case opOr, opAnd:
-		left, decisive := e.condition(n.left), n.op == opOr
+		left := e.condition(n.left)
+		decisive := n.op == opOr
 		if left.is(decisive) {
 			return left
 		}

@@ -46,7 +46,8 @@ func (l *lexer) fail(format string, args ...any) {
 		position := 1 + utf8.RuneCountInString(l.text[:l.token.start])
 		l.err = fmt.Errorf("%w: %s at position %d", ErrInvalid, fmt.Sprintf(format, args...), position)
 	}
-	l.offset, l.token = len(l.text), token{}
+	l.offset = len(l.text)
+	l.token = token{}
 }
 
 func (l *lexer) expected(what string) {
@@ -91,7 +92,8 @@ func (l *lexer) advance() {
 }
 
 func (l *lexer) emit(kind tokenKind, text string) {
-	l.token.kind, l.token.text = kind, text
+	l.token.kind = kind
+	l.token.text = text
 	l.offset += len(text)
 }
 
@@ -102,7 +104,8 @@ func (l *lexer) quoted(kind tokenKind, rest string) {
 		if rest[i] != rest[0] {
 			continue
 		}
-		if i++; !strings.HasPrefix(rest[i:], quote) {
+		i++
+		if !strings.HasPrefix(rest[i:], quote) {
 			l.token.kind, l.token.text = kind, strings.ReplaceAll(rest[1:i-1], quote+quote, quote)
 			l.offset += i
 			return

@@ -17,7 +17,8 @@ func compilePattern(source string, escape rune) (p pattern, ok bool) {
 	for _, r := range source {
 		switch {
 		case escaped:
-			out, escaped = utf8.AppendRune(out, r), false
+			out = utf8.AppendRune(out, r)
+			escaped = false
 		case r == escape:
 			escaped = true
 		case r == '_':
@@ -39,21 +40,26 @@ func (p pattern) matches(s string, work *int) bool {
 	for ; *work >= 0; *work-- {
 		switch {
 		case p != "" && p[0] == anySequence:
-			if p = p[1:]; p == "" {
+			p = p[1:]
+			if p == "" {
 				return true
 			}
-			retryPattern, retryText = p, s
+			retryPattern = p
+			retryText = s
 		case s == "":
 			return p == ""
 		case p != "" && p[0] == anyCharacter:
-			p, s = p[1:], skipCharacter(s)
+			p = p[1:]
+			s = skipCharacter(s)
 		case p != "" && p[0] == s[0]:
-			p, s = p[1:], s[1:]
+			p = p[1:]
+			s = s[1:]
 		case retryText == "":
 			return false
 		default:
 			retryText = skipCharacter(retryText)
-			p, s = retryPattern, retryText
+			p = retryPattern
+			s = retryText
 		}
 	}
 	return false

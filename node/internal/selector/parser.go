@@ -56,7 +56,8 @@ type parser struct {
 }
 
 func (p *parser) add(n node) *node {
-	if p.terms++; p.terms > maxTerms {
+	p.terms++
+	if p.terms > maxTerms {
 		p.fail("more than %d operands and operators", maxTerms)
 	}
 	return &n
@@ -93,7 +94,8 @@ func (p *parser) require(n *node, want kind) *node {
 }
 
 func (p *parser) nested(parse func() *node) *node {
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		p.fail("nested more than %d deep", maxDepth)
 	}
 	n := parse()
@@ -178,7 +180,8 @@ func (p *parser) list() (set []string) {
 }
 
 func (p *parser) like() pattern {
-	source, escape := p.stringLiteral(), noEscape
+	source := p.stringLiteral()
+	escape := noEscape
 	if p.accept("ESCAPE") {
 		s := p.stringLiteral()
 		if utf8.RuneCountInString(s) != 1 {
