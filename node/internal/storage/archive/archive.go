@@ -185,10 +185,12 @@ func (r *Reader) checked(n int) ([]byte, error) {
 // read reads n bytes. It grows the buffer only as data arrives, because a damaged frame may claim any length.
 func (r *Reader) read(n int) ([]byte, error) {
 	for r.buffer = r.buffer[:0]; len(r.buffer) < n; {
-		have, step := len(r.buffer), min(n-len(r.buffer), bufferSize)
+		have := len(r.buffer)
+		step := min(n-len(r.buffer), bufferSize)
 		r.buffer = slices.Grow(r.buffer, step)
 		got, err := io.ReadFull(r.in, r.buffer[have:have+step])
-		r.buffer, r.offset = r.buffer[:have+got], r.offset+int64(got)
+		r.buffer = r.buffer[:have+got]
+		r.offset += int64(got)
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
 			err = fmt.Errorf("%w: it ends after %d bytes", ErrShort, r.offset)
 		}
