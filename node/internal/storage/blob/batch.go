@@ -60,9 +60,11 @@ func (b *Batch) End(kept []Ref) {
 func (b *Batch) end(used []uint64) {
 	s := b.store
 	slices.Sort(used)
-	unused, next := spans{}, b.after+1
+	unused := spans{}
+	next := b.after + 1
 	for _, sequence := range used {
-		unused, next = unused.add(next, sequence-1), sequence+1
+		unused = unused.add(next, sequence-1)
+		next = sequence + 1
 	}
 	s.garbage.add(unused.add(next, b.highest))
 	s.created = s.created && !s.doubted.Load()
@@ -120,7 +122,9 @@ func (b *Batch) NewWriter(size int) (*Writer, error) {
 func (w *Writer) Write(ctx context.Context, data []byte) error {
 	for len(data) > 0 {
 		n := min(len(data), cap(w.message)-len(w.message))
-		w.message, data, w.written = append(w.message, data[:n]...), data[n:], w.written+n
+		w.message = append(w.message, data[:n]...)
+		data = data[n:]
+		w.written += n
 		if len(w.message) == cap(w.message) || w.written == w.ref.Size {
 			if err := w.flush(ctx); err != nil {
 				return err
@@ -137,7 +141,8 @@ func (w *Writer) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.ref.parts, w.message = append(w.ref.parts, sequence), w.message[:checksumSize]
+	w.ref.parts = append(w.ref.parts, sequence)
+	w.message = w.message[:checksumSize]
 	return nil
 }
 

@@ -73,7 +73,8 @@ type garbage struct {
 func (g *garbage) restore() error {
 	for _, e := range g.admission.Journal().Recovered(journal.BlobGarbage) {
 		d := e.Fields()
-		if readSpans(d); d.Err() != nil {
+		readSpans(d)
+		if d.Err() != nil {
 			return d.Err()
 		}
 		g.lists = append(g.lists, e)
@@ -121,7 +122,8 @@ func (g *garbage) limit(last uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, e := range g.lists {
-		list, within := readSpans(e.Fields()), spans{}
+		list := readSpans(e.Fields())
+		within := spans{}
 		for _, span := range list {
 			within = within.add(span[0], min(span[1], last))
 		}
@@ -162,7 +164,8 @@ func (g *garbage) deleteOldest(ctx context.Context, stream Stream, deleted func(
 		for sequence := span[0]; sequence <= span[1]; sequence++ {
 			attempt, cancel := context.WithTimeout(ctx, requestTimeout)
 			err := stream.Delete(attempt, sequence)
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				return err
 			}
 			deleted()
@@ -173,7 +176,8 @@ func (g *garbage) deleteOldest(ctx context.Context, stream Stream, deleted func(
 	g.admission.Journal().Delete(e)
 	g.charge(e, -1)
 	g.done++
-	if g.lists[0], g.lists = nil, g.lists[1:]; len(g.lists) == 0 {
+	g.lists[0], g.lists = nil, g.lists[1:]
+	if len(g.lists) == 0 {
 		g.lists = nil
 	}
 	return nil
@@ -205,7 +209,8 @@ func (s *Store) Collect(ctx context.Context, listed, deleted func()) {
 		if err == nil {
 			pause = retryPause
 		} else if sleep.For(ctx, pause) == nil {
-			if pause = min(2*pause, maxPause); pause == maxPause {
+			pause = min(2*pause, maxPause)
+			if pause == maxPause {
 				s.logger.Warn("cannot free the space of closed logs; will try again", "error", err)
 			}
 		}

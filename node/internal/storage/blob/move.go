@@ -120,7 +120,8 @@ func (b *Batch) copyPart(ctx context.Context, x part) (uint64, error) {
 
 // closeFile fills the last file with garbage, so that NATS starts a new file and can rewrite this one.
 func (p *Packer) closeFile(ctx context.Context, f *usedFile) error {
-	left, overhead := int(FileSize-f.Size), p.Files.Overhead()
+	left := int(FileSize - f.Size)
+	overhead := p.Files.Overhead()
 	if !p.hasRoom(int64(left), f.live) {
 		return nil
 	}

@@ -73,7 +73,8 @@ func (p *Packer) Run(ctx context.Context) {
 		if err == nil {
 			backoff = time.Second
 		} else {
-			pause, backoff = backoff, min(2*backoff, maxPause)
+			pause = backoff
+			backoff = min(2*backoff, maxPause)
 		}
 		if sleep.For(ctx, pause) != nil {
 			return
@@ -86,7 +87,8 @@ func (p *Packer) Run(ctx context.Context) {
 
 func (p *Packer) measureIfDue(ctx context.Context) error {
 	if now := p.Store.usage.get(); now != p.seen {
-		p.seen, p.changed = now, time.Now()
+		p.seen = now
+		p.changed = time.Now()
 	}
 	quiet := time.Since(p.changed) > quietAfter && time.Since(p.measured) < verifyInterval
 	if quiet || !p.Store.Started() {
@@ -134,7 +136,8 @@ func tolerated(t totals, room journal.Room) int64 {
 
 // pack frees some files if there is too much waste, and returns how long to wait before the next call.
 func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
-	t, room := p.Store.usage.get(), p.Store.journal.Room()
+	t := p.Store.usage.get()
+	room := p.Store.journal.Room()
 	keep := tolerated(t, room)
 	if t.waste() < keep+minGain {
 		return 0, nil

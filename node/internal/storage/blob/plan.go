@@ -107,7 +107,8 @@ func (s *survey) plan(bytes int64, limit uint64, movable func(part) bool) []*use
 	})
 	slices.SortStableFunc(candidates, func(a, b *usedFile) int { return cmp.Compare(a.live*b.gain(), b.live*a.gain()) })
 	chosen := map[*usedFile]bool{}
-	size, count := int64(0), 0
+	size := int64(0)
+	count := 0
 	for _, f := range candidates {
 		if bytes <= 0 || size >= planBytes || count >= planParts {
 			break

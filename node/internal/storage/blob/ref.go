@@ -27,14 +27,17 @@ func (r Ref) Encode(e journal.Encoder) journal.Encoder {
 	e = e.Uint(r.ID).Uint(uint64(r.Size)).Uint(uint64(r.partSize)).Uint(uint64(len(r.parts)))
 	previous := uint64(0)
 	for _, sequence := range r.parts {
-		e, previous = e.Uint(sequence-previous), sequence // wraps around after a part that has moved
+		// wraps around after a part that has moved
+		e = e.Uint(sequence - previous)
+		previous = sequence
 	}
 	return e
 }
 
 // ReadRef reads what Encode wrote.
 func ReadRef(d *journal.Decoder) Ref {
-	r, sequence := Ref{ID: d.Uint(), Size: int(d.Uint()), partSize: int(d.Uint())}, uint64(0)
+	r := Ref{ID: d.Uint(), Size: int(d.Uint()), partSize: int(d.Uint())}
+	sequence := uint64(0)
 	for range d.Count() {
 		sequence += d.Uint()
 		r.parts = append(r.parts, sequence)
@@ -71,7 +74,8 @@ func (r Ref) Read(ctx context.Context, stream Stream, offset, size int) ([]byte,
 	for part, skip := offset/r.partSize, offset%r.partSize; len(out) < size; part, skip = part+1, 0 {
 		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
 		m, err := stream.Get(attempt, r.parts[part])
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return nil, err
 		}
 		if len(m) != checksumSize+r.sizeOf(part) || !r.intact(part, m) {

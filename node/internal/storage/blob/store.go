@@ -76,10 +76,12 @@ func Open(stream Stream, admission *journal.Admission, logger *slog.Logger) (*St
 	s := &Store{stream: stream, admission: admission, journal: admission.Journal(), logger: logger}
 	s.usage.journal = s.journal
 	s.garbage = garbage{admission: admission, budget: admission.Budget}
-	s.garbage.wake, s.garbage.deleting = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.garbage.wake = make(chan struct{}, 1)
+	s.garbage.deleting = make(chan struct{}, 1)
 	for _, e := range s.journal.Recovered(journal.BlobMark) {
 		d := e.Fields()
-		if s.markEntry, s.mark = e, d.Uint(); d.Err() != nil {
+		s.markEntry, s.mark = e, d.Uint()
+		if d.Err() != nil {
 			return nil, d.Err()
 		}
 	}
@@ -241,7 +243,8 @@ func (s *Store) verify(ctx context.Context) error {
 	if s.markEntry == nil || s.mark != state.Last {
 		s.setMark(state.Last)
 	}
-	s.highest, s.verified = min(s.highest, state.Last), time.Now()
+	s.highest = min(s.highest, state.Last)
+	s.verified = time.Now()
 	s.doubted.Store(false)
 	return nil
 }
