@@ -61,7 +61,8 @@ func (s *Stream) Len() int {
 func (s *Stream) Damage(sequence uint64, message []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.messages[sequence] = message; message == nil {
+	s.messages[sequence] = message
+	if message == nil {
 		delete(s.messages, sequence)
 	}
 }
@@ -95,10 +96,12 @@ func (s *Stream) State(ctx context.Context) (state blob.State, err error) {
 // Put implements blob.Stream.
 func (s *Stream) Put(ctx context.Context, message []byte) (sequence uint64, err error) {
 	err = s.do(ctx, "put", func() {
-		if s.last++; s.messages == nil {
+		s.last++
+		if s.messages == nil {
 			s.messages = map[uint64][]byte{}
 		}
-		s.messages[s.last], sequence = bytes.Clone(message), s.last
+		s.messages[s.last] = bytes.Clone(message)
+		sequence = s.last
 		s.addToFiles(sequence, message)
 	})
 	if err == nil {
