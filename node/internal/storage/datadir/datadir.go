@@ -87,7 +87,9 @@ func Open(path string, want Manifest, admit func(*Folder) error) (_ *Folder, err
 
 func (f *Folder) load(want Manifest, admit func(*Folder) error) (err error) {
 	if f.Manifest, err = Inspect(f.Path, want); err == nil && f.Format == 0 {
-		f.Manifest, f.Format, f.New = want, Format, true
+		f.Manifest = want
+		f.Format = Format
+		f.New = true
 	}
 	if err == nil && f.Member != "" {
 		err = admit(f)
