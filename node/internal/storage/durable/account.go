@@ -48,9 +48,11 @@ func (a *account) measure(ctx context.Context, refused bool) (free, reserve int6
 	if err != nil {
 		return 0, 0, err
 	}
-	unused, limit := storage.Limit-storage.Used, storage.Limit
+	unused := storage.Limit - storage.Used
+	limit := storage.Limit
 	if limit <= 0 {
-		unused, limit = unlimited, unlimited
+		unused = unlimited
+		limit = unlimited
 	}
 	journal, err := a.js.Stream(ctx, a.options.Stream)
 	// Create no ballast before the journal exists, because the account may allow only one more stream.
@@ -59,7 +61,8 @@ func (a *account) measure(ctx context.Context, refused bool) (free, reserve int6
 	} else if err != nil {
 		return 0, 0, err
 	}
-	stored, own := int64(journal.CachedInfo().State.Bytes), journal.CachedInfo().Config.MaxBytes
+	stored := int64(journal.CachedInfo().State.Bytes)
+	own := journal.CachedInfo().Config.MaxBytes
 	// The journal's max_bytes is reserved for it, so it needs no ballast.
 	if own > 0 && storage.MaxBytesRequired {
 		return min(unused, own-stored), reserveOf(own), nil
@@ -75,17 +78,23 @@ func (a *account) measure(ctx context.Context, refused bool) (free, reserve int6
 	}
 	all := stored + a.blobs.Load()
 	if refused || held < a.held { // a smaller ballast means that some node had a write refused
-		a.capacity, a.probed = max(all+held, 1), time.Now()
+		a.capacity = max(all+held, 1)
+		a.probed = time.Now()
 	}
-	if a.held = held; a.capacity == 0 || a.probeDue(all) {
+	a.held = held
+	if a.capacity == 0 || a.probeDue(all) {
 		err = a.probe(ctx, all, unused+held, limit)
 	}
-	if free, reserve = unused+held, reserveOf(limit); a.capacity > 0 {
-		free, reserve = min(free, a.capacity-all), reserveOf(min(limit, a.capacity))
+	free = unused + held
+	reserve = reserveOf(limit)
+	if a.capacity > 0 {
+		free = min(free, a.capacity-all)
+		reserve = reserveOf(min(limit, a.capacity))
 		err = errors.Join(err, a.resize(ctx, max(min(free, reserve)/2, 0)))
 	}
 	if own > 0 { // an operator has set max_bytes on the stream
-		free, reserve = min(free, own-stored), min(reserve, reserveOf(own))
+		free = min(free, own-stored)
+		reserve = min(reserve, reserveOf(own))
 	}
 	if err != nil && !natsconn.Full(err) && !natsconn.Temporary(err) && ctx.Err() == nil {
 		a.warn("cannot reserve space on NATS; consumers will wait if it fills up", "error", err)
@@ -98,7 +107,8 @@ func (a *account) warn(text string, attributes ...any) {
 }
 
 func (a *account) probeDue(stored int64) bool {
-	since, short := time.Since(a.probed), a.capacity-stored < 2*reserveOf(a.capacity)
+	since := time.Since(a.probed)
+	short := a.capacity-stored < 2*reserveOf(a.capacity)
 	return since > probeInterval || short && since > fullProbeInterval
 }
 
@@ -109,7 +119,8 @@ func (a *account) probe(ctx context.Context, stored, free, limit int64) error {
 		size = max(min(size, free)/2, 0)
 	}
 	err := a.resize(ctx, size)
-	switch a.probed = time.Now(); {
+	a.probed = time.Now()
+	switch {
 	case err == nil:
 		a.capacity = 0
 	case natsconn.Full(err):

@@ -82,7 +82,8 @@ func (c *BlobCopies) Size(ctx context.Context) (int64, error) {
 	c.largest = c.Member
 	for _, a := range answers {
 		if a.Size > size {
-			size, c.largest = a.Size, a.Member
+			size = a.Size
+			c.largest = a.Member
 		}
 	}
 	return size, err

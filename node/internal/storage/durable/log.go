@@ -84,7 +84,8 @@ func openLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog
 
 // retry repeats a request until it succeeds, fails permanently, or ctx ends.
 func (l *fencedLog) retry(ctx context.Context, request func(context.Context) error) error {
-	start, warnAfter := time.Now(), warnInterval
+	start := time.Now()
+	warnAfter := warnInterval
 	for timeout := firstTimeout; ; {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
 		err := request(attempt)
@@ -132,7 +133,8 @@ func (l *fencedLog) findEnd(ctx context.Context) error {
 		return errors.New("the previous owner is still writing")
 	}
 	if err == nil {
-		l.last, l.keep = last, c.keep
+		l.last = last
+		l.keep = c.keep
 		l.setFormat(max(c.format, 1))
 	}
 	return err
@@ -179,7 +181,8 @@ func (l *fencedLog) write(ctx context.Context, kind byte, keep uint64, payload [
 	if err != nil {
 		return err
 	}
-	l.last, l.keep = next, keep
+	l.last = next
+	l.keep = keep
 	c.payload = data[headerSize:] // the caller may reuse payload
 	l.tail.add(c)
 	l.watermark.raise(next)
@@ -229,13 +232,16 @@ func (l *fencedLog) Replay(ctx context.Context, visit func(position uint64, reco
 			return err
 		}
 		for _, c := range chunks {
-			if record = append(record, c.payload...); c.kind == final {
+			record = append(record, c.payload...)
+			if c.kind == final {
 				if err := visit(position, record); err != nil {
 					return err
 				}
 			}
-			if next++; c.kind != partial {
-				record, position = record[:0], next
+			next++
+			if c.kind != partial {
+				record = record[:0]
+				position = next
 			}
 		}
 	}
@@ -245,7 +251,8 @@ func (l *fencedLog) Replay(ctx context.Context, visit func(position uint64, reco
 // readFrom returns one or more chunks from before this owner's takeover.
 func (l *fencedLog) readFrom(ctx context.Context, first uint64) (chunks []chunk, err error) {
 	err = l.retry(ctx, func(ctx context.Context) error {
-		if chunks = l.stream.scan(ctx, first, l.last-first); len(chunks) > 0 {
+		chunks = l.stream.scan(ctx, first, l.last-first)
+		if len(chunks) > 0 {
 			return nil
 		}
 		c, err := l.read(ctx, first, l.last)

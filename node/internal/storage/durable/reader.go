@@ -24,8 +24,10 @@ func (l *fencedLog) Read(ctx context.Context, first, last uint64, visit func(uin
 					return err
 				}
 			}
-			if next++; c.kind != partial {
-				record, position = nil, next
+			next++
+			if c.kind != partial {
+				record = nil
+				position = next
 			}
 		}
 	}
@@ -34,15 +36,18 @@ func (l *fencedLog) Read(ctx context.Context, first, last uint64, visit func(uin
 
 // readStored returns between one and count chunks. It may run concurrently with a write.
 func (l *fencedLog) readStored(ctx context.Context, first, count uint64) (chunks []chunk, err error) {
-	if chunks, count = l.tail.read(first, count); len(chunks) > 0 {
+	chunks, count = l.tail.read(first, count)
+	if len(chunks) > 0 {
 		return chunks, nil
 	}
 	err = l.retry(ctx, func(ctx context.Context) error {
-		if chunks = l.stream.scan(ctx, first, count); len(chunks) > 0 {
+		chunks = l.stream.scan(ctx, first, count)
+		if len(chunks) > 0 {
 			return nil
 		}
 		c, err := l.stream.get(ctx, first)
-		if chunks = []chunk{c}; !errors.Is(err, ErrDamaged) {
+		chunks = []chunk{c}
+		if !errors.Is(err, ErrDamaged) {
 			return err
 		}
 		current, problem := l.stream.js.Stream(ctx, l.stream.name)

@@ -74,7 +74,8 @@ func (s *space) claim(size int) error {
 	if free < needed+reserveOf(total)/2 {
 		free = s.measureDisk(needed)
 	}
-	if s.free.Store(free - int64(size)); free < needed {
+	s.free.Store(free - int64(size))
+	if free < needed {
 		return fmt.Errorf("the disk of %s is full", s.options.Dir)
 	}
 	return nil
@@ -93,7 +94,8 @@ func (s *space) observe(ctx context.Context, err error) {
 	if err == nil && s.account == nil {
 		s.refusals.Store(0)
 	} else if natsconn.Full(err) {
-		if s.refusals.Add(1); s.account != nil {
+		s.refusals.Add(1)
+		if s.account != nil {
 			s.account.ballast.MakeRoom(ctx, err)
 		}
 	}
@@ -110,7 +112,8 @@ func (s *space) refresh(ctx context.Context) {
 	defer s.mu.Unlock()
 	free, reserve := s.get()
 	if full := free < reserve+writeMargin; full != s.full {
-		if s.full = full; full {
+		s.full = full
+		if full {
 			s.options.Logger.Error("the disk is full: sends are refused until there is room",
 				"freeBytes", free, "reservedBytes", reserve)
 		} else {
@@ -124,7 +127,8 @@ func (s *space) measureDisk(needed int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, total := diskSpace(s.options.Dir)
-	reserve, path := reserveOf(total), filepath.Join(s.options.Dir, ballastName)
+	reserve := reserveOf(total)
+	path := filepath.Join(s.options.Dir, ballastName)
 	size := min(reserve, 8<<20)
 	info, err := os.Stat(path)
 	present := err == nil && info.Size() == size

@@ -141,7 +141,8 @@ func (s *stream) scan(ctx context.Context, from, count uint64) (chunks []chunk) 
 		if err != nil {
 			return chunks
 		}
-		if chunks = append(chunks, c); m.Header.Get("Nats-Num-Pending") == "" { // servers before 2.11 send only one
+		chunks = append(chunks, c)
+		if m.Header.Get("Nats-Num-Pending") == "" { // servers before 2.11 send only one
 			return chunks
 		}
 	}

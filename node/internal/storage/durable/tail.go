@@ -23,7 +23,8 @@ func (t *tail) add(c chunk) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n := len(t.chunks); n > 0 && t.chunks[n-1].sequence+1 != c.sequence {
-		t.chunks, t.size = nil, 0
+		t.chunks = nil
+		t.size = 0
 	}
 	c.payload = slices.Clip(c.payload) // readers append to it
 	t.chunks = append(t.chunks, c)

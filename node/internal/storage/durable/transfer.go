@@ -69,7 +69,8 @@ func (l *fencedLog) inspect(ctx context.Context, replicas int) error {
 func (l *fencedLog) replayUnchanged(ctx context.Context, visit func(position uint64, record []byte) error) error {
 	l.last++ // Replay stops before the last chunk, which is otherwise a takeover
 	err := l.Replay(ctx, visit)
-	if l.last--; err == nil {
+	l.last--
+	if err == nil {
 		err = l.retry(ctx, func(ctx context.Context) error {
 			last, err := l.checkedEnd(ctx)
 			if err == nil && last > l.last {
@@ -87,9 +88,11 @@ func (l *fencedLog) replayUnchanged(ctx context.Context, visit func(position uin
 // checkUnused returns ErrNotEmpty unless the journal holds only what a node stores without clients, or what is left
 // once all messages are consumed. Queues need not count, because every subscription also has a binding or a session.
 func (l *fencedLog) checkUnused(ctx context.Context) error {
-	size, used := 0, map[uint64]bool{}
+	size := 0
+	used := map[uint64]bool{}
 	err := l.replayUnchanged(ctx, func(position uint64, record []byte) error {
-		if size += len(record); size > maxUnusedLog {
+		size += len(record)
+		if size > maxUnusedLog {
 			return ErrNotEmpty
 		}
 		return journal.VisitChanges(position, record, func(id uint64, kind journal.Kind) {
@@ -163,7 +166,8 @@ func (im *Importer) discard(ctx context.Context) error {
 // Add appends a record.
 func (im *Importer) Add(ctx context.Context, record []byte) error {
 	im.log.raiseFormat(record)
-	if im.pending = append(im.pending, record...); len(im.pending) < importBatch {
+	im.pending = append(im.pending, record...)
+	if len(im.pending) < importBatch {
 		return nil
 	}
 	return im.flush(ctx)
@@ -171,7 +175,8 @@ func (im *Importer) Add(ctx context.Context, record []byte) error {
 
 func (im *Importer) flush(ctx context.Context) error {
 	for rest := im.pending; len(rest) > 0; {
-		size, kind := min(len(rest), im.log.stream.maxPayload()), partial
+		size := min(len(rest), im.log.stream.maxPayload())
+		kind := partial
 		if size == len(rest) {
 			kind = final
 		}
