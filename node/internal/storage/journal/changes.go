@@ -57,7 +57,8 @@ func Filter(record []byte, keep func(id uint64, kind Kind, data []byte) bool) (k
 func AppendChange(record []byte, id uint64, kind Kind, data []byte, v Value) []byte {
 	b := append(binary.AppendUvarint(record, id), byte(kind), 0, 0, 0, 0)
 	content := len(b)
-	if b = append(b, data...); v != nil {
+	b = append(b, data...)
+	if v != nil {
 		b = v.AppendTo(b)
 	}
 	binary.BigEndian.PutUint32(b[content-4:], uint32(len(b)-content))

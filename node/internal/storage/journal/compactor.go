@@ -43,7 +43,8 @@ type diskSpace struct {
 // space returns the disk space as it would be if the current segment grew by more bytes.
 func (c *compactor) space(t *table, more int64) diskSpace {
 	free, reserve := c.log.Space()
-	largest, margin := max(t.closed.largest(), t.current.live+more), reserve/8
+	largest := max(t.closed.largest(), t.current.live+more)
+	margin := reserve / 8
 	return diskSpace{free - max(largest-margin, 0), reserve + settlementSize*int64(t.paged), margin}
 }
 
@@ -62,7 +63,8 @@ func (c *compactor) short(t *table) bool { return c.refused || c.room(t, c.space
 // entries again. With enough free space, a lasting backlog is therefore rewritten at most once each time that other
 // traffic has written as many bytes. more is the number of bytes by which the log is about to grow.
 func (c *compactor) wasteful(t *table, from *segment, more int64) bool {
-	tolerated, s := t.live+c.slack, c.space(t, 0)
+	tolerated := t.live + c.slack
+	s := c.space(t, 0)
 	if c.short(t) {
 		tolerated /= 8
 	} else { // compaction takes time, so it begins while senders still have room
@@ -84,7 +86,8 @@ func (c *compactor) pinned(t *table) bool {
 		tolerated /= 8
 	}
 	for s, n := t.oldest, 0; s != t.current && n < lookAhead; s, n = s.next, n+1 {
-		if tolerated += 8 * s.live; s.next.offset-t.oldest.offset > tolerated {
+		tolerated += 8 * s.live
+		if s.next.offset-t.oldest.offset > tolerated {
 			return true
 		}
 	}
@@ -104,7 +107,8 @@ func (c *compactor) movable(t *table) bool {
 	if c.paused || t.oldest == t.current || t.oldest.offset > c.changed {
 		return false
 	}
-	size, pending := t.oldest.live, int64(len(t.pending))
+	size := t.oldest.live
+	pending := int64(len(t.pending))
 	if s := c.space(t, size); t.current.live > 2*t.segmentSize && s.free-s.reserve < size+pending {
 		// Merged with the current segment, the oldest could become too large to move again. Wait for the next record.
 		return false
@@ -125,13 +129,17 @@ func (c *compactor) plan(t *table) (segments []*segment) {
 	if !c.due(t) {
 		return nil
 	}
-	left, record := int64(c.stepSize(t)), int64(len(t.pending))+recordOverhead
+	left := int64(c.stepSize(t))
+	record := int64(len(t.pending)) + recordOverhead
 	for s := t.oldest; s != t.current && left > 0; s = s.next {
 		if s != t.oldest && !c.wasteful(t, s, record) {
 			break
 		}
-		if left, record = left-s.live, record+s.live; s.paged > 0 {
-			segments, left = append(segments, s), left-t.segmentSize/8
+		left -= s.live
+		record += s.live
+		if s.paged > 0 {
+			segments = append(segments, s)
+			left -= t.segmentSize / 8
 		}
 	}
 	return segments
@@ -141,11 +149,13 @@ func (c *compactor) plan(t *table) (segments []*segment) {
 // lock, because only the writer changes the positions of segments.
 func (c *compactor) load(ctx context.Context, segments []*segment) (err error) {
 	earlier := c.read
-	if c.read = nil; len(segments) > 0 {
+	c.read = nil
+	if len(segments) > 0 {
 		c.read = map[*segment][]change{}
 	}
 	for _, s := range segments {
-		if c.read[s] = earlier[s]; len(c.read[s]) == 0 {
+		c.read[s] = earlier[s]
+		if len(c.read[s]) == 0 {
 			if c.read[s], _, err = readSegment(ctx, c.log, s.first, s.last); err != nil {
 				return err
 			}
@@ -177,8 +187,11 @@ func (c *compactor) step(t *table) error {
 			break
 		} else if s.entries > s.paged {
 			t.put(t.first)
-		} else if c.read[s] = t.move(s, changes, limit); len(c.read[s]) == 0 && s.paged > 0 {
-			return errIncomplete(s.first)
+		} else {
+			c.read[s] = t.move(s, changes, limit)
+			if len(c.read[s]) == 0 && s.paged > 0 {
+				return errIncomplete(s.first)
+			}
 		}
 	}
 	c.refused = c.refused && due

@@ -72,7 +72,8 @@ func (d *Decoder) Err() error {
 // Require marks the Decoder as failed unless ok is true, and reports whether the Decoder is still valid.
 func (d *Decoder) Require(ok bool) bool {
 	if !ok {
-		d.rest, d.failed = nil, true
+		d.rest = nil
+		d.failed = true
 	}
 	return !d.failed
 }
@@ -82,7 +83,8 @@ func (d *Decoder) More() bool { return len(d.rest) > 0 }
 
 func (d *Decoder) take(n uint64) (field []byte) {
 	if n > 0 && d.Require(n <= uint64(len(d.rest))) {
-		field, d.rest = d.rest[:n:n], d.rest[n:]
+		field = d.rest[:n:n]
+		d.rest = d.rest[n:]
 	}
 	return field
 }

@@ -45,14 +45,17 @@ func (x *index) find(id uint64) location {
 
 // set moves an entry, or removes it if the location is zero.
 func (x *index) set(id uint64, to location) {
-	groups, emptied, placed := x.blocks[id/blockSize], -1, to.segment == nil
+	groups := x.blocks[id/blockSize]
+	emptied := -1
+	placed := to.segment == nil
 	for i := range groups {
 		switch g := &groups[i]; {
 		case g.location == to:
 			*g.word(id) |= 1 << (id % 64)
 			placed = true
 		case g.has(id):
-			if *g.word(id) &^= 1 << (id % 64); g.members == [len(g.members)]uint64{} {
+			*g.word(id) &^= 1 << (id % 64)
+			if g.members == [len(g.members)]uint64{} {
 				emptied = i
 			}
 		}
@@ -79,7 +82,8 @@ func (x *index) replace(block uint64, groups []group, added int) {
 	default:
 		x.blocks[block] = groups
 	}
-	if x.groups += added; x.charge != nil {
+	x.groups += added
+	if x.charge != nil {
 		x.charge(added * groupCost)
 	}
 }

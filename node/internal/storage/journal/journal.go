@@ -61,9 +61,12 @@ type Journal struct {
 // live entries by slack bytes before it is compacted.
 func Open(ctx context.Context, log Log, slack int64, logger *slog.Logger) (*Journal, error) {
 	j := &Journal{log: log, table: newTable(slack / 16), compactor: compactor{log: log, slack: slack, logger: logger}}
-	j.segments.log, j.segments.capacity = log, int(slack)
+	j.segments.log = log
+	j.segments.capacity = int(slack)
 	j.compactor.trimmed = -slack // the last run may have ended before its trim
-	j.work.L, j.senders.L, j.progress.changed.L = &j.mu, &j.mu, &j.progress.mu
+	j.work.L = &j.mu
+	j.senders.L = &j.mu
+	j.progress.changed.L = &j.progress.mu
 	var err error
 	if j.recovered, err = j.table.replay(ctx, log); err != nil {
 		return nil, err
@@ -93,7 +96,8 @@ func (j *Journal) Recovered(kind Kind) []*Entry {
 func (j *Journal) Adopt(e *Entry, v Value) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	e.data, e.value = nil, v
+	e.data = nil
+	e.value = v
 }
 
 // Delete removes an entry. It does nothing if e is nil or already deleted.
@@ -236,7 +240,8 @@ func (j *Journal) write() error {
 		}
 		j.progress.advance()
 		j.compactor.trim(j.ctx, s.urgent)
-		if buffer = s.data[:0]; cap(buffer) > maxPending/4 {
+		buffer = s.data[:0]
+		if cap(buffer) > maxPending/4 {
 			buffer = nil
 		}
 	}
@@ -261,10 +266,14 @@ func (j *Journal) seal(buffer []byte) (s sealedRecord, err error) {
 			if err := j.compactor.step(&j.table); err != nil {
 				return s, err
 			}
-			s.segment, s.oldest = j.table.current, j.table.oldest
+			s.segment = j.table.current
+			s.oldest = j.table.oldest
 			s.data = j.table.seal(buffer)
-			j.sealed, j.sealing, j.awaited = j.sealed+1, false, false
-			j.claims.promised, j.claims.inFlight = 0, int64(len(s.data))
+			j.sealed++
+			j.sealing = false
+			j.awaited = false
+			j.claims.promised = 0
+			j.claims.inFlight = int64(len(s.data))
 			j.senders.Broadcast()
 			return s, nil
 		}
@@ -311,6 +320,7 @@ type Stats struct {
 func (j *Journal) Stats() Stats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	t, c := &j.table, &j.compactor
+	t := &j.table
+	c := &j.compactor
 	return Stats{t.live, t.span(), c.blobs, j.sealed, c.runs, c.short(t)}
 }

@@ -35,7 +35,8 @@ func (j *Journal) Retain(r Ref) {
 	defer j.mu.Unlock()
 	t := &j.table
 	if at := t.index.find(r.ID); at.segment != nil {
-		if at.references++; at.references == 1 {
+		at.references++
+		if at.references == 1 {
 			t.count(at.segment, 0, int64(r.Size))
 		}
 		t.index.set(r.ID, at)
@@ -73,7 +74,8 @@ func (j *Journal) EndRecovery(charge func(bytes int)) {
 	for _, id := range t.index.unclaimed() {
 		t.drop(Ref{ID: id})
 	}
-	t.index.charge, j.compactor.paused = charge, false
+	t.index.charge = charge
+	j.compactor.paused = false
 	charge(t.index.groups * groupCost)
 	j.work.Signal()
 }

@@ -43,7 +43,8 @@ func (p *progress) wait(record uint64) error {
 func (p *progress) notify(record uint64, done func(error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.callbacks = append(p.callbacks, callback{record, done}); !p.calling {
+	p.callbacks = append(p.callbacks, callback{record, done})
+	if !p.calling {
 		p.calling = true
 		go p.call()
 	}

@@ -73,7 +73,8 @@ func errIncomplete(position uint64) error {
 func (j *Journal) locate(id uint64) (s *segment, now segment) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if s = j.table.index.find(id).segment; s != nil {
+	s = j.table.index.find(id).segment
+	if s != nil {
 		now = *s
 	}
 	return s, now
@@ -186,7 +187,8 @@ func (c *segmentCache) add(first, last uint64, changes []change, size int) (mess
 	needed := 0
 	for _, x := range changes {
 		if x.kind != Delivery {
-			messages, needed = append(messages, x), needed+len(x.data)
+			messages = append(messages, x)
+			needed += len(x.data)
 		}
 	}
 	// Copy the messages if they are a small part of the records, as when a message has many subscriptions.

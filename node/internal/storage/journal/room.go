@@ -13,7 +13,8 @@ type Room struct {
 func (j *Journal) Room() Room {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	t, c := &j.table, &j.compactor
+	t := &j.table
+	c := &j.compactor
 	s := c.space(t, 0)
 	r := Room{Disk: s.free - s.reserve, Quota: math.MaxInt64 / 2, Usable: s.free - s.margin/4, Refused: j.claims.refused}
 	if c.quota > 0 {

@@ -19,7 +19,8 @@ func (h segmentHeap) Less(i, j int) bool { return h[i].live > h[j].live }
 
 func (h segmentHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].rank, h[j].rank = i, j
+	h[i].rank = i
+	h[j].rank = j
 }
 
 func (h *segmentHeap) Push(x any) {

@@ -35,7 +35,8 @@ func newTable(segmentSize int64) table {
 // encode adds a version of an entry to the next record, and returns its size there.
 func (t *table) encode(id uint64, kind Kind, data []byte, value Value) uint32 {
 	start := len(t.pending)
-	t.pending, t.current.unstored = AppendChange(t.pending, id, kind, data, value), true
+	t.pending = AppendChange(t.pending, id, kind, data, value)
+	t.current.unstored = true
 	return uint32(len(t.pending) - start)
 }
 
@@ -56,12 +57,15 @@ func (t *table) link(e *Entry, size uint32) {
 	if e.segment != nil {
 		t.unlink(e)
 	}
-	if e.previous = t.last; t.last == nil {
+	e.previous = t.last
+	if t.last == nil {
 		t.first = e
 	} else {
 		t.last.next = e
 	}
-	t.last, e.segment, e.size = e, t.current, size
+	t.last = e
+	e.segment = t.current
+	e.size = size
 	t.count(t.current, 1, int64(size))
 }
 
@@ -77,7 +81,9 @@ func (t *table) unlink(e *Entry) {
 		e.next.previous = e.previous
 	}
 	t.count(e.segment, -1, -int64(e.size))
-	e.segment, e.previous, e.next = nil, nil, nil
+	e.segment = nil
+	e.previous = nil
+	e.next = nil
 }
 
 // enter records a paged entry in the current segment. Call leave first for its earlier version, if any.
@@ -103,12 +109,14 @@ func (t *table) count(s *segment, entries int, size int64) {
 		heap.Fix(&t.closed, s.rank)
 		return
 	}
-	if s.next.previous = s.previous; s.previous == nil {
+	s.next.previous = s.previous
+	if s.previous == nil {
 		t.oldest = s.next
 	} else {
 		s.previous.next = s.next
 	}
-	s.previous, s.next = nil, nil
+	s.previous = nil
+	s.next = nil
 	heap.Remove(&t.closed, s.rank)
 }
 
@@ -130,7 +138,9 @@ func (t *table) span() int64 { return t.end - t.oldest.offset }
 
 // seal returns the current record's content, and starts the next in buffer.
 func (t *table) seal(buffer []byte) (data []byte) {
-	if data, t.pending = t.pending, buffer; len(data) > 0 {
+	data = t.pending
+	t.pending = buffer
+	if len(data) > 0 {
 		t.startAfter(data)
 	}
 	return data
@@ -185,7 +195,8 @@ func (t *table) apply(c change, byID map[uint64]*Entry) {
 			e = &Entry{id: c.id}
 			byID[c.id] = e
 		}
-		e.kind, e.data = c.kind, bytes.Clone(c.data)
+		e.kind = c.kind
+		e.data = bytes.Clone(c.data)
 		t.link(e, c.size)
 	case e != nil: // otherwise it was paged, or its record was trimmed
 		t.unlink(e)
@@ -204,7 +215,8 @@ type change struct {
 func readChanges(position uint64, record []byte, visit func(change)) error {
 	for d := (&Decoder{rest: record}); d.More(); {
 		before := len(d.rest)
-		id, kind := d.Uint(), d.Uint()
+		id := d.Uint()
+		kind := d.Uint()
 		c := change{id: id, kind: Kind(kind)}
 		if d.Require(kind < uint64(kinds)) && c.kind != deleted {
 			if length := d.take(4); length != nil {

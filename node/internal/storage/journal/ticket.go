@@ -34,7 +34,8 @@ func (t Ticket) Set(e *Entry, kind Kind, data []byte) *Entry {
 	j.mu.Lock()
 	defer j.unlock()
 	if e.segment != nil {
-		e.kind, e.data = kind, append(e.data[:0], data...)
+		e.kind = kind
+		e.data = append(e.data[:0], data...)
 		j.table.put(e)
 	}
 	return e
