@@ -103,7 +103,8 @@ func (l *Log) Read(_ context.Context, first, last uint64, visit func(uint64, []b
 		}
 	}
 	l.mu.Lock()
-	records, trimmed := l.records, l.trimmed
+	records := l.records
+	trimmed := l.trimmed
 	l.mu.Unlock()
 	if first < trimmed {
 		return fmt.Errorf("%w: record %d is trimmed", journal.ErrDamaged, first)
