@@ -122,7 +122,8 @@ func (p blockParser) intact(at int) bool {
 	if subjectLength > len(body) {
 		return false
 	}
-	subject, message := body[:subjectLength], body[subjectLength:]
+	subject := body[:subjectLength]
+	message := body[subjectLength:]
 	if p.subject != nil && p.sequence(at)&markerFlags == 0 && string(subject) != *p.subject {
 		return false
 	}
