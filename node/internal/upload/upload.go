@@ -49,13 +49,16 @@ func (g *Gate) Admit(b *budget.Budget, m *Meter, f []byte) bool {
 		if payload == 0 {
 			return true // acknowledgements on the lanes that carry deliveries
 		}
-		m.stream, m.next, m.refused = h.Tag, h.First, false
+		m.stream = h.Tag
+		m.next = h.First
+		m.refused = false
 	}
 	end := h.First + uint64(len(h.Chunks))
 	if end <= m.next {
 		return true // a retransmission takes no more memory
 	}
-	if m.refused = m.refused && h.First > m.next || m.bytes >= freeBytes && !g.await(b, m); m.refused {
+	m.refused = m.refused && h.First > m.next || m.bytes >= freeBytes && !g.await(b, m)
+	if m.refused {
 		return false
 	}
 	for i, chunk := range h.Chunks {
@@ -79,7 +82,8 @@ func (g *Gate) await(b *budget.Budget, m *Meter) bool {
 		return true
 	}
 	if m.turn == nil {
-		m.turn, g.line = make(chan struct{}), append(g.line, m)
+		m.turn = make(chan struct{})
+		g.line = append(g.line, m)
 		if len(g.line) == 1 {
 			g.beginTurn()
 		}
@@ -106,7 +110,8 @@ func (g *Gate) beginTurn() {
 
 func (g *Gate) leaveLine(m *Meter) {
 	i := slices.Index(g.line, m)
-	g.line, m.turn = slices.Delete(g.line, i, i+1), nil
+	g.line = slices.Delete(g.line, i, i+1)
+	m.turn = nil
 	if i == 0 && len(g.line) > 0 {
 		g.beginTurn()
 	}
