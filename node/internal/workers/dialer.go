@@ -38,7 +38,9 @@ func (d *Dialer) Configure(node Node, workers destinations.Workers) {
 		workers = nil
 	}
 	unused := d.pools
-	d.node, d.workers, d.pools = node, workers, map[*destinations.Worker]*pool{}
+	d.node = node
+	d.workers = workers
+	d.pools = map[*destinations.Worker]*pool{}
 	for i := range workers {
 		w := &workers[i]
 		d.pools[w] = newPool(*w, d.domain, node, d.logger)
@@ -90,7 +92,8 @@ func (d *Dialer) Handler(next http.Handler) http.Handler {
 		}
 		c, signature := parseCredential(header)
 		d.mu.RLock()
-		worker, node := d.workers.Find(c.name), d.node
+		worker := d.workers.Find(c.name)
+		node := d.node
 		d.mu.RUnlock()
 		switch {
 		case worker == nil:

@@ -88,7 +88,8 @@ func (p *pool) dropIdle() bool {
 			p.drop(o)
 			return true
 		}
-		if sample--; sample == 0 {
+		sample--
+		if sample == 0 {
 			break
 		}
 	}
@@ -116,7 +117,8 @@ func (p *pool) maintain(ctx context.Context, o *object) {
 			// An object that was disconnected during traffic may have stored messages to send. A handshake alone does
 			// not count as traffic, or an object that always fails would be dialled forever.
 			if last := time.Now().Add(-o.activity.idle()); last.Sub(start) > 5*firstRetry {
-				pause, busy = firstRetry, last
+				pause = firstRetry
+				busy = last
 			}
 		} else if ctx.Err() == nil {
 			p.warn(o.name, err)

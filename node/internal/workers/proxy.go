@@ -61,8 +61,10 @@ func (a *activity) idle() time.Duration { return time.Since(time.Unix(0, a.at.Lo
 func (p *proxy) run(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	var tasks sync.WaitGroup
-	batches, pings := make(chan batch, 1), make(chan func(), 1)
-	p.spoke, p.collected = make(signal, 1), make(signal, 1)
+	batches := make(chan batch, 1)
+	pings := make(chan func(), 1)
+	p.spoke = make(signal, 1)
+	p.collected = make(signal, 1)
 	tasks.Go(func() { stop(p.forwardToNode()) })
 	tasks.Go(func() { stop(p.collect(ctx, batches)) })
 	tasks.Go(func() { stop(p.deliver(ctx, batches, pings)) })
@@ -131,7 +133,8 @@ func (p *proxy) deliver(ctx context.Context, batches <-chan batch, pings chan<- 
 			return ctx.Err()
 		}
 		p.spoke.clear()
-		if p.collected.clear(); len(batches) > 0 {
+		p.collected.clear()
+		if len(batches) > 0 {
 			p.collected.raise()
 		}
 		if err := p.worker.Write(context.Background(), websocket.MessageBinary, b); err != nil {
