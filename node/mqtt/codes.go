@@ -48,7 +48,8 @@ func isLimit(err error) bool {
 // connectCode returns the CONNACK code for a refused CONNECT. ok is false if no CONNACK may be sent: before MQTT 5, a
 // malformed CONNECT gets no answer [MQTT-3.1.4-1].
 func connectCode(err error, version byte) (code packets.Code, ok bool) {
-	switch code = codeOf(err); {
+	code = codeOf(err)
+	switch {
 	case errors.Is(err, auth.ErrDenied):
 		code = packets.ErrBadUsernameOrPassword
 	case errors.Is(err, auth.ErrDraining), errors.Is(err, auth.ErrUnavailable):

@@ -22,11 +22,13 @@ import (
 func (c *connection) handshake() error {
 	in := c.reader.next()
 	defer in.charge.Release()
-	p, err := in.packet, in.err
+	p := in.packet
+	err := in.err
 	if p.FixedHeader.Type != packets.Connect {
 		return cmp.Or(err, error(packets.ErrProtocolViolationRequireFirstConnect))
 	}
-	c.version, c.bridge = p.ProtocolVersion&^bridging, p.ProtocolVersion&bridging != 0
+	c.version = p.ProtocolVersion &^ bridging
+	c.bridge = p.ProtocolVersion&bridging != 0
 	if err == nil {
 		err = c.connect(p)
 	}
@@ -39,7 +41,8 @@ func (c *connection) handshake() error {
 }
 
 func (c *connection) connect(p *packets.Packet) (err error) {
-	c.packet, c.quota = p.Properties.MaximumPacketSize, cmp.Or(p.Properties.ReceiveMaximum, 65535)
+	c.packet = p.Properties.MaximumPacketSize
+	c.quota = cmp.Or(p.Properties.ReceiveMaximum, 65535)
 	if err := c.authenticate(p); err != nil {
 		return err
 	}
@@ -71,7 +74,8 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 	answer.Properties.TopicAliasMaximum = mostAliases
 	answer.Properties.MaximumPacketSize = uint32(c.reader.limit)
 	if kept := c.session.expiry; kept != p.Properties.SessionExpiryInterval && c.version == 5 {
-		answer.Properties.SessionExpiryInterval, answer.Properties.SessionExpiryIntervalFlag = kept, true
+		answer.Properties.SessionExpiryInterval = kept
+		answer.Properties.SessionExpiryIntervalFlag = true
 	}
 	c.session.record.session(c.name, c.session.expiry, time.Time{})
 	if c.session.expiry > 0 {
@@ -138,7 +142,8 @@ func (c *connection) removeForbiddenFilters() {
 	c.login.OnChange(c.reviewFilters) // registered under the lock, so that reviewFilters sees this login's guards
 	before := len(s.filters)
 	for filter, x := range s.filters {
-		if x.admit(c); x.guard.Check() != nil || x.to.Temporary && x.shared != (broker.ID{}) {
+		x.admit(c)
+		if x.guard.Check() != nil || x.to.Temporary && x.shared != (broker.ID{}) {
 			s.remove(filter)
 		} else if x.release == nil { // restored from the journal; stays uncounted if the user is over its limit
 			x.release, _ = c.login.Subscribe(0)

@@ -63,7 +63,8 @@ func (c *connection) omit(f *flight) {
 // expired, is no longer permitted, exceeds the client's maximum packet size [MQTT-3.1.2-25], or has a topic or headers
 // too large to send.
 func (c *connection) appendPublish(b []byte, f *flight) []byte {
-	m, of := f.delivery.Message, f.subscription
+	m := f.delivery.Message
+	of := f.subscription
 	p := packets.Packet{
 		FixedHeader:     packets.FixedHeader{Type: packets.Publish, Qos: f.qos, Dup: f.sent && f.qos > 0, Retain: m.Stored},
 		ProtocolVersion: c.version, PacketID: f.id,
@@ -78,7 +79,8 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 		of.describe(&p, m)
 	}
 	p.TopicName = c.lastTopic.write(of.to.Form, m.To.Name)
-	if f.omitted = c.obstacle(f); f.omitted != "" {
+	f.omitted = c.obstacle(f)
+	if f.omitted != "" {
 		return b
 	}
 	if len(p.TopicName) > longest {
@@ -87,7 +89,8 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 	}
 	if c.version == 5 {
 		if c.writer.TryReserveHeaders(c.account, m) != nil {
-			f.omitted, f.excess = drops.TooLarge, oversize.Headers
+			f.omitted = drops.TooLarge
+			f.excess = oversize.Headers
 			return b
 		}
 		c.tell(&p.Properties, m)
@@ -96,7 +99,8 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 			p.Properties.User = append(p.Properties.User, packets.UserProperty{Key: "redelivered", Val: "true"})
 		}
 	}
-	start, limit := len(b), int(min(cmp.Or(c.packet, largestPacket), largestPacket))
+	start := len(b)
+	limit := int(min(cmp.Or(c.packet, largestPacket), largestPacket))
 	b = appendPublishHeader(b, &p, len(m.Body))
 	if size := len(b) - start + len(m.Body); size > limit {
 		f.omitted, f.excess = drops.TooLarge, oversize.Reason(size, "the client's maximum packet size", limit)
@@ -185,7 +189,8 @@ func (c *connection) tell(p *packets.Properties, m *broker.Message) {
 		p.CorrelationData = []byte(m.CorrelationID)
 	}
 	if m.Text {
-		p.PayloadFormat, p.PayloadFormatFlag = 1, true
+		p.PayloadFormat = 1
+		p.PayloadFormatFlag = true
 	}
 	if !m.Expires.IsZero() {
 		// The interval is the remaining lifetime, rounded up to whole seconds.

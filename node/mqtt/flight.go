@@ -96,7 +96,8 @@ func (s *session) wrote(bytes int) {
 
 func (s *session) newID() uint16 {
 	for {
-		if s.last++; s.last != 0 && s.flights[s.last] == nil {
+		s.last++
+		if s.last != 0 && s.flights[s.last] == nil {
 			return s.last
 		}
 	}
@@ -106,7 +107,8 @@ func (s *session) newID() uint16 {
 func (s *session) expects(p *packets.Packet) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f, kind := s.flights[p.PacketID], p.FixedHeader.Type
+	f := s.flights[p.PacketID]
+	kind := p.FixedHeader.Type
 	return f == nil || (kind == packets.Puback) == (f.qos == 1) && (kind != packets.Pubcomp || f.released)
 }
 

@@ -42,7 +42,8 @@ func readUserProperties(all []packets.UserProperty, m *broker.Message) error {
 	}
 	if text := userProperty(all, priorityProperty); text != "" {
 		n, err := strconv.Atoi(text)
-		if m.SetPriority(n); err != nil || m.Priority() != n {
+		m.SetPriority(n)
+		if err != nil || m.Priority() != n {
 			return badProperty(priorityProperty, fmt.Sprintf("expected 0 to %d, got %.40q", broker.MaxPriority, text))
 		}
 	}

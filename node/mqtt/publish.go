@@ -74,7 +74,8 @@ func (c *connection) forward(p *packets.Packet, m *broker.Message) error {
 
 // publishOnce handles a QoS 2 PUBLISH. A duplicate is acknowledged without being delivered again.
 func (c *connection) publishOnce(p *packets.Packet, refused error) error {
-	s, sum := c.session, digest(p)
+	s := c.session
+	sum := digest(p)
 	before, known := s.received[p.PacketID]
 	switch {
 	case known && refused != nil:
@@ -84,8 +85,10 @@ func (c *connection) publishOnce(p *packets.Packet, refused error) error {
 	case !known && c.version == 5 && len(s.received) >= mostReceived:
 		return packets.ErrReceiveMaximum
 	}
-	if refused = s.account.Reserve(receivedSize); refused == nil {
-		if refused = c.deliverOnce(p, sum); refused != nil {
+	refused = s.account.Reserve(receivedSize)
+	if refused == nil {
+		refused = c.deliverOnce(p, sum)
+		if refused != nil {
 			s.account.Release(receivedSize)
 		}
 	}
@@ -107,7 +110,8 @@ func (c *connection) deliverOnce(p *packets.Packet, sum uint64) error {
 		s.forgetReceived(p.PacketID)
 		s.received[p.PacketID] = receivedPacket{sum, c.publisher.recorded, receivedSize}
 	}
-	c.publisher.record, c.publisher.recorded = nil, nil
+	c.publisher.record = nil
+	c.publisher.recorded = nil
 	return err
 }
 

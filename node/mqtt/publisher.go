@@ -76,7 +76,8 @@ func (p *publisher) stage(m *broker.Message) error {
 func (p *publisher) resolve(name string, user *destinations.User) (topic, error) {
 	if v := p.server.Resolver.Version(); v != p.version || user != p.user || p.bytes >= maxTopicCache {
 		p.clear()
-		p.version, p.user = v, user
+		p.version = v
+		p.user = user
 	}
 	if t, ok := p.topics[name]; ok {
 		return t, nil
@@ -85,7 +86,8 @@ func (p *publisher) resolve(name string, user *destinations.User) (topic, error)
 	r, err := p.server.Resolver.Resolve(destinations.Request{
 		Transport: destinations.MQTT, Name: name, Use: destinations.Send, User: user,
 	})
-	t, size := topic{r.Destination, r.Adopted}, 192+len(name)+len(r.Name)
+	t := topic{r.Destination, r.Adopted}
+	size := 192 + len(name) + len(r.Name)
 	// Creating an address changes the version, so that result would be stale at once.
 	cacheable := err == nil && r.Effect != destinations.Made
 	if cacheable && p.server.Budget.Reserve(budget.Buffers, size, maxTopicCache) == nil {
@@ -100,7 +102,8 @@ func (p *publisher) resolve(name string, user *destinations.User) (topic, error)
 
 func (p *publisher) clear() {
 	p.server.Budget.Release(budget.Buffers, p.bytes)
-	p.topics, p.bytes = nil, 0
+	p.topics = nil
+	p.bytes = 0
 }
 
 // newMessage converts a PUBLISH. Decoded fields point into the packet, so they are copied where they would keep more

@@ -40,15 +40,19 @@ type packetReader struct {
 func (r *packetReader) next() (in incoming) {
 	switch {
 	case len(r.postponed) > 0:
-		in, r.postponed[0] = r.postponed[0], incoming{}
+		in = r.postponed[0]
+		r.postponed[0] = incoming{}
 		r.bytes -= in.queued
 		r.account.Release(in.queued)
-		if r.postponed = r.postponed[1:]; len(r.postponed) == 0 {
-			r.postponed, r.paused = nil, false
+		r.postponed = r.postponed[1:]
+		if len(r.postponed) == 0 {
+			r.postponed = nil
+			r.paused = false
 		}
 		return in
 	case r.reading != nil:
-		in, r.reading = <-r.reading, nil
+		in = <-r.reading
+		r.reading = nil
 		return in
 	}
 	return r.read()
@@ -71,12 +75,14 @@ func (r *packetReader) sort(in incoming, handle func(incoming) error) {
 	if in.err == nil {
 		switch in.packet.FixedHeader.Type {
 		case packets.Pingreq, packets.Puback, packets.Pubrec, packets.Pubcomp:
-			if in.err = handle(in); in.err == nil {
+			in.err = handle(in)
+			if in.err == nil {
 				return
 			}
 		}
 	}
-	if r.paused = in.err != nil || r.account.Reserve(decodedSize(in.packet)) != nil; !r.paused {
+	r.paused = in.err != nil || r.account.Reserve(decodedSize(in.packet)) != nil
+	if !r.paused {
 		in.queued = decodedSize(in.packet)
 		r.bytes += in.queued
 	}
@@ -92,7 +98,8 @@ func decodedSize(p *packets.Packet) int {
 func (r *packetReader) read() incoming {
 	in := incoming{packet: &packets.Packet{ProtocolVersion: r.version}, charge: inbound.Charge{Account: r.account}}
 	header := &in.packet.FixedHeader
-	if in.err = r.readHeader(header); in.err != nil {
+	in.err = r.readHeader(header)
+	if in.err != nil {
 		return in
 	}
 	body, err := in.charge.ReadFull(r.in, header.Remaining)

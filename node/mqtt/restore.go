@@ -23,7 +23,8 @@ func (s *Server) Restore() {
 	if j == nil {
 		return
 	}
-	s.sessions, s.shares = map[owner]*session{}, map[broker.ID]*share{}
+	s.sessions = map[owner]*session{}
+	s.shares = map[broker.ID]*share{}
 	r := restorer{
 		server: s, journal: j, sessions: map[uint64]*restoredSession{}, wills: map[owner]*will{},
 		queues: broker.StoredSubscriptions(s.Broker, destinations.MQTT),
@@ -78,7 +79,8 @@ func (r *restorer) read() error {
 	} {
 		for _, e := range r.journal.Recovered(step.kind) {
 			fields := e.Fields()
-			if step.read(e, fields); fields.Err() != nil {
+			step.read(e, fields)
+			if fields.Err() != nil {
 				return fields.Err()
 			}
 		}
@@ -103,7 +105,8 @@ func (r *restorer) part(
 func (r *restorer) readSession(e *journal.Entry, d *journal.Decoder) {
 	var name owner
 	d.Strings(&name.user, &name.client)
-	expiry, disconnected := r.server.keeps(uint32(d.Uint())), cmp.Or(d.Time(), time.Now())
+	expiry := r.server.keeps(uint32(d.Uint()))
+	disconnected := cmp.Or(d.Time(), time.Now())
 	if _, found := r.queues[name.queueID()]; !d.Require(found) {
 		return
 	}
@@ -130,14 +133,16 @@ func (r *restorer) readFilter(s *restoredSession, e *journal.Entry, d *journal.D
 	x := &subscription{session: s.session, selector: parsed, entry: e}
 	x.size = s.reserve(subscriptionSize + len(f.Filter) + parsed.Size())
 	s.filters[f.Filter] = x
-	if x.configure(&f, &to, s.name.origin()); x.bound() {
+	x.configure(&f, &to, s.name.origin())
+	if x.bound() {
 		s.queue.Bind(x.binding)
 		x.link()
 		s.restored[x.filter] = x
 	} else if stored, found := r.shares[x.shared]; x.shared != (broker.ID{}) && d.Require(found) {
 		group := cmp.Or(r.server.shares[x.shared], &share{queue: stored.Queue})
 		group.members++
-		x.queue, r.server.shares[x.shared] = group.queue, group
+		x.queue = group.queue
+		r.server.shares[x.shared] = group
 	}
 }
 

@@ -150,10 +150,12 @@ func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sessions == nil {
-		s.sessions, s.shares = map[owner]*session{}, map[broker.ID]*share{}
+		s.sessions = map[owner]*session{}
+		s.shares = map[broker.ID]*share{}
 	}
 	s.sessions[name] = x
-	c.session, x.connection = x, c
+	c.session = x
+	x.connection = c
 	return false, nil
 }
 
@@ -183,7 +185,8 @@ func (s *Server) part(id broker.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if x := s.shares[id]; x != nil {
-		if x.members--; x.members == 0 {
+		x.members--
+		if x.members == 0 {
 			delete(s.shares, id)
 			x.queue.Delete()
 		}

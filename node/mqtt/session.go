@@ -67,7 +67,8 @@ func newSession(server *Server, name owner, expiry uint32, entry *journal.Entry)
 		}
 	}
 	settings := server.Resolver.Settings("")
-	settings.PerBinding, settings.Transient = true, expiry == 0
+	settings.PerBinding = true
+	settings.Transient = expiry == 0
 	if s.queue, err = server.Broker.Subscription(name.queueID(), settings); err != nil {
 		return nil, err
 	}
@@ -140,7 +141,8 @@ func (s *session) suspend(c *connection) {
 	s.filtersMu.Lock()
 	defer s.filtersMu.Unlock()
 	s.mu.Lock()
-	s.connection, s.backlog = nil, 0
+	s.connection = nil
+	s.backlog = 0
 	leaving := s.leaving
 	s.leaving = nil
 	s.mu.Unlock()
@@ -181,7 +183,8 @@ func (s *session) suspend(c *connection) {
 func (s *session) rest(w *will, disconnected time.Time) {
 	s.record.session(s.name, s.expiry, disconnected)
 	away := max(time.Since(disconnected), 0)
-	expiry, delay := time.Duration(s.expiry)*time.Second-away, w.delay()-away
+	expiry := time.Duration(s.expiry)*time.Second - away
+	delay := w.delay() - away
 	s.mu.Lock()
 	s.will = w
 	s.mu.Unlock()
@@ -221,7 +224,8 @@ func (s *session) claim(c *connection) bool {
 	}
 	s.stopTimers()
 	s.will.discard()
-	s.connection, s.will = c, nil
+	s.connection = c
+	s.will = nil
 	return true
 }
 

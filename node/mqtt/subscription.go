@@ -68,7 +68,8 @@ func (x *subscription) open(c *connection) error {
 	if x.shared == (broker.ID{}) { // a group's selector is part of its binding
 		options.Selector = x.selector
 	}
-	consumer, err := broker.Consumer(nil), broker.ErrNoAddress
+	consumer := broker.Consumer(nil)
+	err := broker.ErrNoAddress
 	if x.queue != nil { // a restored subscription has not looked its queue up
 		consumer, err = x.queue.Consume(x, options)
 	}
@@ -128,15 +129,20 @@ func (x *subscription) bind() error {
 
 func (x *subscription) link() {
 	s := x.session
-	if x.older = s.bindings[x.filter]; x.older != nil {
+	x.older = s.bindings[x.filter]
+	if x.older != nil {
 		x.older.newer = x
 	}
 	s.bindings[x.filter] = x
 }
 
 func (x *subscription) unbind() {
-	s, older, newer := x.session, x.older, x.newer
-	if x.older, x.newer = nil, nil; older != nil {
+	s := x.session
+	older := x.older
+	newer := x.newer
+	x.older = nil
+	x.newer = nil
+	if older != nil {
 		older.newer = newer
 	}
 	switch {
@@ -200,14 +206,16 @@ func (c *connection) subscribe(p *packets.Packet) error {
 			return packets.ErrProtocolViolation
 		}
 		if c.bridge {
-			f.NoLocal, f.RetainAsPublished = true, true
+			f.NoLocal = true
+			f.RetainAsPublished = true
 		}
 		var later func()
 		err := invalid
 		if err == nil {
 			later, err = c.take(f, selector)
 		}
-		if codes[i] = f.Qos; err != nil {
+		codes[i] = f.Qos
+		if err != nil {
 			codes[i] = c.refusal(err)
 			if len(reasons) < mostReasons {
 				reasons = append(reasons, fmt.Sprintf("%.100q: %v", f.Filter, err))
@@ -230,9 +238,11 @@ func (c *connection) take(f packets.Subscription, selector *broker.Selector) (be
 	s.filtersMu.Lock()
 	defer s.filtersMu.Unlock()
 	f.Filter = strings.Clone(f.Filter) // it points into the packet
-	x, before := &subscription{session: s, selector: selector}, s.filters[f.Filter]
+	x := &subscription{session: s, selector: selector}
+	before := s.filters[f.Filter]
 	if before != nil {
-		x.release, x.size = before.release, before.size
+		x.release = before.release
+		x.size = before.size
 	} else if err := x.count(c.login, f.Filter); err != nil {
 		return nil, err
 	}
@@ -264,7 +274,8 @@ func (c *connection) take(f packets.Subscription, selector *broker.Selector) (be
 		return nil, err
 	}
 	s.record.filter(ticket, x, before)
-	if s.filters[f.Filter] = x; before != nil {
+	s.filters[f.Filter] = x
+	if before != nil {
 		before.leave()
 	}
 	switch {
@@ -303,7 +314,8 @@ func (x *subscription) admit(c *connection) {
 // start connects the subscription to the broker.
 func (x *subscription) start(c *connection, f *packets.Subscription, r *destinations.Resolution) (err error) {
 	x.configure(f, r, c.origin)
-	switch x.admit(c); {
+	x.admit(c)
+	switch {
 	case r.Host != "" && r.Routing == address.Multicast && r.Queue == "" && r.Group != "":
 		return broker.LocalOnly("shared")
 	case r.Host != "" && f.NoLocal:

@@ -84,8 +84,10 @@ func (s *scanner) allow(ok bool, cause string) {
 }
 
 func (s *scanner) take(n int) (field []byte) {
-	if s.require(n <= len(s.rest), "a field is cut off"); s.err == nil {
-		field, s.rest = s.rest[:n], s.rest[n:]
+	s.require(n <= len(s.rest), "a field is cut off")
+	if s.err == nil {
+		field = s.rest[:n]
+		s.rest = s.rest[n:]
 	}
 	return field
 }
@@ -100,7 +102,8 @@ func (s *scanner) integer(size int) (n uint32) {
 func (s *scanner) varint() (n int) {
 	for i := range 4 {
 		b := int(s.integer(1))
-		if n |= b & 127 << (7 * i); b < 128 {
+		n |= b & 127 << (7 * i)
+		if b < 128 {
 			s.require(b > 0 || i == 0 || s.version < 5, "a length is not in its shortest form") // [MQTT-1.5.5-1]
 			return n
 		}
@@ -123,7 +126,8 @@ func (s *scanner) packetID() { s.allow(s.integer(2) != 0, "the packet identifier
 // reason reads a reason code and properties, each of which may be left out.
 func (s *scanner) reason() (code byte) {
 	if s.version == 5 && len(s.rest) > 0 {
-		if code = byte(s.integer(1)); len(s.rest) > 0 {
+		code = byte(s.integer(1))
+		if len(s.rest) > 0 {
 			s.properties()
 		}
 	}
@@ -155,7 +159,8 @@ const (
 
 func (s *scanner) connect() {
 	name := string(s.binary())
-	if s.version = byte(s.integer(1)); s.version&^bridging < 5 {
+	s.version = byte(s.integer(1))
+	if s.version&^bridging < 5 {
 		s.version &^= bridging
 	}
 	s.allow(name == "MQTT" || name == "MQIsdp", "the protocol name is not MQTT")
@@ -207,7 +212,8 @@ func (s *scanner) properties() {
 	for users := 0; len(s.rest) > 0; {
 		id := byte(s.integer(1))
 		if id == packets.PropUser {
-			if users++; users > maxUserProperties {
+			users++
+			if users > maxUserProperties {
 				s.fail(packets.ErrQuotaExceeded, fmt.Sprintf("more than %d user properties", maxUserProperties))
 			}
 		} else if seen&(1<<id) != 0 {

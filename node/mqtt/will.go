@@ -61,7 +61,8 @@ func (w *will) payer() journal.Payer { return journal.Payer{User: w.name.user} }
 
 // quotaSize returns the bytes that the will counts against its user's storage quota.
 func (w *will) quotaSize() int {
-	p, x := w.packet, &w.packet.Properties
+	p := w.packet
+	x := &w.packet.Properties
 	size := len(p.TopicName) + len(p.Payload) + len(x.ContentType) + len(x.ResponseTopic) + len(x.CorrelationData)
 	for _, u := range x.User {
 		size += 2 + len(u.Key) + len(u.Val)
@@ -96,7 +97,8 @@ func (w *will) publish() {
 		return // the will stays stored, and the next node to open the journal publishes it
 	}
 	defer j.Delete(w.entry)
-	p, resolver := publisher{server: w.server}, w.server.Resolver
+	p := publisher{server: w.server}
+	resolver := w.server.Resolver
 	defer p.clear()
 	if w.entry != nil { // a crash must not publish it twice
 		p.record = func() *journal.Entry {

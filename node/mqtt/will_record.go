@@ -44,7 +44,9 @@ type storedWill struct {
 
 // AppendTo implements journal.Value.
 func (w *storedWill) AppendTo(b []byte) []byte {
-	p, x, user := w.packet, &w.packet.Properties, w.login.user
+	p := w.packet
+	x := &w.packet.Properties
+	user := w.login.user
 	var rights []destinations.Right // stored only for a token; other users' permissions are in the configuration
 	token := user != nil && user.FromToken
 	if token {
@@ -68,8 +70,11 @@ func (w *storedWill) AppendTo(b []byte) []byte {
 }
 
 func decodeWill(s *Server, e *journal.Entry, d *journal.Decoder) *will {
-	p, user, named := &packets.Packet{}, &destinations.User{}, false
-	w, x := &will{server: s, packet: p, entry: e}, &p.Properties
+	p := &packets.Packet{}
+	user := &destinations.User{}
+	named := false
+	w := &will{server: s, packet: p, entry: e}
+	x := &p.Properties
 	d.Strings(&w.name.user, &w.name.client, &p.TopicName, &x.ContentType, &x.ResponseTopic)
 	p.Payload, x.CorrelationData, p.FixedHeader.Remaining = d.Bytes(), d.Bytes(), len(e.Data())
 	d.Flags(&p.FixedHeader.Retain, &named, &user.FromToken)
