@@ -114,7 +114,8 @@ func preview(messages []*broker.Message) (shown []message.QueuedMessage) {
 	size := 0
 	for _, m := range messages {
 		body := m.Body[:min(len(m.Body), maxPeekedBody)]
-		if size += nativewire.HeadSize(m) + len(body); size > maxPeekedSize && len(shown) > 0 {
+		size += nativewire.HeadSize(m) + len(body)
+		if size > maxPeekedSize && len(shown) > 0 {
 			break
 		}
 		shown = append(shown, fit(message.QueuedMessage{

@@ -30,7 +30,9 @@ func (a *answers) once(id string, send func(sendResult), done sendResult) {
 		return
 	}
 	if a.given == nil {
-		a.pending, a.given, a.order = map[string][]sendResult{}, map[string]string{}, make([]string, maxRemembered)
+		a.pending = map[string][]sendResult{}
+		a.given = map[string]string{}
+		a.order = make([]string, maxRemembered)
 	}
 	first := len(a.pending[id]) == 0
 	a.pending[id] = append(a.pending[id], done)
@@ -54,7 +56,8 @@ func (a *answers) finish(id, at string, err error) []sendResult {
 			at = ""
 		}
 		delete(a.given, a.order[a.next])
-		a.order[a.next], a.given[id] = id, at
+		a.order[a.next] = id
+		a.given[id] = at
 		a.next = (a.next + 1) % maxRemembered
 	}
 	return waiters

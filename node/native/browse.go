@@ -45,7 +45,8 @@ func (r *request) page(from address.Destination) (answer message.DestinationAnsw
 	var at broker.Position
 	copy(at[:], r.Position)
 	page, err := pager.Page(&at, selector, min(cmp.Or(max(r.Limit, 0), maxPage), maxPage))
-	answer.At, answer.Position = from.String(), at[:]
+	answer.At = from.String()
+	answer.Position = at[:]
 	for _, m := range page {
 		queued := message.QueuedMessage{
 			From: m.To.String(), User: m.User, Size: len(m.Body), Body: m.Body, Properties: nativewire.Properties(m),

@@ -128,8 +128,10 @@ func (r *request) startConsumer(c *client, from destinations.Resolution) (x *con
 // applyMode sets how the consumer gets its credit, and how much of one group it may hold.
 func (x *consumer) applyMode(r *message.DestinationRequest, local bool, options *broker.ConsumerOptions) {
 	if p := r.Pull; p != nil {
-		x.pull, x.window = &pull{consumer: x}, 0
-		options.Exclusive, options.NoBackoff = p.Exclusive, p.NoBackoff
+		x.pull = &pull{consumer: x}
+		x.window = 0
+		options.Exclusive = p.Exclusive
+		options.NoBackoff = p.NoBackoff
 		options.GroupLimit = p.GroupLimit
 		return
 	}
@@ -177,7 +179,8 @@ func (x *consumer) open(from destinations.Resolution, durable string, binding br
 		return err
 	}
 	var id broker.ID
-	if x.durable = durable != ""; x.durable {
+	x.durable = durable != ""
+	if x.durable {
 		id = broker.ID{Protocol: destinations.Native, Owner: x.client.runtime.ID(), Name: durable}
 		s.notStored.IfMissing(broker.JournalOf(s.Broker), s.Logger, "a client has a durable subscription")
 	}
@@ -194,7 +197,9 @@ func (x *consumer) stop() {
 	}
 	x.taker.Suspend()
 	x.mu.Lock()
-	x.pending, x.unsent = nil, nil // callbacks in the runtime may keep x alive for a long time
+	// callbacks in the runtime may keep x alive for a long time
+	x.pending = nil
+	x.unsent = nil
 	x.mu.Unlock()
 	x.taker.Close()
 	x.release()
@@ -220,7 +225,8 @@ func (x *consumer) Deliver(d *broker.Delivery) {
 	}
 	x.number++
 	x.pending[x.number] = d
-	if x.unsent = append(x.unsent, x.number); len(x.unsent) == 1 { // otherwise the first is still waiting for room
+	x.unsent = append(x.unsent, x.number)
+	if len(x.unsent) == 1 { // otherwise the first is still waiting for room
 		x.send()
 	}
 }
@@ -358,7 +364,9 @@ func (x *consumer) keep(n uint64) bool {
 	x.taker.Suspend()
 	x.mu.Lock()
 	rest := x.pending
-	x.pending, x.unsent, x.sent = map[uint64]*broker.Delivery{}, nil, workload{}
+	x.pending = map[uint64]*broker.Delivery{}
+	x.unsent = nil
+	x.sent = workload{}
 	if kept := rest[n]; kept != nil {
 		x.pending[n] = kept
 		x.sent.count(kept.Message, 1)

@@ -45,7 +45,8 @@ func (x *consumer) obstacle(d *broker.Delivery) string {
 // transmit hands a delivery to the runtime. It returns false if the runtime or the memory budget has no room for the
 // delivery. mu is held.
 func (x *consumer) transmit(number uint64, d *broker.Delivery) bool {
-	s, body := x.service, d.Message.Body
+	s := x.service
+	body := d.Message.Body
 	follows := x.follows(d.Message)
 	if _, tracks := s.Runtime.(TrackingRuntime); !tracks {
 		d.Seen()
@@ -72,7 +73,8 @@ func (x *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	}
 	d.Seen()
 	x.postWhenStored(append(head, body...), func(err error) {
-		if release(); err != nil {
+		release()
+		if err != nil {
 			x.Ended(err)
 		}
 		x.retry()
@@ -124,7 +126,8 @@ func reserveTransit(b *budget.Budget, cost, held int) bool {
 
 // head returns the JSON line that precedes the body of a delivery.
 func (x *consumer) head(number, follows uint64, d *broker.Delivery) []byte {
-	m, p := d.Message, nativewire.Properties(d.Message)
+	m := d.Message
+	p := nativewire.Properties(d.Message)
 	if x.pull != nil {
 		p.Transit = nativewire.Transit(m, d.Attempt)
 	}

@@ -27,7 +27,8 @@ func (s *Service) BeginSendAs(
 ) (wait func() (uint64, message.DestinationAnswer)) {
 	d := &directSend{request: request{DestinationRequest: *q, service: s, login: login, body: body}}
 	var to destinations.Resolution
-	if d.err = login.MayUseDestinations(); d.err == nil {
+	d.err = login.MayUseDestinations()
+	if d.err == nil {
 		to, d.err = d.resolve(d.At, destinations.Send)
 	}
 	if d.err == nil {
@@ -57,17 +58,21 @@ func (d *directSend) finish(at string, err error) {
 	if d.undo != nil && err != nil && !errors.Is(err, journal.ErrStopped) {
 		d.undo()
 	}
-	d.at, d.err = at, err
+	d.at = at
+	d.err = err
 	d.pending.Done()
 }
 
 func (d *directSend) wait() (uint64, message.DestinationAnswer) {
-	if d.pending.Wait(); d.err == nil {
+	d.pending.Wait()
+	if d.err == nil {
 		return 200, message.DestinationAnswer{At: d.at}
 	}
 	code, answer := refusal(d.err)
 	if errors.Is(d.err, journal.ErrStopped) {
-		code, answer.Error, answer.Reason = 503, "RESOURCE", "unavailable"
+		code = 503
+		answer.Error = "RESOURCE"
+		answer.Reason = "unavailable"
 	}
 	return code, answer
 }

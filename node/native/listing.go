@@ -50,7 +50,8 @@ func (l *listing[T]) add(row T, user, client string, size int, key ...string) {
 
 // finish returns the rows, and tells the answer where the next page starts.
 func (l *listing[T]) finish(answer *message.DestinationAnswer) (rows []T, err error) {
-	limit, room := mostListed, maxPageBytes
+	limit := mostListed
+	room := maxPageBytes
 	switch {
 	case l.page == nil && len(l.rows) > mostListed:
 		return nil, errListTooLong
@@ -58,7 +59,8 @@ func (l *listing[T]) finish(answer *message.DestinationAnswer) (rows []T, err er
 	case l.page.Limit < 0:
 		return nil, fmt.Errorf("page.limit must not be negative, got %d", l.page.Limit)
 	default:
-		limit, answer.Count = min(cmp.Or(l.page.Limit, limit), limit), l.matches
+		limit = min(cmp.Or(l.page.Limit, limit), limit)
+		answer.Count = l.matches
 	}
 	slices.SortFunc(l.rows, func(a, b keyed[T]) int { return strings.Compare(a.key, b.key) })
 	for i, r := range l.rows {
@@ -66,7 +68,8 @@ func (l *listing[T]) finish(answer *message.DestinationAnswer) (rows []T, err er
 			answer.Next = []byte(l.rows[i-1].key)
 			break
 		}
-		rows, room = append(rows, r.row), room-r.size
+		rows = append(rows, r.row)
+		room -= r.size
 	}
 	return rows, nil
 }
@@ -134,7 +137,8 @@ func (r *request) listSubscriptions() (answer message.DestinationAnswer, err err
 		return answer, err
 	}
 	matchesTopic := func(name string) bool { return matches(destinations.Topic(name)) }
-	l, topics := listing[message.SubscriptionState]{page: r.Page}, 0
+	l := listing[message.SubscriptionState]{page: r.Page}
+	topics := 0
 	for _, s := range r.service.subscriptions.Subscriptions() {
 		if !s.Durable || r.At != "" && !slices.ContainsFunc(s.Topics, matchesTopic) {
 			continue
@@ -143,7 +147,8 @@ func (r *request) listSubscriptions() (answer message.DestinationAnswer, err err
 		if !manages && !r.may(destinations.Browse, s) {
 			continue
 		}
-		if topics += len(s.Topics); r.Page == nil && topics > mostListed {
+		topics += len(s.Topics)
+		if r.Page == nil && topics > mostListed {
 			return answer, errListTooLong
 		}
 		row := describeSubscription(s, manages)
@@ -167,7 +172,8 @@ func describeSubscription(s broker.SubscriptionState, manages bool) message.Subs
 		shown.Topics = append(shown.Topics, destinations.Topic(name).String())
 	}
 	if s.ID.Protocol == mqttShare {
-		shown.Protocol, shown.Name = destinations.MQTT, "$share/"+s.ID.Owner
+		shown.Protocol = destinations.MQTT
+		shown.Name = "$share/" + s.ID.Owner
 	}
 	shown.User, shown.Client = ownerOf(s, manages)
 	return shown

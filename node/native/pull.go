@@ -63,7 +63,8 @@ func (p *pull) apply(f *message.Flow) {
 	p.settle(f.Accept, (*broker.Delivery).Accept)
 	p.settle(f.Reject, (*broker.Delivery).Reject)
 	p.settle(f.Return, func(d *broker.Delivery) { d.Return(true) })
-	if p.through = f.Through; f.Close {
+	p.through = f.Through
+	if f.Close {
 		p.close(f.Release)
 		return
 	}

@@ -48,7 +48,8 @@ func recoverRequestIDs(a *journal.Admission) *requestIDs {
 	entries := j.Recovered(journal.RequestID)
 	for i, e := range entries {
 		var key requestKey
-		if copy(key[:], e.Data()); len(entries)-i > maxRecoveredIDs || ids.recovered[key] != nil {
+		copy(key[:], e.Data())
+		if len(entries)-i > maxRecoveredIDs || ids.recovered[key] != nil {
 			j.Delete(e)
 		} else {
 			ids.recovered[key] = e

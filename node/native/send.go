@@ -78,7 +78,8 @@ func (r *request) put(to destinations.Resolution, retry bool, done sendResult) {
 		done("", err)
 		return
 	}
-	m.To, m.Mandatory = to.Destination, to.Adopted
+	m.To = to.Destination
+	m.Mandatory = to.Adopted
 	broker.Commit(r.service.Broker, broker.Batch{Sends: []*broker.Message{m}, Record: r.record}, func(err error) {
 		if !retry || !errors.Is(err, broker.ErrNoAddress) {
 			done(m.To.String(), err)

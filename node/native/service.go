@@ -95,7 +95,8 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 			r.refuse(errStaleEpoch)
 			return
 		}
-		if r.body = body; cap(value)-len(body) > len(body)/8 {
+		r.body = body
+		if cap(value)-len(body) > len(body)/8 {
 			r.body = bytes.Clone(body) // the budget counts only the body, so it must not pin a larger buffer
 		}
 	}
@@ -138,7 +139,10 @@ func (r *request) decode(head []byte) error {
 	case message.ConsumeExtended:
 		r.Do = "consume"
 	case "send", "consume":
-		r.Extended, r.Delay, r.Selector, r.Pull = message.Extended{}, 0, "", nil
+		r.Extended = message.Extended{}
+		r.Delay = 0
+		r.Selector = ""
+		r.Pull = nil
 		if err != nil {
 			err = json.Unmarshal(head, &plainRequest{})
 		}
@@ -182,7 +186,8 @@ func (r *request) releases() bool {
 
 // enqueue runs act at the end of a line, and charges the request to the budget while it waits.
 func (r *request) enqueue(line string, act func()) error {
-	s, weight := r.service, perRequest+r.size
+	s := r.service
+	weight := perRequest + r.size
 	held := 0 // a client's own backlog of sends must not keep it from consuming or purging
 	if r.Do == "send" {
 		held = s.lines.weight(line)
@@ -246,7 +251,9 @@ func (r *request) refuse(err error) { r.replyWhenStored(refusal(err)) }
 // the client repeats the request to the next node that owns the queues.
 func (r *request) replyWhenStored(code uint64, answer message.DestinationAnswer) {
 	if j := broker.JournalOf(r.service.Broker); j != nil {
-		reply, kept := r.reply, answer // only this path allocates, and it does not keep the body
+		// only this path allocates, and it does not keep the body
+		reply := r.reply
+		kept := answer
 		j.AfterSync(func(err error) {
 			if err == nil {
 				reply(code, kept)
@@ -271,7 +278,8 @@ func (r *request) finish(answer message.DestinationAnswer, err error) {
 		return
 	}
 	code, refused := refusal(err)
-	refused.At, refused.Count = answer.At, answer.Count
+	refused.At = answer.At
+	refused.Count = answer.Count
 	r.replyWhenStored(code, refused)
 }
 

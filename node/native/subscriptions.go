@@ -35,7 +35,8 @@ func (r *request) changeSubscription() (answer message.DestinationAnswer, err er
 	if err != nil {
 		return answer, err
 	}
-	if answer.At = r.At; r.Do == "purgeSubscription" {
+	answer.At = r.At
+	if r.Do == "purgeSubscription" {
 		answer.Count, err = r.service.subscriptions.PurgeSubscription(s.ID, r.Limit)
 	} else if err = r.deleteSubscription(s.ID); err == nil {
 		answer.Count = s.Waiting + s.Held
