@@ -33,7 +33,8 @@ func accept(
 ) {
 	var group sync.WaitGroup
 	defer group.Wait()
-	slots, warn := make(chan struct{}, limit), rate.Sometimes{Interval: logInterval}
+	slots := make(chan struct{}, limit)
+	warn := rate.Sometimes{Interval: logInterval}
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {

@@ -99,7 +99,8 @@ func (g *gateway) dial(ctx context.Context, term string) (*tunnel.Link, error) {
 		if err != nil {
 			return nil, err
 		}
-		g.term, g.link = term, link
+		g.term = term
+		g.link = link
 	}
 	return g.link, nil
 }

@@ -50,7 +50,8 @@ func newStartupGate(clustered bool) *startupGate {
 }
 
 func (g *startupGate) open(a *auth.Authenticator, handlers map[string]http.Handler) {
-	g.auth, g.handlers = a, handlers
+	g.auth = a
+	g.handlers = handlers
 	close(g.opened)
 }
 

@@ -34,7 +34,8 @@ type listeners struct {
 
 func (l *listeners) openTCP(acceptors []Acceptor, secure *tls.Config) error {
 	if l.tcp == nil {
-		l.addresses, l.tcp = map[string]net.Addr{}, map[string]net.Listener{}
+		l.addresses = map[string]net.Addr{}
+		l.tcp = map[string]net.Listener{}
 	}
 	for _, p := range acceptors {
 		if p.Listen == "" {

@@ -16,7 +16,8 @@ const memoryConnBuffer = 256 << 10
 type memoryConn struct{ in, out *byteQueue }
 
 func newMemoryConns() (a, b *memoryConn) {
-	there, back := newByteQueue(), newByteQueue()
+	there := newByteQueue()
+	back := newByteQueue()
 	return &memoryConn{back, there}, &memoryConn{there, back}
 }
 
@@ -51,7 +52,8 @@ func (c *memoryConn) Write(b []byte) (n int, err error) {
 			return n, err
 		}
 		added, err := q.add(b[n:])
-		if n += added; n == len(b) || err != nil {
+		n += added
+		if n == len(b) || err != nil {
 			return n, err
 		}
 		q.writer.wait()
@@ -105,7 +107,8 @@ type byteQueue struct {
 
 func newByteQueue() *byteQueue {
 	q := &byteQueue{}
-	q.reader.ready.L, q.writer.ready.L = &q.mu, &q.mu
+	q.reader.ready.L = &q.mu
+	q.writer.ready.L = &q.mu
 	return q
 }
 

@@ -49,7 +49,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	var moves roomlog.Counters
 	q := c.owner.current.Load()
 	if q != nil {
-		if b, room, logs = q.broker.Stats(), q.native.rooms.Stats(), q.logs.Stats(); q.journal != nil {
+		b, room, logs = q.broker.Stats(), q.native.rooms.Stats(), q.logs.Stats()
+		if q.journal != nil {
 			stored, moves = q.journal.Stats(), q.logs.Counters()
 		}
 	}

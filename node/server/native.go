@@ -31,7 +31,9 @@ type nativeService struct {
 func connectNative(
 	ctx context.Context, s Services, logs *roomlog.Store, options host.Options, grace time.Duration,
 ) (*nativeService, error) {
-	options.Name, options.NoDirect, options.Nodes = native.Name, true, map[string]string{}
+	options.Name = native.Name
+	options.NoDirect = true
+	options.Nodes = map[string]string{}
 	for _, peer := range s.Resolver.Peers() {
 		options.Nodes[peer.Domain] = peer.URL
 	}

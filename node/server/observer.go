@@ -69,7 +69,8 @@ func (o *observer) warn(kind string, lines int, text string, attributes ...any) 
 		return
 	}
 	if k.suppressed > 0 {
-		attributes, k.suppressed = append(attributes, "suppressed", k.suppressed), 0
+		attributes = append(attributes, "suppressed", k.suppressed)
+		k.suppressed = 0
 	}
 	o.logger.Warn(text, attributes...)
 }

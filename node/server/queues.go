@@ -61,7 +61,8 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	}
 	q := &queues{services: shared, broker: &federation.Broker{Memory: memory}, protocols: map[string]func(net.Conn){}}
 	q.ctx, q.stop = context.WithCancel(context.Background())
-	q.services.Broker, q.firstWebhooks = q.broker, settings.webhooks
+	q.services.Broker = q.broker
+	q.firstWebhooks = settings.webhooks
 	q.services.Resolver, err = destinations.New(domain, settings.Config, q.broker)
 	q.logs = roomlog.New(roomlog.Options{Retention: q.services.Resolver.RoomLog, Budget: shared.Budget, Broker: q.broker})
 	return q, err

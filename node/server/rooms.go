@@ -78,7 +78,8 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	defer cancel()
 	_ = r.Ready(brief) // not fatal: a partitioned node is assigned no rooms, and its runtime keeps trying
 	services := s.services
-	services.Resolver, services.node = n.resolver, s.node
+	services.Resolver = n.resolver
+	services.node = s.node
 	return n.cluster.Start(r, roomOptions(services, s.config.RoomGrace))
 }
 

@@ -88,7 +88,8 @@ func (s *Server) URL() string {
 	if !ok {
 		return ""
 	}
-	scheme, host := "ws", at.String()
+	scheme := "ws"
+	host := at.String()
 	if s.settings.Load().certificate != nil {
 		scheme = "wss"
 	}
@@ -170,7 +171,8 @@ func (s *Server) Reload() error {
 	}
 	memory := s.services.Budget
 	before := memory.Limit()
-	if memory.SetLimit(int64(next.Limits.Memory)); memory.Limit() < before {
+	memory.SetLimit(int64(next.Limits.Memory))
+	if memory.Limit() < before {
 		memory.AllowOverdraft() // otherwise the backlog could lock out the consumers that would drain it
 	}
 	s.services.Auth.Apply(next.rules)

@@ -153,8 +153,10 @@ func (s *settings) checkLimits() error {
 		"pendingLogins": l.PendingLogins,
 		"names":         l.Names, "registryEntries": l.RegistryEntries, "messageSize": l.MessageSize}
 	for scope, q := range map[string]destinations.Quota{"perConnection.": l.PerConnection, "perUser.": l.PerUser} {
-		zeros[scope+"connections"], zeros[scope+"subscriptions"] = q.Connections, q.Subscriptions
-		zeros[scope+"messagesPerSecond"], zeros[scope+"bytesPerSecond"] = q.MessagesPerSecond, q.BytesPerSecond
+		zeros[scope+"connections"] = q.Connections
+		zeros[scope+"subscriptions"] = q.Subscriptions
+		zeros[scope+"messagesPerSecond"] = q.MessagesPerSecond
+		zeros[scope+"bytesPerSecond"] = q.BytesPerSecond
 	}
 	for key, value := range zeros {
 		if value == 0 && s.Line("limits."+key) > 0 {

@@ -190,7 +190,10 @@ func (s *Server) loadKey(ctx context.Context, settings *settings) (*identity.Key
 
 func (s *Server) nodeConfig(ctx context.Context, settings *settings) node.Config {
 	c := s.config.node(settings.rules.Limits())
-	c.Auth, c.Budget, c.Drops, c.Waker = s.services.Auth, s.services.Budget, s.services.Drops, s.workers
+	c.Auth = s.services.Auth
+	c.Budget = s.services.Budget
+	c.Drops = s.services.Drops
+	c.Waker = s.workers
 	c.Protocols = map[string]func(net.Conn){}
 	for _, a := range s.config.acceptors() {
 		for _, name := range a.Subprotocols {
@@ -288,7 +291,8 @@ func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int
 	for name, l := range s.listeners.tcp {
 		if name != HTTP && name != Metrics {
 			serve := func(conn net.Conn) { s.owner.serve(ctx, name, conn) }
-			await, logger := awaiting(s.services.Auth, name), s.config.Logger.With("protocol", name)
+			await := awaiting(s.services.Auth, name)
+			logger := s.config.Logger.With("protocol", name)
 			s.group.Go(func() { accept(ctx, l, serve, limit, await, logger) })
 		}
 	}

@@ -29,7 +29,8 @@ func describeArchive(h archive.Header) (a Archive) {
 	if key, err := identity.FromSeed(h.Key); err == nil {
 		a.KeyID = key.ID()
 	}
-	a.Domain, a.Created = h.Domain, h.Created
+	a.Domain = h.Domain
+	a.Created = h.Created
 	return a
 }
 
@@ -37,7 +38,8 @@ func describeArchive(h archive.Header) (a Archive) {
 // ends.
 func (a *Archive) counting(ctx context.Context, o TransferOptions, visit func([]byte) error) func([]byte) error {
 	return func(record []byte) error {
-		if a.Bytes += int64(len(record)); o.Progress != nil {
+		a.Bytes += int64(len(record))
+		if o.Progress != nil {
 			o.Progress(a.Bytes)
 		}
 		if ctx.Err() != nil {
