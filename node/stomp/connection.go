@@ -164,7 +164,9 @@ func (c *connection) target(f *Frame) (resolved, error) {
 	if !ok {
 		return resolved{}, complain("MALFORMED", "SEND needs a destination header")
 	}
-	hint, version, user := f.Value("destination-type"), c.server.Resolver.Version(), c.login.User()
+	hint := f.Value("destination-type")
+	version := c.server.Resolver.Version()
+	user := c.login.User()
 	if l := &c.last; l.name == name && l.hint == hint && l.version == version && l.user == user {
 		return c.last, nil
 	}

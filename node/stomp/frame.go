@@ -148,7 +148,8 @@ func (r *Reader) readCommand() ([]byte, error) {
 			}
 			return nil, err
 		}
-		if r.line = append(r.line, c); c == '\n' {
+		r.line = append(r.line, c)
+		if c == '\n' {
 			return trimEnd(r.line), nil
 		}
 		if len(r.line) > longestCommand {
@@ -233,7 +234,8 @@ func (r *Reader) readLine(limit int) ([]byte, error) {
 		if end > 0 && len(r.line) == 0 {
 			return trimEnd(part), nil
 		}
-		if r.line = append(r.line, part...); end > 0 {
+		r.line = append(r.line, part...)
+		if end > 0 {
 			return trimEnd(r.line), nil
 		}
 	}

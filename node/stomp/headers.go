@@ -100,12 +100,16 @@ func findUnsupported(command string, h Header) (rule unsupported, found bool) {
 			return refused(noStreams), true
 		}
 	}
-	if rule, found = queueHeaders[h.Key]; found {
+	rule, found = queueHeaders[h.Key]
+	if found {
 		value = cmp.Or(value, `""`) // an empty exchange name is RabbitMQ's default exchange
 	} else if command == "SEND" {
 		rule, found = sendHeaders[h.Key]
-	} else if rule, found = subscribeHeaders[h.Key]; !found && strings.HasPrefix(h.Key, "x-stream-") {
-		return ignored(noStreams), true
+	} else {
+		rule, found = subscribeHeaders[h.Key]
+		if !found && strings.HasPrefix(h.Key, "x-stream-") {
+			return ignored(noStreams), true
+		}
 	}
 	return rule, found && value != "" && !slices.Contains(rule.neutral, strings.ToLower(value))
 }
@@ -205,7 +209,8 @@ func (o *options) durableName() (name, impliedBy string) {
 	key, _ := o.first([]string{
 		"durable-subscription-name", "durable-subscriber-name", "activemq.subscriptionName", "activemq.subcriptionName",
 	})
-	id, lenient := cmp.Or(o.frame.Value("id"), o.frame.Value("destination")), o.lenient()
+	id := cmp.Or(o.frame.Value("id"), o.frame.Value("destination"))
+	lenient := o.lenient()
 	switch {
 	case key != "":
 		return o.frame.Value(key), ""

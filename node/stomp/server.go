@@ -115,7 +115,8 @@ func (c *connection) serve() error {
 		}
 		if err != nil {
 			if earlier, ok := errors.AsType[*forwardError](c.forwards.Wait()); ok {
-				f, err = earlier.frame, earlier
+				f = earlier.frame
+				err = earlier
 			}
 			c.refuse(f, err)
 			return err
@@ -200,7 +201,8 @@ func (c *connection) connect(f *Frame) error {
 	if err != nil {
 		return err
 	}
-	c.version, c.reader.Version = version, version
+	c.version = version
+	c.reader.Version = version
 	c.client = f.Value("client-id")
 	ours := cmp.Or(c.server.Beat, 10*time.Second)
 	answer := &Frame{Command: "CONNECTED", Headers: []Header{
@@ -209,7 +211,8 @@ func (c *connection) connect(f *Frame) error {
 	}}
 	if version == V10 {
 		answer.Headers = answer.Headers[2:3]
-		sends, wants = 0, 0
+		sends = 0
+		wants = 0
 	}
 	c.writer.Put(outgoing{frame: answer})
 	if sends > 0 {

@@ -39,7 +39,8 @@ func readRequest(f *Frame, v Version) (*request, error) {
 	q.durable, q.durableBy = o.durableName()
 	var ok bool
 	q.name, ok = f.Get("destination")
-	if q.id, q.named = f.Get("id"); !ok || !q.named && v > V10 {
+	q.id, q.named = f.Get("id")
+	if !ok || !q.named && v > V10 {
 		return nil, complain("MALFORMED", "SUBSCRIBE needs the destination and id headers")
 	} else if !q.named {
 		q.id = q.name
@@ -54,10 +55,12 @@ func readRequest(f *Frame, v Version) (*request, error) {
 	default:
 		return nil, complain("MALFORMED", "ack must be auto, client or client-individual, got %.40q", mode)
 	}
-	if q.credit = prefetch; o.lenient().number(-1, "consumer-window-size") == 0 {
+	q.credit = prefetch
+	if o.lenient().number(-1, "consumer-window-size") == 0 {
 		q.credit = 1
 	}
-	if q.credit = min(o.number(q.credit, "prefetch-count", "activemq.prefetchSize"), 1<<20); q.credit < 1 {
+	q.credit = min(o.number(q.credit, "prefetch-count", "activemq.prefetchSize"), 1<<20)
+	if q.credit < 1 {
 		return nil, cmp.Or(o.err, complain("MALFORMED", "the prefetch count must be at least 1"))
 	}
 	return q, o.err
@@ -132,7 +135,8 @@ func (c *connection) register(q *request, hint string) (s *subscription, r desti
 		s.alias = q.name
 		t.subscriptions++
 	}
-	c.subscriptions[s.id], c.numbers[s.place] = s, s
+	c.subscriptions[s.id] = s
+	c.numbers[s.place] = s
 	return s, r, nil
 }
 
@@ -167,7 +171,8 @@ func (s *subscription) openQueue(q *request, r *destinations.Resolution) (err er
 }
 
 func (s *subscription) openTopic(q *request, r *destinations.Resolution) (err error) {
-	c, id := s.connection, broker.ID{}
+	c := s.connection
+	id := broker.ID{}
 	if q.browse {
 		return complain("UNSUPPORTED(browser)", "only a queue can be browsed")
 	}
@@ -207,7 +212,8 @@ func (s *subscription) browse(selector *broker.Selector) error {
 }
 
 func (s *subscription) sendCopies(messages []*broker.Message) error {
-	c, size := s.connection, 0
+	c := s.connection
+	size := 0
 	for _, m := range messages {
 		size += 256 + len(m.Body)
 	}

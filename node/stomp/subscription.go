@@ -127,7 +127,8 @@ func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error
 		id = f.Value("message-id")
 	}
 	session, place, n, ok := readMessageID(id)
-	s, o := c.numbers[place], options{frame: f}
+	s := c.numbers[place]
+	o := options{frame: f}
 	switch {
 	case ok && session != c.id(), s == nil && place > 0 && place <= c.number:
 		return a, nil
@@ -204,7 +205,8 @@ var ours = map[string]bool{
 
 // append appends the MESSAGE frame for a delivery to b.
 func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byte {
-	v, m := s.connection.version, d.Message
+	v := s.connection.version
+	m := d.Message
 	id := s.prefix + strconv.FormatUint(number, 10)
 	b = append(b, "MESSAGE\n"...)
 	b = appendHeader(b, v, "destination", cmp.Or(s.alias, s.form.Write(m.To.Name)))

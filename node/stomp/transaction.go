@@ -52,7 +52,8 @@ func (c *connection) grow(t *transaction, size int) error {
 	if limit := cmp.Or(c.server.Resolver.Limits().TransactionSize, transactionSize); c.held+size > limit {
 		return complain("TRANSACTION", "uncommitted frames exceed limits.transactionSize (%d bytes)", limit)
 	}
-	t.size, c.held = t.size+size, c.held+size
+	t.size += size
+	c.held += size
 	return c.account.Reserve(c.charged(size))
 }
 
@@ -136,13 +137,15 @@ func (c *connection) try(all []sending, settlements []broker.Settlement, stale b
 			if again {
 				c.last = resolved{}
 				r, err := c.target(s.frame)
-				if s.went = c.dropsReply(s.frame, err); s.went {
+				s.went = c.dropsReply(s.frame, err)
+				if s.went {
 					continue
 				}
 				if err != nil {
 					return err
 				}
-				s.message.To, s.message.Mandatory = r.to, r.adopted
+				s.message.To = r.to
+				s.message.Mandatory = r.adopted
 			}
 			messages = append(messages, s.message)
 		}
