@@ -41,7 +41,8 @@ func (q *quota) count(user string, from net.Addr, by int) {
 }
 
 func add[K comparable](counts map[K]int, key K, by int) {
-	if counts[key] += by; counts[key] <= 0 {
+	counts[key] += by
+	if counts[key] <= 0 {
 		delete(counts, key)
 	}
 }
