@@ -96,7 +96,8 @@ func (w *Writer[T]) Append(b, body []byte) []byte {
 	if _, gathers := w.conn.(Gathering); len(body) <= batch || w.framed != nil && !gathers {
 		return append(b, body...)
 	}
-	w.body, w.bodyAt = body, len(b)
+	w.body = body
+	w.bodyAt = len(b)
 	return b
 }
 
@@ -120,7 +121,8 @@ func (w *Writer[T]) TryReserveHeaders(account *budget.Account, m *broker.Message
 	size *= 4 // encoders escape, and use intermediate buffers
 	err := account.Reserve(size)
 	if err == nil {
-		w.account, w.reserved = account, w.reserved+size
+		w.account = account
+		w.reserved += size
 	}
 	return err
 }
@@ -193,7 +195,8 @@ func (w *Writer[T]) run() {
 	for range w.wake {
 		for {
 			w.mu.Lock()
-			items, w.waiting = w.waiting, spare[:0]
+			items = w.waiting
+			w.waiting = spare[:0]
 			ended := w.ended
 			w.room.Broadcast()
 			w.mu.Unlock()
@@ -219,7 +222,8 @@ func (w *Writer[T]) run() {
 				ok := !w.refused && w.flush(out)
 				if w.reserved > 0 {
 					w.account.Release(w.reserved)
-					out, w.reserved = nil, 0
+					out = nil
+					w.reserved = 0
 				}
 				if !ok {
 					w.left = rest
@@ -230,7 +234,8 @@ func (w *Writer[T]) run() {
 				rest = rest[n:]
 			}
 			clear(items)
-			if spare = items; cap(out) > kept {
+			spare = items
+			if cap(out) > kept {
 				out = nil
 			}
 		}
@@ -251,14 +256,16 @@ func part(conn net.Conn) {
 // flush writes a batch. Only its last item can have a body that was not copied.
 func (w *Writer[T]) flush(b []byte) bool {
 	body := w.body
-	if w.body = nil; body == nil {
+	w.body = nil
+	if body == nil {
 		return w.write(b)
 	}
 	if w.framed == nil {
 		return w.write(b[:w.bodyAt]) && w.write(body) && w.write(b[w.bodyAt:])
 	}
 	start := 0
-	if w.ends = w.ends[:len(w.ends)-1]; len(w.ends) > 0 {
+	w.ends = w.ends[:len(w.ends)-1]
+	if len(w.ends) > 0 {
 		start = w.ends[len(w.ends)-1]
 	}
 	parts := [][]byte{b[start:w.bodyAt], body, b[w.bodyAt:]}
