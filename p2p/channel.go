@@ -30,7 +30,9 @@ type detached interface {
 
 // openChannel creates the connection's only data channel. The channel is pre-negotiated, so both sides create it.
 func (s *Stub) openChannel() error {
-	negotiated, ordered, id := true, true, uint16(channelID)
+	negotiated := true
+	ordered := true
+	id := uint16(channelID)
 	channel, err := s.connection.CreateDataChannel(channelLabel, &webrtc.DataChannelInit{Negotiated: &negotiated, Ordered: &ordered, ID: &id})
 	if err != nil {
 		return err
@@ -68,7 +70,8 @@ func (s *Stub) opened(channel *webrtc.DataChannel, raw detached) error {
 		s.mu.Unlock()
 		return errClosing
 	}
-	s.flow.channel, s.flow.raw = channel, raw
+	s.flow.channel = channel
+	s.flow.raw = raw
 	s.mu.Unlock()
 	s.observer.succeeded()
 	s.endpoint.setFailure(s.id.peer, nil)
@@ -199,7 +202,8 @@ func (s *Stub) flush() {
 	if channel == nil {
 		return
 	}
-	timeout, stall := time.NewTimer(farewell), time.NewTimer(stalled)
+	timeout := time.NewTimer(farewell)
+	stall := time.NewTimer(stalled)
 	defer timeout.Stop()
 	defer stall.Stop()
 	least := channel.BufferedAmount()

@@ -215,7 +215,8 @@ func (e *Endpoint) start(peer address.Address, attempt uint64, sink func(stubs.E
 	case !dial && early.offer == "":
 		s.refusal = stubs.Changed{Status: stubs.Failed, Reason: "no-offer", Err: errors.New("p2p: no offer was received for this attempt")}
 	default:
-		s.offer, s.early = early.offer, early.candidates
+		s.offer = early.offer
+		s.early = early.candidates
 		if !dial {
 			s.user.Store(&early.user)
 		}

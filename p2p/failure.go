@@ -28,7 +28,8 @@ type evidence struct {
 
 func (e *evidence) diagnose() *Failure {
 	hasTURN := slices.ContainsFunc(e.servers, func(url string) bool { return strings.HasPrefix(url, "turn") })
-	local, remote := e.local.ofKind("srflx", "relay"), e.remote.ofKind("srflx", "relay")
+	local := e.local.ofKind("srflx", "relay")
+	remote := e.remote.ofKind("srflx", "relay")
 	switch {
 	case e.refused:
 		return failure("refused", false, "the peer has no WebRTC, or its options, policy or limits forbid the connection")

@@ -54,7 +54,8 @@ func (o *observer) received(kind, signal string) {
 func (o *observer) pairSelected(pair *webrtc.ICECandidatePair) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.selected, o.seen.pathFound = pair, true
+	o.selected = pair
+	o.seen.pathFound = true
 }
 
 func (o *observer) succeeded() {
@@ -69,7 +70,8 @@ func (o *observer) ended(exhausted bool) *Failure {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	failed := !o.over && (exhausted || o.seen.refused)
-	if o.over = true; !failed {
+	o.over = true
+	if !failed {
 		return nil
 	}
 	o.failure = o.seen.diagnose()
@@ -82,7 +84,8 @@ func (o *observer) usesTURN() bool {
 	if o.selected == nil {
 		return false
 	}
-	local, remote := o.selected.Local, o.selected.Remote
+	local := o.selected.Local
+	remote := o.selected.Remote
 	// Compare addresses instead of types: the peer's relay address has type prflx if a packet from it arrived before
 	// its signal.
 	signalled := func(c candidate) bool {

@@ -46,7 +46,8 @@ func (s *Stub) restart(generation uint64) error {
 		if err := s.connection.SetLocalDescription(offer); err != nil {
 			return err
 		}
-		s.restarts.generation, s.restarts.open = generation, true
+		s.restarts.generation = generation
+		s.restarts.open = true
 	case !s.restarts.open:
 		return nil
 	}

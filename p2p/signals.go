@@ -203,7 +203,8 @@ func (w *waitingRoom) put(id attemptOf, kind, value, user string) {
 	}
 	switch {
 	case kind == "offer":
-		a.offer, a.user = value, user
+		a.offer = value
+		a.user = user
 	case len(a.candidates) < maxCandidates:
 		a.candidates = append(a.candidates, value)
 	}

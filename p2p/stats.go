@@ -39,7 +39,8 @@ func summary(c *webrtc.PeerConnection) (stats Stats) {
 	stats.Local, stats.Remote = pair.Local.Typ.String(), pair.Remote.Typ.String()
 	if x, ok := c.SCTP().Transport().ICETransport().GetSelectedCandidatePairStats(); ok {
 		stats.RTT = time.Duration(x.CurrentRoundTripTime * float64(time.Second))
-		stats.BytesSent, stats.BytesReceived = x.BytesSent, x.BytesReceived
+		stats.BytesSent = x.BytesSent
+		stats.BytesReceived = x.BytesReceived
 	}
 	return stats
 }

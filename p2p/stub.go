@@ -65,7 +65,8 @@ func (s *Stub) Close() {
 		s.conclude(false)
 		s.mu.Lock()
 		s.reports = false
-		s.leaving, s.flow.channel = s.flow.channel, nil
+		s.leaving = s.flow.channel
+		s.flow.channel = nil
 		s.mu.Unlock()
 		close(s.closing)
 	})
