@@ -76,7 +76,8 @@ func (o relayOutput) Forward(handle uint64, pieces [][]byte) error {
 	var space [16]byte
 	var list [8][]byte
 	envelope := append(append(list[:0], frame.AppendForward(space[:0], handle)), pieces...)
-	size, trailer := lengths(pieces), 0
+	size := lengths(pieces)
+	trailer := 0
 	if size > 0 && frame.Encrypted(pieces[0]) {
 		trailer = frame.TrailerSize(pieces[0])
 	}

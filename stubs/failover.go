@@ -19,7 +19,8 @@ var urlSeparator = regexp.MustCompile(`,wss?://`)
 
 func splitURLs(list string) (urls []string) {
 	for at := urlSeparator.FindStringIndex(list); at != nil; at = urlSeparator.FindStringIndex(list) {
-		urls, list = append(urls, list[:at[0]]), list[at[0]+1:]
+		urls = append(urls, list[:at[0]])
+		list = list[at[0]+1:]
 	}
 	return append(urls, list)
 }
@@ -44,7 +45,8 @@ func dialAny(ctx context.Context, urls []string, dial DialFunc) (*Socket, error)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var winner *Socket
-	sockets, errs := make(chan *Socket), make([]error, len(urls))
+	sockets := make(chan *Socket)
+	errs := make([]error, len(urls))
 	for started, ended := 0, 0; ended < started || winner == nil && started < len(urls); {
 		var stagger <-chan time.Time
 		if i := started; winner == nil && i < len(urls) {
@@ -58,7 +60,8 @@ func dialAny(ctx context.Context, urls []string, dial DialFunc) (*Socket, error)
 		select {
 		case <-stagger:
 		case s := <-sockets:
-			if ended++; s != nil && winner != nil {
+			ended++
+			if s != nil && winner != nil {
 				s.Close()
 			} else if s != nil {
 				winner = s

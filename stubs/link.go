@@ -57,7 +57,8 @@ func newLink(n *Node, s *Socket, loginToken string) *link {
 	l := &link{node: n, socket: s, queue: newQueue(n.emitMark), ended: make(chan struct{}), loginToken: loginToken}
 	l.users, l.refresher = map[uint64]string{}, newRefresher(l)
 	l.senders = map[uint64]address.Address{}
-	l.watchdog, l.wentLive = newWatchdog(s, n.probeDelay), make(chan struct{}, 1)
+	l.watchdog = newWatchdog(s, n.probeDelay)
+	l.wentLive = make(chan struct{}, 1)
 	return l
 }
 
@@ -117,7 +118,8 @@ func (l *link) watch() (stop func() *SilenceError) {
 	if _, ok := l.socket.wire.Conn.(interface{ InProcess() }); ok {
 		return func() *SilenceError { return nil } // a node's connection to its own runtime crosses no network
 	}
-	n, d := l.node, l.watchdog
+	n := l.node
+	d := l.watchdog
 	d.dial = func(ctx context.Context) (*Socket, error) { return dialAny(ctx, n.urls, n.config.Dial) }
 	d.probe = func() {
 		e := message.Envelope{ID: probeID, Type: message.Ping, From: n.config.Runtime.String(), To: "mn:/session"}
@@ -327,10 +329,12 @@ func (l *link) refused(body []byte) {
 	case 409:
 		l.over.Reason = "taken"
 	case 429:
-		l.over.Status, l.over.Reason = Disconnected, "refused"
+		l.over.Status = Disconnected
+		l.over.Reason = "refused"
 		l.over.Err = fmt.Errorf("%w at %s: %s", ErrConnectionLimit, l.socket.url, desc)
 	default:
-		l.over.Status, l.over.Reason = Disconnected, "refused"
+		l.over.Status = Disconnected
+		l.over.Reason = "refused"
 	}
 }
 
@@ -339,7 +343,8 @@ func lost(err error) Changed {
 	c := Changed{Status: Disconnected, Reason: "lost", Err: err}
 	switch code := websocket.CloseStatus(err); {
 	case code == closeReplaced:
-		c.Status, c.Reason = Failed, "superseded"
+		c.Status = Failed
+		c.Reason = "superseded"
 	case code == closeLoginEnded:
 		c.Reason = "login-ended"
 	case code == closeTooSlow:

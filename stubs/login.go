@@ -83,7 +83,8 @@ func (n *Node) RenewToken(ctx context.Context, since time.Time) {
 	if l == nil || !l.refresher.running.Load() {
 		return
 	}
-	renewals, r := l.refresher.renewals, renewal{since, make(chan struct{})}
+	renewals := l.refresher.renewals
+	r := renewal{since, make(chan struct{})}
 	for {
 		select {
 		case renewals <- r:
@@ -117,7 +118,8 @@ func newRefresher(l *link) *refresher {
 
 // run refreshes the token after two thirds of its lifetime, and retries after a failure, until ctx ends.
 func (r *refresher) run(ctx context.Context, lifetime time.Duration) {
-	expires, due := time.Now().Add(lifetime), time.NewTimer(max(lifetime/3*2, minRefreshDelay))
+	expires := time.Now().Add(lifetime)
+	due := time.NewTimer(max(lifetime/3*2, minRefreshDelay))
 	defer due.Stop()
 	replace := func(ctx context.Context) {
 		lifetime, err := r.refresh(ctx)

@@ -19,18 +19,21 @@ func watchChanges(stop <-chan struct{}, addresses func() string, changed func())
 	ticker := time.NewTicker(changePoll)
 	defer ticker.Stop()
 	// Round strips the monotonic reading, which stands still during sleep.
-	last, known := time.Now().Round(0), addresses()
+	last := time.Now().Round(0)
+	known := addresses()
 	for {
 		select {
 		case <-ticker.C:
 		case <-stop:
 			return
 		}
-		now, current := time.Now().Round(0), addresses()
+		now := time.Now().Round(0)
+		current := addresses()
 		if (now.Sub(last)-changePoll).Abs() > clockJump || current != known {
 			changed()
 		}
-		last, known = now, current
+		last = now
+		known = current
 	}
 }
 

@@ -184,7 +184,8 @@ func (n *Node) emit(e Event) {
 // attempt returns the context for a new connection attempt, and sets n.drop to cancel it. The caller holds n.mu.
 func (n *Node) attempt() context.Context {
 	ctx, drop := context.WithCancel(n.ctx)
-	n.drop, n.again = drop, false
+	n.drop = drop
+	n.again = false
 	return ctx
 }
 
@@ -209,7 +210,8 @@ func (n *Node) run(ctx context.Context) {
 		n.drop()
 		again := n.again
 		n.failed = !again && change.Status == Failed
-		if n.busy = again; again {
+		n.busy = again
+		if again {
 			ctx = n.attempt()
 		}
 		n.mu.Unlock()

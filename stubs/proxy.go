@@ -22,7 +22,8 @@ func proxyFor(node string) (*url.URL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if target.Scheme = "http"; usesTLS(node) {
+	target.Scheme = "http"
+	if usesTLS(node) {
 		target.Scheme = "https"
 	}
 	return http.ProxyFromEnvironment(&http.Request{URL: target})

@@ -38,7 +38,9 @@ func (q *questions) add(job question) uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.jobs == nil {
-		q.jobs, q.next, q.old = map[uint64]question{}, firstID, firstID
+		q.jobs = map[uint64]question{}
+		q.next = firstID
+		q.old = firstID
 	}
 	for len(q.jobs) >= maxQuestions {
 		delete(q.jobs, q.old)
@@ -90,11 +92,14 @@ func (l *link) answers(e message.Envelope) bool {
 	}
 	answer := Answered{Job: q.job}
 	code, desc := answerCode(e.Body)
-	if answer.Code = code; !q.read && code != 200 && desc != noCode {
-		answer.Reason, answer.Text = refusalReason(e.Body), desc
+	answer.Code = code
+	if !q.read && code != 200 && desc != noCode {
+		answer.Reason = refusalReason(e.Body)
+		answer.Text = desc
 	}
 	if q.read && answer.Code == 200 {
-		prekey, mayOwn := readEntry(e.Body, &answer), l.node.config.MayOwn
+		prekey := readEntry(e.Body, &answer)
+		mayOwn := l.node.config.MayOwn
 		if answer.Code == 200 && mayOwn != nil && !mayOwn(answer.Runtime, q.resource) {
 			answer = Answered{Job: q.job, Code: codePinMismatch}
 		} else if prekey != nil {

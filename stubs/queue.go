@@ -100,7 +100,8 @@ func (q *queue) writeLone(kind websocket.MessageType, data []byte) bool {
 	if s.conn.Write(context.Background(), kind, data) != nil {
 		return false // the writer will get the same error and end the link
 	}
-	if q.corked = !s.wire.tryUncork(); q.corked {
+	q.corked = !s.wire.tryUncork()
+	if q.corked {
 		q.wake.Signal()
 	}
 	return true
@@ -118,7 +119,8 @@ func (q *queue) finish() {
 func (q *queue) kill() {
 	q.mu.Lock()
 	q.dead = true
-	q.items, q.bytes = nil, 0
+	q.items = nil
+	q.bytes = 0
 	q.wake.Signal()
 	q.mu.Unlock()
 }
@@ -167,7 +169,8 @@ func (q *queue) take(s *Socket, spare []item) (batch []item, ok bool) {
 	if q.dead || len(q.items) == 0 && !q.corked {
 		return nil, false
 	}
-	batch, q.corked = q.items, false
+	batch = q.items
+	q.corked = false
 	clear(spare)
 	q.items = spare[:0]
 	return batch, true

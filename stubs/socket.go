@@ -111,7 +111,9 @@ func (s *Socket) handshake(ctx context.Context) error {
 	if body.Nonce == "" || body.Domain == "" || len(body.Domain) > maxDomain {
 		return errors.New("nonce or domain is missing or too long")
 	}
-	s.nonce, s.domain, s.prekeys = body.Nonce, body.Domain, body.Prekeys
+	s.nonce = body.Nonce
+	s.domain = body.Domain
+	s.prekeys = body.Prekeys
 	s.permits = body.Permits
 	s.silence = time.Duration(body.Silence) * time.Millisecond
 	return nil

@@ -74,9 +74,12 @@ const notReading = math.MaxInt64
 func newWatchdog(s *Socket, delay time.Duration) *watchdog {
 	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay}
 	d.unread = func() bool { return nonblocking.Pending(s.wire.Conn) }
-	d.sends, d.alarms, d.answers = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
+	d.sends = make(chan struct{}, 1)
+	d.alarms = make(chan struct{}, 1)
+	d.answers = make(chan struct{}, 1)
 	if s.silence > 0 {
-		d.idle, d.heartbeats = min(idleProbe, max(s.silence-urgentProbeWait, s.silence*3/4)), true
+		d.idle = min(idleProbe, max(s.silence-urgentProbeWait, s.silence*3/4))
+		d.heartbeats = true
 	}
 	s.wire.watchdog.Store(d)
 	return d
@@ -166,7 +169,8 @@ func (d *watchdog) run(ctx context.Context) (spare *Socket, dead bool) {
 func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 	for recentSend := false; ; {
 		d.dozing.Store(!recentSend)
-		since, sentAt := d.silentSince(), time.Duration(d.sentAt.Load())
+		since := d.silentSince()
+		sentAt := time.Duration(d.sentAt.Load())
 		wait := since + d.idle - d.now()
 		if wait <= 0 {
 			return d.heartbeats
@@ -202,7 +206,8 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dead bool) {
 	d.acks.Store(0)
 	drain(d.answers)
-	began, busyUntil := d.now(), time.Duration(d.busyUntil.Load())
+	began := d.now()
+	busyUntil := time.Duration(d.busyUntil.Load())
 	d.probe()
 	wait := d.probeWait(urgent)
 
@@ -220,7 +225,9 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 		}
 	}()
 
-	due, final, paused := max(began+max(wait, giveUpAfter), busyUntil), false, false
+	due := max(began+max(wait, giveUpAfter), busyUntil)
+	final := false
+	paused := false
 	var spareDue time.Duration
 	for opened := spares; ; {
 		tick := min(due, d.now()+answerLate)
@@ -236,9 +243,11 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 		case s := <-opened:
 			// Allow the response as much additional time as the spare's handshake took.
 			spare, opened, spareDue = s.Socket, nil, max(busyUntil, d.now()+s.took)
-			due, final = max(began+wait, spareDue), false
+			due = max(began+wait, spareDue)
+			final = false
 		case <-d.alarms:
-			if wait = min(wait, d.now()-began+d.probeWait(true)); spare != nil && !final {
+			wait = min(wait, d.now()-began+d.probeWait(true))
+			if spare != nil && !final {
 				due = max(began+wait, spareDue)
 			}
 		case <-time.After(tick - d.now()):
@@ -249,7 +258,8 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 			case d.now() < due:
 			// In a busy process, the reader or this goroutine may be running late.
 			case !final, d.unread(), len(d.answers) > 0:
-				due, final = d.now()+lastChance, true
+				due = d.now() + lastChance
+				final = true
 			default:
 				if d.silentSince() < shortLife { // every new socket on this network may stall for this long
 					d.learn(max(redialPause, 2*d.recentDelay()))
