@@ -92,7 +92,8 @@ func (e *end) wait(t *testing.T, what string, ok func() bool) {
 	defer timeout.Stop()
 	for {
 		e.mu.Lock()
-		holds, changed := ok(), e.changed
+		holds := ok()
+		changed := e.changed
 		e.mu.Unlock()
 		if holds {
 			return
@@ -226,7 +227,8 @@ func testConcurrentSenders(t *testing.T, join Join) {
 
 func testMarks(t *testing.T, join Join) {
 	p, a, b := start(t, join)
-	h, payload := head(t), make([]byte, 16000)
+	h := head(t)
+	payload := make([]byte, 16000)
 	sent := 0
 	// Ignore Blocked, and send well beyond the largest high-water mark.
 	for sent*len(payload) < 4*stubs.MaxMark {
@@ -251,7 +253,8 @@ func testMarks(t *testing.T, join Join) {
 
 func testPieces(t *testing.T, join Join) {
 	p, a, b := start(t, join)
-	h, payload := head(t), []byte("first")
+	h := head(t)
+	payload := []byte("first")
 	send(t, p.A, a, p.ToB, h, payload)
 	copy(payload, "other")
 	b.wait(t, "the frame", func() bool { return len(b.frames) == 1 })
@@ -266,7 +269,8 @@ func testCloseWhileBlocked(t *testing.T, join Join) {
 		t.Skip("the other side of this stub can not be stopped")
 	}
 	p.Unread()
-	h, payload := head(t), make([]byte, 16000)
+	h := head(t)
+	payload := make([]byte, 16000)
 	for range 64 * stubs.MaxMark / len(payload) {
 		a.mu.Lock()
 		blocked := a.blocked
