@@ -1,5 +1,7 @@
 import { inCurrentZone } from "./base/frameworks.ts";
 import type { ConnectOptions } from "./api/connect-options.ts";
+import type { NameIn, ValidSchema } from "./api/schema.ts";
+import type { Untyped } from "./base/message.ts";
 import { badOption } from "./base/options.ts";
 import type { CompiledModule, ModuleSource } from "./core/module.ts";
 import { beside, prepare } from "./core/module-loader.ts";
@@ -18,8 +20,14 @@ export type { ConnectOptions };
  * Resolves when hyroute.wasm has arrived and the first connection attempt is over, even if that failed: the runtime
  * keeps trying, and `ready` reports the result. Messages can be sent at once. Rejects with `bad-option`, `bad-address`,
  * `other-domain`, `module`, `no-webassembly`, `wasm-unsafe-eval` or `aborted`.
+ *
+ * @typeParam App - The application's {@link Schema}. Without one, messages are untyped.
+ * @typeParam Own - The `name` option, if the schema declares an endpoint of that name.
  */
-export async function connect(url: string | URL | readonly (string | URL)[], options: ConnectOptions = {}): Promise<Runtime> {
+export async function connect<App extends ValidSchema<App> = Untyped, Own extends NameIn<App, "endpoints"> = Untyped>(
+  url: string | URL | readonly (string | URL)[],
+  options: ConnectOptions = {},
+): Promise<Runtime<App, Own>> {
   if (typeof options === "string") throw badOption("options", 'an object such as { name: "alice" }', options);
   const { store } = options;
   options = { ...options, WebSocket: options.WebSocket ?? defaultWebSocket() };

@@ -6,7 +6,7 @@
  * import { connect } from "hyroute";
  * const me = await connect("wss://example.org/ws");
  * me.on("message", (message) => console.log(message.from, message.value));
- * await me.send(address, "hello");
+ * await me.send("hyperty://example.org/bob", "hello");
  * ```
  *
  * @module
@@ -21,6 +21,7 @@ export { fingerprint } from "./base/fingerprint.ts";
 export { escapeName, escapePattern, type NameSyntax } from "./base/escape.ts";
 export type { Endpoint } from "./api/endpoint.ts";
 export type { Runtime } from "./runtime.ts";
+export type { Address, EndpointSchema, MessageAt, RoomSchema, Schema, ValidSchema } from "./api/schema.ts";
 export type { Explanation } from "./core/questions.ts";
 export type { Listener } from "./api/inbox.ts";
 export type { BrowsableQueue, BrowseOptions, PropertyValue } from "./layers/queues/destinations.ts";

@@ -15,7 +15,9 @@ import { fingerprint } from "./base/fingerprint.ts";
 import type { RuntimeEvents } from "./api/events.ts";
 import type { Listener } from "./api/inbox.ts";
 import type { Restored } from "./storage/saved-session.ts";
-import type { Message } from "./base/message.ts";
+import type { Untyped } from "./base/message.ts";
+import type { AddressIn, AddressOf, EndpointName, MessageAt, NameIn, ProgressFrom } from "./api/schema.ts";
+import type { RegisteredAs, ResponseFrom, RoomState, RoomValue, ValueIn, ValueTo } from "./api/schema.ts";
 import type { Policy } from "./base/policy.ts";
 import { explain, type Explanation, givePolicy } from "./core/questions.ts";
 import { localClock } from "./core/rules.ts";
@@ -23,10 +25,15 @@ import { readStats, type RuntimeStats } from "./core/stats.ts";
 
 const eventNames: (keyof RuntimeEvents)[] = ["stream", "path", "presence", "reset", "gap", "status", "warning"];
 
-/** A connected client with an address of its own. Created by `connect`. */
-export class Runtime implements AsyncIterable<Message> {
+/**
+ * A connected client with an address of its own. Created by `connect`.
+ *
+ * @typeParam App - The application's {@link Schema}. A typed runtime can be passed where a plain `Runtime` is expected.
+ * @typeParam Own - The name under which the schema declares this runtime's own address. Default: `"*"`.
+ */
+export class Runtime<in out App = Untyped, in out Own = Untyped> implements AsyncIterable<MessageAt<App, Own>> {
   /** The address at which others reach this runtime. If the node was down at `connect`, read it after `ready`. */
-  declare readonly address: string;
+  declare readonly address: AddressOf<App, Own>;
 
   /** The runtime URL: its domain and the fingerprint of its key. */
   declare readonly url: string;
@@ -38,7 +45,7 @@ export class Runtime implements AsyncIterable<Message> {
   readonly restored: readonly Restored[];
 
   readonly #client: Client;
-  readonly #own: Endpoint;
+  readonly #own: Endpoint<App, Own>;
   readonly #destinations: DestinationHandles;
 
   /** @internal */
@@ -67,7 +74,11 @@ export class Runtime implements AsyncIterable<Message> {
    * `/*` covers all addresses below it that have no endpoint of their own. Throws `bad-address` if the address is
    * invalid or already registered in this runtime.
    */
-  register(nameOrAddress: string, listener?: Listener, options?: ListenOptions): Endpoint {
+  register<Name extends EndpointName<App>>(
+    nameOrAddress: Name,
+    listener?: Listener<MessageAt<App, Name>>,
+    options?: ListenOptions,
+  ): Endpoint<App, RegisteredAs<App, Name>> {
     const client = this.#client;
     if (client.ended) throw client.ended;
     return new Endpoint(client, client.endpoints.open(nameOrAddress, listener, options));
@@ -76,24 +87,28 @@ export class Runtime implements AsyncIterable<Message> {
   /** Adds an event handler and returns a function that removes it. `options` apply to `message`. */
   on<Name extends keyof RuntimeEvents>(
     name: Name,
-    handler: (event: RuntimeEvents[Name]) => unknown,
+    handler: (event: RuntimeEvents<MessageAt<App, Own>>[Name]) => unknown,
     options?: ListenOptions,
   ): () => void {
     if (name === "message") return this.#own.listen(handler as Listener, options);
     warnIfUnknown("event", name, eventNames);
-    return this.#client.options.emitter.on(name, handler);
+    return this.#client.options.emitter.on(name, handler as (event: RuntimeEvents[Name]) => unknown);
   }
 
   /**
    * Sends a value as it is at the time of the call. Resolves when the receiver's listener has handled it. Rejects with
    * a HyrouteError, whose `maybe` tells whether the message may have been delivered anyway.
    */
-  send(to: string, value: unknown, options?: SendOptions): Promise<Sent> {
+  send<To extends AddressIn<App>>(to: To, value: ValueTo<App, To>, options?: SendOptions): Promise<Sent> {
     return this.#own.send(to, value, options);
   }
 
   /** Sends a value and waits for the response. Rejects like `send`, and with `no-answer` or `deadlock`. */
-  request(to: string, value: unknown, options?: RequestOptions): Promise<Message> {
+  request<To extends AddressIn<App>>(
+    to: To,
+    value: ValueTo<App, To>,
+    options?: RequestOptions<ProgressFrom<App, To>>,
+  ): Promise<ResponseFrom<App, To>> {
     return this.#own.request(to, value, options);
   }
 
@@ -111,20 +126,23 @@ export class Runtime implements AsyncIterable<Message> {
   }
 
   /** Joins a room, which exists while it has members. Resolves when its member list is known (docs/rooms.md). */
-  async join<State = unknown>(name: string, options?: JoinOptions<State>): Promise<Room<State>> {
+  async join<State = unknown, Name extends NameIn<App, "rooms"> = NameIn<App, "rooms">>(
+    name: Name,
+    options?: JoinOptions<RoomState<App, Name, State>>,
+  ): Promise<Room<RoomState<App, Name, State>, RoomValue<App, Name>>> {
     const client = this.#client;
     client.watchPage();
-    return client.layers.rooms().join(name, options) as Promise<Room<State>>;
+    return client.layers.rooms().join(name, options) as Promise<Room<Untyped>>;
   }
 
   /** A queue on the node, by name or URI (`queue:///orders`). An invalid name rejects with `bad-address` on use. */
-  queue(name: string): BrowsableQueue {
-    return this.#destinations.get("queue", name);
+  queue<Name extends NameIn<App, "queues">>(name: Name): BrowsableQueue<ValueIn<App, "queues", Name>> {
+    return this.#destinations.get("queue", name) as BrowsableQueue<Untyped>;
   }
 
   /** A topic on the node. */
-  topic(name: string): Topic {
-    return this.#destinations.get("topic", name);
+  topic<Name extends NameIn<App, "topics">>(name: Name): Topic<ValueIn<App, "topics", Name>> {
+    return this.#destinations.get("topic", name) as Topic<Untyped>;
   }
 
   /** Creates a private queue for replies (`replyTo`). It is deleted when this runtime closes. */
@@ -161,7 +179,7 @@ export class Runtime implements AsyncIterable<Message> {
     return this.#client.close();
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<Message, undefined> {
+  [Symbol.asyncIterator](): AsyncIterator<MessageAt<App, Own>, undefined> {
     return this.#own[Symbol.asyncIterator]();
   }
 

@@ -2,11 +2,12 @@ import { markRaw } from "../base/frameworks.ts";
 import type { Client } from "./client.ts";
 import type { ListenOptions, RequestOptions, SendOptions, Sent } from "../base/options.ts";
 import type { Inbox, Listener } from "./inbox.ts";
-import type { Message } from "../base/message.ts";
+import type { Untyped } from "../base/message.ts";
+import type { AddressIn, AddressOf, MessageAt, ProgressFrom, ResponseFrom, ValueTo } from "./schema.ts";
 
 /** A registered address. Read its messages with `listen` or `for await`; unread messages slow their sender down. */
-export class Endpoint implements AsyncIterable<Message> {
-  declare readonly address: string;
+export class Endpoint<in out App = Untyped, in out Name = Untyped> implements AsyncIterable<MessageAt<App, Name>> {
+  declare readonly address: AddressOf<App, Name>;
   readonly #client: Client;
   readonly #inbox: Inbox;
   #ready: Promise<void> | undefined;
@@ -32,17 +33,21 @@ export class Endpoint implements AsyncIterable<Message> {
   }
 
   /** Calls `listener` with each message, one at a time by default. Returns a function that removes it. */
-  listen(listener: Listener, options?: ListenOptions): () => void {
+  listen(listener: Listener<MessageAt<App, Name>>, options?: ListenOptions): () => void {
     return this.#inbox.listen(listener, options);
   }
 
   /** Like `Runtime.send`, from this address. */
-  send(to: string, value: unknown, options: SendOptions = {}): Promise<Sent> {
+  send<To extends AddressIn<App>>(to: To, value: ValueTo<App, To>, options: SendOptions = {}): Promise<Sent> {
     return this.#client.send(this.#inbox.address, to, value, options);
   }
 
   /** Like `Runtime.request`, from this address. */
-  request(to: string, value: unknown, options: RequestOptions = {}): Promise<Message> {
+  request<To extends AddressIn<App>>(
+    to: To,
+    value: ValueTo<App, To>,
+    options: RequestOptions<ProgressFrom<App, To>> = {},
+  ): Promise<ResponseFrom<App, To>> {
     return this.#client.request(this.#inbox.address, to, value, options);
   }
 
@@ -51,7 +56,7 @@ export class Endpoint implements AsyncIterable<Message> {
     this.#client.endpoints.close(this.#inbox);
   }
 
-  [Symbol.asyncIterator](): AsyncIterator<Message, undefined> {
+  [Symbol.asyncIterator](): AsyncIterator<MessageAt<App, Name>, undefined> {
     return this.#inbox.iterator();
   }
 }

@@ -5,9 +5,9 @@ import type { IncomingStream } from "../layers/streams/types.ts";
 import type { Message } from "../base/message.ts";
 
 /** What a runtime tells by `on`. */
-export interface RuntimeEvents extends CoreEvents {
+export interface RuntimeEvents<Received = Message> extends CoreEvents {
   /** A message to the runtime's own address. */
-  message: Message;
+  message: Received;
   /** A stream is offered to one of this runtime's addresses. */
   stream: IncomingStream;
 }

@@ -9,7 +9,7 @@ const maxLoops = 16;
 const end = { done: true, value: undefined } as const;
 
 /** Handles a message. If it returns a promise, the message counts as handled when that settles. */
-export type Listener = (message: Message) => unknown;
+export type Listener<Received = Message> = (message: Received) => unknown;
 
 /** What an inbox needs from its runtime. */
 export interface InboxHooks {

@@ -3,6 +3,10 @@ import { fingerprint, readId } from "./fingerprint.ts";
 import { toRaw } from "./frameworks.ts";
 import type { Source } from "./held.ts";
 import type { Path } from "./lines.ts";
+import type { ReplyValue } from "./reply-value.ts";
+
+/** What no schema declares. It is assignable both ways, so typed and untyped code can be mixed. */
+export type Untyped = any;
 
 /** The result of a successful send. */
 export interface Sent {
@@ -45,7 +49,7 @@ export interface Envelope {
 }
 
 /** A received message. */
-export class Message<T = any> {
+export class Message<T = any, Response = any, Progress = any> {
   /** The sender's verified address. */
   readonly from: string;
 
@@ -114,7 +118,10 @@ export class Message<T = any> {
    * Responds to a request. `code` defaults to 200; below 200 it reports progress, and from 400 it makes the request
    * reject. If this message is not a request, the reply is an ordinary message to its sender.
    */
-  reply(value: unknown, { code = 200 }: { code?: number } = {}): Promise<Sent> {
+  reply<Status extends number = number>(
+    value: ReplyValue<Response, Progress, Status>,
+    { code = 200 as Status }: { code?: Status } = {},
+  ): Promise<Sent> {
     const message = toRaw(this);
     const { to, from, wantsReply } = message;
     if (!wantsReply) return message.#send(to, from, value, { message });

@@ -1,6 +1,6 @@
 import type { MessageType } from "./content.ts";
 import { HyrouteError } from "./errors.ts";
-import type { Message, Sent } from "./message.ts";
+import type { Message, Sent, Untyped } from "./message.ts";
 
 export const defaultDeadline = 30_000;
 // About 35 years. It stands for Infinity, which the core cannot read.
@@ -26,11 +26,11 @@ export interface SendOptions {
 }
 
 /** Options of `request`. */
-export interface RequestOptions extends SendOptions {
+export interface RequestOptions<Progress = Untyped> extends SendOptions {
   /** Milliseconds to wait for the response after the request has left or progress was reported. Default 15,000. */
   timeout?: number;
   /** Called with each provisional response (a code below 200). */
-  progress?: (answer: Message) => unknown;
+  progress?: (answer: Message<Progress>) => unknown;
   /** The deadline covers the response too. @internal */
   total?: boolean;
 }

@@ -1,6 +1,7 @@
+import type { NameIn, ValidSchema } from "../api/schema.ts";
 import { startTimer } from "../base/async.ts";
 import { rejection } from "../base/errors.ts";
-import type { Message } from "../base/message.ts";
+import type { Message, Untyped } from "../base/message.ts";
 import { defaultDeadline, duration, type RequestOptions, type SendOptions, type Sent } from "../base/options.ts";
 import { type ConnectOptions, connect as connectWithModule } from "../index.ts";
 import type { Runtime } from "../runtime.ts";
@@ -12,7 +13,10 @@ type NodeUrl = Parameters<typeof connectWithModule>[0];
 export type OneShotOptions = Pick<ConnectOptions, "token" | "domain" | "nodes" | "encryption" | "pins">;
 
 /** `connect` with the module built in. The runtime belongs to the request or Durable Object that creates it. */
-export function connect(url: NodeUrl, options: ConnectOptions = {}): Promise<Runtime> {
+export function connect<App extends ValidSchema<App> = Untyped, Own extends NameIn<App, "endpoints"> = Untyped>(
+  url: NodeUrl,
+  options: ConnectOptions = {},
+): Promise<Runtime<App, Own>> {
   return connectWithModule(url, typeof options === "object" ? { module, ...options } : options);
 }
 

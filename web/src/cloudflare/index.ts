@@ -2,8 +2,10 @@
  * hyroute on Cloudflare Workers and Durable Objects (docs/cloudflare.md).
  *
  * ```ts
+ * import { HyrouteObject, type Message } from "hyroute/cloudflare";
+ *
  * export class Counter extends HyrouteObject {
- *   onMessage(message) {
+ *   onMessage(message: Message) {
  *     message.reply(`hello from ${this.name}`);
  *   }
  * }
@@ -11,6 +13,7 @@
  *
  * @module
  */
+export type { MessageAt } from "../api/schema.ts";
 export { HyrouteError } from "../base/errors.ts";
 export { escapeName, escapePattern } from "../base/escape.ts";
 export { fingerprint } from "../base/fingerprint.ts";

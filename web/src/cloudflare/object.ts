@@ -1,5 +1,6 @@
 import type { DurableObject } from "cloudflare:workers";
-import type { Message } from "../base/message.ts";
+import type { AddressIn, MessageAt, NameIn, ProgressFrom, ResponseFrom, ValidSchema, ValueTo } from "../api/schema.ts";
+import type { Message, Untyped } from "../base/message.ts";
 import type { RequestOptions, SendOptions, Sent } from "../base/options.ts";
 import type { Runtime } from "../runtime.ts";
 import type { AlarmInfo } from "./alarms.ts";
@@ -13,7 +14,11 @@ import { shareStorage } from "./shared-storage.ts";
  * A Durable Object with the address `hyperty://<domain>/<its name>`. It hibernates when idle, wakes on a message, and
  * keeps its key and sessions in its storage. Extend it and write `onMessage`.
  */
-export class HyrouteObject<Env = unknown> extends GatedObject<Env> {
+export class HyrouteObject<
+  Env = unknown,
+  App extends ValidSchema<App> = Untyped,
+  Own extends NameIn<App, "endpoints"> = Untyped,
+> extends GatedObject<Env> {
   /** Override this to pass options to the runtime. */
   readonly options: ObjectOptions = {};
   readonly #host: ObjectRuntime = new ObjectRuntime(this.ctx, this.env, this);
@@ -35,13 +40,13 @@ export class HyrouteObject<Env = unknown> extends GatedObject<Env> {
   }
 
   /** Runs each time the object is created or wakes. The other handlers and RPC methods wait for it. */
-  onStart(_me: Runtime): unknown {
+  onStart(_me: Runtime<App, Own>): unknown {
     return undefined;
   }
 
   /** Handles a message to the object's address. It counts as handled when the returned promise settles. */
-  onMessage(message: Message): unknown {
-    if (message.wantsReply) void message.reply("the object has no onMessage method", { code: 501 });
+  onMessage(message: MessageAt<App, Own>): unknown {
+    if (message.wantsReply) void (message as Message).reply("the object has no onMessage method", { code: 501 });
     throw new Error(`${this.constructor.name} got a message, but has no onMessage method`);
   }
 
@@ -56,17 +61,21 @@ export class HyrouteObject<Env = unknown> extends GatedObject<Env> {
   }
 
   /** The object's runtime, which is started if necessary. */
-  runtime(): Promise<Runtime> {
+  runtime(): Promise<Runtime<App, Own>> {
     return this.#host.runtime();
   }
 
   /** Sends from the object's address. The message is stored, so it needs no `await` to survive an eviction. */
-  send(to: string, value: unknown, options?: SendOptions): Promise<Sent> {
+  send<To extends AddressIn<App>>(to: To, value: ValueTo<App, To>, options?: SendOptions): Promise<Sent> {
     return this.#host.call((me) => me.send(to, value, options));
   }
 
   /** Sends a request from the object's address and waits for the response. */
-  request(to: string, value: unknown, options?: RequestOptions): Promise<Message> {
+  request<To extends AddressIn<App>>(
+    to: To,
+    value: ValueTo<App, To>,
+    options?: RequestOptions<ProgressFrom<App, To>>,
+  ): Promise<ResponseFrom<App, To>> {
     return this.#host.call((me) => me.request(to, value, options));
   }
 

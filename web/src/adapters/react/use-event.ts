@@ -1,22 +1,24 @@
 import { useEffect } from "react";
+import type { MessageAt } from "../../api/schema.ts";
+import type { Untyped } from "../../base/message.ts";
 import type { Room, RoomEvents, Runtime, RuntimeEvents } from "../../index.ts";
 import { useLatest } from "./use-latest.ts";
 
 /** Calls the latest render's `handler` for an event of a runtime, while the component is mounted. */
-export function useRuntimeEvent<Name extends keyof RuntimeEvents>(
-  runtime: Runtime | null | undefined,
+export function useRuntimeEvent<Name extends keyof RuntimeEvents, App = Untyped, Own = Untyped>(
+  runtime: Runtime<App, Own> | null | undefined,
   name: Name,
-  handler: (event: RuntimeEvents[Name]) => unknown,
+  handler: (event: RuntimeEvents<MessageAt<NoInfer<App>, NoInfer<Own>>>[Name]) => unknown,
 ): void {
   const latest = useLatest(handler);
   useEffect(() => runtime?.on(name, (event) => latest.current(event)), [runtime, name, latest]);
 }
 
 /** Calls the latest render's `handler` for an event of a room, while the component is mounted. */
-export function useRoomEvent<State, Name extends keyof RoomEvents<State>>(
-  room: Room<State> | null | undefined,
+export function useRoomEvent<State, Name extends keyof RoomEvents<State>, Value = Untyped>(
+  room: Room<State, Value> | null | undefined,
   name: Name,
-  handler: (event: RoomEvents<State>[Name]) => unknown,
+  handler: (event: RoomEvents<State, Value>[Name]) => unknown,
 ): void {
   const latest = useLatest(handler);
   useEffect(() => room?.on(name, (event) => latest.current(event)), [room, name, latest]);

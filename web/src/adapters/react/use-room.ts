@@ -1,4 +1,6 @@
 import { useCallback, useEffect, useRef, useState, useSyncExternalStore } from "react";
+import type { NameIn, RoomState, RoomValue } from "../../api/schema.ts";
+import type { Untyped } from "../../base/message.ts";
 import { badOption } from "../../base/options.ts";
 import type { HyrouteError, JoinOptions, Member, Room, Runtime } from "../../index.ts";
 import { useDampedEffect } from "./use-damped-effect.ts";
@@ -8,9 +10,9 @@ import { useResource } from "./use-resource.ts";
 /** The options of `join`. Unmounting takes the place of `signal`, and by default there is no deadline. */
 export type UseRoomOptions<State> = Omit<JoinOptions<State>, "signal">;
 
-export interface UseRoomResult<State> {
+export interface UseRoomResult<State, Value = Untyped> {
   /** Undefined until the room is joined. */
-  readonly room: Room<State> | undefined;
+  readonly room: Room<State, Value> | undefined;
   /** All members, including this one. */
   readonly members: readonly Member<State>[];
   readonly others: readonly Member<State>[];
@@ -29,7 +31,12 @@ const nobody: readonly never[] = [];
 const stateErrors = ["too-big", "unsupported-payload", "bad-option"];
 
 /** Stays in a room while the component is mounted. A new `state` is published without rejoining. */
-export function useRoom<State = unknown>(
+export function useRoom<State = unknown, App = Untyped, Name extends NameIn<App, "rooms"> = NameIn<App, "rooms">>(
+  runtime: Runtime<App> | null | undefined,
+  name: Name | null | undefined,
+  options?: UseRoomOptions<RoomState<App, Name, State>>,
+): UseRoomResult<RoomState<App, Name, State>, RoomValue<App, Name>>;
+export function useRoom<State>(
   runtime: Runtime | null | undefined,
   name: string | null | undefined,
   options: UseRoomOptions<State> = {},

@@ -1,4 +1,6 @@
 import { useEffect, useRef, useState } from "react";
+import type { NameIn, ValidSchema } from "../../api/schema.ts";
+import type { Untyped } from "../../base/message.ts";
 import { type ConnectOptions, connect, HyrouteError, type Runtime } from "../../index.ts";
 import { useLatest } from "./use-latest.ts";
 import { useResource } from "./use-resource.ts";
@@ -6,9 +8,9 @@ import { useResource } from "./use-resource.ts";
 /** The options of `connect`. Unmounting takes the place of `signal`. */
 export type UseRuntimeOptions = Omit<ConnectOptions, "signal">;
 
-export interface UseRuntimeResult {
+export interface UseRuntimeResult<App = Untyped, Own = Untyped> {
   /** Undefined until `connect` has resolved. It can be used whatever the status. */
-  readonly runtime: Runtime | undefined;
+  readonly runtime: Runtime<App, Own> | undefined;
   readonly status: "idle" | "connecting" | "connected" | "reconnecting" | "failed";
   /** Why the status is `failed`. It is cleared if the runtime recovers. */
   readonly error: HyrouteError | undefined;
@@ -23,7 +25,10 @@ const longestRetry = 30_000;
 let closing: Promise<unknown> = Promise.resolve();
 
 /** Connects while the component is mounted, and again when `url` or the value of an option changes. */
-export function useRuntime(url: string | URL | null | undefined, options: UseRuntimeOptions = {}): UseRuntimeResult {
+export function useRuntime<App extends ValidSchema<App> = Untyped, Own extends NameIn<App, "endpoints"> = Untyped>(
+  url: string | URL | null | undefined,
+  options: UseRuntimeOptions = {},
+): UseRuntimeResult<App, Own> {
   const latest = useLatest(options);
   const key = JSON.stringify({ ...options, module: undefined }, (_, value) => typeof value === "function" || value);
   const {

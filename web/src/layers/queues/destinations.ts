@@ -41,11 +41,11 @@ export interface PublishOptions extends Properties {
 }
 
 /** A message from a queue or topic. */
-export interface Delivered extends Omit<Properties, "ttl" | "delay"> {
+export interface Delivered<T = unknown> extends Omit<Properties, "ttl" | "delay"> {
   /** The fully qualified name that it was sent to. */
   readonly from: string;
   /** The body, decoded by its content type. MQTT 3.1.1 has no content type, so its messages are bytes. */
-  readonly value: unknown;
+  readonly value: T;
   readonly body: Uint8Array;
   /** A consumer had this message before and may have handled it. */
   readonly redelivered: boolean;
@@ -78,32 +78,32 @@ export interface Consumer {
   close(options?: { forget?: boolean }): Promise<void>;
 }
 
-export type Handler = (message: Delivered) => unknown;
+export type Handler<T = unknown> = (message: Delivered<T>) => unknown;
 
 /** A queue on the node: each message goes to one consumer. */
-export interface Queue {
+export interface Queue<T = unknown> {
   /** The fully qualified name, which every protocol understands: queue:///orders. */
   address(): Promise<string>;
   /** Resolves when the message is in the queue. */
-  send(value: unknown, properties?: PublishOptions): Promise<void>;
+  send(value: T, properties?: PublishOptions): Promise<void>;
   /** Calls `handler` with each message. Returning acknowledges the message; throwing has it redelivered. */
-  consume(handler: Handler, options?: ConsumeOptions): Promise<Consumer>;
+  consume(handler: Handler<T>, options?: ConsumeOptions): Promise<Consumer>;
 }
 
 /** The queue that a runtime returns. */
-export interface BrowsableQueue extends Queue {
+export interface BrowsableQueue<T = unknown> extends Queue<T> {
   /** Yields the waiting messages in delivery order, and leaves them in the queue. */
-  browse(options?: BrowseOptions): AsyncIterable<Delivered>;
+  browse(options?: BrowseOptions): AsyncIterable<Delivered<T>>;
 }
 
 /** A topic on the node: each message goes to every subscriber. */
-export interface Topic {
+export interface Topic<T = unknown> {
   /** The fully qualified name: topic:///news. */
   address(): Promise<string>;
   /** Resolves when every subscription has the message. */
-  publish(value: unknown, properties?: PublishOptions): Promise<void>;
+  publish(value: T, properties?: PublishOptions): Promise<void>;
   /** Like `Queue.consume`. The topic may be a pattern: news.*.sport, news.#. */
-  subscribe(handler: Handler, options?: ConsumeOptions): Promise<Consumer>;
+  subscribe(handler: Handler<T>, options?: ConsumeOptions): Promise<Consumer>;
 }
 
 const uri = /^(?:(temp)-)?(queue|topic):\/\/([^?]*)(\?.*)?$/is;

@@ -1,7 +1,7 @@
 // Rooms (docs/rooms.md). This folder is loaded by the first `join`; room.ts connects its parts.
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Path } from "../../base/lines.ts";
-import type { Message } from "../../base/message.ts";
+import type { Message, Untyped } from "../../base/message.ts";
 import type { RoomLog, RoomLogOptions } from "./stored/types.ts";
 
 /** Options of `join`. */
@@ -49,7 +49,7 @@ export interface Member<State = unknown> {
 export type LeaveReason = "left" | "lost" | "slow" | "forbidden" | "removed";
 
 /** A message from another member. */
-export interface RoomMessage<State = unknown> extends Pick<Message, "value" | "from" | "user"> {
+export interface RoomMessage<State = unknown, Value = Untyped> extends Pick<Message<Value>, "value" | "from" | "user"> {
   readonly member: Member<State>;
   readonly path: Path;
   /** False if it was sent to this member alone. */
@@ -59,9 +59,9 @@ export interface RoomMessage<State = unknown> extends Pick<Message, "value" | "f
 }
 
 /** The events of a room. */
-export interface RoomEvents<State = unknown> {
+export interface RoomEvents<State = unknown, Value = Untyped> {
   /** If a handler returns a promise, later events wait for it. */
-  message: RoomMessage<State>;
+  message: RoomMessage<State, Value>;
   join: Member<State>;
   leave: Member<State> & { readonly reason: LeaveReason };
   /** The `state` or `readOnly` of another member has changed. */
@@ -81,7 +81,7 @@ export interface RoomSendOptions {
 }
 
 /** A membership in a room. Each sender's messages reach each member once and in order, or the member gets `gap`. */
-export interface Room<State = unknown> {
+export interface Room<State = unknown, Value = Untyped> {
   readonly name: string;
   readonly self: Member<State>;
   /** All members including `self`, in the order they joined. It is the same array until something changes. */
@@ -103,9 +103,9 @@ export interface Room<State = unknown> {
    * Sends a value of at most 1 MiB to all of `others`. Resolves when it is queued and the fastest member is within
    * 1 MiB of it, so awaiting it gives back-pressure but no receipt. A read-only member is refused.
    */
-  broadcast(value: unknown, options?: RoomSendOptions): Promise<void>;
+  broadcast(value: Value, options?: RoomSendOptions): Promise<void>;
   /** Like `broadcast`, and in order with it, to one member: the object, its `id` or its `address`. */
-  send(to: Member<State> | string, value: unknown, options?: RoomSendOptions): Promise<void>;
+  send(to: Member<State> | string, value: Value, options?: RoomSendOptions): Promise<void>;
   /** Replaces this member's state. Resolves when the node has it, or a later one. A refusal undoes it. */
   setState(state: State): Promise<void>;
   /**
@@ -116,7 +116,10 @@ export interface Room<State = unknown> {
   /** Opens the log that the node keeps for this room, which exists from the first append. Call it once. */
   openLog(options?: RoomLogOptions): Promise<RoomLog>;
   /** Adds an event handler and returns a function that removes it. */
-  on<Name extends keyof RoomEvents>(name: Name, handler: (event: RoomEvents<State>[Name]) => unknown): () => void;
+  on<Name extends keyof RoomEvents>(
+    name: Name,
+    handler: (event: RoomEvents<State, Value>[Name]) => unknown,
+  ): () => void;
   /**
    * Hands over the undelivered messages and the state, and leaves. After 10 s without progress it gives up, with the
    * warning `undelivered`. Never rejects.
