@@ -155,6 +155,20 @@ func testTypeScriptAPI(t *testing.T, release, current testbed.Build) {
 		release.Path("web/dist/hyroute.js"), current.Path("web/dist/hyroute.js")))
 }
 
+// TestProgramWithoutSchema compiles one program with the release and with this checkout.
+func TestProgramWithoutSchema(t *testing.T) { eachRelease(t, fourth, testProgramWithoutSchema) }
+
+func testProgramWithoutSchema(t *testing.T, release, current testbed.Build) {
+	for _, build := range []testbed.Build{release, current} {
+		dir := t.TempDir()
+		check(t, os.CopyFS(dir, os.DirFS(current.Path("web/test/types/testdata"))))
+		check(t, os.Mkdir(filepath.Join(dir, "node_modules"), 0o700))
+		check(t, os.Symlink(build.Path("web"), filepath.Join(dir, "node_modules/hyroute")))
+		run(t, dir, current.Path("web/node_modules/.bin/tsc"), "--noEmit", "--strict", "--target", "esnext",
+			"--module", "preserve", "--skipLibCheck", "untyped.ts")
+	}
+}
+
 func copyDeclarations(t *testing.T, build testbed.Build, dir string, edit *strings.Replacer) {
 	dir = filepath.Join(dir, build.Name)
 	check(t, os.CopyFS(dir, os.DirFS(build.Path("web/dist/types"))))
