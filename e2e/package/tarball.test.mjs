@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
+import { assertMarkedErrors, codeBlocks, programs } from "../../web/test/types/compile.mjs";
 import { exchanged, install, pack, root, run, runtimes, tools } from "./workspace.mjs";
 
 const tarball = await pack();
@@ -29,6 +31,25 @@ for (const [version, tsc] of Object.entries(compilers)) {
     });
   }
 }
+
+/** Makes a folder in the project, from which zod and React's types can be imported too. */
+function withLibraries(name) {
+  const modules = join(project, name, "node_modules");
+  mkdirSync(modules, { recursive: true });
+  symlinkSync(join(tools, "zod"), join(modules, "zod"));
+  for (const library of ["@types", "yjs"]) symlinkSync(join(root, "web/node_modules", library), join(modules, library));
+  return join(project, name);
+}
+
+// web/test/unit/types.test.ts has the same programs for TypeScript 7.
+test("typed messages work in TypeScript 5 as the manual says", async () => {
+  const page = readFileSync(join(root, "docs/typescript.md"), "utf8");
+  const examples = codeBlocks("manual", page.replaceAll("localhost:8080", `localhost:${node.port}`));
+  const folder = withLibraries("typed");
+  const options = { noEmit: false, outDir: "out" };
+  assertMarkedErrors({ tsc: compilers[5], folder, files: { ...programs(), ...examples }, options });
+  assert.equal(await run(folder, [process.execPath, "out/validated.js"]), "6\nrefused");
+});
 
 test("publint finds nothing", async () => {
   assert.match(await run(project, [join(tools, ".bin/publint"), "run", "--strict", tarball]), /All good/);
