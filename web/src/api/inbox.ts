@@ -1,7 +1,18 @@
 import { inCurrentZone } from "../base/frameworks.ts";
 import { KeyedQueue } from "../base/keyed-queue.ts";
 import { badOption, concurrencyOf, type ListenOptions } from "../base/options.ts";
-import { type Delivery, finishRun, inRun, resumeRun, type Run, startRun, untrackRun } from "../core/run.ts";
+import {
+  admitIteration,
+  type Delivery,
+  finishRun,
+  inRun,
+  prepareIteration,
+  resumeIteration,
+  resumeRun,
+  type Run,
+  startRun,
+  untrackRun,
+} from "../core/run.ts";
 import type { Message } from "../base/message.ts";
 
 // An iterator that is dropped without `return` never ends its run, so only the latest ones are remembered.
@@ -79,14 +90,19 @@ export class Inbox {
         new Promise((resolve) => {
           endRun(this.#loops, run);
           if (this.closed) return resolve(end);
+          if (this.queue.size === 0) prepareIteration();
           this.#readers.push((delivery) => {
             if (!delivery) return resolve(end);
             endRun(this.#loops, run);
             const started = (run = startRun(this, delivery));
             if (this.#loops.push(run) > maxLoops) endRun(this.#loops, this.#loops[0]);
             this.#hooks.busy(this);
+            const followed = admitIteration();
             // One microtask later, so that the loop is already awaiting this promise.
-            void Promise.resolve().then(() => resumeRun(started, resolve, { done: false, value: delivery.message }));
+            void Promise.resolve().then(() => {
+              if (followed) resumeIteration(started, resolve, delivery.message);
+              else resumeRun(started, resolve, { done: false, value: delivery.message });
+            });
           });
           this.drain();
         }),
@@ -103,7 +119,7 @@ export class Inbox {
     this.#listeners = [];
     for (const delivery of this.queue.list()) this.#hooks.answer(delivery, "no-listener");
     this.queue.clear();
-    this.#loops.length = 0;
+    this.#loops.splice(0).forEach(untrackRun);
     this.#running.forEach(untrackRun);
     for (const reader of this.#readers.splice(0)) reader();
   }

@@ -31,11 +31,17 @@ export interface Run {
 interface AsyncStorage {
   getStore(): number | undefined;
   run<T>(store: number | undefined, action: () => T): T;
+  enterWith(store: number): void;
   disable(): void;
 }
 
+interface AsyncHooks {
+  AsyncLocalStorage: new () => AsyncStorage;
+  executionAsyncId(): number;
+}
+
 interface NodeProcess {
-  getBuiltinModule?(name: "node:async_hooks"): { AsyncLocalStorage: new () => AsyncStorage } | undefined;
+  getBuiltinModule?(name: "node:async_hooks"): AsyncHooks | undefined;
 }
 
 // AsyncLocalStorage slows down every promise in the process, so it is enabled only while a tracked run is in progress,
@@ -70,6 +76,9 @@ const resolved = Promise.resolve();
 let current: Run | undefined;
 /** Null if the platform has none. */
 let storage: AsyncStorage | null | undefined;
+let hooks: AsyncHooks | undefined;
+/** The storage keeps its stores by async ID, as it does before Node.js 24. */
+let needsAsyncId = true;
 const trackedRuns = new Map<number, Run>();
 
 /** The number of the latest run. */
@@ -86,7 +95,8 @@ export function finishRun(run: Run): void {
 
 /** Stops following a run across `await`, so that a listener that never returns does not keep a closed runtime alive. */
 export function untrackRun(run: Run): void {
-  if (run.tracked && trackedRuns.delete(run.number) && trackedRuns.size === 0) storage?.disable();
+  const wasFollowed = trackedRuns.delete(run.number);
+  if (wasFollowed) disableIfIdle();
   run.tracked = false;
 }
 
@@ -101,14 +111,45 @@ export function inRun<T>(run: Run, kind: ListenerKind | undefined, action: (run:
   const outer = current;
   current = run;
   try {
-    if (kind && storage === undefined) storage = createStorage() ?? null;
-    if (!kind || !storage || !limits[kind].admit()) return action(run);
+    if (!kind || !admit(kind)) return action(run);
     trackedRuns.set(run.number, run);
     run.tracked = true;
-    return storage.run(run.number, () => action(run));
+    return storage!.run(run.number, () => action(run));
   } finally {
     current = outer;
   }
+}
+
+/** A loop begins to wait for a message. Whether that iteration is followed depends on the rate when it arrives. */
+export function prepareIteration(): void {
+  if (hasStorage()) enableBriefly();
+}
+
+/** Tells whether an iteration is to be followed across `await`. The loop may not have begun to wait yet. */
+export function admitIteration(): boolean {
+  const admitted = admit("asynchronous");
+  if (admitted) enableBriefly();
+  return admitted;
+}
+
+/**
+ * Resumes an admitted loop as part of `run`, also across `await`. The getter of `done` is the only code of ours that
+ * executes in the loop's own context. The run is not `tracked`, because that loop may only pass messages on to another.
+ */
+export function resumeIteration<T>(run: Run, settle: (result: IteratorYieldResult<T>) => void, value: T): void {
+  resumeRun(run, settle, {
+    get done(): false {
+      // Without an async ID, the context is that of all other such code.
+      const hasOwnContext = !needsAsyncId || hooks!.executionAsyncId() > 0;
+      if (current === run && !run.done && hasOwnContext) {
+        trackedRuns.set(run.number, run);
+        storage!.enterWith(run.number);
+      }
+      return false;
+    },
+    value,
+  });
+  enableBriefly();
 }
 
 /** Calls `action` outside any run. The core's steps inherit the context of whichever send scheduled them. */
@@ -131,9 +172,32 @@ export function resumeRun<T>(run: Run | undefined, settle: (value: T) => void, v
     });
 }
 
+function admit(kind: ListenerKind): boolean {
+  return hasStorage() && limits[kind].admit();
+}
+
+function hasStorage(): boolean {
+  if (storage === undefined) storage = createStorage() ?? null;
+  return storage !== null;
+}
+
+// An `await` gets an async ID only if the storage is enabled both when it begins and when it ends.
+function enableBriefly(): void {
+  storage!.run(0, () => {
+    void resolved.then(() => {
+      needsAsyncId = hooks!.executionAsyncId() > 0;
+      disableIfIdle();
+    });
+  });
+}
+
+function disableIfIdle(): void {
+  if (trackedRuns.size === 0) storage?.disable();
+}
+
 function createStorage(): AsyncStorage | undefined {
   // workerd cannot disable it, and a run that is cut off by an eviction would never be released.
   if ("WebSocketPair" in globalThis) return undefined;
-  const hooks = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.("node:async_hooks");
+  hooks = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.("node:async_hooks");
   return hooks && new hooks.AsyncLocalStorage();
 }

@@ -91,6 +91,23 @@ for (const [style, serve] of Object.entries(styles)) {
       });
     }
 
+    test("requests that follow a wait for something else fail with deadlock", async (t) => {
+      const ends = await several(t, 2);
+      const [started, failed] = [collect(2), collect()];
+      for (const [i, end] of ends.entries()) {
+        serve(end, async (m) => {
+          if (m.wantsReply) return void m.reply("answer").catch(() => {});
+          started.add();
+          await started;
+          await work(1);
+          await end.request(ends[1 - i].address, "question", { timeout: 3_600_000 }).catch(failed.add);
+        });
+      }
+      const sent = ends.map((end) => end.send(end.address, "start"));
+      assert.equal((await failed)[0].code, "deadlock");
+      await Promise.all(sent);
+    });
+
     test("slow listeners that overlap the main program's requests are no deadlock", async (t) => {
       const [a, b, client] = await several(t, 3);
       const busy = collect(2);
@@ -108,6 +125,23 @@ for (const [style, serve] of Object.entries(styles)) {
     });
   });
 }
+
+test("awaited sends go round a ring of loops that read through a generator", async (t) => {
+  const ends = await several(t, 2);
+  const done = collect(6);
+  async function* passOn(messages) {
+    for await (const message of messages) yield message;
+  }
+  for (const [i, end] of ends.entries()) {
+    styles.loop(passOn(end), async (m) => {
+      await work(1);
+      if (m.value > 0) for (const _ of [1, 2]) await end.send(ends[1 - i].address, m.value - 1);
+      done.add(m.value);
+    });
+  }
+  await Promise.all(ends.map((end) => end.send(end.address, 1)));
+  assert.equal((await done).filter((n) => n === 0).length, 4);
+});
 
 test("requesters that left hold up no other client, and their lost replies are warnings", async (t) => {
   const lost = collect(20);
