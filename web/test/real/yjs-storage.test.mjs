@@ -176,6 +176,8 @@ for (const [who, right] of [
     const earlier = await earlierProvider(t, name, read);
     const plain = await editor(t, name, { store: false, right });
     const storeLate = await lateAuthor(t, name, doc);
+    // The provider reads the log too, and leaves the membership's `openLog` to the application.
+    const ownLog = await plain.room.openLog({ live: false });
     const pulls = earlier.pulls;
     await storeLate((text) => text.insert(0, "late words"));
     // The earlier provider reads the entry only after it was asked for it. Until then, no member has it.
@@ -188,7 +190,9 @@ for (const [who, right] of [
     await storeLate((text) => text.delete(0, 5));
     Y.applyUpdate(read, Y.encodeStateAsUpdate(doc));
     await reads(plain, "words");
-    assert.deepEqual(plain.errors, []);
+    const types = [];
+    for await (const { type } of ownLog.read({ follow: false })) types.push(type);
+    assert.deepEqual([types, plain.errors], [["entry", "entry", "current"], []]);
   });
 }
 

@@ -1,8 +1,8 @@
-import { createDeleteSetFromStructStore, type Doc, getState } from "yjs";
+import type { Doc } from "yjs";
 import type { Timer } from "../../base/async.ts";
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
-import { type Contents, contentsOfUpdate, rangesOf } from "./contents.ts";
+import { type Contents, contentsOfDocument, contentsOfUpdate } from "./contents.ts";
 import { RangeSet } from "./ranges.ts";
 
 const tickTime = 1000;
@@ -62,7 +62,7 @@ export class LogWatch {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    this.#log ??= this.#room.openLog({ live: false, quiet: true, deadline: Infinity });
+    this.#log ??= this.#room.openLog({ live: false, background: true, deadline: Infinity });
     const log = await this.#log;
     if (signal.aborted) return;
     for await (const item of log.read({ after: this.#position, signal })) {
@@ -89,12 +89,11 @@ export class LogWatch {
   }
 
   #forgetPresent(): void {
-    const { store } = this.#doc;
-    const deleted = new RangeSet();
-    for (const range of rangesOf(createDeleteSetFromStructStore(store))) deleted.add(range);
+    const present = contentsOfDocument(this.#doc);
+    const inserted = new RangeSet(present.insertions);
+    const deleted = new RangeSet(present.deletions);
     const isLacking = ({ insertions, deletions }: Contents): boolean =>
-      insertions.some(({ client, end }) => getState(store, client) < end) ||
-      deletions.some((range) => !deleted.has(range));
+      insertions.some((range) => !inserted.has(range)) || deletions.some((range) => !deleted.has(range));
     this.#awaited = this.#awaited.filter(isLacking);
   }
 }

@@ -17,6 +17,10 @@ export class RangeSet {
   /** Each list is sorted, and its ranges do not touch. */
   readonly clients = new Map<number, Range[]>();
 
+  constructor(ranges: Range[] = []) {
+    for (const range of ranges) this.add(range);
+  }
+
   add({ client, start, end }: Range): void {
     const list = this.clients.get(client) ?? [];
     this.clients.set(client, list);

@@ -71,8 +71,7 @@ export class Summary {
 
   /** Returns what the sender of an answer lacks, if anything. The summary must be from before applying that answer. */
   remainder(clients: ClientState[], answer: Uint8Array): { insertions: Range[]; deletions: RangeSet } | undefined {
-    const known = new RangeSet();
-    for (const range of rangesOf(decodeUpdate(answer).ds)) known.add(range);
+    const known = new RangeSet(rangesOf(decodeUpdate(answer).ds));
     const insertions: Range[] = [];
     const deletions = new RangeSet();
     for (const [client, start, theirHash] of clients) {

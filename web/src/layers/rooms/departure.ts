@@ -28,6 +28,8 @@ export class Departure {
   /** Settles when the messages that wait for a Blob or the CBOR codec have reached the publisher. */
   encoding: Promise<unknown> | undefined;
   log: LogPart | undefined;
+  /** It only reads, so leaving does not wait for it. */
+  backgroundLog: LogPart | undefined;
   readonly #port: Port;
   readonly #label: string;
   readonly #publisher: Publisher;
@@ -45,6 +47,10 @@ export class Departure {
     this.#label = label;
     this.#publisher = publisher;
     this.#registration = registration;
+  }
+
+  get openLogs(): LogPart[] {
+    return [this.log, this.backgroundLog].filter((log) => log !== undefined);
   }
 
   /** Delivers the messages, the state and the appends, and warns of what is left when the time is up. */

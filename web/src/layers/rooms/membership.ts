@@ -126,7 +126,7 @@ export class Membership {
     this.#end(error, error);
     this.registration.stop(error);
     this.publisher.stop(error);
-    this.departure.log?.stop(error);
+    for (const log of this.departure.openLogs) log.stop(error);
     this.#endpoint.close();
     this.#unwatch();
     this.stopped.resolve();
@@ -241,7 +241,7 @@ export class Membership {
         this.registration.notice("reset");
         break;
       case "owner":
-        this.departure.log?.rejoined();
+        for (const log of this.departure.openLogs) log.rejoined();
         break;
       case "complete":
         roster.removeUnconfirmed();
@@ -256,7 +256,7 @@ export class Membership {
         if (!this.#joined) break;
         if (renumbered) this.events.push("gap", { member: undefined });
         publisher.restart(renumbered);
-        this.departure.log?.rejoined();
+        for (const log of this.departure.openLogs) log.rejoined();
         break;
       }
       case "ready":

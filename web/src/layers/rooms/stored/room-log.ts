@@ -26,26 +26,30 @@ import type {
 import { type Batch, Envelopes, maxEntry, randomId, readBatches, snapshotPart } from "./wire.ts";
 import { Writer } from "./writer.ts";
 
+// No member sends entries to this address.
+const backgroundSuffix = "-reader";
+
 /** Implements `Room.openLog`. */
 export async function openLog(port: Port, name: string, membership: Membership, o: RoomLogOptions): Promise<RoomLog> {
-  checkOptions("log option", o, ["live", "trim", "quiet"], ["deadline", "signal"]);
+  checkOptions("log option", o, ["live", "trim", "background"], ["deadline", "signal"]);
   const label = labelOf(name);
   const deadline = duration("deadline", o.deadline) ?? defaultDeadline;
   const { departure } = membership;
   if (membership.ended) throw membership.ended;
-  if (departure.log) throw new HyrouteError("bad-option", `${label}: its log is already open; use that object`);
+  const slot = o.background ? "backgroundLog" : "log";
+  if (departure[slot]) throw new HyrouteError("bad-option", `${label}: its log is already open; use that object`);
   const parts = new LogParts(port, name, membership, o);
-  departure.log = parts;
+  departure[slot] = parts;
   try {
     const { info } = await within(port, { label, deadline, signal: o.signal }, (ended) =>
       Promise.race([ended, parts.service.call({ do: "info" })]),
     );
     const text = `${label}: the node keeps the log only in memory; start it with --data to store it`;
-    if (!info.durable && !o.quiet) port.warn({ code: "log-in-memory", text });
+    if (!info.durable && !o.background) port.warn({ code: "log-in-memory", text });
     return new OpenLog(name, parts, membership);
   } catch (error) {
     parts.stop(error as HyrouteError);
-    departure.log = undefined;
+    departure[slot] = undefined;
     throw error;
   }
 }
@@ -64,13 +68,14 @@ class LogParts implements LogPart, ReaderContext {
   readonly #endpoint: Endpoint;
   readonly #sharing: Sharing;
 
-  constructor(port: Port, name: string, membership: Membership, { live = true, trim = true }: RoomLogOptions) {
+  constructor(port: Port, name: string, membership: Membership, options: RoomLogOptions) {
+    const { live = true, trim = true, background } = options;
     const { secret, roster } = membership;
     this.port = port;
     this.label = labelOf(name);
     this.live = live;
     this.#membership = membership;
-    this.#endpoint = port.open(roster.self.id + addressSuffix, this.#receive);
+    this.#endpoint = port.open(roster.self.id + (background ? backgroundSuffix : addressSuffix), this.#receive);
     this.#sharing = new Sharing(port, roster.self.id);
     this.service = new LogService(port, this.#endpoint.address, name, secret?.check, () =>
       membership.departure.progressed(),

@@ -11,8 +11,8 @@ export interface RoomLogOptions {
   live?: boolean;
   /** With false, this member's appends mark the log as one that retention must never trim. */
   trim?: boolean;
-  /** Leaves out the warning `log-in-memory`, for a member that stores nothing. @internal */
-  quiet?: boolean;
+  /** Opens it only to read, beside the application's own log, and without the warning `log-in-memory`. @internal */
+  background?: boolean;
   /** Milliseconds within which the node must answer. Default 30,000. */
   deadline?: number;
   /** Cancels the opening. It has no effect afterwards. */
