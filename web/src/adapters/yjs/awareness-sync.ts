@@ -6,6 +6,11 @@ import { RemoteStates } from "./remote-states.ts";
 
 type Changes = Record<"added" | "updated" | "removed", number[]>;
 
+interface LocalState {
+  readonly state: unknown;
+  readonly json: string;
+}
+
 // The highest clock sent for each document. Version 0.2.0 ignores a state with a lower one, even from a new provider.
 const clocks = new WeakMap<Doc, number>();
 
@@ -28,7 +33,7 @@ export class AwarenessSync {
   readonly #keepers = new Set<string>();
   /** Another provider may pass the states on to peers where they time out, or remove them when it disconnects. */
   #shared: boolean;
-  #lastBroadcast: { state: unknown; json: string } | undefined;
+  #lastBroadcast: LocalState | undefined;
   #holding: ReturnType<typeof setTimeout> | undefined;
 
   constructor(room: Room, channel: Channel, awareness: Awareness, origin: unknown, shared: boolean) {
@@ -55,7 +60,9 @@ export class AwarenessSync {
     if (!this.#holding) return;
     clearTimeout(this.#holding);
     this.#holding = undefined;
-    this.#broadcast(false);
+    this.#lastBroadcast = this.#localState;
+    // A latest value would need a batch of its own, beside that of the status.
+    this.#channel.send(Kind.awareness, this.#encode());
   }
 
   stop(): void {
@@ -95,14 +102,19 @@ export class AwarenessSync {
 
   #broadcast(mayBeRenewal: boolean): void {
     // A renewal sets the same object again. An application may have changed that in place.
-    const [state, last] = [this.#awareness.getLocalState(), this.#lastBroadcast];
-    const json = JSON.stringify(state);
-    const isRenewal = mayBeRenewal && state === last?.state && json === last.json;
+    const { state, json } = this.#localState;
+    const last = this.#lastBroadcast;
+    const isRenewal = mayBeRenewal && json === last?.json && state === last.state;
     if (isRenewal && this.#room.others.every(({ id }) => this.#keepers.has(id))) return;
     this.#lastBroadcast = { state, json };
     this.#channel.sendLatest(Kind.awareness, this.#encode(), () => {
       this.#lastBroadcast = undefined;
     });
+  }
+
+  get #localState(): LocalState {
+    const state = this.#awareness.getLocalState();
+    return { state, json: JSON.stringify(state) };
   }
 
   #encode(): Uint8Array {

@@ -7,6 +7,7 @@ import type { Note } from "./note.ts";
 import { keyOf, type Peer, Peers } from "./peers.ts";
 import { PlainSync } from "./plain-sync.ts";
 import { Replica, type ReplicaHooks } from "./replica.ts";
+import { decodeStatus, encodeStatus, type Status } from "./status.ts";
 import { blockedUpdates } from "./summary.ts";
 
 // How long a newcomer waits for its source before it asks one more member. The time doubles with each of them.
@@ -204,7 +205,7 @@ export class DocumentSync {
         else this.#repairDue ??= [];
         break;
       case Kind.status:
-        peer.setStatus(note, packet.broadcast);
+        peer.setStatus(decodeStatus(packet.payload), note.count ?? 0, packet.broadcast);
         this.#review(peer);
         this.#seekSource();
         this.#reviewLog();
@@ -243,9 +244,9 @@ export class DocumentSync {
     return this.#hooks.stores ? 0 : this.#replica.count;
   }
 
-  #sendStatus(to: Peer | undefined, flags: Note): void {
-    const note = { count: this.#replica.count, ready: this.#ready, stores: this.#hooks.stores, ...flags };
-    if (this.#writes) this.#channel.send(Kind.status, noPayload, to?.member, note);
+  #sendStatus(to: Peer | undefined, flags: Partial<Status>): void {
+    const status = encodeStatus({ ready: this.#ready, stores: this.#hooks.stores, ...flags });
+    if (this.#writes) this.#channel.send(Kind.status, status, to?.member, { count: this.#replica.count });
   }
 
   #retry(peer: Peer): void {

@@ -10,14 +10,6 @@ export type Counts = Record<string, number>;
 export interface Note {
   /** The number of this update, or of the sender's latest one. In a receipt, of the recipient's. */
   readonly count?: number;
-  /** The sender has compared its document with a source, or is the first member. */
-  readonly ready?: boolean;
-  /** The sender follows the log. */
-  readonly stores?: boolean;
-  /** Asks for a receipt once the recipient has all updates up to `count`. */
-  readonly confirm?: boolean;
-  /** Stands for a receipt to every member. */
-  readonly complete?: boolean;
   readonly want?: "status" | "digest" | "updates";
   /** The parts of the digest that a request is about; all if it is missing. */
   readonly buckets?: number[];

@@ -1,5 +1,6 @@
 import type { Member, Room } from "../../index.ts";
-import type { Counts, Note } from "./note.ts";
+import type { Counts } from "./note.ts";
+import type { Status } from "./status.ts";
 
 /** What a provider knows of another member. */
 export class Peer {
@@ -9,7 +10,7 @@ export class Peer {
   /** Whether its packets have notes. Undefined until one has shown that. */
   usesNotes: boolean | undefined;
   /** Its latest status. */
-  status: Note | undefined;
+  status: Status | undefined;
   /** It came with a `join` event. */
   joinedLater = false;
   /** It has been apart from this member, so it may have updates of members that are gone. */
@@ -53,13 +54,13 @@ export class Peer {
     return this.isReady && !!this.status?.stores;
   }
 
-  setStatus(status: Note, broadcast: boolean): void {
+  setStatus(status: Status, count: number, broadcast: boolean): void {
     // A member greets only those that are new to it. If it is not new to the room itself, the two have been apart.
-    this.mayDiffer ||= !broadcast && !!status.ready && (this.joinedLater || !!this.status);
-    this.awaitsReceipt ||= !!status.confirm;
+    this.mayDiffer ||= !broadcast && status.ready && (this.joinedLater || !!this.status);
+    this.awaitsReceipt ||= status.confirm;
     if (status.complete) this.unconfirmed = 0;
     this.status = status;
-    this.#announced(status.count ?? 0);
+    this.#announced(count);
   }
 
   /** Notes that its update with this number was applied. */
