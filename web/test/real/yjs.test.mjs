@@ -242,6 +242,31 @@ test("changes are unsynced until another member has them", async (t) => {
   assert.deepEqual(numbers, [2, 0, 1, 0]);
 });
 
+for (const directLimit of [0, 16]) {
+  test(`directLimit ${directLimit}: without store, no member holds back the acknowledgement of a change`, async (t) => {
+    // An acknowledgement that is held back leaves when a long timer fires.
+    const [startTimer, shortDelay] = [setTimeout, 50];
+    let longTimers = 0;
+    t.mock.method(globalThis, "setTimeout", (action, delay, ...values) =>
+      startTimer(() => {
+        if (delay > shortDelay) longTimers++;
+        action(...values);
+      }, delay),
+    );
+    const name = randomUUID();
+    const author = await editor(t, name, { directLimit });
+    await editor(t, name, { directLimit });
+    // Other timers fire now and then, and other traffic may carry a single acknowledgement.
+    for (let edits = 0, inRow = 0; inRow < 4; edits++) {
+      assert.ok(edits < 100, "the changes are confirmed only after timers");
+      const before = longTimers;
+      author.text.insert(0, "x");
+      await until(author, "unsyncedChanges", () => !author.hasUnsyncedChanges);
+      inRow = longTimers === before ? inRow + 1 : 0;
+    }
+  });
+}
+
 test("leaving says which changes it could not deliver", async (t) => {
   const own = await startNode(await freePort());
   t.after(() => own.stop());
