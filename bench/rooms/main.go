@@ -1,80 +1,91 @@
 // Command rooms measures what a room of native members costs the node as it grows, and checks every delivery. It
-// needs Linux. The node runs on loopback.
+// needs Linux. All servers run on loopback.
 //
-//	go run ./rooms [-members 125,250,500,1000] [-scale 0.1]
+//	go install github.com/centrifugal/centrifugo/v6@v6.9.1
+//	go run ./rooms [-parts joining,delivery,kill] [-members 250,1000] [-centrifugo "$(go env GOPATH)/bin/centrifugo"]
 package main
 
 import (
-	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/hyroute/hyroute/bench/internal/servers"
-)
-
-// Deliveries in each measurement, whatever the size of the room.
-const (
-	singleDeliveries = 50_000
-	burstDeliveries  = 2_000_000
+	"github.com/hyroute/hyroute/bench/internal/stats"
 )
 
 var (
-	binaryPath = flag.String("hyroute", "../bin/hyroute", "the hyroute `binary` to measure")
-	sizes      = flag.String("members", "125,250,500,1000", "comma-separated room `sizes`")
-	scale      = flag.Float64("scale", 1, "multiply the deliveries by this, for a quick trial")
+	hyroutePath    = flag.String("hyroute", "../bin/hyroute", "the hyroute `binary` to measure")
+	centrifugoPath = flag.String("centrifugo", "", "the Centrifugo `binary`; without it, that server is left out")
+	partNames      = flag.String("parts", "joining,delivery,kill", "comma-separated `parts` to run")
+	memberCounts   = flag.String("members", "250,1000", "comma-separated room `sizes`")
+	rounds         = flag.Int("rounds", 3, "turns of each room size in joining, and of each server in delivery")
+	scale          = flag.Float64("scale", 1, "multiply the deliveries by this, for a quick trial")
 )
+
+var parts = map[string]func(sizes []int) error{"joining": joining, "delivery": delivery, "kill": kill}
 
 func main() {
 	flag.Parse()
-	fmt.Println("| members | all joined | node CPU per delivery, one at a time | in a burst | burst deliveries/s |" +
-		" node peak RSS | broadcast after a kill |\n|---|---|---|---|---|---|---|")
-	for size := range strings.SplitSeq(*sizes, ",") {
-		if err := measure(size); err != nil {
-			fmt.Fprintf(os.Stderr, "rooms: %s members: %v\n", size, err)
-			os.Exit(1)
-		}
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "rooms:", err)
+		os.Exit(1)
 	}
 }
 
-func measure(sizeText string) error {
-	size, err := strconv.Atoi(sizeText)
-	if err != nil || size < 2 {
-		return fmt.Errorf("-members needs numbers from 2, got %q", sizeText)
+func run() error {
+	if *rounds < 1 || *scale <= 0 {
+		return errors.New("-rounds and -scale must be positive")
 	}
-	node, err := servers.Hyroute(*binaryPath, "")
-	if err != nil {
-		return err
+	var sizes []int
+	for text := range strings.SplitSeq(*memberCounts, ",") {
+		size, err := strconv.Atoi(text)
+		if err != nil || size < 2 {
+			return fmt.Errorf("-members needs numbers from 2, got %q", text)
+		}
+		sizes = append(sizes, size)
 	}
-	defer node.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	defer cancel()
-	start := time.Now()
-	c := gather(ctx, node.HTTP, size)
-	defer c.close(node.Close)
-	c.broadcast(1)
-	joined := time.Since(start)
-
-	count := func(deliveries float64) int { return max(1, int(deliveries**scale)/(size-1)) }
-	single, _ := c.cost(node, count(singleDeliveries), 1)
-	burst, rate := c.cost(node, 1, count(burstDeliveries))
-	peak, err := node.PeakRSS()
-	c.check(err)
-
-	node.Close()
-	start = time.Now()
-	c.check(node.Start())
-	c.broadcast(1)
-	recovered := time.Since(start)
-	time.Sleep(5 * time.Second) // a false leave would come when the node stops waiting for members
-	c.broadcast(1)
-	if err := context.Cause(c.ctx); err != nil {
-		return err
+	names := strings.Split(*partNames, ",")
+	for _, name := range names {
+		if parts[name] == nil {
+			known := strings.Join(slices.Sorted(maps.Keys(parts)), ", ")
+			return fmt.Errorf("unknown part %q: choose from %s", name, known)
+		}
 	}
-	fmt.Printf("| %d | %.1f s | %.1f µs | %.2f µs | %.0f | %d MiB | %.1f s |\n",
-		size, joined.Seconds(), single, burst, rate, peak>>20, recovered.Seconds())
+	for _, name := range names {
+		if err := parts[name](sizes); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
 	return nil
+}
+
+// printHead prints the head of a Markdown table.
+func printHead(columns ...string) {
+	fmt.Printf("\n| %s |\n|%s\n", strings.Join(columns, " | "), strings.Repeat("---|", len(columns)))
+}
+
+// inTurns returns the indexes of n subjects. Every second round has them reversed, so that drift affects all alike.
+func inTurns(round, n int) []int {
+	order := make([]int, n)
+	for i := range order {
+		order[i] = i
+	}
+	if round%2 == 1 {
+		slices.Reverse(order)
+	}
+	return order
+}
+
+// formatRatio returns the median, lowest and highest of the ratios within each round.
+func formatRatio(values, base []float64) string {
+	ratios := make([]float64, len(values))
+	for round := range values {
+		ratios[round] = values[round] / base[round]
+	}
+	return fmt.Sprintf("%.2f (%.2f, %.2f)", stats.Median(ratios), slices.Min(ratios), slices.Max(ratios))
 }
