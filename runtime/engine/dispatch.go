@@ -44,6 +44,8 @@ func (e *Engine) handle(ev Event) {
 		e.sessions.Blocked(ev.Stub, true)
 	case *StubWritable:
 		e.sessions.Blocked(ev.Stub, false)
+	case *StubParallel:
+		e.sessions.ChannelParallel(ev.Stub, ev.Parallel)
 	case *RelayGranted:
 		e.sessions.RelayGranted(ev.Stub, ev.Rate)
 	case *RegistryAnswered:

@@ -103,6 +103,12 @@ type StubBlocked struct{ Stub uint64 }
 // StubWritable reports that a stub's write buffer has drained to its low-water mark.
 type StubWritable struct{ Stub uint64 }
 
+// StubParallel reports that a peer stub has begun or ceased to spread large frames over several connections.
+type StubParallel struct {
+	Stub     uint64
+	Parallel bool
+}
+
 // RelayGranted reports the rate at which the node will relay bulk data even though a data channel works.
 type RelayGranted struct {
 	Stub uint64
@@ -203,6 +209,7 @@ func (*JSONReceived) event()         {}
 func (*StubChanged) event()          {}
 func (*StubBlocked) event()          {}
 func (*StubWritable) event()         {}
+func (*StubParallel) event()         {}
 func (*RelayGranted) event()         {}
 func (*RegistryAnswered) event()     {}
 func (*RegistrationNotified) event() {}

@@ -105,6 +105,13 @@ func (t *Table) ChannelGone(stub uint64, reason string) {
 	t.touch(p)
 }
 
+// ChannelParallel reports whether a data channel's transport spreads large frames over several connections.
+func (t *Table) ChannelParallel(stub uint64, parallel bool) {
+	if c := t.channels[stub]; c != nil {
+		c.flight.parallel = parallel
+	}
+}
+
 // Channels returns the number of data channels to url, whether one of them is good, and the time before which no new
 // one should be set up.
 func (t *Table) Channels(url address.Address) (open int, usable bool, holdUntil uint64) {

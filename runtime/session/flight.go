@@ -19,6 +19,8 @@ type flight struct {
 	base    uint64 // base delay: the shortest recent round trip, in ms
 	based   uint64 // when base was measured
 	halved  bool   // the limit is halved to drain the queue, so that base can be measured again
+	// parallel is set while the transport spreads large frames over several connections. See parallelRepair.
+	parallel bool
 
 	roundTrip roundTrip
 	stall     stall
@@ -50,6 +52,11 @@ const (
 	repairFlight = 192 << 10 // bytes in flight from which the limit allows for repairs
 	maxRepair    = 300       // ms
 )
+
+// parallelRepair is the same allowance, in ms, for parallel connections. One of them is nearly always repairing a loss
+// or opening its congestion window, and that holds back the acknowledgement of all later frames. The transport limits
+// each connection's queue itself, and small frames pass the large ones that wait.
+const parallelRepair = 600
 
 func (f *flight) most(t *Table) int {
 	if f.halved {
@@ -150,7 +157,10 @@ func (f *flight) timed(t *Table, m mark, relayed bool) int {
 	f.arrived(t, m.given, m.at)
 	took := max(t.now-m.at, 1)
 	var repair uint64
-	if relayed && m.ahead >= repairFlight {
+	switch {
+	case f.parallel:
+		repair = parallelRepair
+	case relayed && m.ahead >= repairFlight:
 		repair = min(3*f.base/2, maxRepair)
 	}
 	if f.stall.delayed(m.at) {
@@ -249,5 +259,8 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 			c.Uint64(v)
 		}
 		f.stall.snapshot(c)
+	}
+	if c.Since(13) {
+		c.Bool(&f.parallel)
 	}
 }

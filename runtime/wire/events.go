@@ -28,6 +28,8 @@ func (f *fields) event(e engine.Event) {
 		f.line("stub-blocked", "stub", &e.Stub)
 	case *engine.StubWritable:
 		f.line("stub-writable", "stub", &e.Stub)
+	case *engine.StubParallel:
+		f.line("stub-parallel", "stub parallel", &e.Stub, &e.Parallel)
 	case *engine.RelayGranted:
 		f.line("relay-granted", "stub rate", &e.Stub, &e.Rate)
 	case *engine.RegistryAnswered:
@@ -98,6 +100,8 @@ func newEvent(verb []byte) engine.Event {
 		return new(engine.StubBlocked)
 	case "stub-writable":
 		return new(engine.StubWritable)
+	case "stub-parallel":
+		return new(engine.StubParallel)
 	case "relay-granted":
 		return new(engine.RelayGranted)
 	case "registry-answered":

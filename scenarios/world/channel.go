@@ -15,6 +15,12 @@ const (
 	checking        = 60 // until a path that works is found
 )
 
+// On parallel connections, a frame of largeFrame bytes or more arrives up to maxOvertaken ms late.
+const (
+	largeFrame   = 8 << 10
+	maxOvertaken = 40
+)
+
 type pairKey struct{ low, high int }
 
 // pair is the direct path between two bodies: all their data channels share its fate.
@@ -38,6 +44,8 @@ type channel struct {
 	losses  int  // how often an end changed its network: what was agreed on before is of no use
 	lost    bool // and no other paths were found since
 	agreed  bool // other paths are known to both ends, and may work yet
+	// parallel is set if large frames take parallel connections, so that later frames overtake them.
+	parallel *chance
 }
 
 // end is one side of a channel.
@@ -122,6 +130,9 @@ func (c *channel) connect() {
 	c.open = true
 	c.pair.made++
 	delay := uint64(newChance(w.plan.Seed, "path "+strconv.Itoa(c.pair.made)+c.ends[0].body.name).between(1, 30))
+	if w.plan.Bodies[c.ends[0].body.index].Parallel {
+		c.parallel = newChance(w.plan.Seed, "parallel "+strconv.Itoa(c.pair.made))
+	}
 	for i, e := range c.ends {
 		from := c.ends[1-i].body
 		e.in = w.newPipe("channel "+strconv.Itoa(c.pair.made)+from.name+e.body.name, delay, 4)
@@ -133,6 +144,9 @@ func (c *channel) connect() {
 		w.after(2*delay+uint64(i)*delay, func() {
 			if !c.closed && !e.gone {
 				e.body.tellStub(e.stub, engine.StatusLive, false, "")
+				if c.parallel != nil && e.body.alive && !e.stub.closed {
+					e.body.tell(&engine.StubParallel{Stub: e.stub.id, Parallel: true})
+				}
 			}
 		})
 	}
@@ -154,10 +168,17 @@ func (c *channel) send(from *stub, f []byte) {
 			return
 		}
 		to := c.ends[1-i]
-		to.in.send(len(f), func() {
+		arrive := func() {
 			if !to.gone && to.body.life == to.life && !to.stub.closed {
 				to.body.channelled(to.stub, f)
 			}
+		}
+		to.in.send(len(f), func() {
+			if c.parallel != nil && len(f) >= largeFrame {
+				c.pair.w.after(uint64(c.parallel.between(1, maxOvertaken)), arrive)
+				return
+			}
+			arrive()
 		})
 	}
 }

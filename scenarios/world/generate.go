@@ -46,6 +46,10 @@ func Generate(seed uint64) *Plan {
 	if takeover := (generator{newChance(seed, "takeover"), p}); takeover.c.percent(15) {
 		takeover.takeover()
 	}
+	parallel := newChance(seed, "parallel")
+	for i := range p.Bodies {
+		p.Bodies[i].Parallel = parallel.percent(15)
+	}
 	slices.SortStableFunc(p.Actions, func(a, b Action) int { return int(a.At) - int(b.At) })
 	return p
 }

@@ -23,6 +23,8 @@ type BodyPlan struct {
 
 	BulkRelay   int // bytes a second that its nodes grant; its relayed frames then count as encrypted
 	ChannelRate int // bytes a ms that its data channels send at most; 0: no limit
+
+	Parallel bool // the channels that it dials have parallel connections
 }
 
 // RuntimeURL is the runtime URL of the body with this number.
@@ -38,6 +40,9 @@ func (p *Plan) String() string {
 		fmt.Fprintf(&b, "body domain=%s", d.Domain)
 		if d.Direct {
 			b.WriteString(" direct=1")
+		}
+		if d.Parallel {
+			b.WriteString(" parallel=1")
 		}
 		if len(d.Domains) > 0 {
 			fmt.Fprintf(&b, " domains=%s", strings.Join(d.Domains, ","))
@@ -108,6 +113,8 @@ func (p *Plan) parseLine(l string) error {
 				d.Domain = value
 			case "direct":
 				d.Direct = value == "1"
+			case "parallel":
+				d.Parallel = value == "1"
 			case "domains":
 				d.Domains = strings.Split(value, ",")
 			case "endpoints":
