@@ -1,9 +1,9 @@
+import { pairInUse } from "../transport/pair-in-use.ts";
 import type { Carriers } from "../transport/carriers.ts";
 import { report } from "../base/report.ts";
 import type { By, Effect, Event, Path } from "../base/lines.ts";
 import type { Decide, Decision, Policy } from "../base/policy.ts";
 import type { Ask } from "./queries.ts";
-import { pairInUse } from "./stats.ts";
 import type { DirectFailure } from "../transport/direct-failure.ts";
 
 /** How a message would go now, and why. */
@@ -32,7 +32,7 @@ export async function explain(ask: Ask, carriers: Carriers, from: string, to: st
   return {
     by, path: path || undefined, peer: peer || undefined, reason, steps,
     ...(carriers.lacksIceServers && { warning }),
-    ...(stats && pairInUse(peer, stats).turn && { turn: true }),
+    ...(stats && pairInUse(stats).turn && { turn: true }),
     ...(failure && { failure }),
   };
 }

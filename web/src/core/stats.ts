@@ -1,4 +1,5 @@
 import type { Carriers } from "../transport/carriers.ts";
+import { pairInUse } from "../transport/pair-in-use.ts";
 import type { Ask } from "./queries.ts";
 import type { Effect, Path } from "../base/lines.ts";
 
@@ -89,21 +90,5 @@ export async function readStats(ask: Ask, carriers: Carriers, log: readonly Path
     last.set(session, path);
     return { at, peer, session, from, to: path, reason };
   });
-  return { sessions, peers: peers.flatMap(([peer, report]) => (report ? [pairInUse(peer, report)] : [])), paths, dropped };
-}
-
-/** Firefox does not name the pair at the transport: there it is the one that is selected. @internal */
-export function pairInUse(peer: string, report: RTCStatsReport): PeerStats {
-  const all = [...report.values()];
-  const chosen = all.find((item) => item.type === "transport" && item.selectedCandidatePairId)?.selectedCandidatePairId;
-  const pair = chosen ? report.get(chosen) : all.find((item) => item.type === "candidate-pair" && item.selected);
-  const [local, remote] = [report.get(pair?.localCandidateId), report.get(pair?.remoteCandidateId)];
-  // A relayed address counts as prflx if a packet from it came before its signal. Browsers then hide all but the port.
-  const signalled = all.some((item) => item.type === "remote-candidate" && item.candidateType === "relay" && item.port === remote?.port);
-  const turn = !!local?.relayProtocol || local?.candidateType === "relay" || remote?.candidateType === "relay" || (remote?.candidateType === "prflx" && signalled);
-  const rtt = pair?.currentRoundTripTime;
-  return {
-    peer, local: local?.candidateType, remote: remote?.candidateType, turn, rtt: rtt === undefined ? undefined : rtt * 1000,
-    bytesSent: pair?.bytesSent, bytesReceived: pair?.bytesReceived,
-  };
+  return { sessions, peers: peers.flatMap(([peer, report]) => (report ? [{ peer, ...pairInUse(report) }] : [])), paths, dropped };
 }
