@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/stubs"
@@ -56,6 +57,8 @@ type Options struct {
 	TURNOnly bool
 	// RelayOnly is an older name for TURNOnly. Unlike Draft.RelayOnly, it does not avoid WebRTC; NoDirect does.
 	RelayOnly bool
+	// ConnectionsPerPeer is the most WebRTC connections that a transfer to a distant peer uses, from 1 to 16. 0: 16.
+	ConnectionsPerPeer int
 	// Loopback limits direct connections to this computer. It is for tests and demonstrations without a network.
 	Loopback bool
 	// Policy is the routing policy, as for Runtime.SetPolicy. It applies from the first message.
@@ -103,6 +106,9 @@ func (o *Options) machine(c engine.Config) (machine.Machine, []engine.Effect, er
 func (o *Options) check() error {
 	if o.Token != "" && o.TokenFunc != nil {
 		return badOption("set either Token or TokenFunc, not both")
+	}
+	if o.ConnectionsPerPeer < 0 || o.ConnectionsPerPeer > p2p.MaxConnectionsPerPeer {
+		return badOption("ConnectionsPerPeer must be from 1 to %d, got %d", p2p.MaxConnectionsPerPeer, o.ConnectionsPerPeer)
 	}
 	o.Nodes = maps.Clone(o.Nodes)
 	for domain, text := range o.Nodes {

@@ -80,6 +80,8 @@ func (t *transports) handle(in stubInput) {
 		t.loop.tell(&engine.StubBlocked{Stub: in.stub})
 	case stubs.Writable:
 		t.loop.tell(&engine.StubWritable{Stub: in.stub})
+	case stubs.Parallel:
+		t.loop.tell(&engine.StubParallel{Stub: in.stub, Parallel: e.Active})
 	case stubs.Changed:
 		t.changed(in.stub, e)
 	case stubs.Named:

@@ -42,7 +42,7 @@ func (t *transports) open(own address.Address) error {
 	}
 	peers, err := p2p.New(p2p.Options{
 		Runtime: own, Key: o.Key, Send: r.sendSignal, Loopback: o.Loopback, Net: o.PeerNet,
-		RelayOnly: o.TURNOnly || o.RelayOnly,
+		RelayOnly: o.TURNOnly || o.RelayOnly, ConnectionsPerPeer: o.ConnectionsPerPeer,
 	})
 	if err != nil {
 		return err

@@ -88,7 +88,7 @@ func (s *Stub) opened(channel *webrtc.DataChannel, raw detached) error {
 // read reports incoming frames until the channel closes.
 func (s *Stub) read(raw detached) {
 	b := make([]byte, maxMessageSize)
-	user := s.User()
+	user := s.first.User()
 	for {
 		n, isString, err := raw.ReadDataChannel(b)
 		if errors.Is(err, io.ErrShortBuffer) {
@@ -104,15 +104,34 @@ func (s *Stub) read(raw detached) {
 			})
 			return
 		}
-		size := frame.HeadSize(b[:n])
-		if isString || size == 0 {
+		if isString || !s.received(b[:n], user) {
 			s.emit(stubs.Complained{Text: "p2p: " + s.id.peer.String() + " sent a message that is not a session frame"})
-			continue
 		}
-		whole := append(make([]byte, 0, n), b[:n]...)
-		s.emit(stubs.Frame{Head: whole[:size:size], Payload: whole[size:], User: user})
 	}
 }
+
+// received reports the frame that a binary message is or completes. It returns false if the message is invalid.
+func (s *Stub) received(message []byte, user string) (valid bool) {
+	var whole []byte
+	if len(message) > 0 && message[0] == 0 { // no frame starts with a zero byte
+		whole, valid = s.first.bulk.received(s, message)
+		if whole == nil {
+			return valid
+		}
+	} else {
+		whole = append(make([]byte, 0, len(message)), message...)
+	}
+	size := frame.HeadSize(whole)
+	if size == 0 {
+		return false
+	}
+	s.first.emit(stubs.Frame{Head: whole[:size:size], Payload: whole[size:], User: user})
+	return true
+}
+
+// writeRaw writes a message without flow control. The reader reports it if the channel has closed. The caller holds
+// s.first.mu.
+func (s *Stub) writeRaw(message []byte) { _, _ = s.flow.raw.WriteDataChannel(message, false) }
 
 // discard removes an oversized message and returns its size. SCTP keeps a message until a read has room for all of it.
 func discard(raw detached) (int, error) {
@@ -128,7 +147,7 @@ func discard(raw detached) (int, error) {
 func (s *Stub) Transmit(_ uint64, pieces ...[]byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.flow.transmit(pieces, s.sink)
+	err := s.flow.transmit(pieces, &s.bulk, s.sink)
 	var e *ended
 	if errors.As(err, &e) {
 		s.flow.channel = nil
@@ -159,10 +178,21 @@ type flow struct {
 	waiting int // the channel's buffered amount at the last check
 	marks   stubs.Marks
 	blocked bool
+	// parallel is set while extra connections take the large frames. Their queue then decides on blocked.
+	parallel bool
+}
+
+// setParallel reports that extra connections have begun or ceased to take the large frames.
+func (f *flow) setParallel(parallel bool, sink func(stubs.Event)) {
+	f.parallel = parallel
+	if f.channel != nil {
+		sink(stubs.Parallel{Active: parallel})
+		f.fell(sink)
+	}
 }
 
 // transmit writes one message. An *ended error means that the channel is unusable, whatever state it reports.
-func (f *flow) transmit(pieces [][]byte, sink func(stubs.Event)) error {
+func (f *flow) transmit(pieces [][]byte, bulk *bulk, sink func(stubs.Event)) error {
 	if f.channel == nil {
 		return stubs.ErrNotLive
 	}
@@ -174,6 +204,9 @@ func (f *flow) transmit(pieces [][]byte, sink func(stubs.Event)) error {
 	if size > stubs.MaxFrame {
 		return fmt.Errorf("%w: a frame of %d bytes", stubs.ErrTooBig, size)
 	}
+	if bulk.takeLocked(f.scratch) {
+		return nil
+	}
 	if f.waiting > maxQueued {
 		return stubs.ErrFull
 	}
@@ -183,7 +216,7 @@ func (f *flow) transmit(pieces [][]byte, sink func(stubs.Event)) error {
 	f.waiting += size
 	now := time.Now()
 	f.look(now)
-	if high := f.marks.High(now); !f.blocked && f.waiting > high {
+	if high := f.marks.High(now); !f.blocked && !f.parallel && f.waiting > high {
 		f.blocked = true
 		f.channel.SetBufferedAmountLowThreshold(uint64(f.marks.Low(now)))
 		sink(stubs.Blocked{})
@@ -242,7 +275,7 @@ func (f *flow) fell(sink func(stubs.Event)) {
 		return
 	}
 	f.look(time.Now())
-	if f.blocked && f.waiting <= int(f.channel.BufferedAmountLowThreshold()) {
+	if f.blocked && !f.parallel && f.waiting <= int(f.channel.BufferedAmountLowThreshold()) {
 		f.blocked = false
 		sink(stubs.Writable{})
 	}

@@ -32,7 +32,7 @@ func (q *sctpQueue) ReadDataChannel(b []byte) (int, bool, error) {
 func TestOversizedMessageIsDroppedWithOneWarning(t *testing.T) {
 	for _, size := range []int{maxMessageSize + 1, 300_000, receiveBuffer} {
 		var events []stubs.Event
-		s := &Stub{reports: true, sink: func(e stubs.Event) { events = append(events, e) }}
+		s := new(Endpoint).newStub(attemptOf{}, false, func(e stubs.Event) { events = append(events, e) })
 		s.read(&sctpQueue{messages: [][]byte{make([]byte, size), {1, 7, 'x'}}})
 		if len(events) != 2 {
 			t.Fatalf("%d bytes: %d events, want a warning and the next frame", size, len(events))

@@ -25,6 +25,9 @@ import (
 // DefaultMaxConnections is the default limit on an endpoint's concurrent peer connections.
 const DefaultMaxConnections = 64
 
+// maxExtras is how many of an endpoint's connections may be extra ones, for bulk data.
+const maxExtras = 32
+
 // Timeouts and limits of a connection.
 const (
 	// serversWait limits the wait for ICE servers. The node that provides them may be down while another node relays
@@ -57,6 +60,8 @@ type Options struct {
 	Send func(peer address.Address, e message.Envelope) error
 	// MaxConnections limits the concurrent peer connections; 0 means DefaultMaxConnections.
 	MaxConnections int
+	// ConnectionsPerPeer limits the connections that bulk data to one peer uses; 0 means MaxConnectionsPerPeer.
+	ConnectionsPerPeer int
 	// Loopback uses only loopback addresses and turns off multicast DNS. It is for tests and for demos without a
 	// network.
 	Loopback bool
@@ -77,6 +82,7 @@ type Endpoint struct {
 	awaited  chan struct{} // closed by SetICEServers; nil if connections need not wait
 	servers  []webrtc.ICEServer
 	stubs    map[attemptOf]*Stub
+	extras   []*Stub // oldest first; they count against MaxConnections too
 	failures map[address.Address]*Failure
 	waiting  waitingRoom
 	lastID   uint64
@@ -96,6 +102,9 @@ func New(o Options) (*Endpoint, error) {
 	}
 	if o.MaxConnections == 0 {
 		o.MaxConnections = DefaultMaxConnections
+	}
+	if o.ConnectionsPerPeer == 0 {
+		o.ConnectionsPerPeer = MaxConnectionsPerPeer
 	}
 	var s webrtc.SettingEngine
 	s.DetachDataChannels()
@@ -191,10 +200,11 @@ func (e *Endpoint) Answer(peer address.Address, attempt uint64, sink func(stubs.
 	return e.start(peer, attempt, sink, false)
 }
 
-func (e *Endpoint) start(peer address.Address, attempt uint64, sink func(stubs.Event), dial bool) *Stub {
+// newStub returns a stub that is neither registered nor running.
+func (e *Endpoint) newStub(id attemptOf, dial bool, sink func(stubs.Event)) *Stub {
 	s := &Stub{
 		endpoint: e,
-		id:       attemptOf{peer, attempt},
+		id:       id,
 		dials:    dial,
 		sink:     sink,
 		reports:  true,
@@ -204,6 +214,14 @@ func (e *Endpoint) start(peer address.Address, attempt uint64, sink func(stubs.E
 		done:     make(chan struct{}),
 		since:    time.Now(),
 	}
+	s.first = s
+	s.extras.first = s
+	s.bulk.first = s
+	return s
+}
+
+func (e *Endpoint) start(peer address.Address, attempt uint64, sink func(stubs.Event), dial bool) *Stub {
+	s := e.newStub(attemptOf{peer, attempt}, dial, sink)
 	e.mu.Lock()
 	early := e.waiting.take(s.id)
 	switch {
@@ -222,15 +240,38 @@ func (e *Endpoint) start(peer address.Address, attempt uint64, sink func(stubs.E
 			s.user.Store(&early.user)
 		}
 		e.stubs[s.id] = s
+		e.makeRoom()
 	}
 	e.mu.Unlock()
 	go s.run()
 	return s
 }
 
-// forget removes a stub that has ended from e.stubs.
+// makeRoom ends the newest extra connection if a first one needs its place. The caller holds e.mu.
+func (e *Endpoint) makeRoom() {
+	if len(e.stubs)+len(e.extras) <= e.options.MaxConnections {
+		return
+	}
+	last := len(e.extras) - 1
+	e.extras[last].Break()
+	e.extras = slices.Delete(e.extras, last, last+1)
+}
+
+// admitExtra registers an extra connection, and reports whether the limits left room for it.
+func (e *Endpoint) admitExtra(s *Stub) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.closed || len(e.extras) >= maxExtras || len(e.stubs)+len(e.extras) >= e.options.MaxConnections {
+		return false
+	}
+	e.extras = append(e.extras, s)
+	return true
+}
+
+// forget unregisters a stub that has ended.
 func (e *Endpoint) forget(s *Stub) {
 	e.mu.Lock()
+	e.extras = slices.DeleteFunc(e.extras, func(other *Stub) bool { return other == s })
 	if e.stubs[s.id] == s {
 		delete(e.stubs, s.id)
 	}

@@ -104,6 +104,9 @@ func (s *Stub) Failure() *Failure {
 
 // conclude records the diagnosis, if any, when the attempt ends. broken means that the cause was not the network.
 func (s *Stub) conclude(broken bool) {
+	if s.extra != nil {
+		return // the first connection has shown that there is a path
+	}
 	if failure := s.observer.ended(!broken && time.Since(s.since) >= longEnough); failure != nil {
 		s.endpoint.setFailure(s.id.peer, new(*failure))
 	}

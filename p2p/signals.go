@@ -25,7 +25,7 @@ const component = "p2p"
 // Incoming is a received signal with a valid signature.
 type Incoming struct {
 	Peer      address.Address
-	Kind      string // refuse, offer, answer, candidate, restart, reoffer, reanswer, bye, list
+	Kind      string // refuse, offer, answer, candidate, restart, reoffer, reanswer, extra, bye, list
 	Attempt   uint64
 	Addresses []address.Address // set if Kind is list
 }
@@ -91,7 +91,7 @@ func (e *Endpoint) use(in *Incoming, value, user string) error {
 		list, err := readList(value)
 		in.Addresses = list
 		return err
-	case "offer", "answer", "candidate", "reoffer", "reanswer", "refuse":
+	case "offer", "answer", "candidate", "reoffer", "reanswer", "extra", "refuse":
 	default:
 		return fmt.Errorf("p2p: a signal of unknown kind %q", in.Kind)
 	}
@@ -104,6 +104,13 @@ func (e *Endpoint) use(in *Incoming, value, user string) error {
 	switch {
 	case s != nil && in.Kind == "offer": // the answer was lost; the core decides whether to repeat it
 		s.observer.received(in.Kind, value)
+	case in.Kind == "extra": // it may follow the end of its attempt
+		if s != nil {
+			s.do(func() error {
+				s.extras.signalled(value)
+				return nil
+			})
+		}
 	case s != nil:
 		if in.Kind == "answer" {
 			s.user.CompareAndSwap(nil, &user)

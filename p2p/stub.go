@@ -31,6 +31,9 @@ type Stub struct {
 	early    []string      // candidates that arrived before the stub was created
 	refusal  stubs.Changed // if its Status is Failed, run reports it and does not connect
 
+	first *Stub  // the stub that the core knows: this one, unless it is an extra connection
+	extra *extra // set if this stub is an extra connection
+
 	user     atomic.Pointer[string] // the peer's verified user, from its offer or answer
 	observer observer
 
@@ -46,6 +49,7 @@ type Stub struct {
 	described  bool                      // the remote description is set
 	queued     []webrtc.ICECandidateInit // candidates that wait for their remote description
 	restarts   restarts
+	extras     extras
 
 	emitting sync.Mutex // serializes calls of the sink
 
@@ -54,6 +58,7 @@ type Stub struct {
 	signals int            // number of signals received
 	since   time.Time      // when the stub was created
 	flow    flow
+	bulk    bulk
 	reports bool                // events may still go to the sink
 	leaving *webrtc.DataChannel // the channel to flush, if it was live when Close was called
 }
@@ -65,7 +70,9 @@ func (s *Stub) Close() {
 		s.conclude(false)
 		s.mu.Lock()
 		s.reports = false
-		s.leaving = s.flow.channel
+		if s.extra == nil { // the pieces in flight on an extra connection are sent again on another
+			s.leaving = s.flow.channel
+		}
 		s.flow.channel = nil
 		s.mu.Unlock()
 		close(s.closing)
@@ -82,6 +89,22 @@ func (s *Stub) User() string {
 
 // Done returns a channel that is closed once the stub's goroutines and connection are gone, after Close or a failure.
 func (s *Stub) Done() <-chan struct{} { return s.done }
+
+func (s *Stub) isDone() bool {
+	select {
+	case <-s.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// live reports whether the data channel is open.
+func (s *Stub) live() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.flow.channel != nil
+}
 
 // Break closes the connection abruptly, and the stub reports it as lost. Endpoint.Revoke, tests and demos use it.
 func (s *Stub) Break() {
@@ -142,6 +165,7 @@ func (s *Stub) run() {
 	wasLive := s.flow.channel != nil
 	s.flow.channel = nil
 	s.mu.Unlock()
+	s.extras.closeAll()
 	s.flush()
 	if s.connection != nil {
 		// An error here only means that some part was already closed.
@@ -156,6 +180,7 @@ func (s *Stub) run() {
 		s.emit(over)
 	}
 	s.endpoint.forget(s)
+	s.extras.wait()
 }
 
 var errClosing = errors.New("p2p: closing")
@@ -208,6 +233,9 @@ func (s *Stub) setUp() error {
 		return errClosing
 	}
 	configuration := s.endpoint.configuration()
+	if s.extra != nil && !s.first.UsesTURN() {
+		configuration.ICEServers = withoutTURN(configuration.ICEServers)
+	}
 	var err error
 	s.connection, err = s.endpoint.api.NewPeerConnection(configuration)
 	if err != nil && len(configuration.ICEServers) > 0 {
@@ -277,11 +305,8 @@ func (s *Stub) sendAnswer() error {
 // does nothing if the stub is live.
 func (s *Stub) Repeat() {
 	s.do(func() error {
-		s.mu.Lock()
-		live := s.flow.channel != nil
-		s.mu.Unlock()
 		d := s.connection.LocalDescription()
-		if live || d == nil {
+		if s.live() || d == nil {
 			return nil
 		}
 		return s.send(d.Type.String(), d.SDP)
@@ -308,14 +333,22 @@ func (s *Stub) send(kind, value string) error {
 	default:
 	}
 	s.observer.sent(value)
-	err := s.endpoint.send(s.id, kind, value)
-	s.mu.Lock()
-	live := s.flow.channel != nil
-	s.mu.Unlock()
-	if err != nil && !live {
+	err := s.signal(kind, value)
+	if err != nil && !s.live() {
 		return &ended{"no-signalling", err}
 	}
 	return nil
+}
+
+// signal wraps the signal of an extra connection in one of the first, and announces the limit on extra ones.
+func (s *Stub) signal(kind, value string) error {
+	if s.extra != nil {
+		return s.first.extras.signal(s.extra.extraID, kind, value)
+	}
+	if kind == "offer" || kind == "answer" {
+		value = announce(value, s.endpoint.options.ConnectionsPerPeer)
+	}
+	return s.endpoint.send(s.id, kind, value)
 }
 
 // signalled handles a signal from the peer for this attempt. It drops signals that exceed the rate limit.
@@ -346,7 +379,11 @@ func (s *Stub) describe(kind webrtc.SDPType, sdp string) error {
 	if err := s.connection.SetRemoteDescription(webrtc.SessionDescription{Type: kind, SDP: sdp}); err != nil {
 		return &ended{"bad-description", fmt.Errorf("p2p: the %s of %s: %w", kind, s.id.peer, err)}
 	}
-	s.described, s.restarts.ufrag = true, ufragOf(sdp)
+	if !s.described && s.extra == nil {
+		s.bulk.allow(min(limitOf(sdp), s.endpoint.options.ConnectionsPerPeer))
+	}
+	s.described = true
+	s.restarts.ufrag = ufragOf(sdp)
 	s.flushCandidates()
 	return nil
 }

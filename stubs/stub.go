@@ -60,9 +60,9 @@ func (s Status) String() string { return statusNames[s] }
 //
 // Most events arrive one at a time and in order. The sink may block on them, and the stub stops reading meanwhile.
 //
-// The exceptions are Blocked, Writable, and the Noticed and Complained events that come from relay encryption. The stub
-// reports these from any goroutine while it holds a lock, so the sink must return at once and must not call the stub.
-// Blocked and Writable are ordered relative to each other.
+// The exceptions are Blocked, Writable, Parallel, and the Noticed and Complained events that come from relay
+// encryption. The stub reports these from any goroutine while it holds a lock, so the sink must return at once and must
+// not call the stub. Blocked and Writable are ordered relative to each other.
 type Event interface{ event() }
 
 // Changed reports a new connection state.
@@ -88,6 +88,10 @@ type Blocked struct{}
 
 // Writable reports that the queued bytes have fallen to the low-water mark after a Blocked.
 type Writable struct{}
+
+// Parallel reports that a direct stub has begun or ceased to spread large frames over several connections. Frames may
+// then arrive out of order.
+type Parallel struct{ Active bool }
 
 // Named reports that incoming frames with this Handle come from Runtime. The mapping applies to this connection only.
 type Named struct {
@@ -160,6 +164,7 @@ func (Changed) event()    {}
 func (Frame) event()      {}
 func (Blocked) event()    {}
 func (Writable) event()   {}
+func (Parallel) event()   {}
 func (Named) event()      {}
 func (Noticed) event()    {}
 func (Answered) event()   {}

@@ -1,0 +1,185 @@
+package p2p
+
+import (
+	"bytes"
+	"cmp"
+	"time"
+
+	"github.com/hyroute/hyroute/p2p/internal/parallel"
+	"github.com/hyroute/hyroute/stubs"
+)
+
+const (
+	bulkBegins    = 64 << 10 // bytes in large frames; fewer start no timer
+	bulkEndsAfter = 2 * time.Second
+)
+
+// bulk sends and receives the large frames of a stub that has extra connections, and measures their rate. The stub's mu
+// guards it. Methods whose names end in Locked need that lock, and the others take it.
+type bulk struct {
+	first       *Stub
+	limit       int // on connections, as both sides allow; 1 or less for a peer that announces nothing
+	scheduler   parallel.Scheduler
+	reassembly  parallel.Reassembly
+	trials      parallel.Trials
+	firstWindow *parallel.SendWindow
+	senders     int // live outgoing extra connections
+	bytes       int // in the large frames of this transfer
+	until       time.Time
+	ticking     bool
+}
+
+func (b *bulk) allow(limit int) {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	b.limit = limit
+}
+
+func (b *bulk) allowed() int {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	return b.limit
+}
+
+// takeLocked measures an outgoing frame, and reports whether the extra connections have taken it.
+func (b *bulk) takeLocked(frame []byte) bool {
+	if len(frame) < parallel.LargeFrame || b.limit <= 1 {
+		return false
+	}
+	now := time.Now()
+	if now.After(b.until) {
+		b.bytes = 0
+		b.trials.Begin(now)
+	}
+	b.bytes += len(frame)
+	b.until = now.Add(bulkEndsAfter)
+	if b.bytes > bulkBegins {
+		b.startTimerLocked()
+	}
+	if b.senders == 0 {
+		b.trials.Moved(len(frame))
+		return false
+	}
+	b.scheduler.Push(frame, now)
+	b.flushLocked(now)
+	return true
+}
+
+// received handles a message that starts with a zero byte and came on connection s. It returns the frame that the
+// message completes, if any. valid is false if the message is neither a piece nor an expected acknowledgement.
+func (b *bulk) received(s *Stub, message []byte) (frame []byte, valid bool) {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	now := time.Now()
+	window := b.firstWindow
+	if s.extra != nil {
+		s.extra.usedAt = now
+		window = s.extra.window
+	}
+	if bytes.Equal(message, parallel.Acknowledgement) && window != nil {
+		b.trials.Moved(window.Acknowledged(now))
+		b.flushLocked(now)
+		return nil, true
+	}
+	if b.limit <= 1 || !parallel.IsPiece(message) {
+		return nil, false
+	}
+	s.writeRaw(parallel.Acknowledgement)
+	return b.reassembly.Add(message), true
+}
+
+// add starts to send on an extra connection. roundTrip is 0 if it is unknown.
+func (b *bulk) add(e *extra, roundTrip time.Duration) {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	roundTrip = cmp.Or(roundTrip, time.Second)
+	if b.firstWindow == nil {
+		b.firstWindow = parallel.NewSendWindow(b.first.writeRaw, roundTrip)
+	}
+	e.window = parallel.NewSendWindow(e.stub.writeRaw, roundTrip)
+	b.scheduler.Add(e.window)
+	b.senders++
+	if b.senders == 1 {
+		b.scheduler.Remove(b.firstWindow)
+		b.first.flow.setParallel(true, b.first.sink)
+	}
+	b.flushLocked(time.Now())
+}
+
+// remove stops sending on an extra connection.
+func (b *bulk) remove(e *extra) {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	if e.window == nil {
+		return
+	}
+	b.scheduler.Remove(e.window)
+	b.senders--
+	if b.senders == 0 {
+		// The first connection carries only the pieces that are left when the last extra one ends.
+		b.scheduler.Add(b.firstWindow)
+		b.first.flow.setParallel(false, b.first.sink)
+	}
+	b.flushLocked(time.Now())
+}
+
+func (b *bulk) lastUse(e *extra) time.Time {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	return e.usedAt
+}
+
+// tick repeats the pieces of stalled connections. It returns how many connections there should be, where there are
+// count.
+func (b *bulk) tick(count, limit int, now time.Time) int {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	b.ticking = false
+	b.flushLocked(now)
+	if now.After(b.until) {
+		return count
+	}
+	return b.trials.Wanted(count, limit, now)
+}
+
+// scheduleTick has extras.tick called soon, unless there is neither bulk data nor an extra connection.
+func (b *bulk) scheduleTick(hasExtras bool) {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	if hasExtras || time.Now().Before(b.until) {
+		b.startTimerLocked()
+		return
+	}
+	b.reassembly = parallel.Reassembly{}
+}
+
+func (b *bulk) startTimerLocked() {
+	if b.ticking {
+		return
+	}
+	b.ticking = true
+	time.AfterFunc(tickInterval, func() {
+		b.first.do(func() error {
+			b.first.extras.tick()
+			return nil
+		})
+	})
+}
+
+// flushLocked sends the pieces that fit, and reports Blocked or Writable.
+func (b *bulk) flushLocked(now time.Time) {
+	f := &b.first.flow
+	if f.channel == nil {
+		return
+	}
+	b.scheduler.Flush(now)
+	if !f.parallel || f.blocked == b.scheduler.Full() {
+		return
+	}
+	f.blocked = b.scheduler.Full()
+	if f.blocked {
+		b.first.sink(stubs.Blocked{})
+	} else {
+		b.first.sink(stubs.Writable{})
+	}
+}
