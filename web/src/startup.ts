@@ -20,6 +20,7 @@ import { FirstStub } from "./transport/carriers.ts";
 import { prepareSuite } from "./transport/encryption/hpke.ts";
 import { tokenSource } from "./transport/login.ts";
 import type { Opening } from "./transport/opening.ts";
+import { checkConnectionsPerPeer, maxConnectionsPerPeer } from "./transport/parallel/limits.ts";
 import { prepare as prepareWebRtc } from "./transport/peer.ts";
 import { Privacy } from "./transport/privacy.ts";
 import { isLoopback, nodeUrls } from "./transport/url.ts";
@@ -49,6 +50,7 @@ export async function start(url: NodeUrls, options: ConnectOptions, session?: Se
   warnOfUnknownOptions(options);
   concurrencyOf(options);
   duration("readyTimeout", options.readyTimeout);
+  checkConnectionsPerPeer(options.connectionsPerPeer);
   checkAllowed(options.module);
   const startup = new Startup(nodeUrls(url), { ...options });
   const forget = signal && onAbort(signal, () => startup.cancel(aborted("connect", signal)));
@@ -179,6 +181,7 @@ class Startup {
       act,
       iceServers,
       ice,
+      connectionsPerPeer: this.#options.connectionsPerPeer ?? maxConnectionsPerPeer,
       decide,
       readyTimeout,
       privacy: this.#privacy,

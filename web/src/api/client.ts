@@ -31,7 +31,16 @@ const requestOptions: (keyof RequestOptions)[] = [...sendOptions, "timeout", "pr
 export interface ClientOptions
   extends Pick<
     BridgeOptions,
-    "identity" | "privacy" | "first" | "nodeUrl" | "WebSocket" | "RTCPeerConnection" | "iceServers" | "ice" | "decide"
+    | "identity"
+    | "privacy"
+    | "first"
+    | "nodeUrl"
+    | "WebSocket"
+    | "RTCPeerConnection"
+    | "iceServers"
+    | "ice"
+    | "connectionsPerPeer"
+    | "decide"
   > {
   home: Home;
   emitter: Emitter;

@@ -40,6 +40,8 @@ export interface ConnectOptions extends ListenOptions {
   iceServers?: { urls: string | string[]; username?: string; credential?: string }[];
   /** `"relay"` uses only TURN servers, so that peers do not learn this computer's IP addresses. */
   ice?: "all" | "relay";
+  /** The most WebRTC connections that carry bulk data to a distant peer, from 1 to 16. Default 16. */
+  connectionsPerPeer?: number | undefined;
   /** Milliseconds that `ready` waits for the node. Default 10,000. */
   readyTimeout?: number;
   /** Cancels `connect`. It has no effect afterwards. */
@@ -71,6 +73,7 @@ const known: Record<keyof ConnectOptions, true> = {
   decide: true,
   iceServers: true,
   ice: true,
+  connectionsPerPeer: true,
   readyTimeout: true,
   signal: true,
   warning: true,

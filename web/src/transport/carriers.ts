@@ -31,6 +31,7 @@ export interface CarrierOptions extends Omit<Opening, "keys" | "greeted"> {
   RTCPeerConnection: typeof RTCPeerConnection | undefined;
   iceServers: RTCIceServer[] | undefined;
   ice: RTCIceTransportPolicy | undefined;
+  connectionsPerPeer: number;
   push(event: Event, payload?: Bytes): void;
   /** A JSON message that is neither answer, notification nor signal. */
   received(json: Json, stub: number): void;
@@ -293,9 +294,9 @@ export class Carriers {
   }
 
   get #direct(): Peers {
-    const { runtime, identity, RTCPeerConnection, iceServers, ice, warn } = this.#options;
+    const { runtime, identity, RTCPeerConnection, iceServers, ice, connectionsPerPeer, warn } = this.#options;
     return (this.#peers ??= new Peers({
-      runtime, identity, RTCPeerConnection, iceServers, ice, warn,
+      runtime, identity, RTCPeerConnection, iceServers, ice, connectionsPerPeer, warn,
       named: () => this.#iceServers,
       accepted: () => this.#options.first.stub.acceptance === true,
       push: (event, payload) => this.#push(event, payload),

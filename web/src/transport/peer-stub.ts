@@ -20,6 +20,8 @@ export interface PeerStubOptions {
   /** ICE's checks have passed. */
   pathFound(): void;
   warn(warning: Warning): void;
+  /** Offers a message that starts with a zero byte, as no frame does, to the parallel connections. False: they did not take it. */
+  piece?(message: Bytes): boolean;
 }
 
 /**
@@ -92,6 +94,14 @@ export class PeerStub {
     } catch (cause) {
       this.#fail(this.#connection!, "send-failed", cause);
     }
+  }
+
+  /** Reports a session frame from the peer. */
+  received(frame: Bytes | undefined): void {
+    const cut = frame && cutFrame(frame);
+    if (!cut) return this.#options.warn({ code: "bad-input", text: "a peer sent an invalid session frame" });
+    const [head, payload] = cut;
+    this.#tell({ verb: "frame-received", stub: this.#options.stub, handle: 0, frame: 0, head, size: payload.length }, payload);
   }
 
   /** What the connection says of itself. */
@@ -201,10 +211,9 @@ export class PeerStub {
   #take(data: unknown): void {
     this.#out!.look();
     // werift hands over a Buffer, whatever binaryType says. It is copied, because it may be part of a shared pool.
-    const cut = typeof (data as ArrayBuffer | undefined)?.byteLength === "number" ? cutFrame(new Uint8Array(data as ArrayBuffer)) : undefined;
-    if (!cut) return this.#options.warn({ code: "bad-input", text: "a peer sent an invalid session frame" });
-    const [head, payload] = cut;
-    this.#tell({ verb: "frame-received", stub: this.#options.stub, handle: 0, frame: 0, head, size: payload.length }, payload);
+    const message = typeof (data as ArrayBuffer | undefined)?.byteLength === "number" ? new Uint8Array(data as ArrayBuffer) : undefined;
+    if (message?.[0] === 0 && this.#options.piece?.(message)) return;
+    this.received(message);
   }
 
   #tell(event: Event, payload?: Bytes): void {

@@ -5,7 +5,9 @@ import type { Payload } from "../base/held.ts";
 import { readIceServers } from "./ice-servers.ts";
 import type { Identity } from "../base/identity.ts";
 import type { Event, Status } from "../base/lines.ts";
-import { PeerStub } from "./peer-stub.ts";
+import { ParallelLimits } from "./parallel/limits.ts";
+import { ParallelConnections } from "./parallel/parallel-connections.ts";
+import type { PeerStub } from "./peer-stub.ts";
 import { Permits, type PermitsOptions } from "./permits.ts";
 import { Signalling } from "./signalling.ts";
 import { AttemptLog } from "./attempt-log.ts";
@@ -26,6 +28,7 @@ export interface PeersOptions {
   RTCPeerConnection: typeof RTCPeerConnection | undefined;
   iceServers: RTCIceServer[] | undefined;
   ice: RTCIceTransportPolicy | undefined;
+  connectionsPerPeer: number;
   /** The servers that the own node names now. */
   named(): unknown[];
   /** The own node has accepted this connection, and so named its servers. */
@@ -40,6 +43,8 @@ export interface PeersOptions {
 
 interface Peer {
   stub: PeerStub;
+  /** Sends on `stub`, and on further connections for bulk data. */
+  connections: ParallelConnections;
   peer: string;
   /** From the peer's offer or answer. */
   user?: string | undefined;
@@ -63,11 +68,13 @@ export class Peers {
   readonly failures = new Map<string, DirectFailure>();
   readonly #options: PeersOptions;
   readonly #peers = new Map<number, Peer>();
+  readonly #parallelLimits: ParallelLimits;
   #partings: Promise<unknown> | undefined;
   #nextDial = 0;
 
   constructor(options: PeersOptions) {
     this.#options = options;
+    this.#parallelLimits = new ParallelLimits(options.connectionsPerPeer, this.#peers);
     const { identity, runtime, push, send, warn } = options;
     this.permits = new Permits({ ...options.nodes, revoke: (peer) => void this.revoke(peer) });
     this.signalling = new Signalling(identity, runtime, {
@@ -119,6 +126,7 @@ export class Peers {
     const entry = this.#make(number, peer, attempt, early.user);
     const { stub, log } = entry;
     log.received([early.offer, ...early.candidates].join("\n"));
+    entry.connections.described(early.offer);
     stub.answer(early.offer);
     for (const candidate of early.candidates) stub.signalled("candidate", candidate);
     this.#signBye(entry);
@@ -131,7 +139,7 @@ export class Peers {
 
   /** Sends one session frame. */
   send(stub: number, frame: Bytes): void {
-    this.#peers.get(stub)?.stub.send(frame);
+    this.#peers.get(stub)?.connections.send(frame);
   }
 
   /** The page goes: peers should not wait to find out. */
@@ -169,7 +177,7 @@ export class Peers {
     }
     entry?.cancelWait?.();
     if (entry) this.permits.closed(number, entry.peer);
-    const parting = entry?.stub.close();
+    const parting = entry?.connections.close();
     this.#peers.delete(number);
     if (parting) this.#partings = Promise.all([this.#partings, parting]);
   }
@@ -183,7 +191,7 @@ export class Peers {
   #make(number: number, peer: string, attempt: number, user?: string): Peer {
     const log = new AttemptLog();
     const { RTCPeerConnection, push, warn } = this.#options;
-    const stub = new PeerStub({
+    const connections = new ParallelConnections({
       RTCPeerConnection: RTCPeerConnection!,
       configuration: () => this.#configuration(),
       stub: number,
@@ -196,13 +204,13 @@ export class Peers {
         if (event.verb === "stub-changed" && (event.status === "failed" || event.status === "disconnected")) this.#peers.delete(number);
       },
       signal: (kind, value) => {
-        log.sent(value);
+        if (kind !== "extra") log.sent(value);
         this.signalling.send(peer, kind, attempt, value);
       },
       pathFound: () => (log.pathFound = true),
       warn,
-    });
-    const entry: Peer = { stub, peer, user, attempt, bye: undefined, log };
+    }, this.#parallelLimits);
+    const entry: Peer = { stub: connections.first, connections, peer, user, attempt, bye: undefined, log };
     this.#peers.set(number, entry);
     return entry;
   }
@@ -262,7 +270,14 @@ export class Peers {
   #describe(peer: string, attempt: number, kind: string, value: string, user?: string): boolean {
     const entry = this.#find(peer, attempt);
     if (!entry) return false;
-    if (kind === "answer") entry.user = user;
+    if (kind === "extra") {
+      entry.connections.signalled(value);
+      return true;
+    }
+    if (kind === "answer") {
+      entry.user = user;
+      entry.connections.described(value);
+    }
     entry.log.received(value);
     entry.stub.signalled(kind, value);
     return true;

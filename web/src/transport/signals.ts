@@ -55,6 +55,7 @@ export function takeSignal(
     case "answer":
     case "reoffer":
     case "reanswer":
+    case "extra":
       hooks.describe(peer, attempt, kind, value, user);
       return undefined;
     case "candidate": {
