@@ -19,8 +19,10 @@ import (
 
 func init() {
 	standaloneCases = append(standaloneCases,
-		standaloneCase{"transfer", "chromium-chromium", transferToPage},
-		standaloneCase{"transfer", "chromium-command", transferToCommand})
+		standaloneCase{"transfer", "chromium-chromium", toPage(transferTo)},
+		standaloneCase{"transfer", "chromium-command", toCommand(transferTo)},
+		standaloneCase{"transfer", "chromium-chromium-distant", toPage(transferWithKills)},
+		standaloneCase{"transfer", "chromium-command-distant", toCommand(transferWithKills)})
 }
 
 // transferEnd is a page or the command.
@@ -58,14 +60,23 @@ func withTransferPage(ctx context.Context, t *trial, at int, use func(transferEn
 	})
 }
 
-func transferToPage(ctx context.Context, t *trial) error {
-	if err := t.node.start(ctx); err != nil {
-		return err
+// transferFunc sends a stream from a page to the receiver, and checks it.
+type transferFunc func(ctx context.Context, t *trial, receiver transferEnd) error
+
+func toPage(transfer transferFunc) func(context.Context, *trial) error {
+	return func(ctx context.Context, t *trial) error {
+		if err := t.node.start(ctx); err != nil {
+			return err
+		}
+		return withTransferPage(ctx, t, 1, func(receiver transferEnd) error { return transfer(ctx, t, receiver) })
 	}
-	return withTransferPage(ctx, t, 1, func(receiver transferEnd) error { return transferTo(ctx, t, receiver) })
 }
 
-func transferToCommand(ctx context.Context, t *trial) error {
+func toCommand(transfer transferFunc) func(context.Context, *trial) error {
+	return func(ctx context.Context, t *trial) error { return transferToCommand(ctx, t, transfer) }
+}
+
+func transferToCommand(ctx context.Context, t *trial, transfer transferFunc) error {
 	if err := t.node.start(ctx); err != nil {
 		return err
 	}
@@ -91,7 +102,7 @@ func transferToCommand(ctx context.Context, t *trial) error {
 	}
 	go io.Copy(io.Discard, out)
 	hash := func() (string, error) { return blockHash(filepath.Join(folder, "random.bin")) }
-	return transferTo(ctx, t, transferEnd{address: listening.Address, group: command.Process.Pid, hash: hash})
+	return transfer(ctx, t, transferEnd{address: listening.Address, group: command.Process.Pid, hash: hash})
 }
 
 func transferTo(ctx context.Context, t *trial, receiver transferEnd) error {

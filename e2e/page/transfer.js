@@ -32,8 +32,31 @@ class BlockHash {
   }
 }
 
+/** @type {RTCPeerConnection[]} */
+const connections = [];
+globalThis.RTCPeerConnection = class extends RTCPeerConnection {
+  constructor(configuration) {
+    super(configuration);
+    connections.push(this);
+    this.addEventListener("connectionstatechange", () => update({}));
+  }
+
+  // Only the first connection's description announces a limit.
+  setRemoteDescription(description) {
+    this.isExtra ??= !description.sdp.includes("a=hyroute-connections");
+    return super.setRemoteDescription(description);
+  }
+
+  // Closing fires no event.
+  close() {
+    super.close();
+    update({});
+  }
+};
+const extras = () => connections.filter((c) => c.connectionState === "connected" && c.isExtra);
+
 const hash = new BlockHash();
-const state = { bytes: 0, allowed: 0, path: "", done: false, error: undefined };
+const state = { bytes: 0, allowed: 0, path: "", ending: false, done: false, error: undefined };
 /** @type {Promise<{ sent: number, acknowledged: number }>[]} */
 const chat = [];
 let change = Promise.withResolvers();
@@ -59,9 +82,9 @@ async function until(condition) {
 }
 
 /** @param {number} size */
-async function* randomBlocks(size) {
+async function* randomBlocks(size = Infinity) {
   const block = new Uint8Array(blockSize);
-  for (let sent = 0; sent < size; sent += blockSize) {
+  for (let sent = 0; sent < size && !state.ending; sent += blockSize) {
     await until(() => sent < state.allowed);
     for (let at = 0; at < blockSize; at += 65_536) crypto.getRandomValues(block.subarray(at, at + 65_536));
     await hash.write(block);
@@ -91,8 +114,17 @@ globalThis.transfer = {
     return true;
   },
   allow: (allowed) => update({ allowed }),
+  /** Ends a stream that was started without a size. */
+  end: () => update({ ending: true }),
   reached: (bytes, path) => until(() => state.bytes >= bytes && state.path === path),
   hash: () => until(() => state.done).then(() => hash.sum()),
+  /** Closes an extra connection behind the client's back, once there are several. */
+  async killExtra() {
+    await until(() => extras().length > 1);
+    extras()[0].close();
+    return true;
+  },
+  extrasClosed: () => until(() => extras().length === 0),
   async chat() {
     clearInterval(chatTimer);
     const all = await Promise.all(chat);
