@@ -74,3 +74,11 @@ func (c contest) print(w io.Writer, rounds []map[string][]sample) (slower []stri
 	}
 	return slower
 }
+
+// number formats a value with three significant digits or more, and without an exponent if it is large.
+func number(value float64) string {
+	if value >= 100 {
+		return fmt.Sprintf("%.0f", value)
+	}
+	return fmt.Sprintf("%.3g", value)
+}
