@@ -232,7 +232,7 @@ else ifeq ($(BENCH),destinations)
 else
 	@$(MAKE) build needs $(if $(BENCH),bench/dist/.built) >&2
 	@cd bench && go build -o ../bin/bench .
-	@bin/bench $(if $(BENCH),-set $(BENCH)) $(if $(SUBJECTS),-subjects $(SUBJECTS)) $(if $(PARTS),-parts $(PARTS)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(LINKS),-links $(LINKS)) $(if $(TRIPS),-trips $(TRIPS)) $(if $(OUT),-out $(OUT))
+	@bin/bench $(if $(BENCH),-set $(BENCH)) $(if $(SUBJECTS),-subjects $(SUBJECTS)) $(if $(PARTS),-parts $(PARTS)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(LINKS),-links $(LINKS)) $(if $(ENDS),-ends $(ENDS)) $(if $(OTHER),-other $(OTHER)) $(if $(TRIPS),-trips $(TRIPS)) $(if $(OUT),-out $(OUT))
 endif
 
 bench/node_modules/.package-lock.json: bench/package-lock.json

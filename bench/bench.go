@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/bench/wan"
 	"github.com/hyroute/hyroute/e2e/chromium"
 )
 
@@ -26,8 +26,26 @@ type bench struct {
 	site     *site
 	record   *record
 	browser  *chromium.Browser // of this round
-	distant  *distant          // for the parts on an emulated link
+	network  *wan.Network      // for the parts on an emulated link
+	other    *bench            // of the checkout that -other names
+	reversed bool              // this round takes subjects and builds in reverse order
 	last     atomic.Int64      // number of the last pair
+}
+
+// newOther returns a bench on the same network for the checkout that -other names.
+func (b *bench) newOther() (*bench, error) {
+	s, err := b.settings.ofOther()
+	if err != nil {
+		return nil, err
+	}
+	site, err := newSite(s)
+	if err != nil {
+		return nil, err
+	}
+	if err := site.listenAt(b.network.Clients[:]); err != nil {
+		return nil, errors.Join(err, site.close())
+	}
+	return &bench{settings: s, site: site, network: b.network}, nil
 }
 
 // part is something that is measured of every subject.
@@ -36,7 +54,7 @@ type part struct {
 	measure func(b *bench, ctx context.Context, s subject) ([]result, error)
 	most    time.Duration // that one subject may take in one round
 	pages   bool          // pages only: native ends are passed over
-	distant bool          // between browsers at the ends of an emulated link
+	distant bool          // on an emulated link, with a new browser or process for each end
 	bundled bool          // of bundles that the libraries' installation makes
 	only    []string      // the subjects that have this part; nil: all
 	// together is how many subjects are measured at a time. 0: one.
@@ -52,6 +70,9 @@ var parts = []part{
 	{name: "file", measure: (*bench).file, most: 3 * time.Minute, only: []string{"dc", "hyroute-direct", "hyroute-relay", "peerjs", "trystero"}},
 	{name: "transfer", measure: (*bench).transfers, most: 2 * time.Hour, distant: true, only: []string{
 		"hyroute-relay", "hyroute-direct", "peerjs", "trystero",
+	}},
+	{name: "allowance", measure: (*bench).allowances, most: time.Hour, distant: true, only: []string{
+		"hyroute-relay", "hyroute-direct",
 	}},
 	{name: "broadcast", measure: (*bench).broadcast, most: 3 * time.Minute, only: []string{"hyroute-direct", "trystero"}},
 	{name: "idle", measure: (*bench).idle, most: 3 * time.Minute, only: []string{
@@ -88,16 +109,16 @@ func pickParts(list string) ([]part, error) {
 
 // round measures all parts of all subjects once, in a browser of its own. Every second round goes the other way round.
 func (b *bench) round(ctx context.Context, round int, who []subject, what []part) (err error) {
-	program, err := chromium.Find()
-	if err != nil {
-		return err
+	if slices.ContainsFunc(what, func(p part) bool { return !p.distant }) {
+		b.browser, err = startChromium(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, b.browser.Close()) }()
 	}
-	if b.browser, err = chromium.Start(exec.CommandContext(ctx, program)); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, b.browser.Close()) }()
+	b.reversed = round%2 == 0
 	who = slices.Clone(who)
-	if round%2 == 0 {
+	if b.reversed {
 		slices.Reverse(who)
 	}
 	for _, p := range what {

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -158,9 +157,8 @@ type contestant struct {
 func (c *contestant) start(ctx context.Context, s settings, name string, number int) (err error) {
 	name, other := strings.CutSuffix(name, otherBuild)
 	if other {
-		s.hyroute, s.web = filepath.Join(s.other, "bin/hyroute"), filepath.Join(s.other, "web/dist")
-		s.library.Name = "other"
-		if s.library.Root, err = filepath.Abs(s.other); err != nil {
+		s, err = s.ofOther()
+		if err != nil {
 			return err
 		}
 	}

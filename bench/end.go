@@ -26,8 +26,7 @@ type end interface {
 // nativeEnd is a Go or Node.js process.
 type nativeEnd struct{ *remote.Process }
 
-func startNative(ctx context.Context, program string, arguments ...string) (end, error) {
-	command := exec.CommandContext(ctx, program, arguments...)
+func startNative(command *exec.Cmd) (end, error) {
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is left to the runner
 	p, err := remote.Start(command, nil, os.Stderr)
 	if err != nil {
@@ -124,13 +123,10 @@ func (b *bench) newReceiver(ctx context.Context, s subject) (*pair, error) {
 
 func (b *bench) newEnd(ctx context.Context, s subject) (end, error) {
 	if s.nodejs {
-		return startNative(ctx, "node", filepath.Join(b.settings.folder, "nodejs/end.mjs"), b.settings.web, s.script)
+		script := filepath.Join(b.settings.folder, "nodejs/end.mjs")
+		return startNative(exec.CommandContext(ctx, "node", script, b.settings.web, s.script))
 	} else if s.script == "" {
-		peer, err := b.settings.library.CompilePeer()
-		if err != nil {
-			return nil, err
-		}
-		return startNative(ctx, peer)
+		return b.startGo(ctx, nil, s)
 	}
 	p, err := b.openPage(ctx, s)
 	if err != nil {

@@ -36,7 +36,9 @@ type settings struct {
 	warm, blast, steady  time.Duration
 	limit                time.Duration
 	trips, fileMiB       int
-	links                []wan.Link
+	links                []link // empty: each part has its own
+	mbit                 uint
+	ends                 []ends
 	out                  string
 
 	compare, workloads string        // lists
@@ -62,15 +64,17 @@ func main() {
 		"length of the warm-up; -compare takes 4/3 of it for a subject's first workload and 1/3 for later ones")
 	flag.DurationVar(&s.blast, "blast", 1300*time.Millisecond, "how long messages are sent for a rate")
 	flag.DurationVar(&s.steady, "steady", 4*time.Second, "how long the parts link and broadcast measure")
-	links := flag.String("links", "20,20/1,100,100/1", "links to measure: round trips in ms, each with an optional loss in percent")
-	mbit := flag.Uint("mbit", 200, "rate of those links in Mbit/s; 0 is unlimited")
-	flag.IntVar(&s.fileMiB, "file", 64, "MiB that the parts file and transfer send")
-	flag.DurationVar(&s.limit, "limit", 20*time.Second, "after which the part transfer stops a file and takes its rate")
+	links := flag.String("links", "", "links to measure, each loopback or MS[/LOSS[/MBIT]]: "+
+		"a round trip, a loss in percent and a rate (default: the part's own)")
+	flag.UintVar(&s.mbit, "mbit", 200, "rate in Mbit/s of a link that names none; 0 is unlimited")
+	ends := flag.String("ends", "chromium", "senders and receivers of the part transfer: all, or of "+endsNames())
+	flag.IntVar(&s.fileMiB, "file", 128, "MiB that the parts file, transfer and allowance send")
+	flag.DurationVar(&s.limit, "limit", 30*time.Second, "after which a transfer is stopped, and its rate so far taken")
 	flag.IntVar(&s.trips, "trips", 20_000, "round trips in a row, timed as one")
 	flag.StringVar(&s.out, "out", "", "the file that results are appended to, a line each (default: one in the folder's results/)")
 	flag.StringVar(&s.compare, "compare", "", "measure in short turns: all, or of relay, direct, nodejs, go")
 	flag.StringVar(&s.workloads, "workloads", "", "with -compare, only these: "+strings.Join(all, ", "))
-	flag.StringVar(&s.other, "other", "", "with -compare: a built `checkout` to compare with, in place of the libraries")
+	flag.StringVar(&s.other, "other", "", "a built `checkout` to compare with, for -compare and the part transfer")
 	flag.IntVar(&s.turns, "turns", 10, "with -compare: the turns of each subject in a round")
 	flag.DurationVar(&s.turn, "turn", 80*time.Millisecond, "with -compare: the length of a turn")
 	flag.StringVar(&report, "report", "", "measure nothing: print the tables of such a file")
@@ -81,8 +85,10 @@ func main() {
 	s.fill(set)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	var err error
-	s.links, err = parseLinks(*links, float64(*mbit))
+	var badLinks, badEnds error
+	s.links, badLinks = parseLinks(*links, float64(s.mbit))
+	s.ends, badEnds = pickEnds(*ends)
+	err := errors.Join(badLinks, badEnds)
 	switch {
 	case err != nil:
 	case s.compare != "" && (s.rounds < 2 || s.turns < 1):
@@ -123,6 +129,15 @@ func (s *settings) fill(set string) {
 	s.subjects, s.parts, s.rounds = cmp.Or(s.subjects, said.subjects), cmp.Or(s.parts, said.parts), cmp.Or(s.rounds, said.rounds)
 }
 
+// ofOther returns the settings that take hyroute from the checkout that -other names.
+func (s settings) ofOther() (settings, error) {
+	root, err := filepath.Abs(s.other)
+	s.library = testbed.Build{Name: "other", Root: root}
+	s.hyroute = s.library.Path("bin/hyroute")
+	s.web = s.library.Path("web/dist")
+	return s, err
+}
+
 // run measures every subject round by round, so that a change of the machine's mood meets all of them, and prints the tables.
 func run(ctx context.Context, s settings) (err error) {
 	who, err := pickSubjects(s.subjects)
@@ -135,6 +150,9 @@ func run(ctx context.Context, s settings) (err error) {
 	}
 	if err := s.ready(who, what); err != nil {
 		return err
+	}
+	if s.other != "" && s.parts != "transfer" {
+		return errors.New("-other needs -compare or -parts transfer")
 	}
 	if err := settle(); err != nil {
 		return err
@@ -151,10 +169,21 @@ func run(ctx context.Context, s settings) (err error) {
 	defer func() { err = errors.Join(err, site.close()) }()
 	b := &bench{settings: s, site: site, record: record}
 	if slices.ContainsFunc(what, func(p part) bool { return p.distant }) {
-		if b.distant, err = startDistant(ctx, site); err != nil {
+		b.network, err = wan.New()
+		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, b.distant.close()) }()
+		defer func() { err = errors.Join(err, b.network.Close()) }()
+		if err := site.listenAt(b.network.Clients[:]); err != nil {
+			return err
+		}
+	}
+	if s.other != "" {
+		b.other, err = b.newOther()
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, b.other.site.close()) }()
 	}
 	record.add(result{Part: "about", Text: about()})
 	for round := 1; round <= s.rounds; round++ {

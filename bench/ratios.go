@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 )
 
 // typical is the geometric mean of turns, so that a ratio of two is the mean of their turns' ratios.
@@ -46,9 +45,9 @@ func estimate(ratios []float64) interval {
 }
 
 func printComparisonHead(w io.Writer) {
-	head := []string{"Subject", "Workload", "A second", "Beside", "A second", "Ratio", "CPU µs", "Beside", "CPU ratio"}
-	row(w, head)
-	row(w, slices.Repeat([]string{"---"}, len(head)))
+	heading(w, []string{
+		"Subject", "Workload", "A second", "Beside", "A second", "Ratio", "CPU µs", "Beside", "CPU ratio",
+	})
 }
 
 // print prints a row for each workload and opponent, and returns those that are certainly more than 5% slower.

@@ -17,6 +17,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/hyroute/hyroute/e2e/lan"
 )
 
 //go:embed page
@@ -43,6 +45,18 @@ func newSite(s settings) (*site, error) {
 	w.server.Handler = w
 	go w.server.Serve(listener)
 	return w, nil
+}
+
+// listenAt also serves the site on the loopback interface of each client, where pages count as secure.
+func (w *site) listenAt(clients []*lan.End) error {
+	for _, client := range clients {
+		listener, err := client.Listen(w.address)
+		if err != nil {
+			return err
+		}
+		go w.server.Serve(listener)
+	}
+	return nil
 }
 
 func (w *site) url(path string) string { return "http://" + w.address + path }

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/hyroute/hyroute/bench/internal/stats"
@@ -42,6 +43,7 @@ func (r *record) print(w io.Writer) {
 	}
 	r.table(w, "File transfer", result{Part: "file"}, []column{{"MB/s", "mbs", "%.1f", true}, {"CPU ms per MB", "cpu", "%.0f", false}})
 	r.printTransfers(w)
+	r.printAllowances(w)
 	r.table(w, fmt.Sprintf("Broadcast to %d, %d B", broadcastReceivers, broadcastSize), result{Part: "broadcast"}, []column{
 		{"deliveries/s", "rate", "%.0f", false}, {"share on direct paths", "direct", "%.2f", false},
 	})
@@ -87,8 +89,7 @@ func (r *record) table(w io.Writer, title string, where result, columns []column
 			head = append(head, "to bare")
 		}
 	}
-	row(w, head)
-	row(w, strings.Split(strings.Repeat("---,", len(head)-1)+"---", ","))
+	heading(w, head)
 	for _, s := range who {
 		where.Subject = s.name
 		cells := []string{s.title, fmt.Sprint(len(r.of(where, columns[0].value)))}
@@ -116,6 +117,11 @@ func (r *record) table(w io.Writer, title string, where result, columns []column
 }
 
 func row(w io.Writer, cells []string) { fmt.Fprintf(w, "| %s |\n", strings.Join(cells, " | ")) }
+
+func heading(w io.Writer, cells []string) {
+	row(w, cells)
+	row(w, slices.Repeat([]string{"---"}, len(cells)))
+}
 
 // spread is "median (least-most)".
 func spread(format string, sorted []float64) string {

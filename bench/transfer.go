@@ -6,153 +6,176 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/bench/internal/stats"
-	"github.com/hyroute/hyroute/bench/wan"
+	"github.com/hyroute/hyroute/internal/sleep"
 )
 
-// transferLinks are two on which the relay is faster, and one that the direct path fills.
-var transferLinks = []wan.Link{
-	{RoundTrip: 100 * time.Millisecond, Mbit: 200, Shared: true},
-	{RoundTrip: 100 * time.Millisecond, Mbit: 200, Shared: true, Loss: 0.01},
-	{RoundTrip: 20 * time.Millisecond, Mbit: 20, Shared: true},
-}
+const (
+	// transferLinks are two that one data channel cannot fill, one that it fills, and one on which the CPU is the limit.
+	transferLinks = "100,100/1,20/0/20,loopback"
+	// flowing is the number of bytes after which a file counts as flowing. Fewer could be a library's own messages.
+	flowing = 64 << 10
+	// setupLimit bounds everything in a transfer but the file's own time.
+	setupLimit = 3 * time.Minute
+)
 
-// granted marks the cases of hyroute-direct in which the node has limits.bulkRelay.
-const granted = ", granted"
-
-// congestionControls are those of CUBIC and BBR that the kernel has.
-func congestionControls() ([]string, error) {
-	text, err := os.ReadFile("/proc/sys/net/ipv4/tcp_available_congestion_control")
-	names := slices.DeleteFunc([]string{"bbr", "cubic"}, func(name string) bool {
-		return !slices.Contains(strings.Fields(string(text)), name)
-	})
-	if err == nil && len(names) == 0 {
-		err = errors.New("the kernel has neither CUBIC nor BBR")
-	}
-	return names, err
-}
-
-// transfers times a file on each link. What uses no TCP for it is measured once, and the libraries only where the
-// relay is faster.
+// transfers times a file between each kind of ends on each link. With -other, hyroute's two builds take turns.
 func (b *bench) transfers(ctx context.Context, s subject) (results []result, err error) {
-	controls, err := congestionControls()
-	if err != nil {
-		return nil, err
+	builds := []*bench{b}
+	if b.other != nil && !s.outside {
+		builds = append(builds, b.other)
 	}
-	if !s.outside {
-		s.options = map[string]any{"direct": s.direct, "encryption": "require"}
+	if b.reversed {
+		slices.Reverse(builds)
 	}
-	measure := func(name string, s subject) {
-		values, failure := b.transfer(ctx, s)
-		if failure != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", name, failure))
-			return
-		}
-		fmt.Fprintf(os.Stderr, "  %s: %.3g MB/s\n", name, values["mbs"])
-		results = append(results, result{Case: name, Values: values})
-	}
-	for _, link := range transferLinks {
-		if s.outside && link.Mbit < transferLinks[0].Mbit {
+	for _, e := range b.settings.ends {
+		if e.native && s.outside {
 			continue
 		}
-		b.distant.network.Set(link)
-		if s.direct {
-			measure(linkName(link), s)
-		}
-		if s.outside {
-			continue
-		}
-		for _, control := range controls {
-			if failure := b.distant.network.UseCongestionControl(control); failure != nil {
-				return results, errors.Join(err, failure)
+		for _, l := range b.settings.linksOr(transferLinks) {
+			for _, build := range builds {
+				name := e.title + "; " + l.String()
+				if build == b.other {
+					name += otherBuild
+				}
+				measured, failure := build.transfer(ctx, name, s, e, l)
+				results = append(results, measured...)
+				err = errors.Join(err, failure)
 			}
-			name, s := linkName(link)+"; "+control, s
-			if s.direct {
-				name, s.server = name+granted, "hyroute-bulk"
-			}
-			measure(name, s)
 		}
 	}
-	return results, errors.Join(err, b.distant.network.UseCongestionControl(""))
+	return results, err
 }
 
-// transfer sends one file over connections that have carried nothing yet. At the time limit it takes the rate so far.
-func (b *bench) transfer(ctx context.Context, s subject) (values map[string]float64, err error) {
-	p, err := b.newDistantPair(ctx, s)
+// transfer sends one file over connections that have carried nothing yet. It returns one result, or an error.
+func (b *bench) transfer(ctx context.Context, name string, s subject, e ends, l link) ([]result, error) {
+	ctx, stop := context.WithTimeout(ctx, setupLimit+b.settings.limit)
+	defer stop()
+	l.Shared = true
+	p, err := b.newDistantPair(ctx, s, e, l)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	defer func() { err = errors.Join(err, p.close(context.WithoutCancel(ctx))) }()
-	size := b.settings.fileMiB << 20
+	c, err := p.timeFile(ctx, b.settings.fileMiB<<20, b.settings.limit)
+	err = errors.Join(err, p.close(context.WithoutCancel(ctx)))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	fmt.Fprintf(os.Stderr, "  %s, %s: %.3g MB/s\n    %s\n", s.name, name, c.rate(), c.timeline())
+	return []result{{Case: name, Values: c.values(), Text: c.timeline()}}, nil
+}
+
+// course is what was seen of one transfer. Times are in ms of the wall clock.
+type course struct {
+	start    float64
+	readings []reading // from the first at which the file was flowing
+	chat     []float64 // round trips
+}
+
+// reading is the state of both ends at one time.
+type reading struct {
+	At, Bytes   float64
+	Whole       bool
+	Moved       float64 // when the file moved to the relay, or 0
+	Connections float64 // the sender's peer connections, if it is a page
+}
+
+// timeFile opens the pair and sends a file, until that is whole or has been flowing for limit.
+func (p *pair) timeFile(ctx context.Context, size int, limit time.Duration) (c course, err error) {
 	var sent, received string
-	var start, moved float64
-	var end struct {
-		At, Bytes float64
-		Whole     bool
-	}
-	err = errors.Join(p.a.Call(ctx, "bulk.makeFile", nil, size), p.a.Call(ctx, "bulk.hash", &sent),
-		p.b.Call(ctx, "bulk.watchChannels", nil))
-	if err = errors.Join(err, p.open(ctx)); err != nil {
-		return nil, err
-	}
-	err = errors.Join(p.a.Call(ctx, "bulk.startFile", &start),
-		p.b.Call(ctx, "bulk.fileWithin", &end, b.settings.limit.Milliseconds()), p.a.Call(ctx, "bulk.movedAt", &moved))
+	err = errors.Join(
+		p.a.Call(ctx, "bulk.makeFile", nil, size), p.a.Call(ctx, "bulk.hash", &sent),
+		p.a.Call(ctx, "bulk.watchChannels", nil), p.b.Call(ctx, "bulk.watchChannels", nil), p.open(ctx),
+	)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
-	values = map[string]float64{"mbs": end.Bytes / (end.At - start) / 1000}
-	if moved > 0 {
-		values["moved"] = (moved - start) / 1000
+	if err := p.a.Call(ctx, "bulk.startFile", &c.start); err != nil {
+		return c, err
 	}
-	if !end.Whole {
-		values["stopped"] = 1
-	} else if err = p.b.Call(ctx, "bulk.hash", &received); err == nil && sent != received {
+	c.readings, err = p.watchFile(ctx, limit)
+	if err != nil {
+		return c, err
+	}
+	err = p.a.Call(ctx, "bulk.chatDelays", &c.chat)
+	if err != nil || !c.last().Whole {
+		return c, err
+	}
+	err = p.b.Call(ctx, "bulk.hash", &received)
+	if err == nil && sent != received {
 		err = fmt.Errorf("sent a file with the hash %s, received %s", sent, received)
 	}
-	return values, err
+	return c, err
 }
 
-// printTransfers sets hyroute with an allowance beside each path alone and the libraries.
-func (r *record) printTransfers(w io.Writer) {
-	of := func(subject, name, value string) []float64 {
-		return r.of(result{Part: "transfer", Subject: subject, Case: name}, value)
-	}
-	cell := func(subject, name string) string {
-		if len(of(subject, name, "stopped")) > 0 {
-			return spread("%.3g", of(subject, name, "mbs")) + " *"
+// watchFile takes a reading each second while the file flows.
+func (p *pair) watchFile(ctx context.Context, limit time.Duration) (readings []reading, err error) {
+	for {
+		var r reading
+		err := errors.Join(p.b.Call(ctx, "bulk.receiving", &r), p.a.Call(ctx, "bulk.sending", &r))
+		if err != nil {
+			return nil, err
 		}
-		return spread("%.3g", of(subject, name, "mbs"))
-	}
-	faster := func(a, b []float64) []float64 {
-		if len(a) == 0 || len(b) > 0 && stats.Median(b) > stats.Median(a) {
-			return b
+		if r.Bytes < flowing && !r.Whole {
+			sleep.For(ctx, 50*time.Millisecond)
+			continue
 		}
-		return a
+		readings = append(readings, r)
+		if r.Whole || r.At-readings[0].At >= float64(limit.Milliseconds()) {
+			return readings, nil
+		}
+		sleep.For(ctx, time.Second)
 	}
-	cases := slices.DeleteFunc(r.cases("transfer"), func(name string) bool { return !strings.HasSuffix(name, granted) })
-	if len(cases) == 0 {
-		return
+}
+
+func (c course) last() reading { return c.readings[len(c.readings)-1] }
+
+func rateBetween(from, to reading) float64 { return (to.Bytes - from.Bytes) / (to.At - from.At) / 1000 }
+
+// rate is in MB/s. For a stopped transfer it leaves out the time before the file flowed: a library that first splits
+// the whole file would otherwise pay for all of that with a part of the bytes.
+func (c course) rate() float64 {
+	if c.last().Whole {
+		return rateBetween(reading{At: c.start}, c.last())
 	}
-	head := []string{"File, MB/s", "with an allowance", "moved after s", "relay alone", "direct alone", "Trystero",
-		"PeerJS", "to the faster path", "to direct", "to the faster library"}
-	row(w, head)
-	row(w, slices.Repeat([]string{"---"}, len(head)))
-	for _, name := range cases {
-		tcp := strings.TrimSuffix(name, granted)
-		link, _, _ := strings.Cut(name, ";")
-		rate, direct := of("hyroute-direct", name, "mbs"), of("hyroute-direct", link, "mbs")
-		row(w, []string{
-			tcp, cell("hyroute-direct", name), spread("%.1f", of("hyroute-direct", name, "moved")),
-			cell("hyroute-relay", tcp), cell("hyroute-direct", link), cell("trystero", link), cell("peerjs", link),
-			ratio(rate, faster(of("hyroute-relay", tcp, "mbs"), direct)), ratio(rate, direct),
-			ratio(rate, faster(of("trystero", link, "mbs"), of("peerjs", link, "mbs"))),
-		})
+	return rateBetween(c.readings[0], c.last())
+}
+
+func (c course) values() map[string]float64 {
+	values := map[string]float64{"mbs": c.rate()}
+	if !c.last().Whole {
+		values["stopped"] = 1
 	}
-	fmt.Fprint(w, "\n* Stopped at -limit: the rate until then, for the libraries with their own framing.\n\n")
+	if c.last().Moved > 0 {
+		values["moved"] = (c.last().Moved - c.start) / 1000
+	}
+	for _, r := range c.readings {
+		if r.Connections > values["connections"] {
+			values["connections"] = r.Connections
+		}
+	}
+	if len(c.chat) > 0 {
+		values["chat"] = stats.Median(c.chat)
+		values["chat p95"] = slices.Sorted(slices.Values(c.chat))[len(c.chat)*95/100]
+	}
+	return values
+}
+
+// timeline gives the rate between the readings, and the number of connections wherever it changes.
+func (c course) timeline() string {
+	words := []string{"MB/s in each second [connections]:"}
+	connections := 0.0
+	for i, r := range c.readings[1:] {
+		if r.Connections != connections {
+			connections = r.Connections
+			words = append(words, fmt.Sprintf("[%.0f]", connections))
+		}
+		words = append(words, fmt.Sprintf("%.3g", rateBetween(c.readings[i], r)))
+	}
+	return strings.Join(words, " ")
 }

@@ -1,8 +1,10 @@
-// The page's side of the parts `link`, `file` and `transfer`. Their subjects are opened with `bulk: true`, and may
-// return `sendFile(file)` and `sendStream(readable)`. They pass a whole file to `file`, how much of it has arrived to
-// `progress` if they know, and the pieces of a stream to `receive`.
+// The page's side of the parts `link`, `file`, `transfer` and `allowance`. Their subjects are opened with `bulk: true`,
+// and may return `sendFile(file)` and `sendStream(readable)`. They pass a whole file to `file`, how much of it has
+// arrived to `progress` if they know, and the pieces of a stream to `receive`.
 
 const messageSize = 16_384;
+const chatSize = 64;
+const chatInterval = 100;
 const wallClock = () => performance.timeOrigin + performance.now();
 
 /** @param {Iterable<RTCPeerConnection>} connections */
@@ -27,6 +29,9 @@ export function bulk(openSubject) {
   let changes = 0;
   let failure;
   let moved = 0;
+  let wholeAt = 0;
+  /** @type {{ sent: number, settled?: number }[]} */
+  const requests = [];
   /** @type {number | undefined} */
   let arrived;
   /** @type {Set<RTCPeerConnection>} */
@@ -43,7 +48,8 @@ export function bulk(openSubject) {
     },
     file(whole) {
       file = whole;
-      arrival.resolve(wallClock());
+      wholeAt = wallClock();
+      arrival.resolve(wholeAt);
     },
   };
   const floods = {
@@ -55,6 +61,15 @@ export function bulk(openSubject) {
       return subject.sendStream(new ReadableStream({ pull: (controller) => controller.enqueue(piece) }));
     },
   };
+
+  function chat() {
+    const request = { sent: wallClock() };
+    requests.push(request);
+    const settle = () => {
+      request.settled = wallClock();
+    };
+    subject.request(new Uint8Array(chatSize)).then(settle, settle); // a timeout counts as a delay of that length
+  }
 
   return {
     async open(options) {
@@ -109,18 +124,26 @@ export function bulk(openSubject) {
       return start;
     },
 
+    /** Starts to send the file, and a chat beside it if the subject has requests. Returns the time. */
     startFile() {
       const start = wallClock();
       Promise.resolve(subject.sendFile(file)).catch((error) => {
         failure = error;
       });
+      if (subject.request) setInterval(chat, chatInterval);
       return start;
     },
 
-    /** When the file moved to the relay, or 0. Throws if it failed. */
-    movedAt() {
+    /** The sender's state. Throws if the file failed. */
+    sending() {
       if (failure) throw failure;
-      return moved;
+      const connected = [...connections].filter(({ connectionState }) => connectionState === "connected");
+      return { moved, connections: connected.length };
+    },
+
+    /** The round trips of the chat in ms. A request that is still unanswered counts with its age. */
+    chatDelays() {
+      return requests.map(({ sent, settled }) => (settled ?? wallClock()) - sent);
     },
 
     /** Notes the page's peer connections from now on, because not every library reports progress. */
@@ -133,12 +156,11 @@ export function bulk(openSubject) {
       return true;
     },
 
-    /** Waits for the file, and says how much arrived until when. @param {number} limit in ms */
-    async fileWithin(limit) {
-      const at = await Promise.race([arrival.promise, new Promise((done) => setTimeout(done, limit))]);
-      if (at) return { at, bytes: file instanceof Blob ? file.size : file.byteLength, whole: true };
-      const stopped = wallClock();
-      return { at: stopped, bytes: arrived ?? (await channelBytes(connections)), whole: false };
+    /** How much of the file has arrived, and until when. */
+    async receiving() {
+      if (wholeAt) return { at: wholeAt, bytes: file instanceof Blob ? file.size : file.byteLength, whole: true };
+      const bytes = arrived ?? (await channelBytes(connections));
+      return { at: wallClock(), bytes, whole: false };
     },
 
     async fileArrived() {

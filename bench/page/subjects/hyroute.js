@@ -35,6 +35,7 @@ export async function open(settings, { receive, event, file, progress }) {
     else if (value.length > 0) receive(value, path)
   })
   me.on('stream', async (stream) => {
+    progress?.({ bytes: 0 })
     if (stream.name) return file(await stream.blob({ progress }))
     for await (const piece of stream.accept()) receive(piece)
   })

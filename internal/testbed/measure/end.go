@@ -25,7 +25,9 @@ const (
 type options struct {
 	Subject          string // pion, nats-go, hyroute-pion, or any other for hyroute by the relay
 	Role, Room, Peer string
+	Host             string
 	Port             int
+	Direct           bool   // hyroute uses the direct path, whatever the subject
 	Encryption       string // of hyroute; empty means the default
 }
 
@@ -45,7 +47,8 @@ type awaiter interface {
 
 // End is one of the two that talk.
 type End struct {
-	way way
+	way      way
+	transfer transfer
 
 	pongs chan struct{}
 	seen  *seen
@@ -79,7 +82,7 @@ func (e *End) Call(ctx context.Context, c remote.Call) (any, error) {
 	case "received":
 		return e.received(ctx)
 	}
-	return nil, remote.ErrUnknownCall
+	return e.transfer.call(ctx, e, c)
 }
 
 type load struct {
@@ -98,7 +101,7 @@ func (e *End) open(ctx context.Context, o options) (address string, err error) {
 	case "nats-go":
 		e.way, err = openNATS(o)
 	default:
-		e.way, err = openHyroute(ctx, o, o.Subject == "hyroute-pion", e.receive)
+		e.way, err = openHyroute(ctx, o, o.Direct || o.Subject == "hyroute-pion", e.receive)
 	}
 	if err != nil {
 		return "", err

@@ -50,7 +50,7 @@ func openHyroute(ctx context.Context, o options, direct bool, receive func([]byt
 	if mode := reflect.ValueOf(&options).Elem().FieldByName("Encryption"); mode.IsValid() {
 		mode.SetString(o.Encryption)
 	}
-	me, err := host.Connect(ctx, fmt.Sprintf("ws://127.0.0.1:%d/ws", o.Port), options)
+	me, err := host.Connect(ctx, fmt.Sprintf("ws://%s:%d/ws", o.Host, o.Port), options)
 	if err != nil {
 		return nil, err
 	}
