@@ -62,6 +62,9 @@ type Machines []*Machine
 
 // NewMachines prepares the machines.
 func NewMachines(network *lan.LAN, c Config) (all Machines, err error) {
+	if c.Size < 0 || c.Size > MaxSize {
+		return nil, fmt.Errorf("cluster: Config.Size must be between 0 and %d, got %d", MaxSize, c.Size)
+	}
 	for i := range cmp.Or(c.Size, 3) {
 		name := fmt.Sprint("n", i+1)
 		end, err := network.Add(name)
