@@ -127,6 +127,7 @@ func (r *record) printAllowances(w io.Writer) {
 		})
 	}
 	printRows(w, []string{
-		"File, MB/s", "with an allowance", "moved after s", "relay alone", "direct alone", "to the faster path", "to direct",
+		"File, MB/s", "with an allowance", "moved after s", "relay alone", "direct alone", "to the faster path",
+		"to direct",
 	}, rows)
 }
