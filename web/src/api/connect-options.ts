@@ -6,7 +6,24 @@ import type { Store } from "../storage/store.ts";
 import type { Token } from "../transport/login.ts";
 import type { Encryption } from "../transport/privacy.ts";
 
-/** Options of `connect`. `concurrency` applies to the runtime's own address. */
+/**
+ * Options of `connect`. `concurrency` applies to the runtime's own address. The manual has more on each option
+ * (docs/javascript.md).
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ *
+ * const me = await connect("wss://example.org/ws", {
+ *   name: "alice",
+ *   token: async () => (await fetch("/token")).text(),
+ *   warning: console.warn,
+ * });
+ * await me.ready;
+ * console.log(me.address);
+ * await me.close();
+ * ```
+ */
 export interface ConnectOptions extends ListenOptions {
   /** The last part of the runtime's address, or a full address. Default: the fingerprint of its key. */
   name?: string;
@@ -50,8 +67,9 @@ export interface ConnectOptions extends ListenOptions {
   warning?: (warning: Warning) => void;
   /** Receives the core's input and output line by line, for `hyroute replay`. */
   trace?: (line: string) => void;
-  /** Implementations to use in place of the global ones. */
+  /** A WebSocket class to use in place of the global one. */
   WebSocket?: GlobalClass<"WebSocket">;
+  /** A WebRTC class to use in place of the global one, such as that of `werift` in Node.js. */
   RTCPeerConnection?: GlobalClass<"RTCPeerConnection">;
 }
 

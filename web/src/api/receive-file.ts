@@ -14,6 +14,19 @@ export interface ReceivedFile {
 /**
  * Accepts a stream into the origin's private file system. If the transfer is cut off, the next offer of the same file
  * continues it, also after a reload. Where there is no such file system, this works like `stream.blob()`.
+ *
+ * @throws `interrupted` if the transfer is cut off, and `store` if the file cannot be written.
+ * @example
+ * ```ts
+ * import { connect, receiveFile } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * me.on("stream", async (stream) => {
+ *   const { file, remove } = await receiveFile(stream);
+ *   console.log(await file.text());
+ *   await remove();
+ * });
+ * ```
  */
 export async function receiveFile(stream: IncomingStream, options?: AcceptOptions): Promise<ReceivedFile> {
   if (!stream?._save) throw badOption("stream", 'the argument of a "stream" handler', stream);

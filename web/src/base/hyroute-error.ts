@@ -35,17 +35,32 @@ export type Code =
   | "store" // the store cannot be opened or written
   | "other-domain"; // the node answers for another domain than the one it was asked for
 
-/** The one error of this package. */
+/**
+ * The error of all calls. Its codes and reasons are listed in docs/errors.md.
+ *
+ * @example
+ * ```ts
+ * import { connect, HyrouteError } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * try {
+ *   await me.queue("orders").send({ id: 7 });
+ * } catch (error) {
+ *   if (!(error instanceof HyrouteError) || error.reason !== "queue-full") throw error;
+ * }
+ * ```
+ */
 export class HyrouteError extends Error {
+  /** Always "HyrouteError". */
   override readonly name: string = "HyrouteError";
 
-  /** Why, in one word: branch on this and not on the text. */
+  /** The cause. Branch on this, because the text of `message` may change. */
   readonly code: Code;
 
-  /** True if the message may have been delivered all the same; false promises that it was not. */
+  /** True if the message may have been delivered anyway. If false, it is safe to send it again. */
   readonly maybe: boolean;
 
-  /** For queues and topics: the specific cause, such as `queue-full` or `forbidden`. */
+  /** For queues, topics, rooms and streams: the specific cause, such as `queue-full` or `forbidden`. */
   readonly reason?: string | undefined;
 
   constructor(code: Code, text: string, options: { maybe?: boolean; cause?: unknown; reason?: string } = {}) {

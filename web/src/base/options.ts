@@ -8,7 +8,23 @@ const maxDuration = 2 ** 40;
 
 export type { Sent };
 
-/** Options of `send`. */
+/**
+ * Options of `send`. The call rejects with `not-found` or `no-listener` if nobody listens at the address, with
+ * `expired` at the deadline, and with `too-big` or `unsupported-payload` for its value. All codes are in
+ * docs/errors.md.
+ *
+ * @example
+ * ```ts
+ * import { connect, HyrouteError } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * try {
+ *   await me.send("hyperty://localhost/bob", { text: "hello" }, { deadline: 5000 });
+ * } catch (error) {
+ *   if (error instanceof HyrouteError) console.log(error.code, error.maybe ? "may have arrived" : "did not arrive");
+ * }
+ * ```
+ */
 export interface SendOptions {
   /** Milliseconds from the call within which the message must be delivered. Default 30,000. */
   deadline?: number;
@@ -25,7 +41,22 @@ export interface SendOptions {
   type?: MessageType;
 }
 
-/** Options of `request`. */
+/**
+ * Options of `request`. The call rejects like `send`, with `no-answer` after `timeout`, and with `refused` if the
+ * response has a code of 400 or more (404: `not-found`). The error's `cause` is then the response.
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * const response = await me.request("hyperty://localhost/render", "a page", {
+ *   timeout: 60_000,
+ *   progress: ({ value }) => console.log("progress:", value),
+ * });
+ * console.log(response.value);
+ * ```
+ */
 export interface RequestOptions<Progress = Untyped> extends SendOptions {
   /** Milliseconds to wait for the response after the request has left or progress was reported. Default 15,000. */
   timeout?: number;
@@ -35,7 +66,18 @@ export interface RequestOptions<Progress = Untyped> extends SendOptions {
   total?: boolean;
 }
 
-/** Options of a listener. */
+/**
+ * Options of a listener, for `register`, `listen` and `on("message")`.
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * const doubler = me.register("doubler", (message) => message.reply(message.value * 2), { concurrency: 8 });
+ * await doubler.ready;
+ * ```
+ */
 export interface ListenOptions {
   /** How many messages the endpoint handles at once. Each sender's are still handled one at a time. Default 1. */
   concurrency?: number;

@@ -8,9 +8,13 @@ export const recoveryDelay = 10_000;
 const firstRetry = 2000;
 const maxRetries = 6;
 
+/** The argument of `onAlarm`. */
 export interface AlarmInfo {
+  /** How often this alarm has been retried. */
   retryCount: number;
+  /** True if an earlier attempt failed. */
   isRetry: boolean;
+  /** The time that the alarm was set for, in milliseconds since 1970. */
   scheduledTime?: number;
 }
 

@@ -30,7 +30,22 @@ export function send(
   return once(url, to, options, (me, rest) => me.send(to, value, rest));
 }
 
-/** Connects, waits for the response to one request and disconnects. The deadline includes connecting. */
+/**
+ * Connects, waits for the response to one request and disconnects. The deadline includes connecting. Defaults and
+ * errors are those of `Runtime.request`.
+ *
+ * @example
+ * ```ts
+ * import { request } from "hyroute/cloudflare";
+ *
+ * export default {
+ *   async fetch() {
+ *     const response = await request("wss://example.org/ws", "hyperty://example.org/counter-1", 1);
+ *     return Response.json(response.value);
+ *   },
+ * };
+ * ```
+ */
 export function request(
   url: NodeUrl,
   to: string,

@@ -11,9 +11,9 @@ export interface CoreEvents {
    * answer on a direct connection), or is back (`live`: something came from it, or it registered again).
    */
   presence: { readonly peer: string; readonly status: "live" | "disconnected"; readonly reason: string };
-  /** The stream to a peer started over; so many messages are in doubt, and rejected with `maybe`. */
+  /** The session with a peer restarted. `doubt` is the number of sent messages that failed with `maybe`. */
   reset: { readonly peer: string; readonly doubt: number; readonly reason: string };
-  /** The stream of a peer started over: messages of it may be missing. */
+  /** A peer restarted its session, so messages from that peer may be missing. */
   gap: { readonly peer: string };
   /** A connection or the module changed its state. A new handler is told the states of the nodes at once. */
   status: RuntimeStatus;
@@ -21,7 +21,7 @@ export interface CoreEvents {
   warning: Warning;
 }
 
-/** The state of the connection to a domain's Message Node, of a peer connection, or of the module. */
+/** The state of the connection to a domain's node, of a direct connection, or of the module. */
 export type RuntimeStatus =
   | { readonly kind: "node"; readonly domain: string; readonly status: Status; readonly reason: string }
   | {

@@ -7,7 +7,9 @@ import { readInRanges } from "../layers/streams/source.ts";
 
 /** A file as it was when `fileSource` was called. Reading it fails once the file has changed. */
 export interface FileSource extends AsyncIterable<Uint8Array> {
+  /** The file's name, without its directory. */
   readonly name: string;
+  /** The file's length in bytes. */
   readonly size: number;
   /** @internal */
   _range(start: number, end: number): Promise<Bytes>;
@@ -16,6 +18,16 @@ export interface FileSource extends AsyncIterable<Uint8Array> {
 /**
  * A file as a source for `sendStream` whose transfer can be continued. `fs.createReadStream` cannot skip, and
  * `fs.openAsBlob` of Node.js 20 gets sizes from 4 GiB wrong.
+ *
+ * @throws `unsupported-payload` if the path is not a regular file, and Node.js's own error if it does not exist.
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ * import { fileSource } from "hyroute/node";
+ *
+ * const me = await connect("localhost:8080");
+ * await me.sendStream("hyperty://localhost/bob", fileSource("video.mp4"));
+ * ```
  */
 export function fileSource(path: string): FileSource {
   if (typeof path !== "string" || !path) throw badOption("path", "the path of a file", path);

@@ -13,11 +13,23 @@ const keyFile = "key.pem";
 
 /** Options of `fileStore`. */
 export interface FileStoreOptions {
-  /** Flushes every write to disk, so that a power failure loses nothing either. */
+  /** Flushes every write to disk, so that a power failure loses nothing either. Default false. */
   sync?: boolean;
 }
 
-/** A store in a directory, which is created if needed: `connect(url, { store: fileStore("alice.store") })`. */
+/**
+ * A store in a directory, which is created if needed. `connect` rejects with `store` if the directory is in use,
+ * damaged or not writable (docs/storage.md).
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ * import { fileStore } from "hyroute/node";
+ *
+ * const me = await connect("localhost:8080", { name: "alice", store: fileStore("alice.store") });
+ * console.log(me.restored.length, "messages are pending from the previous run");
+ * ```
+ */
 export function fileStore(directory: string, { sync = false, ...unknown }: FileStoreOptions = {}): Store {
   if (typeof directory !== "string" || !directory) throw badOption("the store's directory", "a path", directory);
   for (const key of Object.keys(unknown)) throw badOption("an option of fileStore", "sync", key);

@@ -14,6 +14,16 @@ const nextCleanups = new Map<string, number>();
 /**
  * Accepts a stream into the file at `path`, which appears or is replaced only when it is complete. If the transfer is
  * cut off, the next offer of the same file continues it, also after a restart.
+ *
+ * @throws `interrupted` if the transfer is cut off, and `store` if the file cannot be written.
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ * import { saveFile } from "hyroute/node";
+ *
+ * const me = await connect("localhost:8080");
+ * me.on("stream", (stream) => saveFile(stream, "inbox/video.mp4"));
+ * ```
  */
 export async function saveFile(stream: IncomingStream, path: string, options?: AcceptOptions): Promise<void> {
   if (!stream?._save) throw badOption("stream", 'the argument of a "stream" handler', stream);

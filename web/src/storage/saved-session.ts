@@ -15,13 +15,15 @@ export const resumedTrace = "# This run resumed from a saved state, so the trace
 /** Incarnations count time in ticks of 16 ms, and two runs must not start in the same one. */
 export const minRunDistance = 32;
 
-/** A message that the former life of a runtime sent, and whose outcome it did not live to hear. */
+/** A message that the previous run of a runtime sent, and whose outcome was still open when that run ended. */
 export interface Restored {
+  /** The address that it was sent from. */
   readonly from: string;
+  /** The address that it was sent to. */
   readonly to: string;
   /** Undefined for a request that was delivered and still waits for its answer. */
   readonly value: unknown;
-  /** What becomes of it, as `send` and `request` say it. It is never an unhandled rejection. */
+  /** Settles as the `send` or `request` would have. It is never an unhandled rejection. */
   readonly outcome: Promise<Sent | Message>;
 }
 

@@ -7,6 +7,7 @@ export type Changes = ReadonlyMap<string, Uint8Array | undefined>;
 export interface Store {
   /** Called first. Fails if another runtime uses the store. `warn` reports records that were lost or discarded. */
   open?(warn?: (text: string) => void): void | Promise<void>;
+  /** Returns a record, or undefined if there is none. */
   get(key: string): Uint8Array | undefined;
   /** Applies all changes or none. They must be durable before anything that is sent afterwards leaves. */
   write(changes: Changes): void;
@@ -15,6 +16,7 @@ export interface Store {
    * platform has that, one write serves all the messages of a task.
    */
   begin?(): void;
+  /** Called when the runtime no longer uses the store. */
   close?(): void;
 }
 

@@ -5,7 +5,7 @@ export interface Refusal {
   headers: Record<string, string | undefined>;
 }
 
-/** Describes the response and its likely cause. stubs/dial.go does the same. */
+/** Describes the response and its likely cause. The Go client does the same. */
 export function describeRefusal(url: URL, refusal: Refusal): string {
   const cause = likelyCause(url, refusal);
   return `the server answered ${refusal.statusCode} ${refusal.statusText}${cause ? `: ${cause}` : ""}`;

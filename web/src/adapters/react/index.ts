@@ -1,4 +1,8 @@
-// The entry point hyroute/react (docs/react.md).
+/**
+ * Hooks for React 18 and later (docs/react.md).
+ *
+ * @module
+ */
 export { useRoomEvent, useRuntimeEvent } from "./use-event.ts";
 export { type UseRoomOptions, type UseRoomResult, useRoom } from "./use-room.ts";
 export { type UseRuntimeOptions, type UseRuntimeResult, useRuntime } from "./use-runtime.ts";

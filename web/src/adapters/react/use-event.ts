@@ -4,7 +4,19 @@ import type { Untyped } from "../../base/message.ts";
 import type { Room, RoomEvents, Runtime, RuntimeEvents } from "../../index.ts";
 import { useLatest } from "./use-latest.ts";
 
-/** Calls the latest render's `handler` for an event of a runtime, while the component is mounted. */
+/**
+ * Calls the latest render's `handler` for an event of a runtime, while the component is mounted.
+ *
+ * @example
+ * ```ts
+ * import type { Runtime } from "hyroute";
+ * import { useRuntimeEvent } from "hyroute/react";
+ *
+ * export function useDoubler(runtime: Runtime | undefined) {
+ *   useRuntimeEvent(runtime, "message", (message) => message.reply(message.value * 2));
+ * }
+ * ```
+ */
 export function useRuntimeEvent<Name extends keyof RuntimeEvents, App = Untyped, Own = Untyped>(
   runtime: Runtime<App, Own> | null | undefined,
   name: Name,
@@ -14,7 +26,22 @@ export function useRuntimeEvent<Name extends keyof RuntimeEvents, App = Untyped,
   useEffect(() => runtime?.on(name, (event) => latest.current(event)), [runtime, name, latest]);
 }
 
-/** Calls the latest render's `handler` for an event of a room, while the component is mounted. */
+/**
+ * Calls the latest render's `handler` for an event of a room, while the component is mounted.
+ *
+ * @example
+ * ```tsx
+ * import type { Room } from "hyroute";
+ * import { useRoomEvent } from "hyroute/react";
+ * import { useState } from "react";
+ *
+ * export function LastLine({ room }: { room: Room<unknown, string> | undefined }) {
+ *   const [line, setLine] = useState("");
+ *   useRoomEvent(room, "message", ({ value }) => setLine(value));
+ *   return <p>{line}</p>;
+ * }
+ * ```
+ */
 export function useRoomEvent<State, Name extends keyof RoomEvents<State>, Value = Untyped>(
   room: Room<State, Value> | null | undefined,
   name: Name,

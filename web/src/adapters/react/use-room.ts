@@ -10,12 +10,15 @@ import { useResource } from "./use-resource.ts";
 /** The options of `join`. Unmounting takes the place of `signal`, and by default there is no deadline. */
 export type UseRoomOptions<State> = Omit<JoinOptions<State>, "signal">;
 
+/** The result of `useRoom`. */
 export interface UseRoomResult<State, Value = Untyped> {
   /** Undefined until the room is joined. */
   readonly room: Room<State, Value> | undefined;
   /** All members, including this one. */
   readonly members: readonly Member<State>[];
+  /** `members` without this one. */
   readonly others: readonly Member<State>[];
+  /** `idle` without a name. Once the room is joined, this is the room's own status. */
   readonly status: "idle" | "joining" | "failed" | Room["status"];
   /** Why joining failed, the room closed, or the latest state was refused. */
   readonly error: HyrouteError | undefined;
@@ -30,7 +33,21 @@ const nobody: readonly never[] = [];
 // How `join` refuses a state.
 const stateErrors = ["too-big", "unsupported-payload", "bad-option"];
 
-/** Stays in a room while the component is mounted. A new `state` is published without rejoining. */
+/**
+ * Stays in a room while the component is mounted. A new `state` is published without rejoining. By default the hook
+ * keeps trying to join. A failure is not thrown, but returned as `error` (docs/react.md).
+ *
+ * @example
+ * ```tsx
+ * import { useRoom, useRuntime } from "hyroute/react";
+ *
+ * export function Members({ name }: { name: string }) {
+ *   const { runtime } = useRuntime("localhost:8080");
+ *   const { members, error } = useRoom(runtime, "lobby", { state: { name } });
+ *   return <p>{error?.message ?? members.map((member) => member.state?.name).join(", ")}</p>;
+ * }
+ * ```
+ */
 export function useRoom<State = unknown, App = Untyped, Name extends NameIn<App, "rooms"> = NameIn<App, "rooms">>(
   runtime: Runtime<App> | null | undefined,
   name: Name | null | undefined,

@@ -8,9 +8,11 @@ import { useResource } from "./use-resource.ts";
 /** The options of `connect`. Unmounting takes the place of `signal`. */
 export type UseRuntimeOptions = Omit<ConnectOptions, "signal">;
 
+/** The result of `useRuntime`. */
 export interface UseRuntimeResult<App = Untyped, Own = Untyped> {
   /** Undefined until `connect` has resolved. It can be used whatever the status. */
   readonly runtime: Runtime<App, Own> | undefined;
+  /** `idle` without a `url`, and `connected` while others can reach the runtime. */
   readonly status: "idle" | "connecting" | "connected" | "reconnecting" | "failed";
   /** Why the status is `failed`. It is cleared if the runtime recovers. */
   readonly error: HyrouteError | undefined;
@@ -24,7 +26,21 @@ const longestRetry = 30_000;
 // A new runtime waits for this, so that it can take over the name and the stored key of the one it replaces.
 let closing: Promise<unknown> = Promise.resolve();
 
-/** Connects while the component is mounted, and again when `url` or the value of an option changes. */
+/**
+ * Connects while the component is mounted, and again when `url` or the value of an option changes. It takes the options
+ * and defaults of `connect`. A failure is not thrown: `status` becomes `failed`, and `error` has the cause
+ * (docs/react.md).
+ *
+ * @example
+ * ```tsx
+ * import { useRuntime } from "hyroute/react";
+ *
+ * export function Connection() {
+ *   const { status, error } = useRuntime("localhost:8080", { name: "alice" });
+ *   return <p>{error?.message ?? status}</p>;
+ * }
+ * ```
+ */
 export function useRuntime<App extends ValidSchema<App> = Untyped, Own extends NameIn<App, "endpoints"> = Untyped>(
   url: string | URL | null | undefined,
   options: UseRuntimeOptions = {},

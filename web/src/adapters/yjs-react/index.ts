@@ -1,4 +1,8 @@
-// The entry point hyroute/yjs/react (docs/yjs.md). It is apart from hyroute/react, which must load without Yjs.
+/**
+ * A React hook for Yjs documents (docs/yjs.md). It is apart from hyroute/react, which must load without Yjs.
+ *
+ * @module
+ */
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
 import { Doc } from "yjs";
 import type { HyrouteError, Runtime } from "../../index.ts";
@@ -6,18 +10,23 @@ import { useResource } from "../react/use-resource.ts";
 import { HyrouteProvider, type ProviderOptions, type ProviderStatus } from "../yjs/index.ts";
 import { dropped, isSaving, keepSaving, resumeSaving, watchSaving } from "./left-documents.ts";
 
+/** Options of `useYjs`. */
 export interface UseYjsOptions extends ProviderOptions {
   /** The document to share. By default the hook makes one for each name. */
   doc?: Doc;
 }
 
+/** The result of `useYjs`. */
 export interface UseYjsResult {
   /** It can be edited from the first render, and stays the same when the runtime changes. */
   readonly doc: Doc;
   /** Undefined until there is a runtime. */
   readonly provider: HyrouteProvider | undefined;
+  /** The provider's status. It is `connecting` while the hook waits for a runtime. */
   readonly status: ProviderStatus;
+  /** True once the document has been loaded. */
   readonly synced: boolean;
+  /** True if the user may only read the document. */
   readonly readOnly: boolean;
   /** Also true while edits to a document that was shown earlier are being saved. */
   readonly hasUnsyncedChanges: boolean;
@@ -33,7 +42,23 @@ const reconnectGrace = 1000;
 // The documents that have had a provider.
 const shared = new WeakSet<Doc>();
 
-/** Shares a Yjs document while the component is mounted. */
+/**
+ * Shares a Yjs document while the component is mounted. It takes the options and defaults of `HyrouteProvider`. A
+ * failure is not thrown, but returned as `error`.
+ *
+ * @example
+ * ```tsx
+ * import { useRuntime } from "hyroute/react";
+ * import { useYjs } from "hyroute/yjs/react";
+ *
+ * export function Notes() {
+ *   const { runtime } = useRuntime("localhost:8080");
+ *   const { doc, synced, error } = useYjs(runtime, "notes", { store: true });
+ *   if (error) return <p>{error.message}</p>;
+ *   return <button disabled={!synced} onClick={() => doc.getArray("notes").push(["new"])}>Add</button>;
+ * }
+ * ```
+ */
 export function useYjs(
   runtime: Runtime | null | undefined,
   name: string | null | undefined,

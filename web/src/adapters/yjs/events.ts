@@ -4,9 +4,12 @@ import { inCurrentZone } from "../../base/frameworks.ts";
 import { report } from "../../base/report.ts";
 import { warnIfUnknown } from "../../base/unknown-names.ts";
 
+/** Whether a provider is in its room. */
 export type ProviderStatus = "connecting" | "connected" | "disconnected";
 
+/** The events of a provider. */
 export interface ProviderEvents {
+  /** `status` has changed. */
   status: { readonly status: ProviderStatus };
   /** `synced` has changed. */
   sync: boolean;

@@ -1,4 +1,8 @@
-// The entry point hyroute/yjs (docs/yjs.md).
+/**
+ * A provider for Yjs documents (docs/yjs.md).
+ *
+ * @module
+ */
 
 import { Awareness } from "y-protocols/awareness";
 import { Doc } from "yjs";
@@ -15,10 +19,11 @@ import { Session } from "./session.ts";
 import type { Storage } from "./storage.ts";
 import { isCounted, Unsaved } from "./unsaved.ts";
 
+/** Options of `HyrouteProvider`. */
 export interface ProviderOptions {
   /** An instance to share with other providers. By default the provider creates one, and destroys it. */
   awareness?: Awareness;
-  /** False waits for a call of `connect`. */
+  /** False waits for a call of `connect`. Default true. */
   connect?: boolean;
   /** As in `Runtime.join`. */
   directLimit?: number;
@@ -26,15 +31,34 @@ export interface ProviderOptions {
   initialContent?: (doc: Doc) => unknown;
   /** As in `Runtime.join`. It encrypts the document and the awareness. */
   secret?: string;
-  /** Keeps the document in the room's log on the node, so that it outlasts its members. */
+  /** Keeps the document in the room's log on the node, so that it outlasts its members. Default false. */
   store?: boolean;
 }
 
 export type { ProviderEvents, ProviderStatus };
 
-/** Shares a Yjs document and its awareness with all providers of the same name, through the room `<name>.yjs`. */
+/**
+ * Shares a Yjs document and its awareness with all providers of the same name, through the room `<name>.yjs`. The
+ * constructor throws `bad-option` for an invalid argument. Later failures, such as `refused` with the reason
+ * `forbidden` or `wrong-secret`, reject `whenSynced` and cause the event `error`.
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ * import { HyrouteProvider } from "hyroute/yjs";
+ * import { Doc } from "yjs";
+ *
+ * const doc = new Doc();
+ * const provider = new HyrouteProvider(await connect("localhost:8080"), "shopping", doc, { store: true });
+ * await provider.whenSynced;
+ * doc.getArray("items").push(["milk"]);
+ * await provider.whenSaved;
+ * ```
+ */
 export class HyrouteProvider {
+  /** The shared document. */
   readonly doc: Doc;
+  /** The members' cursors and other awareness states, for an editor binding. */
   readonly awareness: Awareness;
 
   readonly #name: string;
@@ -94,6 +118,7 @@ export class HyrouteProvider {
     if (connect) this.connect();
   }
 
+  /** Whether the provider is in its room. */
   get status(): ProviderStatus {
     return this.#disconnecting ? "disconnected" : this.#status;
   }
@@ -173,6 +198,7 @@ export class HyrouteProvider {
     return off;
   }
 
+  /** Removes an event handler. */
   off<Name extends keyof ProviderEvents>(name: Name, handler: Handler<Name>): void {
     this.#handlers.remove(name, handler);
   }

@@ -4,7 +4,20 @@ import type { Path } from "../../base/lines.ts";
 import type { Message, Untyped } from "../../base/message.ts";
 import type { RoomLog, RoomLogOptions } from "./stored/types.ts";
 
-/** Options of `join`. */
+/**
+ * Options of `join`. The call rejects with `bad-option` for an invalid option, and with `refused` and a `reason` such
+ * as `forbidden`, `room-full` or `wrong-secret` (docs/rooms.md).
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * const room = await me.join("lobby", { state: { name: "Alice" } });
+ * console.log(room.others.map((member) => member.state?.name));
+ * await room.leave();
+ * ```
+ */
 export interface JoinOptions<State = unknown> {
   /** What the others see as this member's `state`: at most 4 KiB of JSON, 127 levels deep. */
   state?: State;
@@ -50,7 +63,9 @@ export type LeaveReason = "left" | "lost" | "slow" | "forbidden" | "removed";
 
 /** A message from another member. */
 export interface RoomMessage<State = unknown, Value = Untyped> extends Pick<Message<Value>, "value" | "from" | "user"> {
+  /** The sender. */
   readonly member: Member<State>;
+  /** How the message arrived. */
   readonly path: Path;
   /** False if it was sent to this member alone. */
   readonly broadcast: boolean;
@@ -62,7 +77,9 @@ export interface RoomMessage<State = unknown, Value = Untyped> extends Pick<Mess
 export interface RoomEvents<State = unknown, Value = Untyped> {
   /** If a handler returns a promise, later events wait for it. */
   message: RoomMessage<State, Value>;
+  /** Another member has joined. Members who were there first are in `others`, and cause no event. */
   join: Member<State>;
+  /** Another member has left, or the node has removed it. */
   leave: Member<State> & { readonly reason: LeaveReason };
   /** The `state` or `readOnly` of another member has changed. */
   state: Member<State>;
@@ -82,12 +99,15 @@ export interface RoomSendOptions {
 
 /** A membership in a room. Each sender's messages reach each member once and in order, or the member gets `gap`. */
 export interface Room<State = unknown, Value = Untyped> {
+  /** The name that was passed to `join`. */
   readonly name: string;
+  /** This member. */
   readonly self: Member<State>;
   /** All members including `self`, in the order they joined. It is the same array until something changes. */
   readonly members: readonly Member<State>[];
   /** `members` without `self`. */
   readonly others: readonly Member<State>[];
+  /** `reconnecting` while the room has no connection to the node, and `closed` once the membership is over. */
   readonly status: "joined" | "reconnecting" | "closed";
   /** Who copies this member's messages for the others: the member itself, or the node. */
   readonly fanout: "direct" | "node";
@@ -100,22 +120,89 @@ export interface Room<State = unknown, Value = Untyped> {
   /** Resolves when the messages so far are with their recipients or, on leaving, with the node. @internal */
   settled(): Promise<void>;
   /**
-   * Sends a value of at most 1 MiB to all of `others`. Resolves when it is queued and the fastest member is within
-   * 1 MiB of it, so awaiting it gives back-pressure but no receipt. A read-only member is refused.
+   * Sends a value of at most 1 MiB to all of `others`. Resolves when it is queued and the fastest member is within 1
+   * MiB of it, so awaiting it gives back-pressure but no receipt. It has no deadline.
+   *
+   * @throws `too-big` or `unsupported-payload` for the value, `too-many` if 16 MiB are pending, and `refused` with the
+   * reason `read-only` for a read-only member.
+   * @example
+   * ```ts
+   * import { connect } from "hyroute";
+   *
+   * const me = await connect("localhost:8080");
+   * const room = await me.join("lobby");
+   * await room.broadcast({ text: "hello" });
+   * await room.broadcast({ x: 10, y: 20 }, { latest: "cursor" });
+   * ```
    */
   broadcast(value: Value, options?: RoomSendOptions): Promise<void>;
-  /** Like `broadcast`, and in order with it, to one member: the object, its `id` or its `address`. */
+  /**
+   * Like `broadcast`, and in order with it, to one member: the object, its `id` or its `address`.
+   *
+   * @throws The errors of `broadcast`, and `not-found` if `to` is not one of `others`.
+   * @example
+   * ```ts
+   * import { connect } from "hyroute";
+   *
+   * const me = await connect("localhost:8080");
+   * const room = await me.join("lobby");
+   * room.on("join", (member) => room.send(member, "welcome"));
+   * ```
+   */
   send(to: Member<State> | string, value: Value, options?: RoomSendOptions): Promise<void>;
-  /** Replaces this member's state. Resolves when the node has it, or a later one. A refusal undoes it. */
+  /**
+   * Replaces this member's state. Resolves when the node has it, or a later one. A refusal undoes it.
+   *
+   * @throws `too-big` beyond 4 KiB of JSON.
+   * @example
+   * ```ts
+   * import { connect } from "hyroute";
+   *
+   * const me = await connect("localhost:8080");
+   * const room = await me.join("lobby");
+   * await room.setState({ name: "Alice", typing: true });
+   * ```
+   */
   setState(state: State): Promise<void>;
   /**
    * Ends another member's membership, which needs the permission `manage`. Its room closes with the reason `removed`.
    * The object or its `id` also works while the member is lost, and keeps it from returning.
+   *
+   * @throws `not-found` if there is no such member, and `refused` with the reason `forbidden` without the permission.
    */
   remove(member: Member<State> | string): Promise<void>;
-  /** Opens the log that the node keeps for this room, which exists from the first append. Call it once. */
+  /**
+   * Opens the log that the node keeps for this room, which exists from the first append. Call it once. By default,
+   * entries also travel straight between the members, and the node has 30 s to answer (docs/stored-rooms.md).
+   *
+   * @throws `refused` with a reason such as `forbidden` or `log-deleted`.
+   * @example
+   * ```ts
+   * import { connect } from "hyroute";
+   *
+   * const me = await connect("localhost:8080");
+   * const room = await me.join("lobby");
+   * const log = await room.openLog();
+   * await log.append({ text: "hello" });
+   * for await (const item of log.read({ follow: false })) {
+   *   if (item.type === "entry") console.log(item.value.text);
+   * }
+   * ```
+   */
   openLog(options?: RoomLogOptions): Promise<RoomLog>;
-  /** Adds an event handler and returns a function that removes it. */
+  /**
+   * Adds an event handler and returns a function that removes it.
+   *
+   * @example
+   * ```ts
+   * import { connect } from "hyroute";
+   *
+   * const me = await connect("localhost:8080");
+   * const room = await me.join("lobby");
+   * const stop = room.on("message", ({ member, value }) => console.log(member.address, value));
+   * room.on("close", stop);
+   * ```
+   */
   on<Name extends keyof RoomEvents>(
     name: Name,
     handler: (event: RoomEvents<State, Value>[Name]) => unknown,

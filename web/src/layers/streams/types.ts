@@ -8,6 +8,7 @@ export type StreamSource =
 /** An address, or something that has one, such as a member of a room. */
 export type StreamTarget = string | { readonly address: string };
 
+/** How far a stream has got. */
 export interface StreamProgress {
   /** At the sender: the bytes that have arrived. At the receiver: the bytes that were read. */
   readonly bytes: number;
@@ -25,7 +26,20 @@ export interface AcceptOptions {
   signal?: AbortSignal;
 }
 
-/** Options of `sendStream`. */
+/**
+ * Options of `sendStream`. The call rejects like `send`, with `declined` if the receiver refuses, and with
+ * `interrupted` if the transfer is cut off (docs/streams.md).
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * await me.sendStream("hyperty://localhost/bob", new File(["hello"], "notes.txt"), {
+ *   progress: ({ bytes, size }) => console.log(`${bytes} of ${size}`),
+ * });
+ * ```
+ */
 export interface StreamOptions extends AcceptOptions {
   /** Default: the name of a `File`. */
   name?: string;
@@ -45,21 +59,39 @@ export interface StreamOptions extends AcceptOptions {
 
 /** The result of a stream that the receiver has read to its end. */
 export interface StreamSent {
+  /** The length of the stream. */
   readonly bytes: number;
 }
 
-/** An offered stream. Call one of its four methods, `receiveFile` or `saveFile`, in the handler or later. */
+/**
+ * An offered stream. Call one of its four methods, `receiveFile` or `saveFile`, in the handler or later.
+ *
+ * @example
+ * ```ts
+ * import { connect } from "hyroute";
+ *
+ * const me = await connect("localhost:8080");
+ * me.on("stream", async (stream) => {
+ *   if ((stream.size ?? Infinity) > 100e6) return stream.decline("needs a size of 100 MB at most");
+ *   const blob = await stream.blob();
+ *   console.log(stream.name, blob.size);
+ * });
+ * ```
+ */
 export interface IncomingStream {
   /** The sender's verified address. */
   readonly from: string;
+  /** The address that the stream was offered to. */
   readonly to: string;
   /** The sender's user, as verified by this runtime's node. */
   readonly user: string | undefined;
   /** Chosen by the sender, so not safe to use as a path. Empty if there is none. */
   readonly name: string;
+  /** The media type that the sender stated. */
   readonly type: string;
   /** If present, a stream of any other length fails. */
   readonly size: number | undefined;
+  /** The sender's `metadata` option. */
   readonly metadata: unknown;
   /** Aborts when the stream fails, even before it is accepted. Its reason is a `HyrouteError`. */
   readonly signal: AbortSignal;

@@ -1,4 +1,4 @@
-import { connect, type Queue, type Runtime } from "hyroute";
+import { connect, type Queue, type Runtime, type Schema } from "hyroute";
 import { same } from "./same";
 import type { App, Order } from "./schema";
 
@@ -28,3 +28,11 @@ partly.queue(name).consume(({ value }) => same<typeof value, unknown>(true));
 partly.topic(name).publish(1);
 partly.send(name, 1);
 (await partly.join(name)).broadcast(1);
+
+interface OnlyTopics extends Schema {
+  topics: { news: string };
+}
+const inherited = await connect<OnlyTopics>("localhost");
+inherited.topic("news").publish(1); // TS2345
+inherited.queue(name).send(1);
+inherited.send(name, 1);

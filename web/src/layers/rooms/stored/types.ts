@@ -23,7 +23,7 @@ export interface RoomLogOptions {
 export interface RoomLogReadOptions {
   /** The `position` of an item. By default the reader begins at the start. */
   after?: string | undefined;
-  /** With false, the reader ends after the item `current`. */
+  /** With false, the reader ends after the item `current`. By default it goes on with new entries. */
   follow?: boolean;
   /** Ends the reader. */
   signal?: AbortSignal;
@@ -37,7 +37,9 @@ export interface RoomLogInfo {
   readonly durable: boolean;
   /** How many entries follow the snapshot. */
   readonly entries: number;
+  /** The size of those entries. */
   readonly entryBytes: number;
+  /** The size of the snapshot. */
   readonly snapshotBytes: number;
   /** The limit on both together. */
   readonly maxBytes: number;
@@ -83,7 +85,11 @@ export interface RoomLog {
   readonly info: RoomLogInfo;
   /** How many appends have not settled. */
   readonly pending: number;
-  /** Adds a value of at most 8 MiB. Resolves when it is stored, however long the node is away. It counts once. */
+  /**
+   * Adds a value of at most 8 MiB. Resolves when it is stored, however long the node is away. It counts once.
+   *
+   * @throws `too-big` for the value, `too-many` if 32 MiB are pending, and `refused` with a reason such as `log-full`.
+   */
   append(value: unknown): Promise<void>;
   /**
    * Yields each entry once, in the order of its writer. Throws `refused` with the reason `log-lost` if the log that it
