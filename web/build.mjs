@@ -16,6 +16,7 @@ import { basename, dirname, extname, join, relative, resolve, sep } from "node:p
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
 import { build } from "esbuild";
+import { collectManual, linkMentions } from "./manual.mjs";
 
 const web = fileURLToPath(new URL(".", import.meta.url));
 const dist = join(web, "dist");
@@ -159,6 +160,22 @@ function buildTypes() {
   writeFileSync(join(dist, "types/jest.d.cts"), "export {};\n");
 }
 
+/** Copies the manual into the package, and links the doc comments to that copy. */
+function writeManual() {
+  const folder = join(dist, "manual");
+  const manual = collectManual();
+  for (const [path, content] of manual) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), content);
+  }
+  const declarations = readdirSync(join(dist, "types"), { recursive: true }).filter((name) => name.endsWith(".d.ts"));
+  for (const name of declarations) {
+    const path = join(dist, "types", name);
+    const way = relative(dirname(path), folder).replaceAll(sep, "/");
+    writeFileSync(path, linkMentions(readFileSync(path, "utf8"), manual, way));
+  }
+}
+
 /** Writes a .br beside each served file. The module takes seconds to compress, so the last build's results are reused. */
 function compress() {
   const cache = join(web, "node_modules/.cache/brotli");
@@ -190,4 +207,5 @@ await Promise.all([buildForJest(), buildPage()]);
 writeLicenses(library);
 copyFileSync(module, join(dist, "hyroute.wasm"));
 buildTypes();
+writeManual();
 compress();
