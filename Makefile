@@ -27,6 +27,8 @@ sources = $(shell find $(1) \( -name node_modules -o -name dist -o -name testdat
 go_sources := $(call sources,cmd host identity internal node p2p runtime stubs web,-name '*.go') go.mod go.sum web/package.json
 module_sources := $(call sources,runtime wasm,-name '*.go') go.mod
 web_sources := $(call sources,web,-name '*.ts' -o -name '*.mjs' -o -name '*.js' -o -name '*.css' -o -name '*.html' -o -name '*.json') index.html
+# The npm package contains the manual.
+manual_sources := $(call sources,docs,-name '*') $(wildcard *.md */README.md examples/*/README.md)
 # The end-to-end tests need Linux network namespaces.
 portable := $(patsubst %,./%/...,cmd host identity internal node p2p runtime stubs wasm web)
 # The core, its simulator and the module tools run on one goroutine, so the race detector has nothing to find there.
@@ -42,7 +44,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links damage needs clean
+.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links damage needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -62,7 +64,7 @@ web/node_modules/.package-lock.json: web/package-lock.json
 	cd web && npm ci --ignore-scripts --no-audit --no-fund
 	@touch $@
 
-web/dist/.built: web/node_modules/.package-lock.json $(web_sources) bin/hyroute.wasm
+web/dist/.built: web/node_modules/.package-lock.json $(web_sources) $(manual_sources) bin/hyroute.wasm
 	cd web && npm run --silent build
 	@touch $@
 
@@ -82,6 +84,13 @@ dist: bin/hyroute.wasm web/dist/.built ## build one binary with the demo page in
 	$(build_release) -o dist/hyroute ./cmd/hyroute
 	cd web && npm pack --silent --pack-destination ../dist
 	@ls -l dist
+
+docs: web/node_modules/.package-lock.json site/node_modules/.package-lock.json ## build the manual and the TypeScript reference as a static site in dist/site
+	node site/build.mjs
+
+site/node_modules/.package-lock.json: site/package-lock.json
+	cd site && npm ci --ignore-scripts --no-audit --no-fund
+	@touch $@
 
 release: bin/hyroute.wasm web/dist/.built ## build dist/release: a binary for each of PLATFORMS, the npm tarball and SHA256SUMS
 	@rm -rf dist/release && mkdir -p dist/release
@@ -335,6 +344,9 @@ openapi: bin/hyroute ## run Schemathesis against the HTTP API, with EXAMPLES=200
 
 kubernetes: ## validate deploy/kubernetes on an API server (needs etcd, Kubernetes' servers and kubectl)
 	deploy/kubernetes/validate
+
+docs-test: docs needs ## check the site's links, and use it in Chromium
+	node --test --test-reporter=spec site/site.test.mjs
 
 monitoring: ## test the alert rules and the dashboard's queries with promtool
 	@.ci/needs monitoring
