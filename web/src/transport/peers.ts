@@ -271,7 +271,7 @@ export class Peers {
     const entry = this.#find(peer, attempt);
     if (!entry) return false;
     if (kind === "extra") {
-      entry.connections.signalled(value);
+      entry.connections.extras.signalled(value);
       return true;
     }
     if (kind === "answer") {
