@@ -30,7 +30,7 @@ func (l *listener) saveStream(folder *host.SaveFolder, s *host.IncomingStream) e
 	from := s.From
 	if s.User != "" {
 		line["user"] = s.User
-		from = from + " (" + s.User + ")"
+		from += " (" + s.User + ")"
 	}
 	if s.Metadata != nil {
 		line["metadata"] = s.Metadata

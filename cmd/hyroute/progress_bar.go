@@ -48,7 +48,9 @@ func (b *progressBar) track(resumed *int64) (update func(bytes, size int64), don
 			b.transfers = map[*transfer]struct{}{}
 		}
 		if t.start.IsZero() {
-			t.start, t.resumed, b.transfers[t] = now, *resumed, struct{}{}
+			t.start = now
+			t.resumed = *resumed
+			b.transfers[t] = struct{}{}
 		}
 		t.bytes = max(bytes, t.resumed)
 		t.size = size

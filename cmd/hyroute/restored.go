@@ -17,7 +17,8 @@ func (s *sender) restored(ctx context.Context, r *host.Runtime) error {
 		o := s.outcomeOf(x.Draft.To, receipt, err)
 		o.Restored = true
 		if answer := x.Answer(); answer != nil {
-			o.Path, o.Answer = answer.Path, jsonValue(answer)
+			o.Path = answer.Path
+			o.Answer = jsonValue(answer)
 		}
 		if s.json {
 			failed = errors.Join(failed, s.line(o))

@@ -243,7 +243,8 @@ func (s *sender) outcomeOf(to string, receipt host.Receipt, err error) outcome {
 		o.Outcome = "delivered"
 	}
 	if err != nil {
-		o.Outcome, o.Error = "failed", err.Error()
+		o.Outcome = "failed"
+		o.Error = err.Error()
 		if e, ok := errors.AsType[*host.Error](err); ok {
 			o.Code = e.Code
 			o.Maybe = e.Maybe
@@ -265,7 +266,9 @@ func (s *sender) ask(ctx context.Context, r *host.Runtime, to string, value any)
 	if s.json {
 		o := s.outcomeOf(to, host.Receipt{Delivered: true, Took: time.Since(start)}, err)
 		if answer != nil {
-			o.Path, o.Answer, o.User = answer.Path, jsonValue(answer), answer.User
+			o.Path = answer.Path
+			o.Answer = jsonValue(answer)
+			o.User = answer.User
 		}
 		return errors.Join(s.line(o), err)
 	}

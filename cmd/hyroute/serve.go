@@ -100,9 +100,12 @@ func logReload(logger *slog.Logger, file string, err error) {
 
 // startupLines returns the lines that say where the node listens. Scripts parse them, so their wording must not change.
 func startupLines(s *server.Server, config server.Config) (lines []string) {
-	host, web, socket := reachable(s.Addr(server.HTTP)), "http://", "ws://"
+	host := reachable(s.Addr(server.HTTP))
+	web := "http://"
+	socket := "ws://"
 	if strings.HasPrefix(s.URL(), "wss:") {
-		web, socket = "https://", "wss://"
+		web = "https://"
+		socket = "wss://"
 	}
 	if config.Web != nil {
 		lines = append(lines, "The page is at "+web+host)

@@ -40,7 +40,9 @@ func (o *storageOptions) apply(c *server.Config) {
 			list[i] = strings.TrimSpace(list[i])
 		}
 	}
-	c.Cluster, c.NATS, c.ClusterTimeout = unlessZero(o.cluster), unlessZero(o.nats), o.timeout
+	c.Cluster = unlessZero(o.cluster)
+	c.NATS = unlessZero(o.nats)
+	c.ClusterTimeout = o.timeout
 }
 
 func unlessZero[T any](value T) *T {

@@ -85,7 +85,8 @@ func (o *tokenOptions) sign(warnings io.Writer) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	o.Audience, o.Issuer = cmp.Or(o.Audience, section.Audience), cmp.Or(o.Issuer, section.Issuer)
+	o.Audience = cmp.Or(o.Audience, section.Audience)
+	o.Issuer = cmp.Or(o.Issuer, section.Issuer)
 	o.Expires = time.Now().Add(o.ttl)
 	o.ClaimNames = section.Claims
 	o.Algorithm = section.Algorithm
