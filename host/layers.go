@@ -26,7 +26,9 @@ type layers struct {
 
 func newLayers(r *Runtime) *layers {
 	ls := &layers{port: newPort(r)}
-	ls.queues, ls.rooms, r.streams = queues.New(ls.port), rooms.New(ls.port), streams.New(ls.port, publicError)
+	ls.queues = queues.New(ls.port)
+	ls.rooms = rooms.New(ls.port)
+	r.streams = streams.New(ls.port, publicError)
 	ls.all = []layer.Layer{ls.queues, ls.rooms, r.streams}
 	ls.close = sync.OnceValue(func() error {
 		errs := layer.Close(ls.port, ls.all...)

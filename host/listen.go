@@ -76,7 +76,8 @@ func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
 	return func(yield func(*Message) bool) {
 		e.handled()
 		e.receiver.retire(&e.runtime.workers)
-		w, goroutine := &worker{mailbox: &e.mailbox}, goroutineID()
+		w := &worker{mailbox: &e.mailbox}
+		goroutine := goroutineID()
 		e.mailbox.join(w)
 		defer e.mailbox.leave(w)
 		e.runtime.workers.add(goroutine, w)

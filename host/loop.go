@@ -52,8 +52,11 @@ const (
 
 func newLoop(r *Runtime, first *stubs.Socket, kept *persistence, guessed bool) *loop {
 	l := &loop{runtime: r, persistence: kept, queries: newQueries(), guess: domainGuess{active: guessed}}
-	l.clock, l.outbox, l.deliveries = newCoreClock(l), newOutbox(l), newDeliveries(l)
-	l.endpoints, l.transports = newEndpointTable(l), newTransports(l, first)
+	l.clock = newCoreClock(l)
+	l.outbox = newOutbox(l)
+	l.deliveries = newDeliveries(l)
+	l.endpoints = newEndpointTable(l)
+	l.transports = newTransports(l, first)
 	kept.attach(l)
 	return l
 }

@@ -111,7 +111,8 @@ func (b *mailbox) finish(w *worker) {
 	}
 	if others := b.behind[m.key]; len(others) > 0 {
 		b.enqueue(others[0])
-		others[0], b.behind[m.key] = nil, others[1:]
+		others[0] = nil
+		b.behind[m.key] = others[1:]
 	} else {
 		delete(b.behind, m.key)
 	}

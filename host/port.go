@@ -114,7 +114,8 @@ func (p *port) Send(m layer.Outgoing, done func(error)) {
 	if m.Until != nil {
 		stop = context.AfterFunc(m.Until, func() { p.runtime.inbox.put(abandoned{out}) })
 	}
-	out.event.Size, out.watcher = len(out.content), &postWatcher{m.Left, func(err error) {
+	out.event.Size = len(out.content)
+	out.watcher = &postWatcher{m.Left, func(err error) {
 		stop()
 		if err == nil && m.Took != nil {
 			m.Took(string(out.path))

@@ -47,7 +47,8 @@ func (p *Properties) writeHeaders(out *message.Properties) error {
 		if kind == "" {
 			return badOption("property %q must be a string, bool, float, or integer within int64, got %T", key, p.Values[key])
 		}
-		out.Headers, out.Types = append(out.Headers, [2]string{key, text}), append(out.Types, kind)
+		out.Headers = append(out.Headers, [2]string{key, text})
+		out.Types = append(out.Types, kind)
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.Headers)) {
 		if _, typed := p.Values[key]; !typed {
@@ -122,7 +123,8 @@ func newDelivered(x *message.DestinationDelivery, body []byte) *Delivered {
 		d.Values = map[string]any{}
 	}
 	for i, h := range slices.Backward(x.Headers) { // of repeated headers the first wins, as in STOMP
-		d.Headers[h[0]], d.Values[h[0]] = h[1], h[1]
+		d.Headers[h[0]] = h[1]
+		d.Values[h[0]] = h[1]
 		if i < len(x.Types) {
 			d.Values[h[0]] = parseProperty(h[1], x.Types[i])
 		}

@@ -14,8 +14,10 @@ func (r *Runtime) PostRequest(d Draft) *Sent {
 		within = answerTime
 	}
 	return r.post(d, func(c *message.Content, p *posted) {
-		c.Request, c.ID = true, r.lastID.Add(1)
-		p.request, p.event.Answer = c.ID, milliseconds(within)
+		c.Request = true
+		c.ID = r.lastID.Add(1)
+		p.request = c.ID
+		p.event.Answer = milliseconds(within)
 	})
 }
 

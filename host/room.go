@@ -147,7 +147,8 @@ func (r *Room) send(ctx context.Context, to uint64, value any) error {
 		if latest.Key == "" || len(latest.Key) > roomwire.MaxKey || !utf8.ValidString(latest.Key) {
 			return badOption("Latest.Key must have 1 to %d bytes of UTF-8, got %.40q", roomwire.MaxKey, latest.Key)
 		}
-		slot.Key, value = latest.Key, latest.Value
+		slot.Key = latest.Key
+		value = latest.Value
 	}
 	form, body, err := r.runtime.encode(value)
 	switch raw, isRaw := value.(json.RawMessage); {

@@ -242,7 +242,8 @@ func (l *loop) awake(before *former) ([]engine.Effect, error) {
 	if err != nil {
 		return nil, fmt.Errorf("host: start the core: %w", err)
 	}
-	l.machine, l.trace = m, newTrace(o.Trace, &config, effects)
+	l.machine = m
+	l.trace = newTrace(o.Trace, &config, effects)
 	l.clock.begin(now)
 	if err := l.persistence.keepState(); err != nil {
 		return nil, errors.Join(&Error{Code: NotStored, Err: err}, m.Close())

@@ -173,8 +173,11 @@ func (r *Runtime) Ask(ctx context.Context, d Draft) (*Message, error) {
 		heard = newProgress()
 	}
 	s := r.post(d, func(c *message.Content, p *posted) {
-		c.Request, c.ID = true, r.lastID.Add(1)
-		p.request, p.event.Answer, p.progress = c.ID, milliseconds(within), heard
+		c.Request = true
+		c.ID = r.lastID.Add(1)
+		p.request = c.ID
+		p.event.Answer = milliseconds(within)
+		p.progress = heard
 	})
 	if s.posted == nil {
 		return nil, s.err

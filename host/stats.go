@@ -71,7 +71,9 @@ func (r *Runtime) Stats(ctx context.Context) (Stats, error) {
 			})
 			return false
 		}
-		stats.Dropped, stats.Paths, peers = effect.(*engine.Stats).Dropped, l.queries.pathsTaken(), l.transports.peerStubs()
+		stats.Dropped = effect.(*engine.Stats).Dropped
+		stats.Paths = l.queries.pathsTaken()
+		peers = l.transports.peerStubs()
 		return true
 	}))
 	if err != nil {

@@ -196,7 +196,8 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		case stubs.Disconnected:
 			t.permits.closed(number, p.peer)
 		case stubs.Failed:
-			p.failed, e.Failure = true, p.stub.Failure()
+			p.failed = true
+			e.Failure = p.stub.Failure()
 		}
 		w.tell(e)
 	}
