@@ -89,6 +89,8 @@ func WaitError(ctx context.Context, p Port) *Error {
 // lost.
 func Undelivered(ctx context.Context, p Port, to, what string) *Error {
 	e := WaitError(ctx, p)
-	e.To, e.Reason, e.Err = to, "undelivered", fmt.Errorf("could not deliver %s: %w", what, e.Err)
+	e.To = to
+	e.Reason = "undelivered"
+	e.Err = fmt.Errorf("could not deliver %s: %w", what, e.Err)
 	return e
 }
