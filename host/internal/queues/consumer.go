@@ -177,7 +177,8 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 	outcome := message.DestinationRequest{Do: "accept", To: c.endpoint.Address(), Delivery: head.Delivery}
 	if err != nil {
 		c.returns.add(head)
-		outcome.Do, outcome.Reason = "return", fmt.Sprintf("%.256v", err)
+		outcome.Do = "return"
+		outcome.Reason = fmt.Sprintf("%.256v", err)
 	}
 	x.work.Update(func() { x.acks++ })
 	x.acknowledge(x.outgoing(&outcome, nil))
