@@ -113,7 +113,8 @@ func (s *Incoming) take(p []byte) (n int, complete bool) {
 		n += copied
 		s.pieces[0] = s.pieces[0][copied:]
 		if len(s.pieces[0]) == 0 {
-			s.pieces[0], s.pieces = nil, s.pieces[1:]
+			s.pieces[0] = nil
+			s.pieces = s.pieces[1:]
 		}
 	}
 	s.read += int64(n)

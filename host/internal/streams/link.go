@@ -73,7 +73,8 @@ func newLink(owner *Layer, key key, local, remote string, offer Offer) *link {
 // send posts a packet, and fails the stream if the packet is not delivered. left is called as the packet leaves the
 // session's queue, and settled receives the outcome. Both may be nil.
 func (l *link) send(packet Packet, left func(), settled func(error)) {
-	packet.ID, packet.FromReceiver = l.key.id, l.key.incoming()
+	packet.ID = l.key.id
+	packet.FromReceiver = l.key.incoming()
 	m := layer.Outgoing{
 		From: l.local, To: l.remote, Body: packet.Header(), Tail: packet.Body, Control: Code, Left: left,
 		Lane: "hyroute.stream-control", Deadline: l.offer.timeout(), RelayOnly: l.offer.RelayOnly,
@@ -196,7 +197,8 @@ func (l *link) abort(reason, text string, err error) {
 // close ends the stream because its runtime is closing.
 func (l *link) close(cause *layer.Error) {
 	err := *cause
-	err.To, err.Maybe = l.remote, l.inDoubt.Load()
+	err.To = l.remote
+	err.Maybe = l.inDoubt.Load()
 	l.abort("peer-lost", "it was closed", &err)
 }
 

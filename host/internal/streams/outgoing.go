@@ -141,7 +141,8 @@ func (s *outgoing) wait(ctx context.Context, transfer Transfer) error {
 		case <-link.ctx.Done():
 		case <-ctx.Done():
 			err := layer.WaitError(ctx, link.owner.port)
-			err.To, err.Maybe = link.remote, link.inDoubt.Load()
+			err.To = link.remote
+			err.Maybe = link.inDoubt.Load()
 			link.abort("cancelled", "", err)
 		}
 		outcome := context.Cause(link.ctx)
