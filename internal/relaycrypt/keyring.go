@@ -57,7 +57,8 @@ func (r *keyring) rotate(now time.Time) {
 	if err != nil {
 		panic("relaycrypt: " + err.Error()) // only where X25519 is disabled
 	}
-	r.current, r.previous = newGeneration(r.owner, private, now), r.current
+	r.previous = r.current
+	r.current = newGeneration(r.owner, private, now)
 }
 
 // deleteOld deletes the previous prekey once it is older than keyLife. After system sleep, waiting for the next

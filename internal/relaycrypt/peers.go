@@ -120,7 +120,8 @@ func (h *handles) define(handle uint64, url address.Address) {
 	if old := h.targets[handle].url; h.byURL[old] == handle {
 		delete(h.byURL, old)
 	}
-	h.targets[handle], h.byURL[url] = target{url: url}, handle
+	h.targets[handle] = target{url: url}
+	h.byURL[url] = handle
 }
 
 // url returns the address of a handle, or the zero address if the handle is undefined.
