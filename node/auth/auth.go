@@ -67,7 +67,9 @@ func New(rules *Rules, o Options) *Authenticator {
 		logins: map[*Login]struct{}{}, runtimes: map[address.Address]*Login{}, accounts: map[accountKey]*account{},
 	}
 	a.pending = pendingTable{auth: a, sources: map[string]*pendingSource{}, remotes: map[string][]*PendingSocket{}}
-	a.logouts.auth, a.logouts.times, rules.logouts = a, map[string]time.Time{}, &a.logouts
+	a.logouts.auth = a
+	a.logouts.times = map[string]time.Time{}
+	rules.logouts = &a.logouts
 	a.rules.Store(rules)
 	return a
 }

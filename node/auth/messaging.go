@@ -104,7 +104,8 @@ func (m *messaging) profile(a attributes) (p *profile, problem error) {
 				}
 			}
 			slices.Sort(wants)
-			side.wants, side.has = append(side.wants, wants), append(side.has, a.values(to.claim))
+			side.wants = append(side.wants, wants)
+			side.has = append(side.has, a.values(to.claim))
 		}
 		p.sides = append(p.sides, side)
 	}

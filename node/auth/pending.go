@@ -53,7 +53,9 @@ func (a *Authenticator) AwaitLogin(protocol, remote string, close func()) (s *Pe
 	if a.exempt(remote) {
 		return nil, true
 	}
-	t, name, ceiling := &a.pending, sourceOf(remote), a.pendingCeiling()
+	t := &a.pending
+	name := sourceOf(remote)
+	ceiling := a.pendingCeiling()
 	s = &PendingSocket{table: t, client: Client{Protocol: protocol, Remote: remote}, close: close}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -154,7 +156,8 @@ func (t *pendingTable) setBusy(s *PendingSocket, busy bool) {
 		s.source.idle.Remove(s.place)
 		s.place = nil
 	default:
-		s.since, s.place = time.Now(), s.source.idle.PushBack(s)
+		s.since = time.Now()
+		s.place = s.source.idle.PushBack(s)
 		t.closeExcess(s.source)
 	}
 }

@@ -62,7 +62,8 @@ func NewRules(domain string, c destinations.Config) (*Rules, error) {
 		if err := u.NormalizeRights(r.syntax); err != nil {
 			return nil, err
 		}
-		r.users[u.Name], r.decoy = &u, cmp.Or(r.decoy, u.Passcode)
+		r.users[u.Name] = &u
+		r.decoy = cmp.Or(r.decoy, u.Passcode)
 		for _, id := range u.Keys {
 			r.holders[id] = &u
 		}

@@ -71,7 +71,8 @@ func (t template) expand(a attributes, literal func(string) string) ([]string, e
 	for n := range texts {
 		rest := n
 		for i, claim := range claims {
-			chosen[claim], rest = values[i][rest%len(values[i])], rest/len(values[i])
+			chosen[claim] = values[i][rest%len(values[i])]
+			rest = rest / len(values[i])
 		}
 		texts[n] = parts[0]
 		for i, claim := range t.claims {

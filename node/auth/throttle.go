@@ -27,7 +27,9 @@ type throttle struct {
 // due. mu is held.
 func (t *throttle) keys(source, name string) (ofSource, ofName uint64) {
 	if time.Since(t.start) >= failureWindow || len(t.counts) >= maxFailureKeys {
-		t.start, t.seed, t.counts = time.Now(), maphash.MakeSeed(), map[uint64]int{}
+		t.start = time.Now()
+		t.seed = maphash.MakeSeed()
+		t.counts = map[uint64]int{}
 	}
 	return maphash.String(t.seed, source), maphash.String(t.seed, source+" "+name)
 }

@@ -63,7 +63,8 @@ func (t Token) claims() (jwt.MapClaims, error) {
 	}
 	c := jwt.MapClaims{"sub": t.User, "iat": time.Now().Unix()}
 	maps.Copy(c, t.Claims)
-	c[user], c["exp"] = t.User, t.Expires.Add(time.Second-1).Unix() // exp has whole seconds: round up
+	c[user] = t.User
+	c["exp"] = t.Expires.Add(time.Second - 1).Unix() // exp has whole seconds: round up
 	if t.Issuer != "" {
 		c["iss"] = t.Issuer
 	}
