@@ -118,11 +118,13 @@ func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, fi
 			done, err = mv.perform()
 			return err
 		}); err != nil {
-			full[mv.to], first = true, cmp.Or(first, fmt.Errorf("%s: %w", mv.to.label, err))
+			full[mv.to] = true
+			first = cmp.Or(first, fmt.Errorf("%s: %w", mv.to.label, err))
 		} else if done {
 			moved++
 		} else { // the message may only have been paged out, so read its position again
-			at[d.Message.Priority()], left = d.number-1, left+1
+			at[d.Message.Priority()] = d.number - 1
+			left++
 		}
 	}
 	return moved, first
@@ -189,7 +191,9 @@ func (mv *move) findSubscription(f *failure) error {
 	if q == nil || q.bindings.find(f.filter) == nil {
 		return ErrNoOrigin
 	}
-	mv.to, mv.via, mv.settings = q, q.bindings.find(f.filter), b.addresses.settingsByName(f.original.To.Name)
+	mv.to = q
+	mv.via = q.bindings.find(f.filter)
+	mv.settings = b.addresses.settingsByName(f.original.To.Name)
 	return nil
 }
 

@@ -59,7 +59,8 @@ func (cp *capacity) refuse(limit limitName, limits *quota, messages []*Message) 
 		cp.full.room = make(chan struct{})
 	}
 	for _, m := range messages {
-		cp.full.messages, cp.full.bytes = cp.full.messages+1, cp.full.bytes+m.size()
+		cp.full.messages++
+		cp.full.bytes += m.size()
 	}
 	return cp.full
 }
@@ -83,7 +84,9 @@ func (cp *capacity) measure(limits *quota, extra allowance, messages []*Message)
 	most := cp.maxima(&limits.settings)
 	ring := cp.q.options.ring > 0 && !slices.ContainsFunc(messages, (*Message).delayed)
 	if ring { // a ring drops waiting messages to make room, but cannot drop unacknowledged ones
-		count, bytes, messages = count-cp.q.backlog.count(), bytes-cp.q.backlog.size(), messages[len(messages)-1:]
+		count -= cp.q.backlog.count()
+		bytes -= cp.q.backlog.size()
+		messages = messages[len(messages)-1:]
 	}
 	if limits.messages == 0 && len(messages) > 1 {
 		// A transaction of more than maxMessages can enter an empty queue if consumers take the excess at once.

@@ -152,7 +152,9 @@ func (t *transaction) planPublish(p *addressState, m *Message) error {
 		return nil
 	})
 	t.growth[d.Payer] += d.Quota
-	t.cost, t.disk, t.holding = t.cost+d.Memory, t.disk+d.Disk, max(t.holding, d.Held)
+	t.cost += d.Memory
+	t.disk += d.Disk
+	t.holding = max(t.holding, d.Held)
 	return err
 }
 
@@ -160,7 +162,8 @@ func (t *transaction) planPublish(p *addressState, m *Message) error {
 func (t *transaction) expect(x target, topic *Settings, m *Message) {
 	key := assuredKey{queue: x.queue}
 	if x.quotaFor(topic) != x.queue.capacity.limits() {
-		key.binding, key.settings = x.activeBinding, *topic
+		key.binding = x.activeBinding
+		key.settings = *topic
 	}
 	if t.assured == nil {
 		t.assured = map[assuredKey]*assuredSends{}

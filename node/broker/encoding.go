@@ -68,7 +68,9 @@ func (x Encoded) Decode(d *journal.Decoder) {
 	d.Flags(&m.Text, &m.Stored, &m.Durable, &m.BodyInAMQP)
 	m.QoS = uint8(d.Uint())
 	m.SetPriority(int(d.Uint()))
-	m.Expires, m.Timestamp, m.DeliverAt = d.Time(), d.Int(), d.Int()
+	m.Expires = d.Time()
+	m.Timestamp = d.Int()
+	m.DeliverAt = d.Int()
 	d.Strings(&m.ContentType, &m.ReplyTo, &m.CorrelationID, &m.Group, &m.Origin, &m.User, &m.ID, &m.Type)
 	for i := range d.Count() {
 		m.Headers = append(m.Headers, Header{})
@@ -128,7 +130,10 @@ func appendSettings(e journal.Encoder, s Settings) journal.Encoder {
 }
 
 func readSettings(d *journal.Decoder) (s Settings) {
-	s.Messages, s.Bytes, s.Attempts, s.Rest = int(d.Int()), int(d.Int()), int(d.Int()), time.Duration(d.Int())
+	s.Messages = int(d.Int())
+	s.Bytes = int(d.Int())
+	s.Attempts = int(d.Int())
+	s.Rest = time.Duration(d.Int())
 	s.DeadLetter = d.Destination()
 	d.Flags(&s.PerBinding)
 	// A limit equal to its default counts as unset, because some releases store the defaults as numbers.

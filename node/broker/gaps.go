@@ -83,7 +83,8 @@ func (g *gaps) checkRoom(p *placement) error {
 	}
 	r := p.request()
 	if p.stored() { // a stored message is paged out at once if memory is short
-		r.Memory, r.Held = stubCost, q.capacity.memory()
+		r.Memory = stubCost
+		r.Held = q.capacity.memory()
 	}
 	r.Disk = 0
 	if _, err := q.broker.admission().Admit(r); err != nil {

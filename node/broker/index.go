@@ -73,7 +73,8 @@ func (ix *bindingIndex) match(sets []*bindingSet, topic address.Destination, s a
 		return sets
 	}
 	search := patternSearch{trie: &ix.patterns, one: string([]byte{s.One}), any: string([]byte{s.Any})}
-	start, words := &ix.patterns.root, s.Split(topic.Name)
+	start := &ix.patterns.root
+	words := s.Split(topic.Name)
 	for hidden := s.HiddenWords(topic.Name); hidden > 0 && start != nil; hidden-- {
 		start = ix.patterns.child(start, words[0])
 		words = words[1:]

@@ -182,7 +182,8 @@ func (l *loader) loadSize() int {
 }
 
 func (l *loader) begin(holder *Delivery, lent bool) *load {
-	x, size := &load{group: holder.group, priority: holder.Message.Priority(), number: holder.number}, l.loadSize()
+	x := &load{group: holder.group, priority: holder.Message.Priority(), number: holder.number}
+	size := l.loadSize()
 	if lent {
 		size = maxAhead / 4
 	}

@@ -123,7 +123,8 @@ func (d *publishRequest) copy(t *target, topic *Settings, m *Message) {
 		d.Quota += r.Quota
 	}
 	if d.all || t.assured && !r.Overdraw {
-		d.Memory, d.Held = d.Memory+t.copyCost(m), max(d.Held, r.Held)
+		d.Memory += t.copyCost(m)
+		d.Held = max(d.Held, r.Held)
 	}
 }
 
@@ -141,7 +142,8 @@ func (d *publishRequest) retain(b *Memory, p *addressState, m *Message) {
 		d.Reserve = true
 	}
 	if d.all {
-		d.Memory, d.Held = d.Memory+indexCost(p.Name, b.syntax()), max(d.Held, budget.Idle)
+		d.Memory += indexCost(p.Name, b.syntax())
+		d.Held = max(d.Held, budget.Idle)
 	}
 }
 

@@ -46,11 +46,20 @@ type queue struct {
 
 func newQueue(b *Memory, serial uint64, of address.Destination, id ID, transient bool) *queue {
 	q := &queue{broker: b, serial: serial, of: of, id: id, label: labelOf(of, id), options: readOptions(of)}
-	q.transient, q.bindings, q.capacity, q.billing = transient, newQueueBindings(q), newCapacity(q), newBilling(q)
-	q.backlog, q.delayed, q.expiry = newBacklog(q), newSchedule(q), newExpiry(q)
-	q.pager, q.loader, q.failed = newPager(q), newLoader(q), newFailedMessages(q)
-	q.consumers, q.browsers = newConsumerSet(q), newBrowserSet(q)
-	q.dispatcher, q.unacked = newDispatcher(q), newUnacked(q)
+	q.transient = transient
+	q.bindings = newQueueBindings(q)
+	q.capacity = newCapacity(q)
+	q.billing = newBilling(q)
+	q.backlog = newBacklog(q)
+	q.delayed = newSchedule(q)
+	q.expiry = newExpiry(q)
+	q.pager = newPager(q)
+	q.loader = newLoader(q)
+	q.failed = newFailedMessages(q)
+	q.consumers = newConsumerSet(q)
+	q.browsers = newBrowserSet(q)
+	q.dispatcher = newDispatcher(q)
+	q.unacked = newUnacked(q)
 	return q
 }
 
@@ -85,7 +94,8 @@ func readOptions(d address.Destination) (o options) {
 	if d.Parameters == "" {
 		return o
 	}
-	o.firstOnly, o.purge = d.Parameter("exclusive") == "true", d.Parameter("purge-on-no-consumers") == "true"
+	o.firstOnly = d.Parameter("exclusive") == "true"
+	o.purge = d.Parameter("purge-on-no-consumers") == "true"
 	o.valueKey = d.Parameter("last-value-key")
 	o.lastValue = o.valueKey != "" || d.Parameter("last-value") == "true"
 	o.most, _ = strconv.Atoi(d.Parameter("max-consumers"))

@@ -140,11 +140,13 @@ func (r *restorer) recordConfigured() {
 }
 
 func (r *restorer) readAddress(e *journal.Entry, d *journal.Decoder) bool {
-	b, a := r.broker, Address{Destination: d.Destination(), Settings: readSettings(d)}
+	b := r.broker
+	a := Address{Destination: d.Destination(), Settings: readSettings(d)}
 	a.Settings = b.addresses.configured(a.Name, a.Settings)
 	_ = b.addresses.create(b, a, true) // cannot fail with force
 	p := b.addresses.find(a.Destination)
-	p.entry, r.places[e.ID()] = e, p
+	p.entry = e
+	r.places[e.ID()] = p
 	if p.Parameters != a.Parameters {
 		r.redeclared = append(r.redeclared, redeclaration{e, journal.Address, encodeAddress(p)})
 	}
@@ -152,7 +154,10 @@ func (r *restorer) readAddress(e *journal.Entry, d *journal.Decoder) bool {
 }
 
 func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
-	b, of, id, settings := r.broker, d.Destination(), readID(d), readSettings(d)
+	b := r.broker
+	of := d.Destination()
+	id := readID(d)
+	settings := readSettings(d)
 	_, q, _ := b.addresses.lookup(of)
 	switch p := b.addresses.find(of); {
 	case of == (address.Destination{}):
@@ -163,7 +168,8 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 	case q == nil:
 		return false
 	}
-	q.entry, r.queues[e.ID()] = e, q
+	q.entry = e
+	r.queues[e.ID()] = q
 	if q.of.Parameters != of.Parameters {
 		r.redeclared = append(r.redeclared, redeclaration{e, journal.Queue, encodeQueue(q)})
 	}
@@ -171,7 +177,9 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 }
 
 func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
-	b, q, binding := r.broker, r.queues[d.Uint()], readFilter(d)
+	b := r.broker
+	q := r.queues[d.Uint()]
+	binding := readFilter(d)
 	var selector, data string
 	d.Strings(&binding.NoLocal, &selector, &data)
 	if data != "" {
@@ -187,7 +195,8 @@ func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
 	}
 	_ = q.bindings.add(binding, true) // cannot fail with force
 	x := q.bindings.find(binding.Filter)
-	x.entry, x.storedScope = e, appendScope(nil, x.scope())
+	x.entry = e
+	x.storedScope = appendScope(nil, x.scope())
 	return true
 }
 
@@ -232,7 +241,8 @@ func (r *restorer) readRetained() error {
 	var all []referrer
 	for _, e := range r.journal.Recovered(journal.Retained) {
 		fields := e.Fields()
-		p, message := r.places[fields.Uint()], fields.Uint()
+		p := r.places[fields.Uint()]
+		message := fields.Uint()
 		if err := entryError(fields, e.ID(), journal.Retained); err != nil {
 			return err
 		}
@@ -257,7 +267,8 @@ func (r *restorer) readDeliveries(items []journal.Item) error {
 	all := make([]referrer, 0, len(items))
 	for _, item := range items {
 		fields := item.Fields()
-		q, message := r.queues[fields.Uint()], fields.Uint()
+		q := r.queues[fields.Uint()]
+		message := fields.Uint()
 		if err := entryError(fields, item.ID, journal.Delivery); err != nil {
 			return err
 		}
@@ -275,7 +286,9 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	d := &Delivery{Giver: q, stored: &storedDelivery{entry: entry, content: body.content}}
-	d.number, d.since, d.Attempt = fields.Uint(), fields.Uint(), int(fields.Uint())
+	d.number = fields.Uint()
+	d.since = fields.Uint()
+	d.Attempt = int(fields.Uint())
 	var retained bool
 	fields.Flags(&d.Again, &d.stored.shared, &retained)
 	d.Message = asDelivered(m, retained)

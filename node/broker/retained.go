@@ -124,7 +124,8 @@ func (ix *retainedIndex) set(b *Memory, p *addressState, m *Message, body *share
 		ix.count++
 	}
 	r.release(b)
-	r.Message, r.share = m, body.hold()
+	r.Message = m
+	r.share = body.hold()
 	r.usage = admission.Quotas.Charge(payer, m.quotaSize(), r.usage)
 	if b.journal != nil {
 		b.journal.Delete(r.entry)

@@ -60,7 +60,8 @@ func (s *scan) advance() bool {
 	s.match = nil
 	s.page = nil
 	for set := waiting.used; set != 0; set = set.rest() {
-		c, level := &s.cursors[set.highest()], waiting.level(set.highest())
+		c := &s.cursors[set.highest()]
+		level := waiting.level(set.highest())
 		for d := c.next(level); d != nil; d = c.next(level) {
 			if d.page != nil {
 				s.page = d

@@ -63,7 +63,9 @@ func (b *Memory) States() []State {
 func (q *queue) report(s *State) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	s.Waiting, s.Held, s.Consumers = q.unassigned(), q.held(), len(q.consumers.active())
+	s.Waiting = q.unassigned()
+	s.Held = q.held()
+	s.Consumers = len(q.consumers.active())
 }
 
 // Configure implements Broker.
@@ -92,7 +94,9 @@ func (b *Memory) Stats() Stats {
 	}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	s.Addresses, s.Queues = b.addresses.count(), b.queues.count()
-	s.Bindings, s.Retained = b.index.size(), b.retained.size()
+	s.Addresses = b.addresses.count()
+	s.Queues = b.queues.count()
+	s.Bindings = b.index.size()
+	s.Retained = b.retained.size()
 	return s
 }
