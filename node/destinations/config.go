@@ -299,7 +299,8 @@ func (r *rules) settingsOf(name string) broker.Settings {
 		if !r.syntax.Match(x.Match, name) {
 			continue
 		}
-		s.Messages, s.Bytes = cmp.Or(s.Messages, x.MaxMessages), cmp.Or(s.Bytes, x.MaxBytes)
+		s.Messages = cmp.Or(s.Messages, x.MaxMessages)
+		s.Bytes = cmp.Or(s.Bytes, x.MaxBytes)
 		s.WhenFull = cmp.Or(s.WhenFull, fullPolicies[strings.ToLower(x.WhenFull)])
 		if x.MaxDeliveryAttempts != 0 && !attempts {
 			s.Attempts = max(0, x.MaxDeliveryAttempts)

@@ -254,7 +254,9 @@ func (x *rules) read(t *transport, q *Request) (res Resolution, err error) {
 		if q.Name != "" {
 			return res, refuse(address.MalformedName, "dynamic-with-address")
 		}
-		res.Routing, res.Temporary, res.Name = cmp.Or(said, address.Anycast), true, temporaryName(q.Owner)
+		res.Routing = cmp.Or(said, address.Anycast)
+		res.Temporary = true
+		res.Name = temporaryName(q.Owner)
 		return res, nil
 	}
 	if q.Name == "" && q.Transport == AMQP && q.Use == Send {
@@ -362,7 +364,8 @@ func (r *Resolver) find(x *rules, t *transport, q *Request, res Resolution) (Res
 
 func (r *Resolver) create(x *rules, a broker.Address) error {
 	d := a.Destination
-	a.Queue, a.Settings = "", x.settingsOf(d.Name)
+	a.Queue = ""
+	a.Settings = x.settingsOf(d.Name)
 	if err := r.broker.Create(a); err != nil || d.Queue == "" {
 		return err
 	}
