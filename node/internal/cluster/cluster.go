@@ -67,7 +67,8 @@ func Join(ctx context.Context, c Config) (*Member, error) {
 		return nil, fmt.Errorf("load the registry: %w", err)
 	}
 	ctx, m.cancel = context.WithCancel(context.Background())
-	m.bus, m.store = newBus(m.mesh), newStore(ctx, b, f.replica, m.mesh, cmp.Or(c.Entries, defaultEntries))
+	m.bus = newBus(m.mesh)
+	m.store = newStore(ctx, b, f.replica, m.mesh, cmp.Or(c.Entries, defaultEntries))
 	m.group.Go(func() { f.run(ctx) })
 	return m, nil
 }

@@ -140,7 +140,8 @@ func (r *replica) takeTombstone(before time.Time) (t tombstone, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ok = len(r.tombstones) > 0 && r.tombstones[0].seen.Before(before); ok {
-		t, r.tombstones = r.tombstones[0], r.tombstones[1:]
+		t = r.tombstones[0]
+		r.tombstones = r.tombstones[1:]
 	}
 	return t, ok
 }

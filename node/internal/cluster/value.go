@@ -51,7 +51,9 @@ func valueOf(e *engine.Entry) value {
 
 func encode(url address.Address, e *engine.Entry) ([]byte, error) {
 	v := valueOf(e)
-	v.Format, v.Write, v.URL = valueFormat, rand.Text(), url.String()
+	v.Format = valueFormat
+	v.Write = rand.Text()
+	v.URL = url.String()
 	return json.Marshal(v)
 }
 
