@@ -44,7 +44,8 @@ func readReport(record []byte) (r report, ok bool) {
 	if len(record) < reportHead || (len(record)-reportHead)%8 != 0 {
 		return r, false
 	}
-	r.id, r.version = binary.BigEndian.Uint64(record), binary.BigEndian.Uint64(record[8:])
+	r.id = binary.BigEndian.Uint64(record)
+	r.version = binary.BigEndian.Uint64(record[8:])
 	r.standing = standing(record[16])
 	r.owner = record[17]&1 != 0
 	for id := range slices.Chunk(record[reportHead:], 8) {

@@ -295,7 +295,8 @@ func (m *Mesh) receive(packet []byte) {
 
 func (m *Mesh) add(id, epoch uint64) *Peer {
 	p := newPeer(m, id, epoch)
-	m.peers[id], m.epoch = p, max(m.epoch, epoch)
+	m.peers[id] = p
+	m.epoch = max(m.epoch, epoch)
 	m.group.Go(p.write)
 	return p
 }
