@@ -75,7 +75,8 @@ func (s *stream) read() (batch, bool) {
 	}
 	for {
 		s.mu.Lock()
-		b, ended := s.unread, s.eof || s.ctx.Err() != nil
+		b := s.unread
+		ended := s.eof || s.ctx.Err() != nil
 		s.unread = batch{}
 		s.mu.Unlock()
 		if len(b.bytes) > 0 || ended {
