@@ -79,7 +79,9 @@ func (t *logTracker) restore(e *journal.Entry, d *journal.Decoder) {
 	var room string
 	d.Strings(&room)
 	s, _ := t.state(room)
-	s.entry, s.changed, s.deleted = e, d.Uint(), d.Uint()
+	s.entry = e
+	s.changed = d.Uint()
+	s.deleted = d.Uint()
 	d.Require(s.changed != s.deleted)
 	t.changes = max(t.changes, s.changed, s.deleted)
 }
@@ -128,7 +130,9 @@ func (t *logTracker) event(s *logState, change *uint64, next time.Time) event {
 			t.store(s, ticket)
 		}
 		if !next.IsZero() {
-			s.notBefore, t.ready, t.waiting = next, t.ready[1:], append(t.waiting, s)
+			s.notBefore = next
+			t.ready = t.ready[1:]
+			t.waiting = append(t.waiting, s)
 		}
 	}
 	return e

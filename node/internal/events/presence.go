@@ -74,7 +74,8 @@ func (t *presenceTracker) setLive(p *presence, live bool, now time.Time) {
 	unlink(&t.departures, &p.departure)
 	p.live = live
 	if !live {
-		p.since, p.absence = now, t.absences.PushBack(p)
+		p.since = now
+		p.absence = t.absences.PushBack(p)
 	}
 }
 

@@ -96,7 +96,8 @@ func New(o Options) (*Publisher, error) {
 func (p *Publisher) restore(e *journal.Entry) error {
 	switch d := e.Fields(); d.Uint() {
 	case sequenceEntry:
-		p.outbox.stored, p.outbox.sequence = e, d.Int()
+		p.outbox.stored = e
+		p.outbox.sequence = d.Int()
 		return d.Err()
 	case presenceEntry:
 		p.presence.restore(e, readSubject(d))
