@@ -112,7 +112,8 @@ func (c *consumer) nextFlow() *message.DestinationRequest {
 	defer c.mu.Unlock()
 	f := c.unsent
 	c.unsent = message.Flow{}
-	f.Through, f.Close = c.received, c.closed
+	f.Through = c.received
+	f.Close = c.closed
 	switch {
 	case c.closed:
 		for d, r := range c.held {
@@ -122,7 +123,8 @@ func (c *consumer) nextFlow() *message.DestinationRequest {
 			c.forget(d)
 		}
 	case c.received >= c.promised:
-		f.Through, f.Drain = c.received+uint64(min(c.credit, pullWindow)), c.drain != nil
+		f.Through = c.received + uint64(min(c.credit, pullWindow))
+		f.Drain = c.drain != nil
 	}
 	return &message.DestinationRequest{Do: "flow", To: c.request.To, Epoch: c.epoch, Flow: &f}
 }
@@ -227,7 +229,9 @@ func (c *consumer) admit(d *broker.Delivery, r receipt) bool {
 		c.exhausted = false
 		return false
 	}
-	c.received, c.held[d], c.ready = r.number, r, append(c.ready, d)
+	c.received = r.number
+	c.held[d] = r
+	c.ready = append(c.ready, d)
 	c.deliver()
 	c.progress()
 	return true

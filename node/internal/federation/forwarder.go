@@ -149,7 +149,8 @@ func (x *forward) request(p *peer) *message.DestinationRequest {
 	q := &message.DestinationRequest{
 		Do: "send", ID: x.id, At: p.name(x.to), TTL: nativewire.TTL(m), Properties: nativewire.Properties(m),
 	}
-	q.Retain, q.ReplyTo = m.Retain, withHost(m.ReplyTo, p.runtime.Domain())
+	q.Retain = m.Retain
+	q.ReplyTo = withHost(m.ReplyTo, p.runtime.Domain())
 	if now := time.Now().UnixMilli(); m.DeliverAt > now {
 		q.Delay = m.DeliverAt - now
 	}
@@ -234,7 +235,8 @@ func (f *forwarder) rewind() {
 	f.mu.Unlock()
 	for i, x := range flight {
 		if _, err := x.call.wait(context.Background()); i == 0 || errors.Is(err, errRestarted) {
-			x.call, x.doubt = call{}, x.doubt || errors.Is(err, broker.ErrDoubt)
+			x.call = call{}
+			x.doubt = x.doubt || errors.Is(err, broker.ErrDoubt)
 		}
 	}
 	f.mu.Lock()
@@ -246,7 +248,8 @@ func (f *forwarder) rewind() {
 func (f *forwarder) remove(x *forward) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.queue[0], f.queue = nil, f.queue[1:]
+	f.queue[0] = nil
+	f.queue = f.queue[1:]
 	f.posted--
 	f.inFlight -= x.size
 }

@@ -47,7 +47,8 @@ func (o *outlet) wake() {
 func (o *outlet) deliver() {
 	for ; o.credit > 0 && len(o.ready) > 0; o.credit-- {
 		o.receiver.Deliver(o.ready[0])
-		o.ready[0], o.ready = nil, o.ready[1:]
+		o.ready[0] = nil
+		o.ready = o.ready[1:]
 	}
 }
 
