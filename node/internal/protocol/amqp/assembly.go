@@ -36,7 +36,7 @@ func (a *assembly) add(payload []byte, more bool, limit int, account *budget.Acc
 		a.err = account.Reserve(len(payload) + partCost)
 		if a.err == nil {
 			a.parts = append(a.parts, bytes.Clone(payload))
-			a.charged = a.charged + len(payload) + partCost
+			a.charged += len(payload) + partCost
 			return nil
 		}
 	}

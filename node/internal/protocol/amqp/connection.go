@@ -126,7 +126,8 @@ func (c *connection) open(refusal error) error {
 	if err == nil {
 		err = codec.Decode(f.Body, &o)
 	}
-	idle, frameSize := time.Duration(o.IdleTimeout)*time.Millisecond, o.MaxFrameSize.Or(math.MaxUint32)
+	idle := time.Duration(o.IdleTimeout) * time.Millisecond
+	frameSize := o.MaxFrameSize.Or(math.MaxUint32)
 	switch {
 	case err != nil || refusal != nil:
 		return cmp.Or(err, refusal)
@@ -143,7 +144,8 @@ func (c *connection) open(refusal error) error {
 		taken.Info = codec.NewMap(codec.NewSymbol("invalid-field"), codec.NewSymbol("container-id"))
 		return taken
 	}
-	c.origin, c.jms = c.container.origin(), o.Properties.Get("product").Is("QpidJMS")
+	c.origin = c.container.origin()
+	c.jms = o.Properties.Get("product").Is("QpidJMS")
 	c.heartbeat = idle / 4
 	c.input.limit = maxFrameSize
 	c.output.frameSize = int(min(frameSize, math.MaxInt32))

@@ -173,7 +173,8 @@ func (l *consumerLink) pump() {
 				l.drain.stale = true
 				continue
 			}
-			l.credit, l.count = l.credit-1, l.count+1
+			l.credit--
+			l.count++
 		}
 		t.sendFrame()
 	}
@@ -194,7 +195,9 @@ func (l *consumerLink) pump() {
 // remaining link credit and reports that in a flow frame.
 func (l *consumerLink) continueDrain() {
 	if l.credit == 0 || l.drain.exhausted {
-		l.credit, l.count, l.drain = 0, l.count+l.credit, drainState{}
+		l.count += l.credit
+		l.credit = 0
+		l.drain = drainState{}
 		l.sendFlow(true)
 		return
 	}

@@ -68,7 +68,8 @@ func (l *link) open(a *codec.Attach, cost int) error {
 func answerTo(a *codec.Attach) *codec.Attach {
 	answer := &codec.Attach{Name: a.Name, Handle: a.Handle, Receiver: !a.Receiver, SenderSettleMode: a.SenderSettleMode}
 	if a.Receiver {
-		answer.ReceiverSettleMode, answer.InitialDeliveryCount = a.ReceiverSettleMode, codec.Some(0)
+		answer.ReceiverSettleMode = a.ReceiverSettleMode
+		answer.InitialDeliveryCount = codec.Some(0)
 	}
 	return answer
 }

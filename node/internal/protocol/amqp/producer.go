@@ -43,7 +43,8 @@ func attachProducer(base *link, a *codec.Attach) (err error) {
 	if err != nil {
 		return err
 	}
-	answer.Source, answer.MaxMessageSize = a.Source, uint64(c.server.messageSize())
+	answer.Source = a.Source
+	answer.MaxMessageSize = uint64(c.server.messageSize())
 	l.role = l
 	l.count = a.InitialDeliveryCount.N
 	l.session.send(answer)
@@ -99,7 +100,9 @@ func (l *producerLink) transfer(t *codec.Transfer, f *frame) error {
 		return errorf(codec.TransferLimitExceeded, "the client sent a message without link credit")
 	default:
 		*in = assembly{receipt: receipt{id: t.DeliveryID.N}, active: true}
-		l.credit, l.count, l.unanswered = l.credit-1, l.count+1, l.unanswered+1
+		l.credit--
+		l.count++
+		l.unanswered++
 	}
 	in.settled = in.settled || t.Settled
 	in.active = t.More && !t.Aborted
@@ -184,7 +187,8 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 	}
 	s.route = l.route
 	if l.relay {
-		to, hint := parsed.Properties.To, convert.DestinationType(parsed)
+		to := parsed.Properties.To
+		hint := convert.DestinationType(parsed)
 		if to.IsNull() {
 			return s, errorf(codec.InvalidField, `a message on a link without a target address needs the "to" property`)
 		}
@@ -232,7 +236,8 @@ func retryIfSwept(try func(again bool) error) error {
 
 // forward sends a message to a peer node without waiting for the answer.
 func (l *producerLink) forward(r receipt, s send) error {
-	c, cost := l.connection, s.cost()
+	c := l.connection
+	cost := s.cost()
 	if err := c.account.Reserve(cost); err != nil {
 		return err
 	}

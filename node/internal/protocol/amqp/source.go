@@ -66,7 +66,8 @@ func (s *source) open(l *link, a *codec.Attach) (t codec.Source, err error) {
 	priority, _ := strconv.Atoi(s.from.Parameter("consumer-priority")) // checked when the name was read
 	s.options.Priority = cmp.Or(int(a.Properties.Get("priority").Int()), priority)
 	if s.isTopic() {
-		s.durable, s.shared = t.Durable > 0 && t.ExpiryPolicy == "never", t.Capabilities.Has("shared")
+		s.durable = t.Durable > 0 && t.ExpiryPolicy == "never"
+		s.shared = t.Capabilities.Has("shared")
 	}
 	s.guard = s.connection.server.Resolver.Guard(s.connection.login, s.use, s.from)
 	if s.shared {

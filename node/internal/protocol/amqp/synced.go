@@ -65,7 +65,8 @@ func (c *syncedConn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.waiting.len() > 0 {
-		horizon, data := c.waiting.first().horizon, c.waiting.first().data
+		horizon := c.waiting.first().horizon
+		data := c.waiting.first().data
 		if c.err == nil {
 			c.mu.Unlock()
 			err := c.send(horizon, *data)

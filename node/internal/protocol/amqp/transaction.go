@@ -60,7 +60,9 @@ func (t *transaction) addSend(s send) error {
 	if err := c.account.Reserve(cost); err != nil {
 		return err
 	}
-	t.sends, t.size, c.transactions.size = append(t.sends, s), t.size+cost, c.transactions.size+cost
+	t.sends = append(t.sends, s)
+	t.size += cost
+	c.transactions.size += cost
 	return nil
 }
 

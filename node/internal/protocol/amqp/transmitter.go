@@ -31,7 +31,8 @@ func (t *transmitter) admits(l *consumerLink) bool {
 	switch {
 	case t.session.window == 0 || t.link != nil && t.link != l:
 		if !l.stalled {
-			l.stalled, t.stalled = true, append(t.stalled, l)
+			l.stalled = true
+			t.stalled = append(t.stalled, l)
 		}
 	case t.session.connection.output.size() >= writeBatch:
 		l.schedule()
