@@ -67,7 +67,9 @@ func DecodeDisposition(v Value, d *Disposition) error {
 		d.Last, i = commonUint(b, i)
 		d.Settled, i = commonFlag(b, i)
 		if first.Set && i < len(b) {
-			d.Receiver, d.First, d.State = true, first.N, Trusted(b[i:])
+			d.Receiver = true
+			d.First = first.N
+			d.State = Trusted(b[i:])
 			return nil
 		}
 	}

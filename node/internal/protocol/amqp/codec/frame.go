@@ -54,7 +54,8 @@ func FrameSize(header []byte, limit int) (int, error) {
 
 // ParseFrame validates a whole frame whose header has passed FrameSize. It does not look at the payload.
 func ParseFrame(b []byte) (f Frame, err error) {
-	f.Type, f.Channel = b[5], binary.BigEndian.Uint16(b[6:])
+	f.Type = b[5]
+	f.Channel = binary.BigEndian.Uint16(b[6:])
 	if body := b[4*int(b[4]):]; len(body) > 0 {
 		if f.Body, f.Payload, err = Split(body); err == nil && f.Body.Kind() != Described {
 			err = malformed("a frame must start with a performative")
