@@ -19,7 +19,8 @@ var failureKeys = []string{broker.OriginalAddress, broker.OriginalQueue, broker.
 // failure headers also become application properties.
 func appendRevised(b []byte, m *broker.Message, bare []byte) (head, rest []byte) {
 	properties, rest := cutSection(bare, codec.TypeProperties)
-	stale, dead := m.Expires.IsZero() && hasExpiry(properties), m.Header(broker.OriginalAddress) != ""
+	stale := m.Expires.IsZero() && hasExpiry(properties)
+	dead := m.Header(broker.OriginalAddress) != ""
 	if !stale && !dead {
 		return b, bare
 	}

@@ -105,7 +105,9 @@ func decodeBody(m *broker.Message, parsed *codec.Message) {
 			m.Body = append(m.Body, part.Bytes()...)
 		}
 	case parsed.BodyCount <= 1 && (body.IsNull() || body.IsText() || body.Kind() == codec.Binary):
-		m.Body, m.Text, m.BodyInAMQP = body.Bytes(), body.IsText(), true
+		m.Body = body.Bytes()
+		m.Text = body.IsText()
+		m.BodyInAMQP = true
 	default:
 		if text, ok := bodyAsJSON(parsed); ok {
 			m.Body = text
