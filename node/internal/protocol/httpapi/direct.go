@@ -215,7 +215,10 @@ func deliveryFailure(err, ended error) *response {
 		}
 	case known:
 	case errors.Is(ended, auth.ErrDenied):
-		status, p.Code, p.Reason, p.Text = 401, "unauthorized", "login-required", ended.Error()
+		status = 401
+		p.Code = "unauthorized"
+		p.Reason = "login-required"
+		p.Text = ended.Error()
 	default:
 		status = 503
 		p.Code = "no-message-node"

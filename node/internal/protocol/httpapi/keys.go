@@ -57,10 +57,12 @@ func (o *outcome) encode(r *response) []byte {
 }
 
 func decodeOutcome(e *journal.Entry) (*outcome, error) {
-	o, d := &outcome{stored: e, result: &response{}, done: make(chan struct{})}, e.Fields()
+	o := &outcome{stored: e, result: &response{}, done: make(chan struct{})}
+	d := e.Fields()
 	var id, digest, body string
 	d.Strings(&id, &digest, &o.user)
-	o.expires, o.result.status = d.Time(), int(d.Uint())
+	o.expires = d.Time()
+	o.result.status = int(d.Uint())
 	d.Strings(&o.result.contentType, &body)
 	o.result.body = []byte(body)
 	d.Require(copy(o.id[:], id)+copy(o.digest[:], digest) == 2*len(o.id))

@@ -103,7 +103,8 @@ func (r *route) match(path string) (parameters [2]string, ok bool) {
 		if end <= 0 {
 			return parameters, false
 		}
-		parameters[i], path = path[:end], path[end:]
+		parameters[i] = path[:end]
+		path = path[end:]
 	}
 }
 

@@ -29,7 +29,9 @@ func (s *shares) add(o *outcome) {
 		s.byUser[o.user] = own
 		heap.Push(&s.largest, own)
 	}
-	own.outcomes, own.cost, s.cost = append(own.outcomes, o), own.cost+o.cost(), s.cost+o.cost()
+	own.outcomes = append(own.outcomes, o)
+	own.cost += o.cost()
+	s.cost += o.cost()
 	heap.Fix(&s.largest, own.index)
 }
 
@@ -46,8 +48,10 @@ func (s *shares) takeExpired(now time.Time) (expired []*outcome) {
 
 func (s *shares) takeOldest(own *share) *outcome {
 	o := own.outcomes[0]
-	own.outcomes[0], own.outcomes = nil, own.outcomes[1:]
-	own.cost, s.cost = own.cost-o.cost(), s.cost-o.cost()
+	own.outcomes[0] = nil
+	own.outcomes = own.outcomes[1:]
+	own.cost -= o.cost()
+	s.cost -= o.cost()
 	if len(own.outcomes) > 0 {
 		heap.Fix(&s.largest, own.index)
 	} else {
@@ -76,6 +80,7 @@ func (h *shareHeap) Push(x any) {
 
 func (h *shareHeap) Pop() any {
 	last := (*h)[len(*h)-1]
-	(*h)[len(*h)-1], *h = nil, (*h)[:len(*h)-1]
+	(*h)[len(*h)-1] = nil
+	*h = (*h)[:len(*h)-1]
 	return last
 }

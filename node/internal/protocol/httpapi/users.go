@@ -60,7 +60,9 @@ func rightsHint(user *destinations.User, s address.Syntax) string {
 }
 
 func (s *Service) listUsers(c *call) *response {
-	login, resolver, presence := c.caller.login, s.options.Queues.Resolver, s.options.Auth.Presence()
+	login := c.caller.login
+	resolver := s.options.Queues.Resolver
+	presence := s.options.Auth.Presence()
 	err := login.MayUseDestinations()
 	if err == nil {
 		err = login.Allow(0)
