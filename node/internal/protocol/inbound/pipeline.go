@@ -59,7 +59,8 @@ func (p *Pipeline) complete(source *Reader, s *pipelinedSend, result error) {
 				source.Stop(p.failure)
 			}
 		}
-		p.sends[0], p.sends = nil, p.sends[1:]
+		p.sends[0] = nil
+		p.sends = p.sends[1:]
 		<-p.window
 		p.pending.Done()
 	}
