@@ -93,7 +93,8 @@ func Message(p *message.Properties, body []byte, user string) (*broker.Message, 
 }
 
 func restore(m *broker.Message, t *message.Transit) error {
-	m.Durable, m.Expires = t.Persistent, Expiry(t.TTL)
+	m.Durable = t.Persistent
+	m.Expires = Expiry(t.TTL)
 	if len(t.AMQP) == 0 {
 		return nil
 	}
