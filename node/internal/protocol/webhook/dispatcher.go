@@ -297,7 +297,8 @@ func (x *dispatcher) request(ctx context.Context, j *job, config *Config) {
 
 // finish settles a job whose request has ended, or delays it.
 func (x *dispatcher) finish(j *job) {
-	x.running, x.sending = x.running-1, x.sending-j.sendingSize()
+	x.running--
+	x.sending -= j.sendingSize()
 	x.throttle.note(j.outcome, time.Now())
 	switch j.outcome.result {
 	case Delivered:

@@ -49,7 +49,10 @@ func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, bo
 		e.Timestamp = time.Unix(0, at).UTC().Format("2006-01-02T15:04:05.000Z")
 	}
 	data := &e.Data
-	data.Destination, data.User, data.ContentType, data.Headers = to.String(), m.User, m.ContentType, headersOf(m)
+	data.Destination = to.String()
+	data.User = m.User
+	data.ContentType = m.ContentType
+	data.Headers = headersOf(m)
 	data.ReplyTo = m.ReplyTo
 	data.CorrelationID = m.CorrelationID
 	data.Group = m.Group
