@@ -249,7 +249,9 @@ func (r *Registry) Update(runtime address.Address, login *auth.Login, request *R
 	}
 	return r.owned(runtime, url, func(current *engine.Entry) (*engine.Entry, error) {
 		next := *current
-		next.Live, next.Absent, next.Modified = true, false, r.Now()
+		next.Live = true
+		next.Absent = false
+		next.Modified = r.Now()
 		return v.apply(&next, r.EntrySize)
 	})
 }
