@@ -106,7 +106,8 @@ func (l *lexer) quoted(kind tokenKind, rest string) {
 		}
 		i++
 		if !strings.HasPrefix(rest[i:], quote) {
-			l.token.kind, l.token.text = kind, strings.ReplaceAll(rest[1:i-1], quote+quote, quote)
+			l.token.kind = kind
+			l.token.text = strings.ReplaceAll(rest[1:i-1], quote+quote, quote)
 			l.offset += i
 			return
 		}

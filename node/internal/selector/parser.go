@@ -127,7 +127,8 @@ func (p *parser) not() *node {
 func (p *parser) comparison() *node {
 	n := node{result: boolean, left: p.sum()}
 	if op, ok := p.operator(opEqual, opAtLeast); ok {
-		n.op, n.right = op, p.sum()
+		n.op = op
+		n.right = p.sum()
 		if op >= opLess && (n.left.result == boolean || n.right.result == boolean) {
 			p.fail("booleans can only be compared with = and <>")
 		}
@@ -136,7 +137,8 @@ func (p *parser) comparison() *node {
 	n.negated = p.accept("NOT")
 	switch {
 	case p.accept("BETWEEN"):
-		n.op, n.right = opBetween, p.sum()
+		n.op = opBetween
+		n.right = p.sum()
 		if n.negated {
 			n.op = opNotBetween
 		}
@@ -144,14 +146,17 @@ func (p *parser) comparison() *node {
 		n.upper = p.sum()
 	case p.accept("IN"):
 		p.require(n.left, text)
-		n.op, n.set = opIn, p.list()
+		n.op = opIn
+		n.set = p.list()
 	case p.accept("LIKE"):
 		p.require(n.left, text)
-		n.op, n.pattern = opLike, p.like()
+		n.op = opLike
+		n.pattern = p.like()
 	case n.negated:
 		p.expected("BETWEEN, IN or LIKE")
 	case p.accept("IS"):
-		n.op, n.negated = opIsNull, p.accept("NOT")
+		n.op = opIsNull
+		n.negated = p.accept("NOT")
 		p.expect("NULL")
 	default:
 		return n.left
