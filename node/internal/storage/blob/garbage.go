@@ -176,7 +176,8 @@ func (g *garbage) deleteOldest(ctx context.Context, stream Stream, deleted func(
 	g.admission.Journal().Delete(e)
 	g.charge(e, -1)
 	g.done++
-	g.lists[0], g.lists = nil, g.lists[1:]
+	g.lists[0] = nil
+	g.lists = g.lists[1:]
 	if len(g.lists) == 0 {
 		g.lists = nil
 	}

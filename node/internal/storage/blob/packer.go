@@ -153,7 +153,8 @@ func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
 	began := time.Now()
 	s := newSurvey(files, p.parts)
 	if t.changes != p.changes {
-		p.changes, p.limit = t.changes, s.end()
+		p.changes = t.changes
+		p.limit = s.end()
 	}
 	idle := max(time.Second, 20*time.Since(began))
 	if s.waste() <= keep {

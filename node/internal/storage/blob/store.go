@@ -80,7 +80,8 @@ func Open(stream Stream, admission *journal.Admission, logger *slog.Logger) (*St
 	s.garbage.deleting = make(chan struct{}, 1)
 	for _, e := range s.journal.Recovered(journal.BlobMark) {
 		d := e.Fields()
-		s.markEntry, s.mark = e, d.Uint()
+		s.markEntry = e
+		s.mark = d.Uint()
 		if d.Err() != nil {
 			return nil, d.Err()
 		}
@@ -113,7 +114,8 @@ func (s *Store) Discard(r Ref) {
 func (s *Store) count(r Ref, sign int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.parts, s.highest = s.parts+uint64(sign*len(r.parts)), max(s.highest, slices.Max(r.parts))
+	s.parts += uint64(sign * len(r.parts))
+	s.highest = max(s.highest, slices.Max(r.parts))
 	s.usage.count(r, sign)
 }
 
