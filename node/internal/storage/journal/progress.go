@@ -61,6 +61,8 @@ func (p *progress) call() {
 func (p *progress) take() (batch []callback) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	batch, p.callbacks, p.calling = p.callbacks, nil, len(p.callbacks) > 0
+	batch = p.callbacks
+	p.callbacks = nil
+	p.calling = len(batch) > 0
 	return batch
 }

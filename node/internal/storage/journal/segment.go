@@ -25,13 +25,15 @@ func (h segmentHeap) Swap(i, j int) {
 
 func (h *segmentHeap) Push(x any) {
 	s := x.(*segment)
-	s.rank, *h = len(*h), append(*h, s)
+	s.rank = len(*h)
+	*h = append(*h, s)
 }
 
 func (h *segmentHeap) Pop() any {
 	last := len(*h) - 1
 	s := (*h)[last]
-	(*h)[last], *h = nil, (*h)[:last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
 	return s
 }
 

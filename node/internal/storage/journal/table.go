@@ -89,19 +89,23 @@ func (t *table) unlink(e *Entry) {
 // enter records a paged entry in the current segment. Call leave first for its earlier version, if any.
 func (t *table) enter(r Ref, references int) {
 	t.index.set(r.ID, location{t.current, references})
-	t.current.paged, t.paged = t.current.paged+1, t.paged+1
+	t.current.paged++
+	t.paged++
 	t.count(t.current, 1, int64(r.Size))
 }
 
 // leave takes a version of a paged entry out of its segment's counts.
 func (t *table) leave(s *segment, size uint32) {
-	s.paged, t.paged = s.paged-1, t.paged-1
+	s.paged--
+	t.paged--
 	t.count(s, -1, -int64(size))
 }
 
 // count adjusts a segment's live entries and bytes. It removes a closed segment that has no live entries left.
 func (t *table) count(s *segment, entries int, size int64) {
-	s.entries, s.live, t.live = s.entries+entries, s.live+size, t.live+size
+	s.entries += entries
+	s.live += size
+	t.live += size
 	if s == t.current {
 		return
 	}
