@@ -64,7 +64,8 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 	c.terse = p.Properties.RequestProblemInfoFlag && p.Properties.RequestProblemInfo == 0
 	c.keepAlive = time.Duration(p.Connect.Keepalive) * time.Second
 	c.source.Admit(c.login, c.keepAlive*3/2) // [MQTT-3.1.2-22]
-	c.reader.version, c.reader.limit = c.version, c.server.packetLimit()
+	c.reader.version = c.version
+	c.reader.limit = c.server.packetLimit()
 	if answer.SessionPresent, err = c.server.attach(c, p); errors.Is(err, broker.ErrFull) {
 		return err
 	} else if err != nil {

@@ -84,7 +84,8 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 		return b
 	}
 	if len(p.TopicName) > longest {
-		f.omitted, f.excess = drops.TooLarge, oversize.Reason(len(p.TopicName), "MQTT's topic length", longest)
+		f.omitted = drops.TooLarge
+		f.excess = oversize.Reason(len(p.TopicName), "MQTT's topic length", longest)
 		return b
 	}
 	if c.version == 5 {
@@ -103,7 +104,8 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 	limit := int(min(cmp.Or(c.packet, largestPacket), largestPacket))
 	b = appendPublishHeader(b, &p, len(m.Body))
 	if size := len(b) - start + len(m.Body); size > limit {
-		f.omitted, f.excess = drops.TooLarge, oversize.Reason(size, "the client's maximum packet size", limit)
+		f.omitted = drops.TooLarge
+		f.excess = oversize.Reason(size, "the client's maximum packet size", limit)
 		return b[:start]
 	}
 	return c.writer.Append(b, m.Body)

@@ -124,7 +124,8 @@ func (s *session) answered(c *connection, p *packets.Packet) {
 		released := &flight{qos: f.qos, id: f.id, released: true}
 		s.drop(f)
 		s.record.released(released)
-		s.flights[f.id], s.order = released, append(s.order, released)
+		s.flights[f.id] = released
+		s.order = append(s.order, released)
 		s.quota--
 	} else if f != nil {
 		s.drop(f)
@@ -202,7 +203,8 @@ func (s *session) drop(f *flight) {
 	delete(s.flights, f.id)
 	if i := slices.Index(s.order, f); i >= 0 {
 		copy(s.order[1:], s.order[:i]) // acknowledgements usually come in order, so i is small
-		s.order[0], s.order = nil, s.order[1:]
+		s.order[0] = nil
+		s.order = s.order[1:]
 		s.quota++
 	} else if i := slices.Index(s.parked, f); i >= 0 {
 		s.parked = slices.Delete(s.parked, i, i+1) // the client acknowledges a delivery from its previous connection
@@ -220,7 +222,8 @@ func (s *session) abandon() {
 		delete(s.flights, f.id)
 		return true
 	}
-	s.order, s.parked = slices.DeleteFunc(s.order, forget), slices.DeleteFunc(s.parked, forget)
+	s.order = slices.DeleteFunc(s.order, forget)
+	s.parked = slices.DeleteFunc(s.parked, forget)
 	for _, x := range s.filters {
 		x.held = 0
 	}

@@ -44,7 +44,9 @@ func (p *publisher) send(name string, m *broker.Message, user *destinations.User
 		if err != nil {
 			return err
 		}
-		m.To, m.Mandatory, m.User = t.to, t.adopted, user.ID()
+		m.To = t.to
+		m.Mandatory = t.adopted
+		m.User = user.ID()
 		if t.to.Host != "" && p.pipelined && m.QoS < 2 {
 			return errForward
 		}

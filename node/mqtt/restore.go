@@ -113,7 +113,8 @@ func (r *restorer) readSession(e *journal.Entry, d *journal.Decoder) {
 	s, err := newSession(r.server, name, expiry, e)
 	if d.Require(err == nil) { // the first consumer of an existing queue is never refused
 		s.restored = map[string]*subscription{}
-		r.server.sessions[name], r.sessions[e.ID()] = s, &restoredSession{s, disconnected, map[uint64]*flight{}}
+		r.server.sessions[name] = s
+		r.sessions[e.ID()] = &restoredSession{s, disconnected, map[uint64]*flight{}}
 	}
 }
 
@@ -124,7 +125,8 @@ func (r *restorer) readFilter(s *restoredSession, e *journal.Entry, d *journal.D
 	d.Strings(&f.Filter, &selector, &to.Group)
 	to.Destination = d.Destination()
 	d.Flags(&to.Pattern, &f.NoLocal, &f.RetainAsPublished)
-	f.Qos, f.Identifier = byte(d.Uint()), int(d.Uint())
+	f.Qos = byte(d.Uint())
+	f.Identifier = int(d.Uint())
 	to.Form = r.server.formOf(f.Filter)
 	parsed, err := broker.ParseSelector(selector)
 	if !d.Require(err == nil) {
@@ -167,11 +169,13 @@ func (s *restoredSession) readSent(e *journal.Entry, d *journal.Decoder) {
 	} else {
 		s.sent[delivery] = f
 	}
-	s.flights[f.id], s.order = f, append(s.order, f)
+	s.flights[f.id] = f
+	s.order = append(s.order, f)
 }
 
 func (s *restoredSession) readLastID(e *journal.Entry, d *journal.Decoder) {
-	s.record.lastID, s.last = e, uint16(d.Uint())
+	s.record.lastID = e
+	s.last = uint16(d.Uint())
 }
 
 // reclaim pairs the in-flight packet identifiers with their messages, which must be resent with the same identifiers.
@@ -182,7 +186,10 @@ func (s *restoredSession) reclaim() {
 	broker.Reclaim(s.main.consumer, func(id uint64) bool { return s.sent[id] != nil })
 	for _, parked := range s.parked {
 		f := s.sent[parked.delivery.StoredID()]
-		f.delivery, f.subscription, f.consumer, f.qos = parked.delivery, s.main, s.main.consumer, parked.qos
+		f.delivery = parked.delivery
+		f.subscription = s.main
+		f.consumer = s.main.consumer
+		f.qos = parked.qos
 	}
 	s.parked = nil
 	for _, f := range s.sent {

@@ -289,7 +289,8 @@ func (c *connection) take(f packets.Subscription, selector *broker.Selector) (be
 
 // configure decides whether the filter reads a queue, joins a group, or is a binding of the session's queue.
 func (x *subscription) configure(f *packets.Subscription, r *destinations.Resolution, origin string) {
-	x.to, x.filter = *r, r.Name
+	x.to = *r
+	x.filter = r.Name
 	x.options.Store(f)
 	switch {
 	case r.Routing == address.Anycast || r.Queue != "" || r.Host != "":

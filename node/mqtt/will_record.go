@@ -76,16 +76,21 @@ func decodeWill(s *Server, e *journal.Entry, d *journal.Decoder) *will {
 	w := &will{server: s, packet: p, entry: e}
 	x := &p.Properties
 	d.Strings(&w.name.user, &w.name.client, &p.TopicName, &x.ContentType, &x.ResponseTopic)
-	p.Payload, x.CorrelationData, p.FixedHeader.Remaining = d.Bytes(), d.Bytes(), len(e.Data())
+	p.Payload = d.Bytes()
+	x.CorrelationData = d.Bytes()
+	p.FixedHeader.Remaining = len(e.Data())
 	d.Flags(&p.FixedHeader.Retain, &named, &user.FromToken)
-	p.FixedHeader.Qos, x.PayloadFormat = byte(d.Uint()), byte(d.Uint())
-	x.MessageExpiryInterval, x.WillDelayInterval = uint32(d.Uint()), uint32(d.Uint())
+	p.FixedHeader.Qos = byte(d.Uint())
+	x.PayloadFormat = byte(d.Uint())
+	x.MessageExpiryInterval = uint32(d.Uint())
+	x.WillDelayInterval = uint32(d.Uint())
 	x.User = make([]packets.UserProperty, d.Count())
 	for i := range x.User {
 		d.Strings(&x.User[i].Key, &x.User[i].Val)
 	}
 	login := storedLogin{auth: s.Auth, expires: d.Time()}
-	user.Name, user.Rights = w.name.user, make([]destinations.Right, d.Count())
+	user.Name = w.name.user
+	user.Rights = make([]destinations.Right, d.Count())
 	for i := range user.Rights {
 		r := &user.Rights[i]
 		d.Strings(&r.Pattern, &r.Type)
@@ -97,7 +102,8 @@ func decodeWill(s *Server, e *journal.Entry, d *journal.Decoder) *will {
 	if named {
 		login.user = user
 	}
-	w.login, w.size = login, decodedSize(p)
+	w.login = login
+	w.size = decodedSize(p)
 	s.Budget.Charge(budget.Buffers, w.size)
 	broker.AdmissionOf(s.Broker).Quotas.Charge(w.payer(), w.quotaSize(), nil)
 	return w
