@@ -66,7 +66,8 @@ func fit(shown message.QueuedMessage, m *broker.Message) message.QueuedMessage {
 	}
 	if size := encodedSize(shown); size > maxShown {
 		reason := oversize.Reason(size, "the limit for browsing", maxShown)
-		shown.Body, shown.Properties = []byte{}, nativewire.Properties(oversize.Placeholder(m, reason))
+		shown.Body = []byte{}
+		shown.Properties = nativewire.Properties(oversize.Placeholder(m, reason))
 	}
 	return shown
 }

@@ -70,7 +70,8 @@ func (ids *requestIDs) add(key requestKey) *journal.Entry {
 	defer ids.mu.Unlock()
 	if len(ids.recent) == maxStoredIDs {
 		ids.journal.Delete(ids.recent[0])
-		ids.recent[0], ids.recent = nil, ids.recent[1:]
+		ids.recent[0] = nil
+		ids.recent = ids.recent[1:]
 		ids.expireRecovered()
 	}
 	e := ids.ticket.Add(journal.RequestID, key[:])

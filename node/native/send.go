@@ -99,6 +99,8 @@ func (r *request) message() (*broker.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Origin, m.Expires, m.DeliverAt = r.runtime.String(), nativewire.Expiry(r.TTL), broker.DeliveryTime(r.Delay)
+	m.Origin = r.runtime.String()
+	m.Expires = nativewire.Expiry(r.TTL)
+	m.DeliverAt = broker.DeliveryTime(r.Delay)
 	return m, nil
 }

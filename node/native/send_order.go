@@ -46,7 +46,8 @@ func (o *sendOrder) admit(runtime address.Address, id, afterID string) bool {
 		return false
 	}
 	if o.recent == nil || len(o.recent) == maxOrderedSenders {
-		o.recent, o.older = map[orderedSender]uint64{}, o.recent
+		o.older = o.recent
+		o.recent = map[orderedSender]uint64{}
 	}
 	o.recent[sender] = max(highest, number)
 	return true
