@@ -48,7 +48,8 @@ func (l *listeners) openTCP(acceptors []Acceptor, secure *tls.Config) error {
 		if secure != nil {
 			listener = tls.NewListener(listener, secure)
 		}
-		l.tcp[p.Name], l.addresses[p.Name] = listener, listener.Addr()
+		l.tcp[p.Name] = listener
+		l.addresses[p.Name] = listener.Addr()
 	}
 	return nil
 }

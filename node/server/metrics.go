@@ -49,9 +49,12 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	var moves roomlog.Counters
 	q := c.owner.current.Load()
 	if q != nil {
-		b, room, logs = q.broker.Stats(), q.native.rooms.Stats(), q.logs.Stats()
+		b = q.broker.Stats()
+		room = q.native.rooms.Stats()
+		logs = q.logs.Stats()
 		if q.journal != nil {
-			stored, moves = q.journal.Stats(), q.logs.Counters()
+			stored = q.journal.Stats()
+			moves = q.logs.Counters()
 		}
 	}
 	if q != nil {

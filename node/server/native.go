@@ -45,7 +45,8 @@ func connectNative(
 	}
 	n := &nativeService{runtime: r}
 	o := roomOptions(s, grace)
-	o.OpensLog, o.Cluster = logs.Opens, s.rooms.partitions()
+	o.OpensLog = logs.Opens
+	o.Cluster = s.rooms.partitions()
 	if err = rooms.StartLogs(r, logs, o); err == nil { // first, so that a client that has joined finds the log service
 		n.rooms, err = rooms.Start(r, o)
 	}

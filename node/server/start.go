@@ -260,7 +260,8 @@ func (s *Server) watchReplicas(ctx context.Context) error {
 
 // openQueues loads the queues and puts them into service.
 func (s *Server) openQueues(ctx context.Context) (*queues, error) {
-	domain, settings := s.config.Domain, s.settings.Load()
+	domain := s.config.Domain
+	settings := s.settings.Load()
 	services := s.services
 	services.node = s.node
 	q, err := newQueues(domain, settings, services)

@@ -22,7 +22,8 @@ type exportedRecords struct {
 }
 
 func (s idleStorage) planExport(ctx context.Context) (r exportedRecords, err error) {
-	r.js, r.options = s.journal.JetStream, s.journalOptions()
+	r.js = s.journal.JetStream
+	r.options = s.journalOptions()
 	r.format, err = durable.StoredFormat(ctx, r.js, r.options)
 	if err == nil && r.format >= int(journal.OffloadedLog.Format()) {
 		r.logs = &roomlog.Exporter{}
