@@ -141,7 +141,8 @@ func (c *connection) send(f *Frame) error {
 	if err != nil {
 		return err
 	}
-	m.Mandatory, m.User = r.adopted, r.user.ID()
+	m.Mandatory = r.adopted
+	m.User = r.user.ID()
 	t, err := c.transaction(f, size+32*len(f.Headers))
 	if err != nil {
 		return err
@@ -190,7 +191,9 @@ func (c *connection) resolve(name, hint string, use destinations.Use) (r destina
 	if t := c.temporaries[name]; t != nil {
 		request.Name = t.String()
 	} else if d, ok := c.server.Resolver.Temporary(destinations.STOMP, name); ok {
-		request.Name, request.Type, request.Dynamic = "", d.Routing.String(), true
+		request.Name = ""
+		request.Type = d.Routing.String()
+		request.Dynamic = true
 		return c.createTemporary(name, request)
 	}
 	return c.server.Resolver.Resolve(request)

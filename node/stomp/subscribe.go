@@ -88,7 +88,8 @@ func (c *connection) subscribe(f *Frame) error {
 	o := broker.ConsumerOptions{Priority: cmp.Or(q.priority, priority), Exclusive: q.exclusive, Origin: c.id()}
 	o.Guard = s.guard
 	if r.Routing == address.Anycast || r.Queue != "" || r.Host != "" {
-		o.Selector, o.NoLocal = q.selector, q.noLocal && !c.server.Resolver.IgnoresHeader("no-local")
+		o.Selector = q.selector
+		o.NoLocal = q.noLocal && !c.server.Resolver.IgnoresHeader("no-local")
 		err = s.openQueue(q, &r)
 	} else {
 		err = s.openTopic(q, &r)
@@ -130,7 +131,9 @@ func (c *connection) register(q *request, hint string) (s *subscription, r desti
 		s.release()
 		return nil, r, err
 	}
-	s.to, s.form, s.guard = r.Destination, r.Form, c.server.Resolver.Guard(c.login, s.use, r)
+	s.to = r.Destination
+	s.form = r.Form
+	s.guard = c.server.Resolver.Guard(c.login, s.use, r)
 	if t := c.temporaries[q.name]; t != nil {
 		s.alias = q.name
 		t.subscriptions++
