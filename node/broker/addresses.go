@@ -36,13 +36,13 @@ type addressState struct {
 	entry    *journal.Entry
 }
 
-// disposable reports whether the address was auto-created by a client's use, so that a sweep may delete it.
-func (p *addressState) disposable() bool { return !p.lasting && !p.Temporary }
-func (p *addressState) cost() int        { return addressOverhead + 2*nameCost(p.Destination) }
+// autoCreated reports whether the address was auto-created by a client's use, so that a sweep may delete it.
+func (addr *addressState) autoCreated() bool { return !addr.lasting && !addr.Temporary }
+func (addr *addressState) cost() int         { return addressOverhead + 2*nameCost(addr.Destination) }
 
-func (p *addressState) configure(s Settings) {
+func (addr *addressState) configure(s Settings) {
 	s = s.withDefaults()
-	p.settings = &s
+	addr.settings = &s
 }
 
 // An addressTable holds the existing addresses. Its methods require the broker's lock, unless they say otherwise.
@@ -68,23 +68,23 @@ func (t *addressTable) configured(name string, otherwise Settings) Settings {
 
 func (t *addressTable) configure(settings func(name string) Settings) {
 	t.settings = settings
-	for _, p := range t.byKey {
-		p.configure(settings(p.Name))
-		if p.queue != nil {
-			p.queue.capacity.configure(*p.settings)
+	for _, addr := range t.byKey {
+		addr.configure(settings(addr.Name))
+		if addr.queue != nil {
+			addr.queue.capacity.configure(*addr.settings)
 		}
-		for _, q := range p.queues {
-			q.capacity.configure(*p.settings)
+		for _, q := range addr.queues {
+			q.capacity.configure(*addr.settings)
 		}
 	}
 }
 
 // topicSettings returns the settings that a topic imposes on subscriptions, or nil if they use their own.
-func (t *addressTable) topicSettings(p *addressState) *Settings {
-	if p == nil || t.settings == nil {
+func (t *addressTable) topicSettings(addr *addressState) *Settings {
+	if addr == nil || t.settings == nil {
 		return nil
 	}
-	return p.settings
+	return addr.settings
 }
 
 // settingsByName is topicSettings for a topic that may have been swept.
@@ -97,43 +97,43 @@ func (t *addressTable) settingsByName(name string) *Settings {
 
 // create adds an address unless it exists. With force, no limit refuses the address.
 func (t *addressTable) create(b *Memory, a Address, force bool) error {
-	if p := t.find(a.Destination); p != nil {
-		p.lasting = p.lasting || a.Lasting
-		p.used.Store(true)
+	if addr := t.find(a.Destination); addr != nil {
+		addr.lasting = addr.lasting || a.Lasting
+		addr.used.Store(true)
 		return nil
 	}
-	p := &addressState{Destination: a.Destination, lasting: a.Lasting}
+	addr := &addressState{Destination: a.Destination, lasting: a.Lasting}
 	if a.Temporary {
-		p.user = a.User
+		addr.user = a.User
 	}
-	p.configure(a.Settings)
-	p.used.Store(true)
+	addr.configure(a.Settings)
+	addr.used.Store(true)
 	if !force {
-		t.sweepIfShort(b, p)
+		t.sweepIfShort(b, addr)
 	}
 	b.journal.Hold()
 	defer b.journal.Release()
-	request := journal.Request{Kind: budget.Addresses, Memory: p.cost(), Overdraw: force, Reserve: true}
-	if !force && !p.Temporary {
-		request.Disk = entryDiskSize(nameCost(p.Destination))
+	request := journal.Request{Kind: budget.Addresses, Memory: addr.cost(), BeyondBudget: force, Reserve: true}
+	if !force && !addr.Temporary {
+		request.Disk = entryDiskSize(nameCost(addr.Destination))
 	}
 	ticket, err := b.admission().Admit(request)
 	if err != nil {
 		return err
 	}
 	if a.Routing == address.Anycast {
-		if p.queue, err = b.queues.add(b, a.Destination, ID{}, a.Settings, force); err != nil {
-			b.Budget.Release(budget.Addresses, p.cost())
+		if addr.queue, err = b.queues.add(b, a.Destination, ID{}, a.Settings, force); err != nil {
+			b.Budget.Release(budget.Addresses, addr.cost())
 			return err
 		}
-		p.queue.billing.setOwner(p.user)
+		addr.queue.billing.setOwner(addr.user)
 	}
 	if t.byKey == nil {
 		t.byKey = map[addressKey]*addressState{}
 	}
-	t.byKey[keyOf(a.Destination)] = p
+	t.byKey[keyOf(a.Destination)] = addr
 	if b.journal != nil {
-		recordAddress(ticket, p)
+		recordAddress(ticket, addr)
 	}
 	t.changes.Add(1)
 	return nil
@@ -148,55 +148,55 @@ func (t *addressTable) ensure(b *Memory, d address.Destination) error {
 	return t.create(b, Address{Destination: d, Settings: t.configured(d.Name, Settings{})}, true)
 }
 
-func (t *addressTable) delete(b *Memory, p *addressState) {
+func (t *addressTable) delete(b *Memory, addr *addressState) {
 	b.journal.Hold()
 	defer b.journal.Release()
-	b.journal.Delete(p.entry)
-	delete(t.byKey, keyOf(p.Destination))
+	b.journal.Delete(addr.entry)
+	delete(t.byKey, keyOf(addr.Destination))
 	t.changes.Add(1)
-	b.Budget.Release(budget.Addresses, p.cost())
-	if b.retained.remove(b, p) {
-		b.Drops.Add(drops.Deleted, p.Name, 1)
+	b.Budget.Release(budget.Addresses, addr.cost())
+	if b.retained.remove(b, addr) {
+		b.Drops.Add(drops.Deleted, addr.Name, 1)
 	}
-	if p.queue != nil {
-		b.queues.delete(p.queue)
+	if addr.queue != nil {
+		b.queues.delete(addr.queue)
 	}
-	for _, q := range p.queues {
+	for _, q := range addr.queues {
 		b.queues.delete(q)
 	}
 }
 
 // lookup finds an address and marks it as used. The queue is nil for a topic.
 func (t *addressTable) lookup(d address.Destination) (*addressState, *queue, error) {
-	p := t.find(d)
-	if p == nil || d.Queue != "" && p.queues[d.Queue] == nil {
+	addr := t.find(d)
+	if addr == nil || d.Queue != "" && addr.queues[d.Queue] == nil {
 		return nil, nil, ErrNoAddress
 	}
-	if !p.used.Load() {
-		p.used.Store(true)
+	if !addr.used.Load() {
+		addr.used.Store(true)
 	}
 	if d.Queue != "" {
-		return p, p.queues[d.Queue], nil
+		return addr, addr.queues[d.Queue], nil
 	}
-	return p, p.queue, nil
+	return addr, addr.queue, nil
 }
 
 func (t *addressTable) removeNamedQueue(q *queue) {
-	if p := t.find(q.of); p != nil && p.queues[q.of.Queue] == q {
-		delete(p.queues, q.of.Queue)
+	if addr := t.find(q.destination); addr != nil && addr.queues[q.destination.Queue] == q {
+		delete(addr.queues, q.destination.Queue)
 		t.changes.Add(1)
 	}
 }
 
 func (t *addressTable) sweep(b *Memory, now time.Time) {
 	t.unswept = 0
-	for p := range t.all() {
-		used := p.used.Swap(false)
-		if b.retained.unexpired(b, p, now) != nil || used || !p.disposable() || len(p.queues) > 0 {
+	for addr := range t.all() {
+		used := addr.used.Swap(false)
+		if b.retained.unexpired(b, addr, now) != nil || used || !addr.autoCreated() || len(addr.queues) > 0 {
 			continue
 		}
-		if p.queue == nil && !b.index.hasExact(p.Name) || p.queue != nil && p.queue.endIfIdle() {
-			t.delete(b, p)
+		if addr.queue == nil && !b.index.hasExact(addr.Name) || addr.queue != nil && addr.queue.endIfIdle() {
+			t.delete(b, addr)
 		}
 	}
 }
@@ -219,11 +219,11 @@ func (t *addressTable) openQueue(b *Memory, a Address) (q *queue, err error) {
 	defer b.mu.Unlock()
 	_, q, _ = t.lookup(a.Destination)
 	if q == nil {
-		p := t.find(a.Destination)
-		if p == nil || a.Queue == "" {
+		addr := t.find(a.Destination)
+		if addr == nil || a.Queue == "" {
 			return nil, ErrNoAddress
 		}
-		if q, err = t.addNamedQueue(b, p, a); err != nil {
+		if q, err = t.addNamedQueue(b, addr, a); err != nil {
 			return nil, err
 		}
 	}
@@ -235,16 +235,16 @@ func (t *addressTable) openQueue(b *Memory, a Address) (q *queue, err error) {
 	return q, nil
 }
 
-func (t *addressTable) addNamedQueue(b *Memory, p *addressState, a Address) (*queue, error) {
+func (t *addressTable) addNamedQueue(b *Memory, addr *addressState, a Address) (*queue, error) {
 	d := a.Destination
 	force := a.Lasting
 	b.journal.Hold()
 	defer b.journal.Release()
-	q, err := b.queues.add(b, d, ID{}, *p.settings, force)
+	q, err := b.queues.add(b, d, ID{}, *addr.settings, force)
 	if err != nil {
 		return nil, err
 	}
-	user := cmp.Or(p.user, a.User)
+	user := cmp.Or(addr.user, a.User)
 	q.billing.setOwner(user)
 	if d.Routing == address.Multicast {
 		scope := &Scope{User: user, Temporary: d.Temporary} // storing the binding's scope also stores the owner
@@ -253,10 +253,10 @@ func (t *addressTable) addNamedQueue(b *Memory, p *addressState, a Address) (*qu
 			return nil, err
 		}
 	}
-	if p.queues == nil {
-		p.queues = map[string]*queue{}
+	if addr.queues == nil {
+		addr.queues = map[string]*queue{}
 	}
-	p.queues[d.Queue] = q
+	addr.queues[d.Queue] = q
 	t.changes.Add(1)
 	return q, nil
 }

@@ -98,7 +98,7 @@ func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, fi
 	}
 	q.mu.Lock()
 	q.expiry.sweep(time.Now())
-	last := q.numbers // so that a message that fails again at once is not requeued twice
+	last := q.lastNumber // so that a message that fails again at once is not requeued twice
 	q.mu.Unlock()
 	full := map[*queue]bool{} // later messages must not overtake one that was refused
 	for at, left := new(Position), orAll(o.Limit); left > 0; left-- {
@@ -203,13 +203,13 @@ func (mv *move) perform() (done bool, err error) {
 	to := mv.to
 	d := mv.delivery
 	m := mv.restored
-	from.broker.whole.Lock()
-	defer from.broker.whole.Unlock()
+	from.broker.multiQueue.Lock()
+	defer from.broker.multiQueue.Unlock()
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	to.mu.Lock()
 	defer to.mu.Unlock()
-	if d.consumer != nil || d.charge.quota == nil || d.Message != mv.letter {
+	if d.consumer != nil || d.charge.limits == nil || d.Message != mv.letter {
 		return false, nil
 	}
 	if to.backlog.withLastValue(m) != nil {
@@ -218,7 +218,7 @@ func (mv *move) perform() (done bool, err error) {
 	limits := to.capacity.limits()
 	matched := []*Binding(nil)
 	if mv.via != nil {
-		limits = mv.via.quotaFor(mv.settings)
+		limits = mv.via.limitsFor(mv.settings)
 		matched = mv.via.alone[:]
 	}
 	if to.deleted {
@@ -283,8 +283,8 @@ func (b *Memory) Subscriptions() []SubscriptionState {
 		q.mu.Lock()
 		s.User = q.billing.user()
 		q.mu.Unlock()
-		for filter, x := range q.bindings.all() {
-			if !x.scope().Temporary { // the name of a temporary topic is a secret
+		for filter, binding := range q.bindings.all() {
+			if !binding.scope().Temporary { // the name of a temporary topic is a secret
 				s.Topics = append(s.Topics, filter)
 			}
 		}

@@ -19,7 +19,7 @@ type backlog struct {
 	waiting               priorityList         // ready for delivery, with placeholders for pages
 	backoff               priorityList         // in redelivery backoff, or waiting for the dead-letter queue
 	blocked, blockedBytes int                  // totals of the consumers' blocked lists
-	behind                []*heldGroup         // the groups that have messages set aside
+	groups                []*heldGroup         // the groups that have messages set aside
 	aside                 int                  // the messages and placeholders in the groups' aside lists
 	bytes                 int                  // the size of the waiting messages that are in memory
 	latest                map[string]*Delivery // the waiting message for each last-value key
@@ -31,7 +31,7 @@ func (bl *backlog) ready() *priorityList               { return &bl.waiting }
 func (bl *backlog) resident() int                      { return bl.bytes }
 func (bl *backlog) size() int                          { return bl.bytes + bl.q.pager.size() }
 func (bl *backlog) hasFailed() bool                    { return bl.backoff.count > 0 }
-func (bl *backlog) groupsBehind() []*heldGroup         { return bl.behind }
+func (bl *backlog) groupsWithAside() []*heldGroup      { return bl.groups }
 func (bl *backlog) asideCount() int                    { return bl.aside }
 func (bl *backlog) withLastValue(m *Message) *Delivery { return bl.latest[bl.q.options.lastValueOf(m)] }
 
@@ -55,9 +55,9 @@ func (bl *backlog) insertBefore(d, next *Delivery) {
 // and then dispatches.
 func (bl *backlog) enqueue(d *Delivery) {
 	q := bl.q
-	q.numbers++
-	d.number = q.numbers
-	d.since = q.numbers
+	q.lastNumber++
+	d.number = q.lastNumber
+	d.since = q.lastNumber
 	if old := bl.withLastValue(d.Message); old != nil {
 		d.number = old.number
 		if old.blocked == nil { // the hint saves insert a search for the position
@@ -69,21 +69,21 @@ func (bl *backlog) enqueue(d *Delivery) {
 	}
 	recordDelivery(q, d, 0)
 	bl.add(d)
-	if q.pager.bypassesMemory() && d.inLine() {
+	if q.pager.bypassesMemory() && d.inList() {
 		q.pager.pageOut(d)
 	}
 	q.dispatcher.update()
 	q.pager.spill(d)
 }
 
-// enqueueStub is enqueue for a delayed message that is paged out.
-func (bl *backlog) enqueueStub(s *stub) {
-	bl.q.numbers++
-	s.number = bl.q.numbers
-	s.since = bl.q.numbers
-	s.deliverAt = 0
-	recordStub(bl.q, s, time.Time{})
-	bl.q.pager.pack(nil, s, nil)
+// enqueuePagedOut is enqueue for a delayed message that is paged out.
+func (bl *backlog) enqueuePagedOut(desc *descriptor) {
+	bl.q.lastNumber++
+	desc.number = bl.q.lastNumber
+	desc.since = bl.q.lastNumber
+	desc.deliverAt = 0
+	recordDescriptor(bl.q, desc, time.Time{})
+	bl.q.pager.pack(nil, desc, nil)
 	bl.q.dispatcher.update()
 }
 
@@ -111,7 +111,7 @@ func (bl *backlog) link(d *Delivery) {
 		bl.linkAside(d, g)
 		return
 	}
-	if c := bl.q.dispatcher.holder(d); c != nil && c.blocked.count > 0 && deliveryOrder(d, c.blocked.last()) < 0 {
+	if c := bl.q.dispatcher.groupConsumer(d); c != nil && c.blocked.count > 0 && deliveryOrder(d, c.blocked.last()) < 0 {
 		bl.reserveFor(c, d)
 		return
 	}
@@ -175,7 +175,7 @@ func (bl *backlog) reserveFor(c *consumer, d *Delivery) {
 }
 
 func (bl *backlog) count() int {
-	return bl.waiting.count + bl.aside - bl.q.pager.pageCount() + bl.q.pager.stubCount() + bl.blocked + bl.backoff.count
+	return bl.waiting.count + bl.aside - bl.q.pager.pageCount() + bl.q.pager.pagedOut() + bl.blocked + bl.backoff.count
 }
 
 // all returns the waiting messages in delivery order, with placeholders for those on disk.
@@ -185,7 +185,7 @@ func (bl *backlog) all() []*Delivery {
 		return all
 	}
 	all = bl.backoff.appendTo(all)
-	for _, g := range bl.behind {
+	for _, g := range bl.groups {
 		all = g.aside.appendTo(all)
 	}
 	for _, c := range bl.q.consumers.active() {
@@ -198,7 +198,7 @@ func (bl *backlog) all() []*Delivery {
 // oldest returns the waiting message that arrived first, regardless of priority.
 func (bl *backlog) oldest() *Delivery {
 	first := bl.backoff.oldest(bl.waiting.oldest(nil))
-	for _, g := range bl.behind {
+	for _, g := range bl.groups {
 		first = g.aside.oldest(first)
 	}
 	if bl.blocked > 0 {
@@ -242,7 +242,7 @@ func (bl *backlog) dropFirst(n int, why drops.Reason) (removed int) {
 
 // end drops all messages of a deleted queue.
 func (bl *backlog) end() {
-	if bl.q.pager.stubCount()+bl.q.delayed.onDisk() > removalBatch && bl.q.broker.journal.Err() == nil {
+	if bl.q.pager.pagedOut()+bl.q.delayed.onDisk() > removalBatch && bl.q.broker.journal.Err() == nil {
 		for _, c := range bl.q.consumers.active() { // blocked lists are unreachable once the consumers have ended
 			for c.blocked.count > 0 {
 				bl.evict(c.blocked.first(), drops.Deleted)
@@ -262,7 +262,7 @@ func (bl *backlog) end() {
 // firstUnread returns the first message or placeholder beyond a position.
 func (bl *backlog) firstUnread(at *Position) (d *Delivery) {
 	d = bl.firstUnreadIn(nil, at)
-	for _, g := range bl.behind {
+	for _, g := range bl.groups {
 		if other := bl.firstUnreadIn(g, at); other != nil && (d == nil || deliveryOrder(other, d) < 0) {
 			d = other
 		}
@@ -310,7 +310,7 @@ func (bl *backlog) displacedBy(m *Message) *Delivery {
 	if old := bl.withLastValue(m); old != nil {
 		return old
 	}
-	if bl.q.options.ring > 0 && bl.count() >= bl.q.options.ring {
+	if bl.q.options.ringSize > 0 && bl.count() >= bl.q.options.ringSize {
 		return bl.oldest()
 	}
 	return nil
@@ -319,7 +319,7 @@ func (bl *backlog) displacedBy(m *Message) *Delivery {
 // evict drops a waiting message or, if d is a placeholder, the first message of its page.
 func (bl *backlog) evict(d *Delivery, why drops.Reason) {
 	if d.page != nil {
-		bl.q.pager.unpack(d, func(s *stub) { bl.q.capacity.discardStub(s, why) })
+		bl.q.pager.unpack(d, func(desc *descriptor) { bl.q.capacity.discardPagedOut(desc, why) })
 		return
 	}
 	bl.take(d)

@@ -8,12 +8,14 @@ import (
 // quotaSize returns the bytes that a message counts against a user's storage quota.
 func (m *Message) quotaSize() int { return m.cost() + deliveryOverhead }
 
-func (x *activeBinding) quotaSize() int { return x.cost + queueOverhead + 2*len(x.queue.label) }
+func (binding *activeBinding) quotaSize() int {
+	return binding.cost + queueOverhead + 2*len(binding.queue.label)
+}
 
 // bindingPayer returns who pays for a binding of q. Only durable subscriptions and named queues are charged; other
 // subscriptions count against the limits of their connection.
 func bindingPayer(q *queue, owner string) journal.Payer {
-	if q.id == (ID{}) && q.of.Queue == "" || q.transient {
+	if q.id == (ID{}) && q.destination.Queue == "" || q.transient {
 		return journal.Payer{}
 	}
 	return journal.Payer{User: owner, Receiver: true}
@@ -48,7 +50,7 @@ func (bi *billing) charge(payer journal.Payer, m *Message) *journal.Usage {
 // the sender. Nobody pays for a dead letter from a subscription. A subscriber therefore cannot use up a sender's quota
 // by not reading, or by rejecting messages. The queue's lock must be held.
 func (bi *billing) payerOf(m *Message) journal.Payer {
-	if subscribed(bi.q.of, m) && !bi.configured {
+	if subscribed(bi.q.destination, m) && !bi.configured {
 		return journal.Payer{User: bi.owner, Receiver: true}
 	}
 	for f := m.failure; f != nil; f = f.original.failure {

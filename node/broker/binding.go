@@ -21,39 +21,39 @@ type activeBinding struct {
 	storedScope []byte      // the encoded Scope in entry
 	set         *bindingSet // set and position locate the binding in the bindingIndex
 	position    int
-	quotas      []*quota // one for each distinct Settings among the matched topics; guarded by the queue's lock
+	limits      []*limitCounter // one for each distinct Settings among the matched topics; guarded by the queue's lock
 }
 
 func newActiveBinding(q *queue, b Binding) *activeBinding {
-	x := &activeBinding{Binding: b, queue: q}
-	x.alone[0] = &x.Binding
-	return x
+	binding := &activeBinding{Binding: b, queue: q}
+	binding.alone[0] = &binding.Binding
+	return binding
 }
 
-// quotaFor returns the quota for messages of a topic with these settings. The queue's lock must be held.
-func (x *activeBinding) quotaFor(topic *Settings) *quota {
-	if topic == nil || !x.Pattern && !x.queue.capacity.settings().PerBinding {
-		return x.queue.capacity.limits()
+// limitsFor returns the limit counter for messages of a topic with these settings. The queue's lock must be held.
+func (binding *activeBinding) limitsFor(topic *Settings) *limitCounter {
+	if topic == nil || !binding.Pattern && !binding.queue.capacity.settings().PerBinding {
+		return binding.queue.capacity.limits()
 	}
-	for _, known := range x.quotas {
+	for _, known := range binding.limits {
 		if known.settings == *topic {
 			return known
 		}
 	}
-	fresh := &quota{settings: *topic}
-	x.quotas = append(slices.DeleteFunc(x.quotas, func(old *quota) bool { return old.messages == 0 }), fresh)
+	fresh := &limitCounter{settings: *topic}
+	binding.limits = append(slices.DeleteFunc(binding.limits, func(old *limitCounter) bool { return old.messages == 0 }), fresh)
 	return fresh
 }
 
 // bindingRequest returns the admission request for a new binding. A client may need a binding in order to consume, so
 // the request may use the disk's reserve.
-func bindingRequest(x *activeBinding, held int) journal.Request {
+func bindingRequest(binding *activeBinding, held int) journal.Request {
 	r := journal.Request{
-		Payer: bindingPayer(x.queue, x.scope().User), Quota: x.quotaSize(),
-		Kind: budget.Subscriptions, Memory: x.cost, Held: held, Reserve: true,
+		Payer: bindingPayer(binding.queue, binding.scope().User), Quota: binding.quotaSize(),
+		Kind: budget.Subscriptions, Memory: binding.cost, Held: held, Reserve: true,
 	}
-	if x.queue.entry != nil {
-		r.Disk = entryDiskSize(len(x.Filter) + len(x.Selector.String()) + len(appendScope(nil, x.scope())))
+	if binding.queue.entry != nil {
+		r.Disk = entryDiskSize(len(binding.Filter) + len(binding.Selector.String()) + len(appendScope(nil, binding.scope())))
 	}
 	return r
 }
@@ -85,43 +85,43 @@ func (qb *queueBindings) add(binding Binding, force bool) error {
 	if !b.queues.has(q) {
 		return ErrNoAddress
 	}
-	x := newActiveBinding(q, binding)
+	active := newActiveBinding(q, binding)
 	old := qb.find(binding.Filter)
-	if x.Guard == nil && old != nil {
-		x.Guard = old.Guard
+	if active.Guard == nil && old != nil {
+		active.Guard = old.Guard
 	}
-	x.cost = bindingCost(binding, b.syntax())
-	force = force || old != nil && old.cost >= x.cost
-	owner := x.scope().User
+	active.cost = bindingCost(binding, b.syntax())
+	force = force || old != nil && old.cost >= active.cost
+	owner := active.scope().User
 	admission := b.admission()
-	request := bindingRequest(x, qb.cost)
+	request := bindingRequest(active, qb.cost)
 	if force {
 		request.Quota = 0
 		request.Disk = 0
-		request.Overdraw = true
+		request.BeyondBudget = true
 	}
 	ticket, err := admission.Admit(request)
 	if err != nil {
 		return err
 	}
-	x.usage = admission.Quotas.Charge(request.Payer, x.quotaSize(), nil)
+	active.usage = admission.Quotas.Charge(request.Payer, active.quotaSize(), nil)
 	q.billing.setOwner(owner)
 	b.journal.Hold()
 	defer b.journal.Release()
 	if old != nil {
 		q.mu.Lock()
-		x.quotas = slices.Clone(old.quotas) // subscribing again must not reset the limits
+		active.limits = slices.Clone(old.limits) // subscribing again must not reset the limits
 		q.mu.Unlock()
 		qb.remove(old)
 	}
 	if qb.byFilter == nil {
 		qb.byFilter = map[string]*activeBinding{}
 	}
-	qb.byFilter[x.Filter] = x
-	qb.cost += x.cost
-	b.index.add(x, b.syntax())
+	qb.byFilter[active.Filter] = active
+	qb.cost += active.cost
+	b.index.add(active, b.syntax())
 	if b.journal != nil {
-		recordBinding(ticket, x)
+		recordBinding(ticket, active)
 	}
 	return nil
 }
@@ -143,14 +143,14 @@ func (qb *queueBindings) replace(binding Binding, strict bool) error {
 		return nil
 	}
 	// Reserve first, so that a refusal does not cost the subscription its messages.
-	x := newActiveBinding(qb.q, binding)
-	x.cost = bindingCost(binding, b.syntax())
-	request := bindingRequest(x, 0)
+	active := newActiveBinding(qb.q, binding)
+	active.cost = bindingCost(binding, b.syntax())
+	request := bindingRequest(active, 0)
 	request.Quota = 0 // removing the old binding frees quota for the new one
 	if _, err := b.admission().Admit(request); err != nil {
 		return err
 	}
-	defer b.Budget.Release(budget.Subscriptions, x.cost)
+	defer b.Budget.Release(budget.Subscriptions, active.cost)
 	b.journal.Hold()
 	defer b.journal.Release()
 	if err := qb.q.clear(); err != nil {
@@ -160,18 +160,18 @@ func (qb *queueBindings) replace(binding Binding, strict bool) error {
 	return qb.add(binding, true)
 }
 
-func (qb *queueBindings) remove(x *activeBinding) {
-	qb.q.broker.index.remove(x)
-	qb.q.broker.journal.Delete(x.entry)
-	delete(qb.byFilter, x.Filter)
-	qb.cost -= x.cost
-	x.usage.Release(x.quotaSize())
-	qb.q.broker.Budget.Release(budget.Subscriptions, x.cost)
+func (qb *queueBindings) remove(binding *activeBinding) {
+	qb.q.broker.index.remove(binding)
+	qb.q.broker.journal.Delete(binding.entry)
+	delete(qb.byFilter, binding.Filter)
+	qb.cost -= binding.cost
+	binding.usage.Release(binding.quotaSize())
+	qb.q.broker.Budget.Release(budget.Subscriptions, binding.cost)
 }
 
 func (qb *queueBindings) removeAll() {
-	for _, x := range qb.all() {
-		qb.remove(x)
+	for _, binding := range qb.all() {
+		qb.remove(binding)
 	}
 	qb.byFilter = nil
 }

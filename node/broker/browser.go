@@ -58,7 +58,7 @@ func (q *queue) Browse() (all []*Message) {
 func (q *queue) first(count, bytes int) ([]*Message, error) {
 	all := []*Message{}
 	at := new(Position)
-	last := q.numbers
+	last := q.lastNumber
 	paged := q.pager.pageCount() > 0
 	for len(all) < count && (bytes > 0 || !paged) {
 		d, err := at.read(q, &ConsumerOptions{}, last)
@@ -78,7 +78,7 @@ func BrowsePages(from Queue, s *Selector, limit int, visit func([]*Message) erro
 	switch q := from.(type) {
 	case *queue:
 		q.mu.Lock()
-		last := q.numbers
+		last := q.lastNumber
 		q.mu.Unlock()
 		next = func(at *Position) ([]*Message, error) { return q.page(at, s, limit, last) }
 	case Pager:
@@ -201,9 +201,9 @@ func (bs *browserSet) end() {
 	bs.all = nil
 }
 
-// step delivers as far as credit allows. done is false if step interrupted a long search, or stopped at the placeholder
-// holder.
-func (b *browser) step() (holder *Delivery, done bool) {
+// step delivers as far as credit allows. done is false if step interrupted a long search, or stopped at the returned
+// placeholder.
+func (b *browser) step() (placeholder *Delivery, done bool) {
 	for ; b.credit > 0 && !b.options.withdrawn(); b.credit-- {
 		d, end := b.at.seek(b.queue, &b.options)
 		if d == nil || d.page != nil {
@@ -217,10 +217,10 @@ func (b *browser) step() (holder *Delivery, done bool) {
 // read delivers as far as credit allows, releasing the queue's lock between steps.
 func (b *browser) read() {
 	b.reading++
-	for holder, done := b.step(); !done; holder, done = b.step() {
-		if holder == nil {
+	for placeholder, done := b.step(); !done; placeholder, done = b.step() {
+		if placeholder == nil {
 			b.queue.yield()
-		} else if b.queue.loader.load(holder, false) != nil {
+		} else if b.queue.loader.load(placeholder, false) != nil {
 			break
 		}
 	}

@@ -27,21 +27,21 @@ const (
 // capacity enforces a queue's limits, and tells refused senders when there is free space.
 type capacity struct {
 	q     *queue
-	quota quota      // counts all messages, except those that count against a binding's quota
-	total int        // the size of all messages in memory, and of the pages
-	full  *fullError // set from a refusal until the refused senders are woken
+	own   limitCounter // counts all messages, except those that count against a binding's limits
+	total int          // the size of all messages in memory, and of the pages
+	full  *fullError   // set from a refusal until the refused senders are woken
 }
 
 func newCapacity(q *queue) capacity { return capacity{q: q} }
 
-func (cp *capacity) limits() *quota      { return &cp.quota }
-func (cp *capacity) settings() *Settings { return &cp.quota.settings }
-func (cp *capacity) memory() int         { return cp.total }
-func (cp *capacity) addMemory(bytes int) { cp.total += bytes }
+func (cp *capacity) limits() *limitCounter { return &cp.own }
+func (cp *capacity) settings() *Settings   { return &cp.own.settings }
+func (cp *capacity) memory() int           { return cp.total }
+func (cp *capacity) addMemory(bytes int)   { cp.total += bytes }
 
 // check returns nil if all the messages fit. Otherwise it returns an error on which the sender can wait with Room, or
 // ErrNoAddress if the queue is deleted.
-func (cp *capacity) check(limits *quota, extra allowance, messages ...*Message) error {
+func (cp *capacity) check(limits *limitCounter, extra allowance, messages ...*Message) error {
 	if cp.q.deleted {
 		return ErrNoAddress
 	}
@@ -53,7 +53,7 @@ func (cp *capacity) check(limits *quota, extra allowance, messages ...*Message) 
 }
 
 // refuse returns the error for messages that exceed a limit.
-func (cp *capacity) refuse(limit limitName, limits *quota, messages []*Message) error {
+func (cp *capacity) refuse(limit limitName, limits *limitCounter, messages []*Message) error {
 	if cp.full == nil {
 		cp.full = newFullError(limit, limits.settings)
 		cp.full.room = make(chan struct{})
@@ -67,7 +67,7 @@ func (cp *capacity) refuse(limit limitName, limits *quota, messages []*Message) 
 
 // exceeded returns the limit that the messages would exceed, or withinLimits. Before it reports a limit, it drops
 // expired messages if a sweep is due, and allows the extra room of consumerSet.heldBy.
-func (cp *capacity) exceeded(limits *quota, extra allowance, messages ...*Message) limitName {
+func (cp *capacity) exceeded(limits *limitCounter, extra allowance, messages ...*Message) limitName {
 	if cp.measure(limits, extra, messages) == withinLimits {
 		return withinLimits
 	}
@@ -78,11 +78,11 @@ func (cp *capacity) exceeded(limits *quota, extra allowance, messages ...*Messag
 
 // measure returns the limit that the messages would exceed, without changing the queue. An empty queue accepts a single
 // message of any size.
-func (cp *capacity) measure(limits *quota, extra allowance, messages []*Message) limitName {
+func (cp *capacity) measure(limits *limitCounter, extra allowance, messages []*Message) limitName {
 	count := limits.messages - extra.messages
 	bytes := limits.size - extra.bytes
-	most := cp.maxima(&limits.settings)
-	ring := cp.q.options.ring > 0 && !slices.ContainsFunc(messages, (*Message).delayed)
+	maxima := cp.maxima(&limits.settings)
+	ring := cp.q.options.ringSize > 0 && !slices.ContainsFunc(messages, (*Message).delayed)
 	if ring { // a ring drops waiting messages to make room, but cannot drop unacknowledged ones
 		count -= cp.q.backlog.count()
 		bytes -= cp.q.backlog.size()
@@ -102,10 +102,10 @@ func (cp *capacity) measure(limits *quota, extra allowance, messages []*Message)
 		if old := cp.q.backlog.withLastValue(m); old != nil && !ring && !m.delayed() {
 			others = count - 1
 			more = max(0, more-old.Message.size())
-		} else if count >= most.messages {
+		} else if count >= maxima.messages {
 			return maxMessages
 		}
-		if bytes > m.size()-more && more > 0 && bytes+more > most.bytes {
+		if bytes > m.size()-more && more > 0 && bytes+more > maxima.bytes {
 			return maxBytes
 		}
 		count = others + 1
@@ -149,19 +149,19 @@ func asFull(err error) *fullError {
 }
 
 // Patiently calls send, and retries while it fails because a queue is full. It gives up when the queue has made no
-// progress for the timeout patience, or when here reports that the client has gone.
+// progress for the timeout, or when connected reports that the client has gone.
 //
 // Patiently is for protocols that cannot refuse a single message. The caller stops reading from the client meanwhile,
 // which applies backpressure.
-func Patiently(patience time.Duration, here func() bool, send func() error) error {
+func Patiently(timeout time.Duration, connected func() bool, send func() error) error {
 	err := send()
 	if Room(err) == nil {
 		return err
 	}
-	late := time.NewTimer(patience)
-	defer late.Stop()
-	look := time.NewTicker(patience / 10)
-	defer look.Stop()
+	deadline := time.NewTimer(timeout)
+	defer deadline.Stop()
+	poll := time.NewTicker(timeout / 10)
+	defer poll.Stop()
 	left := uint64(0)
 	for {
 		select {
@@ -170,11 +170,11 @@ func Patiently(patience time.Duration, here func() bool, send func() error) erro
 				return err
 			}
 			left = 0
-			late.Reset(patience) // another sender took the room
-		case <-late.C:
+			deadline.Reset(timeout) // another sender took the room
+		case <-deadline.C:
 			return send() // a send to a full queue also drops expired messages
-		case <-look.C:
-			if !here() {
+		case <-poll.C:
+			if !connected() {
 				return err
 			}
 			if once := send(); Room(once) == nil { // there may be room for one message, but not for all senders
@@ -182,15 +182,15 @@ func Patiently(patience time.Duration, here func() bool, send func() error) erro
 			}
 			if now := asFull(err).left.Load(); now > left {
 				left = now
-				late.Reset(patience) // the queue is draining
+				deadline.Reset(timeout) // the queue is draining
 			}
 		}
 	}
 }
 
 func (cp *capacity) overfull() bool {
-	most := cp.maxima(&cp.quota.settings)
-	return cp.quota.messages > most.messages || cp.quota.size > most.bytes
+	maxima := cp.maxima(&cp.own.settings)
+	return cp.own.messages > maxima.messages || cp.own.size > maxima.bytes
 }
 
 // freed is called when a message has left the queue. It wakes the refused senders once there is space for all of them,
@@ -201,9 +201,9 @@ func (cp *capacity) freed() {
 		return
 	}
 	cp.full.left.Add(1)
-	most := cp.maxima(cp.settings())
-	if most.messages-cp.quota.messages >= min(cp.full.messages, most.messages/8) &&
-		most.bytes-cp.quota.size >= min(cp.full.bytes, most.bytes/8) {
+	maxima := cp.maxima(cp.settings())
+	if maxima.messages-cp.own.messages >= min(cp.full.messages, maxima.messages/8) &&
+		maxima.bytes-cp.own.size >= min(cp.full.bytes, maxima.bytes/8) {
 		cp.wake()
 	}
 }
@@ -216,15 +216,15 @@ func (cp *capacity) wake() {
 	}
 }
 
-// discardStub drops a paged-out message whose stub was already removed from its page.
-func (cp *capacity) discardStub(s *stub, why drops.Reason) {
-	s.erase(cp.q.broker.journal, true)
-	s.quota.messages--
-	s.quota.size -= s.size
-	s.usage.Release(s.quotaSize)
-	cp.q.gaps.left(s.number)
+// discardPagedOut drops a paged-out message whose descriptor was already removed from its page.
+func (cp *capacity) discardPagedOut(desc *descriptor, why drops.Reason) {
+	desc.erase(cp.q.broker.journal, true)
+	desc.limits.messages--
+	desc.limits.size -= desc.size
+	desc.usage.Release(desc.quotaSize)
+	cp.q.gaps.left(desc.number)
 	cp.freed()
-	cp.q.countDrop(why, &standIns[0]) // the message is not needed, because a stored queue has a label
+	cp.q.countDrop(why, &placeholderMessages[0]) // the message is not needed, because a stored queue has a label
 }
 
 // policy returns the subscription's effective FullPolicy. If topic is nil, the queue's own settings apply and the
@@ -233,7 +233,7 @@ func (cp *capacity) policy(topic *Settings) FullPolicy {
 	if topic == nil {
 		topic = cp.settings()
 	}
-	lasting := cp.q.id != (ID{}) && !cp.q.transient || cp.q.of.Queue != ""
+	lasting := cp.q.id != (ID{}) && !cp.q.transient || cp.q.destination.Queue != ""
 	if topic.WhenFull == RefuseUnlessLimited && !lasting {
 		return DropWhenFull
 	}
@@ -245,34 +245,34 @@ func (cp *capacity) configure(s Settings) {
 	cp.q.mu.Lock()
 	defer cp.q.mu.Unlock()
 	s = s.withDefaults()
-	if s.DeadLetter != (address.Destination{}) && keyOf(s.DeadLetter) == keyOf(cp.q.of) {
+	if s.DeadLetter != (address.Destination{}) && keyOf(s.DeadLetter) == keyOf(cp.q.destination) {
 		s.Attempts = 0 // this is the dead-letter queue; returning its messages repeatedly must not drop them
 	}
-	cp.quota.settings = s
+	cp.own.settings = s
 	cp.wake()
 }
 
 // maxima returns the limits that settings put on this queue.
 func (cp *capacity) maxima(s *Settings) allowance {
-	most := allowance{s.Messages, s.Bytes}
+	maxima := allowance{s.Messages, s.Bytes}
 	if cp.q.entry != nil && s.defaultMessages {
-		most.messages = math.MaxInt / 2
+		maxima.messages = math.MaxInt / 2
 	}
 	if cp.q.entry != nil && s.defaultBytes {
-		most.bytes = math.MaxInt / 2
+		maxima.bytes = math.MaxInt / 2
 	}
-	return most
+	return maxima
 }
 
-// release frees the quota, memory and journal entries of a message that has left the queue permanently.
+// release frees the room, memory and journal entries of a message that has left the queue permanently.
 func (cp *capacity) release(d *Delivery) {
 	if d.stored != nil {
 		d.stored.erase(cp.q.broker.journal, d.charge.share == nil)
 	}
 	c := d.charge
 	d.charge = charge{}
-	c.quota.messages--
-	c.quota.size -= c.size
+	c.limits.messages--
+	c.limits.size -= c.size
 	cp.total -= c.size
 	c.refund(cp.q.broker)
 	c.share.release(cp.q.broker)

@@ -40,8 +40,8 @@ func (batch Batch) commit(b *Memory) error {
 		return b.receive(batch.Sends[0].To, batch.Sends[0])
 	}
 	batch.Sends = allStamped(batch.Sends)
-	b.whole.Lock()
-	defer b.whole.Unlock()
+	b.multiQueue.Lock()
+	defer b.multiQueue.Unlock()
 	t := transaction{broker: b, parts: map[*queue]*Batch{}, growth: map[journal.Payer]int{}}
 	if err := t.plan(batch); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (batch Batch) commit(b *Memory) error {
 		return err
 	}
 	for _, m := range t.publishes {
-		if b.send(m.To, m, committed) != nil { // the topic or its last subscription was deleted after plan
+		if b.send(m.To, m, committedSend) != nil { // the topic or its last subscription was deleted after plan
 			b.Drops.Add(drops.NoSubscribers, m.To.Name, 1)
 		}
 	}
@@ -64,26 +64,27 @@ func (batch Batch) commit(b *Memory) error {
 
 // A transaction is a Batch being committed.
 type transaction struct {
-	broker    *Memory
-	parts     map[*queue]*Batch
-	publishes []*Message            // the messages that go to topics
-	cost      int                   // the memory that the batch needs
-	disk      int                   // the disk space that the batch needs
-	holding   int                   // the largest journal.Request.Held among the receiving queues
-	growth    map[journal.Payer]int // the change in each payer's storage usage
-	dead      []*deadLetter
-	assured   map[assuredKey]*assuredSends
+	broker     *Memory
+	parts      map[*queue]*Batch
+	publishes  []*Message            // the messages that go to topics
+	cost       int                   // the memory that the batch needs
+	disk       int                   // the disk space that the batch needs
+	holding    int                   // the largest journal.Request.Held among the receiving queues
+	growth     map[journal.Payer]int // the change in each payer's storage usage
+	dead       []*deadLetter
+	guaranteed map[guaranteedKey]*guaranteedSends
 }
 
-// assuredSends are a transaction's messages that count against one quota of a subscription that may not lose them.
-type assuredSends struct {
+// guaranteedSends are a transaction's messages that count against one limit counter of a subscription that may not lose
+// them.
+type guaranteedSends struct {
 	target
 	topic    *Settings
 	messages []*Message
 }
 
-// An assuredKey identifies a subscription's quota, which may not have been created yet.
-type assuredKey struct {
+// A guaranteedKey identifies a subscription's limit counter, which may not have been created yet.
+type guaranteedKey struct {
 	queue    *queue
 	binding  *activeBinding
 	settings Settings
@@ -96,7 +97,7 @@ func (t *transaction) part(q *queue) *Batch {
 	return t.parts[q]
 }
 
-// plan splits a batch by queue, sums its cost, and checks the limits of the assured subscriptions.
+// plan splits a batch by queue, sums its cost, and checks the limits of the guaranteed subscriptions.
 func (t *transaction) plan(batch Batch) error {
 	settled := make(map[*Delivery]bool, len(batch.Settlements))
 	for _, s := range batch.Settlements {
@@ -115,7 +116,7 @@ func (t *transaction) plan(batch Batch) error {
 	t.broker.mu.RLock()
 	defer t.broker.mu.RUnlock()
 	for _, m := range batch.Sends {
-		p, q, err := t.broker.addresses.lookup(m.To)
+		addr, q, err := t.broker.addresses.lookup(m.To)
 		if err != nil {
 			return err
 		}
@@ -123,14 +124,14 @@ func (t *transaction) plan(batch Batch) error {
 			part := t.part(q)
 			part.Sends = append(part.Sends, m)
 			t.cost += m.cost() + deliveryOverhead
-		} else if err := t.planPublish(p, m); err != nil {
+		} else if err := t.planPublish(addr, m); err != nil {
 			return err
 		}
 	}
-	for _, x := range t.assured {
-		x.queue.mu.Lock()
-		err := x.check(x.topic, x.messages...)
-		x.queue.mu.Unlock()
+	for _, sends := range t.guaranteed {
+		sends.queue.mu.Lock()
+		err := sends.check(sends.topic, sends.messages...)
+		sends.queue.mu.Unlock()
 		if err != nil {
 			return err
 		}
@@ -138,40 +139,40 @@ func (t *transaction) plan(batch Batch) error {
 	return nil
 }
 
-func (t *transaction) planPublish(p *addressState, m *Message) error {
-	r := newRoute(t.broker, p, m)
-	defer r.free()
-	if p.rejects(m, r) {
+func (t *transaction) planPublish(addr *addressState, m *Message) error {
+	match := matchTopic(t.broker, addr, m)
+	defer match.free()
+	if addr.rejects(m, match) {
 		return ErrNoAddress
 	}
-	r.mark(m)
+	match.markGuaranteed(m)
 	t.publishes = append(t.publishes, m)
-	d := publishRequest{all: true}
-	err := d.publish(t.broker, p, r, m, func(x *target) error {
-		t.expect(*x, r.settings, m)
+	needs := publishRequest{transactional: true}
+	err := needs.addPublish(t.broker, addr, match, m, func(to *target) error {
+		t.expect(*to, match.settings, m)
 		return nil
 	})
-	t.growth[d.Payer] += d.Quota
-	t.cost += d.Memory
-	t.disk += d.Disk
-	t.holding = max(t.holding, d.Held)
+	t.growth[needs.Payer] += needs.Quota
+	t.cost += needs.Memory
+	t.disk += needs.Disk
+	t.holding = max(t.holding, needs.Held)
 	return err
 }
 
-// expect records a message for an assured target, for plan to check. The lock of the target's queue must be held.
-func (t *transaction) expect(x target, topic *Settings, m *Message) {
-	key := assuredKey{queue: x.queue}
-	if x.quotaFor(topic) != x.queue.capacity.limits() {
-		key.binding = x.activeBinding
+// expect records a message for a guaranteed target, for plan to check. The lock of the target's queue must be held.
+func (t *transaction) expect(to target, topic *Settings, m *Message) {
+	key := guaranteedKey{queue: to.queue}
+	if to.limitsFor(topic) != to.queue.capacity.limits() {
+		key.binding = to.activeBinding
 		key.settings = *topic
 	}
-	if t.assured == nil {
-		t.assured = map[assuredKey]*assuredSends{}
+	if t.guaranteed == nil {
+		t.guaranteed = map[guaranteedKey]*guaranteedSends{}
 	}
-	if t.assured[key] == nil {
-		t.assured[key] = &assuredSends{target: x, topic: topic}
+	if t.guaranteed[key] == nil {
+		t.guaranteed[key] = &guaranteedSends{target: to, topic: topic}
 	}
-	t.assured[key].messages = append(t.assured[key].messages, m)
+	t.guaranteed[key].messages = append(t.guaranteed[key].messages, m)
 }
 
 // commitQueues locks every queue involved, and changes all of them or none. On success t.cost is reserved.
@@ -190,8 +191,8 @@ func (t *transaction) commitQueues() error {
 		}
 	}
 	t.cost = max(t.cost, 0)
-	whole := journal.Request{Kind: budget.Messages, Memory: t.cost, Held: t.holding, Disk: t.disk}
-	if _, err := admission.Admit(whole); err != nil {
+	total := journal.Request{Kind: budget.Messages, Memory: t.cost, Held: t.holding, Disk: t.disk}
+	if _, err := admission.Admit(total); err != nil {
 		return err
 	}
 	for q, part := range t.parts {

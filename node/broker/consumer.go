@@ -19,7 +19,7 @@ type consumer struct {
 	blocked   priorityList          // messages of the consumer's groups that wait until it can take them
 	groups    map[string]*heldGroup // by groupKey; empty unless the consumer limits groups
 	closed    bool
-	away      bool
+	suspended bool
 }
 
 // Consume implements Queue.
@@ -40,7 +40,7 @@ func (c *consumer) Grant(deliveries int) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !c.closed && !c.away && deliveries > 0 {
+	if !c.closed && !c.suspended && deliveries > 0 {
 		q.consumers.grant(c, deliveries)
 		q.dispatcher.unblock(c)
 		q.dispatcher.dispatch()
@@ -52,7 +52,7 @@ func (c *consumer) Suspend() {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	c.away = true
+	c.suspended = true
 	q.consumers.detach(c)
 	q.dispatcher.update()
 }
@@ -62,9 +62,9 @@ func (c *consumer) Resume(r Receiver) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !c.closed && c.away {
+	if !c.closed && c.suspended {
 		c.receiver = r
-		c.away = false
+		c.suspended = false
 		q.consumers.attach(c)
 	}
 }
@@ -141,9 +141,9 @@ func (c *consumer) Drain() int {
 	q := c.queue
 	defer q.dispatcher.dispatch() // other consumers may take the messages that were loaded
 	for {
-		holder := c.awaited()
-		lent := holder != nil && !q.loader.affordable()
-		if holder == nil || lent && !q.loader.canLend() || q.loader.load(holder, lent) != nil {
+		placeholder := c.awaited()
+		lent := placeholder != nil && !q.loader.affordable()
+		if placeholder == nil || lent && !q.loader.canLend() || q.loader.load(placeholder, lent) != nil {
 			return q.consumers.spend(c, c.credit)
 		}
 	}
@@ -154,12 +154,12 @@ func (c *consumer) Drain() int {
 func (c *consumer) awaited() *Delivery {
 	q := c.queue
 	next := q.dispatcher.deliver()
-	for ; c.scan != nil && c.scan.behind; next = q.dispatcher.deliver() {
+	for ; c.scan != nil && c.scan.searching; next = q.dispatcher.deliver() {
 		c.scan.catchUp()
 	}
-	for _, g := range q.backlog.groupsBehind() {
-		if holder := g.wantedPage(); holder != nil && g.consumer == c {
-			return holder
+	for _, g := range q.backlog.groupsWithAside() {
+		if placeholder := g.wantedPage(); placeholder != nil && g.consumer == c {
+			return placeholder
 		}
 	}
 	switch {

@@ -12,7 +12,7 @@ import (
 type consumerSet struct {
 	q         *queue
 	attached  []*consumer        // the consumers that are not suspended, highest priority first
-	users     map[*consumer]bool // all consumers, including suspended ones
+	members   map[*consumer]bool // all consumers, including suspended ones
 	scans     []*scan            // the scans of the attached consumers that do not take every message
 	credited  int                // how many consumers have credit
 	exclusive bool
@@ -22,7 +22,7 @@ func newConsumerSet(q *queue) consumerSet { return consumerSet{q: q} }
 
 func (cs *consumerSet) active() []*consumer { return cs.attached }
 func (cs *consumerSet) selective() []*scan  { return cs.scans }
-func (cs *consumerSet) count() int          { return len(cs.users) }
+func (cs *consumerSet) count() int          { return len(cs.members) }
 func (cs *consumerSet) withCredit() int     { return cs.credited }
 
 func (cs *consumerSet) add(r Receiver, o ConsumerOptions) (*consumer, error) {
@@ -32,34 +32,34 @@ func (cs *consumerSet) add(r Receiver, o ConsumerOptions) (*consumer, error) {
 	if q.deleted {
 		return nil, ErrNoAddress
 	}
-	if most := q.options.most; cs.exclusive || o.Exclusive && cs.count() > 0 || most > 0 && cs.count() >= most {
+	if limit := q.options.limit; cs.exclusive || o.Exclusive && cs.count() > 0 || limit > 0 && cs.count() >= limit {
 		return nil, ErrExclusive
 	}
 	// The queue needs a consumer to free its memory, so the first one is refused only if its selector is large.
 	force := cs.count() == 0 && o.Selector.Size() <= queueOverhead
 	_, err := q.broker.admission().Admit(journal.Request{
-		Kind: budget.Subscriptions, Memory: o.cost(), Held: cs.count() * o.cost(), Overdraw: force,
+		Kind: budget.Subscriptions, Memory: o.cost(), Held: cs.count() * o.cost(), BeyondBudget: force,
 	})
 	if err != nil {
 		return nil, err
 	}
-	if cs.users == nil {
-		cs.users = map[*consumer]bool{}
+	if cs.members == nil {
+		cs.members = map[*consumer]bool{}
 	}
-	q.numbers++
-	c := &consumer{queue: q, serial: q.numbers, receiver: r, options: o}
+	q.lastNumber++
+	c := &consumer{queue: q, serial: q.lastNumber, receiver: r, options: o}
 	if o.selective() {
 		c.scan = &scan{consumer: c}
 	}
 	cs.exclusive = o.Exclusive
-	cs.users[c] = true
+	cs.members[c] = true
 	cs.attach(c)
 	return c, nil
 }
 
 func (cs *consumerSet) remove(c *consumer) {
 	c.closed = true
-	delete(cs.users, c)
+	delete(cs.members, c)
 	cs.q.broker.Budget.Release(budget.Subscriptions, c.options.cost())
 	cs.detach(c)
 	cs.exclusive = cs.exclusive && !c.options.Exclusive
@@ -67,7 +67,7 @@ func (cs *consumerSet) remove(c *consumer) {
 
 // end closes the consumers of a deleted queue, and drops their unsettled messages.
 func (cs *consumerSet) end() {
-	for c := range cs.users {
+	for c := range cs.members {
 		c.credit = 0
 		c.closed = true
 		cs.q.broker.Budget.Release(budget.Subscriptions, c.options.cost())
@@ -80,7 +80,7 @@ func (cs *consumerSet) end() {
 		NotifyEnd(c.receiver, ErrNoAddress)
 	}
 	cs.attached = nil
-	cs.users = nil
+	cs.members = nil
 	cs.scans = nil
 	cs.credited = 0
 }
@@ -152,7 +152,7 @@ func (cs *consumerSet) heldBy(origin string, s *Settings) (own allowance) {
 func (cs *consumerSet) startScan(c *consumer) {
 	if c.scan == nil {
 		c.scan = (&scan{consumer: c})
-		if !c.away {
+		if !c.suspended {
 			cs.scans = append(cs.scans, c.scan)
 		}
 	}

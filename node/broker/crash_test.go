@@ -133,7 +133,7 @@ func describeSurvivors(q *queue) (text string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	all, newest := q.backlog.all(), map[string]uint64{}
-	for c := range q.consumers.users {
+	for c := range q.consumers.members {
 		all = c.held.appendTo(all)
 	}
 	for _, d := range all {
@@ -143,7 +143,7 @@ func describeSurvivors(q *queue) (text string) {
 	}
 	all = slices.DeleteFunc(all, func(d *Delivery) bool { return d.since < newest[q.options.lastValueOf(d.Message)] })
 	slices.SortFunc(all, func(a, b *Delivery) int { return cmp.Compare(a.number, b.number) })
-	if ring := q.options.ring; ring > 0 {
+	if ring := q.options.ringSize; ring > 0 {
 		limit := min(ring, max(1, q.capacity.settings().Messages-q.delayed.Len()))
 		all = all[max(0, len(all)-limit):]
 	}

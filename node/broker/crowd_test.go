@@ -114,8 +114,8 @@ func TestCrowd(t *testing.T) {
 		if p.queue == nil {
 			continue
 		}
-		if wrong := p.queue.check(); len(wrong) > 0 || p.queue.held() != 0 || len(p.queue.consumers.users) != 0 {
-			t.Errorf("%s: %q, %d are held by %d", p.Name, wrong, p.queue.held(), len(p.queue.consumers.users))
+		if wrong := p.queue.check(); len(wrong) > 0 || p.queue.held() != 0 || len(p.queue.consumers.members) != 0 {
+			t.Errorf("%s: %q, %d are held by %d", p.Name, wrong, p.queue.held(), len(p.queue.consumers.members))
 		}
 	}
 }

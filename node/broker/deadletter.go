@@ -105,7 +105,7 @@ func (letter *deadLetter) forward() error {
 	q := letter.from
 	to := letter.to
 	original := letter.delivery.Message
-	name := cmp.Or(q.of.Queue, q.of.Name)
+	name := cmp.Or(q.destination.Queue, q.destination.Name)
 	if q.id != (ID{}) {
 		name = q.id.Owner + "/" + q.id.Name
 	}
@@ -120,17 +120,17 @@ func (letter *deadLetter) forward() error {
 	m.Mandatory = false
 	m.LastValue = ""
 	m.Expires = time.Time{}
-	m.failure = &failure{original: original, queue: q.of, subscription: q.id}
+	m.failure = &failure{original: original, queue: q.destination, subscription: q.id}
 	if matched := letter.delivery.Matched; len(matched) > 0 {
 		m.failure.filter = matched[0].Filter
 	}
 	// The memory budget does not refuse a move that frees the original's memory, unless the budget is already exceeded.
-	how := fresh
+	how := newMessage
 	paid := letter.delivery.charge
 	frees := paid.share == nil && b.Budget.Used()-int64(paid.cost) <= b.Budget.Limit()
 	overdraft := b.Budget.InOverdraft() // the backlog was accepted under a higher limit
 	if frees || overdraft || b.journal != nil {
-		how = moved
+		how = movedLetter
 	}
 	if err := b.addresses.ensure(b, to); err != nil {
 		return err
@@ -166,8 +166,8 @@ func (f *failedMessages) inTransit() int { return f.moving }
 
 // target returns the dead-letter address of a delivery, and whether it has one.
 func (f *failedMessages) target(d *Delivery) (address.Destination, bool) {
-	to := d.charge.quota.settings.DeadLetter
-	return to, to != (address.Destination{}) && keyOf(to) != keyOf(f.q.of)
+	to := d.charge.limits.settings.DeadLetter
+	return to, to != (address.Destination{}) && keyOf(to) != keyOf(f.q.destination)
 }
 
 // keep parks a dead letter in its queue, behind the others for the same address, and schedules a retry.

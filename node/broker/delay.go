@@ -32,7 +32,7 @@ type schedule struct {
 	pageable int // the size of the pending messages that could be paged out
 	pages    dueHeap[*page]
 	open     *page // the page that was appended to last
-	stubs    int
+	pagedOut int
 	timer    *time.Timer
 }
 
@@ -48,9 +48,9 @@ func (a dueTime) compare(b dueTime) int {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.number, b.number))
 }
 
-func (d *Delivery) due() dueTime { return dueTime{d.Message.DeliverAt, d.number} }
-func (s stub) due() dueTime      { return dueTime{s.deliverAt, s.number} }
-func (p *page) due() dueTime     { return p.head().due() }
+func (d *Delivery) due() dueTime     { return dueTime{d.Message.DeliverAt, d.number} }
+func (desc descriptor) due() dueTime { return dueTime{desc.deliverAt, desc.number} }
+func (p *page) due() dueTime         { return p.head().due() }
 
 type dueHeap[T interface{ due() dueTime }] []T
 
@@ -67,8 +67,8 @@ func (h *dueHeap[T]) Pop() any {
 }
 
 // Len returns the number of delayed messages, in memory and on disk.
-func (s *schedule) Len() int    { return len(s.pending) + s.stubs }
-func (s *schedule) onDisk() int { return s.stubs }
+func (s *schedule) Len() int    { return len(s.pending) + s.pagedOut }
+func (s *schedule) onDisk() int { return s.pagedOut }
 
 // sorted returns the messages in memory in the order they are due. A sorted slice is still a heap.
 func (s *schedule) sorted() []*Delivery {
@@ -76,9 +76,9 @@ func (s *schedule) sorted() []*Delivery {
 	return s.pending
 }
 
-// next returns when the first message is due, and whether it is a stub. The schedule must not be empty.
+// next returns when the first message is due, and whether it is a descriptor. The schedule must not be empty.
 func (s *schedule) next() (first dueTime, paged bool) {
-	if s.stubs > 0 && (len(s.pending) == 0 || s.pages[0].due().compare(s.pending[0].due()) < 0) {
+	if s.pagedOut > 0 && (len(s.pending) == 0 || s.pages[0].due().compare(s.pending[0].due()) < 0) {
 		return s.pages[0].due(), true
 	}
 	return s.pending[0].due(), false
@@ -109,16 +109,16 @@ func (s *schedule) trim() {
 		if !s.q.pager.pageable(d) {
 			return false
 		}
-		x := s.q.pager.toStub(d)
+		desc := s.q.pager.toDescriptor(d)
 		p := s.open
-		if p == nil || p.count == 0 || !p.fits(1) || x.due().compare(p.tail().due()) < 0 {
+		if p == nil || p.count == 0 || !p.fits(1) || desc.due().compare(p.tail().due()) < 0 {
 			s.open = &page{}
 		}
-		s.open.push(&x)
+		s.open.push(&desc)
 		if s.open != p {
 			heap.Push(&s.pages, s.open)
 		}
-		s.stubs++
+		s.pagedOut++
 		s.q.pager.recharge(s.open)
 		return true
 	})
@@ -133,17 +133,17 @@ func (s *schedule) pop() *Delivery {
 	return d
 }
 
-func (s *schedule) popStub() *stub {
+func (s *schedule) popPagedOut() *descriptor {
 	p := s.pages[0]
-	x := p.pop()
-	s.stubs--
+	desc := p.pop()
+	s.pagedOut--
 	if p.count > 0 {
 		heap.Fix(&s.pages, 0)
 	} else {
 		heap.Pop(&s.pages)
 		s.q.pager.recharge(p)
 	}
-	return &x
+	return &desc
 }
 
 // release moves the messages that are due into the queue, and sets the timer for the next.
@@ -154,7 +154,7 @@ func (s *schedule) release() {
 		if first, paged := s.next(); first.at > now {
 			break
 		} else if paged {
-			s.q.backlog.enqueueStub(s.popStub())
+			s.q.backlog.enqueuePagedOut(s.popPagedOut())
 		} else {
 			s.q.backlog.enqueue(s.pop())
 		}
@@ -186,7 +186,7 @@ func (s *schedule) arm() {
 func (s *schedule) discard(n int, why drops.Reason) {
 	for range n {
 		if _, paged := s.next(); paged {
-			s.q.capacity.discardStub(s.popStub(), why)
+			s.q.capacity.discardPagedOut(s.popPagedOut(), why)
 		} else {
 			s.q.capacity.discard(s.pop(), why)
 		}
@@ -212,8 +212,8 @@ func (s *schedule) peek(n int) (first []*Message, err error) {
 		all = append(all, candidate{dueTime: d.due(), message: d.Message})
 	}
 	for _, p := range s.pages {
-		for x := range p.stubs() {
-			all = append(all, candidate{dueTime: x.due(), id: x.content.ID, size: x.size, retained: x.retained})
+		for desc := range p.descriptors() {
+			all = append(all, candidate{dueTime: desc.due(), id: desc.content.ID, size: desc.size, retained: desc.retained})
 		}
 		if len(all)/2 > n {
 			cut()

@@ -66,7 +66,7 @@ func (dp *dispatcher) deliver() *Delivery {
 		default:
 			q.loader.delivered(d.charge.size)
 			q.backlog.take(d)
-			dp.hand(d, c)
+			dp.handOver(d, c)
 		}
 	}
 	return nil
@@ -108,7 +108,7 @@ func (c *consumer) standsBy() bool {
 // it chooses round-robin among the highest-priority consumers that have credit and accept the message, and assigns the
 // group to that consumer. It returns nil if no consumer qualifies.
 func (dp *dispatcher) choose(d *Delivery) *consumer {
-	if c := dp.holder(d); c != nil {
+	if c := dp.groupConsumer(d); c != nil {
 		return c
 	}
 	candidates := dp.q.consumers.active()
@@ -145,9 +145,10 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 	return best
 }
 
-// holder returns the consumer that the message's group is assigned to, if any. A group gets an additional consumer for
-// messages that the selectors of its current consumers reject; those messages would otherwise never be delivered.
-func (dp *dispatcher) holder(d *Delivery) *consumer {
+// groupConsumer returns the consumer that the message's group is assigned to, if any. A group gets an additional
+// consumer for messages that the selectors of its current consumers reject; those messages would otherwise never be
+// delivered.
+func (dp *dispatcher) groupConsumer(d *Delivery) *consumer {
 	if d.Message.Group == "" || len(dp.groups) == 0 {
 		return nil
 	}
@@ -194,15 +195,15 @@ func (dp *dispatcher) unblock(c *consumer) {
 		if g := c.blockingGroup(d); g != nil {
 			dp.q.backlog.setAside(d, g)
 		} else {
-			dp.handUnlessExpired(d, c)
+			dp.handOverUnlessExpired(d, c)
 		}
 	}
 }
 
-func (dp *dispatcher) handUnlessExpired(d *Delivery, c *consumer) {
+func (dp *dispatcher) handOverUnlessExpired(d *Delivery, c *consumer) {
 	dp.q.backlog.take(d)
 	if d.Message.Expires.IsZero() || !d.Message.expired(time.Now()) {
-		dp.hand(d, c)
+		dp.handOver(d, c)
 	} else {
 		dp.q.capacity.discard(d, drops.Expired)
 	}
@@ -215,16 +216,16 @@ func (dp *dispatcher) update() {
 	if q.consumers.withCredit() > 0 {
 		dp.dispatch()
 	}
-	if q.options.ring > 0 {
-		for q.backlog.count() > q.options.ring || q.backlog.count() > 1 && q.capacity.overfull() {
+	if q.options.ringSize > 0 {
+		for q.backlog.count() > q.options.ringSize || q.backlog.count() > 1 && q.capacity.overfull() {
 			q.backlog.evict(q.backlog.oldest(), drops.Replaced)
 		}
 	}
 	q.browsers.notify()
 }
 
-// hand delivers d to c and spends one credit. It drops the message instead if the consumer's guard forbids it.
-func (dp *dispatcher) hand(d *Delivery, c *consumer) {
+// handOver delivers d to c and spends one credit. It drops the message instead if the consumer's guard forbids it.
+func (dp *dispatcher) handOver(d *Delivery, c *consumer) {
 	if c.forbids(d) {
 		dp.q.capacity.discard(d, drops.NotAuthorized)
 		return

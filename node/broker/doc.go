@@ -18,9 +18,9 @@
 //
 //  1. On a durable broker, Send, SendAll, Commit and Stage open a journal group, so that their changes are stored
 //     atomically (durable.go). A batch of several operations is checked as a whole first (commit.go).
-//  2. Memory.send looks up the address (memory.go). For a queue, put checks the limits and adds the message.
-//  3. For a topic, newRoute finds the subscriptions (route.go), admitPublish decides whether to refuse the publisher
-//     (publish_admission.go), and route.fanOut offers the message to each subscription.
+//  2. Memory.send looks up the address (send.go). For a queue, put checks the limits and adds the message.
+//  3. For a topic, matchTopic finds the subscriptions (topic_match.go), admitPublish decides whether to refuse the
+//     publisher (publish_admission.go), and topicMatch.fanOut offers the message to each subscription.
 //  4. In each queue, a placement charges the message to the queue's limits, the memory budget and a user's storage
 //     quota, and writes it to the journal (placement.go). The message then waits in the backlog (backlog.go). A long
 //     backlog of a stored queue is paged out to disk (paging.go).
@@ -33,7 +33,7 @@
 // Locks are taken in this order:
 //
 //  1. diskSpace.mu serializes the removal of expired messages when the disk is full.
-//  2. Memory.whole is held by any operation that locks more than one queue at a time.
+//  2. Memory.multiQueue is held by any operation that locks more than one queue at a time.
 //  3. Memory.mu, "the broker's lock", guards the tables of addresses, queues and bindings.
 //  4. queue.mu, "the queue's lock", guards one queue and its parts. retainedIndex.mu guards the retained messages.
 //

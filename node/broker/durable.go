@@ -163,9 +163,9 @@ func (b *Memory) Unload() {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for p := range b.addresses.all() {
-		b.retained.remove(b, p)
-		b.addresses.delete(b, p)
+	for addr := range b.addresses.all() {
+		b.retained.remove(b, addr)
+		b.addresses.delete(b, addr)
 	}
 	for q := range b.queues.all() {
 		b.queues.delete(q)
@@ -211,25 +211,25 @@ func Reclaim(to Consumer, held func(storedID uint64) bool) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var places []stub
+	var places []descriptor
 	for _, d := range q.backlog.all() {
 		if d.page == nil && held(d.StoredID()) {
-			places = append(places, stub{priority: d.Message.Priority(), number: d.number})
+			places = append(places, descriptor{priority: d.Message.Priority(), number: d.number})
 		} else if d.page != nil {
-			for s := range d.page.stubs() {
-				if held(s.entry.ID) {
-					places = append(places, s)
+			for desc := range d.page.descriptors() {
+				if held(desc.entry.ID) {
+					places = append(places, desc)
 				}
 			}
 		}
 	}
-	for _, s := range places {
+	for _, desc := range places {
 		var at Position
 		for p := range at {
 			at[p] = math.MaxUint64
 		}
-		at[s.priority] = s.number - 1
-		if d, _ := at.read(q, &ConsumerOptions{}, s.number); d != nil { // nil if the message has expired
+		at[desc.priority] = desc.number - 1
+		if d, _ := at.read(q, &ConsumerOptions{}, desc.number); d != nil { // nil if the message has expired
 			q.backlog.take(d)
 			q.unacked.assign(d, c)
 		}

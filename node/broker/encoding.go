@@ -11,8 +11,8 @@ import (
 type Encoded struct{ Message *Message }
 
 // AppendTo appends the message.
-func (x Encoded) AppendTo(b []byte) []byte {
-	m := x.Message
+func (enc Encoded) AppendTo(b []byte) []byte {
+	m := enc.Message
 	offset := bodyOffset(m)
 	e := journal.Encoder(b).Flags(m.Text, m.Stored, m.Durable, offset >= 0).Uint(uint64(m.QoS))
 	e = e.Uint(uint64(m.Priority())).Time(m.Expires).Int(m.Timestamp).Int(m.DeliverAt)
@@ -63,8 +63,8 @@ func appendEnvelope(e journal.Encoder, m *Message) journal.Encoder {
 }
 
 // Decode reads the message. Its body may point into the decoder's input.
-func (x Encoded) Decode(d *journal.Decoder) {
-	m := x.Message
+func (enc Encoded) Decode(d *journal.Decoder) {
+	m := enc.Message
 	d.Flags(&m.Text, &m.Stored, &m.Durable, &m.BodyInAMQP)
 	m.QoS = uint8(d.Uint())
 	m.SetPriority(int(d.Uint()))

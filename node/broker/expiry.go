@@ -44,17 +44,17 @@ func (e *expiry) sweep(now time.Time) (dropped int) {
 	return dropped
 }
 
-// sweepPage drops the expired stubs of a placeholder, and returns how many.
-func (e *expiry) sweepPage(holder *Delivery, now time.Time) (dropped int) {
-	if p := holder.page; p.expires == 0 || p.expires > now.UnixMilli() {
+// sweepPage drops the expired descriptors of a placeholder, and returns how many.
+func (e *expiry) sweepPage(placeholder *Delivery, now time.Time) (dropped int) {
+	if p := placeholder.page; p.expires == 0 || p.expires > now.UnixMilli() {
 		return 0
 	}
-	for holder.page.count > 0 {
-		if s := holder.page.head(); s.expired(now) {
-			e.q.backlog.evict(holder, drops.Expired)
+	for placeholder.page.count > 0 {
+		if desc := placeholder.page.head(); desc.expired(now) {
+			e.q.backlog.evict(placeholder, drops.Expired)
 			dropped++
 		} else {
-			e.q.pager.repack(holder)
+			e.q.pager.repack(placeholder)
 		}
 	}
 	return dropped

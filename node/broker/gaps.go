@@ -47,9 +47,9 @@ type gaps struct {
 	q         *queue
 	lastEvent uint64            // the sequence number of the last accepted event
 	unread    map[string]uint64 // by topic: the number of the last notice, until it is delivered or dropped
-	// overdrawn is set once a notice has exceeded the limits. Further notices are withheld until a message leaves the
+	// overLimit is set once a notice has exceeded the limits. Further notices are withheld until a message leaves the
 	// queue, because a consumer that never acknowledges could otherwise accumulate them without bound.
-	overdrawn bool
+	overLimit bool
 	withheld  []*Delivery
 }
 
@@ -72,7 +72,7 @@ func (g *gaps) offer(p *placement) error {
 	}
 	g.deliverWithheld()
 	p.force()
-	g.lastEvent = g.q.numbers
+	g.lastEvent = g.q.lastNumber
 	return nil
 }
 
@@ -83,7 +83,7 @@ func (g *gaps) checkRoom(p *placement) error {
 	}
 	r := p.request()
 	if p.stored() { // a stored message is paged out at once if memory is short
-		r.Memory = stubCost
+		r.Memory = descriptorCost
 		r.Held = q.capacity.memory()
 	}
 	r.Disk = 0
@@ -95,7 +95,7 @@ func (g *gaps) checkRoom(p *placement) error {
 }
 
 // extendBurst counts one more event beyond the limits, and reports whether the subscription may accept it.
-func (g *gaps) extendBurst(limits *quota) bool {
+func (g *gaps) extendBurst(limits *limitCounter) bool {
 	if len(g.q.consumers.active()) == 0 {
 		return false
 	}
@@ -114,12 +114,12 @@ func (g *gaps) notify(missed *placement) {
 		return
 	}
 	p := placement{queue: q, message: stamped((*notice)(missed.message)), matched: missed.matched, limits: missed.limits}
-	g.track(p.message, q.numbers+1)
-	if g.overdrawn {
+	g.track(p.message, q.lastNumber+1)
+	if g.overLimit {
 		g.withhold(&p)
 		return
 	}
-	g.overdrawn = true
+	g.overLimit = true
 	p.force()
 }
 
@@ -128,8 +128,8 @@ func (g *gaps) withhold(p *placement) {
 	q := g.q
 	own, _ := p.memory()
 	q.broker.Budget.Charge(budget.Messages, own)
-	q.numbers++
-	d := &Delivery{Message: p.message, Matched: p.matched, Giver: q, number: q.numbers, since: q.numbers}
+	q.lastNumber++
+	d := &Delivery{Message: p.message, Matched: p.matched, Giver: q, number: q.lastNumber, since: q.lastNumber}
 	d.charge = p.charge(q.billing.payerOf(p.message))
 	if p.stored() {
 		recordMessage(q.broker.admission().Accepted(), d)
@@ -148,7 +148,7 @@ func (g *gaps) deliverWithheld() {
 		}
 	}
 	g.withheld = nil
-	g.overdrawn = false
+	g.overLimit = false
 }
 
 // track records the sequence number of an event, or of a notice that was not delivered yet.
@@ -189,7 +189,7 @@ func (g *gaps) left(number uint64) {
 		return
 	}
 	g.taken(number)
-	g.overdrawn = false
+	g.overLimit = false
 	g.withheld = slices.DeleteFunc(g.withheld, func(d *Delivery) bool { return d.backoff == nil })
 	for _, d := range g.withheld {
 		d.backoff.Reset(0)

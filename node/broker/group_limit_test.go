@@ -26,7 +26,7 @@ type groupModel struct {
 func orderOf(m *Message) string { return fmt.Sprint(m.Group, m.Priority()) }
 
 func (w *groupModel) send(group string, priority int) {
-	m := textTo(w.q.of, "")
+	m := textTo(w.q.destination, "")
 	m.Group = group
 	m.SetPriority(priority)
 	m.Body = fmt.Append(nil, w.sent[orderOf(m)], strings.Repeat(".", w.random.IntN(300)))
@@ -179,10 +179,10 @@ func TestStuckGroupIsPagedOut(t *testing.T) {
 		if resident := w.q.backlog.resident(); resident > window {
 			t.Errorf("%d bytes of the stuck group are in memory", resident)
 		}
-		expiring := textTo(w.q.of, "")
+		expiring := textTo(w.q.destination, "")
 		expiring.Group, expiring.Expires = "stuck", time.Now().Add(time.Second)
 		w.clients[0].Grant(1)
-		w.must(w.Send(w.q.of, expiring))
+		w.must(w.Send(w.q.destination, expiring))
 		time.Sleep(time.Minute)
 		w.Sweep()
 		w.browse()

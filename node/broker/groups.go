@@ -102,7 +102,7 @@ func (c *consumer) blockingGroup(d *Delivery) *heldGroup {
 // have messages set aside, because those groups may be stuck.
 func (c *consumer) activeBytes() int {
 	bytes := c.heldBytes
-	for _, g := range c.queue.backlog.groupsBehind() {
+	for _, g := range c.queue.backlog.groupsWithAside() {
 		if g.consumer == c && g.atLimit() {
 			bytes -= g.heldBytes
 		}
@@ -117,7 +117,7 @@ func (bl *backlog) setAside(d *Delivery, g *heldGroup) {
 	bl.linkAside(d, g)
 	window := bl.q.pager.window()
 	afterPage := d.previous != nil && d.previous.page != nil
-	if afterPage || g.asideBytes > window/(2*len(bl.behind)) {
+	if afterPage || g.asideBytes > window/(2*len(bl.groups)) {
 		bl.q.pager.pageOut(d)
 	}
 }
@@ -136,21 +136,21 @@ func (bl *backlog) countAside(d *Delivery, sign int) {
 	}
 	switch {
 	case g.aside.count == 0:
-		bl.behind = slices.DeleteFunc(bl.behind, func(other *heldGroup) bool { return other == g })
+		bl.groups = slices.DeleteFunc(bl.groups, func(other *heldGroup) bool { return other == g })
 		g.forgetIfEmpty()
 	case g.aside.count == 1 && sign > 0:
-		bl.behind = append(bl.behind, g)
+		bl.groups = append(bl.groups, g)
 	}
 }
 
 // overtakenGroup returns the group of a new or returned message if later ones of that group are already set aside.
 func (bl *backlog) overtakenGroup(d *Delivery) *heldGroup {
-	for _, g := range bl.behind {
+	for _, g := range bl.groups {
 		c := g.consumer
 		if c.options.groupKey(d.Message) != g.key || !precedesEndOf(d, g.aside.last()) || !c.wants(d) {
 			continue
 		}
-		if holder := bl.q.dispatcher.holder(d); holder == nil || holder == c {
+		if assigned := bl.q.dispatcher.groupConsumer(d); assigned == nil || assigned == c {
 			return g
 		}
 	}
@@ -170,7 +170,7 @@ func precedesEndOf(d, other *Delivery) bool {
 // order, which takes one pass over that list and keeps the pages full.
 func (bl *backlog) restoreAside(c *consumer) {
 	var groups []*heldGroup
-	for _, g := range bl.behind {
+	for _, g := range bl.groups {
 		if g.consumer == c {
 			groups = append(groups, g)
 		}
@@ -194,11 +194,12 @@ func (bl *backlog) restoreAside(c *consumer) {
 	}
 }
 
-// restore moves a message that was set aside to the waiting list. For a placeholder, it moves the page's first stub.
+// restore moves a message that was set aside to the waiting list. For a placeholder, it moves the page's first
+// descriptor.
 func (bl *backlog) restore(d *Delivery) {
 	pg := &bl.q.pager
 	if d.page != nil {
-		pg.unpack(d, func(s *stub) { pg.pack(nil, s, pg.after(nil, s.priority, s.number)) })
+		pg.unpack(d, func(desc *descriptor) { pg.pack(nil, desc, pg.after(nil, desc.priority, desc.number)) })
 		return
 	}
 	bl.unlink(d)
@@ -210,7 +211,7 @@ func (bl *backlog) restore(d *Delivery) {
 // loader has fetched that message.
 func (dp *dispatcher) resumeGroup(before *Delivery) bool {
 	var first *heldGroup
-	for _, g := range dp.q.backlog.groupsBehind() {
+	for _, g := range dp.q.backlog.groupsWithAside() {
 		d := g.aside.first()
 		if d.page == nil && (before == nil || deliveryOrder(d, before) < 0) && g.deliverable() {
 			first = g
@@ -218,7 +219,7 @@ func (dp *dispatcher) resumeGroup(before *Delivery) bool {
 		}
 	}
 	if first != nil {
-		dp.handUnlessExpired(before, first.consumer)
+		dp.handOverUnlessExpired(before, first.consumer)
 	}
 	return first != nil
 }

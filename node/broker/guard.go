@@ -75,11 +75,11 @@ func (x *Binding) permits(topic *address.Destination, b *Memory) bool {
 }
 
 // scope returns the binding's current scope, which includes no topic if the permission was withdrawn.
-func (x *Binding) scope() *Scope {
-	if x.Guard == nil {
+func (b *Binding) scope() *Scope {
+	if b.Guard == nil {
 		return &Scope{}
 	}
-	if s := x.Guard.Scope(); s != nil {
+	if s := b.Guard.Scope(); s != nil {
 		return s
 	}
 	return &Scope{Narrowed: true}
@@ -91,7 +91,7 @@ func (o *ConsumerOptions) withdrawn() bool { return o.Guard != nil && o.Guard.Sc
 // forbids reports whether d is outside the current permissions of a subscription's consumer. That happens if the
 // subscription collected the message under wider permissions.
 func (c *consumer) forbids(d *Delivery) bool {
-	if c.options.Guard == nil || c.queue.of.Routing != address.Unrouted {
+	if c.options.Guard == nil || c.queue.destination.Routing != address.Unrouted {
 		return false
 	}
 	s := c.options.Guard.Scope()
@@ -103,23 +103,23 @@ func SetGuard(subscription Queue, filter string, g Guard) {
 	if q, ok := subscription.(*queue); ok {
 		q.broker.mu.Lock()
 		defer q.broker.mu.Unlock()
-		if x := q.bindings.find(filter); x != nil {
-			x.setGuard(g)
+		if binding := q.bindings.find(filter); binding != nil {
+			binding.setGuard(g)
 		}
 	}
 }
 
 // setGuard replaces the binding's guard, and stores its scope if that has changed. The broker's write lock must be
 // held.
-func (x *activeBinding) setGuard(g Guard) {
-	x.Guard = g
-	x.queue.billing.setOwner(x.scope().User)
-	if x.entry == nil {
+func (binding *activeBinding) setGuard(g Guard) {
+	binding.Guard = g
+	binding.queue.billing.setOwner(binding.scope().User)
+	if binding.entry == nil {
 		return
 	}
-	if scope := appendScope(nil, x.scope()); !bytes.Equal(scope, x.storedScope) {
-		x.storedScope = scope
-		x.queue.broker.admission().Accepted().Set(x.entry, journal.Binding, encodeBinding(x))
+	if scope := appendScope(nil, binding.scope()); !bytes.Equal(scope, binding.storedScope) {
+		binding.storedScope = scope
+		binding.queue.broker.admission().Accepted().Set(binding.entry, journal.Binding, encodeBinding(binding))
 	}
 }
 
@@ -133,9 +133,9 @@ func StoreScopes(b Broker) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, q := range m.queues.subscriptions() {
-		for _, x := range q.bindings.all() {
-			if _, fixed := x.Guard.(*Scope); x.Guard != nil && !fixed {
-				x.setGuard(x.Guard)
+		for _, binding := range q.bindings.all() {
+			if _, fixed := binding.Guard.(*Scope); binding.Guard != nil && !fixed {
+				binding.setGuard(binding.Guard)
 			}
 		}
 	}

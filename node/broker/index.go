@@ -21,46 +21,46 @@ type bindingSet struct {
 func (ix *bindingIndex) size() int                 { return ix.count }
 func (ix *bindingIndex) hasExact(name string) bool { return ix.exact[name] != nil }
 
-func (ix *bindingIndex) add(x *activeBinding, s address.Syntax) {
-	if x.Pattern {
-		n := ix.patterns.insert(s.Split(x.Filter))
+func (ix *bindingIndex) add(binding *activeBinding, s address.Syntax) {
+	if binding.Pattern {
+		n := ix.patterns.insert(s.Split(binding.Filter))
 		if n.value == nil {
 			n.value = &bindingSet{node: n}
 		}
-		x.set = n.value
+		binding.set = n.value
 	} else {
-		x.set = ix.exact[x.Filter]
-		if x.set == nil {
+		binding.set = ix.exact[binding.Filter]
+		if binding.set == nil {
 			if ix.exact == nil {
 				ix.exact = map[string]*bindingSet{}
 			}
-			x.set = &bindingSet{}
-			ix.exact[x.Filter] = x.set
+			binding.set = &bindingSet{}
+			ix.exact[binding.Filter] = binding.set
 		}
 	}
 	ix.serial++
-	x.serial = ix.serial
-	x.position = len(x.set.members)
-	x.set.members = append(x.set.members, x)
+	binding.serial = ix.serial
+	binding.position = len(binding.set.members)
+	binding.set.members = append(binding.set.members, binding)
 	ix.count++
 }
 
-func (ix *bindingIndex) remove(x *activeBinding) {
-	set := x.set
-	last := len(x.set.members) - 1
+func (ix *bindingIndex) remove(binding *activeBinding) {
+	set := binding.set
+	last := len(binding.set.members) - 1
 	moved := set.members[last]
-	set.members[x.position] = moved
-	moved.position = x.position
+	set.members[binding.position] = moved
+	moved.position = binding.position
 	set.members[last] = nil
 	set.members = set.members[:last]
-	x.set = nil
+	binding.set = nil
 	ix.count--
 	switch {
 	case last > 0:
-	case x.Pattern:
+	case binding.Pattern:
 		ix.patterns.remove(set.node)
 	default:
-		delete(ix.exact, x.Filter)
+		delete(ix.exact, binding.Filter)
 	}
 }
 

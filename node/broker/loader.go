@@ -52,8 +52,8 @@ func (l *loader) fetch(next *Delivery) {
 	if l.busy || l.q.broker.journal.Err() != nil {
 		return
 	}
-	holder := l.wanted(next)
-	if holder == nil {
+	placeholder := l.wanted(next)
+	if placeholder == nil {
 		return
 	}
 	lent := !l.affordable()
@@ -62,13 +62,13 @@ func (l *loader) fetch(next *Delivery) {
 		return
 	}
 	l.busy = true
-	x := l.begin(holder, lent)
+	ld := l.begin(placeholder, lent)
 	go func() {
-		x.messages, x.err = l.q.broker.reader.read(x.ids)
+		ld.messages, ld.err = l.q.broker.reader.read(ld.ids)
 		l.q.mu.Lock()
 		defer l.q.mu.Unlock()
 		l.busy = false
-		if l.finish(x) == nil {
+		if l.finish(ld) == nil {
 			l.taken = maxAhead
 			l.q.dispatcher.dispatch()
 		}
@@ -81,7 +81,7 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 	q := l.q
 	if ahead := min(q.pager.window(), maxAhead); next == nil && l.taken > ahead/8 {
 		l.taken = 0
-		if len(q.consumers.active()) > len(q.consumers.selective()) && !q.broker.Budget.Above(tight) {
+		if len(q.consumers.active()) > len(q.consumers.selective()) && !q.broker.Budget.Above(loadThreshold) {
 			next = l.firstPageWithin(ahead / 2)
 		}
 	}
@@ -94,9 +94,9 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 			all = append(all, s.page)
 		}
 	}
-	for _, g := range q.backlog.groupsBehind() {
-		if holder := g.wantedPage(); holder != nil {
-			all = append(all, holder)
+	for _, g := range q.backlog.groupsWithAside() {
+		if placeholder := g.wantedPage(); placeholder != nil {
+			all = append(all, placeholder)
 		}
 	}
 	if len(all) == 0 {
@@ -128,7 +128,7 @@ func (l *loader) affordable() bool {
 	holdsLittle := func(c *consumer) bool { return c.credit > 0 && c.activeBytes() <= little }
 	// Messages in backoff cannot be paged out, so loading more for a failing consumer would fill the memory.
 	failing := l.q.backlog.hasFailed() && l.q.backlog.resident() > l.q.pager.fullWindow()
-	return !l.q.broker.Budget.Above(tight) || !failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
+	return !l.q.broker.Budget.Above(loadThreshold) || !failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
 }
 
 func (l *loader) canLend() bool { return l.q.broker.lent.Load() < maxLent }
@@ -181,30 +181,30 @@ func (l *loader) loadSize() int {
 	return int(size)
 }
 
-func (l *loader) begin(holder *Delivery, lent bool) *load {
-	x := &load{group: holder.group, priority: holder.Message.Priority(), number: holder.number}
+func (l *loader) begin(placeholder *Delivery, lent bool) *load {
+	ld := &load{group: placeholder.group, priority: placeholder.Message.Priority(), number: placeholder.number}
 	size := l.loadSize()
 	if lent {
 		size = maxAhead / 4
 	}
-	if holder.group != nil { // otherwise the groups would page out each other's messages
-		size /= len(l.q.backlog.groupsBehind())
+	if placeholder.group != nil { // otherwise the groups would page out each other's messages
+		size /= len(l.q.backlog.groupsWithAside())
 	}
-	for s := range holder.page.stubs() {
-		x.ids = append(x.ids, s.content.ID)
-		x.reserved.cost += s.size
-		if x.reserved.cost >= size {
+	for desc := range placeholder.page.descriptors() {
+		ld.ids = append(ld.ids, desc.content.ID)
+		ld.reserved.cost += desc.size
+		if ld.reserved.cost >= size {
 			break
 		}
 	}
-	x.reserved.lent = lent
-	x.reserved.overdraw(l.q.broker)
-	return x
+	ld.reserved.lent = lent
+	ld.reserved.take(l.q.broker)
+	return ld
 }
 
-// overdraw takes the memory of a charge, even beyond the budget; refund undoes it. It also extends the budget's
+// take takes the memory of a charge, even beyond the budget; refund undoes it. It also extends the budget's
 // overdraft, so that clients keep the room they need to consume a backlog that exceeds the budget.
-func (c charge) overdraw(b *Memory) {
+func (c charge) take(b *Memory) {
 	if c.lent {
 		b.lent.Add(int64(c.cost))
 	} else {
@@ -254,48 +254,49 @@ func decodeMessage(item journal.Item) (*Message, error) {
 	return m, nil
 }
 
-// finish replaces the stubs that are still in the queue with the loaded messages. It trims the queue beforehand, not
-// afterwards, so that the caller finds those messages in memory.
-func (l *loader) finish(x *load) error {
+// finish replaces the descriptors that are still in the queue with the loaded messages. It trims the queue beforehand,
+// not afterwards, so that the caller finds those messages in memory.
+func (l *loader) finish(ld *load) error {
 	q := l.q
 	b := l.q.broker
-	x.reserved.refund(b)
-	if x.err != nil {
-		return x.err
+	ld.reserved.refund(b)
+	if ld.err != nil {
+		return ld.err
 	}
 	q.pager.trim()
-	holder := q.pager.after(x.group, x.priority, x.number-1)
-	for holder != nil && holder.page != nil && holder.page.count > 0 {
-		m := x.messages[holder.page.head().content.ID]
-		if m == nil && holder.number == x.number {
+	placeholder := q.pager.after(ld.group, ld.priority, ld.number-1)
+	for placeholder != nil && placeholder.page != nil && placeholder.page.count > 0 {
+		m := ld.messages[placeholder.page.head().content.ID]
+		if m == nil && placeholder.number == ld.number {
 			b.journal.Fail(fmt.Errorf("%w: a message of %s is missing", journal.ErrDamaged, q.label))
 			return inDoubt(b.journal.Err())
 		}
 		if m == nil {
 			break
 		}
-		q.pager.unpack(holder, func(s *stub) {
-			d := l.fromStub(s, m, x.reserved.lent)
-			d.group = holder.group
-			q.backlog.insertBefore(d, holder)
+		q.pager.unpack(placeholder, func(desc *descriptor) {
+			d := l.fromDescriptor(desc, m, ld.reserved.lent)
+			d.group = placeholder.group
+			q.backlog.insertBefore(d, placeholder)
 			q.backlog.tally(d.Message, 1)
 		})
 	}
 	return nil
 }
 
-// fromStub rebuilds a delivery from its stub and its loaded message. It is the inverse of pager.toStub.
-func (l *loader) fromStub(s *stub, m *Message, lent bool) *Delivery {
+// fromDescriptor rebuilds a delivery from its descriptor and its loaded message. It is the inverse of
+// pager.toDescriptor.
+func (l *loader) fromDescriptor(desc *descriptor, m *Message, lent bool) *Delivery {
 	q := l.q
-	m = asDelivered(m, s.retained)
-	paid := charge{quota: s.quota, usage: s.usage, size: s.size, lent: lent}
-	paid.cost = deliveryCost(s.matched) + storedOverhead + m.cost()
-	paid.overdraw(q.broker)
-	q.capacity.addMemory(s.size)
-	s.usage.Release(s.quotaSize - m.quotaSize()) // in case decoding has changed the message's size
+	m = asDelivered(m, desc.retained)
+	paid := charge{limits: desc.limits, usage: desc.usage, size: desc.size, lent: lent}
+	paid.cost = deliveryCost(desc.matched) + storedOverhead + m.cost()
+	paid.take(q.broker)
+	q.capacity.addMemory(desc.size)
+	desc.usage.Release(desc.quotaSize - m.quotaSize()) // in case decoding has changed the message's size
 	return &Delivery{
-		Message: m, Matched: s.matched, Attempt: s.attempt, Again: s.again, Giver: q, number: s.number, since: s.since,
-		charge: paid, stored: new(s.storedDelivery), decliners: s.decliners,
+		Message: m, Matched: desc.matched, Attempt: desc.attempt, Again: desc.again, Giver: q, number: desc.number, since: desc.since,
+		charge: paid, stored: new(desc.storedDelivery), decliners: desc.decliners,
 	}
 }
 
@@ -309,10 +310,10 @@ func asDelivered(m *Message, retained bool) *Message {
 }
 
 // load reads the first messages of a page for a caller that may wait. It releases the queue's lock meanwhile.
-func (l *loader) load(holder *Delivery, lent bool) error {
-	x := l.begin(holder, lent)
+func (l *loader) load(placeholder *Delivery, lent bool) error {
+	ld := l.begin(placeholder, lent)
 	l.q.mu.Unlock()
-	x.messages, x.err = l.q.broker.reader.read(x.ids)
+	ld.messages, ld.err = l.q.broker.reader.read(ld.ids)
 	l.q.mu.Lock()
-	return l.finish(x)
+	return l.finish(ld)
 }

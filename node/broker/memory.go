@@ -29,9 +29,9 @@ type Memory struct {
 	lent                                          atomic.Int64 // bytes loaded outside the budget; see maxLent
 	dropped, received, acknowledged, deadLettered atomic.Uint64
 
-	whole    sync.Mutex // held while several queues are locked, which rules out deadlock between them
-	retained retainedIndex
-	notice   atomic.Pointer[func(*Message) *Message] // see SetNotice
+	multiQueue sync.Mutex // held while several queues are locked, which rules out deadlock between them
+	retained   retainedIndex
+	notice     atomic.Pointer[func(*Message) *Message] // see SetNotice
 
 	admitter     journal.Admission // see admission
 	admitterOnce sync.Once
@@ -62,77 +62,17 @@ func (b *Memory) Create(a Address) error {
 func (b *Memory) Has(d address.Destination) bool {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	p := b.addresses.find(d)
-	return p != nil && (d.Queue == "" || p.queues[d.Queue] != nil)
+	addr := b.addresses.find(d)
+	return addr != nil && (d.Queue == "" || addr.queues[d.Queue] != nil)
 }
 
 // Delete implements Broker.
 func (b *Memory) Delete(d address.Destination) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if p := b.addresses.find(d); p != nil {
-		b.addresses.delete(b, p)
+	if addr := b.addresses.find(d); addr != nil {
+		b.addresses.delete(b, addr)
 	}
-}
-
-// Send implements Broker.
-func (b *Memory) Send(to address.Destination, m *Message) error {
-	if b.journal == nil {
-		return b.receive(to, m)
-	}
-	if err := b.disk.inRecord(b, func() error { return b.receive(to, m) }); err != nil {
-		return err
-	}
-	return inDoubt(b.journal.Sync())
-}
-
-// receive sets the arrival time of a client's message, sends it, and counts it.
-func (b *Memory) receive(to address.Destination, m *Message) error {
-	err := b.send(to, stamped(m), fresh)
-	if err == nil {
-		b.received.Add(1)
-	}
-	return err
-}
-
-// send adds a message to a queue, or publishes it to a topic's subscriptions. It takes the broker's read lock, and does
-// not wait for the journal.
-func (b *Memory) send(to address.Destination, m *Message, how sendKind) error {
-	b.mu.RLock()
-	p, q, err := b.addresses.lookup(to)
-	if err != nil {
-		b.mu.RUnlock()
-		return err
-	}
-	if q != nil {
-		b.mu.RUnlock()
-		return put(q, m, how)
-	}
-	r := newRoute(b, p, m)
-	body := newSharedBody()
-	defer r.free()
-	defer body.release(b)
-	if p.rejects(m, r) {
-		err = ErrNoAddress
-	} else {
-		var reserved int
-		reserved, err = admitPublish(b, p, r, m, how)
-		defer b.Budget.Release(budget.Messages, reserved)
-	}
-	if err == nil && m.Retain {
-		err = b.retained.set(b, p, m, body, how != fresh)
-	}
-	b.mu.RUnlock()
-	if err != nil {
-		return err
-	}
-	return r.fanOut(b, m, body, how)
-}
-
-// rejects reports whether a Mandatory message must be refused because no subscription of this auto-created topic would
-// keep it. A message that a subscriber's selector filtered out is not refused.
-func (p *addressState) rejects(m *Message, r *route) bool {
-	return m.Mandatory && p.disposable() && !r.filtered && !r.keeps()
 }
 
 // Subscription implements Broker.

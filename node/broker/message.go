@@ -91,8 +91,8 @@ type Delivery struct {
 	Attempt int
 	// Again is the redelivered flag: a consumer may have received the message before.
 	Again bool
-	// leastRest is the minimum redelivery backoff in milliseconds; see ReturnAfter.
-	leastRest atomic.Uint32
+	// minBackoff is the minimum redelivery backoff in milliseconds; see ReturnAfter.
+	minBackoff atomic.Uint32
 	// Giver is the source of the delivery, and receives its outcome.
 	Giver Giver
 

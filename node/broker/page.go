@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	pageLength   = 1024 // the maximum of stubs in a page
-	pageClasses  = 64   // the maximum of classes in a page, so that a linear search stays fast
-	pageOverhead = 576  // includes the page's placeholder
-	classCost    = 48 + declinerCost
-	stubCost     = 16 // the approximate memory of a stub, in a page and in the journal's index
+	pageLength     = 1024 // the maximum of descriptors in a page
+	pageClasses    = 64   // the maximum of classes in a page, so that a linear search stays fast
+	pageOverhead   = 576  // includes the page's placeholder
+	classCost      = 48 + declinerCost
+	descriptorCost = 16 // the approximate memory of a descriptor, in a page and in the journal's index
 )
 
-// A stub is the in-memory record of a paged-out delivery, whose message is only on disk. It has everything needed to
-// count, order and drop the delivery. It is unrelated to the transports of package stubs.
-type stub struct {
+// A descriptor is the in-memory record of a paged-out delivery, whose message is only on disk. It has everything needed
+// to count, order and drop the delivery.
+type descriptor struct {
 	class
 	storedDelivery
 	number, since      uint64
@@ -30,36 +30,38 @@ type stub struct {
 	again, retained    bool
 }
 
-// A class holds the pointer fields of a stub. Most stubs of a page share one class.
+// A class holds the pointer fields of a descriptor. Most descriptors of a page share one class.
 type class struct {
-	quota     *quota
+	limits    *limitCounter
 	usage     *journal.Usage
 	matched   []*Binding
 	decliners *decliner
 }
 
-func stubOf(d *Delivery) stub {
+func descriptorOf(d *Delivery) descriptor {
 	m := d.Message
-	s := stub{
-		class: class{d.charge.quota, d.charge.usage, d.Matched, d.decliners}, storedDelivery: *d.stored,
+	desc := descriptor{
+		class: class{d.charge.limits, d.charge.usage, d.Matched, d.decliners}, storedDelivery: *d.stored,
 		number: d.number, since: d.since, attempt: d.Attempt, priority: m.Priority(), size: d.charge.size,
 		again: d.Again, retained: m.Stored,
 	}
-	if s.usage != nil {
-		s.quotaSize = m.quotaSize()
+	if desc.usage != nil {
+		desc.quotaSize = m.quotaSize()
 	}
 	if !m.Expires.IsZero() {
-		s.expires = max(m.Expires.UnixMilli(), 1)
+		desc.expires = max(m.Expires.UnixMilli(), 1)
 	}
 	if d.since == 0 {
-		s.deliverAt = m.DeliverAt
+		desc.deliverAt = m.DeliverAt
 	}
-	return s
+	return desc
 }
 
-func (s *stub) expired(now time.Time) bool { return s.expires != 0 && s.expires <= now.UnixMilli() }
+func (desc *descriptor) expired(now time.Time) bool {
+	return desc.expires != 0 && desc.expires <= now.UnixMilli()
+}
 
-// A row is a stub as an array of integers. The fields that change most often come first, so that the bit mask of
+// A row is a descriptor as an array of integers. The fields that change most often come first, so that the bit mask of
 // changed fields usually fits in one byte.
 type row [13]int64
 
@@ -70,34 +72,35 @@ func bit(set bool) int64 {
 	return 0
 }
 
-// A page is an ordered sequence of stubs. Each stub is delta-encoded against the previous one, in about six bytes.
+// A page is an ordered sequence of descriptors. Each descriptor is delta-encoded against the previous one, in about six
+// bytes.
 type page struct {
 	first, last row
-	packed      []byte // the stubs after the first
+	packed      []byte // the descriptors after the first
 	classes     []class
 	count       int
-	expires     int64 // no stub expires before this time; 0 if no stub expires
+	expires     int64 // no descriptor expires before this time; 0 if no descriptor expires
 	cost        int   // the bytes charged to the memory budget
 }
 
-func (p *page) row(s *stub) row {
+func (p *page) row(desc *descriptor) row {
 	i := slices.IndexFunc(p.classes, func(c class) bool {
-		return c.quota == s.quota && c.usage == s.usage && c.decliners == s.decliners &&
-			slices.Equal(c.matched, s.matched)
+		return c.limits == desc.limits && c.usage == desc.usage && c.decliners == desc.decliners &&
+			slices.Equal(c.matched, desc.matched)
 	})
 	if i < 0 {
 		i = len(p.classes)
-		p.classes = append(p.classes, s.class)
+		p.classes = append(p.classes, desc.class)
 	}
 	return row{
-		int64(s.number), int64(s.entry.ID), int64(s.content.ID), int64(s.size), int64(s.content.Size) - int64(s.size),
-		s.expires, s.deliverAt, int64(s.quotaSize), int64(i), int64(s.entry.Size), int64(s.since - s.number),
-		int64(s.attempt), int64(s.priority)<<3 | bit(s.again)<<2 | bit(s.shared)<<1 | bit(s.retained),
+		int64(desc.number), int64(desc.entry.ID), int64(desc.content.ID), int64(desc.size), int64(desc.content.Size) - int64(desc.size),
+		desc.expires, desc.deliverAt, int64(desc.quotaSize), int64(i), int64(desc.entry.Size), int64(desc.since - desc.number),
+		int64(desc.attempt), int64(desc.priority)<<3 | bit(desc.again)<<2 | bit(desc.shared)<<1 | bit(desc.retained),
 	}
 }
 
-func (p *page) stub(r *row) stub {
-	return stub{
+func (p *page) descriptor(r *row) descriptor {
+	return descriptor{
 		class: p.classes[r[8]], number: uint64(r[0]), since: uint64(r[0] + r[10]),
 		storedDelivery: storedDelivery{
 			entry:   journal.Ref{ID: uint64(r[1]), Size: uint32(r[9])},
@@ -109,16 +112,16 @@ func (p *page) stub(r *row) stub {
 	}
 }
 
-func (p *page) head() stub { return p.stub(&p.first) }
-func (p *page) tail() stub { return p.stub(&p.last) }
+func (p *page) head() descriptor { return p.descriptor(&p.first) }
+func (p *page) tail() descriptor { return p.descriptor(&p.last) }
 
-// fits reports whether the page has room for n more stubs.
+// fits reports whether the page has room for n more descriptors.
 func (p *page) fits(n int) bool { return p.count+n <= pageLength && len(p.classes) < pageClasses }
 
-func (p *page) push(s *stub) {
-	r := p.row(s)
-	if s.expires != 0 && (p.expires == 0 || s.expires < p.expires) {
-		p.expires = s.expires
+func (p *page) push(desc *descriptor) {
+	r := p.row(desc)
+	if desc.expires != 0 && (p.expires == 0 || desc.expires < p.expires) {
+		p.expires = desc.expires
 	}
 	p.count++
 	if p.count == 1 {
@@ -147,19 +150,19 @@ func (r *row) advance(packed []byte) []byte {
 	return packed
 }
 
-// pop removes the first stub.
-func (p *page) pop() stub {
-	s := p.head()
+// pop removes the first descriptor.
+func (p *page) pop() descriptor {
+	desc := p.head()
 	p.count--
 	if p.count > 0 {
 		p.packed = p.first.advance(p.packed)
 	}
-	return s
+	return desc
 }
 
-func (p *page) stubs() iter.Seq[stub] {
-	return func(yield func(stub) bool) {
-		for r, packed := p.first, p.packed; yield(p.stub(&r)) && len(packed) > 0; {
+func (p *page) descriptors() iter.Seq[descriptor] {
+	return func(yield func(descriptor) bool) {
+		for r, packed := p.first, p.packed; yield(p.descriptor(&r)) && len(packed) > 0; {
 			packed = r.advance(packed)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 )
 
 // A stored queue keeps only a window of its waiting messages in memory. The others are paged out: each is reduced to a
-// stub in a page (page.go). Each page has a placeholder, which is a Delivery in the waiting list with the number of the
-// page's first stub. No other delivery in that list has a number within the page's range, so the list stays sorted. A
-// reader that reaches a placeholder has the page loaded (loader.go).
+// descriptor in a page (page.go). Each page has a placeholder, which is a Delivery in the waiting list with the number
+// of the page's first descriptor. No other delivery in that list has a number within the page's range, so the list
+// stays sorted. A reader that reaches a placeholder has the page loaded (loader.go).
 //
 // A group's aside list is paged in the same way. Where a function takes a group, nil means the waiting list.
 
@@ -17,11 +17,11 @@ const maxWindow = 64 << 20
 
 // Thresholds for the use of the memory budget, in percent. From 70 percent, the budget refuses its large holders.
 const (
-	crowded = 40 // above this, windows shrink
-	tight   = 60 // above this, pages are loaded only for consumers that hold little
+	shrinkThreshold = 40 // above this, windows shrink
+	loadThreshold   = 60 // above this, pages are loaded only for consumers that hold little
 )
 
-// A pager replaces waiting messages with stubs, and counts the stubs and pages. The queue's lock guards it.
+// A pager replaces waiting messages with descriptors, and counts the descriptors and pages. The queue's lock guards it.
 type pager struct {
 	q                      *queue
 	pages, messages, bytes int
@@ -32,11 +32,11 @@ type pager struct {
 func newPager(q *queue) pager { return pager{q: q} }
 
 func (pg *pager) pageCount() int { return pg.pages }
-func (pg *pager) stubCount() int { return pg.messages }
+func (pg *pager) pagedOut() int  { return pg.messages }
 func (pg *pager) size() int      { return pg.bytes }
 
-// standIns are the dummy messages that placeholders point to, one for each priority.
-var standIns = func() (all [MaxPriority + 1]Message) {
+// placeholderMessages are the dummy messages that placeholders point to, one for each priority.
+var placeholderMessages = func() (all [MaxPriority + 1]Message) {
 	for p := range all {
 		all[p].SetPriority(p)
 	}
@@ -50,7 +50,7 @@ func (pg *pager) fullWindow() int {
 
 func (pg *pager) window() int {
 	switch {
-	case !pg.q.broker.Budget.Above(crowded):
+	case !pg.q.broker.Budget.Above(shrinkThreshold):
 		return pg.fullWindow()
 	case len(pg.q.consumers.active())+pg.q.browsers.count() > 0:
 		return pg.fullWindow() / 16
@@ -67,13 +67,13 @@ func (pg *pager) pageable(d *Delivery) bool {
 // bypassesMemory reports whether new messages should go to disk even if a consumer has credit.
 func (pg *pager) bypassesMemory() bool {
 	q := pg.q
-	return q.entry != nil && q.held() > 0 && q.broker.Budget.Above(tight) && q.capacity.memory() > pg.fullWindow()
+	return q.entry != nil && q.held() > 0 && q.broker.Budget.Above(loadThreshold) && q.capacity.memory() > pg.fullWindow()
 }
 
 // spill pages out a new message if it is still waiting and lies beyond the window.
 func (pg *pager) spill(d *Delivery) {
 	q := pg.q
-	if d.stored == nil || !d.inLine() {
+	if d.stored == nil || !d.inList() {
 		return
 	}
 	window := pg.window()
@@ -85,52 +85,53 @@ func (pg *pager) spill(d *Delivery) {
 	}
 }
 
-// inLine reports whether a delivery is in its queue's waiting list or in a group's aside list.
-func (d *Delivery) inLine() bool {
-	return d.charge.quota != nil && d.consumer == nil && d.blocked == nil && d.backoff == nil
+// inList reports whether a delivery is in its queue's waiting list or in a group's aside list.
+func (d *Delivery) inList() bool {
+	return d.charge.limits != nil && d.consumer == nil && d.blocked == nil && d.backoff == nil
 }
 
-// pageOut replaces a delivery with a stub, if it is pageable. The delivery must be inLine.
+// pageOut replaces a delivery with a descriptor, if it is pageable. The delivery must be inList.
 func (pg *pager) pageOut(d *Delivery) {
 	if pg.pageable(d) {
-		s := pg.toStub(d)
-		pg.pack(d.group, &s, d)
+		desc := pg.toDescriptor(d)
+		pg.pack(d.group, &desc, d)
 		pg.q.backlog.take(d)
 	}
 }
 
-// toStub frees the memory of a delivery, and returns the stub that takes over its share of the queue's limits.
-func (pg *pager) toStub(d *Delivery) stub {
-	s := stubOf(d)
+// toDescriptor frees the memory of a delivery, and returns the descriptor that takes over its share of the queue's
+// limits.
+func (pg *pager) toDescriptor(d *Delivery) descriptor {
+	desc := descriptorOf(d)
 	c := d.charge
 	d.charge = (charge{})
 	if c.share != nil {
-		pg.q.broker.journal.Retain(s.content)
+		pg.q.broker.journal.Retain(desc.content)
 		c.share.release(pg.q.broker)
 	}
 	pg.q.capacity.addMemory(-c.size)
 	c.refund(pg.q.broker)
-	return s
+	return desc
 }
 
-// pack adds a stub to a list, before next or at the end.
-func (pg *pager) pack(g *heldGroup, s *stub, next *Delivery) {
-	holder := pg.q.backlog.listOf(g).level(s.priority).last
+// pack adds a descriptor to a list, before next or at the end.
+func (pg *pager) pack(g *heldGroup, desc *descriptor, next *Delivery) {
+	placeholder := pg.q.backlog.listOf(g).level(desc.priority).last
 	if next != nil {
-		holder = next.previous
+		placeholder = next.previous
 	}
-	if !pg.extensible(holder, 1) {
-		holder = &Delivery{Message: &standIns[s.priority], number: s.number, page: &page{}, group: g}
-		pg.q.backlog.insertBefore(holder, next)
+	if !pg.extensible(placeholder, 1) {
+		placeholder = &Delivery{Message: &placeholderMessages[desc.priority], number: desc.number, page: &page{}, group: g}
+		pg.q.backlog.insertBefore(placeholder, next)
 		pg.pages++
 	}
-	holder.page.push(s)
-	pg.recharge(holder.page)
-	pg.tallyStub(g, s, 1)
+	placeholder.page.push(desc)
+	pg.recharge(placeholder.page)
+	pg.tallyPagedOut(g, desc, 1)
 }
 
-// extensible reports whether d is a placeholder whose page can take n more stubs. A page that a scan's cursor points to
-// cannot, because the scan would skip the new stubs.
+// extensible reports whether d is a placeholder whose page can take n more descriptors. A page that a scan's cursor
+// points to cannot, because the scan would skip the new descriptors.
 func (pg *pager) extensible(d *Delivery, n int) bool {
 	if d == nil || d.page == nil || !d.page.fits(n) {
 		return false
@@ -143,34 +144,34 @@ func (pg *pager) extensible(d *Delivery, n int) bool {
 	return true
 }
 
-// unpack removes the first stub from a placeholder's page and passes it to place, which may insert a delivery before
-// the placeholder. If the page is then empty, unpack removes the placeholder.
-func (pg *pager) unpack(holder *Delivery, place func(*stub)) {
-	p := holder.page
-	s := p.pop()
-	pg.tallyStub(holder.group, &s, -1)
-	place(&s)
+// unpack removes the first descriptor from a placeholder's page and passes it to place, which may insert a delivery
+// before the placeholder. If the page is then empty, unpack removes the placeholder.
+func (pg *pager) unpack(placeholder *Delivery, place func(*descriptor)) {
+	p := placeholder.page
+	desc := p.pop()
+	pg.tallyPagedOut(placeholder.group, &desc, -1)
+	place(&desc)
 	if p.count > 0 {
-		holder.number = p.head().number
+		placeholder.number = p.head().number
 		return
 	}
-	pg.q.backlog.unlink(holder)
+	pg.q.backlog.unlink(placeholder)
 	pg.pages--
 	pg.recharge(p)
 }
 
-// repack moves the first stub of a placeholder to a page before it.
-func (pg *pager) repack(holder *Delivery) {
-	pg.unpack(holder, func(s *stub) { pg.pack(holder.group, s, holder) })
+// repack moves the first descriptor of a placeholder to a page before it.
+func (pg *pager) repack(placeholder *Delivery) {
+	pg.unpack(placeholder, func(desc *descriptor) { pg.pack(placeholder.group, desc, placeholder) })
 }
 
-func (pg *pager) tallyStub(g *heldGroup, s *stub, sign int) {
+func (pg *pager) tallyPagedOut(g *heldGroup, desc *descriptor, sign int) {
 	if g != nil {
-		pg.asideBytes += sign * s.size
+		pg.asideBytes += sign * desc.size
 	}
 	pg.messages += sign
-	pg.bytes += sign * s.size
-	pg.q.expiry.tally(s.expires != 0, sign)
+	pg.bytes += sign * desc.size
+	pg.q.expiry.tally(desc.expires != 0, sign)
 }
 
 // recharge updates the memory budget to a page's current size. The budget cannot refuse that, because the messages were
@@ -212,9 +213,9 @@ func (pg *pager) trim() {
 		return
 	}
 	keep := window
-	behind := pg.q.backlog.groupsBehind()
-	for _, g := range behind {
-		pg.trimList(&g.aside, window/(2*len(behind)))
+	groups := pg.q.backlog.groupsWithAside()
+	for _, g := range groups {
+		pg.trimList(&g.aside, window/(2*len(groups)))
 		keep -= g.asideBytes
 	}
 	pg.trimList(pg.q.backlog.ready(), keep)

@@ -205,17 +205,17 @@ func (w *twin) step() {
 	w.see(w.States(), w.Drops.Counts(), w.usages())
 }
 
-// checkPages compares what a queue counts of its pages with the pages, and returns how many stubs it has.
+// checkPages compares what a queue counts of its pages with the pages, and returns how many descriptors it has.
 func (q *queue) checkPages(t *testing.T) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	found := pager{q: q, unpageable: q.pager.unpageable}
-	for _, g := range append([]*heldGroup{nil}, q.backlog.behind...) {
+	for _, g := range append([]*heldGroup{nil}, q.backlog.groups...) {
 		var last Position
 		for _, d := range q.backlog.listOf(g).appendTo(nil) {
-			all := []stub{{number: d.number, priority: d.Message.Priority()}}
+			all := []descriptor{{number: d.number, priority: d.Message.Priority()}}
 			if d.page != nil {
-				all = slices.Collect(d.page.stubs())
+				all = slices.Collect(d.page.descriptors())
 				found.pages, found.messages = found.pages+1, found.messages+len(all)
 			}
 			for _, s := range all {
@@ -232,7 +232,7 @@ func (q *queue) checkPages(t *testing.T) int {
 	if found != q.pager {
 		t.Fatalf("%s counts %+v, and has %+v", q.label, q.pager, found)
 	}
-	return found.messages + q.delayed.stubs
+	return found.messages + q.delayed.pagedOut
 }
 
 // runTwin returns what clients saw, and how many messages were paged out at most.

@@ -13,19 +13,19 @@ import (
 type sendKind uint8
 
 const (
-	fresh     sendKind = iota // a new message: all limits apply
-	moved                     // a dead letter: queue and disk limits apply, but not the memory budget
-	committed                 // part of an admitted transaction: no limit refuses it
-	replayed                  // a retained message for a new subscriber: like fresh, but may use the disk reserve
+	newMessage       sendKind = iota // a new message: all limits apply
+	movedLetter                      // a dead letter: queue and disk limits apply, but not the memory budget
+	committedSend                    // part of an admitted transaction: no limit refuses it
+	replayedRetained                 // a retained message for a new subscriber: like newMessage, but may use the disk reserve
 )
 
 // A placement adds one message to one queue. Its methods require the queue's lock.
 type placement struct {
 	queue   *queue
 	message *Message
-	matched []*Binding  // the bindings that matched, if the message comes from a topic
-	limits  *quota      // the quota that the message counts against
-	body    *sharedBody // nil unless other queues may hold the message too
+	matched []*Binding    // the bindings that matched, if the message comes from a topic
+	limits  *limitCounter // the limits that the message counts against
+	body    *sharedBody   // nil unless other queues may hold the message too
 }
 
 // direct returns the placement for a message that was sent directly to the queue.
@@ -76,7 +76,7 @@ func (p *placement) request() journal.Request {
 	}
 	if old := q.backlog.displacedBy(m); old != nil {
 		r.Quota -= refundOf(old, r.Payer)
-		r.Overdraw = old.Message.cost() >= m.cost()
+		r.BeyondBudget = old.Message.cost() >= m.cost()
 	}
 	if p.stored() {
 		r.Disk = deliveryDiskSize(p.matched)
@@ -91,8 +91,8 @@ func (p *placement) request() journal.Request {
 // of the page's first message.
 func refundOf(d *Delivery, payer journal.Payer) int {
 	if d.page != nil {
-		if s := d.page.head(); s.usage != nil && s.usage.Payer == payer {
-			return s.quotaSize
+		if desc := d.page.head(); desc.usage != nil && desc.usage.Payer == payer {
+			return desc.quotaSize
 		}
 	} else if u := d.charge.usage; u != nil && u.Payer == payer {
 		return d.Message.quotaSize()
@@ -118,8 +118,8 @@ func (p *placement) admit(r journal.Request) error {
 	case m.expired(time.UnixMilli(m.DeliverAt)):
 		q.capacity.discard(d, drops.Expired)
 	default: // even if it is already due, so that it cannot overtake a delayed message whose timer is late
-		q.numbers++
-		d.number = q.numbers
+		q.lastNumber++
+		d.number = q.lastNumber
 		recordDelivery(q, d, 0)
 		q.delayed.add(d)
 	}
@@ -130,7 +130,7 @@ func (p *placement) admit(r journal.Request) error {
 func (p *placement) force() {
 	own, body := p.memory()
 	payer := p.queue.billing.payerOf(p.message)
-	_ = p.admit(journal.Request{Payer: payer, Kind: budget.Messages, Memory: own + body, Overdraw: true}) // cannot fail
+	_ = p.admit(journal.Request{Payer: payer, Kind: budget.Messages, Memory: own + body, BeyondBudget: true}) // cannot fail
 }
 
 // charge counts the message against the queue's limits and the payer's storage quota. Its memory must already be taken
@@ -138,7 +138,7 @@ func (p *placement) force() {
 func (p *placement) charge(payer journal.Payer) charge {
 	q := p.queue
 	own, body := p.memory()
-	c := charge{quota: p.limits, size: p.message.size(), cost: own}
+	c := charge{limits: p.limits, size: p.message.size(), cost: own}
 	if p.body != nil {
 		c.share = p.body.hold()
 		if body > 0 {
@@ -163,9 +163,9 @@ func put(q *queue, m *Message, how sendKind) error {
 	}
 	p := direct(q, m)
 	r := p.request()
-	if how != fresh {
+	if how != newMessage {
 		r.Quota = 0
-		r.Overdraw = true
+		r.BeyondBudget = true
 	}
 	return p.admit(r)
 }
@@ -183,31 +183,31 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 		return errOffline
 	}
 	p := t.placement(m, topic, body)
-	if !t.assured && isEvent(m, q.broker.syntax()) {
+	if !t.guaranteed && isEvent(m, q.broker.syntax()) {
 		return q.eventGaps().offer(&p)
 	}
 	policy := q.capacity.policy(topic)
 	limit := q.capacity.exceeded(p.limits, allowance{}, m)
-	if limit != withinLimits && !(t.assured && policy.refusesAt(limit, p.limits)) {
+	if limit != withinLimits && !(t.guaranteed && policy.refusesAt(limit, p.limits)) {
 		return ErrFull
 	}
 	if p.exceedsUnpaged() {
 		return ErrFull
 	}
 	r := p.request()
-	if !r.Payer.Receiver || t.assured && policy == RefuseWhenFull {
+	if !r.Payer.Receiver || t.guaranteed && policy == RefuseWhenFull {
 		r.Quota = 0
 	}
-	r.Reserve = how == replayed
+	r.Reserve = how == replayedRetained
 	if !r.Reserve {
 		r.Disk = 0
 	}
-	r.Overdraw = r.Overdraw || t.assured || how == moved || how == committed
+	r.BeyondBudget = r.BeyondBudget || t.guaranteed || how == movedLetter || how == committedSend
 	return p.admit(r)
 }
 
 func (t *target) placement(m *Message, topic *Settings, body *sharedBody) placement {
-	return placement{queue: t.queue, message: m, matched: t.matched, limits: t.quotaFor(topic), body: body}
+	return placement{queue: t.queue, message: m, matched: t.matched, limits: t.limitsFor(topic), body: body}
 }
 
 // keeps reports whether the subscription takes a message. Without an active consumer, it takes none whose effective QoS

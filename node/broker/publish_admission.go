@@ -7,12 +7,12 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A publish must not be confirmed if a subscription that may not lose the message (an assured target) is full. All
-// assured targets are therefore checked before any subscription gets the message. Concurrent publishers can each exceed
-// a limit by one message.
+// A publish must not be confirmed if a subscription that may not lose the message (a guaranteed target) is full. All
+// guaranteed targets are therefore checked before any subscription gets the message. Concurrent publishers can each
+// exceed a limit by one message.
 
 // refusesAt reports whether reaching limit refuses the publisher under this policy.
-func (p FullPolicy) refusesAt(limit limitName, limits *quota) bool {
+func (p FullPolicy) refusesAt(limit limitName, limits *limitCounter) bool {
 	isDefault := limit == maxMessages && limits.settings.defaultMessages ||
 		limit == maxBytes && limits.settings.defaultBytes
 	return p == RefuseWhenFull || p == RefuseUnlessLimited && isDefault
@@ -21,32 +21,32 @@ func (p FullPolicy) refusesAt(limit limitName, limits *quota) bool {
 // copyCost returns the memory that the subscription needs for a message whose body is already paid for.
 func (t *target) copyCost(m *Message) int {
 	if t.queue.entry != nil && !mayBeLost(m, t.matched) {
-		return stubCost // a stored message is paged out at once if memory is short
+		return descriptorCost // a stored message is paged out at once if memory is short
 	}
 	return deliveryCost(t.matched)
 }
 
-// mark sets assured on the targets that may not lose m.
-func (r *route) mark(m *Message) {
-	for i := range r.targets {
-		t := &r.targets[i]
-		if r.settings == nil {
+// markGuaranteed sets guaranteed on the targets that may not lose m.
+func (match *topicMatch) markGuaranteed(m *Message) {
+	for i := range match.targets {
+		t := &match.targets[i]
+		if match.settings == nil {
 			t.queue.mu.Lock()
 		}
-		t.assured = !mayBeLost(m, t.matched) && t.queue.capacity.policy(r.settings) != DropWhenFull
-		if r.settings == nil {
+		t.guaranteed = !mayBeLost(m, t.matched) && t.queue.capacity.policy(match.settings) != DropWhenFull
+		if match.settings == nil {
 			t.queue.mu.Unlock()
 		}
 	}
 }
 
-// check returns an error if an assured target has no room for the messages. The queue's lock must be held.
+// check returns an error if a guaranteed target has no room for the messages. The queue's lock must be held.
 func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 	q := t.queue
 	if q.deleted {
 		return nil
 	}
-	limits := t.quotaFor(topic)
+	limits := t.limitsFor(topic)
 	policy := q.capacity.policy(topic)
 	limit := q.capacity.exceeded(limits, allowance{}, messages...)
 	if limit != withinLimits && policy.refusesAt(limit, limits) {
@@ -70,33 +70,33 @@ func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 // covers all subscriptions.
 type publishRequest struct {
 	journal.Request
-	// all includes the memory of subscriptions that may lose the message, as a transaction requires.
-	all bool
+	// transactional includes the memory of subscriptions that may lose the message, as a transaction requires.
+	transactional bool
 }
 
-// publish adds the needs of one message to the request. The route must be marked, and the broker's lock must be held.
-// publish calls assured for each assured target, with the lock of that target's queue held.
-func (d *publishRequest) publish(
-	b *Memory, p *addressState, r *route, m *Message, assured func(*target) error,
+// addPublish adds the needs of one message to the request. The match must be marked, and the broker's lock must be
+// held. addPublish calls guaranteed for each guaranteed target, with the lock of that target's queue held.
+func (needs *publishRequest) addPublish(
+	b *Memory, addr *addressState, match *topicMatch, m *Message, guaranteed func(*target) error,
 ) (err error) {
-	d.Kind = budget.Messages
-	d.Payer = journal.Payer{User: m.User}
+	needs.Kind = budget.Messages
+	needs.Payer = journal.Payer{User: m.User}
 	event := isEvent(m, b.syntax())
-	stored := m.Retain && len(m.Body) > 0 && p.entry != nil
-	for i := range r.targets {
-		t := &r.targets[i]
+	stored := m.Retain && len(m.Body) > 0 && addr.entry != nil
+	for i := range match.targets {
+		t := &match.targets[i]
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {
-			d.Disk += deliveryDiskSize(t.matched)
+			needs.Disk += deliveryDiskSize(t.matched)
 			stored = true
 		}
-		if event && !t.assured { // Held is left out, or the largest subscriber would block the event for all
-			d.Memory += t.copyCost(m)
-		} else if t.assured || d.all || t.queue.of.Queue != "" {
+		if event && !t.guaranteed { // Held is left out, or the largest subscriber would block the event for all
+			needs.Memory += t.copyCost(m)
+		} else if t.guaranteed || needs.transactional || t.queue.destination.Queue != "" {
 			t.queue.mu.Lock()
-			if t.assured {
-				err = assured(t)
+			if t.guaranteed {
+				err = guaranteed(t)
 			}
-			d.copy(t, r.settings, m)
+			needs.addCopy(t, match.settings, m)
 			t.queue.mu.Unlock()
 			if err != nil {
 				return err
@@ -104,68 +104,68 @@ func (d *publishRequest) publish(
 		}
 	}
 	if stored {
-		d.Disk += m.diskSize()
+		needs.Disk += m.diskSize()
 	}
-	if d.all || d.Memory > 0 && !m.Retain { // the retained index pays for the body of a retained message
-		d.Memory += m.cost()
+	if needs.transactional || needs.Memory > 0 && !m.Retain { // the retained index pays for the body of a retained message
+		needs.Memory += m.cost()
 	}
 	if m.Retain {
-		d.retain(b, p, m)
+		needs.addRetained(b, addr, m)
 	}
 	return nil
 }
 
-// copy adds the needs of one subscription's copy of a message. The lock of that queue must be held.
-func (d *publishRequest) copy(t *target, topic *Settings, m *Message) {
+// addCopy adds the needs of one subscription's copy of a message. The lock of that queue must be held.
+func (needs *publishRequest) addCopy(t *target, topic *Settings, m *Message) {
 	p := t.placement(m, topic, nil)
 	r := p.request()
 	if !r.Payer.Receiver && t.queue.keeps(m.QoS, t.matched) {
-		d.Quota += r.Quota
+		needs.Quota += r.Quota
 	}
-	if d.all || t.assured && !r.Overdraw {
-		d.Memory += t.copyCost(m)
-		d.Held = max(d.Held, r.Held)
+	if needs.transactional || t.guaranteed && !r.BeyondBudget {
+		needs.Memory += t.copyCost(m)
+		needs.Held = max(needs.Held, r.Held)
 	}
 }
 
-// retain adds the needs of replacing or clearing a topic's retained message. Neither a quota nor a full disk prevents
-// clearing.
-func (d *publishRequest) retain(b *Memory, p *addressState, m *Message) {
-	switch old := b.retained.of(p); {
+// addRetained adds the needs of replacing or clearing a topic's retained message. Neither a quota nor a full disk
+// prevents clearing.
+func (needs *publishRequest) addRetained(b *Memory, addr *addressState, m *Message) {
+	switch old := b.retained.of(addr); {
 	case len(m.Body) > 0:
-		d.Quota += m.quotaSize()
+		needs.Quota += m.quotaSize()
 		if old != nil && old.User == m.User {
-			d.Quota -= old.quotaSize()
+			needs.Quota -= old.quotaSize()
 		}
 	case old != nil:
-		d.Quota = 0
-		d.Reserve = true
+		needs.Quota = 0
+		needs.Reserve = true
 	}
-	if d.all {
-		d.Memory += indexCost(p.Name, b.syntax())
-		d.Held = max(d.Held, budget.Idle)
+	if needs.transactional {
+		needs.Memory += indexCost(addr.Name, b.syntax())
+		needs.Held = max(needs.Held, budget.Idle)
 	}
 }
 
-// admitPublish marks the route and decides whether to accept m. It returns the memory that it reserved, which the
-// caller must release after the assured targets have taken the message.
-func admitPublish(b *Memory, p *addressState, r *route, m *Message, how sendKind) (memory int, err error) {
-	r.mark(m)
-	if how == committed {
+// admitPublish marks the guaranteed targets and decides whether to accept m. It returns the memory that it reserved,
+// which the caller must release after the guaranteed targets have taken the message.
+func admitPublish(b *Memory, addr *addressState, match *topicMatch, m *Message, how sendKind) (memory int, err error) {
+	match.markGuaranteed(m)
+	if how == committedSend {
 		return 0, nil
 	}
-	var d publishRequest
-	if err := d.publish(b, p, r, m, func(t *target) error { return t.check(r.settings, m) }); err != nil {
+	var needs publishRequest
+	if err := needs.addPublish(b, addr, match, m, func(t *target) error { return t.check(match.settings, m) }); err != nil {
 		return 0, err
 	}
 	if m.failure != nil {
-		d.Quota = 0
+		needs.Quota = 0
 	}
-	if how == moved {
-		d.Memory = 0
+	if how == movedLetter {
+		needs.Memory = 0
 	}
-	if _, err := b.admission().Admit(d.Request); err != nil {
+	if _, err := b.admission().Admit(needs.Request); err != nil {
 		return 0, err
 	}
-	return d.Memory, nil
+	return needs.Memory, nil
 }

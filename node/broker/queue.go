@@ -14,21 +14,21 @@ import (
 // queue implements Queue by coordinating its parts. The queue's lock, mu, guards all parts except bindings, which the
 // broker's lock guards. mu is held while receivers are called, so each consumer gets its deliveries in order.
 type queue struct {
-	broker    *Memory
-	id        ID                  // zero unless the queue is a named subscription
-	of        address.Destination // the queue's address; zero for a subscription
-	serial    uint64
-	label     string         // the name in logs; empty for an anonymous subscription
-	entry     *journal.Entry // nil unless the queue is stored in the journal; set at creation
-	options   options
-	volatile  bool // the queue is deleted when its last consumer closes; set at creation
-	transient bool // see Settings; set at creation
-	shared    bool // see SubscribeOptions; guarded by the broker's lock
-	bindings  queueBindings
+	broker      *Memory
+	id          ID                  // zero unless the queue is a named subscription
+	destination address.Destination // the queue's address; zero for a subscription
+	serial      uint64
+	label       string         // the name in logs; empty for an anonymous subscription
+	entry       *journal.Entry // nil unless the queue is stored in the journal; set at creation
+	options     options
+	volatile    bool // the queue is deleted when its last consumer closes; set at creation
+	transient   bool // see Settings; set at creation
+	shared      bool // see SubscribeOptions; guarded by the broker's lock
+	bindings    queueBindings
 
 	mu         sync.Mutex
 	deleted    bool
-	numbers    uint64 // the last sequence number given to a message or consumer
+	lastNumber uint64 // the last sequence number given to a message or consumer
 	capacity   capacity
 	billing    billing
 	backlog    backlog
@@ -45,7 +45,7 @@ type queue struct {
 }
 
 func newQueue(b *Memory, serial uint64, of address.Destination, id ID, transient bool) *queue {
-	q := &queue{broker: b, serial: serial, of: of, id: id, label: labelOf(of, id), options: readOptions(of)}
+	q := &queue{broker: b, serial: serial, destination: of, id: id, label: labelOf(of, id), options: readOptions(of)}
 	q.transient = transient
 	q.bindings = newQueueBindings(q)
 	q.capacity = newCapacity(q)
@@ -77,16 +77,16 @@ func labelOf(of address.Destination, id ID) string {
 
 // cost returns what the empty queue takes from the memory budget.
 func (q *queue) cost() (budget.Kind, int) {
-	if q.of == (address.Destination{}) {
+	if q.destination == (address.Destination{}) {
 		return budget.Subscriptions, queueOverhead + len(q.label) + 2*(len(q.id.User)+len(q.id.Owner)+len(q.id.Name))
 	}
-	return budget.Addresses, queueOverhead + len(q.label) + nameCost(q.of)
+	return budget.Addresses, queueOverhead + len(q.label) + nameCost(q.destination)
 }
 
 // options are the queue options that a destination's parameters set.
 type options struct {
 	firstOnly, purge, lastValue bool   // firstOnly: the first consumer gets all messages; the others stand by
-	most, ring                  int    // the maximum of consumers, and of waiting messages; 0 means no limit
+	limit, ringSize             int    // the maximum of consumers, and of waiting messages; 0 means no limit
 	valueKey                    string // the header with the last-value key; empty means Message.LastValue
 }
 
@@ -98,8 +98,8 @@ func readOptions(d address.Destination) (o options) {
 	o.purge = d.Parameter("purge-on-no-consumers") == "true"
 	o.valueKey = d.Parameter("last-value-key")
 	o.lastValue = o.valueKey != "" || d.Parameter("last-value") == "true"
-	o.most, _ = strconv.Atoi(d.Parameter("max-consumers"))
-	o.ring, _ = strconv.Atoi(d.Parameter("ring-size"))
+	o.limit, _ = strconv.Atoi(d.Parameter("max-consumers"))
+	o.ringSize, _ = strconv.Atoi(d.Parameter("ring-size"))
 	return o
 }
 
@@ -111,7 +111,7 @@ func (q *queue) Settle(d *Delivery, how Outcome) {
 	}
 	q.mu.Lock()
 	letter := q.unacked.settle(d, how)
-	if q.loader.settled() || how == Returned || len(q.backlog.groupsBehind()) > 0 {
+	if q.loader.settled() || how == Returned || len(q.backlog.groupsWithAside()) > 0 {
 		q.dispatcher.update()
 	}
 	q.mu.Unlock()
@@ -152,11 +152,11 @@ func (q *queue) clear() error {
 func (q *queue) Unbind(filter string) bool {
 	q.broker.mu.Lock()
 	defer q.broker.mu.Unlock()
-	x := q.bindings.find(filter)
-	if x != nil {
-		q.bindings.remove(x)
+	binding := q.bindings.find(filter)
+	if binding != nil {
+		q.bindings.remove(binding)
 	}
-	return x != nil
+	return binding != nil
 }
 
 // Delete implements Queue.

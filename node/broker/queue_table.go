@@ -27,7 +27,7 @@ func (t *queueTable) subscriptionCount() int               { return len(t.byID) 
 func (t *queueTable) add(b *Memory, of address.Destination, id ID, s Settings, force bool) (*queue, error) {
 	t.serial++
 	q := newQueue(b, t.serial, of, id, s.Transient)
-	request := journal.Request{Overdraw: force, Reserve: true}
+	request := journal.Request{BeyondBudget: force, Reserve: true}
 	request.Kind, request.Memory = q.cost()
 	if of.Queue != "" {
 		request.Held = budget.Idle // a named queue is never swept

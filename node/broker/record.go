@@ -10,23 +10,23 @@ import (
 // The functions in this file write a durable broker's journal entries, which a restorer reads. An entry holds the
 // result of a decision, so a replay depends on neither the clock nor the configuration.
 
-func recordAddress(t journal.Ticket, p *addressState) {
-	if p.entry == nil && !p.Temporary {
-		p.entry = t.Add(journal.Address, encodeAddress(p))
+func recordAddress(t journal.Ticket, addr *addressState) {
+	if addr.entry == nil && !addr.Temporary {
+		addr.entry = t.Add(journal.Address, encodeAddress(addr))
 	}
 }
 
-func encodeAddress(p *addressState) []byte {
-	return appendSettings(journal.Encoder{}.Destination(p.Destination), *p.settings)
+func encodeAddress(addr *addressState) []byte {
+	return appendSettings(journal.Encoder{}.Destination(addr.Destination), *addr.settings)
 }
 
 func encodeQueue(q *queue) []byte {
-	return appendSettings(appendID(journal.Encoder{}.Destination(q.of), q.id), *q.capacity.settings())
+	return appendSettings(appendID(journal.Encoder{}.Destination(q.destination), q.id), *q.capacity.settings())
 }
 
 // storable reports whether a durable broker stores a queue.
 func storable(q *queue) bool {
-	return (q.of != (address.Destination{}) || q.id != (ID{})) && !q.of.Temporary && !q.transient
+	return (q.destination != (address.Destination{}) || q.id != (ID{})) && !q.destination.Temporary && !q.transient
 }
 
 func recordQueue(t journal.Ticket, q *queue) {
@@ -35,22 +35,22 @@ func recordQueue(t journal.Ticket, q *queue) {
 	}
 }
 
-func recordBinding(t journal.Ticket, x *activeBinding) {
-	if x.entry == nil && x.queue.entry != nil {
-		x.storedScope = appendScope(nil, x.scope())
-		x.entry = t.Add(journal.Binding, encodeBinding(x))
+func recordBinding(t journal.Ticket, binding *activeBinding) {
+	if binding.entry == nil && binding.queue.entry != nil {
+		binding.storedScope = appendScope(nil, binding.scope())
+		binding.entry = t.Add(journal.Binding, encodeBinding(binding))
 	}
 }
 
-func encodeBinding(x *activeBinding) []byte {
-	data, _ := x.Data.(string)
-	e := appendFilter(journal.Encoder{}.Uint(x.queue.entry.ID()), &x.Binding)
-	return append(e.Strings(x.NoLocal, x.Selector.String(), data), x.storedScope...)
+func encodeBinding(binding *activeBinding) []byte {
+	data, _ := binding.Data.(string)
+	e := appendFilter(journal.Encoder{}.Uint(binding.queue.entry.ID()), &binding.Binding)
+	return append(e.Strings(binding.NoLocal, binding.Selector.String(), data), binding.storedScope...)
 }
 
-func recordRetained(t journal.Ticket, p *addressState) {
-	if r := p.retained; p.entry != nil {
-		r.entry = t.Add(journal.Retained, journal.Encoder{}.Uint(p.entry.ID()).Uint(r.share.record(t, r.Message).ID))
+func recordRetained(t journal.Ticket, addr *addressState) {
+	if r := addr.retained; addr.entry != nil {
+		r.entry = t.Add(journal.Retained, journal.Encoder{}.Uint(addr.entry.ID()).Uint(r.share.record(t, r.Message).ID))
 	}
 }
 
@@ -93,24 +93,24 @@ func recordDelivery(q *queue, d *Delivery, backoff time.Duration) {
 	if backoff > 0 {
 		notBefore = time.Now().Add(backoff)
 	}
-	s := stub{
+	desc := descriptor{
 		class: class{matched: d.Matched}, storedDelivery: *d.stored, number: d.number, since: d.since,
 		attempt: d.Attempt, again: d.Again || d.consumer != nil, retained: d.Message.Stored,
 	}
-	recordStub(q, &s, notBefore)
+	recordDescriptor(q, &desc, notBefore)
 	if d.stored.entry.ID == 0 {
-		d.stored.entry.ID = s.entry.ID // written only once, because StoredID reads it without the lock
+		d.stored.entry.ID = desc.entry.ID // written only once, because StoredID reads it without the lock
 	}
-	d.stored.entry.Size = s.entry.Size
+	d.stored.entry.Size = desc.entry.Size
 }
 
-func recordStub(q *queue, s *stub, notBefore time.Time) {
-	e := make(journal.Encoder, 0, 128).Uint(q.entry.ID()).Uint(s.content.ID).Uint(s.number).Uint(s.since)
-	e = e.Uint(uint64(s.attempt)).Flags(s.again, s.shared, s.retained).Time(notBefore).Uint(uint64(len(s.matched)))
-	for _, b := range s.matched {
+func recordDescriptor(q *queue, desc *descriptor, notBefore time.Time) {
+	e := make(journal.Encoder, 0, 128).Uint(q.entry.ID()).Uint(desc.content.ID).Uint(desc.number).Uint(desc.since)
+	e = e.Uint(uint64(desc.attempt)).Flags(desc.again, desc.shared, desc.retained).Time(notBefore).Uint(uint64(len(desc.matched)))
+	for _, b := range desc.matched {
 		e = appendFilter(e, b)
 	}
-	s.entry = q.broker.admission().Accepted().SetPaged(s.entry, journal.Delivery, e)
+	desc.entry = q.broker.admission().Accepted().SetPaged(desc.entry, journal.Delivery, e)
 }
 
 // erase deletes the delivery's entry. If referenced is set, it also releases the reference to the message's entry.

@@ -19,8 +19,8 @@ type restorer struct {
 	broker  *Memory
 	journal *journal.Journal
 
-	places map[uint64]*addressState
-	queues map[uint64]*queue
+	addresses map[uint64]*addressState
+	queues    map[uint64]*queue
 	// deliveries has those that cannot be paged out or may replace others. fill adds them last.
 	deliveries map[*queue][]*Delivery
 	backoffs   map[*Delivery]time.Time
@@ -52,7 +52,7 @@ func (r *restorer) run() error {
 	defer b.mu.Unlock()
 	r.queues = map[uint64]*queue{}
 	r.unbound = map[unboundKey]*activeBinding{}
-	r.places = map[uint64]*addressState{}
+	r.addresses = map[uint64]*addressState{}
 	r.deliveries = map[*queue][]*Delivery{}
 	r.backoffs = map[*Delivery]time.Time{}
 	err := r.readAll()
@@ -125,16 +125,16 @@ func (r *restorer) checkSyntax() error {
 // journal, and rewrites the redeclared ones.
 func (r *restorer) recordConfigured() {
 	ticket := r.broker.admission().Accepted()
-	for _, x := range r.redeclared {
-		ticket.Set(x.entry, x.kind, x.data)
+	for _, changed := range r.redeclared {
+		ticket.Set(changed.entry, changed.kind, changed.data)
 	}
-	for p := range r.broker.addresses.all() {
-		recordAddress(ticket, p)
+	for addr := range r.broker.addresses.all() {
+		recordAddress(ticket, addr)
 	}
 	for q := range r.broker.queues.all() {
 		recordQueue(ticket, q)
-		for _, x := range q.bindings.all() {
-			recordBinding(ticket, x)
+		for _, binding := range q.bindings.all() {
+			recordBinding(ticket, binding)
 		}
 	}
 }
@@ -144,11 +144,11 @@ func (r *restorer) readAddress(e *journal.Entry, d *journal.Decoder) bool {
 	a := Address{Destination: d.Destination(), Settings: readSettings(d)}
 	a.Settings = b.addresses.configured(a.Name, a.Settings)
 	_ = b.addresses.create(b, a, true) // cannot fail with force
-	p := b.addresses.find(a.Destination)
-	p.entry = e
-	r.places[e.ID()] = p
-	if p.Parameters != a.Parameters {
-		r.redeclared = append(r.redeclared, redeclaration{e, journal.Address, encodeAddress(p)})
+	addr := b.addresses.find(a.Destination)
+	addr.entry = e
+	r.addresses[e.ID()] = addr
+	if addr.Parameters != a.Parameters {
+		r.redeclared = append(r.redeclared, redeclaration{e, journal.Address, encodeAddress(addr)})
 	}
 	return true
 }
@@ -159,18 +159,18 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 	id := readID(d)
 	settings := readSettings(d)
 	_, q, _ := b.addresses.lookup(of)
-	switch p := b.addresses.find(of); {
+	switch addr := b.addresses.find(of); {
 	case of == (address.Destination{}):
 		q, _ = b.queues.open(b, id, settings, true) // cannot fail with force
-	case q == nil && p != nil:
+	case q == nil && addr != nil:
 		// readBinding restores the owner of the named queue.
-		q, _ = b.addresses.addNamedQueue(b, p, Address{Destination: of, Lasting: true})
+		q, _ = b.addresses.addNamedQueue(b, addr, Address{Destination: of, Lasting: true})
 	case q == nil:
 		return false
 	}
 	q.entry = e
 	r.queues[e.ID()] = q
-	if q.of.Parameters != of.Parameters {
+	if q.destination.Parameters != of.Parameters {
 		r.redeclared = append(r.redeclared, redeclaration{e, journal.Queue, encodeQueue(q)})
 	}
 	return true
@@ -194,9 +194,9 @@ func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
 		q.capacity.configure(b.addresses.configured(binding.Filter, *own))
 	}
 	_ = q.bindings.add(binding, true) // cannot fail with force
-	x := q.bindings.find(binding.Filter)
-	x.entry = e
-	x.storedScope = appendScope(nil, x.scope())
+	active := q.bindings.find(binding.Filter)
+	active.entry = e
+	active.storedScope = appendScope(nil, active.scope())
 	return true
 }
 
@@ -210,8 +210,8 @@ type referrer struct {
 func (r *restorer) resolve(all []referrer) (err error) {
 	slices.SortStableFunc(all, func(a, b referrer) int { return cmp.Compare(a.message, b.message) })
 	ids := make([]uint64, len(all))
-	for i, x := range all {
-		ids[i] = x.message
+	for i, ref := range all {
+		ids[i] = ref.message
 	}
 	stopped := r.journal.Read(slices.Compact(ids), func(item journal.Item) {
 		if err != nil || all[0].message != item.ID {
@@ -241,19 +241,19 @@ func (r *restorer) readRetained() error {
 	var all []referrer
 	for _, e := range r.journal.Recovered(journal.Retained) {
 		fields := e.Fields()
-		p := r.places[fields.Uint()]
+		addr := r.addresses[fields.Uint()]
 		message := fields.Uint()
 		if err := entryError(fields, e.ID(), journal.Retained); err != nil {
 			return err
 		}
-		if p == nil {
+		if addr == nil {
 			r.obsolete = append(r.obsolete, e)
 			continue
 		}
 		all = append(all, referrer{message, func(m *Message, body *sharedBody) error {
 			if fields.Require(len(m.Body) > 0) {
-				_ = r.broker.retained.set(r.broker, p, m, body, true) // cannot fail with force
-				p.retained.entry = e
+				_ = r.broker.retained.set(r.broker, addr, m, body, true) // cannot fail with force
+				addr.retained.entry = e
 			}
 			return entryError(fields, e.ID(), journal.Retained)
 		}})
@@ -303,7 +303,7 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	own, unpaid := p.memory()
 	r.broker.Budget.Charge(budget.Messages, own+unpaid)
 	d.charge = p.charge(q.billing.payerOf(d.Message))
-	q.numbers = max(q.numbers, d.number, d.since)
+	q.lastNumber = max(q.lastNumber, d.number, d.since)
 	if isEvent(m, r.broker.syntax()) {
 		q.eventGaps().restore(d)
 	}
@@ -321,31 +321,31 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	}
 }
 
-// readMatched sets the bindings that a delivery matched, and returns the quota that the delivery counts against.
-func (r *restorer) readMatched(q *queue, d *Delivery, fields *journal.Decoder) *quota {
+// readMatched sets the bindings that a delivery matched, and returns the limits that the delivery counts against.
+func (r *restorer) readMatched(q *queue, d *Delivery, fields *journal.Decoder) *limitCounter {
 	limits := q.capacity.limits()
 	for i := range fields.Count() {
 		binding := readFilter(fields)
-		x := q.bindings.find(binding.Filter)
-		if i == 0 && x != nil {
-			limits = x.quotaFor(r.topicSettings(d.Message.To))
+		active := q.bindings.find(binding.Filter)
+		if i == 0 && active != nil {
+			limits = active.limitsFor(r.topicSettings(d.Message.To))
 		}
-		if x == nil || x.QoS != binding.QoS { // the binding has since been removed or replaced
+		if active == nil || active.QoS != binding.QoS { // the binding has since been removed or replaced
 			key := unboundKey{q, binding.Filter, binding.Pattern, binding.QoS}
-			x = r.unbound[key]
-			if x == nil {
-				x = newActiveBinding(q, binding)
-				r.unbound[key] = x
+			active = r.unbound[key]
+			if active == nil {
+				active = newActiveBinding(q, binding)
+				r.unbound[key] = active
 			}
 		}
-		d.Matched = append(d.Matched, &x.Binding)
+		d.Matched = append(d.Matched, &active.Binding)
 	}
 	return limits
 }
 
 func (r *restorer) topicSettings(topic address.Destination) *Settings {
-	if p := r.broker.addresses.find(topic); p != nil {
-		return r.broker.addresses.topicSettings(p)
+	if addr := r.broker.addresses.find(topic); addr != nil {
+		return r.broker.addresses.topicSettings(addr)
 	}
 	return r.broker.addresses.settingsByName(topic.Name)
 }

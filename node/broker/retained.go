@@ -42,13 +42,13 @@ func (ix *retainedIndex) size() int {
 }
 
 // of returns a topic's retained message, if any.
-func (ix *retainedIndex) of(p *addressState) *Message {
+func (ix *retainedIndex) of(addr *addressState) *Message {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
-	if p.retained == nil {
+	if addr.retained == nil {
 		return nil
 	}
-	return p.retained.Message
+	return addr.retained.Message
 }
 
 // match returns the unexpired messages that a filter matches, in the order of their topics.
@@ -93,21 +93,21 @@ func (b *Memory) Retained(filter string, pattern bool) []*Message {
 
 // set makes m the topic's retained message, and charges body to the memory budget. A message with an empty body clears
 // the retained message.
-func (ix *retainedIndex) set(b *Memory, p *addressState, m *Message, body *sharedBody, force bool) error {
+func (ix *retainedIndex) set(b *Memory, addr *addressState, m *Message, body *sharedBody, force bool) error {
 	if len(m.Body) == 0 {
-		ix.remove(b, p)
+		ix.remove(b, addr)
 		return nil
 	}
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	cost := m.cost() + indexCost(p.Name, b.syntax())
-	r := p.retained
+	cost := m.cost() + indexCost(addr.Name, b.syntax())
+	r := addr.retained
 	// A retained message that no subscription still holds can always be replaced by one that is no larger.
 	force = force || r != nil && r.share.cost >= cost && r.share.holders.Load() == 1
 	admission := b.admission()
 	payer := journal.Payer{User: m.User}
 	ticket, err := admission.Admit(journal.Request{ // the publishRequest has checked the quota and the disk
-		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)), Overdraw: force,
+		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)), BeyondBudget: force,
 	})
 	if err != nil {
 		return err
@@ -116,11 +116,11 @@ func (ix *retainedIndex) set(b *Memory, p *addressState, m *Message, body *share
 	body.cost = cost
 	if r == nil {
 		r = &retainedMessage{}
-		if !p.Temporary {
-			r.node = ix.names.insert(b.syntax().Split(p.Name))
+		if !addr.Temporary {
+			r.node = ix.names.insert(b.syntax().Split(addr.Name))
 			r.node.value = r
 		}
-		p.retained = r
+		addr.retained = r
 		ix.count++
 	}
 	r.release(b)
@@ -129,16 +129,16 @@ func (ix *retainedIndex) set(b *Memory, p *addressState, m *Message, body *share
 	r.usage = admission.Quotas.Charge(payer, m.quotaSize(), r.usage)
 	if b.journal != nil {
 		b.journal.Delete(r.entry)
-		recordRetained(ticket, p)
+		recordRetained(ticket, addr)
 	}
 	return nil
 }
 
 // remove removes a topic's retained message, and reports whether it had one.
-func (ix *retainedIndex) remove(b *Memory, p *addressState) bool {
+func (ix *retainedIndex) remove(b *Memory, addr *addressState) bool {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	r := p.retained
+	r := addr.retained
 	if r == nil {
 		return false
 	}
@@ -147,21 +147,21 @@ func (ix *retainedIndex) remove(b *Memory, p *addressState) bool {
 	}
 	b.journal.Delete(r.entry)
 	r.release(b)
-	p.retained = nil
+	addr.retained = nil
 	ix.count--
 	return true
 }
 
 // unexpired returns a topic's retained message, if any, and drops an expired one. It needs the broker's write lock.
-func (ix *retainedIndex) unexpired(b *Memory, p *addressState, now time.Time) *retainedMessage {
-	if p == nil {
+func (ix *retainedIndex) unexpired(b *Memory, addr *addressState, now time.Time) *retainedMessage {
+	if addr == nil {
 		return nil
 	}
-	if p.retained != nil && p.retained.expired(now) {
-		ix.remove(b, p)
-		b.Drops.Add(drops.Expired, p.Name, 1)
+	if addr.retained != nil && addr.retained.expired(now) {
+		ix.remove(b, addr)
+		b.Drops.Add(drops.Expired, addr.Name, 1)
 	}
-	return p.retained
+	return addr.retained
 }
 
 // Add implements Queue.
@@ -172,10 +172,10 @@ func (q *queue) Add(m *Message, binding Binding) {
 	defer b.mu.Unlock()
 	b.journal.Hold()
 	defer b.journal.Release()
-	p := b.addresses.find(m.To)
+	addr := b.addresses.find(m.To)
 	var body *sharedBody
 	if m.Stored {
-		r := b.retained.unexpired(b, p, time.Now())
+		r := b.retained.unexpired(b, addr, time.Now())
 		if r == nil {
 			return
 		}
@@ -188,12 +188,12 @@ func (q *queue) Add(m *Message, binding Binding) {
 		return
 	}
 	t := target{activeBinding: q.bindings.find(binding.Filter), matched: []*Binding{&binding}}
-	settings := b.addresses.topicSettings(p)
+	settings := b.addresses.topicSettings(addr)
 	if t.activeBinding == nil {
 		t.activeBinding = newActiveBinding(q, binding)
 		settings = nil
 	}
-	if err := t.offer(m, settings, body, replayed); err != nil {
+	if err := t.offer(m, settings, body, replayedRetained); err != nil {
 		q.countDrop(dropReason(err), m)
 	}
 }

@@ -8,13 +8,13 @@ const scanStep = 128
 // A scan is a selective consumer's progress through the waiting messages. It remembers which messages the consumer does
 // not want, so that a backlog is examined only once. The queue's lock guards it.
 type scan struct {
-	consumer *consumer
-	cursors  [MaxPriority + 1]cursor
-	match    *Delivery // the result of advance; valid only during one iteration of dispatch
-	page     *Delivery // the placeholder at which advance stopped, if any
-	rejected int       // messages skipped since the last match
-	behind   bool      // a long search continues in the background, and dispatch does not wait for it
-	yielded  bool      // the scan skipped a message only because another consumer has its group
+	consumer  *consumer
+	cursors   [MaxPriority + 1]cursor
+	match     *Delivery // the result of advance; valid only during one iteration of dispatch
+	page      *Delivery // the placeholder at which advance stopped, if any
+	rejected  int       // messages skipped since the last match
+	searching bool      // a long search continues in the background, and dispatch does not wait for it
+	yielded   bool      // the scan skipped a message only because another consumer has its group
 }
 
 // A cursor marks the messages of one priority that a scan has rejected.
@@ -46,7 +46,7 @@ func (s *scan) accepts(d *Delivery) bool {
 	if !s.consumer.wants(d) {
 		return false
 	}
-	if holder := s.consumer.queue.dispatcher.holder(d); holder != nil && holder != s.consumer {
+	if assigned := s.consumer.queue.dispatcher.groupConsumer(d); assigned != nil && assigned != s.consumer {
 		s.yielded = true
 		return false
 	}
@@ -89,10 +89,10 @@ func (s *scan) advance() bool {
 
 // search sets match, or continues the search in a goroutine if it takes more than one step.
 func (s *scan) search() {
-	if s.behind || s.advance() {
+	if s.searching || s.advance() {
 		return
 	}
-	s.behind = true
+	s.searching = true
 	go func() {
 		s.consumer.queue.mu.Lock()
 		defer s.consumer.queue.mu.Unlock()
@@ -102,13 +102,13 @@ func (s *scan) search() {
 
 // catchUp finishes a long search and delivers what it finds. It releases the queue's lock between steps.
 func (s *scan) catchUp() {
-	for q := s.consumer.queue; s.behind; {
+	for q := s.consumer.queue; s.searching; {
 		if s.consumer.credit == 0 || s.advance() {
-			s.behind = false
+			s.searching = false
 			s.match = nil
 			q.dispatcher.update()
 		}
-		if s.behind {
+		if s.searching {
 			q.yield()
 		}
 	}

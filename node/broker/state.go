@@ -21,29 +21,29 @@ type State struct {
 func (b *Memory) States() []State {
 	b.mu.RLock()
 	all := make([]State, 0, b.addresses.count()+b.queues.subscriptionCount())
-	for p := range b.addresses.all() {
-		if p.Temporary {
+	for addr := range b.addresses.all() {
+		if addr.Temporary {
 			continue // the name of a temporary address is a secret
 		}
-		s := State{At: p.Destination}
-		if p.queue != nil {
-			p.queue.report(&s)
+		s := State{At: addr.Destination}
+		if addr.queue != nil {
+			addr.queue.report(&s)
 		} else {
-			r := newRoute(b, p, nil)
-			s.Consumers = len(r.targets)
-			r.free()
+			match := matchTopic(b, addr, nil)
+			s.Consumers = len(match.targets)
+			match.free()
 		}
 		all = append(all, s)
-		for name, q := range p.queues {
-			s := State{At: p.Destination}
+		for name, q := range addr.queues {
+			s := State{At: addr.Destination}
 			s.At.Queue = name
 			q.report(&s)
 			all = append(all, s)
 		}
 	}
 	for id, q := range b.queues.subscriptions() {
-		for filter, x := range q.bindings.all() {
-			if x.scope().Temporary {
+		for filter, binding := range q.bindings.all() {
+			if binding.scope().Temporary {
 				continue
 			}
 			s := State{At: address.Destination{Routing: address.Multicast, Name: filter}, Subscription: cmp.Or(id.Name, id.Owner)}

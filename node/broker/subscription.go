@@ -30,24 +30,24 @@ var errNoSubscriber = fmt.Errorf("broker: named subscriptions: %w", errors.ErrUn
 
 // Subscribe is Subscriber.Subscribe for any Broker.
 func Subscribe(b Broker, s SubscribeOptions, r Receiver, o ConsumerOptions) (Consumer, error) {
-	if x, ok := b.(Subscriber); ok {
-		return x.Subscribe(s, r, o)
+	if subscriber, ok := b.(Subscriber); ok {
+		return subscriber.Subscribe(s, r, o)
 	}
 	return nil, errNoSubscriber
 }
 
 // FindSubscription is Subscriber.FindSubscription for any Broker.
 func FindSubscription(b Broker, id ID) (Binding, bool) {
-	if x, ok := b.(Subscriber); ok {
-		return x.FindSubscription(id)
+	if subscriber, ok := b.(Subscriber); ok {
+		return subscriber.FindSubscription(id)
 	}
 	return Binding{}, false
 }
 
 // Unsubscribe is Subscriber.Unsubscribe for any Broker.
 func Unsubscribe(b Broker, id ID) error {
-	if x, ok := b.(Subscriber); ok {
-		return x.Unsubscribe(id)
+	if subscriber, ok := b.(Subscriber); ok {
+		return subscriber.Unsubscribe(id)
 	}
 	return errNoSubscriber
 }
@@ -89,8 +89,8 @@ func (b *Memory) FindSubscription(id ID) (Binding, bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if q := b.queues.find(id); q != nil {
-		for _, x := range q.bindings.all() {
-			return x.Binding, true
+		for _, binding := range q.bindings.all() {
+			return binding.Binding, true
 		}
 	}
 	return Binding{}, false

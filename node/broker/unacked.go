@@ -58,7 +58,7 @@ func (u *unacked) takeBack(d *Delivery) {
 // resulting dead letter, if any. tried says whether this delivery counts as an attempt.
 func (u *unacked) requeue(d *Delivery, from *consumer, tried bool) *deadLetter {
 	q := u.q
-	settings := &d.charge.quota.settings
+	settings := &d.charge.limits.settings
 	attempt := d.Attempt // d.Attempt must not change, because the previous consumer may still read it
 	if !tried {
 		attempt--
@@ -75,7 +75,7 @@ func (u *unacked) requeue(d *Delivery, from *consumer, tried bool) *deadLetter {
 	if d.WasDeclined() && !from.closed {
 		from.exclude(next)
 	}
-	pause := max(u.backoffOf(d.Message, attempt, settings.Rest), time.Duration(d.leastRest.Load())*time.Millisecond)
+	pause := max(u.backoffOf(d.Message, attempt, settings.Rest), time.Duration(d.minBackoff.Load())*time.Millisecond)
 	if tried && pause > 0 && !from.options.NoBackoff {
 		recordDelivery(q, next, pause)
 		q.backlog.backOff(next, pause)
@@ -116,7 +116,7 @@ func (d *Delivery) ReturnAfter(pause time.Duration) bool {
 	if q, ok := d.Giver.(*queue); !ok || q.options.ordered(d.Message) {
 		return false
 	}
-	d.leastRest.Store(uint32(min(pause, 24*time.Hour).Milliseconds()))
+	d.minBackoff.Store(uint32(min(pause, 24*time.Hour).Milliseconds()))
 	d.Return(true)
 	return true
 }

@@ -58,7 +58,7 @@ func (q *queue) check() (wrong []string) {
 	blocked, hungry := 0, 0
 	for _, c := range q.consumers.active() {
 		blocked += walkAll("blocked", &c.blocked, func(d *Delivery) bool {
-			return waits(d) && d.blocked == c && d.backoff == nil && c.credit == 0 && q.dispatcher.holder(d) == c
+			return waits(d) && d.blocked == c && d.backoff == nil && c.credit == 0 && q.dispatcher.groupConsumer(d) == c
 		})
 		if c.credit > 0 {
 			hungry++
@@ -66,19 +66,19 @@ func (q *queue) check() (wrong []string) {
 	}
 	for _, d := range q.backlog.ready().appendTo(nil) {
 		for i, c := range q.consumers.active() {
-			mine := c.scan == nil || c.wants(d) && (q.dispatcher.holder(d) == nil || q.dispatcher.holder(d) == c)
+			mine := c.scan == nil || c.wants(d) && (q.dispatcher.groupConsumer(d) == nil || q.dispatcher.groupConsumer(d) == c)
 			if c.credit > 0 && mine && (i == 0 || !q.options.firstOnly) {
 				wrong = append(wrong, "somebody would take what waits")
 			}
 		}
-		if c := q.dispatcher.holder(d); c != nil && c.blocked.count > 0 && deliveryOrder(c.blocked.last(), d) > 0 {
+		if c := q.dispatcher.groupConsumer(d); c != nil && c.blocked.count > 0 && deliveryOrder(c.blocked.last(), d) > 0 {
 			wrong = append(wrong, fmt.Sprintf("%s passes one of its group", d.Message.Body))
 		}
 	}
 	expect("blocked", q.backlog.blocked, blocked)
 	expect("hungry", q.consumers.withCredit(), hungry)
 	expect("bytes", q.backlog.size(), bytes)
-	for c := range q.consumers.users {
+	for c := range q.consumers.members {
 		walkAll("held", &c.held, func(d *Delivery) bool {
 			bytes += d.Message.size()
 			return d.consumer == c
@@ -87,16 +87,17 @@ func (q *queue) check() (wrong []string) {
 	for _, d := range q.delayed.pending {
 		bytes += d.Message.size()
 	}
-	expect("bytes in the quota", q.capacity.quota.size, bytes)
-	expect("messages in the quota", q.capacity.quota.messages, q.backlog.count()+q.held()+q.delayed.Len())
+	expect("bytes in the quota", q.capacity.own.size, bytes)
+	expect("messages in the quota", q.capacity.own.messages, q.backlog.count()+q.held()+q.delayed.Len())
 	expect("values", len(q.backlog.latest), values)
-	if ring := q.options.ring; ring > 0 && (q.backlog.count() > ring || q.backlog.count() > 1 && q.backlog.size() > q.capacity.settings().Bytes) {
+	if ring := q.options.ringSize; ring > 0 && (q.backlog.count() > ring || q.backlog.count() > 1 && q.backlog.size() > q.capacity.settings().Bytes) {
 		wrong = append(wrong, fmt.Sprintf("%d of %d bytes wait in a ring of %d", q.backlog.count(), q.backlog.size(), ring))
 	}
 	return wrong
 }
 
-// Whatever happens to a queue in whatever order, it counts right, nothing is lost or comes twice, and what stands for a value is the last of it.
+// Whatever happens to a queue in whatever order, it counts right, nothing is lost or comes twice, and what stands for a
+// value is the last of it.
 func TestWalk(t *testing.T) {
 	for _, parameters := range []string{"", "last-value=true", "ring-size=5", "last-value=true&ring-size=15", "exclusive=true", "purge-on-no-consumers=true"} {
 		t.Run(parameters, func(t *testing.T) {
@@ -259,7 +260,7 @@ func stroll(t *testing.T, seed uint64, parameters string) {
 		}
 	}
 	for value, body := range last {
-		if told[body] && done[body] == 0 && q.options.ring == 0 {
+		if told[body] && done[body] == 0 && q.options.ringSize == 0 {
 			t.Fatalf("seed %d: the last %s is lost, %q", seed, value, body)
 		}
 	}

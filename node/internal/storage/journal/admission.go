@@ -12,14 +12,14 @@ import (
 var (
 	ErrFull           = errors.New("broker: the queue is full")
 	ErrQuota          = errors.New("broker: the user's storage quota is used up")
-	ErrDiskFull error = refusal{errors.New(
+	ErrDiskFull error = fullError{errors.New(
 		"broker: the node's disk is full, or limits.disk is reached; consume messages or free disk space")}
 )
 
-// A refusal wraps an error so that it also matches ErrFull.
-type refusal struct{ error }
+// A fullError wraps an error so that it also matches ErrFull.
+type fullError struct{ error }
 
-func (e refusal) Is(target error) bool { return target == ErrFull || errors.Is(e.error, target) }
+func (e fullError) Is(target error) bool { return target == ErrFull || errors.Is(e.error, target) }
 
 // A Request lists the quota, memory and disk space that a write needs. A need of 0 is never refused.
 type Request struct {
@@ -27,10 +27,10 @@ type Request struct {
 	Quota int    // additional bytes that the payer would store
 	Usage *Usage // an earlier result of Quotas.Charge for any payer, which saves a lookup; may be nil
 
-	Memory   int
-	Kind     budget.Kind
-	Held     int  // the size by which the budget ranks the holder of the memory
-	Overdraw bool // take the memory even if that exceeds the budget
+	Memory       int
+	Kind         budget.Kind
+	Held         int  // the size by which the budget ranks the holder of the memory
+	BeyondBudget bool // take the memory even if that exceeds the budget
 
 	Disk int // the approximate size of the new entries
 	// Reserve lets the request use a part of the disk's reserve. It is meant for writes that clients need in order to
@@ -64,12 +64,12 @@ func (a *Admission) Journal() *Journal { return a.journal }
 func (a *Admission) Admit(r Request) (Ticket, error) {
 	if limit := a.Quotas.exceeded(r.Payer, r.Quota, r.Usage); limit > 0 {
 		const format = "%w (limits.perUser.storage or the user's storage is %d bytes)"
-		return Ticket{}, refusal{fmt.Errorf(format, ErrQuota, limit)}
+		return Ticket{}, fullError{fmt.Errorf(format, ErrQuota, limit)}
 	}
-	if r.Overdraw {
+	if r.BeyondBudget {
 		a.Budget.Charge(r.Kind, r.Memory)
 	} else if err := a.Budget.Reserve(r.Kind, r.Memory, r.Held); err != nil {
-		return Ticket{}, refusal{err}
+		return Ticket{}, fullError{err}
 	}
 	if r.Disk > 0 && a.journal != nil && !a.journal.claim(r.Disk, r.Reserve) {
 		a.Budget.Release(r.Kind, r.Memory)

@@ -17,43 +17,43 @@ type claims struct {
 }
 
 // unwritten returns size plus the granted bytes that are not in the pending record yet.
-func (x *claims) unwritten(t *table, size int64) int64 {
-	return size + max(x.promised-int64(len(t.pending)), 0)
+func (cs *claims) unwritten(t *table, size int64) int64 {
+	return size + max(cs.promised-int64(len(t.pending)), 0)
 }
 
 // fits reports whether there is room outside the reserve.
-func (x *claims) fits(c *compactor, t *table, size int64) bool {
-	size = x.unwritten(t, size)
-	return x.inFlight+int64(len(t.pending))+size <= c.room(t, c.space(t, size))
+func (cs *claims) fits(c *compactor, t *table, size int64) bool {
+	size = cs.unwritten(t, size)
+	return cs.inFlight+int64(len(t.pending))+size <= c.room(t, c.space(t, size))
 }
 
 // recordFull reports whether senders should wait until the pending record is sealed. The size limit shrinks with the
 // free space, because compaction needs room for a second copy of the largest record. On a full disk recordFull returns
 // false: the writer may be stuck, and the sender is refused instead.
-func (x *claims) recordFull(c *compactor, t *table) bool {
+func (cs *claims) recordFull(c *compactor, t *table) bool {
 	pending := int64(len(t.pending))
 	if pending <= t.segmentSize {
 		return false
 	}
 	s := c.space(t, 0)
-	return pending >= min(maxPending, max(s.margin/2, (s.free-s.reserve)/8)) && x.fits(c, t, 0)
+	return pending >= min(maxPending, max(s.margin/2, (s.free-s.reserve)/8)) && cs.fits(c, t, 0)
 }
 
-func (x *claims) grant(c *compactor, t *table, size int64, reserve bool) bool {
-	if x.fits(c, t, size) {
-		x.base = 0
-	} else if !reserve || !x.fitsInReserve(c, t, x.unwritten(t, size)) {
-		x.refused = max(x.refused, size)
+func (cs *claims) grant(c *compactor, t *table, size int64, reserve bool) bool {
+	if cs.fits(c, t, size) {
+		cs.base = 0
+	} else if !reserve || !cs.fitsInReserve(c, t, cs.unwritten(t, size)) {
+		cs.refused = max(cs.refused, size)
 		return false
 	}
-	x.promised += size
+	cs.promised += size
 	return true
 }
 
-func (x *claims) fitsInReserve(c *compactor, t *table, size int64) bool {
-	if x.base == 0 || t.live < x.base {
-		x.base = max(t.live, 1)
+func (cs *claims) fitsInReserve(c *compactor, t *table, size int64) bool {
+	if cs.base == 0 || t.live < cs.base {
+		cs.base = max(t.live, 1)
 	}
 	s := c.space(t, size)
-	return t.live-x.base+size <= min(s.margin, (s.free-x.inFlight-s.margin)/4)
+	return t.live-cs.base+size <= min(s.margin, (s.free-cs.inFlight-s.margin)/4)
 }

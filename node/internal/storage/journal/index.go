@@ -33,8 +33,8 @@ type group struct {
 func (g *group) word(id uint64) *uint64 { return &g.members[id%blockSize/64] }
 func (g *group) has(id uint64) bool     { return *g.word(id)&(1<<(id%64)) != 0 }
 
-func (x *index) find(id uint64) location {
-	groups := x.blocks[id/blockSize]
+func (ix *index) find(id uint64) location {
+	groups := ix.blocks[id/blockSize]
 	for i := range groups {
 		if groups[i].has(id) {
 			return groups[i].location
@@ -44,8 +44,8 @@ func (x *index) find(id uint64) location {
 }
 
 // set moves an entry, or removes it if the location is zero.
-func (x *index) set(id uint64, to location) {
-	groups := x.blocks[id/blockSize]
+func (ix *index) set(id uint64, to location) {
+	groups := ix.blocks[id/blockSize]
 	emptied := -1
 	placed := to.segment == nil
 	for i := range groups {
@@ -66,31 +66,31 @@ func (x *index) set(id uint64, to location) {
 		if emptied >= 0 {
 			groups[emptied] = g
 		} else {
-			x.replace(id/blockSize, append(groups, g), 1)
+			ix.replace(id/blockSize, append(groups, g), 1)
 		}
 	} else if emptied >= 0 {
-		x.replace(id/blockSize, slices.Delete(groups, emptied, emptied+1), -1)
+		ix.replace(id/blockSize, slices.Delete(groups, emptied, emptied+1), -1)
 	}
 }
 
-func (x *index) replace(block uint64, groups []group, added int) {
+func (ix *index) replace(block uint64, groups []group, added int) {
 	switch {
 	case len(groups) == 0:
-		delete(x.blocks, block)
+		delete(ix.blocks, block)
 	case cap(groups) > 2*len(groups)+2:
-		x.blocks[block] = slices.Clone(groups)
+		ix.blocks[block] = slices.Clone(groups)
 	default:
-		x.blocks[block] = groups
+		ix.blocks[block] = groups
 	}
-	x.groups += added
-	if x.charge != nil {
-		x.charge(added * groupCost)
+	ix.groups += added
+	if ix.charge != nil {
+		ix.charge(added * groupCost)
 	}
 }
 
 // unclaimed returns the entries without references.
-func (x *index) unclaimed() (ids []uint64) {
-	for block, groups := range x.blocks {
+func (ix *index) unclaimed() (ids []uint64) {
+	for block, groups := range ix.blocks {
 		for _, g := range groups {
 			for i, word := range g.members {
 				for ; g.references == 0 && word != 0; word &= word - 1 {

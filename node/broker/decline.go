@@ -45,8 +45,8 @@ func (d *Delivery) TooLarge(reason string) {
 	d.Explain(reason)
 	d.Unseen()
 	d.Decline()
-	if g, ok := d.Giver.(SizeRefuser); ok {
-		g.RefuseSize(d)
+	if refuser, ok := d.Giver.(SizeRefuser); ok {
+		refuser.RefuseSize(d)
 	} else {
 		d.Return(false)
 	}
@@ -63,7 +63,7 @@ func (q *queue) RefuseSize(d *Delivery) {
 	}
 	_, hasTarget := q.failed.target(d)
 	how := Rejected
-	switch subscription := q.of == (address.Destination{}); {
+	switch subscription := q.destination == (address.Destination{}); {
 	case q.consumers.hasOther(d), !hasTarget && !subscription:
 		how = Returned
 	case subscription && (!hasTarget || q.id == ID{} || q.transient || d.QoS() == 0 || d.Message.Stored):
@@ -102,8 +102,8 @@ func (c *consumer) exclude(d *Delivery) {
 
 // wants reports whether the consumer would take a waiting message.
 func (c *consumer) wants(d *Delivery) bool {
-	for x := d.decliners; x != nil; x = x.next {
-		if x.serial == c.serial {
+	for entry := d.decliners; entry != nil; entry = entry.next {
+		if entry.serial == c.serial {
 			return false
 		}
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A quota counts waiting and unacknowledged messages against an address's limits. Its queue's lock guards it.
-type quota struct {
+// A limitCounter counts waiting and unacknowledged messages against an address's limits. Its queue's lock guards it.
+type limitCounter struct {
 	settings       Settings
 	messages, size int
-	burst          *burst // nil unless the quota was full at the last event
+	burst          *burst // nil unless the limits were reached at the last event
 }
 
 // The default limits. They do not apply to messages that are stored on disk.
@@ -47,9 +47,9 @@ func (s Settings) withoutDefaults() Settings {
 	return s
 }
 
-// A charge records what a message takes from a quota and from the memory budget while it is in a queue.
+// A charge records what a message takes from its queue's limits and from the memory budget while it is in a queue.
 type charge struct {
-	quota      *quota         // nil once the charge is released
+	limits     *limitCounter  // nil once the charge is released
 	share      *sharedBody    // nil if cost includes the message itself
 	usage      *journal.Usage // the paying user's storage usage; may be nil
 	size, cost int

@@ -1,0 +1,147 @@
+package broker
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+// A topicMatch lists the subscriptions that one message to a topic reaches, each once.
+type topicMatch struct {
+	targets  []target
+	settings *Settings // the topic's settings; nil if the broker was never configured
+	filtered bool      // a subscriber's selector rejected the message
+
+	sets        []*bindingSet // scratch space: the binding sets whose filter matched
+	overlapping []*activeBinding
+}
+
+// A target is a subscription in a topicMatch, with the bindings that matched the message.
+type target struct {
+	*activeBinding // the oldest matching binding; the message counts against its limits
+	matched        []*Binding
+	// guaranteed means that the subscription may not lose the message. Its capacity is checked before the publisher is
+	// accepted, so a limit that refuses publishers must not drop the message afterwards.
+	guaranteed bool
+}
+
+var matchPool = sync.Pool{New: func() any { return &topicMatch{} }}
+
+// matchTopic finds the subscriptions of a topic that accept m, or all its subscriptions if m is nil. The caller must
+// hold the broker's lock, and must free the result.
+func matchTopic(b *Memory, addr *addressState, m *Message) *topicMatch {
+	match := matchPool.Get().(*topicMatch)
+	match.settings = b.addresses.topicSettings(addr)
+	match.sets = b.index.match(match.sets, addr.Destination, b.syntax())
+	for _, set := range match.sets {
+		for _, binding := range set.members {
+			switch {
+			case !binding.permits(&addr.Destination, b):
+			case m != nil && binding.NoLocal != "" && binding.NoLocal == m.Origin:
+			case m != nil && !binding.Selector.Matches(m):
+				match.filtered = match.filtered || !binding.matchesAll()
+			case len(match.sets) > 1 && binding.queue.bindings.count() > 1:
+				match.overlapping = append(match.overlapping, binding)
+			default:
+				match.targets = append(match.targets, target{activeBinding: binding, matched: binding.alone[:]})
+			}
+		}
+	}
+	match.mergeOverlapping()
+	return match
+}
+
+// mergeOverlapping adds one target for each queue that may have matched more than once.
+func (match *topicMatch) mergeOverlapping() {
+	slices.SortFunc(match.overlapping, func(a, b *activeBinding) int {
+		return cmp.Or(cmp.Compare(a.queue.serial, b.queue.serial), cmp.Compare(a.serial, b.serial))
+	})
+	for i, binding := range match.overlapping {
+		if i > 0 && match.overlapping[i-1].queue == binding.queue {
+			last := &match.targets[len(match.targets)-1]
+			last.matched = append(last.matched, &binding.Binding)
+		} else {
+			match.targets = append(match.targets, target{activeBinding: binding, matched: binding.alone[:]})
+		}
+	}
+}
+
+func (match *topicMatch) free() {
+	clear(match.targets)
+	clear(match.sets)
+	clear(match.overlapping)
+	*match = topicMatch{targets: match.targets[:0], sets: match.sets[:0], overlapping: match.overlapping[:0]}
+	matchPool.Put(match)
+}
+
+// keeps reports whether any subscription would keep a QoS 1 message. A subscription to all topics (see matchesAll) does
+// not count, because it must not decide whether a bare name is a queue or a topic.
+func (match *topicMatch) keeps() bool {
+	return slices.ContainsFunc(match.targets, func(t target) bool {
+		if len(t.matched) == 1 && t.matchesAll() {
+			return false
+		}
+		t.queue.mu.Lock()
+		defer t.queue.mu.Unlock()
+		return t.queue.keeps(1, t.matched)
+	})
+}
+
+// matchesAll reports whether the binding's filter is a single wildcard, as used to monitor all topics.
+func (b *Binding) matchesAll() bool { return b.Pattern && len(b.Filter) == 1 }
+
+// fanOut offers a message to every target. A full subscription that is not guaranteed loses the message
+// without affecting the others. If no subscription takes the message and the memory budget was a cause, fanOut returns
+// that error so that the publisher is refused.
+func (match *topicMatch) fanOut(b *Memory, m *Message, body *sharedBody, how sendKind) error {
+	var refusal error
+	var short []*queue
+	kept := m.Retain || isEvent(m, b.syntax()) // a subscription that misses an event gets a notice instead
+	for _, t := range match.targets {
+		switch err := t.offer(m, match.settings, body, how); {
+		case err == nil:
+			kept = true
+		case errors.Is(err, budget.ErrExceeded):
+			refusal = err
+			short = append(short, t.queue)
+		default:
+			t.queue.countDrop(dropReason(err), m)
+		}
+	}
+	if refusal != nil && !kept {
+		return refusal
+	}
+	for _, q := range short {
+		q.countDrop(drops.MemoryLimit, m)
+	}
+	if len(match.sets) == 0 && !m.Retain {
+		b.Drops.Add(drops.NoSubscribers, m.To.Name, 1)
+	}
+	return nil
+}
+
+// Abandoned reports whether d is an auto-created topic on which no subscription would keep a message.
+func (b *Memory) Abandoned(d address.Destination) bool {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	addr := b.addresses.find(d)
+	if addr == nil || !addr.autoCreated() || addr.queue != nil {
+		return false
+	}
+	match := matchTopic(b, addr, nil)
+	defer match.free()
+	return !match.keeps()
+}
+
+// Abandoned is Memory.Abandoned for any Broker. It returns false if b has no such method.
+func Abandoned(b Broker, d address.Destination) bool {
+	x, ok := b.(interface {
+		Abandoned(address.Destination) bool
+	})
+	return ok && x.Abandoned(d)
+}
