@@ -8,15 +8,16 @@ import (
 	"github.com/hyroute/hyroute/host"
 )
 
-// now returns the Unix time in milliseconds, the format of the timestamps that the demo page and this command send.
-func now() float64 { return float64(time.Now().UnixMicro()) / 1000 }
+// nowMillis returns the Unix time in milliseconds, the format of the timestamps that the demo page and this command
+// send.
+func nowMillis() float64 { return float64(time.Now().UnixMicro()) / 1000 }
 
 // maxClocks is the maximum number of senders whose clock offsets are cached.
 const maxClocks = 1024
 
-// timed holds the JSON fields used to measure latency. A timestamped message has At, its send time, and either Text or
-// Stream and N. A clock request and its reply have Clock.
-type timed struct {
+// timestamped holds the JSON fields used to measure latency. A timestamped message has At, its send time, and either
+// Text or Stream and N. A clock request and its reply have Clock.
+type timestamped struct {
 	Text   *string  `json:"text"`
 	Stream *string  `json:"stream"`
 	N      *uint64  `json:"n"`
@@ -24,10 +25,10 @@ type timed struct {
 	Clock  *float64 `json:"clock"`
 }
 
-// read decodes a timestamped message, a clock request or a clock reply. ok is false for any other message.
-func read(m *host.Message) (t timed, ok bool) {
+// readTimestamped decodes a timestamped message, a clock request or a clock reply. ok is false for any other message.
+func readTimestamped(m *host.Message) (t timestamped, ok bool) {
 	if m.IsBytes() || m.JSON(&t) != nil {
-		return timed{}, false
+		return timestamped{}, false
 	}
 	return t, t.Clock != nil || t.At != nil && (t.Text != nil || t.Stream != nil && t.N != nil)
 }
@@ -35,8 +36,8 @@ func read(m *host.Message) (t timed, ok bool) {
 // clocks caches how far each sender's clock is ahead of the local clock, in milliseconds. The offset is needed to
 // compute a message's one-way latency.
 type clocks struct {
-	mu    sync.Mutex
-	ahead map[string]*float64 // by sender address; nil until the sender has answered
+	mu      sync.Mutex
+	offsets map[string]*float64 // by sender address; nil until the sender has answered
 }
 
 // delay returns the latency, in milliseconds, of a message that was sent at time at on the sender's clock. It returns
@@ -44,32 +45,32 @@ type clocks struct {
 func (c *clocks) delay(ctx context.Context, r *host.Runtime, from string, at float64) (float64, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ahead, asked := c.ahead[from]
+	ahead, asked := c.offsets[from]
 	if !asked {
-		if c.ahead == nil || len(c.ahead) >= maxClocks {
-			c.ahead = map[string]*float64{}
+		if c.offsets == nil || len(c.offsets) >= maxClocks {
+			c.offsets = map[string]*float64{}
 		}
-		c.ahead[from] = nil
-		go c.ask(ctx, r, from)
+		c.offsets[from] = nil
+		go c.measure(ctx, r, from)
 	}
 	if ahead == nil {
 		return 0, false
 	}
-	return max(now()-(at-*ahead), 0), true
+	return max(nowMillis()-(at-*ahead), 0), true
 }
 
-// ask measures a sender's clock offset three times, and keeps the sample with the shortest round trip, which is the
+// measure measures a sender's clock offset three times, and keeps the sample with the shortest round trip, which is the
 // most accurate.
-func (c *clocks) ask(ctx context.Context, r *host.Runtime, of string) {
+func (c *clocks) measure(ctx context.Context, r *host.Runtime, of string) {
 	best := -1.0
 	for range 3 {
-		start := now()
+		start := nowMillis()
 		answer, err := r.Request(ctx, of, map[string]float64{"clock": start})
 		if err != nil {
 			return
 		}
-		end := now()
-		t, ok := read(answer)
+		end := nowMillis()
+		t, ok := readTimestamped(answer)
 		if !ok || t.Clock == nil {
 			return
 		}
@@ -77,7 +78,7 @@ func (c *clocks) ask(ctx context.Context, r *host.Runtime, of string) {
 			best = took
 			ahead := *t.Clock - (start+end)/2
 			c.mu.Lock()
-			c.ahead[of] = &ahead
+			c.offsets[of] = &ahead
 			c.mu.Unlock()
 		}
 	}

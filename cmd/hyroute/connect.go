@@ -28,69 +28,69 @@ type connection struct {
 	nodes, pins                            map[string]string
 }
 
-func (o *connection) flags(c *cobra.Command, name string) {
-	o.login.flags(c)
+func (conn *connection) flags(c *cobra.Command, name string) {
+	conn.login.flags(c)
 	f := c.Flags()
-	f.StringVar(&o.node, "node", defaultNode, "WebSocket `URL` of the Message Node; for a cluster, several separated by commas")
-	f.StringVar(&o.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
-	f.StringToStringVar(&o.nodes, "nodes", nil, "other domains to allow, as `domain=URL` of their Message Node")
+	f.StringVar(&conn.node, "node", defaultNode, "WebSocket `URL` of the Message Node; for a cluster, several separated by commas")
+	f.StringVar(&conn.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
+	f.StringToStringVar(&conn.nodes, "nodes", nil, "other domains to allow, as `domain=URL` of their Message Node")
 	f.Lookup("nodes").DefValue = "" // otherwise the help shows [] as the default
-	f.StringVar(&o.name, name, "", "`name` of this program: the last part of its address (default: the key's fingerprint)")
-	f.StringVar(&o.key, "key", "", "key `file`, created if missing; the same key gives the same address (default: a new key)")
-	f.StringVar(&o.store, "store", "", "`directory` for the key, pending messages and session state; the next run resumes from it, even after a crash")
-	f.BoolVar(&o.syncStore, "sync", false, "with --store: sync every write to disk, to survive a power failure")
-	f.StringVar(&o.encryption, "encryption", "prefer", "end-to-end encryption `mode`: prefer, require or off")
-	f.StringToStringVar(&o.pins, "pin", nil, "bind a name to a runtime, as `name=fingerprint`; repeatable")
+	f.StringVar(&conn.name, name, "", "`name` of this program: the last part of its address (default: the key's fingerprint)")
+	f.StringVar(&conn.key, "key", "", "key `file`, created if missing; the same key gives the same address (default: a new key)")
+	f.StringVar(&conn.store, "store", "", "`directory` for the key, pending messages and session state; the next run resumes from it, even after a crash")
+	f.BoolVar(&conn.syncStore, "sync", false, "with --store: sync every write to disk, to survive a power failure")
+	f.StringVar(&conn.encryption, "encryption", "prefer", "end-to-end encryption `mode`: prefer, require or off")
+	f.StringToStringVar(&conn.pins, "pin", nil, "bind a name to a runtime, as `name=fingerprint`; repeatable")
 	f.Lookup("pin").DefValue = ""
-	f.BoolVar(&o.relayOnly, "relay-only", false, "make no direct connections")
-	f.BoolVar(&o.loopback, "loopback", false, "make direct connections over the loopback interface only")
-	f.StringVar(&o.policy, "policy", "", "policy `file` that restricts messages and paths (docs/policy.md)")
-	f.StringVar(&o.module, "module", "", "run the core from this WebAssembly `file` instead of the built-in one")
-	f.StringVar(&o.trace, "trace", "", "record the core's input and output in this `file`, for hyroute replay")
+	f.BoolVar(&conn.relayOnly, "relay-only", false, "make no direct connections")
+	f.BoolVar(&conn.loopback, "loopback", false, "make direct connections over the loopback interface only")
+	f.StringVar(&conn.policy, "policy", "", "policy `file` that restricts messages and paths (docs/policy.md)")
+	f.StringVar(&conn.module, "module", "", "run the core from this WebAssembly `file` instead of the built-in one")
+	f.StringVar(&conn.trace, "trace", "", "record the core's input and output in this `file`, for hyroute replay")
 }
 
 // connect creates a runtime from the flags. The caller must call closeTrace after closing the runtime.
-func (o *connection) connect(ctx context.Context, listener host.Listener) (r *host.Runtime, closeTrace func() error, err error) {
-	if o.syncStore && o.store == "" {
+func (conn *connection) connect(ctx context.Context, listener host.Listener) (r *host.Runtime, closeTrace func() error, err error) {
+	if conn.syncStore && conn.store == "" {
 		return nil, nil, usageError{errors.New("--sync requires --store")}
 	}
 	options := host.Options{
-		Name: o.name, Domain: o.domain, NoDirect: o.relayOnly, Loopback: o.loopback, Listener: listener, Nodes: o.nodes,
-		Store: o.store, SyncStore: o.syncStore, Encryption: host.Encryption(o.encryption), Pins: o.pins,
+		Name: conn.name, Domain: conn.domain, NoDirect: conn.relayOnly, Loopback: conn.loopback, Listener: listener, Nodes: conn.nodes,
+		Store: conn.store, SyncStore: conn.syncStore, Encryption: host.Encryption(conn.encryption), Pins: conn.pins,
 	}
-	if err := o.login.apply(&options); err != nil {
+	if err := conn.login.apply(&options); err != nil {
 		return nil, nil, err
 	}
-	if o.key != "" {
-		if options.Key, err = identity.LoadOrNew(o.key); err != nil {
+	if conn.key != "" {
+		if options.Key, err = identity.LoadOrNew(conn.key); err != nil {
 			return nil, nil, err
 		}
 	}
-	if o.policy != "" {
-		rules, err := textfile.Read(o.policy)
+	if conn.policy != "" {
+		rules, err := textfile.Read(conn.policy)
 		if err != nil {
 			return nil, nil, fmt.Errorf("--policy: %w", err)
 		}
 		if len(rules) == 0 {
-			return nil, nil, fmt.Errorf("--policy: %s is empty; omit the flag to run without rules", o.policy)
+			return nil, nil, fmt.Errorf("--policy: %s is empty; omit the flag to run without rules", conn.policy)
 		}
 		options.Policy = string(rules)
 	}
-	if o.module != "" {
-		if options.Module, err = os.ReadFile(o.module); err != nil {
+	if conn.module != "" {
+		if options.Module, err = os.ReadFile(conn.module); err != nil {
 			return nil, nil, fmt.Errorf("--module: %w", err)
 		}
 	}
 	closeTrace = func() error { return nil }
-	if o.trace != "" {
-		f, err := os.Create(o.trace)
+	if conn.trace != "" {
+		f, err := os.Create(conn.trace)
 		if err != nil {
 			return nil, nil, fmt.Errorf("--trace: %w", err)
 		}
 		options.Trace = f
 		closeTrace = f.Close
 	}
-	r, err = host.Connect(ctx, o.node, options)
+	r, err = host.Connect(ctx, conn.node, options)
 	if err != nil {
 		_ = closeTrace() // the connection error is the one to report
 		if ctx.Err() != nil {
@@ -103,12 +103,12 @@ func (o *connection) connect(ctx context.Context, listener host.Listener) (r *ho
 
 // A nodeWatch tells the user when the connection to the node is lost and restored, to explain why a command is waiting.
 type nodeWatch struct {
-	url  string
-	lost time.Time
-	say  func(format string, arguments ...any)
+	url    string
+	lost   time.Time
+	report func(format string, arguments ...any)
 
-	refused bool        // the last attempt was refused
-	back    *time.Timer // reports the reconnection, unless the node refuses again first
+	refused     bool        // the last attempt was refused
+	reconnected *time.Timer // reports the reconnection, unless the node refuses again first
 }
 
 // refusalWait is how long to wait for another refusal before reporting a reconnection. A connection has the status
@@ -116,10 +116,10 @@ type nodeWatch struct {
 const refusalWait = time.Second
 
 func (w *nodeWatch) event(n host.NodeChanged) {
-	if w.back != nil && !w.back.Stop() {
+	if w.reconnected != nil && !w.reconnected.Stop() {
 		w.lost = time.Time{}
 	}
-	w.back = nil
+	w.reconnected = nil
 	switch n.Status {
 	case "disconnected":
 		w.refused = n.Reason == "refused"
@@ -128,15 +128,15 @@ func (w *nodeWatch) event(n host.NodeChanged) {
 			if silence, ok := errors.AsType[*stubs.SilenceError](n.Err); ok {
 				w.lost = silence.Since
 			}
-			w.say("the Message Node at %s is unavailable; retrying (%s)", w.url, reason(n))
+			w.report("the Message Node at %s is unavailable; retrying (%s)", w.url, disconnectReason(n))
 		}
 	case "failed":
-		w.say("the Message Node at %s: %s", w.url, reason(n))
+		w.report("the Message Node at %s: %s", w.url, disconnectReason(n))
 	case "live":
 		away := time.Since(w.lost).Round(time.Second / 10)
-		report := func() { w.say("the Message Node is back after %s", away) }
+		report := func() { w.report("the Message Node is back after %s", away) }
 		if w.refused && !w.lost.IsZero() {
-			w.back = time.AfterFunc(refusalWait, report)
+			w.reconnected = time.AfterFunc(refusalWait, report)
 		} else if !w.lost.IsZero() {
 			report()
 			w.lost = time.Time{}
@@ -149,11 +149,11 @@ func (w *nodeWatch) event(n host.NodeChanged) {
 func (w *nodeWatch) problem(p host.Problem) {
 	if strings.Contains(p.Text, "login token") || strings.HasPrefix(p.Text, "store ") ||
 		strings.Contains(p.Text, "encryption") {
-		w.say("%s", p.Text)
+		w.report("%s", p.Text)
 	}
 }
 
-func reason(n host.NodeChanged) string {
+func disconnectReason(n host.NodeChanged) string {
 	if n.Err != nil {
 		return strings.TrimPrefix(n.Err.Error(), "stubs: ")
 	}

@@ -11,7 +11,7 @@ import (
 func TestRepeatedRefusalIsReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines := make(chan string, 16)
-		w := nodeWatch{say: func(format string, _ ...any) { lines <- format }}
+		w := nodeWatch{report: func(format string, _ ...any) { lines <- format }}
 		for range 3 {
 			w.event(host.NodeChanged{Status: "disconnected", Reason: "refused"})
 			w.event(host.NodeChanged{Status: "live"})

@@ -24,7 +24,7 @@ type explainCall struct {
 }
 
 func explainCommand() *cobra.Command {
-	x := &explainCall{}
+	call := &explainCall{}
 	c := &cobra.Command{
 		Use:   "explain ADDRESS",
 		Short: "Show how a message to an address would be routed",
@@ -33,44 +33,44 @@ func explainCommand() *cobra.Command {
 			"With --connect, try a direct connection to its runtime, and show the result or why it failed.",
 		Example: "  hyroute explain hyperty://localhost/alice\n" +
 			"  hyroute explain hyperty://localhost/alice --key bob.key",
-		Args: exactly(1, 1, "an address"),
-		RunE: func(c *cobra.Command, args []string) error { return x.run(c.Context(), args[0], c.OutOrStdout()) },
+		Args: argumentCount(1, 1, "an address"),
+		RunE: func(c *cobra.Command, args []string) error { return call.run(c.Context(), args[0], c.OutOrStdout()) },
 	}
-	x.login.flags(c)
+	call.login.flags(c)
 	f := c.Flags()
-	f.StringVar(&x.node, "node", defaultNode, "WebSocket `URL` of the Message Node")
-	f.StringVar(&x.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
-	f.StringVar(&x.key, "key", "", "key `file` of the running program to ask (default: the route of a new client)")
-	f.BoolVar(&x.connect, "connect", false, "try a direct connection first; this adds up to 20s")
-	f.BoolVar(&x.json, "json", false, "print JSON")
-	f.DurationVar(&x.timeout, "timeout", 10*time.Second, "how long to wait for the result")
+	f.StringVar(&call.node, "node", defaultNode, "WebSocket `URL` of the Message Node")
+	f.StringVar(&call.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
+	f.StringVar(&call.key, "key", "", "key `file` of the running program to ask (default: the route of a new client)")
+	f.BoolVar(&call.connect, "connect", false, "try a direct connection first; this adds up to 20s")
+	f.BoolVar(&call.json, "json", false, "print JSON")
+	f.DurationVar(&call.timeout, "timeout", 10*time.Second, "how long to wait for the result")
 	return c
 }
 
-func (x *explainCall) run(ctx context.Context, to string, out io.Writer) error {
-	if x.timeout <= 0 {
+func (call *explainCall) run(ctx context.Context, to string, out io.Writer) error {
+	if call.timeout <= 0 {
 		return usageError{errors.New("--timeout must be greater than 0")}
 	}
-	if x.connect && x.key != "" {
+	if call.connect && call.key != "" {
 		return usageError{errors.New("--connect tries a connection from this command, so it cannot be used with --key")}
 	}
 	var owner *identity.Key
-	if x.key != "" {
+	if call.key != "" {
 		var err error
-		if owner, err = identity.Load(x.key); err != nil {
+		if owner, err = identity.Load(call.key); err != nil {
 			return err
 		}
 	}
-	o := connection{node: x.node, domain: x.domain, login: x.login}
-	r, _, err := o.connect(ctx, nil)
+	conn := connection{node: call.node, domain: call.domain, login: call.login}
+	r, _, err := conn.connect(ctx, nil)
 	if err != nil {
 		return err
 	}
-	within, stop := context.WithTimeout(ctx, x.timeout)
+	within, stop := context.WithTimeout(ctx, call.timeout)
 	defer stop()
 	// Resolving an address needs the node, so wait for the connection, but for only half of the timeout. If the node
 	// stays unreachable, the explanation says so.
-	soon, enough := context.WithTimeout(within, x.timeout/2)
+	soon, enough := context.WithTimeout(within, call.timeout/2)
 	defer enough()
 	notReady := r.Ready(soon)
 	if errors.Is(notReady, &host.Error{Code: host.Unauthorized}) {
@@ -82,7 +82,7 @@ func (x *explainCall) run(ctx context.Context, to string, out io.Writer) error {
 	} else {
 		answer, err = r.Explain(within, to)
 	}
-	if x.connect && err == nil && answer.By == "session" {
+	if call.connect && err == nil && answer.By == "session" {
 		answer, err = tryDirect(ctx, r, to, answer.Peer)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
@@ -95,7 +95,7 @@ func (x *explainCall) run(ctx context.Context, to string, out io.Writer) error {
 	if answer.Reason == string(host.NoMessageNode) {
 		unknown = &host.Error{Code: host.NoMessageNode, To: to, Err: errors.Unwrap(notReady)}
 	}
-	if x.json {
+	if call.json {
 		text, err := json.Marshal(answer)
 		if err == nil {
 			_, err = fmt.Fprintf(out, "%s\n", terminal.JSON(text))
@@ -105,16 +105,16 @@ func (x *explainCall) run(ctx context.Context, to string, out io.Writer) error {
 	if unknown != nil {
 		return unknown
 	}
-	return tell(out, to, &answer)
+	return printExplanation(out, to, &answer)
 }
 
-// directTime is how long --connect waits. The core abandons a connection attempt after 15 s.
-const directTime = 20 * time.Second
+// directTimeout is how long --connect waits. The core abandons a connection attempt after 15 s.
+const directTimeout = 20 * time.Second
 
 // tryDirect attempts a direct connection to peer, and explains the route once the attempt has succeeded, failed or
 // timed out.
 func tryDirect(ctx context.Context, r *host.Runtime, to, peer string) (host.Explanation, error) {
-	trying, stop := context.WithTimeout(ctx, directTime)
+	trying, stop := context.WithTimeout(ctx, directTimeout)
 	defer stop()
 	events := r.Events(trying)
 	// Any message starts an attempt. No application listens at this address, so the outcome does not matter.
@@ -128,8 +128,8 @@ func tryDirect(ctx context.Context, r *host.Runtime, to, peer string) (host.Expl
 	return r.Explain(ctx, to)
 }
 
-// ways maps each value of host.Explanation.By to a description of how the message is routed.
-var ways = map[string]string{
+// routeTexts maps each value of host.Explanation.By to a description of how the message is routed.
+var routeTexts = map[string]string{
 	"local":       "to a listener of the same program",
 	"session":     "in a session with ",
 	"node":        "as JSON, by the Message Node",
@@ -138,8 +138,8 @@ var ways = map[string]string{
 	"none":        "no route",
 }
 
-func wayOf(by, peer, reason string, path host.Path) string {
-	text := ways[by]
+func routeText(by, peer, reason string, path host.Path) string {
+	text := routeTexts[by]
 	if by == "session" {
 		text += peer
 	}
@@ -152,31 +152,31 @@ func wayOf(by, peer, reason string, path host.Path) string {
 	return text
 }
 
-func tell(out io.Writer, to string, x *host.Explanation) error {
+func printExplanation(out io.Writer, to string, explanation *host.Explanation) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n  now: %s", to, wayOf(x.By, x.Peer, x.Reason, x.Path))
-	if x.Cause != "" {
-		b.WriteString(": " + x.Cause)
+	fmt.Fprintf(&b, "%s\n  now: %s", to, routeText(explanation.By, explanation.Peer, explanation.Reason, explanation.Path))
+	if explanation.Cause != "" {
+		b.WriteString(": " + explanation.Cause)
 	}
-	if x.TURN {
+	if explanation.TURN {
 		b.WriteString(", through TURN")
 	}
 	b.WriteByte('\n')
-	if x.Failure != nil {
-		fmt.Fprintf(&b, "  the direct connection failed (%s): %s\n", x.Failure.Cause, x.Failure.Text)
+	if explanation.Failure != nil {
+		fmt.Fprintf(&b, "  the direct connection failed (%s): %s\n", explanation.Failure.Cause, explanation.Failure.Text)
 	}
-	for _, s := range stepsOf(x.By, x.Steps) {
+	for _, s := range stepsOf(explanation.By, explanation.Steps) {
 		fmt.Fprintf(&b, "    %-6s %s\n", s.numbers, s.text)
 	}
-	for _, d := range x.Earlier {
+	for _, d := range explanation.Earlier {
 		path := host.Path("")
 		if d.Reason == "" { // a Reason says why the path is not direct
 			path = host.Direct
 		}
-		fmt.Fprintf(&b, "  %s: from %s %s\n", d.At.Local().Format("15:04:05.000"), d.From, wayOf(d.By, d.Peer, d.Reason, path))
+		fmt.Fprintf(&b, "  %s: from %s %s\n", d.At.Local().Format("15:04:05.000"), d.From, routeText(d.By, d.Peer, d.Reason, path))
 	}
-	if x.Warning != "" {
-		b.WriteString("  warning: " + x.Warning + "\n")
+	if explanation.Warning != "" {
+		b.WriteString("  warning: " + explanation.Warning + "\n")
 	}
 	_, err := io.WriteString(out, terminal.Block(b.String()))
 	return err

@@ -30,7 +30,7 @@ type listener struct {
 	bar     progressBar // also serialises output
 	command *cobra.Command
 	seen    atomic.Uint64
-	enough  context.CancelFunc
+	stop    context.CancelFunc
 	failed  chan struct{} // receives a value when the connection to the node has failed permanently
 }
 
@@ -43,7 +43,7 @@ func listenCommand() *cobra.Command {
 		Example: "  hyroute listen --name alice\n" +
 			"  hyroute listen --name alice --save downloads\n" +
 			"  hyroute listen --json --echo --key alice.pem",
-		Args: exactly(0, 0, "no arguments; give a name with --name"),
+		Args: argumentCount(0, 0, "no arguments; give a name with --name"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			l.command = c
 			return l.run(c.Context())
@@ -82,7 +82,7 @@ func (l *listener) run(ctx context.Context) error {
 	l.failed = make(chan struct{}, 1)
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l.enough = cancel
+	l.stop = cancel
 	r.HandleStreams(saveStream)
 	var running sync.WaitGroup
 	running.Go(l.watch)
@@ -102,12 +102,12 @@ func (l *listener) listen(ctx context.Context) error {
 	go func() {
 		defer close(over)
 		for m := range l.runtime.Messages(ctx) {
-			l.take(ctx, m) // with a store, the message counts as received only after this call
+			l.handle(ctx, m) // with a store, the message counts as received only after this call
 		}
 	}()
 	registered := make(chan error, 1)
 	go func() { registered <- l.runtime.Ready(ctx) }()
-	asked, stop := askedForStats()
+	asked, stop := statsSignals()
 	defer stop()
 	for {
 		select {
@@ -120,26 +120,26 @@ func (l *listener) listen(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			l.say()
+			l.report()
 		case <-l.failed:
 			return l.runtime.Ready(ctx)
 		case <-over:
-			return l.over(ctx)
+			return l.endError(ctx)
 		case <-l.runtime.Done():
-			return l.over(ctx)
+			return l.endError(ctx)
 		}
 	}
 }
 
-// over returns the error that ended the stream of messages, or nil if ctx has ended.
-func (l *listener) over(ctx context.Context) error {
+// endError returns the error that ended the stream of messages, or nil if ctx has ended.
+func (l *listener) endError(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
 	return l.runtime.Ready(ctx)
 }
 
-func (l *listener) say() {
+func (l *listener) report() {
 	if l.json {
 		r := l.runtime
 		l.line(map[string]any{
@@ -151,13 +151,13 @@ func (l *listener) say() {
 	l.write("Listening at " + at + "\nTo send something: hyroute send " + at + " hello")
 }
 
-// take handles one incoming message: it replies if needed, and prints the message.
-func (l *listener) take(ctx context.Context, m *host.Message) {
-	t, isTimed := read(m)
+// handle handles one incoming message: it replies if needed, and prints the message.
+func (l *listener) handle(ctx context.Context, m *host.Message) {
+	t, isTimed := readTimestamped(m)
 	if isTimed && t.Clock != nil {
 		// Answer a clock request, with which the other side measures latency. It is not printed or counted.
 		if m.WantsReply() {
-			m.Reply(map[string]float64{"clock": now()})
+			m.Reply(map[string]float64{"clock": nowMillis()})
 		}
 		return
 	}
@@ -192,20 +192,20 @@ func (l *listener) take(ctx context.Context, m *host.Message) {
 		}
 		l.line(line)
 	} else {
-		l.printf("%s", l.people(m, t, delay, known))
+		l.printf("%s", l.humanText(m, t, delay, known))
 	}
-	l.counted()
+	l.countOne()
 }
 
-// counted counts one message or file, and ends the command when --count is reached.
-func (l *listener) counted() {
+// countOne counts one message or file, and ends the command when --count is reached.
+func (l *listener) countOne() {
 	if l.seen.Add(1) == l.count {
-		l.enough()
+		l.stop()
 	}
 }
 
-// people formats a message as human-readable text.
-func (l *listener) people(m *host.Message, t timed, delay float64, known bool) string {
+// humanText formats a message as human-readable text.
+func (l *listener) humanText(m *host.Message, t timestamped, delay float64, known bool) string {
 	var b strings.Builder
 	from := m.From
 	if m.User != "" {
@@ -251,13 +251,13 @@ func inMillis(ms float64) string {
 	return strconv.FormatFloat(ms, 'f', 0, 64) + " ms"
 }
 
-// presence maps a presence status to the word that is printed for it.
-var presence = map[string]string{"live": "back", "disconnected": "gone"}
+// presenceWords maps a presence status to the word that is printed for it.
+var presenceWords = map[string]string{"live": "back", "disconnected": "gone"}
 
 // watch prints the runtime's events, such as path changes and loss of the node, until the runtime is closed.
 func (l *listener) watch() {
-	node := nodeWatch{url: l.node, say: l.problem}
-	peers := peerWatch{say: l.problem}
+	node := nodeWatch{url: l.node, report: l.problem}
+	peers := peerWatch{report: l.problem}
 	for e := range l.runtime.Events(context.Background()) {
 		switch e := e.(type) {
 		case host.NodeChanged:
@@ -279,7 +279,7 @@ func (l *listener) watch() {
 			if l.json {
 				l.line(map[string]any{"event": "presence", "peer": e.Peer, "status": e.Status, "reason": e.Reason})
 			} else {
-				l.printf("%s  %s is %s", time.Now().Format("15:04:05"), e.Peer, presence[e.Status])
+				l.printf("%s  %s is %s", time.Now().Format("15:04:05"), e.Peer, presenceWords[e.Status])
 			}
 		case host.Gap:
 			l.problem("%s restarted; some of its messages may be missing", e.Peer)

@@ -43,6 +43,6 @@ func (l *listener) saveStream(folder *host.SaveFolder, s *host.IncomingStream) e
 	} else {
 		l.printf("%s  %s  saved %s (%s)", time.Now().Format("15:04:05"), from, path, byteCount(float64(size)))
 	}
-	context.AfterFunc(s.Context(), l.counted) // count the file only after its confirmation is posted
+	context.AfterFunc(s.Context(), l.countOne) // count the file only after its confirmation is posted
 	return nil
 }

@@ -42,7 +42,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 		Example: "  hyroute serve                                  # a node and the demo page on http://localhost:8080\n" +
 			"  hyroute listen --name alice                    # in a second shell\n" +
 			"  hyroute send hyperty://localhost/alice hello   # in a third",
-		Version:                    built(),
+		Version:                    buildInfo(),
 		SuggestionsMinimumDistance: 2,
 		SilenceErrors:              true,
 		SilenceUsage:               true,
@@ -85,8 +85,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 	return exitFailed
 }
 
-// exactly returns a check that a command has from least to most arguments. what describes them in the usage error.
-func exactly(least, most int, what string) cobra.PositionalArgs {
+// argumentCount returns a check that a command has from least to most arguments. what describes them in the usage
+// error.
+func argumentCount(least, most int, what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {
 			return usageError{fmt.Errorf("%s takes %s\nSee: %s --help", c.CommandPath(), what, c.CommandPath())}

@@ -19,7 +19,7 @@ func passcodeCommand() *cobra.Command {
 		Short:   "Hash a passcode for a node's configuration",
 		Long:    "Read a passcode from standard input and print its bcrypt hash, for users[].passcode in the configuration.",
 		Example: "  hyroute passcode <passcode.txt",
-		Args:    exactly(0, 0, "no arguments: the passcode comes from standard input"),
+		Args:    argumentCount(0, 0, "no arguments: the passcode comes from standard input"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			line, err := textfile.FirstLine(c.InOrStdin())
 			if line == "" {
@@ -28,7 +28,7 @@ func passcodeCommand() *cobra.Command {
 			if strings.ContainsRune(line, 0) {
 				return errors.New("the passcode contains a NUL byte; save it as UTF-8 text")
 			}
-			if doubt := passcodeDoubt(line); doubt != "" {
+			if doubt := passcodeWarning(line); doubt != "" {
 				fmt.Fprintf(c.ErrOrStderr(), "warning: the passcode %s; clients must send exactly these bytes\n", doubt)
 			}
 			hash, err := destinations.HashPasscode(line)
@@ -41,8 +41,8 @@ func passcodeCommand() *cobra.Command {
 	}
 }
 
-// passcodeDoubt describes an invisible change that an editor or a shell may have made to a passcode, or returns "".
-func passcodeDoubt(passcode string) string {
+// passcodeWarning describes an invisible change that an editor or a shell may have made to a passcode, or returns "".
+func passcodeWarning(passcode string) string {
 	switch {
 	case !utf8.ValidString(passcode):
 		return "is not UTF-8"

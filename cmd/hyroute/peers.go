@@ -8,8 +8,8 @@ import (
 
 // A peerWatch tells the user when a direct connection fails, to explain why messages stay on the relay.
 type peerWatch struct {
-	say  func(format string, arguments ...any)
-	last string // the last failure reported; retries and other peers often repeat it
+	report func(format string, arguments ...any)
+	last   string // the last failure reported; retries and other peers often repeat it
 }
 
 func (w *peerWatch) event(e host.PeerChanged) {
@@ -19,11 +19,11 @@ func (w *peerWatch) event(e host.PeerChanged) {
 	case e.Failure == nil, e.Failure.Cause == "refused": // a peer without WebRTC is not an error
 	case e.Failure.Text != w.last:
 		w.last = e.Failure.Text
-		w.say("the direct connection to %s failed, so messages use the relay: %s", e.Peer, e.Failure.Text)
+		w.report("the direct connection to %s failed, so messages use the relay: %s", e.Peer, e.Failure.Text)
 	}
 }
 
 func usesTURN(r *host.Runtime, peer string) bool {
-	x, _ := r.Explain(context.Background(), peer) // Explain fails only if r is closed
-	return x.TURN
+	explanation, _ := r.Explain(context.Background(), peer) // Explain fails only if r is closed
+	return explanation.TURN
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/hyroute/hyroute/internal/terminal"
 )
 
-// answerLimit is the timeout for delivering an administrative request, and for the answer to a read-only one.
-const answerLimit = 10 * time.Second
+// answerTimeout is the timeout for delivering an administrative request, and for the answer to a read-only one.
+const answerTimeout = 10 * time.Second
 
 func queuesCommand() *cobra.Command {
 	var o listOptions
@@ -29,7 +29,7 @@ func queuesCommand() *cobra.Command {
 			"To purge or delete a durable subscription, use 'hyroute subscriptions'.",
 		Example: "  hyroute queues\n" +
 			"  hyroute queues --node wss://example.org/ws --key my.key 'orders.#'",
-		Args: exactly(0, 1, "at most one pattern, such as 'orders.#'"),
+		Args: argumentCount(0, 1, "at most one pattern, such as 'orders.#'"),
 		RunE: func(c *cobra.Command, args []string) error {
 			answer, err := o.list(c, "list", cmp.Or(args...))
 			switch {

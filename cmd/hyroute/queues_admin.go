@@ -26,7 +26,7 @@ func deadLettersCommand() *cobra.Command {
 			"QUEUE defaults to " + defaultDeadLetters + ", and may be any other queue.\n" +
 			"purge also takes a durable subscription, as 'hyroute queues' names it.\n" +
 			"Messages that a consumer currently holds are left alone.",
-		Args: exactly(0, 0, "one of the commands peek, purge and requeue"),
+		Args: argumentCount(0, 0, "one of the commands peek, purge and requeue"),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(peekCommand(), purgeCommand(), requeueCommand())
@@ -87,11 +87,11 @@ func countMessages(n int) string {
 
 // adminCommand builds a command that sends one request about a queue.
 func adminCommand(request *message.DestinationRequest, show answerPrinter) *cobra.Command {
-	o := connection{}
+	conn := connection{}
 	c := &cobra.Command{
 		Use:     request.Do + " [QUEUE]",
 		Example: fmt.Sprintf("  hyroute dead-letters %[1]s\n  hyroute dead-letters %[1]s --limit 1 failed-orders", request.Do),
-		Args:    exactly(0, 1, "at most one queue, such as dead-letters"),
+		Args:    argumentCount(0, 1, "at most one queue, such as dead-letters"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkLimit(c, request.Limit); err != nil {
 				return err
@@ -103,7 +103,7 @@ func adminCommand(request *message.DestinationRequest, show answerPrinter) *cobr
 			if len(args) > 0 {
 				request.At = args[0]
 			}
-			answer, err := o.administer(c.Context(), func(s queueService) (message.DestinationAnswer, error) {
+			answer, err := conn.administer(c.Context(), func(s queueService) (message.DestinationAnswer, error) {
 				answer, err := s.ask(request)
 				// The name is tried as a queue first, because a queue may have any name, even that of a subscription.
 				if request.Do == "purge" && answer.Error != "" && namesSubscription(request.At) {
@@ -117,7 +117,7 @@ func adminCommand(request *message.DestinationRequest, show answerPrinter) *cobr
 			return show(c, answer)
 		},
 	}
-	o.flags(c, "name")
+	conn.flags(c, "name")
 	c.Flags().IntVar(&request.Limit, "limit", request.Limit, "take only the oldest `n` messages")
 	return c
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// changeLimit is how long the node may take to purge, requeue or delete a backlog.
-const changeLimit = 2 * time.Minute
+// changeTimeout is how long the node may take to purge, requeue or delete a backlog.
+const changeTimeout = 2 * time.Minute
 
 var (
 	subscriptionID     = regexp.MustCompile(`^subscription:///[a-z2-7]+$`)
@@ -36,10 +36,10 @@ type queueService struct {
 }
 
 // administer connects to the node, runs task, and disconnects.
-func (o *connection) administer(
+func (conn *connection) administer(
 	ctx context.Context, task func(queueService) (message.DestinationAnswer, error),
 ) (answer message.DestinationAnswer, err error) {
-	r, closeTrace, err := o.connect(ctx, nil)
+	r, closeTrace, err := conn.connect(ctx, nil)
 	if err != nil {
 		return answer, err
 	}
@@ -59,10 +59,10 @@ func (s queueService) ask(request *message.DestinationRequest) (answer message.D
 	}
 	draft := host.Draft{
 		From: s.from, To: "hyperty://" + s.runtime.Domain() + "/" + native.Name, RelayOnly: true, Value: value,
-		Deadline: answerLimit, AnswerWithin: changeLimit,
+		Deadline: answerTimeout, AnswerWithin: changeTimeout,
 	}
 	if slices.Contains([]string{"peek", "list", "subscriptions"}, request.Do) {
-		draft.AnswerWithin = answerLimit
+		draft.AnswerWithin = answerTimeout
 	}
 	reply, err := s.runtime.Ask(s.ctx, draft)
 	if err == nil {

@@ -4,5 +4,5 @@ package main
 
 import "os"
 
-// askedToReload returns a nil channel, because this platform has no SIGHUP.
-func askedToReload() (<-chan os.Signal, func()) { return nil, func() {} }
+// reloadSignals returns a nil channel, because this platform has no SIGHUP.
+func reloadSignals() (<-chan os.Signal, func()) { return nil, func() {} }

@@ -14,7 +14,7 @@ import (
 )
 
 type replay struct {
-	machine string
+	core    string
 	print   bool
 	command *cobra.Command
 }
@@ -39,7 +39,7 @@ func replayCommand() *cobra.Command {
 			return r.run(files)
 		},
 	}
-	c.Flags().StringVar(&r.machine, "machine", "linked", "`core` to run: linked (built in), wasm (the module that pages load) or a .wasm file")
+	c.Flags().StringVar(&r.core, "machine", "linked", "`core` to run: linked (built in), wasm (the module that pages load) or a .wasm file")
 	c.Flags().BoolVar(&r.print, "print", false, "print the core's output instead of comparing it")
 	return c
 }
@@ -82,15 +82,15 @@ func (r *replay) run(files []string) error {
 
 func (r *replay) maker() (corpus.Maker, error) {
 	switch {
-	case r.machine == "linked":
+	case r.core == "linked":
 		return corpus.Native(), nil
-	case strings.HasSuffix(r.machine, ".wasm"):
-		module, err := os.ReadFile(r.machine)
+	case strings.HasSuffix(r.core, ".wasm"):
+		module, err := os.ReadFile(r.core)
 		if err != nil {
 			return corpus.Maker{}, err
 		}
 		return corpus.Wazero(module), nil
-	case r.machine == "wasm":
+	case r.core == "wasm":
 		files, err := pageFiles("")
 		if err != nil {
 			return corpus.Maker{}, err
@@ -101,5 +101,5 @@ func (r *replay) maker() (corpus.Maker, error) {
 		}
 		return corpus.Wazero(module), nil
 	}
-	return corpus.Maker{}, usageError{fmt.Errorf("--machine must be linked, wasm or a .wasm file, got %q", r.machine)}
+	return corpus.Maker{}, usageError{fmt.Errorf("--machine must be linked, wasm or a .wasm file, got %q", r.core)}
 }

@@ -12,11 +12,11 @@ import (
 // restored waits for the messages that an earlier run with the same --store left pending, and reports their outcomes.
 func (s *sender) restored(ctx context.Context, r *host.Runtime) error {
 	var failed error
-	for _, x := range r.Restored() {
-		receipt, err := x.Wait(ctx)
-		o := s.outcomeOf(x.Draft.To, receipt, err)
+	for _, restored := range r.Restored() {
+		receipt, err := restored.Wait(ctx)
+		o := s.outcomeOf(restored.Draft.To, receipt, err)
 		o.Restored = true
-		if answer := x.Answer(); answer != nil {
+		if answer := restored.Answer(); answer != nil {
 			o.Path = answer.Path
 			o.Answer = jsonValue(answer)
 		}

@@ -17,7 +17,7 @@ func roomsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rooms",
 		Short: "Manage the logs of rooms",
-		Args:  exactly(0, 0, "the command delete-log"),
+		Args:  argumentCount(0, 0, "the command delete-log"),
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(deleteLogCommand())
@@ -25,7 +25,7 @@ func roomsCommand() *cobra.Command {
 }
 
 func deleteLogCommand() *cobra.Command {
-	o := connection{}
+	conn := connection{}
 	var permanent, reuse bool
 	c := &cobra.Command{
 		Use:   "delete-log ROOM",
@@ -34,7 +34,7 @@ func deleteLogCommand() *cobra.Command {
 			"The next append begins a new log, so a Yjs provider that has the document stores it again.\n" +
 			"With --permanent, the node refuses that.",
 		Example: "  hyroute rooms delete-log team.chat\n  hyroute rooms delete-log notes.yjs --permanent",
-		Args:    exactly(1, 1, "the name of a room"),
+		Args:    argumentCount(1, 1, "the name of a room"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := roomwire.CheckName(args[0]); err != nil {
 				return usageError{err}
@@ -51,7 +51,7 @@ func deleteLogCommand() *cobra.Command {
 				operation = roomwire.LogAllowReuse
 				done = "The room %s can have a log again\n"
 			}
-			r, closeTrace, err := o.connect(c.Context(), nil)
+			r, closeTrace, err := conn.connect(c.Context(), nil)
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,7 @@ func deleteLogCommand() *cobra.Command {
 	}
 	c.Flags().BoolVar(&permanent, "permanent", false, "also refuse any later log in this room")
 	c.Flags().BoolVar(&reuse, "allow-reuse", false, "delete nothing, and lift the refusal of an earlier --permanent")
-	o.flags(c, "name")
+	conn.flags(c, "name")
 	return c
 }
 
@@ -82,7 +82,7 @@ func deleteLog(ctx context.Context, r *host.Runtime, operation, room string) err
 	reply, err := r.Ask(ctx, host.Draft{
 		From: endpoint.Address(), To: "hyperty://" + r.Domain() + "/" + roomwire.LogService, RelayOnly: true,
 		Value:    roomwire.EncodeLogMessage(roomwire.LogRequest{Do: operation, Room: room}, nil),
-		Deadline: answerLimit, AnswerWithin: changeLimit,
+		Deadline: answerTimeout, AnswerWithin: changeTimeout,
 	})
 	var refusal roomwire.Answer
 	switch failure, ok := errors.AsType[*host.Error](err); {

@@ -52,7 +52,7 @@ func sendCommand() *cobra.Command {
 			if len(s.files) > 0 {
 				return s.checkFileArgs(c, args)
 			}
-			return exactly(1, 2, "an address and a text; put quotes around a text with spaces")(c, args)
+			return argumentCount(1, 2, "an address and a text; put quotes around a text with spaces")(c, args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			s.command = c
@@ -147,10 +147,10 @@ func (s *sender) run(ctx context.Context, args []string) error {
 	}
 	var running sync.WaitGroup
 	waiting, done := context.WithCancel(ctx)
-	running.Go(func() { s.sayWhatItWaitsFor(waiting, r, args[0]) })
+	running.Go(func() { s.reportUnregistered(waiting, r, args[0]) })
 	running.Go(func() {
-		watch := nodeWatch{url: s.node, say: s.problem}
-		peers := peerWatch{say: s.problem}
+		watch := nodeWatch{url: s.node, report: s.problem}
+		peers := peerWatch{report: s.problem}
 		for e := range r.Events(context.Background()) { // runs until r is closed, so that no event is missed
 			switch e := e.(type) {
 			case host.NodeChanged:
@@ -188,22 +188,22 @@ func (s *sender) problem(format string, arguments ...any) {
 	s.bar.erased(func() { fmt.Fprintln(s.command.ErrOrStderr(), "hyroute:", text) })
 }
 
-// sayWhatItWaitsFor waits a second, and then tells the user if the recipient is not registered yet.
-func (s *sender) sayWhatItWaitsFor(ctx context.Context, r *host.Runtime, to string) {
+// reportUnregistered waits a second, and then tells the user if the recipient is not registered yet.
+func (s *sender) reportUnregistered(ctx context.Context, r *host.Runtime, to string) {
 	select {
 	case <-ctx.Done():
 		return
 	case <-time.After(time.Second):
 	}
-	if x, err := r.Explain(ctx, to); err == nil && x.Reason == string(host.NotFound) {
+	if explanation, err := r.Explain(ctx, to); err == nil && explanation.Reason == string(host.NotFound) {
 		s.problem("%s is not registered yet; waiting up to %s", to, s.timeout)
 	}
 }
 
 // answerClock replies to a clock request, with which a receiver measures the latency of this command's messages.
 func answerClock(m *host.Message) {
-	if t, ok := read(m); ok && t.Clock != nil && m.WantsReply() {
-		m.Reply(map[string]float64{"clock": now()})
+	if t, ok := readTimestamped(m); ok && t.Clock != nil && m.WantsReply() {
+		m.Reply(map[string]float64{"clock": nowMillis()})
 	}
 }
 

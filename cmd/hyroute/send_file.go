@@ -27,7 +27,7 @@ func (s *sender) checkFileArgs(c *cobra.Command, args []string) error {
 	case s.request || s.lane != "" || c.Flags().Changed("rate"):
 		return usageError{errors.New("--file cannot be combined with --request, --lane or --rate")}
 	}
-	return exactly(1, 1, "the receiver's address")(c, args)
+	return argumentCount(1, 1, "the receiver's address")(c, args)
 }
 
 // openFile opens the source of --file.

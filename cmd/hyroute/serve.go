@@ -30,7 +30,7 @@ func serveCommand() *cobra.Command {
 			"  hyroute serve --listen :443 --domain example.org --config node.yaml --data data \\\n" +
 			"    --tls-cert cert.pem --tls-key key.pem --stun\n" +
 			"  hyroute serve --config node.yaml --check",
-		Args: exactly(0, 0, "no arguments (write --stun=ADDRESS and --turn=ADDRESS with an equals sign)"),
+		Args: argumentCount(0, 0, "no arguments (write --stun=ADDRESS and --turn=ADDRESS with an equals sign)"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := flagsFromEnvironment(c.Flags()); err != nil {
 				return err
@@ -65,7 +65,7 @@ func checkNode(config server.Config, out io.Writer) error {
 }
 
 func runNode(ctx context.Context, config server.Config, out io.Writer) error {
-	reload, stop := askedToReload() // before the node starts, because an unhandled SIGHUP would kill it
+	reload, stop := reloadSignals() // before the node starts, because an unhandled SIGHUP would kill it
 	defer stop()
 	s, err := server.StartContext(ctx, config)
 	if err != nil && ctx.Err() != nil {
@@ -112,7 +112,7 @@ func startupLines(s *server.Server, config server.Config) (lines []string) {
 	}
 	lines = append(lines, "The Message Node of "+config.Domain+" is at "+cmp.Or(config.PublicURL, socket+host+"/ws"))
 	if relay := s.TURN(); relay != nil {
-		lines = append(lines, describe(relay))
+		lines = append(lines, describeTURN(relay))
 	}
 	if id := s.PeerID(); id != "" {
 		lines = append(lines, "Peers know this node by "+id)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A fact is one key and value in a line of statistics.
-type fact struct {
+// A field is one key and value in a line of statistics.
+type field struct {
 	key   string
 	value any
 }
@@ -21,22 +21,22 @@ func (l *listener) printStats(ctx context.Context) {
 	}
 	millis := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 	for _, s := range stats.Sessions {
-		l.facts("session-stats", fact{"session", s.Session}, fact{"peer", s.Peer}, fact{"lane", s.Lane}, fact{"path", s.Path}, fact{"rtt", millis(s.RTT)},
-			fact{"acknowledged", s.Acknowledged}, fact{"resent", s.Resent}, fact{"repeated", s.Repeated},
-			fact{"queued", s.Queued}, fact{"unacknowledged", s.Unacknowledged})
+		l.printFields("session-stats", field{"session", s.Session}, field{"peer", s.Peer}, field{"lane", s.Lane}, field{"path", s.Path}, field{"rtt", millis(s.RTT)},
+			field{"acknowledged", s.Acknowledged}, field{"resent", s.Resent}, field{"repeated", s.Repeated},
+			field{"queued", s.Queued}, field{"unacknowledged", s.Unacknowledged})
 	}
 	for _, p := range stats.Peers {
-		l.facts("peer-stats", fact{"peer", p.Peer}, fact{"local", p.Local}, fact{"remote", p.Remote}, fact{"rtt", millis(p.RTT)},
-			fact{"bytesSent", p.BytesSent}, fact{"bytesReceived", p.BytesReceived}, fact{"turn", p.TURN})
+		l.printFields("peer-stats", field{"peer", p.Peer}, field{"local", p.Local}, field{"remote", p.Remote}, field{"rtt", millis(p.RTT)},
+			field{"bytesSent", p.BytesSent}, field{"bytesReceived", p.BytesReceived}, field{"turn", p.TURN})
 	}
 	for _, p := range stats.Paths {
-		l.facts("path-taken", fact{"at", p.At.Format(time.RFC3339Nano)}, fact{"session", p.Session}, fact{"peer", p.Peer},
-			fact{"from", p.From}, fact{"to", p.To}, fact{"reason", p.Reason})
+		l.printFields("path-taken", field{"at", p.At.Format(time.RFC3339Nano)}, field{"session", p.Session}, field{"peer", p.Peer},
+			field{"from", p.From}, field{"to", p.To}, field{"reason", p.Reason})
 	}
-	l.facts("stats", fact{"dropped", stats.Dropped})
+	l.printFields("stats", field{"dropped", stats.Dropped})
 }
 
-func (l *listener) facts(event string, list ...fact) {
+func (l *listener) printFields(event string, list ...field) {
 	if l.json {
 		line := map[string]any{"event": event}
 		for _, f := range list {

@@ -4,5 +4,5 @@ package main
 
 import "os"
 
-// askedForStats returns a nil channel, because this platform has no SIGUSR1.
-func askedForStats() (asked <-chan os.Signal, stop func()) { return nil, func() {} }
+// statsSignals returns a nil channel, because this platform has no SIGUSR1.
+func statsSignals() (asked <-chan os.Signal, stop func()) { return nil, func() {} }

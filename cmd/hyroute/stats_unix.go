@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// askedForStats returns a channel that receives SIGUSR1, the request to print statistics. stop ends the notifications.
-func askedForStats() (asked <-chan os.Signal, stop func()) {
+// statsSignals returns a channel that receives SIGUSR1, the request to print statistics. stop ends the notifications.
+func statsSignals() (asked <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGUSR1)
 	return c, func() { signal.Stop(c) }

@@ -30,9 +30,9 @@ var stepTexts = []struct {
 	{25, 25, "the direct connection is not ready: use the Message Node"},
 }
 
-// always is the text for step 25 if the message always goes through the node, not only until a direct connection is
-// ready.
-const always = "signalling or multicast: use the Message Node"
+// alwaysRelayedText is the text for step 25 if the message always goes through the node, not only until a direct
+// connection is ready.
+const alwaysRelayedText = "signalling or multicast: use the Message Node"
 
 // stepsOf describes the steps that a routing decision took. by is the decision's host.Explanation.By.
 func stepsOf(by string, taken []uint8) (steps []step) {
@@ -53,7 +53,7 @@ func stepsOf(by string, taken []uint8) (steps []step) {
 		}
 		text := row.text
 		if first == 25 && by == "node" {
-			text = always
+			text = alwaysRelayedText
 		}
 		steps = append(steps, step{numbers, text})
 	}

@@ -42,7 +42,7 @@ func (s *sender) stream(ctx context.Context, r *host.Runtime, to string) error {
 			return ctx.Err()
 		case <-r.Done():
 		}
-		value := map[string]any{"stream": name, "n": n, "at": now()}
+		value := map[string]any{"stream": name, "n": n, "at": nowMillis()}
 		sent = append(sent, r.Post(host.Draft{To: to, Value: value, Lane: s.lane, Deadline: s.timeout}))
 	}
 	var took []float64

@@ -22,7 +22,7 @@ func subscriptionsCommand() *cobra.Command {
 			"  hyroute subscriptions list --user fleet --client sensor-17\n" +
 			"  hyroute subscriptions purge 'topic:///events for feed'\n" +
 			"  hyroute subscriptions delete subscription:///4kzxv7mqe2c5ahdn3wyrb6tu",
-		Args: exactly(0, 0, "one of the commands list, purge and delete"),
+		Args: argumentCount(0, 0, "one of the commands list, purge and delete"),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	limit := 0
@@ -43,7 +43,7 @@ func listSubscriptionsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list [PATTERN]",
 		Short: "List the subscriptions whose topics you may browse or manage",
-		Args:  exactly(0, 1, "at most one pattern of topics, such as 'events.#'"),
+		Args:  argumentCount(0, 1, "at most one pattern of topics, such as 'events.#'"),
 		RunE: func(c *cobra.Command, args []string) error {
 			answer, err := o.list(c, "subscriptions", cmp.Or(args...))
 			switch {
@@ -75,10 +75,10 @@ func printSubscriptions(c *cobra.Command, list []message.SubscriptionState) erro
 }
 
 func changeSubscriptionCommand(verb string, limit *int, show answerPrinter) *cobra.Command {
-	o := connection{}
+	conn := connection{}
 	c := &cobra.Command{
 		Use:  verb + " SUBSCRIPTION",
-		Args: exactly(1, 1, "one subscription; put a name with spaces in quotes"),
+		Args: argumentCount(1, 1, "one subscription; put a name with spaces in quotes"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkLimit(c, *limit); err != nil {
 				return err
@@ -87,7 +87,7 @@ func changeSubscriptionCommand(verb string, limit *int, show answerPrinter) *cob
 				return usageError{fmt.Errorf("%q is neither an ID from 'hyroute subscriptions list', "+
 					"nor a subscription's name in 'hyroute queues'", args[0])}
 			}
-			answer, err := o.administer(c.Context(), func(s queueService) (message.DestinationAnswer, error) {
+			answer, err := conn.administer(c.Context(), func(s queueService) (message.DestinationAnswer, error) {
 				return s.changeSubscription(verb, args[0], *limit)
 			})
 			if err != nil {
@@ -96,6 +96,6 @@ func changeSubscriptionCommand(verb string, limit *int, show answerPrinter) *cob
 			return show(c, answer)
 		},
 	}
-	o.flags(c, "name")
+	conn.flags(c, "name")
 	return c
 }

@@ -39,7 +39,7 @@ func tokenCommand() *cobra.Command {
 			"configuration, or with --key. Use it as the token of a client, or as the STOMP, MQTT or AMQP password.",
 		Example: "  hyroute token --config node.yaml --user alice\n" +
 			"  hyroute token --key private.pem --user shop --send 'orders.#' --consume 'orders.#' --ttl 24h",
-		Args: exactly(0, 0, "no arguments; name the user with --user"),
+		Args: argumentCount(0, 0, "no arguments; name the user with --user"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			token, err := o.sign(c.ErrOrStderr())
 			if err == nil {

@@ -59,8 +59,8 @@ func (o *turnOptions) readPorts(r *turn.PortRange) error {
 	return nil
 }
 
-// describe returns the startup line for a TURN server, with a warning if the server's IP address is private.
-func describe(s *turn.Server) string {
+// describeTURN returns the startup line for a TURN server, with a warning if the server's IP address is private.
+func describeTURN(s *turn.Server) string {
 	line := "The TURN server is at " + s.URL()
 	if ip, private := s.IP(); private {
 		line += fmt.Sprintf(", which only its own network reaches: set --turn-ip to the public address of %s", ip)

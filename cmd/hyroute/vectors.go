@@ -75,7 +75,7 @@ func (v *vector) play() string {
 	if transport == destinations.STOMP {
 		var err error
 		if name, err = stomp.Unescape(stompVersions[version], name); err != nil {
-			return kind(&address.DestinationError{Code: address.MalformedName, Detail: "bad-escape"})
+			return errorKind(&address.DestinationError{Code: address.MalformedName, Detail: "bad-escape"})
 		}
 	}
 	b := &broker.Memory{}
@@ -93,7 +93,7 @@ func (v *vector) play() string {
 	})
 	switch {
 	case err != nil:
-		return kind(err)
+		return errorKind(err)
 	case r.Effect == destinations.Relay:
 		return string(r.Effect)
 	case v.Dynamic:
@@ -102,7 +102,7 @@ func (v *vector) play() string {
 	return describeVector(r.Host, r.Routing.String(), r.Name, r.Queue, r.Group, r.Parameters, r.Temporary, string(r.Effect))
 }
 
-func kind(err error) string {
+func errorKind(err error) string {
 	if refused, ok := errors.AsType[*address.DestinationError](err); ok {
 		return refused.Kind()
 	}

@@ -16,16 +16,17 @@ func versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  exactly(0, 0, "no arguments"),
+		Args:  argumentCount(0, 0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintln(c.OutOrStdout(), "hyroute", built())
+			_, err := fmt.Fprintln(c.OutOrStdout(), "hyroute", buildInfo())
 			return err
 		},
 	}
 }
 
-// built returns the version with build details: platform, Go version, revision, and whether the demo page is embedded.
-func built() string {
+// buildInfo returns the version with build details: platform, Go version, revision, and whether the demo page is
+// embedded.
+func buildInfo() string {
 	revision := ""
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {

@@ -43,9 +43,9 @@ func (o *transferOptions) flags(c *cobra.Command, withoutKey string) {
 		if o.assist && (o.WithoutKey || o.check) {
 			return usageError{errors.New("--assist takes only the flags that name the storage")}
 		} else if o.assist {
-			return exactly(0, 0, "no FILE with --assist")(c, args)
+			return argumentCount(0, 0, "no FILE with --assist")(c, args)
 		}
-		return exactly(1, 1, "one FILE, or --assist")(c, args)
+		return argumentCount(1, 1, "one FILE, or --assist")(c, args)
 	}
 }
 
