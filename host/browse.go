@@ -23,7 +23,7 @@ func (q Queue) Browse(ctx context.Context, o ...BrowseOptions) iter.Seq2[*Delive
 		if len(o) > 0 {
 			selector = o[0].Selector
 		}
-		for m, err := range q.runtime.layers.queues.Browse(ctx, q.is.String(), selector) {
+		for m, err := range q.runtime.layers.queues.Browse(ctx, q.name.String(), selector) {
 			if err != nil {
 				yield(nil, publicError(err))
 				return

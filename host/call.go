@@ -34,7 +34,7 @@ type call struct {
 func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, error) {
 	r := s.runtime
 	done := s.Done()
-	delay := r.loop.stalls.patience(s.posted.reply)
+	delay := r.loop.stalls.firstCheckDelay(s.posted.reply)
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	var c *call
@@ -46,19 +46,19 @@ func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, e
 	var released, progressed chan struct{}
 	if onProgress != nil {
 		progressed = s.posted.progress.ready
-		defer s.posted.progress.tell(onProgress)
+		defer s.posted.progress.drain(onProgress)
 	}
 	for {
 		select {
 		case <-done:
 			return s.receipt, c.explain(s.err)
 		case <-progressed:
-			s.posted.progress.tell(onProgress)
+			s.posted.progress.drain(onProgress)
 			continue
 		case <-released:
 			return Receipt{Pending: true}, nil
 		case <-ctx.Done():
-			if s.over.Load() {
+			if s.settled.Load() {
 				return s.receipt, c.explain(s.err)
 			}
 			r.inbox.put(abandoned{s.posted})

@@ -11,13 +11,13 @@ import (
 // results. A registration is either the registry entry of a name, shared by all endpoints at or below the name, or the
 // subscription to a publish address. The loop owns the claims.
 type claims struct {
-	own   address.Address            // the runtime's URL; addresses below it need no registration
-	asked map[uint64]question        // unanswered requests, by the core's job number
-	known map[address.Address]*claim // by registered address; see Address.KnownAs
+	own     address.Address            // the runtime's URL; addresses below it need no registration
+	pending map[uint64]registryRequest // unanswered requests, by the core's job number
+	known   map[address.Address]*claim // by registered address; see Address.KnownAs
 }
 
-// question is a registration or subscription request that a node has not answered yet.
-type question struct {
+// registryRequest is a registration or subscription request that a node has not answered yet.
+type registryRequest struct {
 	stub  uint64
 	known []address.Address
 	// refresh marks the renewal of a registry entry. Its answer counts only if it is a success and the registration was
@@ -32,32 +32,32 @@ type claim struct {
 }
 
 func newClaims(own address.Address) *claims {
-	return &claims{own, map[uint64]question{}, map[address.Address]*claim{}}
+	return &claims{own, map[uint64]registryRequest{}, map[address.Address]*claim{}}
 }
 
 // join adds an endpoint to the claim for its address, and tells the endpoint the result if that is already known.
 func (c *claims) join(e *Endpoint) {
 	known := e.at().KnownAs()
-	x := c.known[known]
-	if x == nil {
-		x = &claim{endpoints: map[*Endpoint]bool{}}
-		c.known[known] = x
+	cl := c.known[known]
+	if cl == nil {
+		cl = &claim{endpoints: map[*Endpoint]bool{}}
+		c.known[known] = cl
 	}
-	x.endpoints[e] = true
+	cl.endpoints[e] = true
 	switch {
 	case known == c.own:
-		e.claim(nil)
-	case x.answer.Code != 0:
-		e.claim(registrationError(e.Address(), x.answer))
+		e.setRegistration(nil)
+	case cl.answer.Code != 0:
+		e.setRegistration(registrationError(e.Address(), cl.answer))
 	}
 }
 
-// part removes an endpoint from its claim, and deletes a claim that has no endpoints left.
-func (c *claims) part(e *Endpoint) {
+// leave removes an endpoint from its claim, and deletes a claim that has no endpoints left.
+func (c *claims) leave(e *Endpoint) {
 	known := e.at().KnownAs()
-	if x := c.known[known]; x != nil {
-		delete(x.endpoints, e)
-		if len(x.endpoints) == 0 {
+	if cl := c.known[known]; cl != nil {
+		delete(cl.endpoints, e)
+		if len(cl.endpoints) == 0 {
 			delete(c.known, known)
 		}
 	}
@@ -65,35 +65,35 @@ func (c *claims) part(e *Endpoint) {
 
 // ask records a registration or subscription request to a node.
 func (c *claims) ask(job, stub uint64, known ...address.Address) {
-	c.asked[job] = question{stub: stub, known: known}
+	c.pending[job] = registryRequest{stub: stub, known: known}
 }
 
 // askRefresh records a request to renew a registry entry.
 func (c *claims) askRefresh(job, stub uint64, known address.Address) {
-	c.asked[job] = question{stub: stub, known: []address.Address{known}, refresh: true}
+	c.pending[job] = registryRequest{stub: stub, known: []address.Address{known}, refresh: true}
 }
 
 // lost forgets the pending requests on a node connection that has failed, because they will not be answered.
 func (c *claims) lost(stub uint64) {
-	maps.DeleteFunc(c.asked, func(_ uint64, q question) bool { return q.stub == stub })
+	maps.DeleteFunc(c.pending, func(_ uint64, request registryRequest) bool { return request.stub == stub })
 }
 
 // answered passes a node's answer to the endpoints that depend on it, and returns the addresses whose claims it
 // updated.
 func (c *claims) answered(a stubs.Answered) (ours []address.Address) {
-	q := c.asked[a.Job]
-	delete(c.asked, a.Job)
-	for _, known := range q.known {
-		x := c.known[known]
-		if x == nil {
+	request := c.pending[a.Job]
+	delete(c.pending, a.Job)
+	for _, known := range request.known {
+		cl := c.known[known]
+		if cl == nil {
 			continue // the endpoints have closed, or the core subscribed for its own use
 		}
-		if q.refresh && (a.Code != 200 || x.answer.Code == 200) {
+		if request.refresh && (a.Code != 200 || cl.answer.Code == 200) {
 			continue
 		}
-		x.answer = a
-		for e := range x.endpoints {
-			e.claim(registrationError(e.Address(), a))
+		cl.answer = a
+		for e := range cl.endpoints {
+			e.setRegistration(registrationError(e.Address(), a))
 		}
 		ours = append(ours, known)
 	}

@@ -15,7 +15,7 @@ func (d destination) consume(ctx context.Context, handler func(*Delivered) error
 		return nil, d.badName()
 	}
 	if handler == nil {
-		return nil, badOption("consume %s: handler must not be nil", d.is)
+		return nil, badOption("consume %s: handler must not be nil", d.name)
 	}
 	var o ConsumeOptions
 	if len(given) > 0 {
@@ -25,7 +25,7 @@ func (d destination) consume(ctx context.Context, handler func(*Delivered) error
 		return nil, err
 	}
 	handle := func(head *message.DestinationDelivery, body []byte) error { return handler(newDelivered(head, body)) }
-	c, err := d.runtime.layers.queues.Consume(ctx, d.is, handle, queues.Options(o))
+	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options(o))
 	if err != nil {
 		return nil, publicError(err)
 	}

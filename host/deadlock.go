@@ -135,9 +135,9 @@ func (d *deadlocks) forward(l *loop, c *call, path []hop, ttl int) {
 
 func isProbe(c *message.Content) bool { return c.Response && c.ID == 0 && c.Code == probeCode }
 
-// received handles a probe for the endpoint with mailbox b. It follows the calls of the listeners that block the probed
-// message.
-func (d *deadlocks) received(l *loop, b *mailbox, m *Message) {
+// received handles a probe for the endpoint with mailbox mb. It follows the calls of the listeners that block the
+// probed message.
+func (d *deadlocks) received(l *loop, mb *mailbox, m *Message) {
 	var p probe
 	if len(d.calls) == 0 || len(m.Bytes()) > maxProbeSize || m.JSON(&p) != nil {
 		return
@@ -145,7 +145,7 @@ func (d *deadlocks) received(l *loop, b *mailbox, m *Message) {
 	if p.Version != 1 || p.TTL <= 0 || p.TTL > probeTTL || len(p.Path) == 0 || len(p.Path) > maxProbePath {
 		return
 	}
-	blockage := b.blockageOf(m.From, p.Request)
+	blockage := mb.blockageOf(m.From, p.Request)
 	last := &p.Path[len(p.Path)-1]
 	last.Queued = blockage.queued
 	last.Sure = last.Sure && blockage.sure

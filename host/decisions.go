@@ -15,38 +15,38 @@ type Decision struct {
 	Routed
 }
 
-// explainer names the endpoint, below the runtime's URL, that answers ExplainFor.
-const explainer = "explain"
+// explainEndpoint names the endpoint, below the runtime's URL, that answers ExplainFor.
+const explainEndpoint = "explain"
 
-// ownersQuestion is the request that ExplainFor sends, signed with the key of the runtime that is asked.
-type ownersQuestion struct {
+// explainRequest is the request that ExplainFor sends, signed with the key of the runtime that is asked.
+type explainRequest struct {
 	To        string `json:"to"`
 	Signature string `json:"signature"`
 }
 
-// explainToOwner is the listener of the explainer endpoint. It refuses requests that are not signed with this runtime's
+// explainToOwner is the listener at explainEndpoint. It refuses requests that are not signed with this runtime's
 // key.
 func (r *Runtime) explainToOwner(m *Message) {
 	if !m.WantsReply() {
 		return
 	}
-	var q ownersQuestion
+	var request explainRequest
 	asker, err := address.Parse(m.From)
-	if err = errors.Join(err, m.JSON(&q)); err == nil {
-		err = r.options.Key.VerifyQuestion(asker, q.To, q.Signature)
+	if err = errors.Join(err, m.JSON(&request)); err == nil {
+		err = r.options.Key.VerifyQuestion(asker, request.To, request.Signature)
 	}
 	if err != nil {
 		m.ReplyCode(403, "explain requests must be signed with this runtime's key")
 		return
 	}
-	ctx, stop := context.WithTimeout(context.Background(), answerTime)
+	ctx, stop := context.WithTimeout(context.Background(), defaultAnswerTimeout)
 	defer stop()
-	x, err := r.Explain(ctx, q.To)
+	explanation, err := r.Explain(ctx, request.To)
 	if err != nil {
 		m.ReplyCode(400, err.Error())
 		return
 	}
-	m.Reply(x)
+	m.Reply(explanation)
 }
 
 // ExplainFor asks another runtime for its Explanation of a route, with its earlier decisions. owner is that runtime's
@@ -56,11 +56,11 @@ func (r *Runtime) ExplainFor(ctx context.Context, owner *identity.Key, to string
 	if err != nil {
 		return Explanation{}, &Error{Code: BadAddress, Err: err}
 	}
-	q := ownersQuestion{to, owner.SignQuestion(r.own.at(), to)}
-	answer, err := r.Request(ctx, there.Join(explainer).String(), q)
+	request := explainRequest{to, owner.SignQuestion(r.own.at(), to)}
+	answer, err := r.Request(ctx, there.Join(explainEndpoint).String(), request)
 	if err != nil {
 		return Explanation{}, err
 	}
-	var x Explanation
-	return x, answer.JSON(&x)
+	var explanation Explanation
+	return explanation, answer.JSON(&explanation)
 }

@@ -29,10 +29,10 @@ func TestOwnerIsToldHowMessagesWent(t *testing.T) {
 		}
 		for name, q := range map[string]any{
 			"no question":               "bob",
-			"no signature":              ownersQuestion{To: bob.Address()},
-			"of another question":       ownersQuestion{bob.Address(), key.SignQuestion(bob.own.at(), alice.Address())},
-			"of somebody else's":        ownersQuestion{bob.Address(), key.SignQuestion(alice.own.at(), bob.Address())},
-			"with a key that is not it": ownersQuestion{bob.Address(), bob.options.Key.SignQuestion(bob.own.at(), bob.Address())},
+			"no signature":              explainRequest{To: bob.Address()},
+			"of another question":       explainRequest{bob.Address(), key.SignQuestion(bob.own.at(), alice.Address())},
+			"of somebody else's":        explainRequest{bob.Address(), key.SignQuestion(alice.own.at(), bob.Address())},
+			"with a key that is not it": explainRequest{bob.Address(), bob.options.Key.SignQuestion(bob.own.at(), bob.Address())},
 		} {
 			if _, err := bob.Request(ctx, alice.URL()+"/explain", q); code(err) != Refused {
 				t.Errorf("%s: %v", name, err)

@@ -17,7 +17,7 @@ type deliveries struct {
 	loop      *loop
 	user      string // this runtime's user, as verified by its node
 	frames    frames
-	held      held
+	held      heldChunks
 	plain     map[uint64]plainIn // plain JSON messages that await the core's decision, by number
 	lastPlain uint64
 	reached   []*Endpoint // the endpoints that got messages in the current step
@@ -37,7 +37,7 @@ func (d *deliveries) hold(e *engine.Hold) {
 	if chunk, ok := d.frames.slice(e); ok {
 		d.held.keep(e.Session, e.Number, chunk)
 	} else {
-		d.loop.problem(fmt.Sprintf("frame %d has no bytes %d+%d", e.Frame, e.Offset, e.Length))
+		d.loop.reportProblem(fmt.Sprintf("frame %d has no bytes %d+%d", e.Frame, e.Offset, e.Length))
 	}
 }
 
@@ -47,7 +47,7 @@ func (d *deliveries) dropPlain(number uint64) { delete(d.plain, number) }
 
 // dropAll frees all held content, when the core is replaced or closed.
 func (d *deliveries) dropAll() {
-	d.held = held{}
+	d.held = heldChunks{}
 	d.plain = map[uint64]plainIn{}
 }
 
@@ -58,7 +58,7 @@ func (d *deliveries) endStep() {
 		d.reached[i] = nil
 	}
 	d.reached = d.reached[:0]
-	d.held.settle()
+	d.held.moveToMap()
 }
 
 // control passes a control packet to the layer that owns it, and reports whether there is such a layer.
@@ -89,7 +89,7 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 		err = cborvalue.Check(content.Body)
 	}
 	if err != nil {
-		d.loop.problem("cannot decode a message from " + e.From.String() + ": " + err.Error())
+		d.loop.reportProblem("cannot decode a message from " + e.From.String() + ": " + err.Error())
 		d.loop.tell(&engine.DeliveryRefused{Delivery: e.Delivery, Reason: string(UnsupportedPayload)})
 		return
 	}
@@ -118,10 +118,10 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 	}
 	m.endpoint = endpoint
 	m.delivery.Delivery = e.Delivery
-	if len(endpoint.fresh) == 0 {
+	if len(endpoint.delivered) == 0 {
 		d.reached = append(d.reached, endpoint)
 	}
-	endpoint.fresh = append(endpoint.fresh, m)
+	endpoint.delivered = append(endpoint.delivered, m)
 }
 
 // content returns the content and the origin of the message that e delivers. Content that came from the network is
@@ -157,16 +157,16 @@ func (d *deliveries) content(e *engine.Deliver) (c message.Content, sender origi
 func (d *deliveries) receivePlain(stub uint64, e message.Envelope) {
 	from, err := address.Parse(e.From)
 	if err != nil {
-		d.loop.problem(err.Error())
+		d.loop.reportProblem(err.Error())
 		return
 	}
 	to, err := address.Parse(e.To)
 	if err != nil {
-		d.loop.problem(err.Error())
+		d.loop.reportProblem(err.Error())
 		return
 	}
 	if !d.loop.transports.allowsPlain(from) {
-		d.loop.problem("dropped a message from " + e.From + ": it is plain JSON, and encryption or a pin forbids that")
+		d.loop.reportProblem("dropped a message from " + e.From + ": it is plain JSON, and encryption or a pin forbids that")
 		return
 	}
 	d.lastPlain++
@@ -181,7 +181,7 @@ func (d *deliveries) discard(e *engine.Discard) {
 	delete(d.plain, e.JSON)
 	n := d.loop.transports.node(in.stub)
 	unanswered := e.Reason == "echo" || e.Reason == "too-many"
-	if !ok || n == nil || unanswered || !asks(in.envelope.Type) {
+	if !ok || n == nil || unanswered || !expectsResponse(in.envelope.Type) {
 		return
 	}
 	code := 404
@@ -201,6 +201,6 @@ func (d *deliveries) discard(e *engine.Discard) {
 	b = append(message.AppendString(b, why), '}')
 	answer := message.Envelope{ID: in.envelope.ID, Type: message.Response, From: in.envelope.To, To: in.envelope.From, Body: b}
 	if err := n.Send(answer); err != nil {
-		d.loop.problem("answer to " + in.envelope.From + ": " + err.Error())
+		d.loop.reportProblem("answer to " + in.envelope.From + ": " + err.Error())
 	}
 }

@@ -96,7 +96,7 @@ type Topic struct{ destination }
 // destination is the common part of Queue and Topic.
 type destination struct {
 	runtime *Runtime
-	is      address.Destination // the parsed name
+	name    address.Destination // the parsed name
 	err     error               // why the name is invalid; reported on use
 }
 
@@ -148,7 +148,7 @@ func (d destination) Address() string {
 	if d.err != nil {
 		return ""
 	}
-	return d.is.String()
+	return d.name.String()
 }
 
 // Send returns nil when the message is in the queue.
@@ -182,11 +182,11 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 	if len(given) > 0 {
 		p = given[0]
 	}
-	q, err := p.sendRequest()
+	request, err := p.sendRequest()
 	if err != nil {
 		return err
 	}
-	for _, h := range q.Headers {
+	for _, h := range request.Headers {
 		if !utf8.ValidString(h[0]) || !utf8.ValidString(h[1]) {
 			d.runtime.watchers.warnOnce("header", fmt.Sprintf("sent incompletely: header %.80q is not valid UTF-8", h[0]))
 		}
@@ -203,10 +203,10 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 	if err != nil {
 		return err
 	}
-	q.At = d.is.String()
-	q.ContentType = cmp.Or(p.ContentType, contentTypes[form])
-	q.Text = form == message.Text || form == message.JSON
-	return publicError(d.runtime.layers.queues.Send(ctx, q, body))
+	request.At = d.name.String()
+	request.ContentType = cmp.Or(p.ContentType, contentTypes[form])
+	request.Text = form == message.Text || form == message.JSON
+	return publicError(d.runtime.layers.queues.Send(ctx, request, body))
 }
 
 var contentTypes = [...]string{message.JSON: "application/json", message.CBOR: cborType}

@@ -26,6 +26,6 @@
 // goroutine that sends, receives or reads from the network may run an idle loop itself.
 //
 // Messages go from the loop to the listeners through each endpoint's mailbox. The mailbox has its own mutex, as do the
-// other types that are shared with the loop, such as Sent, routes and watchers. The lock order on the receiving side is
-// receiver.mu, workerTable.mu, mailbox.mu. docs/internals/runtime.md lists the loop's parts.
+// other types that are shared with the loop, such as Sent, nodeTable and watchers. The lock order on the receiving side
+// is receiver.mu, workerTable.mu, mailbox.mu. docs/internals/runtime.md lists the loop's parts.
 package host

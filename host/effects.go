@@ -25,7 +25,7 @@ func (l *loop) do(effect engine.Effect) {
 	case *engine.Settle:
 		l.outbox.settle(e)
 	case *engine.GiveUpAnswer:
-		l.outbox.giveUp(e.Msg)
+		l.outbox.failUnanswered(e.Msg)
 	case *engine.Release:
 		l.outbox.release(e.Msg)
 	case *engine.Forward:
@@ -36,7 +36,7 @@ func (l *loop) do(effect engine.Effect) {
 		*engine.PolicyTaken, *engine.SessionStats, *engine.Stats:
 		l.record(e)
 	default:
-		l.transports.carry(e)
+		l.transports.apply(e)
 	}
 }
 
@@ -47,7 +47,7 @@ func (l *loop) record(effect engine.Effect) {
 	case *engine.Routed:
 		r := Routed{From: e.From.String(), To: e.To.String(), By: e.By, Peer: e.Peer.String(), Reason: e.Reason, Steps: e.Steps}
 		l.queries.logDecision(Decision{l.runtime.options.Clock(), r})
-		w.tell(r)
+		w.notify(r)
 	case *engine.SessionStats:
 		l.queries.answered(l, e.Job, e)
 	case *engine.Stats:
@@ -58,16 +58,16 @@ func (l *loop) record(effect engine.Effect) {
 		if e.Reason == "timeout" || e.Reason == "lease-over" || e.Reason == "ice-failed" {
 			l.transports.probeNodes()
 		}
-		w.tell(PathChanged{Peer: e.Peer.String(), Path: Path(e.Path), Reason: e.Reason})
+		w.notify(PathChanged{Peer: e.Peer.String(), Path: Path(e.Path), Reason: e.Reason})
 	case *engine.PresenceChanged:
 		l.stalls.presenceChanged(e.Peer.String(), e.Status == "live")
 		l.runtime.layers.port.changed(layer.Reset)
-		w.tell(PresenceChanged{Peer: e.Peer.String(), Status: e.Status, Reason: e.Reason})
+		w.notify(PresenceChanged{Peer: e.Peer.String(), Status: e.Status, Reason: e.Reason})
 	case *engine.SessionReset:
 		l.runtime.layers.port.changed(layer.Reset)
-		w.tell(Reset{Peer: e.Peer.String(), Doubt: e.Doubt, Reason: e.Reason})
+		w.notify(Reset{Peer: e.Peer.String(), Doubt: e.Doubt, Reason: e.Reason})
 	case *engine.Gap:
-		w.tell(Gap{Peer: e.Peer.String()})
+		w.notify(Gap{Peer: e.Peer.String()})
 	case *engine.PolicyTaken:
 		l.queries.answered(l, e.Job, e)
 	case *engine.Explained:

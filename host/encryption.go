@@ -74,7 +74,7 @@ func newTrust(o *Options, domain string, node *url.URL) (*trust, error) {
 	}
 	t := &trust{mode: o.Encryption, pins: map[address.Address]string{}, ids: map[string]bool{}}
 	t.own = func(name address.Address) address.Address {
-		if _, other := o.Nodes[name.Domain()]; other || o.Domain != "" || !belongs(name.Domain(), node) {
+		if _, other := o.Nodes[name.Domain()]; other || o.Domain != "" || !mayServe(name.Domain(), node) {
 			return name
 		}
 		moved, _ := address.Parse(name.Scheme() + "://" + domain + name.Path())

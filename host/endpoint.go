@@ -15,27 +15,27 @@ type Endpoint struct {
 	runtime *Runtime
 	address atomic.Pointer[address.Address] // changes only if the runtime guessed its domain wrong
 
-	fresh    []*Message // messages delivered in the current step; only the loop uses it
-	mailbox  mailbox
-	receiver receiver
-	inHand   atomic.Pointer[Message] // with a store: the last result of Receive, until it is acknowledged
+	delivered      []*Message // messages delivered in the current step; only the loop uses it
+	mailbox        mailbox
+	receiver       receiver
+	unacknowledged atomic.Pointer[Message] // with a store: the last result of Receive, until it is acknowledged
 
 	closed chan struct{}
 	once   sync.Once
 
-	claimed chan struct{}         // closed when the result of the registration is known
-	refusal atomic.Pointer[Error] // why the registration failed; nil if it has not
+	registrationKnown chan struct{}         // closed when the result of the registration is known
+	refusal           atomic.Pointer[Error] // why the registration failed; nil if it has not
 }
 
-// takeHeld acknowledges the message that Receive returned last, if that is still due. It runs on the loop.
-func (e *Endpoint) takeHeld(l *loop) {
-	if m := e.inHand.Swap(nil); m != nil && !m.taken.Swap(true) {
-		(*takenMessage)(m).apply(l)
+// acknowledgeHeld acknowledges the message that Receive returned last, if that is still due. It runs on the loop.
+func (e *Endpoint) acknowledgeHeld(l *loop) {
+	if m := e.unacknowledged.Swap(nil); m != nil && !m.acknowledged.Swap(true) {
+		(*ackMessage)(m).apply(l)
 	}
 }
 
 func newEndpoint(r *Runtime, a address.Address) *Endpoint {
-	e := &Endpoint{runtime: r, closed: make(chan struct{}), claimed: make(chan struct{})}
+	e := &Endpoint{runtime: r, closed: make(chan struct{}), registrationKnown: make(chan struct{})}
 	e.address.Store(&a)
 	e.mailbox.ready = make(chan struct{}, 1)
 	e.receiver.worker = worker{mailbox: &e.mailbox, manual: true}
@@ -92,7 +92,7 @@ func (in unregisterInput) apply(l *loop) {
 	if l.endpoints.get(e.at()) != e {
 		return
 	}
-	e.takeHeld(l)
+	e.acknowledgeHeld(l)
 	l.tell(&engine.EndpointUnregistered{Address: e.at()})
 	l.endpoints.remove(e)
 }
@@ -132,7 +132,7 @@ func (e *Endpoint) closedError() error {
 // a name, or an address of a node or another runtime.
 func (e *Endpoint) Registered(ctx context.Context) error {
 	select {
-	case <-e.claimed:
+	case <-e.registrationKnown:
 	case <-e.closed:
 	case <-ctx.Done():
 		return e.runtime.waitError(ctx)
@@ -146,33 +146,33 @@ func (e *Endpoint) Registered(ctx context.Context) error {
 	return nil
 }
 
-// claim records the result of the endpoint's registration; nil means success. It runs on the loop.
-func (e *Endpoint) claim(refusal *Error) {
+// setRegistration records the result of the endpoint's registration; nil means success. It runs on the loop.
+func (e *Endpoint) setRegistration(refusal *Error) {
 	e.refusal.Store(refusal)
-	if !isClosed(e.claimed) {
-		close(e.claimed)
+	if !isClosed(e.registrationKnown) {
+		close(e.registrationKnown)
 	}
 }
 
 // push moves the messages of the current step to the mailbox. It runs on the loop.
 func (e *Endpoint) push() {
-	e.mailbox.push(e.fresh)
-	clear(e.fresh)
-	e.fresh = e.fresh[:0]
+	e.mailbox.push(e.delivered)
+	clear(e.delivered)
+	e.delivered = e.delivered[:0]
 }
 
-// take acknowledges a message, at most once. With a store it blocks until the acknowledgement is stored, so that a
-// crash repeats only the message that was being handled. It must not be called on the loop.
-func (e *Endpoint) take(m *Message) {
-	if m.taken.Swap(true) {
+// acknowledge acknowledges a message, at most once. With a store it blocks until the acknowledgement is stored, so that
+// a crash repeats only the message that was being handled. It must not be called on the loop.
+func (e *Endpoint) acknowledge(m *Message) {
+	if m.acknowledged.Swap(true) {
 		return
 	}
 	if e.runtime.options.Store == "" {
-		e.runtime.inbox.putLate((*takenMessage)(m))
+		e.runtime.inbox.putDeferred((*ackMessage)(m))
 		return
 	}
 	stored := make(chan struct{})
-	if e.runtime.inbox.put(takenInput{m, stored}) {
+	if e.runtime.inbox.put(ackInput{m, stored}) {
 		select {
 		case <-stored:
 		case <-e.runtime.done:
@@ -180,29 +180,29 @@ func (e *Endpoint) take(m *Message) {
 	}
 }
 
-// handled acknowledges the message that Receive returned last, if that is still due.
-func (e *Endpoint) handled() {
-	if m := e.inHand.Swap(nil); m != nil {
-		e.take(m)
+// acknowledgePrevious acknowledges the message that Receive returned last, if that is still due.
+func (e *Endpoint) acknowledgePrevious() {
+	if m := e.unacknowledged.Swap(nil); m != nil {
+		e.acknowledge(m)
 	}
 }
 
-// takenMessage is the input that acknowledges a message when no caller waits for the store.
-type takenMessage Message
+// ackMessage is the input that acknowledges a message when no caller waits for the store.
+type ackMessage Message
 
-func (m *takenMessage) apply(l *loop) {
+func (m *ackMessage) apply(l *loop) {
 	if m.generation == l.generation {
 		l.tell(&m.delivery)
 	}
 }
 
-// takenInput is the input that acknowledges a message when the caller waits for the store.
-type takenInput struct {
+// ackInput is the input that acknowledges a message when the caller waits for the store.
+type ackInput struct {
 	message *Message
 	stored  chan struct{} // closed when the acknowledgement is stored
 }
 
-func (in takenInput) apply(l *loop) {
+func (in ackInput) apply(l *loop) {
 	if in.message.generation != l.generation {
 		close(in.stored)
 		return

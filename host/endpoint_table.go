@@ -29,7 +29,7 @@ func (t *endpointTable) all() []*Endpoint { return slices.Collect(maps.Values(t.
 func (t *endpointTable) register(e *Endpoint) *Error {
 	a := t.loop.guess.correct(e.at())
 	if t.byAddress[a] != nil {
-		return &Error{Code: BadAddress, To: a.String(), Err: errTakenHere}
+		return &Error{Code: BadAddress, To: a.String(), Err: errAddressInUse}
 	}
 	e.address.Store(&a)
 	t.byAddress[a] = e
@@ -45,7 +45,7 @@ func (t *endpointTable) register(e *Endpoint) *Error {
 // remove closes an endpoint and refuses the messages that are waiting for it.
 func (t *endpointTable) remove(e *Endpoint) {
 	delete(t.byAddress, e.at())
-	t.loop.claims.part(e)
+	t.loop.claims.leave(e)
 	e.end()
 	for _, m := range e.mailbox.drain() {
 		t.loop.tell(&engine.DeliveryRefused{Delivery: m.delivery.Delivery, Reason: string(NoListener)})
@@ -58,11 +58,11 @@ func (t *endpointTable) refuse(e *engine.RefuseEndpoint) {
 	if endpoint := t.byAddress[e.Address]; endpoint != nil && Code(e.Reason) != NameTaken {
 		refusal := &Error{Code: Code(e.Reason), To: endpoint.Address(), Err: t.loop.runtime.cause(Code(e.Reason), e.Address)}
 		if refusal.Code == TooMany {
-			refusal.Err = fmt.Errorf("a runtime may have %d endpoints", mostEntries)
+			refusal.Err = fmt.Errorf("a runtime may have %d endpoints", maxEntries)
 		}
-		endpoint.claim(refusal)
+		endpoint.setRegistration(refusal)
 		t.remove(endpoint)
-		t.loop.problem("cannot listen at " + e.Address.String() + ": " + e.Reason)
+		t.loop.reportProblem("cannot listen at " + e.Address.String() + ": " + e.Reason)
 	}
 }
 
@@ -77,7 +77,7 @@ func (t *endpointTable) move() (unread map[uint64]bool) {
 			unread[m.local] = true
 		}
 		if err := t.register(e); err != nil {
-			e.claim(err)
+			e.setRegistration(err)
 			e.end()
 		}
 	}

@@ -43,7 +43,7 @@ const (
 	Interrupted  Code = "interrupted"  // a stream ended before it was complete
 )
 
-var meanings = map[Code]string{
+var codeDescriptions = map[Code]string{
 	UnknownSender:      "the sender's address is not registered here",
 	NoListener:         "no listener at this address",
 	NotFound:           "the address is not registered",
@@ -89,7 +89,7 @@ func (e *Error) Error() string {
 	}
 	b.WriteString(string(e.Code))
 	// Some codes have many causes, and a general meaning beside the actual one would mislead.
-	if meaning := meanings[e.Code]; meaning != "" && (e.Code != Refused && e.Code != TooMany && e.Reason == "" || e.Err == nil) {
+	if meaning := codeDescriptions[e.Code]; meaning != "" && (e.Code != Refused && e.Code != TooMany && e.Reason == "" || e.Err == nil) {
 		b.WriteString(": " + meaning)
 	}
 	if e.Err != nil {

@@ -46,29 +46,30 @@ func (r *Runtime) Explain(ctx context.Context, to string) (Explanation, error) {
 	if err != nil {
 		return Explanation{}, &Error{Code: BadAddress, To: to, Err: err}
 	}
-	var x Explanation
-	if err := r.query(ctx, explainQuery(r.own.at(), a, &x)); err != nil {
+	var explanation Explanation
+	if err := r.query(ctx, explainQuery(r.own.at(), a, &explanation)); err != nil {
 		return Explanation{}, err
 	}
-	return x, nil
+	return explanation, nil
 }
 
-// explainQuery returns a query for a route. The query writes the core's answer to x, and adds what only the host knows.
-func explainQuery(from, to address.Address, x *Explanation) *query {
+// explainQuery returns a query for a route. The query writes the core's answer to explanation, and adds what only the
+// host knows.
+func explainQuery(from, to address.Address, explanation *Explanation) *query {
 	ask := func(l *loop, job uint64) {
 		from, to = l.guess.correct(from), l.guess.correct(to)
 		l.tell(&engine.ExplanationAsked{Job: job, From: from, To: to})
 	}
 	return newQuery(ask, func(l *loop, effect engine.Effect) bool {
 		e := effect.(*engine.Explained)
-		*x = Explanation{
+		*explanation = Explanation{
 			By: e.By, Path: Path(e.Path), Peer: e.Peer.String(), Reason: e.Reason, Steps: e.Steps,
 			Earlier: l.queries.decisionsTo(to),
 		}
 		if cause := l.runtime.cause(Code(e.Reason), to); cause != nil {
-			x.Cause = cause.Error()
+			explanation.Cause = cause.Error()
 		}
-		l.transports.explain(e, x)
+		l.transports.explain(e, explanation)
 		return true
 	})
 }

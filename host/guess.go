@@ -79,7 +79,7 @@ func (g *domainGuess) undecided(r *Runtime, a address.Address) bool {
 		return false
 	}
 	domain := a.Domain()
-	return domain != "" && domain != r.domain && r.options.Nodes[domain] == "" && belongs(domain, r.node)
+	return domain != "" && domain != r.domain && r.options.Nodes[domain] == "" && mayServe(domain, r.node)
 }
 
 // park holds a message until the domain is known. The message fails if a limit is reached or its deadline passes.
@@ -99,7 +99,7 @@ func (g *domainGuess) park(l *loop, p *posted) {
 
 // fail rejects p if it is parked, and reports whether it was.
 func (g *domainGuess) fail(p *posted, err error) bool {
-	i := slices.IndexFunc(g.messages, func(x parked) bool { return x.posted == p })
+	i := slices.IndexFunc(g.messages, func(entry parked) bool { return entry.posted == p })
 	if i < 0 {
 		return false
 	}
@@ -112,9 +112,9 @@ func (g *domainGuess) fail(p *posted, err error) bool {
 
 // end stops guessing and returns what was parked.
 func (g *domainGuess) end() (messages []*posted, endpoints []*Endpoint) {
-	for _, x := range g.messages {
-		x.stopTimer()
-		messages = append(messages, x.posted)
+	for _, entry := range g.messages {
+		entry.stopTimer()
+		messages = append(messages, entry.posted)
 	}
 	endpoints = g.endpoints
 	*g = domainGuess{wrong: g.wrong, real: g.real}

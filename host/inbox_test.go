@@ -21,10 +21,10 @@ func resting(t *testing.T) *inbox {
 
 func TestOwnersOfTheLoop(t *testing.T) {
 	b := resting(t)
-	if own, ok := b.putLone(nothing{}); !own || !ok {
+	if own, ok := b.putOrRun(nothing{}); !own || !ok {
 		t.Error("who posts a lone message does not run the loop")
 	}
-	if own := b.putWeighed(nothing{}, 1); own {
+	if own := b.putReceived(nothing{}, 1); own {
 		t.Error("two own the loop")
 	}
 	if b.claim() || b.release(false) {
@@ -37,20 +37,20 @@ func TestOwnersOfTheLoop(t *testing.T) {
 		t.Error("a loop with nothing to do is not given back")
 	}
 	// This one comes right behind, and answers.
-	if own, _ := b.putLone(nothing{}); !own {
+	if own, _ := b.putOrRun(nothing{}); !own {
 		t.Error("who posts when nothing is on its way does not run the loop")
 	}
 	b.take(nil)
 	b.release(true)
 	// And this one behind that.
-	if own, _ := b.putLone(nothing{}); own {
+	if own, _ := b.putOrRun(nothing{}); own {
 		t.Error("who posts one of a stream runs the loop")
 	}
 	<-b.wake // to the loop's goroutine
 	b.take(nil)
 	b.release(true)
-	b.stream = b.stream.Add(-time.Second)
-	if own, _ := b.putLone(nothing{}); !own {
+	b.idleSince = b.idleSince.Add(-time.Second)
+	if own, _ := b.putOrRun(nothing{}); !own {
 		t.Error("who posts long after the others does not run the loop")
 	}
 }
@@ -58,7 +58,7 @@ func TestOwnersOfTheLoop(t *testing.T) {
 func TestLateInputsWaitForOthers(t *testing.T) {
 	b := resting(t)
 	b.owned = true
-	b.putLate(nothing{})
+	b.putDeferred(nothing{})
 	if !b.release(false) {
 		t.Error("what came late keeps its owner")
 	}
@@ -67,20 +67,20 @@ func TestLateInputsWaitForOthers(t *testing.T) {
 	}
 	b.take(nil)
 	b.owned = true
-	b.putLate(nothing{})
+	b.putDeferred(nothing{})
 	if b.claim() || b.release(false) {
 		t.Error("what came late and is asked for does not keep the loop's owner")
 	}
 	b.take(nil)
 	b.release(false)
-	b.putLate(nothing{})
+	b.putDeferred(nothing{})
 	<-b.wake // nobody came
 	if got := b.take(nil); len(got) != 1 {
 		t.Errorf("%d inputs of 1", len(got))
 	}
 	b.release(false)
-	for range manyLate {
-		b.putLate(nothing{})
+	for range maxDeferred {
+		b.putDeferred(nothing{})
 	}
 	if !b.owned {
 		t.Error("many late inputs wake nobody")
@@ -89,11 +89,11 @@ func TestLateInputsWaitForOthers(t *testing.T) {
 
 func TestAloneLoopIsRunByItsGoroutineOnly(t *testing.T) {
 	b := resting(t)
-	b.alone = true
+	b.ownGoroutineOnly = true
 	for _, put := range []func() bool{
-		func() bool { own, _ := b.putLone(nothing{}); return own },
-		func() bool { return b.putWeighed(nothing{}, 1) },
-		func() bool { b.putLate(nothing{}); return b.claim() },
+		func() bool { own, _ := b.putOrRun(nothing{}); return own },
+		func() bool { return b.putReceived(nothing{}, 1) },
+		func() bool { b.putDeferred(nothing{}); return b.claim() },
 	} {
 		if put() {
 			t.Error("another one owns the loop")

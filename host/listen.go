@@ -74,7 +74,7 @@ func (e *Endpoint) serve(listener Listener) {
 // Messages yields messages one at a time, until ctx ends or the endpoint is closed.
 func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
 	return func(yield func(*Message) bool) {
-		e.handled()
+		e.acknowledgePrevious()
 		e.receiver.retire(&e.runtime.workers)
 		w := &worker{mailbox: &e.mailbox}
 		goroutine := goroutineID()
@@ -88,10 +88,10 @@ func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
 				return
 			}
 			if e.runtime.options.Store == "" {
-				e.take(m)
+				e.acknowledge(m)
 			}
 			more := yield(m)
-			e.take(m)
+			e.acknowledge(m)
 			if !more {
 				return
 			}
@@ -102,16 +102,16 @@ func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
 // Receive returns the next message. It fails when ctx ends or the endpoint is closed. With Options.Store, the call
 // acknowledges the previous message; Message.Taken does so earlier.
 func (e *Endpoint) Receive(ctx context.Context) (*Message, error) {
-	e.handled()
+	e.acknowledgePrevious()
 	e.receiver.called(&e.runtime.workers)
 	m, err := e.next(ctx, &e.receiver.worker)
 	if err != nil {
 		return nil, err
 	}
 	if e.runtime.options.Store == "" {
-		e.take(m)
+		e.acknowledge(m)
 	} else {
-		e.inHand.Store(m)
+		e.unacknowledged.Store(m)
 	}
 	return m, nil
 }

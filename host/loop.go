@@ -17,14 +17,14 @@ import (
 // inbox decides which. The loop never waits for the network or for a listener.
 type loop struct {
 	runtime    *Runtime
-	machine    machine.Machine // the core
+	core       machine.Machine // the core
 	trace      *trace
 	phase      phase
 	generation uint8 // counts replacements of the core, so that inputs meant for an earlier core are ignored
 
-	batch  []input        // the inputs of the current turn
-	events []engine.Event // the events for the next step
-	told   []engine.Event // the previous step's slice of events, kept for reuse
+	batch       []input        // the inputs of the current turn
+	events      []engine.Event // the events for the next step
+	spareEvents []engine.Event // the previous step's slice of events, kept for reuse
 
 	clock       *coreClock
 	outbox      *outbox
@@ -44,28 +44,28 @@ type loop struct {
 type phase uint8
 
 const (
-	running phase = iota
-	closing       // Close was called; the loop waits for the messages in flight
-	late          // the grace period for those messages has ended
-	over          // the loop has stopped
+	running    phase = iota
+	closing          // Close was called; the loop waits for the messages in flight
+	graceEnded       // the grace period for those messages has ended
+	stopped          // the loop has stopped
 )
 
-func newLoop(r *Runtime, first *stubs.Socket, kept *persistence, guessed bool) *loop {
-	l := &loop{runtime: r, persistence: kept, queries: newQueries(), guess: domainGuess{active: guessed}}
+func newLoop(r *Runtime, first *stubs.Socket, storage *persistence, guessed bool) *loop {
+	l := &loop{runtime: r, persistence: storage, queries: newQueries(), guess: domainGuess{active: guessed}}
 	l.clock = newCoreClock(l)
 	l.outbox = newOutbox(l)
 	l.deliveries = newDeliveries(l)
 	l.endpoints = newEndpointTable(l)
 	l.transports = newTransports(l, first)
-	kept.attach(l)
+	storage.attach(l)
 	return l
 }
 
 // tell adds an event to the core's next step.
 func (l *loop) tell(e engine.Event) { l.events = append(l.events, e) }
 
-// problem reports a Problem event to the runtime's watchers.
-func (l *loop) problem(text string) { l.runtime.watchers.tell(Problem{Text: text}) }
+// reportProblem reports a Problem event to the runtime's watchers.
+func (l *loop) reportProblem(text string) { l.runtime.watchers.notify(Problem{Text: text}) }
 
 // run is the body of the loop's own goroutine, and returns when the loop is over. effects are those that the core
 // returned when it started.
@@ -74,9 +74,9 @@ func (l *loop) run(effects []engine.Effect) {
 		l.do(e)
 	}
 	l.steps()
-	for inbox := l.runtime.inbox; l.phase != over; {
+	for inbox := l.runtime.inbox; l.phase != stopped; {
 		l.turn()
-		if l.phase != over && inbox.release(l.outbox.waiting > 0) {
+		if l.phase != stopped && inbox.release(l.outbox.waiting > 0) {
 			<-inbox.wake
 		}
 	}
@@ -87,7 +87,7 @@ func (l *loop) run(effects []engine.Effect) {
 func (l *loop) runHere() {
 	for range 2 {
 		l.turn()
-		if l.phase == over {
+		if l.phase == stopped {
 			break
 		}
 		if l.runtime.inbox.release(l.outbox.waiting > 0) {
@@ -106,14 +106,14 @@ func (l *loop) turn() {
 	}
 	clear(l.batch)
 	l.steps()
-	if l.phase == late || l.phase == closing && l.outbox.waiting == 0 {
-		l.leave()
+	if l.phase == graceEnded || l.phase == closing && l.outbox.waiting == 0 {
+		l.finishClosing()
 	}
 }
 
 // steps steps the core until no events are left. Events caused by the effects of one step go into the next step.
 func (l *loop) steps() {
-	for len(l.events) > 0 && l.phase != over {
+	for len(l.events) > 0 && l.phase != stopped {
 		l.step()
 	}
 }
@@ -124,14 +124,14 @@ func (l *loop) step() {
 		l.events = slices.Insert(l.events, 0, e)
 	}
 	events := l.events
-	l.events = l.told[:0]
+	l.events = l.spareEvents[:0]
 	// feed may need several steps of the core, after sleep or a trap. The events are stored only after the last one.
 	waiting := l.persistence.waiting()
 	l.feed(events)
 	l.persistence.stored(waiting)
 	l.deliveries.endFrames()
 	clear(events)
-	l.told = events
+	l.spareEvents = events
 }
 
 // feed runs one step of the core with the given events. With a store, the step is written before any of its effects is
@@ -142,32 +142,32 @@ func (l *loop) feed(events []engine.Event) {
 	// that messages that expired during the sleep are not sent.
 	if l.clock.woke() {
 		l.feed([]engine.Event{&engine.TimePassed{}})
-		if l.phase == over {
+		if l.phase == stopped {
 			return
 		}
 		now = l.clock.now()
 	}
-	l.trace.told(now, events)
-	effects, err := l.machine.Step(now, events...)
+	l.trace.addEvents(now, events)
+	effects, err := l.core.Step(now, events...)
 	if err != nil {
-		l.refused(events, err)
+		l.stepFailed(events, err)
 		return
 	}
-	l.trace.answered(effects)
-	if err := l.persistence.keepStep(now, events, effects); err != nil {
-		l.notKept(err)
+	l.trace.writeEffects(effects)
+	if err := l.persistence.storeStep(now, events, effects); err != nil {
+		l.storeFailed(err)
 		return
 	}
 	for _, e := range effects {
 		l.do(e)
 	}
 	l.deliveries.endStep()
-	l.persistence.shorten()
+	l.persistence.compact()
 }
 
-// refused handles a step that the core failed. A trap costs only the event that caused it. Any other error ends the
+// stepFailed handles a step that the core failed. A trap costs only the event that caused it. Any other error ends the
 // loop.
-func (l *loop) refused(events []engine.Event, err error) {
+func (l *loop) stepFailed(events []engine.Event, err error) {
 	var trap *machine.TrapError
 	switch {
 	case errors.As(err, &trap) && len(events) > 1:
@@ -178,18 +178,18 @@ func (l *loop) refused(events []engine.Event, err error) {
 		}
 	case errors.As(err, &trap):
 		l.trace.trapped(err)
-		l.leaveOut(events[0], err)
+		l.dropEvent(events[0], err)
 	default:
-		l.broke(err)
+		l.coreFailed(err)
 	}
 }
 
-// leaveOut drops an event on which the core trapped, and fails the message or query that the event belongs to.
-func (l *loop) leaveOut(event engine.Event, err error) {
-	l.problem(fmt.Sprintf("the core failed on an event of type %T: %v", event, err))
+// dropEvent drops an event on which the core trapped, and fails the message or query that the event belongs to.
+func (l *loop) dropEvent(event engine.Event, err error) {
+	l.reportProblem(fmt.Sprintf("the core failed on an event of type %T: %v", event, err))
 	switch e := event.(type) {
 	case *engine.MessagePosted:
-		l.outbox.leftOut(e.Msg, err)
+		l.outbox.rejectTrapped(e.Msg, err)
 	case *engine.JSONReceived:
 		l.deliveries.dropPlain(e.JSON)
 	case *engine.StatsAsked:
@@ -201,14 +201,14 @@ func (l *loop) leaveOut(event engine.Event, err error) {
 	}
 }
 
-// broke ends the loop after a fatal error of the core, and fails all pending messages with Broken.
-func (l *loop) broke(err error) {
-	if l.phase == over {
+// coreFailed ends the loop after a fatal error of the core, and fails all pending messages with Broken.
+func (l *loop) coreFailed(err error) {
+	if l.phase == stopped {
 		return
 	}
-	l.problem("the core failed: " + err.Error())
+	l.reportProblem("the core failed: " + err.Error())
 	l.outbox.rejectAll(Broken, err)
-	l.phase = over
+	l.phase = stopped
 }
 
 // apply makes a phase usable as an input, which advances the loop to that phase. Entering closing starts the grace
@@ -216,27 +216,27 @@ func (l *loop) broke(err error) {
 func (p phase) apply(l *loop) {
 	if p == closing && l.phase == running {
 		inbox := l.runtime.inbox
-		time.AfterFunc(layer.Grace, func() { inbox.put(late) })
+		time.AfterFunc(layer.Grace, func() { inbox.put(graceEnded) })
 	}
 	l.phase = max(l.phase, p)
 }
 
-// leave tells the core that the runtime is closing, and ends the loop. A runtime with a store saves its state instead,
-// because its next run resumes the sessions.
-func (l *loop) leave() {
+// finishClosing tells the core that the runtime is closing, and ends the loop. A runtime with a store saves its state
+// instead, because its next run resumes the sessions.
+func (l *loop) finishClosing() {
 	if l.persistence != nil {
-		l.rest()
+		l.saveAndStop()
 		return
 	}
 	l.tell(&engine.Closing{})
-	for turns := 0; len(l.events) > 0 && turns < 8 && l.phase != over; turns++ {
+	for turns := 0; len(l.events) > 0 && turns < 8 && l.phase != stopped; turns++ {
 		l.step()
 	}
-	l.phase = over
+	l.phase = stopped
 }
 
-// shut fails all pending messages and frees the loop's resources. It returns when all connections are closed.
-func (l *loop) shut() {
+// shutDown fails all pending messages and frees the loop's resources. It returns when all connections are closed.
+func (l *loop) shutDown() {
 	l.clock.stop()
 	for _, in := range l.runtime.inbox.close() {
 		if in, ok := in.input.(postInput); ok {
@@ -254,51 +254,51 @@ func (l *loop) shut() {
 		e.mailbox.drain()
 	}
 	l.transports.close()
-	if err := l.machine.Close(); err != nil {
-		l.problem(err.Error())
+	if err := l.core.Close(); err != nil {
+		l.reportProblem(err.Error())
 	}
 	if err := l.persistence.end(); err != nil {
-		l.problem(err.Error())
+		l.reportProblem(err.Error())
 	}
-	l.machine = nil // the application may keep the Runtime
+	l.core = nil // the application may keep the Runtime
 	l.deliveries.dropAll()
 	l.trace.end()
 	l.runtime.watchers.close()
 }
 
-// rest saves the whole state for the next run, and ends the loop. Pending messages stay in the store.
-func (l *loop) rest() {
+// saveAndStop saves the whole state for the next run, and ends the loop. Pending messages stay in the store.
+func (l *loop) saveAndStop() {
 	for _, e := range l.endpoints.all() {
-		e.takeHeld(l)
+		e.acknowledgeHeld(l)
 	}
 	l.step()
-	l.clock.advance(ahead)
+	l.clock.advance(flushAdvance)
 	l.tell(&engine.TimePassed{})
-	for turns := 0; len(l.events) > 0 && turns < 8 && l.phase != over; turns++ {
+	for turns := 0; len(l.events) > 0 && turns < 8 && l.phase != stopped; turns++ {
 		l.step()
 	}
-	if l.phase == over {
+	if l.phase == stopped {
 		return
 	}
-	if err := l.persistence.keepState(); err != nil {
-		l.problem(fmt.Sprintf("cannot compact the store: %v", err))
+	if err := l.persistence.storeState(); err != nil {
+		l.reportProblem(fmt.Sprintf("cannot compact the store: %v", err))
 	}
 	for _, p := range l.outbox.posted.all() {
-		p.left = true // report Maybe, because the next run sends the message
+		p.maybeSent = true // report Maybe, because the next run sends the message
 	}
-	l.phase = over
+	l.phase = stopped
 }
 
-// notKept ends the loop after a step could not be written to the store. None of the step's effects is carried out.
-func (l *loop) notKept(err error) {
-	l.problem("cannot write to the store, closing the runtime: " + err.Error())
+// storeFailed ends the loop after a step could not be written to the store. None of the step's effects is carried out.
+func (l *loop) storeFailed(err error) {
+	l.reportProblem("cannot write to the store, closing the runtime: " + err.Error())
 	for _, p := range l.outbox.posted.all() {
-		p.left = true // report Maybe: the next run may find the message in the store, and send it
+		p.maybeSent = true // report Maybe: the next run may find the message in the store, and send it
 	}
 	l.outbox.rejectAll(NotStored, err)
-	l.phase = over
+	l.phase = stopped
 }
 
-// ahead is how far rest advances the core's clock to flush delayed output, such as the acknowledgement of a message
-// that was just handled. It must be longer than the core delays such output.
-const ahead = 50 * time.Millisecond
+// flushAdvance is how far saveAndStop advances the core's clock to flush delayed output, such as the acknowledgement of
+// a message that was just handled. It must be longer than the core delays such output.
+const flushAdvance = 50 * time.Millisecond

@@ -22,124 +22,124 @@ type mailbox struct {
 }
 
 // orderBy makes messages with the same key run one at a time, however many workers there are.
-func (b *mailbox) orderBy(key func(*Message) string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.key != nil {
+func (mb *mailbox) orderBy(key func(*Message) string) {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	if mb.key != nil {
 		return
 	}
-	queued := b.queue[b.popped:]
-	b.key = key
-	b.behind = map[string][]*Message{}
-	b.queue = nil
-	b.popped = 0
-	b.sort(queued)
+	queued := mb.queue[mb.popped:]
+	mb.key = key
+	mb.behind = map[string][]*Message{}
+	mb.queue = nil
+	mb.popped = 0
+	mb.sort(queued)
 }
 
-func (b *mailbox) push(messages []*Message) {
-	b.mu.Lock()
-	b.count += len(messages)
-	if b.key == nil {
-		b.enqueue(messages...)
+func (mb *mailbox) push(messages []*Message) {
+	mb.mu.Lock()
+	mb.count += len(messages)
+	if mb.key == nil {
+		mb.enqueue(messages...)
 	} else {
-		b.sort(messages)
+		mb.sort(messages)
 	}
-	b.mu.Unlock()
-	b.wake()
+	mb.mu.Unlock()
+	mb.wake()
 }
 
 // sort puts each message in the queue, or in behind if an earlier message with its key is unfinished. The caller holds
 // mu.
-func (b *mailbox) sort(messages []*Message) {
+func (mb *mailbox) sort(messages []*Message) {
 	for _, m := range messages {
-		m.key = b.key(m)
-		if others, busy := b.behind[m.key]; busy {
-			b.behind[m.key] = append(others, m)
+		m.key = mb.key(m)
+		if others, busy := mb.behind[m.key]; busy {
+			mb.behind[m.key] = append(others, m)
 			continue
 		}
 		if m.key != "" {
-			b.behind[m.key] = nil
+			mb.behind[m.key] = nil
 		}
-		b.enqueue(m)
+		mb.enqueue(m)
 	}
 }
 
 // enqueue appends to the queue, reusing the space of popped messages. The caller holds mu.
-func (b *mailbox) enqueue(messages ...*Message) {
-	if b.popped > len(b.queue)/4 && len(b.queue)+len(messages) > cap(b.queue) {
-		b.queue = slices.Delete(b.queue, 0, b.popped)
-		b.popped = 0
+func (mb *mailbox) enqueue(messages ...*Message) {
+	if mb.popped > len(mb.queue)/4 && len(mb.queue)+len(messages) > cap(mb.queue) {
+		mb.queue = slices.Delete(mb.queue, 0, mb.popped)
+		mb.popped = 0
 	}
-	b.queue = append(b.queue, messages...)
+	mb.queue = append(mb.queue, messages...)
 }
 
-func (b *mailbox) wake() {
+func (mb *mailbox) wake() {
 	select {
-	case b.ready <- struct{}{}:
+	case mb.ready <- struct{}{}:
 	default:
 	}
 }
 
 // pop finishes the worker's current message and gives it the next one, or nil.
-func (b *mailbox) pop(w *worker) *Message {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.finish(w)
-	if b.popped == len(b.queue) {
+func (mb *mailbox) pop(w *worker) *Message {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	mb.finish(w)
+	if mb.popped == len(mb.queue) {
 		return nil
 	}
-	w.message = b.queue[b.popped]
-	b.queue[b.popped] = nil
-	b.count--
-	b.popped++
-	if b.popped == len(b.queue) {
-		b.queue = b.queue[:0]
-		b.popped = 0
+	w.message = mb.queue[mb.popped]
+	mb.queue[mb.popped] = nil
+	mb.count--
+	mb.popped++
+	if mb.popped == len(mb.queue) {
+		mb.queue = mb.queue[:0]
+		mb.popped = 0
 	} else {
-		b.wake()
+		mb.wake()
 	}
 	return w.message
 }
 
 // finish ends the worker's current message. The next message with the same key goes to the end of the queue, so that
 // keys take turns. The caller holds mu.
-func (b *mailbox) finish(w *worker) {
+func (mb *mailbox) finish(w *worker) {
 	m := w.message
 	w.message = nil
 	if m == nil || m.key == "" {
 		return
 	}
-	if others := b.behind[m.key]; len(others) > 0 {
-		b.enqueue(others[0])
+	if others := mb.behind[m.key]; len(others) > 0 {
+		mb.enqueue(others[0])
 		others[0] = nil
-		b.behind[m.key] = others[1:]
+		mb.behind[m.key] = others[1:]
 	} else {
-		delete(b.behind, m.key)
+		delete(mb.behind, m.key)
 	}
 }
 
-func (b *mailbox) join(w *worker) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.workers = append(b.workers, w)
+func (mb *mailbox) join(w *worker) {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	mb.workers = append(mb.workers, w)
 }
 
-func (b *mailbox) leave(w *worker) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.finish(w)
-	b.workers = slices.DeleteFunc(b.workers, func(other *worker) bool { return other == w })
-	b.wake()
+func (mb *mailbox) leave(w *worker) {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	mb.finish(w)
+	mb.workers = slices.DeleteFunc(mb.workers, func(other *worker) bool { return other == w })
+	mb.wake()
 }
 
 // waiting yields all messages that no worker has taken. The caller holds mu.
-func (b *mailbox) waiting(yield func(*Message) bool) {
-	for _, m := range b.queue[b.popped:] {
+func (mb *mailbox) waiting(yield func(*Message) bool) {
+	for _, m := range mb.queue[mb.popped:] {
 		if !yield(m) {
 			return
 		}
 	}
-	for _, others := range b.behind {
+	for _, others := range mb.behind {
 		for _, m := range others {
 			if !yield(m) {
 				return
@@ -149,27 +149,27 @@ func (b *mailbox) waiting(yield func(*Message) bool) {
 }
 
 // drain removes and returns all waiting messages.
-func (b *mailbox) drain() []*Message {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	all := slices.Collect(b.waiting)
-	b.queue = nil
-	b.popped = 0
-	b.count = 0
-	clear(b.behind)
-	for _, w := range b.workers {
+func (mb *mailbox) drain() []*Message {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	all := slices.Collect(mb.waiting)
+	mb.queue = nil
+	mb.popped = 0
+	mb.count = 0
+	clear(mb.behind)
+	for _, w := range mb.workers {
 		if w.message != nil && w.message.key != "" {
-			b.behind[w.message.key] = nil
+			mb.behind[w.message.key] = nil
 		}
 	}
 	return all
 }
 
 // state returns the message that w is handling, and whether other messages are waiting.
-func (b *mailbox) state(w *worker) (current *Message, backlog bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return w.message, b.count > 0
+func (mb *mailbox) state(w *worker) (current *Message, backlog bool) {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	return w.message, mb.count > 0
 }
 
 // blockage describes which running listener calls keep a message from being acknowledged or answered.
@@ -181,12 +181,12 @@ type blockage struct {
 
 // blockageOf returns the blockage of the request with the given ID from a sender. If request is 0, it looks for any
 // message from that sender that is not a request.
-func (b *mailbox) blockageOf(from string, request uint64) blockage {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (mb *mailbox) blockageOf(from string, request uint64) blockage {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
 	matches := func(m *Message) bool { return m.From == from && m.requestID() == request }
 	var found *Message
-	for m := range b.waiting {
+	for m := range mb.waiting {
 		if m.From == from {
 			found = m
 			if matches(m) {
@@ -196,7 +196,7 @@ func (b *mailbox) blockageOf(from string, request uint64) blockage {
 	}
 	exact := found != nil && matches(found)
 	var running []*Message
-	for _, w := range b.workers {
+	for _, w := range mb.workers {
 		m := w.message
 		if m == nil {
 			continue
@@ -213,7 +213,7 @@ func (b *mailbox) blockageOf(from string, request uint64) blockage {
 	if i := slices.IndexFunc(running, func(m *Message) bool { return m.key != "" && m.key == found.key }); i >= 0 {
 		return blockage{by: running[i : i+1], queued: true, sure: exact}
 	}
-	if len(running) < len(b.workers) {
+	if len(running) < len(mb.workers) {
 		return blockage{} // an idle worker is about to take the message
 	}
 	return blockage{by: running, queued: true, sure: exact && len(running) == 1}

@@ -33,17 +33,17 @@ type Message struct {
 	// connection, or is local.
 	Encrypted bool
 
-	peer       string // the sender's runtime URL; empty for a local or plain message
-	content    message.Content
-	runtime    *Runtime
-	endpoint   *Endpoint
-	delivery   engine.DeliveryTaken // the acknowledgement, with the core's delivery number
-	local      uint64               // the message's number in the outbox, if this runtime sent it
-	key        string               // the ordering key in a mailbox with concurrency
-	taken      atomic.Bool          // the message was acknowledged
-	replied    atomic.Bool          // a final response was posted
-	generation uint8                // the generation of the core that delivered the message
-	plain      bool                 // the message came as plain JSON, so its response is plain JSON too
+	peer         string // the sender's runtime URL; empty for a local or plain message
+	content      message.Content
+	runtime      *Runtime
+	endpoint     *Endpoint
+	delivery     engine.DeliveryTaken // the acknowledgement, with the core's delivery number
+	local        uint64               // the message's number in the outbox, if this runtime sent it
+	key          string               // the ordering key in a mailbox with concurrency
+	acknowledged atomic.Bool          // the message was acknowledged
+	replied      atomic.Bool          // a final response was posted
+	generation   uint8                // the generation of the core that delivered the message
+	plain        bool                 // the message came as plain JSON, so its response is plain JSON too
 }
 
 // requestID returns the ID of a request, or 0 for any other message.
@@ -59,14 +59,14 @@ func (m *Message) senderWaits() bool {
 	if m.content.Request {
 		return !m.replied.Load()
 	}
-	return !m.taken.Load()
+	return !m.acknowledged.Load()
 }
 
 // Taken acknowledges the message now, instead of when the listener returns or Receive is called again. It matters only
 // with Options.Store, and returns when the acknowledgement is stored.
 func (m *Message) Taken() {
 	if m.endpoint != nil {
-		m.endpoint.take(m)
+		m.endpoint.acknowledge(m)
 	}
 }
 
@@ -163,9 +163,10 @@ func (m *Message) ReplyCode(code uint64, value any) *Sent {
 	})
 }
 
-// complaint returns the reason given in an error response, prefixed with ": ". The reason is a text body, or the "desc"
-// field of a JSON body as nodes send it. The result is empty if there is no reason, or it is longer than 200 bytes.
-func (m *Message) complaint() string {
+// errorReason returns the reason given in an error response, prefixed with ": ". The reason is a text body, or the
+// "desc" field of a JSON body as nodes send it. The result is empty if there is no reason, or it is longer than 200
+// bytes.
+func (m *Message) errorReason() string {
 	var said struct {
 		Text string `json:"desc"`
 	}

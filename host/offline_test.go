@@ -220,7 +220,7 @@ func TestBelongs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := belongs(test.domain, u); got != test.want {
+		if got := mayServe(test.domain, u); got != test.want {
 			t.Errorf("%s of %s: %v", test.url, test.domain, got)
 		}
 	}

@@ -91,8 +91,8 @@ type Options struct {
 	open func(engine.Config) (machine.Machine, []engine.Effect, error)
 }
 
-// machine starts a new core, and returns it with its initial effects.
-func (o *Options) machine(c engine.Config) (machine.Machine, []engine.Effect, error) {
+// newCore starts a new core, and returns it with its initial effects.
+func (o *Options) newCore(c engine.Config) (machine.Machine, []engine.Effect, error) {
 	switch {
 	case o.open != nil:
 		return o.open(c)
@@ -133,7 +133,7 @@ func (o *Options) check() error {
 
 // checkDomain returns an error unless the node at u may claim to serve domain.
 func (o *Options) checkDomain(domain string, u *url.URL) error {
-	if o.Domain == "" && !belongs(domain, u) {
+	if o.Domain == "" && !mayServe(domain, u) {
 		return badOption("the node at %s claims domain %q; if that is correct, set the domain option", u, domain)
 	}
 	if o.Domain != "" && domain != o.Domain {

@@ -15,10 +15,10 @@ import (
 // known) and released (the core no longer needs its content). A request is settled by its final response or by an
 // error. The loop owns the outbox.
 type outbox struct {
-	posted   shelf[posted]     // by message number
-	requests map[uint64]uint64 // message numbers by request ID
-	last     uint64            // the last message number assigned
-	waiting  int               // how many messages are unsettled
+	posted   sparseArray[posted] // by message number
+	requests map[uint64]uint64   // message numbers by request ID
+	last     uint64              // the last message number assigned
+	waiting  int                 // how many messages are unsettled
 	runtime  *Runtime
 	loop     *loop
 }
@@ -27,11 +27,11 @@ func newOutbox(l *loop) *outbox {
 	return &outbox{requests: map[uint64]uint64{}, runtime: l.runtime, loop: l}
 }
 
-func (o *outbox) took(p *posted) time.Duration { return o.runtime.clock.now().Sub(p.start) }
+func (o *outbox) elapsed(p *posted) time.Duration { return o.runtime.clock.now().Sub(p.start) }
 
 // timeLeft is the time until the deadline of p.
 func (o *outbox) timeLeft(p *posted) time.Duration {
-	return cmp.Or(milli(engine.Instant(p.event.Deadline)), defaultDeadline) - o.took(p)
+	return cmp.Or(milli(engine.Instant(p.event.Deadline)), defaultDeadline) - o.elapsed(p)
 }
 
 // withdraw removes an unsettled message so that it can be posted again.
@@ -54,8 +54,8 @@ func (in postInput) apply(l *loop) {
 	}
 }
 
-// remember adds a message that was restored from the store.
-func (o *outbox) remember(p *posted) {
+// addRestored adds a message that was restored from the store.
+func (o *outbox) addRestored(p *posted) {
 	p.start = o.runtime.clock.now()
 	p.sent.runtime = o.runtime
 	p.sent.posted = p
@@ -63,7 +63,7 @@ func (o *outbox) remember(p *posted) {
 	// a new core.
 	p.event.Size = len(p.content)
 	if p.request != 0 {
-		p.event.Answer = cmp.Or(p.event.Answer, milliseconds(answerTime))
+		p.event.Answer = cmp.Or(p.event.Answer, milliseconds(defaultAnswerTimeout))
 	}
 	o.posted.put(p.event.Msg, p)
 	o.waiting++
@@ -92,18 +92,18 @@ func (o *outbox) slice(part engine.Part, path Path) []byte {
 		return nil
 	}
 	p.path = path
-	p.left = true
+	p.maybeSent = true
 	if p.watcher != nil && p.watcher.left != nil {
 		p.watcher.left()
 	}
 	return p.content[part.Offset : part.Offset+part.Length]
 }
 
-// leaves records that a part of a message was sent on path.
-func (o *outbox) leaves(msg uint64, path Path) {
+// markSent records that a part of a message was sent on path.
+func (o *outbox) markSent(msg uint64, path Path) {
 	if p := o.posted.get(msg); p != nil {
 		p.path = path
-		p.left = true
+		p.maybeSent = true
 	}
 }
 
@@ -118,13 +118,13 @@ func (o *outbox) settle(e *engine.Settle) {
 	case p.fault != nil:
 		o.reject(p, p.fault)
 	case p.request == 0:
-		p.sent.receipt = Receipt{Delivered: e.Outcome == "delivered", Path: p.path, Took: o.took(p)}
+		p.sent.receipt = Receipt{Delivered: e.Outcome == "delivered", Path: p.path, Took: o.elapsed(p)}
 		o.done(p)
 	}
 }
 
-// giveUp fails a request whose response did not arrive in time.
-func (o *outbox) giveUp(msg uint64) {
+// failUnanswered fails a request whose response did not arrive in time.
+func (o *outbox) failUnanswered(msg uint64) {
 	if p := o.posted.get(msg); p != nil && !p.settled {
 		o.reject(p, o.rejection(p, NoAnswer, true))
 	}
@@ -153,7 +153,7 @@ func (o *outbox) answered(m *Message) (msg uint64, ok bool) {
 		return msg, true
 	}
 	if m.Code >= 400 {
-		e := &Error{Code: Refused, To: m.From, Answer: m, Err: fmt.Errorf("the reply has code %d%s", m.Code, m.complaint())}
+		e := &Error{Code: Refused, To: m.From, Answer: m, Err: fmt.Errorf("the reply has code %d%s", m.Code, m.errorReason())}
 		if m.Code == 404 {
 			e.Code = NotFound
 		}
@@ -161,7 +161,7 @@ func (o *outbox) answered(m *Message) (msg uint64, ok bool) {
 		return msg, true
 	}
 	p.sent.answer = m
-	p.sent.receipt = Receipt{Delivered: true, Path: p.path, Took: o.took(p)}
+	p.sent.receipt = Receipt{Delivered: true, Path: p.path, Took: o.elapsed(p)}
 	o.done(p)
 	return msg, true
 }
@@ -174,9 +174,9 @@ func (o *outbox) reject(p *posted, err error) {
 	o.done(p)
 }
 
-// leftOut rejects a message on which the core trapped. It also frees the content, because the core will never release
-// it.
-func (o *outbox) leftOut(msg uint64, err error) {
+// rejectTrapped rejects a message on which the core trapped. It also frees the content, because the core will never
+// release it.
+func (o *outbox) rejectTrapped(msg uint64, err error) {
 	if p := o.posted.get(msg); p != nil {
 		p.content = nil
 		o.reject(p, &Error{Code: Broken, To: p.event.To.String(), Err: err})
@@ -188,7 +188,7 @@ func (o *outbox) leftOut(msg uint64, err error) {
 func (o *outbox) rejectAll(code Code, cause error) {
 	for _, p := range o.posted.all() {
 		p.content = nil
-		o.reject(p, &Error{Code: code, To: p.event.To.String(), Maybe: p.left, Err: cause})
+		o.reject(p, &Error{Code: code, To: p.event.To.String(), Maybe: p.maybeSent, Err: cause})
 		o.sweep(p)
 	}
 }
@@ -234,7 +234,7 @@ func (o *outbox) plain(msg uint64, newID func() uint64) (message.Envelope, bool)
 		e.Type = message.Event
 	}
 	p.path = Relay
-	p.left = true
+	p.maybeSent = true
 	return e, true
 }
 
@@ -250,7 +250,7 @@ func (o *outbox) post(p *posted) {
 	}
 	o.loop.tell(&p.event)
 	if p.sent.stored != nil {
-		o.loop.persistence.whenStored(p.inStore)
+		o.loop.persistence.whenStored(p.markStored)
 	}
 }
 

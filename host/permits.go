@@ -7,8 +7,8 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-// confirmTime is how long after a reconnect a direct connection stays open without the node's confirmation.
-const confirmTime = 4 * time.Second
+// confirmTimeout is how long after a reconnect a direct connection stays open without the node's confirmation.
+const confirmTimeout = 4 * time.Second
 
 // permits asks a node to confirm that the peer of each direct connection may still send: when the connection opens,
 // after each reconnect to the node, and when the peer's token would expire (docs/internals/protocol.md, Direct peers).
@@ -40,7 +40,7 @@ func (ps *permits) opened(stub uint64, peer address.Address, user string) {
 		old.stopTimer()
 	}
 	p := &permit{stub: stub, peer: peer, user: user, domain: ps.runtime.domain}
-	if user == "" && ps.runtime.routes.get(peer.Domain(), peer.Domain()) != nil {
+	if user == "" && ps.runtime.nodes.get(peer.Domain(), peer.Domain()) != nil {
 		p.domain = peer.Domain() // this runtime's node may never have seen the peer
 	}
 	ps.byPeer[peer] = p
@@ -61,7 +61,7 @@ func (ps *permits) closed(stub uint64, peer address.Address) {
 }
 
 // nodeConnected asks a node that has connected to confirm all its permits again. A peer that is not confirmed within
-// confirmTime is revoked, unless the node is too old to answer.
+// confirmTimeout is revoked, unless the node is too old to answer.
 func (ps *permits) nodeConnected(domain string) {
 	for _, p := range ps.byPeer {
 		if p.domain != domain {
@@ -69,7 +69,7 @@ func (ps *permits) nodeConnected(domain string) {
 		}
 		asked := ps.ask(p)
 		if asked {
-			ps.startTimer(p, confirmTime, func() { ps.revoke(p.peer) })
+			ps.startTimer(p, confirmTimeout, func() { ps.revoke(p.peer) })
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (ps *permits) ask(p *permit) bool {
 	return node.WatchPeer(p.peer, &p.user, p.text)
 }
 
-func (ps *permits) nodeOf(p *permit) *stubs.Node { return ps.runtime.routes.get(p.domain, p.domain) }
+func (ps *permits) nodeOf(p *permit) *stubs.Node { return ps.runtime.nodes.get(p.domain, p.domain) }
 
 // startTimer runs an action on the loop after a delay, unless the permit's timer is stopped or replaced first.
 func (ps *permits) startTimer(p *permit, delay time.Duration, action func()) {

@@ -57,10 +57,10 @@ func hasAddressRules(rules string) bool {
 // owns it.
 type policyState struct {
 	rules string
-	// told is true once the current core has been given the local time. ahead is the local time minus the core's clock
-	// at the latest update, in ms.
-	told  bool
-	ahead int64
+	// clockSet is true once the current core has been given the local time. ahead is the local time minus the core's
+	// clock at the latest update, in ms.
+	clockSet bool
+	offset   int64
 }
 
 // give returns the event that passes rules to the core. Valid rules are remembered for repeat.
@@ -73,7 +73,7 @@ func (p *policyState) give(job uint64, rules string) engine.Event {
 
 // repeat passes the current policy to a core that has replaced the previous one.
 func (p *policyState) repeat(l *loop) {
-	p.told = false
+	p.clockSet = false
 	if p.rules != "" {
 		l.tell(p.give(0, p.rules))
 	}
@@ -90,11 +90,11 @@ func (p *policyState) localTime(l *loop) engine.Event {
 	_, zone := wall.Zone()
 	local := wall.UnixMilli() + int64(zone)*1000
 	ahead := local - int64(l.clock.now())
-	if d := ahead - p.ahead; p.told && d <= 1000 && d >= -1000 {
+	if d := ahead - p.offset; p.clockSet && d <= 1000 && d >= -1000 {
 		return nil
 	}
-	p.told = true
-	p.ahead = ahead
+	p.clockSet = true
+	p.offset = ahead
 	return &engine.ClockSet{Local: uint64(max(local, 0))}
 }
 

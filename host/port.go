@@ -128,7 +128,7 @@ func (p *port) Send(m layer.Outgoing, done func(error)) {
 }
 
 func (p *port) RenewLogin(ctx context.Context, since time.Time) bool {
-	node := p.runtime.routes.get(p.runtime.Domain(), "")
+	node := p.runtime.nodes.get(p.runtime.Domain(), "")
 	if node == nil || !p.Node().Renewable {
 		return false
 	}
@@ -137,7 +137,7 @@ func (p *port) RenewLogin(ctx context.Context, since time.Time) bool {
 }
 
 func (p *port) LearnPrekey(member, prekey string) {
-	node := p.runtime.routes.get(p.runtime.Domain(), "")
+	node := p.runtime.nodes.get(p.runtime.Domain(), "")
 	if a, err := address.Parse(member); err == nil && node != nil {
 		node.LearnPrekey(a.Entity(), prekey)
 	}
@@ -177,7 +177,7 @@ func (p *port) After(delay time.Duration, callback func()) (stop func()) {
 }
 
 func (p *port) Warn(problem error) {
-	p.runtime.watchers.tell(Problem{Text: publicError(problem).Error()})
+	p.runtime.watchers.notify(Problem{Text: publicError(problem).Error()})
 }
 
 func (p *port) Context() context.Context { return p.runtime.alive }

@@ -21,8 +21,8 @@ func (p *progress) put(m *Message) {
 	}
 }
 
-// tell removes the queued responses and passes them to take, in order.
-func (p *progress) tell(take func(*Message)) {
+// drain removes the queued responses and passes them to take, in order.
+func (p *progress) drain(take func(*Message)) {
 	p.mu.Lock()
 	answers := p.answers
 	p.answers = nil

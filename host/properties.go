@@ -24,21 +24,21 @@ func (p *Properties) sendRequest() (*message.DestinationRequest, error) {
 	case p.Priority != nil && (*p.Priority < 0 || *p.Priority > 9):
 		return nil, badOption("Priority must be 0 to 9, got %d", *p.Priority)
 	}
-	q := &message.DestinationRequest{Do: "send", TTL: int64(milliseconds(p.TTL)), Delay: int64(milliseconds(p.Delay))}
-	q.Properties = message.Properties{
+	request := &message.DestinationRequest{Do: "send", TTL: int64(milliseconds(p.TTL)), Delay: int64(milliseconds(p.Delay))}
+	request.Properties = message.Properties{
 		ReplyTo: p.ReplyTo, CorrelationID: p.CorrelationID, Group: p.Group, LastValue: p.LastValue, Retain: p.Retain,
 		Extended: message.Extended{MessagePriority: p.Priority, MessageID: p.MessageID, MessageType: p.Type},
 	}
 	if !p.Timestamp.IsZero() {
-		q.Timestamp = p.Timestamp.UnixMilli()
+		request.Timestamp = p.Timestamp.UnixMilli()
 	}
-	if err := p.writeHeaders(&q.Properties); err != nil {
+	if err := p.writeHeaders(&request.Properties); err != nil {
 		return nil, err
 	}
-	if q.Extended.Used() || q.Delay > 0 {
-		q.Do = message.SendExtended
+	if request.Extended.Used() || request.Delay > 0 {
+		request.Do = message.SendExtended
 	}
-	return q, nil
+	return request, nil
 }
 
 func (p *Properties) writeHeaders(out *message.Properties) error {
@@ -110,23 +110,23 @@ func parseProperty(text, kind string) any {
 	return text
 }
 
-func newDelivered(x *message.DestinationDelivery, body []byte) *Delivered {
-	d := &Delivered{From: x.From, User: x.User, Body: body, Redelivered: x.Redelivered, Properties: Properties{
-		ContentType: x.ContentType, Headers: map[string]string{}, ReplyTo: x.ReplyTo, CorrelationID: x.CorrelationID,
-		Group: x.Group, LastValue: x.LastValue, Retain: x.Retain,
-		Priority: x.MessagePriority, MessageID: x.MessageID, Type: x.MessageType,
+func newDelivered(head *message.DestinationDelivery, body []byte) *Delivered {
+	d := &Delivered{From: head.From, User: head.User, Body: body, Redelivered: head.Redelivered, Properties: Properties{
+		ContentType: head.ContentType, Headers: map[string]string{}, ReplyTo: head.ReplyTo, CorrelationID: head.CorrelationID,
+		Group: head.Group, LastValue: head.LastValue, Retain: head.Retain,
+		Priority: head.MessagePriority, MessageID: head.MessageID, Type: head.MessageType,
 	}}
-	if x.Timestamp != 0 {
-		d.Timestamp = time.UnixMilli(x.Timestamp)
+	if head.Timestamp != 0 {
+		d.Timestamp = time.UnixMilli(head.Timestamp)
 	}
-	if len(x.Headers) > 0 {
+	if len(head.Headers) > 0 {
 		d.Values = map[string]any{}
 	}
-	for i, h := range slices.Backward(x.Headers) { // of repeated headers the first wins, as in STOMP
+	for i, h := range slices.Backward(head.Headers) { // of repeated headers the first wins, as in STOMP
 		d.Headers[h[0]] = h[1]
 		d.Values[h[0]] = h[1]
-		if i < len(x.Types) {
-			d.Values[h[0]] = parseProperty(h[1], x.Types[i])
+		if i < len(head.Types) {
+			d.Values[h[0]] = parseProperty(h[1], head.Types[i])
 		}
 	}
 	return d

@@ -51,37 +51,37 @@ func (r *Runtime) query(ctx context.Context, q *query) error {
 
 func newQueries() *queries { return &queries{pending: map[uint64]*query{}} }
 
-func (s *queries) add(q *query) (job uint64) {
-	s.last++
-	s.pending[s.last] = q
-	return s.last
+func (qs *queries) add(q *query) (job uint64) {
+	qs.last++
+	qs.pending[qs.last] = q
+	return qs.last
 }
 
 // answered passes an effect to the query with that job number. A nil effect makes the query fail.
-func (s *queries) answered(l *loop, job uint64, e engine.Effect) {
-	if q := s.pending[job]; q != nil && (e == nil || q.answer(l, e)) {
-		delete(s.pending, job)
+func (qs *queries) answered(l *loop, job uint64, e engine.Effect) {
+	if q := qs.pending[job]; q != nil && (e == nil || q.answer(l, e)) {
+		delete(qs.pending, job)
 		q.failed = e == nil
 		close(q.done)
 	}
 }
 
 // repeat submits the pending queries to a core that has replaced the previous one.
-func (s *queries) repeat(l *loop) {
-	for job, q := range s.pending {
+func (qs *queries) repeat(l *loop) {
+	for job, q := range qs.pending {
 		q.ask(l, job)
 	}
 }
 
-func (s *queries) logDecision(d Decision) { s.decisions = remember(s.decisions, d) }
+func (qs *queries) logDecision(d Decision) { qs.decisions = appendToLog(qs.decisions, d) }
 
-func (s *queries) logPath(e *engine.PathChanged, at time.Time) { s.paths.took(e, at) }
+func (qs *queries) logPath(e *engine.PathChanged, at time.Time) { qs.paths.add(e, at) }
 
-func (s *queries) pathsTaken() []PathTaken { return slices.Clone(s.paths.taken) }
+func (qs *queries) pathsTaken() []PathTaken { return slices.Clone(qs.paths.taken) }
 
 // decisionsTo returns the logged routing decisions for a recipient, oldest first.
-func (s *queries) decisionsTo(to address.Address) (about []Decision) {
-	for _, d := range s.decisions {
+func (qs *queries) decisionsTo(to address.Address) (about []Decision) {
+	for _, d := range qs.decisions {
 		if d.To == to.String() {
 			about = append(about, d)
 		}

@@ -20,8 +20,8 @@ func (r *Runtime) Ready(ctx context.Context) error { return r.own.Ready(ctx) }
 // and with Superseded if another program took over the key. If ctx expires while the node is unreachable, the error is
 // NoMessageNode and names the URL; the runtime keeps trying to connect.
 func (e *Endpoint) Ready(ctx context.Context) error {
-	for claimed := e.claimed; ; {
-		if isClosed(e.claimed) {
+	for claimed := e.registrationKnown; ; {
+		if isClosed(e.registrationKnown) {
 			claimed = nil
 		}
 		changed := e.runtime.links.changed()

@@ -16,7 +16,7 @@ func (l *loop) checkGuess(c stubs.Changed) bool {
 	other, ok := errors.AsType[*stubs.DomainError](c.Err)
 	if ok && l.runtime.options.checkDomain(other.Got, l.runtime.node) == nil {
 		if err := l.reopen(other.Got); err != nil {
-			l.broke(err)
+			l.coreFailed(err)
 		} else {
 			l.confirmDomain()
 		}
@@ -40,7 +40,7 @@ func (l *loop) checkGuess(c stubs.Changed) bool {
 // confirmDomain records in the store that the domain is no longer a guess.
 func (l *loop) confirmDomain() {
 	if err := markGuess(l.runtime.options.Store, false); err != nil {
-		l.problem(err.Error())
+		l.reportProblem(err.Error())
 	}
 }
 
@@ -49,10 +49,10 @@ func (l *loop) confirmDomain() {
 func (l *loop) reopen(domain string) error {
 	r := l.runtime
 	l.steps()
-	if l.phase == over {
+	if l.phase == stopped {
 		return nil
 	}
-	l.problem(fmt.Sprintf("the node serves domain %q, not %q as assumed; this runtime's addresses change", domain, r.domain))
+	l.reportProblem(fmt.Sprintf("the node serves domain %q, not %q as assumed; this runtime's addresses change", domain, r.domain))
 	l.transports.disconnect()
 	l.deliveries.dropAll()
 	l.guess.wrong = r.domain
@@ -63,11 +63,11 @@ func (l *loop) reopen(domain string) error {
 	}
 
 	// The store keeps the old state until the new one is complete.
-	old := l.machine
-	kept := l.persistence
+	old := l.core
+	storage := l.persistence
 	l.persistence = nil
-	defer func() { l.persistence = kept }()
-	effects, err := l.awake(nil)
+	defer func() { l.persistence = storage }()
+	effects, err := l.startCore(nil)
 	if err != nil {
 		return err
 	}
@@ -79,8 +79,8 @@ func (l *loop) reopen(domain string) error {
 	l.outbox.repost(l.outbox.recall(l.endpoints.move()))
 	l.queries.repeat(l)
 	l.steps()
-	l.persistence = kept
-	err = l.persistence.keepState()
+	l.persistence = storage
+	err = l.persistence.storeState()
 	l.outbox.repost(parked)
 	return errors.Join(err, old.Close())
 }
@@ -92,7 +92,7 @@ func (o *outbox) recall(unread map[uint64]bool) (unsent []*posted) {
 		msg := p.event.Msg
 		switch {
 		case p.settled:
-		case p.left: // the message left through the node of another domain
+		case p.maybeSent: // the message left through the node of another domain
 			o.reject(p, &Error{Code: SessionReset, To: p.event.To.String(), Maybe: true})
 		case p.content != nil && (p.path != Local || unread[msg]):
 			o.withdraw(p)
@@ -102,8 +102,8 @@ func (o *outbox) recall(unread map[uint64]bool) (unsent []*posted) {
 		default: // a local listener has the request and can still reply
 			p.event.From, p.event.To = o.loop.guess.correct(p.event.From), o.loop.guess.correct(p.event.To)
 			inbox := o.runtime.inbox
-			o.runtime.clock.after(milli(engine.Instant(p.event.Answer))-o.took(p), func() {
-				inbox.put(task(func(*loop) { o.giveUp(msg) }))
+			o.runtime.clock.after(milli(engine.Instant(p.event.Answer))-o.elapsed(p), func() {
+				inbox.put(task(func(*loop) { o.failUnanswered(msg) }))
 			})
 		}
 		o.release(msg)

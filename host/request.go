@@ -11,7 +11,7 @@ import (
 func (r *Runtime) PostRequest(d Draft) *Sent {
 	within := d.AnswerWithin
 	if within <= 0 {
-		within = answerTime
+		within = defaultAnswerTimeout
 	}
 	return r.post(d, func(c *message.Content, p *posted) {
 		c.Request = true

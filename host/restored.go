@@ -15,9 +15,9 @@ type Restored struct {
 }
 
 // Answer returns the response to a request. It returns nil until the request has succeeded.
-func (x *Restored) Answer() *Message {
-	if x.over.Load() {
-		return x.answer
+func (r *Restored) Answer() *Message {
+	if r.settled.Load() {
+		return r.answer
 	}
 	return nil
 }

@@ -42,9 +42,9 @@ type Latest struct {
 // A Room is a membership in a room (docs/rooms.md). Each sender's messages reach each member once and in order, or
 // the member gets a RoomGap. Its methods are safe for concurrent use.
 type Room struct {
-	runtime *Runtime
-	m       *rooms.Membership
-	ended   *func() error // a pointer keeps Room comparable
+	runtime    *Runtime
+	membership *rooms.Membership
+	ended      *func() error // a pointer keeps Room comparable
 }
 
 // Join enters a room, and returns when the member list is known. A room exists while it has members. ctx bounds only
@@ -74,14 +74,14 @@ func (r *Runtime) Join(ctx context.Context, name string, o JoinOptions) (*Room, 
 }
 
 // Name returns the room's name.
-func (r *Room) Name() string { return r.m.Name() }
+func (r *Room) Name() string { return r.membership.Name() }
 
 // Self returns this member.
-func (r *Room) Self() Member { return Member(r.m.Status().Self) }
+func (r *Room) Self() Member { return Member(r.membership.Status().Self) }
 
 // Members returns all members including this one, in the order they joined. It does not wait for Events to be read.
 func (r *Room) Members() (members []Member) {
-	for _, member := range r.m.Members() {
+	for _, member := range r.membership.Members() {
 		members = append(members, Member(member))
 	}
 	return members
@@ -95,23 +95,23 @@ func (r *Room) Others() []Member {
 
 // IncompleteUntil returns the time until which Members may be incomplete after a restart of the node, because members
 // from before the restart may still return.
-func (r *Room) IncompleteUntil() time.Time { return r.m.Status().IncompleteUntil }
+func (r *Room) IncompleteUntil() time.Time { return r.membership.Status().IncompleteUntil }
 
 // Direct reports whether this member sends a copy of a message to each other member itself. Otherwise the node makes
 // the copies.
-func (r *Room) Direct() bool { return r.m.Status().Direct }
+func (r *Room) Direct() bool { return r.membership.Status().Direct }
 
 // Connected reports whether the node currently has this member in the room. If not, the Room reconnects automatically
 // unless Err returns an error.
-func (r *Room) Connected() bool { return r.m.Status().Connected }
+func (r *Room) Connected() bool { return r.membership.Status().Connected }
 
 // Err returns why the membership has ended, or nil. After Leave, the error's code is Closed.
-func (r *Room) Err() error { return r.public(r.m.Err()) }
+func (r *Room) Err() error { return r.publicError(r.membership.Err()) }
 
-// public converts an error for the application. The error that ended the membership is converted to the same value each
-// time, so that errors.Is matches it with Err.
-func (r *Room) public(err error) error {
-	if err != nil && err == r.m.Err() {
+// publicError converts an error for the application. The error that ended the membership is converted to the same value
+// each time, so that errors.Is matches it with Err.
+func (r *Room) publicError(err error) error {
+	if err != nil && err == r.membership.Err() {
 		return (*r.ended)()
 	}
 	return publicError(err)
@@ -124,9 +124,9 @@ func (r *Room) Broadcast(ctx context.Context, value any) error { return r.send(c
 
 // Send is like Broadcast, but sends only to the member with this ID or address. Send and Broadcast share one order.
 func (r *Room) Send(ctx context.Context, to string, value any) error {
-	number, err := r.m.Find(to)
+	number, err := r.membership.Find(to)
 	if err != nil {
-		return r.public(err)
+		return r.publicError(err)
 	}
 	return r.send(ctx, number, value)
 }
@@ -135,7 +135,7 @@ func (r *Room) Send(ctx context.Context, to string, value any) error {
 // removed member's room closes with the reason "removed". An ID also works while its member is lost, and keeps that
 // member from returning. Without a deadline in ctx, the call times out after 30 s.
 func (r *Room) Remove(ctx context.Context, member string) error {
-	return r.public(r.m.Remove(ctx, member))
+	return r.publicError(r.membership.Remove(ctx, member))
 }
 
 func (r *Room) send(ctx context.Context, to uint64, value any) error {
@@ -164,7 +164,7 @@ func (r *Room) send(ctx context.Context, to uint64, value any) error {
 		ended.Maybe = false
 		return ended
 	}
-	return r.public(r.m.Publish(ctx, slot, form, body))
+	return r.publicError(r.membership.Publish(ctx, slot, form, body))
 }
 
 // SetState replaces this member's state, and returns when the node has this state or a later one. If the node refuses
@@ -174,14 +174,14 @@ func (r *Room) SetState(ctx context.Context, state any) error {
 	if err != nil {
 		return err
 	}
-	return r.public(r.m.SetState(ctx, text))
+	return r.publicError(r.membership.SetState(ctx, text))
 }
 
 // Events yields the room's events since Join, in order, until ctx or the membership ends. Each event is yielded once,
 // so a second loop continues where the first stopped.
 func (r *Room) Events(ctx context.Context) iter.Seq[RoomEvent] {
 	return func(yield func(RoomEvent) bool) {
-		for e, ok := r.m.Next(ctx); ok && yield(roomEventOf(&e)); e, ok = r.m.Next(ctx) {
+		for e, ok := r.membership.Next(ctx); ok && yield(roomEventOf(&e)); e, ok = r.membership.Next(ctx) {
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (r *Room) Events(ctx context.Context) iter.Seq[RoomEvent] {
 // Leave flushes the undelivered messages and state, and leaves the room. The member leaves anyway when ctx ends or, if
 // ctx has no deadline, after 10 s without progress. The error then has the Reason "undelivered" and says what may be
 // lost.
-func (r *Room) Leave(ctx context.Context) error { return r.public(r.m.Leave(ctx)) }
+func (r *Room) Leave(ctx context.Context) error { return r.publicError(r.membership.Leave(ctx)) }
 
 func (r *Runtime) encodeState(state any) (json.RawMessage, error) {
 	form, _, err := r.encode(state)

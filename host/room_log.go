@@ -87,9 +87,9 @@ type RoomLog struct {
 // OpenLog returns the room's log, which the node creates on the first append. Call OpenLog once for each Room. Without
 // a deadline in ctx, the call times out after 30 s.
 func (r *Room) OpenLog(ctx context.Context, o RoomLogOptions) (*RoomLog, error) {
-	log, err := rooms.OpenLog(ctx, r.m, stored.Options(o))
+	log, err := rooms.OpenLog(ctx, r.membership, stored.Options(o))
 	if err != nil {
-		return nil, r.public(err)
+		return nil, r.publicError(err)
 	}
 	return &RoomLog{r, log}, nil
 }
@@ -110,7 +110,7 @@ func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 			return err
 		}
 	}
-	return l.room.public(l.log.Append(ctx, encoded...))
+	return l.room.publicError(l.log.Append(ctx, encoded...))
 }
 
 // Read yields each entry once, and each writer's entries in order, until ctx ends or the member leaves. With NoFollow,
@@ -123,7 +123,7 @@ func (l *RoomLog) Read(ctx context.Context, o RoomLogReadOptions) iter.Seq2[*Roo
 			return yield(&item, nil)
 		})
 		if err != nil {
-			yield(nil, l.room.public(err))
+			yield(nil, l.room.publicError(err))
 		}
 	}
 }
@@ -136,15 +136,15 @@ func (l *RoomLog) Snapshot(ctx context.Context, position string, value any) (boo
 		return false, err
 	}
 	replaced, err := l.log.Snapshot(ctx, position, encoded)
-	return replaced, l.room.public(err)
+	return replaced, l.room.publicError(err)
 }
 
 // Delete deletes the log for all members. The caller needs the permission "manage". The next append starts a new log.
-func (l *RoomLog) Delete(ctx context.Context) error { return l.room.public(l.log.Delete(ctx)) }
+func (l *RoomLog) Delete(ctx context.Context) error { return l.room.publicError(l.log.Delete(ctx)) }
 
 // DeletePermanently is like Delete, but all later use of this room's log fails with the reason "log-deleted".
 func (l *RoomLog) DeletePermanently(ctx context.Context) error {
-	return l.room.public(l.log.DeletePermanently(ctx))
+	return l.room.publicError(l.log.DeletePermanently(ctx))
 }
 
 func (l *RoomLog) encode(value any) (stored.Value, error) {

@@ -23,7 +23,7 @@ import (
 	"github.com/hyroute/hyroute/stubs"
 )
 
-var errTakenHere = errors.New("this runtime already has an endpoint at the address")
+var errAddressInUse = errors.New("this runtime already has an endpoint at the address")
 
 func milli(i engine.Instant) time.Duration { return time.Duration(i) * time.Millisecond }
 
@@ -40,7 +40,7 @@ type Runtime struct {
 	own      *Endpoint
 	inbox    *inbox
 	watchers watchers
-	routes   routes
+	nodes    nodeTable
 	links    linkStates
 	workers  workerTable
 	streams  *streams.Layer
@@ -78,11 +78,11 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		o.Clock = time.Now
 	}
 	givenDomain := o.Domain
-	kept, before, err := o.openStore()
+	storage, previous, err := o.openStore()
 	if err != nil {
 		return nil, err
 	}
-	storedGuess := before != nil && storeHasGuess(o.Store)
+	storedGuess := previous != nil && storeHasGuess(o.Store)
 	if storedGuess {
 		o.Domain = givenDomain
 	}
@@ -92,13 +92,13 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 			return nil, err
 		}
 	}
-	socket, domain, away, err := findDomain(ctx, u, urls, &o)
+	socket, domain, dialErr, err := findDomain(ctx, u, urls, &o)
 	if err != nil {
-		kept.end()
+		storage.end()
 		return nil, err
 	}
 	if storedGuess {
-		domain = before.runtime.Domain() // the stored core starts in the guessed domain; reopen corrects a wrong guess
+		domain = previous.runtime.Domain() // the stored core starts in the guessed domain; reopen corrects a wrong guess
 	}
 	r := &Runtime{options: o, node: u, nodeURLs: urls, domain: domain, inbox: newInbox(), done: make(chan struct{})}
 	r.clock = newSleepClock(o.Clock)
@@ -107,19 +107,19 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	r.lastID.Store(mathrand.Uint64N(1 << 29))
 	r.layers = newLayers(r)
 	r.watchers.first = r.watchers.add()
-	if away != nil {
-		r.links.set(domain, linkState{err: away})
-		r.watchers.tell(NodeChanged{Domain: domain, Status: stubs.Disconnected.String(), Reason: "unreachable", Err: away})
+	if dialErr != nil {
+		r.links.set(domain, linkState{err: dialErr})
+		r.watchers.notify(NodeChanged{Domain: domain, Status: stubs.Disconnected.String(), Reason: "unreachable", Err: dialErr})
 	}
-	if err := r.begin(socket, kept, before, storedGuess || away != nil && o.Domain == ""); err != nil {
-		kept.end()
+	if err := r.begin(socket, storage, previous, storedGuess || dialErr != nil && o.Domain == ""); err != nil {
+		storage.end()
 		if socket != nil {
 			socket.Close()
 		}
 		return nil, err
 	}
 	if owned {
-		if _, err := r.Register(r.URL()+"/"+explainer, r.explainToOwner); err != nil {
+		if _, err := r.Register(r.URL()+"/"+explainEndpoint, r.explainToOwner); err != nil {
 			r.Close()
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 
 // findDomain connects to the node and returns the domain that it serves. If the node is unreachable, socket is nil,
 // away is the dial error, and the domain is Options.Domain or else a guess from the URL.
-func findDomain(ctx context.Context, u *url.URL, urls string, o *Options) (socket *stubs.Socket, domain string, away, err error) {
+func findDomain(ctx context.Context, u *url.URL, urls string, o *Options) (socket *stubs.Socket, domain string, dialErr, err error) {
 	socket, err = stubs.Dial(ctx, urls, o.Dial)
 	switch {
 	case err == nil:
@@ -151,10 +151,10 @@ func findDomain(ctx context.Context, u *url.URL, urls string, o *Options) (socke
 	return nil, likelyDomain(u), err, nil
 }
 
-// begin creates the core and starts the loop's goroutine. kept is nil without a store, and before is nil unless the
-// store holds a previous run.
-func (r *Runtime) begin(socket *stubs.Socket, kept *persistence, before *former, guessed bool) error {
-	r.loop = newLoop(r, socket, kept, guessed)
+// begin creates the core and starts the loop's goroutine. storage is nil without a store, and previous is nil unless
+// the store holds a previous run.
+func (r *Runtime) begin(socket *stubs.Socket, storage *persistence, previous *previousRun, guessed bool) error {
+	r.loop = newLoop(r, socket, storage, guessed)
 	if err := r.loop.setDomain(r.domain); err != nil {
 		return err
 	}
@@ -168,8 +168,8 @@ func (r *Runtime) begin(socket *stubs.Socket, kept *persistence, before *former,
 	}
 	// With a store or a trace, only the loop's goroutine may run the loop. Senders and socket readers should not block
 	// on disk writes, and may hold a lock that the trace's writer needs.
-	r.inbox.alone = kept != nil || r.options.Trace != nil
-	effects, err := r.loop.awake(before)
+	r.inbox.ownGoroutineOnly = storage != nil || r.options.Trace != nil
+	effects, err := r.loop.startCore(previous)
 	if err != nil {
 		return err
 	}
@@ -186,8 +186,8 @@ func (r *Runtime) begin(socket *stubs.Socket, kept *persistence, before *former,
 		defer stop()
 		r.loop.run(effects)
 		r.closing.Store(true)
-		r.loop.shut()
-		formerLives.end(r.url, wallOf(r.options.Clock()))
+		r.loop.shutDown()
+		recentRuns.end(r.url, wallOf(r.options.Clock()))
 	}()
 	return nil
 }
@@ -210,42 +210,42 @@ func (l *loop) setDomain(domain string) error {
 	return nil
 }
 
-// mostEntries limits the remote addresses that the core caches, and the local addresses that it listens at. The limit
+// maxEntries limits the remote addresses that the core caches, and the local addresses that it listens at. The limit
 // in a browser is 100,000.
-const mostEntries = 1_000_000
+const maxEntries = 1_000_000
 
-// awake creates the core. If before is not nil, the core is restored from the previous run. Otherwise the core is new,
-// and awake returns its initial effects.
-func (l *loop) awake(before *former) ([]engine.Effect, error) {
+// startCore creates the core. If previous is not nil, the core is restored from the previous run. Otherwise the core is
+// new, and startCore returns its initial effects.
+func (l *loop) startCore(previous *previousRun) ([]engine.Effect, error) {
 	var seed [8]byte
 	rand.Read(seed[:]) // never fails
 	o := &l.runtime.options
 	config := engine.Config{
-		Runtime: l.runtime.url, Wall: formerLives.begin(l.runtime.url, o.Clock), Seed: binary.BigEndian.Uint64(seed[:]),
-		Domains: slices.Sorted(maps.Keys(o.Nodes)), Direct: !o.NoDirect, Entries: mostEntries,
+		Runtime: l.runtime.url, Wall: recentRuns.begin(l.runtime.url, o.Clock), Seed: binary.BigEndian.Uint64(seed[:]),
+		Domains: slices.Sorted(maps.Keys(o.Nodes)), Direct: !o.NoDirect, Entries: maxEntries,
 	}
 	now := l.runtime.clock.now()
-	if before != nil {
+	if previous != nil {
 		// The core's clock continues from the stored instant, plus the wall-clock time that has passed since. Nothing
 		// is added if the wall clock was set back.
-		at := before.numbers.now + max(config.Wall, before.numbers.wall) - before.numbers.wall
+		at := previous.numbers.now + max(config.Wall, previous.numbers.wall) - previous.numbers.wall
 		l.clock.begin(now.Add(-milli(engine.Instant(max(at, 1) - 1))))
 		l.trace = newTrace(o.Trace, nil, nil)
 		l.tell(&engine.Restored{Wall: config.Wall, Seed: config.Seed, Domains: config.Domains, Direct: config.Direct})
-		err := l.persistence.restore(before)
-		if err != nil && l.machine != nil {
-			l.machine.Close()
+		err := l.persistence.restore(previous)
+		if err != nil && l.core != nil {
+			l.core.Close()
 		}
 		return nil, err
 	}
-	m, effects, err := o.machine(config)
+	m, effects, err := o.newCore(config)
 	if err != nil {
 		return nil, fmt.Errorf("host: start the core: %w", err)
 	}
-	l.machine = m
+	l.core = m
 	l.trace = newTrace(o.Trace, &config, effects)
 	l.clock.begin(now)
-	if err := l.persistence.keepState(); err != nil {
+	if err := l.persistence.storeState(); err != nil {
 		return nil, errors.Join(&Error{Code: NotStored, Err: err}, m.Close())
 	}
 	return effects, nil
@@ -292,43 +292,43 @@ func (r *Runtime) nodeURL(domain string) string {
 // sendSignal sends a WebRTC signalling message through the node of the peer's domain if the runtime has a transport to
 // that node, and otherwise through the runtime's own node.
 func (r *Runtime) sendSignal(peer address.Address, e message.Envelope) error {
-	n := r.routes.get(peer.Domain(), r.Domain())
+	n := r.nodes.get(peer.Domain(), r.Domain())
 	if n == nil {
 		return &Error{Code: NoMessageNode}
 	}
 	return n.Send(e)
 }
 
-// routes holds the node transports by domain, for goroutines that must not wait for the loop.
-type routes struct {
+// nodeTable holds the node transports by domain, for goroutines that must not wait for the loop.
+type nodeTable struct {
 	mu    sync.Mutex
 	nodes map[string]*stubs.Node
 }
 
-func (r *routes) set(domain string, n *stubs.Node) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.nodes == nil {
-		r.nodes = map[string]*stubs.Node{}
+func (t *nodeTable) set(domain string, n *stubs.Node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes == nil {
+		t.nodes = map[string]*stubs.Node{}
 	}
-	r.nodes[domain] = n
+	t.nodes[domain] = n
 }
 
 // remove deletes the entry for domain, unless another transport has already replaced n.
-func (r *routes) remove(domain string, n *stubs.Node) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.nodes[domain] == n {
-		delete(r.nodes, domain)
+func (t *nodeTable) remove(domain string, n *stubs.Node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes[domain] == n {
+		delete(t.nodes, domain)
 	}
 }
 
 // get returns the transport for domain, or else the one for the fallback domain otherwise, or else nil.
-func (r *routes) get(domain, otherwise string) *stubs.Node {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if n := r.nodes[domain]; n != nil {
+func (t *nodeTable) get(domain, otherwise string) *stubs.Node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.nodes[domain]; n != nil {
 		return n
 	}
-	return r.nodes[otherwise]
+	return t.nodes[otherwise]
 }

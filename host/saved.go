@@ -23,7 +23,7 @@ type saved struct {
 	runtime address.Address
 	numbers savedNumbers
 	posted  []*posted // the messages that are not settled, or whose content the core has not released
-	machine []byte    // the core's snapshot
+	core    []byte    // the core's snapshot
 }
 
 // savedNumbers holds the clock readings and the counters at the time a record was written.
@@ -84,7 +84,7 @@ func (s *saved) snapshot(c *snapshot.Codec) {
 			(*p).snapshotSettled(c)
 		}
 	})
-	snapshotBytes(c, &s.machine)
+	snapshotBytes(c, &s.core)
 }
 
 func snapshotBytes(c *snapshot.Codec, b *[]byte) {
@@ -103,7 +103,7 @@ func (p *posted) snapshot(c *snapshot.Codec) {
 	c.Uint64(&p.request)
 	never := p.event.Wish == engine.WishNever
 	whole := p.content != nil
-	for _, flag := range []*bool{&p.event.Plain, &p.left, &never, &whole} {
+	for _, flag := range []*bool{&p.event.Plain, &p.maybeSent, &never, &whole} {
 		c.Bool(flag)
 	}
 	snapshotBytes(c, &p.content)

@@ -15,7 +15,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// scripted is a machine that answers what a test says, so that the loop is seen with answers that a right machine never gives.
+// scripted is a machine that answers what a test says, so that the loop is seen with answers that a right machine never
+// gives.
 type scripted struct {
 	mu     sync.Mutex
 	told   []engine.Event
@@ -97,7 +98,8 @@ func TestEffectsWithoutSense(t *testing.T) {
 	}
 	r := s.runtime(t, Options{})
 	r.Post(Draft{To: x.String(), Value: "first"})
-	// What the effects of a step say is told in the step after it, and so before that of a message which was posted later.
+	// What the effects of a step say is told in the step after it, and so before that of a message which was posted
+	// later.
 	for _, value := range []string{"second", "third"} {
 		if err := r.Send(testContext(t), x.String(), value); err != nil {
 			t.Error(err)
@@ -208,7 +210,7 @@ func TestCloseWaitsForWhatIsSettledSoon(t *testing.T) {
 		defer close(closed)
 		r.Close()
 	}()
-	r.inbox.put(&takenMessage{delivery: engine.DeliveryTaken{Delivery: msg}})
+	r.inbox.put(&ackMessage{delivery: engine.DeliveryTaken{Delivery: msg}})
 	if _, err := soon.Wait(testContext(t)); err != nil {
 		t.Errorf("soon: %v", err)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// answerTime is the default for Draft.AnswerWithin.
-const answerTime = 15 * time.Second
+// defaultAnswerTimeout is the default for Draft.AnswerWithin.
+const defaultAnswerTimeout = 15 * time.Second
 
 // defaultDeadline is the core's deadline for a message that sets none.
 const defaultDeadline = 30 * time.Second
@@ -66,19 +66,20 @@ type Sent struct {
 	posted  *posted       // the record that contains this Sent; nil if the message was never posted
 	stored  chan struct{} // nil without a store
 
-	// These fields hold the outcome. They are written before over is set, and never afterwards.
+	// These fields hold the outcome. They are written before settled is set, and never afterwards.
 	receipt Receipt
 	answer  *Message
 	err     error
 
-	// over is set once the outcome is known. mu guards done.
-	over atomic.Bool
-	mu   sync.Mutex
-	done chan struct{} // created by the first call of Done
+	// settled is set once the outcome is known. mu guards done.
+	settled atomic.Bool
+	mu      sync.Mutex
+	done    chan struct{} // created by the first call of Done
 }
 
-// ended is a closed channel. It saves an allocation for each message whose outcome is known before Done is called.
-var ended = func() chan struct{} {
+// closedChannel is a closed channel. It saves an allocation for each message whose outcome is known before Done is
+// called.
+var closedChannel = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
@@ -90,8 +91,8 @@ func (s *Sent) Done() <-chan struct{} {
 	defer s.mu.Unlock()
 	switch {
 	case s.done != nil:
-	case s.over.Load():
-		s.done = ended
+	case s.settled.Load():
+		s.done = closedChannel
 	default:
 		s.done = make(chan struct{})
 	}
@@ -102,7 +103,7 @@ func (s *Sent) Done() <-chan struct{} {
 func (s *Sent) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.over.Store(true)
+	s.settled.Store(true)
 	if s.done != nil {
 		close(s.done)
 	}
@@ -124,7 +125,7 @@ func (s *Sent) Result() (Receipt, error) { return s.Wait(context.Background()) }
 // Wait is like Result, but fails when ctx ends: with Cancelled, or with Expired at its deadline. The message may still
 // be delivered.
 func (s *Sent) Wait(ctx context.Context) (Receipt, error) {
-	if s.over.Load() {
+	if s.settled.Load() {
 		return s.receipt, s.err
 	}
 	return s.block(ctx, nil)
@@ -143,7 +144,7 @@ func contextError(ctx context.Context) *Error {
 // failed returns a Sent whose outcome is already err.
 func failed(err error) *Sent {
 	s := &Sent{err: err}
-	s.over.Store(true)
+	s.settled.Store(true)
 	return s
 }
 
@@ -166,18 +167,18 @@ func (r *Runtime) Ask(ctx context.Context, d Draft) (*Message, error) {
 	d = withDeadline(ctx, d)
 	within := d.AnswerWithin
 	if within <= 0 {
-		within = answerTime
+		within = defaultAnswerTimeout
 	}
-	var heard *progress
+	var provisional *progress
 	if d.Progress != nil {
-		heard = newProgress()
+		provisional = newProgress()
 	}
 	s := r.post(d, func(c *message.Content, p *posted) {
 		c.Request = true
 		c.ID = r.lastID.Add(1)
 		p.request = c.ID
 		p.event.Answer = milliseconds(within)
-		p.progress = heard
+		p.progress = provisional
 	})
 	if s.posted == nil {
 		return nil, s.err
@@ -211,20 +212,20 @@ func milliseconds(d time.Duration) uint64 {
 
 // posted is the host's record of an outgoing message. The loop owns the record once it is in the inbox.
 type posted struct {
-	content  []byte // the encoded message; nil once the core has released it
-	event    engine.MessagePosted
-	request  uint64    // the request ID; 0 if the message is not a request
-	progress *progress // provisional responses; nil without Draft.Progress
-	sent     Sent
-	start    time.Time
-	path     Path
-	left     bool  // at least part of the message may have left this runtime
-	fault    error // why the message cannot be sent on the route that the core chose
-	settled  bool
-	kept     bool   // sent.stored has been closed
-	reply    bool   // made by Message.Reply
-	stall    *stall // set if the sender's wait ended early; see stalls
-	watcher  *postWatcher
+	content      []byte // the encoded message; nil once the core has released it
+	event        engine.MessagePosted
+	request      uint64    // the request ID; 0 if the message is not a request
+	progress     *progress // provisional responses; nil without Draft.Progress
+	sent         Sent
+	start        time.Time
+	path         Path
+	maybeSent    bool  // at least part of the message may have left this runtime
+	fault        error // why the message cannot be sent on the route that the core chose
+	settled      bool
+	storedClosed bool   // sent.stored has been closed
+	reply        bool   // made by Message.Reply
+	stall        *stall // set if the sender's wait ended early; see stalls
+	watcher      *postWatcher
 }
 
 // postWatcher holds callbacks that report a message's progress, so that no goroutine has to wait for it. The callbacks
@@ -252,7 +253,7 @@ func (p *posted) notPosted(err error) *Sent {
 
 // finish publishes the outcome.
 func (p *posted) finish() {
-	p.inStore()
+	p.markStored()
 	p.sent.end()
 	if p.watcher != nil {
 		p.watcher.settled(p.sent.err)
@@ -260,15 +261,15 @@ func (p *posted) finish() {
 	if l := p.sent.runtime.loop; p.stall != nil {
 		l.stalls.settled(p)
 		if p.sent.err != nil {
-			l.problem("undelivered message from a listener: " + p.sent.err.Error())
+			l.reportProblem("undelivered message from a listener: " + p.sent.err.Error())
 		}
 	}
 }
 
-// inStore closes the channel of Sent.Stored. It is called when the message is stored, or when it never will be.
-func (p *posted) inStore() {
-	if !p.kept && p.sent.stored != nil {
-		p.kept = true
+// markStored closes the channel of Sent.Stored. It is called when the message is stored, or when it never will be.
+func (p *posted) markStored() {
+	if !p.storedClosed && p.sent.stored != nil {
+		p.storedClosed = true
 		close(p.sent.stored)
 	}
 }
@@ -296,9 +297,9 @@ func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 	}
 	var own, ok bool
 	if o, _ := d.Value.(delivery.Options); o.More {
-		ok = r.inbox.putLate(postInput{p})
+		ok = r.inbox.putDeferred(postInput{p})
 	} else {
-		own, ok = r.inbox.putLone(postInput{p})
+		own, ok = r.inbox.putOrRun(postInput{p})
 	}
 	if !ok {
 		return p.notPosted(&Error{Code: Closed, To: d.To})

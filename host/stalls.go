@@ -34,8 +34,8 @@ type stall struct {
 	gone bool
 }
 
-// patience returns how long a call blocks before the loop first checks it. Any goroutine may call patience.
-func (s *stalls) patience(reply bool) time.Duration {
+// firstCheckDelay returns how long a call blocks before the loop first checks it. Any goroutine may call it.
+func (s *stalls) firstCheckDelay(reply bool) time.Duration {
 	switch {
 	case s.count.Load() == 0:
 		return stallTime
@@ -56,19 +56,19 @@ func (s *stalls) due(l *loop, c *call, backlog bool) bool {
 	if !c.sure || p.request != 0 || !answers || !backlog && !holdsSender {
 		return false
 	}
-	x := s.receivers[p.event.To]
-	if x == nil {
+	stalled := s.receivers[p.event.To]
+	if stalled == nil {
 		// The wait shrinks as more peers stall. Otherwise, many peers that leave together would cost stallTime each.
 		if waited < stallTime/time.Duration(1+len(s.receivers)) {
 			return false
 		}
-		x = &stall{}
+		stalled = &stall{}
 	}
-	if x.gone || x.messages < maxReleased && x.bytes+p.event.Size <= maxReleasedBytes {
+	if stalled.gone || stalled.messages < maxReleased && stalled.bytes+p.event.Size <= maxReleasedBytes {
 		return true
 	}
-	x.gone = s.receiverGone(l, c)
-	return x.gone
+	stalled.gone = s.receiverGone(l, c)
+	return stalled.gone
 }
 
 // receiverGone reports whether the previous route query for c found the receiver unknown or offline. If not, it starts
@@ -120,12 +120,12 @@ func (s *stalls) release(c *call) {
 
 // settled accounts for the outcome of a message that was released early.
 func (s *stalls) settled(p *posted) {
-	x := p.stall
-	x.bytes -= p.event.Size
-	x.gone = x.gone && p.sent.err != nil
-	x.messages--
-	if x.messages == 0 {
-		delete(s.receivers, x.to)
+	stalled := p.stall
+	stalled.bytes -= p.event.Size
+	stalled.gone = stalled.gone && p.sent.err != nil
+	stalled.messages--
+	if stalled.messages == 0 {
+		delete(s.receivers, stalled.to)
 		s.count.Add(-1)
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
-// logged is the maximum number of entries in the log of path changes, and in the log of routing decisions.
-const logged = 256
+// maxLogEntries is the maximum number of entries in the log of path changes, and in the log of routing decisions.
+const maxLogEntries = 256
 
-// remember appends an entry to a log, and drops the oldest entry if the log is full.
-func remember[T any](log []T, entry T) []T {
-	if len(log) == logged {
+// appendToLog appends an entry to a log, and drops the oldest entry if the log is full.
+func appendToLog[T any](log []T, entry T) []T {
+	if len(log) == maxLogEntries {
 		log = slices.Delete(log, 0, 1)
 	}
 	return append(log, entry)
@@ -93,14 +93,14 @@ type pathHistory struct {
 	last  map[uint64]Path // the current path, by session number
 }
 
-func (p *pathHistory) took(e *engine.PathChanged, at time.Time) {
+func (p *pathHistory) add(e *engine.PathChanged, at time.Time) {
 	from, ok := p.last[e.Session]
 	if !ok {
 		from = Relay // every session starts on the relay
 	}
-	if p.last == nil || len(p.last) > logged {
+	if p.last == nil || len(p.last) > maxLogEntries {
 		p.last = map[uint64]Path{}
 	}
 	p.last[e.Session] = Path(e.Path)
-	p.taken = remember(p.taken, PathTaken{At: at, Peer: e.Peer.String(), Session: e.Session, From: from, To: Path(e.Path), Reason: e.Reason})
+	p.taken = appendToLog(p.taken, PathTaken{At: at, Peer: e.Peer.String(), Session: e.Session, From: from, To: Path(e.Path), Reason: e.Reason})
 }

@@ -38,7 +38,8 @@ func TestLayersImportOnlyThePortAndWireFormats(t *testing.T) {
 func TestLoopAndSavedStateNameNoFeature(t *testing.T) {
 	feature := regexp.MustCompile(`(?i)room|stream|queue|topic|consumer|destination`)
 	for _, file := range []string{
-		"loop.go", "effects.go", "outbox.go", "deliveries.go", "restored.go", "saved.go", "former.go", "persistence.go",
+		"loop.go", "effects.go", "outbox.go", "deliveries.go", "restored.go", "saved.go", "previous_run.go",
+		"persistence.go",
 	} {
 		if word := feature.Find(readFile(t, file)); word != nil {
 			t.Errorf("%s names the feature %q", file, word)

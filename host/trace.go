@@ -28,19 +28,19 @@ func newTrace(to io.Writer, c *engine.Config, effects []engine.Effect) *trace {
 		return t
 	}
 	t.buf = wire.AppendOpen(t.buf, *c)
-	t.answered(effects)
+	t.writeEffects(effects)
 	return t
 }
 
-// told buffers the events of a step. They are written by answered or trapped.
-func (t *trace) told(now engine.Instant, events []engine.Event) {
+// addEvents buffers the events of a step. They are written by writeEffects or trapped.
+func (t *trace) addEvents(now engine.Instant, events []engine.Event) {
 	if t != nil {
 		t.buf = wire.AppendFrame(append(t.buf[:0], '\n'), now, events...)
 	}
 }
 
-// answered writes the buffered events, followed by the step's effects.
-func (t *trace) answered(effects []engine.Effect) {
+// writeEffects writes the buffered events, followed by the step's effects.
+func (t *trace) writeEffects(effects []engine.Effect) {
 	if t == nil {
 		return
 	}

@@ -38,7 +38,7 @@ func (in signalInput) apply(l *loop) {
 	s := in.signal
 	switch {
 	case in.err != nil:
-		l.problem(in.err.Error())
+		l.reportProblem(in.err.Error())
 	case s.ForMachine():
 		l.tell(&engine.SignalReceived{Peer: s.Peer, Kind: s.Kind, Attempt: s.Attempt})
 	case s.Kind == "list":
@@ -85,7 +85,7 @@ func (t *transports) handle(in stubInput) {
 	case stubs.Changed:
 		t.changed(in.stub, e)
 	case stubs.Named:
-		t.nodes[in.stub].named[e.Handle] = e.Runtime.String()
+		t.nodes[in.stub].runtimes[e.Handle] = e.Runtime.String()
 		t.loop.tell(&engine.HandleNamed{Stub: in.stub, Handle: e.Handle, Runtime: e.Runtime})
 	case stubs.Noticed:
 		t.loop.tell(&engine.NoticeReceived{Stub: in.stub, Handle: e.Handle, Reason: uint64(e.Reason), Head: e.Head})
@@ -99,15 +99,15 @@ func (t *transports) handle(in stubInput) {
 		t.loop.deliveries.loggedIn(e.User)
 	case stubs.Opened:
 		t.loop.runtime.setLink(t.nodes[in.stub].domain, linkState{open: true})
-		t.named(in.stub, e.ICEServers)
+		t.useICEServers(in.stub, e.ICEServers)
 	case stubs.Renewed:
-		t.named(in.stub, e.ICEServers)
+		t.useICEServers(in.stub, e.ICEServers)
 	case stubs.Granted:
 		t.loop.tell(&engine.RelayGranted{Stub: in.stub, Rate: e.BulkRelay})
 	case stubs.Permitted:
 		t.permits.confirmed(t.nodes[in.stub].domain, e)
 	case stubs.Complained:
-		t.loop.problem(e.Text)
+		t.loop.reportProblem(e.Text)
 	}
 }
 
@@ -127,7 +127,7 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 			sender := origin{user: e.User, encrypted: e.Encrypted || e.Handle == 0} // handle 0 is a direct path (DTLS)
 			in.payload = payload{e.Payload, sender}
 			in.generation = generation
-			if inbox.putWeighed(in, len(e.Head)+len(e.Payload)+64) {
+			if inbox.putReceived(in, len(e.Head)+len(e.Payload)+64) {
 				t.loop.runHere()
 			}
 		case stubs.Received:
@@ -137,7 +137,7 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 				inbox.put(signalInput{in, err})
 				return
 			}
-			if inbox.putWeighed(stubInput{number, e, generation}, len(e.Envelope.Body)+256) {
+			if inbox.putReceived(stubInput{number, e, generation}, len(e.Envelope.Body)+256) {
 				t.loop.runHere()
 			}
 		case stubs.Revoked:
@@ -151,14 +151,14 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 // senderOf returns the URL of the runtime that sent a frame on an open stub.
 func (t *transports) senderOf(frame *engine.FrameReceived) string {
 	if n := t.nodes[frame.Stub]; n != nil {
-		return n.named[frame.Handle]
+		return n.runtimes[frame.Handle]
 	}
 	return t.peers[frame.Stub].peer.String()
 }
 
-// named applies the ICE servers that a node advertises, unless Options.ICEServers is set. Only the runtime's own node
-// is trusted with this, because STUN and TURN servers learn the runtime's IP addresses.
-func (t *transports) named(stub uint64, servers []ICEServer) {
+// useICEServers applies the ICE servers that a node advertises, unless Options.ICEServers is set. Only the runtime's
+// own node is trusted with this, because STUN and TURN servers learn the runtime's IP addresses.
+func (t *transports) useICEServers(stub uint64, servers []ICEServer) {
 	if t.nodes[stub].domain == t.loop.runtime.domain && t.loop.runtime.options.ICEServers == nil {
 		t.p2p.SetICEServers(servers)
 		t.hasICE = len(servers) > 0
@@ -186,7 +186,7 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 			t.loop.claims.lost(number)
 			t.permits.nodeLost(n.domain)
 		}
-		w.tell(NodeChanged{Domain: n.domain, Status: c.Status.String(), Resumed: c.Resumed, Reason: c.Reason, Err: c.Err})
+		w.notify(NodeChanged{Domain: n.domain, Status: c.Status.String(), Resumed: c.Resumed, Reason: c.Reason, Err: c.Err})
 	} else {
 		p := t.peers[number]
 		e := PeerChanged{Peer: p.peer.String(), Status: c.Status.String(), Reason: c.Reason, Err: c.Err}
@@ -199,14 +199,14 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 			p.failed = true
 			e.Failure = p.stub.Failure()
 		}
-		w.tell(e)
+		w.notify(e)
 	}
 	t.loop.tell(&engine.StubChanged{Stub: number, Status: engine.Status(c.Status), Resumed: c.Resumed, Reason: c.Reason})
 }
 
 func (t *transports) answered(a stubs.Answered) {
 	for _, known := range t.loop.claims.answered(a) {
-		t.loop.runtime.watchers.tell(Registered{Address: known.String(), Code: a.Code})
+		t.loop.runtime.watchers.notify(Registered{Address: known.String(), Code: a.Code})
 	}
 	t.loop.tell(&engine.RegistryAnswered{Job: a.Job, Code: a.Code, Runtime: a.Runtime, Sessions: a.Sessions})
 }

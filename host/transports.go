@@ -94,22 +94,22 @@ func (t *transports) peerStubs() (all []*peerStub) {
 }
 
 // explain adds the state of the direct path to an Explanation.
-func (t *transports) explain(e *engine.Explained, x *Explanation) {
+func (t *transports) explain(e *engine.Explained, explanation *Explanation) {
 	if !t.hasICE && !t.loop.runtime.options.NoDirect {
-		x.Warning = noSTUN
+		explanation.Warning = noSTUN
 	}
 	if p := t.peers[e.Stub]; p != nil {
-		x.TURN = p.stub.UsesTURN()
+		explanation.TURN = p.stub.UsesTURN()
 	} else {
-		x.Failure = t.p2p.Failure(e.Peer)
+		explanation.Failure = t.p2p.Failure(e.Peer)
 	}
 }
 
 // nodeStub is the connection to the node of one domain.
 type nodeStub struct {
-	stub   *stubs.Node
-	domain string
-	named  map[uint64]string // runtime URLs by incoming handle
+	stub     *stubs.Node
+	domain   string
+	runtimes map[uint64]string // runtime URLs by incoming handle
 }
 
 // peerStub is a direct connection to a peer, or an attempt to make one.
@@ -130,10 +130,11 @@ func (t *transports) stub(number uint64) stubs.Stub {
 	return nil
 }
 
-// lost reports a Problem for an outgoing frame that was dropped, unless the cause is that the stub is not connected.
-func (t *transports) lost(err error) {
+// reportDropped reports a Problem for an outgoing frame that was dropped, unless the cause is that the stub is not
+// connected.
+func (t *transports) reportDropped(err error) {
 	if !errors.Is(err, stubs.ErrNotLive) {
-		t.loop.problem("dropped an outgoing frame: " + err.Error())
+		t.loop.reportProblem("dropped an outgoing frame: " + err.Error())
 	}
 }
 
@@ -148,8 +149,8 @@ func sendFault(to string, err error) error {
 	return &Error{Code: NoMessageNode, To: to, Err: err}
 }
 
-// carry carries out the effects that concern stubs.
-func (t *transports) carry(effect engine.Effect) {
+// apply carries out the effects that concern stubs.
+func (t *transports) apply(effect engine.Effect) {
 	switch e := effect.(type) {
 	case *engine.DeployNodeStub:
 		t.deployNode(e)
@@ -160,9 +161,9 @@ func (t *transports) carry(effect engine.Effect) {
 	case *engine.CloseStub:
 		t.closeStub(e.Stub)
 	case *engine.DialPeer:
-		t.meet(e.Stub, e.Peer, e.Attempt, t.p2p.Dial)
+		t.startPeer(e.Stub, e.Peer, e.Attempt, t.p2p.Dial)
 	case *engine.AnswerPeer:
-		t.meet(e.Stub, e.Peer, e.Attempt, t.p2p.Answer)
+		t.startPeer(e.Stub, e.Peer, e.Attempt, t.p2p.Answer)
 	case *engine.RestartPeer:
 		// pion gives up the current path when an ICE restart begins, so a restart that cannot be signalled would end
 		// the connection. The core asks again when a node is reachable.
@@ -171,12 +172,12 @@ func (t *transports) carry(effect engine.Effect) {
 		}
 	case *engine.Signal:
 		if err := t.p2p.Signal(e.Peer, e.Kind, e.Attempt, e.Addresses); err != nil {
-			t.loop.problem(fmt.Sprintf("send signal %q to %s: %v", e.Kind, e.Peer, err))
+			t.loop.reportProblem(fmt.Sprintf("send signal %q to %s: %v", e.Kind, e.Peer, err))
 		}
 	case *engine.NameHandle:
 		if n := t.nodes[e.Stub]; n != nil {
 			if err := n.stub.Name(e.Handle, e.Runtime); err != nil {
-				t.lost(err)
+				t.reportDropped(err)
 			}
 		}
 	default:
@@ -187,13 +188,13 @@ func (t *transports) carry(effect engine.Effect) {
 // canSignal reports whether the node that relays signalling messages to the peer is connected.
 func (t *transports) canSignal(peer address.Address) bool {
 	r := t.loop.runtime
-	node := r.routes.get(peer.Domain(), r.domain)
+	node := r.nodes.get(peer.Domain(), r.domain)
 	return node != nil && node.Live()
 }
 
-// meet creates a peer stub with start, which dials or answers. If the stub already exists, it sends its offer or answer
-// again.
-func (t *transports) meet(stub uint64, peer address.Address, attempt uint64, start func(address.Address, uint64, func(stubs.Event)) *p2p.Stub) {
+// startPeer creates a peer stub with start, which dials or answers. If the stub already exists, it sends its offer or
+// answer again.
+func (t *transports) startPeer(stub uint64, peer address.Address, attempt uint64, start func(address.Address, uint64, func(stubs.Event)) *p2p.Stub) {
 	if p := t.peers[stub]; p != nil {
 		p.stub.Repeat()
 		return
@@ -228,7 +229,7 @@ func (t *transports) ask(effect engine.Effect) {
 		stub = e.Stub
 		question = func(n *stubs.Node) error { return n.Unsubscribe(e.Job, e.Addresses) }
 	default:
-		t.loop.problem(fmt.Sprintf("the core requested the unknown effect %T", effect))
+		t.loop.reportProblem(fmt.Sprintf("the core requested the unknown effect %T", effect))
 		return
 	}
 	// A request that cannot be sent needs no answer here. The core learns of the failure from the stub's next event, or
@@ -236,7 +237,7 @@ func (t *transports) ask(effect engine.Effect) {
 	if n := t.nodes[stub]; n != nil {
 		if err := question(n.stub); err != nil {
 			t.loop.claims.lost(stub)
-			t.lost(err)
+			t.reportDropped(err)
 		}
 	}
 }
@@ -261,7 +262,7 @@ func (t *transports) deployNode(e *engine.DeployNodeStub) {
 	}
 	n := stubs.NewNode(config, first)
 	t.nodes[e.Stub] = &nodeStub{n, e.Domain, map[uint64]string{}}
-	t.loop.runtime.routes.set(e.Domain, n)
+	t.loop.runtime.nodes.set(e.Domain, n)
 	n.Connect()
 }
 
@@ -272,7 +273,7 @@ func (t *transports) closeStub(number uint64) {
 		return
 	}
 	if n := t.nodes[number]; n != nil {
-		t.loop.runtime.routes.remove(n.domain, n.stub)
+		t.loop.runtime.nodes.remove(n.domain, n.stub)
 		if t.loop.runtime.links.get(n.domain).open {
 			t.loop.runtime.setLink(n.domain, linkState{})
 		}
@@ -281,16 +282,16 @@ func (t *transports) closeStub(number uint64) {
 	}
 	s.Close()
 	if p := t.peers[number]; p != nil {
-		t.abandoned(p)
+		t.reportAbandoned(p)
 		t.permits.closed(number, p.peer)
 		delete(t.peers, number)
 	}
 	t.draining.Go(func() { <-s.Done() })
 }
 
-// abandoned emits a PeerChanged event for a connection attempt that the core gave up. The stub is closed by then, so it
-// cannot report the failure itself.
-func (t *transports) abandoned(p *peerStub) {
+// reportAbandoned emits a PeerChanged event for a connection attempt that the core gave up. The stub is closed by then,
+// so it cannot report the failure itself.
+func (t *transports) reportAbandoned(p *peerStub) {
 	failure := p.stub.Failure()
 	if failure == nil || p.failed {
 		return
@@ -299,7 +300,7 @@ func (t *transports) abandoned(p *peerStub) {
 	if failure.Cause == "refused" {
 		e.Reason = "refused"
 	}
-	t.loop.runtime.watchers.tell(e)
+	t.loop.runtime.watchers.notify(e)
 }
 
 func (t *transports) probeNodes() {
@@ -347,7 +348,7 @@ func (t *transports) transmit(e *engine.Transmit) {
 	for _, part := range e.Parts {
 		slice := t.loop.outbox.slice(part, path)
 		if slice == nil {
-			t.loop.problem(fmt.Sprintf("message %d has no bytes %d+%d", part.Msg, part.Offset, part.Length))
+			t.loop.reportProblem(fmt.Sprintf("message %d has no bytes %d+%d", part.Msg, part.Offset, part.Length))
 			return
 		}
 		t.pieces = append(t.pieces, slice)
@@ -359,7 +360,7 @@ func (t *transports) transmit(e *engine.Transmit) {
 	// The core is not told of this error. A stub that is disconnected or full reports that in its own event, and the
 	// session retransmits, possibly on another path.
 	if err := s.Transmit(e.Handle, t.pieces...); err != nil {
-		t.lost(err)
+		t.reportDropped(err)
 	}
 	clear(t.pieces)
 }

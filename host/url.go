@@ -90,9 +90,9 @@ func (o *Options) homeURL(given string) (*url.URL, error) {
 	return u, nil
 }
 
-// belongs reports whether the node at u may claim to serve domain. The runtime sends a node a signed proof of its
+// mayServe reports whether the node at u may claim to serve domain. The runtime sends a node a signed proof of its
 // identity for that domain, so a node that claimed a foreign domain could replay the proof to that domain's node.
-func belongs(domain string, u *url.URL) bool {
+func mayServe(domain string, u *url.URL) bool {
 	host := strings.ToLower(u.Hostname())
 	return domain == strings.ToLower(u.Host) || domain == host || strings.HasSuffix(host, "."+domain) || anyDomain(host)
 }

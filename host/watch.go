@@ -100,8 +100,8 @@ type watchers struct {
 	warned sync.Map // the keys of warnOnce
 }
 
-// tell sends an event to all readers. It never blocks: a reader whose buffer is full misses the event.
-func (w *watchers) tell(e Event) {
+// notify sends an event to all readers. It never blocks: a reader whose buffer is full misses the event.
+func (w *watchers) notify(e Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for c := range w.list {
@@ -115,7 +115,7 @@ func (w *watchers) tell(e Event) {
 // warnOnce reports a Problem, unless one with this key was reported before.
 func (w *watchers) warnOnce(key, text string) {
 	if _, again := w.warned.LoadOrStore(key, true); !again {
-		w.tell(Problem{Text: text})
+		w.notify(Problem{Text: text})
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 func TestShelf(t *testing.T) {
-	var s shelf[uint64]
+	var s sparseArray[uint64]
 	put := map[uint64]*uint64{}
 	source := rand.New(rand.NewPCG(1, 2))
 	number := uint64(0)
@@ -29,16 +29,16 @@ func TestShelf(t *testing.T) {
 		}
 	}
 	var want []uint64
-	for n, thing := range put {
-		if s.get(n) != thing {
+	for n, entry := range put {
+		if s.get(n) != entry {
 			t.Fatalf("number %d is not there", n)
 		}
 		want = append(want, n)
 	}
 	slices.Sort(want)
 	var got []uint64
-	for _, thing := range s.all() {
-		got = append(got, *thing)
+	for _, entry := range s.all() {
+		got = append(got, *entry)
 	}
 	if len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("%d things in order, not %d", len(got), len(want))
@@ -46,7 +46,7 @@ func TestShelf(t *testing.T) {
 	for _, n := range want {
 		s.drop(n)
 	}
-	if len(s.boards) > 0 || s.get(want[0]) != nil {
+	if len(s.pages) > 0 || s.get(want[0]) != nil {
 		t.Error("an empty board is kept")
 	}
 }

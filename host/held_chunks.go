@@ -52,12 +52,12 @@ func (f *frames) clear() {
 	f.payloads = f.payloads[:0]
 }
 
-// held stores received chunks until their message is delivered or dropped. The core limits how many there are.
-type held struct {
+// heldChunks stores received chunks until their message is delivered or dropped. The core limits how many there are.
+type heldChunks struct {
 	// latest has the newest chunks in order of arrival. It is a fast path: most chunks are delivered in order in the
 	// step in which they arrive, and so never enter the map.
 	latest []chunk
-	gone   int                           // how many of latest were already taken
+	taken  int                           // how many of latest were already taken
 	chunks map[uint64]map[uint64]payload // by session and number
 }
 
@@ -67,26 +67,26 @@ type chunk struct {
 	payload
 }
 
-func (h *held) keep(session, number uint64, p payload) {
+func (h *heldChunks) keep(session, number uint64, p payload) {
 	h.latest = append(h.latest, chunk{session, number, p})
 }
 
 // next removes and returns the given chunk if it is the first one remaining in latest.
-func (h *held) next(session, number uint64) (payload, bool) {
-	if h.gone == len(h.latest) || h.latest[h.gone].session != session || h.latest[h.gone].number != number {
+func (h *heldChunks) next(session, number uint64) (payload, bool) {
+	if h.taken == len(h.latest) || h.latest[h.taken].session != session || h.latest[h.taken].number != number {
 		return payload{}, false
 	}
-	p := h.latest[h.gone].payload
-	h.gone++
-	if h.gone == len(h.latest) {
-		h.settle()
+	p := h.latest[h.taken].payload
+	h.taken++
+	if h.taken == len(h.latest) {
+		h.moveToMap()
 	}
 	return p, true
 }
 
-// settle moves the remaining chunks from latest to the map.
-func (h *held) settle() {
-	for _, c := range h.latest[h.gone:] {
+// moveToMap moves the remaining chunks from latest to the map.
+func (h *heldChunks) moveToMap() {
+	for _, c := range h.latest[h.taken:] {
 		chunks := h.chunks[c.session]
 		if chunks == nil {
 			chunks = map[uint64]payload{}
@@ -99,13 +99,13 @@ func (h *held) settle() {
 	}
 	clear(h.latest)
 	h.latest = h.latest[:0]
-	h.gone = 0
+	h.taken = 0
 }
 
 // drop frees a session's chunks from first to last, inclusive. It iterates over the range or the map, whichever is
 // smaller.
-func (h *held) drop(session, first, last uint64) {
-	h.settle()
+func (h *heldChunks) drop(session, first, last uint64) {
+	h.moveToMap()
 	chunks := h.chunks[session]
 	if last-first >= uint64(len(chunks)) {
 		for n := range chunks {
@@ -125,32 +125,32 @@ func (h *held) drop(session, first, last uint64) {
 
 // take removes the chunks from first to last and joins them into one message. A single chunk is not copied. The message
 // counts as encrypted only if all of its chunks were.
-func (h *held) take(session, first, last uint64) (payload, error) {
+func (h *heldChunks) take(session, first, last uint64) (payload, error) {
 	if first == last {
-		if c, ok := h.next(session, first); ok {
-			return c, nil
+		if part, ok := h.next(session, first); ok {
+			return part, nil
 		}
 	}
-	h.settle()
+	h.moveToMap()
 	if last < first {
 		return payload{}, fmt.Errorf("invalid chunk range %d to %d in session %d", first, last, session)
 	}
 	chunks := h.chunks[session]
 	defer h.drop(session, first, last)
 	if first == last {
-		if c, ok := chunks[first]; ok {
-			return c, nil
+		if part, ok := chunks[first]; ok {
+			return part, nil
 		}
 	}
 	size := 0
 	sender := chunks[last].origin
 	for n := first; n <= last; n++ {
-		c, ok := chunks[n]
+		part, ok := chunks[n]
 		if !ok {
 			return payload{}, fmt.Errorf("chunk %d of session %d is missing", n, session)
 		}
-		size += len(c.bytes)
-		sender.encrypted = sender.encrypted && c.encrypted
+		size += len(part.bytes)
+		sender.encrypted = sender.encrypted && part.encrypted
 	}
 	whole := make([]byte, 0, size)
 	for n := first; n <= last; n++ {

@@ -13,13 +13,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 
-// moreIDs is added to the last stored ID on restore. The previous run may have assigned IDs after it stored its last
+// idReserve is added to the last stored ID on restore. The previous run may have assigned IDs after it stored its last
 // step, but fewer than this.
-const moreIDs = 1 << 20
+const idReserve = 1 << 20
 
-// former is the stored state of a runtime's previous run: a snapshot and the journal after it. A nil *former means that
-// there was no previous run.
-type former struct {
+// previousRun is the stored state of a runtime's previous run: a snapshot and the journal after it. A nil *previousRun
+// means that there was no previous run.
+type previousRun struct {
 	*saved
 	steps []savedStep
 	torn  int64 // bytes of an incomplete last record, which were discarded
@@ -31,7 +31,7 @@ const keyFile = "key.pem"
 
 // openStore opens Options.Store and reads the previous run's state. It fills in Key and Domain from the store if they
 // are not set. Without a store, all results are nil.
-func (o *Options) openStore() (*persistence, *former, error) {
+func (o *Options) openStore() (*persistence, *previousRun, error) {
 	if o.Store == "" {
 		return nil, nil, nil
 	}
@@ -39,19 +39,19 @@ func (o *Options) openStore() (*persistence, *former, error) {
 	if err != nil {
 		return nil, nil, cannotOpen(o.Store, err)
 	}
-	f, err := readFormer(state)
+	previous, err := readPreviousRun(state)
 	if err != nil {
 		s.Close()
 		return nil, nil, cannotRestore(o.Store, err)
 	}
-	if err := o.adoptIdentity(f); err != nil {
+	if err := o.adoptIdentity(previous); err != nil {
 		s.Close()
 		return nil, nil, &Error{Code: NotStored, Err: fmt.Errorf("%s: %w", o.Store, err)}
 	}
-	return newPersistence(s), f, nil
+	return newPersistence(s), previous, nil
 }
 
-func readFormer(state store.State) (*former, error) {
+func readPreviousRun(state store.State) (*previousRun, error) {
 	if state.Base == nil {
 		return nil, nil
 	}
@@ -59,22 +59,22 @@ func readFormer(state store.State) (*former, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &former{saved: base, torn: state.Torn, lost: state.Lost}
+	previous := &previousRun{saved: base, torn: state.Torn, lost: state.Lost}
 	for _, b := range state.Records {
-		s, err := readStep(b, f.version)
+		s, err := readStep(b, previous.version)
 		if err != nil {
 			return nil, err
 		}
-		f.steps = append(f.steps, s)
-		f.numbers = s.numbers
+		previous.steps = append(previous.steps, s)
+		previous.numbers = s.numbers
 	}
-	return f, nil
+	return previous, nil
 }
 
 // adoptIdentity fills in the key and the domain from the store. Only a store without state gets a new key.
-func (o *Options) adoptIdentity(f *former) (err error) {
+func (o *Options) adoptIdentity(previous *previousRun) (err error) {
 	path := filepath.Join(o.Store, keyFile)
-	if f == nil {
+	if previous == nil {
 		if o.Key == nil {
 			o.Key, err = identity.LoadOrNew(path)
 		}
@@ -82,28 +82,28 @@ func (o *Options) adoptIdentity(f *former) (err error) {
 	}
 	if o.Key == nil {
 		if o.Key, err = identity.Load(path); err != nil {
-			return fmt.Errorf("the store needs the key of %s: %w", f.runtime, err)
+			return fmt.Errorf("the store needs the key of %s: %w", previous.runtime, err)
 		}
 	}
-	if f.runtime.ID() != o.Key.ID() {
-		return fmt.Errorf("the store belongs to %s, which has another key: use that key, or another directory", f.runtime)
+	if previous.runtime.ID() != o.Key.ID() {
+		return fmt.Errorf("the store belongs to %s, which has another key: use that key, or another directory", previous.runtime)
 	}
 	if o.Domain == "" {
-		o.Domain = f.runtime.Domain()
+		o.Domain = previous.runtime.Domain()
 	}
 	return nil
 }
 
-func (f *former) journal() replay.Journal {
-	j := replay.Journal{Snapshot: f.machine, Unchecked: f.version == 1}
-	for _, s := range f.steps {
+func (previous *previousRun) journal() replay.Journal {
+	j := replay.Journal{Snapshot: previous.core, Unchecked: previous.version == 1}
+	for _, s := range previous.steps {
 		j.Steps = append(j.Steps, replay.Step{Frame: s.frame, Checksum: s.checksum})
 	}
 	return j
 }
 
-// restored creates a core from a snapshot.
-func (o *Options) restored(snapshot []byte) (machine.Machine, error) {
+// restoreCore creates a core from a snapshot.
+func (o *Options) restoreCore(snapshot []byte) (machine.Machine, error) {
 	if o.Module != nil {
 		return machine.RestoreModule(o.Module, snapshot, machine.Options{CacheDir: o.ModuleCache})
 	}
@@ -112,24 +112,24 @@ func (o *Options) restored(snapshot []byte) (machine.Machine, error) {
 
 // restore applies the journal to the outbox. The previous run carried out the effects of every step except,
 // possibly, the last, so the outcomes of that step are reported again.
-func (o *outbox) restore(f *former, effectsByStep [][]byte) error {
-	for _, p := range f.posted {
-		o.remember(p)
+func (o *outbox) restore(previous *previousRun, effectsByStep [][]byte) error {
+	for _, p := range previous.posted {
+		o.addRestored(p)
 		if p.settled {
 			o.done(p)
 		}
 	}
 	var d wire.Decoder
 	o.runtime.restored = restoredOf(o.unsettled(), o.runtime.layers)
-	for i, step := range f.steps {
+	for i, step := range previous.steps {
 		_, events, err := step.events(&d)
 		if err == nil {
-			err = o.relearn(&step, events)
+			err = o.replayEvents(&step, events)
 		}
 		if err != nil {
 			return err
 		}
-		last := i == len(f.steps)-1
+		last := i == len(previous.steps)-1
 		if last {
 			o.runtime.restored = restoredOf(o.unsettled(), o.runtime.layers)
 		}
@@ -138,15 +138,15 @@ func (o *outbox) restore(f *former, effectsByStep [][]byte) error {
 			return fmt.Errorf("journal step %d: %w", i+1, err)
 		}
 		for _, e := range effects {
-			o.relive(e, last)
+			o.replayEffect(e, last)
 		}
 	}
 	return nil
 }
 
-// relearn replays the events of a stored step on the outbox: it adds the posted messages and settles the answered
+// replayEvents replays the events of a stored step on the outbox: it adds the posted messages and settles the answered
 // requests.
-func (o *outbox) relearn(s *savedStep, events []engine.Event) error {
+func (o *outbox) replayEvents(s *savedStep, events []engine.Event) error {
 	contents := s.contents
 	for _, e := range events {
 		switch e := e.(type) {
@@ -157,7 +157,7 @@ func (o *outbox) relearn(s *savedStep, events []engine.Event) error {
 			p := &posted{event: *e, content: contents[0]}
 			contents = contents[1:]
 			p.request = requestOf(p.content)
-			o.remember(p)
+			o.addRestored(p)
 		case *engine.AnswerReceived:
 			if p := o.posted.get(e.Msg); p != nil && !p.settled && !e.More {
 				o.done(p)
@@ -167,19 +167,19 @@ func (o *outbox) relearn(s *savedStep, events []engine.Event) error {
 	return nil
 }
 
-// relive replays an effect of the previous run on the outbox, without sending anything. last says whether the effect
-// belongs to the journal's last step.
-func (o *outbox) relive(effect engine.Effect, last bool) {
+// replayEffect replays an effect of the previous run on the outbox, without sending anything. last says whether the
+// effect belongs to the journal's last step.
+func (o *outbox) replayEffect(effect engine.Effect, last bool) {
 	switch e := effect.(type) {
 	case *engine.Settle:
 		o.settle(e)
 	case *engine.GiveUpAnswer:
-		o.giveUp(e.Msg)
+		o.failUnanswered(e.Msg)
 	case *engine.Release:
 		o.release(e.Msg)
 	case *engine.Transmit:
 		for _, part := range e.Parts {
-			o.leaves(part.Msg, Relay)
+			o.markSent(part.Msg, Relay)
 		}
 	case *engine.Forward:
 		envelope, ok := o.plain(e.Msg, o.runtime.newID)

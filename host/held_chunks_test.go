@@ -8,14 +8,14 @@ import (
 )
 
 func TestHeldChunks(t *testing.T) {
-	var h held
+	var h heldChunks
 	for n, c := range []string{"", "a", "bc", "def"} {
 		h.keep(1, uint64(n), payload{bytes: []byte(c)})
 	}
 	if _, err := h.take(1, 1, 4); err == nil {
 		t.Error("a chunk that is not here was taken")
 	}
-	h.settle()
+	h.moveToMap()
 	if len(h.chunks[1]) != 1 {
 		t.Errorf("%d chunks are left of a message that can not be read", len(h.chunks[1]))
 	}
@@ -37,7 +37,7 @@ func TestHeldChunks(t *testing.T) {
 
 // What comes in order is taken in order, from wherever it lies.
 func TestHeldChunksInTurn(t *testing.T) {
-	var h held
+	var h heldChunks
 	for n := range uint64(6) {
 		h.keep(1, n, payload{bytes: []byte{byte(n)}})
 	}
