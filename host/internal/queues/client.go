@@ -32,60 +32,60 @@ type Client struct {
 
 // New returns a client, which opens its endpoint on first use.
 func New(port layer.Port) *Client {
-	x := &Client{port: port}
-	x.consuming, x.stopConsuming = context.WithCancel(context.Background())
-	x.endpoint = sync.OnceValues(func() (layer.Endpoint, error) {
+	cl := &Client{port: port}
+	cl.consuming, cl.stopConsuming = context.WithCancel(context.Background())
+	cl.endpoint = sync.OnceValues(func() (layer.Endpoint, error) {
 		e, err := port.Open(port.Self().Runtime + "/destinations")
 		if err == nil {
 			e.Listen(func(*layer.Incoming) {})
 		}
 		return e, err
 	})
-	return x
+	return cl
 }
 
-func (x *Client) service() string { return "hyperty://" + x.port.Self().Domain + "/destinations" }
+func (cl *Client) service() string { return "hyperty://" + cl.port.Self().Domain + "/destinations" }
 
 // awaitLogin returns an error if the node keeps refusing the runtime's tokens. Without this check, a request would wait
 // until its deadline.
-func (x *Client) awaitLogin(ctx context.Context) error {
-	if node := x.port.Node(); node.Connected || !node.Renewable {
+func (cl *Client) awaitLogin(ctx context.Context) error {
+	if node := cl.port.Node(); node.Connected || !node.Renewable {
 		return nil
 	}
-	ctx, cancel := x.port.WithDeadline(ctx)
+	ctx, cancel := cl.port.WithDeadline(ctx)
 	defer cancel()
-	if err := x.port.Ready(ctx); !x.port.Node().Connected { // queues work even if the runtime's name is refused
+	if err := cl.port.Ready(ctx); !cl.port.Node().Connected { // queues work even if the runtime's name is refused
 		return err
 	}
 	return nil
 }
 
-// Send enqueues a message. It sets q.ID to a random value, so that the node can deduplicate retries.
-func (x *Client) Send(ctx context.Context, q *message.DestinationRequest, body []byte) error {
-	q.ID = rand.Text()
-	_, err := x.Ask(ctx, q, body)
+// Send enqueues a message. It sets request.ID to a random value, so that the node can deduplicate retries.
+func (cl *Client) Send(ctx context.Context, request *message.DestinationRequest, body []byte) error {
+	request.ID = rand.Text()
+	_, err := cl.Ask(ctx, request, body)
 	return err
 }
 
 // Temporary creates a queue that ends with this runtime, and returns its name.
-func (x *Client) Temporary(ctx context.Context) (string, error) {
-	if err := x.awaitLogin(ctx); err != nil {
+func (cl *Client) Temporary(ctx context.Context) (string, error) {
+	if err := cl.awaitLogin(ctx); err != nil {
 		return "", err
 	}
-	x.holds.Store(true)
-	q := &message.DestinationRequest{Do: "temporary", At: address.Anycast.String(), Life: x.port.Self().Run}
-	answer, err := x.Ask(ctx, q, nil)
+	cl.holds.Store(true)
+	request := &message.DestinationRequest{Do: "temporary", At: address.Anycast.String(), Life: cl.port.Self().Run}
+	answer, err := cl.Ask(ctx, request, nil)
 	return answer.At, err
 }
 
 // Browse yields the waiting messages of a queue, page by page. An error ends the sequence.
-func (x *Client) Browse(ctx context.Context, at, selector string) iter.Seq2[*message.QueuedMessage, error] {
+func (cl *Client) Browse(ctx context.Context, at, selector string) iter.Seq2[*message.QueuedMessage, error] {
 	return func(yield func(*message.QueuedMessage, error) bool) {
-		for q := (message.DestinationRequest{Do: "browse", At: at, Selector: selector}); ; {
+		for request := (message.DestinationRequest{Do: "browse", At: at, Selector: selector}); ; {
 			var page message.DestinationAnswer
-			err := layer.WithFreshLogin(ctx, x.port, func() (err error) {
-				if err = x.awaitLogin(ctx); err == nil {
-					page, err = x.Ask(ctx, &q, nil)
+			err := layer.WithFreshLogin(ctx, cl.port, func() (err error) {
+				if err = cl.awaitLogin(ctx); err == nil {
+					page, err = cl.Ask(ctx, &request, nil)
 				}
 				return err
 			})
@@ -100,28 +100,28 @@ func (x *Client) Browse(ctx context.Context, at, selector string) iter.Seq2[*mes
 					return
 				}
 			}
-			q.Position = page.Position
+			request.Position = page.Position
 		}
 	}
 }
 
 // outgoing encodes a request. The client's endpoint must already be open.
-func (x *Client) outgoing(q *message.DestinationRequest, body []byte) layer.Outgoing {
-	from, _ := x.endpoint()
-	head, _ := json.Marshal(q) // it has only strings, integers and booleans
+func (cl *Client) outgoing(request *message.DestinationRequest, body []byte) layer.Outgoing {
+	from, _ := cl.endpoint()
+	head, _ := json.Marshal(request) // it has only strings, integers and booleans
 	content := append(append(head, '\n'), body...)
-	return layer.Outgoing{From: from.Address(), To: x.service(), RelayOnly: true, Body: content}
+	return layer.Outgoing{From: from.Address(), To: cl.service(), RelayOnly: true, Body: content}
 }
 
 // acknowledge sends an accept or return request, and retries until it is delivered or the runtime stops. Retrying is
 // necessary because the node holds an unsettled delivery for as long as this runtime lives. The caller must have
 // incremented x.acks.
-func (x *Client) acknowledge(m layer.Outgoing) {
-	x.port.Send(m, func(err error) {
+func (cl *Client) acknowledge(m layer.Outgoing) {
+	cl.port.Send(m, func(err error) {
 		if err == nil {
-			x.work.Update(func() { x.acks-- })
+			cl.work.Update(func() { cl.acks-- })
 		} else if code := layer.ErrorOf(err).Code; code != layer.Closed && code != layer.Superseded {
-			x.port.After(retryDelay, func() { x.acknowledge(m) })
+			cl.port.After(retryDelay, func() { cl.acknowledge(m) })
 		}
 	})
 }
@@ -134,39 +134,39 @@ func (*Client) Receive(_ *layer.Incoming, done func(bool)) { done(true) }
 
 // Flush stops starting handlers, and waits for the requests and acknowledgements in flight. It first gives running
 // handlers layer.Grace to finish, because a handler often triggers the close just before it returns.
-func (x *Client) Flush(ctx context.Context) error {
-	x.stopConsuming()
+func (cl *Client) Flush(ctx context.Context) error {
+	cl.stopConsuming()
 	grace, cancel := context.WithTimeout(ctx, layer.Grace)
 	defer cancel()
-	x.work.Await(grace, func() bool { return x.handlers == 0 })
-	x.work.Update(func() { x.closed = true })
+	cl.work.Await(grace, func() bool { return cl.handlers == 0 })
+	cl.work.Update(func() { cl.closed = true })
 	missing := 0
 	pending := 0
-	x.work.Await(ctx, func() bool {
-		if x.acks+x.requests < pending {
-			x.port.Flushes().Progressed()
+	cl.work.Await(ctx, func() bool {
+		if cl.acks+cl.requests < pending {
+			cl.port.Flushes().Progressed()
 		}
-		missing = x.acks
-		pending = x.acks + x.requests
+		missing = cl.acks
+		pending = cl.acks + cl.requests
 		return pending == 0
 	})
 	if missing == 0 {
 		return nil // the caller of an unanswered request gets an error itself
 	}
 	what := fmt.Sprintf("%d acknowledgements, so their messages will come again", missing)
-	return layer.Undelivered(ctx, x.port, x.service(), what)
+	return layer.Undelivered(ctx, cl.port, cl.service(), what)
 }
 
 // Leave asks the node to release this runtime's consumers and temporary queues immediately.
-func (x *Client) Leave(ctx context.Context) {
-	if !x.holds.Load() || !x.port.Node().Connected {
+func (cl *Client) Leave(ctx context.Context) {
+	if !cl.holds.Load() || !cl.port.Node().Connected {
 		return
 	}
-	if _, err := x.endpoint(); err == nil {
-		q := &message.DestinationRequest{Do: "leave", Life: x.port.Self().Run}
-		_, _ = x.port.Request(ctx, x.outgoing(q, nil))() // on failure, the node releases them once the runtime is gone
+	if _, err := cl.endpoint(); err == nil {
+		request := &message.DestinationRequest{Do: "leave", Life: cl.port.Self().Run}
+		_, _ = cl.port.Request(ctx, cl.outgoing(request, nil))() // on failure, the node releases them once the runtime is gone
 	}
 }
 
 // Stop ends all consumers.
-func (x *Client) Stop(*layer.Error) { x.stopConsuming() }
+func (cl *Client) Stop(*layer.Error) { cl.stopConsuming() }

@@ -54,33 +54,33 @@ type Consumer struct {
 }
 
 // Consume creates a consumer on the node, and starts to handle its messages.
-func (x *Client) Consume(ctx context.Context, at address.Destination, handler Handler, o Options) (*Consumer, error) {
+func (cl *Client) Consume(ctx context.Context, at address.Destination, handler Handler, o Options) (*Consumer, error) {
 	if o.Credit == 0 && o.Concurrency > defaultCredit {
 		o.Credit = o.Concurrency
 	}
-	if err := x.awaitLogin(ctx); err != nil {
+	if err := cl.awaitLogin(ctx); err != nil {
 		return nil, err
 	}
-	from, err := x.endpoint()
+	from, err := cl.endpoint()
 	if err != nil {
 		return nil, err
 	}
 	c := &Consumer{
-		client: x, handler: handler, durable: o.Durable, running: map[uint64]bool{},
+		client: cl, handler: handler, durable: o.Durable, running: map[uint64]bool{},
 		shared: at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
 	}
 	// The run is part of the address so that deliveries for a previous run do not reach this one.
-	name := x.port.Self().Run + "/" + strconv.FormatUint(x.consumers.Add(1), 10)
-	if c.endpoint, err = x.port.Open(from.Address() + "/" + name); err != nil {
+	name := cl.port.Self().Run + "/" + strconv.FormatUint(cl.consumers.Add(1), 10)
+	if c.endpoint, err = cl.port.Open(from.Address() + "/" + name); err != nil {
 		return nil, err
 	}
-	x.holds.Store(true)
-	c.lease = newLease(x.port, func(ctx context.Context) (message.DestinationAnswer, error) {
+	cl.holds.Store(true)
+	c.lease = newLease(cl.port, func(ctx context.Context) (message.DestinationAnswer, error) {
 		return c.attach(ctx, at, o)
 	})
-	if err := layer.WithFreshLogin(ctx, x.port, func() error { return c.lease.renew(ctx) }); err != nil {
+	if err := layer.WithFreshLogin(ctx, cl.port, func() error { return c.lease.renew(ctx) }); err != nil {
 		if layer.ErrorOf(err).Maybe {
-			x.port.Send(x.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil), func(error) {})
+			cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil), func(error) {})
 		}
 		c.endpoint.Close()
 		return nil, err
@@ -100,16 +100,16 @@ func (c *Consumer) Address() string { return c.endpoint.Address() }
 // attach creates the consumer on the node, or renews its lease if it already exists.
 func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options) (message.DestinationAnswer, error) {
 	for {
-		q := &message.DestinationRequest{
+		request := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 		}
 		if o.Selector != "" {
-			q.Do = message.ConsumeExtended
-			q.Selector = o.Selector
+			request.Do = message.ConsumeExtended
+			request.Selector = o.Selector
 		}
-		answer, err := c.client.Ask(ctx, q, nil)
-		if q.To == c.endpoint.Address() { // the address changes if the runtime guessed its domain wrong
+		answer, err := c.client.Ask(ctx, request, nil)
+		if request.To == c.endpoint.Address() { // the address changes if the runtime guessed its domain wrong
 			return answer, err
 		}
 	}
@@ -160,16 +160,16 @@ func (c *Consumer) receive(m *layer.Incoming) {
 // handle runs the handler, and then accepts or returns the delivery. err is the error from decoding the delivery; if it
 // is not nil, the delivery is returned without running the handler.
 func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
-	x := c.client
+	cl := c.client
 	if c.returns.skips(head) {
 		return
 	}
 	if c.shared && !c.lease.covers(c.ctx, head.Epoch) || !c.begin(head.Delivery) {
 		return // the node requeues the message
 	}
-	defer x.work.Update(func() {
+	defer cl.work.Update(func() {
 		delete(c.running, head.Delivery)
-		x.handlers--
+		cl.handlers--
 	})
 	if err == nil {
 		err = c.handler(head, body)
@@ -180,20 +180,20 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 		outcome.Do = "return"
 		outcome.Reason = fmt.Sprintf("%.256v", err)
 	}
-	x.work.Update(func() { x.acks++ })
-	x.acknowledge(x.outgoing(&outcome, nil))
+	cl.work.Update(func() { cl.acks++ })
+	cl.acknowledge(cl.outgoing(&outcome, nil))
 }
 
 // begin reports whether a handler may start, and if so records the delivery as running.
 func (c *Consumer) begin(delivery uint64) bool {
-	x := c.client
-	x.work.Lock()
-	defer x.work.Unlock()
-	if c.ctx.Err() != nil || x.consuming.Err() != nil {
+	cl := c.client
+	cl.work.Lock()
+	defer cl.work.Unlock()
+	if c.ctx.Err() != nil || cl.consuming.Err() != nil {
 		return false
 	}
 	c.running[delivery] = true
-	x.handlers++
+	cl.handlers++
 	return true
 }
 
@@ -217,12 +217,12 @@ func (c *Consumer) Close(ctx context.Context, forget bool) (err error) {
 	c.closed.Do(func() {
 		c.closing.Store(true)
 		c.stop()
-		q := &message.DestinationRequest{Do: "close", To: c.endpoint.Address(), Delivery: c.lastRunning(ctx)}
+		request := &message.DestinationRequest{Do: "close", To: c.endpoint.Address(), Delivery: c.lastRunning(ctx)}
 		if forget {
-			q.Durable = c.durable
+			request.Durable = c.durable
 		}
 		defer c.lease.lock()() // a renewal that came later would recreate the consumer
-		_, err = c.client.Ask(ctx, q, nil)
+		_, err = c.client.Ask(ctx, request, nil)
 		c.endpoint.Close()
 	})
 	return err

@@ -37,44 +37,44 @@ var newerOperations = map[string]string{
 }
 
 // Ask makes a request, and repeats it if the node has restarted.
-func (x *Client) Ask(
-	ctx context.Context, q *message.DestinationRequest, body []byte,
+func (cl *Client) Ask(
+	ctx context.Context, request *message.DestinationRequest, body []byte,
 ) (message.DestinationAnswer, error) {
 	var answer message.DestinationAnswer
-	if _, err := x.endpoint(); err != nil {
+	if _, err := cl.endpoint(); err != nil {
 		return answer, err
 	}
 	closed := false
-	x.work.Update(func() {
-		closed = x.closed
-		x.requests++
+	cl.work.Update(func() {
+		closed = cl.closed
+		cl.requests++
 	})
-	defer x.work.Update(func() { x.requests-- })
+	defer cl.work.Update(func() { cl.requests-- })
 	if closed {
-		return answer, &layer.Error{Code: layer.Closed, To: q.At}
+		return answer, &layer.Error{Code: layer.Closed, To: request.At}
 	}
-	ctx, cancel := x.port.WithDeadline(ctx) // one deadline for all tries
+	ctx, cancel := cl.port.WithDeadline(ctx) // one deadline for all tries
 	defer cancel()
-	m := x.outgoing(q, body)
+	m := cl.outgoing(request, body)
 	maybe := false
-	err := layer.Retry(ctx, x.port, func() error {
-		reply, err := x.try(ctx, m, q.At)
+	err := layer.Retry(ctx, cl.port, func() error {
+		reply, err := cl.try(ctx, m, request.At)
 		if err == nil {
-			x.answered.Store(true)
+			cl.answered.Store(true)
 			return json.Unmarshal(reply.Body, &answer)
 		}
-		failed := explain(q, *layer.ErrorOf(err))
+		failed := explain(request, *layer.ErrorOf(err))
 		maybe = maybe || failed.Maybe
 		failed.Maybe = maybe
 		return failed
-	}, x.pause)
+	}, cl.pause)
 	return answer, err
 }
 
 // pause returns the delay before retrying after an error that may be due to a restart or failover of the node. It
 // returns 0 if the error is final.
-func (x *Client) pause(e *layer.Error, tries int) time.Duration {
-	exists := e.Maybe || x.answered.Load()
+func (cl *Client) pause(e *layer.Error, tries int) time.Duration {
+	exists := e.Maybe || cl.answered.Load()
 	if e.Code == layer.SessionReset || e.Code == layer.NoSuchRuntime && tries <= maxRetries ||
 		exists && e.Passing() && e.Code != layer.Expired {
 		return retryDelay
@@ -84,25 +84,25 @@ func (x *Client) pause(e *layer.Error, tries int) time.Duration {
 
 // try sends the request once, and fails with SessionReset if the reply is lost. The node answers in order, so the reply
 // is lost if a later probe is answered first. A timeout could not distinguish a lost reply from a slow link or disk.
-func (x *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.Incoming, error) {
+func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.Incoming, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	delay := probeDelay
 	if _, rest, uri := strings.Cut(at, "://"); uri && !strings.HasPrefix(rest, "/") {
 		delay = peerProbeDelay
 	}
-	defer x.port.After(delay, func() {
-		probe := x.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
+	defer cl.port.After(delay, func() {
+		probe := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
 		probe.Deadline = probeDelay
 		send := func() error {
-			_, err := x.port.Request(ctx, probe)()
+			_, err := cl.port.Request(ctx, probe)()
 			return err
 		}
-		if layer.Retry(ctx, x.port, send, func(*layer.Error, int) time.Duration { return retryDelay }) == nil {
+		if layer.Retry(ctx, cl.port, send, func(*layer.Error, int) time.Duration { return retryDelay }) == nil {
 			cancel(errReplyLost)
 		}
 	})()
-	reply, err := x.port.Request(ctx, m)()
+	reply, err := cl.port.Request(ctx, m)()
 	if err != nil && layer.ErrorOf(err).Answer == nil && context.Cause(ctx) == errReplyLost {
 		return nil, &layer.Error{Code: layer.SessionReset, Maybe: true, Err: errReplyLost}
 	}
@@ -110,14 +110,14 @@ func (x *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.I
 }
 
 // explain rewrites the error of a request so that it names the destination and the node's reason.
-func explain(q *message.DestinationRequest, failed layer.Error) *layer.Error {
-	failed.To = q.At
+func explain(request *message.DestinationRequest, failed layer.Error) *layer.Error {
+	failed.To = request.At
 	var answer message.DestinationAnswer
 	switch {
 	case failed.Answer == nil || json.Unmarshal(failed.Answer.Body, &answer) != nil:
-	case newerOperations[q.Do] != "" && answer.UnknownOperation():
+	case newerOperations[request.Do] != "" && answer.UnknownOperation():
 		failed.Reason = "unsupported"
-		failed.Err = errors.New("the node is too old for " + newerOperations[q.Do] + "; upgrade it")
+		failed.Err = errors.New("the node is too old for " + newerOperations[request.Do] + "; upgrade it")
 	case answer.Text != "":
 		failed.Reason = cmp.Or(answer.Reason, reasonsByStatus[failed.Answer.Status])
 		failed.Maybe = failed.Maybe || answer.Maybe
