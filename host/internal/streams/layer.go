@@ -53,12 +53,12 @@ type Layer struct {
 func New(port layer.Port, public func(error) error) *Layer {
 	return &Layer{
 		port: port, public: public, links: map[key]*link{},
-		turns: limiter{places: MaxPerSender}, queued: limiter{places: maxQueuedPackets},
+		turns: limiter{slots: MaxPerSender}, queued: limiter{slots: maxQueuedPackets},
 	}
 }
 
 // Handle sets the handler, which may be nil.
-func (t *Layer) Handle(handler Handler) { t.handler.Store(&handler) }
+func (ly *Layer) Handle(handler Handler) { ly.handler.Store(&handler) }
 
 // A Transfer is a stream to send.
 type Transfer struct {
@@ -74,13 +74,13 @@ type Transfer struct {
 }
 
 // Send sends a stream and blocks until it has ended. It returns the number of bytes that arrived, even after a failure.
-func (t *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
+func (ly *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
 	var id [8]byte
 	rand.Read(id[:]) // never fails
-	link := newLink(t, key{id: binary.BigEndian.Uint64(id[:])}, transfer.From, transfer.To, transfer.Offer)
+	link := newLink(ly, key{id: binary.BigEndian.Uint64(id[:])}, transfer.From, transfer.To, transfer.Offer)
 	s := &outgoing{link: link, reread: transfer.Reread, credited: newWakeup(), progressed: newWakeup()}
 	link.onPacket = s.receive
-	if ctx.Err() == nil && t.add(link) {
+	if ctx.Err() == nil && ly.add(link) {
 		go s.run(transfer.Encoded, transfer.Source)
 	}
 	err := s.wait(ctx, transfer)
@@ -88,17 +88,17 @@ func (t *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
 }
 
 // add registers a stream, or ends it and returns false.
-func (t *Layer) add(l *link) bool {
-	t.mu.Lock()
-	closed := t.closed
-	full := l.key.incoming() && t.full(l.peer)
+func (ly *Layer) add(l *link) bool {
+	ly.mu.Lock()
+	closed := ly.closed
+	full := l.key.incoming() && ly.full(l.peer)
 	if closed == nil && !full {
-		t.links[l.key] = l
+		ly.links[l.key] = l
 		if l.key.incoming() {
-			t.incoming.Add(1)
+			ly.incoming.Add(1)
 		}
 	}
-	t.mu.Unlock()
+	ly.mu.Unlock()
 	if closed != nil {
 		l.close(closed)
 	} else if full {
@@ -108,10 +108,10 @@ func (t *Layer) add(l *link) bool {
 }
 
 // full reports whether another stream from a runtime would exceed a limit. The caller must hold t.mu.
-func (t *Layer) full(peer string) bool {
+func (ly *Layer) full(peer string) bool {
 	all := 0
 	same := 0
-	for key, l := range t.links {
+	for key, l := range ly.links {
 		if key.incoming() && !l.ended.Load() {
 			all++
 			if l.peer == peer {
@@ -122,28 +122,28 @@ func (t *Layer) full(peer string) bool {
 	return all >= maxIncoming || same >= MaxPerSender
 }
 
-func (t *Layer) remove(l *link) {
+func (ly *Layer) remove(l *link) {
 	defer l.release()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.links[l.key] == l {
-		delete(t.links, l.key)
+	ly.mu.Lock()
+	defer ly.mu.Unlock()
+	if ly.links[l.key] == l {
+		delete(ly.links, l.key)
 		if l.key.incoming() {
-			t.incoming.Add(-1)
+			ly.incoming.Add(-1)
 		}
 	}
 }
 
-func (t *Layer) all() []*link {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.Collect(maps.Values(t.links))
+func (ly *Layer) all() []*link {
+	ly.mu.Lock()
+	defer ly.mu.Unlock()
+	return slices.Collect(maps.Values(ly.links))
 }
 
 // unreachable is called when a packet of the stream failed has timed out. It fails the streams that are still waiting
 // to be offered on the same route, because each of them would otherwise wait for its own timeout in turn.
-func (t *Layer) unreachable(failed *link, err error) {
-	for _, l := range t.all() {
+func (ly *Layer) unreachable(failed *link, err error) {
+	for _, l := range ly.all() {
 		sameWay := l.local == failed.local && l.remote == failed.remote && l.offer.RelayOnly == failed.offer.RelayOnly
 		if sameWay && !l.known.Load() && l.offer.Timeout <= failed.offer.Timeout {
 			l.undelivered(err)
@@ -152,19 +152,19 @@ func (t *Layer) unreachable(failed *link, err error) {
 }
 
 // window returns the maximum credit of one incoming stream.
-func (t *Layer) window() int64 {
-	return min(maxWindow, sharedWindow/max(t.incoming.Load(), 1))
+func (ly *Layer) window() int64 {
+	return min(maxWindow, sharedWindow/max(ly.incoming.Load(), 1))
 }
 
 // Owns implements layer.Layer.
-func (t *Layer) Owns(h layer.Header) bool { return h.Control == Code }
+func (ly *Layer) Owns(h layer.Header) bool { return h.Control == Code }
 
 // Receive implements layer.Layer. Packets of unknown streams are ignored.
-func (t *Layer) Receive(m *layer.Incoming, done func(taken bool)) {
+func (ly *Layer) Receive(m *layer.Incoming, done func(taken bool)) {
 	var link *link
 	packet, ok := Parse(m.Body)
 	if ok {
-		link = t.linkOf(m, packet)
+		link = ly.linkOf(m, packet)
 	}
 	if link == nil || !link.receive(packet) {
 		done(true)
@@ -174,25 +174,25 @@ func (t *Layer) Receive(m *layer.Incoming, done func(taken bool)) {
 }
 
 // linkOf finds the stream of a packet, and opens one for an offer.
-func (t *Layer) linkOf(m *layer.Incoming, packet Packet) *link {
+func (ly *Layer) linkOf(m *layer.Incoming, packet Packet) *link {
 	key := key{id: packet.ID}
 	if !packet.FromReceiver {
 		key.sender = m.From
 	}
-	t.mu.Lock()
-	link := t.links[key]
-	t.mu.Unlock()
+	ly.mu.Lock()
+	link := ly.links[key]
+	ly.mu.Unlock()
 	if link != nil || packet.Kind != KindOffer || packet.FromReceiver {
 		return link
 	}
 	offer, ok := ParseOffer(packet.Body)
-	handler := t.handler.Load()
+	handler := ly.handler.Load()
 	if !ok || handler == nil || *handler == nil {
 		return nil
 	}
-	link = newLink(t, key, m.To, m.From, offer)
+	link = newLink(ly, key, m.To, m.From, offer)
 	link.peer = m.Peer
-	if stream := newIncoming(link, m.User); t.add(link) {
+	if stream := newIncoming(link, m.User); ly.add(link) {
 		link.keepAlive()
 		go stream.serve(*handler)
 	}
@@ -200,20 +200,20 @@ func (t *Layer) linkOf(m *layer.Incoming, packet Packet) *link {
 }
 
 // refuse makes new streams fail with cause, and returns the open streams.
-func (t *Layer) refuse(cause *layer.Error) []*link {
-	t.mu.Lock()
-	t.closed = cause
-	t.mu.Unlock()
-	return t.all()
+func (ly *Layer) refuse(cause *layer.Error) []*link {
+	ly.mu.Lock()
+	ly.closed = cause
+	ly.mu.Unlock()
+	return ly.all()
 }
 
 // Flush waits up to layer.Grace for handlers that have read their whole stream, because a handler often triggers the
 // close just before it returns. It does not wait for other streams, whose own calls report the interruption.
-func (t *Layer) Flush(ctx context.Context) error {
+func (ly *Layer) Flush(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer t.port.After(layer.Grace, cancel)()
-	for _, l := range t.refuse(&layer.Error{Code: layer.Closed}) {
+	defer ly.port.After(layer.Grace, cancel)()
+	for _, l := range ly.refuse(&layer.Error{Code: layer.Closed}) {
 		if l.drained.Load() {
 			await(ctx, l.ctx)
 		}
@@ -222,17 +222,17 @@ func (t *Layer) Flush(ctx context.Context) error {
 }
 
 // Leave fails all streams, and waits until their last packets are settled or ctx ends.
-func (t *Layer) Leave(ctx context.Context) {
-	links := t.all()
-	t.Stop(&layer.Error{Code: layer.Closed})
+func (ly *Layer) Leave(ctx context.Context) {
+	links := ly.all()
+	ly.Stop(&layer.Error{Code: layer.Closed})
 	for _, l := range links {
 		await(ctx, l.released)
 	}
 }
 
 // Stop implements layer.Layer.
-func (t *Layer) Stop(cause *layer.Error) {
-	for _, l := range t.refuse(cause) {
+func (ly *Layer) Stop(cause *layer.Error) {
+	for _, l := range ly.refuse(cause) {
 		l.close(cause)
 	}
 }

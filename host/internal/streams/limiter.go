@@ -5,49 +5,49 @@ import (
 	"sync"
 )
 
-// A limiter is a counting semaphore for each address. places is the capacity of each semaphore.
+// A limiter is a counting semaphore for each address. slots is the capacity of each semaphore.
 type limiter struct {
-	places int
+	slots int
 
 	mu      sync.Mutex
 	targets map[string]*target
 }
 
 type target struct {
-	places chan struct{}
-	users  int // goroutines that hold a slot or wait for one
+	slots chan struct{}
+	users int // goroutines that hold a slot or wait for one
 }
 
 // acquire waits for a slot, and returns the function that frees it, or nil if ctx ends first. free is idempotent.
-func (p *limiter) acquire(ctx context.Context, to string) (free func()) {
-	places := p.use(to, 1)
+func (lim *limiter) acquire(ctx context.Context, to string) (free func()) {
+	slots := lim.use(to, 1)
 	select {
-	case places <- struct{}{}:
+	case slots <- struct{}{}:
 		return sync.OnceFunc(func() {
-			<-places
-			p.use(to, -1)
+			<-slots
+			lim.use(to, -1)
 		})
 	case <-ctx.Done():
-		p.use(to, -1)
+		lim.use(to, -1)
 		return nil
 	}
 }
 
 // use adjusts the reference count of an address's semaphore, and returns the semaphore.
-func (p *limiter) use(to string, change int) chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.targets == nil {
-		p.targets = map[string]*target{}
+func (lim *limiter) use(to string, change int) chan struct{} {
+	lim.mu.Lock()
+	defer lim.mu.Unlock()
+	if lim.targets == nil {
+		lim.targets = map[string]*target{}
 	}
-	t := p.targets[to]
+	t := lim.targets[to]
 	if t == nil {
-		t = &target{places: make(chan struct{}, p.places)}
-		p.targets[to] = t
+		t = &target{slots: make(chan struct{}, lim.slots)}
+		lim.targets[to] = t
 	}
 	t.users += change
 	if t.users == 0 {
-		delete(p.targets, to)
+		delete(lim.targets, to)
 	}
-	return t.places
+	return t.slots
 }
