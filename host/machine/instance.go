@@ -9,7 +9,7 @@ import (
 )
 
 // instance is a running module, with the functions that wasm/ABI.md exports. After a trap, calls still return but their
-// results are invalid, so a caller that gets a *trapped must discard the instance.
+// results are invalid, so a caller that gets a *trapError must discard the instance.
 type instance struct {
 	ctx    context.Context
 	module api.Module
@@ -20,21 +20,22 @@ type instance struct {
 	input, output, open, step, snapshot, restore api.Function
 }
 
-// trapped is the error of a call that ended in a WebAssembly trap. text is the module's stderr output before the trap.
-type trapped struct {
+// trapError is the error of a call that ended in a WebAssembly trap. text is the module's stderr output before the
+// trap.
+type trapError struct {
 	call string
 	text string
 	err  error
 }
 
-func (t *trapped) Error() string { return "machine: " + t.call + " trapped: " + t.err.Error() }
+func (t *trapError) Error() string { return "machine: " + t.call + " trapped: " + t.err.Error() }
 
-func (t *trapped) Unwrap() error { return t.err }
+func (t *trapError) Unwrap() error { return t.err }
 
-// refused is the error of a call that the module rejected. The core's state is unchanged.
-type refused struct{ why string }
+// refusedError is the error of a call that the module rejected. The core's state is unchanged.
+type refusedError struct{ why string }
 
-func (r *refused) Error() string { return "machine: the module refused: " + r.why }
+func (r *refusedError) Error() string { return "machine: the module refused: " + r.why }
 
 // start instantiates the module, and checks its exports and its ABI version.
 func start(ctx context.Context, c *code) (*instance, error) {
@@ -62,7 +63,7 @@ func start(ctx context.Context, c *code) (*instance, error) {
 		in.close()
 		return nil, errors.New("machine: the module does not export its memory")
 	}
-	v, err := in.number("abi_version", version, 0)
+	v, err := in.callInt("abi_version", version, 0)
 	if err != nil {
 		in.close()
 		return nil, err
@@ -76,11 +77,11 @@ func start(ctx context.Context, c *code) (*instance, error) {
 
 func (in *instance) close() { in.module.Close(in.ctx) }
 
-// number calls a function of at most one parameter and one result.
-func (in *instance) number(name string, f api.Function, argument int) (int32, error) {
+// callInt calls a function of at most one parameter and one result.
+func (in *instance) callInt(name string, f api.Function, argument int) (int32, error) {
 	in.stack[0] = api.EncodeI32(int32(argument))
 	if err := f.CallWithStack(in.ctx, in.stack); err != nil {
-		return 0, &trapped{call: name, text: string(in.stderr.text), err: err}
+		return 0, &trapError{call: name, text: string(in.stderr.text), err: err}
 	}
 	return api.DecodeI32(in.stack[0]), nil
 }
@@ -88,18 +89,18 @@ func (in *instance) number(name string, f api.Function, argument int) (int32, er
 // call copies b to the module's input buffer, calls f, and returns the output. The output points into the module's
 // memory, and is valid only until the next call.
 func (in *instance) call(name string, f api.Function, b []byte) ([]byte, error) {
-	at, err := in.number("input", in.input, len(b))
+	at, err := in.callInt("input", in.input, len(b))
 	if err != nil {
 		return nil, err
 	}
 	if at == 0 || !in.memory.Write(uint32(at), b) {
-		return nil, &refused{fmt.Sprintf("input of %d bytes is too large", len(b))}
+		return nil, &refusedError{fmt.Sprintf("input of %d bytes is too large", len(b))}
 	}
-	n, err := in.number(name, f, len(b))
+	n, err := in.callInt(name, f, len(b))
 	if err != nil {
 		return nil, err
 	}
-	at, err = in.number("output", in.output, 0)
+	at, err = in.callInt("output", in.output, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -109,10 +110,10 @@ func (in *instance) call(name string, f api.Function, b []byte) ([]byte, error) 
 	}
 	output, ok := in.memory.Read(uint32(at), uint32(size))
 	if !ok {
-		return nil, &trapped{call: name, err: fmt.Errorf("an output of %d bytes at %d is outside of the memory", size, at)}
+		return nil, &trapError{call: name, err: fmt.Errorf("an output of %d bytes at %d is outside of the memory", size, at)}
 	}
 	if n < 0 {
-		return nil, &refused{string(output)}
+		return nil, &refusedError{string(output)}
 	}
 	return output, nil
 }

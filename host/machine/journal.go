@@ -5,7 +5,7 @@ import "iter"
 const (
 	defaultJournalFrames = 8192
 	defaultJournalBytes  = 1 << 20
-	mostJournalBytes     = 64 << 20
+	maxJournalBytes      = 64 << 20
 )
 
 // journal holds the data to rebuild the core after a trap: a starting state, and the input frames since then. The core
@@ -16,7 +16,7 @@ type journal struct {
 	text   []byte // the frames, concatenated
 	ends   []int  // the end offset of each frame in text
 
-	mostFrames, mostBytes int // the configured limits
+	maxFrames, maxBytes   int // the configured limits
 	frameLimit, byteLimit int // the current limits, which begin and extend may raise
 }
 
@@ -27,7 +27,7 @@ func newJournal(frames, size int) journal {
 	if size <= 0 {
 		size = defaultJournalBytes
 	}
-	return journal{mostFrames: frames, mostBytes: size}
+	return journal{maxFrames: frames, maxBytes: size}
 }
 
 // begin empties the journal and makes base its starting state. The journal keeps base without copying it. A large
@@ -37,10 +37,10 @@ func (j *journal) begin(opened bool, base []byte) {
 	j.base = base
 	j.text = j.text[:0]
 	j.ends = j.ends[:0]
-	j.frameLimit = j.mostFrames
-	j.byteLimit = j.mostBytes
+	j.frameLimit = j.maxFrames
+	j.byteLimit = j.maxBytes
 	if !opened {
-		j.byteLimit = max(j.byteLimit, min(len(base), mostJournalBytes))
+		j.byteLimit = max(j.byteLimit, min(len(base), maxJournalBytes))
 	}
 }
 
@@ -51,9 +51,9 @@ func (j *journal) add(frame []byte) {
 
 func (j *journal) full() bool { return len(j.ends) >= j.frameLimit || len(j.text) >= j.byteLimit }
 
-// extend doubles the limits. It returns false, and changes nothing, if the journal has reached mostJournalBytes.
+// extend doubles the limits. It returns false, and changes nothing, if the journal has reached maxJournalBytes.
 func (j *journal) extend() bool {
-	if len(j.text) >= mostJournalBytes {
+	if len(j.text) >= maxJournalBytes {
 		return false
 	}
 	j.frameLimit = 2 * j.frameLimit

@@ -42,7 +42,7 @@ func TestJournalIsBounded(t *testing.T) {
 	if !j.extend() || j.full() {
 		t.Errorf("could not be made longer")
 	}
-	j.text = make([]byte, mostJournalBytes)
+	j.text = make([]byte, maxJournalBytes)
 	if j.extend() {
 		t.Errorf("longer than the most")
 	}

@@ -11,7 +11,7 @@ func TestMemoryGrowsInPlaceAndGoes(t *testing.T) {
 	for name, memory := range map[string]interface {
 		Reallocate(uint64) []byte
 		Free()
-	}{"mapped": reserve(0, 1<<24), "heap": &grown{}} {
+	}{"mapped": reserve(0, 1<<24), "heap": &heapMemory{}} {
 		b := memory.Reallocate(1 << 16)
 		b[0], b[1<<16-1] = 1, 2
 		b = memory.Reallocate(1 << 20)
@@ -26,7 +26,8 @@ func TestMemoryGrowsInPlaceAndGoes(t *testing.T) {
 	}
 }
 
-// TestInstancesWeighNothingOnTheHeap: what is reserved for a module must not keep the collector of this program from its work.
+// TestInstancesWeighNothingOnTheHeap: what is reserved for a module must not keep the collector of this program from
+// its work.
 func TestInstancesWeighNothingOnTheHeap(t *testing.T) {
 	var before, after runtime.MemStats
 	moduleMachine(t, Options{}) // compiled code and the like

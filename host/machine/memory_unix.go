@@ -16,8 +16,8 @@ func withMemory(ctx context.Context) context.Context {
 	return experimental.WithMemoryAllocator(ctx, experimental.MemoryAllocatorFunc(reserve))
 }
 
-// mapped is linear memory in an anonymous mapping. It never moves, and untouched pages use no physical memory.
-type mapped struct {
+// mappedMemory is linear memory in an anonymous mapping. It never moves, and untouched pages use no physical memory.
+type mappedMemory struct {
 	all []byte
 }
 
@@ -25,19 +25,19 @@ type mapped struct {
 func reserve(_, size uint64) experimental.LinearMemory {
 	all, err := syscall.Mmap(-1, 0, int(size), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
-		return &grown{}
+		return &heapMemory{}
 	}
-	return &mapped{all: all}
+	return &mappedMemory{all: all}
 }
 
-func (m *mapped) Reallocate(size uint64) []byte {
+func (m *mappedMemory) Reallocate(size uint64) []byte {
 	if size > uint64(len(m.all)) {
 		return nil
 	}
 	return m.all[:size]
 }
 
-func (m *mapped) Free() {
+func (m *mappedMemory) Free() {
 	if m.all != nil {
 		// Unmapping a valid mapping should not fail, and Free has no way to report an error.
 		_ = syscall.Munmap(m.all)
@@ -45,10 +45,10 @@ func (m *mapped) Free() {
 	}
 }
 
-// grown is linear memory on the Go heap. Growing it may copy it.
-type grown struct{ all []byte }
+// heapMemory is linear memory on the Go heap. Growing it may copy it.
+type heapMemory struct{ all []byte }
 
-func (g *grown) Reallocate(size uint64) []byte {
+func (g *heapMemory) Reallocate(size uint64) []byte {
 	if size > uint64(cap(g.all)) {
 		g.all = append(make([]byte, 0, max(size, 2*uint64(cap(g.all)))), g.all...)
 	}
@@ -56,4 +56,4 @@ func (g *grown) Reallocate(size uint64) []byte {
 	return g.all
 }
 
-func (g *grown) Free() { g.all = nil }
+func (g *heapMemory) Free() { g.all = nil }

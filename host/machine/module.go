@@ -45,13 +45,13 @@ type module struct {
 	decoder wire.Decoder
 
 	// These fields are the state of the binary ABI. The tables of packer and unpacker are reset whenever the journal
-	// restarts, so that replaying the journal is enough to rebuild the module's copies. anew makes the next frame reset
-	// them.
-	packer   wire.Packer
-	unpacker wire.Unpacker
-	anew     bool
-	frame    []byte
-	dead     error // the fatal error that all later calls return
+	// restarts, so that replaying the journal is enough to rebuild the module's copies. resetTables makes the next
+	// frame reset them.
+	packer      wire.Packer
+	unpacker    wire.Unpacker
+	resetTables bool
+	frame       []byte
+	fatal       error // the fatal error that all later calls return
 }
 
 // Module creates a Machine that runs wasm, the content of hyroute.wasm, and returns the core's initial effects.
@@ -103,32 +103,32 @@ func load(wasm []byte, o Options) (*module, error) {
 }
 
 func (m *module) Step(now engine.Instant, events ...engine.Event) ([]engine.Effect, error) {
-	if m.dead != nil {
-		return nil, m.dead
+	if m.fatal != nil {
+		return nil, m.fatal
 	}
-	if m.anew {
+	if m.resetTables {
 		m.unpacker.Forget()
 	}
-	m.frame = m.packer.AppendFrame(m.frame[:0], m.anew, now, events...)
+	m.frame = m.packer.AppendFrame(m.frame[:0], m.resetTables, now, events...)
 	output, err := m.running.call("step_packed", m.running.step, m.frame)
-	m.anew = err != nil // after a failure, the module lacks the table entries that this frame defined
+	m.resetTables = err != nil // after a failure, the module lacks the table entries that this frame defined
 	if err != nil {
 		return nil, m.failed(err, now, events)
 	}
 	effects, err := m.unpacker.Effects(output)
 	if err != nil {
-		return nil, m.die(fmt.Errorf("machine: decode the module's output: %w", err))
+		return nil, m.fail(fmt.Errorf("machine: decode the module's output: %w", err))
 	}
 	m.journal.add(m.frame)
 	if m.journal.full() {
-		m.shorten()
+		m.compact()
 	}
-	return effects, m.dead
+	return effects, m.fatal
 }
 
 // failed returns the error for a Step whose call into the module failed. After a trap, it first rebuilds the instance.
 func (m *module) failed(err error, now engine.Instant, events []engine.Event) error {
-	var trap *trapped
+	var trap *trapError
 	if !errors.As(err, &trap) {
 		return err
 	}
@@ -139,11 +139,11 @@ func (m *module) failed(err error, now engine.Instant, events []engine.Event) er
 }
 
 func (m *module) Snapshot() ([]byte, error) {
-	if m.dead != nil {
-		return nil, m.dead
+	if m.fatal != nil {
+		return nil, m.fatal
 	}
 	output, err := m.running.call("snapshot", m.running.snapshot, nil)
-	if trap := (*trapped)(nil); errors.As(err, &trap) {
+	if trap := (*trapError)(nil); errors.As(err, &trap) {
 		if err := m.rebuild(); err != nil {
 			return nil, err
 		}
@@ -159,25 +159,25 @@ func (m *module) Close() error {
 		m.running.close()
 		m.running = nil
 	}
-	if m.dead == nil {
-		m.dead = errClosed
+	if m.fatal == nil {
+		m.fatal = errClosed
 	}
 	m.journal = journal{}
 	return nil
 }
 
-// shorten replaces the journal with a snapshot. If the snapshot fails, the journal keeps growing up to
-// mostJournalBytes, so that the effects of the current step still reach the host. Beyond that limit, the failure is
+// compact replaces the journal with a snapshot. If the snapshot fails, the journal keeps growing up to
+// maxJournalBytes, so that the effects of the current step still reach the host. Beyond that limit, the failure is
 // fatal.
-func (m *module) shorten() {
+func (m *module) compact() {
 	snapshot, err := m.Snapshot()
 	if err == nil {
 		m.journal.begin(false, snapshot)
-		m.anew = true
+		m.resetTables = true
 		return
 	}
-	if m.dead == nil && !m.journal.extend() {
-		m.die(fmt.Errorf("machine: the journal is full and there is no snapshot: %w", err))
+	if m.fatal == nil && !m.journal.extend() {
+		m.fail(fmt.Errorf("machine: the journal is full and there is no snapshot: %w", err))
 	}
 }
 
@@ -188,7 +188,7 @@ func (m *module) rebuild() error {
 	m.running = nil
 	running, err := start(m.ctx, m.code)
 	if err != nil {
-		return m.die(err)
+		return m.fail(err)
 	}
 	m.running = running
 	if m.journal.opened {
@@ -203,14 +203,14 @@ func (m *module) rebuild() error {
 		_, err = running.call("step_packed", running.step, frame)
 	}
 	if err != nil {
-		return m.die(fmt.Errorf("machine: restart after a trap: %w", err))
+		return m.fail(fmt.Errorf("machine: restart after a trap: %w", err))
 	}
 	return nil
 }
 
-// die closes the Machine, and makes all later calls of Step and Snapshot return err.
-func (m *module) die(err error) error {
-	m.dead = err
+// fail closes the Machine, and makes all later calls of Step and Snapshot return err.
+func (m *module) fail(err error) error {
+	m.fatal = err
 	m.Close()
 	return err
 }
