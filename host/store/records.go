@@ -69,7 +69,7 @@ func readRecords(name string, b []byte) (records [][]byte, whole int64, err erro
 		}
 		payload := rest[headerSize : headerSize+size]
 		if binary.BigEndian.Uint32(rest[4:]) != crc32.Checksum(payload, castagnoli) {
-			if zero(rest[headerSize+size:]) {
+			if allZero(rest[headerSize+size:]) {
 				break
 			}
 			return nil, 0, damaged(at, fmt.Sprintf("checksum mismatch in a record of %d bytes", size))
@@ -97,7 +97,7 @@ func hasRecord(b []byte) bool {
 	return false
 }
 
-func zero(b []byte) bool {
+func allZero(b []byte) bool {
 	for _, x := range b {
 		if x != 0 {
 			return false

@@ -44,7 +44,7 @@ type Store struct {
 	size   int64 // the size of the state file
 	base   int64 // the offset at which the base record ends
 	buf    []byte
-	dead   error
+	fatal  error
 
 	rename func(from, to string) error // os.Rename, except in tests
 }
@@ -129,11 +129,11 @@ func (s *Store) checkLength() (lost int64, err error) {
 // Append returns nil, the record is as durable as Open describes. After an error the store refuses all writes, and the
 // record may or may not be in it.
 func (s *Store) Append(parts ...[]byte) error {
-	if s.dead != nil {
-		return s.dead
+	if s.fatal != nil {
+		return s.fatal
 	}
 	if s.file == nil {
-		return s.die(errors.New("store: Append called before the first Replace"))
+		return s.fail(errors.New("store: Append called before the first Replace"))
 	}
 	s.buf = appendRecord(s.buf[:0], parts...)
 	n := int64(len(s.buf))
@@ -149,7 +149,7 @@ func (s *Store) Append(parts ...[]byte) error {
 	}
 	if err != nil {
 		_ = s.file.Truncate(s.size) // if this fails, the next Open removes an incomplete record
-		return s.die(fmt.Errorf("store: %w", err))
+		return s.fail(fmt.Errorf("store: %w", err))
 	}
 	s.size += n
 	return nil
@@ -159,8 +159,8 @@ func (s *Store) Append(parts ...[]byte) error {
 // previous content, unless the state file cannot be reopened or, with sync, the directory cannot be synced. In those
 // cases the store refuses all writes.
 func (s *Store) Replace(base []byte) error {
-	if s.dead != nil {
-		return s.dead
+	if s.fatal != nil {
+		return s.fatal
 	}
 	if len(base) > maxRecord {
 		return fmt.Errorf("store: state of %d bytes exceeds the limit of %d", len(base), maxRecord)
@@ -182,7 +182,7 @@ func (s *Store) Replace(base []byte) error {
 		return fmt.Errorf("store: %w", err)
 	}
 	if err := syncFolder(s.dir); err != nil && s.sync {
-		return s.die(fmt.Errorf("store: %w", err))
+		return s.fail(fmt.Errorf("store: %w", err))
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func (s *Store) install(size int64) error {
 		_, err = s.file.Seek(s.size, io.SeekStart)
 	}
 	if err != nil {
-		return s.die(errors.Join(renameErr, err))
+		return s.fail(errors.Join(renameErr, err))
 	}
 	return renameErr
 }
@@ -227,16 +227,16 @@ func syncFolder(dir string) error {
 // Grown returns the size in bytes of the records after the base, and the size of the file up to the end of the base.
 func (s *Store) Grown() (records, base int64) { return s.size - s.base, s.base }
 
-// die makes all later writes fail with err, and returns err.
-func (s *Store) die(err error) error {
-	s.dead = err
+// fail makes all later writes fail with err, and returns err.
+func (s *Store) fail(err error) error {
+	s.fatal = err
 	return err
 }
 
 // Close closes the files and releases the lock, so that the store can be opened again.
 func (s *Store) Close() error {
-	if s.dead == nil {
-		s.dead = fs.ErrClosed
+	if s.fatal == nil {
+		s.fatal = fs.ErrClosed
 	}
 	var err error
 	if s.file != nil {
