@@ -140,7 +140,7 @@ func (e *Endpoint) send(p *peer, handle uint64, pieces [][]byte) error {
 	for _, piece := range pieces {
 		f = append(f, piece...)
 	}
-	e.buffer[0] = p.key.seal(f, p.theirs)
+	e.buffer[0] = p.key.seal(f, p.peerKeyID)
 	if t := &e.handles.targets[handle]; !t.reported {
 		t.reported = true
 		e.out.Notify(handle, frame.NoticeEncrypted, nil)
@@ -210,7 +210,7 @@ func (e *Endpoint) open(p *peer, f []byte) []byte {
 		}
 		return nil
 	}
-	p.theirs = s.keyID()
+	p.peerKeyID = s.keyID()
 	if p.key != nil && p.key.id == s.confirmed() {
 		p.key.introduction = nil
 	}

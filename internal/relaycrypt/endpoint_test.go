@@ -125,7 +125,7 @@ func TestRotationLosesNoFrameAndEndsOldKeys(t *testing.T) {
 	n.jobs = nil
 	prekeys := map[string]bool{}
 	for range 13 {
-		if n.now = n.now.Add(prekeyLife / 4); !a.exchange(b) || !b.exchange(a) {
+		if n.now = n.now.Add(prekeyLifetime / 4); !a.exchange(b) || !b.exchange(a) {
 			t.Fatal("a frame was lost")
 		}
 		prekeys[b.published] = true

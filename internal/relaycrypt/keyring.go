@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	prekeyLife     = time.Hour
-	keyLife        = 2*prekeyLife - 2*time.Minute // so that a check each minute deletes a key within two hours
-	maxReceiveKeys = 1 << 14                      // per prekey
+	prekeyLifetime = time.Hour
+	keyLifetime    = 2*prekeyLifetime - 2*time.Minute // so that a check each minute deletes a key within two hours
+	maxReceiveKeys = 1 << 14                          // per prekey
 )
 
 var (
@@ -47,33 +47,33 @@ func newGeneration(owner signer, private hpke.PrivateKey, now time.Time) *genera
 }
 
 // due reports whether the current prekey is to be replaced.
-func (r *keyring) due(now time.Time) bool {
-	return r.current == nil || !within(now, r.current.created, prekeyLife) ||
-		len(r.current.keys) >= maxReceiveKeys || r.previous != nil && len(r.previous.keys) > maxReceiveKeys
+func (k *keyring) due(now time.Time) bool {
+	return k.current == nil || !within(now, k.current.created, prekeyLifetime) ||
+		len(k.current.keys) >= maxReceiveKeys || k.previous != nil && len(k.previous.keys) > maxReceiveKeys
 }
 
-func (r *keyring) rotate(now time.Time) {
+func (k *keyring) rotate(now time.Time) {
 	private, err := hpke.DHKEM(ecdh.X25519()).GenerateKey()
 	if err != nil {
 		panic("relaycrypt: " + err.Error()) // only where X25519 is disabled
 	}
-	r.previous = r.current
-	r.current = newGeneration(r.owner, private, now)
+	k.previous = k.current
+	k.current = newGeneration(k.owner, private, now)
 }
 
-// deleteOld deletes the previous prekey once it is older than keyLife. After system sleep, waiting for the next
+// deleteOld deletes the previous prekey once it is older than keyLifetime. After system sleep, waiting for the next
 // rotation would keep the key too long.
-func (r *keyring) deleteOld(now time.Time) {
-	if r.previous != nil && !within(now, r.previous.created, keyLife) {
-		r.previous = nil
+func (k *keyring) deleteOld(now time.Time) {
+	if k.previous != nil && !within(now, k.previous.created, keyLifetime) {
+		k.previous = nil
 	}
 }
 
 // open decrypts a frame from a peer. introduced is true for the first frame of a key.
-func (r *keyring) open(peer address.Address, s *sealedFrame) (f []byte, introduced bool, err error) {
+func (k *keyring) open(peer address.Address, s *sealedFrame) (f []byte, introduced bool, err error) {
 	name := keyName{peer, s.keyID()}
-	generations := []*generation{r.current, r.previous}
-	if r.previous == nil {
+	generations := []*generation{k.current, k.previous}
+	if k.previous == nil {
 		generations = generations[:1]
 	}
 	for _, g := range generations {
@@ -91,7 +91,7 @@ func (r *keyring) open(peer address.Address, s *sealedFrame) (f []byte, introduc
 		return nil, false, errNoKey
 	}
 	for _, g := range generations {
-		if key, err := newReceiveKey(s.introduction, peer, r.owner.url, g.private, g.public); err == nil {
+		if key, err := newReceiveKey(s.introduction, peer, k.owner.url, g.private, g.public); err == nil {
 			if f, ok := key.open(s); ok {
 				g.keys[name] = key
 				return f, true, nil

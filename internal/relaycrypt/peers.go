@@ -22,11 +22,11 @@ const (
 )
 
 type peer struct {
-	url    address.Address
-	status status
-	prekey prekey
-	key    *sendKey // nil until the next frame
-	theirs uint32   // the ID of the key that decrypted the peer's latest frame
+	url       address.Address
+	status    status
+	prekey    prekey
+	key       *sendKey // nil until the next frame
+	peerKeyID uint32   // the ID of the key that decrypted the peer's latest frame
 
 	held    [][]byte // frames that wait for a lookup
 	dropped bool     // there was no room to hold a frame
@@ -95,7 +95,7 @@ func (t *peerTable) rotated() {
 func (t *peerTable) reconnected(keep bool) {
 	t.heldBytes = 0
 	for url, p := range t.byURL {
-		*p = (peer{url: url, status: p.status, prekey: p.prekey, theirs: p.theirs})
+		*p = (peer{url: url, status: p.status, prekey: p.prekey, peerKeyID: p.peerKeyID})
 		if !keep || p.status != keyed {
 			delete(t.byURL, url)
 		}
