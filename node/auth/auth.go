@@ -256,21 +256,21 @@ func (a *Authenticator) account(key accountKey) *account {
 
 // prune deletes an unused account once its rate meter is empty, so that reconnecting does not reset a rate limit. mu is
 // held.
-func (a *Authenticator) prune(x *account) {
-	if x.logins > 0 || x.subscriptions > 0 || x.pruning {
+func (a *Authenticator) prune(acct *account) {
+	if acct.logins > 0 || acct.subscriptions > 0 || acct.pruning {
 		return
 	}
-	debt := x.debt(&a.rules.Load().limits.PerUser)
+	debt := acct.debt(&a.rules.Load().limits.PerUser)
 	if debt == 0 {
-		delete(a.accounts, x.key)
+		delete(a.accounts, acct.key)
 		return
 	}
-	x.pruning = true
+	acct.pruning = true
 	time.AfterFunc(debt, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		x.pruning = false
-		a.prune(x)
+		acct.pruning = false
+		a.prune(acct)
 	})
 }
 

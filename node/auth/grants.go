@@ -101,7 +101,7 @@ func (g *claimGrant) rightsOf(a attributes) (rights []destinations.Right, err er
 func (g *claimGrant) escapeWildcards(pattern string, from template) string {
 	words := g.syntax.Split(pattern)
 	for i, word := range g.syntax.Split(from.text) {
-		if word == hole && (words[i] == string(g.syntax.One) || words[i] == string(g.syntax.Any)) {
+		if word == placeholderMark && (words[i] == string(g.syntax.One) || words[i] == string(g.syntax.Any)) {
 			words[i] = `\` + words[i]
 		}
 	}

@@ -52,15 +52,15 @@ func ValidFrom(logout time.Time) time.Time { return logout.Truncate(time.Second)
 
 // Next returns the time for a new logout, in whole milliseconds. It is later than now if one of the user's clients has
 // a token from an issuer whose clock is a little ahead.
-func (t *Logouts) Next(user string) time.Time {
-	t.auth.mu.Lock()
-	defer t.auth.mu.Unlock()
+func (ls *Logouts) Next(user string) time.Time {
+	ls.auth.mu.Lock()
+	defer ls.auth.mu.Unlock()
 	at := time.Now().Truncate(time.Millisecond)
-	if last := t.At(user); !at.After(last) {
+	if last := ls.At(user); !at.After(last) {
 		at = last.Add(time.Millisecond)
 	}
-	for _, l := range t.auth.loginsOf(user) {
-		if issued := issueTime(l.grant.Load().proof.token); credible(issued) && issued.After(at) {
+	for _, l := range ls.auth.loginsOf(user) {
+		if issued := issueTime(l.grant.Load().proof.token); validIssueTime(issued) && issued.After(at) {
 			at = issued.Time
 		}
 	}
@@ -69,20 +69,20 @@ func (t *Logouts) Next(user string) time.Time {
 
 // Add applies a logout, unless a later one is known, and reports whether the user had none. It ends the user's logins
 // with ErrRevoked: those with an earlier token, and those without a token that began before ValidFrom.
-func (t *Logouts) Add(user string, at time.Time) (first bool) {
-	a := t.auth
+func (ls *Logouts) Add(user string, at time.Time) (first bool) {
+	a := ls.auth
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	last := t.At(user)
+	last := ls.At(user)
 	if !at.After(last) {
 		return false
 	}
-	t.mu.Lock()
-	t.times[user] = at
-	t.mu.Unlock()
+	ls.mu.Lock()
+	ls.times[user] = at
+	ls.mu.Unlock()
 	a.version.Add(1) // a login that is being checked starts again
 	for _, l := range a.loginsOf(user) {
-		if token := l.grant.Load().proof.token; token != "" && t.refuses(user, issueTime(token)) ||
+		if token := l.grant.Load().proof.token; token != "" && ls.refuses(user, issueTime(token)) ||
 			token == "" && l.began.Before(ValidFrom(at)) {
 			l.end(ErrRevoked)
 		}
@@ -91,29 +91,29 @@ func (t *Logouts) Add(user string, at time.Time) (first bool) {
 }
 
 // At returns the time of a user's last logout, or the zero time.
-func (t *Logouts) At(user string) time.Time {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.times[user]
+func (ls *Logouts) At(user string) time.Time {
+	ls.mu.RLock()
+	defer ls.mu.RUnlock()
+	return ls.times[user]
 }
 
 // All returns a copy of the logout times by user, including the markers.
-func (t *Logouts) All() map[string]time.Time {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return maps.Clone(t.times)
+func (ls *Logouts) All() map[string]time.Time {
+	ls.mu.RLock()
+	defer ls.mu.RUnlock()
+	return maps.Clone(ls.times)
 }
 
 // Expire deletes the logouts whose tokens auth.jwt.maxAge refuses anyway, except the latest 4,096, and returns their
 // users. In their place it sets markers, whose names begin with ForgottenLogouts.
-func (t *Logouts) Expire(now time.Time) (users []string) {
-	config := t.auth.rules.Load().auth.JWT
+func (ls *Logouts) Expire(now time.Time) (users []string) {
+	config := ls.auth.rules.Load().auth.JWT
 	if config == nil || config.MaxAge == 0 {
 		return nil
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for user, at := range t.times {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	for user, at := range ls.times {
 		if !isMarker(user) && now.Sub(ValidFrom(at)) > config.MaxAge+clockSkew {
 			users = append(users, user)
 		}
@@ -121,48 +121,48 @@ func (t *Logouts) Expire(now time.Time) (users []string) {
 	if len(users) <= keptLogouts {
 		return nil
 	}
-	slices.SortFunc(users, func(a, b string) int { return t.times[a].Compare(t.times[b]) })
+	slices.SortFunc(users, func(a, b string) int { return ls.times[a].Compare(ls.times[b]) })
 	users = users[:len(users)-keptLogouts]
-	latest := t.times[users[len(users)-1]]
+	latest := ls.times[users[len(users)-1]]
 	for _, marker := range []string{ForgottenLogouts, undatedTokens} {
-		if latest.After(t.times[marker]) {
-			t.times[marker] = latest
+		if latest.After(ls.times[marker]) {
+			ls.times[marker] = latest
 		}
 	}
 	for _, user := range users {
-		delete(t.times, user)
+		delete(ls.times, user)
 	}
 	return users
 }
 
 // check returns why a logout refuses a token, or nil.
-func (t *Logouts) check(user string, issued *jwt.NumericDate) error {
+func (ls *Logouts) check(user string, issued *jwt.NumericDate) error {
 	switch {
-	case t.expired(issued):
+	case ls.expired(issued):
 		return ErrExpired
-	case t.refuses(user, issued):
+	case ls.refuses(user, issued):
 		return errLoggedOut
-	case !credible(issued) && !t.At(undatedTokens).IsZero():
+	case !validIssueTime(issued) && !ls.At(undatedTokens).IsZero():
 		return errUndated
 	}
 	return nil
 }
 
 // refuses reports whether a token may be older than its user's logout.
-func (t *Logouts) refuses(user string, issued *jwt.NumericDate) bool {
-	at := t.At(user)
-	return !at.IsZero() && (!credible(issued) || issued.Before(ValidFrom(at)))
+func (ls *Logouts) refuses(user string, issued *jwt.NumericDate) bool {
+	at := ls.At(user)
+	return !at.IsZero() && (!validIssueTime(issued) || issued.Before(ValidFrom(at)))
 }
 
 // expired reports whether a token is older than a logout that Expire has deleted. A marker time in the future is
 // ignored: after the clock was set back, it would refuse every token of every user.
-func (t *Logouts) expired(issued *jwt.NumericDate) bool {
-	at := t.At(ForgottenLogouts)
+func (ls *Logouts) expired(issued *jwt.NumericDate) bool {
+	at := ls.At(ForgottenLogouts)
 	return issued != nil && !at.IsZero() && issued.Before(ValidFrom(at)) && ValidFrom(at).Before(time.Now())
 }
 
-// credible reports whether an iat is present and not in the future. An iat in milliseconds is in the future.
-func credible(issued *jwt.NumericDate) bool {
+// validIssueTime reports whether an iat is present and not in the future. An iat in milliseconds is in the future.
+func validIssueTime(issued *jwt.NumericDate) bool {
 	return issued != nil && !issued.After(time.Now().Add(clockSkew))
 }
 

@@ -118,7 +118,7 @@ func (s *PendingSocket) Done() {
 	if s.close == nil {
 		source.closing--
 	}
-	t.remotes[remote] = slices.DeleteFunc(t.remotes[remote], func(x *PendingSocket) bool { return x == s })
+	t.remotes[remote] = slices.DeleteFunc(t.remotes[remote], func(socket *PendingSocket) bool { return socket == s })
 	if len(t.remotes[remote]) == 0 {
 		delete(t.remotes, remote)
 	}

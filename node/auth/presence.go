@@ -74,7 +74,7 @@ func (p *Presence) move(l *Login, from, to string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if from != "" {
-		p.users[from] = slices.DeleteFunc(p.users[from], func(x *Login) bool { return x == l })
+		p.users[from] = slices.DeleteFunc(p.users[from], func(login *Login) bool { return login == l })
 		if len(p.users[from]) == 0 {
 			delete(p.users, from)
 			p.notify(from)

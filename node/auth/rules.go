@@ -40,8 +40,8 @@ type Rules struct {
 	grants    []claimGrant
 	messaging *messaging // nil: everyone may message everyone
 
-	decoy    string   // a hash to compare for unknown users, so that timing does not reveal who exists
-	verified sync.Map // user name to a digest of its passcode, so that reconnecting clients cost one bcrypt run
+	dummyHash string   // a hash to compare for unknown users, so that timing does not reveal who exists
+	verified  sync.Map // user name to a digest of its passcode, so that reconnecting clients cost one bcrypt run
 }
 
 // NewRules validates the auth and limits sections, and reads the key files that they name.
@@ -63,7 +63,7 @@ func NewRules(domain string, c destinations.Config) (*Rules, error) {
 			return nil, err
 		}
 		r.users[u.Name] = &u
-		r.decoy = cmp.Or(r.decoy, u.Passcode)
+		r.dummyHash = cmp.Or(r.dummyHash, u.Passcode)
 		for _, id := range u.Keys {
 			r.holders[id] = &u
 		}
@@ -239,7 +239,7 @@ func (r *Rules) applyClaims(g *grant, t *verifiedToken) error {
 func (r *Rules) checkPasscode(name, passcode string) (proof, error) {
 	user := r.users[name]
 	if user == nil || user.Passcode == "" {
-		_ = bcrypt.CompareHashAndPassword([]byte(r.decoy), []byte(passcode))
+		_ = bcrypt.CompareHashAndPassword([]byte(r.dummyHash), []byte(passcode))
 		return proof{}, errPasscode
 	}
 	digest := sha256.Sum256([]byte(user.Passcode + passcode))

@@ -13,26 +13,26 @@ const maxExpansions = 4096
 
 var placeholder = regexp.MustCompile(`\{[^{}]*\}`)
 
-// hole marks the position of a placeholder. It has no special meaning in a pattern or name, so a template can be
-// validated like one.
-const hole = "\x00"
+// placeholderMark marks the position of a placeholder. It has no special meaning in a pattern or name, so a template
+// can be validated like one.
+const placeholderMark = "\x00"
 
 // A template is a configured text with placeholders, such as rooms.{org}.#.
 type template struct {
-	text   string   // with a hole for each placeholder
-	claims []string // one for each hole
+	text   string   // with a placeholderMark for each placeholder
+	claims []string // one for each placeholder
 }
 
 func parseTemplate(text string) (template, error) {
 	var t template
 	t.text = placeholder.ReplaceAllStringFunc(text, func(found string) string {
 		t.claims = append(t.claims, strings.TrimSpace(found[1:len(found)-1]))
-		return hole
+		return placeholderMark
 	})
-	if strings.ContainsAny(t.text, "{}") || strings.Contains(text, hole) || slices.Contains(t.claims, "") {
+	if strings.ContainsAny(t.text, "{}") || strings.Contains(text, placeholderMark) || slices.Contains(t.claims, "") {
 		return t, fmt.Errorf("%q: write a placeholder as {claim}", text)
 	}
-	if strings.Contains(t.text, `\`+hole) { // it would escape the value's own escape character
+	if strings.Contains(t.text, `\`+placeholderMark) { // it would escape the value's own escape character
 		return t, fmt.Errorf("%q: a backslash cannot stand before a placeholder", text)
 	}
 	return t, nil
@@ -40,9 +40,9 @@ func parseTemplate(text string) (template, error) {
 
 // explain puts the placeholders back into an error that quotes the template's text.
 func (t template) explain(err error) error {
-	text := strings.ReplaceAll(err.Error(), `\x00`, hole)
-	for i := 0; len(t.claims) > 0 && strings.Contains(text, hole); i++ {
-		text = strings.Replace(text, hole, "{"+t.claims[i%len(t.claims)]+"}", 1)
+	text := strings.ReplaceAll(err.Error(), `\x00`, placeholderMark)
+	for i := 0; len(t.claims) > 0 && strings.Contains(text, placeholderMark); i++ {
+		text = strings.Replace(text, placeholderMark, "{"+t.claims[i%len(t.claims)]+"}", 1)
 	}
 	return errors.New(text)
 }
@@ -65,7 +65,7 @@ func (t template) expand(a attributes, literal func(string) string) ([]string, e
 	if count > maxExpansions {
 		return nil, fmt.Errorf("the claims %s have more than %d combinations", strings.Join(claims, ", "), maxExpansions)
 	}
-	parts := strings.Split(t.text, hole)
+	parts := strings.Split(t.text, placeholderMark)
 	texts := make([]string, count)
 	chosen := map[string]string{}
 	for n := range texts {

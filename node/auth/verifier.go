@@ -127,7 +127,7 @@ func (v *verifier) verify(p proof) (*verifiedToken, error) {
 	} else if len(audiences) == 0 { // Cognito's access tokens name the application only here
 		audiences = []string{t.claims.text("client_id")}
 	}
-	if age := v.config.MaxAge; age > 0 && !credible(t.issued) {
+	if age := v.config.MaxAge; age > 0 && !validIssueTime(t.issued) {
 		return nil, invalidToken("auth.jwt.maxAge needs a time of issue (iat) in seconds that is not in the future")
 	} else if age > 0 && expires != nil && t.issued.Add(age).Before(expires.Time) {
 		expires = &jwt.NumericDate{Time: t.issued.Add(age)}
