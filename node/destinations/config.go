@@ -133,7 +133,7 @@ func (e *ConfigError) Error() string {
 	return e.Kind() + ": " + e.Why
 }
 
-func wrong(code, entry, why string, more ...any) error {
+func configError(code, entry, why string, more ...any) error {
 	return &ConfigError{Code: code, Entry: entry, Why: fmt.Sprintf(why, more...)}
 }
 
@@ -177,12 +177,12 @@ func readRouting(text string) (address.Routing, bool) {
 func (c *Config) Syntax() (address.Syntax, error) {
 	n := c.Names
 	if n.MaxBytes < 0 {
-		return address.Syntax{}, c.locate(wrong("CONFIG_LIMIT_INVALID", "names", "maxNameBytes must be positive"), "names")
+		return address.Syntax{}, c.locate(configError("CONFIG_LIMIT_INVALID", "names", "maxNameBytes must be positive"), "names")
 	}
 	texts := []string{cmp.Or(n.Separator, "."), cmp.Or(n.SingleWord, "*"), cmp.Or(n.AnyWords, "#")}
 	for i, text := range texts {
 		if len(text) != 1 || strings.Contains(`\:$`, text) || text[0] <= ' ' || text[0] > '~' || text == texts[(i+1)%3] {
-			return address.Syntax{}, c.locate(wrong("CONFIG_WILDCARD_SYNTAX", text,
+			return address.Syntax{}, c.locate(configError("CONFIG_WILDCARD_SYNTAX", text,
 				`separator, singleWord and anyWords must be three different ASCII characters other than \, : and $`), "names")
 		}
 	}
@@ -193,33 +193,33 @@ func (c *Config) Syntax() (address.Syntax, error) {
 func (e *Entry) read(d *address.Dialect) (address.Destination, error) {
 	r, err := d.Read(e.Name)
 	if err != nil {
-		return r.Destination, wrong("CONFIG_NAME_INVALID", e.Name, "%v", err)
+		return r.Destination, configError("CONFIG_NAME_INVALID", e.Name, "%v", err)
 	}
 	routing := r.Routing
 	if e.Type != "" {
 		said, ok := readRouting(e.Type)
 		if !ok {
-			return r.Destination, wrong("CONFIG_TYPE_INVALID", r.Name, "type must be anycast or multicast, got %q", e.Type)
+			return r.Destination, configError("CONFIG_TYPE_INVALID", r.Name, "type must be anycast or multicast, got %q", e.Type)
 		}
 		if routing != address.Unrouted && routing != said {
-			return r.Destination, wrong("CONFIG_TYPE_CONFLICT", r.Name, "the name is %v but type is %v", routing, said)
+			return r.Destination, configError("CONFIG_TYPE_CONFLICT", r.Name, "the name is %v but type is %v", routing, said)
 		}
 		routing = said
 	}
 	r.Destination.Routing = routing
 	switch {
 	case routing == address.Unrouted:
-		return r.Destination, wrong("CONFIG_TYPE_MISSING", r.Name, "the address needs a type; write queue:///%s or topic:///%s", r.Name, r.Name)
+		return r.Destination, configError("CONFIG_TYPE_MISSING", r.Name, "the address needs a type; write queue:///%s or topic:///%s", r.Name, r.Name)
 	case r.Host != "":
-		return r.Destination, wrong("CONFIG_REMOTE_ADDRESS", e.Name, "the address belongs to another node; configure it there")
+		return r.Destination, configError("CONFIG_REMOTE_ADDRESS", e.Name, "the address belongs to another node; configure it there")
 	case r.Temporary:
-		return r.Destination, wrong("CONFIG_NAME_INVALID", e.Name, "temporary addresses are created by clients")
+		return r.Destination, configError("CONFIG_NAME_INVALID", e.Name, "temporary addresses are created by clients")
 	case r.Parameter("non-destructive") == "true":
-		return r.Destination, wrong("CONFIG_NAME_INVALID", e.Name, "non-destructive queues are not supported")
+		return r.Destination, configError("CONFIG_NAME_INVALID", e.Name, "non-destructive queues are not supported")
 	case r.Pattern:
-		return r.Destination, wrong("CONFIG_WILDCARD_NAME", r.Name, "an address must not contain wildcards")
+		return r.Destination, configError("CONFIG_WILDCARD_NAME", r.Name, "an address must not contain wildcards")
 	case reserved(r.Name, d.Syntax) || strings.HasPrefix(r.Name, "$share/"):
-		return r.Destination, wrong("CONFIG_RESERVED_NAME", r.Name, "$SYS and $share are reserved")
+		return r.Destination, configError("CONFIG_RESERVED_NAME", r.Name, "$SYS and $share are reserved")
 	}
 	return r.Destination, nil
 }
@@ -238,80 +238,81 @@ type setting struct {
 }
 
 func (s *Setting) read(d *address.Dialect) (*setting, error) {
-	x := &setting{Setting: *s}
+	parsed := &setting{Setting: *s}
 	if s.Match == "" {
-		return nil, wrong("CONFIG_MATCH_MISSING", "addressSettings", "each entry needs a match pattern, such as orders.#")
+		return nil, configError("CONFIG_MATCH_MISSING", "addressSettings", "each entry needs a match pattern, such as orders.#")
 	}
 	var err error
-	if x.Match, err = readPattern(s.Match, d.Syntax); err != nil {
+	if parsed.Match, err = readPattern(s.Match, d.Syntax); err != nil {
 		return nil, err
 	}
 	if s.RedeliveryDelay != nil && (*s.RedeliveryDelay < 0 || *s.RedeliveryDelay > 3_600_000) {
-		return nil, wrong("CONFIG_LIMIT_INVALID", s.Match, "redeliveryDelay must be between 0 and 1h")
+		return nil, configError("CONFIG_LIMIT_INVALID", s.Match, "redeliveryDelay must be between 0 and 1h")
 	}
 	if s.MaxMessages < 0 || s.MaxBytes < 0 {
-		return nil, wrong("CONFIG_LIMIT_INVALID", s.Match, "maxMessages and maxBytes must be positive")
+		return nil, configError("CONFIG_LIMIT_INVALID", s.Match, "maxMessages and maxBytes must be positive")
 	}
 	var ok bool
-	if x.routing, ok = readRouting(s.Type); !ok && s.Type != "" {
-		return nil, wrong("CONFIG_TYPE_INVALID", s.Match, "type must be anycast or multicast, got %q", s.Type)
+	if parsed.routing, ok = readRouting(s.Type); !ok && s.Type != "" {
+		return nil, configError("CONFIG_TYPE_INVALID", s.Match, "type must be anycast or multicast, got %q", s.Type)
 	}
-	x.BothTypes = strings.ToLower(s.BothTypes)
-	if x.BothTypes != "" && x.BothTypes != "allow" && x.BothTypes != "refuse" {
-		return nil, wrong("CONFIG_POLICY_INVALID", s.Match, "bothTypes must be allow or refuse, got %q", s.BothTypes)
+	parsed.BothTypes = strings.ToLower(s.BothTypes)
+	if parsed.BothTypes != "" && parsed.BothTypes != "allow" && parsed.BothTypes != "refuse" {
+		return nil, configError("CONFIG_POLICY_INVALID", s.Match, "bothTypes must be allow or refuse, got %q", s.BothTypes)
 	}
 	if _, ok := fullPolicies[strings.ToLower(s.WhenFull)]; !ok {
-		return nil, wrong("CONFIG_POLICY_INVALID", s.Match, "whenFull must be drop or refuse, got %q", s.WhenFull)
+		return nil, configError("CONFIG_POLICY_INVALID", s.Match, "whenFull must be drop or refuse, got %q", s.WhenFull)
 	}
 	if s.DeadLetter != "" && !strings.EqualFold(s.DeadLetter, "discard") {
 		r, err := (&Entry{Name: s.DeadLetter}).read(d)
 		if err != nil {
 			return nil, err
 		}
-		x.deadLetter = r
+		parsed.deadLetter = r
 	}
 	if s.MaxDeliveryAttempts > 0 && s.DeadLetter == "" {
-		return nil, wrong("CONFIG_DEAD_LETTER_MISSING", s.Match,
+		return nil, configError("CONFIG_DEAD_LETTER_MISSING", s.Match,
 			"maxDeliveryAttempts needs deadLetter: an address such as queue:///dead, or discard")
 	}
-	return x, nil
+	return parsed, nil
 }
 
 var fullPolicies = map[string]broker.FullPolicy{
 	"": broker.RefuseUnlessLimited, "drop": broker.DropWhenFull, "refuse": broker.RefuseWhenFull,
 }
 
-// usualDeadLetter is the default dead-letter queue. By default, a message goes there after usualAttempts deliveries.
-var usualDeadLetter = address.Destination{Routing: address.Anycast, Name: "dead-letters"}
+// defaultDeadLetter is the default dead-letter queue. By default, a message goes there after defaultAttempts
+// deliveries.
+var defaultDeadLetter = address.Destination{Routing: address.Anycast, Name: "dead-letters"}
 
 const (
-	usualAttempts = 10
-	usualRest     = 100 * time.Millisecond
+	defaultAttempts = 10
+	defaultBackoff  = 100 * time.Millisecond
 )
 
 // settingsOf merges the defaults and all matching addressSettings entries into the settings of one address.
 func (r *rules) settingsOf(name string) broker.Settings {
-	s := broker.Settings{Attempts: usualAttempts, DeadLetter: usualDeadLetter, Rest: usualRest}
+	s := broker.Settings{Attempts: defaultAttempts, DeadLetter: defaultDeadLetter, Rest: defaultBackoff}
 	attempts := false
 	dead := false
 	rest := false
-	for _, x := range r.settings {
-		if !r.syntax.Match(x.Match, name) {
+	for _, parsed := range r.settings {
+		if !r.syntax.Match(parsed.Match, name) {
 			continue
 		}
-		s.Messages = cmp.Or(s.Messages, x.MaxMessages)
-		s.Bytes = cmp.Or(s.Bytes, x.MaxBytes)
-		s.WhenFull = cmp.Or(s.WhenFull, fullPolicies[strings.ToLower(x.WhenFull)])
-		if x.MaxDeliveryAttempts != 0 && !attempts {
-			s.Attempts = max(0, x.MaxDeliveryAttempts)
+		s.Messages = cmp.Or(s.Messages, parsed.MaxMessages)
+		s.Bytes = cmp.Or(s.Bytes, parsed.MaxBytes)
+		s.WhenFull = cmp.Or(s.WhenFull, fullPolicies[strings.ToLower(parsed.WhenFull)])
+		if parsed.MaxDeliveryAttempts != 0 && !attempts {
+			s.Attempts = max(0, parsed.MaxDeliveryAttempts)
 			attempts = true
 		}
-		if x.RedeliveryDelay != nil && !rest {
-			s.Rest = time.Duration(*x.RedeliveryDelay) * time.Millisecond
+		if parsed.RedeliveryDelay != nil && !rest {
+			s.Rest = time.Duration(*parsed.RedeliveryDelay) * time.Millisecond
 			rest = true
 		}
-		if x.DeadLetter != "" && !dead {
-			s.DeadLetter = x.deadLetter
+		if parsed.DeadLetter != "" && !dead {
+			s.DeadLetter = parsed.deadLetter
 			dead = true
 		}
 	}

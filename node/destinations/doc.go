@@ -6,7 +6,7 @@
 // when they change. Both get their answer from Resolver.decide.
 //
 // The Resolver keeps the parsed configuration as an immutable value behind an atomic pointer, so reading it takes no
-// lock. Resolver.making serializes address creation and reloads, and is held during calls to the broker. The package
+// lock. Resolver.creating serializes address creation and reloads, and is held during calls to the broker. The package
 // starts no goroutines.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.

@@ -20,7 +20,7 @@ func readPattern(pattern string, s address.Syntax) (string, error) {
 		err = adviseOnSlashes(pattern, s)
 	}
 	if err != nil {
-		return "", wrong("CONFIG_MATCH_INVALID", pattern, "%v", err)
+		return "", configError("CONFIG_MATCH_INVALID", pattern, "%v", err)
 	}
 	return canonical, nil
 }

@@ -42,10 +42,10 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 }
 
 // authorize checks a request's permission before its address is looked up or created.
-func (r *Resolver) authorize(q *Request, res *Resolution) error {
-	_, ok := r.decide(q.User, access{q.Use, res.Destination, res.Pattern, res.Group != ""})
-	if !ok || res.Temporary && q.Use != Send && !belongs(res.Name, q.Owner) {
-		return refuse(address.NotAuthorized, string(q.Use))
+func (r *Resolver) authorize(request *Request, res *Resolution) error {
+	_, ok := r.decide(request.User, access{request.Use, res.Destination, res.Pattern, res.Group != ""})
+	if !ok || res.Temporary && request.Use != Send && !mayConsumeTemporary(res.Name, request.Owner) {
+		return refuse(address.NotAuthorized, string(request.Use))
 	}
 	return nil
 }

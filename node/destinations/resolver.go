@@ -13,10 +13,10 @@ import (
 
 // Resolver resolves names to destinations and checks permissions. Its methods are safe for concurrent use.
 type Resolver struct {
-	broker  broker.Broker
-	rules   atomic.Pointer[rules]
-	version atomic.Uint64
-	making  sync.Mutex // held from checking that an address is missing until it is created
+	broker   broker.Broker
+	rules    atomic.Pointer[rules]
+	version  atomic.Uint64
+	creating sync.Mutex // held from checking that an address is missing until it is created
 }
 
 // New returns a Resolver with domain as an alias, and creates the configured addresses. Errors are a *ConfigError.
@@ -27,28 +27,28 @@ func New(domain string, c Config, b broker.Broker) (*Resolver, error) {
 
 // Configure replaces the configuration. After an error, the previous configuration stays in force unchanged.
 func (r *Resolver) Configure(domain string, c Config) error {
-	x, err := c.rules(domain)
+	rules, err := c.rules(domain)
 	if err != nil {
 		return err
 	}
-	if before := r.rules.Load(); before != nil && before.syntax != x.syntax {
-		return wrong("CONFIG_SYNTAX_CHANGED", string(x.syntax.Separator), "changing the separator or wildcards needs a restart")
+	if before := r.rules.Load(); before != nil && before.syntax != rules.syntax {
+		return configError("CONFIG_SYNTAX_CHANGED", string(rules.syntax.Separator), "changing the separator or wildcards needs a restart")
 	}
-	if before := r.rules.Load(); before != nil && !before.open() && x.open() {
-		return wrong("CONFIG_USERS_GONE", "users", "without users or auth the node is open to everyone; that needs a restart")
+	if before := r.rules.Load(); before != nil && !before.open() && rules.open() {
+		return configError("CONFIG_USERS_GONE", "users", "without users or auth the node is open to everyone; that needs a restart")
 	}
-	r.making.Lock()
-	defer r.making.Unlock()
-	for _, d := range x.addresses {
-		if err := r.create(x, broker.Address{Destination: d, Lasting: true}); err != nil {
+	r.creating.Lock()
+	defer r.creating.Unlock()
+	for _, d := range rules.addresses {
+		if err := r.create(rules, broker.Address{Destination: d, Lasting: true}); err != nil {
 			return err
 		}
 	}
-	if err := x.limitStorage(r.broker); err != nil {
+	if err := rules.limitStorage(r.broker); err != nil {
 		return err
 	}
-	r.rules.Store(x)
-	r.broker.Configure(x.settingsOf)
+	r.rules.Store(rules)
+	r.broker.Configure(rules.settingsOf)
 	r.version.Add(1)
 	return nil
 }
@@ -77,9 +77,9 @@ func (r *Resolver) IgnoresHeader(key string) bool {
 
 // SetsRedeliveryDelay reports whether the configuration gives a redeliveryDelay for a name.
 func (r *Resolver) SetsRedeliveryDelay(name string) bool {
-	x := r.rules.Load()
-	return slices.ContainsFunc(x.settings, func(s *setting) bool {
-		return s.RedeliveryDelay != nil && x.syntax.Match(s.Match, name)
+	rules := r.rules.Load()
+	return slices.ContainsFunc(rules.settings, func(s *setting) bool {
+		return s.RedeliveryDelay != nil && rules.syntax.Match(s.Match, name)
 	})
 }
 
@@ -99,17 +99,17 @@ func (r *Resolver) Qualify(transport, name string) string { return r.QualifyFor(
 // QualifyFor is Qualify without revealing what exists to a user who has no permission for it. A bare name that the user
 // has no permission for stays bare, for the receiver to resolve.
 func (r *Resolver) QualifyFor(user *User, transport, name string) string {
-	x := r.rules.Load()
-	t := x.transports[transport]
+	rules := r.rules.Load()
+	t := rules.transports[transport]
 	d, err := t.dialect.Read(name)
 	if err != nil {
 		return name
 	}
 	if d.Routing == address.Unrouted {
 		knows := func(routing address.Routing) bool {
-			return user.knows(address.Destination{Routing: routing, Name: d.Name}, x.syntax)
+			return user.knows(address.Destination{Routing: routing, Name: d.Name}, rules.syntax)
 		}
-		d.Routing, err = r.choose(x, t, d.Name, user)
+		d.Routing, err = r.choose(rules, t, d.Name, user)
 		if err != nil || !t.fixed && !knows(address.Anycast) && !knows(address.Multicast) {
 			return name
 		}
@@ -125,9 +125,9 @@ func (r *Resolver) Unqualify(transport, uri string) string {
 
 // UnqualifyFor is the inverse of QualifyFor.
 func (r *Resolver) UnqualifyFor(user *User, transport, uri string) string {
-	x := r.rules.Load()
-	dialect := &x.transports[transport].dialect
-	d, err := x.transports[Native].dialect.Read(uri)
+	rules := r.rules.Load()
+	dialect := &rules.transports[transport].dialect
+	d, err := rules.transports[Native].dialect.Read(uri)
 	if err != nil {
 		return uri
 	}
@@ -145,9 +145,9 @@ func (r *Resolver) UnqualifyFor(user *User, transport, uri string) string {
 
 // Read parses a name without looking it up or creating anything.
 func (r *Resolver) Read(transport, name string) (address.Reading, error) {
-	x := r.rules.Load()
-	d, err := x.transports[transport].dialect.Read(name)
-	if x.aliases[d.Host] {
+	rules := r.rules.Load()
+	d, err := rules.transports[transport].dialect.Read(name)
+	if rules.aliases[d.Host] {
 		d.Host = ""
 	}
 	return d, err
@@ -188,55 +188,55 @@ type Resolution struct {
 
 // Resolve returns the destination of a request, and creates it if it does not exist and creation is allowed. A request
 // that fails creates nothing. The error is an *address.DestinationError.
-func (r *Resolver) Resolve(q Request) (Resolution, error) {
-	x := r.rules.Load()
-	t := x.transports[q.Transport]
-	res, err := r.locate(x, t, &q)
+func (r *Resolver) Resolve(request Request) (Resolution, error) {
+	rules := r.rules.Load()
+	t := rules.transports[request.Transport]
+	res, err := r.locate(rules, t, &request)
 	if err != nil || res.Effect == Relay {
 		return res, err
 	}
-	if err := r.authorize(&q, &res); err != nil {
+	if err := r.authorize(&request, &res); err != nil {
 		return res, err
 	}
 	switch {
-	case res.Host != "" && (q.Use == Manage || q.Use != Send && res.Temporary):
+	case res.Host != "" && (request.Use == Manage || request.Use != Send && res.Temporary):
 		return res, refuse(address.UnsupportedName, "elsewhere")
 	case res.Temporary && res.Group != "":
 		return res, refuse(address.UnsupportedName, "named-subscription")
 	case res.Host != "":
 		res.Effect = Forward
 	case res.Pattern,
-		reserved(res.Name, x.syntax) && !r.broker.Has(address.Destination{Routing: res.Routing, Name: res.Name}):
+		reserved(res.Name, rules.syntax) && !r.broker.Has(address.Destination{Routing: res.Routing, Name: res.Name}):
 		res.Effect = Pattern // waiting for a reserved name creates nothing
 	default:
-		return r.find(x, t, &q, res)
+		return r.find(rules, t, &request, res)
 	}
 	return res, nil
 }
 
 // locate determines the host and routing type of a request's destination. It creates nothing.
-func (r *Resolver) locate(x *rules, t *transport, q *Request) (Resolution, error) {
-	res, err := x.read(t, q)
+func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolution, error) {
+	res, err := rules.read(t, request)
 	if err != nil || res.Effect == Relay {
 		return res, err
 	}
-	if x.aliases[res.Host] {
+	if rules.aliases[res.Host] {
 		res.Host = ""
 	}
 	if res.Host != "" {
-		if _, ok := x.peers[res.Host]; !ok {
+		if _, ok := rules.peers[res.Host]; !ok {
 			return res, refuse(address.UnknownHost, res.Host)
 		}
 		return res, nil
 	}
-	if reserved(res.Name, x.syntax) && (q.Use == Send || res.Temporary) {
+	if reserved(res.Name, rules.syntax) && (request.Use == Send || res.Temporary) {
 		return res, refuse(address.NotAuthorized, "reserved")
 	}
 	if res.Routing == address.Unrouted {
-		if res.Routing, err = r.choose(x, t, res.Name, q.User); err != nil {
+		if res.Routing, err = r.choose(rules, t, res.Name, request.User); err != nil {
 			return res, err
 		}
-		res.Adopted = !t.fixed && res.Routing == address.Multicast && x.newType(t, res.Name) == address.Anycast
+		res.Adopted = !t.fixed && res.Routing == address.Multicast && rules.newType(t, res.Name) == address.Anycast
 	}
 	if res.Pattern && res.Routing == address.Anycast {
 		return res, refuse(address.UnsupportedName, "wildcard-anycast")
@@ -245,25 +245,25 @@ func (r *Resolver) locate(x *rules, t *transport, q *Request) (Resolution, error
 }
 
 // read parses and validates a request's name and type, without looking at which addresses exist.
-func (x *rules) read(t *transport, q *Request) (res Resolution, err error) {
-	said, ok := readRouting(q.Type)
-	if q.Type != "" && !ok {
+func (rules *rules) read(t *transport, request *Request) (res Resolution, err error) {
+	said, ok := readRouting(request.Type)
+	if request.Type != "" && !ok {
 		return res, refuse(address.MalformedName, "bad-type")
 	}
-	if q.Dynamic {
-		if q.Name != "" {
+	if request.Dynamic {
+		if request.Name != "" {
 			return res, refuse(address.MalformedName, "dynamic-with-address")
 		}
 		res.Routing = cmp.Or(said, address.Anycast)
 		res.Temporary = true
-		res.Name = temporaryName(q.Owner)
+		res.Name = temporaryName(request.Owner)
 		return res, nil
 	}
-	if q.Name == "" && q.Transport == AMQP && q.Use == Send {
+	if request.Name == "" && request.Transport == AMQP && request.Use == Send {
 		res.Effect = Relay
 		return res, nil
 	}
-	if res.Reading, err = t.dialect.Read(q.Name); err != nil {
+	if res.Reading, err = t.dialect.Read(request.Name); err != nil {
 		return res, err
 	}
 	if res.Routing != address.Unrouted && said != address.Unrouted && res.Routing != said {
@@ -278,9 +278,9 @@ func (x *rules) read(t *transport, q *Request) (res Resolution, err error) {
 	if res.Parameter("non-destructive") == "true" {
 		return res, refuse(address.UnsupportedName, "non-destructive")
 	}
-	if q.Use != Send {
-		if q.Transport == STOMP || q.Transport == Native {
-			err = readTailWildcard(&res.Reading, x.syntax)
+	if request.Use != Send {
+		if request.Transport == STOMP || request.Transport == Native {
+			err = readTailWildcard(&res.Reading, rules.syntax)
 		}
 		return res, err
 	}
@@ -296,34 +296,34 @@ func (x *rules) read(t *transport, q *Request) (res Resolution, err error) {
 func refuse(code, detail string) error { return &address.DestinationError{Code: code, Detail: detail} }
 
 // choose returns a bare name's routing type. To hide their existence, it ignores addresses the user may not access.
-func (r *Resolver) choose(x *rules, t *transport, name string, user *User) (address.Routing, error) {
+func (r *Resolver) choose(rules *rules, t *transport, name string, user *User) (address.Routing, error) {
 	if t.fixed {
 		return t.lookup, nil
 	}
 	has := func(routing address.Routing) bool {
 		// A leftover auto-created topic does not count: it would drop messages that a new queue would keep.
 		d := address.Destination{Routing: routing, Name: name}
-		return user.knows(d, x.syntax) && r.broker.Has(d) && !broker.Abandoned(r.broker, d)
+		return user.knows(d, rules.syntax) && r.broker.Has(d) && !broker.Abandoned(r.broker, d)
 	}
-	usual := has(t.lookup)
+	fallback := has(t.lookup)
 	other := has(t.lookup.Other())
 	switch {
-	case usual && other:
+	case fallback && other:
 		return 0, refuse(address.AmbiguousName, "")
-	case usual:
+	case fallback:
 		return t.lookup, nil
 	case other && t.strict:
 		return 0, refuse(address.WrongType, t.lookup.Other().String())
 	case other:
 		return t.lookup.Other(), nil
 	}
-	return x.newType(t, name), nil
+	return rules.newType(t, name), nil
 }
 
 // newType is the type of a bare name that does not exist yet.
-func (x *rules) newType(t *transport, name string) address.Routing {
-	for _, s := range x.settings {
-		if s.routing != address.Unrouted && x.syntax.Match(s.Match, name) {
+func (rules *rules) newType(t *transport, name string) address.Routing {
+	for _, s := range rules.settings {
+		if s.routing != address.Unrouted && rules.syntax.Match(s.Match, name) {
 			return s.routing
 		}
 	}
@@ -331,7 +331,7 @@ func (x *rules) newType(t *transport, name string) address.Routing {
 }
 
 // find looks up the address, and creates it if it is missing and creation is allowed.
-func (r *Resolver) find(x *rules, t *transport, q *Request, res Resolution) (Resolution, error) {
+func (r *Resolver) find(rules *rules, t *transport, request *Request, res Resolution) (Resolution, error) {
 	d := res.Destination
 	d.Parameters = ""
 	res.Effect = Existing
@@ -339,33 +339,33 @@ func (r *Resolver) find(x *rules, t *transport, q *Request, res Resolution) (Res
 		return res, nil
 	}
 	res.Effect = Made
-	_, has := sealOf(d.Name)
-	returns := q.Use == Consume && has != "" // the owner recreates it; authorize has refused everyone else
+	_, has := splitTemporaryName(d.Name)
+	returns := request.Use == Consume && has != "" // the owner recreates it; authorize has refused everyone else
 
-	ownerless := q.Transport == MQTT || q.Transport == Native && q.Use != Consume // nobody would ever delete it
-	if d.Temporary && !q.Dynamic && !returns && (res.Form.IsURI() || ownerless) {
+	ownerless := request.Transport == MQTT || request.Transport == Native && request.Use != Consume // nobody would ever delete it
+	if d.Temporary && !request.Dynamic && !returns && (res.Form.IsURI() || ownerless) {
 		return res, refuse(address.DestinationMissing, "temporary")
 	}
-	r.making.Lock()
-	defer r.making.Unlock()
+	r.creating.Lock()
+	defer r.creating.Unlock()
 	if r.broker.Has(d) {
 		res.Effect = Existing
 		return res, nil
 	}
-	if by := r.refusers(x, t, q, d); len(by) > 0 {
+	if by := r.refusers(rules, t, request, d); len(by) > 0 {
 		return res, refuse(address.NoAutoCreate, strings.Join(by, ","))
 	}
 	a := broker.Address{Destination: res.Destination}
 	if d.Temporary || d.Queue != "" {
-		a.User = q.User.ID()
+		a.User = request.User.ID()
 	}
-	return res, r.create(x, a)
+	return res, r.create(rules, a)
 }
 
-func (r *Resolver) create(x *rules, a broker.Address) error {
+func (r *Resolver) create(rules *rules, a broker.Address) error {
 	d := a.Destination
 	a.Queue = ""
-	a.Settings = x.settingsOf(d.Name)
+	a.Settings = rules.settingsOf(d.Name)
 	if err := r.broker.Create(a); err != nil || d.Queue == "" {
 		return err
 	}
@@ -374,29 +374,29 @@ func (r *Resolver) create(x *rules, a broker.Address) error {
 }
 
 // refusers lists the levels that forbid creating an address automatically: protocol, broker and permission.
-func (r *Resolver) refusers(x *rules, t *transport, q *Request, d address.Destination) (by []string) {
+func (r *Resolver) refusers(rules *rules, t *transport, request *Request, d address.Destination) (by []string) {
 	if !t.autoCreate[d.Routing] {
 		by = append(by, "protocol")
 	}
-	addresses, queues, both := x.mayCreate(d.Name)
-	twin := d
-	twin.Routing = d.Routing.Other()
-	twin.Queue = ""
+	addresses, queues, both := rules.mayCreate(d.Name)
+	otherType := d
+	otherType.Routing = d.Routing.Other()
+	otherType.Queue = ""
 	queued := d.Routing == address.Anycast || d.Queue != ""
-	if !d.Temporary && (!addresses || queued && !queues || !both && r.broker.Has(twin)) {
+	if !d.Temporary && (!addresses || queued && !queues || !both && r.broker.Has(otherType)) {
 		by = append(by, "broker")
 	}
-	if !d.Temporary && !q.User.allows(create, d, x.syntax) {
+	if !d.Temporary && !request.User.allows(create, d, rules.syntax) {
 		by = append(by, "permission")
 	}
 	return by
 }
 
-func (x *rules) mayCreate(name string) (addresses, queues, both bool) {
+func (rules *rules) mayCreate(name string) (addresses, queues, both bool) {
 	var a, q *bool
 	bothTypes := ""
-	for _, s := range x.settings {
-		if x.syntax.Match(s.Match, name) {
+	for _, s := range rules.settings {
+		if rules.syntax.Match(s.Match, name) {
 			a = cmp.Or(a, s.AutoCreateAddresses)
 			q = cmp.Or(q, s.AutoCreateQueues)
 			bothTypes = cmp.Or(bothTypes, s.BothTypes)

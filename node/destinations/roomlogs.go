@@ -27,11 +27,11 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 		path := fmt.Sprintf("roomLogs[%d]", i)
 		switch {
 		case l.Match == "":
-			err = wrong("CONFIG_MATCH_MISSING", "roomLogs", "each entry needs a match pattern, such as chat.#")
+			err = configError("CONFIG_MATCH_MISSING", "roomLogs", "each entry needs a match pattern, such as chat.#")
 		case l.MaxBytes < minRoomLogBytes && (l.MaxBytes != 0 || c.Line(path+".maxBytes") > 0):
-			err = wrong("CONFIG_LIMIT_INVALID", l.Match, "maxBytes must be at least 1KiB, got %d bytes", l.MaxBytes)
+			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxBytes must be at least 1KiB, got %d bytes", l.MaxBytes)
 		case l.MaxAge < 0 || l.MaxAge == 0 && c.Line(path+".maxAge") > 0: // zero would be ambiguous
-			err = wrong("CONFIG_LIMIT_INVALID", l.Match, "maxAge must be positive; leave it out for no limit")
+			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxAge must be positive; leave it out for no limit")
 		default:
 			l.Match, err = readPattern(l.Match, syntax)
 		}
@@ -46,9 +46,9 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 
 // RoomLog returns the retention of a room's log.
 func (r *Resolver) RoomLog(room string) RoomLog {
-	x := r.rules.Load()
-	for _, l := range x.roomLogs {
-		if x.syntax.Match(l.Match, room) {
+	rules := r.rules.Load()
+	for _, l := range rules.roomLogs {
+		if rules.syntax.Match(l.Match, room) {
 			return l
 		}
 	}

@@ -16,7 +16,7 @@ type rules struct {
 	settings   []*setting
 	roomLogs   []RoomLog
 	users      map[string]*User
-	holders    map[string]*User // by runtime ID
+	usersByKey map[string]*User // by runtime ID
 	other      *User            // any user with a passcode; Login compares against it for unknown users
 	revoked    []string
 	limits     Limits
@@ -25,24 +25,24 @@ type rules struct {
 }
 
 // open reports whether clients need no login.
-func (x *rules) open() bool { return len(x.users) == 0 && !x.restricted }
+func (rules *rules) open() bool { return len(rules.users) == 0 && !rules.restricted }
 
 func (c *Config) rules(domain string) (*rules, error) {
 	syntax, err := c.Syntax()
 	if err != nil {
 		return nil, err
 	}
-	x := &rules{
+	rules := &rules{
 		syntax: syntax, aliases: map[string]bool{strings.ToLower(domain): true}, peers: map[string]Peer{}, transports: map[string]*transport{},
-		users: map[string]*User{}, holders: map[string]*User{}, addresses: map[address.Destination]address.Destination{},
+		users: map[string]*User{}, usersByKey: map[string]*User{}, addresses: map[address.Destination]address.Destination{},
 	}
-	x.restricted = c.Auth.Restricted()
-	x.revoked = c.Auth.RevokedUsers
-	x.limits = c.Limits
+	rules.restricted = c.Auth.Restricted()
+	rules.revoked = c.Auth.RevokedUsers
+	rules.limits = c.Limits
 	if err := c.checkStorage(); err != nil {
 		return nil, err
 	}
-	if x.roomLogs, err = c.roomLogs(syntax); err != nil {
+	if rules.roomLogs, err = c.roomLogs(syntax); err != nil {
 		return nil, err
 	}
 	if err := c.checkEvents(); err != nil {
@@ -50,10 +50,10 @@ func (c *Config) rules(domain string) (*rules, error) {
 	}
 	for _, eventType := range c.Events.types() {
 		topic := EventTopic(eventType, syntax)
-		x.addresses[topic] = topic
+		rules.addresses[topic] = topic
 	}
 	for _, alias := range c.Node.Aliases {
-		x.aliases[strings.ToLower(alias)] = true
+		rules.aliases[strings.ToLower(alias)] = true
 	}
 	for host, peer := range c.Peers {
 		host = strings.ToLower(host)
@@ -61,29 +61,29 @@ func (c *Config) rules(domain string) (*rules, error) {
 		if colon := strings.LastIndexByte(host, ':'); colon > strings.LastIndexByte(host, ']') {
 			name = host[:colon]
 		}
-		x.peers[host] = Peer{URL: cmp.Or(peer.URL, "wss://"+host+"/ws"), Domain: strings.ToLower(cmp.Or(peer.Domain, name))}
+		rules.peers[host] = Peer{URL: cmp.Or(peer.URL, "wss://"+host+"/ws"), Domain: strings.ToLower(cmp.Or(peer.Domain, name))}
 	}
 	for _, name := range []string{STOMP, MQTT, AMQP, Native, JMS, OpenWire} {
-		if x.transports[name], err = c.transport(name, syntax); err != nil {
+		if rules.transports[name], err = c.transport(name, syntax); err != nil {
 			return nil, c.locate(err, "transports.%s", name)
 		}
 	}
 	for name := range c.Transports {
-		if x.transports[name] == nil {
-			err := wrong("CONFIG_TRANSPORT_UNKNOWN", name, "expected stomp, mqtt, amqp, native, jms or openwire")
+		if rules.transports[name] == nil {
+			err := configError("CONFIG_TRANSPORT_UNKNOWN", name, "expected stomp, mqtt, amqp, native, jms or openwire")
 			return nil, c.locate(err, "transports.%s", name)
 		}
 	}
-	if x.transports[JMSOverAMQP], err = c.transport(JMSOverAMQP, syntax); err != nil {
+	if rules.transports[JMSOverAMQP], err = c.transport(JMSOverAMQP, syntax); err != nil {
 		return nil, err
 	}
-	dialect := &x.transports[JMS].dialect
+	dialect := &rules.transports[JMS].dialect
 	for i := range c.Settings {
 		s, err := c.Settings[i].read(dialect)
 		if err != nil {
 			return nil, c.locate(err, "addressSettings[%d]", i)
 		}
-		x.settings = append(x.settings, s)
+		rules.settings = append(rules.settings, s)
 	}
 	for i := range c.Addresses {
 		d, err := c.Addresses[i].read(dialect)
@@ -92,30 +92,30 @@ func (c *Config) rules(domain string) (*rules, error) {
 		}
 		same := d
 		same.Parameters = ""
-		if _, ok := x.addresses[same]; ok {
-			return nil, c.locate(wrong("CONFIG_DUPLICATE", d.Name, "the %s is listed twice", d.Scheme()), "addresses[%d]", i)
+		if _, ok := rules.addresses[same]; ok {
+			return nil, c.locate(configError("CONFIG_DUPLICATE", d.Name, "the %s is listed twice", d.Scheme()), "addresses[%d]", i)
 		}
-		x.addresses[same] = d
+		rules.addresses[same] = d
 	}
 	for i := range c.Users {
 		u := c.Users[i]
 		if err := u.check(syntax, c.Auth.JWT != nil); err != nil {
 			return nil, c.locate(err, "users[%d]", i)
 		}
-		if x.users[u.Name] != nil {
-			return nil, c.locate(wrong("CONFIG_DUPLICATE", u.Name, "the user is listed twice"), "users[%d]", i)
+		if rules.users[u.Name] != nil {
+			return nil, c.locate(configError("CONFIG_DUPLICATE", u.Name, "the user is listed twice"), "users[%d]", i)
 		}
 		for _, key := range u.Keys {
-			if x.holders[key] != nil {
-				err := wrong("CONFIG_DUPLICATE", u.Name, "the key %s already belongs to %s", key, x.holders[key].Name)
+			if rules.usersByKey[key] != nil {
+				err := configError("CONFIG_DUPLICATE", u.Name, "the key %s already belongs to %s", key, rules.usersByKey[key].Name)
 				return nil, c.locate(err, "users[%d].keys", i)
 			}
-			x.holders[key] = &u
+			rules.usersByKey[key] = &u
 		}
-		x.users[u.Name] = &u
+		rules.users[u.Name] = &u
 		if u.Passcode != "" {
-			x.other = &u
+			rules.other = &u
 		}
 	}
-	return x, nil
+	return rules, nil
 }

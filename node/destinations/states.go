@@ -13,14 +13,14 @@ func (r *Resolver) Matcher(pattern string) (func(address.Destination) bool, erro
 	if pattern == "" {
 		return func(address.Destination) bool { return true }, nil
 	}
-	x := r.rules.Load()
-	wanted, err := x.transports[Native].dialect.Read(pattern)
+	rules := r.rules.Load()
+	wanted, err := rules.transports[Native].dialect.Read(pattern)
 	if err != nil {
 		return nil, err
 	}
 	return func(d address.Destination) bool {
 		sameType := wanted.Routing == address.Unrouted || wanted.Routing == d.Routing
-		return sameType && x.syntax.Covers(wanted.Name, d.Name)
+		return sameType && rules.syntax.Covers(wanted.Name, d.Name)
 	}, nil
 }
 

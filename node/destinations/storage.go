@@ -11,12 +11,12 @@ const minDisk = 4 << 20
 
 func (c *Config) checkStorage() error {
 	if c.Limits.PerConnection.Storage != 0 {
-		err := wrong("CONFIG_LIMIT_INVALID", "limits.perConnection", "it has no key storage; use limits.perUser.storage")
+		err := configError("CONFIG_LIMIT_INVALID", "limits.perConnection", "it has no key storage; use limits.perUser.storage")
 		return c.locate(err, "limits.perConnection.storage")
 	}
 	check := func(path string, bytes int) error {
 		if bytes < 0 || bytes == 0 && c.Line(path) > 0 { // zero could mean no storage or no limit
-			return c.locate(wrong("CONFIG_LIMIT_INVALID", path, "it must be positive; leave it out for the default"), "%s", path)
+			return c.locate(configError("CONFIG_LIMIT_INVALID", path, "it must be positive; leave it out for the default"), "%s", path)
 		}
 		return nil
 	}
@@ -29,18 +29,18 @@ func (c *Config) checkStorage() error {
 		return err
 	}
 	if disk := c.Limits.Disk; disk > 0 && disk < minDisk {
-		err := wrong("CONFIG_LIMIT_INVALID", "limits.disk", "it must be at least 4MiB, got %d bytes", disk)
+		err := configError("CONFIG_LIMIT_INVALID", "limits.disk", "it must be at least 4MiB, got %d bytes", disk)
 		return c.locate(err, "limits.disk")
 	}
 	return check("limits.perUser.storage", c.Limits.PerUser.Storage)
 }
 
 // limitStorage gives the broker the disk quota and the users' storage quotas.
-func (x *rules) limitStorage(b broker.Broker) error {
-	broker.LimitDisk(b, int64(x.limits.Disk))
-	usual := x.limits.PerUser.Storage
+func (rules *rules) limitStorage(b broker.Broker) error {
+	broker.LimitDisk(b, int64(rules.limits.Disk))
+	fallback := rules.limits.PerUser.Storage
 	own := map[string]int{}
-	for name, u := range x.users {
+	for name, u := range rules.users {
 		if u.Storage > 0 {
 			own[name] = u.Storage
 		}
@@ -49,10 +49,10 @@ func (x *rules) limitStorage(b broker.Broker) error {
 		if bytes, ok := own[user]; ok {
 			return bytes
 		}
-		return usual
+		return fallback
 	})
-	if !enforced && (usual > 0 || len(own) > 0) {
-		return wrong("CONFIG_LIMIT_INVALID", "storage", "this node's broker does not support storage quotas")
+	if !enforced && (fallback > 0 || len(own) > 0) {
+		return configError("CONFIG_LIMIT_INVALID", "storage", "this node's broker does not support storage quotas")
 	}
 	return nil
 }

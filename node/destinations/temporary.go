@@ -14,33 +14,34 @@ func temporaryName(owner string) string {
 	if owner == "" {
 		return secret
 	}
-	return secret + "-" + seal(secret, owner)
+	return secret + "-" + ownerHash(secret, owner)
 }
 
-// sealOf splits a temporary address's name into its random part and its owner hash. The hash is empty if the address
-// has no owner.
-func sealOf(name string) (secret, has string) {
+// splitTemporaryName splits a temporary address's name into its random part and its owner hash. The hash is empty if
+// the address has no owner.
+func splitTemporaryName(name string) (secret, has string) {
 	secret, has, _ = strings.Cut(name, "-")
-	if len(secret) != secretSize || len(has) != 2*sealSize {
+	if len(secret) != secretSize || len(has) != 2*ownerHashSize {
 		return name, ""
 	}
 	return secret, has
 }
 
-// belongs reports whether a client may consume from a temporary address: it is the owner, or the address has none.
-func belongs(name, owner string) bool {
-	secret, has := sealOf(name)
-	return has == "" || has == seal(secret, owner)
+// mayConsumeTemporary reports whether a client may consume from a temporary address: it is the owner, or the address
+// has none.
+func mayConsumeTemporary(name, owner string) bool {
+	secret, has := splitTemporaryName(name)
+	return has == "" || has == ownerHash(secret, owner)
 }
 
-// sealSize is the length of an owner hash in bytes. secretSize is the length of the result of rand.Text.
+// ownerHashSize is the length of an owner hash in bytes. secretSize is the length of the result of rand.Text.
 const (
-	sealSize   = 16
-	secretSize = 26
+	ownerHashSize = 16
+	secretSize    = 26
 )
 
-// seal returns the owner hash, which ties the random part of a temporary name to its owner.
-func seal(secret, owner string) string {
+// ownerHash returns the owner hash, which ties the random part of a temporary name to its owner.
+func ownerHash(secret, owner string) string {
 	sum := sha256.Sum256([]byte(secret + " " + owner))
-	return hex.EncodeToString(sum[:sealSize])
+	return hex.EncodeToString(sum[:ownerHashSize])
 }

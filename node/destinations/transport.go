@@ -40,13 +40,13 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 	if name == JMSOverAMQP {
 		t = c.Transports[JMS].over(c.Transports[AMQP])
 	}
-	x := &transport{dialect: address.Dialect{
+	parsed := &transport{dialect: address.Dialect{
 		Syntax: syntax, Longest: c.Names.MaxBytes, Levels: name == MQTT, Brackets: name == OpenWire,
 		Plain: name != JMS && name != JMSOverAMQP && name != OpenWire,
 	}}
-	x.ignoredHeaders = t.IgnoreHeaders
+	parsed.ignoredHeaders = t.IgnoreHeaders
 	if len(t.IgnoreHeaders) > 0 && name != STOMP {
-		return nil, wrong("CONFIG_POLICY_INVALID", name, "ignoreHeaders applies to stomp only")
+		return nil, configError("CONFIG_POLICY_INVALID", name, "ignoreHeaders applies to stomp only")
 	}
 	if prefixed[name] {
 		t.AnycastPrefixes = orDefault(t.AnycastPrefixes, "/queue/")
@@ -65,34 +65,34 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 	} {
 		for _, text := range p.texts {
 			if text == "" {
-				return nil, wrong("CONFIG_PREFIX_EMPTY", name, "a prefix must not be empty")
+				return nil, configError("CONFIG_PREFIX_EMPTY", name, "a prefix must not be empty")
 			}
-			for _, other := range x.dialect.Prefixes {
+			for _, other := range parsed.dialect.Prefixes {
 				if other.Text == text && name != JMSOverAMQP { // each of its two sections was checked alone
-					return nil, wrong("CONFIG_PREFIX_CONFLICT", text, "the prefix is listed twice for %s", name)
+					return nil, configError("CONFIG_PREFIX_CONFLICT", text, "the prefix is listed twice for %s", name)
 				}
 			}
 			p.is.Text = text
-			x.dialect.Prefixes = append(x.dialect.Prefixes, p.is)
+			parsed.dialect.Prefixes = append(parsed.dialect.Prefixes, p.is)
 		}
 	}
-	usual := "anycast"
+	fallback := "anycast"
 	policy := "adopt"
 	if name == MQTT {
-		usual = "multicast"
+		fallback = "multicast"
 		policy = "fixed"
 	}
 	var ok, too bool
-	x.create, ok = readRouting(cmp.Or(t.CreateType, usual))
-	x.lookup, too = readRouting(cmp.Or(t.LookupType, usual))
+	parsed.create, ok = readRouting(cmp.Or(t.CreateType, fallback))
+	parsed.lookup, too = readRouting(cmp.Or(t.LookupType, fallback))
 	if !ok || !too {
-		return nil, wrong("CONFIG_TYPE_INVALID", name, "createType and lookupType must be anycast or multicast")
+		return nil, configError("CONFIG_TYPE_INVALID", name, "createType and lookupType must be anycast or multicast")
 	}
 	policy = cmp.Or(strings.ToLower(t.LookupPolicy), policy)
-	x.strict = policy == "strict"
-	x.fixed = policy == "fixed"
-	if !x.strict && !x.fixed && policy != "adopt" {
-		return nil, wrong("CONFIG_POLICY_INVALID", name, "lookupPolicy must be adopt, strict or fixed, got %q", policy)
+	parsed.strict = policy == "strict"
+	parsed.fixed = policy == "fixed"
+	if !parsed.strict && !parsed.fixed && policy != "adopt" {
+		return nil, configError("CONFIG_POLICY_INVALID", name, "lookupPolicy must be adopt, strict or fixed, got %q", policy)
 	}
 	if t.AutoCreate == nil {
 		t.AutoCreate = []string{"anycast", "multicast"}
@@ -100,24 +100,24 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 	for _, text := range t.AutoCreate {
 		r, ok := readRouting(text)
 		if !ok {
-			return nil, wrong("CONFIG_TYPE_INVALID", name, "autoCreate may list anycast and multicast, got %q", text)
+			return nil, configError("CONFIG_TYPE_INVALID", name, "autoCreate may list anycast and multicast, got %q", text)
 		}
-		x.autoCreate[r] = true
+		parsed.autoCreate[r] = true
 	}
-	x.conflict = cmp.Or(strings.ToLower(t.OnTypeConflict), "error")
-	switch x.conflict {
+	parsed.conflict = cmp.Or(strings.ToLower(t.OnTypeConflict), "error")
+	switch parsed.conflict {
 	case "error", "capability", "address":
 	default:
-		return nil, wrong("CONFIG_POLICY_INVALID", name, "onTypeConflict must be error, capability or address")
+		return nil, configError("CONFIG_POLICY_INVALID", name, "onTypeConflict must be error, capability or address")
 	}
 	switch cmp.Or(strings.ToLower(t.PublishFailure), "close") {
 	case "ack":
-		x.acknowledgesFailures = true
+		parsed.acknowledgesFailures = true
 	case "close":
 	default:
-		return nil, wrong("CONFIG_POLICY_INVALID", name, "publishFailure must be close or ack, got %q", t.PublishFailure)
+		return nil, configError("CONFIG_POLICY_INVALID", name, "publishFailure must be close or ack, got %q", t.PublishFailure)
 	}
-	return x, nil
+	return parsed, nil
 }
 
 // over fills the unset fields of t from base.
@@ -139,9 +139,9 @@ func (t Transport) over(base Transport) Transport {
 	return t
 }
 
-func orDefault(texts []string, usual string) []string {
+func orDefault(texts []string, fallback string) []string {
 	if texts == nil {
-		return []string{usual}
+		return []string{fallback}
 	}
 	return texts
 }

@@ -94,14 +94,14 @@ func (r *Resolver) Allows(u *User, use Use, d address.Destination) bool {
 
 func (u *User) check(s address.Syntax, tokens bool) error {
 	if u.Name == "" {
-		return wrong("CONFIG_USER_INVALID", "", "each user needs a name")
+		return configError("CONFIG_USER_INVALID", "", "each user needs a name")
 	}
 	if _, err := bcrypt.Cost([]byte(u.Passcode)); err != nil && (u.Passcode != "" || len(u.Keys) == 0 && !tokens) {
-		return wrong("CONFIG_USER_INVALID", u.Name, "passcode must be a hash printed by `hyroute passcode`")
+		return configError("CONFIG_USER_INVALID", u.Name, "passcode must be a hash printed by `hyroute passcode`")
 	}
 	for _, key := range u.Keys {
 		if !address.IsRuntimeID(key) {
-			return wrong("CONFIG_USER_INVALID", u.Name, "a key must be the 32-character ID that ends a runtime URL, got %q", key)
+			return configError("CONFIG_USER_INVALID", u.Name, "a key must be the 32-character ID that ends a runtime URL, got %q", key)
 		}
 	}
 	return u.NormalizeRights(s)
@@ -113,14 +113,14 @@ func (u *User) NormalizeRights(s address.Syntax) error {
 	u.Rights = slices.Clone(u.Rights)
 	for i, r := range u.Rights {
 		if r.Pattern == "" {
-			return wrong("CONFIG_USER_INVALID", u.Name, `each entry in rights needs a pattern; "#" matches all addresses`)
+			return configError("CONFIG_USER_INVALID", u.Name, `each entry in rights needs a pattern; "#" matches all addresses`)
 		}
 		var err error
 		if u.Rights[i].Pattern, err = readPattern(r.Pattern, s); err != nil {
 			return err
 		}
 		if _, ok := readRouting(r.Type); !ok && r.Type != "" {
-			return wrong("CONFIG_TYPE_INVALID", u.Name, "type must be anycast or multicast, got %q", r.Type)
+			return configError("CONFIG_TYPE_INVALID", u.Name, "type must be anycast or multicast, got %q", r.Type)
 		}
 	}
 	return nil
@@ -131,12 +131,12 @@ func (r *Resolver) User(name string) *User { return r.rules.Load().users[name] }
 
 // Current returns a user from an earlier login as the configuration has it now, or ErrLogin if it has lost access.
 func (r *Resolver) Current(u *User) (*User, error) {
-	switch x := r.rules.Load(); {
-	case slices.Contains(x.revoked, u.ID()):
-	case u == nil && x.open(), u != nil && u.FromToken:
+	switch rules := r.rules.Load(); {
+	case slices.Contains(rules.revoked, u.ID()):
+	case u == nil && rules.open(), u != nil && u.FromToken:
 		return u, nil
-	case x.users[u.ID()] != nil:
-		return x.users[u.ID()], nil
+	case rules.users[u.ID()] != nil:
+		return rules.users[u.ID()], nil
 	}
 	return nil, ErrLogin
 }
@@ -161,17 +161,17 @@ var ErrLogin = errors.New("destinations: wrong user name or password")
 // Login returns the user with this name and passcode, or ErrLogin. On a node that needs no login, it returns a nil user
 // and no error.
 func (r *Resolver) Login(name, passcode string) (*User, error) {
-	x := r.rules.Load()
-	if x.open() {
+	rules := r.rules.Load()
+	if rules.open() {
 		return nil, nil
 	}
-	if x.other == nil {
+	if rules.other == nil {
 		return nil, ErrLogin
 	}
-	user, known := x.users[name]
+	user, known := rules.users[name]
 	known = known && user.Passcode != ""
 	if !known {
-		user = x.other // so that timing does not reveal which users exist
+		user = rules.other // so that timing does not reveal which users exist
 	}
 	if bcrypt.CompareHashAndPassword([]byte(user.Passcode), []byte(passcode)) != nil || !known {
 		return nil, ErrLogin
@@ -182,8 +182,8 @@ func (r *Resolver) Login(name, passcode string) (*User, error) {
 // Holder returns the user whose keys include a runtime ID, or ErrLogin. On a node that needs no login, it returns a nil
 // user and no error.
 func (r *Resolver) Holder(runtime string) (*User, error) {
-	x := r.rules.Load()
-	if u := x.holders[runtime]; u != nil || x.open() {
+	rules := r.rules.Load()
+	if u := rules.usersByKey[runtime]; u != nil || rules.open() {
 		return u, nil
 	}
 	return nil, ErrLogin

@@ -12,8 +12,8 @@ import (
 // WebhookWarning says why a source that WebhookSource has read from text is probably not the one that was meant, or
 // returns "". Such a name is legal, and some client may use it.
 func (r *Resolver) WebhookWarning(text string, from address.Reading) string {
-	x := r.rules.Load()
-	warning := cmp.Or(x.warnOfList(text, from), x.warnOfLevels(text, from), x.warnOfCase(from))
+	rules := r.rules.Load()
+	warning := cmp.Or(rules.warnOfList(text, from), rules.warnOfLevels(text, from), rules.warnOfCase(from))
 	if warning == "" {
 		return ""
 	}
@@ -21,15 +21,15 @@ func (r *Resolver) WebhookWarning(text string, from address.Reading) string {
 }
 
 // hasPlain reports whether a character is part of a word of the name, and was not percent-encoded in its text.
-func (x *rules) hasPlain(text, name string, c byte) bool {
-	special := c == x.syntax.Separator || c == x.syntax.One || c == x.syntax.Any
+func (rules *rules) hasPlain(text, name string, c byte) bool {
+	special := c == rules.syntax.Separator || c == rules.syntax.One || c == rules.syntax.Any
 	encoded := strings.Contains(strings.ToUpper(text), fmt.Sprintf("%%%02X", c))
 	return strings.IndexByte(name, c) >= 0 && !special && !encoded
 }
 
-func (x *rules) warnOfList(text string, from address.Reading) string {
+func (rules *rules) warnOfList(text string, from address.Reading) string {
 	for _, c := range []byte(",;| ") {
-		if x.hasPlain(text, from.Name, c) {
+		if rules.hasPlain(text, from.Name, c) {
 			return fmt.Sprintf("is one name, not a list; add a webhook for each source, or write %%%02X for a %q in a name",
 				c, c)
 		}
@@ -37,13 +37,13 @@ func (x *rules) warnOfList(text string, from address.Reading) string {
 	return ""
 }
 
-func (x *rules) warnOfLevels(text string, from address.Reading) string {
-	if !x.hasPlain(text, from.Name, '/') {
+func (rules *rules) warnOfLevels(text string, from address.Reading) string {
+	if !rules.hasPlain(text, from.Name, '/') {
 		return ""
 	}
-	separator := string(x.syntax.Separator)
+	separator := string(rules.syntax.Separator)
 	name := from.Name
-	if asMQTT, err := x.transports[MQTT].dialect.Read(name); err == nil {
+	if asMQTT, err := rules.transports[MQTT].dialect.Read(name); err == nil {
 		name = asMQTT.Name
 	}
 	return fmt.Sprintf("gets nothing from MQTT or from the node's events: names separate words with %q; write %s:///%s, "+
@@ -51,15 +51,15 @@ func (x *rules) warnOfLevels(text string, from address.Reading) string {
 }
 
 // warnOfCase looks for a name or pattern of the configuration that the source misses only by its letter case.
-func (x *rules) warnOfCase(from address.Reading) string {
+func (rules *rules) warnOfCase(from address.Reading) string {
 	similar := ""
 	lower := strings.ToLower(from.Name)
-	for _, known := range x.knownNames() {
+	for _, known := range rules.knownNames() {
 		switch folded := strings.ToLower(known); {
 		case folded == strings.ToUpper(known): // it has no letters, so it fits any spelling
-		case overlaps(x.syntax, known, from.Name):
+		case overlaps(rules.syntax, known, from.Name):
 			return ""
-		case overlaps(x.syntax, folded, lower):
+		case overlaps(rules.syntax, folded, lower):
 			similar = known
 		}
 	}
@@ -70,15 +70,15 @@ func (x *rules) warnOfCase(from address.Reading) string {
 }
 
 // knownNames returns the names and patterns that the node or its configuration uses, sorted.
-func (x *rules) knownNames() []string {
-	names := []string{usualDeadLetter.Name, EventTopic(string(x.syntax.Any), x.syntax).Name}
-	for d := range x.addresses {
+func (rules *rules) knownNames() []string {
+	names := []string{defaultDeadLetter.Name, EventTopic(string(rules.syntax.Any), rules.syntax).Name}
+	for d := range rules.addresses {
 		names = append(names, d.Name)
 	}
-	for _, s := range x.settings {
+	for _, s := range rules.settings {
 		names = append(names, s.Match, s.deadLetter.Name)
 	}
-	for _, u := range x.users {
+	for _, u := range rules.users {
 		for _, right := range u.Rights {
 			names = append(names, right.Pattern)
 		}

@@ -23,10 +23,10 @@ type Webhook struct {
 
 // WebhookSource parses a Webhook's From. It refuses a source from which the webhook would never receive messages.
 func (r *Resolver) WebhookSource(text string) (address.Reading, error) {
-	x := r.rules.Load()
+	rules := r.rules.Load()
 	from, err := r.Read(Native, text)
 	if err == nil {
-		err = readTailWildcard(&from, x.syntax)
+		err = readTailWildcard(&from, rules.syntax)
 	}
 	switch {
 	case err != nil:
@@ -42,10 +42,10 @@ func (r *Resolver) WebhookSource(text string) (address.Reading, error) {
 	case from.Pattern && from.Routing == address.Anycast:
 		err = errors.New("has a wildcard, which only topics can have")
 	case from.Routing == address.Multicast && strings.ContainsAny(from.Name, "*#+>"):
-		err = checkSourcePattern(text, from.Name, x.syntax)
+		err = checkSourcePattern(text, from.Name, rules.syntax)
 	}
-	if err == nil && reserved(from.Name, x.syntax) && !x.publishes(from) {
-		err = fmt.Errorf("matches none of the events that events.publish turns on; %s", x.adviseOnEvents())
+	if err == nil && reserved(from.Name, rules.syntax) && !rules.publishes(from) {
+		err = fmt.Errorf("matches none of the events that events.publish turns on; %s", rules.adviseOnEvents())
 	}
 	if err != nil {
 		return address.Reading{}, fmt.Errorf("%.200q %w", text, err)
@@ -65,9 +65,9 @@ func checkSourcePattern(text, name string, s address.Syntax) error {
 }
 
 // publishes reports whether a reserved topic or pattern matches one that the configuration creates.
-func (x *rules) publishes(from address.Reading) bool {
-	for d := range x.addresses {
-		if d.Routing == from.Routing && x.syntax.Match(from.Name, d.Name) {
+func (rules *rules) publishes(from address.Reading) bool {
+	for d := range rules.addresses {
+		if d.Routing == from.Routing && rules.syntax.Match(from.Name, d.Name) {
 			return true
 		}
 	}
@@ -75,10 +75,10 @@ func (x *rules) publishes(from address.Reading) bool {
 }
 
 // adviseOnEvents names the topics of the events that are on, or says how to turn some on.
-func (x *rules) adviseOnEvents() string {
+func (rules *rules) adviseOnEvents() string {
 	var topics []string
-	for d := range x.addresses {
-		if isEventTopic(d.Name, x.syntax) {
+	for d := range rules.addresses {
+		if isEventTopic(d.Name, rules.syntax) {
 			topics = append(topics, d.String())
 		}
 	}
