@@ -146,7 +146,7 @@ func TestPurgedTombstones(t *testing.T) {
 	if left, err := m.bucket.after(t.Context(), 0); err != nil || left.revision != 0 {
 		t.Fatalf("the bucket still has %s, %v", left.data, err)
 	}
-	must(t, away.poll(t.Context(), time.Now().Add(tombstoneLife)))
+	must(t, away.poll(t.Context(), time.Now().Add(tombstoneLifetime)))
 	if away.replica.entry(name) != nil {
 		t.Error("a node that missed the tombstone keeps the entry")
 	}

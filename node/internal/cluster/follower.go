@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	pollInterval  = time.Second
-	pollTimeout   = 3 * time.Second
-	tombstoneLife = 5 * time.Minute
+	pollInterval      = time.Second
+	pollTimeout       = 3 * time.Second
+	tombstoneLifetime = 5 * time.Minute
 )
 
 // A follower fetches the registry changes that the mesh did not deliver, because their writer died or this node was cut
@@ -42,7 +42,7 @@ func (f *follower) run(ctx context.Context) {
 }
 
 func (f *follower) poll(ctx context.Context, now time.Time) error {
-	if now.Sub(f.current) > tombstoneLife/2 {
+	if now.Sub(f.current) > tombstoneLifetime/2 {
 		return f.load(ctx) // tombstones that this node missed may have been purged
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -55,7 +55,7 @@ func (f *follower) poll(ctx context.Context, now time.Time) error {
 		revision = next.revision
 		if revision == 0 {
 			f.current = now
-			return f.purge(ctx, now.Add(-tombstoneLife))
+			return f.purge(ctx, now.Add(-tombstoneLifetime))
 		}
 		if err := f.replica.apply(next); err != nil {
 			f.logger.Error("skipped a registry entry", "revision", revision, "error", err)
