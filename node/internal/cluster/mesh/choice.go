@@ -20,9 +20,9 @@ const (
 // A graph has the latest report of each node that this one reaches, directly or through others.
 type graph map[uint64]report
 
-// apart reports whether two nodes lack a link. Neither may list the other, because the last report of a node that has
-// crashed still lists its links. A node that sends no reports lists nothing, but two such nodes count as linked.
-func apart(a, b report) bool {
+// unlinked reports whether two nodes lack a link. Neither may list the other, because the last report of a node that
+// has crashed still lists its links. A node that sends no reports lists nothing, but two such nodes count as linked.
+func unlinked(a, b report) bool {
 	if a.standing == unreported && b.standing == unreported {
 		return false
 	}
@@ -32,7 +32,7 @@ func apart(a, b report) bool {
 // missing counts the nodes to which r's node has no link.
 func (g graph) missing(r report) (count int) {
 	for id, other := range g {
-		if id != r.id && apart(r, other) {
+		if id != r.id && unlinked(r, other) {
 			count++
 		}
 	}
@@ -50,7 +50,7 @@ func (g graph) choose() (chosen []report) {
 		return cmp.Or(cmp.Compare(a.standing, b.standing), cmp.Compare(missing[a.id], missing[b.id]), breakTie(a, b))
 	})
 	for _, r := range ranked {
-		if !slices.ContainsFunc(chosen, func(other report) bool { return apart(r, other) }) {
+		if !slices.ContainsFunc(chosen, func(other report) bool { return unlinked(r, other) }) {
 			chosen = append(chosen, r)
 		}
 	}
@@ -74,7 +74,7 @@ func (g graph) rival(of report) (rival report, found bool) {
 		return report{}, false
 	}
 	chosen := g.choose()
-	i := slices.IndexFunc(chosen, func(other report) bool { return other.id != of.id && apart(of, other) })
+	i := slices.IndexFunc(chosen, func(other report) bool { return other.id != of.id && unlinked(of, other) })
 	if i < 0 {
 		return report{}, false
 	}

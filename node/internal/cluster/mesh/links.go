@@ -8,8 +8,8 @@ import (
 
 const (
 	reportHead = 8 + 8 + 2
-	// reportLife is for how many timeouts the report of an unreachable node is kept.
-	reportLife = 4
+	// reportLifetime is for how many timeouts the report of an unreachable node is kept.
+	reportLifetime = 4
 )
 
 // A report is a node's link-state advertisement: its standing and its peers.
@@ -125,7 +125,7 @@ func (l *links) expire(g graph) {
 	for id, r := range l.reports {
 		r.age++
 		l.reports[id] = r
-		if _, reached := g[id]; !reached && r.age > reportLife*l.mesh.limit() {
+		if _, reached := g[id]; !reached && r.age > reportLifetime*l.mesh.limit() {
 			delete(l.reports, id)
 		}
 	}

@@ -12,7 +12,7 @@ const (
 	// A node that was taken out of service returns when its links have been stable for a hold-down time. That time
 	// grows by holdStep with each repeat, up to maxHold, so that a flapping link moves clients only once.
 	holdStep, maxHold = 5, 15
-	forgiveAfter      = 60 // time in service after which the hold-down time is reset
+	holdResetAfter    = 60 // time in service after which the hold-down time is reset
 	recently          = 5
 	// A queue owner that is cut off keeps the queues for this long, because an election in NATS looks the same.
 	ownerGrace = 5
@@ -56,23 +56,23 @@ type service struct {
 	wasCutOff atomic.Bool
 
 	// Guarded by Mesh.mu. The numbers are ticks.
-	standing      standing
-	doubt         int // time in service despite an obstacle
-	hold, held    int // the required hold-down time, and how much of it has passed
-	penalty       int // the last hold-down time
-	served        int // time since the node returned to service
-	cutOff        int
-	goodbye, loss int // time until the last shutdown, or timeout, of a peer is no longer recent
-	outranksLost  bool
+	standing                   standing
+	problemTicks               int // time in service despite a problem
+	hold, held                 int // the required hold-down time, and how much of it has passed
+	penalty                    int // the last hold-down time
+	served                     int // time since the node returned to service
+	cutOff                     int
+	recentShutdown, recentLoss int // time until the last shutdown, or timeout, of a peer is no longer recent
+	outranksLost               bool
 }
 
-// left records that an admitted peer is gone. goodbye says that the peer shut down gracefully.
-func (s *service) left(p *Peer, goodbye bool) {
-	s.outranksLost = !goodbye && s.mesh.links.outranks(p.id)
-	if goodbye {
-		s.goodbye = recently * s.mesh.limit()
+// left records that an admitted peer is gone. graceful says that the peer shut down gracefully.
+func (s *service) left(p *Peer, graceful bool) {
+	s.outranksLost = !graceful && s.mesh.links.outranks(p.id)
+	if graceful {
+		s.recentShutdown = recently * s.mesh.limit()
 	} else {
-		s.loss = recently * s.mesh.limit()
+		s.recentLoss = recently * s.mesh.limit()
 		s.held = 0 // the peer may report the loss only later
 	}
 }
@@ -80,19 +80,19 @@ func (s *service) left(p *Peer, goodbye bool) {
 // tick decides whether the node is in service. It runs after the quorum's tick.
 func (s *service) tick() {
 	m := s.mesh
-	s.goodbye = max(0, s.goodbye-1)
-	s.loss = max(0, s.loss-1)
+	s.recentShutdown = max(0, s.recentShutdown-1)
+	s.recentLoss = max(0, s.recentLoss-1)
 	s.cutOff++
 	if !m.quorum.cutOff.Load() {
 		s.cutOff = 0
 	}
 	m.links.announce(s.standing, s.owner.Load())
 	g := m.links.graph()
-	patience, obstacle := s.obstacle(g)
+	tolerance, problem := s.findProblem(g)
 	if s.standing == serving && s.cutOff == 0 {
-		s.stay(obstacle, patience)
+		s.stay(problem, tolerance)
 	} else {
-		s.enter(obstacle)
+		s.enter(problem)
 	}
 	m.links.announce(s.standing, s.owner.Load())
 	s.wasCutOff.Store(s.cutOff > 0)
@@ -100,17 +100,17 @@ func (s *service) tick() {
 	s.publish(g)
 }
 
-// obstacle returns why this node should not be in service, or nil. patience is for how many ticks a serving node
-// tolerates the obstacle, which may be transient.
-func (s *service) obstacle(g graph) (patience int, obstacle error) {
+// findProblem returns why this node should not be in service, or nil. tolerance is for how many ticks a serving node
+// tolerates the problem, which may be transient.
+func (s *service) findProblem(g graph) (tolerance int, problem error) {
 	m := s.mesh
-	patience = m.limit() / 4
+	tolerance = m.limit() / 4
 	long := m.limit() * 3 / 2
 	if m.config.Reroutes {
-		patience = long
+		tolerance = long
 	}
 	if hidden := s.hidden.Load(); hidden != nil {
-		return patience, *hidden
+		return tolerance, *hidden
 	}
 	rival, found := g.rival(m.links.own)
 	switch {
@@ -119,44 +119,44 @@ func (s *service) obstacle(g graph) (patience int, obstacle error) {
 	case rival.standing == unreported: // it may have crashed
 		return long, errBrokenLink
 	}
-	return patience, errBrokenLink
+	return tolerance, errBrokenLink
 }
 
-// stay takes a serving node out of service once an obstacle has lasted for more than patience ticks.
-func (s *service) stay(obstacle error, patience int) {
+// stay takes a serving node out of service once a problem has lasted for more than tolerance ticks.
+func (s *service) stay(problem error, tolerance int) {
 	m := s.mesh
 	s.served++
-	if s.served > forgiveAfter*m.limit() {
+	if s.served > holdResetAfter*m.limit() {
 		s.penalty = 0
 	}
-	if obstacle == nil {
-		s.doubt = 0
+	if problem == nil {
+		s.problemTicks = 0
 		return
 	}
-	s.doubt++
-	if s.doubt <= patience {
+	s.problemTicks++
+	if s.problemTicks <= tolerance {
 		return
 	}
 	s.penalty = min(s.penalty+holdStep*m.limit(), maxHold*m.limit())
 	s.standing = waiting
 	s.hold = s.penalty
 	s.held = 0
-	s.doubt = 0
-	s.standAside(obstacle)
+	s.problemTicks = 0
+	s.leaveService(problem)
 }
 
-// enter puts a node into service once there has been no obstacle for the hold-down time.
-func (s *service) enter(obstacle error) {
+// enter puts a node into service once there has been no problem for the hold-down time.
+func (s *service) enter(problem error) {
 	m := s.mesh
 	s.standing = waiting
-	s.doubt = 0
+	s.problemTicks = 0
 	if s.cutOff > 0 || s.hidden.Load() != nil {
 		s.standing = unfit
 	}
 	switch {
-	case obstacle != nil:
+	case problem != nil:
 		s.held = 0
-		s.standAside(obstacle)
+		s.leaveService(problem)
 	case s.cutOff > 0 && s.hold > 0:
 		s.held = 0
 	case s.cutOff > 0:
@@ -179,8 +179,8 @@ func (s *service) peerFading() bool {
 	return slices.ContainsFunc(s.mesh.Peers(), func(p *Peer) bool { return p.silent > s.mesh.limit()/4 })
 }
 
-// standAside takes the node out of service, and sends its clients to other nodes unless the quorum has done so.
-func (s *service) standAside(cause error) {
+// leaveService takes the node out of service, and sends its clients to other nodes unless the quorum has done so.
+func (s *service) leaveService(cause error) {
 	if s.aside.Swap(&cause) != nil {
 		return
 	}
@@ -194,9 +194,9 @@ func (s *service) publish(g graph) {
 	m := s.mesh
 	v := View{
 		Missing: g.missing(m.links.own), Unfit: s.aside.Load() != nil || s.cutOff > ownerGrace*m.limit(),
-		RecentGoodbye: s.goodbye > 0, RecentLoss: s.loss > 0, OutranksLost: s.outranksLost,
+		RecentGoodbye: s.recentShutdown > 0, RecentLoss: s.recentLoss > 0, OutranksLost: s.outranksLost,
 	}
-	v.Eligible = !v.Unfit && s.doubt == 0
+	v.Eligible = !v.Unfit && s.problemTicks == 0
 	for id, r := range g {
 		v.Nodes = append(v.Nodes, id)
 		v.Unreported = v.Unreported || r.standing == unreported
