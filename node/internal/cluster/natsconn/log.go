@@ -14,8 +14,9 @@ import (
 var (
 	// storageFailure matches the log lines of a storage failure, for which nats-server has no callback.
 	storageFailure = regexp.MustCompile(`(?i)critical write error|will be disabled|disabling jetstream`)
-	// routine matches the warnings that come with every start and stop of a cluster, and every start after a crash.
-	routine = regexp.MustCompile(
+	// routineWarning matches the warnings that come with every start and stop of a cluster, and every start after a
+	// crash.
+	routineWarning = regexp.MustCompile(
 		`Waiting for routing|Stream state outdated|prior state|contact with a meta leader|Metalayer blocking snapshot|` +
 			`Plaintext passwords`)
 	wrongKey = regexp.MustCompile(`(\S+) - rid:\d+ - TLS route handshake error: .*(bad|verify) certificate`)
@@ -37,7 +38,7 @@ func (l *serverLog) Noticef(format string, v ...any) { l.logger.Debug(line(forma
 func (l *serverLog) Fatalf(format string, v ...any)  { l.fail(line(format, v)) }
 
 func (l *serverLog) Warnf(format string, v ...any) {
-	if text := line(format, v); routine.MatchString(text) {
+	if text := line(format, v); routineWarning.MatchString(text) {
 		l.logger.Debug(text)
 	} else {
 		l.logger.Warn(text)

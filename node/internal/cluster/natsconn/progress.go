@@ -31,8 +31,8 @@ type progress struct {
 	placed  bool // the leader counts this server as a replica
 }
 
-// aim records an answer of the leader, and makes its sequence the target unless an earlier target still applies.
-func (p *progress) aim(last uint64, placed bool, asked time.Time) {
+// setTarget records an answer of the leader, and makes its sequence the target unless an earlier target still applies.
+func (p *progress) setTarget(last uint64, placed bool, asked time.Time) {
 	p.leader = last
 	p.heard = true
 	p.placed = placed

@@ -13,7 +13,7 @@ func follow(p *progress, seconds int, lag func(second int) int, answered func(se
 		now, leader := time.Unix(int64(second), 0), uint64(1000+second)
 		own := replica{last: leader - uint64(lag(second)), following: true}
 		if p.observe(own, now); answered(second) {
-			p.aim(leader, true, now)
+			p.setTarget(leader, true, now)
 			p.observe(own, now)
 		}
 		current = append(current, p.current)
@@ -61,7 +61,7 @@ func TestStuckReplicaStopsBeingCurrent(t *testing.T) {
 func TestSequenceAloneIsNotEnough(t *testing.T) {
 	for name, c := range map[string]struct{ placed, following bool }{"no vote": {false, true}, "no log": {true, false}} {
 		p, now := progress{}, time.Now()
-		p.aim(0, c.placed, now)
+		p.setTarget(0, c.placed, now)
 		if p.observe(replica{following: c.following}, now); p.current {
 			t.Errorf("%s: current", name)
 		}

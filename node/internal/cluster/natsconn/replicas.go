@@ -133,7 +133,7 @@ func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[st
 		}
 		p.observe(own, now)
 		if leaders[name] != nil {
-			p.aim(leaders[name].State.LastSeq, votes(leaders[name].Cluster, r.Server.options.ServerName), asked)
+			p.setTarget(leaders[name].State.LastSeq, votes(leaders[name].Cluster, r.Server.options.ServerName), asked)
 			p.observe(own, now)
 			r.Compared(name, leaders[name].State.LastSeq)
 		}

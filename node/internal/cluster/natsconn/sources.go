@@ -8,9 +8,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
-// crashPatience is how long a member waits for the others if a power failure explains its damage. The others may have
+// crashWait is how long a member waits for the others if a power failure explains its damage. The others may have
 // had the same failure, and be waiting too.
-const crashPatience = 20 * time.Second
+const crashWait = 20 * time.Second
 
 // awaitSources waits until both other members serve, so that this one can give up its damaged copy. It returns false
 // if the member should instead repair its files, and start with them.
@@ -19,7 +19,7 @@ func (e Embedded) awaitSources(ctx context.Context, found []natsfiles.Damage) (a
 		e.logger().Error("a stored file is damaged", "file", d.File, "cause", d.Cause)
 	}
 	mustWait := slices.ContainsFunc(found, func(d natsfiles.Damage) bool { return !d.AfterCrash })
-	err = e.withProbe(func(_ admission, others *survey) error {
+	err = e.withProbe(func(_ joinCheck, others *survey) error {
 		start := time.Now()
 		reported := start
 		for ctx.Err() == nil {
@@ -27,7 +27,7 @@ func (e Embedded) awaitSources(ctx context.Context, found []natsfiles.Damage) (a
 				return err
 			}
 			available = others.allServing()
-			if available || !mustWait && time.Since(start) > crashPatience {
+			if available || !mustWait && time.Since(start) > crashWait {
 				return nil
 			}
 			if time.Since(reported) > reportInterval {

@@ -16,7 +16,7 @@ const (
 	// suffixMark separates a member's name from a random suffix, as in the name of Admit's temporary server.
 	suffixMark     = "~"
 	surveyInterval = 100 * time.Millisecond
-	reportLife     = 5 * time.Second
+	reportLifetime = 5 * time.Second
 )
 
 // A survey collects what the other servers report about the cluster. Its requests work without a leader, and with every
@@ -54,7 +54,7 @@ func (s *survey) update(ctx context.Context) error {
 	for m, err := s.inbox.NextMsg(0); err == nil; m, err = s.inbox.NextMsg(0) {
 		s.add(m)
 	}
-	maps.DeleteFunc(s.reports, func(_ string, r *report) bool { return time.Since(r.received) > reportLife })
+	maps.DeleteFunc(s.reports, func(_ string, r *report) bool { return time.Since(r.received) > reportLifetime })
 	return nil
 }
 
@@ -187,8 +187,8 @@ func (s *survey) members() map[string]string {
 	return members
 }
 
-// strangers returns the peer ids of stopped servers that have a vote but are not members.
-func (s *survey) strangers() (ids []string) {
+// staleVoters returns the peer ids of stopped servers that have a vote but are not members.
+func (s *survey) staleVoters() (ids []string) {
 	members := s.members()
 	for _, r := range s.complete() {
 		if r.jetStream.Meta == nil {

@@ -24,14 +24,14 @@ const clusterSize = 3
 // JetStream gives a vote, but no replica, to any new name that it hears, and treats two servers with one name as the
 // same voter. Admit therefore asks through a temporary server without JetStream.
 func (e Embedded) Admit(ctx context.Context, newFolder bool) error {
-	return e.withProbe(func(a admission, others *survey) error {
-		a.newFolder = newFolder
-		return a.run(ctx, others)
+	return e.withProbe(func(j joinCheck, others *survey) error {
+		j.newFolder = newFolder
+		return j.run(ctx, others)
 	})
 }
 
 // withProbe runs a task while a temporary server without JetStream is connected to the other members.
-func (e Embedded) withProbe(task func(admission, *survey) error) error {
+func (e Embedded) withProbe(task func(joinCheck, *survey) error) error {
 	s, err := e.newServer()
 	if err != nil {
 		return err
@@ -51,50 +51,50 @@ func (e Embedded) withProbe(task func(admission, *survey) error) error {
 		return err
 	}
 	defer s.shutdown()
-	a := admission{name: e.Name}
-	for user, conn := range map[string]**Conn{"system": &a.system, "node": &a.node} {
+	j := joinCheck{name: e.Name}
+	for user, conn := range map[string]**Conn{"system": &j.system, "node": &j.node} {
 		if *conn, err = s.connect(e.Cluster.Domain, nats.UserInfo(user, password)); err != nil {
 			return err
 		}
 		defer (*conn).Close()
 	}
-	others, err := newSurvey(a.system.NATS, o.ServerName)
+	others, err := newSurvey(j.system.NATS, o.ServerName)
 	if err != nil {
 		return err
 	}
-	return task(a, others)
+	return task(j, others)
 }
 
-// An admission decides whether a member may join.
-type admission struct {
+// A joinCheck decides whether a member may join.
+type joinCheck struct {
 	name         string
 	newFolder    bool
 	system, node *Conn
 }
 
-func (a admission) run(ctx context.Context, others *survey) error {
+func (j joinCheck) run(ctx context.Context, others *survey) error {
 	for reported := time.Now(); ctx.Err() == nil; {
 		if err := others.update(ctx); err != nil {
 			return err
 		}
 		members := others.members()
 		waitingFor := "other members: a cluster needs two, and all three at its first start"
-		switch _, isMember := members[peerID(a.name)]; {
-		case others.answered(a.name):
+		switch _, isMember := members[peerID(j.name)]; {
+		case others.answered(j.name):
 			return fmt.Errorf("a cluster member named %s is already running: give each member its own --cluster-member, "+
-				"and do not start one that has been replaced", a.name)
-		case others.connectedTo(a.name):
-			waitingFor = "the other members to drop their connection to another member named " + a.name
+				"and do not start one that has been replaced", j.name)
+		case others.connectedTo(j.name):
+			waitingFor = "the other members to drop their connection to another member named " + j.name
 		case isMember:
-			a.removeStrangers(ctx, others.strangers())
+			j.removeStaleVoters(ctx, others.staleVoters())
 			return nil
 		case len(members) > 0:
-			return a.refuse(ctx, members, others)
-		case others.allNew(), !a.newFolder && len(others.complete()) > 0:
+			return j.refuse(ctx, members, others)
+		case others.allNew(), !j.newFolder && len(others.complete()) > 0:
 			return nil
 		}
 		if time.Since(reported) > reportInterval {
-			a.node.Logger.Warn("waiting for " + waitingFor)
+			j.node.Logger.Warn("waiting for " + waitingFor)
 			reported = time.Now()
 		}
 	}
@@ -102,12 +102,12 @@ func (a admission) run(ctx context.Context, others *survey) error {
 }
 
 // refuse returns an error that tells the operator which name to use.
-func (a admission) refuse(ctx context.Context, members map[string]string, others *survey) error {
+func (j joinCheck) refuse(ctx context.Context, members map[string]string, others *survey) error {
 	var names, down []string
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		name := members[id]
 		if name == "" {
-			name = cmp.Or(storedName(ctx, a.node, id), "<the lost member's name, from hyroute.json in a backup>")
+			name = cmp.Or(storedName(ctx, j.node, id), "<the lost member's name, from hyroute.json in a backup>")
 		}
 		names = append(names, name)
 		if !others.running(id) {
@@ -121,23 +121,23 @@ func (a admission) refuse(ctx context.Context, members map[string]string, others
 			"an empty folder and --cluster-member %s", strings.Join(down, " or "))
 	}
 	return fmt.Errorf("%s is not a member of this cluster, whose members are %s. %s (docs/cluster.md#replacing-a-member)",
-		a.name, strings.Join(names, ", "), advice)
+		j.name, strings.Join(names, ", "), advice)
 }
 
-// removeStrangers removes stopped servers that have a vote but hold no replica. Version 0.2.0 let such servers join.
-func (a admission) removeStrangers(ctx context.Context, ids []string) {
+// removeStaleVoters removes stopped servers that have a vote but hold no replica. Version 0.2.0 let such servers join.
+func (j joinCheck) removeStaleVoters(ctx context.Context, ids []string) {
 	for _, id := range ids {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 		var answer server.JSApiMetaServerRemoveResponse
-		reply, err := a.system.NATS.RequestWithContext(ctx, server.JSApiRemoveServer, fmt.Appendf(nil, `{"peer_id":%q}`, id))
+		reply, err := j.system.NATS.RequestWithContext(ctx, server.JSApiRemoveServer, fmt.Appendf(nil, `{"peer_id":%q}`, id))
 		cancel()
 		if err == nil {
 			err = errors.Join(json.Unmarshal(reply.Data, &answer), answer.ToError())
 		}
 		if err != nil {
-			a.node.Logger.Warn("a server that is no member still has a vote; the next start tries again", "error", err)
+			j.node.Logger.Warn("a server that is no member still has a vote; the next start tries again", "error", err)
 		} else {
-			a.node.Logger.Warn("removed a server that is no member from the cluster", "id", id)
+			j.node.Logger.Warn("removed a server that is no member from the cluster", "id", id)
 		}
 	}
 }
