@@ -27,7 +27,7 @@ func (b *Broker) Connect(r *host.Runtime, peers map[string]destinations.Peer) {
 	j := broker.JournalOf(b)
 	recovered := recoverForwards(j)
 	for name, config := range peers {
-		p := &peer{runtime: r, domain: config.Domain, life: life, budget: b.Budget}
+		p := &peer{runtime: r, domain: config.Domain, runID: life, budget: b.Budget}
 		p.forwarder = newForwarder(p)
 		if j != nil {
 			p.outbox = &outbox{peer: p, journal: j, admission: broker.AdmissionOf(b), drops: b.Drops}
@@ -80,10 +80,10 @@ func (b *Broker) Send(to address.Destination, m *broker.Message) error {
 
 func (b *Broker) forward(to address.Destination, m *broker.Message, record func(), done func(error)) {
 	p, err := b.peer(to.Host)
-	if x := newForward(rand.Text(), to, m); err == nil && p.outbox != nil {
-		err = p.outbox.add(x, record, done)
+	if fw := newForward(rand.Text(), to, m); err == nil && p.outbox != nil {
+		err = p.outbox.add(fw, record, done)
 	} else if err == nil {
-		err = p.forwarder.add(x, done)
+		err = p.forwarder.add(fw, done)
 	}
 	if err != nil {
 		done(err)

@@ -52,7 +52,7 @@ func startConsumer(q *queue, r broker.Receiver, o broker.ConsumerOptions) (broke
 	c := &consumer{outlet: out, queue: q, gone: make(chan struct{}), held: map[*broker.Delivery]receipt{}}
 	p.consumed.Store(true)
 	c.request = message.DestinationRequest{
-		Do: message.ConsumeExtended, At: p.name(q.at), To: p.client() + "/" + rand.Text(), Life: p.life,
+		Do: message.ConsumeExtended, At: p.name(q.at), To: p.client() + "/" + rand.Text(), Life: p.runID,
 		Priority: o.Priority, Selector: o.Selector.String(),
 		Pull: &message.Pull{Exclusive: o.Exclusive, NoBackoff: o.NoBackoff, GroupLimit: o.GroupLimit},
 	}
@@ -99,8 +99,8 @@ func (c *consumer) run() {
 		case <-c.work:
 		case <-time.After(renewInterval):
 		}
-		q := c.nextFlow()
-		if err := c.exchange(q); err != nil || q.Flow.Close {
+		request := c.nextFlow()
+		if err := c.exchange(request); err != nil || request.Flow.Close {
 			c.end(err)
 			return
 		}
@@ -131,11 +131,11 @@ func (c *consumer) nextFlow() *message.DestinationRequest {
 
 // exchange retries a flow request until the peer has accepted it or has started a new epoch. An error ends the
 // consumer.
-func (c *consumer) exchange(q *message.DestinationRequest) error {
+func (c *consumer) exchange(request *message.DestinationRequest) error {
 	p := c.queue.peer
 	for start := time.Now(); ; {
-		answer, err := p.post(q, nil, answerTimeout).wait(context.Background())
-		closed := c.note(q.Flow, answer, err)
+		answer, err := p.post(request, nil, answerTimeout).wait(context.Background())
+		closed := c.note(request.Flow, answer, err)
 		stale := answer.Reason == "stale-epoch"
 		if stale && !closed && !p.left.Load() {
 			err = c.attach()
@@ -149,7 +149,7 @@ func (c *consumer) exchange(q *message.DestinationRequest) error {
 
 // passing reports whether err is transient, so that a retry may succeed.
 func passing(err error) bool {
-	refused, ok := errors.AsType[*refusal](err)
+	refused, ok := errors.AsType[*peerError](err)
 	return errors.Is(err, broker.ErrAway) || ok && refused.answer.Error == "RESOURCE" && refused.answer.Reason != "exclusive"
 }
 

@@ -68,44 +68,44 @@ func newForwarder(p *peer) *forwarder {
 
 // add queues a message, and blocks while the backlog is full. If add returns nil, done is called later with the result.
 // Results are reported in the order in which the messages were added.
-func (f *forwarder) add(x *forward, done func(error)) error {
-	err := f.reserve(x)
-	x.done = done
+func (f *forwarder) add(fw *forward, done func(error)) error {
+	err := f.reserve(fw)
+	fw.done = done
 	if err == nil {
-		f.push(x)
+		f.push(fw)
 	}
 	return err
 }
 
 // send forwards a message and waits for the result.
-func (f *forwarder) send(x *forward) error {
+func (f *forwarder) send(fw *forward) error {
 	result := make(chan error, 1)
-	if err := f.add(x, func(err error) { result <- err }); err != nil {
+	if err := f.add(fw, func(err error) { result <- err }); err != nil {
 		return err
 	}
 	return <-result
 }
 
-// reserve waits for room in the backlog and reserves memory for x. After it succeeds, the caller must call either push
+// reserve waits for room in the backlog and reserves memory for fw. After it succeeds, the caller must call either push
 // or release.
-func (f *forwarder) reserve(x *forward) error {
+func (f *forwarder) reserve(fw *forward) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for f.backlog > 0 && int64(f.backlog) >= min(forwardBacklog, f.peer.budget.Limit()/16) {
 		f.room.Wait()
 	}
-	if err := f.peer.budget.Reserve(budget.Buffers, x.cost(), f.backlog); err != nil {
+	if err := f.peer.budget.Reserve(budget.Buffers, fw.cost(), f.backlog); err != nil {
 		return err
 	}
-	f.backlog += x.size
+	f.backlog += fw.size
 	return nil
 }
 
-func (f *forwarder) push(x *forward) {
+func (f *forwarder) push(fw *forward) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	x.added = time.Now()
-	f.queue = append(f.queue, x)
+	fw.added = time.Now()
+	f.queue = append(f.queue, fw)
 	f.fill()
 	if !f.running {
 		f.running = true
@@ -114,85 +114,85 @@ func (f *forwarder) push(x *forward) {
 }
 
 // cost returns the memory to reserve for x, including the copy that the runtime holds.
-func (x *forward) cost() int { return 2 * x.size }
+func (fw *forward) cost() int { return 2 * fw.size }
 
-// timeLeft returns the time until x times out. Each answer from the peer restarts the timeout, so a long backlog does
+// timeLeft returns the time until fw times out. Each answer from the peer restarts the timeout, so a long backlog does
 // not fail while it makes progress. The caller must hold f.mu.
-func (f *forwarder) timeLeft(x *forward) time.Duration {
-	return answerTimeout - min(time.Since(x.added), time.Since(f.answered))
+func (f *forwarder) timeLeft(fw *forward) time.Duration {
+	return answerTimeout - min(time.Since(fw.added), time.Since(f.answered))
 }
 
 // fill posts as many messages as the window allows. The caller must hold f.mu.
 func (f *forwarder) fill() {
 	for f.posted < len(f.queue) && (f.posted == 0 || f.open && f.inFlight < forwardWindow) {
-		x := f.queue[f.posted]
-		if x.call.sent == nil {
-			q := x.request(f.peer)
-			if q.Do == message.SendExtended && !f.extended {
+		fw := f.queue[f.posted]
+		if fw.call.sent == nil {
+			request := fw.request(f.peer)
+			if request.Do == message.SendExtended && !f.extended {
 				f.open = false
 				if f.posted > 0 { // send x alone, because it may have to be resent in plain form
 					return
 				}
 			}
 			if f.open {
-				q.Run = f.epoch
+				request.Run = f.epoch
 			}
-			x.call = f.peer.post(q, x.message.Body, f.timeLeft(x))
+			fw.call = f.peer.post(request, fw.message.Body, f.timeLeft(fw))
 		}
 		f.posted++
-		f.inFlight += x.size
+		f.inFlight += fw.size
 	}
 }
 
-func (x *forward) request(p *peer) *message.DestinationRequest {
-	m := x.message
-	q := &message.DestinationRequest{
-		Do: "send", ID: x.id, At: p.name(x.to), TTL: nativewire.TTL(m), Properties: nativewire.Properties(m),
+func (fw *forward) request(p *peer) *message.DestinationRequest {
+	m := fw.message
+	request := &message.DestinationRequest{
+		Do: "send", ID: fw.id, At: p.name(fw.to), TTL: nativewire.TTL(m), Properties: nativewire.Properties(m),
 	}
-	q.Retain = m.Retain
-	q.ReplyTo = withHost(m.ReplyTo, p.runtime.Domain())
+	request.Retain = m.Retain
+	request.ReplyTo = withHost(m.ReplyTo, p.runtime.Domain())
 	if now := time.Now().UnixMilli(); m.DeliverAt > now {
-		q.Delay = m.DeliverAt - now
+		request.Delay = m.DeliverAt - now
 	}
 	if m.Durable || m.AMQP != nil {
-		q.Transit = nativewire.Transit(m, 0)
+		request.Transit = nativewire.Transit(m, 0)
 	}
-	if x.plain {
-		q.Extended = message.Extended{}
-	} else if q.Extended.Used() || q.Delay > 0 {
-		q.Do = message.SendExtended
+	if fw.plain {
+		request.Extended = message.Extended{}
+	} else if request.Extended.Used() || request.Delay > 0 {
+		request.Do = message.SendExtended
 	}
-	return q
+	return request
 }
 
 // run collects the answers in order, until the queue is empty.
 func (f *forwarder) run() {
-	for x := f.front(); x != nil; x = f.front() {
-		answer, err := x.call.wait(context.Background())
-		x.doubt = x.doubt || errors.Is(err, broker.ErrDoubt)
-		timeLeft := f.note(answer, err, x)
-		if x.fallBack(err) || errors.Is(err, errRestarted) && timeLeft > retryPause && f.peer.pause() {
+	for fw := f.front(); fw != nil; fw = f.front() {
+		answer, err := fw.call.wait(context.Background())
+		fw.doubt = fw.doubt || errors.Is(err, broker.ErrDoubt)
+		timeLeft := f.note(answer, err, fw)
+		if fw.fallBack(err) || errors.Is(err, errRestarted) && timeLeft > retryPause && f.peer.pause() {
 			f.rewind()
 			continue
 		}
-		if x.doubt && errors.Is(err, broker.ErrAway) && !errors.Is(err, broker.ErrDoubt) {
+		if fw.doubt && errors.Is(err, broker.ErrAway) && !errors.Is(err, broker.ErrDoubt) {
 			err = fmt.Errorf("%w: %v", broker.ErrDoubt, err)
 		}
-		f.remove(x)
-		f.release(x)
-		x.done(err)
+		f.remove(fw)
+		f.release(fw)
+		fw.done(err)
 	}
 }
 
 // fallBack reports whether to resend x without extended properties, because the peer is too old for them, and marks x
 // accordingly. It returns false for a message with a priority or a delay, whose delivery would change.
-func (x *forward) fallBack(err error) bool {
-	refused, ok := errors.AsType[*refusal](err)
-	m := x.message
+func (fw *forward) fallBack(err error) bool {
+	refused, ok := errors.AsType[*peerError](err)
+	m := fw.message
 	if !ok || !refused.outdated || m.Priority() != broker.DefaultPriority || m.DeliverAt > time.Now().UnixMilli() {
 		return false
 	}
-	x.plain = true
+	fw.plain = true
 	return true
 }
 
@@ -208,8 +208,8 @@ func (f *forwarder) front() *forward {
 	return f.queue[0]
 }
 
-// note updates the peer's state from the result of a request, and returns the time left to retry x.
-func (f *forwarder) note(answer message.DestinationAnswer, err error, x *forward) time.Duration {
+// note updates the peer's state from the result of a request, and returns the time left to retry fw.
+func (f *forwarder) note(answer message.DestinationAnswer, err error, fw *forward) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -223,7 +223,7 @@ func (f *forwarder) note(answer message.DestinationAnswer, err error, x *forward
 		f.extended = answer.Epoch != 0
 		f.answered = time.Now()
 	}
-	return f.timeLeft(x)
+	return f.timeLeft(fw)
 }
 
 // rewind waits for the requests in flight, and then makes fill start again at the front of the queue. It keeps the
@@ -233,10 +233,10 @@ func (f *forwarder) rewind() {
 	f.open = false
 	flight := slices.Clone(f.queue[:f.posted])
 	f.mu.Unlock()
-	for i, x := range flight {
-		if _, err := x.call.wait(context.Background()); i == 0 || errors.Is(err, errRestarted) {
-			x.call = call{}
-			x.doubt = x.doubt || errors.Is(err, broker.ErrDoubt)
+	for i, fw := range flight {
+		if _, err := fw.call.wait(context.Background()); i == 0 || errors.Is(err, errRestarted) {
+			fw.call = call{}
+			fw.doubt = fw.doubt || errors.Is(err, broker.ErrDoubt)
 		}
 	}
 	f.mu.Lock()
@@ -245,19 +245,19 @@ func (f *forwarder) rewind() {
 	f.inFlight = 0
 }
 
-func (f *forwarder) remove(x *forward) {
+func (f *forwarder) remove(fw *forward) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.queue[0] = nil
 	f.queue = f.queue[1:]
 	f.posted--
-	f.inFlight -= x.size
+	f.inFlight -= fw.size
 }
 
-func (f *forwarder) release(x *forward) {
+func (f *forwarder) release(fw *forward) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.backlog -= x.size
-	f.peer.budget.Release(budget.Buffers, x.cost())
+	f.backlog -= fw.size
+	f.peer.budget.Release(budget.Buffers, fw.cost())
 	f.room.Broadcast()
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // AppendTo implements journal.Value.
-func (x *forward) AppendTo(b []byte) []byte {
-	return broker.Encoded{Message: x.message}.AppendTo(journal.Encoder(b).Strings(x.id).Destination(x.to))
+func (fw *forward) AppendTo(b []byte) []byte {
+	return broker.Encoded{Message: fw.message}.AppendTo(journal.Encoder(b).Strings(fw.id).Destination(fw.to))
 }
 
 // recoverForwards returns the messages that were waiting for peers when the node stopped, by host and in order.
@@ -30,9 +30,9 @@ func recoverForwards(j *journal.Journal) map[string][]*forward {
 			j.Fail(fmt.Errorf("restore messages for peer nodes: %w", d.Err()))
 			return nil
 		}
-		x := newForward(id, to, m.Message)
-		x.entry = e
-		byHost[to.Host] = append(byHost[to.Host], x)
+		fw := newForward(id, to, m.Message)
+		fw.entry = e
+		byHost[to.Host] = append(byHost[to.Host], fw)
 	}
 	return byHost
 }
@@ -49,49 +49,49 @@ type outbox struct {
 
 // add is like forwarder.add, but stores the message before forwarding it. record, if not nil, runs atomically with
 // storing the message.
-func (o *outbox) add(x *forward, record func(), done func(error)) error {
-	if resent := o.resent[withoutParameters(x.to)]; resent != nil {
+func (o *outbox) add(fw *forward, record func(), done func(error)) error {
+	if resent := o.resent[withoutParameters(fw.to)]; resent != nil {
 		select {
 		case <-resent:
 		case <-time.After(answerTimeout):
-			return fmt.Errorf("%w: messages from before the restart still wait for %s", broker.ErrAway, x.to)
+			return fmt.Errorf("%w: messages from before the restart still wait for %s", broker.ErrAway, fw.to)
 		}
 	}
 	f := o.peer.forwarder
-	if err := f.reserve(x); err != nil {
+	if err := f.reserve(fw); err != nil {
 		return err
 	}
 	o.journal.Begin()
 	defer o.journal.Release()
-	ticket, err := o.admission.Admit(journal.Request{Payer: journal.Payer{User: x.message.User}, Disk: x.size})
+	ticket, err := o.admission.Admit(journal.Request{Payer: journal.Payer{User: fw.message.User}, Disk: fw.size})
 	if err != nil {
-		f.release(x)
+		f.release(fw)
 		return err
 	}
-	x.entry = ticket.AddValue(journal.Forward, x)
+	fw.entry = ticket.AddValue(journal.Forward, fw)
 	if record != nil {
 		record()
 	}
-	x.done = func(err error) { o.finish(x, err, done) }
+	fw.done = func(err error) { o.finish(fw, err, done) }
 	o.journal.AfterSync(func(err error) {
 		if err == nil {
-			f.push(x)
+			f.push(fw)
 			return
 		}
-		f.release(x)
+		f.release(fw)
 		done(fmt.Errorf("%w: %w", broker.ErrDoubt, err))
 	})
 	return nil
 }
 
-func (o *outbox) finish(x *forward, err error, done func(error)) {
+func (o *outbox) finish(fw *forward, err error, done func(error)) {
 	if errors.Is(err, broker.ErrAway) && o.peer.left.Load() { // the message stays stored, and is sent after a restart
 		done(fmt.Errorf("%w: %w", broker.ErrDoubt, journal.ErrStopped))
 		return
 	}
 	o.journal.Hold() // after a failure, done deletes what record stored
 	defer o.journal.Release()
-	o.journal.Delete(x.entry)
+	o.journal.Delete(fw.entry)
 	done(err)
 }
 
@@ -99,10 +99,10 @@ func (o *outbox) finish(x *forward, err error, done func(error)) {
 // delays only its own messages.
 func (o *outbox) resend(recovered []*forward) {
 	byDestination := map[address.Destination][]*forward{}
-	for _, x := range recovered {
-		o.peer.budget.Charge(budget.Buffers, x.size)
-		key := withoutParameters(x.to)
-		byDestination[key] = append(byDestination[key], x)
+	for _, fw := range recovered {
+		o.peer.budget.Charge(budget.Buffers, fw.size)
+		key := withoutParameters(fw.to)
+		byDestination[key] = append(byDestination[key], fw)
 	}
 	o.resent = map[address.Destination]chan struct{}{}
 	for key, messages := range byDestination {
@@ -119,25 +119,25 @@ func withoutParameters(d address.Destination) address.Destination {
 // resendInOrder forwards messages one by one, so that a retry keeps their order.
 func (o *outbox) resendInOrder(recovered []*forward, done chan<- struct{}) {
 	defer close(done)
-	for i, x := range recovered {
-		for !o.peer.left.Load() && !o.try(x) && o.peer.pause() {
+	for i, fw := range recovered {
+		for !o.peer.left.Load() && !o.try(fw) && o.peer.pause() {
 		}
-		o.peer.budget.Release(budget.Buffers, x.size)
+		o.peer.budget.Release(budget.Buffers, fw.size)
 		recovered[i] = nil
 	}
 }
 
 // try makes one attempt to forward a recovered message, and reports whether the message was accepted or dropped. It
 // returns false if the peer is down or full: the sender cannot be told of a failure, so the message must be retried.
-func (o *outbox) try(x *forward) bool {
-	if expires := x.message.Expires; !expires.IsZero() && time.Now().After(expires) {
-		o.drops.Add(drops.Expired, x.to.String(), 1)
-	} else if err := o.peer.forwarder.send(newForward(x.id, x.to, x.message)); err != nil {
-		if refused, ok := errors.AsType[*refusal](err); !ok || refused.answer.Error == "RESOURCE" {
+func (o *outbox) try(fw *forward) bool {
+	if expires := fw.message.Expires; !expires.IsZero() && time.Now().After(expires) {
+		o.drops.Add(drops.Expired, fw.to.String(), 1)
+	} else if err := o.peer.forwarder.send(newForward(fw.id, fw.to, fw.message)); err != nil {
+		if refused, ok := errors.AsType[*peerError](err); !ok || refused.answer.Error == "RESOURCE" {
 			return false
 		}
-		o.drops.Add(drops.Undeliverable, fmt.Sprintf("%s: %v", x.to, err), 1)
+		o.drops.Add(drops.Undeliverable, fmt.Sprintf("%s: %v", fw.to, err), 1)
 	}
-	o.journal.Delete(x.entry)
+	o.journal.Delete(fw.entry)
 	return true
 }

@@ -31,7 +31,7 @@ var errRestarted = errors.New("the peer may have restarted")
 type peer struct {
 	runtime   *host.Runtime
 	domain    string
-	life      string // a random ID that distinguishes this run of the node from earlier runs with the same key
+	runID     string // a random ID that distinguishes this run of the node from earlier runs with the same key
 	budget    *budget.Budget
 	forwarder *forwarder
 	outbox    *outbox // nil on a node without storage
@@ -59,12 +59,12 @@ type call struct {
 }
 
 // post sends a request. Requests arrive in the order of the calls.
-func (p *peer) post(q *message.DestinationRequest, body []byte, within time.Duration) call {
-	head, err := json.Marshal(q)
+func (p *peer) post(request *message.DestinationRequest, body []byte, within time.Duration) call {
+	head, err := json.Marshal(request)
 	if err != nil {
 		panic("federation: cannot encode a request: " + err.Error())
 	}
-	return call{p, q.Do, p.runtime.PostRequest(host.Draft{
+	return call{p, request.Do, p.runtime.PostRequest(host.Draft{
 		From: p.client(), To: p.service(), Value: append(append(head, '\n'), body...),
 		Deadline: max(within, time.Millisecond), AnswerWithin: answerTimeout,
 	})}
@@ -85,11 +85,11 @@ func (c call) wait(ctx context.Context) (answer message.DestinationAnswer, err e
 		if answer.Reason == "stale-epoch" {
 			return answer, fmt.Errorf("%w: %w", broker.ErrAway, errRestarted)
 		}
-		return answer, &refusal{c.peer.domain, answer, c.do != "send" && answer.UnknownOperation()}
+		return answer, &peerError{c.peer.domain, answer, c.do != "send" && answer.UnknownOperation()}
 	}
 	if ok && failed.Code == host.TooBig { // no retry can help
 		answer = message.DestinationAnswer{Error: "MALFORMED", Reason: "bad-request", Text: tooLarge}
-		return answer, &refusal{domain: c.peer.domain, answer: answer}
+		return answer, &peerError{domain: c.peer.domain, answer: answer}
 	}
 	kind := broker.ErrAway
 	if (!ok || failed.Maybe) && (c.do == "send" || c.do == message.SendExtended) {
@@ -103,9 +103,9 @@ func (c call) wait(ctx context.Context) (answer message.DestinationAnswer, err e
 
 // ask sends an idempotent request and waits for the answer. If the peer is restarting, ask retries for up to
 // answerTimeout.
-func (p *peer) ask(q *message.DestinationRequest) (message.DestinationAnswer, error) {
+func (p *peer) ask(request *message.DestinationRequest) (message.DestinationAnswer, error) {
 	for deadline := time.Now().Add(answerTimeout); ; {
-		answer, err := p.post(q, nil, time.Until(deadline)).wait(context.Background())
+		answer, err := p.post(request, nil, time.Until(deadline)).wait(context.Background())
 		if !errors.Is(err, errRestarted) || time.Until(deadline) < retryPause || !p.pause() {
 			return answer, err
 		}
@@ -125,28 +125,28 @@ func (p *peer) pause() bool {
 func (p *peer) leave(ctx context.Context) {
 	p.left.Store(true)
 	if p.consumed.Load() {
-		q := &message.DestinationRequest{Do: "leave", Life: p.life}
-		_, _ = p.post(q, nil, answerTimeout).wait(ctx) // if this fails, the consumers time out on the peer
+		request := &message.DestinationRequest{Do: "leave", Life: p.runID}
+		_, _ = p.post(request, nil, answerTimeout).wait(ctx) // if this fails, the consumers time out on the peer
 	}
 }
 
-// A refusal is a peer's negative answer. It wraps an *address.DestinationError.
-type refusal struct {
+// A peerError is a peer's negative answer. It wraps an *address.DestinationError.
+type peerError struct {
 	domain   string
 	answer   message.DestinationAnswer
 	outdated bool // the peer is too old to support the operation
 }
 
-func (r *refusal) Error() string {
-	if r.outdated {
-		return "the node " + r.domain + " is too old for this operation or message option; upgrade it"
+func (e *peerError) Error() string {
+	if e.outdated {
+		return "the node " + e.domain + " is too old for this operation or message option; upgrade it"
 	}
-	return "refused by " + r.domain + ": " + r.answer.Text
+	return "refused by " + e.domain + ": " + e.answer.Text
 }
 
-func (r *refusal) Unwrap() error {
-	if r.outdated {
+func (e *peerError) Unwrap() error {
+	if e.outdated {
 		return &address.DestinationError{Code: address.UnsupportedName, Detail: "old-peer"}
 	}
-	return r.answer.Refusal()
+	return e.answer.Refusal()
 }
