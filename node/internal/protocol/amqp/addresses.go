@@ -138,8 +138,8 @@ func (a *addresses) close() {
 	}
 }
 
-// A route is a name that a client sends to, with its cached resolution.
-type route struct {
+// A sendTarget is a name that a client sends to, with its cached resolution.
+type sendTarget struct {
 	name
 	to      address.Destination
 	adopted bool
@@ -148,33 +148,33 @@ type route struct {
 }
 
 // refresh resolves the name again if addresses, configuration or permissions have changed.
-func (r *route) refresh(a *addresses) error {
+func (t *sendTarget) refresh(a *addresses) error {
 	version := a.server.Resolver.Version()
 	user := a.login.User()
-	if r.version == version && r.user == user {
+	if t.version == version && t.user == user {
 		return nil
 	}
-	resolved, err := a.resolve(r.name, destinations.Send)
+	resolved, err := a.resolve(t.name, destinations.Send)
 	if err == nil {
-		*r = route{r.name, resolved.Destination, resolved.Adopted, version, user}
+		*t = sendTarget{t.name, resolved.Destination, resolved.Adopted, version, user}
 	}
 	return err
 }
 
-// A send is a message that the broker has not accepted yet, with its route.
+// A send is a message that the broker has not accepted yet, with its target.
 type send struct {
 	message *broker.Message
-	route   *route
+	target  *sendTarget
 }
 
 // address sets the message's destination. With force it ignores the cached resolution.
 func (s send) address(a *addresses, force bool) error {
 	if force {
-		s.route.version = 0
+		s.target.version = 0
 	}
-	err := s.route.refresh(a)
-	s.message.To = s.route.to
-	s.message.Mandatory = s.route.adopted
+	err := s.target.refresh(a)
+	s.message.To = s.target.to
+	s.message.Mandatory = s.target.adopted
 	return err
 }
 

@@ -51,9 +51,9 @@ type connection struct {
 	output       output
 	ended        bool
 	sessions     map[uint16]*session
-	discarding   map[uint16]bool     // channels whose session the node has ended, until the client answers
-	ready        fifo[*consumerLink] // links that may have something to send
-	backlogs     map[*backlog]bool   // the non-empty backlogs, including those of detached links
+	discarding   map[uint16]bool          // channels whose session the node has ended, until the client answers
+	ready        fifo[*consumerLink]      // links that may have something to send
+	blocked      map[*operationQueue]bool // the non-empty operation queues, including those of detached links
 	consumers    int
 	addresses    *addresses
 	transactions transactions
@@ -62,7 +62,7 @@ type connection struct {
 func newConnection(s *Server, conn net.Conn) *connection {
 	c := &connection{
 		server: s, conn: conn, source: inbound.NewReader(conn), account: s.Budget.Account(budget.Buffers),
-		sessions: map[uint16]*session{}, backlogs: map[*backlog]bool{},
+		sessions: map[uint16]*session{}, blocked: map[*operationQueue]bool{},
 		output: output{frameSize: codec.MinFrameSize},
 	}
 	c.written.L = &c.mu
@@ -183,19 +183,19 @@ func (c *connection) run() (err error) {
 	defer c.mu.Unlock()
 	endSessions(c.sessions, err == nil)
 	c.server.containers.release(c.container)
-	c.finishBacklogs()
+	c.finishBlocked()
 	c.addresses.close()
 	c.login.Close()
 	return err
 }
 
-// finishBacklogs delays the end of the connection while messages from cleanly closed links wait for room in a queue.
-func (c *connection) finishBacklogs() {
-	for len(c.backlogs) > 0 && !c.ended && c.source.Cause() == nil {
+// finishBlocked delays the end of the connection while messages from cleanly closed links wait for room in a queue.
+func (c *connection) finishBlocked() {
+	for len(c.blocked) > 0 && !c.ended && c.source.Cause() == nil {
 		c.written.Wait()
 	}
-	for b := range c.backlogs {
-		b.close()
+	for q := range c.blocked {
+		q.close()
 	}
 }
 

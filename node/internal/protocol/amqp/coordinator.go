@@ -29,7 +29,7 @@ func coordinate(l *producerLink, r receipt, body codec.Value) error {
 		t, err := all.declare(l, body)
 		if err == nil {
 			declared := codec.Encode(&codec.Declared{ID: []byte(t.id)})
-			l.backlog.add(operation{try: func() error { return nil }, done: func(error) { l.settle(r, declared) }})
+			l.operations.add(operation{try: func() error { return nil }, done: func(error) { l.settle(r, declared) }})
 		}
 		return err
 	}
@@ -44,7 +44,7 @@ func coordinate(l *producerLink, r receipt, body codec.Value) error {
 	delete(all.open, t.id)
 	t.discharged = true
 	t.aborted = d.Fail
-	l.backlog.add(operation{try: t.commit, done: func(err error) { l.answer(r, nil, t.finish(err)) }})
+	l.operations.add(operation{try: t.commit, done: func(err error) { l.answer(r, nil, t.finish(err)) }})
 	return nil
 }
 

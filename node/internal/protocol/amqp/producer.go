@@ -23,18 +23,18 @@ type producerLink struct {
 	*link
 	connection  *connection
 	coordinator bool
-	relay       bool   // anonymous relay: each message names its destination
-	route       *route // the target; on a relay, the last destination
+	relay       bool        // anonymous relay: each message names its destination
+	target      *sendTarget // the target; on a relay, the last destination
 	incoming    assembly
 	unanswered  uint32
-	backlog     backlog
+	operations  operationQueue
 }
 
 func attachProducer(base *link, a *codec.Attach) (err error) {
 	c := base.session.connection
 	answer := answerTo(a)
 	l := &producerLink{link: base, connection: c, coordinator: a.Target.Descriptor() == codec.TypeCoordinator}
-	l.backlog.connection = c
+	l.operations.connection = c
 	if l.coordinator {
 		answer.Target, err = openCoordinator(a.Target)
 	} else {
@@ -61,12 +61,12 @@ func (l *producerLink) openTarget(requested codec.Value) (actual codec.Value, er
 		t.NodeProperties = deleteOnClose
 		t.Address, err = l.createNode(terminusName(t.Address, t.Capabilities))
 	}
-	l.route = &route{name: terminusName(t.Address, t.Capabilities)}
+	l.target = &sendTarget{name: terminusName(t.Address, t.Capabilities)}
 	l.relay = t.Address == ""
 	if err == nil && !l.relay {
-		if err = l.route.refresh(l.connection.addresses); !l.route.adopted {
+		if err = l.target.refresh(l.connection.addresses); !l.target.adopted {
 			// Fix the type, so that creating an address of the same name and the other type cannot break the link.
-			l.route.hint = l.route.to.Routing
+			l.target.hint = l.target.to.Routing
 		}
 	}
 	t.Durable = 0
@@ -185,17 +185,17 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 			return s, err
 		}
 	}
-	s.route = l.route
+	s.target = l.target
 	if l.relay {
 		to := parsed.Properties.To
 		hint := convert.DestinationType(parsed)
 		if to.IsNull() {
 			return s, errorf(codec.InvalidField, `a message on a link without a target address needs the "to" property`)
 		}
-		if !to.Is(s.route.text) || hint != s.route.hint {
-			s.route = (&route{name: name{to.Text(), hint}})
+		if !to.Is(s.target.text) || hint != s.target.hint {
+			s.target = (&sendTarget{name: name{to.Text(), hint}})
 			if to.Size() <= maxCachedAddress {
-				l.route = s.route
+				l.target = s.target
 			}
 		}
 	}
@@ -205,13 +205,13 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 // submit passes a message to the broker. It adds the message to the backlog instead if its queue is full or earlier
 // messages are waiting.
 func (l *producerLink) submit(r receipt, s send) {
-	if l.backlog.empty() {
+	if l.operations.empty() {
 		if err := l.put(s); broker.Room(err) == nil {
 			l.answer(r, nil, err)
 			return
 		}
 	}
-	l.backlog.add(operation{
+	l.operations.add(operation{
 		cost: s.cost(), try: func() error { return l.put(s) }, done: func(err error) { l.answer(r, nil, err) },
 	})
 }
@@ -294,7 +294,7 @@ func (l *producerLink) stop(orderly bool) {
 	l.incoming.discard(l.connection.account)
 	// After an orderly detach the backlog keeps running, because clients send and close without waiting for outcomes.
 	if !orderly || l.coordinator {
-		l.backlog.close()
+		l.operations.close()
 	}
 	if l.coordinator {
 		l.connection.transactions.rollBackAll(l)

@@ -61,12 +61,12 @@ func (t *transmitter) resume() {
 
 // start begins sending a delivery. If the message is too large for the link, start settles it and returns false.
 func (t *transmitter) start(l *consumerLink, d *broker.Delivery) bool {
-	head, body, obstacle := t.encode(l, d)
-	if obstacle != "" && l.source.options.Browse {
-		head, body, obstacle = t.encode(l, &broker.Delivery{Message: oversize.Placeholder(d.Message, obstacle)})
+	head, body, tooLarge := t.encode(l, d)
+	if tooLarge != "" && l.source.options.Browse {
+		head, body, tooLarge = t.encode(l, &broker.Delivery{Message: oversize.Placeholder(d.Message, tooLarge)})
 	}
-	if obstacle != "" {
-		d.TooLarge(obstacle)
+	if tooLarge != "" {
+		d.TooLarge(tooLarge)
 		return false
 	}
 	t.link = l
@@ -82,8 +82,8 @@ func (t *transmitter) start(l *consumerLink, d *broker.Delivery) bool {
 }
 
 // encode returns the encoded message in two parts, and charges head to the memory budget. If the message is too large
-// for the link or the budget, obstacle says why.
-func (t *transmitter) encode(l *consumerLink, d *broker.Delivery) (head, body []byte, obstacle string) {
+// for the link or the budget, tooLarge says why.
+func (t *transmitter) encode(l *consumerLink, d *broker.Delivery) (head, body []byte, tooLarge string) {
 	head, body = convert.Encode(t.scratch[:0], d, l.source.from.Form)
 	if cap(head) <= maxScratch {
 		t.scratch = head

@@ -111,12 +111,12 @@ func (u *unsettled) disposition(f *frame) error {
 	if err := codec.DecodeDisposition(f.Body, &d); err != nil || !d.Receiver {
 		return err // a sender's disposition is ignored: the node settles incoming deliveries itself
 	}
-	x, err := u.readState(d.State)
+	dec, err := u.readState(d.State)
 	if err != nil {
 		return sessionError{err}
 	}
-	x.settled = d.Settled
-	if x.outcome == undecided && !x.settled {
+	dec.settled = d.Settled
+	if dec.outcome == undecided && !dec.settled {
 		return nil
 	}
 	span := d.Last.Or(d.First) - d.First
@@ -126,34 +126,34 @@ func (u *unsettled) disposition(f *frame) error {
 	}
 	if int(span) <= u.byID.len() {
 		for i := range span + 1 {
-			u.decide(d.First+i, x)
+			u.decide(d.First+i, dec)
 		}
 	} else {
 		for _, i := range u.offsets(d.First, span) {
-			u.decide(d.First+i, x)
+			u.decide(d.First+i, dec)
 		}
 	}
-	if !x.settled && x.transaction == nil {
-		u.session.send(&codec.Disposition{First: d.First, Last: d.Last, Settled: true, State: outcomeStates[x.outcome]})
+	if !dec.settled && dec.transaction == nil {
+		u.session.send(&codec.Disposition{First: d.First, Last: d.Last, Settled: true, State: outcomeStates[dec.outcome]})
 	}
 	return nil
 }
 
-func (u *unsettled) readState(state codec.Value) (x decision, err error) {
+func (u *unsettled) readState(state codec.Value) (dec decision, err error) {
 	if state.Descriptor() == codec.TypeTransactionalState {
-		x.transaction, state, err = u.session.connection.transactions.fromState(state)
+		dec.transaction, state, err = u.session.connection.transactions.fromState(state)
 	}
 	// The client settles after the discharge. A delivery that is still unsettled by then was rolled back.
 	if err == errUnknownTransaction {
 		return decision{outcome: failed}, nil
 	}
 	if err == nil {
-		x.outcome, err = readOutcome(state)
+		dec.outcome, err = readOutcome(state)
 	}
-	if x.outcome == rejected {
-		x.reason = readReason(state)
+	if dec.outcome == rejected {
+		dec.reason = readReason(state)
 	}
-	return x, err
+	return dec, err
 }
 
 // offsets returns the sorted offsets from first of the unsettled deliveries in a range. It scans the table instead of
@@ -168,16 +168,16 @@ func (u *unsettled) offsets(first, span uint32) (found []uint32) {
 	return found
 }
 
-func (u *unsettled) decide(id uint32, x decision) {
+func (u *unsettled) decide(id uint32, dec decision) {
 	sent, ok := u.byID.get(id)
 	if !ok {
 		return
 	}
-	if x.reason != "" && !sent.enlisted {
-		sent.delivery.Explain(x.reason)
+	if dec.reason != "" && !sent.enlisted {
+		sent.delivery.Explain(dec.reason)
 	}
-	t := x.transaction
-	switch o := cmp.Or(x.outcome, sent.link.source.defaultOutcome, released); {
+	t := dec.transaction
+	switch o := cmp.Or(dec.outcome, sent.link.source.defaultOutcome, released); {
 	case sent.enlisted:
 	case t != nil:
 		sent.enlisted = true
@@ -185,7 +185,7 @@ func (u *unsettled) decide(id uint32, x decision) {
 	default:
 		o.apply(sent.delivery)
 	}
-	if x.settled || t == nil {
+	if dec.settled || t == nil {
 		u.byID.delete(id)
 	} else {
 		u.byID.put(id, sent)
