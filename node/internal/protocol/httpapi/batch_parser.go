@@ -190,7 +190,7 @@ func (p *batchParser) option(m *batchMessage, name string) (problem string) {
 		m.options = &call{}
 	}
 	var text []byte
-	switch q := &m.options.message; name {
+	switch request := &m.options.message; name {
 	case "headers":
 		return p.object(func(key []byte) string {
 			if len(key) == 0 {
@@ -201,16 +201,16 @@ func (p *batchParser) option(m *batchMessage, name string) (problem string) {
 				return fmt.Sprintf("a batch may have at most %d headers", maxHeaders)
 			}
 			value, problem := p.text()
-			q.Headers = append(q.Headers, [2]string{string(key), string(value)})
+			request.Headers = append(request.Headers, [2]string{string(key), string(value)})
 			return problem
 		})
 	case "contentType":
 		text, problem = p.text()
-		q.ContentType = string(text)
+		request.ContentType = string(text)
 	case "retain":
 		text, problem = p.literal()
-		q.Retain = string(text) == "true"
-		if problem == "" && !q.Retain && string(text) != "false" {
+		request.Retain = string(text) == "true"
+		if problem == "" && !request.Retain && string(text) != "false" {
 			problem = "retain must be true or false"
 		}
 		return problem

@@ -14,17 +14,17 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 	if err != nil {
 		return failure(400, "bad-address", "bad-name", "%v", err).done
 	}
-	q := &c.message
+	request := &c.message
 	v := c.value
-	q.At = to.String()
-	q.ContentType = v.contentType
-	q.Text = v.form == message.Text || v.form == message.JSON
+	request.At = to.String()
+	request.ContentType = v.contentType
+	request.Text = v.form == message.Text || v.form == message.JSON
 	var record func(at string) (undo func())
 	if c.record != nil {
 		record = func(at string) func() { return c.record(confirmation(at)) }
 	}
-	size := len(v.body) + len(q.At) + len(q.ContentType) + c.optionBytes
-	wait := s.options.Queues.BeginSendAs(c.caller.login, q, v.body, size, record)
+	size := len(v.body) + len(request.At) + len(request.ContentType) + c.optionBytes
+	wait := s.options.Queues.BeginSendAs(c.caller.login, request, v.body, size, record)
 	return func() *response {
 		status, answer := wait()
 		if status != 200 {

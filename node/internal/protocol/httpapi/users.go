@@ -92,7 +92,7 @@ func (s *Service) sendToUser(c *call) pending {
 	}
 	all := s.options.Auth.Presence().Connections(c.name)
 	receipt := userReceipt{Connections: len(all)}
-	all = slices.DeleteFunc(all, func(x auth.Connection) bool { return x.Runtime.IsZero() }) // they have no address
+	all = slices.DeleteFunc(all, func(conn auth.Connection) bool { return conn.Runtime.IsZero() }) // they have no address
 	if len(all) == 0 {
 		if err := c.caller.login.Allow(len(c.value.body)); err != nil {
 			return refusalOf(err).done
@@ -105,8 +105,8 @@ func (s *Service) sendToUser(c *call) pending {
 	}
 	sends := make([]*host.Sent, len(all))
 	value := c.value.forHost()
-	for i, x := range all {
-		sends[i] = r.runtime.Post(host.Draft{To: x.Runtime.String() + userPath, Value: value, Deadline: c.timeout})
+	for i, conn := range all {
+		sends[i] = r.runtime.Post(host.Draft{To: conn.Runtime.String() + userPath, Value: value, Deadline: c.timeout})
 	}
 	ctx, cancel := c.deliveryContext()
 	return func() *response {
