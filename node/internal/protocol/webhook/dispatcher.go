@@ -83,104 +83,104 @@ func newDispatcher(h *hook, ended context.CancelFunc) *dispatcher {
 }
 
 // consume adds a source. It must be called before run.
-func (x *dispatcher) consume(queue broker.Queue) (err error) {
-	s := &source{dispatcher: x}
+func (dp *dispatcher) consume(queue broker.Queue) (err error) {
+	s := &source{dispatcher: dp}
 	s.consumer, err = queue.Consume(s, broker.ConsumerOptions{GroupLimit: maxOfGroup, GroupsLastValues: true})
 	if err == nil {
-		x.sources = append(x.sources, s)
+		dp.sources = append(dp.sources, s)
 	}
 	return err
 }
 
 // add accepts a delivery. The broker calls it, so it must not block.
-func (x *dispatcher) add(j *job) {
-	if journal := broker.JournalOf(x.hook.Broker); journal != nil {
+func (dp *dispatcher) add(j *job) {
+	if journal := broker.JournalOf(dp.hook.Broker); journal != nil {
 		j.horizon = journal.Horizon()
 	}
-	x.mu.Lock()
-	x.arrived = append(x.arrived, j)
-	x.mu.Unlock()
+	dp.mu.Lock()
+	dp.arrived = append(dp.arrived, j)
+	dp.mu.Unlock()
 	select {
-	case x.wake <- struct{}{}:
+	case dp.wake <- struct{}{}:
 	default:
 	}
 }
 
 // run dispatches jobs until ctx ends, and then returns the unfinished messages to the queue.
-func (x *dispatcher) run(ctx context.Context) {
+func (dp *dispatcher) run(ctx context.Context) {
 	requests, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
-		timer.Reset(x.step(requests))
+		timer.Reset(dp.step(requests))
 		select {
-		case j := <-x.finished:
-			x.finish(j)
-			for len(x.finished) > 0 {
-				x.finish(<-x.finished)
+		case j := <-dp.finished:
+			dp.finish(j)
+			for len(dp.finished) > 0 {
+				dp.finish(<-dp.finished)
 			}
-		case <-x.wake:
-		case <-x.hook.changed:
+		case <-dp.wake:
+		case <-dp.hook.changed:
 		case <-timer.C:
 		case <-ctx.Done():
 		}
 	}
-	for _, s := range x.sources {
+	for _, s := range dp.sources {
 		s.consumer.Suspend()
 	}
 	defer time.AfterFunc(stopGrace, cancel).Stop()
-	for ; x.running > 0; x.running-- {
-		j := <-x.finished
+	for ; dp.running > 0; dp.running-- {
+		j := <-dp.finished
 		if j.outcome.result == Delivered {
 			j.Accept()
 		} else if j.outcome.result == Failed {
 			j.Seen()
 		}
 	}
-	x.close()
+	dp.close()
 }
 
-func (x *dispatcher) close() {
-	for _, s := range x.sources {
+func (dp *dispatcher) close() {
+	for _, s := range dp.sources {
 		s.consumer.Close()
 	}
 }
 
 // step starts the requests that can start, and returns the time until the next step is due.
-func (x *dispatcher) step(requests context.Context) time.Duration {
+func (dp *dispatcher) step(requests context.Context) time.Duration {
 	now := time.Now()
 	next := time.Hour
-	if config := x.hook.config.Load(); config != x.config {
-		if x.config != nil && config.url != x.config.url {
-			x.throttle = throttle{}
+	if config := dp.hook.config.Load(); config != dp.config {
+		if dp.config != nil && config.url != dp.config.url {
+			dp.throttle = throttle{}
 		}
-		x.config = config
+		dp.config = config
 	}
-	x.collect()
-	for j, due := range x.delayed {
+	dp.collect()
+	for j, due := range dp.delayed {
 		if now.Before(due) {
 			next = min(next, due.Sub(now))
 		} else {
-			delete(x.delayed, j)
-			x.giveBack(j, true)
+			delete(dp.delayed, j)
+			dp.giveBack(j, true)
 		}
 	}
-	limit := x.throttle.limit(x.config.concurrency, now)
-	window := prefetchFactor * x.config.concurrency
+	limit := dp.throttle.limit(dp.config.concurrency, now)
+	window := prefetchFactor * dp.config.concurrency
 	if limit == 0 {
-		next = min(next, x.throttle.until.Sub(now))
+		next = min(next, dp.throttle.until.Sub(now))
 	}
-	if x.throttle.probing() {
+	if dp.throttle.probing() {
 		window = limit
 	}
 	if window == 0 { // leave messages in the queue, where other consumers and the operator can reach them
-		x.returnWaiting(func(*job) bool { return true })
+		dp.returnWaiting(func(*job) bool { return true })
 	}
-	x.start(requests, limit, now)
-	x.grant(x.room(window, limit))
-	if len(x.sources) > 1 {
-		next = min(next, x.deleteFormerIfEmpty(now))
+	dp.start(requests, limit, now)
+	dp.grant(dp.room(window, limit))
+	if len(dp.sources) > 1 {
+		next = min(next, dp.deleteFormerIfEmpty(now))
 	}
 	return next
 }
@@ -188,32 +188,32 @@ func (x *dispatcher) step(requests context.Context) time.Duration {
 // room returns how many more jobs to ask the broker for. Jobs behind a delayed job of their group do not count, nor do
 // those behind a running job while another request could start. A failing or slow group thus leaves capacity for the
 // others.
-func (x *dispatcher) room(window, limit int) int {
+func (dp *dispatcher) room(window, limit int) int {
 	ready := 0
 	queued := 0
-	bytes := x.sending
-	for _, j := range x.waiting {
-		first := x.busy[j.Message.OrderKey()]
-		_, delayed := x.delayed[first]
+	bytes := dp.sending
+	for _, j := range dp.waiting {
+		first := dp.busy[j.Message.OrderKey()]
+		_, delayed := dp.delayed[first]
 		switch {
 		case first == nil:
 			ready++
 			bytes += len(j.Message.Body)
-		case !delayed && x.running >= limit:
+		case !delayed && dp.running >= limit:
 			queued++
 		}
 	}
 	if bytes >= maxReadyBytes {
 		return 0
 	}
-	return min(window-queued, maxHeld-len(x.delayed)) - x.running - ready
+	return min(window-queued, maxHeld-len(dp.delayed)) - dp.running - ready
 }
 
 // grant divides the credit for further jobs evenly among the sources, so that neither an idle nor a busy source blocks
 // the other.
-func (x *dispatcher) grant(room int) {
-	share := (room + len(x.sources) - 1) / len(x.sources)
-	for _, s := range x.sources {
+func (dp *dispatcher) grant(room int) {
+	share := (room + len(dp.sources) - 1) / len(dp.sources)
+	for _, s := range dp.sources {
 		if more := share - s.credit; more > 0 {
 			s.credit += more
 			s.consumer.Grant(more)
@@ -223,51 +223,51 @@ func (x *dispatcher) grant(room int) {
 
 // deleteFormerIfEmpty deletes the subscription of a former topic once all of its messages are settled. It returns the
 // time until the next check.
-func (x *dispatcher) deleteFormerIfEmpty(now time.Time) time.Duration {
-	if now.Before(x.nextEmptyCheck) {
-		return x.nextEmptyCheck.Sub(now)
+func (dp *dispatcher) deleteFormerIfEmpty(now time.Time) time.Duration {
+	if now.Before(dp.nextEmptyCheck) {
+		return dp.nextEmptyCheck.Sub(now)
 	}
-	x.nextEmptyCheck = now.Add(emptyCheckInterval)
+	dp.nextEmptyCheck = now.Add(emptyCheckInterval)
 	// While the subscription is bound to a topic, a message may still arrive.
-	if state, found := x.hook.subscription(); found && len(state.Topics)+state.Waiting+state.Held == 0 {
-		x.sources[1].consumer.Close()
-		x.sources = x.sources[:1]
-		_ = x.hook.Broker.DeleteSubscription(state.ID) // an operator may have deleted it already
+	if state, found := dp.hook.subscription(); found && len(state.Topics)+state.Waiting+state.Held == 0 {
+		dp.sources[1].consumer.Close()
+		dp.sources = dp.sources[:1]
+		_ = dp.hook.Broker.DeleteSubscription(state.ID) // an operator may have deleted it already
 	}
 	return emptyCheckInterval
 }
 
-func (x *dispatcher) collect() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, j := range x.arrived {
+func (dp *dispatcher) collect() {
+	dp.mu.Lock()
+	defer dp.mu.Unlock()
+	for _, j := range dp.arrived {
 		j.source.credit--
 	}
-	x.waiting = append(x.waiting, x.arrived...)
-	clear(x.arrived)
-	x.arrived = x.arrived[:0]
+	dp.waiting = append(dp.waiting, dp.arrived...)
+	clear(dp.arrived)
+	dp.arrived = dp.arrived[:0]
 }
 
 // start begins requests up to the limit.
-func (x *dispatcher) start(ctx context.Context, limit int, now time.Time) {
-	x.waiting = slices.DeleteFunc(x.waiting, func(j *job) bool {
+func (dp *dispatcher) start(ctx context.Context, limit int, now time.Time) {
+	dp.waiting = slices.DeleteFunc(dp.waiting, func(j *job) bool {
 		group := j.Message.OrderKey()
-		if _, busy := x.busy[group]; busy {
+		if _, busy := dp.busy[group]; busy {
 			return false
 		}
 		if expires := j.Message.Expires; !expires.IsZero() && !now.Before(expires) {
 			j.Return(false) // the broker drops and counts it
 			return true
 		}
-		if x.running >= limit || x.sending >= maxSending {
+		if dp.running >= limit || dp.sending >= maxSending {
 			return false
 		}
-		x.sending += j.sendingSize()
-		x.running++
+		dp.sending += j.sendingSize()
+		dp.running++
 		if group != "" {
-			x.busy[group] = j
+			dp.busy[group] = j
 		}
-		go x.request(ctx, j, x.config)
+		go dp.request(ctx, j, dp.config)
 		return true
 	})
 }
@@ -276,59 +276,59 @@ func (x *dispatcher) start(ctx context.Context, limit int, now time.Time) {
 // request cannot block all others.
 func (j *job) sendingSize() int { return min(len(j.Message.Body), maxSending/2) }
 
-func (x *dispatcher) request(ctx context.Context, j *job, config *Config) {
-	defer func() { x.finished <- j }()
+func (dp *dispatcher) request(ctx context.Context, j *job, config *Config) {
+	defer func() { dp.finished <- j }()
 	// Wait until the message is durable. If a crash lost a message that the endpoint has seen, its sender would repeat
 	// it under another ID.
-	if journal := broker.JournalOf(x.hook.Broker); journal != nil && journal.Wait(j.horizon) != nil {
+	if journal := broker.JournalOf(dp.hook.Broker); journal != nil && journal.Wait(j.horizon) != nil {
 		j.outcome = outcome{result: Unreachable}
 		return
 	}
-	id, body := payload(j.Delivery, x.hook.Resolver)
-	x.hook.Budget.Charge(budget.Buffers, cap(body))
-	defer x.hook.Budget.Release(budget.Buffers, cap(body))
+	id, body := payload(j.Delivery, dp.hook.Resolver)
+	dp.hook.Budget.Charge(budget.Buffers, cap(body))
+	defer dp.hook.Budget.Release(budget.Buffers, cap(body))
 	began := time.Now()
-	j.outcome = post(ctx, x.hook.transport, config, id, body)
+	j.outcome = post(ctx, dp.hook.transport, config, id, body)
 	j.outcome.took = time.Since(began)
 	if ctx.Err() == nil {
-		x.hook.monitor.note(id, j.outcome)
+		dp.hook.monitor.note(id, j.outcome)
 	}
 }
 
 // finish settles a job whose request has ended, or delays it.
-func (x *dispatcher) finish(j *job) {
-	x.running--
-	x.sending -= j.sendingSize()
-	x.throttle.note(j.outcome, time.Now())
+func (dp *dispatcher) finish(j *job) {
+	dp.running--
+	dp.sending -= j.sendingSize()
+	dp.throttle.note(j.outcome, time.Now())
 	switch j.outcome.result {
 	case Delivered:
-		x.release(j)
+		dp.release(j)
 		j.Accept()
 	case Unreachable: // like the absence of a consumer, this does not count as an attempt
-		x.giveBack(j, false)
+		dp.giveBack(j, false)
 	case Failed:
-		j.Explain("webhook " + x.config.name + ": " + j.outcome.cause)
-		pause, configured := x.retryPause(j)
+		j.Explain("webhook " + dp.config.name + ": " + j.outcome.cause)
+		pause, configured := dp.retryPause(j)
 		if j.Message.OrderKey() == "" {
 			least := pause
 			if configured { // the broker applies the configured delay itself
 				least = j.outcome.retryAfter
 			}
 			if j.ReturnAfter(least) {
-				x.release(j)
+				dp.release(j)
 				return
 			}
 		}
-		x.delayed[j] = time.Now().Add(pause)
+		dp.delayed[j] = time.Now().Add(pause)
 	}
 }
 
 // retryPause returns the time before a failed job's next attempt, and whether a redeliveryDelay is configured for it.
-func (x *dispatcher) retryPause(j *job) (pause time.Duration, configured bool) {
+func (dp *dispatcher) retryPause(j *job) (pause time.Duration, configured bool) {
 	name := j.Message.To.Name
 	first := firstRetry
-	settings := x.hook.Resolver.Settings(name)
-	configured = x.hook.Resolver.SetsRedeliveryDelay(name)
+	settings := dp.hook.Resolver.Settings(name)
+	configured = dp.hook.Resolver.SetsRedeliveryDelay(name)
 	if configured {
 		first = settings.Rest
 	}
@@ -339,27 +339,27 @@ func (x *dispatcher) retryPause(j *job) (pause time.Duration, configured bool) {
 	return max(pause+rand.N(pause/8+1), j.outcome.retryAfter), configured
 }
 
-func (x *dispatcher) release(j *job) {
-	delete(x.busy, j.Message.OrderKey())
+func (dp *dispatcher) release(j *job) {
+	delete(dp.busy, j.Message.OrderKey())
 }
 
 // giveBack returns a job to the queue with the later ones of its group, which would otherwise overtake it.
-func (x *dispatcher) giveBack(j *job, tried bool) {
+func (dp *dispatcher) giveBack(j *job, tried bool) {
 	if group := j.Message.OrderKey(); group != "" {
-		x.returnWaiting(func(other *job) bool { return other.Message.OrderKey() == group })
+		dp.returnWaiting(func(other *job) bool { return other.Message.OrderKey() == group })
 	}
-	x.release(j)
+	dp.release(j)
 	j.Return(tried)
 }
 
 // returnWaiting returns the selected waiting jobs to the queue without counting an attempt. It revokes the sources'
 // credit first, so nothing more arrives until the next grant.
-func (x *dispatcher) returnWaiting(which func(*job) bool) {
-	for _, s := range x.sources {
+func (dp *dispatcher) returnWaiting(which func(*job) bool) {
+	for _, s := range dp.sources {
 		s.credit -= broker.Revoke(s.consumer, math.MaxInt)
 	}
-	x.collect()
-	x.waiting = slices.DeleteFunc(x.waiting, func(j *job) bool {
+	dp.collect()
+	dp.waiting = slices.DeleteFunc(dp.waiting, func(j *job) bool {
 		if !which(j) {
 			return false
 		}

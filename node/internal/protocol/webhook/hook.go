@@ -73,21 +73,21 @@ func (h *hook) attach(ctx context.Context) (run func(), err error) {
 		return nil, err
 	}
 	ctx, ended := context.WithCancel(ctx)
-	x := newDispatcher(h, ended)
-	if err = x.consume(queue); err == nil {
-		err = h.consumeFormerTopic(x)
+	dp := newDispatcher(h, ended)
+	if err = dp.consume(queue); err == nil {
+		err = h.consumeFormerTopic(dp)
 	}
 	if err != nil {
-		x.close()
+		dp.close()
 		ended()
 		return nil, err
 	}
-	return func() { x.run(ctx) }, nil
+	return func() { dp.run(ctx) }, nil
 }
 
 // consumeFormerTopic makes a webhook whose source was changed from a topic to a queue also post the messages left in
 // its subscription.
-func (h *hook) consumeFormerTopic(x *dispatcher) error {
+func (h *hook) consumeFormerTopic(dp *dispatcher) error {
 	if h.config.Load().from.Routing != address.Anycast {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (h *hook) consumeFormerTopic(x *dispatcher) error {
 	if err != nil {
 		return err
 	}
-	return x.consume(queue)
+	return dp.consume(queue)
 }
 
 // subscription returns the state of the webhook's subscription, if it has one.
