@@ -41,70 +41,70 @@ func (r *Registry) due(e *engine.Entry) time.Time {
 
 // watch schedules a check of an entry no later than by. It never postpones an existing deadline: an early check does no
 // harm, and refreshing an entry then needs no heap update.
-func (x *expiry) watch(url address.Address, by time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.ended {
+func (ex *expiry) watch(url address.Address, by time.Time) {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	if ex.ended {
 		return
 	}
-	d := x.watched[url]
+	d := ex.watched[url]
 	switch {
 	case d == nil:
 		d = &deadline{at: by, url: url}
-		x.watched[url] = d
-		heap.Push(&x.queue, d)
+		ex.watched[url] = d
+		heap.Push(&ex.queue, d)
 	case by.Before(d.at):
 		d.at = by
-		heap.Fix(&x.queue, d.index)
+		heap.Fix(&ex.queue, d.index)
 	}
-	x.schedule()
+	ex.schedule()
 }
 
 // forget cancels the scheduled check of an entry.
-func (x *expiry) forget(url address.Address) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if d := x.watched[url]; d != nil {
-		delete(x.watched, url)
-		heap.Remove(&x.queue, d.index)
+func (ex *expiry) forget(url address.Address) {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	if d := ex.watched[url]; d != nil {
+		delete(ex.watched, url)
+		heap.Remove(&ex.queue, d.index)
 	}
 }
 
 // schedule sets the timer to the earliest deadline. The caller must hold x.mu.
-func (x *expiry) schedule() {
-	if len(x.queue) == 0 || x.ended || !x.at.IsZero() && !x.queue[0].at.Before(x.at) {
+func (ex *expiry) schedule() {
+	if len(ex.queue) == 0 || ex.ended || !ex.at.IsZero() && !ex.queue[0].at.Before(ex.at) {
 		return
 	}
-	if x.timer != nil {
-		x.timer()
+	if ex.timer != nil {
+		ex.timer()
 	}
-	x.at = x.queue[0].at
-	x.timer = x.registry.After(x.at.Sub(x.registry.Now()), x.run)
+	ex.at = ex.queue[0].at
+	ex.timer = ex.registry.After(ex.at.Sub(ex.registry.Now()), ex.run)
 }
 
-func (x *expiry) run() {
-	now := x.registry.Now()
+func (ex *expiry) run() {
+	now := ex.registry.Now()
 	var urls []address.Address
-	x.mu.Lock()
-	x.at = time.Time{}
-	for len(x.queue) > 0 && !x.queue[0].at.After(now) {
-		d := heap.Pop(&x.queue).(*deadline)
-		delete(x.watched, d.url)
+	ex.mu.Lock()
+	ex.at = time.Time{}
+	for len(ex.queue) > 0 && !ex.queue[0].at.After(now) {
+		d := heap.Pop(&ex.queue).(*deadline)
+		delete(ex.watched, d.url)
 		urls = append(urls, d.url)
 	}
-	x.schedule()
-	x.mu.Unlock()
+	ex.schedule()
+	ex.mu.Unlock()
 	for _, url := range urls {
-		x.registry.expire(url, now)
+		ex.registry.expire(url, now)
 	}
 }
 
-func (x *expiry) stop() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.ended = true
-	if x.timer != nil {
-		x.timer()
+func (ex *expiry) stop() {
+	ex.mu.Lock()
+	defer ex.mu.Unlock()
+	ex.ended = true
+	if ex.timer != nil {
+		ex.timer()
 	}
 }
 
@@ -236,8 +236,8 @@ func (d *deadlines) Push(x any) {
 }
 func (d *deadlines) Pop() any {
 	last := len(*d) - 1
-	x := (*d)[last]
+	due := (*d)[last]
 	(*d)[last] = nil
 	*d = (*d)[:last]
-	return x
+	return due
 }

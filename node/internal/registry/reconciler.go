@@ -30,11 +30,11 @@ func NewReconciler(r *Registry) *Reconciler {
 
 // EntryChanged handles a change that any node of the cluster has made. before is nil for a new entry, and after is nil
 // for a removed one.
-func (c *Reconciler) EntryChanged(before, after *engine.Entry) {
-	r := c.registry
+func (rc *Reconciler) EntryChanged(before, after *engine.Entry) {
+	r := rc.registry
 	r.observe(before, after)
 	if after != nil && after.Live {
-		c.Suspect(after.Runtime)
+		rc.Suspect(after.Runtime)
 	} else if after != nil && after.Absent && before != nil && before.Live {
 		// The runtime may be connected to this node, although the node that made the change could not see that.
 		r.After(reconcileInterval, func() {
@@ -46,14 +46,14 @@ func (c *Reconciler) EntryChanged(before, after *engine.Entry) {
 }
 
 // Suspect schedules a check, after Config.AbsentAfter, of whether a runtime with live entries is still connected.
-func (c *Reconciler) Suspect(runtime address.Address) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.suspects[runtime] = c.registry.Now()
+func (rc *Reconciler) Suspect(runtime address.Address) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	rc.suspects[runtime] = rc.registry.Now()
 }
 
 // Run checks the runtimes passed to Suspect until stop is closed.
-func (c *Reconciler) Run(stop <-chan struct{}) {
+func (rc *Reconciler) Run(stop <-chan struct{}) {
 	for {
 		select {
 		case <-time.After(reconcileInterval):
@@ -61,11 +61,11 @@ func (c *Reconciler) Run(stop <-chan struct{}) {
 			return
 		}
 		var workers sync.WaitGroup
-		due := c.takeDue()
+		due := rc.takeDue()
 		for share := range slices.Chunk(due, len(due)/reconcileWorkers+1) {
 			workers.Go(func() {
 				for _, runtime := range share {
-					c.check(runtime)
+					rc.check(runtime)
 				}
 			})
 		}
@@ -73,16 +73,16 @@ func (c *Reconciler) Run(stop <-chan struct{}) {
 	}
 }
 
-func (c *Reconciler) takeDue() (due []address.Address) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now := c.registry.Now()
-	cutOff := c.registry.CutOff()
-	for runtime, since := range c.suspects {
+func (rc *Reconciler) takeDue() (due []address.Address) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	now := rc.registry.Now()
+	cutOff := rc.registry.CutOff()
+	for runtime, since := range rc.suspects {
 		if cutOff {
-			c.suspects[runtime] = now // a partitioned node cannot tell which runtimes are disconnected
-		} else if now.Sub(since) >= c.registry.AbsentAfter {
-			delete(c.suspects, runtime)
+			rc.suspects[runtime] = now // a partitioned node cannot tell which runtimes are disconnected
+		} else if now.Sub(since) >= rc.registry.AbsentAfter {
+			delete(rc.suspects, runtime)
 			due = append(due, runtime)
 		}
 	}
@@ -91,13 +91,13 @@ func (c *Reconciler) takeDue() (due []address.Address) {
 
 // check disconnects the live entries of a runtime that is connected to no node, if this node is assigned to that
 // runtime. It schedules further checks until some node has disconnected the entries.
-func (c *Reconciler) check(runtime address.Address) {
-	r := c.registry
+func (rc *Reconciler) check(runtime address.Address) {
+	r := rc.registry
 	entries, _ := r.Engine.Find(engine.Query{Runtime: runtime})
 	if r.Connected(runtime) || !slices.ContainsFunc(entries, func(e engine.Entry) bool { return e.Live }) {
 		return
 	}
-	c.Suspect(runtime)
+	rc.Suspect(runtime)
 	if r.Assigned(runtime) {
 		r.Absent(runtime)
 	}
