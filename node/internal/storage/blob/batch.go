@@ -67,7 +67,7 @@ func (b *Batch) end(used []uint64) {
 		next = sequence + 1
 	}
 	s.garbage.add(unused.add(next, b.highest))
-	s.created = s.created && !s.doubted.Load()
+	s.created = s.created && !s.needsVerify.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(used) > 0 {
@@ -87,10 +87,10 @@ func (b *Batch) put(
 	s := b.store
 	sequence, err := put(ctx, message)
 	if err != nil {
-		s.doubted.Store(true)
+		s.needsVerify.Store(true)
 		return 0, fmt.Errorf("write to %v: %w", s.stream, err)
 	} else if sequence <= b.after {
-		s.doubted.Store(true)
+		s.needsVerify.Store(true)
 		return 0, fmt.Errorf("%v has gone back to number %d", s.stream, sequence)
 	}
 	s.usage.wrote(message)

@@ -90,11 +90,11 @@ func (b *Batch) copyParts(ctx context.Context, parts []part) []partCopy {
 	copies := make([]partCopy, len(parts))
 	var copiers sync.WaitGroup
 	turns := make(chan struct{}, copiesAhead)
-	for i, x := range parts {
+	for i, pt := range parts {
 		turns <- struct{}{}
 		copiers.Go(func() {
-			sequence, err := b.copyPart(ctx, x)
-			copies[i] = partCopy{x, sequence, err}
+			sequence, err := b.copyPart(ctx, pt)
+			copies[i] = partCopy{pt, sequence, err}
 			if errors.Is(err, context.DeadlineExceeded) { // the other copies would time out too
 				cancel()
 			}
@@ -105,15 +105,15 @@ func (b *Batch) copyParts(ctx context.Context, parts []part) []partCopy {
 	return copies
 }
 
-func (b *Batch) copyPart(ctx context.Context, x part) (uint64, error) {
+func (b *Batch) copyPart(ctx context.Context, pt part) (uint64, error) {
 	attempt, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	message, err := b.store.stream.Get(attempt, x.sequence)
+	message, err := b.store.stream.Get(attempt, pt.sequence)
 	if err != nil {
 		return 0, err
 	}
-	if !(Ref{ID: x.blob}).intact(x.index, message) {
-		return 0, fmt.Errorf("%w: message %d has a wrong checksum", journal.ErrDamaged, x.sequence)
+	if !(Ref{ID: pt.blob}).intact(pt.index, message) {
+		return 0, fmt.Errorf("%w: message %d has a wrong checksum", journal.ErrDamaged, pt.sequence)
 	}
 	return b.put(ctx, b.store.stream.PutInReserve, message)
 }

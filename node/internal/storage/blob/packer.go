@@ -161,9 +161,9 @@ func (p *Packer) pack(ctx context.Context) (pause time.Duration, err error) {
 		return idle, nil
 	}
 	wanted := s.waste() - keep*3/4 // free more than necessary, so that the next deletion needs no survey
-	plan := s.plan(wanted, p.limit, func(x part) bool { return !p.damaged[x.sequence] })
+	plan := s.plan(wanted, p.limit, func(pt part) bool { return !p.damaged[pt.sequence] })
 	if len(plan) > 0 {
-		return p.carryOut(ctx, plan, idle)
+		return p.execute(ctx, plan, idle)
 	}
 	diskShort := s.waste() > room.Disk-2*room.Refused // the quota leaves the last file's waste out
 	if f := s.last; diskShort && f != nil && f.First <= p.limit && f.worthwhile() {
@@ -184,13 +184,13 @@ func (p *Packer) parts(yield func(part) bool) {
 	}
 }
 
-// carryOut moves parts out of the planned files, one file at a time, so that the copies need little room. It returns
+// execute moves parts out of the planned files, one file at a time, so that the copies need little room. It returns
 // how long to pause, which is idle if it could move nothing.
-func (p *Packer) carryOut(ctx context.Context, plan []*usedFile, idle time.Duration) (pause time.Duration, err error) {
+func (p *Packer) execute(ctx context.Context, plan []*usedFile, idle time.Duration) (pause time.Duration, err error) {
 	pause = idle
 	lowest := p.Store.Reclaimable()
 	for _, f := range plan {
-		parts := p.leaving(f)
+		parts := p.partsToMove(f)
 		if len(parts) == 0 {
 			continue
 		}
@@ -213,14 +213,14 @@ func (p *Packer) carryOut(ctx context.Context, plan []*usedFile, idle time.Durat
 	return pause, nil
 }
 
-// leaving returns the parts that should move out of a file, or none if the disk has no room for them. A small file is
-// emptied, so that repeated halving does not create ever more files. A file of a replicated stream is emptied too,
+// partsToMove returns the parts that should move out of a file, or none if the disk has no room for them. A small file
+// is emptied, so that repeated halving does not create ever more files. A file of a replicated stream is emptied too,
 // because a replica with other file boundaries would otherwise only gain holes.
-func (p *Packer) leaving(f *usedFile) []part {
+func (p *Packer) partsToMove(f *usedFile) []part {
 	fits := func(parts []part) bool {
 		var size int64
-		for _, x := range parts {
-			size += x.size
+		for _, pt := range parts {
+			size += pt.size
 		}
 		return p.hasRoom(size+int64(len(parts))*summaryRoom, f.live-size)
 	}

@@ -52,14 +52,14 @@ type State struct{ Messages, First, Last uint64 }
 // A Store reads and writes the blobs of one journal while this node owns it. Calls of Verify and Begin must not overlap
 // with each other or with an open Batch. The other methods are safe for concurrent use.
 type Store struct {
-	stream    Stream
-	admission *journal.Admission
-	journal   *journal.Journal
-	logger    *slog.Logger
-	garbage   garbage
-	usage     usage
-	doubted   atomic.Bool // a request has failed since the last verification
-	missing   atomic.Uint64
+	stream      Stream
+	admission   *journal.Admission
+	journal     *journal.Journal
+	logger      *slog.Logger
+	garbage     garbage
+	usage       usage
+	needsVerify atomic.Bool // a request has failed since the last verification
+	missing     atomic.Uint64
 
 	verified time.Time
 	created  bool
@@ -136,7 +136,7 @@ func (s *Store) Read(r Ref, offset, size int, needed func() bool) ([]byte, error
 		case !damaged && (tries > 1 || time.Since(start) >= requestTimeout):
 			return nil, fmt.Errorf("%w: %v", ErrUnavailable, err)
 		case damaged && time.Since(start) >= settle:
-			s.doubted.Store(true)
+			s.needsVerify.Store(true)
 			return nil, s.unlessFenced(err)
 		}
 		sleep.For(ctx, retryPause)
@@ -209,7 +209,7 @@ func (s *Store) skipLostNumbers(ctx context.Context, last uint64) (uint64, error
 // Verify compares the stream with the journal, if verifyInterval has passed or a request has failed. It logs missing
 // blobs, which affect only their own room logs, and lists as garbage what failed writes and former owners have left.
 func (s *Store) Verify(ctx context.Context) error {
-	if !s.Started() || !s.doubted.Load() && time.Since(s.verified) < verifyInterval {
+	if !s.Started() || !s.needsVerify.Load() && time.Since(s.verified) < verifyInterval {
 		return nil
 	}
 	return s.verify(ctx)
@@ -247,6 +247,6 @@ func (s *Store) verify(ctx context.Context) error {
 	}
 	s.highest = min(s.highest, state.Last)
 	s.verified = time.Now()
-	s.doubted.Store(false)
+	s.needsVerify.Store(false)
 	return nil
 }
