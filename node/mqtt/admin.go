@@ -22,24 +22,24 @@ func (s *Server) DeleteSubscription(id broker.ID, allow func(topic string) error
 	if id.Protocol == shareProtocol {
 		return s.deleteShare(id)
 	}
-	name := owner{id.User, id.Owner}
+	name := sessionKey{id.User, id.Owner}
 	release, ok := s.holdOffline(name)
 	if !ok {
 		return broker.ErrInUse
 	}
 	defer release()
 	s.mu.Lock()
-	x := s.sessions[name]
+	sess := s.sessions[name]
 	s.mu.Unlock()
-	if x == nil {
+	if sess == nil {
 		return broker.ErrNoAddress
 	}
-	for _, group := range x.groups() {
+	for _, group := range sess.groups() {
 		if err := allow(group.Name); err != nil {
 			return err
 		}
 	}
-	x.end()
+	sess.end()
 	return nil
 }
 
@@ -47,42 +47,42 @@ func (s *Server) deleteShare(id broker.ID) error {
 	s.mu.Lock()
 	members := slices.Collect(maps.Values(s.sessions))
 	s.mu.Unlock()
-	members = slices.DeleteFunc(members, func(x *session) bool { return !slices.Contains(x.groups(), id) })
+	members = slices.DeleteFunc(members, func(sess *session) bool { return !slices.Contains(sess.groups(), id) })
 	if len(members) == 0 {
 		return broker.ErrNoAddress
 	}
-	for _, x := range members {
-		release, ok := s.holdOffline(x.name)
+	for _, sess := range members {
+		release, ok := s.holdOffline(sess.name)
 		if !ok {
 			return broker.ErrInUse
 		}
 		defer release()
 	}
-	for _, x := range members {
-		x.leaveGroup(id)
+	for _, sess := range members {
+		sess.leaveGroup(id)
 	}
 	return nil
 }
 
 // holdOffline reserves a client ID with a placeholder connection. It fails if a connection already has the ID. A client
 // that connects with the ID blocks until release is called.
-func (s *Server) holdOffline(name owner) (release func(), ok bool) {
+func (s *Server) holdOffline(name sessionKey) (release func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.holders[name] != nil {
+	if s.connections[name] != nil {
 		return nil, false
 	}
 	unused, _ := net.Pipe()
 	c := &connection{source: inbound.NewReader(unused), gone: make(chan struct{})}
-	if s.holders == nil {
-		s.holders = map[owner]*connection{}
+	if s.connections == nil {
+		s.connections = map[sessionKey]*connection{}
 	}
-	s.holders[name] = c
+	s.connections[name] = c
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.holders[name] == c {
-			delete(s.holders, name)
+		if s.connections[name] == c {
+			delete(s.connections, name)
 		}
 		close(c.gone)
 	}, true
@@ -92,9 +92,9 @@ func (s *Server) holdOffline(name owner) (release func(), ok bool) {
 func (s *session) groups() (ids []broker.ID) {
 	s.filtersMu.Lock()
 	defer s.filtersMu.Unlock()
-	for _, x := range s.filters {
-		if x.shared != (broker.ID{}) {
-			ids = append(ids, x.shared)
+	for _, sub := range s.filters {
+		if sub.shared != (broker.ID{}) {
+			ids = append(ids, sub.shared)
 		}
 	}
 	return ids
@@ -103,8 +103,8 @@ func (s *session) groups() (ids []broker.ID) {
 func (s *session) leaveGroup(id broker.ID) {
 	s.filtersMu.Lock()
 	defer s.filtersMu.Unlock()
-	for filter, x := range s.filters {
-		if x.shared == id {
+	for filter, sub := range s.filters {
+		if sub.shared == id {
 			s.remove(filter)
 		}
 	}

@@ -26,8 +26,8 @@ func (c *connection) wantsLastingSession(p *packets.Packet) bool {
 // narrowForBridge lowers the limit of in-flight messages to bridgeWindow once a bridge is sent a QoS 2 message. The
 // caller holds s.mu.
 func (s *session) narrowForBridge(f *flight) {
-	if c := s.connection; c.bridge && f.qos == 2 && c.quota > bridgeWindow {
-		s.quota -= int(c.quota) - bridgeWindow
-		c.quota = bridgeWindow
+	if c := s.connection; c.bridge && f.qos == 2 && c.receiveMaximum > bridgeWindow {
+		s.quota -= int(c.receiveMaximum) - bridgeWindow
+		c.receiveMaximum = bridgeWindow
 	}
 }

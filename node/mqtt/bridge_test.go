@@ -12,7 +12,7 @@ const bridgeStatus = "$SYS/broker/connection/host.name/state"
 func loginBridge(t *testing.T, at string, version byte) (*client, *packets.Packet) {
 	c := dial(t, at, version)
 	if version < 5 {
-		c.version |= bridging
+		c.version |= bridgeFlag
 	}
 	defer func() { c.version = version }()
 	return c, c.login("host.name", func(p *packets.Packet) {

@@ -73,8 +73,8 @@ func connectCode(err error, version byte) (code packets.Code, ok bool) {
 	return code, false
 }
 
-// refusal returns the SUBACK code for a filter that was refused with err.
-func (c *connection) refusal(err error) byte {
+// subackCode returns the SUBACK code for a filter that was refused with err.
+func (c *connection) subackCode(err error) byte {
 	if c.version < 5 {
 		return packets.ErrUnspecifiedError.Code
 	}

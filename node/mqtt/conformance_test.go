@@ -22,7 +22,7 @@ func TestTopicsArriveUnchanged(t *testing.T) {
 	all.subscribe("#", 0)
 	for _, topic := range []string{
 		"ping/fe80::1/state", "a::b::c", "::", "a/>", "a/*/b.c", `a\.b\`, `\*`, "a%2Fb", "a?ring-size=1", " ", "//",
-		"a\tb\n", "\u0085\x7f", "\ufeffa", "http://a/b", "/queue/a", strings.Repeat(".", longest),
+		"a\tb\n", "\u0085\x7f", "\ufeffa", "http://a/b", "/queue/a", strings.Repeat(".", maxStringLength),
 	} {
 		exact.subscribe(topic, 0)
 		exact.publish(topic, "x", 0)

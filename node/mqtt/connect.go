@@ -27,8 +27,8 @@ func (c *connection) handshake() error {
 	if p.FixedHeader.Type != packets.Connect {
 		return cmp.Or(err, error(packets.ErrProtocolViolationRequireFirstConnect))
 	}
-	c.version = p.ProtocolVersion &^ bridging
-	c.bridge = p.ProtocolVersion&bridging != 0
+	c.version = p.ProtocolVersion &^ bridgeFlag
+	c.bridge = p.ProtocolVersion&bridgeFlag != 0
 	if err == nil {
 		err = c.connect(p)
 	}
@@ -41,13 +41,13 @@ func (c *connection) handshake() error {
 }
 
 func (c *connection) connect(p *packets.Packet) (err error) {
-	c.packet = p.Properties.MaximumPacketSize
-	c.quota = cmp.Or(p.Properties.ReceiveMaximum, 65535)
+	c.maxPacketSize = p.Properties.MaximumPacketSize
+	c.receiveMaximum = cmp.Or(p.Properties.ReceiveMaximum, 65535)
 	if err := c.authenticate(p); err != nil {
 		return err
 	}
 	answer := &packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Connack}}
-	c.name = owner{c.login.User().ID(), strings.Clone(p.Connect.ClientIdentifier)}
+	c.name = sessionKey{c.login.User().ID(), strings.Clone(p.Connect.ClientIdentifier)}
 	if c.name.client == "" {
 		if c.version == 3 || c.version == 4 && !p.Connect.Clean {
 			return packets.ErrClientIdentifierNotValid
@@ -61,7 +61,7 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 		c.server.Drops.Add(drops.Refused, fmt.Sprintf("MQTT will for %.200s: %.200v", p.Connect.WillTopic, err), 1)
 		return fmt.Errorf("will message: %w", err)
 	}
-	c.terse = p.Properties.RequestProblemInfoFlag && p.Properties.RequestProblemInfo == 0
+	c.noReasonStrings = p.Properties.RequestProblemInfoFlag && p.Properties.RequestProblemInfo == 0
 	c.keepAlive = time.Duration(p.Connect.Keepalive) * time.Second
 	c.source.Admit(c.login, c.keepAlive*3/2) // [MQTT-3.1.2-22]
 	c.reader.version = c.version
@@ -71,8 +71,8 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
 	}
-	answer.Properties.ReceiveMaximum = mostReceived
-	answer.Properties.TopicAliasMaximum = mostAliases
+	answer.Properties.ReceiveMaximum = maxReceived
+	answer.Properties.TopicAliasMaximum = maxAliases
 	answer.Properties.MaximumPacketSize = uint32(c.reader.limit)
 	if kept := c.session.expiry; kept != p.Properties.SessionExpiryInterval && c.version == 5 {
 		answer.Properties.SessionExpiryInterval = kept
@@ -90,8 +90,8 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 
 // origin returns the broker.Message.Origin of the client's messages. It is a hash because each queued message keeps it,
 // and a client ID can be 64 KiB long.
-func (o owner) origin() string {
-	sum := sha256.Sum256([]byte(o.user + "\x00" + o.client))
+func (k sessionKey) origin() string {
+	sum := sha256.Sum256([]byte(k.user + "\x00" + k.client))
 	return hex.EncodeToString(sum[:16])
 }
 
@@ -126,8 +126,8 @@ func (c *connection) readWill(p *packets.Packet) (err error) {
 func (c *connection) reviewFilters() {
 	c.session.filtersMu.Lock()
 	defer c.session.filtersMu.Unlock()
-	for filter, x := range c.session.filters {
-		if x.guard.Check() != nil {
+	for filter, sub := range c.session.filters {
+		if sub.guard.Check() != nil {
 			c.source.Stop(fmt.Errorf("%w: the permission for %.100q was withdrawn", packets.ErrNotAuthorized, filter))
 			return
 		}
@@ -142,16 +142,16 @@ func (c *connection) removeForbiddenFilters() {
 	defer s.filtersMu.Unlock()
 	c.login.OnChange(c.reviewFilters) // registered under the lock, so that reviewFilters sees this login's guards
 	before := len(s.filters)
-	for filter, x := range s.filters {
-		x.admit(c)
-		if x.guard.Check() != nil || x.to.Temporary && x.shared != (broker.ID{}) {
+	for filter, sub := range s.filters {
+		sub.admit(c)
+		if sub.guard.Check() != nil || sub.to.Temporary && sub.shared != (broker.ID{}) {
 			s.remove(filter)
-		} else if x.release == nil { // restored from the journal; stays uncounted if the user is over its limit
-			x.release, _ = c.login.Subscribe(0)
+		} else if sub.release == nil { // restored from the journal; stays uncounted if the user is over its limit
+			sub.release, _ = c.login.Subscribe(0)
 		}
 	}
-	for filter, x := range s.bindings {
-		broker.SetGuard(s.queue, filter, x.guard)
+	for filter, sub := range s.bindings {
+		broker.SetGuard(s.queue, filter, sub.guard)
 	}
 	if removed := before - len(s.filters); removed > 0 && c.server.Logger != nil {
 		c.server.Logger.Warn("removed MQTT subscriptions that the new login does not permit",

@@ -91,11 +91,12 @@ func TestReasons(t *testing.T) {
 	}
 }
 
-// Another broker says so in the version, and has a will for what is the server's: where failures are acknowledged, that is no reason to refuse it.
+// Another broker says so in the version, and has a will for what is the server's: where failures are acknowledged, that
+// is no reason to refuse it.
 func TestBridge(t *testing.T) {
 	at := serve(t, &Server{}, "transports: {mqtt: {publishFailure: ack}}")
 	c := dial(t, at, 4)
-	p := connect(bridging|4, "mosquitto")
+	p := connect(bridgeFlag|4, "mosquitto")
 	willing("$SYS/broker/connection/x/state", "0", nil)(p)
 	var b bytes.Buffer
 	if err := p.ConnectEncode(&b); err != nil {

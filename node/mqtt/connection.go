@@ -33,17 +33,17 @@ type connection struct {
 	gone     chan struct{}   // closed once leave has finished
 
 	// Set by CONNECT.
-	version   byte
-	name      owner
-	origin    string // hash of the user and the client ID; see owner.origin
-	login     *auth.Login
-	keepAlive time.Duration
-	packet    uint32 // the client's Maximum Packet Size; 0: unlimited
-	bridge    bool   // see bridging
-	terse     bool   // the client wants no reason strings (Request Problem Information is 0)
-	quota     uint16 // the client's Receive Maximum: its limit of unacknowledged QoS 1 and 2 deliveries
-	session   *session
-	will      *will
+	version         byte
+	name            sessionKey
+	origin          string // hash of the user and the client ID; see sessionKey.origin
+	login           *auth.Login
+	keepAlive       time.Duration
+	maxPacketSize   uint32 // the client's Maximum Packet Size; 0: unlimited
+	bridge          bool   // see bridgeFlag
+	noReasonStrings bool   // the client wants no reason strings (Request Problem Information is 0)
+	receiveMaximum  uint16 // the client's Receive Maximum: its limit of unacknowledged QoS 1 and 2 deliveries
+	session         *session
+	will            *will
 
 	aliases       map[uint16]string
 	publisher     publisher
@@ -57,9 +57,9 @@ func newConnection(s *Server, conn net.Conn) *connection {
 		account: s.Budget.Account(budget.Buffers), gone: make(chan struct{}), publisher: publisher{server: s, pipelined: true},
 	}
 	c.reader = packetReader{
-		in: bufio.NewReaderSize(c.source, 16<<10), account: c.account, version: 4, limit: min(s.packetLimit(), mostConnect),
+		in: bufio.NewReaderSize(c.source, 16<<10), account: c.account, version: 4, limit: min(s.packetLimit(), maxConnectSize),
 	}
-	c.writer = writer.New(conn, writeLimit, unread, c.encode, c.written)
+	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
 	if broker.JournalOf(s.Broker) != nil {
 		c.writer.Gate(c.awaitStored)
 	}
@@ -79,21 +79,21 @@ func (c *connection) serve() error {
 		}
 		if err != nil {
 			err = cmp.Or(c.forwards.Wait(), err)
-			c.farewell(err)
+			c.sendDisconnect(err)
 			return err
 		}
 		c.writer.Wait()
 	}
 }
 
-// putOut disconnects the client because another connection takes over its session, and waits for the cleanup.
-func (c *connection) putOut() {
+// takeOver disconnects the client because another connection takes over its session, and waits for the cleanup.
+func (c *connection) takeOver() {
 	c.source.StopWithin(packets.ErrSessionTakenOver, time.Second)
 	<-c.gone
 }
 
-// farewell sends an MQTT 5 client a DISCONNECT with the reason code for err, if there is one.
-func (c *connection) farewell(err error) {
+// sendDisconnect sends an MQTT 5 client a DISCONNECT with the reason code for err, if there is one.
+func (c *connection) sendDisconnect(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = packets.ErrKeepAliveTimeout
 	}
@@ -131,13 +131,13 @@ func (c *connection) handle(in incoming) error {
 			if c.session.expiry == 0 && p.Properties.SessionExpiryInterval > 0 {
 				return packets.ErrProtocolViolationZeroNonZeroExpiry
 			}
-			c.session.expiry = c.server.keeps(p.Properties.SessionExpiryInterval)
+			c.session.expiry = c.server.capExpiry(p.Properties.SessionExpiryInterval)
 		}
 		if p.ReasonCode == packets.CodeSuccess.Code { // any other code publishes the will [MQTT-3.14.4-3]
 			c.will.discard()
 			c.will = nil
 		}
-		return errGoodbye
+		return errDisconnected
 	}
 	return nil
 }
@@ -147,8 +147,8 @@ func (c *connection) handle(in incoming) error {
 func (c *connection) leave() {
 	defer func() {
 		c.server.mu.Lock()
-		if c.server.holders[c.name] == c {
-			delete(c.server.holders, c.name)
+		if c.server.connections[c.name] == c {
+			delete(c.server.connections, c.name)
 		}
 		c.server.mu.Unlock()
 		close(c.gone)
@@ -171,7 +171,7 @@ func (c *connection) leave() {
 		c.will.discard()
 		c.will = nil
 	}
-	c.session.rest(c.will, time.Now())
+	c.session.keepOffline(c.will, time.Now())
 }
 
 // outgoing is an item in the writer's queue: either a control packet or a delivery.
@@ -204,10 +204,10 @@ func (c *connection) refuse(kind byte, id uint16, code packets.Code, why error) 
 
 func (c *connection) send(p *packets.Packet) {
 	p.ProtocolVersion = c.version
-	p.Mods.DisallowProblemInfo = c.terse
-	if c.packet > 0 {
+	p.Mods.DisallowProblemInfo = c.noReasonStrings
+	if c.maxPacketSize > 0 {
 		// The codec omits a reason string that exceeds MaxSize, but does not count the packet's header.
-		p.Mods.MaxSize = max(c.packet, 10) - 9
+		p.Mods.MaxSize = max(c.maxPacketSize, 10) - 9
 	}
 	if reason := &p.Properties.ReasonString; len(*reason) > maxReason {
 		*reason = strings.ToValidUTF8((*reason)[:maxReason], "") + "..."

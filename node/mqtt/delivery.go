@@ -79,13 +79,13 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 		of.describe(&p, m)
 	}
 	p.TopicName = c.lastTopic.write(of.to.Form, m.To.Name)
-	f.omitted = c.obstacle(f)
+	f.omitted = c.dropReason(f)
 	if f.omitted != "" {
 		return b
 	}
-	if len(p.TopicName) > longest {
+	if len(p.TopicName) > maxStringLength {
 		f.omitted = drops.TooLarge
-		f.excess = oversize.Reason(len(p.TopicName), "MQTT's topic length", longest)
+		f.excess = oversize.Reason(len(p.TopicName), "MQTT's topic length", maxStringLength)
 		return b
 	}
 	if c.version == 5 {
@@ -94,14 +94,14 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 			f.excess = oversize.Headers
 			return b
 		}
-		c.tell(&p.Properties, m)
+		c.setProperties(&p.Properties, m)
 		if f.delivery.Again && !f.sent {
 			// DUP only marks a repeat to the same client, so a property marks other redeliveries.
 			p.Properties.User = append(p.Properties.User, packets.UserProperty{Key: "redelivered", Val: "true"})
 		}
 	}
 	start := len(b)
-	limit := int(min(cmp.Or(c.packet, largestPacket), largestPacket))
+	limit := int(min(cmp.Or(c.maxPacketSize, largestPacket), largestPacket))
 	b = appendPublishHeader(b, &p, len(m.Body))
 	if size := len(b) - start + len(m.Body); size > limit {
 		f.omitted = drops.TooLarge
@@ -111,8 +111,8 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 	return c.writer.Append(b, m.Body)
 }
 
-// obstacle returns the reason why a message must not be sent, or "" if there is none.
-func (c *connection) obstacle(f *flight) drops.Reason {
+// dropReason returns the reason why a message must not be sent, or "" if there is none.
+func (c *connection) dropReason(f *flight) drops.Reason {
 	switch m := f.delivery.Message; {
 	case !f.sent && !m.Expires.IsZero() && !time.Now().Before(m.Expires):
 		return drops.Expired
@@ -155,8 +155,8 @@ func appendPublishHeader(b []byte, p *packets.Packet, payload int) []byte {
 }
 
 // describe applies the subscription's identifier and Retain As Published option to an outgoing PUBLISH.
-func (x *subscription) describe(p *packets.Packet, m *broker.Message) {
-	options := x.options.Load()
+func (sub *subscription) describe(p *packets.Packet, m *broker.Message) {
+	options := sub.options.Load()
 	if options.Identifier > 0 && p.ProtocolVersion == 5 {
 		p.Properties.SubscriptionIdentifier = append(p.Properties.SubscriptionIdentifier, options.Identifier)
 	}
@@ -176,8 +176,8 @@ func (t *topicName) write(form address.Form, name string) string {
 	return t.text
 }
 
-// tell fills in the MQTT 5 properties of an outgoing message.
-func (c *connection) tell(p *packets.Properties, m *broker.Message) {
+// setProperties fills in the MQTT 5 properties of an outgoing message.
+func (c *connection) setProperties(p *packets.Properties, m *broker.Message) {
 	if sendable(m.ContentType) {
 		p.ContentType = m.ContentType
 	}
@@ -187,7 +187,7 @@ func (c *connection) tell(p *packets.Properties, m *broker.Message) {
 			p.ResponseTopic = topic
 		}
 	}
-	if m.CorrelationID != "" && len(m.CorrelationID) <= longest {
+	if m.CorrelationID != "" && len(m.CorrelationID) <= maxStringLength {
 		p.CorrelationData = []byte(m.CorrelationID)
 	}
 	if m.Text {
@@ -212,10 +212,10 @@ func (c *connection) tell(p *packets.Properties, m *broker.Message) {
 // largestPacket is the size of the largest MQTT packet: a fixed header plus the maximum remaining length.
 const largestPacket = 5 + 1<<28 - 1
 
-// longest is the maximum length of an MQTT string, in bytes.
-const longest = 65535
+// maxStringLength is the maximum length of an MQTT string, in bytes.
+const maxStringLength = 65535
 
 // sendable reports whether s is a valid MQTT string. Messages from other protocols may contain strings that are not.
 func sendable(s string) bool {
-	return len(s) <= longest && utf8.ValidString(s) && strings.IndexByte(s, 0) < 0
+	return len(s) <= maxStringLength && utf8.ValidString(s) && strings.IndexByte(s, 0) < 0
 }

@@ -36,12 +36,12 @@ func (f *flight) settle(code byte, text string) {
 	f.delivery.Reject()
 }
 
-// launch sends a delivery, or parks it until the client can accept it.
-func (s *session) launch(f *flight) {
+// sendOrPark sends a delivery, or parks it until the client can accept it.
+func (s *session) sendOrPark(f *flight) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.subscription.held++
-	if len(s.parked) == 0 && s.takes(f) {
+	if len(s.parked) == 0 && s.canSend(f) {
 		s.put(f)
 		return
 	}
@@ -49,10 +49,10 @@ func (s *session) launch(f *flight) {
 	s.unpark()
 }
 
-// takes reports whether f can be sent immediately. Unwritten output is limited to about mostBacklog bytes, so that it
+// canSend reports whether f can be sent immediately. Unwritten output is limited to about maxBacklog bytes, so that it
 // does not delay a PINGRESP for long. The caller holds s.mu.
-func (s *session) takes(f *flight) bool {
-	return s.connection != nil && s.backlog < mostBacklog && (f.qos == 0 || s.quota > 0)
+func (s *session) canSend(f *flight) bool {
+	return s.connection != nil && s.backlog < maxBacklog && (f.qos == 0 || s.quota > 0)
 }
 
 func (s *session) put(f *flight) {
@@ -75,7 +75,7 @@ func (s *session) put(f *flight) {
 func (s *session) unpark() {
 	for passed := 0; passed < min(len(s.parked), window); {
 		f := s.parked[passed]
-		if !s.takes(f) {
+		if !s.canSend(f) {
 			passed++
 			continue
 		}
@@ -152,13 +152,13 @@ func (s *session) answered(c *connection, p *packets.Packet) {
 // the consumer after the last unsettled delivery.
 func (s *session) replenish(f *flight) {
 	s.mu.Lock()
-	x := f.subscription
-	x.held--
-	leaving := s.leaving[x]
-	if leaving && x.held == 0 {
-		delete(s.leaving, x)
+	sub := f.subscription
+	sub.held--
+	leaving := s.leaving[sub]
+	if leaving && sub.held == 0 {
+		delete(s.leaving, sub)
 	}
-	last := x.held == 0
+	last := sub.held == 0
 	s.mu.Unlock()
 	if !leaving {
 		f.consumer.Grant(1)
@@ -169,31 +169,31 @@ func (s *session) replenish(f *flight) {
 
 // retire ends a subscription that has its own consumer. The client may still acknowledge the messages that it was sent
 // [MQTT-3.10.4-3]. Unsent messages return to the queue.
-func (s *session) retire(x *subscription) {
-	x.consumer.Suspend()
-	x.consumer.Resume(x) // with no credit
+func (s *session) retire(sub *subscription) {
+	sub.consumer.Suspend()
+	sub.consumer.Resume(sub) // with no credit
 	s.mu.Lock()
 	var unsent []*flight
 	s.parked = slices.DeleteFunc(s.parked, func(f *flight) bool {
-		if f.subscription == x {
+		if f.subscription == sub {
 			unsent = append(unsent, f)
 		}
-		return f.subscription == x
+		return f.subscription == sub
 	})
-	x.held -= len(unsent)
-	idle := x.held == 0
+	sub.held -= len(unsent)
+	idle := sub.held == 0
 	if !idle {
 		if s.leaving == nil {
 			s.leaving = map[*subscription]bool{}
 		}
-		s.leaving[x] = true
+		s.leaving[sub] = true
 	}
 	s.mu.Unlock()
 	for _, f := range unsent {
 		f.delivery.Return(false)
 	}
 	if idle {
-		x.consumer.Close()
+		sub.consumer.Close()
 	}
 }
 
@@ -224,7 +224,7 @@ func (s *session) abandon() {
 	}
 	s.order = slices.DeleteFunc(s.order, forget)
 	s.parked = slices.DeleteFunc(s.parked, forget)
-	for _, x := range s.filters {
-		x.held = 0
+	for _, sub := range s.filters {
+		sub.held = 0
 	}
 }

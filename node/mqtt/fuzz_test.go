@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// FuzzClient gives the server what clients may send, the first of them with a session that the second one takes over: it neither panics nor hangs, and
-// says nothing that can not be read.
+// FuzzClient gives the server what clients may send, the first of them with a session that the second one takes over:
+// it neither panics nor hangs, and says nothing that can not be read.
 func FuzzClient(f *testing.F) {
 	publish := func(qos, id byte, topic, body string) string {
 		head, size := string([]byte{0x30 | qos<<1}), 3+len(topic)+len(body)
@@ -77,7 +77,7 @@ func FuzzClient(f *testing.F) {
 				t.Fatal("it hangs")
 			}
 		}
-		if x := s.sessions[owner{client: "c"}]; x != nil {
+		if x := s.sessions[sessionKey{client: "c"}]; x != nil {
 			x.end()
 		}
 	})

@@ -28,11 +28,11 @@ type receivedPacket struct {
 
 // forgetReceived removes the packet identifier of a received QoS 2 message, and reports whether it was known.
 func (s *session) forgetReceived(id uint16) bool {
-	x, known := s.received[id]
+	received, known := s.received[id]
 	if known {
 		delete(s.received, id)
-		s.account.Release(x.size)
-		s.record.journal.Delete(x.entry)
+		s.account.Release(received.size)
+		s.record.journal.Delete(received.entry)
 	}
 	return known
 }
@@ -40,7 +40,7 @@ func (s *session) forgetReceived(id uint16) bool {
 // publish handles a PUBLISH. refused is set if the reader has already refused the packet. The message is in its queues
 // before the client gets the acknowledgement.
 func (c *connection) publish(p *packets.Packet, refused error) error {
-	if code := p.PublishValidate(mostAliases); code != packets.CodeSuccess {
+	if code := p.PublishValidate(maxAliases); code != packets.CodeSuccess {
 		return code
 	}
 	if err := c.unalias(p); err != nil {
@@ -82,7 +82,7 @@ func (c *connection) publishOnce(p *packets.Packet, refused error) error {
 		return refused // the payload was skipped, so the packet cannot be compared with the accepted one
 	case refused != nil, known && before.digest == sum:
 		return c.answerPublish(p, packets.Pubrec, refused)
-	case !known && c.version == 5 && len(s.received) >= mostReceived:
+	case !known && c.version == 5 && len(s.received) >= maxReceived:
 		return packets.ErrReceiveMaximum
 	}
 	refused = s.account.Reserve(receivedSize)

@@ -21,7 +21,7 @@ const entrySize = 64
 // admit requests disk space for a new entry whose names take the given number of bytes. A client may need the entry in
 // order to consume, so the request may use the disk's reserve. The broker charges the user for the session's bindings
 // and messages.
-func (r *sessionRecord) admit(name owner, names int) (journal.Ticket, error) {
+func (r *sessionRecord) admit(name sessionKey, names int) (journal.Ticket, error) {
 	if r.journal == nil {
 		return journal.Ticket{}, nil
 	}
@@ -34,7 +34,7 @@ func (r *sessionRecord) fields() journal.Encoder {
 }
 
 // session stores the session itself. disconnected is zero while it has a connection.
-func (r *sessionRecord) session(name owner, expiry uint32, disconnected time.Time) {
+func (r *sessionRecord) session(name sessionKey, expiry uint32, disconnected time.Time) {
 	if r.journal == nil {
 		return
 	}
@@ -44,8 +44,8 @@ func (r *sessionRecord) session(name owner, expiry uint32, disconnected time.Tim
 	}
 }
 
-// filter stores the subscription x, and atomically deletes the entry of replaced unless that is nil.
-func (r *sessionRecord) filter(ticket journal.Ticket, x, replaced *subscription) {
+// filter stores the subscription sub, and atomically deletes the entry of replaced unless that is nil.
+func (r *sessionRecord) filter(ticket journal.Ticket, sub, replaced *subscription) {
 	if r.journal == nil {
 		return
 	}
@@ -54,10 +54,10 @@ func (r *sessionRecord) filter(ticket journal.Ticket, x, replaced *subscription)
 	if replaced != nil {
 		r.journal.Delete(replaced.entry)
 	}
-	o := x.options.Load()
-	e := r.fields().Strings(o.Filter, x.selector.String(), x.shared.Owner).Destination(x.to.Destination)
-	e = e.Flags(x.binding.Pattern, o.NoLocal, o.RetainAsPublished).Uint(uint64(o.Qos)).Uint(uint64(o.Identifier))
-	x.entry = ticket.Add(journal.MQTTFilter, e)
+	o := sub.options.Load()
+	e := r.fields().Strings(o.Filter, sub.selector.String(), sub.shared.Owner).Destination(sub.to.Destination)
+	e = e.Flags(sub.binding.Pattern, o.NoLocal, o.RetainAsPublished).Uint(uint64(o.Qos)).Uint(uint64(o.Identifier))
+	sub.entry = ticket.Add(journal.MQTTFilter, e)
 }
 
 // received stores the packet identifier of a QoS 2 message from the client.
@@ -95,7 +95,7 @@ func (r *sessionRecord) erase(s *session) {
 	for _, f := range s.flights {
 		r.journal.Delete(f.entry)
 	}
-	for _, x := range s.received {
-		r.journal.Delete(x.entry)
+	for _, received := range s.received {
+		r.journal.Delete(received.entry)
 	}
 }

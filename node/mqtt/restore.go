@@ -23,10 +23,10 @@ func (s *Server) Restore() {
 	if j == nil {
 		return
 	}
-	s.sessions = map[owner]*session{}
+	s.sessions = map[sessionKey]*session{}
 	s.shares = map[broker.ID]*share{}
 	r := restorer{
-		server: s, journal: j, sessions: map[uint64]*restoredSession{}, wills: map[owner]*will{},
+		server: s, journal: j, sessions: map[uint64]*restoredSession{}, wills: map[sessionKey]*will{},
 		queues: broker.StoredSubscriptions(s.Broker, destinations.MQTT),
 		shares: broker.StoredSubscriptions(s.Broker, shareProtocol),
 	}
@@ -45,8 +45,8 @@ func (s *Server) unload() {
 	s.mu.Lock()
 	sessions := slices.Collect(maps.Values(s.sessions))
 	s.mu.Unlock()
-	for _, x := range sessions {
-		x.end()
+	for _, sess := range sessions {
+		sess.end()
 	}
 }
 
@@ -56,7 +56,7 @@ type restorer struct {
 	journal        *journal.Journal
 	queues, shares map[broker.ID]broker.StoredSubscription
 	sessions       map[uint64]*restoredSession // keyed by journal entry ID
-	wills          map[owner]*will
+	wills          map[sessionKey]*will
 }
 
 type restoredSession struct {
@@ -103,9 +103,9 @@ func (r *restorer) part(
 }
 
 func (r *restorer) readSession(e *journal.Entry, d *journal.Decoder) {
-	var name owner
+	var name sessionKey
 	d.Strings(&name.user, &name.client)
-	expiry := r.server.keeps(uint32(d.Uint()))
+	expiry := r.server.capExpiry(uint32(d.Uint()))
 	disconnected := cmp.Or(d.Time(), time.Now())
 	if _, found := r.queues[name.queueID()]; !d.Require(found) {
 		return
@@ -132,19 +132,19 @@ func (r *restorer) readFilter(s *restoredSession, e *journal.Entry, d *journal.D
 	if !d.Require(err == nil) {
 		return
 	}
-	x := &subscription{session: s.session, selector: parsed, entry: e}
-	x.size = s.reserve(subscriptionSize + len(f.Filter) + parsed.Size())
-	s.filters[f.Filter] = x
-	x.configure(&f, &to, s.name.origin())
-	if x.bound() {
-		s.queue.Bind(x.binding)
-		x.link()
-		s.restored[x.filter] = x
-	} else if stored, found := r.shares[x.shared]; x.shared != (broker.ID{}) && d.Require(found) {
-		group := cmp.Or(r.server.shares[x.shared], &share{queue: stored.Queue})
+	sub := &subscription{session: s.session, selector: parsed, entry: e}
+	sub.size = s.reserve(subscriptionSize + len(f.Filter) + parsed.Size())
+	s.filters[f.Filter] = sub
+	sub.configure(&f, &to, s.name.origin())
+	if sub.bound() {
+		s.queue.Bind(sub.binding)
+		sub.link()
+		s.restored[sub.filter] = sub
+	} else if stored, found := r.shares[sub.shared]; sub.shared != (broker.ID{}) && d.Require(found) {
+		group := cmp.Or(r.server.shares[sub.shared], &share{queue: stored.Queue})
 		group.members++
-		x.queue = group.queue
-		r.server.shares[x.shared] = group
+		sub.queue = group.queue
+		r.server.shares[sub.shared] = group
 	}
 }
 
@@ -215,7 +215,7 @@ func (r *restorer) deleteUnused() {
 		}
 	}
 	for id, stored := range r.queues {
-		s := r.server.sessions[owner{id.User, id.Owner}]
+		s := r.server.sessions[sessionKey{id.User, id.Owner}]
 		if s == nil {
 			stored.Queue.Delete()
 			continue
@@ -239,7 +239,7 @@ func (r *restorer) resume() {
 			delayed = w
 			delete(r.wills, s.name)
 		}
-		s.rest(delayed, s.disconnected)
+		s.keepOffline(delayed, s.disconnected)
 	}
 	for _, w := range r.wills {
 		w.publishRestored()

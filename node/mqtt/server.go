@@ -23,17 +23,17 @@ import (
 var Subprotocols = []string{"mqtt", "mqttv3.1"}
 
 const (
-	writeLimit   = 30 * time.Second // write timeout
-	unread       = 1024             // queued output items at which reading from the client pauses
-	window       = 256              // maximum unsettled deliveries that a session has from one queue
-	mostReceived = 1024             // the server's Receive Maximum: in-flight QoS 1 and 2 messages from a client
-	mostAliases  = 64               // the server's Topic Alias Maximum
-	mostConnect  = 1 << 20          // maximum bytes of a CONNECT, which is read before authentication
-	maxReason    = 2048             // maximum bytes of a reason string
-	mostBacklog  = 256 << 10        // unwritten payload bytes at which further deliveries are parked
-	mostReasons  = 10               // maximum refusals explained in one SUBACK
-	bridging     = 0x80             // protocol version bit of a bridge; implies No Local and Retain As Published
-	never        = 0xffffffff       // the session expiry interval that means "never"
+	writeTimeout    = 30 * time.Second // write timeout
+	maxQueuedOutput = 1024             // queued output items at which reading from the client pauses
+	window          = 256              // maximum unsettled deliveries that a session has from one queue
+	maxReceived     = 1024             // the server's Receive Maximum: in-flight QoS 1 and 2 messages from a client
+	maxAliases      = 64               // the server's Topic Alias Maximum
+	maxConnectSize  = 1 << 20          // maximum bytes of a CONNECT, which is read before authentication
+	maxReason       = 2048             // maximum bytes of a reason string
+	maxBacklog      = 256 << 10        // unwritten payload bytes at which further deliveries are parked
+	maxReasons      = 10               // maximum refusals explained in one SUBACK
+	bridgeFlag      = 0x80             // protocol version bit of a bridge; implies No Local and Retain As Published
+	neverExpires    = 0xffffffff       // the session expiry interval that means "never"
 )
 
 // Server serves MQTT clients. Broker and Resolver must be set.
@@ -51,17 +51,17 @@ type Server struct {
 
 	notStored journal.Warning
 
-	mu       sync.Mutex
-	sessions map[owner]*session
-	shares   map[broker.ID]*share
-	holders  map[owner]*connection // the newest connection of each client ID; it may be waiting for the previous one
+	mu          sync.Mutex
+	sessions    map[sessionKey]*session
+	shares      map[broker.ID]*share
+	connections map[sessionKey]*connection // the newest connection of each client ID; it may be waiting for the previous one
 }
 
-// owner identifies a session. Client IDs are scoped to their user.
-type owner struct{ user, client string }
+// sessionKey identifies a session. Client IDs are scoped to their user.
+type sessionKey struct{ user, client string }
 
-func (o owner) queueID() broker.ID {
-	return broker.ID{Protocol: destinations.MQTT, User: o.user, Owner: o.client}
+func (k sessionKey) queueID() broker.ID {
+	return broker.ID{Protocol: destinations.MQTT, User: k.user, Owner: k.client}
 }
 
 // shareProtocol is the broker.ID.Protocol of shared subscriptions.
@@ -83,13 +83,13 @@ func (s *Server) Serve(conn net.Conn) {
 	}
 }
 
-// errGoodbye means that the client ended the connection with DISCONNECT.
-var errGoodbye = errors.New("mqtt: the client disconnected")
+// errDisconnected means that the client ended the connection with DISCONNECT.
+var errDisconnected = errors.New("mqtt: the client disconnected")
 
-// keeps limits a requested session expiry interval, in seconds, to the server's maximum.
-func (s *Server) keeps(seconds uint32) uint32 {
+// capExpiry limits a requested session expiry interval, in seconds, to the server's maximum.
+func (s *Server) capExpiry(seconds uint32) uint32 {
 	longest := cmp.Or(s.Expiry, s.Resolver.Limits().SessionExpiry, 7*24*time.Hour)
-	return min(seconds, uint32(min(never-1, int64(longest/time.Second))))
+	return min(seconds, uint32(min(neverExpires-1, int64(longest/time.Second))))
 }
 
 func (s *Server) packetLimit() int {
@@ -118,19 +118,19 @@ func (s *Server) drop(reason drops.Reason, topic string) {
 // ID. present is the Session Present flag for the CONNACK.
 func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err error) {
 	name := c.name
-	expiry := s.keeps(p.Properties.SessionExpiryInterval)
+	expiry := s.capExpiry(p.Properties.SessionExpiryInterval)
 	if c.wantsLastingSession(p) {
-		expiry = s.keeps(never)
+		expiry = s.capExpiry(neverExpires)
 	}
 	s.mu.Lock()
-	before := s.holders[name]
-	if s.holders == nil {
-		s.holders = map[owner]*connection{}
+	before := s.connections[name]
+	if s.connections == nil {
+		s.connections = map[sessionKey]*connection{}
 	}
-	s.holders[name] = c
+	s.connections[name] = c
 	s.mu.Unlock()
 	if before != nil {
-		before.putOut()
+		before.takeOver()
 	}
 	s.mu.Lock()
 	old := s.sessions[name]
@@ -143,19 +143,19 @@ func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err err
 	if old != nil {
 		old.end()
 	}
-	x, err := newSession(s, name, expiry, nil)
+	sess, err := newSession(s, name, expiry, nil)
 	if err != nil {
 		return false, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sessions == nil {
-		s.sessions = map[owner]*session{}
+		s.sessions = map[sessionKey]*session{}
 		s.shares = map[broker.ID]*share{}
 	}
-	s.sessions[name] = x
-	c.session = x
-	x.connection = c
+	s.sessions[name] = sess
+	c.session = sess
+	sess.connection = c
 	return false, nil
 }
 
@@ -163,8 +163,8 @@ func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err err
 func (s *Server) join(id broker.ID, b broker.Binding) (broker.Queue, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.shares[id]
-	if x == nil {
+	group := s.shares[id]
+	if group == nil {
 		queue, err := s.Broker.Subscription(id, s.Resolver.Settings(b.Filter))
 		if err != nil {
 			return nil, err
@@ -173,22 +173,22 @@ func (s *Server) join(id broker.ID, b broker.Binding) (broker.Queue, error) {
 			queue.Delete()
 			return nil, err
 		}
-		x = &share{queue: queue}
-		s.shares[id] = x
+		group = &share{queue: queue}
+		s.shares[id] = group
 	}
-	x.members++
-	return x.queue, nil
+	group.members++
+	return group.queue, nil
 }
 
-// part removes a member from a shared subscription, and deletes the subscription with its last member.
-func (s *Server) part(id broker.ID) {
+// leave removes a member from a shared subscription, and deletes the subscription with its last member.
+func (s *Server) leave(id broker.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if x := s.shares[id]; x != nil {
-		x.members--
-		if x.members == 0 {
+	if group := s.shares[id]; group != nil {
+		group.members--
+		if group.members == 0 {
 			delete(s.shares, id)
-			x.queue.Delete()
+			group.queue.Delete()
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 // session is the state of a client ID. It outlives a connection by the session expiry interval.
 type session struct {
 	server  *Server
-	name    owner
+	name    sessionKey
 	queue   broker.Queue
 	account *budget.Account
 	main    *subscription // the one consumer for all bound filters, so that overlapping filters deliver one copy
@@ -47,14 +47,14 @@ type session struct {
 	last       uint16                 // the last packet identifier assigned
 	timers     []*time.Timer          // session expiry and will delay, while the client is offline
 	will       *will                  // nil if there is none, or it was published
-	over       chan struct{}          // closed once end has released everything
+	released   chan struct{}          // closed once end has released everything
 }
 
 // newSession returns a session without a connection. entry is nil unless it is being restored.
-func newSession(server *Server, name owner, expiry uint32, entry *journal.Entry) (_ *session, err error) {
+func newSession(server *Server, name sessionKey, expiry uint32, entry *journal.Entry) (_ *session, err error) {
 	s := &session{
 		server: server, name: name, expiry: expiry, account: server.Budget.Account(budget.Buffers),
-		over: make(chan struct{}), flights: map[uint16]*flight{}, received: map[uint16]receivedPacket{},
+		released: make(chan struct{}), flights: map[uint16]*flight{}, received: map[uint16]receivedPacket{},
 		filters: map[string]*subscription{}, bindings: map[string]*subscription{},
 	}
 	if expiry > 0 || entry != nil {
@@ -84,11 +84,11 @@ func newSession(server *Server, name owner, expiry uint32, entry *journal.Entry)
 
 // subscriptionOf returns the filter that a binding of main stands for.
 func (s *session) subscriptionOf(b *broker.Binding) *subscription {
-	if x, ok := b.Data.(*subscription); ok {
-		return x
+	if sub, ok := b.Data.(*subscription); ok {
+		return sub
 	}
-	if x := s.restored[b.Filter]; x != nil {
-		return x
+	if sub := s.restored[b.Filter]; sub != nil {
+		return sub
 	}
 	removed := &subscription{session: s}
 	removed.to.Form = s.server.formOf(plainFilter)
@@ -109,7 +109,7 @@ func (s *session) resume(c *connection) {
 		return !f.released
 	})
 	s.parked = append(again, s.parked...)
-	s.quota = int(c.quota) - len(s.order)
+	s.quota = int(c.receiveMaximum) - len(s.order)
 	for _, f := range s.order {
 		c.acknowledge(packets.Pubrel, f.id, packets.CodeSuccess)
 	}
@@ -117,16 +117,16 @@ func (s *session) resume(c *connection) {
 	s.unpark()
 	s.mu.Unlock()
 	s.main.consumer.Grant(credit)
-	for _, x := range s.filters {
-		if x.consumer == nil && !x.bound() {
-			if err := x.open(c); err == nil {
-				x.consumer.Grant(window)
-			} else if x.to.Host != "" && errors.Is(err, broker.ErrAway) {
+	for _, sub := range s.filters {
+		if sub.consumer == nil && !sub.bound() {
+			if err := sub.open(c); err == nil {
+				sub.consumer.Grant(window)
+			} else if sub.to.Host != "" && errors.Is(err, broker.ErrAway) {
 				c.source.Stop(fmt.Errorf("%w: %v", packets.ErrServerBusy, err)) // the client's reconnect tries again
 				return
 			} else if s.server.Logger != nil {
 				s.server.Logger.Warn("cannot resume an MQTT subscription",
-					"client", s.name.client, "filter", x.options.Load().Filter, "error", err)
+					"client", s.name.client, "filter", sub.options.Load().Filter, "error", err)
 			}
 		}
 	}
@@ -146,11 +146,11 @@ func (s *session) suspend(c *connection) {
 	leaving := s.leaving
 	s.leaving = nil
 	s.mu.Unlock()
-	for _, x := range s.filters {
-		x.close()
+	for _, sub := range s.filters {
+		sub.close()
 	}
-	for x := range leaving {
-		x.close()
+	for sub := range leaving {
+		sub.close()
 	}
 	s.abandon()
 	var lost []*flight // unwritten QoS 0 deliveries, which may be lost
@@ -178,9 +178,9 @@ func (s *session) suspend(c *connection) {
 	}
 }
 
-// rest keeps the offline session until its expiry interval has passed since disconnected. The will is published after
-// its delay or when the session ends, whichever comes first.
-func (s *session) rest(w *will, disconnected time.Time) {
+// keepOffline keeps the offline session until its expiry interval has passed since disconnected. The will is published
+// after its delay or when the session ends, whichever comes first.
+func (s *session) keepOffline(w *will, disconnected time.Time) {
 	s.record.session(s.name, s.expiry, disconnected)
 	away := max(time.Since(disconnected), 0)
 	expiry := time.Duration(s.expiry)*time.Second - away
@@ -193,7 +193,7 @@ func (s *session) rest(w *will, disconnected time.Time) {
 		return
 	}
 	if delay <= 0 {
-		s.testify()
+		s.publishWill()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,12 +202,12 @@ func (s *session) rest(w *will, disconnected time.Time) {
 	}
 	s.timers = append(s.timers, time.AfterFunc(expiry, s.end))
 	if s.will != nil {
-		s.timers = append(s.timers, time.AfterFunc(delay, s.testify))
+		s.timers = append(s.timers, time.AfterFunc(delay, s.publishWill))
 	}
 }
 
-// testify publishes the will, unless the client has reconnected or the will was already published.
-func (s *session) testify() {
+// publishWill publishes the will, unless the client has reconnected or the will was already published.
+func (s *session) publishWill() {
 	s.mu.Lock()
 	will := s.will
 	s.will = nil
@@ -250,7 +250,7 @@ func (s *session) end() {
 	s.stopTimers()
 	s.mu.Unlock()
 	if before {
-		<-s.over
+		<-s.released
 		return
 	}
 	s.filtersMu.Lock()
@@ -264,6 +264,6 @@ func (s *session) end() {
 	s.server.mu.Lock()
 	delete(s.server.sessions, s.name)
 	s.server.mu.Unlock()
-	close(s.over)
-	s.testify()
+	close(s.released)
+	s.publishWill()
 }

@@ -44,104 +44,104 @@ type subscription struct {
 }
 
 // Deliver implements broker.Receiver.
-func (x *subscription) Deliver(d *broker.Delivery) {
-	x.session.launch(&flight{delivery: d, subscription: x, consumer: x.consumer, qos: min(d.QoS(), x.options.Load().Qos)})
+func (sub *subscription) Deliver(d *broker.Delivery) {
+	sub.session.sendOrPark(&flight{delivery: d, subscription: sub, consumer: sub.consumer, qos: min(d.QoS(), sub.options.Load().Qos)})
 }
 
 // Ended implements broker.EndReceiver. MQTT has no packet that cancels one subscription when a peer refuses it.
-func (x *subscription) Ended(cause error) {
-	if x.to.Host == "" {
+func (sub *subscription) Ended(cause error) {
+	if sub.to.Host == "" {
 		return
 	}
-	x.session.mu.Lock()
-	defer x.session.mu.Unlock()
-	if c := x.session.connection; c != nil {
+	sub.session.mu.Lock()
+	defer sub.session.mu.Unlock()
+	if c := sub.session.connection; c != nil {
 		c.source.Stop(cause)
 	}
 }
 
 // open creates the subscription's consumer, which receives nothing until it is granted credit. If the queue was deleted
 // meanwhile, open resolves the filter again, which can recreate the queue.
-func (x *subscription) open(c *connection) error {
-	priority, _ := strconv.Atoi(x.to.Parameter("consumer-priority")) // it was checked; empty: 0
-	options := broker.ConsumerOptions{Priority: priority, Origin: c.origin, Guard: x.guard}
-	if x.shared == (broker.ID{}) { // a group's selector is part of its binding
-		options.Selector = x.selector
+func (sub *subscription) open(c *connection) error {
+	priority, _ := strconv.Atoi(sub.to.Parameter("consumer-priority")) // it was checked; empty: 0
+	options := broker.ConsumerOptions{Priority: priority, Origin: c.origin, Guard: sub.guard}
+	if sub.shared == (broker.ID{}) { // a group's selector is part of its binding
+		options.Selector = sub.selector
 	}
 	consumer := broker.Consumer(nil)
 	err := broker.ErrNoAddress
-	if x.queue != nil { // a restored subscription has not looked its queue up
-		consumer, err = x.queue.Consume(x, options)
+	if sub.queue != nil { // a restored subscription has not looked its queue up
+		consumer, err = sub.queue.Consume(sub, options)
 	}
-	if errors.Is(err, broker.ErrNoAddress) && x.shared == (broker.ID{}) {
-		r, problem := c.resolve(x.options.Load().Filter)
+	if errors.Is(err, broker.ErrNoAddress) && sub.shared == (broker.ID{}) {
+		r, problem := c.resolve(sub.options.Load().Filter)
 		if problem != nil {
 			return problem
 		}
-		if r.Destination != x.to.Destination { // the guard covers only the old destination
-			return fmt.Errorf("the filter now means %s, and not %s", r.Destination, x.to.Destination)
+		if r.Destination != sub.to.Destination { // the guard covers only the old destination
+			return fmt.Errorf("the filter now means %s, and not %s", r.Destination, sub.to.Destination)
 		}
-		if x.queue, err = c.server.Broker.Queue(r.Destination); err != nil {
+		if sub.queue, err = c.server.Broker.Queue(r.Destination); err != nil {
 			return err
 		}
-		consumer, err = x.queue.Consume(x, options)
+		consumer, err = sub.queue.Consume(sub, options)
 	}
 	if err != nil {
 		return err
 	}
-	x.consumer = consumer
+	sub.consumer = consumer
 	return nil
 }
 
 // close closes the subscription's consumer, which returns its unsettled messages to the queue.
-func (x *subscription) close() {
-	if x.consumer == nil {
+func (sub *subscription) close() {
+	if sub.consumer == nil {
 		return
 	}
-	x.consumer.Close()
-	x.consumer = nil
+	sub.consumer.Close()
+	sub.consumer = nil
 }
 
 // leave ends the subscription.
-func (x *subscription) leave() {
-	if x.consumer != nil {
-		x.session.retire(x)
+func (sub *subscription) leave() {
+	if sub.consumer != nil {
+		sub.session.retire(sub)
 	}
-	if x.bound() {
-		x.unbind()
-	} else if x.shared != (broker.ID{}) {
-		x.session.server.part(x.shared)
+	if sub.bound() {
+		sub.unbind()
+	} else if sub.shared != (broker.ID{}) {
+		sub.session.server.leave(sub.shared)
 	}
 }
 
 // bound reports whether the filter is a binding of the session's queue.
-func (x *subscription) bound() bool { return x.binding.Data != nil }
+func (sub *subscription) bound() bool { return sub.binding.Data != nil }
 
 // bind adds the filter to the session's queue.
-func (x *subscription) bind() error {
-	s := x.session
-	if err := broker.StageChange(s.server.Broker, broker.Bind{Queue: s.queue, Binding: x.binding}); err != nil {
+func (sub *subscription) bind() error {
+	s := sub.session
+	if err := broker.StageChange(s.server.Broker, broker.Bind{Queue: s.queue, Binding: sub.binding}); err != nil {
 		return err
 	}
-	x.link()
+	sub.link()
 	return nil
 }
 
-func (x *subscription) link() {
-	s := x.session
-	x.older = s.bindings[x.filter]
-	if x.older != nil {
-		x.older.newer = x
+func (sub *subscription) link() {
+	s := sub.session
+	sub.older = s.bindings[sub.filter]
+	if sub.older != nil {
+		sub.older.newer = sub
 	}
-	s.bindings[x.filter] = x
+	s.bindings[sub.filter] = sub
 }
 
-func (x *subscription) unbind() {
-	s := x.session
-	older := x.older
-	newer := x.newer
-	x.older = nil
-	x.newer = nil
+func (sub *subscription) unbind() {
+	s := sub.session
+	older := sub.older
+	newer := sub.newer
+	sub.older = nil
+	sub.newer = nil
 	if older != nil {
 		older.newer = newer
 	}
@@ -149,45 +149,45 @@ func (x *subscription) unbind() {
 	case newer != nil:
 		newer.older = older
 	case older != nil:
-		s.bindings[x.filter] = older
+		s.bindings[sub.filter] = older
 		s.queue.Bind(older.binding)
 	default:
-		delete(s.bindings, x.filter)
-		s.queue.Unbind(x.filter)
+		delete(s.bindings, sub.filter)
+		s.queue.Unbind(sub.filter)
 	}
 }
 
 // remove ends the subscription to a filter, and reports whether there was one. The caller holds s.filtersMu.
 func (s *session) remove(filter string) bool {
-	x := s.filters[filter]
-	if x == nil {
+	sub := s.filters[filter]
+	if sub == nil {
 		return false
 	}
 	delete(s.filters, filter)
-	s.record.journal.Delete(x.entry)
-	x.leave()
-	x.uncount()
+	s.record.journal.Delete(sub.entry)
+	sub.leave()
+	sub.uncount()
 	return true
 }
 
 // count charges the subscription to the login's limits and to the memory budget. uncount reverses it.
-func (x *subscription) count(login *auth.Login, filter string) (err error) {
-	s := x.session
-	if x.release, err = login.Subscribe(len(s.filters)); err != nil {
+func (sub *subscription) count(login *auth.Login, filter string) (err error) {
+	s := sub.session
+	if sub.release, err = login.Subscribe(len(s.filters)); err != nil {
 		return err
 	}
-	x.size = subscriptionSize + len(filter)
-	if err = s.account.Reserve(x.size); err != nil {
-		x.release()
+	sub.size = subscriptionSize + len(filter)
+	if err = s.account.Reserve(sub.size); err != nil {
+		sub.release()
 	}
 	return err
 }
 
-func (x *subscription) uncount() {
-	if x.release != nil {
-		x.release()
+func (sub *subscription) uncount() {
+	if sub.release != nil {
+		sub.release()
 	}
-	x.session.account.Release(x.size)
+	sub.session.account.Release(sub.size)
 }
 
 func (c *connection) subscribe(p *packets.Packet) error {
@@ -212,12 +212,12 @@ func (c *connection) subscribe(p *packets.Packet) error {
 		var later func()
 		err := invalid
 		if err == nil {
-			later, err = c.take(f, selector)
+			later, err = c.addSubscription(f, selector)
 		}
 		codes[i] = f.Qos
 		if err != nil {
-			codes[i] = c.refusal(err)
-			if len(reasons) < mostReasons {
+			codes[i] = c.subackCode(err)
+			if len(reasons) < maxReasons {
 				reasons = append(reasons, fmt.Sprintf("%.100q: %v", f.Filter, err))
 			}
 		} else if later != nil {
@@ -231,27 +231,27 @@ func (c *connection) subscribe(p *packets.Packet) error {
 	return nil
 }
 
-// take creates or replaces the subscription to a filter. begin, if not nil, starts the delivery of queued or retained
-// messages. Call it after sending the SUBACK, because clients expect that order.
-func (c *connection) take(f packets.Subscription, selector *broker.Selector) (begin func(), err error) {
+// addSubscription creates or replaces the subscription to a filter. begin, if not nil, starts the delivery of queued or
+// retained messages. Call it after sending the SUBACK, because clients expect that order.
+func (c *connection) addSubscription(f packets.Subscription, selector *broker.Selector) (begin func(), err error) {
 	s := c.session
 	s.filtersMu.Lock()
 	defer s.filtersMu.Unlock()
 	f.Filter = strings.Clone(f.Filter) // it points into the packet
-	x := &subscription{session: s, selector: selector}
+	sub := &subscription{session: s, selector: selector}
 	before := s.filters[f.Filter]
 	if before != nil {
-		x.release = before.release
-		x.size = before.size
-	} else if err := x.count(c.login, f.Filter); err != nil {
+		sub.release = before.release
+		sub.size = before.size
+	} else if err := sub.count(c.login, f.Filter); err != nil {
 		return nil, err
 	}
 	r, err := c.resolve(f.Filter)
-	if more := subscriptionSize + len(f.Filter) + selector.Size() - x.size; err == nil && more > 0 {
+	if more := subscriptionSize + len(f.Filter) + selector.Size() - sub.size; err == nil && more > 0 {
 		// The session keeps the selector while it is offline, when the broker has no consumer to charge.
 		if err = s.account.Reserve(more); err == nil {
-			x.size += more
-			cmp.Or(before, x).size = x.size
+			sub.size += more
+			cmp.Or(before, sub).size = sub.size
 		}
 	}
 	ticket := broker.AdmissionOf(s.server.Broker).Accepted() // a reconnecting client must be able to resubscribe
@@ -265,86 +265,86 @@ func (c *connection) take(f packets.Subscription, selector *broker.Selector) (be
 		return nil, nil
 	}
 	if err == nil {
-		err = x.start(c, &f, &r)
+		err = sub.start(c, &f, &r)
 	}
 	if err != nil {
 		if before == nil {
-			x.uncount()
+			sub.uncount()
 		}
 		return nil, err
 	}
-	s.record.filter(ticket, x, before)
-	s.filters[f.Filter] = x
+	s.record.filter(ticket, sub, before)
+	s.filters[f.Filter] = sub
 	if before != nil {
 		before.leave()
 	}
 	switch {
-	case x.consumer != nil:
-		return func() { x.consumer.Grant(window) }, nil
+	case sub.consumer != nil:
+		return func() { sub.consumer.Grant(window) }, nil
 	case f.RetainHandling == 2, f.RetainHandling == 1 && before != nil:
 		return nil, nil
 	}
-	return x.addRetained, nil
+	return sub.addRetained, nil
 }
 
 // configure decides whether the filter reads a queue, joins a group, or is a binding of the session's queue.
-func (x *subscription) configure(f *packets.Subscription, r *destinations.Resolution, origin string) {
-	x.to = *r
-	x.filter = r.Name
-	x.options.Store(f)
+func (sub *subscription) configure(f *packets.Subscription, r *destinations.Resolution, origin string) {
+	sub.to = *r
+	sub.filter = r.Name
+	sub.options.Store(f)
 	switch {
 	case r.Routing == address.Anycast || r.Queue != "" || r.Host != "":
 	case r.Group != "":
-		x.shared = broker.ID{Protocol: shareProtocol, Owner: r.Group, Name: r.Name}
-		x.shared.User = x.selector.String() // each selector forms its own group, as each filter does
-		x.binding = broker.Binding{Filter: r.Name, Pattern: r.Pattern, QoS: 2, Selector: x.selector}
+		sub.shared = broker.ID{Protocol: shareProtocol, Owner: r.Group, Name: r.Name}
+		sub.shared.User = sub.selector.String() // each selector forms its own group, as each filter does
+		sub.binding = broker.Binding{Filter: r.Name, Pattern: r.Pattern, QoS: 2, Selector: sub.selector}
 	default:
-		x.binding = broker.Binding{Filter: r.Name, Pattern: r.Pattern, QoS: f.Qos, Data: x, Selector: x.selector}
+		sub.binding = broker.Binding{Filter: r.Name, Pattern: r.Pattern, QoS: f.Qos, Data: sub, Selector: sub.selector}
 		if f.NoLocal {
-			x.binding.NoLocal = origin
+			sub.binding.NoLocal = origin
 		}
 	}
 }
 
 // admit puts the subscription under the permissions of a connection's login.
-func (x *subscription) admit(c *connection) {
-	x.guard = c.server.Resolver.Guard(c.login, destinations.Consume, x.to)
-	x.binding.Guard = x.guard.Binding(0, nil).Guard
+func (sub *subscription) admit(c *connection) {
+	sub.guard = c.server.Resolver.Guard(c.login, destinations.Consume, sub.to)
+	sub.binding.Guard = sub.guard.Binding(0, nil).Guard
 }
 
 // start connects the subscription to the broker.
-func (x *subscription) start(c *connection, f *packets.Subscription, r *destinations.Resolution) (err error) {
-	x.configure(f, r, c.origin)
-	x.admit(c)
+func (sub *subscription) start(c *connection, f *packets.Subscription, r *destinations.Resolution) (err error) {
+	sub.configure(f, r, c.origin)
+	sub.admit(c)
 	switch {
 	case r.Host != "" && r.Routing == address.Multicast && r.Queue == "" && r.Group != "":
 		return broker.LocalOnly("shared")
 	case r.Host != "" && f.NoLocal:
 		return broker.LocalOnly("no-local")
-	case x.bound():
-		return x.bind()
-	case x.shared != (broker.ID{}):
-		x.queue, err = c.server.join(x.shared, x.binding)
+	case sub.bound():
+		return sub.bind()
+	case sub.shared != (broker.ID{}):
+		sub.queue, err = c.server.join(sub.shared, sub.binding)
 	default:
-		x.queue, err = c.server.Broker.Queue(r.Destination)
+		sub.queue, err = c.server.Broker.Queue(r.Destination)
 	}
 	if err != nil {
 		return err
 	}
-	if err = x.open(c); err != nil {
-		x.leave()
+	if err = sub.open(c); err != nil {
+		sub.leave()
 	}
 	return err
 }
 
-func (x *subscription) addRetained() {
-	for _, m := range x.session.server.Broker.Retained(x.filter, x.binding.Pattern) {
-		if x.binding.NoLocal != "" && x.binding.NoLocal == m.Origin { // [MQTT-3.8.3-3]
+func (sub *subscription) addRetained() {
+	for _, m := range sub.session.server.Broker.Retained(sub.filter, sub.binding.Pattern) {
+		if sub.binding.NoLocal != "" && sub.binding.NoLocal == m.Origin { // [MQTT-3.8.3-3]
 			continue
 		}
 		stored := *m
 		stored.Stored = true
-		x.session.queue.Add(&stored, x.binding)
+		sub.session.queue.Add(&stored, sub.binding)
 	}
 }
 

@@ -160,8 +160,8 @@ const (
 func (s *scanner) connect() {
 	name := string(s.binary())
 	s.version = byte(s.integer(1))
-	if s.version&^bridging < 5 {
-		s.version &^= bridging
+	if s.version&^bridgeFlag < 5 {
+		s.version &^= bridgeFlag
 	}
 	s.allow(name == "MQTT" || name == "MQIsdp", "the protocol name is not MQTT")
 	if s.version < 3 || s.version > 5 || (name == "MQIsdp") != (s.version == 3) {

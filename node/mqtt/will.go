@@ -17,7 +17,7 @@ import (
 type will struct {
 	server *Server
 	login  principal
-	name   owner
+	name   sessionKey
 	entry  *journal.Entry
 	packet *packets.Packet // a PUBLISH
 	size   int             // reserved from the budget
@@ -28,7 +28,7 @@ type will struct {
 const smallWill = 1 << 10
 
 // newWill admits the will of a CONNECT. A durable node stores it, and publishes it after a crash.
-func newWill(s *Server, login *auth.Login, name owner, p *packets.Packet) (*will, error) {
+func newWill(s *Server, login *auth.Login, name sessionKey, p *packets.Packet) (*will, error) {
 	x := &p.Connect
 	if err := readUserProperties(x.WillProperties.User, &broker.Message{}); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func (l storedLogin) Reevaluate() (*destinations.User, error) {
 
 // A storedWill is a will with the login as it was at CONNECT.
 type storedWill struct {
-	name   owner
+	name   sessionKey
 	login  storedLogin
 	packet *packets.Packet
 }
