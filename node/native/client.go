@@ -11,9 +11,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// absence is the grace period after which a disconnected client loses its consumers and temporary addresses. Most
+// absenceGrace is the grace period after which a disconnected client loses its consumers and temporary addresses. Most
 // broken connections are restored well within it.
-const absence = 5 * time.Second
+const absenceGrace = 5 * time.Second
 
 // maxSilence is the time without a request after which a client's queue consumers end. It covers a client that is
 // frozen, or whose departure went unnoticed. Clients renew every few seconds, and at least once a minute in a
@@ -21,17 +21,17 @@ const absence = 5 * time.Second
 const maxSilence = 5 * time.Minute
 
 // client is the state of a runtime that has consumers or temporary addresses. Except for its atomic fields, it is
-// changed only in the client's line (see lines).
+// changed only in the client's task queue (see taskQueues).
 type client struct {
 	runtime     address.Address
-	life        string // identifies the run of the program; a new run inherits nothing from this one
+	runID       string // identifies the run of the program; a new run inherits nothing from this one
 	login       *currentLogin
 	consumers   map[string]*consumer
 	begun       int                 // number of consumers started so far
 	inLane      [lanes]atomic.Int64 // bytes in flight in each lane
 	temporaries []temporary
 	silence     *time.Timer // fires after maxSilence without a request
-	end         *time.Timer // fires when the client has been away for absence; nil while it is present
+	end         *time.Timer // fires when the client has been away for absenceGrace; nil while it is present
 }
 
 // currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.
@@ -56,17 +56,17 @@ func (s *Service) client(runtime address.Address) *client {
 	return s.clients[runtime]
 }
 
-// living returns the state of a client's current run, and creates it if necessary. It first ends the state of an
+// currentClient returns the state of a client's current run, and creates it if necessary. It first ends the state of an
 // earlier run.
-func (s *Service) living(runtime address.Address, life string, login *auth.Login) *client {
+func (s *Service) currentClient(runtime address.Address, runID string, login *auth.Login) *client {
 	c := s.client(runtime)
-	if c != nil && c.life == life {
+	if c != nil && c.runID == runID {
 		return c
 	}
 	s.leave(c)
-	c = &client{runtime: runtime, life: life, login: &currentLogin{}, consumers: map[string]*consumer{}}
+	c = &client{runtime: runtime, runID: runID, login: &currentLogin{}, consumers: map[string]*consumer{}}
 	c.login.Store(login)
-	c.silence = time.AfterFunc(maxSilence, func() { s.inLine(runtime, c.dropShared) })
+	c.silence = time.AfterFunc(maxSilence, func() { s.schedule(runtime, c.dropShared) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.clients == nil {
@@ -91,8 +91,8 @@ func (s *Service) leave(c *client) {
 		c.end.Stop()
 		c.end = nil
 	}
-	for _, x := range c.consumers {
-		c.drop(x)
+	for _, cons := range c.consumers {
+		c.drop(cons)
 	}
 	for _, d := range c.temporaries {
 		s.Broker.Delete(d.Destination)
@@ -108,41 +108,41 @@ func (s *Service) Present(runtime string, is bool) {
 	if err != nil {
 		return
 	}
-	s.inLine(url, func() {
+	s.schedule(url, func() {
 		if c := s.client(url); c != nil && is {
-			c.back()
+			c.markPresent()
 		} else if c != nil && c.end == nil {
 			var end *time.Timer
-			end = time.AfterFunc(absence, func() {
-				s.inLine(url, func() {
+			end = time.AfterFunc(absenceGrace, func() {
+				s.schedule(url, func() {
 					if c.end == end {
 						s.leave(c)
 					}
 				})
 			})
 			c.end = end
-			for _, x := range c.consumers {
-				x.pause()
+			for _, cons := range c.consumers {
+				cons.pause()
 			}
 		}
 	})
 }
 
-// inLine appends act to a client's line. It does not wait, and the line's size limit does not apply.
-func (s *Service) inLine(runtime address.Address, act func()) {
-	s.lines.add(runtime.String(), 0, act)
+// schedule appends task to a client's task queue. It does not wait, and the queue's size limit does not apply.
+func (s *Service) schedule(runtime address.Address, task func()) {
+	s.tasks.add(runtime.String(), 0, task)
 }
 
-// back records that the client is active, and resumes its consumers if it was away.
-func (c *client) back() {
+// markPresent records that the client is active, and resumes its consumers if it was away.
+func (c *client) markPresent() {
 	c.silence.Reset(maxSilence)
 	if c.end == nil {
 		return
 	}
 	c.end.Stop()
 	c.end = nil
-	for _, x := range c.consumers {
-		x.resume()
+	for _, cons := range c.consumers {
+		cons.resume()
 	}
 }
 
@@ -154,18 +154,18 @@ func (s *Service) Review() {
 	defer s.mu.Unlock()
 	for url, c := range s.clients {
 		if login, err := s.login(url); err == nil {
-			c.login.Store(login) // takes effect at once, however long the client's line is
+			c.login.Store(login) // takes effect at once, however long the client's task queue is
 		}
-		s.inLine(url, func() {
+		s.schedule(url, func() {
 			login, err := s.login(url)
 			if err != nil {
 				s.leave(c)
 				return
 			}
 			c.login.Store(login)
-			for _, x := range c.consumers {
-				if x.guard.Check() != nil {
-					c.drop(x)
+			for _, cons := range c.consumers {
+				if cons.guard.Check() != nil {
+					c.drop(cons)
 				}
 			}
 		})
@@ -177,36 +177,36 @@ func (s *Service) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for url, c := range s.clients {
-		s.inLine(url, func() { s.leave(c) })
+		s.schedule(url, func() { s.leave(c) })
 	}
 }
 
 // drop closes a consumer. A client that still wants the consumer repeats its consume request.
-func (c *client) drop(x *consumer) {
-	if c.consumers[x.to] == x {
-		delete(c.consumers, x.to)
+func (c *client) drop(cons *consumer) {
+	if c.consumers[cons.to] == cons {
+		delete(c.consumers, cons.to)
 	}
-	x.stop()
+	cons.stop()
 }
 
 // dropShared closes the consumers whose messages other clients can take, so nothing is lost.
 func (c *client) dropShared() {
-	for _, x := range c.consumers {
-		if x.shared && !x.closing { // a closing consumer no longer renews
-			c.drop(x)
+	for _, cons := range c.consumers {
+		if cons.shared && !cons.closing { // a closing consumer no longer renews
+			c.drop(cons)
 		}
 	}
 }
 
 // close ends a consumer at its client's request. On a shared queue or a durable subscription that is not being deleted,
 // the delivery that the client is still processing stays with the client until it is settled.
-func (c *client) close(x *consumer, q *message.DestinationRequest) {
-	forget := q.Durable != "" && x.durable
-	if x.keep(q.Delivery) && !forget && (x.shared || x.durable) {
+func (c *client) close(cons *consumer, request *message.DestinationRequest) {
+	forget := request.Durable != "" && cons.durable
+	if cons.keep(request.Delivery) && !forget && (cons.shared || cons.durable) {
 		return
 	}
-	c.drop(x)
+	c.drop(cons)
 	if forget {
-		x.queue.Delete()
+		cons.queue.Delete()
 	}
 }

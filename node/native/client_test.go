@@ -84,7 +84,8 @@ func expect(t *testing.T, got []string, want ...string) {
 	}
 }
 
-// A connection that breaks for a moment costs nothing: what the client has stays its own, and others get what comes meanwhile.
+// A connection that breaks for a moment costs nothing: what the client has stays its own, and others get what comes
+// meanwhile.
 func TestAwayForAMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := withPost(t)
@@ -95,7 +96,7 @@ func TestAwayForAMoment(t *testing.T) {
 		synctest.Wait()
 		send(t, s, "q", "2")
 		expect(t, p.taken())
-		time.Sleep(absence / 2)
+		time.Sleep(absenceGrace / 2)
 		s.Present(me, true)
 		expect(t, p.taken(), "mine 2")
 		send(t, s, "q", "3", "4")
@@ -105,12 +106,13 @@ func TestAwayForAMoment(t *testing.T) {
 		s.Present(me, false)
 		consume(t, s, other, "other", "", "q", 10)
 		expect(t, p.taken(), "other 4")
-		time.Sleep(absence)
+		time.Sleep(absenceGrace)
 		expect(t, p.taken(), "other 2 again", "other 3 again")
 	})
 }
 
-// Another life of a program knows nothing of what the former one had, and must not settle it, nor get it for something else.
+// Another life of a program knows nothing of what the former one had, and must not settle it, nor get it for something
+// else.
 func TestAnotherLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := withPost(t)
@@ -159,19 +161,20 @@ func TestCloseAtWork(t *testing.T) {
 		ask(t, s, from, message.DestinationRequest{Do: "accept", To: first.to, Delivery: first.number})
 		ask(t, s, other+"/destinations", message.DestinationRequest{Do: "close", To: other + "/destinations/2"})
 		s.Present(me, false)
-		time.Sleep(2 * absence)
+		time.Sleep(2 * absenceGrace)
 		consume(t, s, other, "3", "", "q", 10)
 		expect(t, p.taken(), "3 b", "3 c")
 	})
 }
 
-// A client has no more of large messages at once than its session holds: the rest would be refused, and come a second time.
+// A client has no more of large messages at once than its session holds: the rest would be refused, and come a second
+// time.
 func TestLargeMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := withPost(t)
 		consume(t, s, me, "1", "", "q", 10)
-		large := strings.Repeat("x", mostFlight/2)
-		send(t, s, "q", large, large, large, strings.Repeat("x", 2*mostFlight), "small")
+		large := strings.Repeat("x", maxUnsettledBytes/2)
+		send(t, s, "q", large, large, large, strings.Repeat("x", 2*maxUnsettledBytes), "small")
 		synctest.Wait()
 		for _, more := range []int{2, 2, 1, 1, 1} {
 			if len(p) != more {
@@ -195,7 +198,8 @@ func TestPriorityInTheName(t *testing.T) {
 	})
 }
 
-// A message that kills whoever takes it is a dead letter in the end, and those that waited behind it at the same consumer are not.
+// A message that kills whoever takes it is a dead letter in the end, and those that waited behind it at the same
+// consumer are not.
 func TestDeadlyMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := withPost(t)

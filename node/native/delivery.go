@@ -27,16 +27,16 @@ const (
 	maxInLane  = 32 << 20
 )
 
-// obstacle returns why a delivery is too large for the protocol, or "" if it fits. mu is held.
-func (x *consumer) obstacle(d *broker.Delivery) string {
+// tooLargeReason returns why a delivery is too large for the protocol, or "" if it fits. mu is held.
+func (cons *consumer) tooLargeReason(d *broker.Delivery) string {
 	if nativewire.MaxSize(d.Message) <= maxEncoded {
 		return ""
 	}
 	var follows uint64
-	if x.recalls && d.Message.Group != "" {
-		follows = x.number // an upper bound, which is enough for the size
+	if cons.recalls && d.Message.Group != "" {
+		follows = cons.number // an upper bound, which is enough for the size
 	}
-	if size := len(x.head(x.number+1, follows, d)) + len(d.Message.Body); size > maxEncoded {
+	if size := len(cons.head(cons.number+1, follows, d)) + len(d.Message.Body); size > maxEncoded {
 		return oversize.Reason(size, "the JavaScript and Go clients' limit", maxEncoded)
 	}
 	return ""
@@ -44,66 +44,66 @@ func (x *consumer) obstacle(d *broker.Delivery) string {
 
 // transmit hands a delivery to the runtime. It returns false if the runtime or the memory budget has no room for the
 // delivery. mu is held.
-func (x *consumer) transmit(number uint64, d *broker.Delivery) bool {
-	s := x.service
+func (cons *consumer) transmit(number uint64, d *broker.Delivery) bool {
+	s := cons.service
 	body := d.Message.Body
-	follows := x.follows(d.Message)
+	follows := cons.follows(d.Message)
 	if _, tracks := s.Runtime.(TrackingRuntime); !tracks {
 		d.Seen()
-		x.postWhenStored(append(x.head(number, follows, d), body...), x.Ended)
+		cons.postWhenStored(append(cons.head(number, follows, d), body...), cons.Ended)
 		return true
 	}
 	cost := transitOverhead + nativewire.Size(d.Message)
-	held := int(x.transit.Load())
-	if x.pull != nil && held > pullTransit || !reserveTransit(s.Budget, cost, held) {
+	held := int(cons.transit.Load())
+	if cons.pull != nil && held > pullTransit || !reserveTransit(s.Budget, cost, held) {
 		return false
 	}
-	head := x.head(number, follows, d)
+	head := cons.head(number, follows, d)
 	size := int64(len(head) + len(body))
 	release := func() {
-		x.transit.Add(-int64(cost))
-		x.posted.Add(-size)
-		x.inLane.Add(-size)
+		cons.transit.Add(-int64(cost))
+		cons.posted.Add(-size)
+		cons.inLane.Add(-size)
 		s.Budget.Release(budget.Buffers, cost)
 	}
-	x.transit.Add(int64(cost))
-	if posted, inLane := x.posted.Add(size), x.inLane.Add(size); posted > max(size, maxPosted) || inLane > maxInLane {
+	cons.transit.Add(int64(cost))
+	if posted, inLane := cons.posted.Add(size), cons.inLane.Add(size); posted > max(size, maxPosted) || inLane > maxInLane {
 		release()
 		return false
 	}
 	d.Seen()
-	x.postWhenStored(append(head, body...), func(err error) {
+	cons.postWhenStored(append(head, body...), func(err error) {
 		release()
 		if err != nil {
-			x.Ended(err)
+			cons.Ended(err)
 		}
-		x.retry()
+		cons.retry()
 	})
 	return true
 }
 
 // postWhenStored posts a delivery. A durable node first waits until it has stored the message and the fact of its
 // delivery.
-func (x *consumer) postWhenStored(value []byte, done func(error)) {
-	j := broker.JournalOf(x.service.Broker)
+func (cons *consumer) postWhenStored(value []byte, done func(error)) {
+	j := broker.JournalOf(cons.service.Broker)
 	if j == nil {
-		x.post(value, done)
+		cons.post(value, done)
 		return
 	}
 	j.AfterSync(func(err error) {
 		if err != nil {
 			done(err)
 		} else {
-			x.post(value, done)
+			cons.post(value, done)
 		}
 	})
 }
 
-func (x *consumer) post(value []byte, done func(error)) {
-	if tracking, ok := x.service.Runtime.(TrackingRuntime); ok {
-		tracking.SendTracked(x.to, x.lane, value, done)
+func (cons *consumer) post(value []byte, done func(error)) {
+	if tracking, ok := cons.service.Runtime.(TrackingRuntime); ok {
+		tracking.SendTracked(cons.to, cons.lane, value, done)
 	} else {
-		x.service.Runtime.Send(x.to, x.lane, value, done)
+		cons.service.Runtime.Send(cons.to, cons.lane, value, done)
 	}
 }
 
@@ -125,14 +125,14 @@ func reserveTransit(b *budget.Budget, cost, held int) bool {
 }
 
 // head returns the JSON line that precedes the body of a delivery.
-func (x *consumer) head(number, follows uint64, d *broker.Delivery) []byte {
+func (cons *consumer) head(number, follows uint64, d *broker.Delivery) []byte {
 	m := d.Message
 	p := nativewire.Properties(d.Message)
-	if x.pull != nil {
+	if cons.pull != nil {
 		p.Transit = nativewire.Transit(m, d.Attempt)
 	}
 	head, err := json.Marshal(message.DestinationDelivery{
-		Delivery: number, Epoch: x.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again, Properties: p,
+		Delivery: number, Epoch: cons.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again, Properties: p,
 		Follows: follows,
 	})
 	if err != nil {

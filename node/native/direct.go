@@ -15,9 +15,9 @@ import (
 // A durable node calls record, if it is not nil, and stores its changes to the journal atomically with the message. If
 // a peer node then refuses the message, the undo function that record returned is called.
 func (s *Service) SendAs(
-	login *auth.Login, q *message.DestinationRequest, body []byte, size int, record func(at string) (undo func()),
+	login *auth.Login, request *message.DestinationRequest, body []byte, size int, record func(at string) (undo func()),
 ) (uint64, message.DestinationAnswer) {
-	return s.BeginSendAs(login, q, body, size, record)()
+	return s.BeginSendAs(login, request, body, size, record)()
 }
 
 // BeginSendAs is like SendAs, but returns as soon as the message's order is fixed. Call wait for the answer. Sends that
@@ -68,7 +68,7 @@ func (d *directSend) wait() (uint64, message.DestinationAnswer) {
 	if d.err == nil {
 		return 200, message.DestinationAnswer{At: d.at}
 	}
-	code, answer := refusal(d.err)
+	code, answer := errorAnswer(d.err)
 	if errors.Is(d.err, journal.ErrStopped) {
 		code = 503
 		answer.Error = "RESOURCE"

@@ -13,12 +13,12 @@ import (
 
 // Bounds on one answer to list or subscriptions.
 const (
-	mostListed   = 10_000
+	maxListed    = 10_000
 	maxPageBytes = 2 << 20
 	rowOverhead  = 128 // bytes of field names and numbers
 )
 
-var errListTooLong = fmt.Errorf("more than %d rows match; use a narrower pattern, or upgrade the client", mostListed)
+var errListTooLong = fmt.Errorf("more than %d rows match; use a narrower pattern, or upgrade the client", maxListed)
 
 // A listing collects the rows of an answer, and keeps the page that was asked for.
 type listing[T any] struct {
@@ -50,10 +50,10 @@ func (l *listing[T]) add(row T, user, client string, size int, key ...string) {
 
 // finish returns the rows, and tells the answer where the next page starts.
 func (l *listing[T]) finish(answer *message.DestinationAnswer) (rows []T, err error) {
-	limit := mostListed
+	limit := maxListed
 	room := maxPageBytes
 	switch {
-	case l.page == nil && len(l.rows) > mostListed:
+	case l.page == nil && len(l.rows) > maxListed:
 		return nil, errListTooLong
 	case l.page == nil:
 	case l.page.Limit < 0:
@@ -148,7 +148,7 @@ func (r *request) listSubscriptions() (answer message.DestinationAnswer, err err
 			continue
 		}
 		topics += len(s.Topics)
-		if r.Page == nil && topics > mostListed {
+		if r.Page == nil && topics > maxListed {
 			return answer, errListTooLong
 		}
 		row := describeSubscription(s, manages)

@@ -20,7 +20,7 @@ const pullTransit = 4 << 20
 var errStaleEpoch = errors.New("the epoch is over: the node has restarted, or has closed the consumer")
 
 // A pull is the explicit credit of a consumer that another node runs for one of its clients. It is used only in the
-// client's line.
+// client's task queue.
 type pull struct {
 	consumer *consumer
 	through  uint64 // the highest delivery number allowed
@@ -29,36 +29,36 @@ type pull struct {
 
 // flow serves a flow request.
 func (r *request) flow() (answer message.DestinationAnswer, err error) {
-	var x *consumer
+	var cons *consumer
 	if c := r.service.client(r.runtime); c != nil {
-		x = c.consumers[r.To]
+		cons = c.consumers[r.To]
 	}
 	switch {
-	case x == nil || x.epoch != r.Epoch:
+	case cons == nil || cons.epoch != r.Epoch:
 		return answer, errStaleEpoch
-	case x.pull == nil || r.Flow == nil:
+	case cons.pull == nil || r.Flow == nil:
 		return answer, errors.New("flow needs the flow field, and a consumer that was started with pull")
 	}
-	x.pull.apply(r.Flow)
-	return message.DestinationAnswer{Through: x.pull.through}, nil
+	cons.pull.apply(r.Flow)
+	return message.DestinationAnswer{Through: cons.pull.through}, nil
 }
 
 func (p *pull) apply(f *message.Flow) {
-	x := p.consumer
+	cons := p.consumer
 	p.silence.Reset(pullTimeout)
-	broker.Revoke(x.taker, math.MaxInt) // so that returned messages are redelivered in queue order
-	x.mu.Lock()
+	broker.Revoke(cons.source, math.MaxInt) // so that returned messages are redelivered in queue order
+	cons.mu.Lock()
 	for _, n := range f.Decline {
-		if d := x.pending[n]; d != nil {
+		if d := cons.pending[n]; d != nil {
 			d.Decline()
 		}
 	}
 	for n, reason := range f.Reasons {
-		if d := x.pending[n]; d != nil {
+		if d := cons.pending[n]; d != nil {
 			d.Explain(reason)
 		}
 	}
-	x.mu.Unlock()
+	cons.mu.Unlock()
 	p.settle(f.TooLarge, func(d *broker.Delivery) { d.TooLarge(d.Reason()) })
 	p.settle(f.Accept, (*broker.Delivery).Accept)
 	p.settle(f.Reject, (*broker.Delivery).Reject)
@@ -71,7 +71,7 @@ func (p *pull) apply(f *message.Flow) {
 	p.settle(f.Release, func(d *broker.Delivery) { d.Return(false) })
 	p.grant()
 	if f.Drain {
-		broker.Drain(x.taker)
+		broker.Drain(cons.source)
 		p.through = p.last()
 	}
 }
@@ -86,23 +86,23 @@ func (p *pull) settle(numbers []uint64, outcome func(*broker.Delivery)) {
 
 // close returns all deliveries in one step, so that other consumers get them in order.
 func (p *pull) close(released []uint64) {
-	x := p.consumer
+	cons := p.consumer
 	slices.Sort(released)
-	x.mu.Lock()
-	x.unsent = nil
-	for n, d := range x.pending {
+	cons.mu.Lock()
+	cons.unsent = nil
+	for n, d := range cons.pending {
 		if _, found := slices.BinarySearch(released, n); found || n > p.through {
 			d.Unseen()
 		}
 	}
-	x.mu.Unlock()
-	x.client.drop(x)
+	cons.mu.Unlock()
+	cons.client.drop(cons)
 }
 
 // grant gives the broker credit for the deliveries up to number p.through. The consumer must have no credit left.
 func (p *pull) grant() {
 	if last := p.last(); p.through > last {
-		p.consumer.taker.Grant(int(min(p.through-last, mostWindow)))
+		p.consumer.source.Grant(int(min(p.through-last, maxWindow)))
 	}
 }
 

@@ -49,11 +49,11 @@ func (r *request) send(to destinations.Resolution) {
 	}
 	id := r.runtime.ID() + " " + r.ID
 	if r.service.ids == nil || to.Temporary {
-		r.service.answers.once(id, put, r.confirm)
+		r.service.sends.once(id, put, r.confirm)
 	} else if key := keyOf(id); r.service.ids.storedEarlier(key) {
 		r.confirm(to.Destination.String(), nil)
 	} else {
-		r.service.answers.once(id, func(done sendResult) { put(r.storeID(key, done)) }, r.confirm)
+		r.service.sends.once(id, func(done sendResult) { put(r.storeID(key, done)) }, r.confirm)
 	}
 }
 

@@ -20,10 +20,11 @@ import (
 // Name is the name of the service's endpoint: hyperty://<domain>/destinations.
 const Name = "destinations"
 
-// window is the default number of unsettled deliveries of a consumer. mostWindow is the most that a client can ask for.
+// defaultWindow is the default number of unsettled deliveries of a consumer. maxWindow is the most that a client can
+// ask for.
 const (
-	window     = 64
-	mostWindow = 4096
+	defaultWindow = 64
+	maxWindow     = 4096
 )
 
 // lanes is the number of independently ordered streams to each client. A stuck consumer blocks only its own lane.
@@ -52,8 +53,8 @@ type Service struct {
 	admin         broker.Admin             // the Broker; nil if it is not one
 	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
 
-	lines   lines
-	answers answers
+	tasks   taskQueues
+	sends   deduplicator
 	ids     *requestIDs // nil on a node without a journal
 	start   sync.Once   // sets ids and the Broker's other interfaces
 	order   sendOrder
@@ -86,8 +87,8 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 		r.refuse(fmt.Errorf("the request's first line is not a valid JSON request: %w", err))
 		return
 	}
-	if len(r.Life) > perRequest {
-		r.refuse(fmt.Errorf("life must be at most %d bytes", perRequest))
+	if len(r.Life) > requestOverhead {
+		r.refuse(fmt.Errorf("life must be at most %d bytes", requestOverhead))
 		return
 	}
 	if r.Do == "send" {
@@ -100,8 +101,8 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 			r.body = bytes.Clone(body) // the budget counts only the body, so it must not pin a larger buffer
 		}
 	}
-	if r.releases() && r.size <= perRequest+6*min(len(r.Reason), broker.MaxReason) { // JSON may escape the reason
-		s.inLine(runtime, r.serve) // never refused, or the client would hold its messages forever
+	if r.releases() && r.size <= requestOverhead+6*min(len(r.Reason), broker.MaxReason) { // JSON may escape the reason
+		s.schedule(runtime, r.serve) // never refused, or the client would hold its messages forever
 	} else if err := r.enqueue(runtime.String(), r.serve); err != nil {
 		r.refuse(err)
 	}
@@ -165,14 +166,14 @@ type plainRequest struct {
 	Page      any `json:"page"`
 }
 
-// withDestination resolves the request's destination and calls act. A request for another node waits in a separate
-// line, so that a slow peer blocks nothing else.
-func (r *request) withDestination(use destinations.Use, act func(destinations.Resolution)) {
+// withDestination resolves the request's destination and calls task. A request for another node waits in a separate
+// task queue, so that a slow peer blocks nothing else.
+func (r *request) withDestination(use destinations.Use, task func(destinations.Resolution)) {
 	d, err := r.resolve(r.At, use)
 	if err == nil && d.Host == "" {
-		act(d)
+		task(d)
 	} else if err == nil {
-		err = r.enqueue(r.runtime.String()+" "+d.Host, func() { act(d) })
+		err = r.enqueue(r.runtime.String()+" "+d.Host, func() { task(d) })
 	}
 	if err != nil {
 		r.refuse(err)
@@ -184,23 +185,23 @@ func (r *request) releases() bool {
 	return r.Do == "accept" || r.Do == "return" || r.Do == "close" || r.Do == "leave" || r.Do == "flow"
 }
 
-// enqueue runs act at the end of a line, and charges the request to the budget while it waits.
-func (r *request) enqueue(line string, act func()) error {
+// enqueue runs task at the end of a task queue, and charges the request to the budget while it waits.
+func (r *request) enqueue(queueName string, task func()) error {
 	s := r.service
-	weight := perRequest + r.size
+	size := requestOverhead + r.size
 	held := 0 // a client's own backlog of sends must not keep it from consuming or purging
 	if r.Do == "send" {
-		held = s.lines.weight(line)
+		held = s.tasks.size(queueName)
 	}
-	if err := s.Budget.Reserve(budget.Buffers, weight, held); err != nil {
+	if err := s.Budget.Reserve(budget.Buffers, size, held); err != nil {
 		return err
 	}
-	added := s.lines.add(line, weight, func() {
-		s.Budget.Release(budget.Buffers, weight)
-		act()
+	added := s.tasks.add(queueName, size, func() {
+		s.Budget.Release(budget.Buffers, size)
+		task()
 	})
 	if !added {
-		s.Budget.Release(budget.Buffers, weight)
+		s.Budget.Release(budget.Buffers, size)
 		return errBusy
 	}
 	return nil
@@ -214,7 +215,7 @@ func (r *request) serve() {
 	}
 	if c := r.service.client(r.runtime); c != nil && r.Do != "leave" {
 		c.login.Store(r.login)
-		c.back()
+		c.markPresent()
 	}
 	switch r.Do {
 	case "send":
@@ -245,7 +246,7 @@ func (r *request) serve() {
 	}
 }
 
-func (r *request) refuse(err error) { r.replyWhenStored(refusal(err)) }
+func (r *request) refuse(err error) { r.replyWhenStored(errorAnswer(err)) }
 
 // replyWhenStored replies once a durable node has stored the request's effects. If storing fails, no reply is sent, and
 // the client repeats the request to the next node that owns the queues.
@@ -277,7 +278,7 @@ func (r *request) finish(answer message.DestinationAnswer, err error) {
 		r.replyWhenStored(200, answer)
 		return
 	}
-	code, refused := refusal(err)
+	code, refused := errorAnswer(err)
 	refused.At = answer.At
 	refused.Count = answer.Count
 	r.replyWhenStored(code, refused)
@@ -292,7 +293,7 @@ func (r *request) temporary() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return made.Destination.String(), r.own(r.service.living(r.runtime, r.Life, r.login), made.Destination)
+	return made.Destination.String(), r.own(r.service.currentClient(r.runtime, r.Life, r.login), made.Destination)
 }
 
 // own ties a new temporary address to its client. The address counts as a subscription, and is deleted if a
@@ -313,16 +314,16 @@ func (r *request) release() {
 	if c == nil {
 		return
 	}
-	switch x := c.consumers[r.To]; {
+	switch cons := c.consumers[r.To]; {
 	case r.Do == "leave":
-		if r.Life == "" || r.Life == c.life { // a late leave must not end the client's next run
+		if r.Life == "" || r.Life == c.runID { // a late leave must not end the client's next run
 			r.service.leave(c)
 		}
-	case x == nil:
+	case cons == nil:
 	case r.Do == "close":
-		c.close(x, &r.DestinationRequest)
+		c.close(cons, &r.DestinationRequest)
 	default:
-		x.settle(r.Delivery, r.Do == "accept", r.Reason)
+		cons.settle(r.Delivery, r.Do == "accept", r.Reason)
 	}
 }
 

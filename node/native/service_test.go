@@ -98,7 +98,7 @@ func (s stuck) Send(to address.Destination, m *broker.Message) error {
 func TestClientsDoNotWaitForEachOther(t *testing.T) {
 	b := stuck{&broker.Memory{}, make(chan struct{})}
 	s := newService(t, b)
-	head := append([]byte(`{"do":"send","at":"queue:///away"}`+"\n"), make([]byte, mostWaiting/8)...)
+	head := append([]byte(`{"do":"send","at":"queue:///away"}`+"\n"), make([]byte, maxQueuedBytes/8)...)
 	refused := make(chan uint64, 100)
 	for range 20 {
 		s.Handle(me+"/destinations", head, func(code uint64, _ message.DestinationAnswer) { refused <- code })

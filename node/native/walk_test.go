@@ -49,7 +49,7 @@ func wander(t *testing.T, seed uint64) {
 		runtime, _, _ := strings.Cut(to, "/destinations")
 		switch k := r.IntN(16); {
 		case k < 4:
-			send(t, s, "q", fmt.Sprint(number)+strings.Repeat("x", r.IntN(2)*r.IntN(mostFlight)))
+			send(t, s, "q", fmt.Sprint(number)+strings.Repeat("x", r.IntN(2)*r.IntN(maxUnsettledBytes)))
 			number++
 		case k < 6:
 			want(to)
@@ -74,7 +74,7 @@ func wander(t *testing.T, seed uint64) {
 		case k == 14:
 			s.Present(runtime, true)
 		default:
-			time.Sleep(time.Duration(r.IntN(int(2 * absence))))
+			time.Sleep(time.Duration(r.IntN(int(2 * absenceGrace))))
 		}
 		look()
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-var errBusy = fmt.Errorf("this client has more than %d MiB of requests waiting", mostWaiting>>20)
+var errBusy = fmt.Errorf("this client has more than %d MiB of requests waiting", maxQueuedBytes>>20)
 
-// refusal turns an error into a status code and an answer.
-func refusal(err error) (uint64, message.DestinationAnswer) {
+// errorAnswer turns an error into a status code and an answer.
+func errorAnswer(err error) (uint64, message.DestinationAnswer) {
 	code, kind, reason := classify(err)
 	return code, message.DestinationAnswer{
 		Error: kind, Reason: reason, Text: err.Error(), Maybe: errors.Is(err, broker.ErrDoubt),
