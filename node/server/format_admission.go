@@ -74,11 +74,11 @@ func (a *formatAdmission) ask() {
 	_ = a.formats.ask(a.answers)
 }
 
-func (a *formatAdmission) answered(r reader) {
-	c := a.candidates[r.id]
-	c.format = r.format
-	a.candidates[r.id] = c
-	if r.release == "" && r.format >= a.formats.stored.get() {
+func (a *formatAdmission) answered(f formatReader) {
+	c := a.candidates[f.id]
+	c.format = f.format
+	a.candidates[f.id] = c
+	if f.release == "" && f.format >= a.formats.stored.get() {
 		a.term.AdmitOldNodes()
 	}
 }

@@ -19,18 +19,18 @@ const (
 	formatWait    = 2 * time.Second
 )
 
-// A reader is a node's answer to the query for the journal formats that it can read. Nodes older than 0.4.0 do not
-// answer.
-type reader struct {
+// A formatReader is a node's answer to the query for the journal formats that it can read. Nodes older than 0.4.0 do
+// not answer.
+type formatReader struct {
 	id      uint64 // the node's mesh ID
 	format  int    // the highest format that the node reads
 	release string // empty if the node runs 0.4.0
 }
 
 // parseReader parses an answer. Fields that the answer lacks stay zero.
-func parseReader(answer *nats.Msg) (r reader) {
-	_, _ = fmt.Sscanf(string(answer.Data), formatAnswer, &r.id, &r.format, &r.release)
-	return r
+func parseReader(answer *nats.Msg) (f formatReader) {
+	_, _ = fmt.Sscanf(string(answer.Data), formatAnswer, &f.id, &f.format, &f.release)
+	return f
 }
 
 // formats keeps the journal of a cluster readable for all nodes in service. The format is raised only when they can all
@@ -99,8 +99,8 @@ func (f *formats) peersRead(ctx context.Context, peers []*mesh.Peer, format int)
 		if err != nil {
 			return fmt.Errorf("%d of the other nodes do not read journal format %d; upgrade them", len(silent), format)
 		}
-		if r := parseReader(m); r.format >= format {
-			delete(silent, r.id)
+		if f := parseReader(m); f.format >= format {
+			delete(silent, f.id)
 		}
 	}
 	return nil

@@ -35,7 +35,7 @@ type linkWatch struct {
 	embedded *natsconn.Server  // nil with external servers
 	rerouter *reroute.Rerouter // nil unless external servers form a cluster
 
-	strange      lease.Holder // the lease holder at the time when it was first seen outside the mesh
+	unseenHolder lease.Holder // the lease holder at the time when it was first seen outside the mesh
 	missingSince time.Time    // zero while this node has all links
 	hiddenSince  time.Time
 	steppedDown  time.Time
@@ -56,7 +56,7 @@ func (s *Server) watchLinks(ctx context.Context) {
 func (w *linkWatch) check(ctx context.Context) {
 	view := w.mesh.View()
 	hidden := w.hiddenOwner(view)
-	w.passLead(ctx, view)
+	w.moveLeaders(ctx, view)
 	if w.embedded != nil {
 		hidden = cmp.Or(hidden, w.hiddenMember(ctx, view))
 	}
@@ -83,14 +83,14 @@ func (w *linkWatch) hiddenOwner(view *mesh.View) string {
 	}
 	node, named := holder.Node()
 	if named && slices.Contains(view.Nodes, node) || !named && view.Unreported || view.RecentGoodbye {
-		w.strange = lease.Holder{}
+		w.unseenHolder = lease.Holder{}
 		return ""
 	}
-	if w.strange.Term != holder.Term {
-		w.strange = holder
+	if w.unseenHolder.Term != holder.Term {
+		w.unseenHolder = holder
 	}
 	// An owner that has crashed may have renewed the lease once more than it announced.
-	if w.lease.Heard() || holder.Revision > w.strange.Revision+1 {
+	if w.lease.Heard() || holder.Revision > w.unseenHolder.Revision+1 {
 		return "the node that owns the queues"
 	}
 	return ""
@@ -113,9 +113,10 @@ func (w *linkWatch) hiddenMember(ctx context.Context, view *mesh.View) string {
 // unaccounted reports whether a member is missing and the remaining member sends no reports that could explain why.
 func unaccounted(view *mesh.View) bool { return view.Unreported && len(view.Nodes) < clusterSize }
 
-// passLead moves the Raft leadership of streams away from a broken link. With three servers, Raft would do that itself,
-// but would need two elections. With more servers, Raft does not notice a broken link to a server that has no replica.
-func (w *linkWatch) passLead(ctx context.Context, view *mesh.View) {
+// moveLeaders moves the Raft leadership of streams away from a broken link. With three servers, Raft would do that
+// itself, but would need two elections. With more servers, Raft does not notice a broken link to a server that has no
+// replica.
+func (w *linkWatch) moveLeaders(ctx context.Context, view *mesh.View) {
 	age := lasted(&w.missingSince, view.Missing > 0 || view.RecentLoss && unaccounted(view))
 	if time.Since(w.steppedDown) < stepDownPause {
 		return

@@ -75,7 +75,7 @@ func (o *observer) warn(kind string, lines int, text string, attributes ...any) 
 	o.logger.Warn(text, attributes...)
 }
 
-func about(c auth.Client, more ...any) []any {
+func clientFields(c auth.Client, more ...any) []any {
 	return append([]any{"protocol", c.Protocol, "remote", c.Remote, "user", c.User}, more...)
 }
 
@@ -85,17 +85,17 @@ func (o *observer) Connections(protocol string, change int) {
 
 func (o *observer) LoginFailed(c auth.Client, cause error) {
 	o.failed.WithLabelValues(c.Protocol).Inc()
-	o.warn("failed", loginLines, "login failed", about(c, "error", cause)...)
+	o.warn("failed", loginLines, "login failed", clientFields(c, "error", cause)...)
 }
 
 func (o *observer) LoginEnded(c auth.Client, cause error) {
 	o.ended.WithLabelValues(c.Protocol).Inc()
-	o.warn("ended", loginLines, "login ended", about(c, "error", cause)...)
+	o.warn("ended", loginLines, "login ended", clientFields(c, "error", cause)...)
 }
 
 func (o *observer) LimitReached(c auth.Client, e *auth.LimitError) {
 	o.limits.WithLabelValues(e.Limit).Inc()
-	o.warn(e.Limit, 1, "limit reached", about(c, "limit", e.Limit, "value", e.Value)...)
+	o.warn(e.Limit, 1, "limit reached", clientFields(c, "limit", e.Limit, "value", e.Value)...)
 }
 
 func (o *observer) KeysUnavailable(cause error) {
@@ -103,5 +103,5 @@ func (o *observer) KeysUnavailable(cause error) {
 }
 
 func (o *observer) ClaimIgnored(c auth.Client, cause error) {
-	o.warn("claim", 1, "ignored a claim of a token; see auth.jwt.claims", about(c, "error", cause)...)
+	o.warn("claim", 1, "ignored a claim of a token; see auth.jwt.claims", clientFields(c, "error", cause)...)
 }

@@ -43,10 +43,10 @@ func (r exportedRecords) visit(ctx context.Context, visit func(record []byte) er
 	}
 	stream := durable.ReadBlobs(r.js, r.options)
 	return r.logs.Finish(func(from blob.Ref, offset, size int) (data []byte, err error) {
-		patience, cancel := context.WithTimeout(ctx, replicaWait)
+		limited, cancel := context.WithTimeout(ctx, replicaWait)
 		defer cancel()
-		err = natsconn.Retry(patience, func(context.Context) (err error) { // each request has its own time limit
-			data, err = from.Read(patience, stream, offset, size)
+		err = natsconn.Retry(limited, func(context.Context) (err error) { // each request has its own time limit
+			data, err = from.Read(limited, stream, offset, size)
 			return err
 		})
 		return data, err
