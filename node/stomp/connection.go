@@ -38,8 +38,8 @@ type connection struct {
 
 	subscriptionsMu sync.Mutex               // held to change subscriptions, and by other goroutines to read them
 	subscriptions   map[string]*subscription // keyed by the id that the client chose
-	numbers         map[uint64]*subscription // keyed by subscription.place
-	number          uint64                   // the last subscription.place assigned
+	numbers         map[uint64]*subscription // keyed by subscription.serial
+	number          uint64                   // the last subscription.serial assigned
 	temporaries     map[string]*temporary    // keyed by the name that the client chose
 	transactions    map[string]*transaction
 	held            int      // total size of the open transactions, in bytes
@@ -74,7 +74,7 @@ func (c *connection) id() string {
 func (c *connection) handle(f *Frame) error {
 	if c.version == 0 {
 		if f.Command != "CONNECT" && f.Command != "STOMP" {
-			return complain("NOT_CONNECTED", "the first frame must be CONNECT")
+			return faultf("NOT_CONNECTED", "the first frame must be CONNECT")
 		}
 		return c.connect(f)
 	}
@@ -105,11 +105,11 @@ func (c *connection) handle(f *Frame) error {
 		// End the subscriptions before the receipt, so that other consumers can get the unacknowledged messages by
 		// then.
 		c.end(slices.Collect(maps.Values(c.subscriptions))...)
-		err = errGoodbye
+		err = errDisconnected
 	default:
-		return complain("MALFORMED", "unexpected %s frame from a connected client", f.Command)
+		return faultf("MALFORMED", "unexpected %s frame from a connected client", f.Command)
 	}
-	if err != nil && err != errGoodbye {
+	if err != nil && err != errDisconnected {
 		return err
 	}
 	if receipt, ok := f.Get("receipt"); ok {
@@ -163,7 +163,7 @@ func (c *connection) send(f *Frame) error {
 func (c *connection) target(f *Frame) (resolved, error) {
 	name, ok := f.Get("destination")
 	if !ok {
-		return resolved{}, complain("MALFORMED", "SEND needs a destination header")
+		return resolved{}, faultf("MALFORMED", "SEND needs a destination header")
 	}
 	hint := f.Value("destination-type")
 	version := c.server.Resolver.Version()
@@ -239,12 +239,12 @@ func (c *connection) message(f *Frame, to address.Destination) (*broker.Message,
 		case "expires", "expiration":
 			ms, err := strconv.ParseInt(h.Value, 10, 64)
 			if err != nil || ms < 0 {
-				return nil, complain("MALFORMED", "%s must be a number of milliseconds, got %.40q", h.Key, h.Value)
+				return nil, faultf("MALFORMED", "%s must be a number of milliseconds, got %.40q", h.Key, h.Value)
 			}
 			if h.Key == "expiration" && ms > 0 {
-				ms = time.Now().UnixMilli() + min(ms, never)
+				ms = time.Now().UnixMilli() + min(ms, neverExpires)
 			}
-			if ms > 0 && ms < time.Now().UnixMilli()+never && m.Expires.IsZero() { // ms is Unix time here
+			if ms > 0 && ms < time.Now().UnixMilli()+neverExpires && m.Expires.IsZero() { // ms is Unix time here
 				m.Expires = time.UnixMilli(ms)
 			}
 		default:
@@ -256,8 +256,8 @@ func (c *connection) message(f *Frame, to address.Destination) (*broker.Message,
 	return m, c.server.readProperties(f, m)
 }
 
-// never is 100 years in milliseconds. Some clients give a time at least this far ahead to mean "no expiry".
-const never = 100 * 365 * 24 * 3600 * 1000
+// neverExpires is 100 years in milliseconds. Some clients give a time at least this far ahead to mean "no expiry".
+const neverExpires = 100 * 365 * 24 * 3600 * 1000
 
 // qualified returns the fully qualified form of a reply-to name, because a bare name may resolve differently by the
 // time it is used. For a temporary destination it also subscribes the client implicitly, because clients written for
@@ -312,7 +312,7 @@ func (c *connection) end(all ...*subscription) {
 // flush waits until all frames so far are written, or the connection has failed.
 func (c *connection) flush() {
 	written := make(chan struct{})
-	c.writer.Put(outgoing{all: written})
+	c.writer.Put(outgoing{flushed: written})
 	select {
 	case <-written:
 	case <-c.writer.Done():
@@ -325,7 +325,7 @@ type outgoing struct {
 	delivery     *broker.Delivery
 	subscription *subscription
 	number       uint64
-	all          chan struct{} // flush marker: closed once all earlier items are written
+	flushed      chan struct{} // flush marker: closed once all earlier items are written
 }
 
 // awaitStored holds receipts and messages back until the changes behind them are on disk.
@@ -346,7 +346,7 @@ func (c *connection) encode(b []byte, o outgoing) []byte {
 		}
 		o.delivery.Seen() // the write can still fail, but the client may have seen the message
 		return o.subscription.append(b, o.delivery, o.number)
-	case o.all != nil:
+	case o.flushed != nil:
 		return b
 	}
 	return append(b, '\n')
@@ -356,8 +356,8 @@ func (c *connection) encode(b []byte, o outgoing) []byte {
 // their credit.
 func (c *connection) written(items []outgoing) {
 	for i := range items {
-		if items[i].all != nil {
-			close(items[i].all)
+		if items[i].flushed != nil {
+			close(items[i].flushed)
 		}
 		if s := items[i].subscription; s != nil && s.ack == ackAuto && s.consumer != nil {
 			items[i].delivery.Accept() // does nothing if it was omitted

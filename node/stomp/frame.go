@@ -100,7 +100,7 @@ func (r *Reader) Read() (*Frame, error) {
 			return nil, err
 		}
 	}
-	f := &Frame{Command: known(command)}
+	f := &Frame{Command: knownCommand(command)}
 	if f.Command == "" {
 		return nil, fmt.Errorf("%w: %q", ErrCommand, command)
 	}
@@ -250,7 +250,7 @@ var commands = [...]string{
 	"MESSAGE", "RECEIPT", "ERROR", "CONNECTED",
 }
 
-func known(command []byte) string {
+func knownCommand(command []byte) string {
 	for _, c := range commands {
 		if string(command) == c {
 			return c

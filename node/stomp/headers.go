@@ -121,7 +121,7 @@ func (s *Server) checkHeaders(f *Frame) error {
 		switch rule, found := findUnsupported(f.Command, h); {
 		case !found, f.Value(h.Key) != h.Value, s.Resolver.IgnoresHeader(h.Key):
 		case rule.refused:
-			return complain("UNSUPPORTED("+h.Key+")", "the %s header is not supported: %s. "+
+			return faultf("UNSUPPORTED("+h.Key+")", "the %s header is not supported: %s. "+
 				"To accept it without effect, list it in transports.stomp.ignoreHeaders", h.Key, rule.advice)
 		default:
 			s.ignoreHeader(h.Key, rule.advice)
@@ -151,7 +151,7 @@ func checkDestination(name string) error {
 	for _, part := range strings.Split(name, ",")[1:] {
 		for _, prefix := range []string{"/queue/", "/topic/", "queue://", "topic://"} {
 			if strings.HasPrefix(strings.TrimSpace(part), prefix) {
-				return complain("UNSUPPORTED(composite)", "a frame names one destination; send one frame for each")
+				return faultf("UNSUPPORTED(composite)", "a frame names one destination; send one frame for each")
 			}
 		}
 	}
@@ -180,7 +180,7 @@ func (o *options) flag(fallback bool, keys ...string) bool {
 	}
 	set, err := strconv.ParseBool(strings.ToLower(value))
 	if err != nil {
-		o.err = cmp.Or(o.err, complain("MALFORMED", "%s must be true or false, got %.40q", key, value))
+		o.err = cmp.Or(o.err, faultf("MALFORMED", "%s must be true or false, got %.40q", key, value))
 		return fallback
 	}
 	return set
@@ -193,7 +193,7 @@ func (o *options) number(fallback int, keys ...string) int {
 	}
 	n, err := strconv.Atoi(value)
 	if err != nil {
-		o.err = cmp.Or(o.err, complain("MALFORMED", "%s must be a whole number, got %.40q", key, value))
+		o.err = cmp.Or(o.err, faultf("MALFORMED", "%s must be a whole number, got %.40q", key, value))
 		return fallback
 	}
 	return n

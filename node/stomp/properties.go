@@ -24,11 +24,11 @@ func (s *Server) readProperties(f *Frame, m *broker.Message) error {
 			continue
 		}
 		if !apply(m, h.Value) {
-			return complain("MALFORMED", "%s must be a whole number, got %.40q", h.Key, h.Value)
+			return faultf("MALFORMED", "%s must be a whole number, got %.40q", h.Key, h.Value)
 		}
 	}
 	if err := typelist.Apply(m, f.Value(typesHeader)); err != nil {
-		return complain("MALFORMED", "%s: %v", typesHeader, err)
+		return faultf("MALFORMED", "%s: %v", typesHeader, err)
 	}
 	return nil
 }

@@ -29,10 +29,10 @@ import (
 var Subprotocols = []string{"v12.stomp", "v11.stomp", "v10.stomp"}
 
 const (
-	writeLimit = 30 * time.Second // write timeout
-	leastBeat  = time.Second      // shortest interval between heart-beats to a client
-	grace      = 2                // read timeout, in heart-beat intervals
-	unread     = 1024             // queued output items at which reading from the client pauses
+	writeTimeout     = 30 * time.Second // write timeout
+	minHeartBeat     = time.Second      // shortest interval between heart-beats to a client
+	missedHeartBeats = 2                // read timeout, in heart-beat intervals
+	maxQueuedOutput  = 1024             // queued output items at which reading from the client pauses
 )
 
 // Server serves STOMP clients. Broker and Resolver must be set.
@@ -80,7 +80,7 @@ func (s *Server) Serve(conn net.Conn) {
 	}
 	c.reader = NewReader(c.source, s.limits())
 	c.reader.charge.Account = c.account
-	c.writer = writer.New(conn, writeLimit, unread, c.encode, c.written)
+	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
 	if broker.JournalOf(s.Broker) != nil {
 		c.writer.Gate(c.awaitStored)
 	}
@@ -99,7 +99,7 @@ type fault struct {
 
 func (f *fault) Error() string { return f.message + ": " + f.why }
 
-func complain(message, why string, more ...any) error {
+func faultf(message, why string, more ...any) error {
 	return &fault{message, fmt.Sprintf(why, more...)}
 }
 
@@ -110,7 +110,7 @@ func (c *connection) serve() error {
 		if err == nil {
 			err = c.handle(f)
 		}
-		if errors.Is(err, errGoodbye) {
+		if errors.Is(err, errDisconnected) {
 			return nil
 		}
 		if err != nil {
@@ -125,7 +125,7 @@ func (c *connection) serve() error {
 	}
 }
 
-var errGoodbye = errors.New("stomp: the client disconnected")
+var errDisconnected = errors.New("stomp: the client disconnected")
 
 // errorCodes maps errors to the message header of the ERROR frame.
 var errorCodes = []struct {
@@ -190,9 +190,9 @@ func (c *connection) refuse(f *Frame, err error) {
 
 // connect handles a CONNECT or STOMP frame.
 func (c *connection) connect(f *Frame) error {
-	version := newest(f)
+	version := negotiateVersion(f)
 	if version == 0 {
-		return complain("VERSION", "supported STOMP versions are 1.0, 1.1 and 1.2")
+		return faultf("VERSION", "supported STOMP versions are 1.0, 1.1 and 1.2")
 	}
 	if err := c.authenticate(f); err != nil {
 		return err
@@ -218,10 +218,10 @@ func (c *connection) connect(f *Frame) error {
 	if sends > 0 {
 		sends = max(sends, ours)
 	}
-	c.source.Admit(c.login, grace*sends)
+	c.source.Admit(c.login, missedHeartBeats*sends)
 	c.login.OnChange(c.reviewSubscriptions)
 	if wants > 0 {
-		c.beats = time.NewTicker(max(wants, leastBeat, ours))
+		c.beats = time.NewTicker(max(wants, minHeartBeat, ours))
 		go c.sendBeats(c.beats)
 	}
 	return nil
@@ -238,9 +238,9 @@ func (c *connection) authenticate(f *Frame) (err error) {
 	return err
 }
 
-// newest returns the highest version that both the client and the server support, or 0 if there is none. A client that
-// sends no accept-version header speaks 1.0.
-func newest(f *Frame) (best Version) {
+// negotiateVersion returns the highest version that both the client and the server support, or 0 if there is none. A
+// client that sends no accept-version header speaks 1.0.
+func negotiateVersion(f *Frame) (best Version) {
 	offered, ok := f.Get("accept-version")
 	if !ok {
 		return V10
@@ -265,7 +265,7 @@ func readBeats(text string) (sends, wants time.Duration, err error) {
 	x, err := strconv.ParseUint(strings.TrimSpace(a), 10, 32)
 	y, too := strconv.ParseUint(strings.TrimSpace(b), 10, 32)
 	if !ok || err != nil || too != nil {
-		return 0, 0, complain("MALFORMED", "heart-beat must be two numbers of milliseconds, such as 10000,10000")
+		return 0, 0, faultf("MALFORMED", "heart-beat must be two numbers of milliseconds, such as 10000,10000")
 	}
 	return time.Duration(x) * time.Millisecond, time.Duration(y) * time.Millisecond, nil
 }

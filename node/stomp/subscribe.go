@@ -28,7 +28,7 @@ type request struct {
 
 func readRequest(f *Frame, v Version) (*request, error) {
 	o := options{frame: f}
-	q := &request{
+	req := &request{
 		credit:     prefetchAuto,
 		priority:   o.lenient().number(0, "consumer-priority", "activemq.priority", "x-priority"),
 		browse:     o.flag(false, "browser"),
@@ -36,110 +36,110 @@ func readRequest(f *Frame, v Version) (*request, error) {
 		noLocal:    o.flag(false, "no-local", "activemq.noLocal"),
 		autoDelete: o.lenient().flag(false, "auto-delete"),
 	}
-	q.durable, q.durableBy = o.durableName()
+	req.durable, req.durableBy = o.durableName()
 	var ok bool
-	q.name, ok = f.Get("destination")
-	q.id, q.named = f.Get("id")
-	if !ok || !q.named && v > V10 {
-		return nil, complain("MALFORMED", "SUBSCRIBE needs the destination and id headers")
-	} else if !q.named {
-		q.id = q.name
+	req.name, ok = f.Get("destination")
+	req.id, req.named = f.Get("id")
+	if !ok || !req.named && v > V10 {
+		return nil, faultf("MALFORMED", "SUBSCRIBE needs the destination and id headers")
+	} else if !req.named {
+		req.id = req.name
 	}
 	switch mode := f.Value("ack"); mode {
 	case "", "auto":
-		return q, o.err
+		return req, o.err
 	case "client":
-		q.ack = ackCumulative
+		req.ack = ackCumulative
 	case "client-individual":
-		q.ack = ackEach
+		req.ack = ackEach
 	default:
-		return nil, complain("MALFORMED", "ack must be auto, client or client-individual, got %.40q", mode)
+		return nil, faultf("MALFORMED", "ack must be auto, client or client-individual, got %.40q", mode)
 	}
-	q.credit = prefetch
+	req.credit = prefetch
 	if o.lenient().number(-1, "consumer-window-size") == 0 {
-		q.credit = 1
+		req.credit = 1
 	}
-	q.credit = min(o.number(q.credit, "prefetch-count", "activemq.prefetchSize"), 1<<20)
-	if q.credit < 1 {
-		return nil, cmp.Or(o.err, complain("MALFORMED", "the prefetch count must be at least 1"))
+	req.credit = min(o.number(req.credit, "prefetch-count", "activemq.prefetchSize"), 1<<20)
+	if req.credit < 1 {
+		return nil, cmp.Or(o.err, faultf("MALFORMED", "the prefetch count must be at least 1"))
 	}
-	return q, o.err
+	return req, o.err
 }
 
 // subscribe handles SUBSCRIBE. An error ends the connection, which cleans up a subscription that is half open.
 func (c *connection) subscribe(f *Frame) error {
-	q, err := readRequest(f, c.version)
+	req, err := readRequest(f, c.version)
 	if err = cmp.Or(err, c.server.checkHeaders(f)); err != nil {
 		return err
 	}
 	if !c.server.Resolver.IgnoresHeader("selector") {
-		if q.selector, err = broker.ParseSelector(f.Value("selector")); err != nil {
+		if req.selector, err = broker.ParseSelector(f.Value("selector")); err != nil {
 			return err
 		}
 	}
-	if s := c.subscriptions[q.name]; s != nil && s.implied {
+	if s := c.subscriptions[req.name]; s != nil && s.implied {
 		c.remove(s)
 	}
-	s, r, err := c.register(q, f.Value("subscription-type"))
+	s, r, err := c.register(req, f.Value("subscription-type"))
 	if err != nil {
 		return err
 	}
 	priority, _ := strconv.Atoi(r.Parameter("consumer-priority")) // validated when the destination name was parsed
-	o := broker.ConsumerOptions{Priority: cmp.Or(q.priority, priority), Exclusive: q.exclusive, Origin: c.id()}
+	o := broker.ConsumerOptions{Priority: cmp.Or(req.priority, priority), Exclusive: req.exclusive, Origin: c.id()}
 	o.Guard = s.guard
 	if r.Routing == address.Anycast || r.Queue != "" || r.Host != "" {
-		o.Selector = q.selector
-		o.NoLocal = q.noLocal && !c.server.Resolver.IgnoresHeader("no-local")
-		err = s.openQueue(q, &r)
+		o.Selector = req.selector
+		o.NoLocal = req.noLocal && !c.server.Resolver.IgnoresHeader("no-local")
+		err = s.openQueue(req, &r)
 	} else {
-		err = s.openTopic(q, &r)
+		err = s.openTopic(req, &r)
 	}
 	if err != nil {
 		return err
 	}
-	if q.browse {
-		return s.browse(q.selector)
+	if req.browse {
+		return s.browse(req.selector)
 	}
 	consumer, err := s.queue.Consume(s, o)
 	if err != nil {
 		return err
 	}
 	s.consumer = consumer
-	consumer.Grant(q.credit)
+	consumer.Grant(req.credit)
 	return nil
 }
 
 // register checks limits and permissions, and adds the subscription to the connection.
-func (c *connection) register(q *request, hint string) (s *subscription, r destinations.Resolution, err error) {
+func (c *connection) register(req *request, hint string) (s *subscription, r destinations.Resolution, err error) {
 	c.subscriptionsMu.Lock()
 	defer c.subscriptionsMu.Unlock()
-	if c.subscriptions[q.id] != nil {
-		return nil, r, complain("MALFORMED", "the subscription id %q is already in use", q.id)
+	if c.subscriptions[req.id] != nil {
+		return nil, r, faultf("MALFORMED", "the subscription id %q is already in use", req.id)
 	}
 	c.number++
 	s = &subscription{
-		connection: c, id: q.id, named: q.named, ack: q.ack, use: destinations.Consume,
-		prefix: fmt.Sprintf("%s-%d-", c.id(), c.number), place: c.number,
+		connection: c, id: req.id, named: req.named, ack: req.ack, use: destinations.Consume,
+		prefix: fmt.Sprintf("%s-%d-", c.id(), c.number), serial: c.number,
 	}
-	if q.browse {
+	if req.browse {
 		s.use = destinations.Browse
 	}
-	if s.release, err = c.count(len(c.subscriptions), len(q.id)+len(q.name)); err != nil {
+	if s.release, err = c.count(len(c.subscriptions), len(req.id)+len(req.name)); err != nil {
 		return nil, r, err
 	}
-	if r, err = c.resolve(q.name, hint, s.use); err != nil {
+	if r, err = c.resolve(req.name, hint, s.use); err != nil {
 		s.release()
 		return nil, r, err
 	}
 	s.to = r.Destination
 	s.form = r.Form
 	s.guard = c.server.Resolver.Guard(c.login, s.use, r)
-	if t := c.temporaries[q.name]; t != nil {
-		s.alias = q.name
+	if t := c.temporaries[req.name]; t != nil {
+		s.alias = req.name
 		t.subscriptions++
 	}
 	c.subscriptions[s.id] = s
-	c.numbers[s.place] = s
+	c.numbers[s.serial] = s
 	return s, r, nil
 }
 
@@ -160,42 +160,42 @@ func (c *connection) count(held, nameBytes int) (release func(), err error) {
 	}, nil
 }
 
-func (s *subscription) openQueue(q *request, r *destinations.Resolution) (err error) {
+func (s *subscription) openQueue(req *request, r *destinations.Resolution) (err error) {
 	server := s.connection.server
 	remoteTopic := r.Routing == address.Multicast && r.Queue == ""
-	if remoteTopic && q.durable != "" {
+	if remoteTopic && req.durable != "" {
 		return broker.LocalOnly("durable")
 	}
-	if q.autoDelete && !remoteTopic && !r.Temporary {
+	if req.autoDelete && !remoteTopic && !r.Temporary {
 		server.ignoreHeader("auto-delete", "use /temp-queue/NAME or queue:///NAME?purge-on-no-consumers=true")
 	}
 	s.queue, err = server.Broker.Queue(r.Destination)
 	return err
 }
 
-func (s *subscription) openTopic(q *request, r *destinations.Resolution) (err error) {
+func (s *subscription) openTopic(req *request, r *destinations.Resolution) (err error) {
 	c := s.connection
 	id := broker.ID{}
-	if q.browse {
-		return complain("UNSUPPORTED(browser)", "only a queue can be browsed")
+	if req.browse {
+		return faultf("UNSUPPORTED(browser)", "only a queue can be browsed")
 	}
 	const needsID = "a durable subscription needs a client-id header on CONNECT"
 	switch {
-	case q.durable == "":
-	case c.client == "" && q.durableBy != "":
-		c.server.ignoreHeader(q.durableBy, needsID)
+	case req.durable == "":
+	case c.client == "" && req.durableBy != "":
+		c.server.ignoreHeader(req.durableBy, needsID)
 	case c.client == "":
-		return complain("MALFORMED", needsID)
+		return faultf("MALFORMED", needsID)
 	default:
 		s.durable = true
-		id = broker.ID{Protocol: destinations.STOMP, User: c.login.User().ID(), Owner: c.client, Name: q.durable}
+		id = broker.ID{Protocol: destinations.STOMP, User: c.login.User().ID(), Owner: c.client, Name: req.durable}
 		c.server.warnNotStored("a STOMP client has a durable subscription")
 	}
 	if s.queue, err = c.server.Broker.Subscription(id, c.server.Resolver.Settings(r.Name)); err != nil {
 		return err
 	}
-	binding := s.guard.Binding(2, q.selector)
-	if q.noLocal {
+	binding := s.guard.Binding(2, req.selector)
+	if req.noLocal {
 		binding.NoLocal = c.id()
 	}
 	if err := s.queue.Collect(binding); err != nil || !s.durable {
@@ -243,7 +243,7 @@ func (c *connection) unsubscribe(f *Frame) error {
 	}
 	s := c.subscriptions[id]
 	if s == nil {
-		return complain("MALFORMED", "unknown subscription %q", id)
+		return faultf("MALFORMED", "unknown subscription %q", id)
 	}
 	o := options{frame: f}
 	forget, _ := o.durableName()
@@ -267,7 +267,7 @@ func (c *connection) remove(s *subscription) {
 	c.subscriptionsMu.Lock()
 	defer c.subscriptionsMu.Unlock()
 	delete(c.subscriptions, s.id)
-	delete(c.numbers, s.place)
+	delete(c.numbers, s.serial)
 }
 
 // reviewSubscriptions disconnects a client that has lost the permission for a subscription, since STOMP has no frame
@@ -277,7 +277,7 @@ func (c *connection) reviewSubscriptions() {
 	defer c.subscriptionsMu.Unlock()
 	for _, s := range c.subscriptions {
 		if s.guard.Check() != nil {
-			c.source.Stop(complain("NOT_AUTHORIZED("+string(s.use)+")", "the permission for %s was withdrawn", s.to))
+			c.source.Stop(faultf("NOT_AUTHORIZED("+string(s.use)+")", "the permission for %s was withdrawn", s.to))
 			return
 		}
 	}

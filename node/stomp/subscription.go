@@ -33,7 +33,7 @@ const (
 type subscription struct {
 	connection *connection
 	id         string
-	place      uint64 // sequence number among the connection's subscriptions, from 1
+	serial     uint64 // sequence number among the connection's subscriptions, from 1
 	prefix     string // prefix of the message-id headers
 	named      bool   // the client gave an id; in STOMP 1.0 the destination can serve as the id
 	implied    bool   // created for a reply-to header; an explicit SUBSCRIBE to the destination replaces it
@@ -86,7 +86,7 @@ func (s *subscription) close() {
 
 // acknowledgement is an ACK or a NACK.
 type acknowledgement struct {
-	subscription uint64 // subscription.place, or 0 if the subscription has ended and the message was already returned
+	subscription uint64 // subscription.serial, or 0 if the subscription has ended and the message was already returned
 	number       uint64
 	outcome      broker.Outcome
 	reason       string // of a NACK
@@ -132,12 +132,12 @@ func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error
 	switch {
 	case ok && session != c.id(), s == nil && place > 0 && place <= c.number:
 		return a, nil
-	case s == nil || !s.gave(n):
-		return a, complain("MALFORMED", "%s of %q, which was not delivered on this connection", f.Command, id)
+	case s == nil || !s.hasDelivered(n):
+		return a, faultf("MALFORMED", "%s of %q, which was not delivered on this connection", f.Command, id)
 	case f.Command == "ACK":
 		return acknowledgement{place, n, broker.Accepted, ""}, nil
 	case s.ack == ackAuto:
-		return a, complain("MALFORMED", "cannot NACK %q: with ack:auto it was acknowledged on delivery", id)
+		return a, faultf("MALFORMED", "cannot NACK %q: with ack:auto it was acknowledged on delivery", id)
 	}
 	reason := f.Value(reasonHeader)
 	a = acknowledgement{place, n, broker.Rejected, strings.Clone(reason[:min(len(reason), broker.MaxReason)])}
@@ -147,8 +147,8 @@ func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error
 	return a, o.err
 }
 
-// gave reports whether the subscription has made a delivery with the number n.
-func (s *subscription) gave(n uint64) bool {
+// hasDelivered reports whether the subscription has made a delivery with the number n.
+func (s *subscription) hasDelivered(n uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return n > 0 && n <= s.number
@@ -197,8 +197,9 @@ func (s *subscription) omit(b []byte, d *broker.Delivery, number uint64) []byte 
 	return b
 }
 
-// ours holds the header names that the server reserves in a MESSAGE. Application headers with these names are dropped.
-var ours = map[string]bool{
+// reservedHeaders holds the header names that the server reserves in a MESSAGE. Application headers with these names
+// are dropped.
+var reservedHeaders = map[string]bool{
 	"destination": true, "message-id": true, "subscription": true, "ack": true, "content-length": true, "content-type": true, "reply-to": true,
 	"correlation-id": true, "message-group": true, "expires": true, "redelivered": true, "": true,
 }
@@ -233,7 +234,7 @@ func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byt
 	}
 	b = appendProperties(b, v, m)
 	for _, h := range m.Headers {
-		if !ours[h.Key] && !destinations.IsUserHeader(h.Key) {
+		if !reservedHeaders[h.Key] && !destinations.IsUserHeader(h.Key) {
 			b = appendHeader(b, v, h.Key, h.Value)
 		}
 	}

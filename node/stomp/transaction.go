@@ -30,7 +30,7 @@ type transaction struct {
 type sending struct {
 	frame   *Frame
 	message *broker.Message
-	went    bool // already forwarded to a peer node or dropped, so a retry must skip the message
+	done    bool // already forwarded to a peer node or dropped, so a retry must skip the message
 }
 
 // transaction returns the transaction that the frame names, or nil if it names none. It charges size bytes to that
@@ -42,7 +42,7 @@ func (c *connection) transaction(f *Frame, size int) (*transaction, error) {
 	}
 	t := c.transactions[name]
 	if t == nil {
-		return nil, complain("TRANSACTION", "unknown transaction %q", name)
+		return nil, faultf("TRANSACTION", "unknown transaction %q", name)
 	}
 	return t, c.grow(t, size)
 }
@@ -50,7 +50,7 @@ func (c *connection) transaction(f *Frame, size int) (*transaction, error) {
 func (c *connection) grow(t *transaction, size int) error {
 	size += 64
 	if limit := cmp.Or(c.server.Resolver.Limits().TransactionSize, transactionSize); c.held+size > limit {
-		return complain("TRANSACTION", "uncommitted frames exceed limits.transactionSize (%d bytes)", limit)
+		return faultf("TRANSACTION", "uncommitted frames exceed limits.transactionSize (%d bytes)", limit)
 	}
 	t.size += size
 	c.held += size
@@ -66,7 +66,7 @@ func (c *connection) transact(f *Frame) error {
 	t := c.transactions[name]
 	if f.Command == "BEGIN" {
 		if name == "" || t != nil || len(c.transactions) == openTransactions {
-			return complain("TRANSACTION", "BEGIN needs an unused transaction name, and at most %d can be open", openTransactions)
+			return faultf("TRANSACTION", "BEGIN needs an unused transaction name, and at most %d can be open", openTransactions)
 		}
 		if c.transactions == nil {
 			c.transactions = map[string]*transaction{}
@@ -75,7 +75,7 @@ func (c *connection) transact(f *Frame) error {
 		return c.grow(c.transactions[name], len(name))
 	}
 	if t == nil {
-		return complain("TRANSACTION", "unknown transaction %q", name)
+		return faultf("TRANSACTION", "unknown transaction %q", name)
 	}
 	delete(c.transactions, name)
 	defer c.account.Release(c.charged(t.size) + len(t.sends)*sendingSize)
@@ -131,14 +131,14 @@ func (c *connection) try(all []sending, settlements []broker.Settlement, stale b
 		messages := make([]*broker.Message, 0, len(all))
 		for i := range all {
 			s := &all[i]
-			if s.went {
+			if s.done {
 				continue
 			}
 			if again {
 				c.last = resolved{}
 				r, err := c.target(s.frame)
-				s.went = c.dropsReply(s.frame, err)
-				if s.went {
+				s.done = c.dropsReply(s.frame, err)
+				if s.done {
 					continue
 				}
 				if err != nil {
@@ -157,7 +157,7 @@ func (c *connection) try(all []sending, settlements []broker.Settlement, stale b
 			err = broker.CommitWait(c.server.Broker, batch)
 		}
 		for i := range all {
-			all[i].went = all[i].went || all[i].message.To.Host != ""
+			all[i].done = all[i].done || all[i].message.To.Host != ""
 		}
 		if again || !errors.Is(err, broker.ErrNoAddress) {
 			return err
