@@ -11,20 +11,20 @@ import (
 	"github.com/pion/turn/v5"
 )
 
-// attempts is how many ports are tried for one allocation.
-const attempts = 256
+// portAttempts is how many ports are tried for one allocation.
+const portAttempts = 256
 
 // relays opens the sockets of relayed addresses. It is a turn.RelayAddressGenerator.
 type relays struct {
 	ip      netip.Addr // the address advertised to clients
 	bind    netip.Addr
 	ports   PortRange
-	may     *destinations
+	allowed *destinations
 	hairpin *hairpin
 }
 
-func newRelays(ip, bind netip.Addr, ports PortRange, may *destinations) *relays {
-	r := &relays{ip: ip, bind: bind, ports: ports, may: may}
+func newRelays(ip, bind netip.Addr, ports PortRange, allowed *destinations) *relays {
+	r := &relays{ip: ip, bind: bind, ports: ports, allowed: allowed}
 	r.hairpin = newHairpin(ip, r.local())
 	return r
 }
@@ -46,7 +46,7 @@ func (r *relays) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketCo
 	size := int(r.ports.Last) - int(r.ports.First) + 1
 	begin := rand.IntN(size)
 	var err error
-	for try := range min(size, attempts) {
+	for try := range min(size, portAttempts) {
 		port := r.ports.First + uint16((begin+try)%size)
 		socket, at, failed := r.open(c.Network, port)
 		if failed == nil {
@@ -63,7 +63,7 @@ func (r *relays) open(network string, port uint16) (net.PacketConn, net.Addr, er
 		return nil, nil, err
 	}
 	r.hairpin.add(port)
-	return &relay{UDPConn: socket, port: port, may: r.may, hairpin: r.hairpin}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.ip, port)), nil
+	return &relay{UDPConn: socket, port: port, allowed: r.allowed, hairpin: r.hairpin}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.ip, port)), nil
 }
 
 // local returns the address that relay sockets bind to: the server's listen address, or the unspecified address if the
@@ -94,7 +94,7 @@ func (r *relays) AllocateConn(turn.AllocateConnConfig) (net.Conn, error) { retur
 type relay struct {
 	*net.UDPConn
 	port    uint16
-	may     *destinations
+	allowed *destinations
 	hairpin *hairpin
 	closing sync.Once
 }
@@ -102,7 +102,7 @@ type relay struct {
 // WriteTo sends a packet. It silently drops a packet to a forbidden destination.
 func (r *relay) WriteTo(packet []byte, to net.Addr) (int, error) {
 	u, ok := to.(*net.UDPAddr)
-	if !ok || !r.may.packet(u.AddrPort()) {
+	if !ok || !r.allowed.packet(u.AddrPort()) {
 		return len(packet), nil
 	}
 	return r.hairpin.write(r.UDPConn, packet, u.AddrPort())

@@ -85,7 +85,7 @@ func Start(c Config) (*Server, error) {
 		limits:  c.Limits,
 		quota:   newQuota(c.Limits),
 	}
-	may := &destinations{own: ownAddresses(c.IP), ports: c.Ports, private: c.Private}
+	allowed := &destinations{own: ownAddresses(c.IP), ports: c.Ports, private: c.Private}
 	s.server, err = turn.NewServer(turn.ServerConfig{
 		Realm:        c.Realm,
 		AuthHandler:  s.authenticate,
@@ -93,8 +93,8 @@ func Start(c Config) (*Server, error) {
 		EventHandler: turn.EventHandler{OnAllocationCreated: s.quota.created, OnAllocationDeleted: s.quota.deleted},
 		PacketConnConfigs: []turn.PacketConnConfig{{
 			PacketConn:            socket,
-			RelayAddressGenerator: newRelays(c.IP, at.Addr(), c.Ports, may),
-			PermissionHandler:     may.permit,
+			RelayAddressGenerator: newRelays(c.IP, at.Addr(), c.Ports, allowed),
+			PermissionHandler:     allowed.permit,
 		}},
 		LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled},
 	})
