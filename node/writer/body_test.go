@@ -36,7 +36,7 @@ func (r *recorder) WriteMessage(parts [][]byte, _ time.Duration) error {
 }
 
 func TestLargeBodiesAreNotCopied(t *testing.T) {
-	large := strings.Repeat("x", batch+1)
+	large := strings.Repeat("x", batchSize+1)
 	conn := &recorder{body: []byte(large)}
 	var w *Writer[[]byte]
 	encode := func(b, body []byte) []byte { return append(w.Append(append(b, '<'), body), '>') }

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	batch = 64 << 10  // approximate size of one write; the write timeout applies to each
-	kept  = 256 << 10 // largest encoding buffer that is kept for reuse
+	batchSize     = 64 << 10  // approximate size of one write; the write timeout applies to each
+	maxKeptBuffer = 256 << 10 // largest encoding buffer that is kept for reuse
 
-	// farewell is how long a graceful close waits for the client to close its side.
-	farewell = 500 * time.Millisecond
+	// lingerTimeout is how long a graceful close waits for the client to close its side.
+	lingerTimeout = 500 * time.Millisecond
 )
 
 // A Writer writes items to one connection, in order and in batches. Create one with New.
 type Writer[T any] struct {
-	conn    net.Conn
-	limit   time.Duration // timeout of each write
-	most    int           // queue length at which Wait blocks
-	encode  func(b []byte, item T) []byte
-	written func(items []T)
-	gate    func(items []T) error // may be nil
+	conn      net.Conn
+	timeout   time.Duration // timeout of each write
+	maxQueued int           // queue length at which Wait blocks
+	encode    func(b []byte, item T) []byte
+	written   func(items []T)
+	gate      func(items []T) error // may be nil
 
 	framed Framed // nil: the connection is a byte stream
 	ends   []int  // end offset of each item in the current batch
@@ -60,10 +60,11 @@ type Gathering interface {
 }
 
 // New returns a Writer for conn and starts its goroutine. The connection is closed if a write takes longer than limit.
-// Wait blocks while at least most items are queued. encode appends an item's encoding to b, and written is called with
-// the items that have been written to conn. Both run on the Writer's goroutine, and written must not retain its slice.
-func New[T any](conn net.Conn, limit time.Duration, most int, encode func(b []byte, item T) []byte, written func(items []T)) *Writer[T] {
-	w := &Writer[T]{conn: conn, limit: limit, most: most, encode: encode, written: written, wake: make(chan struct{}, 1), done: make(chan struct{})}
+// Wait blocks while at least maxQueued items are queued. encode appends an item's encoding to b, and written is called
+// with the items that have been written to conn. Both run on the Writer's goroutine, and written must not retain its
+// slice.
+func New[T any](conn net.Conn, limit time.Duration, maxQueued int, encode func(b []byte, item T) []byte, written func(items []T)) *Writer[T] {
+	w := &Writer[T]{conn: conn, timeout: limit, maxQueued: maxQueued, encode: encode, written: written, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	w.room.L = &w.mu
 	w.framed, _ = conn.(Framed)
 	go w.run()
@@ -86,14 +87,14 @@ func (w *Writer[T]) Put(item T) {
 	first := len(w.waiting) == 1
 	w.mu.Unlock()
 	if first {
-		w.poke()
+		w.signal()
 	}
 }
 
 // Append adds a message body to b. Only encode may call it, once per item. A large body is written without a copy, so
 // that a thousand slow subscribers do not hold a thousand copies.
 func (w *Writer[T]) Append(b, body []byte) []byte {
-	if _, gathers := w.conn.(Gathering); len(body) <= batch || w.framed != nil && !gathers {
+	if _, gathers := w.conn.(Gathering); len(body) <= batchSize || w.framed != nil && !gathers {
 		return append(b, body...)
 	}
 	w.body = body
@@ -115,7 +116,7 @@ func (w *Writer[T]) TryReserveHeaders(account *budget.Account, m *broker.Message
 	for _, h := range m.Headers {
 		size += len(h.Key) + len(h.Value)
 	}
-	if size <= batch {
+	if size <= batchSize {
 		return nil
 	}
 	size *= 4 // encoders escape, and use intermediate buffers
@@ -127,8 +128,8 @@ func (w *Writer[T]) TryReserveHeaders(account *budget.Account, m *broker.Message
 	return err
 }
 
-// poke wakes the Writer's goroutine.
-func (w *Writer[T]) poke() {
+// signal wakes the Writer's goroutine.
+func (w *Writer[T]) signal() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -139,7 +140,7 @@ func (w *Writer[T]) poke() {
 // calls it for backpressure, so that a client that does not read cannot send more requests.
 func (w *Writer[T]) Wait() {
 	w.mu.Lock()
-	for len(w.waiting) >= w.most && !w.ended {
+	for len(w.waiting) >= w.maxQueued && !w.ended {
 		w.room.Wait()
 	}
 	w.mu.Unlock()
@@ -149,7 +150,7 @@ func (w *Writer[T]) Wait() {
 // the Writer has already ended, last is discarded.
 func (w *Writer[T]) End(last ...T) {
 	w.end(last...)
-	w.poke()
+	w.signal()
 }
 
 // Close calls End and waits until the Writer has stopped writing. The connection is closed in the background.
@@ -187,7 +188,7 @@ func (w *Writer[T]) run() {
 		if w.left != nil {
 			go w.conn.Close()
 		} else {
-			go part(w.conn)
+			go closeGracefully(w.conn)
 		}
 	}()
 	var items, spare []T
@@ -215,7 +216,7 @@ func (w *Writer[T]) run() {
 			for rest := items; len(rest) > 0; {
 				n := 0
 				w.ends = w.ends[:0]
-				for out = out[:0]; n < len(rest) && len(out) < batch && w.body == nil && !w.refused; n++ {
+				for out = out[:0]; n < len(rest) && len(out) < batchSize && w.body == nil && !w.refused; n++ {
 					out = w.encode(out, rest[n])
 					w.ends = append(w.ends, len(out))
 				}
@@ -235,19 +236,19 @@ func (w *Writer[T]) run() {
 			}
 			clear(items)
 			spare = items
-			if cap(out) > kept {
+			if cap(out) > maxKeptBuffer {
 				out = nil
 			}
 		}
 	}
 }
 
-// part closes a connection gracefully: it half-closes, and discards input for up to farewell. Closing with unread input
+// closeGracefully half-closes a connection, and discards input for up to lingerTimeout. Closing with unread input
 // would send a TCP reset, and the client could lose the last data written.
-func part(conn net.Conn) {
+func closeGracefully(conn net.Conn) {
 	defer conn.Close()
 	if half, ok := conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		late := time.AfterFunc(farewell, func() { conn.Close() })
+		late := time.AfterFunc(lingerTimeout, func() { conn.Close() })
 		defer late.Stop()
 		_, _ = io.Copy(io.Discard, conn) // until the client closes or the timer fires
 	}
@@ -269,15 +270,15 @@ func (w *Writer[T]) flush(b []byte) bool {
 		start = w.ends[len(w.ends)-1]
 	}
 	parts := [][]byte{b[start:w.bodyAt], body, b[w.bodyAt:]}
-	return w.write(b[:start]) && w.conn.(Gathering).WriteMessage(parts, w.limit) == nil
+	return w.write(b[:start]) && w.conn.(Gathering).WriteMessage(parts, w.timeout) == nil
 }
 
 func (w *Writer[T]) write(b []byte) bool {
 	if w.framed != nil {
-		return len(b) == 0 || w.framed.WriteEach(b, w.ends, w.limit) == nil
+		return len(b) == 0 || w.framed.WriteEach(b, w.ends, w.timeout) == nil
 	}
-	for part := range slices.Chunk(b, batch) {
-		if w.conn.SetWriteDeadline(time.Now().Add(w.limit)) != nil {
+	for part := range slices.Chunk(b, batchSize) {
+		if w.conn.SetWriteDeadline(time.Now().Add(w.timeout)) != nil {
 			return false
 		}
 		if _, err := w.conn.Write(part); err != nil {

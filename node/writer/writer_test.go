@@ -20,9 +20,9 @@ func TestSlowAndGone(t *testing.T) {
 		w := New(ours, 30*time.Second, 10, text, nothing)
 		large := string(make([]byte, 1<<20))
 		w.Put(large)
-		for range len(large) / batch {
+		for range len(large) / batchSize {
 			time.Sleep(20 * time.Second)
-			if _, err := io.ReadFull(theirs, make([]byte, batch)); err != nil {
+			if _, err := io.ReadFull(theirs, make([]byte, batchSize)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -71,7 +71,7 @@ func TestFramed(t *testing.T) {
 	ours, _ := net.Pipe()
 	f := &framed{Conn: ours}
 	w := New(f, time.Minute, 10, text, nothing)
-	all := []string{"one", "", "two", string(make([]byte, 2*batch)), "three"}
+	all := []string{"one", "", "two", string(make([]byte, 2*batchSize)), "three"}
 	for _, item := range all {
 		w.Put(item)
 	}
