@@ -55,7 +55,7 @@ const peekBytes = 32 << 20
 
 // Peek implements Admin.
 func (b *Memory) Peek(d address.Destination, limit int) ([]*Message, int, error) {
-	q, err := b.addresses.existingQueue(b, d)
+	q, err := b.tables().existingQueue(d)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -75,7 +75,7 @@ func (b *Memory) Peek(d address.Destination, limit int) ([]*Message, int, error)
 
 // Purge implements Admin.
 func (b *Memory) Purge(d address.Destination, limit int) (int, error) {
-	q, err := b.addresses.existingQueue(b, d)
+	q, err := b.tables().existingQueue(d)
 	if err != nil {
 		return 0, err
 	}
@@ -92,7 +92,8 @@ func (q *queue) purge(limit int) (int, error) {
 
 // Requeue implements Admin.
 func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, first error) {
-	q, err := b.addresses.existingQueue(b, d)
+	ts := b.tables()
+	q, err := ts.existingQueue(d)
 	if err != nil {
 		return 0, err
 	}
@@ -114,7 +115,9 @@ func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, fi
 			continue
 		}
 		var done bool
-		if err := b.disk.inRecord(b, func() (err error) {
+		if err := b.disk.inRecord(ts, func() (err error) {
+			b.multiQueue.Lock()
+			defer b.multiQueue.Unlock()
 			done, err = mv.perform()
 			return err
 		}); err != nil {
@@ -142,7 +145,7 @@ type move struct {
 
 // prepare restores the message and finds its target.
 func (mv *move) prepare(o RequeueOptions) (err error) {
-	b := mv.from.broker
+	ts := mv.from.tables
 	f := mv.letter.failure
 	m := *mv.letter
 	if f != nil {
@@ -163,16 +166,16 @@ func (mv *move) prepare(o RequeueOptions) (err error) {
 	}
 	switch {
 	case explicit:
-		mv.to, err = b.addresses.existingQueue(b, o.To)
+		mv.to, err = ts.existingQueue(o.To)
 	case f.queue == (address.Destination{}):
 		err = mv.findSubscription(f)
 	case f.queue.Temporary:
-		if mv.to, err = b.addresses.existingQueue(b, f.queue); err != nil {
+		if mv.to, err = ts.existingQueue(f.queue); err != nil {
 			err = ErrNoOrigin
 		}
 	default:
-		if err = b.addresses.ensure(b, f.queue); err == nil { // an empty queue may have been swept
-			mv.to, err = b.addresses.existingQueue(b, f.queue)
+		if err = ts.ensureAddress(f.queue); err == nil { // an empty queue may have been swept
+			mv.to, err = ts.existingQueue(f.queue)
 		}
 	}
 	if mv.to == mv.from {
@@ -184,27 +187,25 @@ func (mv *move) prepare(o RequeueOptions) (err error) {
 // findSubscription targets only the subscription where the message failed, because publishing again would give the
 // other subscriptions a duplicate.
 func (mv *move) findSubscription(f *failure) error {
-	b := mv.from.broker
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	q := b.queues.find(f.subscription)
+	ts := mv.from.tables
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	q := ts.queues.find(f.subscription)
 	if q == nil || q.bindings.find(f.filter) == nil {
 		return ErrNoOrigin
 	}
 	mv.to = q
 	mv.via = q.bindings.find(f.filter)
-	mv.settings = b.addresses.settingsByName(f.original.To.Name)
+	mv.settings = ts.addresses.settingsByName(f.original.To.Name)
 	return nil
 }
 
-// perform moves the message, unless it has left its queue meanwhile.
+// perform moves the message, unless it has left its queue meanwhile. Memory.multiQueue must be held.
 func (mv *move) perform() (done bool, err error) {
 	from := mv.from
 	to := mv.to
 	d := mv.delivery
 	m := mv.restored
-	from.broker.multiQueue.Lock()
-	defer from.broker.multiQueue.Unlock()
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	to.mu.Lock()
@@ -229,7 +230,7 @@ func (mv *move) perform() (done bool, err error) {
 	}
 	p := placement{queue: to, message: m, matched: matched, limits: limits}
 	rewrite := journal.Request{Disk: p.request().Disk}
-	if _, err := to.broker.admission().Admit(rewrite); err != nil {
+	if _, err := to.resources.admission.Admit(rewrite); err != nil {
 		return false, err
 	}
 	from.backlog.take(d)
@@ -271,10 +272,11 @@ func (id ID) UniqueName() string {
 
 // Subscriptions implements SubscriptionAdmin.
 func (b *Memory) Subscriptions() []SubscriptionState {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
+	ts := b.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
 	all := []SubscriptionState{}
-	for id, q := range b.queues.subscriptions() {
+	for id, q := range ts.queues.subscriptions() {
 		var counts State
 		q.report(&counts)
 		s := SubscriptionState{
@@ -296,9 +298,10 @@ func (b *Memory) Subscriptions() []SubscriptionState {
 
 // PurgeSubscription implements SubscriptionAdmin.
 func (b *Memory) PurgeSubscription(id ID, limit int) (int, error) {
-	b.mu.RLock()
-	q := b.queues.find(id)
-	b.mu.RUnlock()
+	ts := b.tables()
+	ts.mu.RLock()
+	q := ts.queues.find(id)
+	ts.mu.RUnlock()
 	if q == nil {
 		return 0, ErrNoAddress
 	}
@@ -307,10 +310,11 @@ func (b *Memory) PurgeSubscription(id ID, limit int) (int, error) {
 
 // DeleteSubscription implements SubscriptionAdmin.
 func (b *Memory) DeleteSubscription(id ID) error {
-	b.mu.Lock()
-	q := b.queues.find(id)
+	ts := b.tables()
+	ts.mu.Lock()
+	q := ts.queues.find(id)
 	if q == nil {
-		b.mu.Unlock()
+		ts.mu.Unlock()
 		return ErrNoAddress
 	}
 	q.mu.Lock()
@@ -318,11 +322,11 @@ func (b *Memory) DeleteSubscription(id ID) error {
 	q.deleted = q.deleted || unused // set under the same lock as the check, so that no consumer can join
 	q.mu.Unlock()
 	if !unused {
-		b.mu.Unlock()
+		ts.mu.Unlock()
 		return ErrInUse
 	}
-	b.queues.forget(q)
-	b.mu.Unlock()
+	ts.forgetQueue(q)
+	ts.mu.Unlock()
 	q.end()
 	return nil
 }

@@ -9,17 +9,11 @@ var (
 	ErrDiskFull = journal.ErrDiskFull
 )
 
-// admission returns the broker's Admission, which it initializes on first use because Memory has no constructor.
-func (b *Memory) admission() *journal.Admission {
-	b.admitterOnce.Do(func() { b.admitter.Budget = b.Budget })
-	return &b.admitter
-}
-
 // AdmissionOf returns the admission control for everything that b stores, and for what the node's protocols store in
 // b's journal. If b is not a Memory, the result admits everything.
 func AdmissionOf(b Broker) *journal.Admission {
 	if m := memoryOf(b); m != nil {
-		return m.admission()
+		return &m.resources().admission
 	}
 	return &journal.Admission{}
 }
@@ -45,8 +39,9 @@ func ChargeStorage(b Broker, user string, n int) {
 // LimitDisk sets the size in bytes at which the journal of a durable broker refuses sends. 0 allows the whole disk.
 func LimitDisk(b Broker, bytes int64) {
 	if m := memoryOf(b); m != nil {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.disk.limit(m.journal, bytes)
+		ts := m.tables()
+		ts.mu.Lock()
+		defer ts.mu.Unlock()
+		m.disk.limit(ts.journal, bytes)
 	}
 }

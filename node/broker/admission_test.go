@@ -20,7 +20,7 @@ func TestNothingNewIsStoredOnceTheReserveIsUsed(t *testing.T) {
 	f.must(f.ensure(topicAt("t")))
 	f.must(Sync(f))
 	log.Exhausted.Store(true)
-	before := f.journal.Stats().LiveBytes
+	before := f.resources().journal.Stats().LiveBytes
 
 	_, subscription := f.Subscription(ID{Name: "new"}, Settings{})
 	_, named := f.Queue(address.Destination{Routing: address.Multicast, Name: "t", Queue: "q"})
@@ -35,7 +35,7 @@ func TestNothingNewIsStoredOnceTheReserveIsUsed(t *testing.T) {
 		}
 	}
 	old.Add(&Message{To: topicAt("state"), Stored: true}, Binding{Filter: "state", QoS: 1})
-	if after := f.journal.Stats().LiveBytes; after != before {
+	if after := f.resources().journal.Stats().LiveBytes; after != before {
 		t.Errorf("%d bytes were stored", after-before)
 	}
 
@@ -50,7 +50,7 @@ func TestPublishNeedsDiskSpaceForEachSubscription(t *testing.T) {
 		f.subscribe(fmt.Sprint(i), "t")
 	}
 	f.must(f.post(textTo(queueAt("q"), "first")))
-	LimitDisk(f, f.journal.Stats().LogBytes+10_000)
+	LimitDisk(f, f.resources().journal.Stats().LogBytes+10_000)
 	f.fails(f.post(sentBy("", topicAt("t"), 1)), ErrDiskFull)
 	f.must(f.post(textTo(queueAt("q"), "second")))
 }

@@ -233,7 +233,7 @@ func (bl *backlog) dropFirst(n int, why drops.Reason) (removed int) {
 		}
 		if removed%removalBatch == removalBatch-1 && bl.q.entry != nil {
 			bl.q.mu.Unlock()
-			_ = bl.q.broker.journal.Sync() // if the journal has stopped, there is nothing to wait for
+			_ = bl.q.resources.journal.Sync() // if the journal has stopped, there is nothing to wait for
 			bl.q.mu.Lock()
 		}
 	}
@@ -242,7 +242,7 @@ func (bl *backlog) dropFirst(n int, why drops.Reason) (removed int) {
 
 // end drops all messages of a deleted queue.
 func (bl *backlog) end() {
-	if bl.q.pager.pagedOut()+bl.q.delayed.onDisk() > removalBatch && bl.q.broker.journal.Err() == nil {
+	if bl.q.pager.pagedOut()+bl.q.delayed.onDisk() > removalBatch && bl.q.resources.journal.Err() == nil {
 		for _, c := range bl.q.consumers.active() { // blocked lists are unreachable once the consumers have ended
 			for c.blocked.count > 0 {
 				bl.evict(c.blocked.first(), drops.Deleted)

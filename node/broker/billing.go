@@ -42,7 +42,7 @@ func (bi *billing) recent() *journal.Usage { return bi.recentUsage }
 func (bi *billing) chargeSenders()         { bi.configured = true }
 
 func (bi *billing) charge(payer journal.Payer, m *Message) *journal.Usage {
-	bi.recentUsage = bi.q.broker.admission().Quotas.Charge(payer, m.quotaSize(), bi.recentUsage)
+	bi.recentUsage = bi.q.resources.admission.Quotas.Charge(payer, m.quotaSize(), bi.recentUsage)
 	return bi.recentUsage
 }
 

@@ -40,7 +40,7 @@ func (f fixture) subscribeAs(s *Scope, name, pattern string) (Queue, error) {
 	return q, q.Collect(Binding{Filter: pattern, Pattern: true, QoS: 1, Guard: s})
 }
 
-func (b *Memory) usages() map[journal.Payer]int { return b.admission().Quotas.Totals() }
+func (b *Memory) usages() map[journal.Payer]int { return b.resources().admission.Quotas.Totals() }
 
 func TestStorageQuotaHoldsUnderRandomUseAndRestarts(t *testing.T) {
 	for seed := range uint64(20) {
@@ -69,7 +69,7 @@ func TestStorageQuotaHoldsUnderRandomUseAndRestarts(t *testing.T) {
 			case 1:
 				_, err = f.Purge(places[random.IntN(4)], 0)
 			case 2:
-				f.admission().Quotas.Sweep()
+				f.resources().admission.Quotas.Sweep()
 			case 3, 4, 5:
 				err = f.SendAll([]*Message{message(user), message(user), message(user)})
 			default:
@@ -109,7 +109,7 @@ func TestUserAtItsQuotaLeavesOthersAlone(t *testing.T) {
 	if _, err = f.subscribeAs(&Scope{User: "eve"}, "another", "#"); !errors.Is(err, ErrStorageQuota) {
 		t.Errorf("another durable subscription: %v", err)
 	}
-	if f.queues.find(ID{Name: "another"}) != nil {
+	if f.tables().queues.find(ID{Name: "another"}) != nil {
 		t.Error("the refused subscription stayed")
 	}
 	_, err = f.Purge(queueAt("1"), 0)

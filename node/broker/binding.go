@@ -61,11 +61,15 @@ func bindingRequest(binding *activeBinding, held int) journal.Request {
 // queueBindings are the bindings of one queue. The broker's lock guards them.
 type queueBindings struct {
 	q        *queue
+	queues   *queueTable
+	index    *bindingIndex
 	byFilter map[string]*activeBinding
 	cost     int
 }
 
-func newQueueBindings(q *queue) queueBindings { return queueBindings{q: q} }
+func newQueueBindings(q *queue, queues *queueTable, index *bindingIndex) queueBindings {
+	return queueBindings{q: q, queues: queues, index: index}
+}
 
 func (qb *queueBindings) find(filter string) *activeBinding      { return qb.byFilter[filter] }
 func (qb *queueBindings) all() iter.Seq2[string, *activeBinding] { return maps.All(qb.byFilter) }
@@ -74,15 +78,15 @@ func (qb *queueBindings) count() int                             { return len(qb
 
 // bind adds or replaces a binding. With force, no limit refuses the binding. bind takes the broker's lock.
 func (q *queue) bind(binding Binding, force bool) error {
-	q.broker.mu.Lock()
-	defer q.broker.mu.Unlock()
+	q.tables.mu.Lock()
+	defer q.tables.mu.Unlock()
 	return q.bindings.add(binding, force)
 }
 
 func (qb *queueBindings) add(binding Binding, force bool) error {
 	q := qb.q
-	b := qb.q.broker
-	if !b.queues.has(q) {
+	res := qb.q.resources
+	if !qb.queues.has(q) {
 		return ErrNoAddress
 	}
 	active := newActiveBinding(q, binding)
@@ -90,10 +94,10 @@ func (qb *queueBindings) add(binding Binding, force bool) error {
 	if active.Guard == nil && old != nil {
 		active.Guard = old.Guard
 	}
-	active.cost = bindingCost(binding, b.syntax())
+	active.cost = bindingCost(binding, res.syntax)
 	force = force || old != nil && old.cost >= active.cost
 	owner := active.scope().User
-	admission := b.admission()
+	admission := &res.admission
 	request := bindingRequest(active, qb.cost)
 	if force {
 		request.Quota = 0
@@ -106,8 +110,8 @@ func (qb *queueBindings) add(binding Binding, force bool) error {
 	}
 	active.usage = admission.Quotas.Charge(request.Payer, active.quotaSize(), nil)
 	q.billing.setOwner(owner)
-	b.journal.Hold()
-	defer b.journal.Release()
+	res.journal.Hold()
+	defer res.journal.Release()
 	if old != nil {
 		q.mu.Lock()
 		active.limits = slices.Clone(old.limits) // subscribing again must not reset the limits
@@ -119,8 +123,8 @@ func (qb *queueBindings) add(binding Binding, force bool) error {
 	}
 	qb.byFilter[active.Filter] = active
 	qb.cost += active.cost
-	b.index.add(active, b.syntax())
-	if b.journal != nil {
+	qb.index.add(active, res.syntax)
+	if res.journal != nil {
 		recordBinding(ticket, active)
 	}
 	return nil
@@ -130,7 +134,7 @@ func (qb *queueBindings) add(binding Binding, force bool) error {
 // messages, or fails with ErrExclusive if there are consumers. With strict, a change of NoLocal also counts as a
 // difference, as in JMS.
 func (qb *queueBindings) replace(binding Binding, strict bool) error {
-	b := qb.q.broker
+	res := qb.q.resources
 	if qb.count() == 0 {
 		return qb.add(binding, false)
 	}
@@ -144,15 +148,15 @@ func (qb *queueBindings) replace(binding Binding, strict bool) error {
 	}
 	// Reserve first, so that a refusal does not cost the subscription its messages.
 	active := newActiveBinding(qb.q, binding)
-	active.cost = bindingCost(binding, b.syntax())
+	active.cost = bindingCost(binding, res.syntax)
 	request := bindingRequest(active, 0)
 	request.Quota = 0 // removing the old binding frees quota for the new one
-	if _, err := b.admission().Admit(request); err != nil {
+	if _, err := res.admission.Admit(request); err != nil {
 		return err
 	}
-	defer b.Budget.Release(budget.Subscriptions, active.cost)
-	b.journal.Hold()
-	defer b.journal.Release()
+	defer res.budget.Release(budget.Subscriptions, active.cost)
+	res.journal.Hold()
+	defer res.journal.Release()
 	if err := qb.q.clear(); err != nil {
 		return err
 	}
@@ -161,12 +165,12 @@ func (qb *queueBindings) replace(binding Binding, strict bool) error {
 }
 
 func (qb *queueBindings) remove(binding *activeBinding) {
-	qb.q.broker.index.remove(binding)
-	qb.q.broker.journal.Delete(binding.entry)
+	qb.index.remove(binding)
+	qb.q.resources.journal.Delete(binding.entry)
 	delete(qb.byFilter, binding.Filter)
 	qb.cost -= binding.cost
 	binding.usage.Release(binding.quotaSize())
-	qb.q.broker.Budget.Release(budget.Subscriptions, binding.cost)
+	qb.q.resources.budget.Release(budget.Subscriptions, binding.cost)
 }
 
 func (qb *queueBindings) removeAll() {

@@ -172,7 +172,7 @@ func (bs *browserSet) add(r Receiver, o ConsumerOptions) (Consumer, error) {
 		return nil, ErrNoAddress
 	}
 	request := journal.Request{Kind: budget.Subscriptions, Memory: o.cost(), Held: bs.count() * o.cost()}
-	if _, err := bs.q.broker.admission().Admit(request); err != nil {
+	if _, err := bs.q.resources.admission.Admit(request); err != nil {
 		return nil, err
 	}
 	b := &browser{queue: bs.q, receiver: r, options: o}
@@ -297,5 +297,5 @@ func (b *browser) Close() {
 func (b *browser) end() {
 	b.closed = true
 	b.credit = 0
-	b.queue.broker.Budget.Release(budget.Subscriptions, b.options.cost())
+	b.queue.resources.budget.Release(budget.Subscriptions, b.options.cost())
 }

@@ -218,7 +218,7 @@ func (cp *capacity) wake() {
 
 // discardPagedOut drops a paged-out message whose descriptor was already removed from its page.
 func (cp *capacity) discardPagedOut(desc *descriptor, why drops.Reason) {
-	desc.erase(cp.q.broker.journal, true)
+	desc.erase(cp.q.resources.journal, true)
 	desc.limits.messages--
 	desc.limits.size -= desc.size
 	desc.usage.Release(desc.quotaSize)
@@ -267,15 +267,15 @@ func (cp *capacity) maxima(s *Settings) allowance {
 // release frees the room, memory and journal entries of a message that has left the queue permanently.
 func (cp *capacity) release(d *Delivery) {
 	if d.stored != nil {
-		d.stored.erase(cp.q.broker.journal, d.charge.share == nil)
+		d.stored.erase(cp.q.resources.journal, d.charge.share == nil)
 	}
 	c := d.charge
 	d.charge = charge{}
 	c.limits.messages--
 	c.limits.size -= c.size
 	cp.total -= c.size
-	c.refund(cp.q.broker)
-	c.share.release(cp.q.broker)
+	c.refund(cp.q.resources)
+	c.share.release(cp.q.resources)
 	if c.usage != nil {
 		c.usage.Release(d.Message.quotaSize())
 	}

@@ -10,14 +10,16 @@ import (
 
 // SendAll implements Broker.
 func (b *Memory) SendAll(messages []*Message) error {
-	if err := (Batch{Sends: messages}).stage(b); err != nil {
+	if err := b.stage(Batch{Sends: messages}); err != nil {
 		return err
 	}
-	return inDoubt(b.journal.Sync())
+	return inDoubt(b.resources().journal.Sync())
 }
 
 // Apply implements Async.
-func (b *Memory) Apply(change Change, done func(error)) { complete(b.journal, change.apply(b), done) }
+func (b *Memory) Apply(change Change, done func(error)) {
+	complete(b.resources().journal, change.apply(b), done)
+}
 
 // Commit implements Async. A type that embeds Memory to forward messages to other nodes must override it.
 func (b *Memory) Commit(batch Batch, done func(error)) {
@@ -27,22 +29,23 @@ func (b *Memory) Commit(batch Batch, done func(error)) {
 			return
 		}
 	}
-	if err := batch.stage(b); batch.Staged {
+	if err := b.stage(batch); batch.Staged {
 		done(err)
 	} else {
-		complete(b.journal, err, done)
+		complete(b.resources().journal, err, done)
 	}
 }
 
 // commit applies a batch in memory, completely or not at all. The caller must have opened a journal group.
-func (batch Batch) commit(b *Memory) error {
+func (b *Memory) commit(batch Batch) error {
+	ts := b.tables()
 	if len(batch.Sends) == 1 && len(batch.Settlements) == 0 {
-		return b.receive(batch.Sends[0].To, batch.Sends[0])
+		return ts.receive(batch.Sends[0].To, batch.Sends[0])
 	}
 	batch.Sends = allStamped(batch.Sends)
 	b.multiQueue.Lock()
 	defer b.multiQueue.Unlock()
-	t := transaction{broker: b, parts: map[*queue]*Batch{}, growth: map[journal.Payer]int{}}
+	t := transaction{tables: ts, parts: map[*queue]*Batch{}, growth: map[journal.Payer]int{}}
 	if err := t.plan(batch); err != nil {
 		return err
 	}
@@ -50,21 +53,21 @@ func (batch Batch) commit(b *Memory) error {
 		return err
 	}
 	for _, m := range t.publishes {
-		if b.send(m.To, m, committedSend) != nil { // the topic or its last subscription was deleted after plan
-			b.Drops.Add(drops.NoSubscribers, m.To.Name, 1)
+		if ts.send(m.To, m, committedSend) != nil { // the topic or its last subscription was deleted after plan
+			ts.drops.Add(drops.NoSubscribers, m.To.Name, 1)
 		}
 	}
-	b.Budget.Release(budget.Messages, t.cost)
+	ts.budget.Release(budget.Messages, t.cost)
 	for _, letter := range t.dead {
 		letter.move()
 	}
-	b.received.Add(uint64(len(batch.Sends)))
+	ts.received.Add(uint64(len(batch.Sends)))
 	return nil
 }
 
 // A transaction is a Batch being committed.
 type transaction struct {
-	broker     *Memory
+	tables     *tables
 	parts      map[*queue]*Batch
 	publishes  []*Message            // the messages that go to topics
 	cost       int                   // the memory that the batch needs
@@ -105,7 +108,7 @@ func (t *transaction) plan(batch Batch) error {
 			continue
 		}
 		q, ok := s.Delivery.Giver.(*queue)
-		if !ok || q.broker != t.broker {
+		if !ok || q.tables != t.tables {
 			return ErrSettled
 		}
 		if part := t.part(q); !settled[s.Delivery] { // as with Settle, the first outcome counts
@@ -113,10 +116,10 @@ func (t *transaction) plan(batch Batch) error {
 			settled[s.Delivery] = true
 		}
 	}
-	t.broker.mu.RLock()
-	defer t.broker.mu.RUnlock()
+	t.tables.mu.RLock()
+	defer t.tables.mu.RUnlock()
 	for _, m := range batch.Sends {
-		addr, q, err := t.broker.addresses.lookup(m.To)
+		addr, q, err := t.tables.addresses.lookup(m.To)
 		if err != nil {
 			return err
 		}
@@ -140,15 +143,15 @@ func (t *transaction) plan(batch Batch) error {
 }
 
 func (t *transaction) planPublish(addr *addressState, m *Message) error {
-	match := matchTopic(t.broker, addr, m)
+	match := t.tables.matchTopic(addr, m)
 	defer match.free()
 	if addr.rejects(m, match) {
 		return ErrNoAddress
 	}
 	match.markGuaranteed(m)
 	t.publishes = append(t.publishes, m)
-	needs := publishRequest{transactional: true}
-	err := needs.addPublish(t.broker, addr, match, m, func(to *target) error {
+	needs := publishRequest{syntax: t.tables.syntax, retained: &t.tables.retained, transactional: true}
+	err := needs.addPublish(addr, match, m, func(to *target) error {
 		t.expect(*to, match.settings, m)
 		return nil
 	})
@@ -184,7 +187,7 @@ func (t *transaction) commitQueues() error {
 			return err
 		}
 	}
-	admission := t.broker.admission()
+	admission := &t.tables.admission
 	for payer, n := range t.growth {
 		if _, err := admission.Admit(journal.Request{Payer: payer, Quota: n}); err != nil {
 			return err

@@ -77,8 +77,8 @@ func (c *consumer) Close() {
 		q.mu.Unlock()
 		return
 	}
-	q.broker.journal.Hold()
-	defer q.broker.journal.Release()
+	q.resources.journal.Hold()
+	defer q.resources.journal.Release()
 	q.consumers.remove(c)
 	held := c.held.appendTo(nil)
 	tried := slices.IndexFunc(held, (*Delivery).WasSeen)

@@ -96,9 +96,9 @@ func (s *sharedBody) hold() *sharedBody {
 	return s
 }
 
-func (s *sharedBody) release(b *Memory) {
+func (s *sharedBody) release(res *resources) {
 	if s != nil && s.holders.Add(-1) == 0 {
-		b.Budget.Release(s.kind, s.cost)
-		b.journal.Drop(s.content)
+		res.budget.Release(s.kind, s.cost)
+		res.journal.Drop(s.content)
 	}
 }

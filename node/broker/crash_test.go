@@ -112,12 +112,12 @@ func (w *crashWalk) administer(binding Binding) {
 // afterCrash describes what a restart must find.
 func afterCrash(b *Memory) string {
 	var lines []string
-	for p := range b.addresses.all() {
+	for p := range b.tables().addresses.all() {
 		if lines = append(lines, p.String()); p.retained != nil {
 			lines = append(lines, fmt.Sprintf("%s retains %s", p, p.retained.Body))
 		}
 	}
-	for q := range b.queues.all() {
+	for q := range b.tables().queues.all() {
 		for _, x := range q.bindings.all() {
 			binding := x.Binding
 			binding.Guard = nil
@@ -171,8 +171,8 @@ func TestCrashAndReplay(t *testing.T) {
 					w.must(Sync(w))
 				}
 				want := afterCrash(w.Memory)
-				compactions += w.journal.Stats().Compactions
-				w.journal.Close()
+				compactions += w.resources().journal.Stats().Compactions
+				w.resources().journal.Close()
 				log = log.Crash()
 				w.fixture, w.workers = restoreFixture(t, log, crashSettings), nil
 				if got := afterCrash(w.Memory); got != want {
@@ -180,7 +180,7 @@ func TestCrashAndReplay(t *testing.T) {
 				}
 			}
 			checkNoLeak(t, w.Memory)
-			if live := w.journal.Stats().LiveBytes; live > 10 { // the syntax
+			if live := w.resources().journal.Stats().LiveBytes; live > 10 { // the syntax
 				t.Errorf("seed %d: an empty broker keeps %d bytes in its journal", seed, live)
 			}
 		})

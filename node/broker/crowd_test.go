@@ -110,7 +110,7 @@ func TestCrowd(t *testing.T) {
 		}
 		q.mu.Unlock()
 	}
-	for p := range b.addresses.all() {
+	for p := range b.tables().addresses.all() {
 		if p.queue == nil {
 			continue
 		}

@@ -90,7 +90,7 @@ func (f *failedMessages) conclude(letter *deadLetter, err error) (left bool) {
 	switch {
 	case err == nil:
 		f.q.capacity.release(letter.delivery)
-		f.q.broker.deadLettered.Add(1)
+		f.q.resources.deadLettered.Add(1)
 	case !errors.Is(err, ErrFull) || f.q.deleted:
 		f.q.capacity.discard(letter.delivery, drops.Undeliverable)
 	default:
@@ -101,7 +101,7 @@ func (f *failedMessages) conclude(letter *deadLetter, err error) (left bool) {
 
 // forward sends a copy of a dead letter to its dead-letter address, with headers that say where it came from.
 func (letter *deadLetter) forward() error {
-	b := letter.from.broker
+	ts := letter.from.tables
 	q := letter.from
 	to := letter.to
 	original := letter.delivery.Message
@@ -127,17 +127,17 @@ func (letter *deadLetter) forward() error {
 	// The memory budget does not refuse a move that frees the original's memory, unless the budget is already exceeded.
 	how := newMessage
 	paid := letter.delivery.charge
-	frees := paid.share == nil && b.Budget.Used()-int64(paid.cost) <= b.Budget.Limit()
-	overdraft := b.Budget.InOverdraft() // the backlog was accepted under a higher limit
-	if frees || overdraft || b.journal != nil {
+	frees := paid.share == nil && ts.budget.Used()-int64(paid.cost) <= ts.budget.Limit()
+	overdraft := ts.budget.InOverdraft() // the backlog was accepted under a higher limit
+	if frees || overdraft || ts.journal != nil {
 		how = movedLetter
 	}
-	if err := b.addresses.ensure(b, to); err != nil {
+	if err := ts.ensureAddress(to); err != nil {
 		return err
 	}
-	err := b.send(to, &m, how)
+	err := ts.send(to, &m, how)
 	if err == nil && overdraft {
-		b.Budget.ExtendOverdraft(m.cost() + deliveryOverhead + storedOverhead)
+		ts.budget.ExtendOverdraft(m.cost() + deliveryOverhead + storedOverhead)
 	}
 	return err
 }
@@ -202,9 +202,9 @@ func (f *failedMessages) retryLater(to address.Destination, pause time.Duration)
 // there was none to forward.
 func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
 	q := f.q
-	b := f.q.broker
-	b.journal.Begin()
-	defer b.journal.Release()
+	res := f.q.resources
+	res.journal.Begin()
+	defer res.journal.Release()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	letters := f.kept[to]

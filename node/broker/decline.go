@@ -95,7 +95,7 @@ func (c *consumer) exclude(d *Delivery) {
 	d.decliners = (&decliner{c.serial, d.decliners})
 	if !d.charge.lent {
 		d.charge.cost += declinerCost
-		c.queue.broker.Budget.Charge(budget.Messages, declinerCost)
+		c.queue.resources.budget.Charge(budget.Messages, declinerCost)
 	}
 	c.queue.consumers.startScan(c)
 }
@@ -107,5 +107,5 @@ func (c *consumer) wants(d *Delivery) bool {
 			return false
 		}
 	}
-	return c.options.wants(d) || isNotice(d.Message, c.queue.broker.syntax())
+	return c.options.wants(d) || isNotice(d.Message, c.queue.resources.syntax)
 }

@@ -148,8 +148,8 @@ func (s *schedule) popPagedOut() *descriptor {
 
 // release moves the messages that are due into the queue, and sets the timer for the next.
 func (s *schedule) release() {
-	s.q.broker.journal.Hold()
-	defer s.q.broker.journal.Release()
+	s.q.resources.journal.Hold()
+	defer s.q.resources.journal.Release()
 	for now := time.Now().UnixMilli(); s.Len() > 0; {
 		if first, paged := s.next(); first.at > now {
 			break
@@ -233,7 +233,7 @@ func (s *schedule) peek(n int) (first []*Message, err error) {
 	var read map[uint64]*Message
 	if len(ids) > 0 {
 		s.q.mu.Unlock()
-		read, err = s.q.broker.reader.read(ids)
+		read, err = s.q.resources.reader.read(ids)
 		s.q.mu.Lock()
 	}
 	for _, c := range all {

@@ -7,7 +7,9 @@
 // # Main types
 //
 // [Broker] is the interface, and package brokertest is its conformance suite. [Memory] is the implementation. Despite
-// its name, Memory is also the durable broker: [Memory.Restore] attaches a journal to it.
+// its name, Memory is also the durable broker: [Memory.Restore] attaches a journal to it. Its addresses, queues and
+// bindings are in type tables. The budget, the journal and the counters are in type resources, which is all that most
+// parts of a queue get of the broker.
 //
 // An [Address] is anycast (it has a queue) or multicast (it is a topic). A subscription is a [Queue] whose bindings
 // select topics. A named queue, written address::queue, is an additional queue of an address. A [Consumer] grants
@@ -18,7 +20,7 @@
 //
 //  1. On a durable broker, Send, SendAll, Commit and Stage open a journal group, so that their changes are stored
 //     atomically (durable.go). A batch of several operations is checked as a whole first (commit.go).
-//  2. Memory.send looks up the address (send.go). For a queue, put checks the limits and adds the message.
+//  2. tables.send looks up the address (send.go). For a queue, put checks the limits and adds the message.
 //  3. For a topic, matchTopic finds the subscriptions (topic_match.go), admitPublish decides whether to refuse the
 //     publisher (publish_admission.go), and topicMatch.fanOut offers the message to each subscription.
 //  4. In each queue, a placement charges the message to the queue's limits, the memory budget and a user's storage
@@ -34,7 +36,7 @@
 //
 //  1. diskSpace.mu serializes the removal of expired messages when the disk is full.
 //  2. Memory.multiQueue is held by any operation that locks more than one queue at a time.
-//  3. Memory.mu, "the broker's lock", guards the tables of addresses, queues and bindings.
+//  3. tables.mu, "the broker's lock", guards the tables of addresses, queues and bindings.
 //  4. queue.mu, "the queue's lock", guards one queue and its parts. retainedIndex.mu guards the retained messages.
 //
 // The broker has no long-running goroutine. Most work runs on the caller's goroutine, and the broker's owner calls

@@ -23,7 +23,7 @@ func memoryOf(b Broker) *Memory {
 
 // durable returns the Memory behind a durable broker, or nil.
 func durable(b Broker) *Memory {
-	if m := memoryOf(b); m != nil && m.journal != nil {
+	if m := memoryOf(b); m != nil && m.resources().journal != nil {
 		return m
 	}
 	return nil
@@ -32,7 +32,7 @@ func durable(b Broker) *Memory {
 // JournalOf returns the journal in which the node's protocols store their own state, or nil if b is not durable.
 func JournalOf(b Broker) *journal.Journal {
 	if m := durable(b); m != nil {
-		return m.journal
+		return m.resources().journal
 	}
 	return nil
 }
@@ -58,7 +58,8 @@ func (e storageError) Unwrap() []error { return []error{e.error, ErrDoubt} }
 // Stage is Broker.Send without the wait for the journal. The caller must call Sync before it confirms the message.
 func Stage(b Broker, m *Message) error {
 	if local := durable(b); local != nil && m.To.Host == "" {
-		return local.disk.inRecord(local, func() error { return local.receive(m.To, m) })
+		ts := local.tables()
+		return local.disk.inRecord(ts, func() error { return ts.receive(m.To, m) })
 	}
 	return b.Send(m.To, m)
 }
@@ -72,10 +73,11 @@ func StageChange(b Broker, change Change) error {
 }
 
 // stage commits a batch in memory and, on a durable broker, within one journal record. It does not wait for the disk.
-func (batch Batch) stage(b *Memory) error {
-	return b.disk.inRecord(b, func() error {
-		err := batch.commit(b)
-		if err == nil && batch.Record != nil && b.journal != nil {
+func (b *Memory) stage(batch Batch) error {
+	ts := b.tables()
+	return b.disk.inRecord(ts, func() error {
+		err := b.commit(batch)
+		if err == nil && batch.Record != nil && ts.journal != nil {
 			batch.Record()
 		}
 		return err
@@ -100,23 +102,23 @@ func (s *diskSpace) limit(j *journal.Journal, bytes int64) {
 
 // inRecord runs change, which adds messages, in a journal group, so that its writes are stored in one record. If the
 // disk is full, inRecord drops expired messages and retries once. The caller must hold no broker lock.
-func (s *diskSpace) inRecord(b *Memory, change func() error) error {
+func (s *diskSpace) inRecord(ts *tables, change func() error) error {
 	for retried := false; ; retried = true {
-		if err := b.journal.Err(); err != nil {
+		if err := ts.journal.Err(); err != nil {
 			return inDoubt(err)
 		}
-		b.journal.Begin()
+		ts.journal.Begin()
 		err := change()
-		b.journal.Release()
+		ts.journal.Release()
 		if retried || !errors.Is(err, ErrDiskFull) {
 			return err
 		}
-		s.freeExpired(b)
+		s.freeExpired(ts)
 	}
 }
 
 // freeExpired frees the disk space of expired messages, at most once per sweepEvery.
-func (s *diskSpace) freeExpired(b *Memory) {
+func (s *diskSpace) freeExpired(ts *tables) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -124,13 +126,13 @@ func (s *diskSpace) freeExpired(b *Memory) {
 	if now.Sub(s.swept) < sweepEvery {
 		return
 	}
-	for _, q := range b.queues.snapshot(b) {
+	for _, q := range ts.allQueues() {
 		q.mu.Lock()
 		dropped += q.expiry.sweep(now)
 		q.mu.Unlock()
 	}
 	if dropped > 0 {
-		_ = b.journal.Sync() // the sender learns of an error from its own Sync
+		_ = ts.journal.Sync() // the sender learns of an error from its own Sync
 	}
 	s.swept = time.Now()
 }
@@ -147,9 +149,10 @@ func complete(j *journal.Journal, err error, done func(error)) {
 // Restore makes the broker durable: it loads a journal, and records all later changes there. Call it before the broker
 // has clients, and after Configure, whose settings replace the stored ones. Package server does this for a node.
 func (b *Memory) Restore(j *journal.Journal) error {
-	b.reader = newPageReader(j)
-	b.admission().Attach(j)
-	r := restorer{broker: b, journal: j}
+	ts := b.tables()
+	ts.reader = newPageReader(j)
+	ts.admission.Attach(j)
+	r := restorer{tables: ts, disk: &b.disk, journal: j}
 	if err := r.run(); err != nil {
 		return fmt.Errorf("restore queues and topics: %w", err)
 	}
@@ -158,17 +161,18 @@ func (b *Memory) Restore(j *journal.Journal) error {
 
 // Unload frees the memory of a durable broker whose journal has stopped. On any other broker it does nothing.
 func (b *Memory) Unload() {
-	if b.journal.Err() == nil {
+	ts := b.tables()
+	if ts.journal.Err() == nil {
 		return
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for addr := range b.addresses.all() {
-		b.retained.remove(b, addr)
-		b.addresses.delete(b, addr)
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for addr := range ts.addresses.all() {
+		ts.retained.remove(ts.resources, addr)
+		ts.deleteAddress(addr)
 	}
-	for q := range b.queues.all() {
-		b.queues.delete(q)
+	for q := range ts.queues.all() {
+		ts.deleteQueue(q)
 	}
 }
 
@@ -182,9 +186,10 @@ type StoredSubscription struct {
 func StoredSubscriptions(b Broker, protocol string) map[ID]StoredSubscription {
 	found := map[ID]StoredSubscription{}
 	if m := durable(b); m != nil {
-		m.mu.RLock()
-		defer m.mu.RUnlock()
-		for id, q := range m.queues.subscriptions() {
+		ts := m.tables()
+		ts.mu.RLock()
+		defer ts.mu.RUnlock()
+		for id, q := range ts.queues.subscriptions() {
 			if id.Protocol == protocol && q.entry != nil {
 				found[id] = StoredSubscription{q, q.bindings.filters()}
 			}

@@ -151,7 +151,7 @@ func TestStoppedBrokerConfirmsNothingAndFreesItsMemory(t *testing.T) {
 	log.Pause()
 	result := make(chan error)
 	f.Commit(Batch{Sends: []*Message{textTo(queueAt("q"), "unsynced")}}, func(err error) { result <- err })
-	f.journal.Close()
+	f.resources().journal.Close()
 	f.fails(<-result, ErrDoubt)
 	f.fails(f.post(textTo(queueAt("q"), "late")), journal.ErrStopped)
 	if f.Unload(); f.Budget.Used() != 0 || f.Drops.Counts()["deleted"] != 0 {

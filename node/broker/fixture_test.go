@@ -23,13 +23,13 @@ func newFixture(t *testing.T, s Settings) fixture {
 	return f
 }
 
-func (b *Memory) ensure(d address.Destination) error { return b.addresses.ensure(b, d) }
-func (b *Memory) allQueues() []*queue                { return b.queues.snapshot(b) }
+func (b *Memory) ensure(d address.Destination) error { return b.tables().ensureAddress(d) }
+func (b *Memory) allQueues() []*queue                { return b.tables().allQueues() }
 
 func checkNoLeak(t *testing.T, b *Memory) {
 	t.Helper()
 	queues := b.allQueues()
-	for p := range b.addresses.all() {
+	for p := range b.tables().addresses.all() {
 		b.Delete(p.Destination)
 	}
 	for _, q := range b.allQueues() {
@@ -50,7 +50,8 @@ func checkNoLeak(t *testing.T, b *Memory) {
 	if left := b.usages(); len(left) > 0 {
 		t.Errorf("an empty broker counts storage: %v", left)
 	}
-	if n := len(b.index.patterns.edges) + len(b.index.exact) + len(b.retained.names.edges); n != 0 {
+	ts := b.tables()
+	if n := len(ts.index.patterns.edges) + len(ts.index.exact) + len(ts.retained.names.edges); n != 0 {
 		t.Errorf("an empty broker has %d index entries", n)
 	}
 }
@@ -84,7 +85,7 @@ func (f fixture) fails(err, want error) {
 
 // post creates the address and sends.
 func (f fixture) post(m *Message) error {
-	if err := f.Create(Address{Destination: m.To, Settings: f.addresses.settings(m.To.Name)}); err != nil {
+	if err := f.Create(Address{Destination: m.To, Settings: f.tables().addresses.settings(m.To.Name)}); err != nil {
 		return err
 	}
 	return f.Send(m.To, m)

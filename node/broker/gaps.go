@@ -26,7 +26,7 @@ const (
 // SetNotice sets the function that returns the notice for a missed event. The notice has the event's To and QoS.
 func SetNotice(b Broker, notice func(missed *Message) *Message) {
 	if m := memoryOf(b); m != nil {
-		m.notice.Store(&notice)
+		m.resources().notice.Store(&notice)
 	}
 }
 
@@ -87,10 +87,10 @@ func (g *gaps) checkRoom(p *placement) error {
 		r.Held = q.capacity.memory()
 	}
 	r.Disk = 0
-	if _, err := q.broker.admission().Admit(r); err != nil {
+	if _, err := q.resources.admission.Admit(r); err != nil {
 		return err
 	}
-	q.broker.Budget.Release(budget.Messages, r.Memory)
+	q.resources.budget.Release(budget.Messages, r.Memory)
 	return nil
 }
 
@@ -109,7 +109,7 @@ func (g *gaps) extendBurst(limits *limitCounter) bool {
 // notify adds a notice for a missed event, unless an earlier one covers it.
 func (g *gaps) notify(missed *placement) {
 	q := g.q
-	notice := g.q.broker.notice.Load()
+	notice := g.q.resources.notice.Load()
 	if notice == nil || g.unread[missed.message.To.Name] > g.lastEvent {
 		return
 	}
@@ -127,12 +127,12 @@ func (g *gaps) notify(missed *placement) {
 func (g *gaps) withhold(p *placement) {
 	q := g.q
 	own, _ := p.memory()
-	q.broker.Budget.Charge(budget.Messages, own)
+	q.resources.budget.Charge(budget.Messages, own)
 	q.lastNumber++
 	d := &Delivery{Message: p.message, Matched: p.matched, Giver: q, number: q.lastNumber, since: q.lastNumber}
 	d.charge = p.charge(q.billing.payerOf(p.message))
 	if p.stored() {
-		recordMessage(q.broker.admission().Accepted(), d)
+		recordMessage(q.resources.admission.Accepted(), d)
 	}
 	recordDelivery(q, d, 0)
 	q.backlog.backOff(d, math.MaxInt64)

@@ -139,7 +139,7 @@ func (w *groupModel) browse() {
 
 func newGroupModel(t *testing.T, seed uint64, name string, window int) *groupModel {
 	w := &groupModel{fixture: newFixture(t, Settings{}), random: rand.New(rand.NewPCG(seed, 48))}
-	w.sent, w.done, w.Memory.window = map[string]int{}, map[string]int{}, window
+	w.sent, w.done, w.resources().window = map[string]int{}, map[string]int{}, window
 	w.must(w.Restore((&journaltest.Log{}).Open(t)))
 	w.q = w.queue(name).(*queue)
 	w.attach()

@@ -28,14 +28,13 @@ type Scope struct {
 // Scope implements Guard, for permissions that do not change.
 func (s *Scope) Scope() *Scope { return s }
 
-func (s *Scope) includes(topic *address.Destination, b *Memory) bool {
+func (s *Scope) includes(topic *address.Destination, syntax address.Syntax) bool {
 	if s == nil || s.Temporary != topic.Temporary {
 		return false
 	}
 	if !s.Narrowed {
 		return true
 	}
-	syntax := b.syntax()
 	recent := int(s.recent.Load())
 	if recent < len(s.Patterns) && matchQuickly(syntax, s.Patterns[recent], topic.Name) {
 		return true
@@ -70,8 +69,8 @@ func matchQuickly(s address.Syntax, pattern, name string) bool {
 func EnforcesGuards(b Broker) bool { return memoryOf(b) != nil }
 
 // permits reports whether the binding may collect a topic that its filter matches.
-func (x *Binding) permits(topic *address.Destination, b *Memory) bool {
-	return x.Guard == nil || x.Guard.Scope().includes(topic, b)
+func (b *Binding) permits(topic *address.Destination, syntax address.Syntax) bool {
+	return b.Guard == nil || b.Guard.Scope().includes(topic, syntax)
 }
 
 // scope returns the binding's current scope, which includes no topic if the permission was withdrawn.
@@ -95,14 +94,14 @@ func (c *consumer) forbids(d *Delivery) bool {
 		return false
 	}
 	s := c.options.Guard.Scope()
-	return s != nil && !s.includes(&d.Message.To, c.queue.broker)
+	return s != nil && !s.includes(&d.Message.To, c.queue.resources.syntax)
 }
 
 // SetGuard replaces the guard of a binding, as when its subscriber logs in again.
 func SetGuard(subscription Queue, filter string, g Guard) {
 	if q, ok := subscription.(*queue); ok {
-		q.broker.mu.Lock()
-		defer q.broker.mu.Unlock()
+		q.tables.mu.Lock()
+		defer q.tables.mu.Unlock()
 		if binding := q.bindings.find(filter); binding != nil {
 			binding.setGuard(g)
 		}
@@ -119,7 +118,7 @@ func (binding *activeBinding) setGuard(g Guard) {
 	}
 	if scope := appendScope(nil, binding.scope()); !bytes.Equal(scope, binding.storedScope) {
 		binding.storedScope = scope
-		binding.queue.broker.admission().Accepted().Set(binding.entry, journal.Binding, encodeBinding(binding))
+		binding.queue.resources.admission.Accepted().Set(binding.entry, journal.Binding, encodeBinding(binding))
 	}
 }
 
@@ -130,9 +129,10 @@ func StoreScopes(b Broker) {
 	if m == nil {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, q := range m.queues.subscriptions() {
+	ts := m.tables()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for _, q := range ts.queues.subscriptions() {
 		for _, binding := range q.bindings.all() {
 			if _, fixed := binding.Guard.(*Scope); binding.Guard != nil && !fixed {
 				binding.setGuard(binding.Guard)

@@ -57,22 +57,22 @@ type charge struct {
 }
 
 // refund frees the memory of a charge.
-func (c charge) refund(b *Memory) {
+func (c charge) refund(res *resources) {
 	if c.lent {
-		b.lent.Add(-int64(c.cost))
+		res.lent.Add(-int64(c.cost))
 	} else {
-		b.Budget.Release(budget.Messages, c.cost)
+		res.budget.Release(budget.Messages, c.cost)
 	}
 }
 
 func (q *queue) countDrop(why drops.Reason, m *Message) {
-	if q.broker.journal.Err() != nil {
+	if q.resources.journal.Err() != nil {
 		return // the journal has stopped, so the message is still stored
 	}
 	if why == drops.QueueFull || why == drops.MemoryLimit || why == drops.StorageLimit || why == drops.Undeliverable {
-		q.broker.dropped.Add(1)
+		q.resources.dropped.Add(1)
 	}
-	q.broker.Drops.Add(why, cmp.Or(q.label, m.To.Name), 1)
+	q.resources.drops.Add(why, cmp.Or(q.label, m.To.Name), 1)
 }
 
 // errOffline means that a subscription without an active consumer did not keep a QoS 0 message.

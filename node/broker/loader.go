@@ -49,7 +49,7 @@ type load struct {
 // fetch starts a background load of a page that consumers need or soon will. next is the placeholder at which dispatch
 // stopped, if any.
 func (l *loader) fetch(next *Delivery) {
-	if l.busy || l.q.broker.journal.Err() != nil {
+	if l.busy || l.q.resources.journal.Err() != nil {
 		return
 	}
 	placeholder := l.wanted(next)
@@ -64,7 +64,7 @@ func (l *loader) fetch(next *Delivery) {
 	l.busy = true
 	ld := l.begin(placeholder, lent)
 	go func() {
-		ld.messages, ld.err = l.q.broker.reader.read(ld.ids)
+		ld.messages, ld.err = l.q.resources.reader.read(ld.ids)
 		l.q.mu.Lock()
 		defer l.q.mu.Unlock()
 		l.busy = false
@@ -81,7 +81,7 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 	q := l.q
 	if ahead := min(q.pager.window(), maxAhead); next == nil && l.taken > ahead/8 {
 		l.taken = 0
-		if len(q.consumers.active()) > len(q.consumers.selective()) && !q.broker.Budget.Above(loadThreshold) {
+		if len(q.consumers.active()) > len(q.consumers.selective()) && !q.resources.budget.Above(loadThreshold) {
 			next = l.firstPageWithin(ahead / 2)
 		}
 	}
@@ -128,10 +128,10 @@ func (l *loader) affordable() bool {
 	holdsLittle := func(c *consumer) bool { return c.credit > 0 && c.activeBytes() <= little }
 	// Messages in backoff cannot be paged out, so loading more for a failing consumer would fill the memory.
 	failing := l.q.backlog.hasFailed() && l.q.backlog.resident() > l.q.pager.fullWindow()
-	return !l.q.broker.Budget.Above(loadThreshold) || !failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
+	return !l.q.resources.budget.Above(loadThreshold) || !failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
 }
 
-func (l *loader) canLend() bool { return l.q.broker.lent.Load() < maxLent }
+func (l *loader) canLend() bool { return l.q.resources.lent.Load() < maxLent }
 
 // keepsUp reports whether a consumer has credit and has passed its last delivery on to its client. A delivery that may
 // be waiting for an earlier one of its group need not have been passed on.
@@ -175,7 +175,7 @@ func (l *loader) settled() bool {
 // the memory budget fills.
 func (l *loader) loadSize() int {
 	size := int64(min(l.q.pager.fullWindow(), maxAhead) / 4)
-	if b := l.q.broker.Budget; b != nil {
+	if b := l.q.resources.budget; b != nil {
 		size = min(size, max(b.Limit()/5*4-b.Used(), 0)/32)
 	}
 	return int(size)
@@ -198,18 +198,18 @@ func (l *loader) begin(placeholder *Delivery, lent bool) *load {
 		}
 	}
 	ld.reserved.lent = lent
-	ld.reserved.take(l.q.broker)
+	ld.reserved.take(l.q.resources)
 	return ld
 }
 
 // take takes the memory of a charge, even beyond the budget; refund undoes it. It also extends the budget's
 // overdraft, so that clients keep the room they need to consume a backlog that exceeds the budget.
-func (c charge) take(b *Memory) {
+func (c charge) take(res *resources) {
 	if c.lent {
-		b.lent.Add(int64(c.cost))
+		res.lent.Add(int64(c.cost))
 	} else {
-		b.Budget.Charge(budget.Messages, c.cost)
-		b.Budget.ExtendOverdraft(c.cost)
+		res.budget.Charge(budget.Messages, c.cost)
+		res.budget.ExtendOverdraft(c.cost)
 	}
 }
 
@@ -258,8 +258,8 @@ func decodeMessage(item journal.Item) (*Message, error) {
 // not afterwards, so that the caller finds those messages in memory.
 func (l *loader) finish(ld *load) error {
 	q := l.q
-	b := l.q.broker
-	ld.reserved.refund(b)
+	res := l.q.resources
+	ld.reserved.refund(res)
 	if ld.err != nil {
 		return ld.err
 	}
@@ -268,8 +268,8 @@ func (l *loader) finish(ld *load) error {
 	for placeholder != nil && placeholder.page != nil && placeholder.page.count > 0 {
 		m := ld.messages[placeholder.page.head().content.ID]
 		if m == nil && placeholder.number == ld.number {
-			b.journal.Fail(fmt.Errorf("%w: a message of %s is missing", journal.ErrDamaged, q.label))
-			return inDoubt(b.journal.Err())
+			res.journal.Fail(fmt.Errorf("%w: a message of %s is missing", journal.ErrDamaged, q.label))
+			return inDoubt(res.journal.Err())
 		}
 		if m == nil {
 			break
@@ -291,7 +291,7 @@ func (l *loader) fromDescriptor(desc *descriptor, m *Message, lent bool) *Delive
 	m = asDelivered(m, desc.retained)
 	paid := charge{limits: desc.limits, usage: desc.usage, size: desc.size, lent: lent}
 	paid.cost = deliveryCost(desc.matched) + storedOverhead + m.cost()
-	paid.take(q.broker)
+	paid.take(q.resources)
 	q.capacity.addMemory(desc.size)
 	desc.usage.Release(desc.quotaSize - m.quotaSize()) // in case decoding has changed the message's size
 	return &Delivery{
@@ -313,7 +313,7 @@ func asDelivered(m *Message, retained bool) *Message {
 func (l *loader) load(placeholder *Delivery, lent bool) error {
 	ld := l.begin(placeholder, lent)
 	l.q.mu.Unlock()
-	ld.messages, ld.err = l.q.broker.reader.read(ld.ids)
+	ld.messages, ld.err = l.q.resources.reader.read(ld.ids)
 	l.q.mu.Lock()
 	return l.finish(ld)
 }

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
-	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -21,65 +19,67 @@ type Memory struct {
 	Budget *budget.Budget // limits the broker's total memory; nil means no overall limit
 	Drops  *drops.Counter // counts every dropped message; may be nil
 
-	journal *journal.Journal // nil unless the broker is durable
-	reader  pageReader
-	disk    diskSpace
-	window  int // overrides pager.fullWindow, for tests
-
-	lent                                          atomic.Int64 // bytes loaded outside the budget; see maxLent
-	dropped, received, acknowledged, deadLettered atomic.Uint64
-
+	setUp      sync.Once // initializes shared and contents, because Memory has no constructor
+	shared     resources // use Memory.resources
+	contents   tables    // use Memory.tables
+	disk       diskSpace
 	multiQueue sync.Mutex // held while several queues are locked, which rules out deadlock between them
-	retained   retainedIndex
-	notice     atomic.Pointer[func(*Message) *Message] // see SetNotice
-
-	admitter     journal.Admission // see admission
-	admitterOnce sync.Once
-
-	mu        sync.RWMutex // guards the tables below; taken before any queue's lock
-	addresses addressTable
-	queues    queueTable
-	index     bindingIndex
 }
+
+// tables returns the broker's tables. The first call reads the exported fields.
+func (b *Memory) tables() *tables {
+	b.setUp.Do(func() {
+		b.shared.syntax = cmp.Or(b.Syntax, address.DefaultSyntax)
+		b.shared.budget = b.Budget
+		b.shared.drops = b.Drops
+		b.shared.admission.Budget = b.Budget
+		b.contents.resources = &b.shared
+	})
+	return &b.contents
+}
+
+func (b *Memory) resources() *resources { return b.tables().resources }
 
 // Dropped returns the number of messages that found no room in a subscription, or that failed and reached no
 // dead-letter queue. The Drops field counts these and all other kinds of drop.
-func (b *Memory) Dropped() uint64 { return b.dropped.Load() }
+func (b *Memory) Dropped() uint64 { return b.resources().dropped.Load() }
 
 // Version implements Broker.
-func (b *Memory) Version() uint64 { return b.addresses.version() }
-
-func (b *Memory) syntax() address.Syntax { return cmp.Or(b.Syntax, address.DefaultSyntax) }
+func (b *Memory) Version() uint64 { return b.tables().addresses.version() }
 
 // Create implements Broker.
 func (b *Memory) Create(a Address) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.addresses.create(b, a, a.Lasting)
+	ts := b.tables()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.createAddress(a, a.Lasting)
 }
 
 // Has implements Broker.
 func (b *Memory) Has(d address.Destination) bool {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	addr := b.addresses.find(d)
+	ts := b.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	addr := ts.addresses.find(d)
 	return addr != nil && (d.Queue == "" || addr.queues[d.Queue] != nil)
 }
 
 // Delete implements Broker.
 func (b *Memory) Delete(d address.Destination) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if addr := b.addresses.find(d); addr != nil {
-		b.addresses.delete(b, addr)
+	ts := b.tables()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if addr := ts.addresses.find(d); addr != nil {
+		ts.deleteAddress(addr)
 	}
 }
 
 // Subscription implements Broker.
 func (b *Memory) Subscription(id ID, s Settings) (Queue, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	q, err := b.queues.open(b, id, s, false)
+	ts := b.tables()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	q, err := ts.openSubscription(id, s, false)
 	if err != nil {
 		return nil, err
 	}
@@ -89,18 +89,19 @@ func (b *Memory) Subscription(id ID, s Settings) (Queue, error) {
 // Sweep drops expired messages, pages out messages for which the memory budget has no room, and deletes empty
 // auto-created addresses that were not used since the last sweep. Call it periodically.
 func (b *Memory) Sweep() {
+	ts := b.tables()
 	now := time.Now()
-	for _, q := range b.queues.snapshot(b) {
+	for _, q := range ts.allQueues() {
 		q.mu.Lock()
 		q.expiry.sweep(now)
 		q.pager.trim()
 		q.delayed.trim()
 		q.mu.Unlock()
 	}
-	b.admission().Quotas.Sweep()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.addresses.sweep(b, now)
+	ts.admission.Quotas.Sweep()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.sweepAddresses(now)
 }
 
 // Queue implements Broker.
@@ -108,7 +109,7 @@ func (b *Memory) Queue(d address.Destination) (Queue, error) {
 	if d.Host != "" {
 		return nil, fmt.Errorf("%w: no route to %s", ErrAway, d.Host)
 	}
-	q, err := b.addresses.openQueue(b, Address{Destination: d})
+	q, err := b.tables().openQueue(Address{Destination: d})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +120,7 @@ func (b *Memory) Queue(d address.Destination) (Queue, error) {
 // topic count against the storage quota of a.User, or of their senders if a.Lasting is set.
 func CreateQueue(b Broker, a Address) (err error) {
 	if m := memoryOf(b); m != nil {
-		_, err = m.addresses.openQueue(m, a)
+		_, err = m.tables().openQueue(a)
 	} else {
 		_, err = b.Queue(a.Destination)
 	}

@@ -45,12 +45,12 @@ var placeholderMessages = func() (all [MaxPriority + 1]Message) {
 
 // fullWindow returns how many bytes of waiting messages the queue keeps in memory while the budget has room.
 func (pg *pager) fullWindow() int {
-	return cmp.Or(pg.q.broker.window, int(min(cmp.Or(pg.q.broker.Budget.Limit()/64, maxWindow), maxWindow)))
+	return cmp.Or(pg.q.resources.window, int(min(cmp.Or(pg.q.resources.budget.Limit()/64, maxWindow), maxWindow)))
 }
 
 func (pg *pager) window() int {
 	switch {
-	case !pg.q.broker.Budget.Above(shrinkThreshold):
+	case !pg.q.resources.budget.Above(shrinkThreshold):
 		return pg.fullWindow()
 	case len(pg.q.consumers.active())+pg.q.browsers.count() > 0:
 		return pg.fullWindow() / 16
@@ -67,7 +67,7 @@ func (pg *pager) pageable(d *Delivery) bool {
 // bypassesMemory reports whether new messages should go to disk even if a consumer has credit.
 func (pg *pager) bypassesMemory() bool {
 	q := pg.q
-	return q.entry != nil && q.held() > 0 && q.broker.Budget.Above(loadThreshold) && q.capacity.memory() > pg.fullWindow()
+	return q.entry != nil && q.held() > 0 && q.resources.budget.Above(loadThreshold) && q.capacity.memory() > pg.fullWindow()
 }
 
 // spill pages out a new message if it is still waiting and lies beyond the window.
@@ -106,11 +106,11 @@ func (pg *pager) toDescriptor(d *Delivery) descriptor {
 	c := d.charge
 	d.charge = (charge{})
 	if c.share != nil {
-		pg.q.broker.journal.Retain(desc.content)
-		c.share.release(pg.q.broker)
+		pg.q.resources.journal.Retain(desc.content)
+		c.share.release(pg.q.resources)
 	}
 	pg.q.capacity.addMemory(-c.size)
-	c.refund(pg.q.broker)
+	c.refund(pg.q.resources)
 	return desc
 }
 
@@ -180,7 +180,7 @@ func (pg *pager) recharge(p *page) {
 	if more := p.size() - p.cost; more != 0 {
 		p.cost += more
 		pg.q.capacity.addMemory(more)
-		pg.q.broker.Budget.Charge(budget.Messages, more)
+		pg.q.resources.budget.Charge(budget.Messages, more)
 	}
 }
 

@@ -98,7 +98,7 @@ func TestCompactionMovesABacklogRarelyAndUnnoticed(t *testing.T) {
 	}
 	done.Store(true)
 	browsing.Wait()
-	s := f.journal.Stats()
+	s := f.resources().journal.Stats()
 	if written := log.Written(); s.Compactions == 0 || written > 5*(backlog+traffic)*size/2 {
 		t.Errorf("%d bytes were written: %+v", written, s)
 	}
@@ -110,7 +110,7 @@ func TestCompactionMovesABacklogRarelyAndUnnoticed(t *testing.T) {
 func TestConcurrentUseOfAPagedQueue(t *testing.T) {
 	const count, workers = 1500, 4
 	f := smallFixture(t, &journaltest.Log{})
-	f.window = 2000
+	f.resources().window = 2000
 	q := f.queue("q")
 	f.sendRange(queueAt("q"), 0, count/2, 100)
 	var finished [count]atomic.Int32
@@ -169,7 +169,7 @@ func TestQuotaRefusesUntilSomeIsConsumed(t *testing.T) {
 			sent++
 		}
 		f.fails(f.post(numbered(queueAt("q"), sent, size)), ErrDiskFull)
-		if s := f.journal.Stats(); s.LogBytes > quota || s.LogBytes < quota-2*size {
+		if s := f.resources().journal.Stats(); s.LogBytes > quota || s.LogBytes < quota-2*size {
 			t.Fatalf("%d sent: %+v", sent, s)
 		}
 		f.drain(f.queue("q"), 0, 50)
@@ -184,7 +184,7 @@ func TestLargeBacklogIsDeletedInSteps(t *testing.T) {
 		const count = removalBatch + 100
 		log := &journaltest.Log{}
 		f := restoreFixture(t, log, Settings{})
-		f.window = 1
+		f.resources().window = 1
 		q := f.subscribe("s", "t")
 		employ(t, q, 1) // it takes the first of a group, and the second waits for it alone
 		f.sendRange(topicAt("t"), 0, 2, 1, func(m *Message) { m.Group = "g" })
@@ -198,12 +198,12 @@ func TestLargeBacklogIsDeletedInSteps(t *testing.T) {
 		before := log.Len()
 		q.Delete()
 		synctest.Wait()
-		if f.Drops.Counts()[drops.Deleted] != count || f.journal.Stats().LiveBytes > 100 {
-			t.Errorf("drops %v, %+v", f.Drops.Counts(), f.journal.Stats())
+		if f.Drops.Counts()[drops.Deleted] != count || f.resources().journal.Stats().LiveBytes > 100 {
+			t.Errorf("drops %v, %+v", f.Drops.Counts(), f.resources().journal.Stats())
 		}
 		f = restoreFixture(t, log.CrashAt(before+1), Settings{})
-		if f.Stats().Waiting != 0 || f.journal.Stats().LiveBytes > 100 {
-			t.Errorf("a crash on the way leaves %+v, %+v", f.Stats(), f.journal.Stats())
+		if f.Stats().Waiting != 0 || f.resources().journal.Stats().LiveBytes > 100 {
+			t.Errorf("a crash on the way leaves %+v, %+v", f.Stats(), f.resources().journal.Stats())
 		}
 	})
 }

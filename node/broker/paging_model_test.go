@@ -65,7 +65,7 @@ func (w *twin) start(t *testing.T) {
 		}
 		return settings
 	})
-	if w.Memory.window = w.window; w.log != nil {
+	if w.resources().window = w.window; w.log != nil {
 		w.log = w.log.Crash()
 		w.must(w.Restore(w.log.Open(t)))
 	}
@@ -100,7 +100,7 @@ func (w *twin) source() Queue {
 		return w.queue(oneOf(w.random, "plain", oneOf(w.random, twinQueues...)))
 	}
 	name := oneOf(w.random, "t.a", "t.*")
-	q, err := w.Subscription(ID{Name: name}, w.addresses.settings(name))
+	q, err := w.Subscription(ID{Name: name}, w.tables().addresses.settings(name))
 	w.must(err)
 	w.must(q.Collect(Binding{Filter: name, Pattern: name == "t.*", QoS: 1}))
 	return q
@@ -249,7 +249,7 @@ func runTwin(t *testing.T, seed uint64, log *journaltest.Log, window, restarts i
 				}
 			}
 			if w.must(Sync(w)); log != nil {
-				w.journal.Close()
+				w.resources().journal.Close()
 				w.Unload()
 			}
 		}

@@ -97,7 +97,7 @@ func TestBacklogOfManyBudgetsSurvivesCrashesInOrder(t *testing.T) {
 	f.drain(f.subscribe("a"), count/4, count)
 	f = smallFixture(t, log.Crash())
 	f.drain(f.subscribe("b"), 0, count)
-	if s := f.journal.Stats(); s.LiveBytes > 500 || f.Budget.UsedBy(budget.Messages) != 0 || f.Dropped() != 0 {
+	if s := f.resources().journal.Stats(); s.LiveBytes > 500 || f.Budget.UsedBy(budget.Messages) != 0 || f.Dropped() != 0 {
 		t.Errorf("%+v, %d bytes of memory, drops %v", s, f.Budget.UsedBy(budget.Messages), f.Drops.Counts())
 	}
 }
@@ -115,7 +115,7 @@ func TestPagedMessageCostsAFewBytes(t *testing.T) {
 	log := &journaltest.Log{Slack: 4 << 20}
 	open := func() fixture {
 		f := newFixture(t, Settings{})
-		f.window = 1
+		f.resources().window = 1
 		f.must(f.Restore(log.Open(t)))
 		return f
 	}
@@ -123,7 +123,7 @@ func TestPagedMessageCostsAFewBytes(t *testing.T) {
 	f.subscribe("s", "t")
 	f.sendRange(topicAt("t"), 0, count, 10)
 	charged, before := int(f.Budget.UsedBy(budget.Messages)), liveHeap()
-	f.journal.Close()
+	f.resources().journal.Close()
 	f.Unload()
 	if freed := before - liveHeap(); charged > 16*count || freed > 16*count {
 		t.Errorf("a message is charged %d bytes, and takes %d", charged/count, freed/count)
@@ -172,7 +172,7 @@ func TestEveryKindOfBacklogLeavesMemory(t *testing.T) {
 			f.isNumber(<-other, count)
 		},
 		"with a selective consumer that stands by": func(f fixture) {
-			f.window = 1
+			f.resources().window = 1
 			solo := queueAt("solo?exclusive=true")
 			f.sendRange(solo, 0, 9, size)
 			first := employ(f.t, f.queue("solo"), 0)
@@ -252,8 +252,8 @@ func TestBacklogIsConsumedUnderAnyBudget(t *testing.T) {
 			if limit == smallBudget {
 				f.put("the batch does not stop publishers")
 			}
-			if f.must(CommitWait(f, batch)); f.lent.Load() != 0 {
-				t.Errorf("%d bytes are still lent", f.lent.Load())
+			if f.must(CommitWait(f, batch)); f.resources().lent.Load() != 0 {
+				t.Errorf("%d bytes are still lent", f.resources().lent.Load())
 			}
 		})
 	}
@@ -265,8 +265,8 @@ func TestConsumerThatDoesNotReadLeavesTheBacklogOnDisk(t *testing.T) {
 		got, _ := f.take(f.queue("q"), 5000, ConsumerOptions{})
 		f.sendRange(queueAt("q"), 0, 5000, 1000)
 		time.Sleep(time.Minute)
-		if f.withinBudget(); f.lent.Load() != 0 {
-			t.Errorf("%d bytes are lent", f.lent.Load())
+		if f.withinBudget(); f.resources().lent.Load() != 0 {
+			t.Errorf("%d bytes are lent", f.resources().lent.Load())
 		}
 		for n := range 5000 {
 			f.isNumber(<-got, n).Accept()

@@ -69,7 +69,7 @@ func (p *placement) request() journal.Request {
 		Held: q.capacity.memory(),
 	}
 	if len(q.consumers.active()) == 0 { // rank by the payer's total: a user with many small queues is refused first
-		r.Held = max(q.capacity.memory()+budget.Idle, q.broker.admission().Quotas.Used(r.Payer, r.Usage))
+		r.Held = max(q.capacity.memory()+budget.Idle, q.resources.admission.Quotas.Used(r.Payer, r.Usage))
 	}
 	if r.Payer.User != "" && (m.failure == nil || r.Payer.Receiver) { // a dead letter's sender was checked on sending
 		r.Quota = m.quotaSize()
@@ -104,7 +104,7 @@ func refundOf(d *Delivery, payer journal.Payer) int {
 func (p *placement) admit(r journal.Request) error {
 	q := p.queue
 	m := p.message
-	ticket, err := q.broker.admission().Admit(r)
+	ticket, err := q.resources.admission.Admit(r)
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 		return errOffline
 	}
 	p := t.placement(m, topic, body)
-	if !t.guaranteed && isEvent(m, q.broker.syntax()) {
+	if !t.guaranteed && isEvent(m, q.resources.syntax) {
 		return q.eventGaps().offer(&p)
 	}
 	policy := q.capacity.policy(topic)

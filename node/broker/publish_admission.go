@@ -5,6 +5,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // A publish must not be confirmed if a subscription that may not lose the message (a guaranteed target) is full. All
@@ -57,7 +58,7 @@ func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 			for _, m := range messages[1:] {
 				r.Quota += m.quotaSize()
 			}
-			_, err = q.broker.admission().Admit(journal.Request{Payer: r.Payer, Quota: r.Quota, Usage: r.Usage})
+			_, err = q.resources.admission.Admit(journal.Request{Payer: r.Payer, Quota: r.Quota, Usage: r.Usage})
 		}
 	}
 	if err != nil {
@@ -70,6 +71,8 @@ func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 // covers all subscriptions.
 type publishRequest struct {
 	journal.Request
+	syntax   address.Syntax
+	retained *retainedIndex
 	// transactional includes the memory of subscriptions that may lose the message, as a transaction requires.
 	transactional bool
 }
@@ -77,11 +80,11 @@ type publishRequest struct {
 // addPublish adds the needs of one message to the request. The match must be marked, and the broker's lock must be
 // held. addPublish calls guaranteed for each guaranteed target, with the lock of that target's queue held.
 func (needs *publishRequest) addPublish(
-	b *Memory, addr *addressState, match *topicMatch, m *Message, guaranteed func(*target) error,
+	addr *addressState, match *topicMatch, m *Message, guaranteed func(*target) error,
 ) (err error) {
 	needs.Kind = budget.Messages
 	needs.Payer = journal.Payer{User: m.User}
-	event := isEvent(m, b.syntax())
+	event := isEvent(m, needs.syntax)
 	stored := m.Retain && len(m.Body) > 0 && addr.entry != nil
 	for i := range match.targets {
 		t := &match.targets[i]
@@ -110,7 +113,7 @@ func (needs *publishRequest) addPublish(
 		needs.Memory += m.cost()
 	}
 	if m.Retain {
-		needs.addRetained(b, addr, m)
+		needs.addRetained(addr, m)
 	}
 	return nil
 }
@@ -130,8 +133,8 @@ func (needs *publishRequest) addCopy(t *target, topic *Settings, m *Message) {
 
 // addRetained adds the needs of replacing or clearing a topic's retained message. Neither a quota nor a full disk
 // prevents clearing.
-func (needs *publishRequest) addRetained(b *Memory, addr *addressState, m *Message) {
-	switch old := b.retained.of(addr); {
+func (needs *publishRequest) addRetained(addr *addressState, m *Message) {
+	switch old := needs.retained.of(addr); {
 	case len(m.Body) > 0:
 		needs.Quota += m.quotaSize()
 		if old != nil && old.User == m.User {
@@ -142,20 +145,20 @@ func (needs *publishRequest) addRetained(b *Memory, addr *addressState, m *Messa
 		needs.Reserve = true
 	}
 	if needs.transactional {
-		needs.Memory += indexCost(addr.Name, b.syntax())
+		needs.Memory += indexCost(addr.Name, needs.syntax)
 		needs.Held = max(needs.Held, budget.Idle)
 	}
 }
 
 // admitPublish marks the guaranteed targets and decides whether to accept m. It returns the memory that it reserved,
 // which the caller must release after the guaranteed targets have taken the message.
-func admitPublish(b *Memory, addr *addressState, match *topicMatch, m *Message, how sendKind) (memory int, err error) {
+func (ts *tables) admitPublish(addr *addressState, match *topicMatch, m *Message, how sendKind) (memory int, err error) {
 	match.markGuaranteed(m)
 	if how == committedSend {
 		return 0, nil
 	}
-	var needs publishRequest
-	if err := needs.addPublish(b, addr, match, m, func(t *target) error { return t.check(match.settings, m) }); err != nil {
+	needs := publishRequest{syntax: ts.syntax, retained: &ts.retained}
+	if err := needs.addPublish(addr, match, m, func(t *target) error { return t.check(match.settings, m) }); err != nil {
 		return 0, err
 	}
 	if m.failure != nil {
@@ -164,7 +167,7 @@ func admitPublish(b *Memory, addr *addressState, match *topicMatch, m *Message, 
 	if how == movedLetter {
 		needs.Memory = 0
 	}
-	if _, err := b.admission().Admit(needs.Request); err != nil {
+	if _, err := ts.admission.Admit(needs.Request); err != nil {
 		return 0, err
 	}
 	return needs.Memory, nil

@@ -131,7 +131,7 @@ func TestFailedMessageWaitsForRoomAmongTheDeadLetters(t *testing.T) {
 			f.got(w, "")
 			f.holds(f.queue("q"), "1 2 3 4")
 			f.holds(f.queue("dead"), "0")
-			if f.journal != nil {
+			if f.resources().journal != nil {
 				crashed := restoreFixture(t, log.Crash(), Settings{})
 				crashed.holds(crashed.queue("q"), "1 2 3 4")
 			}

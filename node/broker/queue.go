@@ -14,7 +14,8 @@ import (
 // queue implements Queue by coordinating its parts. The queue's lock, mu, guards all parts except bindings, which the
 // broker's lock guards. mu is held while receivers are called, so each consumer gets its deliveries in order.
 type queue struct {
-	broker      *Memory
+	tables      *tables             // for the operations that change addresses, queues or bindings
+	resources   *resources          // all that most parts need of the broker
 	id          ID                  // zero unless the queue is a named subscription
 	destination address.Destination // the queue's address; zero for a subscription
 	serial      uint64
@@ -44,10 +45,10 @@ type queue struct {
 	gaps       *gaps
 }
 
-func newQueue(b *Memory, serial uint64, of address.Destination, id ID, transient bool) *queue {
-	q := &queue{broker: b, serial: serial, destination: of, id: id, label: labelOf(of, id), options: readOptions(of)}
+func newQueue(ts *tables, serial uint64, of address.Destination, id ID, transient bool) *queue {
+	q := &queue{tables: ts, resources: ts.resources, serial: serial, destination: of, id: id, label: labelOf(of, id), options: readOptions(of)}
 	q.transient = transient
-	q.bindings = newQueueBindings(q)
+	q.bindings = newQueueBindings(q, &ts.queues, &ts.index)
 	q.capacity = newCapacity(q)
 	q.billing = newBilling(q)
 	q.backlog = newBacklog(q)
@@ -106,8 +107,8 @@ func readOptions(d address.Destination) (o options) {
 // Settle implements Giver.
 func (q *queue) Settle(d *Delivery, how Outcome) {
 	if how != Accepted { // a move to the dead-letter queue must be stored atomically
-		q.broker.journal.Hold()
-		defer q.broker.journal.Release()
+		q.resources.journal.Hold()
+		defer q.resources.journal.Release()
 	}
 	q.mu.Lock()
 	letter := q.unacked.settle(d, how)
@@ -125,12 +126,12 @@ func (q *queue) Bind(b Binding) { _ = q.bind(b, true) } // fails only on a delet
 
 // Collect implements Queue. If the first binding of an idle named subscription is refused, the subscription is deleted.
 func (q *queue) Collect(b Binding) error {
-	q.broker.mu.Lock()
+	q.tables.mu.Lock()
 	err := q.bindings.replace(b, false)
 	if err != nil && q.bindings.count() == 0 && q.id != (ID{}) && q.endIfIdle() {
-		q.broker.queues.forget(q)
+		q.tables.forgetQueue(q)
 	}
-	q.broker.mu.Unlock()
+	q.tables.mu.Unlock()
 	if err != nil {
 		q.deleteIfOrphaned()
 	}
@@ -150,8 +151,8 @@ func (q *queue) clear() error {
 
 // Unbind implements Queue.
 func (q *queue) Unbind(filter string) bool {
-	q.broker.mu.Lock()
-	defer q.broker.mu.Unlock()
+	q.tables.mu.Lock()
+	defer q.tables.mu.Unlock()
 	binding := q.bindings.find(filter)
 	if binding != nil {
 		q.bindings.remove(binding)
@@ -161,9 +162,9 @@ func (q *queue) Unbind(filter string) bool {
 
 // Delete implements Queue.
 func (q *queue) Delete() {
-	q.broker.mu.Lock()
-	q.broker.queues.forget(q)
-	q.broker.mu.Unlock()
+	q.tables.mu.Lock()
+	q.tables.forgetQueue(q)
+	q.tables.mu.Unlock()
 	q.end()
 }
 

@@ -110,7 +110,7 @@ func recordDescriptor(q *queue, desc *descriptor, notBefore time.Time) {
 	for _, b := range desc.matched {
 		e = appendFilter(e, b)
 	}
-	desc.entry = q.broker.admission().Accepted().SetPaged(desc.entry, journal.Delivery, e)
+	desc.entry = q.resources.admission.Accepted().SetPaged(desc.entry, journal.Delivery, e)
 }
 
 // erase deletes the delivery's entry. If referenced is set, it also releases the reference to the message's entry.

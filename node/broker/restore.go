@@ -16,7 +16,8 @@ import (
 // A restorer rebuilds a broker from journal entries. It ignores the limits, which may have been lowered, because
 // confirmed messages must not be lost. It changes the stored data only after it has read all of it.
 type restorer struct {
-	broker  *Memory
+	tables  *tables
+	disk    *diskSpace
 	journal *journal.Journal
 
 	addresses map[uint64]*addressState
@@ -47,16 +48,16 @@ type redeclaration struct {
 }
 
 func (r *restorer) run() error {
-	b := r.broker
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	ts := r.tables
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
 	r.queues = map[uint64]*queue{}
 	r.unbound = map[unboundKey]*activeBinding{}
 	r.addresses = map[uint64]*addressState{}
 	r.deliveries = map[*queue][]*Delivery{}
 	r.backoffs = map[*Delivery]time.Time{}
 	err := r.readAll()
-	b.journal = r.journal
+	ts.journal = r.journal
 	if err != nil { // set only after readAll, so that rebuilding writes nothing to the journal
 		return err
 	}
@@ -71,13 +72,13 @@ func (r *restorer) run() error {
 	for _, e := range r.obsolete {
 		r.journal.Delete(e)
 	}
-	r.journal.EndRecovery(func(bytes int) { b.Budget.Charge(budget.Messages, bytes) })
-	b.disk.attach(r.journal)
+	r.journal.EndRecovery(func(bytes int) { ts.budget.Charge(budget.Messages, bytes) })
+	r.disk.attach(r.journal)
 	r.recordConfigured()
 	for _, q := range r.queues {
 		r.fill(q, r.deliveries[q])
 	}
-	b.Budget.AllowOverdraft()
+	ts.budget.AllowOverdraft()
 	return nil
 }
 
@@ -108,30 +109,30 @@ func entryError(fields *journal.Decoder, id uint64, kind journal.Kind) error {
 
 // checkSyntax refuses a syntax in which the stored names and patterns would mean something else.
 func (r *restorer) checkSyntax() error {
-	s := r.broker.syntax()
+	s := r.tables.syntax
 	current := []byte{s.Separator, s.One, s.Any}
 	var stored *journal.Entry
 	for _, stored = range r.journal.Recovered(journal.Syntax) {
-		if !bytes.Equal(stored.Data(), current) && r.messages+r.broker.queues.subscriptionCount() > 0 {
+		if !bytes.Equal(stored.Data(), current) && r.messages+r.tables.queues.subscriptionCount() > 0 {
 			return fmt.Errorf("the stored names use the separator and wildcards %q, but the configuration has %q; "+
 				"change them only when no messages or subscriptions are stored", stored.Data(), current)
 		}
 	}
-	r.broker.admission().Accepted().Set(stored, journal.Syntax, current)
+	r.tables.admission.Accepted().Set(stored, journal.Syntax, current)
 	return nil
 }
 
 // recordConfigured stores the addresses, queues and bindings that existed before Restore and are missing from the
 // journal, and rewrites the redeclared ones.
 func (r *restorer) recordConfigured() {
-	ticket := r.broker.admission().Accepted()
+	ticket := r.tables.admission.Accepted()
 	for _, changed := range r.redeclared {
 		ticket.Set(changed.entry, changed.kind, changed.data)
 	}
-	for addr := range r.broker.addresses.all() {
+	for addr := range r.tables.addresses.all() {
 		recordAddress(ticket, addr)
 	}
-	for q := range r.broker.queues.all() {
+	for q := range r.tables.queues.all() {
 		recordQueue(ticket, q)
 		for _, binding := range q.bindings.all() {
 			recordBinding(ticket, binding)
@@ -140,11 +141,11 @@ func (r *restorer) recordConfigured() {
 }
 
 func (r *restorer) readAddress(e *journal.Entry, d *journal.Decoder) bool {
-	b := r.broker
+	ts := r.tables
 	a := Address{Destination: d.Destination(), Settings: readSettings(d)}
-	a.Settings = b.addresses.configured(a.Name, a.Settings)
-	_ = b.addresses.create(b, a, true) // cannot fail with force
-	addr := b.addresses.find(a.Destination)
+	a.Settings = ts.addresses.configured(a.Name, a.Settings)
+	_ = ts.createAddress(a, true) // cannot fail with force
+	addr := ts.addresses.find(a.Destination)
 	addr.entry = e
 	r.addresses[e.ID()] = addr
 	if addr.Parameters != a.Parameters {
@@ -154,17 +155,17 @@ func (r *restorer) readAddress(e *journal.Entry, d *journal.Decoder) bool {
 }
 
 func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
-	b := r.broker
+	ts := r.tables
 	of := d.Destination()
 	id := readID(d)
 	settings := readSettings(d)
-	_, q, _ := b.addresses.lookup(of)
-	switch addr := b.addresses.find(of); {
+	_, q, _ := ts.addresses.lookup(of)
+	switch addr := ts.addresses.find(of); {
 	case of == (address.Destination{}):
-		q, _ = b.queues.open(b, id, settings, true) // cannot fail with force
+		q, _ = ts.openSubscription(id, settings, true) // cannot fail with force
 	case q == nil && addr != nil:
 		// readBinding restores the owner of the named queue.
-		q, _ = b.addresses.addNamedQueue(b, addr, Address{Destination: of, Lasting: true})
+		q, _ = ts.addNamedQueue(addr, Address{Destination: of, Lasting: true})
 	case q == nil:
 		return false
 	}
@@ -177,7 +178,7 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 }
 
 func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
-	b := r.broker
+	ts := r.tables
 	q := r.queues[d.Uint()]
 	binding := readFilter(d)
 	var selector, data string
@@ -191,7 +192,7 @@ func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
 		return false
 	}
 	if own := q.capacity.settings(); q.id != (ID{}) && !own.PerBinding {
-		q.capacity.configure(b.addresses.configured(binding.Filter, *own))
+		q.capacity.configure(ts.addresses.configured(binding.Filter, *own))
 	}
 	_ = q.bindings.add(binding, true) // cannot fail with force
 	active := q.bindings.find(binding.Filter)
@@ -229,7 +230,7 @@ func (r *restorer) resolve(all []referrer) (err error) {
 		if err != nil {
 			body.content = journal.Ref{} // otherwise the release could delete the stored message
 		}
-		body.release(r.broker)
+		body.release(r.tables.resources)
 	})
 	if err = cmp.Or(stopped, err); err == nil && len(all) > 0 {
 		return fmt.Errorf("%w: message %d is missing", journal.ErrDamaged, all[0].message)
@@ -252,7 +253,7 @@ func (r *restorer) readRetained() error {
 		}
 		all = append(all, referrer{message, func(m *Message, body *sharedBody) error {
 			if fields.Require(len(m.Body) > 0) {
-				_ = r.broker.retained.set(r.broker, addr, m, body, true) // cannot fail with force
+				_ = r.tables.retained.set(r.tables.resources, addr, m, body, true) // cannot fail with force
 				addr.retained.entry = e
 			}
 			return entryError(fields, e.ID(), journal.Retained)
@@ -301,10 +302,10 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	}
 	p := placement{queue: q, message: d.Message, matched: d.Matched, limits: limits, body: body}
 	own, unpaid := p.memory()
-	r.broker.Budget.Charge(budget.Messages, own+unpaid)
+	r.tables.budget.Charge(budget.Messages, own+unpaid)
 	d.charge = p.charge(q.billing.payerOf(d.Message))
 	q.lastNumber = max(q.lastNumber, d.number, d.since)
-	if isEvent(m, r.broker.syntax()) {
+	if isEvent(m, r.tables.syntax) {
 		q.eventGaps().restore(d)
 	}
 	switch {
@@ -344,10 +345,10 @@ func (r *restorer) readMatched(q *queue, d *Delivery, fields *journal.Decoder) *
 }
 
 func (r *restorer) topicSettings(topic address.Destination) *Settings {
-	if addr := r.broker.addresses.find(topic); addr != nil {
-		return r.broker.addresses.topicSettings(addr)
+	if addr := r.tables.addresses.find(topic); addr != nil {
+		return r.tables.addresses.topicSettings(addr)
 	}
-	return r.broker.addresses.settingsByName(topic.Name)
+	return r.tables.addresses.settingsByName(topic.Name)
 }
 
 // fill adds the deliveries that readDelivery deferred to their queue, and then releases the delayed messages that are

@@ -21,9 +21,9 @@ type retainedMessage struct {
 	node  *trieNode[retainedMessage] // nil for a temporary topic, which no filter finds
 }
 
-func (r *retainedMessage) release(b *Memory) {
+func (r *retainedMessage) release(res *resources) {
 	if r.Message != nil {
-		r.share.release(b)
+		r.share.release(res)
 		r.usage.Release(r.quotaSize())
 	}
 }
@@ -88,23 +88,24 @@ func (ix *retainedIndex) match(filter string, pattern bool, s address.Syntax) (f
 
 // Retained implements Broker.
 func (b *Memory) Retained(filter string, pattern bool) []*Message {
-	return b.retained.match(filter, pattern, b.syntax())
+	ts := b.tables()
+	return ts.retained.match(filter, pattern, ts.syntax)
 }
 
 // set makes m the topic's retained message, and charges body to the memory budget. A message with an empty body clears
 // the retained message.
-func (ix *retainedIndex) set(b *Memory, addr *addressState, m *Message, body *sharedBody, force bool) error {
+func (ix *retainedIndex) set(res *resources, addr *addressState, m *Message, body *sharedBody, force bool) error {
 	if len(m.Body) == 0 {
-		ix.remove(b, addr)
+		ix.remove(res, addr)
 		return nil
 	}
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	cost := m.cost() + indexCost(addr.Name, b.syntax())
+	cost := m.cost() + indexCost(addr.Name, res.syntax)
 	r := addr.retained
 	// A retained message that no subscription still holds can always be replaced by one that is no larger.
 	force = force || r != nil && r.share.cost >= cost && r.share.holders.Load() == 1
-	admission := b.admission()
+	admission := &res.admission
 	payer := journal.Payer{User: m.User}
 	ticket, err := admission.Admit(journal.Request{ // the publishRequest has checked the quota and the disk
 		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)), BeyondBudget: force,
@@ -117,25 +118,25 @@ func (ix *retainedIndex) set(b *Memory, addr *addressState, m *Message, body *sh
 	if r == nil {
 		r = &retainedMessage{}
 		if !addr.Temporary {
-			r.node = ix.names.insert(b.syntax().Split(addr.Name))
+			r.node = ix.names.insert(res.syntax.Split(addr.Name))
 			r.node.value = r
 		}
 		addr.retained = r
 		ix.count++
 	}
-	r.release(b)
+	r.release(res)
 	r.Message = m
 	r.share = body.hold()
 	r.usage = admission.Quotas.Charge(payer, m.quotaSize(), r.usage)
-	if b.journal != nil {
-		b.journal.Delete(r.entry)
+	if res.journal != nil {
+		res.journal.Delete(r.entry)
 		recordRetained(ticket, addr)
 	}
 	return nil
 }
 
 // remove removes a topic's retained message, and reports whether it had one.
-func (ix *retainedIndex) remove(b *Memory, addr *addressState) bool {
+func (ix *retainedIndex) remove(res *resources, addr *addressState) bool {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	r := addr.retained
@@ -145,37 +146,37 @@ func (ix *retainedIndex) remove(b *Memory, addr *addressState) bool {
 	if r.node != nil {
 		ix.names.remove(r.node)
 	}
-	b.journal.Delete(r.entry)
-	r.release(b)
+	res.journal.Delete(r.entry)
+	r.release(res)
 	addr.retained = nil
 	ix.count--
 	return true
 }
 
 // unexpired returns a topic's retained message, if any, and drops an expired one. It needs the broker's write lock.
-func (ix *retainedIndex) unexpired(b *Memory, addr *addressState, now time.Time) *retainedMessage {
+func (ix *retainedIndex) unexpired(res *resources, addr *addressState, now time.Time) *retainedMessage {
 	if addr == nil {
 		return nil
 	}
 	if addr.retained != nil && addr.retained.expired(now) {
-		ix.remove(b, addr)
-		b.Drops.Add(drops.Expired, addr.Name, 1)
+		ix.remove(res, addr)
+		res.drops.Add(drops.Expired, addr.Name, 1)
 	}
 	return addr.retained
 }
 
 // Add implements Queue.
 func (q *queue) Add(m *Message, binding Binding) {
-	b := q.broker
+	ts := q.tables
 	// The write lock holds publishers back, so a newer message cannot overtake the retained one.
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.journal.Hold()
-	defer b.journal.Release()
-	addr := b.addresses.find(m.To)
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.journal.Hold()
+	defer ts.journal.Release()
+	addr := ts.addresses.find(m.To)
 	var body *sharedBody
 	if m.Stored {
-		r := b.retained.unexpired(b, addr, time.Now())
+		r := ts.retained.unexpired(ts.resources, addr, time.Now())
 		if r == nil {
 			return
 		}
@@ -184,11 +185,11 @@ func (q *queue) Add(m *Message, binding Binding) {
 		m = &stored
 		body = r.share
 	}
-	if !binding.permits(&m.To, b) || !binding.Selector.Matches(m) {
+	if !binding.permits(&m.To, ts.syntax) || !binding.Selector.Matches(m) {
 		return
 	}
 	t := target{activeBinding: q.bindings.find(binding.Filter), matched: []*Binding{&binding}}
-	settings := b.addresses.topicSettings(addr)
+	settings := ts.addresses.topicSettings(addr)
 	if t.activeBinding == nil {
 		t.activeBinding = newActiveBinding(q, binding)
 		settings = nil

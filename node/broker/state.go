@@ -19,9 +19,10 @@ type State struct {
 
 // States implements Broker.
 func (b *Memory) States() []State {
-	b.mu.RLock()
-	all := make([]State, 0, b.addresses.count()+b.queues.subscriptionCount())
-	for addr := range b.addresses.all() {
+	ts := b.tables()
+	ts.mu.RLock()
+	all := make([]State, 0, ts.addresses.count()+ts.queues.subscriptionCount())
+	for addr := range ts.addresses.all() {
 		if addr.Temporary {
 			continue // the name of a temporary address is a secret
 		}
@@ -29,7 +30,7 @@ func (b *Memory) States() []State {
 		if addr.queue != nil {
 			addr.queue.report(&s)
 		} else {
-			match := matchTopic(b, addr, nil)
+			match := ts.matchTopic(addr, nil)
 			s.Consumers = len(match.targets)
 			match.free()
 		}
@@ -41,7 +42,7 @@ func (b *Memory) States() []State {
 			all = append(all, s)
 		}
 	}
-	for id, q := range b.queues.subscriptions() {
+	for id, q := range ts.queues.subscriptions() {
 		for filter, binding := range q.bindings.all() {
 			if binding.scope().Temporary {
 				continue
@@ -51,7 +52,7 @@ func (b *Memory) States() []State {
 			all = append(all, s)
 		}
 	}
-	b.mu.RUnlock()
+	ts.mu.RUnlock()
 	slices.SortFunc(all, func(a, b State) int {
 		return cmp.Or(cmp.Compare(a.At.Name, b.At.Name), cmp.Compare(a.At.Routing, b.At.Routing),
 			cmp.Compare(a.At.Queue, b.At.Queue), cmp.Compare(a.Subscription, b.Subscription))
@@ -70,9 +71,10 @@ func (q *queue) report(s *State) {
 
 // Configure implements Broker.
 func (b *Memory) Configure(settings func(name string) Settings) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.addresses.configure(settings)
+	ts := b.tables()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.addresses.configure(settings)
 }
 
 // Stats are a broker's totals, for monitoring.
@@ -84,19 +86,20 @@ type Stats struct {
 
 // Stats returns the current totals. It visits every queue.
 func (b *Memory) Stats() Stats {
-	s := Stats{Received: b.received.Load(), Acknowledged: b.acknowledged.Load(), DeadLettered: b.deadLettered.Load()}
-	for _, q := range b.queues.snapshot(b) {
+	ts := b.tables()
+	s := Stats{Received: ts.received.Load(), Acknowledged: ts.acknowledged.Load(), DeadLettered: ts.deadLettered.Load()}
+	for _, q := range ts.allQueues() {
 		var state State
 		q.report(&state)
 		s.Waiting += state.Waiting
 		s.Unacknowledged += state.Held
 		s.Consumers += state.Consumers
 	}
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	s.Addresses = b.addresses.count()
-	s.Queues = b.queues.count()
-	s.Bindings = b.index.size()
-	s.Retained = b.retained.size()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	s.Addresses = ts.addresses.count()
+	s.Queues = ts.queues.count()
+	s.Bindings = ts.index.size()
+	s.Retained = ts.retained.size()
 	return s
 }

@@ -54,13 +54,14 @@ func Unsubscribe(b Broker, id ID) error {
 
 // Subscribe implements Subscriber.
 func (b *Memory) Subscribe(s SubscribeOptions, r Receiver, o ConsumerOptions) (Consumer, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	existed := b.queues.find(s.ID) != nil
-	b.journal.Hold()
-	defer b.journal.Release()
+	ts := b.tables()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	existed := ts.queues.find(s.ID) != nil
+	ts.journal.Hold()
+	defer ts.journal.Release()
 	s.Settings.Transient = s.Settings.Transient || s.Volatile
-	q, err := b.queues.open(b, s.ID, s.Settings, false)
+	q, err := ts.openSubscription(s.ID, s.Settings, false)
 	if err != nil {
 		return nil, err
 	}
@@ -79,16 +80,17 @@ func (b *Memory) Subscribe(s SubscribeOptions, r Receiver, o ConsumerOptions) (C
 		return c, nil
 	}
 	if !existed {
-		b.queues.delete(q)
+		ts.deleteQueue(q)
 	}
 	return nil, err
 }
 
 // FindSubscription implements Subscriber.
 func (b *Memory) FindSubscription(id ID) (Binding, bool) {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	if q := b.queues.find(id); q != nil {
+	ts := b.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	if q := ts.queues.find(id); q != nil {
 		for _, binding := range q.bindings.all() {
 			return binding.Binding, true
 		}
@@ -98,16 +100,17 @@ func (b *Memory) FindSubscription(id ID) (Binding, bool) {
 
 // Unsubscribe implements Subscriber.
 func (b *Memory) Unsubscribe(id ID) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	q := b.queues.find(id)
+	ts := b.tables()
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	q := ts.queues.find(id)
 	if q == nil {
 		return ErrNoAddress
 	}
 	if q.active() {
 		return ErrExclusive
 	}
-	b.queues.delete(q)
+	ts.deleteQueue(q)
 	return nil
 }
 
@@ -123,14 +126,14 @@ func (q *queue) deleteIfOrphaned() {
 	if !q.volatile {
 		return
 	}
-	q.broker.mu.Lock() // keeps Subscribe from adding a consumer meanwhile
+	q.tables.mu.Lock() // keeps Subscribe from adding a consumer meanwhile
 	q.mu.Lock()
 	orphaned := q.consumers.count() == 0
 	q.mu.Unlock()
 	if orphaned {
-		q.broker.queues.forget(q)
+		q.tables.forgetQueue(q)
 	}
-	q.broker.mu.Unlock()
+	q.tables.mu.Unlock()
 	if orphaned {
 		q.end()
 	}

@@ -34,14 +34,14 @@ var matchPool = sync.Pool{New: func() any { return &topicMatch{} }}
 
 // matchTopic finds the subscriptions of a topic that accept m, or all its subscriptions if m is nil. The caller must
 // hold the broker's lock, and must free the result.
-func matchTopic(b *Memory, addr *addressState, m *Message) *topicMatch {
+func (ts *tables) matchTopic(addr *addressState, m *Message) *topicMatch {
 	match := matchPool.Get().(*topicMatch)
-	match.settings = b.addresses.topicSettings(addr)
-	match.sets = b.index.match(match.sets, addr.Destination, b.syntax())
+	match.settings = ts.addresses.topicSettings(addr)
+	match.sets = ts.index.match(match.sets, addr.Destination, ts.syntax)
 	for _, set := range match.sets {
 		for _, binding := range set.members {
 			switch {
-			case !binding.permits(&addr.Destination, b):
+			case !binding.permits(&addr.Destination, ts.syntax):
 			case m != nil && binding.NoLocal != "" && binding.NoLocal == m.Origin:
 			case m != nil && !binding.Selector.Matches(m):
 				match.filtered = match.filtered || !binding.matchesAll()
@@ -98,10 +98,10 @@ func (b *Binding) matchesAll() bool { return b.Pattern && len(b.Filter) == 1 }
 // fanOut offers a message to every target. A full subscription that is not guaranteed loses the message
 // without affecting the others. If no subscription takes the message and the memory budget was a cause, fanOut returns
 // that error so that the publisher is refused.
-func (match *topicMatch) fanOut(b *Memory, m *Message, body *sharedBody, how sendKind) error {
+func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, how sendKind) error {
 	var refusal error
 	var short []*queue
-	kept := m.Retain || isEvent(m, b.syntax()) // a subscription that misses an event gets a notice instead
+	kept := m.Retain || isEvent(m, res.syntax) // a subscription that misses an event gets a notice instead
 	for _, t := range match.targets {
 		switch err := t.offer(m, match.settings, body, how); {
 		case err == nil:
@@ -120,20 +120,21 @@ func (match *topicMatch) fanOut(b *Memory, m *Message, body *sharedBody, how sen
 		q.countDrop(drops.MemoryLimit, m)
 	}
 	if len(match.sets) == 0 && !m.Retain {
-		b.Drops.Add(drops.NoSubscribers, m.To.Name, 1)
+		res.drops.Add(drops.NoSubscribers, m.To.Name, 1)
 	}
 	return nil
 }
 
 // Abandoned reports whether d is an auto-created topic on which no subscription would keep a message.
 func (b *Memory) Abandoned(d address.Destination) bool {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	addr := b.addresses.find(d)
+	ts := b.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	addr := ts.addresses.find(d)
 	if addr == nil || !addr.autoCreated() || addr.queue != nil {
 		return false
 	}
-	match := matchTopic(b, addr, nil)
+	match := ts.matchTopic(addr, nil)
 	defer match.free()
 	return !match.keeps()
 }

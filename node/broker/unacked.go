@@ -42,7 +42,7 @@ func (u *unacked) settle(d *Delivery, how Outcome) *deadLetter {
 		return u.q.failed.add(d)
 	}
 	u.q.capacity.release(d)
-	u.q.broker.acknowledged.Add(1)
+	u.q.resources.acknowledged.Add(1)
 	return nil
 }
 
