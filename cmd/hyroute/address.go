@@ -29,7 +29,9 @@ func addressCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			if o.vectors != "" {
 				if len(args) > 0 || c.Flags().NFlag() > 1 {
-					return usageError{errors.New("--vectors takes no name and no other flags: each row has its own settings")}
+					return usageError{
+						errors.New("--vectors takes no name and no other flags: each row has its own settings"),
+					}
 				}
 				return playVectors(c.OutOrStdout(), o.vectors)
 			}
@@ -56,9 +58,12 @@ func (o *addressOptions) explain(w io.Writer, name string) error {
 		return err
 	}
 	switch o.transport {
-	case destinations.STOMP, destinations.MQTT, destinations.AMQP, destinations.Native, destinations.JMS, destinations.OpenWire:
+	case destinations.STOMP, destinations.MQTT, destinations.AMQP, destinations.Native, destinations.JMS,
+		destinations.OpenWire:
 	default:
-		return usageError{fmt.Errorf("--transport %s: expected stomp, mqtt, amqp, native, jms or openwire", o.transport)}
+		return usageError{
+			fmt.Errorf("--transport %s: expected stomp, mqtt, amqp, native, jms or openwire", o.transport),
+		}
 	}
 	switch destinations.Use(o.use) {
 	case destinations.Send, destinations.Consume, destinations.Browse:
@@ -69,7 +74,9 @@ func (o *addressOptions) explain(w io.Writer, name string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", o.config, err)
 	}
-	r, err := resolver.Resolve(destinations.Request{Transport: o.transport, Name: name, Type: o.kind, Use: destinations.Use(o.use)})
+	r, err := resolver.Resolve(destinations.Request{
+		Transport: o.transport, Name: name, Type: o.kind, Use: destinations.Use(o.use),
+	})
 	if err != nil {
 		return err
 	}
@@ -79,7 +86,8 @@ func (o *addressOptions) explain(w io.Writer, name string) error {
 	}
 	fmt.Fprintln(w, r.Destination)
 	for _, row := range [][2]string{
-		{"name", r.Name}, {"type", r.Routing.String()}, {"queue", r.Queue}, {"group", r.Group}, {"parameters", r.Parameters}, {"node", r.Host},
+		{"name", r.Name}, {"type", r.Routing.String()}, {"queue", r.Queue}, {"group", r.Group},
+		{"parameters", r.Parameters}, {"node", r.Host},
 	} {
 		if row[1] != "" {
 			fmt.Fprintf(w, "  %-11s%s\n", row[0], terminal.Line(row[1]))

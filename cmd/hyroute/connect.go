@@ -31,7 +31,8 @@ type connection struct {
 func (conn *connection) flags(c *cobra.Command, name string) {
 	conn.login.flags(c)
 	f := c.Flags()
-	f.StringVar(&conn.node, "node", defaultNode, "WebSocket `URL` of the Message Node; for a cluster, several separated by commas")
+	f.StringVar(&conn.node, "node", defaultNode,
+		"WebSocket `URL` of the Message Node; for a cluster, several separated by commas")
 	f.StringVar(&conn.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
 	f.StringToStringVar(&conn.nodes, "nodes", nil, "other domains to allow, as `domain=URL` of their Message Node")
 	f.Lookup("nodes").DefValue = "" // otherwise the help shows [] as the default
@@ -50,12 +51,15 @@ func (conn *connection) flags(c *cobra.Command, name string) {
 }
 
 // connect creates a runtime from the flags. The caller must call closeTrace after closing the runtime.
-func (conn *connection) connect(ctx context.Context, listener host.Listener) (r *host.Runtime, closeTrace func() error, err error) {
+func (conn *connection) connect(
+	ctx context.Context, listener host.Listener,
+) (r *host.Runtime, closeTrace func() error, err error) {
 	if conn.syncStore && conn.store == "" {
 		return nil, nil, usageError{errors.New("--sync requires --store")}
 	}
 	options := host.Options{
-		Name: conn.name, Domain: conn.domain, NoDirect: conn.relayOnly, Loopback: conn.loopback, Listener: listener, Nodes: conn.nodes,
+		Name: conn.name, Domain: conn.domain, NoDirect: conn.relayOnly, Loopback: conn.loopback, Listener: listener,
+		Nodes: conn.nodes,
 		Store: conn.store, SyncStore: conn.syncStore, Encryption: host.Encryption(conn.encryption), Pins: conn.pins,
 	}
 	if err := conn.login.apply(&options); err != nil {

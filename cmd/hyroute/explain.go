@@ -154,7 +154,8 @@ func routeText(by, peer, reason string, path host.Path) string {
 
 func printExplanation(out io.Writer, to string, explanation *host.Explanation) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n  now: %s", to, routeText(explanation.By, explanation.Peer, explanation.Reason, explanation.Path))
+	fmt.Fprintf(&b, "%s\n  now: %s", to, routeText(explanation.By, explanation.Peer, explanation.Reason,
+		explanation.Path))
 	if explanation.Cause != "" {
 		b.WriteString(": " + explanation.Cause)
 	}
@@ -163,7 +164,8 @@ func printExplanation(out io.Writer, to string, explanation *host.Explanation) e
 	}
 	b.WriteByte('\n')
 	if explanation.Failure != nil {
-		fmt.Fprintf(&b, "  the direct connection failed (%s): %s\n", explanation.Failure.Cause, explanation.Failure.Text)
+		fmt.Fprintf(&b, "  the direct connection failed (%s): %s\n", explanation.Failure.Cause,
+			explanation.Failure.Text)
 	}
 	for _, s := range stepsOf(explanation.By, explanation.Steps) {
 		fmt.Fprintf(&b, "    %-6s %s\n", s.numbers, s.text)
@@ -173,7 +175,8 @@ func printExplanation(out io.Writer, to string, explanation *host.Explanation) e
 		if d.Reason == "" { // a Reason says why the path is not direct
 			path = host.Direct
 		}
-		fmt.Fprintf(&b, "  %s: from %s %s\n", d.At.Local().Format("15:04:05.000"), d.From, routeText(d.By, d.Peer, d.Reason, path))
+		fmt.Fprintf(&b, "  %s: from %s %s\n", d.At.Local().Format("15:04:05.000"), d.From,
+			routeText(d.By, d.Peer, d.Reason, path))
 	}
 	if explanation.Warning != "" {
 		b.WriteString("  warning: " + explanation.Warning + "\n")

@@ -46,7 +46,8 @@ func peekCommand() *cobra.Command {
 			return err
 		}
 		_, err := out.WriteTo(c.OutOrStdout())
-		fmt.Fprintf(c.ErrOrStderr(), "Showing %d of %s in %s\n", len(a.Messages), countMessages(a.Count), terminal.Line(a.At))
+		fmt.Fprintf(c.ErrOrStderr(), "Showing %d of %s in %s\n", len(a.Messages), countMessages(a.Count),
+			terminal.Line(a.At))
 		return err
 	})
 	c.Short = "Show the oldest messages without removing them (needs the browse permission)"
@@ -89,9 +90,10 @@ func countMessages(n int) string {
 func adminCommand(request *message.DestinationRequest, show answerPrinter) *cobra.Command {
 	conn := connection{}
 	c := &cobra.Command{
-		Use:     request.Do + " [QUEUE]",
-		Example: fmt.Sprintf("  hyroute dead-letters %[1]s\n  hyroute dead-letters %[1]s --limit 1 failed-orders", request.Do),
-		Args:    argumentCount(0, 1, "at most one queue, such as dead-letters"),
+		Use: request.Do + " [QUEUE]",
+		Example: fmt.Sprintf("  hyroute dead-letters %[1]s\n  hyroute dead-letters %[1]s --limit 1 failed-orders",
+			request.Do),
+		Args: argumentCount(0, 1, "at most one queue, such as dead-letters"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkLimit(c, request.Limit); err != nil {
 				return err

@@ -30,7 +30,9 @@ func replayCommand() *cobra.Command {
 		Example: "  hyroute listen --trace today.txt\n  hyroute replay today.txt\n  hyroute replay today.txt --machine wasm",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usageError{fmt.Errorf("%s takes one or more trace files\nSee: %s --help", c.CommandPath(), c.CommandPath())}
+				return usageError{
+					fmt.Errorf("%s takes one or more trace files\nSee: %s --help", c.CommandPath(), c.CommandPath()),
+				}
 			}
 			return nil
 		},
@@ -39,7 +41,8 @@ func replayCommand() *cobra.Command {
 			return r.run(files)
 		},
 	}
-	c.Flags().StringVar(&r.core, "machine", "linked", "`core` to run: linked (built in), wasm (the module that pages load) or a .wasm file")
+	c.Flags().StringVar(&r.core, "machine", "linked",
+		"`core` to run: linked (built in), wasm (the module that pages load) or a .wasm file")
 	c.Flags().BoolVar(&r.print, "print", false, "print the core's output instead of comparing it")
 	return c
 }

@@ -23,7 +23,8 @@ func (s *sender) restored(ctx context.Context, r *host.Runtime) error {
 		if s.json {
 			failed = errors.Join(failed, s.line(o))
 		} else if err == nil {
-			_, err = fmt.Fprintf(s.command.OutOrStdout(), "from the run before, to %s: %s\n", terminal.Line(o.To), o.Outcome)
+			_, err = fmt.Fprintf(s.command.OutOrStdout(), "from the run before, to %s: %s\n", terminal.Line(o.To),
+				o.Outcome)
 		}
 		failed = errors.Join(failed, err)
 	}

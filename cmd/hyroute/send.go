@@ -259,7 +259,9 @@ func (s *sender) ask(ctx context.Context, r *host.Runtime, to string, value any)
 	// total.
 	ctx, cancel := context.WithTimeout(ctx, s.timeout+timeoutSlack)
 	defer cancel()
-	answer, err := r.Ask(ctx, host.Draft{To: to, Value: value, Lane: s.lane, Deadline: s.timeout, AnswerWithin: s.timeout})
+	answer, err := r.Ask(ctx, host.Draft{
+		To: to, Value: value, Lane: s.lane, Deadline: s.timeout, AnswerWithin: s.timeout,
+	})
 	if ctx.Err() != nil && errors.Is(err, context.DeadlineExceeded) {
 		err = &host.Error{Code: host.NoAnswer, To: to, Maybe: true}
 	}

@@ -90,6 +90,7 @@ func (s *sender) sendFile(ctx context.Context, r *host.Runtime, to string, sourc
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.command.OutOrStdout(), "delivered %s in %s\n", byteCount(float64(n)), took.Round(time.Millisecond))
+	_, err = fmt.Fprintf(s.command.OutOrStdout(), "delivered %s in %s\n", byteCount(float64(n)),
+		took.Round(time.Millisecond))
 	return err
 }

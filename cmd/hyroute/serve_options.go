@@ -49,9 +49,11 @@ func (o *serveOptions) flags(c *cobra.Command) {
 	f.BoolVar(&o.API, "api", false, "serve the HTTP API for backends at /api/v1/ (docs/http-api.md)")
 	f.StringVar(&o.Metrics, "metrics", "", "`address` for Prometheus metrics, such as 127.0.0.1:9090")
 	f.StringVar(&o.QueueMetrics, "queue-metrics", "", "report the depth of each queue that matches this `pattern`")
-	f.StringVar(&o.PublicURL, "public-url", "", "WebSocket `URL` as clients see it behind a proxy: wss://example.org/ws")
+	f.StringVar(&o.PublicURL, "public-url", "",
+		"WebSocket `URL` as clients see it behind a proxy: wss://example.org/ws")
 	f.StringSliceVar(&o.proxies, "trusted-proxies", nil, "IP `addresses` or networks whose X-Forwarded-For is trusted")
-	f.StringSliceVar(&o.Origins, "origins", nil, "`hosts` whose pages may connect, such as *.example.org (default: all)")
+	f.StringSliceVar(&o.Origins, "origins", nil,
+		"`hosts` whose pages may connect, such as *.example.org (default: all)")
 	f.StringVar(&o.STUN, "stun", "", "answer STUN on this UDP `address`, so that clients behind NAT can connect directly")
 	f.Lookup("stun").NoOptDefVal = turnPort
 	f.StringArrayVar(&o.ice, "ice", nil, "external `server`: stun:host:port or turn:host:port,user,secret; repeatable")
@@ -113,7 +115,9 @@ func (o *serveOptions) readICE() error {
 		case (kind == "stun" || kind == "stuns") && len(parts) == 1:
 			o.ICEServers = append(o.ICEServers, node.ICEServer{URLs: parts})
 		case (kind == "turn" || kind == "turns") && len(parts) == 3:
-			o.ICEServers = append(o.ICEServers, node.ICEServer{URLs: parts[:1], Username: parts[1], Credential: parts[2]})
+			o.ICEServers = append(o.ICEServers, node.ICEServer{
+				URLs: parts[:1], Username: parts[1], Credential: parts[2],
+			})
 		default:
 			return fmt.Errorf("--ice %s: expected stun:host:port or turn:host:port,user,secret", parts[0])
 		}
@@ -165,7 +169,8 @@ func pageFiles(folder string) (fs.FS, error) {
 		folder = builtPage
 	}
 	if _, err := os.Stat(folder + "/index.html"); err != nil {
-		return nil, fmt.Errorf("there is no page in %s: index.html is missing (`make build` builds the demo page)", folder)
+		return nil, fmt.Errorf("there is no page in %s: index.html is missing (`make build` builds the demo page)",
+			folder)
 	}
 	return os.DirFS(folder), nil
 }

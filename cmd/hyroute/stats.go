@@ -21,16 +21,19 @@ func (l *listener) printStats(ctx context.Context) {
 	}
 	millis := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 	for _, s := range stats.Sessions {
-		l.printFields("session-stats", field{"session", s.Session}, field{"peer", s.Peer}, field{"lane", s.Lane}, field{"path", s.Path}, field{"rtt", millis(s.RTT)},
+		l.printFields("session-stats", field{"session", s.Session}, field{"peer", s.Peer}, field{"lane", s.Lane},
+			field{"path", s.Path}, field{"rtt", millis(s.RTT)},
 			field{"acknowledged", s.Acknowledged}, field{"resent", s.Resent}, field{"repeated", s.Repeated},
 			field{"queued", s.Queued}, field{"unacknowledged", s.Unacknowledged})
 	}
 	for _, p := range stats.Peers {
-		l.printFields("peer-stats", field{"peer", p.Peer}, field{"local", p.Local}, field{"remote", p.Remote}, field{"rtt", millis(p.RTT)},
+		l.printFields("peer-stats", field{"peer", p.Peer}, field{"local", p.Local}, field{"remote", p.Remote},
+			field{"rtt", millis(p.RTT)},
 			field{"bytesSent", p.BytesSent}, field{"bytesReceived", p.BytesReceived}, field{"turn", p.TURN})
 	}
 	for _, p := range stats.Paths {
-		l.printFields("path-taken", field{"at", p.At.Format(time.RFC3339Nano)}, field{"session", p.Session}, field{"peer", p.Peer},
+		l.printFields("path-taken", field{"at", p.At.Format(time.RFC3339Nano)}, field{"session", p.Session},
+			field{"peer", p.Peer},
 			field{"from", p.From}, field{"to", p.To}, field{"reason", p.Reason})
 	}
 	l.printFields("stats", field{"dropped", stats.Dropped})

@@ -85,7 +85,8 @@ func (s summary) String() string {
 	}
 	text := fmt.Sprintf("%d of %d delivered", s.Delivered, s.Sent)
 	if len(by) > 0 {
-		text += " (" + strings.Join(by, ", ") + fmt.Sprintf("); median %s, maximum %s", inMillis(s.MedianMs), inMillis(s.MaxMs))
+		text += " (" + strings.Join(by, ", ") +
+			fmt.Sprintf("); median %s, maximum %s", inMillis(s.MedianMs), inMillis(s.MaxMs))
 	}
 	return text
 }

@@ -60,7 +60,8 @@ func tokenCommand() *cobra.Command {
 	f.StringArrayVar(&o.browse, "browse", nil, "`pattern` of queues and topics to list and peek at; repeatable")
 	f.StringArrayVar(&o.manage, "manage", nil, "`pattern` of queues to purge and requeue; repeatable")
 	f.StringArrayVar(&o.rooms, "room", nil, "`pattern` of rooms to join, such as 'team.*'; repeatable")
-	f.StringArrayVar(&o.observeRooms, "observe-room", nil, "`pattern` of rooms to join as a read-only member; repeatable")
+	f.StringArrayVar(&o.observeRooms, "observe-room", nil,
+		"`pattern` of rooms to join as a read-only member; repeatable")
 	f.StringArrayVar(&o.manageRooms, "manage-room", nil, "`pattern` of rooms in which to remove members; repeatable")
 	f.StringArrayVar(&o.claims, "claim", nil, "a further claim as `name=value`; repeat a name for a list")
 	f.StringVar(&o.Audience, "audience", "", "the aud `claim` (default: from the configuration)")

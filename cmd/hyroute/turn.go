@@ -41,7 +41,8 @@ func (o *turnOptions) config() (*turn.Config, error) {
 	if o.ip != "" {
 		ip, err := netip.ParseAddr(o.ip)
 		if err != nil || ip.IsUnspecified() || ip.IsMulticast() {
-			return nil, fmt.Errorf("--turn-ip %s: expected an IP address that clients can reach, such as 203.0.113.7", o.ip)
+			return nil, fmt.Errorf("--turn-ip %s: expected an IP address that clients can reach, such as 203.0.113.7",
+				o.ip)
 		}
 		c.IP = ip
 	}

@@ -59,11 +59,13 @@ func (v *vector) want() string {
 	for _, key := range slices.Sorted(maps.Keys(a.Params)) {
 		parameters = append(parameters, key+"="+a.Params[key])
 	}
-	return describeVector(a.Host, a.Type, a.Name, a.Queue, a.Group, strings.Join(parameters, "&"), a.Temporary, v.Expect.Effect)
+	return describeVector(a.Host, a.Type, a.Name, a.Queue, a.Group, strings.Join(parameters, "&"), a.Temporary,
+		v.Expect.Effect)
 }
 
 func describeVector(host, routing, name, queue, group, parameters string, temporary bool, effect string) string {
-	return fmt.Sprintf("host=%q type=%s name=%q queue=%q group=%q parameters=%q temporary=%t %s", host, routing, name, queue, group, parameters, temporary, effect)
+	return fmt.Sprintf("host=%q type=%s name=%q queue=%q group=%q parameters=%q temporary=%t %s", host, routing, name,
+		queue, group, parameters, temporary, effect)
 }
 
 func (v *vector) play() string {
@@ -99,7 +101,8 @@ func (v *vector) play() string {
 	case v.Dynamic:
 		r.Name = "<uuid>"
 	}
-	return describeVector(r.Host, r.Routing.String(), r.Name, r.Queue, r.Group, r.Parameters, r.Temporary, string(r.Effect))
+	return describeVector(r.Host, r.Routing.String(), r.Name, r.Queue, r.Group, r.Parameters, r.Temporary,
+		string(r.Effect))
 }
 
 func errorKind(err error) string {
@@ -140,7 +143,8 @@ func (v *vector) user() *destinations.User {
 // config returns the default configuration, extended by three peers and the row's own settings.
 func (v *vector) config(transport string) destinations.Config {
 	t := destinations.Transport{
-		LookupPolicy: v.Config.Policy[transport], LookupType: v.Config.Lookup[transport], AutoCreate: v.Config.Auto[transport],
+		LookupPolicy: v.Config.Policy[transport], LookupType: v.Config.Lookup[transport],
+		AutoCreate: v.Config.Auto[transport],
 		CreateType: v.Config.Create[transport], OnTypeConflict: v.Config.Conflict,
 	}
 	if v.Config.Conflict == "hint" {
@@ -154,8 +158,10 @@ func (v *vector) config(transport string) destinations.Config {
 		*list = append(*list, text)
 	}
 	c := destinations.Config{
-		Peers:      map[string]destinations.Peer{"node-b.example": {}, "node-b.example:5672": {}, "[::1]:5672": {}},
-		Names:      destinations.Names{Separator: v.Config.Separator, SingleWord: v.Config.Single, AnyWords: v.Config.Any},
+		Peers: map[string]destinations.Peer{"node-b.example": {}, "node-b.example:5672": {}, "[::1]:5672": {}},
+		Names: destinations.Names{
+			Separator: v.Config.Separator, SingleWord: v.Config.Single, AnyWords: v.Config.Any,
+		},
 		Transports: map[string]destinations.Transport{transport: t},
 	}
 	// In reverse sort order, a literal word comes before a wildcard in the same position.
