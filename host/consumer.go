@@ -10,7 +10,9 @@ import (
 // Consumer receives the messages of a queue or topic until Close, or until its context ends.
 type Consumer struct{ consumer *queues.Consumer }
 
-func (d destination) consume(ctx context.Context, handler func(*Delivered) error, given []ConsumeOptions) (*Consumer, error) {
+func (d destination) consume(
+	ctx context.Context, handler func(*Delivered) error, given []ConsumeOptions,
+) (*Consumer, error) {
 	if d.err != nil {
 		return nil, d.badName()
 	}

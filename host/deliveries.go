@@ -166,7 +166,8 @@ func (d *deliveries) receivePlain(stub uint64, e message.Envelope) {
 		return
 	}
 	if !d.loop.transports.allowsPlain(from) {
-		d.loop.reportProblem("dropped a message from " + e.From + ": it is plain JSON, and encryption or a pin forbids that")
+		d.loop.reportProblem("dropped a message from " + e.From +
+			": it is plain JSON, and encryption or a pin forbids that")
 		return
 	}
 	d.lastPlain++
@@ -199,7 +200,9 @@ func (d *deliveries) discard(e *engine.Discard) {
 	b = message.AppendString(b, why)
 	b = append(b, `,"description":`...)
 	b = append(message.AppendString(b, why), '}')
-	answer := message.Envelope{ID: in.envelope.ID, Type: message.Response, From: in.envelope.To, To: in.envelope.From, Body: b}
+	answer := message.Envelope{
+		ID: in.envelope.ID, Type: message.Response, From: in.envelope.To, To: in.envelope.From, Body: b,
+	}
 	if err := n.Send(answer); err != nil {
 		d.loop.reportProblem("answer to " + in.envelope.From + ": " + err.Error())
 	}

@@ -188,7 +188,8 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 	}
 	for _, h := range request.Headers {
 		if !utf8.ValidString(h[0]) || !utf8.ValidString(h[1]) {
-			d.runtime.watchers.warnOnce("header", fmt.Sprintf("sent incompletely: header %.80q is not valid UTF-8", h[0]))
+			d.runtime.watchers.warnOnce("header",
+				fmt.Sprintf("sent incompletely: header %.80q is not valid UTF-8", h[0]))
 		}
 	}
 	switch v := value.(type) {

@@ -32,7 +32,8 @@ func (l *loop) do(effect engine.Effect) {
 		l.transports.forward(e)
 	case *engine.Wake:
 		l.clock.wakeAt(e.At)
-	case *engine.Routed, *engine.PathChanged, *engine.SessionReset, *engine.Gap, *engine.PresenceChanged, *engine.Explained,
+	case *engine.Routed, *engine.PathChanged, *engine.SessionReset, *engine.Gap, *engine.PresenceChanged,
+		*engine.Explained,
 		*engine.PolicyTaken, *engine.SessionStats, *engine.Stats:
 		l.record(e)
 	default:
@@ -45,7 +46,9 @@ func (l *loop) record(effect engine.Effect) {
 	w := &l.runtime.watchers
 	switch e := effect.(type) {
 	case *engine.Routed:
-		r := Routed{From: e.From.String(), To: e.To.String(), By: e.By, Peer: e.Peer.String(), Reason: e.Reason, Steps: e.Steps}
+		r := Routed{
+			From: e.From.String(), To: e.To.String(), By: e.By, Peer: e.Peer.String(), Reason: e.Reason, Steps: e.Steps,
+		}
 		l.queries.logDecision(Decision{l.runtime.options.Clock(), r})
 		w.notify(r)
 	case *engine.SessionStats:

@@ -56,7 +56,9 @@ func (t *endpointTable) remove(e *Endpoint) {
 // answer.
 func (t *endpointTable) refuse(e *engine.RefuseEndpoint) {
 	if endpoint := t.byAddress[e.Address]; endpoint != nil && Code(e.Reason) != NameTaken {
-		refusal := &Error{Code: Code(e.Reason), To: endpoint.Address(), Err: t.loop.runtime.cause(Code(e.Reason), e.Address)}
+		refusal := &Error{
+			Code: Code(e.Reason), To: endpoint.Address(), Err: t.loop.runtime.cause(Code(e.Reason), e.Address),
+		}
 		if refusal.Code == TooMany {
 			refusal.Err = fmt.Errorf("a runtime may have %d endpoints", maxEntries)
 		}

@@ -84,7 +84,8 @@ func (g *domainGuess) undecided(r *Runtime, a address.Address) bool {
 
 // park holds a message until the domain is known. The message fails if a limit is reached or its deadline passes.
 func (g *domainGuess) park(l *loop, p *posted) {
-	if len(g.messages) == maxParked || g.bytes > maxParkedBytes && g.bytes-g.messages[0].posted.event.Size > maxParkedBytes {
+	if len(g.messages) == maxParked || g.bytes > maxParkedBytes &&
+		g.bytes-g.messages[0].posted.event.Size > maxParkedBytes {
 		p.fail(l.outbox.rejection(p, TooMany, false))
 		return
 	}

@@ -88,7 +88,8 @@ func (in abandoned) apply(l *loop) {
 // nil if the message or the range does not exist.
 func (o *outbox) slice(part engine.Part, path Path) []byte {
 	p := o.posted.get(part.Msg)
-	if p == nil || part.Offset < 0 || part.Length < 0 || part.Offset > len(p.content) || part.Length > len(p.content)-part.Offset {
+	if p == nil || part.Offset < 0 || part.Length < 0 || part.Offset > len(p.content) ||
+		part.Length > len(p.content)-part.Offset {
 		return nil
 	}
 	p.path = path
@@ -153,7 +154,9 @@ func (o *outbox) answered(m *Message) (msg uint64, ok bool) {
 		return msg, true
 	}
 	if m.Code >= 400 {
-		e := &Error{Code: Refused, To: m.From, Answer: m, Err: fmt.Errorf("the reply has code %d%s", m.Code, m.errorReason())}
+		e := &Error{
+			Code: Refused, To: m.From, Answer: m, Err: fmt.Errorf("the reply has code %d%s", m.Code, m.errorReason()),
+		}
 		if m.Code == 404 {
 			e.Code = NotFound
 		}
@@ -226,7 +229,9 @@ func (o *outbox) plain(msg uint64, newID func() uint64) (message.Envelope, bool)
 		p.fault = &Error{Code: UnsupportedPayload, To: p.event.To.String(), Err: err}
 		return message.Envelope{}, false
 	}
-	e := message.Envelope{ID: c.ID, Type: c.Type, From: p.event.From.String(), To: p.event.To.String(), Body: plainBody(&c)}
+	e := message.Envelope{
+		ID: c.ID, Type: c.Type, From: p.event.From.String(), To: p.event.To.String(), Body: plainBody(&c),
+	}
 	if e.ID == 0 {
 		e.ID = newID()
 	}

@@ -27,7 +27,8 @@ func plainBody(c *message.Content) []byte {
 // expectsResponse reports whether the sender of a plain JSON message of type t may be waiting for a response.
 func expectsResponse(t message.Type) bool {
 	switch t {
-	case message.Create, message.Read, message.Update, message.Delete, message.Subscribe, message.Unsubscribe, message.Execute:
+	case message.Create, message.Read, message.Update, message.Delete, message.Subscribe, message.Unsubscribe,
+		message.Execute:
 		return true
 	}
 	return false
@@ -35,7 +36,9 @@ func expectsResponse(t message.Type) bool {
 
 // contentOf converts a plain JSON message to a Content. The value is the body's "value" field, or else the whole body.
 func contentOf(e message.Envelope) message.Content {
-	c := message.Content{Form: message.JSON, Type: e.Type, ID: e.ID, Body: []byte("null"), Request: expectsResponse(e.Type)}
+	c := message.Content{
+		Form: message.JSON, Type: e.Type, ID: e.ID, Body: []byte("null"), Request: expectsResponse(e.Type),
+	}
 	var body struct {
 		Value json.RawMessage `json:"value"`
 		Code  uint64          `json:"code"`

@@ -86,7 +86,8 @@ func (o *Options) adoptIdentity(previous *previousRun) (err error) {
 		}
 	}
 	if previous.runtime.ID() != o.Key.ID() {
-		return fmt.Errorf("the store belongs to %s, which has another key: use that key, or another directory", previous.runtime)
+		return fmt.Errorf("the store belongs to %s, which has another key: use that key, or another directory",
+			previous.runtime)
 	}
 	if o.Domain == "" {
 		o.Domain = previous.runtime.Domain()
@@ -184,7 +185,10 @@ func (o *outbox) replayEffect(effect engine.Effect, last bool) {
 	case *engine.Forward:
 		envelope, ok := o.plain(e.Msg, o.runtime.newID)
 		if p := o.posted.get(e.Msg); ok && last && p != nil {
-			p.fault = &Error{Code: Closed, To: envelope.To, Maybe: true, Err: errors.New("the process ended while sending the message as plain JSON")}
+			p.fault = &Error{
+				Code: Closed, To: envelope.To, Maybe: true,
+				Err: errors.New("the process ended while sending the message as plain JSON"),
+			}
 		}
 	case *engine.SessionReset, *engine.Gap:
 		if last { // the previous run may have ended before it told its watchers

@@ -24,7 +24,9 @@ func (p *Properties) sendRequest() (*message.DestinationRequest, error) {
 	case p.Priority != nil && (*p.Priority < 0 || *p.Priority > 9):
 		return nil, badOption("Priority must be 0 to 9, got %d", *p.Priority)
 	}
-	request := &message.DestinationRequest{Do: "send", TTL: int64(milliseconds(p.TTL)), Delay: int64(milliseconds(p.Delay))}
+	request := &message.DestinationRequest{
+		Do: "send", TTL: int64(milliseconds(p.TTL)), Delay: int64(milliseconds(p.Delay)),
+	}
 	request.Properties = message.Properties{
 		ReplyTo: p.ReplyTo, CorrelationID: p.CorrelationID, Group: p.Group, LastValue: p.LastValue, Retain: p.Retain,
 		Extended: message.Extended{MessagePriority: p.Priority, MessageID: p.MessageID, MessageType: p.Type},
@@ -45,7 +47,8 @@ func (p *Properties) writeHeaders(out *message.Properties) error {
 	for _, key := range slices.Sorted(maps.Keys(p.Values)) {
 		text, kind := formatProperty(reflect.ValueOf(p.Values[key]))
 		if kind == "" {
-			return badOption("property %q must be a string, bool, float, or integer within int64, got %T", key, p.Values[key])
+			return badOption("property %q must be a string, bool, float, or integer within int64, got %T", key,
+				p.Values[key])
 		}
 		out.Headers = append(out.Headers, [2]string{key, text})
 		out.Types = append(out.Types, kind)
@@ -112,8 +115,9 @@ func parseProperty(text, kind string) any {
 
 func newDelivered(head *message.DestinationDelivery, body []byte) *Delivered {
 	d := &Delivered{From: head.From, User: head.User, Body: body, Redelivered: head.Redelivered, Properties: Properties{
-		ContentType: head.ContentType, Headers: map[string]string{}, ReplyTo: head.ReplyTo, CorrelationID: head.CorrelationID,
-		Group: head.Group, LastValue: head.LastValue, Retain: head.Retain,
+		ContentType: head.ContentType, Headers: map[string]string{}, ReplyTo: head.ReplyTo,
+		CorrelationID: head.CorrelationID,
+		Group:         head.Group, LastValue: head.LastValue, Retain: head.Retain,
 		Priority: head.MessagePriority, MessageID: head.MessageID, Type: head.MessageType,
 	}}
 	if head.Timestamp != 0 {

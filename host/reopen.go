@@ -52,7 +52,8 @@ func (l *loop) reopen(domain string) error {
 	if l.phase == stopped {
 		return nil
 	}
-	l.reportProblem(fmt.Sprintf("the node serves domain %q, not %q as assumed; this runtime's addresses change", domain, r.domain))
+	l.reportProblem(fmt.Sprintf("the node serves domain %q, not %q as assumed; this runtime's addresses change", domain,
+		r.domain))
 	l.transports.disconnect()
 	l.deliveries.dropAll()
 	l.guess.wrong = r.domain

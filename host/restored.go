@@ -42,7 +42,10 @@ func restoredOf(pending []*posted, ls *layers) []*Restored {
 
 // draft reconstructs the Draft of a message, without its timeouts. Type and Value are unset if the content is gone.
 func (p *posted) draft() Draft {
-	d := Draft{From: p.event.From.String(), To: p.event.To.String(), Lane: p.event.Lane, RelayOnly: p.event.Wish == engine.WishNever}
+	d := Draft{
+		From: p.event.From.String(), To: p.event.To.String(), Lane: p.event.Lane,
+		RelayOnly: p.event.Wish == engine.WishNever,
+	}
 	c, err := message.ReadContent(p.content)
 	if p.content == nil || err != nil {
 		return d

@@ -98,7 +98,8 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		return nil, err
 	}
 	if storedGuess {
-		domain = previous.runtime.Domain() // the stored core starts in the guessed domain; reopen corrects a wrong guess
+		// The stored core starts in the guessed domain; reopen corrects a wrong guess.
+		domain = previous.runtime.Domain()
 	}
 	r := &Runtime{options: o, node: u, nodeURLs: urls, domain: domain, inbox: newInbox(), done: make(chan struct{})}
 	r.clock = newSleepClock(o.Clock)
@@ -109,7 +110,9 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	r.watchers.first = r.watchers.add()
 	if dialErr != nil {
 		r.links.set(domain, linkState{err: dialErr})
-		r.watchers.notify(NodeChanged{Domain: domain, Status: stubs.Disconnected.String(), Reason: "unreachable", Err: dialErr})
+		r.watchers.notify(NodeChanged{
+			Domain: domain, Status: stubs.Disconnected.String(), Reason: "unreachable", Err: dialErr,
+		})
 	}
 	if err := r.begin(socket, storage, previous, storedGuess || dialErr != nil && o.Domain == ""); err != nil {
 		storage.end()
@@ -132,7 +135,9 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 
 // findDomain connects to the node and returns the domain that it serves. If the node is unreachable, socket is nil,
 // away is the dial error, and the domain is Options.Domain or else a guess from the URL.
-func findDomain(ctx context.Context, u *url.URL, urls string, o *Options) (socket *stubs.Socket, domain string, dialErr, err error) {
+func findDomain(
+	ctx context.Context, u *url.URL, urls string, o *Options,
+) (socket *stubs.Socket, domain string, dialErr, err error) {
 	socket, err = stubs.Dial(ctx, urls, o.Dial)
 	switch {
 	case err == nil:

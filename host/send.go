@@ -350,7 +350,8 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 	kind(&c, p)
 	if p.content, err = c.Append(make([]byte, 0, contentHead+len(c.Body))); err != nil {
 		if c.Form == message.JSON && utf8.Valid(c.Body) && json.Valid(c.Body) {
-			err = fmt.Errorf("JSON must not be nested more than %d deep; wrap the value in host.CBOR", jsontext.MaxDepth)
+			err = fmt.Errorf("JSON must not be nested more than %d deep; wrap the value in host.CBOR",
+				jsontext.MaxDepth)
 		}
 		return &Error{Code: UnsupportedPayload, To: d.To, Err: err}
 	}

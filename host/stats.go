@@ -65,7 +65,8 @@ func (r *Runtime) Stats(ctx context.Context) (Stats, error) {
 	err := r.query(ctx, newQuery(ask, func(l *loop, effect engine.Effect) bool {
 		if e, ok := effect.(*engine.SessionStats); ok {
 			stats.Sessions = append(stats.Sessions, SessionStats{
-				Session: e.Session, Peer: e.Peer.String(), Lane: e.Lane, Path: Path(e.Path), RTT: milli(engine.Instant(e.RTT)),
+				Session: e.Session, Peer: e.Peer.String(), Lane: e.Lane, Path: Path(e.Path),
+				RTT:          milli(engine.Instant(e.RTT)),
 				Acknowledged: e.Acknowledged, Resent: e.Resent, Repeated: e.Repeated,
 				Queued: e.Queued, Unacknowledged: e.Unacknowledged,
 			})
@@ -102,5 +103,7 @@ func (p *pathHistory) add(e *engine.PathChanged, at time.Time) {
 		p.last = map[uint64]Path{}
 	}
 	p.last[e.Session] = Path(e.Path)
-	p.taken = appendToLog(p.taken, PathTaken{At: at, Peer: e.Peer.String(), Session: e.Session, From: from, To: Path(e.Path), Reason: e.Reason})
+	p.taken = appendToLog(p.taken, PathTaken{
+		At: at, Peer: e.Peer.String(), Session: e.Session, From: from, To: Path(e.Path), Reason: e.Reason,
+	})
 }

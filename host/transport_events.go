@@ -186,7 +186,9 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 			t.loop.claims.lost(number)
 			t.permits.nodeLost(n.domain)
 		}
-		w.notify(NodeChanged{Domain: n.domain, Status: c.Status.String(), Resumed: c.Resumed, Reason: c.Reason, Err: c.Err})
+		w.notify(NodeChanged{
+			Domain: n.domain, Status: c.Status.String(), Resumed: c.Resumed, Reason: c.Reason, Err: c.Err,
+		})
 	} else {
 		p := t.peers[number]
 		e := PeerChanged{Peer: p.peer.String(), Status: c.Status.String(), Reason: c.Reason, Err: c.Err}
@@ -201,7 +203,9 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		}
 		w.notify(e)
 	}
-	t.loop.tell(&engine.StubChanged{Stub: number, Status: engine.Status(c.Status), Resumed: c.Resumed, Reason: c.Reason})
+	t.loop.tell(&engine.StubChanged{
+		Stub: number, Status: engine.Status(c.Status), Resumed: c.Resumed, Reason: c.Reason,
+	})
 }
 
 func (t *transports) answered(a stubs.Answered) {

@@ -194,7 +194,9 @@ func (t *transports) canSignal(peer address.Address) bool {
 
 // startPeer creates a peer stub with start, which dials or answers. If the stub already exists, it sends its offer or
 // answer again.
-func (t *transports) startPeer(stub uint64, peer address.Address, attempt uint64, start func(address.Address, uint64, func(stubs.Event)) *p2p.Stub) {
+func (t *transports) startPeer(
+	stub uint64, peer address.Address, attempt uint64, start func(address.Address, uint64, func(stubs.Event)) *p2p.Stub,
+) {
 	if p := t.peers[stub]; p != nil {
 		p.stub.Repeat()
 		return
@@ -296,7 +298,9 @@ func (t *transports) reportAbandoned(p *peerStub) {
 	if failure == nil || p.failed {
 		return
 	}
-	e := PeerChanged{Peer: p.peer.String(), Status: "failed", Reason: "timed-out", Err: errors.New(failure.Text), Failure: failure}
+	e := PeerChanged{
+		Peer: p.peer.String(), Status: "failed", Reason: "timed-out", Err: errors.New(failure.Text), Failure: failure,
+	}
 	if failure.Cause == "refused" {
 		e.Reason = "refused"
 	}

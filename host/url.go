@@ -32,7 +32,8 @@ var (
 func splitURLs(list string) (items []string) {
 	for item := range strings.SplitSeq(list, ",") {
 		last := len(items) - 1
-		if last < 0 || urlStart.MatchString(item) || completeURL.MatchString(items[last]) && !strings.Contains(list, "@") {
+		if last < 0 || urlStart.MatchString(item) ||
+			completeURL.MatchString(items[last]) && !strings.Contains(list, "@") {
 			items = append(items, item)
 		} else {
 			items[last] += "," + item

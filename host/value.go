@@ -241,7 +241,8 @@ func encodesItself(t reflect.Type, form message.Form) bool {
 	}
 	t = reflect.PointerTo(t)
 	if form == message.CBOR {
-		return t.Implements(reflect.TypeFor[cbor.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.BinaryMarshaler]())
+		return t.Implements(reflect.TypeFor[cbor.Marshaler]()) ||
+			t.Implements(reflect.TypeFor[encoding.BinaryMarshaler]())
 	}
 	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
