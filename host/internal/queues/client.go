@@ -164,7 +164,8 @@ func (cl *Client) Leave(ctx context.Context) {
 	}
 	if _, err := cl.endpoint(); err == nil {
 		request := &message.DestinationRequest{Do: "leave", Life: cl.port.Self().Run}
-		_, _ = cl.port.Request(ctx, cl.outgoing(request, nil))() // on failure, the node releases them once the runtime is gone
+		// If this fails, the node releases what the runtime holds once the runtime is gone.
+		_, _ = cl.port.Request(ctx, cl.outgoing(request, nil))()
 	}
 }
 

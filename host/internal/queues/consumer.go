@@ -80,7 +80,8 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 	})
 	if err := layer.WithFreshLogin(ctx, cl.port, func() error { return c.lease.renew(ctx) }); err != nil {
 		if layer.ErrorOf(err).Maybe {
-			cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil), func(error) {})
+			cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil),
+				func(error) {})
 		}
 		c.endpoint.Close()
 		return nil, err
