@@ -17,7 +17,8 @@ var (
 // safeName reduces a sender's file name to one that is harmless on every system.
 func safeName(name string) (stem, extension string) {
 	name = strings.Map(func(r rune) rune {
-		if strings.ContainsRune(`<>:"|?*`, r) || unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {
+		if strings.ContainsRune(`<>:"|?*`, r) ||
+			unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {
 			return '_'
 		}
 		return r
