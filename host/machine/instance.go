@@ -50,7 +50,8 @@ func start(ctx context.Context, c *code) (*instance, error) {
 		name     string
 		function *api.Function
 	}{
-		{"abi_version", &version}, {"input", &in.input}, {"output", &in.output}, {"open", &in.open}, {"step_packed", &in.step},
+		{"abi_version", &version}, {"input", &in.input}, {"output", &in.output}, {"open", &in.open},
+		{"step_packed", &in.step},
 		{"snapshot", &in.snapshot}, {"restore", &in.restore},
 	} {
 		*export.function = module.ExportedFunction(export.name)
@@ -110,7 +111,9 @@ func (in *instance) call(name string, f api.Function, b []byte) ([]byte, error) 
 	}
 	output, ok := in.memory.Read(uint32(at), uint32(size))
 	if !ok {
-		return nil, &trapError{call: name, err: fmt.Errorf("an output of %d bytes at %d is outside of the memory", size, at)}
+		return nil, &trapError{
+			call: name, err: fmt.Errorf("an output of %d bytes at %d is outside of the memory", size, at),
+		}
 	}
 	if n < 0 {
 		return nil, &refusedError{string(output)}

@@ -23,7 +23,8 @@ type mappedMemory struct {
 
 // reserve returns linear memory that can grow to size bytes. If mmap fails, the memory is on the Go heap.
 func reserve(_, size uint64) experimental.LinearMemory {
-	all, err := syscall.Mmap(-1, 0, int(size), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+	all, err := syscall.Mmap(-1, 0, int(size), syscall.PROT_READ|syscall.PROT_WRITE,
+		syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
 		return &heapMemory{}
 	}

@@ -30,7 +30,8 @@ type TrapError struct {
 }
 
 func (e *TrapError) Error() string {
-	return fmt.Sprintf("machine: the module trapped and was restarted without these events: %v\n%s%s", e.Err, e.Frame, e.Reason)
+	return fmt.Sprintf("machine: the module trapped and was restarted without these events: %v\n%s%s", e.Err, e.Frame,
+		e.Reason)
 }
 
 // Unwrap returns the trap.
