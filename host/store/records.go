@@ -84,7 +84,8 @@ func readRecords(name string, b []byte) (records [][]byte, whole int64, err erro
 }
 
 func validHeader(b []byte) bool {
-	return binary.BigEndian.Uint32(b) <= maxRecord && binary.BigEndian.Uint32(b[8:]) == crc32.Checksum(b[:8], castagnoli)
+	return binary.BigEndian.Uint32(b) <= maxRecord &&
+		binary.BigEndian.Uint32(b[8:]) == crc32.Checksum(b[:8], castagnoli)
 }
 
 // hasRecord reports whether a record starts anywhere in b and ends within it.
