@@ -35,7 +35,8 @@ func Load(path string) (*Key, error) {
 	}
 	// Windows has no Unix permission bits; Go only synthesizes them.
 	if open := stat.Mode().Perm() & 0o077; open != 0 && runtime.GOOS != "windows" {
-		return nil, fmt.Errorf("identity: %s: other users can access this key (mode %04o): run chmod 600 on it", path, stat.Mode().Perm())
+		return nil, fmt.Errorf("identity: %s: other users can access this key (mode %04o): run chmod 600 on it", path,
+			stat.Mode().Perm())
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxFileSize))
 	if err != nil {
