@@ -22,7 +22,9 @@ var (
 	secretAlgorithms  = []string{"HS256", "HS384", "HS512"}
 	rsaAlgorithms     = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512"}
 	ed25519Algorithms = []string{"EdDSA", "Ed25519"} // two names of one algorithm (RFC 9864)
-	curveAlgorithms   = map[elliptic.Curve]string{elliptic.P256(): "ES256", elliptic.P384(): "ES384", elliptic.P521(): "ES512"}
+	curveAlgorithms   = map[elliptic.Curve]string{
+		elliptic.P256(): "ES256", elliptic.P384(): "ES384", elliptic.P521(): "ES512",
+	}
 
 	algorithms = slices.Concat(secretAlgorithms, rsaAlgorithms, []string{"ES256", "ES384", "ES512"}, ed25519Algorithms)
 )

@@ -112,7 +112,8 @@ func checkCondition(path string, c destinations.Condition) error {
 func checkFixedCondition(path string, c destinations.Condition) error {
 	for claim, values := range c {
 		if i := slices.IndexFunc(values, placeholder.MatchString); i >= 0 {
-			return fmt.Errorf("%s: the claim %q is compared with fixed values; %q is a placeholder", path, claim, values[i])
+			return fmt.Errorf("%s: the claim %q is compared with fixed values; %q is a placeholder", path, claim,
+				values[i])
 		}
 	}
 	return checkCondition(path, c)

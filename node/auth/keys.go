@@ -79,7 +79,8 @@ func newKeySet(c destinations.JWT) (*keySet, error) {
 	switch {
 	case c.Algorithm == "":
 	case !slices.Contains(algorithms, c.Algorithm):
-		return nil, fmt.Errorf("auth.jwt.algorithm must be one of %s, got %q", strings.Join(algorithms, ", "), c.Algorithm)
+		return nil, fmt.Errorf("auth.jwt.algorithm must be one of %s, got %q", strings.Join(algorithms, ", "),
+			c.Algorithm)
 	case c.JWKS == "" && !slices.ContainsFunc(s.fixed, suits):
 		return nil, fmt.Errorf("auth.jwt.algorithm: no configured key can verify %s", c.Algorithm)
 	}

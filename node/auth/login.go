@@ -268,7 +268,8 @@ func (l *Login) Bind() {
 	a := l.auth
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if old := a.runtimes[l.runtime]; old != nil && (!sameAccess(old.grant.Load(), l.grant.Load()) || a.RestrictsMessaging()) {
+	if old := a.runtimes[l.runtime]; old != nil &&
+		(!sameAccess(old.grant.Load(), l.grant.Load()) || a.RestrictsMessaging()) {
 		a.runtimeChanged(l)
 	}
 	a.runtimes[l.runtime] = l

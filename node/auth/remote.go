@@ -48,7 +48,9 @@ func (a *Authenticator) Import(url address.Address, r RemoteLogin) *Login {
 		l.meter = old.meter
 		old.account.mu.Unlock()
 	}
-	a.track(l, &grant{proof: proof{token: r.Token, runtime: url.ID()}, user: r.User, expires: r.Expires, signer: r.Signer})
+	a.track(l, &grant{
+		proof: proof{token: r.Token, runtime: url.ID()}, user: r.User, expires: r.Expires, signer: r.Signer,
+	})
 	if r.Revoked {
 		l.end(ErrRevoked)
 	}

@@ -73,7 +73,8 @@ func resemblesRights(claim json.RawMessage) bool {
 func checkRights(rights []destinations.Right) error {
 	for _, r := range rights {
 		if r.Pattern == "" || r.Pattern[0] == '/' || strings.Contains(r.Pattern, "://") {
-			return fmt.Errorf(`rights: pattern %q must be a bare name such as orders.#; write a slash in an ID as \/`, r.Pattern)
+			return fmt.Errorf(`rights: pattern %q must be a bare name such as orders.#; write a slash in an ID as \/`,
+				r.Pattern)
 		}
 		if !slices.Contains([]string{"", "anycast", "multicast"}, strings.ToLower(r.Type)) {
 			return fmt.Errorf("rights: type must be anycast or multicast, got %q", r.Type)

@@ -105,7 +105,9 @@ func checkLimits(l destinations.Limits) error {
 	if l.PerConnection.Connections != 0 {
 		return errors.New("limits.perConnection has no key connections; use limits.perUser.connections")
 	}
-	values := map[string]int{"connections": l.Connections, "failedLogins": l.FailedLogins, "pendingLogins": l.PendingLogins}
+	values := map[string]int{
+		"connections": l.Connections, "failedLogins": l.FailedLogins, "pendingLogins": l.PendingLogins,
+	}
 	for scope, q := range map[string]destinations.Quota{"perConnection.": l.PerConnection, "perUser.": l.PerUser} {
 		values[scope+"connections"] = q.Connections
 		values[scope+"subscriptions"] = q.Subscriptions

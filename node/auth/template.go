@@ -63,7 +63,8 @@ func (t template) expand(a attributes, literal func(string) string) ([]string, e
 		count = min(count*len(values[i]), maxExpansions+1)
 	}
 	if count > maxExpansions {
-		return nil, fmt.Errorf("the claims %s have more than %d combinations", strings.Join(claims, ", "), maxExpansions)
+		return nil, fmt.Errorf("the claims %s have more than %d combinations", strings.Join(claims, ", "),
+			maxExpansions)
 	}
 	parts := strings.Split(t.text, placeholderMark)
 	texts := make([]string, count)

@@ -62,6 +62,7 @@ func (a *account) debt(q *destinations.Quota) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.meter.check(time.Now(), q, "")
-	seconds := max(a.meter.messages/float64(max(1, q.MessagesPerSecond)), a.meter.bytes/float64(max(1, q.BytesPerSecond)))
+	seconds := max(a.meter.messages/float64(max(1, q.MessagesPerSecond)),
+		a.meter.bytes/float64(max(1, q.BytesPerSecond)))
 	return time.Duration(seconds * float64(time.Second))
 }

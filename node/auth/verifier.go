@@ -115,7 +115,8 @@ func (v *verifier) verify(p proof) (*verifiedToken, error) {
 	var expires, notBefore *jwt.NumericDate
 	var audiences jwt.ClaimStrings
 	_ = t.read("iat", &t.issued) // a malformed iat counts as missing
-	err = cmp.Or(t.read("exp", &expires), t.read("nbf", &notBefore), t.read("aud", &audiences), t.read("iss", &t.Issuer),
+	err = cmp.Or(t.read("exp", &expires), t.read("nbf", &notBefore), t.read("aud", &audiences),
+		t.read("iss", &t.Issuer),
 		t.readUser(v.config.Claims.User), t.readRights(v.config.Claims.Rights), t.readNames(v.config.Claims.Names))
 	if err != nil {
 		return nil, invalidToken(err.Error())
