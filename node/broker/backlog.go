@@ -111,7 +111,8 @@ func (bl *backlog) link(d *Delivery) {
 		bl.linkAside(d, g)
 		return
 	}
-	if c := bl.q.dispatcher.groupConsumer(d); c != nil && c.blocked.count > 0 && deliveryOrder(d, c.blocked.last()) < 0 {
+	if c := bl.q.dispatcher.groupConsumer(d); c != nil && c.blocked.count > 0 &&
+		deliveryOrder(d, c.blocked.last()) < 0 {
 		bl.reserveFor(c, d)
 		return
 	}

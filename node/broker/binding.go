@@ -41,7 +41,8 @@ func (binding *activeBinding) limitsFor(topic *Settings) *limitCounter {
 		}
 	}
 	fresh := &limitCounter{settings: *topic}
-	binding.limits = append(slices.DeleteFunc(binding.limits, func(old *limitCounter) bool { return old.messages == 0 }), fresh)
+	binding.limits = slices.DeleteFunc(binding.limits, func(old *limitCounter) bool { return old.messages == 0 })
+	binding.limits = append(binding.limits, fresh)
 	return fresh
 }
 
@@ -53,7 +54,8 @@ func bindingRequest(binding *activeBinding, held int) journal.Request {
 		Kind: budget.Subscriptions, Memory: binding.cost, Held: held, Reserve: true,
 	}
 	if binding.queue.entry != nil {
-		r.Disk = entryDiskSize(len(binding.Filter) + len(binding.Selector.String()) + len(appendScope(nil, binding.scope())))
+		r.Disk = entryDiskSize(len(binding.Filter) + len(binding.Selector.String()) +
+			len(appendScope(nil, binding.scope())))
 	}
 	return r
 }

@@ -209,7 +209,9 @@ func (b *browser) step() (placeholder *Delivery, done bool) {
 		if d == nil || d.page != nil {
 			return d, end
 		}
-		b.receiver.Deliver(&Delivery{Message: d.Message, Matched: d.Matched, Attempt: d.Attempt + 1, Again: d.Again, Giver: b})
+		b.receiver.Deliver(&Delivery{
+			Message: d.Message, Matched: d.Matched, Attempt: d.Attempt + 1, Again: d.Again, Giver: b,
+		})
 	}
 	return nil, true
 }

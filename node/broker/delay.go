@@ -213,7 +213,9 @@ func (s *schedule) peek(n int) (first []*Message, err error) {
 	}
 	for _, p := range s.pages {
 		for desc := range p.descriptors() {
-			all = append(all, candidate{dueTime: desc.due(), id: desc.content.ID, size: desc.size, retained: desc.retained})
+			all = append(all, candidate{
+				dueTime: desc.due(), id: desc.content.ID, size: desc.size, retained: desc.retained,
+			})
 		}
 		if len(all)/2 > n {
 			cut()

@@ -113,7 +113,9 @@ func (g *gaps) notify(missed *placement) {
 	if notice == nil || g.unread[missed.message.To.Name] > g.lastEvent {
 		return
 	}
-	p := placement{queue: q, message: stamped((*notice)(missed.message)), matched: missed.matched, limits: missed.limits}
+	p := placement{
+		queue: q, message: stamped((*notice)(missed.message)), matched: missed.matched, limits: missed.limits,
+	}
 	g.track(p.message, q.lastNumber+1)
 	if g.overLimit {
 		g.withhold(&p)

@@ -128,7 +128,8 @@ func (l *loader) affordable() bool {
 	holdsLittle := func(c *consumer) bool { return c.credit > 0 && c.activeBytes() <= little }
 	// Messages in backoff cannot be paged out, so loading more for a failing consumer would fill the memory.
 	failing := l.q.backlog.hasFailed() && l.q.backlog.resident() > l.q.pager.fullWindow()
-	return !l.q.resources.budget.Above(loadThreshold) || !failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
+	return !l.q.resources.budget.Above(loadThreshold) ||
+		!failing && slices.ContainsFunc(l.q.consumers.active(), holdsLittle)
 }
 
 func (l *loader) canLend() bool { return l.q.resources.lent.Load() < maxLent }
@@ -295,7 +296,8 @@ func (l *loader) fromDescriptor(desc *descriptor, m *Message, lent bool) *Delive
 	q.capacity.addMemory(desc.size)
 	desc.usage.Release(desc.quotaSize - m.quotaSize()) // in case decoding has changed the message's size
 	return &Delivery{
-		Message: m, Matched: desc.matched, Attempt: desc.attempt, Again: desc.again, Giver: q, number: desc.number, since: desc.since,
+		Message: m, Matched: desc.matched, Attempt: desc.attempt, Again: desc.again, Giver: q, number: desc.number,
+		since:  desc.since,
 		charge: paid, stored: new(desc.storedDelivery), decliners: desc.decliners,
 	}
 }

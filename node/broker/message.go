@@ -69,7 +69,8 @@ func (m *Message) expired(now time.Time) bool { return !m.Expires.IsZero() && !n
 
 // size estimates the message's memory in bytes. Settings.Bytes limits the sum of these sizes.
 func (m *Message) size() int {
-	n := 256 + len(m.Body) + len(m.ContentType) + len(m.ReplyTo) + len(m.CorrelationID) + len(m.LastValue) + len(m.Group)
+	n := 256 + len(m.Body) + len(m.ContentType) + len(m.ReplyTo) + len(m.CorrelationID) + len(m.LastValue) +
+		len(m.Group)
 	n += len(m.ID) + len(m.Type) + len(m.Types) + len(m.AMQP)
 	if m.BodyInAMQP {
 		n -= len(m.Body)

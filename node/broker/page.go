@@ -93,8 +93,9 @@ func (p *page) row(desc *descriptor) row {
 		p.classes = append(p.classes, desc.class)
 	}
 	return row{
-		int64(desc.number), int64(desc.entry.ID), int64(desc.content.ID), int64(desc.size), int64(desc.content.Size) - int64(desc.size),
-		desc.expires, desc.deliverAt, int64(desc.quotaSize), int64(i), int64(desc.entry.Size), int64(desc.since - desc.number),
+		int64(desc.number), int64(desc.entry.ID), int64(desc.content.ID), int64(desc.size),
+		int64(desc.content.Size) - int64(desc.size), desc.expires, desc.deliverAt, int64(desc.quotaSize), int64(i),
+		int64(desc.entry.Size), int64(desc.since - desc.number),
 		int64(desc.attempt), int64(desc.priority)<<3 | bit(desc.again)<<2 | bit(desc.shared)<<1 | bit(desc.retained),
 	}
 }

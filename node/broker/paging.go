@@ -67,7 +67,8 @@ func (pg *pager) pageable(d *Delivery) bool {
 // bypassesMemory reports whether new messages should go to disk even if a consumer has credit.
 func (pg *pager) bypassesMemory() bool {
 	q := pg.q
-	return q.entry != nil && q.held() > 0 && q.resources.budget.Above(loadThreshold) && q.capacity.memory() > pg.fullWindow()
+	return q.entry != nil && q.held() > 0 && q.resources.budget.Above(loadThreshold) &&
+		q.capacity.memory() > pg.fullWindow()
 }
 
 // spill pages out a new message if it is still waiting and lies beyond the window.
@@ -121,7 +122,9 @@ func (pg *pager) pack(g *heldGroup, desc *descriptor, next *Delivery) {
 		placeholder = next.previous
 	}
 	if !pg.extensible(placeholder, 1) {
-		placeholder = &Delivery{Message: &placeholderMessages[desc.priority], number: desc.number, page: &page{}, group: g}
+		placeholder = &Delivery{
+			Message: &placeholderMessages[desc.priority], number: desc.number, page: &page{}, group: g,
+		}
 		pg.q.backlog.insertBefore(placeholder, next)
 		pg.pages++
 	}

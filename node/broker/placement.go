@@ -16,7 +16,7 @@ const (
 	newMessage       sendKind = iota // a new message: all limits apply
 	movedLetter                      // a dead letter: queue and disk limits apply, but not the memory budget
 	committedSend                    // part of an admitted transaction: no limit refuses it
-	replayedRetained                 // a retained message for a new subscriber: like newMessage, but may use the disk reserve
+	replayedRetained                 // a retained message for a new subscriber, which may use the disk reserve
 )
 
 // A placement adds one message to one queue. Its methods require the queue's lock.
@@ -130,7 +130,8 @@ func (p *placement) admit(r journal.Request) error {
 func (p *placement) force() {
 	own, body := p.memory()
 	payer := p.queue.billing.payerOf(p.message)
-	_ = p.admit(journal.Request{Payer: payer, Kind: budget.Messages, Memory: own + body, BeyondBudget: true}) // cannot fail
+	// A request for memory beyond the budget cannot fail.
+	_ = p.admit(journal.Request{Payer: payer, Kind: budget.Messages, Memory: own + body, BeyondBudget: true})
 }
 
 // charge counts the message against the queue's limits and the payer's storage quota. Its memory must already be taken

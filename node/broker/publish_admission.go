@@ -109,7 +109,8 @@ func (needs *publishRequest) addPublish(
 	if stored {
 		needs.Disk += m.diskSize()
 	}
-	if needs.transactional || needs.Memory > 0 && !m.Retain { // the retained index pays for the body of a retained message
+	// The retained index pays for the body of a retained message.
+	if needs.transactional || needs.Memory > 0 && !m.Retain {
 		needs.Memory += m.cost()
 	}
 	if m.Retain {
@@ -152,13 +153,16 @@ func (needs *publishRequest) addRetained(addr *addressState, m *Message) {
 
 // admitPublish marks the guaranteed targets and decides whether to accept m. It returns the memory that it reserved,
 // which the caller must release after the guaranteed targets have taken the message.
-func (ts *tables) admitPublish(addr *addressState, match *topicMatch, m *Message, how sendKind) (memory int, err error) {
+func (ts *tables) admitPublish(
+	addr *addressState, match *topicMatch, m *Message, how sendKind,
+) (memory int, err error) {
 	match.markGuaranteed(m)
 	if how == committedSend {
 		return 0, nil
 	}
 	needs := publishRequest{syntax: ts.syntax, retained: &ts.retained}
-	if err := needs.addPublish(addr, match, m, func(t *target) error { return t.check(match.settings, m) }); err != nil {
+	check := func(t *target) error { return t.check(match.settings, m) }
+	if err := needs.addPublish(addr, match, m, check); err != nil {
 		return 0, err
 	}
 	if m.failure != nil {

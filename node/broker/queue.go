@@ -46,7 +46,10 @@ type queue struct {
 }
 
 func newQueue(ts *tables, serial uint64, of address.Destination, id ID, transient bool) *queue {
-	q := &queue{tables: ts, resources: ts.resources, serial: serial, destination: of, id: id, label: labelOf(of, id), options: readOptions(of)}
+	q := &queue{
+		tables: ts, resources: ts.resources, serial: serial, destination: of, id: id, label: labelOf(of, id),
+		options: readOptions(of),
+	}
 	q.transient = transient
 	q.bindings = newQueueBindings(q, &ts.queues, &ts.index)
 	q.capacity = newCapacity(q)

@@ -106,7 +106,8 @@ func recordDelivery(q *queue, d *Delivery, backoff time.Duration) {
 
 func recordDescriptor(q *queue, desc *descriptor, notBefore time.Time) {
 	e := make(journal.Encoder, 0, 128).Uint(q.entry.ID()).Uint(desc.content.ID).Uint(desc.number).Uint(desc.since)
-	e = e.Uint(uint64(desc.attempt)).Flags(desc.again, desc.shared, desc.retained).Time(notBefore).Uint(uint64(len(desc.matched)))
+	e = e.Uint(uint64(desc.attempt)).Flags(desc.again, desc.shared, desc.retained)
+	e = e.Time(notBefore).Uint(uint64(len(desc.matched)))
 	for _, b := range desc.matched {
 		e = appendFilter(e, b)
 	}

@@ -108,7 +108,8 @@ func (ix *retainedIndex) set(res *resources, addr *addressState, m *Message, bod
 	admission := &res.admission
 	payer := journal.Payer{User: m.User}
 	ticket, err := admission.Admit(journal.Request{ // the publishRequest has checked the quota and the disk
-		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)), BeyondBudget: force,
+		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)),
+		BeyondBudget: force,
 	})
 	if err != nil {
 		return err

@@ -47,7 +47,10 @@ func (b *Memory) States() []State {
 			if binding.scope().Temporary {
 				continue
 			}
-			s := State{At: address.Destination{Routing: address.Multicast, Name: filter}, Subscription: cmp.Or(id.Name, id.Owner)}
+			s := State{
+				At:           address.Destination{Routing: address.Multicast, Name: filter},
+				Subscription: cmp.Or(id.Name, id.Owner),
+			}
 			q.report(&s)
 			all = append(all, s)
 		}

@@ -67,8 +67,8 @@ func (ts *tables) createAddress(a Address, force bool) error {
 	return nil
 }
 
-// ensureAddress creates an address if necessary, ignoring the limits, for a message that the broker itself moves. It takes the
-// broker's lock.
+// ensureAddress creates an address if necessary, ignoring the limits, for a message that the broker itself moves. It
+// takes the broker's lock.
 func (ts *tables) ensureAddress(d address.Destination) error {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -99,7 +99,8 @@ func (ts *tables) sweepAddresses(now time.Time) {
 	ts.unswept = 0
 	for addr := range ts.addresses.all() {
 		used := addr.used.Swap(false)
-		if ts.retained.unexpired(ts.resources, addr, now) != nil || used || !addr.autoCreated() || len(addr.queues) > 0 {
+		if ts.retained.unexpired(ts.resources, addr, now) != nil || used || !addr.autoCreated() ||
+			len(addr.queues) > 0 {
 			continue
 		}
 		if addr.queue == nil && !ts.index.hasExact(addr.Name) || addr.queue != nil && addr.queue.endIfIdle() {
