@@ -177,13 +177,16 @@ func readRouting(text string) (address.Routing, bool) {
 func (c *Config) Syntax() (address.Syntax, error) {
 	n := c.Names
 	if n.MaxBytes < 0 {
-		return address.Syntax{}, c.locate(configError("CONFIG_LIMIT_INVALID", "names", "maxNameBytes must be positive"), "names")
+		return address.Syntax{}, c.locate(configError("CONFIG_LIMIT_INVALID", "names", "maxNameBytes must be positive"),
+			"names")
 	}
 	texts := []string{cmp.Or(n.Separator, "."), cmp.Or(n.SingleWord, "*"), cmp.Or(n.AnyWords, "#")}
 	for i, text := range texts {
-		if len(text) != 1 || strings.Contains(`\:$`, text) || text[0] <= ' ' || text[0] > '~' || text == texts[(i+1)%3] {
+		if len(text) != 1 || strings.Contains(`\:$`, text) || text[0] <= ' ' || text[0] > '~' ||
+			text == texts[(i+1)%3] {
 			return address.Syntax{}, c.locate(configError("CONFIG_WILDCARD_SYNTAX", text,
-				`separator, singleWord and anyWords must be three different ASCII characters other than \, : and $`), "names")
+				`separator, singleWord and anyWords must be three different ASCII characters other than \, : and $`),
+				"names")
 		}
 	}
 	return address.Syntax{Separator: texts[0][0], One: texts[1][0], Any: texts[2][0]}, nil
@@ -199,19 +202,23 @@ func (e *Entry) read(d *address.Dialect) (address.Destination, error) {
 	if e.Type != "" {
 		said, ok := readRouting(e.Type)
 		if !ok {
-			return r.Destination, configError("CONFIG_TYPE_INVALID", r.Name, "type must be anycast or multicast, got %q", e.Type)
+			return r.Destination, configError("CONFIG_TYPE_INVALID", r.Name,
+				"type must be anycast or multicast, got %q", e.Type)
 		}
 		if routing != address.Unrouted && routing != said {
-			return r.Destination, configError("CONFIG_TYPE_CONFLICT", r.Name, "the name is %v but type is %v", routing, said)
+			return r.Destination, configError("CONFIG_TYPE_CONFLICT", r.Name, "the name is %v but type is %v", routing,
+				said)
 		}
 		routing = said
 	}
 	r.Destination.Routing = routing
 	switch {
 	case routing == address.Unrouted:
-		return r.Destination, configError("CONFIG_TYPE_MISSING", r.Name, "the address needs a type; write queue:///%s or topic:///%s", r.Name, r.Name)
+		return r.Destination, configError("CONFIG_TYPE_MISSING", r.Name,
+			"the address needs a type; write queue:///%s or topic:///%s", r.Name, r.Name)
 	case r.Host != "":
-		return r.Destination, configError("CONFIG_REMOTE_ADDRESS", e.Name, "the address belongs to another node; configure it there")
+		return r.Destination, configError("CONFIG_REMOTE_ADDRESS", e.Name,
+			"the address belongs to another node; configure it there")
 	case r.Temporary:
 		return r.Destination, configError("CONFIG_NAME_INVALID", e.Name, "temporary addresses are created by clients")
 	case r.Parameter("non-destructive") == "true":
@@ -240,7 +247,8 @@ type setting struct {
 func (s *Setting) read(d *address.Dialect) (*setting, error) {
 	parsed := &setting{Setting: *s}
 	if s.Match == "" {
-		return nil, configError("CONFIG_MATCH_MISSING", "addressSettings", "each entry needs a match pattern, such as orders.#")
+		return nil, configError("CONFIG_MATCH_MISSING", "addressSettings",
+			"each entry needs a match pattern, such as orders.#")
 	}
 	var err error
 	if parsed.Match, err = readPattern(s.Match, d.Syntax); err != nil {
@@ -258,7 +266,8 @@ func (s *Setting) read(d *address.Dialect) (*setting, error) {
 	}
 	parsed.BothTypes = strings.ToLower(s.BothTypes)
 	if parsed.BothTypes != "" && parsed.BothTypes != "allow" && parsed.BothTypes != "refuse" {
-		return nil, configError("CONFIG_POLICY_INVALID", s.Match, "bothTypes must be allow or refuse, got %q", s.BothTypes)
+		return nil, configError("CONFIG_POLICY_INVALID", s.Match, "bothTypes must be allow or refuse, got %q",
+			s.BothTypes)
 	}
 	if _, ok := fullPolicies[strings.ToLower(s.WhenFull)]; !ok {
 		return nil, configError("CONFIG_POLICY_INVALID", s.Match, "whenFull must be drop or refuse, got %q", s.WhenFull)

@@ -62,7 +62,8 @@ func (c *Config) checkEvents() error {
 	const groups = "users, rooms, members or logs"
 	e := c.Events
 	if len(e.Publish) == 0 && (c.Line("events") > 0 || !e.Equal(Events{})) {
-		return c.locate(configError("CONFIG_EVENTS_INVALID", "events", "publish must list at least one of "+groups), "events")
+		return c.locate(configError("CONFIG_EVENTS_INVALID", "events", "publish must list at least one of "+groups),
+			"events")
 	}
 	for _, group := range e.Publish {
 		if eventTypes[strings.ToLower(group)] == nil {
@@ -74,7 +75,8 @@ func (c *Config) checkEvents() error {
 		"grace": e.Grace, "recoveryGrace": e.RecoveryGrace, "logInterval": e.LogInterval,
 	} {
 		if d < 0 || d == 0 && c.Line("events."+key) > 0 {
-			err := configError("CONFIG_LIMIT_INVALID", "events", "%s must be positive; leave it out for the default", key)
+			err := configError("CONFIG_LIMIT_INVALID", "events", "%s must be positive; leave it out for the default",
+				key)
 			return c.locate(err, "events.%s", key)
 		}
 	}

@@ -84,7 +84,8 @@ func adviseOnSlashes(pattern string, s address.Syntax) error {
 	case hasQualifier(pattern):
 		advice = append(advice, "a pattern is a bare name, without queue:// or /queue/")
 	case splitErr == nil:
-		advice = append(advice, fmt.Sprintf("patterns separate words with %q, for MQTT too; write %s", separator, split))
+		advice = append(advice, fmt.Sprintf("patterns separate words with %q, for MQTT too; write %s", separator,
+			split))
 	}
 	if literalErr == nil {
 		advice = append(advice, "for a slash within a word, write "+literal)

@@ -32,10 +32,12 @@ func (r *Resolver) Configure(domain string, c Config) error {
 		return err
 	}
 	if before := r.rules.Load(); before != nil && before.syntax != rules.syntax {
-		return configError("CONFIG_SYNTAX_CHANGED", string(rules.syntax.Separator), "changing the separator or wildcards needs a restart")
+		return configError("CONFIG_SYNTAX_CHANGED", string(rules.syntax.Separator),
+			"changing the separator or wildcards needs a restart")
 	}
 	if before := r.rules.Load(); before != nil && !before.open() && rules.open() {
-		return configError("CONFIG_USERS_GONE", "users", "without users or auth the node is open to everyone; that needs a restart")
+		return configError("CONFIG_USERS_GONE", "users",
+			"without users or auth the node is open to everyone; that needs a restart")
 	}
 	r.creating.Lock()
 	defer r.creating.Unlock()
@@ -342,7 +344,8 @@ func (r *Resolver) find(rules *rules, t *transport, request *Request, res Resolu
 	_, has := splitTemporaryName(d.Name)
 	returns := request.Use == Consume && has != "" // the owner recreates it; authorize has refused everyone else
 
-	ownerless := request.Transport == MQTT || request.Transport == Native && request.Use != Consume // nobody would ever delete it
+	// Nobody would ever delete a temporary address without an owner.
+	ownerless := request.Transport == MQTT || request.Transport == Native && request.Use != Consume
 	if d.Temporary && !request.Dynamic && !returns && (res.Form.IsURI() || ownerless) {
 		return res, refuse(address.DestinationMissing, "temporary")
 	}

@@ -29,7 +29,8 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 		case l.Match == "":
 			err = configError("CONFIG_MATCH_MISSING", "roomLogs", "each entry needs a match pattern, such as chat.#")
 		case l.MaxBytes < minRoomLogBytes && (l.MaxBytes != 0 || c.Line(path+".maxBytes") > 0):
-			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxBytes must be at least 1KiB, got %d bytes", l.MaxBytes)
+			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxBytes must be at least 1KiB, got %d bytes",
+				l.MaxBytes)
 		case l.MaxAge < 0 || l.MaxAge == 0 && c.Line(path+".maxAge") > 0: // zero would be ambiguous
 			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxAge must be positive; leave it out for no limit")
 		default:

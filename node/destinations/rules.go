@@ -33,8 +33,10 @@ func (c *Config) rules(domain string) (*rules, error) {
 		return nil, err
 	}
 	rules := &rules{
-		syntax: syntax, aliases: map[string]bool{strings.ToLower(domain): true}, peers: map[string]Peer{}, transports: map[string]*transport{},
-		users: map[string]*User{}, usersByKey: map[string]*User{}, addresses: map[address.Destination]address.Destination{},
+		syntax: syntax, aliases: map[string]bool{strings.ToLower(domain): true}, peers: map[string]Peer{},
+		transports: map[string]*transport{},
+		users:      map[string]*User{}, usersByKey: map[string]*User{},
+		addresses: map[address.Destination]address.Destination{},
 	}
 	rules.restricted = c.Auth.Restricted()
 	rules.revoked = c.Auth.RevokedUsers
@@ -61,7 +63,9 @@ func (c *Config) rules(domain string) (*rules, error) {
 		if colon := strings.LastIndexByte(host, ':'); colon > strings.LastIndexByte(host, ']') {
 			name = host[:colon]
 		}
-		rules.peers[host] = Peer{URL: cmp.Or(peer.URL, "wss://"+host+"/ws"), Domain: strings.ToLower(cmp.Or(peer.Domain, name))}
+		rules.peers[host] = Peer{
+			URL: cmp.Or(peer.URL, "wss://"+host+"/ws"), Domain: strings.ToLower(cmp.Or(peer.Domain, name)),
+		}
 	}
 	for _, name := range []string{STOMP, MQTT, AMQP, Native, JMS, OpenWire} {
 		if rules.transports[name], err = c.transport(name, syntax); err != nil {
@@ -93,7 +97,8 @@ func (c *Config) rules(domain string) (*rules, error) {
 		same := d
 		same.Parameters = ""
 		if _, ok := rules.addresses[same]; ok {
-			return nil, c.locate(configError("CONFIG_DUPLICATE", d.Name, "the %s is listed twice", d.Scheme()), "addresses[%d]", i)
+			return nil, c.locate(configError("CONFIG_DUPLICATE", d.Name, "the %s is listed twice", d.Scheme()),
+				"addresses[%d]", i)
 		}
 		rules.addresses[same] = d
 	}
@@ -107,7 +112,8 @@ func (c *Config) rules(domain string) (*rules, error) {
 		}
 		for _, key := range u.Keys {
 			if rules.usersByKey[key] != nil {
-				err := configError("CONFIG_DUPLICATE", u.Name, "the key %s already belongs to %s", key, rules.usersByKey[key].Name)
+				err := configError("CONFIG_DUPLICATE", u.Name, "the key %s already belongs to %s", key,
+					rules.usersByKey[key].Name)
 				return nil, c.locate(err, "users[%d].keys", i)
 			}
 			rules.usersByKey[key] = &u

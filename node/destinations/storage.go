@@ -11,12 +11,14 @@ const minDisk = 4 << 20
 
 func (c *Config) checkStorage() error {
 	if c.Limits.PerConnection.Storage != 0 {
-		err := configError("CONFIG_LIMIT_INVALID", "limits.perConnection", "it has no key storage; use limits.perUser.storage")
+		err := configError("CONFIG_LIMIT_INVALID", "limits.perConnection",
+			"it has no key storage; use limits.perUser.storage")
 		return c.locate(err, "limits.perConnection.storage")
 	}
 	check := func(path string, bytes int) error {
 		if bytes < 0 || bytes == 0 && c.Line(path) > 0 { // zero could mean no storage or no limit
-			return c.locate(configError("CONFIG_LIMIT_INVALID", path, "it must be positive; leave it out for the default"), "%s", path)
+			return c.locate(configError("CONFIG_LIMIT_INVALID", path,
+				"it must be positive; leave it out for the default"), "%s", path)
 		}
 		return nil
 	}

@@ -92,7 +92,8 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 	parsed.strict = policy == "strict"
 	parsed.fixed = policy == "fixed"
 	if !parsed.strict && !parsed.fixed && policy != "adopt" {
-		return nil, configError("CONFIG_POLICY_INVALID", name, "lookupPolicy must be adopt, strict or fixed, got %q", policy)
+		return nil, configError("CONFIG_POLICY_INVALID", name, "lookupPolicy must be adopt, strict or fixed, got %q",
+			policy)
 	}
 	if t.AutoCreate == nil {
 		t.AutoCreate = []string{"anycast", "multicast"}
@@ -100,7 +101,8 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 	for _, text := range t.AutoCreate {
 		r, ok := readRouting(text)
 		if !ok {
-			return nil, configError("CONFIG_TYPE_INVALID", name, "autoCreate may list anycast and multicast, got %q", text)
+			return nil, configError("CONFIG_TYPE_INVALID", name, "autoCreate may list anycast and multicast, got %q",
+				text)
 		}
 		parsed.autoCreate[r] = true
 	}
@@ -115,7 +117,8 @@ func (c *Config) transport(name string, syntax address.Syntax) (*transport, erro
 		parsed.acknowledgesFailures = true
 	case "close":
 	default:
-		return nil, configError("CONFIG_POLICY_INVALID", name, "publishFailure must be close or ack, got %q", t.PublishFailure)
+		return nil, configError("CONFIG_POLICY_INVALID", name, "publishFailure must be close or ack, got %q",
+			t.PublishFailure)
 	}
 	return parsed, nil
 }

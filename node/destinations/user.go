@@ -80,7 +80,8 @@ func (u *User) allows(use Use, d address.Destination, s address.Syntax) bool {
 	}
 	for i := range u.Rights {
 		r := &u.Rights[i]
-		if r.allows(use) && (r.Type == "" || strings.EqualFold(r.Type, d.Routing.String())) && s.Covers(r.Pattern, d.Name) {
+		if r.allows(use) && (r.Type == "" || strings.EqualFold(r.Type, d.Routing.String())) &&
+			s.Covers(r.Pattern, d.Name) {
 			return true
 		}
 	}
@@ -101,7 +102,8 @@ func (u *User) check(s address.Syntax, tokens bool) error {
 	}
 	for _, key := range u.Keys {
 		if !address.IsRuntimeID(key) {
-			return configError("CONFIG_USER_INVALID", u.Name, "a key must be the 32-character ID that ends a runtime URL, got %q", key)
+			return configError("CONFIG_USER_INVALID", u.Name,
+				"a key must be the 32-character ID that ends a runtime URL, got %q", key)
 		}
 	}
 	return u.NormalizeRights(s)
@@ -113,7 +115,8 @@ func (u *User) NormalizeRights(s address.Syntax) error {
 	u.Rights = slices.Clone(u.Rights)
 	for i, r := range u.Rights {
 		if r.Pattern == "" {
-			return configError("CONFIG_USER_INVALID", u.Name, `each entry in rights needs a pattern; "#" matches all addresses`)
+			return configError("CONFIG_USER_INVALID", u.Name,
+				`each entry in rights needs a pattern; "#" matches all addresses`)
 		}
 		var err error
 		if u.Rights[i].Pattern, err = readPattern(r.Pattern, s); err != nil {
