@@ -91,7 +91,8 @@ func storedOf(m *jetstream.RawStreamMsg, err error) (stored, error) {
 
 // purge removes a tombstone, and no later value of its key.
 func (b *bucket) purge(ctx context.Context, t tombstone) error {
-	return b.stream.Purge(ctx, jetstream.WithPurgeSubject(b.subject(keyOf(t.url))), jetstream.WithPurgeSequence(t.revision+1))
+	return b.stream.Purge(ctx, jetstream.WithPurgeSubject(b.subject(keyOf(t.url))),
+		jetstream.WithPurgeSequence(t.revision+1))
 }
 
 // scan visits all values in the order of their revisions.
