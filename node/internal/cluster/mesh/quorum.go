@@ -42,7 +42,8 @@ func (q *quorum) tick(limit int, stalled bool) {
 	q.lastTick.Store(new(time.Now()))
 	switch {
 	case cutOff && !was:
-		m.config.Logger.Warn("cut off from the cluster; sending clients to other nodes", "reachable", nodes, "of", q.size)
+		m.config.Logger.Warn("cut off from the cluster; sending clients to other nodes", "reachable", nodes, "of",
+			q.size)
 		q.shed()
 	case was && !cutOff:
 		m.config.Logger.Warn("back in the cluster", "nodes", nodes)
