@@ -36,7 +36,8 @@ func connect(urls, domain string, logger *slog.Logger, options ...nats.Option) (
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	next := &destination{}
 	nc, err := nats.Connect(urls, append(options,
-		nats.Name("hyroute "+domain), nats.MaxReconnects(-1), nats.ReconnectWait(retryPause), nats.IgnoreAuthErrorAbort(),
+		nats.Name("hyroute "+domain), nats.MaxReconnects(-1), nats.ReconnectWait(retryPause),
+		nats.IgnoreAuthErrorAbort(),
 		nats.NoCallbacksAfterClientClose(), nats.ReconnectToServer(next.pick),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { logger.Warn("NATS error", "error", err) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) { logger.Warn("disconnected from NATS", "error", err) }),

@@ -115,8 +115,9 @@ func (e Embedded) newServer() (*Server, error) {
 	s.log.wrongKeys.Interval = reportInterval
 	s.log.sameNames.Interval = reportInterval
 	s.options = &server.Options{
-		ServerName: e.Name, DontListen: true, NoSigs: true, Authorization: rand.Text(), AuthTimeout: time.Minute.Seconds(),
-		MaxPayload: maxPayload, WriteDeadline: time.Minute,
+		ServerName: e.Name, DontListen: true, NoSigs: true, Authorization: rand.Text(),
+		AuthTimeout: time.Minute.Seconds(),
+		MaxPayload:  maxPayload, WriteDeadline: time.Minute,
 		JetStream: true, StoreDir: e.Dir, SyncAlways: true, DisableJetStreamBanner: true,
 		JetStreamMaxStore: cmp.Or(e.MaxStore, unlimitedStore), SyncInterval: e.RewriteInterval,
 	}

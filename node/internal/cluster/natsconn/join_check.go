@@ -129,7 +129,8 @@ func (j joinCheck) removeStaleVoters(ctx context.Context, ids []string) {
 	for _, id := range ids {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 		var answer server.JSApiMetaServerRemoveResponse
-		reply, err := j.system.NATS.RequestWithContext(ctx, server.JSApiRemoveServer, fmt.Appendf(nil, `{"peer_id":%q}`, id))
+		reply, err := j.system.NATS.RequestWithContext(ctx, server.JSApiRemoveServer,
+			fmt.Appendf(nil, `{"peer_id":%q}`, id))
 		cancel()
 		if err == nil {
 			err = errors.Join(json.Unmarshal(reply.Data, &answer), answer.ToError())

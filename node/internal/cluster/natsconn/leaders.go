@@ -38,7 +38,8 @@ func (c *Conn) AskLeaders(ctx context.Context, streams []string) map[string]*jet
 // the server led any.
 func (c *Conn) StepDown(ctx context.Context, streams []string) (led bool) {
 	for name, info := range c.AskLeaders(ctx, streams) {
-		if info.Cluster != nil && len(info.Cluster.Replicas) > 0 && info.Cluster.Leader == c.NATS.ConnectedServerName() {
+		if info.Cluster != nil && len(info.Cluster.Replicas) > 0 &&
+			info.Cluster.Leader == c.NATS.ConnectedServerName() {
 			// NATS ignores a request without a reply subject. The caller sees the result when it calls again.
 			_ = c.NATS.PublishRequest(fmt.Sprintf(server.JSApiStreamLeaderStepDownT, name), c.NATS.NewInbox(), nil)
 			led = true

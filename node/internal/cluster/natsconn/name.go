@@ -83,7 +83,8 @@ func latestClaim(ctx context.Context, c *Conn, key string) server.StoredMsg {
 func storedName(ctx context.Context, c *Conn, id string) (name string) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	subject := fmt.Sprintf("%sDIRECT.GET.KV_%s.$KV.%[2]s.%s", jetstream.DefaultAPIPrefix, c.Name(nodeBucket), nameKey(id))
+	subject := fmt.Sprintf("%sDIRECT.GET.KV_%s.$KV.%[2]s.%s", jetstream.DefaultAPIPrefix, c.Name(nodeBucket),
+		nameKey(id))
 	_ = Retry(ctx, func(ctx context.Context) error {
 		reply, err := c.NATS.RequestWithContext(ctx, subject, nil)
 		if err == nil {

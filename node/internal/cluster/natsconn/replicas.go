@@ -156,7 +156,8 @@ func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[st
 	case status.Total == 0:
 		status.Err = errors.New("JetStream has not listed its streams; it needs a majority of the members")
 	case len(behind) > 0:
-		status.Err = fmt.Errorf("%d of %d replicas are current: %s", status.Current, status.Total, strings.Join(behind, "; "))
+		status.Err = fmt.Errorf("%d of %d replicas are current: %s", status.Current, status.Total,
+			strings.Join(behind, "; "))
 	case !ready && !r.counts.passed():
 		status.Err = errCounting
 	}
