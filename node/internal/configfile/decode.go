@@ -58,7 +58,8 @@ func (f field) decode(v *value, to reflect.Value) error {
 			return f.fail(v, "the value is missing; give one or remove the key (%s)", quoteHint)
 		case empty == "warn", to.Kind() == reflect.Pointer, to.CanInt(), to.CanFloat():
 			// Warn, because the default may be more permissive than the value that the author meant to write.
-			f.report.Warnings = append(f.report.Warnings, f.fail(v, "the value is blank, so the default applies").Error())
+			f.report.Warnings = append(f.report.Warnings,
+				f.fail(v, "the value is blank, so the default applies").Error())
 		}
 		return nil
 	}

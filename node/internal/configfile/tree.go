@@ -96,7 +96,8 @@ func (b *treeBuilder) build(node ast.Node) (*value, error) {
 		if strings.IndexAny(t.Value, "“”„‘’") == 0 {
 			return nil, errorAt(line, `the value is in typographic quotes; use straight ones (")`)
 		}
-		if _, rest, _ := strings.Cut(strings.TrimSpace(t.Origin), "\n"); strings.HasPrefix(strings.TrimSpace(rest), "- ") {
+		if _, rest, _ := strings.Cut(strings.TrimSpace(t.Origin), "\n"); strings.HasPrefix(strings.TrimSpace(rest),
+			"- ") {
 			return nil, errorAt(line, "the next list item is indented too far and would become part of this value")
 		}
 		return b.scalar(line, strings.TrimSpace(t.Value))
