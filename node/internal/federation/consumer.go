@@ -150,7 +150,8 @@ func (c *consumer) exchange(request *message.DestinationRequest) error {
 // passing reports whether err is transient, so that a retry may succeed.
 func passing(err error) bool {
 	refused, ok := errors.AsType[*peerError](err)
-	return errors.Is(err, broker.ErrAway) || ok && refused.answer.Error == "RESOURCE" && refused.answer.Reason != "exclusive"
+	return errors.Is(err, broker.ErrAway) || ok && refused.answer.Error == "RESOURCE" &&
+		refused.answer.Reason != "exclusive"
 }
 
 // note records the result of a flow request.
