@@ -134,7 +134,9 @@ func (u *unsettled) disposition(f *frame) error {
 		}
 	}
 	if !dec.settled && dec.transaction == nil {
-		u.session.send(&codec.Disposition{First: d.First, Last: d.Last, Settled: true, State: outcomeStates[dec.outcome]})
+		u.session.send(&codec.Disposition{
+			First: d.First, Last: d.Last, Settled: true, State: outcomeStates[dec.outcome],
+		})
 	}
 	return nil
 }
