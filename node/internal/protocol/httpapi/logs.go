@@ -42,7 +42,8 @@ func (s *Service) appendToLog(c *call) pending {
 	trim := c.query.Get("trim")
 	switch {
 	case document && c.value.form != message.Bytes: // every editor would report the document as damaged
-		return failure(415, "unsupported-payload", "", "the log of a Yjs document takes only updates, as %s", bytesType).done
+		return failure(415, "unsupported-payload", "", "the log of a Yjs document takes only updates, as %s",
+			bytesType).done
 	case document && len(c.value.body) == 0:
 		return failure(400, "unsupported-payload", "", "the body is empty, and must be a Yjs update").done
 	case document && trim == "true":

@@ -92,7 +92,8 @@ func (s *Service) sendToUser(c *call) pending {
 	}
 	all := s.options.Auth.Presence().Connections(c.name)
 	receipt := userReceipt{Connections: len(all)}
-	all = slices.DeleteFunc(all, func(conn auth.Connection) bool { return conn.Runtime.IsZero() }) // they have no address
+	// A connection without a runtime has no address.
+	all = slices.DeleteFunc(all, func(conn auth.Connection) bool { return conn.Runtime.IsZero() })
 	if len(all) == 0 {
 		if err := c.caller.login.Allow(len(c.value.body)); err != nil {
 			return refusalOf(err).done
