@@ -65,7 +65,8 @@ func Transit(m *broker.Message, attempt int) *message.Transit {
 // Message builds a message, as sent by user, from untrusted input. The caller sets its destination.
 func Message(p *message.Properties, body []byte, user string) (*broker.Message, error) {
 	m := &broker.Message{
-		Body: body, Text: p.Text, ContentType: p.ContentType, CorrelationID: p.CorrelationID, ReplyTo: p.ReplyTo, QoS: 1,
+		Body: body, Text: p.Text, ContentType: p.ContentType, CorrelationID: p.CorrelationID, ReplyTo: p.ReplyTo,
+		QoS:    1,
 		Retain: p.Retain, Group: p.Group, LastValue: p.LastValue, User: user,
 		ID: p.MessageID, Type: p.MessageType, Timestamp: p.Timestamp,
 	}
