@@ -66,7 +66,8 @@ func (s *Service) Configure(all []*Config) {
 	for name, h := range replaced {
 		<-h.done
 		from := h.config.Load().from
-		if from.Routing == address.Anycast && !slices.ContainsFunc(all, func(c *Config) bool { return c.from == from }) {
+		if from.Routing == address.Anycast && !slices.ContainsFunc(all,
+			func(c *Config) bool { return c.from == from }) {
 			s.options.Logger.Warn("a webhook no longer consumes this queue, which keeps what is sent to it",
 				"webhook", name, "queue", from.String())
 		}
@@ -100,7 +101,8 @@ func (s *Service) retire(wanted map[string]address.Reading) {
 		}
 		if left := state.Waiting + state.Held; left > 0 {
 			s.options.Logger.Warn("a removed webhook has undelivered messages; configure it again, or delete them",
-				"webhook", state.ID.Name, "messages", left, "command", "hyroute subscriptions delete "+state.ID.UniqueName())
+				"webhook", state.ID.Name, "messages", left, "command",
+				"hyroute subscriptions delete "+state.ID.UniqueName())
 		} else {
 			_ = b.DeleteSubscription(state.ID) // an operator may have deleted it already
 		}
