@@ -37,7 +37,9 @@ func (r *Registry) mayLabel(login *auth.Login, user string) *refusal.Error {
 	if user == "" || login.MayActAs(user, r.Domain) {
 		return nil
 	}
-	return &refusal.Error{Code: 403, Name: "name-forbidden", Desc: "body.value.user: the client is not logged in as this user"}
+	return &refusal.Error{
+		Code: 403, Name: "name-forbidden", Desc: "body.value.user: the client is not logged in as this user",
+	}
 }
 
 // abandonedBy returns the runtime that holds the name entity for the same user but has lost its socket, or zero. This

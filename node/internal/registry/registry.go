@@ -167,7 +167,9 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 		default:
 			created = current.Created
 		}
-		next := &engine.Entry{URL: v.url, Runtime: runtime, Live: true, Expires: maxExpires, Created: created, Modified: now}
+		next := &engine.Entry{
+			URL: v.url, Runtime: runtime, Live: true, Expires: maxExpires, Created: created, Modified: now,
+		}
 		return v.apply(next, r.EntrySize)
 	})
 }
@@ -291,7 +293,9 @@ func (r *Registry) notify(bus engine.Bus, before, after *engine.Entry) {
 	body := message.AppendString([]byte(`{"value":`), statusText(live))
 	body = append(message.AppendString(append(body, `,"resource":`...), entity.String()), '}')
 	to := entity.Join("registration")
-	e := message.Envelope{ID: r.messages.Add(1), Type: message.Update, From: r.address.String(), To: to.String(), Body: body}
+	e := message.Envelope{
+		ID: r.messages.Add(1), Type: message.Update, From: r.address.String(), To: to.String(), Body: body,
+	}
 	if _, err := bus.Publish(to, e.Append(nil)); err != nil {
 		r.Logger.Error("notification failed", "entity", entity.String(), "error", err)
 	}
