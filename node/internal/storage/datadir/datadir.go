@@ -211,7 +211,8 @@ func (f *Folder) CheckKey() error {
 		return nil
 	}
 	return fmt.Errorf("%s is damaged or was replaced: its ID is not the one in %s, so peer nodes will not know this "+
-		"node. Restore both files from a backup, or delete %[2]s to accept the key", filepath.Join(f.Path, keyFile), path)
+		"node. Restore both files from a backup, or delete %[2]s to accept the key", filepath.Join(f.Path, keyFile),
+		path)
 }
 
 // Close unlocks the folder.
