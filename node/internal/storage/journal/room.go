@@ -16,7 +16,9 @@ func (j *Journal) Room() Room {
 	t := &j.table
 	c := &j.compactor
 	s := c.space(t, 0)
-	r := Room{Disk: s.free - s.reserve, Quota: math.MaxInt64 / 2, Usable: s.free - s.margin/4, Refused: j.claims.refused}
+	r := Room{
+		Disk: s.free - s.reserve, Quota: math.MaxInt64 / 2, Usable: s.free - s.margin/4, Refused: j.claims.refused,
+	}
 	if c.quota > 0 {
 		r.Quota = c.quota - t.span() - c.blobs
 	}
