@@ -80,7 +80,8 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 	}
 	c.session.record.session(c.name, c.session.expiry, time.Time{})
 	if c.session.expiry > 0 {
-		c.server.notStored.IfMissing(c.session.record.journal, c.server.Logger, "an MQTT client has a persistent session")
+		c.server.notStored.IfMissing(c.session.record.journal, c.server.Logger,
+			"an MQTT client has a persistent session")
 	}
 	c.send(answer)
 	c.removeForbiddenFilters()
@@ -104,7 +105,8 @@ func (c *connection) authenticate(p *packets.Packet) (err error) {
 		authenticator = auth.ForResolver(c.server.Resolver)
 	}
 	c.login, err = authenticator.Login(auth.Credentials{
-		Protocol: destinations.MQTT, Remote: c.remote, Name: string(p.Connect.Username), Password: string(p.Connect.Password),
+		Protocol: destinations.MQTT, Remote: c.remote, Name: string(p.Connect.Username),
+		Password: string(p.Connect.Password),
 	})
 	return err
 }

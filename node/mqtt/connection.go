@@ -54,10 +54,12 @@ type connection struct {
 func newConnection(s *Server, conn net.Conn) *connection {
 	c := &connection{
 		server: s, remote: conn.RemoteAddr().String(), source: inbound.NewReader(conn), version: 4,
-		account: s.Budget.Account(budget.Buffers), gone: make(chan struct{}), publisher: publisher{server: s, pipelined: true},
+		account: s.Budget.Account(budget.Buffers), gone: make(chan struct{}),
+		publisher: publisher{server: s, pipelined: true},
 	}
 	c.reader = packetReader{
-		in: bufio.NewReaderSize(c.source, 16<<10), account: c.account, version: 4, limit: min(s.packetLimit(), maxConnectSize),
+		in: bufio.NewReaderSize(c.source, 16<<10), account: c.account, version: 4,
+		limit: min(s.packetLimit(), maxConnectSize),
 	}
 	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
 	if broker.JournalOf(s.Broker) != nil {
@@ -199,7 +201,10 @@ func (o outgoing) needsSync() bool {
 
 // refuse sends a packet of the given kind with an error code. In MQTT 5 it includes why as the reason string.
 func (c *connection) refuse(kind byte, id uint16, code packets.Code, why error) {
-	c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: kind}, PacketID: id, ReasonCode: code.Code, Properties: packets.Properties{ReasonString: why.Error()}})
+	c.send(&packets.Packet{
+		FixedHeader: packets.FixedHeader{Type: kind}, PacketID: id, ReasonCode: code.Code,
+		Properties: packets.Properties{ReasonString: why.Error()},
+	})
 }
 
 func (c *connection) send(p *packets.Packet) {
@@ -237,8 +242,10 @@ func (c *connection) encode(b []byte, o outgoing) []byte {
 	buffer := bytes.NewBuffer(b)
 	p := o.packet
 	encode := map[byte]func(*bytes.Buffer) error{
-		packets.Connack: p.ConnackEncode, packets.Puback: p.PubackEncode, packets.Pubrec: p.PubrecEncode, packets.Pubrel: p.PubrelEncode,
-		packets.Pubcomp: p.PubcompEncode, packets.Suback: p.SubackEncode, packets.Unsuback: p.UnsubackEncode, packets.Pingresp: p.PingrespEncode,
+		packets.Connack: p.ConnackEncode, packets.Puback: p.PubackEncode, packets.Pubrec: p.PubrecEncode,
+		packets.Pubrel:  p.PubrelEncode,
+		packets.Pubcomp: p.PubcompEncode, packets.Suback: p.SubackEncode, packets.Unsuback: p.UnsubackEncode,
+		packets.Pingresp:   p.PingrespEncode,
 		packets.Disconnect: p.DisconnectEncode,
 	}[p.FixedHeader.Type]
 	if err := encode(buffer); err != nil {

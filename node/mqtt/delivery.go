@@ -66,7 +66,9 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 	m := f.delivery.Message
 	of := f.subscription
 	p := packets.Packet{
-		FixedHeader:     packets.FixedHeader{Type: packets.Publish, Qos: f.qos, Dup: f.sent && f.qos > 0, Retain: m.Stored},
+		FixedHeader: packets.FixedHeader{
+			Type: packets.Publish, Qos: f.qos, Dup: f.sent && f.qos > 0, Retain: m.Stored,
+		},
 		ProtocolVersion: c.version, PacketID: f.id,
 		Mods: packets.Mods{AllowResponseInfo: true}, // without this the codec omits the response topic
 	}

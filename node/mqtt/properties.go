@@ -36,7 +36,8 @@ func badProperty(key string, cause any) error {
 // readUserProperties sets a message's headers, their types, its priority and its delay.
 func readUserProperties(all []packets.UserProperty, m *broker.Message) error {
 	for _, u := range all {
-		if u.Key != priorityProperty && u.Key != delayProperty && u.Key != typesProperty && !destinations.IsUserHeader(u.Key) {
+		if u.Key != priorityProperty && u.Key != delayProperty && u.Key != typesProperty &&
+			!destinations.IsUserHeader(u.Key) {
 			m.Headers = append(m.Headers, broker.Header{Key: strings.Clone(u.Key), Value: strings.Clone(u.Val)})
 		}
 	}

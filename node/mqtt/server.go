@@ -51,10 +51,11 @@ type Server struct {
 
 	notStored journal.Warning
 
-	mu          sync.Mutex
-	sessions    map[sessionKey]*session
-	shares      map[broker.ID]*share
-	connections map[sessionKey]*connection // the newest connection of each client ID; it may be waiting for the previous one
+	mu       sync.Mutex
+	sessions map[sessionKey]*session
+	shares   map[broker.ID]*share
+	// The newest connection of each client ID; it may be waiting for the previous one.
+	connections map[sessionKey]*connection
 }
 
 // sessionKey identifies a session. Client IDs are scoped to their user.

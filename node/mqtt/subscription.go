@@ -45,7 +45,9 @@ type subscription struct {
 
 // Deliver implements broker.Receiver.
 func (sub *subscription) Deliver(d *broker.Delivery) {
-	sub.session.sendOrPark(&flight{delivery: d, subscription: sub, consumer: sub.consumer, qos: min(d.QoS(), sub.options.Load().Qos)})
+	sub.session.sendOrPark(&flight{
+		delivery: d, subscription: sub, consumer: sub.consumer, qos: min(d.QoS(), sub.options.Load().Qos),
+	})
 }
 
 // Ended implements broker.EndReceiver. MQTT has no packet that cancels one subscription when a peer refuses it.
@@ -224,7 +226,10 @@ func (c *connection) subscribe(p *packets.Packet) error {
 			begin = append(begin, later)
 		}
 	}
-	c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Suback}, PacketID: p.PacketID, ReasonCodes: codes, Properties: packets.Properties{ReasonString: strings.Join(reasons, "; ")}})
+	c.send(&packets.Packet{
+		FixedHeader: packets.FixedHeader{Type: packets.Suback}, PacketID: p.PacketID, ReasonCodes: codes,
+		Properties: packets.Properties{ReasonString: strings.Join(reasons, "; ")},
+	})
 	for _, later := range begin {
 		later()
 	}
@@ -366,6 +371,8 @@ func (c *connection) unsubscribe(p *packets.Packet) error {
 		}
 	}
 	c.session.filtersMu.Unlock()
-	c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Unsuback}, PacketID: p.PacketID, ReasonCodes: codes})
+	c.send(&packets.Packet{
+		FixedHeader: packets.FixedHeader{Type: packets.Unsuback}, PacketID: p.PacketID, ReasonCodes: codes,
+	})
 	return nil
 }

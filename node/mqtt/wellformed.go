@@ -246,7 +246,8 @@ func (s *scanner) property(id byte) {
 	case packets.PropResponseTopic:
 		topic := s.text()
 		s.allow(len(topic) > 0 && !bytes.ContainsAny(topic, "+#"), "Response Topic is empty or has a wildcard")
-	case packets.PropContentType, packets.PropAuthenticationMethod, packets.PropReasonString, packets.PropServerReference:
+	case packets.PropContentType, packets.PropAuthenticationMethod, packets.PropReasonString,
+		packets.PropServerReference:
 		s.text()
 	case packets.PropCorrelationData, packets.PropAuthenticationData:
 		s.binary()
