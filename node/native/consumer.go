@@ -103,7 +103,9 @@ func (r *request) startConsumer(c *client, from destinations.Resolution) (cons *
 	}
 	if err = cons.open(from, r.Durable, binding); err == nil {
 		priority, _ := strconv.Atoi(from.Parameter("consumer-priority")) // already validated; empty means 0
-		options := broker.ConsumerOptions{Priority: cmp.Or(r.Priority, priority), Origin: r.runtime.String(), Guard: guard}
+		options := broker.ConsumerOptions{
+			Priority: cmp.Or(r.Priority, priority), Origin: r.runtime.String(), Guard: guard,
+		}
 		if cons.shared || from.Host != "" {
 			options.Selector = selector
 		}

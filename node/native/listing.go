@@ -122,7 +122,8 @@ func (r *request) visitSubscribedTopics(visit func(s broker.State, id, user, cli
 				user, client = ownerOf(s, r.may(destinations.Manage, s))
 			}
 			visit(broker.State{
-				At: at, Subscription: cmp.Or(s.ID.Name, s.ID.Owner), Waiting: s.Waiting, Held: s.Held, Consumers: s.Consumers,
+				At: at, Subscription: cmp.Or(s.ID.Name, s.ID.Owner), Waiting: s.Waiting, Held: s.Held,
+				Consumers: s.Consumers,
 			}, id, user, client)
 		}
 	}
