@@ -99,8 +99,9 @@ func (c *Config) node(limits destinations.Limits) node.Config {
 
 func nodeLimits(l destinations.Limits) node.Limits {
 	return node.Limits{
-		Clients: l.Connections + auth.SpareSockets, Entries: l.Names, Allocations: l.Names, AllEntries: l.RegistryEntries,
-		EntrySize: l.EntrySize, Message: l.JSONMessageSize, FrameQueue: l.RelayBuffer, Queue: l.SendBuffer,
+		Clients: l.Connections + auth.SpareSockets, Entries: l.Names, Allocations: l.Names,
+		AllEntries: l.RegistryEntries,
+		EntrySize:  l.EntrySize, Message: l.JSONMessageSize, FrameQueue: l.RelayBuffer, Queue: l.SendBuffer,
 		Subscriptions: math.MaxInt, // the authenticator enforces this limit, and applies reloaded values
 	}
 }

@@ -79,21 +79,22 @@ func (g *startupGate) await(conn net.Conn) (*auth.PendingSocket, bool) {
 // handler returns the handler for the named listener. The context life ends when the node stops.
 func (g *startupGate) handler(life context.Context, listener string) http.Handler {
 	cause := g.pending()
-	starting := withHealth(func() error { return cause }, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !g.clustered {
-			select {
-			case <-g.opened:
-			case <-life.Done():
-			case <-r.Context().Done():
+	starting := withHealth(func() error { return cause },
+		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !g.clustered {
+				select {
+				case <-g.opened:
+				case <-life.Done():
+				case <-r.Context().Done():
+				}
 			}
-		}
-		if g.pending() != nil {
-			w.Header().Set("Connection", "close")
-			httpapi.Unavailable(w, cause)
-			return
-		}
-		g.handlers[listener].ServeHTTP(w, r)
-	}))
+			if g.pending() != nil {
+				w.Header().Set("Connection", "close")
+				httpapi.Unavailable(w, cause)
+				return
+			}
+			g.handlers[listener].ServeHTTP(w, r)
+		}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if g.pending() == nil {
 			g.handlers[listener].ServeHTTP(w, r)

@@ -81,7 +81,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		counter("room_log_returns_total", "Logs moved back into the journal.", moves.Returns)
 		counter("room_log_offload_failures_total", "Failed attempts to offload logs or to read one.", moves.Failures)
 		failed := c.storage.embedded != nil && c.storage.embedded.Failed()
-		gauge("disk_full", "1 while the disk is too full for sends, or cannot be written.", oneIf(stored.Full || failed))
+		gauge("disk_full", "1 while the disk is too full for sends, or cannot be written.",
+			oneIf(stored.Full || failed))
 	}
 	if c.storage != nil {
 		files := c.storage.fileStats()
@@ -91,12 +92,14 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			oneIf(c.storage.copyIsComplete() && logs.MissingParts == 0))
 		if c.storage.embedded != nil {
 			counter("storage_repairs_total", "Files repaired, and copies fetched again.", files.Repairs)
-			gauge("storage_last_check_timestamp_seconds", "When the check for damage last advanced.", files.LastCheck.Unix())
+			gauge("storage_last_check_timestamp_seconds", "When the check for damage last advanced.",
+				files.LastCheck.Unix())
 		}
 	}
 	if c.member != nil {
 		gauge("cluster_nodes", "Nodes that this one can reach, itself included.", int64(c.member.Stats().Nodes))
-		gauge("cluster_in_service", "1 unless this node sends its clients to the others.", oneIf(c.member.Ready() == nil))
+		gauge("cluster_in_service", "1 unless this node sends its clients to the others.",
+			oneIf(c.member.Ready() == nil))
 		gauge("cluster_unreachable_members", "Nodes of the cluster that this one cannot reach.", int64(c.unreachable()))
 		gauge("forwarded_connections", "Connections passed to the queue owner.", c.owner.gateway.forwarded.Load())
 	}
@@ -122,7 +125,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	counter("messages_acknowledged_total", "Deliveries acknowledged.", b.Acknowledged)
 	counter("messages_dead_lettered_total", "Messages moved to a dead-letter queue.", b.DeadLettered)
 
-	counts := map[drops.Reason]uint64{drops.QueueFull: 0, drops.MemoryLimit: 0, drops.Expired: 0, drops.Undeliverable: 0}
+	counts := map[drops.Reason]uint64{
+		drops.QueueFull: 0, drops.MemoryLimit: 0, drops.Expired: 0, drops.Undeliverable: 0,
+	}
 	maps.Copy(counts, c.services.Drops.Counts())
 	dropped := describe("messages_dropped_total", "Messages dropped.", "reason")
 	for reason, count := range counts {

@@ -41,7 +41,8 @@ func newObserver(registry prometheus.Registerer, logger *slog.Logger) *observer 
 	o := &observer{
 		logger: logger, kinds: map[string]*logKind{},
 		connections: with.NewGaugeVec(
-			prometheus.GaugeOpts{Namespace: namespace, Name: "connections", Help: "Admitted clients."}, []string{"protocol"}),
+			prometheus.GaugeOpts{Namespace: namespace, Name: "connections", Help: "Admitted clients."},
+			[]string{"protocol"}),
 		failed: counter("login_failures_total", "Logins refused for their credentials.", "protocol"),
 		ended:  counter("logins_ended_total", "Connections closed by token expiry or revocation.", "protocol"),
 		limits: counter("limit_refusals_total", "Requests refused or delayed by a limit.", "limit"),

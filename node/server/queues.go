@@ -64,7 +64,9 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	q.services.Broker = q.broker
 	q.firstWebhooks = settings.webhooks
 	q.services.Resolver, err = destinations.New(domain, settings.Config, q.broker)
-	q.logs = roomlog.New(roomlog.Options{Retention: q.services.Resolver.RoomLog, Budget: shared.Budget, Broker: q.broker})
+	q.logs = roomlog.New(roomlog.Options{
+		Retention: q.services.Resolver.RoomLog, Budget: shared.Budget, Broker: q.broker,
+	})
 	return q, err
 }
 

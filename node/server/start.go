@@ -235,7 +235,8 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	if err != nil {
 		return err
 	}
-	s.storage.formats, err = announceFormat(s.storage.relay, s.member.Mesh(), &s.storage.format, s.config.Cluster != nil)
+	s.storage.formats, err = announceFormat(s.storage.relay, s.member.Mesh(), &s.storage.format,
+		s.config.Cluster != nil)
 	if err != nil {
 		return err
 	}

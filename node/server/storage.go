@@ -77,8 +77,9 @@ func (s *storage) open(ctx context.Context) (err error) {
 		return nil
 	}
 	s.blobCopies = &durable.BlobCopies{
-		BlobFiles: durable.NewBlobFiles(s.journalOptions()), Conn: s.tunnel.NATS, Subject: s.tunnel.Subject("log-files"),
-		Member: s.folder.Member, Members: clusterSize,
+		BlobFiles: durable.NewBlobFiles(s.journalOptions()), Conn: s.tunnel.NATS,
+		Subject: s.tunnel.Subject("log-files"),
+		Member:  s.folder.Member, Members: clusterSize,
 	}
 	s.blobFiles = s.blobCopies
 	s.replicas = &natsconn.Replicas{Server: s.embedded, Conn: s.tunnel}
@@ -171,7 +172,9 @@ func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *
 	o.Restore = logs.Restore
 	o.OnFormat = s.format.raise
 	o.UseBlobs = func(stream blob.Stream) {
-		logs.OffloadTo(roomlog.Offloading{Stream: stream, Files: s.blobFiles, Allowed: s.formats.allRead, Logger: o.Logger})
+		logs.OffloadTo(roomlog.Offloading{
+			Stream: stream, Files: s.blobFiles, Allowed: s.formats.allRead, Logger: o.Logger,
+		})
 	}
 	store, err := durable.Open(ctx, s.journal.JetStream, memory, o)
 	if errors.Is(err, durable.ErrDamaged) && s.embedded != nil {

@@ -87,7 +87,8 @@ func (c *Cluster) check() error {
 	case !hasFixedPort(c.Listen):
 		return fmt.Errorf("--cluster-listen must be this member's address, such as :6222; got %q", c.Listen)
 	case len(c.Secret) < minSecret:
-		return fmt.Errorf("--cluster-secret needs at least %d characters; create one with `openssl rand -hex 32`", minSecret)
+		return fmt.Errorf("--cluster-secret needs at least %d characters; create one with `openssl rand -hex 32`",
+			minSecret)
 	case notInMemberName.MatchString(c.Name):
 		return fmt.Errorf("--cluster-member may hold letters, digits, - and _; got %q", c.Name)
 	}
@@ -114,7 +115,8 @@ func (n *NATS) check() error {
 		}
 		u, err := url.Parse(text) // err is not reported, because it would show the password
 		if err != nil || u.Hostname() == "" || !slices.Contains([]string{"nats", "tls", "ws", "wss"}, u.Scheme) {
-			return fmt.Errorf("--nats: URL %d is not nats://host:port or tls://host:port; percent-encode any password", i+1)
+			return fmt.Errorf("--nats: URL %d is not nats://host:port or tls://host:port; percent-encode any password",
+				i+1)
 		}
 	}
 	if (n.Cert == "") != (n.Key == "") {
