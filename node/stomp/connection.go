@@ -216,9 +216,10 @@ func (c *connection) createTemporary(name string, request destinations.Request) 
 func (c *connection) message(f *Frame, to address.Destination) (*broker.Message, error) {
 	_, bytes := f.Get("content-length")
 	m := &broker.Message{
-		To: to, Body: f.Body, QoS: 1, Origin: c.id(), Text: !bytes, ContentType: f.Value("content-type"), CorrelationID: f.Value("correlation-id"),
-		Group:     cmp.Or(f.Value("message-group"), f.Value("JMSXGroupID"), f.Value("_AMQ_GROUP_ID")),
-		LastValue: cmp.Or(f.Value("last-value"), f.Value("_AMQ_LVQ_NAME")),
+		To: to, Body: f.Body, QoS: 1, Origin: c.id(), Text: !bytes, ContentType: f.Value("content-type"),
+		CorrelationID: f.Value("correlation-id"),
+		Group:         cmp.Or(f.Value("message-group"), f.Value("JMSXGroupID"), f.Value("_AMQ_GROUP_ID")),
+		LastValue:     cmp.Or(f.Value("last-value"), f.Value("_AMQ_LVQ_NAME")),
 	}
 	if kind := strings.ToLower(f.Value("amq-msg-type")); kind == "text" || kind == "bytes" {
 		m.Text = kind == "text"
@@ -234,7 +235,8 @@ func (c *connection) message(f *Frame, to address.Destination) (*broker.Message,
 	}
 	for _, h := range f.Headers {
 		switch h.Key {
-		case "destination", "destination-type", "receipt", "transaction", "content-length", "content-type", "correlation-id", "reply-to", "message-group", "JMSXGroupID", "last-value":
+		case "destination", "destination-type", "receipt", "transaction", "content-length", "content-type",
+			"correlation-id", "reply-to", "message-group", "JMSXGroupID", "last-value":
 		case typesHeader:
 		case "expires", "expiration":
 			ms, err := strconv.ParseInt(h.Value, 10, 64)

@@ -290,7 +290,8 @@ func Unescape(v Version, s string) (string, error) {
 
 // appendEscaped appends a header's key or value. STOMP 1.0 has no escapes, so line breaks are dropped there.
 func appendEscaped(b []byte, v Version, s string) []byte {
-	if strings.IndexByte(s, '\\') < 0 && strings.IndexByte(s, ':') < 0 && strings.IndexByte(s, '\n') < 0 && strings.IndexByte(s, '\r') < 0 {
+	if strings.IndexByte(s, '\\') < 0 && strings.IndexByte(s, ':') < 0 && strings.IndexByte(s, '\n') < 0 &&
+		strings.IndexByte(s, '\r') < 0 {
 		return append(b, s...)
 	}
 	for i := 0; i < len(s); i++ {
@@ -317,7 +318,8 @@ func appendEscaped(b []byte, v Version, s string) []byte {
 // appendHeader appends a header line. It omits a header that cannot be encoded: one that contains a NUL, which some
 // clients take for the end of the frame, or in STOMP 1.0 one whose key contains a colon or a line break.
 func appendHeader(b []byte, v Version, key, value string) []byte {
-	if strings.IndexByte(key, 0) >= 0 || strings.IndexByte(value, 0) >= 0 || v == V10 && strings.ContainsAny(key, ":\r\n") {
+	if strings.IndexByte(key, 0) >= 0 || strings.IndexByte(value, 0) >= 0 ||
+		v == V10 && strings.ContainsAny(key, ":\r\n") {
 		return b
 	}
 	b = append(appendEscaped(b, v, key), ':')

@@ -200,7 +200,8 @@ func (s *subscription) omit(b []byte, d *broker.Delivery, number uint64) []byte 
 // reservedHeaders holds the header names that the server reserves in a MESSAGE. Application headers with these names
 // are dropped.
 var reservedHeaders = map[string]bool{
-	"destination": true, "message-id": true, "subscription": true, "ack": true, "content-length": true, "content-type": true, "reply-to": true,
+	"destination": true, "message-id": true, "subscription": true, "ack": true, "content-length": true,
+	"content-type": true, "reply-to": true,
 	"correlation-id": true, "message-group": true, "expires": true, "redelivered": true, "": true,
 }
 
@@ -218,7 +219,10 @@ func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byt
 	if v == V12 && s.ack != ackAuto {
 		b = appendHeader(b, v, "ack", id)
 	}
-	for _, h := range []Header{{"content-type", m.ContentType}, {"reply-to", m.ReplyTo}, {"correlation-id", m.CorrelationID}, {"message-group", m.Group}} {
+	for _, h := range []Header{
+		{"content-type", m.ContentType}, {"reply-to", m.ReplyTo},
+		{"correlation-id", m.CorrelationID}, {"message-group", m.Group},
+	} {
 		if h.Value != "" {
 			b = appendHeader(b, v, h.Key, h.Value)
 		}

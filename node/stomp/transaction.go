@@ -66,7 +66,8 @@ func (c *connection) transact(f *Frame) error {
 	t := c.transactions[name]
 	if f.Command == "BEGIN" {
 		if name == "" || t != nil || len(c.transactions) == openTransactions {
-			return faultf("TRANSACTION", "BEGIN needs an unused transaction name, and at most %d can be open", openTransactions)
+			return faultf("TRANSACTION", "BEGIN needs an unused transaction name, and at most %d can be open",
+				openTransactions)
 		}
 		if c.transactions == nil {
 			c.transactions = map[string]*transaction{}
