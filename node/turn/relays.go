@@ -39,7 +39,8 @@ func (r *relays) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketCo
 	}
 	if c.RequestedPort != 0 { // the upper port of a reserved pair
 		if c.RequestedPort < int(r.ports.First) || c.RequestedPort > int(r.ports.Last) {
-			return nil, nil, fmt.Errorf("turn: port %d is outside of %d-%d", c.RequestedPort, r.ports.First, r.ports.Last)
+			return nil, nil, fmt.Errorf("turn: port %d is outside of %d-%d", c.RequestedPort, r.ports.First,
+				r.ports.Last)
 		}
 		return r.open(c.Network, uint16(c.RequestedPort))
 	}
@@ -63,7 +64,9 @@ func (r *relays) open(network string, port uint16) (net.PacketConn, net.Addr, er
 		return nil, nil, err
 	}
 	r.hairpin.add(port)
-	return &relay{UDPConn: socket, port: port, allowed: r.allowed, hairpin: r.hairpin}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.ip, port)), nil
+	return &relay{
+		UDPConn: socket, port: port, allowed: r.allowed, hairpin: r.hairpin,
+	}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.ip, port)), nil
 }
 
 // local returns the address that relay sockets bind to: the server's listen address, or the unspecified address if the
