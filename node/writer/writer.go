@@ -63,8 +63,13 @@ type Gathering interface {
 // Wait blocks while at least maxQueued items are queued. encode appends an item's encoding to b, and written is called
 // with the items that have been written to conn. Both run on the Writer's goroutine, and written must not retain its
 // slice.
-func New[T any](conn net.Conn, limit time.Duration, maxQueued int, encode func(b []byte, item T) []byte, written func(items []T)) *Writer[T] {
-	w := &Writer[T]{conn: conn, timeout: limit, maxQueued: maxQueued, encode: encode, written: written, wake: make(chan struct{}, 1), done: make(chan struct{})}
+func New[T any](
+	conn net.Conn, limit time.Duration, maxQueued int, encode func(b []byte, item T) []byte, written func(items []T),
+) *Writer[T] {
+	w := &Writer[T]{
+		conn: conn, timeout: limit, maxQueued: maxQueued, encode: encode, written: written,
+		wake: make(chan struct{}, 1), done: make(chan struct{}),
+	}
 	w.room.L = &w.mu
 	w.framed, _ = conn.(Framed)
 	go w.run()
