@@ -44,7 +44,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links damage needs clean
+.PHONY: help build run cluster editor test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links damage needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -119,22 +119,38 @@ bin/image/index.json: deploy/Containerfile $(go_sources) web/dist/.built
 
 ## What is checked
 
+# Makes a target and prints how long it took, also if it fails. The file PART_TIMES, if set, collects these lines.
+timed-%:
+	@status=0; $(MAKE) $* || status=$$?; \
+	  printf '== %5d s  %s\n' $$SECONDS "$*$$([ $$status = 0 ] || echo ' FAILED')" | tee -a $${PART_TIMES:-/dev/null}; \
+	  exit $$status
+
 test: build needs ## run the unit and integration tests, and the main job in real browsers
+	@$(MAKE) timed-test-go
+	@$(MAKE) timed-test-unit
+	@$(MAKE) timed-test-main-job
+
+test-go:
 	go test -vet=off -timeout 15m -p 4 $$(go list ./... | grep -vxF "$$(go list . $(simulations))")
 	go test -vet=off -count=1 .
+
+test-unit:
 	cd web && npm run --silent test:unit
+
+test-main-job:
 	@$(MAKE) e2e SHORT=1 CASE=main-job PAIR=firefox-chromium
 
 test-all: test ## run all tests
 	@$(MAKE) test-rest
 
 # Work without time limits fills the gaps of the browser tests. The end-to-end cases run last and alone.
+# .github/workflows/ci.yml lists the same parts.
 test-rest: build needs
-	@$(MAKE) -j3 test-web test-simulations test-setup
-	@$(MAKE) monitoring scenarios
-	@$(MAKE) -j2 edge compat
-	@$(MAKE) -j2 race interop package MODE=durable SHORT=1
-	@$(MAKE) e2e SHORT=1
+	@$(MAKE) -j3 timed-test-web timed-test-simulations timed-test-setup
+	@$(MAKE) timed-monitoring timed-scenarios
+	@$(MAKE) -j2 timed-edge timed-compat
+	@$(MAKE) -j2 timed-race timed-interop timed-package MODE=durable SHORT=1
+	@$(MAKE) timed-e2e SHORT=1
 
 test-web:
 	cd web && npm run --silent test:real
