@@ -13,8 +13,32 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
+  # Together these are what .ci/run does on one machine.
+  part:
+    name: make ${{ matrix.targets }}
+    strategy:
+      fail-fast: false
+      matrix:
+        targets:
+          - check
+          - test
+          - needs test-web
+          - test-simulations monitoring scenarios
+          - edge compat
+          - needs race SHORT=1
+          - interop package MODE=durable SHORT=1
+          - e2e SHORT=1
     uses: ./.github/workflows/run.yml
     with:
-      command: .ci/run
-      minutes: 90
+      command: make build ${{ matrix.targets }}
+      minutes: 45
+
+  # One result for branch protection. It must also run after a failure, because a skipped job counts as passed.
+  ci:
+    needs: part
+    if: always()
+    runs-on: ubuntu-latest
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.part.result }}

@@ -26,6 +26,28 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 20
+      - id: go
+        run: echo "version=$(go env GOVERSION)" >>"$GITHUB_OUTPUT"
+      # Each command has its own caches, because commands compile different packages with different flags.
+      - name: Cache compiled code and downloads
+        uses: actions/cache@v4
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/staticcheck
+            ~/.npm
+            ~/.m2/repository
+          key: >-
+            build|${{ steps.go.outputs.version }}|${{ inputs.command }}|${{
+            hashFiles('**/go.sum', '**/package-lock.json', '**/pom.xml', 'Makefile') }}
+          restore-keys: build|${{ steps.go.outputs.version }}|${{ inputs.command }}|
+      - name: Cache the built releases
+        uses: actions/cache@v4
+        with:
+          path: bin/release
+          key: releases|${{ steps.go.outputs.version }}|${{ inputs.command }}|${{ hashFiles('compat/release*') }}
+      - run: go clean -testcache # a cached result would not see a change of a browser or another program
       - run: git config --global --add safe.directory '*'
       - run: apt-get update -qq && apt-get install -y -qq python3-venv
       - run: bash -ec "$COMMAND"
