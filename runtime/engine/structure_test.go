@@ -1,18 +1,11 @@
 package engine
 
 import (
-	"go/ast"
-	"go/importer"
-	"go/parser"
-	"go/token"
 	"go/types"
-	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/structure"
 )
 
 // parts groups each table with its entry types. Types in one row may use each other's fields. The fields of any other
@@ -49,16 +42,14 @@ func mayUseFields(user, owner string) bool {
 }
 
 func TestStructure(t *testing.T) {
-	fset := token.NewFileSet()
-	pkg, files, info := typeCheck(t, fset)
-
+	pkg := structure.Load(t, ".")[0]
 	owners := map[types.Object]string{}
 	for _, name := range pkg.Scope().Names() {
 		object, isType := pkg.Scope().Lookup(name).(*types.TypeName)
 		if !isType {
 			continue
 		}
-		if n := types.NewMethodSet(types.NewPointer(object.Type())).Len(); n > 60 {
+		if n := pkg.Methods(name); n > 60 {
 			t.Errorf("%s has %d methods, want at most 60", name, n)
 		}
 		if s, ok := object.Type().Underlying().(*types.Struct); ok {
@@ -69,63 +60,5 @@ func TestStructure(t *testing.T) {
 			}
 		}
 	}
-
-	checked := 0
-	for _, file := range files {
-		for _, decl := range file.Decls {
-			fn, ok := decl.(*ast.FuncDecl)
-			if !ok {
-				continue
-			}
-			user := fn.Name.Name
-			if fn.Recv != nil {
-				user = strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*")
-			}
-			for node := range ast.Preorder(fn) {
-				id, _ := node.(*ast.Ident)
-				if owner := owners[info.Uses[id]]; owner != "" {
-					checked++
-					if !mayUseFields(user, owner) {
-						t.Errorf("%s: %s uses the field %s.%s", fset.Position(id.Pos()), user, owner, id.Name)
-					}
-				}
-			}
-		}
-	}
-	if checked == 0 {
-		t.Error("found no use of any field")
-	}
-}
-
-// typeCheck loads this package without its tests.
-func typeCheck(t *testing.T, fset *token.FileSet) (*types.Package, []*ast.File, *types.Info) {
-	t.Helper()
-	names, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var files []*ast.File
-	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(fset, name, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files = append(files, file)
-	}
-	config := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) {
-		export, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path).Output()
-		if err != nil {
-			return nil, err
-		}
-		return os.Open(strings.TrimSpace(string(export)))
-	})}
-	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
-	pkg, err := config.Check("engine", fset, files, info)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pkg, files, info
+	pkg.CheckFields(t, owners, mayUseFields)
 }

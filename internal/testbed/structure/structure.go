@@ -74,6 +74,15 @@ func (p Package) CheckParts(t *testing.T, parts ...string) {
 			owners[field] = part
 		}
 	}
+	p.CheckFields(t, owners, func(user, owner string) bool {
+		return strings.EqualFold(strings.TrimPrefix(user, "new"), owner)
+	})
+}
+
+// CheckFields fails for each use of a field that mayUse refuses. owners has the name of each checked field's type. user
+// is the receiver type of the method that uses the field, or else the name of the function.
+func (p Package) CheckFields(t *testing.T, owners map[types.Object]string, mayUse func(user, owner string) bool) {
+	t.Helper()
 	checked := 0
 	for _, file := range p.files {
 		for _, decl := range file.Decls {
@@ -81,14 +90,15 @@ func (p Package) CheckParts(t *testing.T, parts ...string) {
 			if !ok {
 				continue
 			}
-			user := strings.TrimPrefix(fn.Name.Name, "new")
+			user := fn.Name.Name
 			if fn.Recv != nil {
 				user = strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*")
 			}
 			for node := range ast.Preorder(fn) {
 				id, _ := node.(*ast.Ident)
 				if owner := owners[p.uses[id]]; owner != "" {
-					if checked++; !strings.EqualFold(user, owner) {
+					checked++
+					if !mayUse(user, owner) {
 						t.Errorf("%s: %s uses the field %s.%s", p.fset.Position(id.Pos()), user, owner, id.Name)
 					}
 				}
