@@ -58,8 +58,15 @@ func withError(event control.Event, err error) control.Event {
 	return event
 }
 
-// leaks waits for closed runtimes and their goroutines to go, and reports those that stay.
+// tokenFaults records whether any runtime was to start with a failing token function, and whether such a call was made.
+var tokenFaults struct{ planned, struck atomic.Bool }
+
+// leaks waits for closed runtimes and their goroutines to go, and reports those that stay. It ends a test, so it also
+// reports token faults that never struck.
 func leaks() error {
+	if tokenFaults.planned.Load() && !tokenFaults.struck.Load() {
+		return errors.New("no token function that was to fail was called")
+	}
 	var stacks strings.Builder
 	for range 150 {
 		runtime.GC()

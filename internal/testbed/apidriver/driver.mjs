@@ -5,14 +5,15 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { Features, failure, withFailingDownloads } from "./features.mjs";
+import { withFailingDownloads } from "./failing-downloads.mjs";
+import { checkTokenFaults, Features, failure } from "./features.mjs";
 
 /** @typedef {Record<string, any>} Line A command, call, script or event. */
 
 const dist = process.argv[2];
-const entry = pathToFileURL(`${dist}/hyroute.js`);
-const library = await import(entry);
-const module = await WebAssembly.compile(readFileSync(`${dist}/hyroute.wasm`));
+const { connect } = await import(pathToFileURL(`${dist}/hyroute.js`));
+const wasm = readFileSync(`${dist}/hyroute.wasm`);
+const compiled = await WebAssembly.compile(wasm);
 /** @type {WeakRef<object>[]} */
 const runtimes = [];
 
@@ -108,6 +109,7 @@ class Client {
         for (const open of this.#gates.values()) open();
         return this.#features?.end();
       case "leaks":
+        checkTokenFaults();
         return leaks();
       default:
         return this.#features.execute(me, command);
@@ -117,12 +119,13 @@ class Client {
   /** @param {Line} options */
   async #connect(options) {
     const { url, name, key, trace: file, failedDownloads } = options;
-    const { connect } = failedDownloads ? await withFailingDownloads(entry, failedDownloads) : library;
     this.#features = new Features(options, (kind, event) => this.emit(kind, event));
     const warning = ({ code, text }) => this.emit("warning", { code, body: text });
     const trace = file && ((line) => appendFileSync(file, `${line}\n`));
     const seed = key && new Uint8Array(createHash("sha256").update(key).digest());
-    const me = await connect(url, { name, seed, module, trace, direct: false, warning, ...this.#features.login });
+    const { login } = this.#features;
+    const start = (module) => connect(url, { name, seed, module, trace, direct: false, warning, ...login });
+    const me = await (failedDownloads ? withFailingDownloads(wasm, failedDownloads, start) : start(compiled));
     this.#runtime = me;
     runtimes.push(new WeakRef(me));
     for (const kind of ["reset", "gap"]) me.on(kind, ({ peer }) => this.emit(kind, { peer }));

@@ -24,12 +24,16 @@ type features struct {
 
 func (f *features) configure(o control.Options, options *host.Options) {
 	f.directLimit = o.DirectLimit
+	if o.FailedTokens > 0 {
+		tokenFaults.planned.Store(true)
+	}
 	if o.Token == "" {
 		return
 	}
 	f.failedTokens.Store(int64(o.FailedTokens))
 	options.TokenFunc = func(context.Context) (string, error) {
 		if f.failedTokens.Add(-1) >= 0 {
+			tokenFaults.struck.Store(true)
 			return "", errors.New("scripted failure")
 		}
 		return o.Token, nil

@@ -1,7 +1,6 @@
 // The part of driver.mjs for what 0.1.0 lacks: logins, rooms, streams and Yjs.
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { register } from "node:module";
 import { pathToFileURL } from "node:url";
 
 /** @typedef {Record<string, any>} Line A command, call or event. */
@@ -10,20 +9,16 @@ import { pathToFileURL } from "node:url";
 const dist = process.argv[2];
 const yjsFiles = [`${dist}/yjs.js`, `${dist}/../node_modules/yjs/dist/yjs.mjs`].filter(existsSync);
 const yjs = Object.assign({}, ...(await Promise.all(yjsFiles.map((file) => import(pathToFileURL(file))))));
-let copies = 0;
+const tokenFaults = { planned: false, struck: false };
 
 /** @param {any} error */
 export function failure(error) {
   return { outcome: "rejected", code: String(error.code), maybe: error.maybe, error: String(error) };
 }
 
-/**
- * Loads a copy of the library whose rooms and streams fail to load so many times.
- * @param {URL} entry @param {number} failures
- */
-export function withFailingDownloads(entry, failures) {
-  if (copies++ === 0) register("./failing-downloads.mjs", import.meta.url);
-  return import(`${entry}?copy=${copies}&failures=${failures}`);
+/** Throws if runtimes were to start with a failing token function, and none of these calls was made. */
+export function checkTokenFaults() {
+  if (tokenFaults.planned && !tokenFaults.struck) throw new Error("no token function that was to fail was called");
 }
 
 /** @param {import("hyroute").Room} room */
@@ -45,10 +40,13 @@ export class Features {
     this.#options = { directLimit: 0, ...options };
     this.#emit = emit;
     this.#failedTokens = options.failedTokens ?? 0;
+    tokenFaults.planned ||= this.#failedTokens > 0;
     if (!options.token) return;
     this.login.token = async () => {
-      if (this.#failedTokens-- > 0) throw new Error("scripted failure");
-      return options.token;
+      if (this.#failedTokens <= 0) return options.token;
+      this.#failedTokens--;
+      tokenFaults.struck = true;
+      throw new Error("scripted failure");
     };
   }
 

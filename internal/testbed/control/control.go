@@ -27,7 +27,7 @@ type Options struct {
 
 	Token           string `json:"token,omitempty"`           // returned by a token function
 	FailedTokens    int    `json:"failedTokens,omitempty"`    // its first calls that fail
-	FailedDownloads int    `json:"failedDownloads,omitempty"` // JavaScript: the first loads of rooms and of streams
+	FailedDownloads int    `json:"failedDownloads,omitempty"` // JavaScript: the first downloads of the module
 	DirectLimit     int    `json:"directLimit,omitempty"`     // in rooms
 }
 
