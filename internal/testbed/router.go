@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// A Router forwards TCP connections to a node. It can cut them, or forget them as a NAT does: neither end is told.
+// A Router forwards TCP connections to a node. It can cut them, or forget them as a NAT does: neither end is told. If
+// a test does either and never hits a connection, the test fails.
 type Router struct {
 	URL        string
 	generation atomic.Int64 // connections of an earlier one are forgotten
@@ -18,6 +19,8 @@ type Router struct {
 	mu     sync.Mutex
 	target string
 	open   []net.Conn
+	faults int // calls of Cut and Forget
+	struck int // connections that those calls found
 }
 
 // StartRouter forwards to the node at this URL until the test ends.
@@ -32,6 +35,11 @@ func StartRouter(t testing.TB, node string) *Router {
 	t.Cleanup(func() {
 		listener.Close()
 		close(ended)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.faults > 0 && r.struck == 0 {
+			t.Error("the router was to cut or forget connections, but had none")
+		}
 	})
 	go func() {
 		for {
@@ -46,7 +54,17 @@ func StartRouter(t testing.TB, node string) *Router {
 }
 
 // Forget stops passing the bytes of the open connections.
-func (r *Router) Forget() { r.generation.Add(1) }
+func (r *Router) Forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.countFault()
+	r.generation.Add(1)
+}
+
+func (r *Router) countFault() {
+	r.faults++
+	r.struck += len(r.open)
+}
 
 // PointAt sends new connections to the node at this URL.
 func (r *Router) PointAt(node string) {
@@ -59,6 +77,7 @@ func (r *Router) PointAt(node string) {
 func (r *Router) Cut() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.countFault()
 	for _, connection := range r.open {
 		connection.Close()
 	}

@@ -2,9 +2,19 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 
+/** @type {string[]} */
+const missed = [];
+// An error in one of a test's `after` hooks would skip the later ones, which stop its processes.
+process.on("exit", () => {
+  if (missed.length === 0) return;
+  console.error(`A router was to cut or forget connections, but had none, in: ${missed.join("; ")}`);
+  process.exitCode = 1;
+});
+
 /**
  * Forwards TCP to a loopback port until the test ends. `cut` ends the connections, and `forget` drops them as a NAT
  * does: neither end is told. While `up` is false it takes no new ones. `rate` limits downloads, in bytes a second.
+ * A test that cuts or forgets, and never hits a connection, fails.
  * @param {import("node:test").TestContext} t
  * @param {number | string} port
  */
@@ -12,6 +22,15 @@ export async function startRouter(t, port) {
   /** @type {import("node:net").Socket[]} */
   const sockets = [];
   let generation = 0;
+  let faults = 0;
+  let struck = 0;
+  const countFault = () => {
+    faults++;
+    struck += sockets.filter((socket) => !socket.destroyed).length;
+  };
+  const destroyAll = () => {
+    for (const socket of sockets.splice(0)) socket.destroy();
+  };
   const server = createServer((client) => {
     if (!router.up) return client.destroy();
     const [upstream, own] = [connect(Number(port), "127.0.0.1"), generation];
@@ -34,14 +53,19 @@ export async function startRouter(t, port) {
     address: `127.0.0.1:${server.address().port}`,
     up: true,
     rate: Infinity,
-    forget: () => generation++,
+    forget() {
+      countFault();
+      generation++;
+    },
     cut() {
-      for (const socket of sockets.splice(0)) socket.destroy();
+      countFault();
+      destroyAll();
     },
   };
   t.after(() => {
-    router.cut();
+    destroyAll();
     server.close();
+    if (faults > 0 && struck === 0) missed.push(t.name);
   });
   return router;
 }
