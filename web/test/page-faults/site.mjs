@@ -34,12 +34,15 @@ const app = readFiles(import.meta.dirname).set("/", { type: "text/html", body: h
  */
 export async function startSite(library, random, odds) {
   let deployed = false;
+  let struck = 0;
   const server = createServer(({ url }, response) => {
     if (url === "/" || url === "/deploy") deployed = url === "/deploy";
     const file = app.get(url) ?? library.get(url);
     if (!file) response.writeHead(404).end();
-    else if (library.has(url) && (deployed || random.chance(odds))) random.pick(faults)(response, file);
-    else response.writeHead(200, { "content-type": file.type, "cache-control": "no-store" }).end(file.body);
+    else if (library.has(url) && (deployed || random.chance(odds))) {
+      struck++;
+      random.pick(faults)(response, file);
+    } else response.writeHead(200, { "content-type": file.type, "cache-control": "no-store" }).end(file.body);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   // The browser would still have the storage of an earlier seed on that origin.
@@ -48,5 +51,9 @@ export async function startSite(library, random, odds) {
     return startSite(library, random, odds);
   }
   usedPorts.add(server.address().port);
-  return { url: `http://localhost:${server.address().port}/`, close: () => server.close().closeAllConnections() };
+  return {
+    url: `http://localhost:${server.address().port}/`,
+    faults: () => struck,
+    close: () => server.close().closeAllConnections(),
+  };
 }

@@ -15,7 +15,8 @@ import { serve } from "./serve.mjs";
 
 // Seeds take turns in this list. One costs Firefox three times as much.
 const browsers = "chromium,chromium,chromium,firefox";
-const { SEEDS = 12, FIRST_SEED = 1, BROWSERS = browsers, DIST = `${root}web/dist` } = process.env;
+const defaultSeeds = 12;
+const { SEEDS = defaultSeeds, FIRST_SEED = 1, BROWSERS = browsers, DIST = `${root}web/dist` } = process.env;
 const atOnce = 12;
 const library = readFiles(DIST);
 const node = sharedNode();
@@ -87,6 +88,7 @@ async function startPeer(t, plan) {
   return { me, arrived, delivered };
 }
 
+/** Counts the calls that succeeded, and the faults of each kind that struck. */
 async function runSeed(t, runFrame, seed) {
   const random = generator(`plan ${seed}`);
   const plan = {
@@ -108,21 +110,29 @@ async function runSeed(t, runFrame, seed) {
   const broken = brokenRules(plan, log, arrived, delivered);
   if (broken.length > 0)
     assert.fail([...broken, "", ...[plan, ...log].map((entry) => JSON.stringify(entry))].join("\n"));
-  return log.filter(({ event, id }) => event === "done" && id).length;
+  const count = (name) => log.filter(({ event }) => event === name).length;
+  return {
+    succeeded: log.filter(({ event, id }) => event === "done" && id).length,
+    serverFaults: site.faults(),
+    storageFaults: count("storage fault"),
+    fileFaults: count("file fault"),
+  };
 }
 
 test("pages keep their promises while their server and storage fail", { concurrency: atOnce }, async (t) => {
   const names = BROWSERS.split(",");
   const hosts = {};
   for (const name of names) hosts[name] ??= await openHost(t, name);
-  let succeeded = 0;
+  const totals = { succeeded: 0, serverFaults: 0, storageFaults: 0, fileFaults: 0 };
   const seeds = Array.from({ length: Number(SEEDS) }, (_, i) => Number(FIRST_SEED) + i).map((seed) =>
     t.test(`seed ${seed} in ${names[seed % names.length]}`, async (t) => {
-      const count = await runSeed(t, hosts[names[seed % names.length]], seed);
-      succeeded += count;
+      const counts = await runSeed(t, hosts[names[seed % names.length]], seed);
+      for (const kind in totals) totals[kind] += counts[kind];
     }),
   );
   await Promise.all(seeds);
-  t.diagnostic(`${succeeded} calls succeeded`);
-  assert.ok(succeeded > 0);
+  t.diagnostic(JSON.stringify(totals));
+  assert.ok(totals.succeeded > 0);
+  if (seeds.length < defaultSeeds) return; // a few seeds may plan no fault of some kind
+  for (const kind of ["serverFaults", "storageFaults", "fileFaults"]) assert.ok(totals[kind] > 0, `no ${kind} struck`);
 });
