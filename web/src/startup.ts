@@ -9,7 +9,7 @@ import { badOption, concurrencyOf, duration } from "./base/options.ts";
 import { Home } from "./core/home.ts";
 import { Machine } from "./core/machine.ts";
 import { type CompiledModule, checkAllowed, Door } from "./core/module.ts";
-import { beside, instantiate, isOwnPromise } from "./core/module-loader.ts";
+import { instantiate, isOwnPromise } from "./core/module-loader.ts";
 import { lines } from "./core/trace.ts";
 import { encodeOpen } from "./core/wire.ts";
 import { Runtime } from "./runtime.ts";
@@ -95,10 +95,7 @@ class Startup {
 
   async run(session?: Session): Promise<Runtime> {
     const { seed, keep, policy, name, module } = this.#options;
-    const instance = instantiate(
-      module ?? beside(),
-      (late) => !this.#failed && !this.#client?.ended && (!late || this.#offline),
-    );
+    const instance = instantiate(module, (late) => !this.#failed && !this.#client?.ended && (!late || this.#offline));
     const warmUp = this.#options.direct === false ? undefined : setTimeout(prepareWebRtc, slowModule);
     instance.catch(ignore).then(() => clearTimeout(warmUp));
     const lost = (): unknown =>

@@ -10,6 +10,8 @@ const maxTime = 15_000;
 // An instance that waits for its runtime, by its module.
 const spare = new WeakMap<WebAssembly.Module, Promise<Door>>();
 const preparing = new WeakSet<object>();
+// The module beside the script, once it has worked. To compile it again would take half the time of a `connect`.
+let defaultModule: WebAssembly.Module | undefined;
 
 /** Where hyroute.wasm is by default. @internal */
 export const beside = (): URL => new URL("./hyroute.wasm", import.meta.url);
@@ -33,11 +35,13 @@ export function isOwnPromise(source: ModuleSource | undefined): boolean {
 }
 
 /** Makes an instance. A failed download is repeated while `again` says so; `late` is true after 8 s or more. @internal */
-export async function instantiate(source: ModuleSource, again: (late: boolean) => boolean): Promise<Door> {
-  const code = await fetchModule(source, again);
+export async function instantiate(source: ModuleSource | undefined, again: (late: boolean) => boolean): Promise<Door> {
+  const code = await fetchModule(source ?? defaultModule ?? beside(), again);
   const prepared = spare.get(code);
   spare.delete(code);
-  return prepared ?? Door.make(code);
+  const door = await (prepared ?? Door.make(code));
+  if (!source) defaultModule = code;
+  return door;
 }
 
 async function fetchModule(source: ModuleSource, again: (late: boolean) => boolean): Promise<WebAssembly.Module> {

@@ -90,6 +90,25 @@ test("connect survives a failed download, and nothing is downloaded after it", a
   assert.deepEqual([result, requests], [["joined", [1], "local"], []]);
 });
 
+test("a later connect uses the module of the first, unless it names its own", async (t) => {
+  const page = await pageWith(t);
+  const requests = [];
+  await page.route("**/*.wasm*", (route) => {
+    requests.push(route.request().url().split("/").pop());
+    return route.continue();
+  });
+  const answer = await page.evaluate(async (url) => {
+    const { connect } = await import("/hyroute.js");
+    const first = await connect(url, { direct: false });
+    await first.close();
+    const second = await connect(url, { direct: false });
+    const third = await connect(url, { direct: false, module: "/hyroute.wasm?own" });
+    second.on("message", (message) => message.reply(message.value + 1));
+    return (await third.request(second.address, 1)).value;
+  }, node.url);
+  assert.deepEqual([answer, requests], [2, ["hyroute.wasm", "hyroute.wasm?own"]]);
+});
+
 test("the fallback ciphers come before connect resolves, or it rejects with `module`", async (t) => {
   const other = await node.join(t);
   other.on("message", (message) => message.reply(message.encrypted));
