@@ -217,6 +217,25 @@ test("a run that continues from saved keys opens the next frame, and no earlier 
   assert.deepEqual(b.received, [next]);
 });
 
+test("outside a page, a prekey from a member list is verified by the first frame, without a lookup", async (t) => {
+  const [a, b] = await pair(t);
+  const verify = t.mock.method(crypto.subtle, "verify");
+  const lookups = t.mock.method(a.relay, "receiveKeys");
+  a.relay.learn(b.url, b.prekey);
+  await a.relay.settled();
+  assert.equal(verify.mock.callCount(), 0);
+  await a.getThrough();
+  assert.deepEqual([b.received[0], lookups.mock.callCount()], [1, 0]);
+});
+
+test("a forged prekey in a member list is not used, and costs only a lookup", async (t) => {
+  const [a, b] = await pair(t);
+  const lookups = t.mock.method(a.relay, "receiveKeys");
+  a.relay.learn(b.url, a.prekey);
+  await a.getThrough();
+  assert.deepEqual([b.received[0], lookups.mock.callCount()], [1, 1]);
+});
+
 test("the saved keys of peers that came and went stay few", async (t) => {
   const [a, b] = await pair(t);
   for (let run = 0; run < 170; run++) {

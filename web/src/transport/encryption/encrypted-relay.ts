@@ -104,7 +104,7 @@ export class EncryptedRelay extends Relay {
 
   override learn(peer: string, prekey: unknown): void {
     if (typeof prekey === "string" && peer !== this.options.runtime)
-      this.#encryptor?.learn(this.#peers.get(peer), prekey);
+      this.#encryptor?.expect(this.#peers.get(peer), prekey);
   }
 
   override name(handle: number, peer: string): void {
@@ -203,12 +203,12 @@ export class EncryptedRelay extends Relay {
     const strict = this.options.privacy.isStrict(sender);
     if (strict) this.#offer(peer, true);
     // It may have restarted without encryption.
-    else if (peer.prekey) this.#encryptor?.lookUp(peer);
+    else if (peer.prekey || peer.unverified) this.#encryptor?.lookUp(peer);
     else if (!peer.plain && peer.tasks === 0) {
       peer.plain = true;
       this.#encryptor?.resume(peer);
     }
-    return !strict && !peer.prekey;
+    return !strict && !peer.prekey && !peer.unverified;
   }
 
   // A whole burst of frames may come back, so the core hears only of a change.

@@ -78,7 +78,18 @@ export class Encryptor {
   prepare(peer: Peer): void {
     if (!this.#capable || peer.tasks > 0 || peer.plain || peer.sendKey || this.#retries.has(peer)) return;
     if (peer.prekey) this.#run(peer, () => this.#makeKey(peer));
+    else if (peer.unverified) this.learn(peer, peer.unverified);
     else this.lookUp(peer);
+  }
+
+  /**
+   * Takes a prekey that the node has sent unasked. A member list has one for each member, and most of those are never
+   * sent to, so only a page verifies the first prekey of a peer at once.
+   */
+  expect(peer: Peer, signed: string): void {
+    const idle = peer.tasks === 0 && peer.held.length === 0 && !peer.lostFrames;
+    if (this.#capable && !isPage && signed && idle && !peer.prekey && !peer.plain) peer.unverified = signed;
+    else this.learn(peer, signed);
   }
 
   lookUp(peer: Peer): void {
@@ -108,6 +119,7 @@ export class Encryptor {
     if (!this.#capable || peer.tasks >= maxTasks) return;
     const { identity, privacy } = this.#options;
     const prekey = prekeyIn(signed);
+    peer.unverified = undefined;
     const finish = (valid: boolean): void => {
       if (valid || signed === "") this.update(peer, prekey, !valid && !privacy.isStrict(peer.url));
       then?.(valid);

@@ -14,6 +14,8 @@ export class Peer {
   readonly url: string;
   /** Its verified prekey. */
   prekey: Bytes | undefined;
+  /** A signed prekey from the node, which is verified when a frame first needs it. */
+  unverified: string | undefined;
   /** It is known to have no prekey. */
   plain = false;
   sendKey: SendKey | undefined;
@@ -40,6 +42,7 @@ export class Peer {
   setPrekey(prekey: Bytes | undefined): void {
     if (!this.hasPrekey(prekey)) this.sendKey = undefined;
     this.prekey = prekey;
+    this.unverified = undefined;
     this.gone = false;
   }
 }
