@@ -55,6 +55,33 @@ func TestRoomsThatLeaveTogetherWaitForEachOther(t *testing.T) {
 	})
 }
 
+func TestLeavingWaitsForALargeMessageBehindThatOfAnotherRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFaultyNode(t)
+		members := n.joinMany(2)
+		n.slowDown("")
+		for _, m := range members {
+			testbed.Check(t, m.Publish(t.Context(), roomwire.Slot{}, message.Text, make([]byte, 400_000)))
+			synctest.Wait()
+		}
+		testbed.Check(t, members[1].Leave(t.Context()))
+	})
+}
+
+func TestLeavingGivesUpOnceASlowLinkWouldHaveCarriedTheMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFaultyNode(t)
+		stuck := n.joinMany(2)[0]
+		n.slowDown(stuck.endpoint.Address())
+		testbed.Check(t, stuck.Publish(t.Context(), roomwire.Slot{}, message.Text, make([]byte, 400_000)))
+		began := time.Now()
+		err := stuck.Leave(t.Context())
+		if took := time.Since(began); err == nil || took > time.Minute {
+			t.Errorf("leaving has ended with %v after %v", err, took)
+		}
+	})
+}
+
 func TestLeavingWaitsForAnAppendBehindThoseOfOtherRooms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFaultyNode(t)

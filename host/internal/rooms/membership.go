@@ -204,6 +204,11 @@ func (m *Membership) flush(ctx context.Context) error {
 	// progress only while the log is being flushed.
 	unstored := make(chan int, 1)
 	go func() { unstored <- m.flushLog(ctx) }()
+	var advanced atomic.Bool
+	advanced.Store(true)
+	watching, stopWatching := context.WithCancel(ctx)
+	defer stopWatching()
+	go packetSender{m}.watchUplink(watching, &advanced)
 	packetSender{m}.confirm(ctx)
 	m.monitor.Update(m.state.Publisher.Flush)
 	putToken(m.due)
@@ -212,6 +217,7 @@ func (m *Membership) flush(ctx context.Context) error {
 	m.monitor.Await(ctx, func() bool {
 		if now := m.state.Publisher.progress(); now > delivered {
 			delivered = now
+			advanced.Store(true)
 			m.port.Flushes().Progressed()
 		}
 		missing = missing[:0]

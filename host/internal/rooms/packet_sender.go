@@ -3,14 +3,18 @@ package rooms
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/host/internal/rooms/stored"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// confirmTime is how long a leaving member waits for delayed acknowledgements.
-const confirmTime = 250 * time.Millisecond
+const (
+	confirmTime = 250 * time.Millisecond // how long a leaving member waits for delayed acknowledgements
+	uplinkPoll  = time.Second
+)
 
 // A packetSender posts the packets of a membership's Publisher, and reports their outcomes to the Publisher.
 type packetSender struct{ *Membership }
@@ -34,8 +38,11 @@ func (s packetSender) run() {
 }
 
 func (s packetSender) send(t *Transmission, service string) {
+	// A packet that expires behind others on a slow link would be sent again from its start.
+	backlog := s.uploading.Add(int64(len(t.Packet)))
+	deadline := layer.DefaultTimeout + stored.UploadTime(backlog)
 	out := layer.Outgoing{
-		From: s.endpoint.Address(), To: cmp.Or(t.To, service), Body: t.Packet, Deadline: layer.DefaultTimeout,
+		From: s.endpoint.Address(), To: cmp.Or(t.To, service), Body: t.Packet, Deadline: deadline,
 		RelayOnly: t.To == "", Lazy: t.Lazy || t.To == "", // the node's answer carries the acknowledgement
 	}
 	if !t.OneWay {
@@ -52,6 +59,7 @@ func (s packetSender) send(t *Transmission, service string) {
 }
 
 func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error) {
+	s.uploading.Add(-int64(len(t.Packet)))
 	s.monitor.Lock()
 	delay := t.Finish(answer, err == nil)
 	// A failed one-way packet is resent as a request, whose error has the reason.
@@ -66,6 +74,26 @@ func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error)
 		})
 	}
 	putToken(s.due)
+}
+
+// watchUplink reports flush progress while the runtime's uploads may still be crossing a slow link, until ctx ends. It
+// renews its estimate only when advanced is set, so a retry buys no time.
+func (s packetSender) watchUplink(ctx context.Context, advanced *atomic.Bool) {
+	var uploadedBy time.Time
+	for {
+		layer.Sleep(ctx, s.port, uplinkPoll)
+		if ctx.Err() != nil || s.alive.Err() != nil {
+			return
+		}
+		now := s.port.Now()
+		renew := advanced.Swap(false)
+		if renew {
+			uploadedBy = now.Add(stored.UploadTime(s.uploading.Load()))
+		}
+		if s.port.Node().Connected && now.Add(uplinkPoll).Before(uploadedBy) {
+			s.port.Flushes().Progressed()
+		}
+	}
 }
 
 // confirm waits briefly for the acknowledgements that Publisher.Hurry has asked for.

@@ -7,6 +7,8 @@ import { FaultyNode } from "../layers/faulty-node.ts";
 
 const bytesPerMs = 20;
 const payload = new Uint8Array(50_000);
+// It takes twice the time limit of leaving.
+const large = new Uint8Array(400_000);
 
 async function joinMany(node: FaultyNode, count: number): Promise<Room[]> {
   const rooms: Room[] = [];
@@ -39,6 +41,29 @@ test("rooms that leave together wait for each other's messages", async () => {
   await node.port.advance(60_000);
   await left;
   assert.deepEqual(warnings, []);
+});
+
+test("a room that leaves waits for a large message behind that of a room that stays", async () => {
+  const node = new FaultyNode();
+  const rooms = await joinMany(node, 2);
+  const warnings = slowDown(node);
+  for (const room of rooms) void room.broadcast(large);
+  const left = rooms[1]!.leave();
+  await idle();
+  await node.port.advance(60_000);
+  await left;
+  assert.deepEqual(warnings, []);
+});
+
+test("a room gives up on a large message once a slow link would have carried it", async () => {
+  const node = new FaultyNode();
+  const [stuck] = (await joinMany(node, 2)) as [Room, Room];
+  const warnings = slowDown(node, stuck);
+  void stuck.broadcast(large);
+  void stuck.leave();
+  await idle();
+  await node.port.advance(40_000);
+  assert.deepEqual(warnings, ["undelivered"]);
 });
 
 test("a room that leaves waits for its append behind those of rooms that stay", async () => {

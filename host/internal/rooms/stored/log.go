@@ -25,7 +25,7 @@ type Room struct {
 	Secret *roomwire.Secret
 	Alive  context.Context // ends with the membership; its cause is a *layer.Error
 
-	Uploading *atomic.Int64 // the bytes in flight from all logs of the runtime, which share one uplink
+	Uploading *atomic.Int64 // the bytes in flight from all rooms and logs of the runtime, which share one uplink
 
 	Usable     func() error                           // why the membership accepts no more calls, or nil
 	Member     func(id string) (user string, ok bool) // ok means that the member is listed and may send

@@ -18,6 +18,11 @@ const (
 	uploadPoll     = time.Second
 )
 
+// UploadTime returns how long some bytes take on the slowest link that rooms wait for.
+func UploadTime(bytes int64) time.Duration {
+	return time.Duration(bytes/slowBytesPerMs) * time.Millisecond
+}
+
 // A service sends requests to the node's log service. All requests are idempotent, so it retries until it gets an
 // answer or a permanent error.
 type service struct {
@@ -66,7 +71,7 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 	defer s.room.Uploading.Add(-int64(len(payload)))
 	out := layer.Outgoing{
 		From: s.from, To: s.to, Body: roomwire.EncodeLogMessage(q, payload), RelayOnly: true, Lazy: true,
-		Deadline: requestTimeout + time.Duration(backlog/slowBytesPerMs)*time.Millisecond,
+		Deadline: requestTimeout + UploadTime(backlog),
 	}
 	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch
 	if isRead {

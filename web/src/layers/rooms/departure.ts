@@ -3,6 +3,7 @@ import type { HyrouteError } from "../../base/errors.ts";
 import type { Port, TimeLimit } from "../port.ts";
 import type { Publisher } from "./publisher.ts";
 import type { Registration } from "./registration.ts";
+import { Uplink } from "./uplink.ts";
 
 const transferPoll = 1000;
 
@@ -41,6 +42,8 @@ export class Departure {
   #flushing: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
   #stopWatching: (() => void) | undefined;
+  // When the runtime's uploads would have crossed a slow link. Only progress renews it, so a retry buys no time.
+  #uploadedBy: number | undefined;
 
   constructor(port: Port, label: string, publisher: Publisher, registration: Registration) {
     this.#port = port;
@@ -68,7 +71,8 @@ export class Departure {
 
   /** Something was delivered. */
   progressed(): void {
-    for (const limit of this.#limits) limit.renew();
+    this.#uploadedBy = undefined;
+    this.#renewLimits();
   }
 
   giveUp(): void {
@@ -117,11 +121,17 @@ export class Departure {
 
   // One request can take longer than the time limit. `beforeLeave` may wait for reads too.
   #watchTransfers(): void {
-    if (!this.log) return;
     this.#stopWatching = this.#port.after(transferPoll, () => {
-      if (this.log?.service.transferring(this.finishing)) this.progressed();
+      const now = this.#port.now();
+      this.#uploadedBy ??= now + Uplink.of(this.#port).delay;
+      const uploading = this.#port.node().connected && now + transferPoll < this.#uploadedBy;
+      if (uploading || this.log?.service.transferring(this.finishing)) this.#renewLimits();
       this.#watchTransfers();
     });
+  }
+
+  #renewLimits(): void {
+    for (const limit of this.#limits) limit.renew();
   }
 
   async #send(): Promise<void> {

@@ -1,5 +1,6 @@
 import { deferred } from "../../base/async.ts";
 import { HyrouteError, type Warning } from "../../base/errors.ts";
+import { defaultDeadline } from "../../base/options.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
 import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
@@ -8,6 +9,7 @@ import { Publisher } from "./publisher.ts";
 import { labelOf, Registration, roomError } from "./registration.ts";
 import { Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
+import { Uplink } from "./uplink.ts";
 import { type Answer, type Feed, type FeedRecord, packetCode, readFeed, readPacket, type Terms } from "./wire.ts";
 
 const complaintInterval = 10_000;
@@ -69,7 +71,10 @@ export class Membership {
     );
     this.publisher = new Publisher(port, this.roster, directLimit, {
       transmit: (to, packet) => this.#transmit(to, packet),
-      post: (to, value, small) => port.send({ from: id, to, value, control: packetCode, lazy: lazy && small }),
+      post: (to, value, small) =>
+        this.#upload(value, (deadline) =>
+          port.send({ from: id, to, value, deadline, control: packetCode, lazy: lazy && small }),
+        ),
       changed: () => this.changed(),
       progressed: () => this.departure.progressed(),
     });
@@ -148,11 +153,19 @@ export class Membership {
     this.events.emit("close", { error });
   }
 
+  // A packet that expires behind others on a slow link would be sent again from its start.
+  #upload<T>(packet: Uint8Array, send: (deadline: number) => Promise<T>): Promise<T> {
+    const uplink = Uplink.of(this.#port);
+    return uplink.carry(packet.length, () => send(defaultDeadline + uplink.delay));
+  }
+
   async #transmit(to: string | undefined, packet: Uint8Array): Promise<Answer> {
     const port = this.#port;
     try {
       const message = { from: this.#endpoint.address, to: to ?? this.registration.locator.address, value: packet };
-      const { value, path } = await port.request({ ...message, relayOnly: !to, lazy: !to });
+      const { value, path } = await this.#upload(packet, (deadline) =>
+        port.request({ ...message, deadline, relayOnly: !to, lazy: !to }),
+      );
       const last = Number.isSafeInteger(value?.last) ? Math.max(0, value.last) : 0;
       // Released members do not report the path.
       return { last, path: value?.path ?? path, oneWay: !!to && value?.oneWay === true };

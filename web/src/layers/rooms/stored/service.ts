@@ -3,6 +3,7 @@ import { HyrouteError } from "../../../base/errors.ts";
 import type { Incoming, Port } from "../../port.ts";
 import { sleep } from "../../waiting.ts";
 import { roomError } from "../registration.ts";
+import { slowBytesPerMs, Uplink } from "../uplink.ts";
 import type { RoomLogInfo } from "./types.ts";
 import { type Answer, encodeRequest, maxEntry, readAnswer } from "./wire.ts";
 
@@ -10,14 +11,10 @@ const retryDelay = 250;
 const requestDeadline = 30_000;
 // The node holds a read for 20 s, and its answer may be large.
 const readDeadline = 120_000;
-const slowBytesPerMs = 16;
 const largePayload = 64 << 10;
 const passingReasons = /^(?:unavailable|login-required|rate-limit|too-many-requests)$/;
 const finalCodes = /^(?:closed|refused|too-big|unsupported-payload)$/;
 const noPayload = new Uint8Array();
-
-/** The payloads of the calls in flight from all logs of a runtime, in bytes. They share one uplink. */
-const uplinks = new WeakMap<Port, { bytes: number }>();
 
 export interface Request {
   readonly do: "info" | "append" | "read" | "fetch" | "snapshot" | "delete" | "delete-permanently";
@@ -39,7 +36,7 @@ export class LogService {
   readonly #room: { room: string; check: string | undefined };
   readonly #interrupts = new Set<() => void>();
   readonly #progressed: () => void;
-  readonly #uplink: { bytes: number };
+  readonly #uplink: Uplink;
   /** For each upload in flight, when it would have ended on a slow link. */
   readonly #uploads = new Set<{ until: number }>();
   /** When a transfer last began or ended. */
@@ -50,8 +47,7 @@ export class LogService {
     this.#port = port;
     this.#from = from;
     this.#room = { room, check };
-    this.#uplink = uplinks.get(port) ?? { bytes: 0 };
-    uplinks.set(port, this.#uplink);
+    this.#uplink = Uplink.of(port);
   }
 
   /**
@@ -78,14 +74,14 @@ export class LogService {
 
   /** One try, posted at once. */
   post(request: Request, payload: Uint8Array): Promise<Incoming> {
-    const backlog = Math.max(payload.length, this.#uplink.bytes);
+    const delay = Math.max(Math.floor(payload.length / slowBytesPerMs), this.#uplink.delay);
     return this.#port.request({
       from: this.#from,
       to: `hyperty://${this.#port.self().domain}/destinations/room-logs`,
       value: encodeRequest({ ...request, ...this.#room }, payload),
       relayOnly: true,
       lazy: true, // only the answer counts
-      deadline: isRead(request) ? readDeadline : requestDeadline + Math.floor(backlog / slowBytesPerMs),
+      deadline: isRead(request) ? readDeadline : requestDeadline + delay,
     });
   }
 
@@ -93,15 +89,13 @@ export class LogService {
   async call(request: Request, payload: Uint8Array = noPayload, wanted = () => true): Promise<Answer> {
     const transfers = payload.length > 0 || (isRead(request) && !request.wait);
     if (transfers) this.#transferredAt = this.#port.now();
-    this.#uplink.bytes += payload.length;
-    const upload = { until: this.#port.now() + this.#uplink.bytes / slowBytesPerMs };
+    const upload = { until: this.#port.now() + this.#uplink.delay + payload.length / slowBytesPerMs };
     if (payload.length > 0) this.#uploads.add(upload);
     try {
-      const answer = await this.#repeat(request, payload, wanted);
+      const answer = await this.#uplink.carry(payload.length, () => this.#repeat(request, payload, wanted));
       if (transfers || answer.payload.length >= largePayload) this.#transferredAt = this.#port.now();
       return answer;
     } finally {
-      this.#uplink.bytes -= payload.length;
       this.#uploads.delete(upload);
       if (transfers) this.#progressed();
     }
