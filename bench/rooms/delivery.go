@@ -16,8 +16,8 @@ type pace struct {
 
 var paces = []pace{{"One at a time", 50_000, false}, {"In a burst", 1_000_000, true}}
 
-// settleTime is part of each turn's CPU time, so that late work such as delayed acknowledgements counts.
-const settleTime = 300 * time.Millisecond
+// settleTime is part of each turn's CPU time, so that late work counts. A member may take a second to acknowledge.
+const settleTime = 1200 * time.Millisecond
 
 // turns has one value for each turn of a server.
 type turns struct {
