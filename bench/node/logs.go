@@ -54,9 +54,11 @@ func (n *logNode) restart(memory int) error {
 	return n.Start()
 }
 
-// metric returns the sum of a metric's series, or -1.
-func (n *logNode) metric(name string) (sum int) {
-	response, err := http.Get("http://" + n.metrics + "/metrics")
+func (n *logNode) metric(name string) int { return readMetric(n.metrics, name) }
+
+// readMetric returns the sum of a metric's series, or -1.
+func readMetric(address, name string) (sum int) {
+	response, err := http.Get("http://" + address + "/metrics")
 	if err != nil {
 		return -1
 	}

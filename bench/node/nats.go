@@ -2,21 +2,27 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/coder/websocket"
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nkeys"
 
 	"github.com/hyroute/hyroute/bench/internal/servers"
 	"github.com/hyroute/hyroute/internal/testbed/process"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 )
 
-// startNATS runs the embedded nats-server in a second copy of this program, where it can be measured alone.
-func startNATS() (*servers.Server, error) {
+func startNATS() (*servers.Server, error) { return startNATSWith("") }
+
+// startNATSWith runs the embedded nats-server in a second copy of this program, where it can be measured alone.
+func startNATSWith(settings string) (*servers.Server, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -25,7 +31,7 @@ func startNATS() (*servers.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	config := fmt.Sprintf("listen: %q\nwebsocket {listen: %q, no_tls: true}\n", at[0], at[1])
+	config := fmt.Sprintf("listen: %q\nwebsocket {listen: %q, no_tls: true}\n%s", at[0], at[1], settings)
 	s := &servers.Server{NATS: at[0], HTTP: at[1], Process: process.Process{
 		Args: []string{self, "-serve-nats", "nats.conf"}, Files: map[string]string{"nats.conf": config}, Ports: at,
 	}}
@@ -60,13 +66,61 @@ func dialNATS(s *servers.Server, _ string) (client, error) {
 }
 
 func dialNATSWebSocket(s *servers.Server, _ string) (client, error) {
+	c, err := openNATSWebSocket(s)
+	if err != nil {
+		return nil, err
+	}
+	c.Out = []byte(natsConnect)
+	return c, nil
+}
+
+// dialSignedNATS logs in by signing the server's nonce.
+func dialSignedNATS(s *servers.Server, key nkeys.KeyPair) (client, error) {
+	c, err := openNATSWebSocket(s)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.signIn(key); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func openNATSWebSocket(s *servers.Server) (*natsClient, error) {
 	ws, _, err := websocket.Dial(context.Background(), "ws://"+s.HTTP, nil)
 	if err != nil {
 		return nil, err
 	}
-	conn := buffered(websocket.NetConn(context.Background(), ws, websocket.MessageBinary))
-	conn.Out = []byte(natsConnect)
-	return &natsClient{conn}, nil
+	return &natsClient{buffered(websocket.NetConn(context.Background(), ws, websocket.MessageBinary))}, nil
+}
+
+func (c *natsClient) signIn(key nkeys.KeyPair) error {
+	if err := c.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
+		return err
+	}
+	line, err := c.In.ReadString('\n')
+	if err != nil {
+		return err
+	}
+	var info struct{ Nonce string }
+	if err := json.Unmarshal([]byte(strings.TrimPrefix(line, "INFO ")), &info); err != nil {
+		return err
+	}
+	if info.Nonce == "" {
+		return fmt.Errorf("the server asks for no signature: %s", line)
+	}
+	public, err := key.PublicKey()
+	if err != nil {
+		return err
+	}
+	signature, err := key.Sign([]byte(info.Nonce))
+	if err != nil {
+		return err
+	}
+	encoded := base64.RawURLEncoding.EncodeToString(signature)
+	c.Out = fmt.Appendf(c.Out, `CONNECT {"verbose":false,"nkey":%q,"sig":%q}`+"\r\n", public, encoded)
+	return nil
 }
 
 func (c *natsClient) subscribe(filter string) {
