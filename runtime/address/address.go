@@ -67,9 +67,11 @@ func Parse(s string) (Address, error) {
 	if !validScheme(scheme) {
 		return Address{}, malformed(s, "a scheme is at most 64 letters, digits and \"-\"")
 	}
-	host, path := rest, ""
+	host := rest
+	path := ""
 	if i := strings.IndexByte(rest, '/'); i >= 0 {
-		host, path = rest[:i], rest[i:]
+		host = rest[:i]
+		path = rest[i:]
 	}
 	if host == "" {
 		return Address{}, malformed(s, "no host after \"://\"")
@@ -91,7 +93,8 @@ func Parse(s string) (Address, error) {
 		return Address{}, malformed(s, "an empty segment in the path")
 	}
 	path = strings.TrimSuffix(path, "/")
-	scheme, host = lower(scheme), lower(host)
+	scheme = lower(scheme)
+	host = lower(host)
 	if scheme == "hyperty-runtime" {
 		scheme = "runtime"
 	}

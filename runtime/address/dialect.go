@@ -72,7 +72,8 @@ func (d *Dialect) Read(text string) (r Reading, err error) {
 			return r, err
 		}
 	}
-	path, query := text, ""
+	path := text
+	query := ""
 	if rest, ok := r.scheme(text); ok {
 		r.Form.encoded = true
 		path, query, _ = strings.Cut(rest, "?")
@@ -169,9 +170,11 @@ func (r *Reading) scheme(text string) (rest string, ok bool) {
 	case "topic":
 		r.Routing = Multicast
 	case "temp-queue":
-		r.Routing, r.Temporary = Anycast, true
+		r.Routing = Anycast
+		r.Temporary = true
 	case "temp-topic":
-		r.Routing, r.Temporary = Multicast, true
+		r.Routing = Multicast
+		r.Temporary = true
 	default:
 		return "", false
 	}
@@ -190,7 +193,9 @@ func (d *Dialect) prefix(text string, r *Reading) string {
 		return text
 	}
 	p := &d.Prefixes[longest]
-	r.Routing, r.Temporary, r.Form.prefix = p.Routing, p.Temporary, p.Text
+	r.Routing = p.Routing
+	r.Temporary = p.Temporary
+	r.Form.prefix = p.Text
 	return text[len(p.Text):]
 }
 
@@ -203,7 +208,8 @@ func cutQueue(path string) (name, queue string, err error) {
 	if i < 0 {
 		return path, "", nil
 	}
-	name, queue = path[:i], path[i+2:]
+	name = path[:i]
+	queue = path[i+2:]
 	if name == "" || queue == "" || queue[0] == ':' || strings.Contains(queue, "::") {
 		return "", "", malformedName("bad-fqqn")
 	}
@@ -245,9 +251,11 @@ func (d *Dialect) levels(path string) (name string, pattern bool, err error) {
 		level := path[start:i]
 		switch {
 		case level == "+":
-			b, pattern = append(b, s.One), true
+			b = append(b, s.One)
+			pattern = true
 		case level == "#" && i == len(path):
-			b, pattern = append(b, s.Any), true
+			b = append(b, s.Any)
+			pattern = true
 		case strings.IndexByte(level, '+') >= 0 || strings.IndexByte(level, '#') >= 0:
 			return "", false, malformedName("bad-wildcard")
 		default:
@@ -275,7 +283,8 @@ func (d *Dialect) uriLevels(path string) (name string, pattern bool, err error) 
 		} else if level, err = d.decode(level); err != nil {
 			return "", false, err
 		}
-		if b = append(b, level...); more {
+		b = append(b, level...)
+		if more {
 			b = append(b, d.Syntax.Separator)
 		}
 	}

@@ -24,14 +24,17 @@ func (r *Reading) host(path *string) error {
 
 // validHost accepts a host name, an IPv4 address or a bracketed IPv6 address, with an optional port.
 func validHost(host string) bool {
-	name, port, ported := host, "", false
+	name := host
+	port := ""
+	ported := false
 	letters := "-."
 	if strings.HasPrefix(host, "[") {
 		end := strings.IndexByte(host, ']')
 		if end < 3 {
 			return false
 		}
-		name, port = host[1:end], host[end+1:]
+		name = host[1:end]
+		port = host[end+1:]
 		if port != "" && port[0] != ':' {
 			return false
 		}

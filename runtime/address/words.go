@@ -104,7 +104,8 @@ func (s Syntax) escaped(word string) bool {
 	}
 	for i := 0; i < len(word); i++ {
 		if word[i] == '\\' {
-			if i++; i == len(word) || word[i] != '\\' && word[i] != s.Separator {
+			i++
+			if i == len(word) || word[i] != '\\' && word[i] != s.Separator {
 				return false
 			}
 		}
@@ -199,7 +200,8 @@ func isWord(word string, wildcard byte) bool { return len(word) == 1 && word[0] 
 // match backtracks only to the latest multi-word wildcard, so a pattern with many of them costs no exponential time.
 // If covering, name is a pattern too, and a single-word wildcard does not match a multi-word one.
 func (s Syntax) match(pattern, name string, covering bool) bool {
-	p, n := cursor{pattern, true}, cursor{name, true}
+	p := cursor{pattern, true}
+	n := cursor{name, true}
 	for range s.HiddenWords(name) {
 		if p.next(s) != n.next(s) {
 			return false
@@ -213,7 +215,8 @@ func (s Syntax) match(pattern, name string, covering bool) bool {
 				if !p.more {
 					return true
 				}
-				retryPattern, retryName = p, n
+				retryPattern = p
+				retryName = n
 				continue
 			}
 			if !n.more {
@@ -227,7 +230,8 @@ func (s Syntax) match(pattern, name string, covering bool) bool {
 			return false
 		}
 		retryName.next(s)
-		p, n = retryPattern, retryName
+		p = retryPattern
+		n = retryName
 	}
 	return true
 }
