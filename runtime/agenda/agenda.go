@@ -28,7 +28,8 @@ func (a *Agenda[T]) Add(at, id uint64, value T) {
 		if 2*a.head >= len(a.queue) {
 			n := copy(a.queue, a.queue[a.head:])
 			clear(a.queue[n:])
-			a.queue, a.head = a.queue[:n], 0
+			a.queue = a.queue[:n]
+			a.head = 0
 		}
 		a.queue = append(a.queue, x)
 		return
