@@ -60,7 +60,8 @@ func (t *deliveries) full(to address.Address, response bool) bool {
 
 // count updates the counters for a local or plain delivery that starts (sign +1) or ends (sign -1).
 func (t *deliveries) count(d *delivery, sign int) {
-	switch t.counted += sign; {
+	t.counted += sign
+	switch {
 	case t.backlogs == nil:
 	case t.counted < t.numbers.Handed/2:
 		t.backlogs = nil
@@ -99,8 +100,10 @@ func (t *deliveries) start(source *delivery, effect *Deliver) {
 	*d = *source
 	*f = *effect
 	t.last++
-	d.id, f.Delivery = t.last, t.last
-	if d.listener = t.resolver.Listener(f.To); d.listener != f.To {
+	d.id = t.last
+	f.Delivery = t.last
+	d.listener = t.resolver.Listener(f.To)
+	if d.listener != f.To {
 		f.Listener = d.listener
 	}
 	t.track(d)
@@ -168,7 +171,11 @@ func refusalCode(reason string) uint8 {
 	return session.RefuseUnsupported
 }
 
-func (t *deliveries) restarted() { t.open, t.counted, t.backlogs = ledger.Ledger[*delivery]{}, 0, nil }
+func (t *deliveries) restarted() {
+	t.open = ledger.Ledger[*delivery]{}
+	t.counted = 0
+	t.backlogs = nil
+}
 
 func (t *deliveries) snapshotCounter(c *snapshot.Codec) { c.Uint64(&t.last) }
 

@@ -65,7 +65,8 @@ func New(c Config) (*Engine, []Effect, error) {
 func assemble(c Config) *Engine {
 	n := DefaultNumbers()
 	if c.Entries > 0 {
-		n.Endpoints, n.Resolver.Entries = c.Entries, c.Entries
+		n.Endpoints = c.Entries
+		n.Resolver.Entries = c.Entries
 	}
 	if c.Compact {
 		n.Session.Compact()
@@ -170,7 +171,8 @@ func (e *Engine) requestWake() {
 		e.wakeAt = 0 // the host's timer has fired
 	}
 	if at != e.wakeAt {
-		e.wakeAt, e.wake.At = at, Instant(at)
+		e.wakeAt = at
+		e.wake.At = Instant(at)
 		e.emit(&e.wake)
 	}
 }
@@ -179,9 +181,13 @@ func (e *Engine) requestWake() {
 // refers to something the previous host held (sockets, listeners, received chunks) is dropped.
 func (e *Engine) restarted(ev *Restored) {
 	e.random.Reseed(ev.Seed)
-	e.config.Wall, e.config.Seed = ev.Wall-min(ev.Wall, e.now), ev.Seed
-	e.config.Domains, e.config.Direct, e.config.Quiet = ev.Domains, ev.Direct, ev.Quiet
-	e.wakeAt, e.closed = 0, false
+	e.config.Wall = ev.Wall - min(ev.Wall, e.now)
+	e.config.Seed = ev.Seed
+	e.config.Domains = ev.Domains
+	e.config.Direct = ev.Direct
+	e.config.Quiet = ev.Quiet
+	e.wakeAt = 0
+	e.closed = false
 	previous := e.resolver
 	e.resolver = resolver.New(e.config.Runtime, e.config.Domains, e.config.Direct, e.config.Seed, e.numbers.Resolver)
 	e.resolver.Advance(e.now)

@@ -62,7 +62,9 @@ func (f *flight) empty() bool  { return f.pending()+f.late.total() == 0 }
 
 // add counts a message that a session has accepted.
 func (t *flightTable) add(m *message, r *resolver.Route) {
-	m.peer, m.pathSet, m.era = r.Peer, pathSetOf(r), t.era
+	m.peer = r.Peer
+	m.pathSet = pathSetOf(r)
+	m.era = t.era
 	if r.Number != t.lastRoute || t.last == nil {
 		t.open(m.to.Entity(), m.peer)
 		t.lastRoute = r.Number
@@ -95,7 +97,8 @@ func (t *flightTable) open(entity, peer address.Address) *flight {
 			t.unlink(f)
 		}
 	}
-	if t.last = t.find(entity, peer); t.last == nil {
+	t.last = t.find(entity, peer)
+	if t.last == nil {
 		t.last = &flight{entity: entity, peer: peer, next: t.byEntity[entity]}
 		t.byEntity[entity] = t.last
 	}
@@ -162,7 +165,8 @@ func (t *flightTable) finish(m *message) {
 // changed, anyStale first marks all messages in flight as stale.
 func (t *flightTable) anyStale() bool {
 	if era := t.resolver.Era(); era != t.era {
-		t.era, t.stale = era, 0
+		t.era = era
+		t.stale = 0
 		for _, f := range t.byEntity {
 			for ; f != nil; f = f.next {
 				for i := range f.stale {
@@ -184,7 +188,8 @@ func (t *flightTable) wouldOvertake(entity address.Address, r *resolver.Route) b
 
 // takeStaleLeft reports whether a stale message has finished since the last call.
 func (t *flightTable) takeStaleLeft() (left bool) {
-	left, t.staleLeft = t.staleLeft, false
+	left = t.staleLeft
+	t.staleLeft = false
 	return left
 }
 

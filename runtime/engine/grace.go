@@ -26,7 +26,9 @@ func (g *restartGrace) restarted(previous *resolver.Resolver) {
 		previous.Listen(a)
 	}
 	g.timer = timer{id: g.ids.nextObject()}
-	g.expected, g.until, g.held = previous.Listening(), g.now+g.numbers.Return, nil
+	g.expected = previous.Listening()
+	g.until = g.now + g.numbers.Return
+	g.held = nil
 }
 
 // hold queues a message if the grace period is running and a listener for the message is expected. It reports whether

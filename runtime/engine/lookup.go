@@ -38,7 +38,8 @@ func (l *lookup) start() {
 		l.query()
 		return
 	}
-	if l.code = known.Code; l.code == codeNotFound {
+	l.code = known.Code
+	if l.code == codeNotFound {
 		l.watch()
 	}
 	l.table.timers.set(l, known.Until)
@@ -73,7 +74,8 @@ func (l *lookup) queryIfAwaited() {
 }
 
 func (l *lookup) endQuery() {
-	l.job, l.queued = 0, false
+	l.job = 0
+	l.queued = false
 	l.stopTimer()
 }
 
@@ -245,7 +247,8 @@ func (l *lookup) remove(m *message) {
 // drain asks the sessions with the previous owner to return their messages to the entity. The lookup holds new messages
 // until those earlier ones have been returned or settled.
 func (l *lookup) drain(previous address.Address) {
-	l.draining, l.code = previous, 0
+	l.draining = previous
+	l.code = 0
 	l.table.sessions.Moved(previous, l.entity)
 }
 

@@ -135,7 +135,8 @@ func (t *lookupTable) refresh(entity address.Address) {
 // explain answers an ExplanationAsked once the registry has answered, or at once if the node is disconnected.
 func (t *lookupTable) explain(ev *ExplanationAsked) {
 	l := t.open(ev.To.Entity())
-	if l.query(); l.job != 0 {
+	l.query()
+	if l.job != 0 {
 		l.explains = append(l.explains, *ev)
 		return
 	}
@@ -270,8 +271,11 @@ func (t *lookupTable) restarted() {
 	clear(t.windows)
 	for _, l := range inOrder(t.byEntity) {
 		l.endQuery()
-		l.watchJob, l.tries, l.code = 0, 0, 0
-		l.explains, l.offline = nil, address.Address{}
+		l.watchJob = 0
+		l.tries = 0
+		l.code = 0
+		l.explains = nil
+		l.offline = address.Address{}
 		l.endIfIdle()
 	}
 }
@@ -294,7 +298,8 @@ func (t *lookupTable) snapshot(c *snapshot.Codec, o *outbox) {
 			c.Byte((*uint8)(&ev.Wish))
 		})
 		if c.Reading() {
-			l.table, t.byEntity[l.entity] = t, l
+			l.table = t
+			t.byEntity[l.entity] = l
 			t.timers.set(l, l.due)
 			if l.job != 0 {
 				t.window(l.node).restore(l)

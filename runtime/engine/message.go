@@ -53,7 +53,8 @@ type holder interface{ remove(m *message) }
 
 // waitIn records that h holds the message, and sets the message's timer to until.
 func (m *message) waitIn(h holder, until uint64, timeoutReason string) {
-	m.holder, m.timeoutReason = h, timeoutReason
+	m.holder = h
+	m.timeoutReason = timeoutReason
 	m.outbox.timers.set(m, until)
 }
 

@@ -45,7 +45,8 @@ func (n *nodeConn) speaksFor(domain string) bool {
 
 func (n *nodeConn) deploy() {
 	t := n.table
-	n.stub, n.lostAt = t.ids.nextStub(), t.now
+	n.stub = t.ids.nextStub()
+	n.lostAt = t.now
 	t.resolver.SetNode(n.domain, n.stub)
 	t.emit(&DeployNodeStub{Stub: n.stub, Domain: n.domain})
 }
@@ -53,7 +54,9 @@ func (n *nodeConn) deploy() {
 func (n *nodeConn) connected(resumed bool) {
 	t := n.table
 	t.observer.nodeSocketLost(n) // the socket is new, even if the host did not report the loss of the previous one
-	n.live, n.liveSince, n.probeJob = true, t.now, 0
+	n.live = true
+	n.liveSince = t.now
+	n.probeJob = 0
 	n.stopTimer()
 	t.sessions.RelayOpened(n.stub)
 	if !resumed {
@@ -96,7 +99,8 @@ func (n *nodeConn) disconnected(ev *StubChanged) {
 func (n *nodeConn) socketLost() {
 	t := n.table
 	if n.live {
-		n.live, n.lostAt = false, t.now
+		n.live = false
+		n.lostAt = t.now
 	}
 	if n.probeJob != 0 {
 		n.endProbe()

@@ -133,15 +133,18 @@ func (t *nodeTable) snapshotOptionalRef(c *snapshot.Codec, n **nodeConn) {
 	if *n != nil {
 		stub = (*n).stub
 	}
-	if c.Uint64(&stub); c.Reading() && stub != 0 {
-		if *n = t.byStub(stub); *n == nil {
+	c.Uint64(&stub)
+	if c.Reading() && stub != 0 {
+		*n = t.byStub(stub)
+		if *n == nil {
 			c.Fail(errReference)
 		}
 	}
 }
 
 func (t *nodeTable) snapshotRef(c *snapshot.Codec, n **nodeConn) {
-	if t.snapshotOptionalRef(c, n); *n == nil {
+	t.snapshotOptionalRef(c, n)
+	if *n == nil {
 		c.Fail(errReference)
 	}
 }

@@ -44,9 +44,19 @@ func (o *outbox) post(ev *MessagePosted) {
 		m = new(message)
 	}
 	*m = message{}
-	m.id, m.outbox, m.plain, m.answerWithin = o.ids.nextObject(), o, ev.Plain, ev.Answer
-	m.msg, m.from, m.to, m.size = ev.Msg, ev.From, ev.To, ev.Size
-	m.lane, m.wish, m.response, m.lazy, m.deadline = ev.Lane, ev.Wish, ev.Response, ev.Lazy, o.now+within
+	m.id = o.ids.nextObject()
+	m.outbox = o
+	m.plain = ev.Plain
+	m.answerWithin = ev.Answer
+	m.msg = ev.Msg
+	m.from = ev.From
+	m.to = ev.To
+	m.size = ev.Size
+	m.lane = ev.Lane
+	m.wish = ev.Wish
+	m.response = ev.Response
+	m.lazy = ev.Lazy
+	m.deadline = o.now + within
 	o.messages.Put(m.msg, m)
 	if len(m.lane) > frame.MaxLane {
 		m.reject("bad-option", false)
@@ -85,7 +95,8 @@ func (o *outbox) settle(m *message, s Settle) {
 	if x == nil {
 		x = o.outcomes.Add(new(outcome))
 	}
-	x.Settle, x.Release.Msg = s, m.msg
+	x.Settle = s
+	x.Release.Msg = m.msg
 	o.emit(&x.Settle)
 	o.emit(&x.Release)
 	m.detach()
@@ -187,7 +198,8 @@ func (o *outbox) restarted() {
 	for _, m := range o.messages.Values() {
 		m.verified = true
 		if m.delivery != 0 {
-			m.delivery, m.redeliver = 0, true
+			m.delivery = 0
+			m.redeliver = true
 			o.redeliveries++
 		}
 	}
@@ -248,8 +260,10 @@ func (o *outbox) snapshotRef(c *snapshot.Codec, m **message) {
 	if *m != nil {
 		msg = (*m).msg
 	}
-	if c.Uint64(&msg); c.Reading() && msg != 0 {
-		if *m = o.messages.Get(msg); *m == nil {
+	c.Uint64(&msg)
+	if c.Reading() && msg != 0 {
+		*m = o.messages.Get(msg)
+		if *m == nil {
 			c.Fail(errReference)
 		}
 	}

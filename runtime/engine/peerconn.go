@@ -66,7 +66,8 @@ func (p *peerConn) connect() {
 		t.nodes.superseded(p.peer.Domain()) {
 		return
 	}
-	if p.awaitsNode = !t.nodes.open(p.peer.Domain()).isLive(); p.awaitsNode {
+	p.awaitsNode = !t.nodes.open(p.peer.Domain()).isLive()
+	if p.awaitsNode {
 		return
 	}
 	if _, _, holdDown := t.sessions.Channels(p.peer); t.now < holdDown {
@@ -108,8 +109,12 @@ func (p *peerConn) knownToHost() bool { return !p.offerDue || p.tries > 1 }
 
 func (p *peerConn) begin(phase peerPhase, attempt uint64) {
 	t := p.table
-	p.phase, p.attempt, p.stub = phase, attempt, t.ids.nextStub()
-	p.offerer, p.backlog.timedOut, p.deadline = phase == dialing, false, t.now+t.numbers.Connect
+	p.phase = phase
+	p.attempt = attempt
+	p.stub = t.ids.nextStub()
+	p.offerer = phase == dialing
+	p.backlog.timedOut = false
+	p.deadline = t.now + t.numbers.Connect
 	t.byStub[p.stub] = p
 	t.active++
 	t.resolver.SetPeer(p.peer, resolver.PeerStub{Stub: p.stub})
@@ -117,7 +122,8 @@ func (p *peerConn) begin(phase peerPhase, attempt uint64) {
 }
 
 func (p *peerConn) offer() {
-	p.offerDue, p.table.offers = true, append(p.table.offers, p)
+	p.offerDue = true
+	p.table.offers = append(p.table.offers, p)
 	p.scheduleRepeat()
 }
 
@@ -145,8 +151,12 @@ func (p *peerConn) timeout() {
 
 func (p *peerConn) opened() {
 	t := p.table
-	p.phase, p.upSince = connected, t.now
-	p.deadline, p.restartedAt, p.advertised, p.noPath = 0, 0, 0, noPathPause{}
+	p.phase = connected
+	p.upSince = t.now
+	p.deadline = 0
+	p.restartedAt = 0
+	p.advertised = 0
+	p.noPath = noPathPause{}
 	p.stopTimer()
 	t.sessions.ChannelOpened(p.peer, t.nodes.open(p.peer.Domain()).stubID(), p.stub)
 	p.advertise(t.localNames()...)
@@ -234,8 +244,12 @@ func (p *peerConn) tearDown(reason string) {
 		t.active--
 		p.rememberAttempt()
 	}
-	p.phase, p.offerDue = idle, false
-	p.stub, p.attempt, p.deadline, p.generation = 0, 0, 0, 0
+	p.phase = idle
+	p.offerDue = false
+	p.stub = 0
+	p.attempt = 0
+	p.deadline = 0
+	p.generation = 0
 	p.stopTimer()
 	t.resolver.SetPeer(p.peer, resolver.PeerStub{})
 }
@@ -251,11 +265,14 @@ func (p *peerConn) backOff(refused bool) {
 		pause = t.numbers.Refused
 	}
 	p.failures++
-	p.upSince, p.refused, p.retryAt = 0, refused, t.now+pause
+	p.upSince = 0
+	p.refused = refused
+	p.retryAt = t.now + pause
 }
 
 func (p *peerConn) rememberAttempt() {
-	if p.ended = append(p.ended, p.attempt); len(p.ended) > maxEndedAttempts {
+	p.ended = append(p.ended, p.attempt)
+	if len(p.ended) > maxEndedAttempts {
 		p.ended = p.ended[1:]
 	}
 }
@@ -276,7 +293,9 @@ func (p *peerConn) restartICE() {
 		p.generation++
 	}
 	t := p.table
-	p.restartedAt, p.deadline, p.tries = t.now, t.now+t.numbers.Connect, 0
+	p.restartedAt = t.now
+	p.deadline = t.now + t.numbers.Connect
+	p.tries = 0
 	p.requestRestart()
 }
 

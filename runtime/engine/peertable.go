@@ -34,7 +34,8 @@ func (t *peerTable) open(peer address.Address) *peerConn {
 			t.evict()
 		}
 		p = &peerConn{timer: timer{id: t.ids.nextObject()}, table: t, peer: peer}
-		p.backlog.conn, t.byPeer[peer] = p, p
+		p.backlog.conn = p
+		t.byPeer[peer] = p
 	}
 	t.last = p
 	return p
@@ -137,7 +138,8 @@ func (t *peerTable) signalReceived(ev *SignalReceived) {
 // accept decides whether to accept an offer from a peer, and applies the connection and rate limits. If no policy rule
 // applies, it accepts peers of this runtime's domain and peers to which this runtime has sent messages.
 func (t *peerTable) accept(peer address.Address) bool {
-	p, domain := t.byPeer[peer], peer.Domain()
+	p := t.byPeer[peer]
+	domain := peer.Domain()
 	familiar := domain == t.config.Runtime.Domain() || p != nil && p.sentTo
 	switch {
 	case !t.config.Direct, !t.resolver.Welcomes(peer, familiar), !t.resolver.MayUse(domain), t.nodes.superseded(domain):
@@ -203,7 +205,8 @@ func (t *peerTable) presenceChanged(peer address.Address, online bool) {
 		p.withdrawOffer()
 		p.fail("no-such-runtime")
 	case online && p.sentTo && p.phase == idle:
-		p.retryAt, p.noPath = min(p.retryAt, t.now), noPathPause{}
+		p.retryAt = min(p.retryAt, t.now)
+		p.noPath = noPathPause{}
 		p.connect()
 	}
 }
@@ -291,10 +294,13 @@ func (t *peerTable) restarted() {
 
 func (t *peerTable) snapshot(c *snapshot.Codec, o *outbox) {
 	snapshotEach(c, inOrder(t.byPeer), func(p *peerConn) {
-		if p.snapshot(c, o); !c.Reading() {
+		p.snapshot(c, o)
+		if !c.Reading() {
 			return
 		}
-		p.table, p.backlog.conn, t.byPeer[p.peer] = t, p, p
+		p.table = t
+		p.backlog.conn = p
+		t.byPeer[p.peer] = p
 		t.timers.set(p, p.due)
 		t.held += len(p.backlog.queue.list())
 		if p.phase != idle {

@@ -79,7 +79,8 @@ func (g *policyGate) ask(about resolver.Inquiry) *prompt {
 // prompts, whichever of its addresses it uses. peer is the sender's runtime, or zero for a plain message.
 func (g *policyGate) askIncoming(from, to, peer address.Address) *prompt {
 	about := resolver.Inquiry{Question: policy.Message, From: from, To: to}
-	sender, open := from.Entity(), 0
+	sender := from.Entity()
+	open := 0
 	for _, p := range g.prompts {
 		if p.about == about {
 			return p
@@ -106,7 +107,8 @@ func (g *policyGate) holdOutgoing(m *message, about resolver.Inquiry) {
 
 func (g *policyGate) holdIncoming(a *arrival) (held bool) {
 	p := g.askIncoming(a.From, a.To, a.Peer)
-	if held = p != nil; held {
+	held = p != nil
+	if held {
 		p.incoming.add(a)
 	}
 	return held
@@ -114,7 +116,8 @@ func (g *policyGate) holdIncoming(a *arrival) (held bool) {
 
 func (g *policyGate) holdPlain(ev *JSONReceived) (held bool) {
 	p := g.askIncoming(ev.From, ev.To, address.Address{})
-	if held = p != nil && len(p.plain) < g.numbers.Handed; held {
+	held = p != nil && len(p.plain) < g.numbers.Handed
+	if held {
 		p.plain = append(p.plain, *ev)
 	}
 	return held
@@ -163,13 +166,15 @@ func (g *policyGate) dropSession(id uint64) {
 func (g *policyGate) restarted() {
 	g.rules = ""
 	for _, p := range g.prompts {
-		p.incoming, p.plain = nil, nil
+		p.incoming = nil
+		p.plain = nil
 		g.timers.set(p, max(g.now, 1))
 	}
 }
 
 func (g *policyGate) snapshotRules(c *snapshot.Codec) {
-	if c.String(&g.rules); !c.Reading() {
+	c.String(&g.rules)
+	if !c.Reading() {
 		return
 	}
 	err := g.install(g.rules)

@@ -27,7 +27,8 @@ func (w *queryWindow) advance() {
 		if w.open >= t.numbers.Queries {
 			return
 		}
-		w.waiting[0], w.waiting = nil, w.waiting[1:]
+		w.waiting[0] = nil
+		w.waiting = w.waiting[1:]
 		w.open++
 		l.queued = false
 		t.jobs.expect(l.job, l)

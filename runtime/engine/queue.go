@@ -78,7 +78,8 @@ func (q *sendQueue) appendFor(list []*message, entity address.Address) []*messag
 func (q *sendQueue) snapshot(c *snapshot.Codec, o *outbox, h holder) {
 	messages := q.messages
 	snapshot.Slice(c, &messages, func(m **message) {
-		if o.snapshotRef(c, m); *m == nil {
+		o.snapshotRef(c, m)
+		if *m == nil {
 			c.Fail(errReference)
 		} else if c.Reading() {
 			q.add(*m)
@@ -98,7 +99,8 @@ func (q *arrivalQueue) add(a *arrival) {
 
 // take empties the queue and returns its messages.
 func (q *arrivalQueue) take() (all arrivalQueue) {
-	all, *q = *q, nil
+	all = *q
+	*q = nil
 	return all
 }
 

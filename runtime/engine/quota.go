@@ -27,7 +27,8 @@ type usage struct{ messages, bytes int }
 // begin starts tracking a queue, unless it is already tracked.
 func (q *quota) begin(limits *Numbers, queued []*message) {
 	if q.used == nil {
-		q.limits, q.used = limits, map[quotaKey]usage{}
+		q.limits = limits
+		q.used = map[quotaKey]usage{}
 		for _, m := range queued {
 			q.count(m, +1)
 		}

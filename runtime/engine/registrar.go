@@ -83,7 +83,8 @@ func (r *registrar) remove(a address.Address) {
 	if g == nil {
 		return
 	}
-	if g.listeners--; g.listeners > 0 {
+	g.listeners--
+	if g.listeners > 0 {
 		return
 	}
 	delete(r.active, g.name)
@@ -137,7 +138,8 @@ func (r *registrar) nodeSocketLost(n *nodeConn) {
 	}
 	for _, g := range r.active {
 		if g.node == n {
-			g.phase, g.job = unregistered, 0
+			g.phase = unregistered
+			g.job = 0
 			g.stopTimer()
 		}
 	}
@@ -158,7 +160,8 @@ func (r *registrar) restarted() {
 func (r *registrar) snapshotListeners(c *snapshot.Codec) {
 	listening := r.resolver.Listening()
 	snapshot.Slice(c, &listening, func(a *address.Address) {
-		if c.Address(a); c.Reading() {
+		c.Address(a)
+		if c.Reading() {
 			r.resolver.Listen(*a)
 		}
 	})
@@ -172,12 +175,14 @@ func (r *registrar) snapshot(c *snapshot.Codec) {
 		c.Byte((*uint8)(&g.phase))
 		r.nodes.snapshotRef(c, &g.node)
 		if refused := r.resolver.Refused(g.name); c.Since(11) {
-			if c.Bool(&refused); c.Reading() && refused {
+			c.Bool(&refused)
+			if c.Reading() && refused {
 				r.resolver.SetRefused(g.name, true)
 			}
 		}
 		if c.Reading() {
-			g.registrar, r.active[g.name] = r, g
+			g.registrar = r
+			r.active[g.name] = g
 			r.timers.set(g, g.due)
 			r.jobs.expect(g.job, g)
 		}
@@ -188,7 +193,8 @@ func (r *registrar) snapshot(c *snapshot.Codec) {
 		c.Uint64(&d.job)
 		r.nodes.snapshotRef(c, &d.node)
 		if c.Reading() {
-			d.registrar, r.leaving[d.name] = r, d
+			d.registrar = r
+			r.leaving[d.name] = d
 			r.jobs.expect(d.job, d)
 		}
 	})

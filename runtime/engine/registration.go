@@ -51,7 +51,8 @@ func (g *registration) register() {
 
 func (g *registration) refresh() {
 	r := g.registrar
-	g.phase, g.job = refreshing, r.jobs.start(g)
+	g.phase = refreshing
+	g.job = r.jobs.start(g)
 	r.emit(&RefreshEndpoint{Job: g.job, Stub: g.node.stubID(), Address: g.name})
 	r.timers.set(g, r.now+r.numbers.Read)
 }
@@ -63,7 +64,8 @@ func (g *registration) answered(a *RegistryAnswered) {
 	switch {
 	case a.Code == codeOK:
 		isNew := g.phase == registering
-		g.phase, g.tries = registered, 0
+		g.phase = registered
+		g.tries = 0
 		if g.isSubscription() {
 			return
 		}
@@ -94,7 +96,8 @@ func (g *registration) answered(a *RegistryAnswered) {
 
 func (g *registration) retryLater(phase registrationPhase) {
 	r := g.registrar
-	g.phase, g.job = phase, 0
+	g.phase = phase
+	g.job = 0
 	r.timers.set(g, r.now+backoff(r.numbers.Again, g.tries, r.numbers.AgainMost))
 	g.tries++
 }

@@ -91,15 +91,20 @@ func (g *routeLog) explain(ev *ExplanationAsked, lookupFailure string) {
 	case resolver.ByLocal:
 		x.Path = "local"
 	case resolver.ByNode, resolver.ByLookup:
-		x.Path, x.Stub = "relay", g.resolver.Node(r.Domain)
+		x.Path = "relay"
+		x.Stub = g.resolver.Node(r.Domain)
 	case resolver.BySession:
-		x.Path, x.Stub = "relay", g.resolver.Node(r.Domain)
+		x.Path = "relay"
+		x.Stub = g.resolver.Node(r.Domain)
 		if stub, direct, known := g.sessions.Path(r.Peer, sessionKey(r, "")); known {
-			x.Path, x.Stub = pathName(direct), stub
+			x.Path = pathName(direct)
+			x.Stub = stub
 		}
 		// ExplanationAsked names no lane. If any bulk data to the peer uses the faster relay, report that path.
 		if stub := g.sessions.FasterRelay(r.Peer); stub != 0 && r.Direct && !r.Only && !r.Stay {
-			x.Path, x.Stub, x.Reason = "relay", stub, session.Faster
+			x.Path = "relay"
+			x.Stub = stub
+			x.Reason = session.Faster
 		}
 	}
 	g.emit(x)

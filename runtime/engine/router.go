@@ -134,7 +134,8 @@ func (x *router) recall(entity, owner address.Address) []*message {
 // logUnresolved records that a message found no route before its deadline.
 func (x *router) logUnresolved(m *message, reason string) {
 	if r := *x.resolve(m, nil); r.By == resolver.ByLookup {
-		r.By, r.Reason = resolver.ByNone, reason
+		r.By = resolver.ByNone
+		r.Reason = reason
 		x.routes.record(&m.envelope, &r, m.lookedUp)
 	}
 }

@@ -127,7 +127,8 @@ func (t *senderTable) all() (all []*claim) {
 
 func (t *senderTable) dropSession(id uint64) {
 	for _, c := range t.all() {
-		if c.held.dropSession(t.env, id); len(c.held) == 0 {
+		c.held.dropSession(t.env, id)
+		if len(c.held) == 0 {
 			c.end()
 			t.lookups.endIfIdle(c.name)
 		}
@@ -209,10 +210,12 @@ func (c *claim) end() {
 			others = append(others, other)
 		}
 	}
-	if t.byName[c.name] = others; others == nil {
+	t.byName[c.name] = others
+	if others == nil {
 		delete(t.byName, c.name)
 	}
-	if t.perPeer[c.peer]--; t.perPeer[c.peer] == 0 {
+	t.perPeer[c.peer]--
+	if t.perPeer[c.peer] == 0 {
 		delete(t.perPeer, c.peer)
 	}
 }

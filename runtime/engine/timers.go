@@ -28,7 +28,8 @@ type timerQueue struct{ items agenda.Agenda[*timer] }
 // set starts or reschedules the timer of an entry. A due time of 0 stops the timer.
 func (q *timerQueue) set(owner timed, due uint64) {
 	t := owner.state()
-	t.due, t.owner = due, owner
+	t.due = due
+	t.owner = owner
 	if due != 0 {
 		q.items.Add(due, t.id, t)
 	}
