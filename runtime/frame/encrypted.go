@@ -21,7 +21,8 @@ func Encrypted(f []byte) bool {
 // MarkEncrypted sets or clears the encrypted flag. head must be a complete header.
 func MarkEncrypted(head []byte, encrypted bool) {
 	_, n := Varint(head)
-	if head[n] &^= flagEncrypted; encrypted {
+	head[n] &^= flagEncrypted
+	if encrypted {
 		head[n] |= flagEncrypted
 	}
 }
@@ -48,7 +49,8 @@ func ReadRelayed(f []byte) (h Header, payload int, err error) {
 		if trailer == 0 {
 			return h, 0, errPayload
 		}
-		payload, ignored = payload-trailer, flagEncrypted
+		payload -= trailer
+		ignored = flagEncrypted
 	}
 	err = h.read(f[:size], payload, ignored)
 	return h, payload, err

@@ -66,7 +66,8 @@ func ReadEnvelope(b []byte) (Envelope, error) {
 		if len(rest) == 0 || len(rest) > 1+NoticeHead {
 			return Envelope{}, errors.New("frame: NOTICE: wrong length")
 		}
-		e.Reason, e.Frame = rest[0], rest[1:]
+		e.Reason = rest[0]
+		e.Frame = rest[1:]
 	default:
 		return Envelope{}, errors.New("frame: unknown kind of envelope")
 	}

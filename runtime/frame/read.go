@@ -72,7 +72,8 @@ func ReadQuote(start []byte) (q Quote, ok bool) {
 	r.varint() // done
 	r.varint() // seen
 	q.First = r.varint()
-	if q.Last = q.First; flags&flagRun != 0 {
+	q.Last = q.First
+	if flags&flagRun != 0 {
 		q.Last += r.varint() - 1
 	}
 	return q, r.wrong == nil
@@ -158,7 +159,8 @@ func (r *reader) header(h *Header, flags uint8, payload int) error {
 		return errFlags
 	}
 	h.AckNow = flags&flagAckNow != 0
-	if h.Long = flags&flagLong != 0; h.Long {
+	h.Long = flags&flagLong != 0
+	if h.Long {
 		h.Hello = r.hello()
 	} else {
 		h.Tag = r.u32()
@@ -169,12 +171,14 @@ func (r *reader) header(h *Header, flags uint8, payload int) error {
 		return errNumber
 	}
 	if flags&flagPing != 0 {
-		if h.Ping = r.u32(); h.Ping == 0 {
+		h.Ping = r.u32()
+		if h.Ping == 0 {
 			r.fail(errNumber)
 		}
 	}
 	if flags&flagPong != 0 {
-		if h.Pong = r.u32(); h.Pong == 0 {
+		h.Pong = r.u32()
+		if h.Pong == 0 {
 			r.fail(errNumber)
 		}
 	}
@@ -185,7 +189,9 @@ func (r *reader) header(h *Header, flags uint8, payload int) error {
 }
 
 func (r *reader) hello() (h Hello) {
-	h.Src, h.Dst, h.Have = r.u64(), r.u64(), r.u64()
+	h.Src = r.u64()
+	h.Dst = r.u64()
+	h.Have = r.u64()
 	h.Base = r.varint()
 	count := int(r.u8())
 	if count > MaxContinues || h.Src == 0 {
@@ -202,7 +208,9 @@ func (r *reader) hello() (h Hello) {
 		r.fail(errNumber)
 	}
 	h.Lane = r.string(MaxLane)
-	h.Window, h.Largest, h.Features = r.varint(), r.varint(), r.varint()
+	h.Window = r.varint()
+	h.Largest = r.varint()
+	h.Features = r.varint()
 	return h
 }
 
@@ -211,7 +219,13 @@ func (c *Chunk) clear() {
 	if c.From != "" || c.To != "" {
 		c.From, c.To = "", ""
 	}
-	c.Flags, c.Flow, c.Inc, c.Number, c.Code, c.Length, c.Count = 0, 0, 0, 0, 0, 0, 0
+	c.Flags = 0
+	c.Flow = 0
+	c.Inc = 0
+	c.Number = 0
+	c.Code = 0
+	c.Length = 0
+	c.Count = 0
 }
 
 func (r *reader) chunks(h *Header, run bool, payload int) error {
@@ -235,8 +249,10 @@ func (r *reader) chunks(h *Header, run bool, payload int) error {
 	for i := range h.Chunks {
 		c := &h.Chunks[i]
 		c.clear()
-		if c.Flags = ChunkFlags(r.u8()); i == 0 {
-			h.AckLater, c.Flags = c.Flags&flagAckLater != 0, c.Flags&^flagAckLater
+		c.Flags = ChunkFlags(r.u8())
+		if i == 0 {
+			h.AckLater = c.Flags&flagAckLater != 0
+			c.Flags = c.Flags &^ flagAckLater
 		}
 		if !c.Flags.valid() {
 			return errFlags
@@ -246,10 +262,14 @@ func (r *reader) chunks(h *Header, run bool, payload int) error {
 			c.From, c.To = r.string(MaxHeader), r.string(MaxHeader)
 		}
 		if c.Flags&Refuse != 0 {
-			c.Inc, c.Number, c.Code = r.u64(), r.varint(), r.u8()
+			c.Inc = r.u64()
+			c.Number = r.varint()
+			c.Code = r.u8()
 		}
 		if c.Flags&Taken != 0 {
-			c.Inc, c.Number, c.Count = r.u64(), r.varint(), r.varint()
+			c.Inc = r.u64()
+			c.Number = r.varint()
+			c.Count = r.varint()
 		}
 		if c.Flags&Begin != 0 {
 			c.Flow = r.varint()
