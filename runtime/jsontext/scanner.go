@@ -185,7 +185,8 @@ type Token struct {
 // Text scans a string. The current byte must be the opening quote.
 func (s *Scanner) Text() (Token, string) {
 	s.At++
-	start, escapes := s.At, false
+	start := s.At
+	escapes := false
 	for s.At < len(s.JSON) {
 		switch c := s.JSON[s.At]; {
 		case c == '"':

@@ -49,7 +49,8 @@ func (t Token) Bytes() []byte {
 				if next := t.raw[i+1:]; len(next) >= 6 && next[0] == '\\' && next[1] == 'u' {
 					pair = utf16.DecodeRune(r, unit(next[2:]))
 				}
-				if r = pair; r != utf8.RuneError {
+				r = pair
+				if r != utf8.RuneError {
 					i += 6
 				}
 			}

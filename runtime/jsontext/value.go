@@ -43,7 +43,8 @@ func Parse(b []byte) (v *Value, problem string) {
 	r.Space()
 	problem = r.read(v, MaxDepth)
 	if problem == "" {
-		if r.Space(); r.At < len(b) {
+		r.Space()
+		if r.At < len(b) {
 			problem = "unexpected text after the value"
 		}
 	}
@@ -55,10 +56,12 @@ func Parse(b []byte) (v *Value, problem string) {
 
 // Position describes a byte offset for an error message: " (line 3, column 7)".
 func Position(b []byte, offset int) string {
-	line, column := 1, 1
+	line := 1
+	column := 1
 	for _, c := range b[:offset] {
 		if c == '\n' {
-			line, column = line+1, 1
+			line++
+			column = 1
 		} else if utf8.RuneStart(c) {
 			column++
 		}
@@ -93,7 +96,8 @@ func (r *reader) read(v *Value, depth int) (problem string) {
 	switch r.Peek() {
 	case '"':
 		token, problem := r.Text()
-		v.Kind, v.Text = String, string(token.Bytes())
+		v.Kind = String
+		v.Text = string(token.Bytes())
 		return problem
 	case '[':
 		v.Kind = Array
