@@ -105,7 +105,8 @@ func ReadContent(b []byte) (Content, error) {
 		if n == 0 {
 			return Content{}, errContentShort
 		}
-		*number.to, b = v, b[n:]
+		*number.to = v
+		b = b[n:]
 	}
 	c.Body = b
 	if err := c.check(); err != nil {

@@ -69,7 +69,8 @@ func (p *parser) message() error {
 		known := fieldNone
 		for i, n := range fieldNames {
 			if string(name) == n {
-				known, field = i, n
+				known = i
+				field = n
 			}
 		}
 		if problem := p.once(name, known); problem != "" {
@@ -167,15 +168,18 @@ func (p *parser) set(known int, value []byte) {
 		}
 		e.ID = id
 	case fieldType:
-		if e.Type = TypeNamed(value); e.Type == None {
+		e.Type = TypeNamed(value)
+		if e.Type == None {
 			p.complain("type", "unknown: "+jsontext.Quote(string(value)))
 		}
 	case fieldFrom:
-		if e.From = string(value); e.From == "" {
+		e.From = string(value)
+		if e.From == "" {
 			p.complain("from", "empty")
 		}
 	case fieldTo:
-		if e.To = string(value); e.To == "" {
+		e.To = string(value)
+		if e.To == "" {
 			p.complain("to", "empty")
 		}
 	}
