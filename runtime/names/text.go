@@ -35,7 +35,8 @@ func (x *text) put(s string) uint32 {
 		at--
 	} else {
 		if len(x.blocks) == 0 || x.used+n > perBlock {
-			x.blocks, x.used = append(x.blocks, new(block)), 0
+			x.blocks = append(x.blocks, new(block))
+			x.used = 0
 		}
 		at = uint32((len(x.blocks)-1)<<blockBits + x.used)
 		x.used += n
@@ -48,7 +49,8 @@ func (x *text) put(s string) uint32 {
 // plus one, so that 0 can end the list.
 func (x *text) drop(at uint32, size int) {
 	n := units(size)
-	link, next := x.get(at, 4), x.free[n]
+	link := x.get(at, 4)
+	next := x.free[n]
 	link[0], link[1], link[2], link[3] = byte(next), byte(next>>8), byte(next>>16), byte(next>>24)
 	x.free[n] = at + 1
 }
