@@ -8,8 +8,10 @@ import (
 
 // moment parses a date, weekday or time into the numeric form that the function at returns.
 func (r *reader) moment(c *condition, v *jsontext.Value, where string) (n int) {
-	text, bound := fold(v.Text), c.operator > like
-	ok, expected := false, ""
+	text := fold(v.Text)
+	bound := c.operator > like
+	ok := false
+	expected := ""
 	switch c.attribute {
 	case date:
 		n, ok = parseDate(text, bound)
@@ -39,7 +41,9 @@ func numbers(text, separators string) (all []int) {
 		case strings.IndexByte(separators, rest[0]) < 0:
 			return nil
 		}
-		all, separators, text = append(all, n), rest[:1], rest[1:]
+		all = append(all, n)
+		separators = rest[:1]
+		text = rest[1:]
 	}
 }
 
@@ -48,9 +52,13 @@ func parseDate(text string, bound bool) (int, bool) {
 	var year, month, day int
 	firstYear := 1000 // so that 26 is not taken for 2026
 	if f := numbers(text, "-/."); len(f) == 3 && f[0] >= 1000 {
-		year, month, day = f[0], f[1], f[2]
+		year = f[0]
+		month = f[1]
+		day = f[2]
 	} else if f := numbers(text, "/."); len(f) == 3 {
-		day, month, year = f[0], f[1], f[2]
+		day = f[0]
+		month = f[1]
+		year = f[2]
 		if bound && len(numbers(text[max(len(text)-4, 0):], "")) == 1 { // 01/01/0001 is an open bound
 			firstYear = 1
 		}
@@ -87,9 +95,11 @@ func parseTime(text string, isNumber, bound bool) (int, bool) {
 	case len(f) == 1 && (am || pm):
 		hour = f[0]
 	case len(f) == 1 && (isNumber || len(text) == 4):
-		hour, minute = f[0]/100, f[0]%100
+		hour = f[0] / 100
+		minute = f[0] % 100
 	case len(f) == 2, len(f) == 3 && f[2] == 0:
-		hour, minute = f[0], f[1]
+		hour = f[0]
+		minute = f[1]
 	default:
 		return 0, false
 	}
@@ -97,7 +107,8 @@ func parseTime(text string, isNumber, bound bool) (int, bool) {
 		if hour < 1 || hour > 12 || am && pm {
 			return 0, false
 		}
-		if hour %= 12; pm {
+		hour %= 12
+		if pm {
 			hour += 12
 		}
 	}

@@ -23,13 +23,15 @@ func at(a attribute, local uint64) int {
 // the last day of a year.
 func civil(days int) int {
 	days += 719_468 // since 1 March of year 0
-	era, day := days/146_097, days%146_097
+	era := days / 146_097
+	day := days % 146_097
 	year := (day - day/1460 + day/36_524 - day/146_096) / 365
 	day -= 365*year + year/4 - year/100
 	month := (5*day + 2) / 153
 	day -= (153*month+2)/5 - 1
 	year += 400 * era
-	if month += 3; month > 12 {
+	month += 3
+	if month > 12 {
 		month -= 12
 		year++
 	}

@@ -146,19 +146,24 @@ func (c *condition) holdsAt(n int) bool {
 
 // matches reports whether text matches pattern, in which * matches any text.
 func matches(pattern, text string) bool {
-	star, back := -1, 0 // the last star in pattern, and where the text after its match begins
-	p, t := 0, 0
+	// the last star in pattern, and where the text after its match begins
+	star := -1
+	back := 0
+	p := 0
+	t := 0
 	for t < len(text) {
 		switch {
 		case p < len(pattern) && pattern[p] == '*':
-			star, back = p, t
+			star = p
+			back = t
 			p++
 		case p < len(pattern) && pattern[p] == text[t]:
 			p++
 			t++
 		case star >= 0:
 			back++
-			p, t = star+1, back
+			p = star + 1
+			t = back
 		default:
 			return false
 		}

@@ -147,14 +147,16 @@ func (r *reader) word(v *jsontext.Value, where string, names []string) int {
 func (r *reader) set(root *jsontext.Value) *Set {
 	s := &Set{}
 	r.object(root, "", append(questionNames[:], "groups")...)
-	if r.groups = root.Member("groups"); r.groups != nil && r.is(r.groups, jsontext.Object, "groups") {
+	r.groups = root.Member("groups")
+	if r.groups != nil && r.is(r.groups, jsontext.Object, "groups") {
 		for i := range r.groups.Items {
 			r.is(r.groups.Items[i], jsontext.Array, below("groups", r.groups.Keys[i]))
 		}
 	}
 	for q, name := range questionNames {
 		if v := root.Member(name); v != nil {
-			r.question, r.timed = Question(q), false
+			r.question = Question(q)
+			r.timed = false
 			s.policies[q] = r.policy(v, name)
 			s.policies[q].timed = r.timed
 		}
@@ -207,7 +209,8 @@ func (r *reader) rule(v *jsontext.Value, number int, where string) *rule {
 
 // target returns the address that a rule with scope hyperty is limited to, or the zero Address for a global rule.
 func (r *reader) target(v *jsontext.Value, where string) address.Address {
-	scope, target := v.Member("scope"), v.Member("target")
+	scope := v.Member("scope")
+	target := v.Member("target")
 	narrow := scope != nil && r.word(scope, below(where, "scope"), []string{"global", "hyperty"}) == 1
 	where = below(where, "target")
 	switch {
@@ -293,7 +296,9 @@ func (r *reader) condition(v *jsontext.Value, where string) *condition {
 		return r.joined(v, where)
 	}
 	r.object(v, where, "attribute", "operator", "params")
-	about, compare, params := v.Member("attribute"), v.Member("operator"), v.Member("params")
+	about := v.Member("attribute")
+	compare := v.Member("operator")
+	params := v.Member("params")
 	for i, x := range []*jsontext.Value{about, compare, params} {
 		if x == nil {
 			r.fail(below(where, [...]string{"attribute", "operator", "params"}[i]), "missing")
@@ -343,7 +348,8 @@ func (r *reader) params(c *condition, v *jsontext.Value, where string) {
 			r.fail(where, "unknown group "+jsontext.Quote(v.Text))
 			return
 		}
-		v, where = group, below("groups", v.Text)
+		where = below("groups", v.Text)
+		v = group
 	}
 	items := []*jsontext.Value{v}
 	if v.Kind == jsontext.Array {
@@ -385,7 +391,8 @@ func (r *reader) text(c *condition, text, where string) string {
 		}
 		return text
 	}
-	if text = trim(text); c.operator == like || text == "*" {
+	text = trim(text)
+	if c.operator == like || text == "*" {
 		return canonicalPattern(c.attribute, text)
 	}
 	var a address.Address
