@@ -90,7 +90,8 @@ func (x *entries) use(number uint32, now uint8) {
 
 func (x *entries) link(number uint32) {
 	r := x.record(number)
-	r.newer, r.older = 0, x.newest
+	r.newer = 0
+	r.older = x.newest
 	if x.newest != 0 {
 		x.record(x.newest).newer = number
 	} else {
@@ -140,10 +141,12 @@ func (x *runtimes) hold(runtime address.Address) uint32 {
 	number := x.numbers[runtime]
 	if number == 0 {
 		if x.numbers == nil {
-			x.numbers, x.held = map[address.Address]uint32{}, make([]heldRuntime, 1)
+			x.numbers = map[address.Address]uint32{}
+			x.held = make([]heldRuntime, 1)
 		}
 		if n := len(x.free); n > 0 {
-			number, x.free = x.free[n-1], x.free[:n-1]
+			number = x.free[n-1]
+			x.free = x.free[:n-1]
 		} else {
 			number = uint32(len(x.held))
 			x.held = append(x.held, heldRuntime{})
@@ -161,7 +164,8 @@ func (x *runtimes) release(number uint32) {
 		return
 	}
 	h := &x.held[number]
-	if h.count--; h.count == 0 {
+	h.count--
+	if h.count == 0 {
 		delete(x.numbers, h.runtime)
 		h.runtime = address.Address{}
 		x.free = append(x.free, number)
@@ -175,9 +179,12 @@ func (r *Resolver) Remember(entity address.Address, code uint64, runtime address
 	switch {
 	case code == 200 && runtime == r.self:
 		// The registry names this runtime, but no listener is here, so the registration is about to be removed.
-		e.Code, e.Until = 404, r.now+r.numbers.Absent
+		e.Code = 404
+		e.Until = r.now + r.numbers.Absent
 	case code == 200 && runtime.IsRuntime():
-		e.Runtime, e.Sessions, e.Until = runtime, sessions, r.now+r.numbers.Found
+		e.Runtime = runtime
+		e.Sessions = sessions
+		e.Until = r.now + r.numbers.Found
 	case code == 404:
 		e.Until = r.now + r.numbers.Absent
 	default:
@@ -207,8 +214,11 @@ func (r *Resolver) Known(entity address.Address) (Entry, bool) {
 func (r *Resolver) known(entity address.Address, hint *Hint) (e Entry, number uint32, ok bool) {
 	if hint != nil && hint.number != 0 && hint.removed == r.entries.removed {
 		number = hint.number
-	} else if number = r.entries.names.Find(entity.String()); hint != nil {
-		*hint = Hint{r.entries.removed, number, entity.Domain() == r.self.Domain()}
+	} else {
+		number = r.entries.names.Find(entity.String())
+		if hint != nil {
+			*hint = Hint{r.entries.removed, number, entity.Domain() == r.self.Domain()}
+		}
 	}
 	if number == 0 || r.now >= r.entries.record(number).until {
 		return e, 0, false

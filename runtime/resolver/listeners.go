@@ -25,7 +25,8 @@ func (l *listeners) has(a address.Address) bool {
 // Listen records that this runtime has a listener at a.
 func (r *Resolver) Listen(a address.Address) {
 	l := &r.local
-	r.last, l.last = decision{}, hearing{}
+	r.last = decision{}
+	l.last = hearing{}
 	if l.at[a] {
 		return
 	}
@@ -39,7 +40,9 @@ func (r *Resolver) Listen(a address.Address) {
 // Unlisten removes the listener at a.
 func (r *Resolver) Unlisten(a address.Address) {
 	l := &r.local
-	r.last, l.last, r.sender = decision{}, hearing{}, address.Address{}
+	r.last = decision{}
+	l.last = hearing{}
+	r.sender = address.Address{}
 	if !l.at[a] {
 		return
 	}
@@ -73,7 +76,8 @@ func (r *Resolver) SetRefused(entity address.Address, refused bool) {
 	if r.local.refused == nil {
 		r.local.refused = map[address.Address]bool{}
 	}
-	if delete(r.local.refused, entity); refused {
+	delete(r.local.refused, entity)
+	if refused {
 		r.local.refused[entity] = true
 	}
 }
@@ -95,7 +99,8 @@ func (r *Resolver) Listener(a address.Address) address.Address {
 	}
 	at := a
 	if !l.has(a) {
-		if at = (address.Address{}); l.wild > 0 && a.Class() != address.Publish {
+		at = (address.Address{})
+		if l.wild > 0 && a.Class() != address.Publish {
 			for at = a.Wildcard(); !at.IsZero() && !l.has(at); {
 				at = at.Wildcard()
 			}

@@ -7,8 +7,10 @@ import (
 
 // SetPolicy replaces the rules and discards the application's cached answers. A nil Set means no rules.
 func (r *Resolver) SetPolicy(s *policy.Set) {
-	r.last, r.admitted = decision{}, admission{}
-	r.rules, r.answers = s, nil
+	r.last = decision{}
+	r.admitted = admission{}
+	r.rules = s
+	r.answers = nil
 	r.eras++
 }
 
@@ -33,8 +35,10 @@ func (r *Resolver) Era() uint64 {
 
 // SetClock sets the local wall-clock time, in ms since 1970 as if that clock showed UTC.
 func (r *Resolver) SetClock(local uint64) {
-	r.last, r.admitted = decision{}, admission{}
-	r.wall, r.wallAt = local, r.now
+	r.last = decision{}
+	r.admitted = admission{}
+	r.wall = local
+	r.wallAt = r.now
 	if r.rules != nil {
 		r.eras++
 	}
@@ -47,10 +51,12 @@ func (r *Resolver) decide(q policy.Question, f policy.Facts) (d policy.Decision,
 		return policy.Open, 0
 	}
 	f.Local = r.wall + r.now - r.wallAt
-	if until = r.rules.Until(q, f.Local); until != 0 {
+	until = r.rules.Until(q, f.Local)
+	if until != 0 {
 		until += r.now - f.Local
 	}
-	if d = r.rules.Decide(q, &f); d == policy.Ask {
+	d = r.rules.Decide(q, &f)
+	if d == policy.Ask {
 		about := Inquiry{q, f.From, f.To, f.Peer}
 		for i := range r.answers {
 			if a := &r.answers[i]; a.about == about && (a.until == 0 || r.now < a.until) {
@@ -107,7 +113,8 @@ func (r *Resolver) Answer(about Inquiry, d policy.Decision, lasts uint64) {
 		kept = kept[1:]
 	}
 	r.answers = append(kept, a)
-	r.last, r.admitted = decision{}, admission{}
+	r.last = decision{}
+	r.admitted = admission{}
 }
 
 // admission caches the last policy decision about an incoming message.

@@ -62,7 +62,11 @@ func (r *Resolver) Route(from, to address.Address, never, plain bool, hint *Hint
 		return &r.route
 	}
 	r.Onward(from, to, never, plain, r.Ours(from), hint)
-	l.from, l.to, l.never, l.plain, l.made = from, to, never, plain, true
+	l.from = from
+	l.to = to
+	l.never = never
+	l.plain = plain
+	l.made = true
 	return &r.route
 }
 
@@ -89,7 +93,8 @@ func (r *Resolver) onward(from, to address.Address, never, plain bool, hint *Hin
 		return
 	}
 	if to.Class() != address.Publish && r.Listens(to) {
-		d.By, d.Steps = ByLocal, 0
+		d.By = ByLocal
+		d.Steps = 0
 		return
 	}
 	switch to.Class() {
@@ -129,10 +134,12 @@ func (r *Resolver) toEntity(from, to address.Address, never bool, hint *Hint) {
 		r.reject("refused")
 		return
 	}
-	d, entity := &r.route, to.Entity()
+	d := &r.route
+	entity := to.Entity()
 	d.Steps |= stepsFindConnection
 	known, number, ok := r.known(entity, hint)
-	r.last.entry, r.last.expires = number, known.Until
+	r.last.entry = number
+	r.last.expires = known.Until
 	if !ok {
 		// An entity that is named after its runtime needs no lookup.
 		if runtime := entity.Namesake(); !runtime.IsZero() && runtime != r.self {
@@ -141,7 +148,8 @@ func (r *Resolver) toEntity(from, to address.Address, never bool, hint *Hint) {
 		}
 	}
 	if known.Runtime.IsZero() {
-		d.By, d.Domain = ByLookup, domain
+		d.By = ByLookup
+		d.Domain = domain
 		d.Steps |= stepsQueryRegistry
 		return
 	}
@@ -162,7 +170,9 @@ func (r *Resolver) bySession(from, to, peer address.Address, never bool) {
 		return
 	}
 	d := &r.route
-	d.By, d.Peer, d.Domain = BySession, peer, peer.Domain()
+	d.By = BySession
+	d.Peer = peer
+	d.Domain = peer.Domain()
 	stub, exists := r.peers[peer]
 	barred := r.consult(policy.Peer, policy.Facts{From: peer}) == policy.No
 	wish := r.consult(policy.Path, policy.Facts{From: from, To: to, Peer: peer})
@@ -182,18 +192,26 @@ func (r *Resolver) bySession(from, to, peer address.Address, never bool) {
 	case wish == policy.Ask:
 		r.ask(policy.Path)
 	case wish == policy.Only:
-		d.Direct, d.Only, d.Stub, d.Reason = true, true, stub.Stub, "only"
+		d.Direct = true
+		d.Only = true
+		d.Stub = stub.Stub
+		d.Reason = "only"
 		d.Steps |= stepAskPolicy | stepsConnect
 	case exists && stub.Live:
-		d.Direct, d.Stub = true, stub.Stub
+		d.Direct = true
+		d.Stub = stub.Stub
 	case wish == policy.Wait:
-		d.Direct, d.Wait, d.Reason = true, true, "wait"
+		d.Direct = true
+		d.Wait = true
+		d.Reason = "wait"
 		d.Steps |= stepAskPolicy | stepsConnect
 	case exists:
-		d.Direct, d.Reason = true, "in-progress"
+		d.Direct = true
+		d.Reason = "in-progress"
 		d.Steps |= stepRelayMeanwhile
 	default:
-		d.Direct, d.Reason = true, "upgrade"
+		d.Direct = true
+		d.Reason = "upgrade"
 		d.Steps |= stepAskPolicy | stepsConnect
 	}
 }
@@ -208,7 +226,8 @@ func (r *Resolver) byNode(domain string) {
 		r.reject("refused")
 		return
 	}
-	r.route.By, r.route.Domain = ByNode, domain
+	r.route.By = ByNode
+	r.route.Domain = domain
 }
 
 func (r *Resolver) reject(reason string) {

@@ -56,7 +56,9 @@ func (r *Resolver) snapshotEntries(c *snapshot.Codec) {
 		var e Entry
 		var used uint8
 		if !c.Reading() {
-			entity, e, used = address.MustParse(x.names.Name(number)), x.get(number), x.record(number).used
+			entity = address.MustParse(x.names.Name(number))
+			e = x.get(number)
+			used = x.record(number).used
 			number = x.record(number).newer
 		}
 		c.Address(&entity)
