@@ -17,7 +17,8 @@ func (a *allowance) left(t *Table) bool {
 
 func (a *allowance) begin(t *Table) {
 	if a.step != t.step {
-		a.step, a.bytes = t.step, 0
+		a.step = t.step
+		a.bytes = 0
 	}
 }
 
@@ -31,7 +32,8 @@ func (a *allowance) limit(t *Table) int {
 // spend records that n bytes were sent, and reports whether they used up this step's allowance.
 func (a *allowance) spend(t *Table, n int) (last bool) {
 	a.begin(t)
-	before, limit := a.bytes, a.limit(t)
+	before := a.bytes
+	limit := a.limit(t)
 	a.bytes += n
 	if before >= limit || a.bytes < limit {
 		return false

@@ -39,7 +39,8 @@ func (s *Session) backlog(t *Table) int {
 func (b *bulk) update(t *Table, s *Session) bool {
 	least := bulkLasts
 	if t.now >= b.until {
-		b.until, least = 0, bulkBegins
+		b.until = 0
+		least = bulkBegins
 	}
 	switch {
 	case b.barred || s.over || s.key.Set != Relay|Direct:
@@ -53,7 +54,8 @@ func (b *bulk) update(t *Table, s *Session) bool {
 
 // choose returns the paths to use in place of the usual ones, and the reason to report if the preferred path changes.
 func (b *bulk) choose(p *peer, usual carriers) (use carriers, why string) {
-	r, wasMoved := p.race, b.moved
+	r := p.race
+	wasMoved := b.moved
 	use = usual
 	channel, relay := p.rivals()
 	b.paced = b.until != 0 && (r.running || r.won) && relay != nil && relay.encrypted

@@ -139,7 +139,10 @@ func (c *carrier) open() bool { return c.relay == nil || c.relay.live }
 
 // wokenLate discards the unanswered PINGs after this runtime was suspended, and puts a good path into doubt.
 func (c *carrier) wokenLate(t *Table) {
-	c.pings, c.unanswered, c.silentSince, c.nextPing = nil, 0, 0, 0
+	c.pings = nil
+	c.unanswered = 0
+	c.silentSince = 0
+	c.nextPing = 0
 	if c.state == good {
 		c.intoDoubt(t, "woken-late")
 	}
@@ -166,7 +169,8 @@ func (t *Table) AskChannels(url address.Address) {
 
 func (t *Table) askChannels(p *peer) {
 	for _, c := range p.channels {
-		c.asked, c.nextPing = true, 0
+		c.asked = true
+		c.nextPing = 0
 		t.touch(p)
 	}
 }
@@ -175,7 +179,10 @@ func (c *carrier) intoDoubt(t *Table, why string) {
 	if c.state != good {
 		return
 	}
-	c.state, c.doubtSince, c.nextPing, c.hedge.since = doubt, t.now, 0, 0
+	c.state = doubt
+	c.doubtSince = t.now
+	c.nextPing = 0
+	c.hedge.since = 0
 	c.peer.why = why
 	if why == "timeout" {
 		c.largeOK = false // small PINGs may pass where payload does not, so require a large one
@@ -189,19 +196,24 @@ func (c *carrier) condemn(t *Table) {
 		x.fails++
 		hold := uint64(1000) << min(x.fails-1, 16)
 		x.holdUntil = t.now + min(hold, t.numbers.MaxHold)
-		c.state, c.heldSince = held, t.now
-		c.smallOK, c.largeOK = false, false
+		c.state = held
+		c.heldSince = t.now
+		c.smallOK = false
+		c.largeOK = false
 		p.why = "condemned"
 		if c.relay == nil && p.decides(t) {
 			t.act(&RestartChannel{Stub: c.stub, Peer: p.url})
 		}
 	}
-	c.streak, c.unanswered, c.silentSince = 0, 0, 0
+	c.streak = 0
+	c.unanswered = 0
+	c.silentSince = 0
 }
 
 // judge updates the path's state from its PINGs and timers (session.md 4.1).
 func (c *carrier) judge(t *Table) {
-	n, p := &t.numbers, c.peer
+	n := &t.numbers
+	p := c.peer
 	if !c.judged() {
 		c.state = good
 		return
@@ -214,7 +226,8 @@ func (c *carrier) judge(t *Table) {
 	switch c.state {
 	case good:
 		if !c.forgiven && t.now >= c.goodSince+n.Forgive {
-			c.tried().fails, c.forgiven = 0, true
+			c.tried().fails = 0
+			c.forgiven = true
 		}
 		if c.leaseRuns(t) && t.now > c.trusted+n.Lease {
 			c.intoDoubt(t, "lease-over")
@@ -261,7 +274,9 @@ func (c *carrier) valid(t *Table) bool {
 }
 
 func (c *carrier) becomeGood(t *Table, why string) {
-	c.state, c.goodSince, c.forgiven = good, t.now, c.tried().fails == 0
+	c.state = good
+	c.goodSince = t.now
+	c.forgiven = c.tried().fails == 0
 	c.peer.why = why
 	for _, s := range c.peer.sessions {
 		s.rewind(c)
@@ -270,7 +285,8 @@ func (c *carrier) becomeGood(t *Table, why string) {
 
 // wake returns when the path next needs judge or a PING, or 0 for never.
 func (c *carrier) wake(t *Table) uint64 {
-	n, p := &t.numbers, c.peer
+	n := &t.numbers
+	p := c.peer
 	at := c.pingDue(t)
 	traffic := p.traffic(t)
 	switch c.state {

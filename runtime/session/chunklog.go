@@ -76,7 +76,8 @@ func (l *chunkLog) release(done uint64) {
 		return
 	}
 	l.dense.drop(int(done - l.floor))
-	l.sparse, l.floor = nil, done
+	l.sparse = nil
+	l.floor = done
 }
 
 // compact makes the log sparse up to seen, once that part is longer than slack. It keeps what a peer needs after it
@@ -97,7 +98,8 @@ func (l *chunkLog) compact(seen, slack uint64) {
 		c := all[i]
 		needed := c.message != nil
 		if c.flags == frame.Def {
-			needed, redefined[c.flow] = !redefined[c.flow], true
+			needed = !redefined[c.flow]
+			redefined[c.flow] = true
 		} else if c.flags&frame.Begin != 0 {
 			redefined[c.flow] = false
 		}

@@ -15,7 +15,8 @@ func (f *fifo[T]) add(x T) {
 	if len(f.all) == cap(f.all) && 2*f.head >= len(f.all) {
 		n := copy(f.all, f.all[f.head:])
 		clear(f.all[n:])
-		f.all, f.head = f.all[:n], 0
+		f.all = f.all[:n]
+		f.head = 0
 	}
 	f.all = append(f.all, x)
 }
@@ -28,8 +29,10 @@ func (f *fifo[T]) drop(n int) {
 	} else {
 		clear(f.all[f.head : f.head+n])
 	}
-	if f.head += n; f.head == len(f.all) {
-		f.all, f.head = f.all[:0], 0
+	f.head += n
+	if f.head == len(f.all) {
+		f.all = f.all[:0]
+		f.head = 0
 	}
 }
 
@@ -44,7 +47,8 @@ func (f *fifo[T]) remove(i int) {
 
 // cut removes the elements in [from, to) by moving the shorter side.
 func (f *fifo[T]) cut(from, to int) {
-	list, n := f.list(), to-from
+	list := f.list()
+	n := to - from
 	switch {
 	case n == 0:
 	case from == 0:
@@ -59,4 +63,7 @@ func (f *fifo[T]) cut(from, to int) {
 }
 
 // set replaces the elements with list, and takes ownership of it.
-func (f *fifo[T]) set(list []T) { f.all, f.head = list, 0 }
+func (f *fifo[T]) set(list []T) {
+	f.all = list
+	f.head = 0
+}

@@ -121,12 +121,17 @@ func (f *flight) forget(session, number uint64) {
 }
 
 // lost gives up all bytes in flight as lost.
-func (f *flight) lost() { f.through, f.marks = f.given, f.marks[:0] }
+func (f *flight) lost() {
+	f.through = f.given
+	f.marks = f.marks[:0]
+}
 
 // overflowed halves the limit and caps its growth for Numbers.Rebase, after a queue on the path was full.
 func (f *flight) overflowed(t *Table) {
-	f.limit, f.steady = max(f.most(t)/2, t.numbers.LeastFlight), true
-	f.ceiling, f.ceilingUntil = max(f.limit, t.numbers.MostFlight), t.now+t.numbers.Rebase
+	f.limit = max(f.most(t)/2, t.numbers.LeastFlight)
+	f.steady = true
+	f.ceiling = max(f.limit, t.numbers.MostFlight)
+	f.ceilingUntil = t.now + t.numbers.Rebase
 }
 
 // seen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a mark.
@@ -179,7 +184,8 @@ func (f *flight) arrived(t *Table, given, sent uint64) {
 	if given > f.through {
 		f.stall.arrived(t, f, given, sent)
 		f.confirmed += given - f.through
-		f.through, f.movedAt = given, t.now
+		f.through = given
+		f.movedAt = t.now
 	}
 }
 
@@ -203,7 +209,8 @@ func (f *flight) highest(t *Table, p *peer) int {
 // answered records the answer to a PING that was sent at time sent. It confirms the first given bytes.
 func (f *flight) answered(t *Table, p *peer, given, sent uint64) {
 	if took := max(t.now-sent, 1); f.base == 0 || took < f.base {
-		f.base, f.based = took, t.now
+		f.base = took
+		f.based = t.now
 	}
 	if f.stuck(t) && given == f.given {
 		f.timed(t, mark{given: given, at: sent, ahead: f.onTheWay()}, false)
@@ -218,7 +225,9 @@ func (f *flight) measured(t *Table, took uint64, ahead int, repair uint64) {
 	n := &t.numbers
 	switch {
 	case f.base == 0 || took < f.base || f.halved && ahead <= f.most(t)+n.frameFor(f.most(t)):
-		f.base, f.based, f.halved = took, t.now, false
+		f.base = took
+		f.based = t.now
+		f.halved = false
 	case t.now >= f.based+n.Rebase && f.most(t) < n.MostFlight:
 		f.halved = true
 	}

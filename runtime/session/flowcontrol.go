@@ -46,14 +46,16 @@ func (r *receiver) admits(n *Numbers, size int) bool {
 }
 
 func (f *flowControl) receiverOf(m *Message) *receiver {
-	key, previous := receiverKey{m.To, m.Response}, f.last
+	key := receiverKey{m.To, m.Response}
+	previous := f.last
 	if previous != nil && previous.key == key {
 		return previous
 	}
 	if f.receivers == nil {
 		f.receivers = map[receiverKey]*receiver{}
 	}
-	if f.last = f.receivers[key]; f.last == nil {
+	f.last = f.receivers[key]
+	if f.last == nil {
 		f.last = &receiver{key: key}
 		f.receivers[key] = f.last
 	}

@@ -26,7 +26,8 @@ func (t *Table) RelayGranted(stub, rate uint64) {
 		}
 		t.touch(p)
 	}
-	r.grant.rate, t.granted = rate, true
+	r.grant.rate = rate
+	t.granted = true
 }
 
 // readyAt returns when the next frame may be sent.

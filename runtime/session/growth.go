@@ -28,7 +28,8 @@ type windowGrowth struct {
 func (g *windowGrowth) demand(size, base int, now uint64) (int, bool) {
 	before := g.peak
 	if now >= g.since+growthPeriod {
-		g.since, g.peak = now, size
+		g.since = now
+		g.peak = size
 		return max(before, size), g.extra > 0 || size > base
 	}
 	g.peak = max(before, size)
@@ -51,11 +52,15 @@ func (b *windowBudget) demand(t *Table, s *Session, size int) {
 	}
 	b.remove(s)
 	b.reclaim(t)
-	free, peerFree, lanes := n.RuntimeWindow, n.PeerWindow-n.Window, 1
+	free := n.RuntimeWindow
+	peerFree := n.PeerWindow - n.Window
+	lanes := 1
 	for _, other := range b.sessions {
 		extra := other.growth[b.direction].extra
-		if free -= extra; other.peer == s.peer {
-			peerFree, lanes = peerFree-extra, lanes+1
+		free -= extra
+		if other.peer == s.peer {
+			peerFree -= extra
+			lanes++
 		}
 	}
 	extra := 0
@@ -65,7 +70,8 @@ func (b *windowBudget) demand(t *Table, s *Session, size int) {
 		extra = max(min(size-n.Window, fair, free, peerFree), 1)
 	}
 	// Memory that the session still holds is not free for others.
-	if extra = max(extra, min(s.growth[b.direction].extra, b.held(s)-n.Window)); extra > 0 {
+	extra = max(extra, min(s.growth[b.direction].extra, b.held(s)-n.Window))
+	if extra > 0 {
 		b.sessions = append(b.sessions, s)
 	}
 	b.resize(t, s, extra)

@@ -39,7 +39,8 @@ type roundTrip struct {
 
 func (r *roundTrip) add(took uint64) {
 	if r.mean8 == 0 {
-		r.mean8, r.deviation4 = 8*took, 2*took
+		r.mean8 = 8 * took
+		r.deviation4 = 2 * took
 		return
 	}
 	mean := r.mean8 / 8
@@ -78,14 +79,17 @@ func (c *carrier) lateAt(t *Table) (at uint64, kind lateness) {
 		if m.given <= f.through || m.lazy() && kind == lateLazy {
 			continue
 		}
-		since, wait := max(m.at, f.movedAt), c.ackWait(t, int(m.given-f.through))
+		since := max(m.at, f.movedAt)
+		wait := c.ackWait(t, int(m.given-f.through))
 		if m.lazy() && c.hedge.reminded <= m.at {
-			at, kind = max(since+wait+maxAckLater, c.hedge.notBefore), lateLazy
+			at = max(since+wait+maxAckLater, c.hedge.notBefore)
+			kind = lateLazy
 			continue
 		}
 		next := lateAwaited
 		if m.lazy() {
-			next, since = lateReminded, max(since, c.hedge.reminded)
+			next = lateReminded
+			since = max(since, c.hedge.reminded)
 			if c.hedge.heard > m.at+wait {
 				wait += busyWait
 			}
@@ -108,7 +112,9 @@ func (c *carrier) checkLate(t *Table) {
 			c.hedge.notBefore += min(8*(t.now-at), busyWait)
 		}
 	case kind == lateLazy:
-		c.hedge.reminded, c.asked, c.nextPing = t.now, true, 0
+		c.hedge.reminded = t.now
+		c.asked = true
+		c.nextPing = 0
 	default:
 		// Retransmitted chunks give no samples, so only a longer wait can detect a longer round trip (Karn's
 		// algorithm). If PINGs pass and payload does not, the wait grows until the retransmission timeout comes first.
@@ -117,12 +123,17 @@ func (c *carrier) checkLate(t *Table) {
 	}
 }
 
-func (c *carrier) startHedge(t *Table) { c.hedge.since, c.asked, c.nextPing = t.now, true, 0 }
+func (c *carrier) startHedge(t *Table) {
+	c.hedge.since = t.now
+	c.asked = true
+	c.nextPing = 0
+}
 
 // arrivedBy notes the path of a frame whose chunks end at number last.
 func (s *Session) arrivedBy(t *Table, c *carrier, last uint64) {
 	if c.relay == nil {
-		s.lastRelay, c.hedge.heard = nil, t.now
+		s.lastRelay = nil
+		c.hedge.heard = t.now
 		return
 	}
 	// The relay overtook the channel, so the peer is hedging. A reply should not have to wait for a timeout of its own.

@@ -126,7 +126,9 @@ func (s *Session) shrink(t *Table) {
 		}
 		s.chunks.compact(s.next-1, 0)
 	}
-	s.outstanding, s.queue, s.limits = fifo[*message]{}, fifo[*message]{}, flowControl{}
+	s.outstanding = fifo[*message]{}
+	s.queue = fifo[*message]{}
+	s.limits = flowControl{}
 	s.dropPartial(t)
 }
 

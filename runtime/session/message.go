@@ -29,7 +29,8 @@ type message struct {
 
 // post queues m and returns "", or returns the reason for rejecting it.
 func (s *Session) post(t *Table, m Message) (reason string) {
-	n, r := &t.numbers, s.limits.receiverOf(&m)
+	n := &t.numbers
+	r := s.limits.receiverOf(&m)
 	switch {
 	case s.over:
 		return "superseded"
@@ -155,7 +156,8 @@ func (s *Session) bury(m *message) {
 		}
 		cost := c.length
 		c.flags |= tomb
-		c.offset, c.length = 0, 0
+		c.offset = 0
+		c.length = 0
 		s.undoneCost -= cost
 		if n > s.seen {
 			s.unseenCost -= cost
@@ -184,7 +186,11 @@ func (s *Session) abandon(t *Table, o Outcome) {
 	for _, m := range s.queue.list() {
 		m.settle(t, o, twin)
 	}
-	s.outstanding, s.part, s.queue, s.queueBytes, s.old = fifo[*message]{}, nil, fifo[*message]{}, 0, 0
+	s.outstanding = fifo[*message]{}
+	s.part = nil
+	s.queue = fifo[*message]{}
+	s.queueBytes = 0
+	s.old = 0
 	s.startOver(t, 0)
 	t.touch(s.peer)
 }

@@ -33,7 +33,11 @@ func (c *chunk) cost() int { return c.length + chunkCost }
 func (c *chunk) describe() frame.Chunk {
 	d := frame.Chunk{Flags: c.flags, Flow: c.flow, Length: c.length}
 	if r := c.rare; r != nil {
-		d.From, d.To, d.Inc, d.Number, d.Code = r.from.String(), r.to.String(), r.inc, r.end, r.code
+		d.From = r.from.String()
+		d.To = r.to.String()
+		d.Inc = r.inc
+		d.Number = r.end
+		d.Code = r.code
 		d.Count = r.count
 	}
 	return d
@@ -69,7 +73,8 @@ func (f *flowTable) find(x flow) (uint64, bool) {
 		}
 	}
 	if ok {
-		f.last, f.at = x, i
+		f.last = x
+		f.at = i
 	}
 	return i, ok
 }
@@ -79,7 +84,8 @@ func (f *flowTable) define(x flow, limit int) uint64 {
 	i := uint64(len(f.byUse))
 	switch {
 	case len(f.stale) > 0:
-		i, f.stale = f.stale[0], f.stale[1:]
+		i = f.stale[0]
+		f.stale = f.stale[1:]
 	case len(f.byUse) >= limit:
 		i = f.index[f.byUse[0]]
 		delete(f.index, f.byUse[0])
@@ -87,7 +93,8 @@ func (f *flowTable) define(x flow, limit int) uint64 {
 	}
 	f.index[x] = i
 	f.byUse = append(f.byUse, x)
-	f.last, f.at = x, i
+	f.last = x
+	f.at = i
 	return i
 }
 
@@ -208,11 +215,14 @@ func (s *Session) slice(t *Table, c *chunk, m *message, room, full int) bool {
 		if m.sent == 0 && length <= min(whole, full) && 2*room < full {
 			return false
 		}
-		if length = min(length, t.numbers.Chunk); length > room {
+		length = min(length, t.numbers.Chunk)
+		if length > room {
 			return false
 		}
 	}
-	c.message, c.offset, c.length = m, m.sent, length
+	c.message = m
+	c.offset = m.sent
+	c.length = length
 	if m.sent+length == m.Size {
 		c.flags |= frame.End
 	}
@@ -263,7 +273,8 @@ func (s *Session) moveSeen(t *Table, n uint64) {
 				x.carrier.hedge.backoff = 0
 			}
 		}
-		s.rto, s.rtoAt = 0, 0
+		s.rto = 0
+		s.rtoAt = 0
 		if s.unseen() {
 			s.rtoAt = t.now + s.rtoLength(t)
 		}

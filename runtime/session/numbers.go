@@ -51,8 +51,13 @@ type Numbers struct {
 
 // Compact lowers the limits on memory and on the size of a snapshot.
 func (n *Numbers) Compact() {
-	n.PeerWindow, n.RuntimeWindow, n.Dormant = 4<<20, 4<<20, 64
-	n.AckPause, n.AckStream, n.AckLater = 0, 0, 0 // a delayed acknowledgement would need a snapshot of its own
+	n.PeerWindow = 4 << 20
+	n.RuntimeWindow = 4 << 20
+	n.Dormant = 64
+	// a delayed acknowledgement would need a snapshot of its own
+	n.AckPause = 0
+	n.AckStream = 0
+	n.AckLater = 0
 }
 
 // DefaultNumbers returns the default timers and limits.

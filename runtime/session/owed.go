@@ -39,7 +39,8 @@ func (s *Session) oweAgain(t *Table, k owed) {
 // taken marks messages as taken. It is fastest in the usual case that the receipts are in stream order.
 func (s *Session) taken(t *Table, receipts []Receipt) {
 	list := s.owed.list()
-	next, changed := 0, 0
+	next := 0
+	changed := 0
 	for i := range receipts {
 		end := receipts[i].End
 		if next == len(list) || list[next].end != end {
@@ -58,7 +59,8 @@ func (s *Session) takeAll(t *Table) {
 	if end := s.knownEnd(); end > s.rseen {
 		s.dropOpen(t)
 		s.dropBuffer(t)
-		s.rseen, s.known = end, nil
+		s.rseen = end
+		s.known = nil
 	}
 	list := s.owed.list()
 	for i := range list {
@@ -70,7 +72,9 @@ func (s *Session) takeAll(t *Table) {
 // settleOwed removes the taken messages among the first n entries of owed. Those at the front advance done, and those
 // behind a pending entry are acknowledged by a TAKEN chunk.
 func (s *Session) settleOwed(t *Table, n int) {
-	kept, list, done := 0, s.owed.list(), s.done()
+	kept := 0
+	list := s.owed.list()
+	done := s.done()
 	for i := range list[:n] {
 		if list[i].state != taken {
 			if kept != i {
@@ -109,7 +113,8 @@ func (s *Session) refuse(end uint64, code uint8) {
 	list := s.owed.list()
 	for i := range list {
 		if o := &list[i]; o.end == end && o.state == handed {
-			o.state, o.code = refusing, code
+			o.state = refusing
+			o.code = code
 			if code == RefuseMoved {
 				s.markMoved(o.flow, o.begin)
 			}

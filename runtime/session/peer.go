@@ -33,7 +33,8 @@ func (t *Table) peer(url address.Address, home uint64) *peer {
 	if c := p.relayBy(t, home); p.relays[0] != c {
 		for i := len(p.relays) - 1; i > 0; i-- {
 			if p.relays[i] == c {
-				p.relays[i], p.relays[i-1] = p.relays[i-1], c
+				p.relays[i] = p.relays[i-1]
+				p.relays[i-1] = c
 			}
 		}
 	}
@@ -128,13 +129,15 @@ func (p *peer) present(t *Table, why string) {
 	if !p.absent {
 		return
 	}
-	p.absent, p.missed = false, 0
+	p.absent = false
+	p.missed = 0
 	if p.gone {
 		p.gone = false
 		t.act(&Presence{Peer: p.url, Live: true, Reason: why})
 	}
 	for _, c := range p.relays {
-		c.absent, c.pausedUntil = false, 0
+		c.absent = false
+		c.pausedUntil = 0
 	}
 	for _, s := range p.sessions {
 		s.probe.resetTimer()
@@ -207,7 +210,8 @@ func (p *peer) answers(t *Table) uint64 {
 // hedging detects its loss.
 func (p *peer) chunkMoved(t *Table, h *frame.Header) {
 	if !h.AckLater || !p.pathsAreGood() {
-		p.lastChunk, p.lively = t.now, true
+		p.lastChunk = t.now
+		p.lively = true
 	}
 }
 
@@ -300,7 +304,8 @@ func (p *peer) prune(t *Table) {
 	goods := 0
 	for _, c := range p.channels {
 		if c.state == good {
-			if goods++; oldest == nil {
+			goods++
+			if oldest == nil {
 				oldest = c
 			}
 		}

@@ -52,7 +52,8 @@ func (c *carrier) largeOnWay() bool {
 }
 
 func (c *carrier) sendPing(t *Table, large bool) {
-	nonce, pad := c.newPing(t, large), 0
+	nonce := c.newPing(t, large)
+	pad := 0
 	if large {
 		pad = t.numbers.Probe
 	}
@@ -62,7 +63,8 @@ func (c *carrier) sendPing(t *Table, large bool) {
 // timeByPing sends a PING after each eighth of the in-flight limit, to measure the path. An acknowledgement cannot time
 // a chunk that was sent on two paths, because it does not say which one delivered.
 func (c *carrier) timeByPing(t *Table) {
-	f, last := &c.flight, len(c.pings)-1
+	f := &c.flight
+	last := len(c.pings) - 1
 	covered := f.through
 	if last >= 0 && c.pings[last].ahead > 0 {
 		covered = max(covered, c.pings[last].given)
@@ -93,7 +95,8 @@ func (c *carrier) newPing(t *Table, large bool) (nonce uint32) {
 	if c.allAnswered() && t.now > c.trusted+t.numbers.Ping {
 		c.trusted = t.now - t.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
 	}
-	c.nextPing, c.asked = t.now+t.numbers.Ping, false
+	c.nextPing = t.now + t.numbers.Ping
+	c.asked = false
 	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, given: c.flight.given}
 	c.pings = append(c.pings, p)
 	if c.unanswered == 0 {
@@ -117,7 +120,8 @@ func (c *carrier) relayPingDue(t *Table) uint64 {
 	if !c.open() || c.relay.blocked || len(c.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
 	}
-	wanted, pause := c.judged() && (c.expected(t) || c.state != good && c.peer.traffic(t)), t.numbers.Ping
+	wanted := c.judged() && (c.expected(t) || c.state != good && c.peer.traffic(t))
+	pause := t.numbers.Ping
 	for _, s := range c.peer.sessions {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
 		if !s.knows || !s.use.has(c) {
@@ -176,7 +180,8 @@ func (c *carrier) recoverLoss(t *Table) {
 func (c *carrier) answered(t *Table, p ping) {
 	took := t.now - p.at
 	if !c.measured {
-		c.srtt, c.measured = took, true
+		c.srtt = took
+		c.measured = true
 	} else {
 		c.srtt = (3*c.srtt + took) / 4
 	}
@@ -193,7 +198,8 @@ func (c *carrier) answered(t *Table, p ping) {
 	if took > t.numbers.Lease {
 		return
 	}
-	c.unanswered, c.silentSince = 0, 0
+	c.unanswered = 0
+	c.silentSince = 0
 	c.streak++
 	if p.at >= c.hedge.since {
 		c.hedge.since = 0
@@ -206,7 +212,8 @@ func (c *carrier) answered(t *Table, p ping) {
 	switch c.state {
 	case fresh:
 		if c.largeOnWay() {
-			c.unanswered, c.silentSince = 1, t.now
+			c.unanswered = 1
+			c.silentSince = t.now
 		} else if !c.largeOK {
 			c.nextPing = 0 // send a large PING at once
 		}

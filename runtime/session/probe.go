@@ -19,7 +19,10 @@ type restartProbe struct {
 	frames   uint64 // frames with chunks that this stream sent and the node did not return
 }
 
-func (p *restartProbe) resetTimer() { p.at, p.tries = 0, 0 }
+func (p *restartProbe) resetTimer() {
+	p.at = 0
+	p.tries = 0
+}
 
 func (p *restartProbe) confirm() {
 	p.pending = false
@@ -90,7 +93,8 @@ func (t *Table) Returned(stub, handle, reason uint64, head []byte) {
 		case barred:
 		case q.Tag != s.tag().out || q.First <= max(x.resent, s.seen) || q.Last >= s.next:
 		case x.returned == 0:
-			x.returned, x.through = q.First, q.Last
+			x.returned = q.First
+			x.through = q.Last
 		case q.First == x.through+1:
 			x.through = q.Last
 		}

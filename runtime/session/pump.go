@@ -73,7 +73,8 @@ func (s *Session) sendRun(t *Table, c *carrier) bool {
 	if h.Long {
 		room -= 32 + len(s.key.Lane) + 16*len(s.continues)
 	}
-	full, repeats := room, first <= s.counters.top
+	full := room
+	repeats := first <= s.counters.top
 	for n := first; ; n++ {
 		if s.probe.holds(n) || n >= s.next && !s.numberNext(t, room, full) {
 			break
@@ -107,7 +108,8 @@ func (s *Session) sendRun(t *Table, c *carrier) bool {
 	s.probe.frames++
 	s.peer.chunkMoved(t, &h)
 	wasLazy := s.ackLater.sent != 0
-	if s.ackLater.sent.note(&h); s.rtoAt == 0 || wasLazy && !h.AckLater {
+	s.ackLater.sent.note(&h)
+	if s.rtoAt == 0 || wasLazy && !h.AckLater {
 		s.rtoAt = earlier(s.rtoAt, t.now+s.rtoLength(t))
 	}
 	before := c.flight.given
@@ -123,7 +125,8 @@ func (s *Session) sendRun(t *Table, c *carrier) bool {
 
 // header fills in the acknowledgements and the hello or tag, which every frame carries.
 func (s *Session) header(h *frame.Header) {
-	h.Done, h.Seen = s.done(), s.rseen
+	h.Done = s.done()
+	h.Seen = s.rseen
 	if s.long() {
 		h.Long = true
 		h.Hello = frame.Hello{
@@ -139,7 +142,8 @@ func (s *Session) header(h *frame.Header) {
 func (s *Session) transmitBare(t *Table, c *carrier, ping, pong uint32, pad int) {
 	var h frame.Header
 	s.header(&h)
-	h.Ping, h.Pong = ping, pong
+	h.Ping = ping
+	h.Pong = pong
 	s.transmit(t, c, &h, pad, nil)
 }
 
@@ -148,7 +152,8 @@ func (s *Session) transmit(t *Table, c *carrier, h *frame.Header, pad int, parts
 		return
 	}
 	if h.Long {
-		h.Hello.Window, h.Hello.Largest = uint64(s.receiveWindow(t)), uint64(t.numbers.Largest)
+		h.Hello.Window = uint64(s.receiveWindow(t))
+		h.Hello.Largest = uint64(t.numbers.Largest)
 		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater
 	}
 	// Append cannot fail: the largest header is that of a DEF in a long frame, with two addresses and 300 bytes.
@@ -165,7 +170,8 @@ func (s *Session) transmit(t *Table, c *carrier, h *frame.Header, pad int, parts
 	}
 	*a = Transmit{Stub: c.stub, Head: head, Pad: pad, Parts: parts}
 	if c.relay != nil {
-		a.Stub, a.Handle = c.relay.stub, c.relay.handle(t, s.peer.url)
+		a.Stub = c.relay.stub
+		a.Handle = c.relay.handle(t, s.peer.url)
 		c.checkAt = 0
 	}
 	t.act(a)
@@ -176,7 +182,9 @@ func (s *Session) transmit(t *Table, c *carrier, h *frame.Header, pad int, parts
 	c.flight.given += uint64(size)
 	c.spent(t, size)
 	if s.use.has(c) || s.use[0] == nil {
-		s.ackAt, s.ackChunks, s.ackBytes = 0, 0, 0
+		s.ackAt = 0
+		s.ackChunks = 0
+		s.ackBytes = 0
 		s.told = t.now
 		s.sayHello = false
 		if h.Long {
@@ -193,7 +201,8 @@ func (s *Session) acknowledge(t *Table) {
 	if !due && !announce {
 		return
 	}
-	use, hello := s.use, s.hello
+	use := s.use
+	hello := s.hello
 	s.hello = hello || announce // only a hello carries the window
 	for _, c := range use {
 		if c != nil && c.open() {
@@ -204,5 +213,6 @@ func (s *Session) acknowledge(t *Table) {
 	if c := s.lastRelay; c != nil && !use.has(c) && use[0] != nil && use[0].relay == nil {
 		s.transmitBare(t, c, 0, 0, 0)
 	}
-	s.hello, s.growth[receiving].announce = hello, false
+	s.hello = hello
+	s.growth[receiving].announce = false
 }

@@ -51,10 +51,16 @@ func (m *meter) endRound(c *carrier, elapsed uint64) {
 	if m.rounds == 0 {
 		m.last = rate
 	}
-	m.rounds, m.bytes, m.time = m.rounds+1, m.bytes+m.arrived(c), m.time+elapsed
-	m.mark, m.last, m.recent = c.flight.confirmed, rate, (m.last+rate)/2
-	if m.flat++; rate > m.best+m.best/4 {
-		m.best, m.flat = rate, 0
+	m.rounds++
+	m.bytes += m.arrived(c)
+	m.time += elapsed
+	m.recent = (m.last + rate) / 2
+	m.last = rate
+	m.mark = c.flight.confirmed
+	m.flat++
+	if rate > m.best+m.best/4 {
+		m.best = rate
+		m.flat = 0
 	}
 }
 
@@ -109,7 +115,10 @@ func (p *peer) compareCarriers(t *Table) {
 
 // watch goes back to measuring the channel alone.
 func (r *race) watch(channel *carrier) {
-	r.running, r.won, r.elapsed, r.sharing = false, false, 0, newSharingTest(r.pause > 0)
+	r.running = false
+	r.won = false
+	r.elapsed = 0
+	r.sharing = newSharingTest(r.pause > 0)
 	r.direct.start(channel)
 }
 
@@ -123,7 +132,8 @@ func (r *race) update(t *Table, channel, relay *carrier, backlog bool) {
 	if r.busy || backlog {
 		r.updated = t.now
 	}
-	if r.busy = backlog; !backlog {
+	r.busy = backlog
+	if !backlog {
 		return
 	}
 	switch roundOver := r.elapsed >= r.roundLength(channel, relay); {
@@ -181,7 +191,8 @@ func (r *race) consider(t *Table, channel, relay *carrier) {
 }
 
 func (r *race) start(relay *carrier) {
-	r.running, r.elapsed = true, 0
+	r.running = true
+	r.elapsed = 0
 	r.relayed.start(relay)
 }
 
@@ -190,11 +201,15 @@ func (r *race) judge(t *Table, channel, relay *carrier) {
 	r.direct.endRound(channel, r.elapsed)
 	r.relayed.endRound(relay, r.elapsed)
 	r.elapsed = 0
-	ahead, over := r.relayed.recent > 2*r.direct.rate(), r.relayed.rounds >= maxRounds
+	ahead := r.relayed.recent > 2*r.direct.rate()
+	over := r.relayed.rounds >= maxRounds
 	switch {
 	case r.relayed.rounds < 2:
 	case ahead && (r.direct.settled() || over):
-		r.running, r.won, r.until, r.pause = false, true, t.now+raceAgain, 0
+		r.running = false
+		r.won = true
+		r.until = t.now + raceAgain
+		r.pause = 0
 	case !ahead && (r.relayed.settled() || over || r.outOfReach(relay)):
 		r.lose(t, channel)
 	}
@@ -226,7 +241,8 @@ func (r *race) wake(t *Table, p *peer) uint64 {
 
 func (p *peer) snapshotRace(c *snapshot.Codec) {
 	exists := p.race != nil
-	if c.Bool(&exists); !exists {
+	c.Bool(&exists)
+	if !exists {
 		return
 	}
 	if c.Reading() {

@@ -98,9 +98,14 @@ func (s *Session) follow(t *Table, h *frame.Hello) bool {
 	}
 	first := s.rinc == 0
 	s.followed(t, h.Src, 0)
-	s.owed, s.owedCost, s.known, s.again = fifo[owed]{}, 0, nil, 0
-	s.incoming, s.defined = nil, nil
-	s.acks.takenEnd, s.acks.ackedBy = 0, 0
+	s.owed = fifo[owed]{}
+	s.owedCost = 0
+	s.known = nil
+	s.again = 0
+	s.incoming = nil
+	s.defined = nil
+	s.acks.takenEnd = 0
+	s.acks.ackedBy = 0
 	if !first {
 		s.epoch++
 	}
@@ -122,7 +127,8 @@ func (s *Session) followed(t *Table, inc, seen uint64) {
 	}
 	s.dropBuffer(t)
 	s.open = opened{}
-	s.rinc, s.rseen = inc, seen
+	s.rinc = inc
+	s.rseen = seen
 }
 
 // held returns the number under which the host keeps chunk n. It includes the epoch, because chunks of an ended stream

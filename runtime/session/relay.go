@@ -44,7 +44,8 @@ func (t *Table) findRelay(stub uint64) *relay {
 func (r *relay) forgetHandles() {
 	r.next = 0
 	r.out = map[address.Address]uint64{}
-	r.named, r.in = nil, nil
+	r.named = nil
+	r.in = nil
 }
 
 // handle returns the outgoing handle for url, and emits Name if it has to define one. When all handles are in use, it
@@ -71,7 +72,9 @@ func (r *relay) handle(t *Table, url address.Address) uint64 {
 // RelayOpened reports that the stub has a new socket. All handles become undefined, and unseen chunks are sent again.
 func (t *Table) RelayOpened(stub uint64) {
 	r := t.relay(stub)
-	r.live, r.blocked, r.grant.rate = true, false, 0
+	r.live = true
+	r.blocked = false
+	r.grant.rate = 0
 	named := r.out
 	r.forgetHandles()
 	for _, p := range t.behind(stub) {
@@ -81,8 +84,14 @@ func (t *Table) RelayOpened(stub uint64) {
 		if _, watched := named[p.url]; c.checkAt != 0 || watched && (!p.gone || t.now < p.missed+lately) {
 			c.checkAt = max(t.now, 1)
 		}
-		c.pings, c.pausedUntil, c.absent, c.encrypted = nil, 0, false, false
-		c.state, c.trusted, c.unanswered, c.silentSince = good, t.now, 0, 0
+		c.pings = nil
+		c.pausedUntil = 0
+		c.absent = false
+		c.encrypted = false
+		c.state = good
+		c.trusted = t.now
+		c.unanswered = 0
+		c.silentSince = 0
 		c.flight.lost()
 		for _, s := range p.sessions {
 			s.lostBy(t, c)

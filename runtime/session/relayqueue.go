@@ -21,7 +21,8 @@ func (q *relayQueue) add(c *carrier) {
 func (q *relayQueue) remove(c *carrier) {
 	for i := 0; c.queued; i++ {
 		if q.carriers[i] == c {
-			q.carriers, c.queued = append(q.carriers[:i], q.carriers[i+1:]...), false
+			q.carriers = append(q.carriers[:i], q.carriers[i+1:]...)
+			c.queued = false
 		}
 	}
 }
@@ -34,7 +35,8 @@ func (q *relayQueue) resume(t *Table) {
 		c.queued = false
 		t.touch(c.peer)
 		for _, s := range c.peer.sessions {
-			if bytes += s.queueBytes; s.part != nil {
+			bytes += s.queueBytes
+			if s.part != nil {
 				bytes += s.part.Size - s.part.sent
 			}
 		}

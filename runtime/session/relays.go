@@ -101,7 +101,11 @@ func (c *carrier) away(t *Table) {
 
 // resend repeats at once the chunks and acknowledgements that were lost because an encryption key was missing.
 func (c *carrier) resend(t *Table) {
-	c.pings, c.pausedUntil, c.unanswered, c.silentSince, c.encrypted = nil, 0, 0, 0, false
+	c.pings = nil
+	c.pausedUntil = 0
+	c.unanswered = 0
+	c.silentSince = 0
+	c.encrypted = false
 	c.flight.lost()
 	c.returned = c.flight.given
 	for _, s := range c.peer.sessions {

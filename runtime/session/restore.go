@@ -12,7 +12,9 @@ const lately = 10 * 60_000
 func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 	t.wall = wall - t.now
 	t.skipLives()
-	t.asked, t.parked, t.dirty = 0, nil, nil
+	t.asked = 0
+	t.parked = nil
+	t.dirty = nil
 	t.channels = map[uint64]*carrier{}
 	for _, r := range t.relays {
 		*r = relay{stub: renamed(r.stub)}
@@ -23,7 +25,8 @@ func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 		for _, s := range p.sessions {
 			s.restored(t)
 		}
-		p.dirty, p.parked = false, false
+		p.dirty = false
+		p.parked = false
 		t.touch(p)
 	}
 }
@@ -42,10 +45,16 @@ func (p *peer) restored() {
 	for _, c := range p.relays {
 		*c = carrier{peer: p, relay: c.relay, state: good}
 	}
-	p.channels, p.race = nil, nil
-	p.lastChunk, p.lively = 0, false
-	p.trial, p.bothGood = trial{}, 0
-	p.absent, p.missed, p.gone, p.why = false, 0, false, "restored"
+	p.channels = nil
+	p.race = nil
+	p.lastChunk = 0
+	p.lively = false
+	p.trial = trial{}
+	p.bothGood = 0
+	p.absent = false
+	p.missed = 0
+	p.gone = false
+	p.why = "restored"
 }
 
 func (s *Session) restored(t *Table) {
@@ -60,13 +69,19 @@ func (s *Session) restoreSending(t *Table) {
 	was := frame.Continue{Inc: s.inc, Fork: s.next}
 	silent := s.helloAt == 0
 	s.inc = t.newLife()
-	s.knows, s.hello, s.helloAt = false, false, 0
+	s.knows = false
+	s.hello = false
+	s.helloAt = 0
 	s.over = false
 	s.probe = restartProbe{resent: s.next - 1, frames: 1} // what the previous run sent is unknown
 	s.old = s.queue.len()
-	s.cursors, s.use, s.lastRelay = nil, carriers{}, nil
+	s.cursors = nil
+	s.use = carriers{}
+	s.lastRelay = nil
 	s.bulk = bulk{barred: s.bulk.barred}
-	s.rto, s.rtoAt, s.ask = 0, 0, inquiry{}
+	s.rto = 0
+	s.rtoAt = 0
+	s.ask = inquiry{}
 	s.moveSeen(t, s.base)
 	if len(s.continues) == frame.MaxContinues {
 		// An incarnation that sent nothing need not be named: a program may restart often while a session is unused.
@@ -102,13 +117,19 @@ func (s *Session) restoreReceiving() {
 	s.known = append(s.owed.list(), s.known...)
 	s.again = max(s.again, s.handedOver())
 	s.rseen = s.done()
-	s.owed, s.owedCost = fifo[owed]{}, 0
+	s.owed = fifo[owed]{}
+	s.owedCost = 0
 	for i := len(s.defined) - 1; i >= 0 && s.defined[i].number > s.rseen; i-- {
 		s.incoming[s.defined[i].flow] = s.defined[i].before
 	}
 	s.defined = nil
-	s.buffer, s.bufferCost, s.open = window{}, 0, opened{}
-	s.ackAt, s.ackChunks, s.ackBytes, s.told = 0, 0, 0, 0
+	s.buffer = window{}
+	s.bufferCost = 0
+	s.open = opened{}
+	s.ackAt = 0
+	s.ackChunks = 0
+	s.ackBytes = 0
+	s.told = 0
 }
 
 // defined is an undo record for a DEF chunk above done. before is what the flow's index meant until that chunk.
@@ -119,7 +140,8 @@ type defined struct {
 
 // trimDefined drops the undo records up to done, which no restore needs.
 func (s *Session) trimDefined() {
-	n, done := 0, s.done()
+	n := 0
+	done := s.done()
 	for n < len(s.defined) && s.defined[n].number <= done {
 		n++
 	}
@@ -129,11 +151,14 @@ func (s *Session) trimDefined() {
 // compactDefined bounds the undo log while done does not advance. A restore goes back to the start of an owed message,
 // so it needs only the first definition of each flow after each owed message.
 func (s *Session) compactDefined(flows int) {
-	if s.trimDefined(); len(s.defined) <= 2*flows {
+	s.trimDefined()
+	if len(s.defined) <= 2*flows {
 		return
 	}
-	owed, kept := s.owed.list(), s.defined[:0]
-	before, keptAfter := 0, make([]int, len(s.incoming))
+	owed := s.owed.list()
+	kept := s.defined[:0]
+	before := 0
+	keptAfter := make([]int, len(s.incoming))
 	for _, d := range s.defined {
 		for before < len(owed) && owed[before].end < d.number {
 			before++

@@ -9,9 +9,13 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	}
 	s.peer.present(t, "heard")
 	s.lastUse = t.now
-	src, dst, have := s.pinc, s.inc, s.inc
+	src := s.pinc
+	dst := s.inc
+	have := s.inc
 	if h.Long {
-		src, dst, have = h.Hello.Src, h.Hello.Dst, h.Hello.Have
+		src = h.Hello.Src
+		dst = h.Hello.Dst
+		have = h.Hello.Have
 	}
 	switch {
 	case h.Long && src < s.pinc: // R1
@@ -27,12 +31,14 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	s.probe.confirm()
 	selective := h.Hello.Features&frame.FeatureTaken != 0
 	upgraded := selective && !s.acks.enabled && s.pinc != 0
-	isNew, bound := false, false
+	isNew := false
+	bound := false
 	moved := src != s.pinc
 	if moved { // R3
 		isNew = lifeOf(src) != lifeOf(s.pinc)
 		bound = s.knows || s.base > 0 || s.pinc != 0 && s.next > 1 && !names(h.Hello.Continues, s.pinc)
-		s.pinc, s.knows = src, false
+		s.pinc = src
+		s.knows = false
 		if isNew && bound {
 			s.peer.doubtMemory(s)
 		}
@@ -40,7 +46,8 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	if h.Long {
 		s.window = int(min(h.Hello.Window, uint64(max(t.numbers.Window, t.numbers.PeerWindow))))
 		s.largest = int(min(h.Hello.Largest, uint64(t.numbers.Largest)))
-		s.acks.enabled, s.limits.blocked = selective, 0
+		s.acks.enabled = selective
+		s.limits.blocked = 0
 		s.ackNow.understood = h.Hello.Features&frame.FeatureAckNow != 0
 		s.ackLater.understood = h.Hello.Features&frame.FeatureAckLater != 0
 	}
@@ -69,10 +76,12 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 // sendHalf applies what the peer reports about this side's stream (rules S1 to S7). moved means that the peer's
 // incarnation changed, isNew that its run did too, and bound that its previous run may have received this stream.
 func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, isNew, bound bool) {
-	fork, mine := s.next, have == s.inc
+	fork := s.next
+	mine := have == s.inc
 	for _, x := range s.continues {
 		if x.Inc == have {
-			fork, mine = x.Fork, true
+			fork = x.Fork
+			mine = true
 		}
 	}
 	switch top := max(dst, have); {
@@ -104,7 +113,10 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 			s.moveSeen(t, max(seen, s.seen))
 		}
 		if have == s.inc {
-			s.knows, s.hello, s.continues, s.old = true, false, nil, 0
+			s.knows = true
+			s.hello = false
+			s.continues = nil
+			s.old = 0
 		}
 	case len(s.continues) > 0 && have > s.continues[0].Inc: // S5
 		s.reset(t, 0, "own-state-stale")
@@ -154,7 +166,9 @@ func (s *Session) reset(t *Table, above uint64, why string) {
 		}
 	}
 	for _, m := range again {
-		m.sent, m.begin, m.end = 0, 0, 0
+		m.sent = 0
+		m.begin = 0
+		m.end = 0
 		s.queueBytes += m.Size
 	}
 	s.queue.set(append(again, s.queue.list()...))
@@ -175,18 +189,28 @@ func (s *Session) reset(t *Table, above uint64, why string) {
 
 // startOver clears the send half and gives it a new incarnation. Pending refusals are queued again in the new stream.
 func (s *Session) startOver(t *Table, above uint64) {
-	s.chunks, s.continues, s.former = chunkLog{}, nil, nil
-	s.base, s.next, s.seen, s.old, s.counters.top = 0, 1, 0, 0, 0
-	s.unseenCost, s.undoneCost = 0, 0
+	s.chunks = chunkLog{}
+	s.continues = nil
+	s.former = nil
+	s.base = 0
+	s.next = 1
+	s.seen = 0
+	s.old = 0
+	s.counters.top = 0
+	s.unseenCost = 0
+	s.undoneCost = 0
 	s.knows = false
 	s.controls = nil
-	s.probe, s.acks.ackedEnd, s.ackLater.sent = restartProbe{}, 0, 0
+	s.probe = restartProbe{}
+	s.acks.ackedEnd = 0
+	s.ackLater.sent = 0
 	s.limits.recount(&t.numbers, nil, nil, s.queue.list())
 	for i := range s.owed.list() {
 		s.reportBehind(i) // TAKEN chunks of the old stream may not have arrived
 	}
 	s.flows.reset()
-	s.rto, s.rtoAt = 0, 0
+	s.rto = 0
+	s.rtoAt = 0
 	for i := range s.cursors {
 		s.cursors[i].at, s.cursors[i].most = 0, 0
 		s.cursors[i].carrier.flight.forget(s.id, frame.MaxVarint)

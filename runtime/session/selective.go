@@ -28,7 +28,8 @@ func (a *selectiveAcks) forgotten(h *frame.Header, followed uint64) bool {
 
 // reportBehind schedules a TAKEN for the numbers between owed entry i and the next one.
 func (s *Session) reportBehind(i int) {
-	s.owed.list()[i].report, s.acks.due = true, true
+	s.owed.list()[i].report = true
+	s.acks.due = true
 }
 
 // reportsDue reports whether a TAKEN may be numbered. Its limit is above the window so that content cannot block it.
@@ -51,7 +52,8 @@ func (s *Session) numberReport(t *Table, room int) bool {
 		if d := c.describe(); d.Size() > room {
 			return false
 		}
-		if list[i].report = false; c.rare.count > 0 {
+		list[i].report = false
+		if c.rare.count > 0 {
 			s.number(t, c)
 			return true
 		}
@@ -68,7 +70,8 @@ func (s *Session) takenByPeer(t *Table, n uint64, k *frame.Chunk) {
 	for ; last < len(list) && list[last].end <= k.Number && s.meant(k.Inc, list[last].end); last++ {
 		m := list[last]
 		s.erase(m)
-		s.acks.ackedEnd, s.acks.ackedBy = max(s.acks.ackedEnd, m.end), max(s.acks.ackedBy, n)
+		s.acks.ackedEnd = max(s.acks.ackedEnd, m.end)
+		s.acks.ackedBy = max(s.acks.ackedBy, n)
 		s.delivered(t, m)
 	}
 	s.outstanding.cut(first, last)

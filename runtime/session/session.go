@@ -128,7 +128,8 @@ func (s *Session) long() bool { return !s.knows || s.hello || s.rinc != s.pinc }
 // tell schedules a long frame. If no other frame carries the hello, acknowledge sends it, at most once every
 // Numbers.LongAnswer.
 func (s *Session) tell() {
-	s.hello, s.sayHello = true, true
+	s.hello = true
+	s.sayHello = true
 }
 
 func (s *Session) cursor(c *carrier) *cursor {

@@ -25,7 +25,8 @@ func newSharingTest(lost bool) sharingTest {
 
 func (s *sharingTest) probe(t *Table, relay *carrier) {
 	if t.now >= s.next && !relay.relay.blocked {
-		s.nonce, s.next = relay.newPing(t, false), max(t.now+t.numbers.Lease, relay.pausedUntil)
+		s.nonce = relay.newPing(t, false)
+		s.next = max(t.now+t.numbers.Lease, relay.pausedUntil)
 		relay.peer.sessions[0].transmitBare(t, relay, s.nonce, 0, 0)
 	}
 }

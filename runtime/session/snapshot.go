@@ -50,7 +50,8 @@ func (t *Table) snapshotPeerList(c *snapshot.Codec, peers []*peer) (read []*peer
 			continue
 		}
 		var url address.Address
-		if c.Address(&url); t.peers[url] == nil {
+		c.Address(&url)
+		if t.peers[url] == nil {
 			c.Fail(errReference)
 			return nil
 		}
@@ -82,7 +83,8 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 		c.Uint64(&stub)
 		(*k).snapshot(c)
 		if c.Reading() {
-			if (*k).relay = t.findRelay(stub); (*k).relay == nil {
+			(*k).relay = t.findRelay(stub)
+			if (*k).relay == nil {
 				c.Fail(errReference)
 				(*k).relay = &relay{}
 			}
@@ -207,7 +209,8 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 			c.Bool(v)
 		}
 	} else {
-		s.probe.resent, s.probe.frames = s.next-1, 1
+		s.probe.resent = s.next - 1
+		s.probe.frames = 1
 	}
 	s.ackNow.snapshot(c)
 	s.ackLater.snapshot(c)
@@ -294,7 +297,8 @@ func (t *Table) snapshotMessages(c *snapshot.Codec, s *Session) {
 			t.deadlines.Add(x.at, x.id, x)
 		}
 	}
-	queue, outstanding := s.queue.list(), s.outstanding.list()
+	queue := s.queue.list()
+	outstanding := s.outstanding.list()
 	snapshot.Slice(c, &queue, each)
 	snapshot.Slice(c, &outstanding, each)
 	s.queue.set(queue)
@@ -310,7 +314,8 @@ func (t *Table) snapshotMessages(c *snapshot.Codec, s *Session) {
 }
 
 func (k *chunk) snapshot(c *snapshot.Codec, messages map[uint64]*message) {
-	flags, id := uint8(k.flags), uint64(0)
+	flags := uint8(k.flags)
+	id := uint64(0)
 	if k.message != nil {
 		id = k.message.id
 	}
@@ -318,7 +323,8 @@ func (k *chunk) snapshot(c *snapshot.Codec, messages map[uint64]*message) {
 	c.Uint64(&id)
 	k.flags = frame.ChunkFlags(flags)
 	if c.Reading() && id != 0 {
-		if k.message = messages[id]; k.message == nil {
+		k.message = messages[id]
+		if k.message == nil {
 			c.Fail(errReference)
 		}
 	}
@@ -400,7 +406,8 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 			}
 		}
 		a, _ := s.buffer.get(n)
-		k, direct := s.buffer.chunk(n), a.direct
+		k := s.buffer.chunk(n)
+		direct := a.direct
 		c.Uint64(&n)
 		snapshotArrived(c, &k, &direct)
 		if c.Reading() {

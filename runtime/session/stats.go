@@ -54,7 +54,9 @@ func (s *Session) stats(t *Table) Stats {
 		x.Queued += s.part.Size - s.part.sent
 	}
 	if c := s.preferred(t); c != nil {
-		x.RTT, x.Stub, x.Direct = c.srtt, c.stub, c.relay == nil
+		x.RTT = c.srtt
+		x.Stub = c.stub
+		x.Direct = c.relay == nil
 		if c.relay != nil {
 			x.Stub = c.relay.stub
 		}

@@ -80,7 +80,8 @@ func (l *lent) reset() {
 	l.settled.Reset()
 	l.hold.Reset()
 	l.transmit.Reset()
-	l.heads, l.parts = l.heads[:0], l.parts[:0]
+	l.heads = l.heads[:0]
+	l.parts = l.parts[:0]
 }
 
 // New returns an empty table for the runtime self. wall is the wall clock at time 0, in ms since 1970.
