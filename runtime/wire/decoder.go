@@ -55,7 +55,8 @@ func (d *Decoder) Effects(b []byte) ([]engine.Effect, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.effects, b = append(d.effects, e), rest
+		d.effects = append(d.effects, e)
+		b = rest
 	}
 	return d.effects, nil
 }
@@ -151,7 +152,8 @@ func (d *Decoder) end(line []byte, number int, list func(*fields)) error {
 	field, _ := split(f.rest[1:])
 	key, _, ok := bytes.Cut(field, []byte{'='})
 	if !ok || len(key) == 0 {
-		e.Code, e.Why = Malformed, excerpt(field)+" is not key=value"
+		e.Code = Malformed
+		e.Why = excerpt(field) + " is not key=value"
 		return e
 	}
 	e.Key = string(key)
@@ -160,11 +162,14 @@ func (d *Decoder) end(line []byte, number int, list func(*fields)) error {
 	before := line[:len(line)-len(f.rest)]
 	switch {
 	case !asked.known:
-		e.Code, e.Why = UnknownKey, "no such key"
+		e.Code = UnknownKey
+		e.Why = "no such key"
 	case bytes.Contains(before, append([]byte{' '}, field[:len(key)+1]...)):
-		e.Code, e.Why = RepeatedKey, "duplicate key"
+		e.Code = RepeatedKey
+		e.Why = "duplicate key"
 	default:
-		e.Code, e.Why = WrongOrder, "key out of order"
+		e.Code = WrongOrder
+		e.Why = "key out of order"
 	}
 	return e
 }

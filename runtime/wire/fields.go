@@ -43,7 +43,8 @@ func (f *fields) line(verb, keys string, values ...any) {
 	for _, value := range values {
 		key := keys
 		if i := strings.IndexByte(keys, ' '); i >= 0 {
-			key, keys = keys[:i], keys[i+1:]
+			key = keys[:i]
+			keys = keys[i+1:]
 		}
 		switch v := value.(type) {
 		case *uint64:
@@ -98,7 +99,8 @@ func (f *fields) begin(key string, empty bool) bool {
 		f.known = f.known || key == f.key
 		return false
 	}
-	rest, n := f.rest, len(key)
+	rest := f.rest
+	n := len(key)
 	if f.code != "" || len(rest) < n+2 || rest[n+1] != '=' || rest[0] != ' ' || string(rest[1:n+1]) != key {
 		return false
 	}
@@ -107,7 +109,9 @@ func (f *fields) begin(key string, empty bool) bool {
 	if end < 0 {
 		end = len(rest)
 	}
-	f.key, f.raw, f.rest = key, rest[:end], rest[end:]
+	f.key = key
+	f.raw = rest[:end]
+	f.rest = rest[end:]
 	if end == 0 {
 		f.fail(BadValue, "empty: leave the key out")
 	}
@@ -129,7 +133,8 @@ func (f *fields) require(key string) bool {
 // fail records an error for the current value. It does nothing if why is empty.
 func (f *fields) fail(code Code, why string) {
 	if why != "" {
-		f.code, f.why = code, why
+		f.code = code
+		f.why = why
 	}
 }
 

@@ -72,7 +72,9 @@ type Packer struct {
 
 // Forget discards all handles.
 func (p *Packer) Forget() {
-	p.handles, p.named, p.next = nil, nil, 0
+	p.handles = nil
+	p.named = nil
+	p.next = 0
 	clear(p.recent[:])
 }
 
@@ -121,7 +123,8 @@ func (p *Packer) define(b []byte, a address.Address) ([]byte, uint64) {
 func (p *Packer) pair(b []byte, from, to address.Address) (_ []byte, f, t uint64) {
 	b, f = p.handle(b, from)
 	size := len(b)
-	if b, t = p.handle(b, to); len(b) > size {
+	b, t = p.handle(b, to)
+	if len(b) > size {
 		b, f = p.handle(b, from)
 	}
 	return b, f, t
@@ -237,19 +240,23 @@ func (p *Packer) AppendEffects(b []byte, effects []engine.Effect) []byte {
 		case *engine.Deliver:
 			b, n = p.delivers(b, e, effects[i:])
 		case *engine.Settle:
-			if n = delivered(e, effects[i:]); n > 0 {
+			n = delivered(e, effects[i:])
+			if n > 0 {
 				b = putNumbers(b, recordDelivered, e.Msg, uint64(n))
 				n *= 2
 			} else {
-				p.text, n = AppendEffect(p.text[:0], e), 1
+				p.text = AppendEffect(p.text[:0], e)
+				n = 1
 				b = p.line(b)
 			}
 		case *engine.Forward:
-			if n = forwarded(e, effects[i:]); n > 0 {
+			n = forwarded(e, effects[i:])
+			if n > 0 {
 				b = putNumbers(b, recordForward, e.Stub, e.Msg, uint64(n))
 				n *= 3
 			} else {
-				p.text, n = AppendEffect(p.text[:0], e), 1
+				p.text = AppendEffect(p.text[:0], e)
+				n = 1
 				b = p.line(b)
 			}
 		case *engine.Release:
@@ -278,7 +285,8 @@ func (p *Packer) transmit(b []byte, e *engine.Transmit) []byte {
 // holds appends one record for the leading Hold effects that cover contiguous chunks of one frame. It returns how many
 // effects the record covers.
 func holds(b []byte, first *engine.Hold, effects []engine.Effect) ([]byte, int) {
-	n, offset := 1, first.Offset+first.Length
+	n := 1
+	offset := first.Offset + first.Length
 	for ; n < len(effects) && n < maxRun; n++ {
 		e, ok := effects[n].(*engine.Hold)
 		if !ok || e.Session != first.Session || e.Frame != first.Frame || e.Number != first.Number+uint64(n) || e.Offset != offset {

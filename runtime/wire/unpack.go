@@ -99,7 +99,8 @@ func (u *Unpacker) Effects(b []byte) ([]engine.Effect, error) {
 	u.settle.Reset()
 	u.release.Reset()
 	u.wake.Reset()
-	u.heads, u.parts = u.heads[:0], u.parts[:0]
+	u.heads = u.heads[:0]
+	u.parts = u.parts[:0]
 	for u.why == "" && u.bad == nil && u.at < len(u.in) {
 		u.line++
 		u.effect()
@@ -111,7 +112,12 @@ func (u *Unpacker) Effects(b []byte) ([]engine.Effect, error) {
 }
 
 func (u *Unpacker) begin(b []byte) {
-	u.in, u.at, u.why, u.bad, u.line, u.anew = b, 0, "", nil, 0, false
+	u.in = b
+	u.at = 0
+	u.why = ""
+	u.bad = nil
+	u.line = 0
+	u.anew = false
 	u.undo = u.undo[:0]
 	u.pair = [2]known{}
 }
@@ -158,7 +164,8 @@ func (u *Unpacker) byte() byte {
 func (u *Unpacker) numbers(n int) *[5]uint64 {
 	at := u.at
 	for i := range n {
-		v, shift := uint64(0), 0
+		v := uint64(0)
+		shift := 0
 		for {
 			if at == len(u.in) || shift > 7*7 {
 				clear(u.v[i:])
@@ -269,7 +276,8 @@ func (u *Unpacker) event(kind byte) {
 	switch kind {
 	case recordLine:
 		e, err := u.decoder.event(u.bytes(), u.line)
-		if u.bad = err; err == nil {
+		u.bad = err
+		if err == nil {
 			u.events = append(u.events, e)
 		}
 	case recordDefine:
@@ -282,8 +290,13 @@ func (u *Unpacker) event(kind byte) {
 			e = u.received.Add(new(engine.FrameReceived))
 		}
 		v := u.numbers(5)
-		e.Stub, e.Handle, e.Frame, e.Size, e.Head = v[0], v[1], v[2], u.size(v[3]), u.take(v[4])
-		if e.User = ""; kind == recordUserFrame {
+		e.Stub = v[0]
+		e.Handle = v[1]
+		e.Frame = v[2]
+		e.Size = u.size(v[3])
+		e.Head = u.take(v[4])
+		e.User = ""
+		if kind == recordUserFrame {
 			e.User = u.user(e.Stub + e.Handle)
 		}
 		u.events = append(u.events, e)
@@ -313,7 +326,8 @@ func (u *Unpacker) event(kind byte) {
 
 // user reads the user of a frame. sender differs between peers, and selects the cache slot.
 func (u *Unpacker) user(sender uint64) string {
-	raw, known := u.bytes(), &u.users[sender%uint64(len(u.users))]
+	raw := u.bytes()
+	known := &u.users[sender%uint64(len(u.users))]
 	if *known != string(raw) {
 		if !utf8.Valid(raw) {
 			u.fail("not UTF-8")
@@ -331,17 +345,26 @@ func (u *Unpacker) messagePosted() {
 	}
 	v := u.numbers(4)
 	if from := &u.pair[0]; v[1] != from.handle {
-		from.address, from.handle = u.address(v[1]), v[1]
+		from.address = u.address(v[1])
+		from.handle = v[1]
 	}
 	if to := &u.pair[1]; v[2] != to.handle {
-		to.address, to.handle = u.address(v[2]), v[2]
+		to.address = u.address(v[2])
+		to.handle = v[2]
 	}
-	e.Msg, e.From, e.To, e.Size = v[0], u.pair[0].address, u.pair[1].address, u.size(v[3])
+	e.Msg = v[0]
+	e.From = u.pair[0].address
+	e.To = u.pair[1].address
+	e.Size = u.size(v[3])
 	e.Hint = nil
 	if v[2] < uint64(len(u.named)) {
 		e.Hint = &u.named[v[2]].hint
 	}
-	e.Wish, e.Plain, e.Deadline, e.Answer, e.Lane = engine.WishDefault, false, 0, 0, ""
+	e.Wish = engine.WishDefault
+	e.Plain = false
+	e.Deadline = 0
+	e.Answer = 0
+	e.Lane = ""
 	given := u.byte()
 	if given > options {
 		u.fail("unknown options")
@@ -349,7 +372,9 @@ func (u *Unpacker) messagePosted() {
 	if given&optionWish != 0 {
 		e.Wish = engine.WishNever
 	}
-	e.Plain, e.Response, e.Lazy = given&optionPlain != 0, given&optionResponse != 0, given&optionLazy != 0
+	e.Plain = given&optionPlain != 0
+	e.Response = given&optionResponse != 0
+	e.Lazy = given&optionLazy != 0
 	if given&optionDeadline != 0 {
 		e.Deadline = u.number()
 	}
@@ -364,133 +389,4 @@ func (u *Unpacker) messagePosted() {
 		e.Lane = string(lane)
 	}
 	u.events = append(u.events, e)
-}
-
-func (u *Unpacker) effect() {
-	switch u.byte() {
-	case recordLine:
-		e, err := u.decoder.effect(u.bytes(), u.line)
-		if u.bad = err; err == nil {
-			u.effects = append(u.effects, e)
-		}
-	case recordDefine:
-		u.define()
-	case recordTransmit:
-		u.frame()
-	case recordHold:
-		session, number, frame, offset := u.number(), u.number(), u.number(), u.count()
-		for i := range u.run(number, u.number()) {
-			e := u.hold.Lend()
-			if e == nil {
-				e = u.hold.Add(new(engine.Hold))
-			}
-			*e = engine.Hold{Session: session, Number: number + uint64(i), Frame: frame, Offset: offset, Length: u.count()}
-			if offset += e.Length; uint64(offset) > MaxNumber {
-				u.fail("a number is too large")
-			}
-			u.effects = append(u.effects, e)
-		}
-	case recordDrop:
-		u.effects = append(u.effects, &engine.Drop{Session: u.number(), First: u.number(), Last: u.number()})
-	case recordDeliver:
-		e := engine.Deliver{Delivery: u.number(), Session: u.number(), First: u.number(), Last: u.number()}
-		u.delivers(e, 1)
-	case recordDelivers:
-		e := engine.Deliver{Delivery: u.number(), Session: u.number()}
-		first := u.number()
-		if e.Session == 0 {
-			e.Msg = first
-		} else {
-			e.First, e.Last = first, first
-		}
-		u.delivers(e, u.run(max(e.Delivery, first), u.number()))
-	case recordDelivered:
-		msg := u.number()
-		for i := range u.run(msg, u.number()) {
-			u.over(msg+uint64(i), "delivered")
-		}
-	case recordForward:
-		stub, msg := u.number(), u.number()
-		for i := range u.run(msg, u.number()) {
-			u.effects = append(u.effects, &engine.Forward{Msg: msg + uint64(i), Stub: stub})
-			u.over(msg+uint64(i), "taken")
-		}
-	case recordRelease:
-		u.releases(u.number())
-	case recordWake:
-		e := u.wake.Lend()
-		if e == nil {
-			e = u.wake.Add(new(engine.Wake))
-		}
-		e.At = engine.Instant(u.number())
-		u.effects = append(u.effects, e)
-	default:
-		u.fail("unknown record kind")
-	}
-}
-
-// frame reads a Transmit effect. It copies the header, because the caller may reuse the input.
-func (u *Unpacker) frame() {
-	e := u.transmit.Lend()
-	if e == nil {
-		e = u.transmit.Add(new(engine.Transmit))
-	}
-	*e = engine.Transmit{Stub: u.number(), Handle: u.number(), Pad: u.count()}
-	if head := u.bytes(); len(head) > 0 {
-		start := len(u.heads)
-		u.heads = append(u.heads, head...)
-		e.Head = u.heads[start:len(u.heads):len(u.heads)]
-	}
-	n := u.count()
-	if n > (len(u.in)-u.at)/3 {
-		u.fail("count out of range")
-		return
-	}
-	if n > 0 {
-		start := len(u.parts)
-		for range n {
-			u.parts = append(u.parts, engine.Part{Msg: u.number(), Offset: u.count(), Length: u.count()})
-		}
-		e.Parts = u.parts[start:len(u.parts):len(u.parts)]
-	}
-	u.effects = append(u.effects, e)
-}
-
-func (u *Unpacker) delivers(e engine.Deliver, n int) {
-	path := u.number()
-	e.From, e.To = u.address(u.number()), u.address(u.number())
-	if path >= uint64(len(paths)) {
-		u.fail("no such path")
-		return
-	}
-	e.Path = paths[path]
-	for range n {
-		one := u.deliver.Lend()
-		if one == nil {
-			one = u.deliver.Add(new(engine.Deliver))
-		}
-		*one = e
-		u.effects = append(u.effects, one)
-		following(&e)
-	}
-}
-
-// over appends the Settle and Release effects that finish a message.
-func (u *Unpacker) over(msg uint64, outcome string) {
-	e := u.settle.Lend()
-	if e == nil {
-		e = u.settle.Add(new(engine.Settle))
-	}
-	*e = engine.Settle{Msg: msg, Outcome: outcome}
-	u.effects = append(u.effects, e)
-	u.releases(msg)
-}
-
-func (u *Unpacker) releases(msg uint64) {
-	e := u.release.Lend()
-	if e == nil {
-		e = u.release.Add(new(engine.Release))
-	}
-	e.Msg = msg
-	u.effects = append(u.effects, e)
 }

@@ -106,7 +106,8 @@ func readHex(b, raw []byte) (data []byte, why string) {
 		return nil, "an odd number of hex digits"
 	}
 	for i := 0; i < len(raw); i += 2 {
-		high, low := hexValue(raw[i]), hexValue(raw[i+1])
+		high := hexValue(raw[i])
+		low := hexValue(raw[i+1])
 		if high|low > 15 {
 			return nil, excerpt(raw[i:i+2]) + " are not two lower-case hex digits"
 		}
@@ -125,7 +126,8 @@ func readNumber(raw []byte, limit uint64) (v uint64, why string) {
 			return 0, excerpt(raw) + " is not a decimal number"
 		}
 		// limit is at most MaxNumber, so this check fails before v can overflow.
-		if v = v*10 + uint64(c-'0'); v > limit {
+		v = v*10 + uint64(c-'0')
+		if v > limit {
 			return 0, excerpt(raw) + " is too large"
 		}
 	}
