@@ -34,7 +34,8 @@ func build(out, program, tags string, raw bool) error {
 	}
 	if !raw {
 		var skipped error
-		if wasm, skipped = module.Optimize(wasm); skipped != nil {
+		wasm, skipped = module.Optimize(wasm)
+		if skipped != nil {
 			fmt.Fprintf(os.Stderr, "build: warning: %s works, but is larger and slower than usual: %v\n", out, skipped)
 		}
 	}
