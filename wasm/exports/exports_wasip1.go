@@ -46,7 +46,8 @@ var steps uint
 // allocates too little to assist it, so a collection would otherwise never finish. While one is running, write barriers
 // double the cost of a step.
 func breathe() {
-	if steps++; steps%64 == 0 {
+	steps++
+	if steps%64 == 0 {
 		runtime.Gosched()
 	}
 }

@@ -18,7 +18,8 @@ type heapLimiter struct {
 var heap heapLimiter
 
 func (h *heapLimiter) check() {
-	if h.calls++; h.calls%heapCheckInterval == 0 && h.allocated() > h.live+max(minGarbageBytes, h.live/2) {
+	h.calls++
+	if h.calls%heapCheckInterval == 0 && h.allocated() > h.live+max(minGarbageBytes, h.live/2) {
 		runtime.GC()
 		h.live = h.allocated()
 	}
