@@ -70,7 +70,10 @@ type Reader struct {
 	Failed bool
 }
 
-func (r *Reader) fail() { r.Rest, r.Failed = nil, true }
+func (r *Reader) fail() {
+	r.Rest = nil
+	r.Failed = true
+}
 
 // Take returns the next n bytes, without copying them.
 func (r *Reader) Take(n uint64) []byte {

@@ -98,7 +98,8 @@ func Instructions(r *Reader) ([]Instruction, error) {
 func (x *Instruction) read(r *Reader) error {
 	switch op := x.Op; {
 	case OpBlock <= op && op <= OpIf:
-		if x.Value = int64(r.Byte()); x.Value < NoValue || x.Value > 0x7f {
+		x.Value = int64(r.Byte())
+		if x.Value < NoValue || x.Value > 0x7f {
 			return errUnknown
 		}
 	case op == OpI32Const, op == OpI64Const:
@@ -120,7 +121,8 @@ func (x *Instruction) read(r *Reader) error {
 	case op == 0x44: // f64.const
 		r.Take(8)
 	case op == OpPrefix:
-		switch x.Value = int64(r.Number()); {
+		x.Value = int64(r.Number())
+		switch {
 		case x.Value <= 7: // conversions
 		case x.Value == MemoryCopy:
 			r.Take(2)
