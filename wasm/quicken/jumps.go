@@ -73,7 +73,8 @@ func (t *tabled) findBlocks() bool {
 		t.leads = append(t.leads, part)
 		most = max(most, part)
 	}
-	if t.first = t.blockOf(most); t.first < 0 || !t.at(t.table-1).Is(format.OpLocalGet, target) {
+	t.first = t.blockOf(most)
+	if t.first < 0 || !t.at(t.table-1).Is(format.OpLocalGet, target) {
 		return false
 	}
 	for _, x := range t.list[t.first : t.table-1] {
@@ -168,11 +169,14 @@ func (t *tabled) leaves(i, began int) bool {
 	p := t.leads[min(int(number.Value), len(t.leads)-1)]
 	switch {
 	case t.parts[p].begun:
-		t.parts[p].entered, t.back = true, true
+		t.parts[p].entered = true
+		t.back = true
 	case t.at(i-3).Is(format.OpIf, format.NoValue) && t.at(i+1).Op == format.OpEnd:
-		t.parts[p].reached, t.jumps[i-3] = true, jump{p, true}
+		t.parts[p].reached = true
+		t.jumps[i-3] = jump{p, true}
 	default:
-		t.parts[p].reached, t.jumps[i-2] = true, jump{p, false}
+		t.parts[p].reached = true
+		t.jumps[i-2] = jump{p, false}
 	}
 	return true
 }

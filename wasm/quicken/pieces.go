@@ -10,7 +10,9 @@ const mostPiece = 128
 //
 // No copy of a size that the compiler knows overlaps what is copied, unless it is the same: it gives others to memmove.
 func (f *function) movePieces() {
-	to, from, moved := f.locals, f.locals+1, false
+	to := f.locals
+	from := f.locals + 1
+	moved := false
 	out := make([]format.Instruction, 0, len(f.list))
 	for i, x := range f.list {
 		size := f.at(i - 1)

@@ -14,7 +14,8 @@ func (f *function) shortenReturns() {
 	for i := 0; i < len(f.list); i++ {
 		size, n := f.pop(i)
 		if more, m := f.pop(i + n); n > 0 && m > 0 && size+more <= math.MaxInt32 {
-			size, n = size+more, n+m
+			size += more
+			n += m
 		}
 		if n == 0 || f.at(i+n).Op != format.OpI32Const || f.at(i+n+1).Op != format.OpReturn {
 			out = append(out, f.list[i])

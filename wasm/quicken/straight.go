@@ -16,7 +16,9 @@ type writing struct {
 const trap = -2
 
 func (t *tabled) write() []format.Instruction {
-	needed, missing := false, false // whether there is still a table, and whether some of its entries lead nowhere
+	// whether there is still a table, and whether some of its entries lead nowhere
+	needed := false
+	missing := false
 	for p, x := range t.parts {
 		needed = needed || p > 0 && x.entered
 	}
