@@ -57,7 +57,8 @@ func (c *contents) addImport(r *format.Reader, i uint64) bool {
 
 func (c *contents) addGlobal(r *format.Reader, _ uint64) bool {
 	kind := r.Byte()
-	mutable, instruction := r.Byte(), r.Byte()
+	mutable := r.Byte()
+	instruction := r.Byte()
 	r.Signed()
 	c.globals = append(c.globals, kind)
 	return mutable == 1 && (instruction == format.OpI32Const || instruction == format.OpI64Const) && r.Byte() == format.OpEnd
@@ -65,7 +66,8 @@ func (c *contents) addGlobal(r *format.Reader, _ uint64) bool {
 
 func (c *contents) addExport(r *format.Reader, _ uint64) bool {
 	name := string(r.Take(r.Number()))
-	kind, index := r.Byte(), r.Number()
+	kind := r.Byte()
+	index := r.Number()
 	if kind == api.ExternTypeFunc {
 		c.exported[name] = index
 	}

@@ -43,9 +43,11 @@ func packageOf(function string) string {
 	if strings.HasPrefix(function, "main.") || strings.HasPrefix(function, generated) {
 		return ""
 	}
-	path, last := "", function
+	path := ""
+	last := function
 	if i := strings.LastIndexByte(function, '/'); i >= 0 {
-		path, last = function[:i], function[i+1:]
+		path = function[:i]
+		last = function[i+1:]
 	}
 	first, _, _ := strings.Cut(path, "/")
 	name, _, ok := strings.Cut(last, ".")
@@ -67,7 +69,8 @@ func dropTypes(image []byte, packages map[string]bool) {
 		if found == nil {
 			return
 		}
-		length, start := int(image[at+found[2]]), at+found[4]
+		length := int(image[at+found[2]])
+		start := at + found[4]
 		at = start + 1
 		if start+length > len(image) {
 			return

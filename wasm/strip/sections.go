@@ -53,7 +53,8 @@ func (m *module) section(id byte) *format.Section {
 // lay puts all segments where they belong.
 func (m *module) lay(r format.Reader) error {
 	for left := r.Number(); left > 0 && !r.Failed; left-- {
-		kind, instruction := r.Byte(), r.Byte()
+		kind := r.Byte()
+		instruction := r.Byte()
 		offset := r.Signed()
 		end := r.Byte()
 		data := r.Take(r.Number())

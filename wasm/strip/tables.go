@@ -161,7 +161,8 @@ func offsets(description []byte) []int {
 // description is what the table says of function i, with the offsets of values that follow it. It is checked in all that tells
 // whether the layout is the one that is known here.
 func (t *table) description(i int) ([]byte, error) {
-	entry, offset := get(t.functions, 8*i), get(t.functions, 8*i+4)
+	entry := get(t.functions, 8*i)
+	offset := get(t.functions, 8*i+4)
 	if uint64(offset)+descriptionSize > uint64(len(t.functions)) {
 		return nil, errors.New("its description is outside of the table")
 	}
@@ -208,7 +209,8 @@ func (t *table) size(offset uint32) (int, error) {
 		if difference == 0 && !first {
 			return len(t.values) - int(offset) - len(rest), nil
 		}
-		if _, n = binary.Uvarint(rest); n <= 0 {
+		_, n = binary.Uvarint(rest)
+		if n <= 0 {
 			break
 		}
 		rest = rest[n:]

@@ -58,7 +58,8 @@ func (m *module) dropUnused(c *contents, t *table) error {
 
 // place is where in the image, of which the tables are a part, the table of functions lies, and which function is the first.
 func (t *table) place(size int) (begin, end int, start uint64, err error) {
-	begin, found := size-len(t.functions), false
+	begin = size - len(t.functions)
+	found := false
 	for i := range t.count {
 		d, err := t.description(i)
 		if err != nil {
@@ -66,7 +67,8 @@ func (t *table) place(size int) (begin, end int, start uint64, err error) {
 		}
 		end = max(end, begin+int(get(t.functions, 8*i+4))+len(d))
 		if name, _, _ := bytes.Cut(t.names[get(d, nameAt):], []byte{0}); string(name) == first {
-			start, found = uint64(i), true
+			start = uint64(i)
+			found = true
 		}
 	}
 	if !found {
