@@ -54,8 +54,8 @@ func (s *Session) awaitsAck() bool { return s.unseen() && !s.ackLater.sent.cover
 
 // pathsAreGood reports whether no path needs PINGs to check its health.
 func (p *peer) pathsAreGood() bool {
-	for _, c := range p.channels {
-		if c.state != good || c.hedging() {
+	for _, pt := range p.channels {
+		if pt.state != good || pt.hedging() {
 			return false
 		}
 	}

@@ -46,34 +46,34 @@ func (a *allowance) spend(t *Table, n int) (last bool) {
 func (a *allowance) blocked(t *Table) { a.turn = max(a.limit(t)/2, t.numbers.Frame) }
 
 // allowance returns the path's allowance. All peers behind a relay share one.
-func (c *carrier) allowance() *allowance {
-	if c.relay != nil {
-		return &c.relay.given
+func (pt *path) allowance() *allowance {
+	if pt.relay != nil {
+		return &pt.relay.budget
 	}
-	return &c.given
+	return &pt.budget
 }
 
 // spent records that n bytes were sent on the path. If that uses up the allowance, the peer continues in a later step,
 // which gives the host a chance to report that the path is blocked.
-func (c *carrier) spent(t *Table, n int) {
-	if c.allowance().spend(t, n) {
-		c.park(t)
+func (pt *path) spent(t *Table, n int) {
+	if pt.allowance().spend(t, n) {
+		pt.park(t)
 	}
 }
 
 // park schedules the path's peer for a later step.
-func (c *carrier) park(t *Table) {
-	if c.relay != nil {
-		c.relay.waiting.add(c)
+func (pt *path) park(t *Table) {
+	if pt.relay != nil {
+		pt.relay.waiting.add(pt)
 	} else {
-		t.park(c.peer)
+		t.park(pt.peer)
 	}
 }
 
 // frameSize returns the size limit of the next frame: half of the allowance or of the in-flight limit, whichever is
 // less, within Numbers.Frame and Numbers.LargeFrame. Small frames keep a PING from waiting long on a slow path.
-func (c *carrier) frameSize(t *Table) int {
-	return t.numbers.frameFor(min(c.allowance().limit(t), c.flight.most(t)))
+func (pt *path) frameSize(t *Table) int {
+	return t.numbers.frameFor(min(pt.allowance().limit(t), pt.flight.currentLimit(t)))
 }
 
 func (n *Numbers) frameFor(limit int) int { return min(max(limit/2, n.Frame), n.LargeFrame) }

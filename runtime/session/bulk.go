@@ -43,7 +43,7 @@ func (b *bulk) update(t *Table, s *Session) bool {
 		least = bulkBegins
 	}
 	switch {
-	case b.barred || s.over || s.key.Set != Relay|Direct:
+	case b.barred || s.superseded || s.key.Set != Relay|Direct:
 		b.until = 0
 	case s.backlog(t) >= least:
 		b.until = t.now + bulkLinger
@@ -53,20 +53,20 @@ func (b *bulk) update(t *Table, s *Session) bool {
 }
 
 // choose returns the paths to use in place of the usual ones, and the reason to report if the preferred path changes.
-func (b *bulk) choose(p *peer, usual carriers) (use carriers, why string) {
+func (b *bulk) choose(p *peer, usual pathList) (use pathList, why string) {
 	r := p.race
 	wasMoved := b.moved
 	use = usual
-	channel, relay := p.rivals()
+	channel, relay := p.racePaths()
 	b.paced = b.until != 0 && (r.running || r.won) && relay != nil && relay.encrypted
 	b.moved = b.paced && r.won
 	switch {
 	case b.moved && r.running:
-		use = carriers{relay, channel}
+		use = pathList{relay, channel}
 	case b.moved:
-		use = carriers{relay}
+		use = pathList{relay}
 	case b.paced:
-		use = carriers{channel, relay}
+		use = pathList{channel, relay}
 	}
 	switch {
 	case b.moved:
@@ -76,31 +76,31 @@ func (b *bulk) choose(p *peer, usual carriers) (use carriers, why string) {
 	case wasMoved:
 		return use, "not-faster"
 	}
-	return use, p.why
+	return use, p.pathReason
 }
 
-// holds reports whether the relay's granted rate makes the session wait before it sends on path c.
-func (b *bulk) holds(t *Table, c *carrier) bool {
-	return b.paced && c.relay != nil && t.now < c.relay.grant.readyAt()
+// holds reports whether the relay's granted rate makes the session wait before it sends on path pt.
+func (b *bulk) holds(t *Table, pt *path) bool {
+	return b.paced && pt.relay != nil && t.now < pt.relay.grant.readyAt()
 }
 
 // sent charges a frame of that size to the grant, and times the path by PING if necessary. timed says whether the
 // frame's acknowledgement will time the path.
-func (b *bulk) sent(t *Table, c *carrier, size uint64, timed bool) {
-	if b.paced && c.relay != nil {
-		c.relay.grant.spend(t.now, size)
+func (b *bulk) sent(t *Table, pt *path, size uint64, timed bool) {
+	if b.paced && pt.relay != nil {
+		pt.relay.grant.spend(t.now, size)
 	}
-	if !timed || b.paced && c.peer.race.running {
-		c.timeByPing(t)
+	if !timed || b.paced && pt.peer.race.running {
+		pt.timeByPing(t)
 	}
 }
 
 // wake returns when a paced session stops being bulk or may send again.
-func (b *bulk) wake(t *Table, use carriers) uint64 {
+func (b *bulk) wake(t *Table, use pathList) uint64 {
 	at := b.until
-	for _, c := range use {
-		if c != nil && b.holds(t, c) {
-			at = earlier(at, c.relay.grant.readyAt())
+	for _, pt := range use {
+		if pt != nil && b.holds(t, pt) {
+			at = earlier(at, pt.relay.grant.readyAt())
 		}
 	}
 	return at
@@ -110,8 +110,8 @@ func (b *bulk) wake(t *Table, use carriers) uint64 {
 func (t *Table) FasterRelay(url address.Address) uint64 {
 	if p := t.peers[url]; p != nil {
 		for _, s := range p.sessions {
-			if c := s.preferred(t); s.bulk.moved && c != nil && c.relay != nil {
-				return c.relay.stub
+			if pt := s.preferred(t); s.bulk.moved && pt != nil && pt.relay != nil {
+				return pt.relay.stub
 			}
 		}
 	}
@@ -119,8 +119,8 @@ func (t *Table) FasterRelay(url address.Address) uint64 {
 }
 
 // preferred returns the session's preferred path, taking the race into account, or nil.
-func (s *Session) preferred(t *Table) *carrier {
-	if _, relay := s.peer.rivals(); s.bulk.moved && relay != nil {
+func (s *Session) preferred(t *Table) *path {
+	if _, relay := s.peer.racePaths(); s.bulk.moved && relay != nil {
 		return relay
 	}
 	return s.peer.choose(t, s.key.Set)[0]

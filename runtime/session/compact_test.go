@@ -47,7 +47,7 @@ func TestOldSessionsOfAbsentPeersAreLimited(t *testing.T) {
 func TestUnusedSessionSurvivesManyRestarts(t *testing.T) {
 	p := newPair(t)
 	p.both(1, 10)
-	p.until(p.now + 2*lately)
+	p.until(p.now + 2*recentWindow)
 	s := p.sides[0]
 	for range 3 * frame.MaxContinues {
 		p.now += 1000

@@ -2,9 +2,9 @@
 // lose, repeat or reorder frames. docs/internals/session.md describes the protocol; comments cite it as session.md.
 //
 // A [Table] holds the sessions of one runtime, grouped by peer. A [Session] is one message stream in each direction. A
-// carrier is one path to a peer: a relay through a node, or a WebRTC data channel. Correctness depends only on numbered
-// chunks and their acknowledgements (rules.go, receive.go, numbering.go). The state of the paths decides only where and
-// when to send (carrier.go, pump.go).
+// path is one way to reach a peer: a relay through a node, or a WebRTC data channel. Correctness depends only on
+// numbered chunks and their acknowledgements (rules.go, receive.go, numbering.go). The state of the paths decides only
+// where and when to send (path.go, pump.go).
 //
 // A Table is a deterministic state machine without I/O, clock, goroutines or locks. Its owner, runtime/engine, must not
 // call it concurrently. In each step the owner calls Advance, reports events, calls Flush and carries out the Actions.
@@ -17,7 +17,7 @@
 // chunks that have arrived, and "done" the messages that were handled or refused. A message is "taken" when the
 // receiver's listeners have handled it, and "settled" when its sender has been given the outcome.
 //
-// An incarnation identifies one send stream, and changes with each reset or restore. A run ("life" in identifiers) is
+// An incarnation identifies one send stream, and changes with each reset or restore. A run is
 // one execution of a program. A long frame carries a hello with both sides' incarnations; a short frame carries only a
 // tag of them. A stub is one of the host's transports, identified by a number.
 //

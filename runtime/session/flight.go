@@ -11,21 +11,21 @@ import "github.com/hyroute/hyroute/runtime/snapshot"
 // A path keeps order, so one arrival confirms all earlier bytes. The evidence is an answered PING, or a seen chunk that
 // was sent on no other path.
 type flight struct {
-	given   uint64 // total bytes sent
-	through uint64 // how many of those bytes have arrived or were given up as lost
-	marks   []mark // oldest first
-	limit   int    // limit on given - through; 0: Numbers.FirstFlight
-	steady  bool   // slow start is over: the delay exceeded its target, or a queue overflowed
-	base    uint64 // base delay: the shortest recent round trip, in ms
-	based   uint64 // when base was measured
-	halved  bool   // the limit is halved to drain the queue, so that base can be measured again
+	sentBytes    uint64 // total bytes sent
+	clearedBytes uint64 // how many of those bytes have arrived or were given up as lost
+	marks        []mark // oldest first
+	limit        int    // limit on sentBytes - clearedBytes; 0: Numbers.FirstFlight
+	steady       bool   // slow start is over: the delay exceeded its target, or a queue overflowed
+	base         uint64 // base delay: the shortest recent round trip, in ms
+	based        uint64 // when base was measured
+	halved       bool   // the limit is halved to drain the queue, so that base can be measured again
 	// parallel is set while the transport spreads large frames over several connections. See parallelRepair.
 	parallel bool
 
 	roundTrip roundTrip
 	stall     stall
-	movedAt   uint64 // when an arrival last advanced through
-	confirmed uint64 // through, without the bytes given up as lost
+	movedAt   uint64 // when an arrival last advanced clearedBytes
+	confirmed uint64 // clearedBytes, without the bytes given up as lost
 
 	ceiling      int // temporary upper bound of limit after a queue on the path overflowed
 	ceilingUntil uint64
@@ -34,7 +34,7 @@ type flight struct {
 // mark records a frame in flight. Once its last chunk is seen, all bytes up to the frame's end have arrived.
 type mark struct {
 	session, number uint64
-	given           uint64 // flight.given, including this frame
+	sentBytes       uint64 // flight.sentBytes, including this frame
 	at              uint64 // when the frame was sent
 	ahead           int    // bytes in flight at that time, including this frame; 0 with ACK-LATER
 }
@@ -58,7 +58,7 @@ const (
 // each connection's queue itself, and small frames pass the large ones that wait.
 const parallelRepair = 600
 
-func (f *flight) most(t *Table) int {
+func (f *flight) currentLimit(t *Table) int {
 	if f.halved {
 		return f.limitOrFirst(t) / 2
 	}
@@ -72,39 +72,39 @@ func (f *flight) limitOrFirst(t *Table) int {
 	return f.limit
 }
 
-func (f *flight) onTheWay() int { return int(f.given - f.through) }
+func (f *flight) inFlight() int { return int(f.sentBytes - f.clearedBytes) }
 
 // admits reports whether the in-flight limit allows one more frame of session s on this path.
-func (c *carrier) admits(t *Table, s *Session) bool {
-	most := c.flight.most(t)
-	if c.state == doubt || c.hedging() && s.hedged() && s.use[1].open() {
+func (pt *path) admits(t *Table, s *Session) bool {
+	most := pt.flight.currentLimit(t)
+	if pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
 		most = t.numbers.Frame // the relay carries the data too, and the PING should not wait behind a queue
 	}
-	return c.flight.onTheWay() < most || s.unseenCost < smallFlight
+	return pt.flight.inFlight() < most || s.unseenCost < smallFlight
 }
 
-// marked records that a frame with chunks up to number was sent on path c. It reports whether the frame got a mark,
+// marked records that a frame with chunks up to number was sent on path pt. It reports whether the frame got a mark,
 // which requires that this is the first and only copy of its last chunk.
-func (s *Session) marked(t *Table, c *carrier, number uint64, lazy bool) bool {
+func (s *Session) marked(t *Table, pt *path, number uint64, lazy bool) bool {
 	alone := true
 	for i := range s.cursors {
-		x := &s.cursors[i]
-		f := &x.carrier.flight
+		cur := &s.cursors[i]
+		f := &cur.path.flight
 		switch {
-		case x.carrier != c:
+		case cur.path != pt:
 			f.forget(s.id, number)
-			alone = alone && x.most < number
-		case number > x.most:
-			x.most = number
+			alone = alone && cur.highest < number
+		case number > cur.highest:
+			cur.highest = number
 		default:
 			alone = false // a retransmission: the acknowledgement may be for the first copy
 		}
 	}
-	switch f := &c.flight; {
+	switch f := &pt.flight; {
 	case alone && lazy:
-		f.marks = append(f.marks, mark{s.id, number, f.given, t.now, 0})
+		f.marks = append(f.marks, mark{s.id, number, f.sentBytes, t.now, 0})
 	case alone:
-		f.marks = append(f.marks, mark{s.id, number, f.given, t.now, f.onTheWay()})
+		f.marks = append(f.marks, mark{s.id, number, f.sentBytes, t.now, f.inFlight()})
 	}
 	return alone
 }
@@ -122,13 +122,13 @@ func (f *flight) forget(session, number uint64) {
 
 // lost gives up all bytes in flight as lost.
 func (f *flight) lost() {
-	f.through = f.given
+	f.clearedBytes = f.sentBytes
 	f.marks = f.marks[:0]
 }
 
 // overflowed halves the limit and caps its growth for Numbers.Rebase, after a queue on the path was full.
 func (f *flight) overflowed(t *Table) {
-	f.limit = max(f.most(t)/2, t.numbers.LeastFlight)
+	f.limit = max(f.currentLimit(t)/2, t.numbers.LeastFlight)
 	f.steady = true
 	f.ceiling = max(f.limit, t.numbers.MostFlight)
 	f.ceilingUntil = t.now + t.numbers.Rebase
@@ -148,18 +148,18 @@ func (f *flight) seen(t *Table, s *Session, number uint64, relayed bool) bool {
 	m := f.marks[last]
 	f.marks = f.marks[:copy(f.marks, f.marks[last+1:])]
 	if m.lazy() {
-		f.arrived(t, m.given, t.now)
+		f.arrived(t, m.sentBytes, t.now)
 		return true
 	}
 	f.roundTrip.add(max(t.now-m.at, 1))
-	s.needs(t, f.timed(t, m, relayed))
+	s.demandSendWindow(t, f.timed(t, m, relayed))
 	f.limit = min(f.limit, f.highest(t, s.peer))
 	return true
 }
 
 // timed adjusts the limit to the delay of a frame that has arrived. It returns how many bytes the link needs in flight.
 func (f *flight) timed(t *Table, m mark, relayed bool) int {
-	f.arrived(t, m.given, m.at)
+	f.arrived(t, m.sentBytes, m.at)
 	took := max(t.now-m.at, 1)
 	var repair uint64
 	switch {
@@ -171,7 +171,7 @@ func (f *flight) timed(t *Table, m mark, relayed bool) int {
 	if f.stall.delayed(m.at) {
 		f.limit = f.stall.limit
 		f.measured(t, max(took-min(took, f.stall.length), f.base, 1), m.ahead, repair)
-		f.limit = min(f.limit, f.stall.most())
+		f.limit = min(f.limit, f.stall.maxLimit())
 	} else {
 		f.measured(t, took, m.ahead, repair)
 	}
@@ -179,18 +179,18 @@ func (f *flight) timed(t *Table, m mark, relayed bool) int {
 	return int(uint64(m.ahead) * (2*f.base + repair) / took)
 }
 
-// arrived records that the first given bytes have arrived. sent is when the last of them was sent.
-func (f *flight) arrived(t *Table, given, sent uint64) {
-	if given > f.through {
-		f.stall.arrived(t, f, given, sent)
-		f.confirmed += given - f.through
-		f.through = given
+// arrived records that the first sentBytes bytes have arrived. sent is when the last of them was sent.
+func (f *flight) arrived(t *Table, sentBytes, sent uint64) {
+	if sentBytes > f.clearedBytes {
+		f.stall.arrived(t, f, sentBytes, sent)
+		f.confirmed += sentBytes - f.clearedBytes
+		f.clearedBytes = sentBytes
 		f.movedAt = t.now
 	}
 }
 
 // stuck reports whether the limit is filled by frames without marks, so that only a PING can confirm their arrival.
-func (f *flight) stuck(t *Table) bool { return len(f.marks) == 0 && f.onTheWay() >= f.most(t) }
+func (f *flight) stuck(t *Table) bool { return len(f.marks) == 0 && f.inFlight() >= f.currentLimit(t) }
 
 // highest returns the upper bound of limit.
 func (f *flight) highest(t *Table, p *peer) int {
@@ -206,17 +206,17 @@ func (f *flight) highest(t *Table, p *peer) int {
 	return most
 }
 
-// answered records the answer to a PING that was sent at time sent. It confirms the first given bytes.
-func (f *flight) answered(t *Table, p *peer, given, sent uint64) {
+// answered records the answer to a PING that was sent at time sent. It confirms the first sentBytes bytes.
+func (f *flight) answered(t *Table, p *peer, sentBytes, sent uint64) {
 	if took := max(t.now-sent, 1); f.base == 0 || took < f.base {
 		f.base = took
 		f.based = t.now
 	}
-	if f.stuck(t) && given == f.given {
-		f.timed(t, mark{given: given, at: sent, ahead: f.onTheWay()}, false)
+	if f.stuck(t) && sentBytes == f.sentBytes {
+		f.timed(t, mark{sentBytes: sentBytes, at: sent, ahead: f.inFlight()}, false)
 		f.limit = min(f.limit, f.highest(t, p))
 	}
-	f.arrived(t, given, sent)
+	f.arrived(t, sentBytes, sent)
 }
 
 // measured updates the base delay and the limit from one sample: a frame took that many ms with ahead bytes in flight.
@@ -224,11 +224,11 @@ func (f *flight) answered(t *Table, p *peer, given, sent uint64) {
 func (f *flight) measured(t *Table, took uint64, ahead int, repair uint64) {
 	n := &t.numbers
 	switch {
-	case f.base == 0 || took < f.base || f.halved && ahead <= f.most(t)+n.frameFor(f.most(t)):
+	case f.base == 0 || took < f.base || f.halved && ahead <= f.currentLimit(t)+n.frameFor(f.currentLimit(t)):
 		f.base = took
 		f.based = t.now
 		f.halved = false
-	case t.now >= f.based+n.Rebase && f.most(t) < n.MostFlight:
+	case t.now >= f.based+n.Rebase && f.currentLimit(t) < n.MostFlight:
 		f.halved = true
 	}
 	room := f.base + n.Standing + repair
@@ -247,11 +247,11 @@ func (f *flight) measured(t *Table, took uint64, ahead int, repair uint64) {
 }
 
 func (f *flight) snapshot(c *snapshot.Codec) {
-	for _, v := range []*uint64{&f.given, &f.through, &f.base, &f.based} {
+	for _, v := range []*uint64{&f.sentBytes, &f.clearedBytes, &f.base, &f.based} {
 		c.Uint64(v)
 	}
 	snapshot.Slice(c, &f.marks, func(m *mark) {
-		for _, v := range []*uint64{&m.session, &m.number, &m.given, &m.at} {
+		for _, v := range []*uint64{&m.session, &m.number, &m.sentBytes, &m.at} {
 			c.Uint64(v)
 		}
 		c.Int(&m.ahead)

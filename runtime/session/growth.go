@@ -80,7 +80,7 @@ func (b *windowBudget) demand(t *Table, s *Session, size int) {
 // held returns how many bytes of the session's window wait for listeners to take them.
 func (b *windowBudget) held(s *Session) int {
 	if b.direction == receiving {
-		return s.owedCost
+		return s.pendingCost
 	}
 	return s.limits.unacked - s.unseenCost
 }
@@ -125,8 +125,8 @@ func (b *windowBudget) snapshot(c *snapshot.Codec, s *Session) {
 	}
 }
 
-// needs asks for a send window that allows flight bytes in flight.
-func (s *Session) needs(t *Table, flight int) {
+// demandSendWindow asks for a send window that allows flight bytes in flight.
+func (s *Session) demandSendWindow(t *Table, flight int) {
 	t.windows[sending].demand(t, s, min(flight+t.numbers.Window-t.numbers.MostFlight, s.window))
 }
 

@@ -127,7 +127,7 @@ func TestAStalledListenerKeepsItsShareOfTheBudget(t *testing.T) {
 	p.arrive = nil
 	p.send(2000, "b")
 	receiver := p.sides[1]
-	held, offered := p.lane(1, "a").owedCost, p.lane(1, "b").growth[receiving].extra
+	held, offered := p.lane(1, "a").pendingCost, p.lane(1, "b").growth[receiving].extra
 	if held < 8<<20 || held+offered > receiver.numbers.PeerWindow+bulkSize {
 		t.Errorf("one lane holds %d, and the other grew by %d", held, offered)
 	}

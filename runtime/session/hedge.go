@@ -48,53 +48,53 @@ func (r *roundTrip) add(took uint64) {
 	r.mean8 = r.mean8 - mean + took
 }
 
-func (c *carrier) hedging() bool { return c.hedge.since != 0 }
+func (pt *path) hedging() bool { return pt.hedge.since != 0 }
 
 // mayHedge reports whether the channel is relied on alone, and a relay could help.
-func (c *carrier) mayHedge() bool {
-	return c.relay == nil && c.state == good && !c.hedging() && c.peer.liveRelays() > 0
+func (pt *path) mayHedge() bool {
+	return pt.relay == nil && pt.state == good && !pt.hedging() && pt.peer.liveRelays() > 0
 }
 
 // ackWait returns how long a frame of that size may go without an acknowledgement.
-func (c *carrier) ackWait(t *Table, size int) uint64 {
-	f := &c.flight
-	wait := 3 * c.srtt
+func (pt *path) ackWait(t *Table, size int) uint64 {
+	f := &pt.flight
+	wait := 3 * pt.srtt
 	if r := f.roundTrip; r.mean8 != 0 {
 		wait = max(r.mean8/4, r.mean8/8+r.deviation4)
 	}
 	// The samples may come from small frames. A large one also needs time to leave, on a link that may be several times
 	// slower than the limit in flight assumes.
-	transfer := 3 * uint64(min(size, t.numbers.LargeFrame)) * (f.base + t.numbers.Standing) / uint64(f.most(t))
-	return (max(wait, minAckWait) + t.numbers.AckDelay + transfer) << min(c.hedge.backoff, 8)
+	transfer := 3 * uint64(min(size, t.numbers.LargeFrame)) * (f.base + t.numbers.Standing) / uint64(f.currentLimit(t))
+	return (max(wait, minAckWait) + t.numbers.AckDelay + transfer) << min(pt.hedge.backoff, 8)
 }
 
 // lateAt returns when the first frame that only this channel carries becomes late, or 0 for never.
-func (c *carrier) lateAt(t *Table) (at uint64, kind lateness) {
-	if !c.mayHedge() {
+func (pt *path) lateAt(t *Table) (at uint64, kind lateness) {
+	if !pt.mayHedge() {
 		return 0, kind
 	}
-	f := &c.flight
+	f := &pt.flight
 	for i := range f.marks {
 		m := &f.marks[i]
-		if m.given <= f.through || m.lazy() && kind == lateLazy {
+		if m.sentBytes <= f.clearedBytes || m.lazy() && kind == lateLazy {
 			continue
 		}
 		since := max(m.at, f.movedAt)
-		wait := c.ackWait(t, int(m.given-f.through))
-		if m.lazy() && c.hedge.reminded <= m.at {
-			at = max(since+wait+maxAckLater, c.hedge.notBefore)
+		wait := pt.ackWait(t, int(m.sentBytes-f.clearedBytes))
+		if m.lazy() && pt.hedge.reminded <= m.at {
+			at = max(since+wait+maxAckLater, pt.hedge.notBefore)
 			kind = lateLazy
 			continue
 		}
 		next := lateAwaited
 		if m.lazy() {
 			next = lateReminded
-			since = max(since, c.hedge.reminded)
-			if c.hedge.heard > m.at+wait {
+			since = max(since, pt.hedge.reminded)
+			if pt.hedge.heard > m.at+wait {
 				wait += busyWait
 			}
 		}
-		if due := max(since+wait, c.hedge.notBefore); kind != lateLazy || due <= at {
+		if due := max(since+wait, pt.hedge.notBefore); kind != lateLazy || due <= at {
 			return due, next
 		}
 		break
@@ -103,44 +103,44 @@ func (c *carrier) lateAt(t *Table) (at uint64, kind lateness) {
 }
 
 // checkLate starts hedging if an acknowledgement is late.
-func (c *carrier) checkLate(t *Table) {
-	switch at, kind := c.lateAt(t); {
+func (pt *path) checkLate(t *Table) {
+	switch at, kind := pt.lateAt(t); {
 	case at == 0 || t.now < at:
-	case t.now > at+stallGrace && at != c.hedge.notBefore:
-		c.hedge.notBefore = t.now + stallGrace // this side ran late, and the acknowledgement may be waiting to be read
+	case t.now > at+stallGrace && at != pt.hedge.notBefore:
+		pt.hedge.notBefore = t.now + stallGrace // this side ran late, and the acknowledgement may be waiting to be read
 		if kind != lateAwaited {
-			c.hedge.notBefore += min(8*(t.now-at), busyWait)
+			pt.hedge.notBefore += min(8*(t.now-at), busyWait)
 		}
 	case kind == lateLazy:
-		c.hedge.reminded = t.now
-		c.asked = true
-		c.nextPing = 0
+		pt.hedge.reminded = t.now
+		pt.asked = true
+		pt.nextPing = 0
 	default:
 		// Retransmitted chunks give no samples, so only a longer wait can detect a longer round trip (Karn's
 		// algorithm). If PINGs pass and payload does not, the wait grows until the retransmission timeout comes first.
-		c.hedge.backoff++
-		c.startHedge(t)
+		pt.hedge.backoff++
+		pt.startHedge(t)
 	}
 }
 
-func (c *carrier) startHedge(t *Table) {
-	c.hedge.since = t.now
-	c.asked = true
-	c.nextPing = 0
+func (pt *path) startHedge(t *Table) {
+	pt.hedge.since = t.now
+	pt.asked = true
+	pt.nextPing = 0
 }
 
 // arrivedBy notes the path of a frame whose chunks end at number last.
-func (s *Session) arrivedBy(t *Table, c *carrier, last uint64) {
-	if c.relay == nil {
+func (s *Session) arrivedBy(t *Table, pt *path, last uint64) {
+	if pt.relay == nil {
 		s.lastRelay = nil
-		c.hedge.heard = t.now
+		pt.hedge.heard = t.now
 		return
 	}
 	// The relay overtook the channel, so the peer is hedging. A reply should not have to wait for a timeout of its own.
 	if d := s.use[0]; s.lastRelay == nil && s.rseen > 0 && last > s.rseen && d != nil && d.mayHedge() {
 		d.startHedge(t)
 	}
-	s.lastRelay = c
+	s.lastRelay = pt
 }
 
 // hedged reports whether the session uses a relay beside a good channel.

@@ -28,8 +28,8 @@ func (t *Table) forget(s *Session) {
 	s.dropOpen(t)
 	s.dropBuffer(t)
 	t.sessions.Remove(s.id)
-	for _, x := range s.cursors {
-		x.carrier.flight.forget(s.id, frame.MaxVarint)
+	for _, cur := range s.cursors {
+		cur.path.flight.forget(s.id, frame.MaxVarint)
 	}
 	p := s.peer
 	for i, other := range p.sessions {
@@ -39,8 +39,8 @@ func (t *Table) forget(s *Session) {
 		}
 	}
 	if len(p.sessions) == 0 && len(p.channels) == 0 {
-		for _, c := range p.relays {
-			c.relay.waiting.remove(c)
+		for _, pt := range p.relays {
+			pt.relay.waiting.remove(pt)
 		}
 		delete(t.peers, p.url)
 		t.latest = nil

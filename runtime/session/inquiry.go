@@ -11,34 +11,34 @@ type inquiry struct {
 // The interval doubles, because a listener may simply be slow.
 func (s *Session) inquire(t *Table) {
 	if !s.undone() {
-		s.ask = inquiry{}
+		s.inquiry = inquiry{}
 		return
 	}
-	pause := min(s.rtoLength(t)<<min(s.ask.tries, 16), t.numbers.MaxRTO)
-	if s.ask.at == 0 {
-		s.ask.at = t.now + pause
+	pause := min(s.rtoLength(t)<<min(s.inquiry.tries, 16), t.numbers.MaxRTO)
+	if s.inquiry.at == 0 {
+		s.inquiry.at = t.now + pause
 		return
 	}
-	if t.now < s.ask.at {
+	if t.now < s.inquiry.at {
 		return
 	}
-	s.ask.at = t.now + pause
-	for _, c := range s.use {
-		if c == nil || !c.writable(t) {
+	s.inquiry.at = t.now + pause
+	for _, pt := range s.use {
+		if pt == nil || !pt.writable(t) {
 			continue
 		}
-		if c.relay == nil && s.ask.tries > 0 && c.unanswered > 0 && c.state == good {
-			c.intoDoubt(t, "timeout")
+		if pt.relay == nil && s.inquiry.tries > 0 && pt.unanswered > 0 && pt.state == good {
+			pt.intoDoubt(t, "timeout")
 			t.touch(s.peer)
 		}
-		s.transmitBare(t, c, c.newPing(t, false), 0, 0)
-		s.ask.tries++
+		s.transmitBare(t, pt, pt.newPing(t, false), 0, 0)
+		s.inquiry.tries++
 	}
 }
 
 // undone reports whether the peer has seen all chunks, and an outcome or a queued message waits for done to advance.
 func (s *Session) undone() bool {
-	if s.seen+1 < s.next || s.outstanding.len() == 0 || s.rests() {
+	if s.seen+1 < s.next || s.outstanding.len() == 0 || s.suspended() {
 		return false
 	}
 	if s.part != nil || s.queue.len() > 0 {
@@ -55,7 +55,7 @@ func (s *Session) undone() bool {
 // inquireNow makes a pending inquiry or restart probe due at once, because its answer may have been lost with a path.
 func (s *Session) inquireNow(t *Table) {
 	s.probe.resetTimer()
-	if s.ask.at != 0 {
-		s.ask = inquiry{at: t.now}
+	if s.inquiry.at != 0 {
+		s.inquiry = inquiry{at: t.now}
 	}
 }

@@ -32,7 +32,7 @@ func (s *Session) post(t *Table, m Message) (reason string) {
 	n := &t.numbers
 	r := s.limits.receiverOf(&m)
 	switch {
-	case s.over:
+	case s.superseded:
 		return "superseded"
 	case m.Size > min(t.numbers.Largest, s.largest)+Preface:
 		return "too-big"
@@ -64,9 +64,9 @@ func (m *message) settle(t *Table, o Outcome, maybe bool) {
 		if o == Expired {
 			o = m.session.peer.whyExpired()
 		}
-		a := t.lent.settled.Lend()
+		a := t.pooled.settled.Lend()
 		if a == nil {
-			a = t.lent.settled.Add(new(Settled))
+			a = t.pooled.settled.Add(new(Settled))
 		}
 		*a = Settled{m.Msg, o, maybe}
 		t.act(a)
@@ -96,26 +96,26 @@ func (m *message) expire(t *Table) {
 	case m == s.part:
 		// A final tombstone tells the receiver that the rest of the message will not come.
 		s.part = nil
-		s.bury(m)
+		s.makeTombstones(m)
 		s.number(t, chunk{flags: tombEnd, message: m})
 		m.end = s.next - 1
 		s.outstanding.add(m)
 		m.settle(t, Expired, false)
 	default:
-		s.bury(m)
+		s.makeTombstones(m)
 		m.settle(t, Expired, !s.probe.cancels(m))
 	}
 }
 
-// forsake settles the messages in flight to an endpoint that has moved away from a peer that is gone.
-func (s *Session) forsake(t *Table, entity address.Address) {
+// settleMoved settles the messages in flight to an endpoint that has moved away from a peer that is gone.
+func (s *Session) settleMoved(t *Table, entity address.Address) {
 	if m := s.part; m != nil && m.To.Within(entity) {
 		m.at = t.now
 		m.expire(t)
 	}
 	for _, m := range s.outstanding.list() {
 		if !m.settled && m.To.Within(entity) {
-			s.bury(m)
+			s.makeTombstones(m)
 			if s.probe.cancels(m) {
 				m.settle(t, Unsent, false)
 			} else {
@@ -139,16 +139,16 @@ func (s *Session) dequeue(t *Table, i int) {
 	s.queue.remove(i)
 	s.queueBytes -= m.Size
 	s.limits.unqueued(&t.numbers, m, i)
-	if i < s.old {
-		s.old--
+	if i < s.restoredQueued {
+		s.restoredQueued--
 	}
 	if s.queue.len() == 0 {
 		s.limits.overtakeAt = 0
 	}
 }
 
-// bury turns all chunks of m into tombstones, so that its content is no longer needed.
-func (s *Session) bury(m *message) {
+// makeTombstones turns all chunks of m into tombstones, so that its content is no longer needed.
+func (s *Session) makeTombstones(m *message) {
 	for n := max(m.begin, s.base+1); n < s.next; n++ {
 		c := s.chunks.at(n)
 		if c.message != m {
@@ -165,9 +165,9 @@ func (s *Session) bury(m *message) {
 	}
 }
 
-// erase buries m and removes the references to it from its chunks.
+// erase turns m into tombstones, and removes the references to it from its chunks.
 func (s *Session) erase(m *message) {
-	s.bury(m)
+	s.makeTombstones(m)
 	for i := max(m.begin, s.base+1); i <= m.end; i++ {
 		*s.chunks.at(i) = chunk{flags: tomb}
 	}
@@ -190,7 +190,7 @@ func (s *Session) abandon(t *Table, o Outcome) {
 	s.part = nil
 	s.queue = fifo[*message]{}
 	s.queueBytes = 0
-	s.old = 0
+	s.restoredQueued = 0
 	s.startOver(t, 0)
 	t.touch(s.peer)
 }

@@ -27,8 +27,8 @@ type modelBounds struct {
 	slow  bool // a start or restore may draw an earlier clock than the one before
 }
 
-// lives is a walk whose sides are stored, lost, restored and doubled. Its judge is the one of the checked model of session.md: it
-// compares what the applications saw, each as far as it remembers.
+// lives is a walk whose sides are stored, lost, restored and doubled. Its judge is the one of the checked model of
+// session.md: it compares what the applications saw, each as far as it remembers.
 type lives struct {
 	*walk
 	bounds  modelBounds
@@ -187,7 +187,7 @@ func (w *lives) step() {
 func (w *lives) superseded() bool {
 	for _, e := range w.ends {
 		for _, s := range e.table.sessions.Values() {
-			if s.over {
+			if s.superseded {
 				return true
 			}
 		}
@@ -223,7 +223,7 @@ func (w *lives) finish(t *testing.T, seed uint64) {
 		for i, e := range w.ends {
 			for _, s := range inSessions(e.table) {
 				t.Logf("side %d, lane %q: inc %x continues %x knows %v hello %v, base %d next %d seen %d, queue %d old %d part %v, pinc %x, rinc %x rseen %d done %d, known %v owed %v open %+v buffer %d (%d)",
-					i, s.key.Lane, s.inc, s.continues, s.knows, s.hello, s.base, s.next, s.seen, s.queue.len(), s.old, s.part != nil, s.pinc, s.rinc, s.rseen, s.done(), s.known, s.owed.list(), s.open, s.buffer.count, s.bufferCost)
+					i, s.key.Lane, s.inc, s.continues, s.knows, s.hello, s.base, s.next, s.seen, s.queue.len(), s.restoredQueued, s.part != nil, s.pinc, s.rinc, s.rseen, s.done(), s.known, s.pending.list(), s.open, s.buffer.count, s.bufferCost)
 			}
 		}
 	}
@@ -300,7 +300,8 @@ func TestModelTwins(t *testing.T) {
 	walkLives(t, 6_000_000, modelBounds{clean: true, stale: true, twin: true})
 }
 
-// TestNinthRestore: a hello names eight lives at most. Who is restored once more before the peer heard of any starts over, and says so.
+// TestNinthRestore: a hello names eight lives at most. Who is restored once more before the peer heard of any starts
+// over, and says so.
 func TestNinthRestore(t *testing.T) {
 	w := newLives(1, modelBounds{})
 	e := w.ends[0]

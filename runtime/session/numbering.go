@@ -16,11 +16,11 @@ type chunk struct {
 	message        *message // the message that the chunk is part of, or nil
 	flow           uint64
 	offset, length int
-	rare           *rare // set for control chunks only
+	control        *controlFields // set for control chunks only
 }
 
-// rare holds the fields that only control chunks have.
-type rare struct {
+// controlFields holds the fields that only control chunks have.
+type controlFields struct {
 	from, to address.Address // DEF
 	inc, end uint64          // REFUSE, TAKEN
 	count    uint64          // TAKEN
@@ -32,7 +32,7 @@ func (c *chunk) cost() int { return c.length + chunkCost }
 // describe returns the chunk's entry for a frame header.
 func (c *chunk) describe() frame.Chunk {
 	d := frame.Chunk{Flags: c.flags, Flow: c.flow, Length: c.length}
-	if r := c.rare; r != nil {
+	if r := c.control; r != nil {
 		d.From = r.from.String()
 		d.To = r.to.String()
 		d.Inc = r.inc
@@ -163,7 +163,7 @@ func (s *Session) numberNext(t *Table, room, full int) bool {
 		}
 		s.controls = s.controls[1:]
 		s.number(t, c)
-		s.refusalNumbered(c.rare.end, s.next-1)
+		s.refusalNumbered(c.control.end, s.next-1)
 		return true
 	case s.reportsDue(t) && s.numberReport(t, room):
 		return true
@@ -176,7 +176,7 @@ func (s *Session) numberNext(t *Table, room, full int) bool {
 		x := flow{m.From, m.To}
 		i, ok := s.flows.find(x)
 		if !ok {
-			c = chunk{flags: frame.Def, rare: &rare{from: m.From, to: m.To}}
+			c = chunk{flags: frame.Def, control: &controlFields{from: m.From, to: m.To}}
 			if d := c.describe(); d.Size()+8 > room {
 				return false
 			}
@@ -232,7 +232,7 @@ func (s *Session) slice(t *Table, c *chunk, m *message, room, full int) bool {
 // release frees the chunks up to done, and settles the messages that end among them.
 func (s *Session) release(t *Table, done uint64) {
 	if s.base < done {
-		s.ask = inquiry{}
+		s.inquiry = inquiry{}
 		s.undoneCost -= s.chunks.cost(s.base, done)
 		s.unseenCost -= s.chunks.cost(max(s.base, s.seen), done)
 		s.chunks.release(done)
@@ -267,10 +267,10 @@ func (s *Session) moveSeen(t *Table, n uint64) {
 	s.unseenCost += s.chunks.cost(n, s.seen) - s.chunks.cost(max(s.seen, s.base), n)
 	s.seen = n
 	if forward {
-		for _, x := range s.cursors {
-			x.carrier.full = 0
-			if x.carrier.flight.seen(t, s, n, x.carrier.relay != nil) {
-				x.carrier.hedge.backoff = 0
+		for _, cur := range s.cursors {
+			cur.path.full = 0
+			if cur.path.flight.seen(t, s, n, cur.path.relay != nil) {
+				cur.path.hedge.backoff = 0
 			}
 		}
 		s.rto = 0

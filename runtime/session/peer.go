@@ -7,34 +7,34 @@ import (
 
 // peer is another runtime, with the paths to it and the sessions that share them.
 type peer struct {
-	id        uint64
-	url       address.Address
-	relays    []*carrier // the relay of the peer's own domain comes first, once it is known
-	channels  []*carrier // oldest first
-	sessions  []*Session
-	lastChunk uint64 // when a chunk was last sent or received; see chunkMoved
-	lively    bool   // lastChunk is set
-	trial            // failure history of the data channels
-	bothGood  uint64 // 1 + the time since which two channels are good; 0: fewer are good
-	absent    bool   // all open relays have reported the peer absent
-	missed    uint64 // when the peer became absent; 0: it is not absent
-	gone      bool   // a Presence action has reported the peer gone
-	why       string // reason for the last change of paths
-	race      *race  // nil before the first bulk data under a grant
-	dirty     bool   // the peer is in Table.dirty
-	parked    bool   // the peer is in Table.parked
-	wakeAt    uint64
+	id             uint64
+	url            address.Address
+	relays         []*path // the relay of the peer's own domain comes first, once it is known
+	channels       []*path // oldest first
+	sessions       []*Session
+	lastChunk      uint64 // when a chunk was last sent or received; see chunkMoved
+	hadChunks      bool   // lastChunk is set
+	failureHistory        // failure history of the data channels
+	bothGood       uint64 // 1 + the time since which two channels are good; 0: fewer are good
+	absent         bool   // all open relays have reported the peer absent
+	missed         uint64 // when the peer became absent; 0: it is not absent
+	gone           bool   // a Presence action has reported the peer gone
+	pathReason     string // reason for the last change of paths
+	race           *race  // nil before the first bulk data under a grant
+	dirty          bool   // the peer is in Table.dirty
+	parked         bool   // the peer is in Table.parked
+	wakeAt         uint64
 }
 
 // peer returns the peer with that URL, creating it if necessary. home is the stub of the node of the peer's own domain,
 // which becomes its first relay.
 func (t *Table) peer(url address.Address, home uint64) *peer {
 	p := t.known(url)
-	if c := p.relayBy(t, home); p.relays[0] != c {
+	if pt := p.relayBy(t, home); p.relays[0] != pt {
 		for i := len(p.relays) - 1; i > 0; i-- {
-			if p.relays[i] == c {
+			if p.relays[i] == pt {
 				p.relays[i] = p.relays[i-1]
-				p.relays[i-1] = c
+				p.relays[i-1] = pt
 			}
 		}
 	}
@@ -98,10 +98,10 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 	return p.sessions[0]
 }
 
-// doubtMemory is called when one session finds that the peer has restarted and may have lost its state. The other
+// suspectStateLoss is called when one session finds that the peer has restarted and may have lost its state. The other
 // sessions switch to long frames and start a restart probe. The peer might not recognize their short frames, and its
 // answer would not identify the session.
-func (p *peer) doubtMemory(forgotten *Session) {
+func (p *peer) suspectStateLoss(forgotten *Session) {
 	for _, s := range p.sessions {
 		if s != forgotten && s.pinc != 0 {
 			s.hello = true
@@ -113,7 +113,7 @@ func (p *peer) doubtMemory(forgotten *Session) {
 
 // traffic reports whether chunks moved recently or a session waits for an answer. Regular PINGs are sent only then.
 func (p *peer) traffic(t *Table) bool {
-	if p.lively && t.now < p.lastChunk+t.numbers.Idle {
+	if p.hadChunks && t.now < p.lastChunk+t.numbers.Idle {
 		return true
 	}
 	for _, s := range p.sessions {
@@ -135,9 +135,9 @@ func (p *peer) present(t *Table, why string) {
 		p.gone = false
 		t.act(&Presence{Peer: p.url, Live: true, Reason: why})
 	}
-	for _, c := range p.relays {
-		c.absent = false
-		c.pausedUntil = 0
+	for _, pt := range p.relays {
+		pt.absent = false
+		pt.pausedUntil = 0
 	}
 	for _, s := range p.sessions {
 		s.probe.resetTimer()
@@ -167,16 +167,16 @@ func (t *Table) Moved(url, entity address.Address) {
 	}
 	for _, s := range p.sessions {
 		if p.gone {
-			s.forsake(t, entity)
+			s.settleMoved(t, entity)
 		}
 		s.giveBack(t, entity)
 	}
 	t.touch(p)
 }
 
-// miss reports an absent peer as gone. It first gives the data channels time to answer a PING, because the peer may
-// have lost only its connection to the node.
-func (p *peer) miss(t *Table) {
+// reportGone reports an absent peer as gone. It first gives the data channels time to answer a PING, because the peer
+// may have lost only its connection to the node.
+func (p *peer) reportGone(t *Table) {
 	if !p.absent || p.gone {
 		return
 	}
@@ -184,23 +184,23 @@ func (p *peer) miss(t *Table) {
 		p.missed = t.now
 		t.askChannels(p)
 	}
-	if t.now < p.missed+p.answers(t) {
+	if t.now < p.missed+p.answerTimeout(t) {
 		return
 	}
 	p.gone = true
 	t.limitPartial(p)
-	for _, c := range p.channels {
-		c.intoDoubt(t, "no-such-runtime")
+	for _, pt := range p.channels {
+		pt.intoDoubt(t, "no-such-runtime")
 	}
 	t.act(&Presence{Peer: p.url, Reason: "no-such-runtime"})
 }
 
-// answers returns how long to wait for an answer on the peer's data channels, or 0 if none is good or in doubt.
-func (p *peer) answers(t *Table) uint64 {
+// answerTimeout returns how long to wait for an answer on the peer's data channels, or 0 if none is good or in doubt.
+func (p *peer) answerTimeout(t *Table) uint64 {
 	longest := uint64(0)
-	for _, c := range p.channels {
-		if c.state == good || c.state == doubt {
-			longest = max(longest, t.numbers.Answer, 2*c.srtt)
+	for _, pt := range p.channels {
+		if pt.state == good || pt.state == inDoubt {
+			longest = max(longest, t.numbers.Answer, 2*pt.srtt)
 		}
 	}
 	return longest
@@ -211,16 +211,16 @@ func (p *peer) answers(t *Table) uint64 {
 func (p *peer) chunkMoved(t *Table, h *frame.Header) {
 	if !h.AckLater || !p.pathsAreGood() {
 		p.lastChunk = t.now
-		p.lively = true
+		p.hadChunks = true
 	}
 }
 
-// carriers lists the paths that a session uses, the preferred one first. Unused entries are nil.
-type carriers [3]*carrier
+// pathList lists the paths that a session uses, the preferred one first. Unused entries are nil.
+type pathList [3]*path
 
-func (u *carriers) has(c *carrier) bool {
-	for _, x := range u {
-		if x == c {
+func (l *pathList) has(pt *path) bool {
+	for _, x := range l {
+		if x == pt {
 			return true
 		}
 	}
@@ -228,29 +228,29 @@ func (u *carriers) has(c *carrier) bool {
 }
 
 // choose returns the paths that a session with this set should use. It ignores bulk transfers and changes no state.
-func (p *peer) choose(t *Table, set CarrierSet) carriers {
-	var doubtful *carrier
+func (p *peer) choose(t *Table, set CarrierSet) pathList {
+	var doubtful *path
 	if set&Direct != 0 {
 		for i := len(p.channels) - 1; i >= 0; i-- {
-			switch c := p.channels[i]; c.state {
+			switch pt := p.channels[i]; pt.state {
 			case good:
-				if c.hedging() && set&Relay != 0 {
+				if pt.hedging() && set&Relay != 0 {
 					first, second := p.chooseRelays(t)
-					return carriers{c, first, second}
+					return pathList{pt, first, second}
 				}
-				return carriers{c}
-			case doubt:
+				return pathList{pt}
+			case inDoubt:
 				if doubtful == nil {
-					doubtful = c
+					doubtful = pt
 				}
 			}
 		}
 	}
 	if set&Relay == 0 {
-		return carriers{doubtful}
+		return pathList{doubtful}
 	}
 	first, second := p.chooseRelays(t)
-	return carriers{first, doubtful, second}
+	return pathList{first, doubtful, second}
 }
 
 // decides reports whether this side has the lower runtime URL. That side closes surplus channels and restarts ICE.
@@ -261,37 +261,38 @@ func (p *peer) prepare(t *Table) {
 	for _, s := range p.sessions {
 		s.checkRTO(t)
 	}
-	for _, c := range p.channels { // judge may remove c, but ChannelGone does not modify the slice being iterated
-		c.judge(t)
+	for _, pt := range p.channels { // updateState may remove pt, but ChannelGone does not modify the slice being iterated
+		pt.updateState(t)
 	}
 	p.prune(t)
-	for _, c := range p.relays {
-		c.judge(t)
+	for _, pt := range p.relays {
+		pt.updateState(t)
 	}
-	p.miss(t)
+	p.reportGone(t)
 	if t.granted {
-		p.compareCarriers(t)
+		p.comparePaths(t)
 	}
 	for _, s := range p.sessions {
-		s.chooseCarriers(t)
+		s.choosePaths(t)
 	}
 }
 
-// conclude sends the frames without chunks: probes, PINGs and acknowledgements. Flush calls it after sending chunks.
-func (p *peer) conclude(t *Table) {
+// sendBareFrames sends the frames without chunks: probes, PINGs and acknowledgements. Flush calls it after sending
+// chunks.
+func (p *peer) sendBareFrames(t *Table) {
 	for _, s := range p.sessions {
 		s.inquire(t)
 		s.sendProbe(t)
 	}
 	// PINGs follow the chunks, so that an answer shows that those chunks got through.
-	for _, c := range p.relays {
-		c.pingRelay(t)
-		if c.relay.blocked && t.peers[p.url] == p { // the peer may have been dropped in this step
-			c.park(t)
+	for _, pt := range p.relays {
+		pt.pingRelay(t)
+		if pt.relay.blocked && t.peers[p.url] == p { // the peer may have been dropped in this step
+			pt.park(t)
 		}
 	}
-	for _, c := range p.channels {
-		c.ping(t)
+	for _, pt := range p.channels {
+		pt.ping(t)
 	}
 	for _, s := range p.sessions {
 		s.acknowledge(t)
@@ -300,13 +301,13 @@ func (p *peer) conclude(t *Table) {
 
 // prune closes the older of two channels that have both been good for Numbers.Together, if this side decides.
 func (p *peer) prune(t *Table) {
-	var oldest *carrier
+	var oldest *path
 	goods := 0
-	for _, c := range p.channels {
-		if c.state == good {
+	for _, pt := range p.channels {
+		if pt.state == good {
 			goods++
 			if oldest == nil {
-				oldest = c
+				oldest = pt
 			}
 		}
 	}
@@ -327,11 +328,11 @@ func (p *peer) prune(t *Table) {
 // wake returns the time of the next timer of the peer's paths and sessions, or 0 if there is none.
 func (p *peer) wake(t *Table) uint64 {
 	at := uint64(0)
-	for _, c := range p.relays {
-		at = earlier(at, c.wakeRelay(t))
+	for _, pt := range p.relays {
+		at = earlier(at, pt.wakeRelay(t))
 	}
-	for _, c := range p.channels {
-		at = earlier(at, c.wake(t))
+	for _, pt := range p.channels {
+		at = earlier(at, pt.wake(t))
 	}
 	for _, s := range p.sessions {
 		at = earlier(at, s.wake(t))
@@ -343,7 +344,7 @@ func (p *peer) wake(t *Table) uint64 {
 		at = earlier(at, p.bothGood-1+t.numbers.Together)
 	}
 	if p.missed != 0 && !p.gone {
-		at = earlier(at, p.missed+p.answers(t))
+		at = earlier(at, p.missed+p.answerTimeout(t))
 	}
 	if at != 0 {
 		at = max(at, t.now)

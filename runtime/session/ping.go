@@ -9,41 +9,41 @@ const (
 
 // ping is a PING that was not answered yet.
 type ping struct {
-	nonce uint32
-	at    uint64
-	large bool
-	given uint64 // flight.given when the PING was sent
-	ahead int    // bytes in flight before the PING, if it was sent to time them; otherwise 0
+	nonce     uint32
+	at        uint64
+	large     bool
+	sentBytes uint64 // flight.sentBytes when the PING was sent
+	ahead     int    // bytes in flight before the PING, if it was sent to time them; otherwise 0
 }
 
 // pingDue returns when the next PING is due, or 0 if none is needed.
-func (c *carrier) pingDue(t *Table) uint64 {
-	if c.relay != nil {
-		return c.relayPingDue(t)
+func (pt *path) pingDue(t *Table) uint64 {
+	if pt.relay != nil {
+		return pt.relayPingDue(t)
 	}
-	if c.state != fresh && !c.asked && !c.peer.traffic(t) {
+	if pt.state != unvalidated && !pt.asked && !pt.peer.traffic(t) {
 		return 0
 	}
-	return max(c.nextPing, t.now)
+	return max(pt.nextPing, t.now)
 }
 
 // ping sends a PING on a data channel if one is due. A channel that is not good gets large PINGs once a small one was
 // answered, until a large one is answered too. A new channel gets a small and a large PING together.
-func (c *carrier) ping(t *Table) {
-	due := c.pingDue(t)
+func (pt *path) ping(t *Table) {
+	due := pt.pingDue(t)
 	if due == 0 || due > t.now {
 		return
 	}
-	begins := c.state == fresh && !c.measured && c.unanswered == 0
-	c.sendPing(t, c.state != good && c.smallOK && !c.largeOK)
+	begins := pt.state == unvalidated && !pt.measured && pt.unanswered == 0
+	pt.sendPing(t, pt.state != good && pt.smallOK && !pt.largeOK)
 	if begins {
-		c.sendPing(t, true)
+		pt.sendPing(t, true)
 	}
 }
 
-// largeOnWay reports whether a large PING is unanswered.
-func (c *carrier) largeOnWay() bool {
-	for _, p := range c.pings {
+// largeInFlight reports whether a large PING is unanswered.
+func (pt *path) largeInFlight() bool {
+	for _, p := range pt.pings {
 		if p.large {
 			return true
 		}
@@ -51,175 +51,175 @@ func (c *carrier) largeOnWay() bool {
 	return false
 }
 
-func (c *carrier) sendPing(t *Table, large bool) {
-	nonce := c.newPing(t, large)
+func (pt *path) sendPing(t *Table, large bool) {
+	nonce := pt.newPing(t, large)
 	pad := 0
 	if large {
 		pad = t.numbers.Probe
 	}
-	c.peer.sessions[0].transmitBare(t, c, nonce, 0, pad)
+	pt.peer.sessions[0].transmitBare(t, pt, nonce, 0, pad)
 }
 
 // timeByPing sends a PING after each eighth of the in-flight limit, to measure the path. An acknowledgement cannot time
 // a chunk that was sent on two paths, because it does not say which one delivered.
-func (c *carrier) timeByPing(t *Table) {
-	f := &c.flight
-	last := len(c.pings) - 1
-	covered := f.through
-	if last >= 0 && c.pings[last].ahead > 0 {
-		covered = max(covered, c.pings[last].given)
+func (pt *path) timeByPing(t *Table) {
+	f := &pt.flight
+	last := len(pt.pings) - 1
+	covered := f.clearedBytes
+	if last >= 0 && pt.pings[last].ahead > 0 {
+		covered = max(covered, pt.pings[last].sentBytes)
 	}
-	if int(f.given-covered) >= f.most(t)/8 && len(c.pings) < fastPings {
-		ahead := f.onTheWay()
-		c.sendPing(t, false)
-		c.pings[last+1].ahead = ahead
+	if int(f.sentBytes-covered) >= f.currentLimit(t)/8 && len(pt.pings) < fastPings {
+		ahead := f.inFlight()
+		pt.sendPing(t, false)
+		pt.pings[last+1].ahead = ahead
 	}
 }
 
 // timedByPing treats the answer to a PING from timeByPing as an acknowledgement of the bulk data sent before it.
-func (c *carrier) timedByPing(t *Table, p ping) {
-	needed := c.flight.timed(t, mark{given: p.given, at: p.at, ahead: p.ahead}, c.relay != nil)
-	for _, s := range c.peer.sessions {
-		if s.bulk.until != 0 && s.use.has(c) {
-			s.needs(t, needed)
+func (pt *path) timedByPing(t *Table, p ping) {
+	needed := pt.flight.timed(t, mark{sentBytes: p.sentBytes, at: p.at, ahead: p.ahead}, pt.relay != nil)
+	for _, s := range pt.peer.sessions {
+		if s.bulk.until != 0 && s.use.has(pt) {
+			s.demandSendWindow(t, needed)
 		}
 	}
-	c.flight.limit = min(c.flight.limit, c.flight.highest(t, c.peer))
+	pt.flight.limit = min(pt.flight.limit, pt.flight.highest(t, pt.peer))
 }
 
 // newPing records a PING on this path and returns its nonce. The caller sends the frame.
-func (c *carrier) newPing(t *Table, large bool) (nonce uint32) {
-	if c.relay != nil && len(c.pings) >= fastPings+8 {
-		c.pings = c.pings[1:]
+func (pt *path) newPing(t *Table, large bool) (nonce uint32) {
+	if pt.relay != nil && len(pt.pings) >= fastPings+8 {
+		pt.pings = pt.pings[1:]
 	}
-	if c.allAnswered() && t.now > c.trusted+t.numbers.Ping {
-		c.trusted = t.now - t.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
+	if pt.allAnswered() && t.now > pt.leaseStart+t.numbers.Ping {
+		pt.leaseStart = t.now - t.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
 	}
-	c.nextPing = t.now + t.numbers.Ping
-	c.asked = false
-	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, given: c.flight.given}
-	c.pings = append(c.pings, p)
-	if c.unanswered == 0 {
-		c.silentSince = t.now
+	pt.nextPing = t.now + t.numbers.Ping
+	pt.asked = false
+	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, sentBytes: pt.flight.sentBytes}
+	pt.pings = append(pt.pings, p)
+	if pt.unanswered == 0 {
+		pt.silentSince = t.now
 	}
-	c.unanswered++
+	pt.unanswered++
 	return p.nonce
 }
 
 // pingRelay sends a PING on a relay if one is due. PINGs measure the round trip while the relay is preferred and chunks
 // are unseen. If the peer has another relay, they also check this one's health, as on a data channel.
-func (c *carrier) pingRelay(t *Table) {
+func (pt *path) pingRelay(t *Table) {
 	// The allowance is ignored here. Otherwise every peer with an overdue PING would be visited again in each step.
-	if due := c.relayPingDue(t); due == 0 || due > t.now {
+	if due := pt.relayPingDue(t); due == 0 || due > t.now {
 		return
 	}
-	c.sendPing(t, false)
+	pt.sendPing(t, false)
 }
 
-func (c *carrier) relayPingDue(t *Table) uint64 {
-	if !c.open() || c.relay.blocked || len(c.peer.sessions) == 0 { // a PING needs a session's frame
+func (pt *path) relayPingDue(t *Table) uint64 {
+	if !pt.open() || pt.relay.blocked || len(pt.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
 	}
-	wanted := c.judged() && (c.expected(t) || c.state != good && c.peer.traffic(t))
+	wanted := pt.healthChecked() && (pt.expected(t) || pt.state != good && pt.peer.traffic(t))
 	pause := t.numbers.Ping
-	for _, s := range c.peer.sessions {
+	for _, s := range pt.peer.sessions {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
-		if !s.knows || !s.use.has(c) {
+		if !s.knows || !s.use.has(pt) {
 			continue
 		}
 		// A peer of an earlier release acknowledges on its dead channel, but answers a PING on the path that brought
 		// it.
 		hedged := s.hedged() && (s.unseen() || s.undone())
-		if !hedged && (s.use[0] != c || !s.awaitsAck()) {
+		if !hedged && (s.use[0] != pt || !s.awaitsAck()) {
 			continue
 		}
 		wanted = true
 		switch {
-		case c.unanswered == 0 && (hedged || c.flight.stuck(t)):
+		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
 			pause = min(pause, t.numbers.AckDelay)
-		case s.rto != 0 && c.unanswered < fastPings:
+		case s.rto != 0 && pt.unanswered < fastPings:
 			pause = min(pause, fastPing)
 		}
 	}
-	due := c.checkAt
+	due := pt.checkAt
 	if wanted {
-		early := min(t.numbers.Ping-pause, c.nextPing)
-		due = earlier(due, max(c.nextPing-early, t.now, c.pausedUntil))
+		early := min(t.numbers.Ping-pause, pt.nextPing)
+		due = earlier(due, max(pt.nextPing-early, t.now, pt.pausedUntil))
 	}
 	return due
 }
 
-// ponged processes the answer to a PING. It ignores the answer unless that PING is in this path's list.
-func (c *carrier) ponged(t *Table, nonce uint32) {
-	for i, p := range c.pings {
+// receivePong processes the answer to a PING. It ignores the answer unless that PING is in this path's list.
+func (pt *path) receivePong(t *Table, nonce uint32) {
+	for i, p := range pt.pings {
 		if p.nonce != nonce {
 			continue
 		}
-		if c.relay != nil && i > 0 {
-			if c.pings[i-1].given >= c.returned {
-				c.recoverLoss(t)
+		if pt.relay != nil && i > 0 {
+			if pt.pings[i-1].sentBytes >= pt.returned {
+				pt.recoverLoss(t)
 			}
-			c.pings = c.pings[i+1:]
+			pt.pings = pt.pings[i+1:]
 		} else {
-			c.pings = append(c.pings[:i:i], c.pings[i+1:]...)
+			pt.pings = append(pt.pings[:i:i], pt.pings[i+1:]...)
 		}
-		c.answered(t, p)
+		pt.answered(t, p)
 		return
 	}
 }
 
 // recoverLoss resends the unseen chunks after an answer that skipped earlier PINGs. A relay keeps order, so it must
 // have lost those PINGs and the frames around them. That happens when the peer replaces a dead socket.
-func (c *carrier) recoverLoss(t *Table) {
-	c.flight.lost()
-	for _, s := range c.peer.sessions {
-		s.lostBy(t, c)
+func (pt *path) recoverLoss(t *Table) {
+	pt.flight.lost()
+	for _, s := range pt.peer.sessions {
+		s.lostBy(t, pt)
 	}
 }
 
-func (c *carrier) answered(t *Table, p ping) {
+func (pt *path) answered(t *Table, p ping) {
 	took := t.now - p.at
-	if !c.measured {
-		c.srtt = took
-		c.measured = true
+	if !pt.measured {
+		pt.srtt = took
+		pt.measured = true
 	} else {
-		c.srtt = (3*c.srtt + took) / 4
+		pt.srtt = (3*pt.srtt + took) / 4
 	}
-	c.trusted = max(c.trusted, p.at)
+	pt.leaseStart = max(pt.leaseStart, p.at)
 	if p.ahead > 0 {
-		c.timedByPing(t, p)
+		pt.timedByPing(t, p)
 	} else {
-		c.flight.answered(t, c.peer, p.given, p.at)
+		pt.flight.answered(t, pt.peer, p.sentBytes, p.at)
 	}
-	if r := c.peer.race; r != nil {
-		r.sharing.answered(t, c, p)
+	if r := pt.peer.race; r != nil {
+		r.sharing.answered(t, pt, p)
 	}
-	c.absent = false
+	pt.absent = false
 	if took > t.numbers.Lease {
 		return
 	}
-	c.unanswered = 0
-	c.silentSince = 0
-	c.streak++
-	if p.at >= c.hedge.since {
-		c.hedge.since = 0
+	pt.unanswered = 0
+	pt.silentSince = 0
+	pt.streak++
+	if p.at >= pt.hedge.since {
+		pt.hedge.since = 0
 	}
 	if p.large {
-		c.largeOK = true
+		pt.largeOK = true
 	} else {
-		c.smallOK = true
+		pt.smallOK = true
 	}
-	switch c.state {
-	case fresh:
-		if c.largeOnWay() {
-			c.unanswered = 1
-			c.silentSince = t.now
-		} else if !c.largeOK {
-			c.nextPing = 0 // send a large PING at once
+	switch pt.state {
+	case unvalidated:
+		if pt.largeInFlight() {
+			pt.unanswered = 1
+			pt.silentSince = t.now
+		} else if !pt.largeOK {
+			pt.nextPing = 0 // send a large PING at once
 		}
-	case doubt:
-		if p.at >= c.doubtSince && (c.largeOK || c.relay != nil) {
-			c.becomeGood(t, "confirmed")
+	case inDoubt:
+		if p.at >= pt.doubtSince && (pt.largeOK || pt.relay != nil) {
+			pt.becomeGood(t, "confirmed")
 		}
 	}
 }

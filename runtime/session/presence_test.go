@@ -83,7 +83,8 @@ func TestPeerThatLostItsNode(t *testing.T) {
 	}
 }
 
-// TestPeerGoneOnTheDirectPath: a channel is silent as long as its lease lasts, and longer where nothing flows. The node knows at once.
+// TestPeerGoneOnTheDirectPath: a channel is silent as long as its lease lasts, and longer where nothing flows. The node
+// knows at once.
 func TestPeerGoneOnTheDirectPath(t *testing.T) {
 	for _, idle := range []uint64{0, 60_000} {
 		p := rested(t, idle)
@@ -138,7 +139,7 @@ func TestNewSocketNamesIdlePeers(t *testing.T) {
 		t.Fatalf("told %v", told)
 	}
 	p.vacated()
-	p.until(p.now + lately)
+	p.until(p.now + recentWindow)
 	if n := p.reconnect(0, 60_000); n != 0 {
 		t.Errorf("%d frames for a peer that left long ago", n)
 	}

@@ -55,7 +55,7 @@ func (s *Session) suspectRestart() {
 
 // probing reports whether messages are held back until the peer answers.
 func (s *Session) probing() bool {
-	return s.probe.pending && (s.queue.len() > 0 || s.probe.returned != 0 && !s.rests())
+	return s.probe.pending && (s.queue.len() > 0 || s.probe.returned != 0 && !s.suspended())
 }
 
 // sendProbe sends a hello with a PING if one is due. Every run of the peer answers that.
@@ -67,10 +67,10 @@ func (s *Session) sendProbe(t *Table) {
 	if t.now < s.probe.at {
 		return
 	}
-	for _, c := range s.use {
-		if c != nil && c.open() {
+	for _, pt := range s.use {
+		if pt != nil && pt.open() {
 			s.hello = true
-			s.transmitBare(t, c, c.newPing(t, false), 0, 0)
+			s.transmitBare(t, pt, pt.newPing(t, false), 0, 0)
 		}
 	}
 	s.probe.at = t.now + min(probePause<<min(s.probe.tries, 16), 2*t.numbers.MinRTO)

@@ -34,17 +34,17 @@ func (t *Table) pump(peers []*peer) {
 
 // pump sends at most one frame on each path in use, and reports whether it sent any.
 func (s *Session) pump(t *Table) bool {
-	if s.rests() {
+	if s.suspended() {
 		return false
 	}
 	moved := false
-	for _, c := range s.use {
+	for _, pt := range s.use {
 		switch {
-		case c == nil || !c.ready(t) || !c.admits(t, s) || s.bulk.holds(t, c):
-		case c.allowance().left(t):
-			moved = s.sendRun(t, c) || moved
-		case max(s.cursor(c).at, s.seen)+1 < s.next || s.waits(t):
-			c.park(t) // the path's allowance for this step is used up
+		case pt == nil || !pt.ready(t) || !pt.admits(t, s) || s.bulk.holds(t, pt):
+		case pt.allowance().left(t):
+			moved = s.sendRun(t, pt) || moved
+		case max(s.cursor(pt).at, s.seen)+1 < s.next || s.waits(t):
+			pt.park(t) // the path's allowance for this step is used up
 		}
 	}
 	return moved
@@ -60,15 +60,15 @@ func (s *Session) waits(t *Table) bool {
 
 // sendRun sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was a
 // chunk to send.
-func (s *Session) sendRun(t *Table, c *carrier) bool {
-	cur := s.cursor(c)
+func (s *Session) sendRun(t *Table, pt *path) bool {
+	cur := s.cursor(pt)
 	first := max(cur.at, s.seen) + 1
 	var h frame.Header
 	s.header(&h)
 	h.First = first
 	h.Chunks = t.chunks[:0]
-	from := len(t.lent.parts)
-	room := c.frameSize(t) - 64
+	from := len(t.pooled.parts)
+	room := pt.frameSize(t) - 64
 	headRoom := frame.MaxHeader - 512
 	if h.Long {
 		room -= 32 + len(s.key.Lane) + 16*len(s.continues)
@@ -79,18 +79,18 @@ func (s *Session) sendRun(t *Table, c *carrier) bool {
 		if s.probe.holds(n) || n >= s.next && !s.numberNext(t, room, full) {
 			break
 		}
-		k := s.chunks.at(n)
-		h.Chunks = append(h.Chunks, k.describe())
+		ch := s.chunks.at(n)
+		h.Chunks = append(h.Chunks, ch.describe())
 		last := len(h.Chunks) - 1
 		size := h.Chunks[last].Size()
-		if (size+k.length > room || size > headRoom) && last > 0 {
+		if (size+ch.length > room || size > headRoom) && last > 0 {
 			h.Chunks = h.Chunks[:last]
 			break
 		}
-		room -= size + k.length
+		room -= size + ch.length
 		headRoom -= size
-		if k.length > 0 {
-			t.lent.parts = append(t.lent.parts, Part{k.message.Msg, k.offset, k.length})
+		if ch.length > 0 {
+			t.pooled.parts = append(t.pooled.parts, Part{ch.message.Msg, ch.offset, ch.length})
 		}
 		cur.at = n
 		if n <= s.counters.top {
@@ -112,13 +112,13 @@ func (s *Session) sendRun(t *Table, c *carrier) bool {
 	if s.rtoAt == 0 || wasLazy && !h.AckLater {
 		s.rtoAt = earlier(s.rtoAt, t.now+s.rtoLength(t))
 	}
-	before := c.flight.given
-	s.transmit(t, c, &h, 0, t.lent.parts[from:len(t.lent.parts):len(t.lent.parts)])
-	if timed := s.marked(t, c, cur.at, h.AckLater); s.bulk.until != 0 {
-		s.bulk.sent(t, c, c.flight.given-before, timed)
+	before := pt.flight.sentBytes
+	s.transmit(t, pt, &h, 0, t.pooled.parts[from:len(t.pooled.parts):len(t.pooled.parts)])
+	if timed := s.marked(t, pt, cur.at, h.AckLater); s.bulk.until != 0 {
+		s.bulk.sent(t, pt, pt.flight.sentBytes-before, timed)
 	}
-	if c.relay != nil && s.peer.absent {
-		c.pausedUntil = t.now + s.rtoLength(t) // one frame is enough to find out whether the peer is back
+	if pt.relay != nil && s.peer.absent {
+		pt.pausedUntil = t.now + s.rtoLength(t) // one frame is enough to find out whether the peer is back
 	}
 	return true
 }
@@ -139,16 +139,16 @@ func (s *Session) header(h *frame.Header) {
 }
 
 // transmitBare sends a frame without chunks.
-func (s *Session) transmitBare(t *Table, c *carrier, ping, pong uint32, pad int) {
+func (s *Session) transmitBare(t *Table, pt *path, ping, pong uint32, pad int) {
 	var h frame.Header
 	s.header(&h)
 	h.Ping = ping
 	h.Pong = pong
-	s.transmit(t, c, &h, pad, nil)
+	s.transmit(t, pt, &h, pad, nil)
 }
 
-func (s *Session) transmit(t *Table, c *carrier, h *frame.Header, pad int, parts []Part) {
-	if !c.open() {
+func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts []Part) {
+	if !pt.open() {
 		return
 	}
 	if h.Long {
@@ -157,35 +157,35 @@ func (s *Session) transmit(t *Table, c *carrier, h *frame.Header, pad int, parts
 		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater
 	}
 	// Append cannot fail: the largest header is that of a DEF in a long frame, with two addresses and 300 bytes.
-	from := len(t.lent.heads)
-	heads, err := h.Append(t.lent.heads)
+	from := len(t.pooled.heads)
+	heads, err := h.Append(t.pooled.heads)
 	if err != nil {
 		panic("session: " + err.Error())
 	}
-	t.lent.heads = heads
+	t.pooled.heads = heads
 	head := heads[from:len(heads):len(heads)]
-	a := t.lent.transmit.Lend()
+	a := t.pooled.transmit.Lend()
 	if a == nil {
-		a = t.lent.transmit.Add(new(Transmit))
+		a = t.pooled.transmit.Add(new(Transmit))
 	}
-	*a = Transmit{Stub: c.stub, Head: head, Pad: pad, Parts: parts}
-	if c.relay != nil {
-		a.Stub = c.relay.stub
-		a.Handle = c.relay.handle(t, s.peer.url)
-		c.checkAt = 0
+	*a = Transmit{Stub: pt.stub, Head: head, Pad: pad, Parts: parts}
+	if pt.relay != nil {
+		a.Stub = pt.relay.stub
+		a.Handle = pt.relay.handle(t, s.peer.url)
+		pt.checkAt = 0
 	}
 	t.act(a)
 	size := len(head) + pad
 	for _, p := range parts {
 		size += p.Length
 	}
-	c.flight.given += uint64(size)
-	c.spent(t, size)
-	if s.use.has(c) || s.use[0] == nil {
+	pt.flight.sentBytes += uint64(size)
+	pt.spent(t, size)
+	if s.use.has(pt) || s.use[0] == nil {
 		s.ackAt = 0
 		s.ackChunks = 0
 		s.ackBytes = 0
-		s.told = t.now
+		s.lastFrameAt = t.now
 		s.sayHello = false
 		if h.Long {
 			s.helloAt = t.now
@@ -204,14 +204,14 @@ func (s *Session) acknowledge(t *Table) {
 	use := s.use
 	hello := s.hello
 	s.hello = hello || announce // only a hello carries the window
-	for _, c := range use {
-		if c != nil && c.open() {
-			s.transmitBare(t, c, 0, 0, 0)
+	for _, pt := range use {
+		if pt != nil && pt.open() {
+			s.transmitBare(t, pt, 0, 0, 0)
 		}
 	}
 	// Also answer on the relay that brought the last chunk: the peer may already know that the channel is dead.
-	if c := s.lastRelay; c != nil && !use.has(c) && use[0] != nil && use[0].relay == nil {
-		s.transmitBare(t, c, 0, 0, 0)
+	if pt := s.lastRelay; pt != nil && !use.has(pt) && use[0] != nil && use[0].relay == nil {
+		s.transmitBare(t, pt, 0, 0, 0)
 	}
 	s.hello = hello
 	s.growth[receiving].announce = false

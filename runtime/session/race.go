@@ -42,21 +42,21 @@ type meter struct {
 	flat        uint64 // rounds since the rate last rose a quarter above the best
 }
 
-func (m *meter) start(c *carrier) { *m = meter{mark: c.flight.confirmed} }
+func (m *meter) start(pt *path) { *m = meter{mark: pt.flight.confirmed} }
 
-func (m *meter) arrived(c *carrier) uint64 { return c.flight.confirmed - m.mark }
+func (m *meter) arrived(pt *path) uint64 { return pt.flight.confirmed - m.mark }
 
-func (m *meter) endRound(c *carrier, elapsed uint64) {
-	rate := m.arrived(c) / elapsed
+func (m *meter) endRound(pt *path, elapsed uint64) {
+	rate := m.arrived(pt) / elapsed
 	if m.rounds == 0 {
 		m.last = rate
 	}
 	m.rounds++
-	m.bytes += m.arrived(c)
+	m.bytes += m.arrived(pt)
 	m.time += elapsed
 	m.recent = (m.last + rate) / 2
 	m.last = rate
-	m.mark = c.flight.confirmed
+	m.mark = pt.flight.confirmed
 	m.flat++
 	if rate > m.best+m.best/4 {
 		m.best = rate
@@ -70,16 +70,16 @@ func (m *meter) rate() uint64 { return max(m.recent, m.bytes/max(m.time, 1)) }
 // settled reports whether the path has ramped up. BBR ends its start-up phase on the same condition.
 func (m *meter) settled() bool { return m.flat >= 2 }
 
-// rivals returns the good channel and the relay with a grant that may race, or neither.
-func (p *peer) rivals() (channel, relay *carrier) {
-	for _, c := range p.relays {
-		if relay == nil && c.relay.grant.rate != 0 && c.open() && c.state == good {
-			relay = c
+// racePaths returns the good channel and the relay with a grant that may race, or neither.
+func (p *peer) racePaths() (channel, relay *path) {
+	for _, pt := range p.relays {
+		if relay == nil && pt.relay.grant.rate != 0 && pt.open() && pt.state == good {
+			relay = pt
 		}
 	}
-	for _, c := range p.channels {
-		if c.state == good {
-			channel = c
+	for _, pt := range p.channels {
+		if pt.state == good {
+			channel = pt
 		}
 	}
 	if channel == nil || relay == nil {
@@ -88,9 +88,9 @@ func (p *peer) rivals() (channel, relay *carrier) {
 	return channel, relay
 }
 
-// compareCarriers advances the peer's race. It creates the race at the first backlog while a relay has a grant.
-func (p *peer) compareCarriers(t *Table) {
-	channel, relay := p.rivals()
+// comparePaths advances the peer's race. It creates the race at the first backlog while a relay has a grant.
+func (p *peer) comparePaths(t *Table) {
+	channel, relay := p.racePaths()
 	if relay == nil && p.race == nil {
 		return
 	}
@@ -114,7 +114,7 @@ func (p *peer) compareCarriers(t *Table) {
 }
 
 // watch goes back to measuring the channel alone.
-func (r *race) watch(channel *carrier) {
+func (r *race) watch(channel *path) {
 	r.running = false
 	r.won = false
 	r.elapsed = 0
@@ -122,7 +122,7 @@ func (r *race) watch(channel *carrier) {
 	r.direct.start(channel)
 }
 
-func (r *race) update(t *Table, channel, relay *carrier, backlog bool) {
+func (r *race) update(t *Table, channel, relay *path, backlog bool) {
 	switch {
 	case r.busy:
 		r.elapsed += t.now - r.updated
@@ -162,7 +162,7 @@ func (r *race) update(t *Table, channel, relay *carrier, backlog bool) {
 	}
 }
 
-func (r *race) roundLength(channel, relay *carrier) uint64 {
+func (r *race) roundLength(channel, relay *path) uint64 {
 	length := max(minRound, 2*channel.flight.base, 2*relay.flight.base)
 	if r.running && r.direct.arrived(channel)+r.relayed.arrived(relay) < roundBytes {
 		return 4 * length
@@ -171,18 +171,18 @@ func (r *race) roundLength(channel, relay *carrier) uint64 {
 }
 
 // outOfReach reports whether the channel is so fast that the relay need not be tried.
-func (r *race) outOfReach(relay *carrier) bool {
+func (r *race) outOfReach(relay *path) bool {
 	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.relay.grant.rate
 }
 
 // consider starts a race if one is worthwhile and the relay would not compete with the channel for one link.
-func (r *race) consider(t *Table, channel, relay *carrier) {
+func (r *race) consider(t *Table, channel, relay *path) {
 	switch {
 	case t.now < r.until || r.outOfReach(relay):
 		r.sharing = newSharingTest(r.pause > 0)
-	case r.sharing.doubt >= maxDoubt || r.sharing.doubt == 0 && !relay.encrypted:
+	case r.sharing.remaining >= maxSharingPings || r.sharing.remaining == 0 && !relay.encrypted:
 		r.lose(t, channel)
-	case r.sharing.doubt > 0:
+	case r.sharing.remaining > 0:
 		r.sharing.probe(t, relay)
 	case r.direct.rounds > 0:
 		r.direct.mark = channel.flight.confirmed
@@ -190,14 +190,14 @@ func (r *race) consider(t *Table, channel, relay *carrier) {
 	}
 }
 
-func (r *race) start(relay *carrier) {
+func (r *race) start(relay *path) {
 	r.running = true
 	r.elapsed = 0
 	r.relayed.start(relay)
 }
 
 // judge ends a round. It also ends the race once the slower path has ramped up.
-func (r *race) judge(t *Table, channel, relay *carrier) {
+func (r *race) judge(t *Table, channel, relay *path) {
 	r.direct.endRound(channel, r.elapsed)
 	r.relayed.endRound(relay, r.elapsed)
 	r.elapsed = 0
@@ -215,7 +215,7 @@ func (r *race) judge(t *Table, channel, relay *carrier) {
 	}
 }
 
-func (r *race) lose(t *Table, channel *carrier) {
+func (r *race) lose(t *Table, channel *path) {
 	if r.pause == 0 && !r.running {
 		r.pause = probeAgain
 	} else {
@@ -227,7 +227,7 @@ func (r *race) lose(t *Table, channel *carrier) {
 
 // wake returns when the round ends or a PING of the sharing test is due, or 0 for never.
 func (r *race) wake(t *Table, p *peer) uint64 {
-	channel, relay := p.rivals()
+	channel, relay := p.racePaths()
 	if !r.busy || relay == nil {
 		return 0
 	}
@@ -250,7 +250,7 @@ func (p *peer) snapshotRace(c *snapshot.Codec) {
 	}
 	r := p.race
 	for _, v := range []*uint64{
-		&r.channel, &r.relay, &r.until, &r.pause, &r.updated, &r.elapsed, &r.sharing.doubt, &r.sharing.next,
+		&r.channel, &r.relay, &r.until, &r.pause, &r.updated, &r.elapsed, &r.sharing.remaining, &r.sharing.next,
 	} {
 		c.Uint64(v)
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
-// opened is the incoming message that is being reassembled.
-type opened struct {
+// partialMessage is the incoming message that is being reassembled.
+type partialMessage struct {
 	any         bool
 	first, last uint64
 	size        int
@@ -25,8 +25,8 @@ type inflow struct {
 
 // done returns the number up to which all messages were taken or refused. It never lies inside a message.
 func (s *Session) done() uint64 {
-	if s.owed.len() > 0 {
-		return s.owed.list()[0].begin - 1
+	if s.pending.len() > 0 {
+		return s.pending.list()[0].begin - 1
 	}
 	if s.open.any {
 		return s.open.first - 1
@@ -35,7 +35,7 @@ func (s *Session) done() uint64 {
 }
 
 // receiveHalf processes the chunks that a frame carries of the peer's stream (rules F1 to F4).
-func (s *Session) receiveHalf(t *Table, c *carrier, h *frame.Header, src, dst, number uint64) {
+func (s *Session) receiveHalf(t *Table, pt *path, h *frame.Header, src, dst, number uint64) {
 	if dst != 0 && dst != s.inc { // F1
 		return
 	}
@@ -51,20 +51,20 @@ func (s *Session) receiveHalf(t *Table, c *carrier, h *frame.Header, src, dst, n
 	s.peer.chunkMoved(t, h)
 	s.ackLater.received.note(h)
 	last := h.First + uint64(len(h.Chunks)) - 1
-	s.arrivedBy(t, c, last)
+	s.arrivedBy(t, pt, last)
 	if h.AckNow {
 		s.ackNow.asked = last
 	}
 	offset := 0
 	for i := range h.Chunks {
-		s.keep(t, c, h.First+uint64(i), &h.Chunks[i], number, offset)
+		s.keep(t, pt, h.First+uint64(i), &h.Chunks[i], number, offset)
 		offset += h.Chunks[i].Length
 	}
 	s.takeInOrder(t)
 	s.growReceiveWindow(t, offset+len(h.Chunks)*chunkCost)
 	switch {
-	case !s.ackMuch(t):
-	case s.owed.len() > 0:
+	case !s.ackEarly(t):
+	case s.pending.len() > 0:
 		s.ackBy(t.now + t.numbers.AckTaking) // wait briefly for the listeners, so that one frame carries seen and done
 	default:
 		s.ackBy(t.now)
@@ -73,12 +73,12 @@ func (s *Session) receiveHalf(t *Table, c *carrier, h *frame.Header, src, dst, n
 
 // follow switches the receive half to the stream that the hello names, and reports whether that was possible.
 func (s *Session) follow(t *Table, h *frame.Hello) bool {
-	given := s.handedOver()
-	for _, x := range h.Continues {
-		if x.Inc == s.rinc && h.Base <= given {
-			if max(given, s.knownEnd()) < x.Fork {
-				s.forgetFrom(x.Fork)
-				s.followed(t, h.Src, given)
+	sentBytes := s.handedOver()
+	for _, entry := range h.Continues {
+		if entry.Inc == s.rinc && h.Base <= sentBytes {
+			if max(sentBytes, s.knownEnd()) < entry.Fork {
+				s.forgetFrom(entry.Fork)
+				s.followed(t, h.Src, sentBytes)
 				return true
 			}
 			// This side got more messages than the peer remembers sending. Counting them all as taken moves done past
@@ -93,13 +93,13 @@ func (s *Session) follow(t *Table, h *frame.Hello) bool {
 	if h.Base != 0 || len(h.Continues) > 0 && s.rinc >= root && s.rinc != 0 {
 		return false
 	}
-	if s.rinc != 0 || kOf(root) > 0 {
+	if s.rinc != 0 || resetsOf(root) > 0 {
 		t.act(&Gap{Session: s.id, Peer: s.peer.url})
 	}
 	first := s.rinc == 0
 	s.followed(t, h.Src, 0)
-	s.owed = fifo[owed]{}
-	s.owedCost = 0
+	s.pending = fifo[pendingReceipt]{}
+	s.pendingCost = 0
 	s.known = nil
 	s.again = 0
 	s.incoming = nil
@@ -126,7 +126,7 @@ func (s *Session) followed(t *Table, inc, seen uint64) {
 		t.act(&Drop{Session: s.id, First: s.held(s.open.first), Last: s.held(s.open.last)})
 	}
 	s.dropBuffer(t)
-	s.open = opened{}
+	s.open = partialMessage{}
 	s.rinc = inc
 	s.rseen = seen
 }
@@ -148,7 +148,7 @@ func (s *Session) dropBuffer(t *Table) {
 }
 
 // keep puts chunk n in the reorder buffer, if the windows allow it. Of two chunks with one number, the first counts.
-func (s *Session) keep(t *Table, c *carrier, n uint64, k *frame.Chunk, number uint64, offset int) {
+func (s *Session) keep(t *Table, pt *path, n uint64, ch *frame.Chunk, number uint64, offset int) {
 	if n <= s.rseen {
 		s.ackAt = t.now // a duplicate: the peer has not received the acknowledgement
 		s.counters.repeated++
@@ -159,7 +159,7 @@ func (s *Session) keep(t *Table, c *carrier, n uint64, k *frame.Chunk, number ui
 		s.counters.repeated++
 		return
 	}
-	cost := k.Length + chunkCost
+	cost := ch.Length + chunkCost
 	next := n == s.rseen+1
 	if n > s.rseen+t.numbers.reach() || !next && s.bufferCost+cost > s.receiveWindow(t) {
 		return
@@ -169,21 +169,21 @@ func (s *Session) keep(t *Table, c *carrier, n uint64, k *frame.Chunk, number ui
 	if s.acks.enabled {
 		limit += sharedLimits*t.numbers.Window + t.numbers.Largest
 	}
-	if s.owedCost+s.open.size+len(s.defined)*chunkCost > limit {
+	if s.pendingCost+s.open.size+len(s.defined)*chunkCost > limit {
 		return // the peer exceeds the window
 	}
-	s.buffer.put(s.rseen, n, k, c.relay == nil)
+	s.buffer.put(s.rseen, n, ch, pt.relay == nil)
 	s.bufferCost += cost
-	if k.Length > 0 {
-		a := t.lent.hold.Lend()
+	if ch.Length > 0 {
+		a := t.pooled.hold.Lend()
 		if a == nil {
-			a = t.lent.hold.Add(new(Hold))
+			a = t.pooled.hold.Add(new(Hold))
 		}
-		*a = Hold{s.id, s.held(n), number, offset, k.Length}
+		*a = Hold{s.id, s.held(n), number, offset, ch.Length}
 		t.act(a)
 	}
 	s.ackChunks++
-	s.ackBytes += k.Length
+	s.ackBytes += ch.Length
 	delay := t.numbers.AckDelay
 	if s.ackLater.received != 0 {
 		delay = max(delay, t.numbers.AckLater)
@@ -198,8 +198,8 @@ func (s *Session) ackBy(at uint64) {
 	}
 }
 
-// ackMuch reports whether enough has arrived since the last acknowledgement to send the next one early.
-func (s *Session) ackMuch(t *Table) bool {
+// ackEarly reports whether enough has arrived since the last acknowledgement to send the next one early.
+func (s *Session) ackEarly(t *Table) bool {
 	return s.ackChunks >= t.numbers.AckChunks || s.ackBytes >= t.numbers.AckBytes
 }
 
@@ -211,23 +211,23 @@ func (s *Session) takeInOrder(t *Table) {
 		if !here {
 			return
 		}
-		var k frame.Chunk
+		var ch frame.Chunk
 		if a.flags.Control() {
-			k = s.buffer.chunk(n)
+			ch = s.buffer.chunk(n)
 		}
 		s.buffer.remove(n)
 		s.bufferCost -= a.length + chunkCost
 		s.rseen = n
 		switch {
 		case a.flags&frame.Def != 0:
-			s.define(n, &k, t.numbers.Flows)
+			s.define(n, &ch, t.numbers.Flows)
 		case a.flags&frame.Refuse != 0:
-			s.refused(t, &k)
+			s.refused(t, &ch)
 		case a.flags&frame.Taken != 0:
-			s.takenByPeer(t, n, &k)
+			s.takenByPeer(t, n, &ch)
 		default:
 			s.take(t, n, a)
-			if last := s.owed.len() - 1; last >= 0 && !s.open.any && s.owed.list()[last].end != n {
+			if last := s.pending.len() - 1; last >= 0 && !s.open.any && s.pending.list()[last].end != n {
 				s.reportBehind(last) // the chunk reached no listener, but counts against the sender's window
 			}
 		}
@@ -244,7 +244,7 @@ func (s *Session) take(t *Table, n uint64, a arrived) {
 	case a.flags&frame.Tomb != 0:
 		return
 	case a.flags&frame.Begin != 0:
-		s.open = opened{any: true, first: n, flow: uint64(a.flow)}
+		s.open = partialMessage{any: true, first: n, flow: uint64(a.flow)}
 	case !s.open.any:
 		if a.length > 0 {
 			t.act(&Drop{Session: s.id, First: s.held(n), Last: s.held(n)})
@@ -263,17 +263,17 @@ func (s *Session) take(t *Table, n uint64, a arrived) {
 	}
 }
 
-func (s *Session) define(n uint64, k *frame.Chunk, most int) {
-	from, err1 := address.Parse(k.From)
-	to, err2 := address.Parse(k.To)
-	if k.Flow >= uint64(most) {
+func (s *Session) define(n uint64, ch *frame.Chunk, most int) {
+	from, err1 := address.Parse(ch.From)
+	to, err2 := address.Parse(ch.To)
+	if ch.Flow >= uint64(most) {
 		return
 	}
-	for uint64(len(s.incoming)) <= k.Flow {
+	for uint64(len(s.incoming)) <= ch.Flow {
 		s.incoming = append(s.incoming, inflow{})
 	}
-	s.defined = append(s.defined, defined{n, k.Flow, s.incoming[k.Flow]})
-	s.incoming[k.Flow] = inflow{flow: flow{from, to}, defined: err1 == nil && err2 == nil}
+	s.defined = append(s.defined, flowUndo{n, ch.Flow, s.incoming[ch.Flow]})
+	s.incoming[ch.Flow] = inflow{flow: flow{from, to}, defined: err1 == nil && err2 == nil}
 }
 
 // inflow returns the flow with that index, or an undefined flow if there is none.
@@ -286,72 +286,72 @@ func (s *Session) inflow(index uint64) *inflow {
 
 // markMoved marks as moved the flow that index stood for at chunk n. The index may have been redefined since.
 func (s *Session) markMoved(index, n uint64) {
-	x := s.inflow(index)
+	in := s.inflow(index)
 	for i := range s.defined {
 		if d := &s.defined[i]; d.flow == index && d.number > n {
 			d.before.moved = true
-			if d.before.flow != x.flow {
+			if d.before.flow != in.flow {
 				return
 			}
 			break
 		}
 	}
-	x.moved = true
+	in.moved = true
 }
 
 func (s *Session) dropOpen(t *Table) {
 	if s.open.any && !s.open.tooBig {
 		t.act(&Drop{Session: s.id, First: s.held(s.open.first), Last: s.held(s.open.last)})
 	}
-	s.open = opened{}
+	s.open = partialMessage{}
 }
 
 // handOver emits Arrived for the reassembled message, unless it must be refused or was handled before a restore.
 func (s *Session) handOver(t *Table, direct bool) {
 	o := s.open
-	s.open = opened{}
+	s.open = partialMessage{}
 	again := false
 	if o.last <= s.again {
-		k, ok := s.recall(o.first, o.last)
-		if !ok || k.state != handed {
+		entry, ok := s.recall(o.first, o.last)
+		if !ok || entry.state != handed {
 			if !o.tooBig {
 				t.act(&Drop{Session: s.id, First: s.held(o.first), Last: s.held(o.last)})
 			}
 			if ok {
-				s.oweAgain(t, k)
+				s.restorePending(t, entry)
 			}
 			return
 		}
 		again = true
 	}
-	s.owed.add(owed{begin: o.first, end: o.last, cost: o.size, flow: o.flow, again: again})
-	s.owedCost += o.size
-	x := s.inflow(o.flow)
-	if !x.defined || o.tooBig || x.moved {
+	s.pending.add(pendingReceipt{begin: o.first, end: o.last, cost: o.size, flow: o.flow, again: again})
+	s.pendingCost += o.size
+	in := s.inflow(o.flow)
+	if !in.defined || o.tooBig || in.moved {
 		if !o.tooBig {
 			t.act(&Drop{Session: s.id, First: s.held(o.first), Last: s.held(o.last)})
 		}
 		code := uint8(RefuseUnsupported)
-		if x.moved {
+		if in.moved {
 			code = RefuseMoved
 		}
 		s.refuse(o.last, code)
 		return
 	}
-	a := t.lent.arrived.Lend()
+	a := t.pooled.arrived.Lend()
 	if a == nil {
-		a = t.lent.arrived.Add(new(Arrived))
+		a = t.pooled.arrived.Add(new(Arrived))
 	}
 	*a = Arrived{
 		Receipt: Receipt{s.id, s.epoch, o.last}, First: s.held(o.first), Last: s.held(o.last),
-		Peer: s.peer.url, From: x.from, To: x.to, Direct: direct,
+		Peer: s.peer.url, From: in.from, To: in.to, Direct: direct,
 	}
 	t.act(a)
 }
 
 // refused processes a REFUSE chunk: the peer has rejected a message from this side.
 func (s *Session) refused(t *Table, a *frame.Chunk) {
-	if !s.meant(a.Inc, a.Number) {
+	if !s.inCurrentStream(a.Inc, a.Number) {
 		return
 	}
 	outcome := PeerUnsupported
@@ -368,7 +368,7 @@ func (s *Session) refused(t *Table, a *frame.Chunk) {
 	for _, m := range s.outstanding.list() {
 		if m.end == a.Number {
 			m.settle(t, outcome, a.Code&refuseAgain != 0)
-			s.bury(m)
+			s.makeTombstones(m)
 			if outcome == PeerMoved {
 				s.pullBack(t, m)
 			}

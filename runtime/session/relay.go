@@ -12,7 +12,7 @@ type relay struct {
 	stub    uint64
 	live    bool
 	blocked bool
-	given   allowance
+	budget  allowance
 	grant   grant
 	waiting relayQueue
 	next    uint64 // the outgoing handle that was defined last
@@ -78,28 +78,28 @@ func (t *Table) RelayOpened(stub uint64) {
 	named := r.out
 	r.forgetHandles()
 	for _, p := range t.behind(stub) {
-		c := p.findRelay(stub)
+		pt := p.findRelay(stub)
 		// The node reports a departure only on a socket that has named the peer, so schedule a PING. The old socket may
 		// also have lost such a report, or the first frame of a peer that returned.
-		if _, watched := named[p.url]; c.checkAt != 0 || watched && (!p.gone || t.now < p.missed+lately) {
-			c.checkAt = max(t.now, 1)
+		if _, watched := named[p.url]; pt.checkAt != 0 || watched && (!p.gone || t.now < p.missed+recentWindow) {
+			pt.checkAt = max(t.now, 1)
 		}
-		c.pings = nil
-		c.pausedUntil = 0
-		c.absent = false
-		c.encrypted = false
-		c.state = good
-		c.trusted = t.now
-		c.unanswered = 0
-		c.silentSince = 0
-		c.flight.lost()
+		pt.pings = nil
+		pt.pausedUntil = 0
+		pt.absent = false
+		pt.encrypted = false
+		pt.state = good
+		pt.leaseStart = t.now
+		pt.unanswered = 0
+		pt.silentSince = 0
+		pt.flight.lost()
 		for _, s := range p.sessions {
-			s.lostBy(t, c)
+			s.lostBy(t, pt)
 			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
 				s.suspectRestart() // without a socket, the node could not report that the peer left
 			}
 		}
-		p.why = "node-back"
+		p.pathReason = "node-back"
 		t.touch(p)
 	}
 }
@@ -108,8 +108,8 @@ func (t *Table) RelayOpened(stub uint64) {
 // may have restarted, so that the first runtime to return does not report all others as gone.
 func (t *Table) PostponeChecks(stub, wait uint64) {
 	for _, p := range t.behind(stub) {
-		if c := p.findRelay(stub); c.checkAt != 0 {
-			c.checkAt = t.now + wait
+		if pt := p.findRelay(stub); pt.checkAt != 0 {
+			pt.checkAt = t.now + wait
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (t *Table) RelayGone(stub uint64) {
 	r := t.relay(stub)
 	r.live = false
 	for _, p := range t.behind(stub) {
-		p.why = "node-gone"
+		p.pathReason = "node-gone"
 		t.touch(p)
 	}
 }
@@ -159,12 +159,12 @@ func set(table *[]address.Address, handle uint64, url address.Address) {
 
 // Blocked reports that a stub's write buffer is full, or that it has room again.
 func (t *Table) Blocked(stub uint64, blocked bool) {
-	if c := t.channels[stub]; c != nil {
-		c.blocked = blocked
+	if pt := t.channels[stub]; pt != nil {
+		pt.blocked = blocked
 		if blocked {
-			c.given.blocked(t)
+			pt.budget.blocked(t)
 		}
-		t.touch(c.peer)
+		t.touch(pt.peer)
 		return
 	}
 	r := t.findRelay(stub)
@@ -173,14 +173,14 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	}
 	r.blocked = blocked
 	if blocked {
-		r.given.blocked(t)
+		r.budget.blocked(t)
 	} else {
 		r.waiting.resume(t)
 	}
 }
 
 // resumable reports whether peers are waiting for the relay and can continue in the next step.
-func (r *relay) resumable() bool { return !r.blocked && len(r.waiting.carriers) > 0 }
+func (r *relay) resumable() bool { return !r.blocked && len(r.waiting.paths) > 0 }
 
 // addressee returns the peer that an outgoing handle stands for, or nil.
 func (t *Table) addressee(stub, handle uint64) *peer {
@@ -209,43 +209,43 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		if reason == frame.NoticeNotEncrypted {
 			outcome = NotEncrypted
 		}
-		if c := p.findRelay(stub); c != nil {
-			c.forbidden(t, outcome)
+		if pt := p.findRelay(stub); pt != nil {
+			pt.forbidden(t, outcome)
 		}
 	case frame.NoticeResend:
-		if c := p.findRelay(stub); c != nil {
-			c.resend(t)
+		if pt := p.findRelay(stub); pt != nil {
+			pt.resend(t)
 		}
 	case frame.NoticeEncrypted:
-		if c := p.findRelay(stub); c != nil {
-			c.encrypted = true
+		if pt := p.findRelay(stub); pt != nil {
+			pt.encrypted = true
 		}
 	case frame.NoticeNoRuntime, frame.NoticeFull:
-		c := p.findRelay(stub)
-		if c == nil {
+		pt := p.findRelay(stub)
+		if pt == nil {
 			return
 		}
 		pause := t.numbers.MinRTO
 		for _, s := range p.sessions {
 			pause = max(pause, s.rtoLength(t))
-			s.rewind(c)
+			s.rewind(pt)
 		}
 		if reason == frame.NoticeNoRuntime {
-			c.away(t)
+			pt.markAbsent(t)
 		} else {
 			p.present(t, "heard")
 			// The node's queue is short, so it drains quickly if the peer is reading at all.
-			pause = min(t.numbers.FullPause<<min(c.full, 16), pause)
+			pause = min(t.numbers.FullPause<<min(pt.full, 16), pause)
 		}
-		c.flight.lost()
-		c.returned = c.flight.given
-		if c.pausedUntil > t.now {
+		pt.flight.lost()
+		pt.returned = pt.flight.sentBytes
+		if pt.pausedUntil > t.now {
 			return // already paused: this NOTICE is about another frame of the same burst
 		}
-		c.pausedUntil = t.now + pause
+		pt.pausedUntil = t.now + pause
 		if reason == frame.NoticeFull {
-			c.full++
-			c.flight.overflowed(t)
+			pt.full++
+			pt.flight.overflowed(t)
 		}
 	}
 }
@@ -254,9 +254,9 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.stub)
 	c.Bool(&r.live)
 	c.Bool(&r.blocked)
-	c.Uint64(&r.given.step)
-	c.Int(&r.given.bytes)
-	c.Int(&r.given.turn)
+	c.Uint64(&r.budget.step)
+	c.Int(&r.budget.bytes)
+	c.Int(&r.budget.turn)
 	c.Uint64(&r.next)
 	if c.Since(11) {
 		r.grant.snapshot(c)

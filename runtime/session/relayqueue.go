@@ -8,21 +8,21 @@ const minResumed = 16
 // A relayQueue holds the peers that wait for a relay, because it is blocked or has used its allowance for this step. A
 // relay takes only a few large frames at a time, so resuming all peers each time would make a fan-out quadratic.
 type relayQueue struct {
-	carriers []*carrier
+	paths []*path
 }
 
-func (q *relayQueue) add(c *carrier) {
-	if !c.queued {
-		c.queued = true
-		q.carriers = append(q.carriers, c)
+func (q *relayQueue) add(pt *path) {
+	if !pt.queued {
+		pt.queued = true
+		q.paths = append(q.paths, pt)
 	}
 }
 
-func (q *relayQueue) remove(c *carrier) {
-	for i := 0; c.queued; i++ {
-		if q.carriers[i] == c {
-			q.carriers = append(q.carriers[:i], q.carriers[i+1:]...)
-			c.queued = false
+func (q *relayQueue) remove(pt *path) {
+	for i := 0; pt.queued; i++ {
+		if q.paths[i] == pt {
+			q.paths = append(q.paths[:i], q.paths[i+1:]...)
+			pt.queued = false
 		}
 	}
 }
@@ -30,26 +30,26 @@ func (q *relayQueue) remove(c *carrier) {
 // resume schedules peers from the front of the queue for the next Flush, until their backlog fills one step.
 func (q *relayQueue) resume(t *Table) {
 	n := 0
-	for bytes := 0; n < len(q.carriers) && (n < minResumed || bytes < t.numbers.Turn); n++ {
-		c := q.carriers[n]
-		c.queued = false
-		t.touch(c.peer)
-		for _, s := range c.peer.sessions {
+	for bytes := 0; n < len(q.paths) && (n < minResumed || bytes < t.numbers.Turn); n++ {
+		pt := q.paths[n]
+		pt.queued = false
+		t.touch(pt.peer)
+		for _, s := range pt.peer.sessions {
 			bytes += s.queueBytes
 			if s.part != nil {
 				bytes += s.part.Size - s.part.sent
 			}
 		}
 	}
-	clear(q.carriers[:n])
-	q.carriers = q.carriers[n:]
+	clear(q.paths[:n])
+	q.paths = q.paths[n:]
 }
 
 // snapshot writes or reads the queue. It refers to peers, so it must come after their snapshots.
 func (q *relayQueue) snapshot(c *snapshot.Codec, t *Table, r *relay) {
 	var peers []*peer
-	for _, k := range q.carriers {
-		peers = append(peers, k.peer)
+	for _, pt := range q.paths {
+		peers = append(peers, pt.peer)
 	}
 	if c.Since(10) {
 		peers = t.snapshotPeerList(c, peers)
@@ -60,8 +60,8 @@ func (q *relayQueue) snapshot(c *snapshot.Codec, t *Table, r *relay) {
 		return
 	}
 	for _, p := range peers {
-		if k := p.findRelay(r.stub); k != nil && k.relay == r {
-			q.add(k)
+		if pt := p.findRelay(r.stub); pt != nil && pt.relay == r {
+			q.add(pt)
 		} else {
 			c.Fail(errReference)
 		}

@@ -83,7 +83,7 @@ func TestAForgottenPeerLeavesTheRelayQueue(t *testing.T) {
 	table.touch(table.inOrder()[0])
 	table.sweep()
 	table.Flush()
-	if left := len(reloaded(t, table, 10).relays[0].waiting.carriers); left != 0 {
+	if left := len(reloaded(t, table, 10).relays[0].waiting.paths); left != 0 {
 		t.Errorf("%d peers still wait", left)
 	}
 }

@@ -6,24 +6,24 @@ package session
 // health-checked, because there is no alternative.
 
 // relayBy returns the path to the peer through that node stub, creating it if necessary.
-func (p *peer) relayBy(t *Table, stub uint64) *carrier {
-	if c := p.findRelay(stub); c != nil {
-		return c
+func (p *peer) relayBy(t *Table, stub uint64) *path {
+	if pt := p.findRelay(stub); pt != nil {
+		return pt
 	}
-	c := &carrier{peer: p, relay: t.relay(stub), state: good}
+	pt := &path{peer: p, relay: t.relay(stub), state: good}
 	for _, other := range p.relays {
-		other.trusted = max(other.trusted, t.now) // health checks start with the second relay, so renew the lease
+		other.leaseStart = max(other.leaseStart, t.now) // health checks start with the second relay, so renew the lease
 	}
-	c.trusted = t.now
-	p.relays = append(p.relays, c)
-	return c
+	pt.leaseStart = t.now
+	p.relays = append(p.relays, pt)
+	return pt
 }
 
 // findRelay returns the path to the peer through that node stub, or nil.
-func (p *peer) findRelay(stub uint64) *carrier {
-	for _, c := range p.relays {
-		if c.relay.stub == stub {
-			return c
+func (p *peer) findRelay(stub uint64) *path {
+	for _, pt := range p.relays {
+		if pt.relay.stub == stub {
+			return pt
 		}
 	}
 	return nil
@@ -31,8 +31,8 @@ func (p *peer) findRelay(stub uint64) *carrier {
 
 func (p *peer) liveRelays() int {
 	n := 0
-	for _, c := range p.relays {
-		if c.open() {
+	for _, pt := range p.relays {
+		if pt.open() {
 			n++
 		}
 	}
@@ -40,20 +40,20 @@ func (p *peer) liveRelays() int {
 }
 
 // chooseRelays returns the relay to use, and a second one to use as well while either is not in good health.
-func (p *peer) chooseRelays(t *Table) (first, second *carrier) {
-	for _, c := range p.relays {
-		if c.open() && c.state == good && t.now >= c.pausedUntil {
-			first = c
+func (p *peer) chooseRelays(t *Table) (first, second *path) {
+	for _, pt := range p.relays {
+		if pt.open() && pt.state == good && t.now >= pt.pausedUntil {
+			first = pt
 			break
 		}
 	}
-	for _, c := range p.relays {
+	for _, pt := range p.relays {
 		switch {
-		case c == first || !c.open() || c.state == held && first != nil:
+		case pt == first || !pt.open() || pt.state == heldDown && first != nil:
 		case first == nil:
-			first = c
-		case second == nil && (c.state == doubt || first.state != good):
-			second = c
+			first = pt
+		case second == nil && (pt.state == inDoubt || first.state != good):
+			second = pt
 		}
 	}
 	if first == nil && len(p.relays) > 0 {
@@ -62,54 +62,55 @@ func (p *peer) chooseRelays(t *Table) (first, second *carrier) {
 	return first, second
 }
 
-// judged reports whether the path is health-checked: a data channel always, a relay only if another one is open too.
-func (c *carrier) judged() bool { return c.relay == nil || c.open() && c.peer.liveRelays() > 1 }
+// healthChecked reports whether the path is health-checked: a data channel always, a relay only if another one is open
+// too.
+func (pt *path) healthChecked() bool { return pt.relay == nil || pt.open() && pt.peer.liveRelays() > 1 }
 
 // expected reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session uses it.
-func (c *carrier) expected(t *Table) bool {
-	if !c.peer.traffic(t) {
+func (pt *path) expected(t *Table) bool {
+	if !pt.peer.traffic(t) {
 		return false
 	}
-	if c.relay == nil {
+	if pt.relay == nil {
 		return true
 	}
-	for _, s := range c.peer.sessions {
-		if s.use.has(c) {
+	for _, s := range pt.peer.sessions {
+		if s.use.has(pt) {
 			return true
 		}
 	}
 	return false
 }
 
-// away records that this relay's node has reported the peer absent. The peer counts as absent once all open relays have
-// done so.
-func (c *carrier) away(t *Table) {
-	c.absent = true
-	if c.judged() {
-		c.condemn(t)
+// markAbsent records that this relay's node has reported the peer absent. The peer counts as absent once all open
+// relays have done so.
+func (pt *path) markAbsent(t *Table) {
+	pt.absent = true
+	if pt.healthChecked() {
+		pt.holdDown(t)
 	}
-	for _, other := range c.peer.relays {
+	for _, other := range pt.peer.relays {
 		if other.open() && !other.absent {
 			return
 		}
 	}
-	c.peer.absent = true
-	for _, s := range c.peer.sessions {
+	pt.peer.absent = true
+	for _, s := range pt.peer.sessions {
 		s.suspectRestart()
 	}
 }
 
 // resend repeats at once the chunks and acknowledgements that were lost because an encryption key was missing.
-func (c *carrier) resend(t *Table) {
-	c.pings = nil
-	c.pausedUntil = 0
-	c.unanswered = 0
-	c.silentSince = 0
-	c.encrypted = false
-	c.flight.lost()
-	c.returned = c.flight.given
-	for _, s := range c.peer.sessions {
-		s.lostBy(t, c)
+func (pt *path) resend(t *Table) {
+	pt.pings = nil
+	pt.pausedUntil = 0
+	pt.unanswered = 0
+	pt.silentSince = 0
+	pt.encrypted = false
+	pt.flight.lost()
+	pt.returned = pt.flight.sentBytes
+	for _, s := range pt.peer.sessions {
+		s.lostBy(t, pt)
 		if s.pinc != 0 {
 			s.ackBy(t.now)
 		}
@@ -118,15 +119,15 @@ func (c *carrier) resend(t *Table) {
 
 // forbidden notes that a relay may not be used to reach the peer. Sessions without another path give up their
 // messages. The relay is tried again after a pause, because the node's rules or the peer may change.
-func (c *carrier) forbidden(t *Table, outcome Outcome) {
-	c.encrypted = c.encrypted && outcome != NotEncrypted
-	c.flight.lost()
-	c.returned = c.flight.given
-	if c.pausedUntil <= t.now {
-		c.pausedUntil = t.now + t.numbers.MinRTO
+func (pt *path) forbidden(t *Table, outcome Outcome) {
+	pt.encrypted = pt.encrypted && outcome != NotEncrypted
+	pt.flight.lost()
+	pt.returned = pt.flight.sentBytes
+	if pt.pausedUntil <= t.now {
+		pt.pausedUntil = t.now + t.numbers.MinRTO
 	}
-	for _, s := range c.peer.sessions {
-		s.rewind(c)
+	for _, s := range pt.peer.sessions {
+		s.rewind(pt)
 		// Once the node has returned all frames of a new stream, its messages are certainly not delivered.
 		moreToCome := !s.knows && s.probe.frames > 0 && s.rto == 0
 		if (s.queue.len() > 0 || s.base+1 < s.next) && !moreToCome && !s.hasPath(t) {
@@ -137,13 +138,13 @@ func (c *carrier) forbidden(t *Table, outcome Outcome) {
 
 // hasPath reports whether a data channel, or a relay that is not paused, may carry the session.
 func (s *Session) hasPath(t *Table) bool {
-	for _, c := range s.peer.relays {
-		if s.key.Set&Relay != 0 && c.open() && t.now >= c.pausedUntil {
+	for _, pt := range s.peer.relays {
+		if s.key.Set&Relay != 0 && pt.open() && t.now >= pt.pausedUntil {
 			return true
 		}
 	}
-	for _, c := range s.peer.channels {
-		if s.key.Set&Direct != 0 && c.state != held {
+	for _, pt := range s.peer.channels {
+		if s.key.Set&Direct != 0 && pt.state != heldDown {
 			return true
 		}
 	}

@@ -2,20 +2,20 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
-// lately is the time, in ms, for which a peer counts as recent. A session used within it announces a restore to its
-// peer, and a peer that left within it still gets a PING on a new socket.
-const lately = 10 * 60_000
+// recentWindow is the time, in ms, for which a peer counts as recent. A session used within it announces a restore to
+// its peer, and a peer that left within it still gets a PING on a new socket.
+const recentWindow = 10 * 60_000
 
 // Restored begins a new run from a state that was read from a snapshot (session.md 3.4). wall is the current wall
 // clock, in ms since 1970. renamed maps each saved relay stub to its new number. The table assumes that no relay is
 // connected, no data channel is open, and the host holds no received chunks.
 func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 	t.wall = wall - t.now
-	t.skipLives()
+	t.skipRunIDs()
 	t.asked = 0
 	t.parked = nil
 	t.dirty = nil
-	t.channels = map[uint64]*carrier{}
+	t.channels = map[uint64]*path{}
 	for _, r := range t.relays {
 		*r = relay{stub: renamed(r.stub)}
 		r.forgetHandles()
@@ -31,36 +31,36 @@ func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 	}
 }
 
-// skipLives keeps two runs that start from one saved state from using the same incarnation. If the clock is not past
+// skipRunIDs keeps two runs that start from one saved state from using the same incarnation. If the clock is not past
 // the state's highest run ID, as when it went back, only a random jump can tell those runs apart.
-func (t *Table) skipLives() {
-	ticks := t.life >> kBits
+func (t *Table) skipRunIDs() {
+	ticks := t.runID >> resetBits
 	if (t.wall+t.now)>>tickBits <= ticks {
 		jump := t.random.Uint64()
-		t.life = ((ticks+1+jump>>kBits&kMask)<<kBits | jump&kMask) & lifeMask
+		t.runID = ((ticks+1+jump>>resetBits&resetMask)<<resetBits | jump&resetMask) & runIDMask
 	}
 }
 
 func (p *peer) restored() {
-	for _, c := range p.relays {
-		*c = carrier{peer: p, relay: c.relay, state: good}
+	for _, pt := range p.relays {
+		*pt = path{peer: p, relay: pt.relay, state: good}
 	}
 	p.channels = nil
 	p.race = nil
 	p.lastChunk = 0
-	p.lively = false
-	p.trial = trial{}
+	p.hadChunks = false
+	p.failureHistory = failureHistory{}
 	p.bothGood = 0
 	p.absent = false
 	p.missed = 0
 	p.gone = false
-	p.why = "restored"
+	p.pathReason = "restored"
 }
 
 func (s *Session) restored(t *Table) {
 	s.restoreReceiving()
 	s.restoreSending(t)
-	s.sayHello = !s.settled() || t.now < s.lastUse+lately
+	s.sayHello = !s.settled() || t.now < s.lastUse+recentWindow
 }
 
 // restoreSending gives the send half a new incarnation that continues the old one's chunk numbers. The flows stay
@@ -68,20 +68,20 @@ func (s *Session) restored(t *Table) {
 func (s *Session) restoreSending(t *Table) {
 	was := frame.Continue{Inc: s.inc, Fork: s.next}
 	silent := s.helloAt == 0
-	s.inc = t.newLife()
+	s.inc = t.newRun()
 	s.knows = false
 	s.hello = false
 	s.helloAt = 0
-	s.over = false
+	s.superseded = false
 	s.probe = restartProbe{resent: s.next - 1, frames: 1} // what the previous run sent is unknown
-	s.old = s.queue.len()
+	s.restoredQueued = s.queue.len()
 	s.cursors = nil
-	s.use = carriers{}
+	s.use = pathList{}
 	s.lastRelay = nil
 	s.bulk = bulk{barred: s.bulk.barred}
 	s.rto = 0
 	s.rtoAt = 0
-	s.ask = inquiry{}
+	s.inquiry = inquiry{}
 	s.moveSeen(t, s.base)
 	if len(s.continues) == frame.MaxContinues {
 		// An incarnation that sent nothing need not be named: a program may restart often while a session is unused.
@@ -92,21 +92,22 @@ func (s *Session) restoreSending(t *Table) {
 	}
 	s.continues = append(s.continues[:len(s.continues):len(s.continues)], was)
 	kept := []frame.Continue{was}
-	for i := len(s.former) - 1; i >= 0 && len(kept) < frame.MaxContinues && s.former[i].Fork-1 > s.base; i-- {
-		kept = append([]frame.Continue{s.former[i]}, kept...)
+	for i := len(s.earlierIncs) - 1; i >= 0 && len(kept) < frame.MaxContinues && s.earlierIncs[i].Fork-1 > s.base; i-- {
+		kept = append([]frame.Continue{s.earlierIncs[i]}, kept...)
 	}
-	s.former = kept
+	s.earlierIncs = kept
 }
 
-// meant reports whether chunk number of incarnation inc is also a chunk of the current stream. A peer that has not yet
-// learned of a restore names the earlier incarnation in its REFUSE and TAKEN chunks, and those may arrive late.
-func (s *Session) meant(inc, number uint64) bool {
+// inCurrentStream reports whether chunk number of incarnation inc is also a chunk of the current stream. A peer that
+// has not yet learned of a restore names the earlier incarnation in its REFUSE and TAKEN chunks, and those may arrive
+// late.
+func (s *Session) inCurrentStream(inc, number uint64) bool {
 	if inc == s.inc {
 		return true
 	}
-	for _, x := range s.former {
-		if x.Inc == inc {
-			return number < x.Fork
+	for _, entry := range s.earlierIncs {
+		if entry.Inc == inc {
+			return number < entry.Fork
 		}
 	}
 	return false
@@ -114,26 +115,26 @@ func (s *Session) meant(inc, number uint64) bool {
 
 // restoreReceiving moves the receive half back to done. The host has lost the later chunks, and the peer resends them.
 func (s *Session) restoreReceiving() {
-	s.known = append(s.owed.list(), s.known...)
+	s.known = append(s.pending.list(), s.known...)
 	s.again = max(s.again, s.handedOver())
 	s.rseen = s.done()
-	s.owed = fifo[owed]{}
-	s.owedCost = 0
+	s.pending = fifo[pendingReceipt]{}
+	s.pendingCost = 0
 	for i := len(s.defined) - 1; i >= 0 && s.defined[i].number > s.rseen; i-- {
 		s.incoming[s.defined[i].flow] = s.defined[i].before
 	}
 	s.defined = nil
 	s.buffer = window{}
 	s.bufferCost = 0
-	s.open = opened{}
+	s.open = partialMessage{}
 	s.ackAt = 0
 	s.ackChunks = 0
 	s.ackBytes = 0
-	s.told = 0
+	s.lastFrameAt = 0
 }
 
-// defined is an undo record for a DEF chunk above done. before is what the flow's index meant until that chunk.
-type defined struct {
+// flowUndo is an undo record for a DEF chunk above done. before is what the flow's index meant until that chunk.
+type flowUndo struct {
 	number, flow uint64
 	before       inflow
 }
@@ -148,14 +149,14 @@ func (s *Session) trimDefined() {
 	s.defined = s.defined[n:]
 }
 
-// compactDefined bounds the undo log while done does not advance. A restore goes back to the start of an owed message,
-// so it needs only the first definition of each flow after each owed message.
+// compactDefined bounds the undo log while done does not advance. A restore goes back to the start of a pending
+// message, so it needs only the first definition of each flow after each pending message.
 func (s *Session) compactDefined(flows int) {
 	s.trimDefined()
 	if len(s.defined) <= 2*flows {
 		return
 	}
-	owed := s.owed.list()
+	owed := s.pending.list()
 	kept := s.defined[:0]
 	before := 0
 	keptAfter := make([]int, len(s.incoming))
@@ -173,14 +174,14 @@ func (s *Session) compactDefined(flows int) {
 
 // recall removes and returns the entry that an earlier run had for the message in these chunks. Up to Session.again, a
 // message without an entry was already taken or known to have expired, and must not be handed over.
-func (s *Session) recall(begin, end uint64) (o owed, ok bool) {
-	for i, k := range s.known {
-		if k.begin == begin && k.end == end {
+func (s *Session) recall(begin, end uint64) (o pendingReceipt, ok bool) {
+	for i, entry := range s.known {
+		if entry.begin == begin && entry.end == end {
 			s.known = append(s.known[:i:i], s.known[i+1:]...)
-			return k, true
+			return entry, true
 		}
 	}
-	return owed{}, false
+	return pendingReceipt{}, false
 }
 
 // forgetKnown drops the entries of known whose chunks have arrived again without forming a message, as tombstones do.

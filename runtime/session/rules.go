@@ -3,8 +3,8 @@ package session
 import "github.com/hyroute/hyroute/runtime/frame"
 
 // receive processes a frame by the rules of session.md 3.3, in their order. The labels R1 to F4 name those rules.
-func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, size int) {
-	if s.over {
+func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, size int) {
+	if s.superseded {
 		return
 	}
 	s.peer.present(t, "heard")
@@ -19,13 +19,13 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	}
 	switch {
 	case h.Long && src < s.pinc: // R1
-		s.tell()
+		s.scheduleHello()
 		if dst > s.inc {
 			s.reset(t, dst, "name-taken")
 		}
 		return
 	case !h.Long && (s.pinc == 0 || h.Tag != s.tag().in): // R2
-		s.tell()
+		s.scheduleHello()
 		return
 	}
 	s.probe.confirm()
@@ -35,12 +35,12 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	bound := false
 	moved := src != s.pinc
 	if moved { // R3
-		isNew = lifeOf(src) != lifeOf(s.pinc)
+		isNew = runIDOf(src) != runIDOf(s.pinc)
 		bound = s.knows || s.base > 0 || s.pinc != 0 && s.next > 1 && !names(h.Hello.Continues, s.pinc)
 		s.pinc = src
 		s.knows = false
 		if isNew && bound {
-			s.peer.doubtMemory(s)
+			s.peer.suspectStateLoss(s)
 		}
 	}
 	if h.Long {
@@ -53,12 +53,12 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 	}
 	s.sendHalf(t, h, dst, have, moved, isNew, bound)
 	if upgraded {
-		s.tell() // the peer's saved state does not record the features of this side
+		s.scheduleHello() // the peer's saved state does not record the features of this side
 	}
 	if h.Pong != 0 {
-		c.ponged(t, h.Pong)
+		pt.receivePong(t, h.Pong)
 	}
-	s.receiveHalf(t, c, h, src, dst, number)
+	s.receiveHalf(t, pt, h, src, dst, number)
 	if h.Long && (dst != s.inc || have != s.inc) && s.long() {
 		s.sayHello = true // the peer does not know this runtime or its current stream
 	}
@@ -66,10 +66,10 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 		pad := 0
 		// A large PING gets a large answer, unless a large PING of this side is in flight. A channel keeps order, so a
 		// small answer behind that PING proves as much as a large one.
-		if len(h.Chunks) == 0 && size > t.numbers.Probe/2 && !c.largeOnWay() {
+		if len(h.Chunks) == 0 && size > t.numbers.Probe/2 && !pt.largeInFlight() {
 			pad = t.numbers.Probe
 		}
-		s.transmitBare(t, c, 0, h.Ping, pad)
+		s.transmitBare(t, pt, 0, h.Ping, pad)
 	}
 }
 
@@ -78,9 +78,9 @@ func (s *Session) receive(t *Table, c *carrier, h *frame.Header, number uint64, 
 func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, isNew, bound bool) {
 	fork := s.next
 	mine := have == s.inc
-	for _, x := range s.continues {
-		if x.Inc == have {
-			fork = x.Fork
+	for _, entry := range s.continues {
+		if entry.Inc == have {
+			fork = entry.Fork
 			mine = true
 		}
 	}
@@ -106,7 +106,7 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 			for i := range s.cursors {
 				s.cursors[i].at = s.seen
 				if s.rinc != 0 {
-					s.cursors[i].carrier.flight.lost() // those frames were addressed to the peer's old incarnation
+					s.cursors[i].path.flight.lost() // those frames were addressed to the peer's old incarnation
 				}
 			}
 		} else {
@@ -116,21 +116,21 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 			s.knows = true
 			s.hello = false
 			s.continues = nil
-			s.old = 0
+			s.restoredQueued = 0
 		}
 	case len(s.continues) > 0 && have > s.continues[0].Inc: // S5
 		s.reset(t, 0, "own-state-stale")
 	case isNew && bound: // S6
 		if have == 0 && dst == s.inc {
-			s.old = 0 // this run of the peer has nothing from any copy of this state, so it cannot get these twice
+			s.restoredQueued = 0 // this run of the peer has nothing from any copy of this state, so it cannot get these twice
 		}
 		s.reset(t, 0, "peer-lost-state")
 	}
 }
 
 func names(list []frame.Continue, inc uint64) bool {
-	for _, x := range list {
-		if x.Inc == inc {
+	for _, entry := range list {
+		if entry.Inc == inc {
 			return true
 		}
 	}
@@ -173,7 +173,7 @@ func (s *Session) reset(t *Table, above uint64, why string) {
 	}
 	s.queue.set(append(again, s.queue.list()...))
 	if len(s.continues) > 0 {
-		for ; s.old > 0; s.old-- {
+		for ; s.restoredQueued > 0; s.restoredQueued-- {
 			m := s.queue.list()[0]
 			unsure(m)
 			s.queueBytes -= m.Size
@@ -191,11 +191,11 @@ func (s *Session) reset(t *Table, above uint64, why string) {
 func (s *Session) startOver(t *Table, above uint64) {
 	s.chunks = chunkLog{}
 	s.continues = nil
-	s.former = nil
+	s.earlierIncs = nil
 	s.base = 0
 	s.next = 1
 	s.seen = 0
-	s.old = 0
+	s.restoredQueued = 0
 	s.counters.top = 0
 	s.unseenCost = 0
 	s.undoneCost = 0
@@ -205,19 +205,19 @@ func (s *Session) startOver(t *Table, above uint64) {
 	s.acks.ackedEnd = 0
 	s.ackLater.sent = 0
 	s.limits.recount(&t.numbers, nil, nil, s.queue.list())
-	for i := range s.owed.list() {
+	for i := range s.pending.list() {
 		s.reportBehind(i) // TAKEN chunks of the old stream may not have arrived
 	}
 	s.flows.reset()
 	s.rto = 0
 	s.rtoAt = 0
 	for i := range s.cursors {
-		s.cursors[i].at, s.cursors[i].most = 0, 0
-		s.cursors[i].carrier.flight.forget(s.id, frame.MaxVarint)
+		s.cursors[i].at, s.cursors[i].highest = 0, 0
+		s.cursors[i].path.flight.forget(s.id, frame.MaxVarint)
 	}
 	s.inc = t.nextIncarnation(s.inc, above)
-	t.life = max(t.life, lifeOf(s.inc))
-	for _, list := range [][]owed{s.owed.list(), s.known} {
+	t.runID = max(t.runID, runIDOf(s.inc))
+	for _, list := range [][]pendingReceipt{s.pending.list(), s.known} {
 		for i := range list {
 			if o := &list[i]; o.state == refusing {
 				o.gate = 0
@@ -244,7 +244,7 @@ func (s *Session) supersede(t *Table) {
 	s.abandon(t, Superseded)
 	s.dropOpen(t)
 	s.dropBuffer(t)
-	s.over = true
+	s.superseded = true
 }
 
 // Supersede ends the sessions with all peers in the domains for which at returns true. Call it when a duplicate

@@ -9,7 +9,7 @@ import (
 // listener (docs/internals/session.md, Selective acknowledgements).
 type selectiveAcks struct {
 	enabled  bool   // the peer's hello announces support for TAKEN
-	due      bool   // an entry of owed may have its report flag set
+	due      bool   // an entry of pending may have its report flag set
 	takenEnd uint64 // the highest number of the peer's stream that was taken out of order
 	ackedEnd uint64 // the highest number of this side's stream that a TAKEN acknowledged
 	ackedBy  uint64 // the number of the last TAKEN in the peer's stream
@@ -18,17 +18,17 @@ type selectiveAcks struct {
 // forgotten reports whether a new run of the peer lacks messages that it acknowledged out of order. Its saved state
 // has them if it also has the TAKEN chunk that said so.
 func (a *selectiveAcks) forgotten(h *frame.Header, followed uint64) bool {
-	for _, x := range h.Hello.Continues {
-		if x.Inc == followed && x.Fork > a.ackedBy {
+	for _, entry := range h.Hello.Continues {
+		if entry.Inc == followed && entry.Fork > a.ackedBy {
 			return false
 		}
 	}
 	return a.ackedEnd > h.Done
 }
 
-// reportBehind schedules a TAKEN for the numbers between owed entry i and the next one.
+// reportBehind schedules a TAKEN for the numbers between pending entry i and the next one.
 func (s *Session) reportBehind(i int) {
-	s.owed.list()[i].report = true
+	s.pending.list()[i].report = true
 	s.acks.due = true
 }
 
@@ -39,7 +39,7 @@ func (s *Session) reportsDue(t *Table) bool {
 
 // numberReport numbers the next TAKEN chunk, if there is one and it fits in room.
 func (s *Session) numberReport(t *Table, room int) bool {
-	list := s.owed.list()
+	list := s.pending.list()
 	for i := range list {
 		if !list[i].report {
 			continue
@@ -48,12 +48,12 @@ func (s *Session) numberReport(t *Table, room int) bool {
 		if i+1 < len(list) {
 			last = list[i+1].begin - 1
 		}
-		c := chunk{flags: frame.Taken, rare: &rare{inc: s.rinc, end: last, count: last - list[i].end}}
+		c := chunk{flags: frame.Taken, control: &controlFields{inc: s.rinc, end: last, count: last - list[i].end}}
 		if d := c.describe(); d.Size() > room {
 			return false
 		}
 		list[i].report = false
-		if c.rare.count > 0 {
+		if c.control.count > 0 {
 			s.number(t, c)
 			return true
 		}
@@ -63,11 +63,11 @@ func (s *Session) numberReport(t *Table, room int) bool {
 }
 
 // takenByPeer settles the messages that end in the range of TAKEN chunk n.
-func (s *Session) takenByPeer(t *Table, n uint64, k *frame.Chunk) {
+func (s *Session) takenByPeer(t *Table, n uint64, ch *frame.Chunk) {
 	list := s.outstanding.list()
-	first := order.Search(len(list), func(i int) bool { return list[i].end+k.Count > k.Number })
+	first := order.Search(len(list), func(i int) bool { return list[i].end+ch.Count > ch.Number })
 	last := first
-	for ; last < len(list) && list[last].end <= k.Number && s.meant(k.Inc, list[last].end); last++ {
+	for ; last < len(list) && list[last].end <= ch.Number && s.inCurrentStream(ch.Inc, list[last].end); last++ {
 		m := list[last]
 		s.erase(m)
 		s.acks.ackedEnd = max(s.acks.ackedEnd, m.end)

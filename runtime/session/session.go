@@ -14,39 +14,39 @@ type Session struct {
 	served  uint64 // Table.turns when the session last sent chunks; pump serves the lowest first
 
 	// Identity of the send stream.
-	inc       uint64
-	continues []frame.Continue // earlier incarnations that inc continues, until the peer confirms inc
-	former    []frame.Continue // earlier incarnations that a late REFUSE or TAKEN may still name
-	knows     bool             // the peer has shown that it follows inc
-	hello     bool             // send long frames until the peer shows that again
-	sayHello  bool             // a frame with a hello is due even if there is nothing else to send
-	helloAt   uint64           // when the last long frame was sent on a path in use
-	resets    []uint64         // times of the name-taken resets in the last minute
-	over      bool             // a duplicate instance of this runtime has superseded the session
+	inc         uint64
+	continues   []frame.Continue // earlier incarnations that inc continues, until the peer confirms inc
+	earlierIncs []frame.Continue // earlier incarnations that a late REFUSE or TAKEN may still name
+	knows       bool             // the peer has shown that it follows inc
+	hello       bool             // send long frames until the peer shows that again
+	sayHello    bool             // a frame with a hello is due even if there is nothing else to send
+	helloAt     uint64           // when the last long frame was sent on a path in use
+	resets      []uint64         // times of the name-taken resets in the last minute
+	superseded  bool             // a duplicate instance of this runtime has superseded the session
 
 	// Send half.
-	base, next  uint64 // base is the peer's done; next is the next chunk number to assign
-	chunks      chunkLog
-	queue       fifo[*message] // messages that have no numbered chunk yet
-	queueBytes  int
-	old         int            // how many messages at the head of queue come from an unconfirmed saved state
-	part        *message       // the message that is partly numbered, or nil
-	outstanding fifo[*message] // fully numbered messages that the peer has not acknowledged
-	controls    []chunk        // REFUSE chunks to be numbered before the next message
-	flows       flowTable
-	seen        uint64 // the peer has received all chunks up to this number
-	unseenCost  int    // window cost of the chunks above seen
-	undoneCost  int    // window cost of the chunks above base
-	cursors     []cursor
-	use         carriers
-	window      int    // the receive window that the peer offers
-	largest     int    // the largest message that both sides accept
-	rto         uint64 // retransmission timeout after backoff; 0: no backoff
-	rtoAt       uint64 // when the retransmission timeout fires; 0: not running
-	ask         inquiry
-	limits      flowControl
-	probe       restartProbe
-	bulk        bulk
+	base, next     uint64 // base is the peer's done; next is the next chunk number to assign
+	chunks         chunkLog
+	queue          fifo[*message] // messages that have no numbered chunk yet
+	queueBytes     int
+	restoredQueued int            // how many messages at the head of queue come from an unconfirmed saved state
+	part           *message       // the message that is partly numbered, or nil
+	outstanding    fifo[*message] // fully numbered messages that the peer has not acknowledged
+	controls       []chunk        // REFUSE chunks to be numbered before the next message
+	flows          flowTable
+	seen           uint64 // the peer has received all chunks up to this number
+	unseenCost     int    // window cost of the chunks above seen
+	undoneCost     int    // window cost of the chunks above base
+	cursors        []cursor
+	use            pathList
+	window         int    // the receive window that the peer offers
+	largest        int    // the largest message that both sides accept
+	rto            uint64 // retransmission timeout after backoff; 0: no backoff
+	rtoAt          uint64 // when the retransmission timeout fires; 0: not running
+	inquiry        inquiry
+	limits         flowControl
+	probe          restartProbe
+	bulk           bulk
 
 	// Identity and features of the peer.
 	pinc uint64 // the peer's newest known incarnation; 0: none
@@ -58,21 +58,21 @@ type Session struct {
 	epoch       uint64 // how often a new stream of the peer has replaced the one being received
 	buffer      window
 	bufferCost  int
-	open        opened
-	owed        fifo[owed]
-	owedCost    int
-	again       uint64    // messages up to this number were handed over before a restore
-	known       []owed    // the entries of owed at the restore, until their chunks arrive again
-	incoming    []inflow  // the peer's flows, by index
-	defined     []defined // undo log of the flow definitions above done
-	ackAt       uint64    // when an acknowledgement is due; 0: none
-	ackChunks   int       // chunks received since the last acknowledgement
-	ackBytes    int       // payload bytes of those chunks
+	open        partialMessage
+	pending     fifo[pendingReceipt]
+	pendingCost int
+	again       uint64           // messages up to this number were handed over before a restore
+	known       []pendingReceipt // the entries of pending at the restore, until their chunks arrive again
+	incoming    []inflow         // the peer's flows, by index
+	defined     []flowUndo       // undo log of the flow definitions above done
+	ackAt       uint64           // when an acknowledgement is due; 0: none
+	ackChunks   int              // chunks received since the last acknowledgement
+	ackBytes    int              // payload bytes of those chunks
 	ackNow      ackNow
 	ackLater    ackLater
-	told        uint64 // when a frame was last sent on a path in use
+	lastFrameAt uint64 // when a frame was last sent on a path in use
 
-	lastRelay *carrier // the relay that brought the last chunk; nil if a data channel did
+	lastRelay *path // the relay that brought the last chunk; nil if a data channel did
 
 	growth   [2]windowGrowth // by direction
 	counters counters
@@ -80,14 +80,14 @@ type Session struct {
 
 // cursor is a session's send position on one path.
 type cursor struct {
-	carrier *carrier
+	path    *path
 	at      uint64 // the last chunk number sent on the path; a rewind lowers it
-	most    uint64 // the highest chunk number of this stream ever sent on the path
+	highest uint64 // the highest chunk number of this stream ever sent on the path
 }
 
 func newSession(t *Table, p *peer, key Key) *Session {
 	s := &Session{
-		id: t.id(), peer: p, key: key, inc: t.newLife(), next: 1, lastUse: t.now,
+		id: t.id(), peer: p, key: key, inc: t.newRun(), next: 1, lastUse: t.now,
 		window: t.numbers.Window, largest: t.numbers.Largest,
 	}
 	s.flows.reset()
@@ -97,14 +97,14 @@ func newSession(t *Table, p *peer, key Key) *Session {
 
 // idle reports whether the session holds no messages or chunks in either direction.
 func (s *Session) idle() bool {
-	return s.queue.len() == 0 && s.part == nil && s.base+1 == s.next && len(s.controls) == 0 && s.owed.len() == 0 && len(s.known) == 0 &&
+	return s.queue.len() == 0 && s.part == nil && s.base+1 == s.next && len(s.controls) == 0 && s.pending.len() == 0 && len(s.known) == 0 &&
 		s.buffer.count == 0 && !s.open.any
 }
 
 // settled reports whether every posted message has its outcome, and every received message is done. Unlike an idle
 // session, a settled one may still hold tombstones and incomplete incoming messages.
 func (s *Session) settled() bool {
-	if s.queue.len() > 0 || s.part != nil || len(s.controls) > 0 || s.owed.len() > 0 {
+	if s.queue.len() > 0 || s.part != nil || len(s.controls) > 0 || s.pending.len() > 0 {
 		return false
 	}
 	for _, m := range s.outstanding.list() {
@@ -115,73 +115,73 @@ func (s *Session) settled() bool {
 	return true
 }
 
-// rests reports whether retransmission is suspended, because the session is settled and the node has reported the peer
-// absent. Sending resumes with the next message, or when the peer returns.
-func (s *Session) rests() bool { return s.peer.absent && s.settled() }
+// suspended reports whether retransmission is suspended, because the session is settled and the node has reported the
+// peer absent. Sending resumes with the next message, or when the peer returns.
+func (s *Session) suspended() bool { return s.peer.absent && s.settled() }
 
 // unseen reports whether there are chunks that the peer has not seen and that still need retransmission.
-func (s *Session) unseen() bool { return s.seen+1 < s.next && !s.rests() }
+func (s *Session) unseen() bool { return s.seen+1 < s.next && !s.suspended() }
 
 // long reports whether the next frame must carry a hello (session.md 3.2).
 func (s *Session) long() bool { return !s.knows || s.hello || s.rinc != s.pinc }
 
-// tell schedules a long frame. If no other frame carries the hello, acknowledge sends it, at most once every
+// scheduleHello schedules a long frame. If no other frame carries the hello, acknowledge sends it, at most once every
 // Numbers.LongAnswer.
-func (s *Session) tell() {
+func (s *Session) scheduleHello() {
 	s.hello = true
 	s.sayHello = true
 }
 
-func (s *Session) cursor(c *carrier) *cursor {
+func (s *Session) cursor(pt *path) *cursor {
 	for i := range s.cursors {
-		if s.cursors[i].carrier == c {
+		if s.cursors[i].path == pt {
 			return &s.cursors[i]
 		}
 	}
-	s.cursors = append(s.cursors, cursor{carrier: c, at: s.seen})
+	s.cursors = append(s.cursors, cursor{path: pt, at: s.seen})
 	return &s.cursors[len(s.cursors)-1]
 }
 
-func (s *Session) forgetCursor(c *carrier) {
+func (s *Session) forgetCursor(pt *path) {
 	for i := range s.cursors {
-		if s.cursors[i].carrier == c {
+		if s.cursors[i].path == pt {
 			s.cursors = append(s.cursors[:i:i], s.cursors[i+1:]...)
 			return
 		}
 	}
 }
 
-// rewind makes the session send all unseen chunks on path c again.
-func (s *Session) rewind(c *carrier) { s.cursor(c).at = s.seen }
+// rewind makes the session send all unseen chunks on path pt again.
+func (s *Session) rewind(pt *path) { s.cursor(pt).at = s.seen }
 
-// lostBy resends the unseen chunks after relay c has lost frames and recovered. It also clears the backoff that the
+// lostBy resends the unseen chunks after relay pt has lost frames and recovered. It also clears the backoff that the
 // retransmission timeout built up during the outage.
-func (s *Session) lostBy(t *Table, c *carrier) {
-	s.rewind(c)
+func (s *Session) lostBy(t *Table, pt *path) {
+	s.rewind(pt)
 	s.inquireNow(t)
-	if s.use.has(c) && s.rtoAt != 0 {
+	if s.use.has(pt) && s.rtoAt != 0 {
 		s.rto = 0
 		s.rtoAt = t.now + s.rtoLength(t)
 	}
 }
 
-// chooseCarriers updates the paths in use, and emits Preferred if the preferred path changes. A path that comes into
+// choosePaths updates the paths in use, and emits Preferred if the preferred path changes. A path that comes into
 // use starts with the first unseen chunk. A superseded session uses no path.
-func (s *Session) chooseCarriers(t *Table) {
-	var use carriers
-	if !s.over {
+func (s *Session) choosePaths(t *Table) {
+	var use pathList
+	if !s.superseded {
 		use = s.peer.choose(t, s.key.Set)
 	}
-	why := s.peer.why
+	why := s.peer.pathReason
 	if s.peer.race != nil {
 		use, why = s.bulk.choose(s.peer, use)
 	}
-	for _, c := range use {
-		if c != nil && !s.use.has(c) {
-			s.rewind(c)
+	for _, pt := range use {
+		if pt != nil && !s.use.has(pt) {
+			s.rewind(pt)
 			s.inquireNow(t)
-			if c.relay != nil && c.state == good {
-				c.trusted = max(c.trusted, t.now) // renew the lease: an unused relay gets no PINGs
+			if pt.relay != nil && pt.state == good {
+				pt.leaseStart = max(pt.leaseStart, t.now) // renew the lease: an unused relay gets no PINGs
 			}
 		}
 	}
@@ -205,14 +205,14 @@ func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known b
 	if p == nil {
 		return 0, false, false
 	}
-	c := p.choose(t, key.Set)[0]
-	if c == nil {
+	pt := p.choose(t, key.Set)[0]
+	if pt == nil {
 		return 0, false, false
 	}
-	if c.relay != nil {
-		return c.relay.stub, false, true
+	if pt.relay != nil {
+		return pt.relay.stub, false, true
 	}
-	return c.stub, true, true
+	return pt.stub, true, true
 }
 
 // checkRTO handles an expired retransmission timeout. It doubles the timeout, rewinds the paths in use, and puts those
@@ -229,14 +229,14 @@ func (s *Session) checkRTO(t *Table) {
 	s.rtoAt = t.now + s.rtoLength(t)
 	// The peer may have lost the state that a short frame's tag refers to, and could then not identify the session.
 	s.hello = true
-	for _, c := range s.use {
-		if c == nil || c.relay == nil && t.channels[c.stub] != c {
+	for _, pt := range s.use {
+		if pt == nil || pt.relay == nil && t.channels[pt.stub] != pt {
 			continue // no path, or a data channel that has closed since the paths were chosen
 		}
-		s.rewind(c)
-		c.flight.lost()
-		if c.judged() {
-			c.intoDoubt(t, "timeout")
+		s.rewind(pt)
+		pt.flight.lost()
+		if pt.healthChecked() {
+			pt.intoDoubt(t, "timeout")
 		}
 	}
 }
@@ -244,8 +244,8 @@ func (s *Session) checkRTO(t *Table) {
 // rtoLength returns the retransmission timeout: how long to wait for seen to advance.
 func (s *Session) rtoLength(t *Table) uint64 {
 	length := max(s.rto, t.numbers.MinRTO)
-	if c := s.use[0]; c != nil && c.measured {
-		length = max(length, min(3*c.srtt, t.numbers.MaxRTO))
+	if pt := s.use[0]; pt != nil && pt.measured {
+		length = max(length, min(3*pt.srtt, t.numbers.MaxRTO))
 	}
 	if s.ackLater.sent.coversAfter(s.base) {
 		length += lazyTimeout
@@ -257,8 +257,8 @@ func (s *Session) rtoLength(t *Table) uint64 {
 func (s *Session) wake(t *Table) uint64 {
 	at := uint64(0)
 	canSend := false
-	for _, c := range s.use {
-		canSend = canSend || c != nil && c.open()
+	for _, pt := range s.use {
+		canSend = canSend || pt != nil && pt.open()
 	}
 	if !canSend {
 		return 0
@@ -272,8 +272,8 @@ func (s *Session) wake(t *Table) uint64 {
 	if s.unseen() {
 		at = earlier(at, s.rtoAt)
 	}
-	if s.ask.at != 0 {
-		at = earlier(at, max(s.ask.at, t.now))
+	if s.inquiry.at != 0 {
+		at = earlier(at, max(s.inquiry.at, t.now))
 	}
 	if s.probing() {
 		at = earlier(at, max(s.probe.at, t.now))

@@ -1,29 +1,29 @@
 package session
 
 const (
-	firstDoubt   = 2   // timely PINGs needed at first; the first one may only set the base delay
-	laterDoubt   = 5   // timely PINGs needed after the relay has lost
-	maxDoubt     = 8   // doubt at which the link counts as shared
-	sharingPause = 100 // ms between two PINGs
+	firstSharingPings = 2   // timely PINGs needed at first; the first one may only set the base delay
+	laterSharingPings = 5   // timely PINGs needed after the relay has lost
+	maxSharingPings   = 8   // doubt at which the link counts as shared
+	sharingPause      = 100 // ms between two PINGs
 )
 
 // sharingTest detects whether the relay shares a bottleneck link with a busy data channel, in which case the relay's
 // PINGs wait in the channel's queue. A race would gain nothing there, and would put a second queue in front of other
 // lanes. The channel's own delay is no evidence, because it also rises when only its congestion window is full.
 type sharingTest struct {
-	doubt uint64 // how many more PINGs must be answered in time
-	next  uint64 // when the next PING is due
-	nonce uint32 // nonce of the last PING
+	remaining uint64 // how many more PINGs must be answered in time
+	next      uint64 // when the next PING is due
+	nonce     uint32 // nonce of the last PING
 }
 
 func newSharingTest(lost bool) sharingTest {
 	if lost {
-		return sharingTest{doubt: laterDoubt}
+		return sharingTest{remaining: laterSharingPings}
 	}
-	return sharingTest{doubt: firstDoubt}
+	return sharingTest{remaining: firstSharingPings}
 }
 
-func (s *sharingTest) probe(t *Table, relay *carrier) {
+func (s *sharingTest) probe(t *Table, relay *path) {
 	if t.now >= s.next && !relay.relay.blocked {
 		s.nonce = relay.newPing(t, false)
 		s.next = max(t.now+t.numbers.Lease, relay.pausedUntil)
@@ -31,19 +31,19 @@ func (s *sharingTest) probe(t *Table, relay *carrier) {
 	}
 }
 
-func (s *sharingTest) answered(t *Table, c *carrier, p ping) {
-	if c.relay == nil || p.nonce != s.nonce || s.doubt == 0 {
+func (s *sharingTest) answered(t *Table, pt *path, p ping) {
+	if pt.relay == nil || p.nonce != s.nonce || s.remaining == 0 {
 		return
 	}
 	s.next = p.at + sharingPause
 	queue := t.numbers.Standing
-	if channel, _ := c.peer.rivals(); channel != nil {
+	if channel, _ := pt.peer.racePaths(); channel != nil {
 		f := &channel.flight
 		queue = max(f.roundTrip.mean8/8, f.base+queue) - f.base
 	}
-	if t.now-p.at < c.flight.base+queue/2 { // a smaller delay is jitter
-		s.doubt--
+	if t.now-p.at < pt.flight.base+queue/2 { // a smaller delay is jitter
+		s.remaining--
 	} else {
-		s.doubt += 2
+		s.remaining += 2
 	}
 }

@@ -15,7 +15,7 @@ var errReference = errors.New("session: snapshot: a reference leads nowhere")
 // Snapshot writes the table's state between two steps, or reads it into a table fresh from New. The random source is
 // not included; its owner must save it.
 func (t *Table) Snapshot(c *snapshot.Codec) {
-	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.life, &t.ids, &t.turns, &t.asked, &t.dropped} {
+	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.runID, &t.ids, &t.turns, &t.asked, &t.dropped} {
 		c.Uint64(v)
 	}
 	if c.Since(11) {
@@ -66,17 +66,17 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 	for _, v := range []*uint64{&p.lastChunk, &p.fails, &p.holdUntil, &p.bothGood, &p.missed, &p.wakeAt} {
 		c.Uint64(v)
 	}
-	c.Bool(&p.lively)
+	c.Bool(&p.hadChunks)
 	c.Bool(&p.absent)
 	c.Bool(&p.gone)
-	c.String(&p.why)
+	c.String(&p.pathReason)
 	if c.Since(11) {
 		p.snapshotRace(c)
 	}
-	snapshot.Slice(c, &p.relays, func(k **carrier) {
+	snapshot.Slice(c, &p.relays, func(k **path) {
 		var stub uint64
 		if c.Reading() {
-			*k = &carrier{peer: p}
+			*k = &path{peer: p}
 		} else {
 			stub = (*k).relay.stub
 		}
@@ -90,16 +90,16 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 			}
 		}
 	})
-	snapshot.Slice(c, &p.channels, func(k **carrier) {
+	snapshot.Slice(c, &p.channels, func(k **path) {
 		if c.Reading() {
-			*k = &carrier{peer: p}
+			*k = &path{peer: p}
 		}
 		(*k).snapshot(c)
 	})
 	if c.Reading() {
 		t.peers[p.url] = p
-		for _, k := range p.channels {
-			t.channels[k.stub] = k
+		for _, pt := range p.channels {
+			t.channels[pt.stub] = pt
 		}
 		if p.wakeAt != 0 {
 			t.wakes.Add(p.wakeAt, p.id, p)
@@ -113,34 +113,34 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 	})
 }
 
-func (k *carrier) snapshot(c *snapshot.Codec) {
-	state := uint8(k.state)
+func (pt *path) snapshot(c *snapshot.Codec) {
+	state := uint8(pt.state)
 	c.Byte(&state)
-	k.state = carrierState(state)
+	pt.state = pathState(state)
 	for _, v := range []*uint64{
-		&k.stub, &k.given.step, &k.pausedUntil, &k.nextPing, &k.streak, &k.trusted, &k.silentSince, &k.doubtSince, &k.heldSince,
-		&k.goodSince, &k.srtt, &k.trial.fails, &k.trial.holdUntil, &k.full,
+		&pt.stub, &pt.budget.step, &pt.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince, &pt.doubtSince, &pt.heldSince,
+		&pt.goodSince, &pt.srtt, &pt.failures.fails, &pt.failures.holdUntil, &pt.full,
 	} {
 		c.Uint64(v)
 	}
-	c.Int(&k.given.bytes)
-	c.Int(&k.given.turn)
-	k.flight.snapshot(c)
+	c.Int(&pt.budget.bytes)
+	c.Int(&pt.budget.turn)
+	pt.flight.snapshot(c)
 	if c.Since(11) {
-		k.hedge.snapshot(c)
-		c.Uint64(&k.returned)
-		c.Uint64(&k.checkAt)
-		c.Bool(&k.encrypted)
+		pt.hedge.snapshot(c)
+		c.Uint64(&pt.returned)
+		c.Uint64(&pt.checkAt)
+		c.Bool(&pt.encrypted)
 	}
-	c.Int(&k.unanswered)
-	for _, v := range []*bool{&k.blocked, &k.smallOK, &k.largeOK, &k.forgiven, &k.measured, &k.asked, &k.absent} {
+	c.Int(&pt.unanswered)
+	for _, v := range []*bool{&pt.blocked, &pt.smallOK, &pt.largeOK, &pt.failuresCleared, &pt.measured, &pt.asked, &pt.absent} {
 		c.Bool(v)
 	}
-	snapshot.Slice(c, &k.pings, func(p *ping) {
+	snapshot.Slice(c, &pt.pings, func(p *ping) {
 		c.Uint32(&p.nonce)
 		c.Uint64(&p.at)
 		c.Bool(&p.large)
-		c.Uint64(&p.given)
+		c.Uint64(&p.sentBytes)
 		if c.Since(11) {
 			c.Int(&p.ahead)
 		}
@@ -154,24 +154,24 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	c.String(&s.key.Lane)
 	for _, v := range []*uint64{
 		&s.id, &s.lastUse, &s.served, &s.inc, &s.helloAt, &s.base, &s.next, &s.seen, &s.rto, &s.rtoAt, &s.pinc, &s.rinc, &s.rseen, &s.again,
-		&s.epoch, &s.ackAt, &s.told, &s.ask.at, &s.ask.tries, &s.counters.top, &s.counters.acknowledged, &s.counters.resent, &s.counters.repeated,
+		&s.epoch, &s.ackAt, &s.lastFrameAt, &s.inquiry.at, &s.inquiry.tries, &s.counters.top, &s.counters.acknowledged, &s.counters.resent, &s.counters.repeated,
 	} {
 		c.Uint64(v)
 	}
 	for _, v := range []*int{
-		&s.queueBytes, &s.old, &s.unseenCost, &s.undoneCost, &s.window, &s.largest, &s.bufferCost, &s.owedCost, &s.ackChunks, &s.ackBytes,
+		&s.queueBytes, &s.restoredQueued, &s.unseenCost, &s.undoneCost, &s.window, &s.largest, &s.bufferCost, &s.pendingCost, &s.ackChunks, &s.ackBytes,
 	} {
 		c.Int(v)
 	}
-	for _, v := range []*bool{&s.knows, &s.hello, &s.sayHello, &s.over} {
+	for _, v := range []*bool{&s.knows, &s.hello, &s.sayHello, &s.superseded} {
 		c.Bool(v)
 	}
-	lives := func(x *frame.Continue) {
-		c.Uint64(&x.Inc)
-		c.Uint64(&x.Fork)
+	lives := func(entry *frame.Continue) {
+		c.Uint64(&entry.Inc)
+		c.Uint64(&entry.Fork)
 	}
 	snapshot.Slice(c, &s.continues, lives)
-	snapshot.Slice(c, &s.former, lives)
+	snapshot.Slice(c, &s.earlierIncs, lives)
 	snapshot.Slice(c, &s.resets, c.Uint64)
 	t.snapshotMessages(c, s)
 	byID := map[uint64]*message{}
@@ -185,7 +185,7 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 		}
 		s.chunks.floor = s.base
 	}
-	chunk := func(k *chunk) { k.snapshot(c, byID) }
+	chunk := func(ch *chunk) { ch.snapshot(c, byID) }
 	chunks := s.chunks.dense.list()
 	snapshot.Slice(c, &chunks, chunk)
 	s.chunks.dense.set(chunks)
@@ -215,23 +215,23 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	s.ackNow.snapshot(c)
 	s.ackLater.snapshot(c)
 	s.flows.snapshot(c)
-	s.snapshotCarriers(c)
+	s.snapshotPaths(c)
 	t.snapshotReceived(c, s)
 	if c.Reading() {
-		if !s.possible() {
+		if !s.consistent() {
 			c.Fail(errNumbers)
 		}
 		t.sessions.Put(s.id, s)
 	}
 }
 
-// possible reports whether a restored session's numbers are consistent, so that valid frames can be built from them.
-func (s *Session) possible() bool {
+// consistent reports whether a restored session's numbers are consistent, so that valid frames can be built from them.
+func (s *Session) consistent() bool {
 	if s.base > s.seen || s.seen >= s.next || s.next > frame.MaxVarint || !s.chunks.spans(s.base, s.next) || len(s.continues) > frame.MaxContinues {
 		return false
 	}
-	for _, x := range s.continues {
-		if x.Fork == 0 || x.Fork > frame.MaxVarint {
+	for _, entry := range s.continues {
+		if entry.Fork == 0 || entry.Fork > frame.MaxVarint {
 			return false
 		}
 	}
@@ -249,7 +249,7 @@ func (s *Session) possible() bool {
 		}
 	}
 	last := uint64(0)
-	for _, o := range s.owed.list() {
+	for _, o := range s.pending.list() {
 		if o.begin <= last || o.end < o.begin || o.end > s.handedOver() {
 			return false
 		}
@@ -313,39 +313,39 @@ func (t *Table) snapshotMessages(c *snapshot.Codec, s *Session) {
 	}
 }
 
-func (k *chunk) snapshot(c *snapshot.Codec, messages map[uint64]*message) {
-	flags := uint8(k.flags)
+func (ch *chunk) snapshot(c *snapshot.Codec, messages map[uint64]*message) {
+	flags := uint8(ch.flags)
 	id := uint64(0)
-	if k.message != nil {
-		id = k.message.id
+	if ch.message != nil {
+		id = ch.message.id
 	}
 	c.Byte(&flags)
 	c.Uint64(&id)
-	k.flags = frame.ChunkFlags(flags)
+	ch.flags = frame.ChunkFlags(flags)
 	if c.Reading() && id != 0 {
-		k.message = messages[id]
-		if k.message == nil {
+		ch.message = messages[id]
+		if ch.message == nil {
 			c.Fail(errReference)
 		}
 	}
-	var r rare
-	if k.rare != nil {
-		r = *k.rare
+	var r controlFields
+	if ch.control != nil {
+		r = *ch.control
 	}
-	for _, v := range []*uint64{&k.flow, &r.inc, &r.end} {
+	for _, v := range []*uint64{&ch.flow, &r.inc, &r.end} {
 		c.Uint64(v)
 	}
-	c.Int(&k.offset)
-	c.Int(&k.length)
+	c.Int(&ch.offset)
+	c.Int(&ch.length)
 	c.Address(&r.from)
 	c.Address(&r.to)
 	c.Byte(&r.code)
-	if k.flags == frame.Taken {
+	if ch.flags == frame.Taken {
 		c.Uint64(&r.count)
 	}
-	if c.Reading() && k.flags.Control() {
+	if c.Reading() && ch.flags.Control() {
 		kept := r // a copy, so that r stays on the stack when writing
-		k.rare = &kept
+		ch.control = &kept
 	}
 }
 
@@ -363,12 +363,12 @@ func (f *flowTable) snapshot(c *snapshot.Codec) {
 	snapshot.Slice(c, &f.stale, c.Uint64)
 }
 
-// snapshotCarriers writes or reads the session's references to paths. A reference is a position, counted from 1 through
+// snapshotPaths writes or reads the session's references to paths. A reference is a position, counted from 1 through
 // the peer's relays and then its channels; 0 is nil.
-func (s *Session) snapshotCarriers(c *snapshot.Codec) {
+func (s *Session) snapshotPaths(c *snapshot.Codec) {
 	relays := s.peer.relays
 	all := append(relays[:len(relays):len(relays)], s.peer.channels...)
-	each := func(k **carrier) {
+	each := func(k **path) {
 		place := uint64(0)
 		for i, x := range all {
 			if *k == x {
@@ -384,10 +384,10 @@ func (s *Session) snapshotCarriers(c *snapshot.Codec) {
 			c.Fail(errReference)
 		}
 	}
-	snapshot.Slice(c, &s.cursors, func(x *cursor) {
-		each(&x.carrier)
-		c.Uint64(&x.at)
-		c.Uint64(&x.most)
+	snapshot.Slice(c, &s.cursors, func(cur *cursor) {
+		each(&cur.path)
+		c.Uint64(&cur.at)
+		c.Uint64(&cur.highest)
 	})
 	for i := range s.use {
 		each(&s.use[i])
@@ -406,12 +406,12 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 			}
 		}
 		a, _ := s.buffer.get(n)
-		k := s.buffer.chunk(n)
+		ch := s.buffer.chunk(n)
 		direct := a.direct
 		c.Uint64(&n)
-		snapshotArrived(c, &k, &direct)
+		snapshotArrived(c, &ch, &direct)
 		if c.Reading() {
-			s.restoreArrived(c, t, n, &k, direct)
+			s.restoreArrived(c, t, n, &ch, direct)
 		}
 	}
 	c.Bool(&s.open.any)
@@ -420,7 +420,7 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 	c.Int(&s.open.size)
 	c.Uint64(&s.open.flow)
 	c.Bool(&s.open.tooBig)
-	each := func(o *owed) {
+	each := func(o *pendingReceipt) {
 		state := uint8(o.state)
 		for _, v := range []*uint64{&o.begin, &o.end, &o.flow, &o.gate} {
 			c.Uint64(v)
@@ -432,15 +432,15 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 		if c.Since(8) {
 			c.Bool(&o.report)
 		}
-		o.state = owedState(state)
+		o.state = receiptState(state)
 	}
-	list := s.owed.list()
+	list := s.pending.list()
 	snapshot.Slice(c, &list, each)
-	s.owed.set(list)
+	s.pending.set(list)
 	snapshot.Slice(c, &s.known, each)
-	snapshot.Slice(c, &s.incoming, func(x *inflow) { x.snapshot(c) })
+	snapshot.Slice(c, &s.incoming, func(in *inflow) { in.snapshot(c) })
 	s.trimDefined()
-	snapshot.Slice(c, &s.defined, func(d *defined) {
+	snapshot.Slice(c, &s.defined, func(d *flowUndo) {
 		c.Uint64(&d.number)
 		c.Uint64(&d.flow)
 		d.before.snapshot(c)
@@ -450,35 +450,35 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 	})
 }
 
-func (x *inflow) snapshot(c *snapshot.Codec) {
-	c.Address(&x.from)
-	c.Address(&x.to)
-	c.Bool(&x.defined)
-	c.Bool(&x.moved)
+func (in *inflow) snapshot(c *snapshot.Codec) {
+	c.Address(&in.from)
+	c.Address(&in.to)
+	c.Bool(&in.defined)
+	c.Bool(&in.moved)
 }
 
-func snapshotArrived(c *snapshot.Codec, k *frame.Chunk, direct *bool) {
-	flags := uint8(k.Flags)
+func snapshotArrived(c *snapshot.Codec, ch *frame.Chunk, direct *bool) {
+	flags := uint8(ch.Flags)
 	c.Byte(&flags)
-	k.Flags = frame.ChunkFlags(flags)
-	for _, v := range []*uint64{&k.Flow, &k.Inc, &k.Number} {
+	ch.Flags = frame.ChunkFlags(flags)
+	for _, v := range []*uint64{&ch.Flow, &ch.Inc, &ch.Number} {
 		c.Uint64(v)
 	}
-	c.String(&k.From)
-	c.String(&k.To)
-	c.Byte(&k.Code)
-	if k.Flags == frame.Taken {
-		c.Uint64(&k.Count)
+	c.String(&ch.From)
+	c.String(&ch.To)
+	c.Byte(&ch.Code)
+	if ch.Flags == frame.Taken {
+		c.Uint64(&ch.Count)
 	}
-	c.Int(&k.Length)
+	c.Int(&ch.Length)
 	c.Bool(direct)
 }
 
 // restoreArrived puts chunk n back in the reorder buffer. It fails the codec if n is out of range or a duplicate.
-func (s *Session) restoreArrived(c *snapshot.Codec, t *Table, n uint64, k *frame.Chunk, direct bool) {
+func (s *Session) restoreArrived(c *snapshot.Codec, t *Table, n uint64, ch *frame.Chunk, direct bool) {
 	if n <= s.rseen || n > s.rseen+t.numbers.reach() || s.buffer.has(n) {
 		c.Fail(errNumbers)
 		return
 	}
-	s.buffer.put(s.rseen, n, k, direct)
+	s.buffer.put(s.rseen, n, ch, direct)
 }

@@ -13,8 +13,8 @@ type stall struct {
 	again       bool   // another stall with a burst came just before this one
 }
 
-// arrived records that a frame sent at time sent confirms the first given bytes, and detects a stall before it.
-func (s *stall) arrived(t *Table, f *flight, given, sent uint64) {
+// arrived records that a frame sent at time sent confirms the first sentBytes bytes, and detects a stall before it.
+func (s *stall) arrived(t *Table, f *flight, sentBytes, sent uint64) {
 	n := &t.numbers
 	// Until the delay is known, a long link cannot be told from a stall.
 	if since := max(f.movedAt, sent+f.base); f.base > 0 && t.now > since+n.Standing {
@@ -23,16 +23,16 @@ func (s *stall) arrived(t *Table, f *flight, given, sent uint64) {
 	}
 	if !s.burst && t.now <= s.end+n.AckDelay {
 		oneFrame := n.frameFor(s.limit) + n.Frame/2
-		s.burst = f.confirmed+given-f.through-s.confirmed > uint64(oneFrame)
+		s.burst = f.confirmed+sentBytes-f.clearedBytes-s.confirmed > uint64(oneFrame)
 	}
 }
 
 // delayed reports whether a frame sent at that time was delayed by a paused host.
 func (s *stall) delayed(sent uint64) bool { return s.burst && sent < s.end }
 
-// most returns the highest in-flight limit that a delayed frame can justify. A single stall justifies no growth,
+// maxLimit returns the highest in-flight limit that a delayed frame can justify. A single stall justifies no growth,
 // because it may be the repair of a loss on a slow link.
-func (s *stall) most() int {
+func (s *stall) maxLimit() int {
 	if s.again {
 		return 2 * s.limit
 	}

@@ -53,12 +53,12 @@ func (s *Session) stats(t *Table) Stats {
 	if s.part != nil {
 		x.Queued += s.part.Size - s.part.sent
 	}
-	if c := s.preferred(t); c != nil {
-		x.RTT = c.srtt
-		x.Stub = c.stub
-		x.Direct = c.relay == nil
-		if c.relay != nil {
-			x.Stub = c.relay.stub
+	if pt := s.preferred(t); pt != nil {
+		x.RTT = pt.srtt
+		x.Stub = pt.stub
+		x.Direct = pt.relay == nil
+		if pt.relay != nil {
+			x.Stub = pt.relay.stub
 		}
 	}
 	return x

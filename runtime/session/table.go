@@ -36,7 +36,7 @@ type Table struct {
 	now       uint64
 	step      uint64 // counts the calls of Advance
 	random    *random.Source
-	life      uint64 // the highest run ID in use so far; see incarnation.go
+	runID     uint64 // the highest run ID in use so far; see incarnation.go
 	ids       uint64 // the last ID given to a peer, a session or a message
 	turns     uint64 // counts the turns to send that pump has given out
 	peers     map[address.Address]*peer
@@ -44,7 +44,7 @@ type Table struct {
 	sessions  ledger.Ledger[*Session]
 	windows   [2]windowBudget // by direction
 	relays    []*relay
-	channels  map[uint64]*carrier
+	channels  map[uint64]*path
 	dirty     []*peer // peers for the next Flush to process
 	granted   bool    // some relay has granted a bulk rate, so paths may be raced
 	sweepDue  bool    // the next Flush looks for long-unused sessions
@@ -62,11 +62,11 @@ type Table struct {
 	runs   []*Session
 	chunks []frame.Chunk
 	spare  pool.Spare[*message]
-	lent   lent
+	pooled pooledActions
 }
 
-// lent holds pooled actions and the buffers that they refer to. All are valid until the next Advance.
-type lent struct {
+// pooledActions holds pooled actions and the buffers that they refer to. All are valid until the next Advance.
+type pooledActions struct {
 	arrived  pool.Pool[*Arrived]
 	settled  pool.Pool[*Settled]
 	hold     pool.Pool[*Hold]
@@ -75,7 +75,7 @@ type lent struct {
 	parts    []Part
 }
 
-func (l *lent) reset() {
+func (l *pooledActions) reset() {
 	l.arrived.Reset()
 	l.settled.Reset()
 	l.hold.Reset()
@@ -89,7 +89,7 @@ func New(self address.Address, wall uint64, source *random.Source, numbers Numbe
 	return &Table{
 		numbers: numbers, self: self, wall: wall, random: source,
 		peers:    map[address.Address]*peer{},
-		channels: map[uint64]*carrier{},
+		channels: map[uint64]*path{},
 		windows:  [2]windowBudget{{direction: sending}, {direction: receiving}},
 	}
 }
@@ -117,7 +117,7 @@ func (t *Table) Dropped() uint64 { return t.dropped }
 func (t *Table) Advance(now uint64) {
 	t.step++
 	if len(t.actions) == 0 {
-		t.lent.reset()
+		t.pooled.reset()
 	}
 	for _, p := range t.parked {
 		p.parked = false
@@ -137,12 +137,12 @@ func (t *Table) Advance(now uint64) {
 	}
 	t.asked = 0
 	for _, p := range t.inOrder() {
-		for _, c := range p.channels {
-			c.wokenLate(t)
+		for _, pt := range p.channels {
+			pt.wokenLate(t)
 		}
-		for _, c := range p.relays {
-			if c.judged() {
-				c.wokenLate(t)
+		for _, pt := range p.relays {
+			if pt.healthChecked() {
+				pt.wokenLate(t)
 			}
 		}
 		t.touch(p)
@@ -199,7 +199,7 @@ func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reas
 // FrameReceived processes a session frame from a stub. handle is the node's handle for the sender, or 0 on a data
 // channel. number is the host's ID of the frame, which Hold actions refer to.
 func (t *Table) FrameReceived(stub, handle, number uint64, head []byte, size int) {
-	p, c := t.source(stub, handle)
+	p, pt := t.source(stub, handle)
 	if p == nil {
 		t.dropped++
 		return
@@ -215,14 +215,14 @@ func (t *Table) FrameReceived(stub, handle, number uint64, head []byte, size int
 		t.dropped++
 		return
 	}
-	s.receive(t, c, h, number, size)
+	s.receive(t, pt, h, number, size)
 }
 
 // source returns the peer and the path that a frame came from, or nil if the stub or handle is unknown.
-func (t *Table) source(stub, handle uint64) (*peer, *carrier) {
+func (t *Table) source(stub, handle uint64) (*peer, *path) {
 	if handle == 0 {
-		if c := t.channels[stub]; c != nil {
-			return c.peer, c
+		if pt := t.channels[stub]; pt != nil {
+			return pt.peer, pt
 		}
 		return nil, nil
 	}
@@ -291,7 +291,7 @@ func (t *Table) Flush() {
 	}
 	t.pump(dirty)
 	for _, p := range dirty {
-		p.conclude(t)
+		p.sendBareFrames(t)
 	}
 	for _, p := range dirty {
 		if at := p.wake(t); at != p.wakeAt {

@@ -2,7 +2,7 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
-// arrived is a received chunk in the reorder buffer. It contains no pointers; window.rare has the fields of control
+// arrived is a received chunk in the reorder buffer. It contains no pointers; window.controls has the fields of control
 // chunks.
 type arrived struct {
 	number uint64 // 0: the slot is empty
@@ -17,15 +17,15 @@ const maxFlow = 1<<32 - 1
 // window is the reorder buffer: a ring in which chunk n has slot n modulo the ring's size. The chunk numbers must lie
 // within a bounded range. The zero value is empty.
 type window struct {
-	places []arrived // the length is a power of 2
-	count  int
-	rare   map[uint64]frame.Chunk // control chunks in full, by number
+	slots    []arrived // the length is a power of 2
+	count    int
+	controls map[uint64]frame.Chunk // control chunks in full, by number
 }
 
 // get returns chunk n and whether it is in the buffer.
 func (w *window) get(n uint64) (a arrived, here bool) {
 	if w.count > 0 {
-		a = w.places[n&uint64(len(w.places)-1)]
+		a = w.slots[n&uint64(len(w.slots)-1)]
 	}
 	return a, a.number == n
 }
@@ -36,22 +36,22 @@ func (w *window) has(n uint64) bool {
 }
 
 // put adds chunk n, which must not be in the buffer. n and all buffered numbers must be above base.
-func (w *window) put(base, n uint64, k *frame.Chunk, direct bool) {
-	if n-base > uint64(len(w.places)) {
+func (w *window) put(base, n uint64, ch *frame.Chunk, direct bool) {
+	if n-base > uint64(len(w.slots)) {
 		w.grow(base, n)
 	}
-	w.places[n&uint64(len(w.places)-1)] = arrived{n, k.Length, uint32(min(k.Flow, maxFlow)), k.Flags, direct}
+	w.slots[n&uint64(len(w.slots)-1)] = arrived{n, ch.Length, uint32(min(ch.Flow, maxFlow)), ch.Flags, direct}
 	w.count++
-	if k.Flags.Control() {
-		if w.rare == nil {
-			w.rare = map[uint64]frame.Chunk{}
+	if ch.Flags.Control() {
+		if w.controls == nil {
+			w.controls = map[uint64]frame.Chunk{}
 		}
-		w.rare[n] = *k
+		w.controls[n] = *ch
 	}
 }
 
 func (w *window) grow(base, n uint64) {
-	size := max(16, 2*uint64(len(w.places)))
+	size := max(16, 2*uint64(len(w.slots)))
 	for size < n-base {
 		size *= 2
 	}
@@ -62,13 +62,13 @@ func (w *window) grow(base, n uint64) {
 			left--
 		}
 	}
-	w.places = places
+	w.slots = places
 }
 
 // chunk returns the full header entry of chunk n.
 func (w *window) chunk(n uint64) frame.Chunk {
-	if k, ok := w.rare[n]; ok {
-		return k
+	if ch, ok := w.controls[n]; ok {
+		return ch
 	}
 	a, _ := w.get(n)
 	return frame.Chunk{Flags: a.flags, Flow: uint64(a.flow), Length: a.length}
@@ -76,9 +76,9 @@ func (w *window) chunk(n uint64) frame.Chunk {
 
 // remove deletes chunk n, which must be in the buffer.
 func (w *window) remove(n uint64) {
-	a := &w.places[n&uint64(len(w.places)-1)]
+	a := &w.slots[n&uint64(len(w.slots)-1)]
 	if a.flags.Control() {
-		delete(w.rare, n)
+		delete(w.controls, n)
 	}
 	*a = arrived{}
 	w.count--

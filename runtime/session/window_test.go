@@ -43,8 +43,8 @@ func TestWindow(t *testing.T) {
 				t.Fatalf("chunk %d: here is %v; %d are, not %d", n, w.has(n), w.count, len(want))
 			}
 		}
-		if len(w.places) > max(16, 2*int(reach)) {
-			t.Errorf("%d places for %d numbers", len(w.places), reach)
+		if len(w.slots) > max(16, 2*int(reach)) {
+			t.Errorf("%d places for %d numbers", len(w.slots), reach)
 		}
 		rare := 0
 		for _, k := range want {
@@ -52,8 +52,8 @@ func TestWindow(t *testing.T) {
 				rare++
 			}
 		}
-		if len(w.rare) != rare {
-			t.Errorf("%d definitions and refusals, not %d", len(w.rare), rare)
+		if len(w.controls) != rare {
+			t.Errorf("%d definitions and refusals, not %d", len(w.controls), rare)
 		}
 	}
 	var w window

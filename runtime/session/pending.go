@@ -5,40 +5,40 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// owed is a received message that holds back done: either no listener has taken it yet, or it was refused and its
-// sender has not seen the refusal.
-type owed struct {
+// pendingReceipt is a received message that holds back done: either no listener has taken it yet, or it was refused and
+// its sender has not seen the refusal.
+type pendingReceipt struct {
 	begin, end uint64
 	cost       int
 	flow       uint64
-	state      owedState
+	state      receiptState
 	code       uint8
 	gate       uint64 // number of the REFUSE chunk in the send stream; 0: not numbered yet
 	again      bool   // a listener of an earlier run got the message too
 	report     bool   // a TAKEN is due for the numbers between this entry and the next
 }
 
-type owedState uint8
+type receiptState uint8
 
 const (
-	handed owedState = iota
+	handed receiptState = iota
 	refusing
 	taken
 )
 
-// oweAgain restores the entry of a message that an earlier run had already taken or refused.
-func (s *Session) oweAgain(t *Table, k owed) {
-	if k.code == RefuseMoved {
-		s.markMoved(k.flow, k.begin)
+// restorePending restores the entry of a message that an earlier run had already taken or refused.
+func (s *Session) restorePending(t *Table, entry pendingReceipt) {
+	if entry.code == RefuseMoved {
+		s.markMoved(entry.flow, entry.begin)
 	}
-	s.owed.add(k)
-	s.owedCost += k.cost
+	s.pending.add(entry)
+	s.pendingCost += entry.cost
 	s.passGates(t)
 }
 
 // taken marks messages as taken. It is fastest in the usual case that the receipts are in stream order.
 func (s *Session) taken(t *Table, receipts []Receipt) {
-	list := s.owed.list()
+	list := s.pending.list()
 	next := 0
 	changed := 0
 	for i := range receipts {
@@ -52,7 +52,7 @@ func (s *Session) taken(t *Table, receipts []Receipt) {
 			changed = max(changed, next)
 		}
 	}
-	s.settleOwed(t, changed)
+	s.settlePending(t, changed)
 }
 
 func (s *Session) takeAll(t *Table) {
@@ -62,18 +62,18 @@ func (s *Session) takeAll(t *Table) {
 		s.rseen = end
 		s.known = nil
 	}
-	list := s.owed.list()
+	list := s.pending.list()
 	for i := range list {
 		list[i].state = taken
 	}
-	s.settleOwed(t, len(list))
+	s.settlePending(t, len(list))
 }
 
-// settleOwed removes the taken messages among the first n entries of owed. Those at the front advance done, and those
-// behind a pending entry are acknowledged by a TAKEN chunk.
-func (s *Session) settleOwed(t *Table, n int) {
+// settlePending removes the taken messages among the first n entries of pending. Those at the front advance done, and
+// those behind a pending entry are acknowledged by a TAKEN chunk.
+func (s *Session) settlePending(t *Table, n int) {
 	kept := 0
-	list := s.owed.list()
+	list := s.pending.list()
 	done := s.done()
 	for i := range list[:n] {
 		if list[i].state != taken {
@@ -83,13 +83,13 @@ func (s *Session) settleOwed(t *Table, n int) {
 			kept++
 			continue
 		}
-		s.owedCost -= list[i].cost
+		s.pendingCost -= list[i].cost
 		if kept > 0 {
 			s.acks.takenEnd = max(s.acks.takenEnd, list[i].end)
 			s.reportBehind(kept - 1)
 		}
 	}
-	s.owed.cut(kept, n)
+	s.pending.cut(kept, n)
 	if kept > 0 && kept < n {
 		s.compactDefined(t.numbers.Flows)
 	}
@@ -98,19 +98,19 @@ func (s *Session) settleOwed(t *Table, n int) {
 	}
 	// A sender that waits for a single message is answered at once. In a burst, acknowledgements are spaced out.
 	switch {
-	case s.owed.len() == 0 && s.ackMuch(t), done < s.ackNow.asked && s.ackNow.asked <= s.done():
+	case s.pending.len() == 0 && s.ackEarly(t), done < s.ackNow.asked && s.ackNow.asked <= s.done():
 		s.ackBy(t.now)
 	case s.ackLater.received.coversAfter(done):
 		s.ackBy(t.now + t.numbers.AckLater)
 	case s.ackChunks > 1:
-		s.ackBy(max(t.now, s.told+t.numbers.AckStream))
+		s.ackBy(max(t.now, s.lastFrameAt+t.numbers.AckStream))
 	default:
-		s.ackBy(max(t.now, s.told+t.numbers.AckPause))
+		s.ackBy(max(t.now, s.lastFrameAt+t.numbers.AckPause))
 	}
 }
 
 func (s *Session) refuse(end uint64, code uint8) {
-	list := s.owed.list()
+	list := s.pending.list()
 	for i := range list {
 		if o := &list[i]; o.end == end && o.state == handed {
 			o.state = refusing
@@ -124,16 +124,16 @@ func (s *Session) refuse(end uint64, code uint8) {
 	}
 }
 
-func (s *Session) refusal(o *owed) chunk {
+func (s *Session) refusal(o *pendingReceipt) chunk {
 	code := o.code
 	if o.again {
 		code |= refuseAgain
 	}
-	return chunk{flags: frame.Refuse, rare: &rare{inc: s.rinc, end: o.end, code: code}}
+	return chunk{flags: frame.Refuse, control: &controlFields{inc: s.rinc, end: o.end, code: code}}
 }
 
 func (s *Session) refusalNumbered(end, number uint64) {
-	for _, list := range [][]owed{s.owed.list(), s.known} {
+	for _, list := range [][]pendingReceipt{s.pending.list(), s.known} {
 		for i := range list {
 			if o := &list[i]; o.end == end && o.state == refusing {
 				o.gate = number
@@ -145,11 +145,11 @@ func (s *Session) refusalNumbered(end, number uint64) {
 // passGates advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier would
 // report them as delivered.
 func (s *Session) passGates(t *Table) {
-	list := s.owed.list()
+	list := s.pending.list()
 	for i := range list {
 		if o := &list[i]; o.state == refusing && o.gate != 0 && o.gate <= s.seen {
 			o.state = taken
 		}
 	}
-	s.settleOwed(t, len(list))
+	s.settlePending(t, len(list))
 }
