@@ -17,7 +17,7 @@ type deliveries struct {
 	counted  int                     // number of open deliveries that count towards Numbers.Handed
 	backlogs map[address.Address]int // counted, per listener; nil unless a listener may be near its limit
 	spare    pool.Spare[*delivery]
-	lent     pool.Pool[*Deliver]
+	pooled   pool.Pool[*Deliver]
 	receipts []session.Receipt // scratch buffer for the taken method
 }
 
@@ -37,127 +37,127 @@ func (d *delivery) number() uint64 { return d.id }
 // window already limits them.
 func (d *delivery) counts() bool { return d.message != nil || d.json != 0 }
 
-func (t *deliveries) beginStep() { t.lent.Reset() }
+func (ds *deliveries) beginStep() { ds.pooled.Reset() }
 
 // full reports whether the listener for the address to has no room for another local or plain message. A response does
 // not wait in the listener's queue, so only the total limit applies to it.
-func (t *deliveries) full(to address.Address, response bool) bool {
+func (ds *deliveries) full(to address.Address, response bool) bool {
 	switch {
-	case t.counted >= totalHandedFactor*t.numbers.Handed:
+	case ds.counted >= totalHandedFactor*ds.numbers.Handed:
 		return true
-	case t.counted < t.numbers.Handed || response:
+	case ds.counted < ds.numbers.Handed || response:
 		return false
-	case t.backlogs == nil:
-		t.backlogs = map[address.Address]int{}
-		for _, d := range t.open.Values() {
+	case ds.backlogs == nil:
+		ds.backlogs = map[address.Address]int{}
+		for _, d := range ds.open.Values() {
 			if d.counts() {
-				t.backlogs[d.listener]++
+				ds.backlogs[d.listener]++
 			}
 		}
 	}
-	return t.backlogs[t.resolver.Listener(to)] >= t.numbers.Handed
+	return ds.backlogs[ds.resolver.Listener(to)] >= ds.numbers.Handed
 }
 
 // count updates the counters for a local or plain delivery that starts (sign +1) or ends (sign -1).
-func (t *deliveries) count(d *delivery, sign int) {
-	t.counted += sign
+func (ds *deliveries) count(d *delivery, sign int) {
+	ds.counted += sign
 	switch {
-	case t.backlogs == nil:
-	case t.counted < t.numbers.Handed/2:
-		t.backlogs = nil
-	case t.backlogs[d.listener]+sign == 0:
-		delete(t.backlogs, d.listener)
+	case ds.backlogs == nil:
+	case ds.counted < ds.numbers.Handed/2:
+		ds.backlogs = nil
+	case ds.backlogs[d.listener]+sign == 0:
+		delete(ds.backlogs, d.listener)
 	default:
-		t.backlogs[d.listener] += sign
+		ds.backlogs[d.listener] += sign
 	}
 }
 
-func (t *deliveries) startLocal(m *message) (id uint64) {
-	t.start(&delivery{message: m}, &Deliver{Msg: m.msg, From: m.from, To: m.to, Path: "local"})
-	return t.last
+func (ds *deliveries) startLocal(m *message) (id uint64) {
+	ds.start(&delivery{message: m}, &Deliver{Msg: m.msg, From: m.from, To: m.to, Path: "local"})
+	return ds.last
 }
 
-func (t *deliveries) startPlain(ev *JSONReceived) {
-	t.start(&delivery{json: ev.JSON}, &Deliver{JSON: ev.JSON, From: ev.From, To: ev.To, Path: "relay"})
+func (ds *deliveries) startPlain(ev *JSONReceived) {
+	ds.start(&delivery{json: ev.JSON}, &Deliver{JSON: ev.JSON, From: ev.From, To: ev.To, Path: "relay"})
 }
 
-func (t *deliveries) startSession(a *session.Arrived) {
-	t.start(&delivery{receipt: a.Receipt}, &Deliver{
+func (ds *deliveries) startSession(a *session.Arrived) {
+	ds.start(&delivery{receipt: a.Receipt}, &Deliver{
 		Session: a.Receipt.Session, First: a.First, Last: a.Last, From: a.From, To: a.To, Path: pathName(a.Direct),
 	})
 }
 
 // start opens a delivery and emits its Deliver effect. It copies its arguments into pooled values to avoid allocations.
-func (t *deliveries) start(source *delivery, effect *Deliver) {
-	d := t.spare.Take()
+func (ds *deliveries) start(source *delivery, effect *Deliver) {
+	d := ds.spare.Take()
 	if d == nil {
 		d = new(delivery)
 	}
-	f := t.lent.Lend()
+	f := ds.pooled.Lend()
 	if f == nil {
-		f = t.lent.Add(new(Deliver))
+		f = ds.pooled.Add(new(Deliver))
 	}
 	*d = *source
 	*f = *effect
-	t.last++
-	d.id = t.last
-	f.Delivery = t.last
-	d.listener = t.resolver.Listener(f.To)
+	ds.last++
+	d.id = ds.last
+	f.Delivery = ds.last
+	d.listener = ds.resolver.Listener(f.To)
 	if d.listener != f.To {
 		f.Listener = d.listener
 	}
-	t.track(d)
-	t.emit(f)
+	ds.track(d)
+	ds.emit(f)
 }
 
-func (t *deliveries) track(d *delivery) {
-	t.open.Put(d.id, d)
+func (ds *deliveries) track(d *delivery) {
+	ds.open.Put(d.id, d)
 	if d.counts() {
-		t.count(d, +1)
+		ds.count(d, +1)
 	}
 }
 
 // end removes and returns a delivery. It returns nil if the delivery is not open.
-func (t *deliveries) end(id uint64) *delivery {
-	d := t.open.Remove(id)
+func (ds *deliveries) end(id uint64) *delivery {
+	d := ds.open.Remove(id)
 	if d != nil && d.counts() {
-		t.count(d, -1)
+		ds.count(d, -1)
 	}
 	return d
 }
 
 // taken handles the consecutive DeliveryTaken events at the start of events as one batch, and returns their number.
-func (t *deliveries) taken(events []Event) (n int) {
-	t.receipts = t.receipts[:0]
+func (ds *deliveries) taken(events []Event) (n int) {
+	ds.receipts = ds.receipts[:0]
 	for ; n < len(events); n++ {
 		ev, ok := events[n].(*DeliveryTaken)
 		if !ok {
 			break
 		}
-		d := t.end(ev.Delivery)
+		d := ds.end(ev.Delivery)
 		switch {
 		case d == nil:
 			continue
 		case d.message != nil:
 			d.message.listenerTook()
 		case d.json == 0:
-			t.receipts = append(t.receipts, d.receipt)
+			ds.receipts = append(ds.receipts, d.receipt)
 		}
-		t.spare.Give(d)
+		ds.spare.Give(d)
 	}
-	t.sessions.Taken(t.receipts...)
+	ds.sessions.Taken(ds.receipts...)
 	return n
 }
 
-func (t *deliveries) refused(ev *DeliveryRefused) {
-	switch d := t.end(ev.Delivery); {
+func (ds *deliveries) refused(ev *DeliveryRefused) {
+	switch d := ds.end(ev.Delivery); {
 	case d == nil:
 	case d.message != nil:
 		d.message.listenerRefused(ev.Reason)
 	case d.json != 0:
-		t.emit(&Discard{JSON: d.json, Reason: ev.Reason})
+		ds.emit(&Discard{JSON: d.json, Reason: ev.Reason})
 	default:
-		t.sessions.Refuse(d.receipt, refusalCode(ev.Reason))
+		ds.sessions.Refuse(d.receipt, refusalCode(ev.Reason))
 	}
 }
 
@@ -171,16 +171,16 @@ func refusalCode(reason string) uint8 {
 	return session.RefuseUnsupported
 }
 
-func (t *deliveries) restarted() {
-	t.open = ledger.Ledger[*delivery]{}
-	t.counted = 0
-	t.backlogs = nil
+func (ds *deliveries) restarted() {
+	ds.open = ledger.Ledger[*delivery]{}
+	ds.counted = 0
+	ds.backlogs = nil
 }
 
-func (t *deliveries) snapshotCounter(c *snapshot.Codec) { c.Uint64(&t.last) }
+func (ds *deliveries) snapshotCounter(c *snapshot.Codec) { c.Uint64(&ds.last) }
 
-func (t *deliveries) snapshot(c *snapshot.Codec, o *outbox) {
-	snapshotEach(c, sorted(t.open.Values()), func(d *delivery) {
+func (ds *deliveries) snapshot(c *snapshot.Codec, o *outbox) {
+	snapshotEach(c, sorted(ds.open.Values()), func(d *delivery) {
 		c.Uint64(&d.id)
 		o.snapshotRef(c, &d.message)
 		c.Uint64(&d.json)
@@ -189,7 +189,7 @@ func (t *deliveries) snapshot(c *snapshot.Codec, o *outbox) {
 			c.Address(&d.listener)
 		}
 		if c.Reading() {
-			t.track(d)
+			ds.track(d)
 		}
 	})
 }

@@ -11,17 +11,17 @@ import (
 // within one session. So when a name moves or the policy changes, new messages that would take another session wait
 // until the earlier messages have finished.
 //
-// An era is a version of the policy (see resolver.Resolver.Era). A message is stale if it was routed in an earlier era.
+// resolver.Resolver.Era gives the version of the policy. A message is stale if it was routed under an earlier version.
 type flightTable struct {
 	*env
 	onDrained func(entity, peer address.Address) // called when no message to entity is pending at peer any more
 
-	byEntity  map[address.Address]*flight // head of the linked list of each entity's flights
-	last      *flight                     // most recently used; kept even when empty, since it is usually needed next
-	lastRoute uint64                      // number of the route that selected last
-	era       uint64                      // current policy version
-	stale     int                         // number of stale messages in flight
-	staleLeft bool                        // a stale message has finished since the last takeStaleLeft
+	byEntity      map[address.Address]*flight // head of the linked list of each entity's flights
+	last          *flight                     // most recently used; kept even when empty, since it is usually needed next
+	lastRoute     uint64                      // number of the route that selected last
+	policyVersion uint64                      // current policy version
+	stale         int                         // number of stale messages in flight
+	staleLeft     bool                        // a stale message has finished since the last takeStaleLeft
 }
 
 // flight counts the messages in flight to one entity at one peer.
@@ -30,7 +30,7 @@ type flight struct {
 	next         *flight    // flight to the same entity at another peer
 	unsettled    pathCounts // messages that await an outcome
 	late         pathCounts // messages that have expired but may still arrive
-	stale        pathCounts // unsettled and late messages that were routed in an earlier era
+	stale        pathCounts // unsettled and late messages that were routed under an earlier version
 }
 
 // pathSet says which paths a message may use. Each set has its own session with a peer.
@@ -64,7 +64,7 @@ func (f *flight) empty() bool  { return f.pending()+f.late.total() == 0 }
 func (t *flightTable) add(m *message, r *resolver.Route) {
 	m.peer = r.Peer
 	m.pathSet = pathSetOf(r)
-	m.era = t.era
+	m.policyVersion = t.policyVersion
 	if r.Number != t.lastRoute || t.last == nil {
 		t.open(m.to.Entity(), m.peer)
 		t.lastRoute = r.Number
@@ -81,7 +81,7 @@ func (t *flightTable) restore(m *message) {
 	} else {
 		m.flight.unsettled[m.pathSet]++
 	}
-	if m.era != t.era {
+	if m.policyVersion != t.policyVersion {
 		m.flight.stale[m.pathSet]++
 		t.stale++
 	}
@@ -151,7 +151,7 @@ func (t *flightTable) removeLate(m *message) {
 // and not cached.
 func (t *flightTable) finish(m *message) {
 	f := m.flight
-	if m.era != t.era {
+	if m.policyVersion != t.policyVersion {
 		f.stale[m.pathSet]--
 		t.stale--
 		t.staleLeft = true
@@ -161,11 +161,11 @@ func (t *flightTable) finish(m *message) {
 	}
 }
 
-// anyStale reports whether messages are in flight that the current policy might route differently. If the era has
-// changed, anyStale first marks all messages in flight as stale.
+// anyStale reports whether messages are in flight that the current policy might route differently. If the policy
+// version has changed, anyStale first marks all messages in flight as stale.
 func (t *flightTable) anyStale() bool {
-	if era := t.resolver.Era(); era != t.era {
-		t.era = era
+	if policyVersion := t.resolver.Era(); policyVersion != t.policyVersion {
+		t.policyVersion = policyVersion
 		t.stale = 0
 		for _, f := range t.byEntity {
 			for ; f != nil; f = f.next {
@@ -227,5 +227,6 @@ func (t *flightTable) busyPeers() map[address.Address]bool {
 	return busy
 }
 
-// snapshot writes or reads only the era. The outbox rebuilds the counters by calling restore for each message.
-func (t *flightTable) snapshot(c *snapshot.Codec) { c.Uint64(&t.era) }
+// snapshot writes or reads only the policy version. The outbox rebuilds the counters by calling restore for each
+// message.
+func (t *flightTable) snapshot(c *snapshot.Codec) { c.Uint64(&t.policyVersion) }

@@ -8,14 +8,14 @@ import (
 // envelope holds the addresses and options that the sender gave a message. It never changes, and every part may read
 // it.
 type envelope struct {
-	msg      uint64 // the host's message ID
-	from, to address.Address
-	size     int
-	lane     string
-	deadline uint64 // absolute time
-	wish     Wish
-	response bool
-	lazy     bool
+	msg        uint64 // the host's message ID
+	from, to   address.Address
+	size       int
+	lane       string
+	deadline   uint64 // absolute time
+	preference Wish
+	response   bool
+	lazy       bool
 }
 
 // message is a message that was posted in this runtime. Its fields belong to the send path (outbox, router and
@@ -32,11 +32,11 @@ type message struct {
 	answerWithin  uint64 // response timeout in ms; 0 if no response is expected
 	delivery      uint64 // delivery ID while a local listener has the message, otherwise 0
 
-	peer    address.Address // runtime whose session has the message; zero if no session has it
-	flight  *flight         // in-flight counters that include the message
-	era     uint64          // policy version under which the message was routed
-	moves   int             // how often the message has followed its recipient to another runtime
-	pathSet pathSet
+	peer          address.Address // runtime whose session has the message; zero if no session has it
+	flight        *flight         // in-flight counters that include the message
+	policyVersion uint64          // policy version under which the message was routed
+	moves         int             // how often the message has followed its recipient to another runtime
+	pathSet       pathSet
 
 	plain     bool // travels as JSON, outside any session
 	answered  bool // the final response arrived before the message was settled
@@ -155,7 +155,7 @@ func (m *message) snapshot(c *snapshot.Codec) {
 	snapshotAddresses(c, &m.from, &m.to, &m.peer)
 	c.Int(&m.size)
 	c.Int(&m.moves)
-	c.Byte((*uint8)(&m.wish))
+	c.Byte((*uint8)(&m.preference))
 	c.Bool(&m.plain)
 	c.String(&m.lane)
 	snapshotFlags(c, &m.answered, &m.settled, &m.late, &m.lookedUp, &m.redeliver, &m.inDoubt)
@@ -164,7 +164,7 @@ func (m *message) snapshot(c *snapshot.Codec) {
 		c.Fail(errReference)
 		m.pathSet = relayOnly
 	}
-	c.Uint64(&m.era)
+	c.Uint64(&m.policyVersion)
 	c.Bool(&m.verified)
 	c.String(&m.timeoutReason)
 	if c.Since(8) {

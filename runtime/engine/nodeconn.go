@@ -37,9 +37,9 @@ func (n *nodeConn) isLive() bool              { return n.live }
 func (n *nodeConn) failure() string           { return n.failed }
 func (n *nodeConn) serves(domain string) bool { return n.domain == domain }
 
-// speaksFor reports whether the node is trusted for a domain. This runtime's own node is trusted for every domain, and
+// trustedFor reports whether the node is trusted for a domain. This runtime's own node is trusted for every domain, and
 // any other node only for its own domain.
-func (n *nodeConn) speaksFor(domain string) bool {
+func (n *nodeConn) trustedFor(domain string) bool {
 	return n.serves(domain) || n.serves(n.table.config.Runtime.Domain())
 }
 

@@ -56,13 +56,13 @@ func (t *nodeTable) byStub(stub uint64) *nodeConn {
 // trusts reports whether the node behind a stub may vouch for senders of a domain.
 func (t *nodeTable) trusts(stub uint64, domain string) bool {
 	n := t.byStub(stub)
-	return n != nil && n.speaksFor(domain)
+	return n != nil && n.trustedFor(domain)
 }
 
 // superseded reports whether a duplicate instance has replaced this runtime for the peers of a domain.
 func (t *nodeTable) superseded(domain string) bool {
 	for _, n := range t.conns {
-		if n.failed == superseded && n.speaksFor(domain) {
+		if n.failed == superseded && n.trustedFor(domain) {
 			return true
 		}
 	}

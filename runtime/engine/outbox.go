@@ -53,7 +53,7 @@ func (o *outbox) post(ev *MessagePosted) {
 	m.to = ev.To
 	m.size = ev.Size
 	m.lane = ev.Lane
-	m.wish = ev.Wish
+	m.preference = ev.Wish
 	m.response = ev.Response
 	m.lazy = ev.Lazy
 	m.deadline = o.now + within

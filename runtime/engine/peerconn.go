@@ -196,23 +196,23 @@ func (p *peerConn) signalled(kind string) {
 	}
 }
 
-// hangUp ends the current attempt or connection, if there is one, and tells the peer.
-func (p *peerConn) hangUp() {
+// disconnect ends the current attempt or connection, if there is one, and tells the peer.
+func (p *peerConn) disconnect() {
 	if p.phase != idle {
 		p.signal("bye")
 		p.tearDown("closed")
 	}
 }
 
-// startOver dials again after this runtime's network has, or may have, changed. Pending attempts and earlier failures
-// say nothing about the new network. startOver dials even if only the peer sends messages, because the peer does not
+// redial dials again after this runtime's network has, or may have, changed. Pending attempts and earlier failures
+// say nothing about the new network. redial dials even if only the peer sends messages, because the peer does not
 // know about the change.
-func (p *peerConn) startOver() {
+func (p *peerConn) redial() {
 	t := p.table
 	wanted := p.phase != idle || !p.refused && p.noPath.recent(t.now, &t.numbers)
 	p.noPath = noPathPause{}
 	if wanted && t.resolver.Welcomes(p.peer, true) && t.resolver.MayUse(p.peer.Domain()) {
-		p.hangUp()
+		p.disconnect()
 		p.retryAt = min(p.retryAt, t.now)
 		p.connect()
 	}

@@ -228,7 +228,7 @@ func (t *peerTable) nodeConnected(n *nodeConn) {
 			p.noPath = noPathPause{}
 			p.connect()
 		case p.phase != connected:
-			p.startOver() // a new socket is often the only sign of a new network
+			p.redial() // a new socket is often the only sign of a new network
 		case p.restarting():
 			p.requestRestart() // the last request may have been lost with the socket
 		}
@@ -245,7 +245,7 @@ func (t *peerTable) networkChanged() {
 		if p.phase == connected {
 			p.restartICE()
 		} else {
-			p.startOver()
+			p.redial()
 		}
 	}
 }
@@ -254,7 +254,7 @@ func (t *peerTable) networkChanged() {
 func (t *peerTable) policyChanged() {
 	for _, p := range inOrder(t.byPeer) {
 		if p.phase != idle && !t.resolver.Welcomes(p.peer, true) {
-			p.hangUp()
+			p.disconnect()
 			p.backOff(true)
 		}
 		p.backlog.release()
@@ -264,14 +264,14 @@ func (t *peerTable) policyChanged() {
 func (t *peerTable) closeSuperseded() {
 	for _, p := range inOrder(t.byPeer) {
 		if t.nodes.superseded(p.peer.Domain()) {
-			p.hangUp()
+			p.disconnect()
 		}
 	}
 }
 
 func (t *peerTable) close() {
 	for _, p := range inOrder(t.byPeer) {
-		p.hangUp()
+		p.disconnect()
 	}
 }
 

@@ -57,18 +57,18 @@ func (r *registrar) check(a address.Address) (refusal string) {
 }
 
 func (r *registrar) open(name address.Address) *registration {
-	if g := r.active[name]; g != nil {
-		return g
+	if reg := r.active[name]; reg != nil {
+		return reg
 	}
-	g := &registration{timer: timer{id: r.ids.nextObject()}, registrar: r, name: name}
-	g.node = r.nodes.open(name.Domain())
-	r.active[name] = g
+	reg := &registration{timer: timer{id: r.ids.nextObject()}, registrar: r, name: name}
+	reg.node = r.nodes.open(name.Domain())
+	r.active[name] = reg
 	if d := r.leaving[name]; d != nil {
 		delete(r.leaving, name)
 		r.jobs.cancel(d.job)
 	}
-	g.register()
-	return g
+	reg.register()
+	return reg
 }
 
 // remove stops listening at an address. Removing the last endpoint of a name also deletes the name's registry entry or
@@ -79,33 +79,33 @@ func (r *registrar) remove(a address.Address) {
 	}
 	r.resolver.Unlisten(a)
 	r.resolver.Forget(a.Entity())
-	g := r.active[r.publicName(a)]
-	if g == nil {
+	reg := r.active[r.publicName(a)]
+	if reg == nil {
 		return
 	}
-	g.listeners--
-	if g.listeners > 0 {
+	reg.listeners--
+	if reg.listeners > 0 {
 		return
 	}
-	delete(r.active, g.name)
-	r.resolver.SetRefused(g.name, false)
-	r.jobs.cancel(g.job)
-	g.stopTimer()
+	delete(r.active, reg.name)
+	r.resolver.SetRefused(reg.name, false)
+	r.jobs.cancel(reg.job)
+	reg.stopTimer()
 	switch {
-	case g.isSubscription():
-		g.node.unsubscribe(g.name)
+	case reg.isSubscription():
+		reg.node.unsubscribe(reg.name)
 	case len(r.leaving) < r.numbers.Endpoints: // otherwise the entry is left to expire
-		d := &deregistration{id: r.ids.nextObject(), registrar: r, name: g.name, node: g.node}
-		r.leaving[g.name] = d
+		d := &deregistration{id: r.ids.nextObject(), registrar: r, name: reg.name, node: reg.node}
+		r.leaving[reg.name] = d
 		d.send()
 	}
 }
 
 // names returns the names that the registry has confirmed, oldest first.
 func (r *registrar) names() (names []address.Address) {
-	for _, g := range inOrder(r.active) {
-		if (g.phase == registered || g.phase == refreshing) && !g.isSubscription() {
-			names = append(names, g.name)
+	for _, reg := range inOrder(r.active) {
+		if (reg.phase == registered || reg.phase == refreshing) && !reg.isSubscription() {
+			names = append(names, reg.name)
 		}
 	}
 	return names
@@ -117,15 +117,15 @@ func (r *registrar) nodeConnected(n *nodeConn, resumed bool) {
 			d.send()
 		}
 	}
-	for _, g := range inOrder(r.active) {
+	for _, reg := range inOrder(r.active) {
 		switch {
-		case g.node != n:
+		case reg.node != n:
 		case !resumed:
-			g.register()
-		case g.isSubscription():
-			g.phase = registered
+			reg.register()
+		case reg.isSubscription():
+			reg.phase = registered
 		default:
-			g.refresh()
+			reg.refresh()
 		}
 	}
 }
@@ -136,20 +136,20 @@ func (r *registrar) nodeSocketLost(n *nodeConn) {
 			d.job = 0
 		}
 	}
-	for _, g := range r.active {
-		if g.node == n {
-			g.phase = unregistered
-			g.job = 0
-			g.stopTimer()
+	for _, reg := range r.active {
+		if reg.node == n {
+			reg.phase = unregistered
+			reg.job = 0
+			reg.stopTimer()
 		}
 	}
 }
 
 // restarted forgets the previous run's endpoints. Pending deregistrations continue.
 func (r *registrar) restarted() {
-	for _, g := range r.active {
-		g.stopTimer()
-		r.resolver.SetRefused(g.name, false)
+	for _, reg := range r.active {
+		reg.stopTimer()
+		r.resolver.SetRefused(reg.name, false)
 	}
 	clear(r.active)
 	for _, d := range r.leaving {
@@ -168,23 +168,23 @@ func (r *registrar) snapshotListeners(c *snapshot.Codec) {
 }
 
 func (r *registrar) snapshot(c *snapshot.Codec) {
-	snapshotEach(c, inOrder(r.active), func(g *registration) {
-		snapshotNumbers(c, &g.id, &g.job, &g.tries, &g.due)
-		c.Address(&g.name)
-		c.Int(&g.listeners)
-		c.Byte((*uint8)(&g.phase))
-		r.nodes.snapshotRef(c, &g.node)
-		if refused := r.resolver.Refused(g.name); c.Since(11) {
+	snapshotEach(c, inOrder(r.active), func(reg *registration) {
+		snapshotNumbers(c, &reg.id, &reg.job, &reg.tries, &reg.due)
+		c.Address(&reg.name)
+		c.Int(&reg.listeners)
+		c.Byte((*uint8)(&reg.phase))
+		r.nodes.snapshotRef(c, &reg.node)
+		if refused := r.resolver.Refused(reg.name); c.Since(11) {
 			c.Bool(&refused)
 			if c.Reading() && refused {
-				r.resolver.SetRefused(g.name, true)
+				r.resolver.SetRefused(reg.name, true)
 			}
 		}
 		if c.Reading() {
-			g.registrar = r
-			r.active[g.name] = g
-			r.timers.set(g, g.due)
-			r.jobs.expect(g.job, g)
+			reg.registrar = r
+			r.active[reg.name] = reg
+			r.timers.set(reg, reg.due)
+			r.jobs.expect(reg.job, reg)
 		}
 	})
 	snapshotEach(c, inOrder(r.leaving), func(d *deregistration) {

@@ -31,89 +31,89 @@ const (
 	denied // refused by the node, but still retried because the name may become free
 )
 
-func (g *registration) sentTo() *nodeConn    { return g.node }
-func (g *registration) isSubscription() bool { return g.name.Class() == address.Publish }
+func (reg *registration) sentTo() *nodeConn    { return reg.node }
+func (reg *registration) isSubscription() bool { return reg.name.Class() == address.Publish }
 
-func (g *registration) register() {
-	if !g.node.isLive() {
+func (reg *registration) register() {
+	if !reg.node.isLive() {
 		return
 	}
-	r := g.registrar
-	g.phase = registering
-	if g.isSubscription() {
-		g.job = g.node.subscribe(g, g.name)
+	r := reg.registrar
+	reg.phase = registering
+	if reg.isSubscription() {
+		reg.job = reg.node.subscribe(reg, reg.name)
 	} else {
-		g.job = r.jobs.start(g)
-		r.emit(&RegisterEndpoint{Job: g.job, Stub: g.node.stubID(), Address: g.name, Expires: r.numbers.Expires})
+		reg.job = r.jobs.start(reg)
+		r.emit(&RegisterEndpoint{Job: reg.job, Stub: reg.node.stubID(), Address: reg.name, Expires: r.numbers.Expires})
 	}
-	r.timers.set(g, r.now+r.numbers.Read)
+	r.timers.set(reg, r.now+r.numbers.Read)
 }
 
-func (g *registration) refresh() {
-	r := g.registrar
-	g.phase = refreshing
-	g.job = r.jobs.start(g)
-	r.emit(&RefreshEndpoint{Job: g.job, Stub: g.node.stubID(), Address: g.name})
-	r.timers.set(g, r.now+r.numbers.Read)
+func (reg *registration) refresh() {
+	r := reg.registrar
+	reg.phase = refreshing
+	reg.job = r.jobs.start(reg)
+	r.emit(&RefreshEndpoint{Job: reg.job, Stub: reg.node.stubID(), Address: reg.name})
+	r.timers.set(reg, r.now+r.numbers.Read)
 }
 
-func (g *registration) answered(a *RegistryAnswered) {
-	r := g.registrar
-	g.job = 0
-	g.stopTimer()
+func (reg *registration) answered(a *RegistryAnswered) {
+	r := reg.registrar
+	reg.job = 0
+	reg.stopTimer()
 	switch {
 	case a.Code == codeOK:
-		isNew := g.phase == registering
-		g.phase = registered
-		g.tries = 0
-		if g.isSubscription() {
+		isNew := reg.phase == registering
+		reg.phase = registered
+		reg.tries = 0
+		if reg.isSubscription() {
 			return
 		}
-		r.timers.set(g, r.now+r.numbers.Expires*1000/3)
-		if r.resolver.Refused(g.name) {
-			r.resolver.SetRefused(g.name, false)
-			r.resolver.Forget(g.name)
-			r.onRegained(g.name)
+		r.timers.set(reg, r.now+r.numbers.Expires*1000/3)
+		if r.resolver.Refused(reg.name) {
+			r.resolver.SetRefused(reg.name, false)
+			r.resolver.Forget(reg.name)
+			r.onRegained(reg.name)
 		}
 		if isNew {
-			r.onRegistered(g.name)
+			r.onRegistered(reg.name)
 		}
-	case a.Code == codeNotFound && g.phase == refreshing:
-		g.register()
+	case a.Code == codeNotFound && reg.phase == refreshing:
+		reg.register()
 	case a.Code >= codeBadRequest && a.Code < codeServerError && a.Code != codeOffline:
-		if a.Code == codeForbidden && g.tries == 0 {
-			r.emit(&RefuseEndpoint{Address: g.name, Reason: "name-taken"})
+		if a.Code == codeForbidden && reg.tries == 0 {
+			r.emit(&RefuseEndpoint{Address: reg.name, Reason: "name-taken"})
 		}
-		r.resolver.SetRefused(g.name, !g.isSubscription())
-		g.retryLater(denied)
-		if a.Code == codeForbidden && g.tries <= steadyRetries {
-			r.timers.set(g, r.now+r.numbers.Again)
+		r.resolver.SetRefused(reg.name, !reg.isSubscription())
+		reg.retryLater(denied)
+		if a.Code == codeForbidden && reg.tries <= steadyRetries {
+			r.timers.set(reg, r.now+r.numbers.Again)
 		}
 	default:
-		g.retryLater(unregistered)
+		reg.retryLater(unregistered)
 	}
 }
 
-func (g *registration) retryLater(phase registrationPhase) {
-	r := g.registrar
-	g.phase = phase
-	g.job = 0
-	r.timers.set(g, r.now+backoff(r.numbers.Again, g.tries, r.numbers.AgainMost))
-	g.tries++
+func (reg *registration) retryLater(phase registrationPhase) {
+	r := reg.registrar
+	reg.phase = phase
+	reg.job = 0
+	r.timers.set(reg, r.now+backoff(r.numbers.Again, reg.tries, r.numbers.AgainMost))
+	reg.tries++
 }
 
-func (g *registration) timeout() {
-	if !g.node.isLive() {
+func (reg *registration) timeout() {
+	if !reg.node.isLive() {
 		return
 	}
-	switch g.phase {
+	switch reg.phase {
 	case registering, refreshing:
-		g.registrar.jobs.cancel(g.job)
-		g.retryLater(unregistered)
+		reg.registrar.jobs.cancel(reg.job)
+		reg.retryLater(unregistered)
 	case unregistered, denied:
-		g.register()
+		reg.register()
 	case registered:
-		g.refresh()
+		reg.refresh()
 	}
 }
 

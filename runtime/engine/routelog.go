@@ -19,8 +19,8 @@ type routeLog struct {
 
 // flow identifies the messages that have the same sender, recipient and path preference.
 type flow struct {
-	from, to address.Address
-	wish     Wish
+	from, to   address.Address
+	preference Wish
 }
 
 // loggedRoute is the decision last reported for a flow.
@@ -37,39 +37,39 @@ func (r *loggedRoute) number() uint64 { return r.id }
 
 // isNew is a cheap test of whether record needs to be called for r. It is always true while a direct connection is
 // allowed but not live, because the reported reason can then change although the route does not.
-func (g *routeLog) isNew(r *resolver.Route) bool {
-	changed := r.Number != g.lastRoute
-	g.lastRoute = r.Number
+func (l *routeLog) isNew(r *resolver.Route) bool {
+	changed := r.Number != l.lastRoute
+	l.lastRoute = r.Number
 	return changed || r.Direct && r.Stub == 0
 }
 
 // record reports a decision if it differs from the last one for the flow.
-func (g *routeLog) record(m *envelope, r *resolver.Route, lookedUp bool) {
-	if g.config.Quiet || r.By == resolver.ByLookup || r.By == resolver.ByApplication {
+func (l *routeLog) record(m *envelope, r *resolver.Route, lookedUp bool) {
+	if l.config.Quiet || r.By == resolver.ByLookup || r.By == resolver.ByApplication {
 		return
 	}
-	f := flow{m.from, m.to, m.wish}
-	last := g.byFlow[f]
-	reason, steps := g.describe(r)
+	f := flow{m.from, m.to, m.preference}
+	last := l.byFlow[f]
+	reason, steps := l.describe(r)
 	if last != nil && last.by == r.By && last.peer == r.Peer && last.reason == reason && last.steps == steps {
 		return
 	}
-	if len(g.byFlow) >= g.numbers.Flows {
-		clear(g.byFlow)
+	if len(l.byFlow) >= l.numbers.Flows {
+		clear(l.byFlow)
 	}
-	g.byFlow[f] = &loggedRoute{g.ids.nextObject(), f, r.By, r.Peer, reason, steps}
+	l.byFlow[f] = &loggedRoute{l.ids.nextObject(), f, r.By, r.Peer, reason, steps}
 	if lookedUp {
 		steps = steps.Asked()
 	}
-	g.emit(&Routed{
+	l.emit(&Routed{
 		From: m.from, To: m.to, By: r.By.String(), Stub: r.Stub, Peer: r.Peer, Reason: reason, Steps: steps.List(),
 	})
 }
 
 // describe returns the reason and routing steps to report for a route. It adjusts them if a backoff or limit currently
 // prevents a direct connection.
-func (g *routeLog) describe(r *resolver.Route) (reason string, steps resolver.Steps) {
-	if r.Direct && !r.Only && g.peers.postponed(r.Peer) {
+func (l *routeLog) describe(r *resolver.Route) (reason string, steps resolver.Steps) {
+	if r.Direct && !r.Only && l.peers.postponed(r.Peer) {
 		return "not-now", r.Steps.Impossible()
 	}
 	return r.Reason, r.Steps
@@ -77,9 +77,9 @@ func (g *routeLog) describe(r *resolver.Route) (reason string, steps resolver.St
 
 // explain emits Explained, based on the current state. lookupFailure is empty unless a registry lookup came first. In
 // that case, it is the reason to report if the recipient's owner is still unknown.
-func (g *routeLog) explain(ev *ExplanationAsked, lookupFailure string) {
-	r := g.resolver.Route(ev.From, ev.To, ev.Wish == WishNever, false, nil)
-	reason, steps := g.describe(r)
+func (l *routeLog) explain(ev *ExplanationAsked, lookupFailure string) {
+	r := l.resolver.Route(ev.From, ev.To, ev.Wish == WishNever, false, nil)
+	reason, steps := l.describe(r)
 	switch {
 	case r.By == resolver.ByLookup:
 		reason = lookupFailure
@@ -92,22 +92,22 @@ func (g *routeLog) explain(ev *ExplanationAsked, lookupFailure string) {
 		x.Path = "local"
 	case resolver.ByNode, resolver.ByLookup:
 		x.Path = "relay"
-		x.Stub = g.resolver.Node(r.Domain)
+		x.Stub = l.resolver.Node(r.Domain)
 	case resolver.BySession:
 		x.Path = "relay"
-		x.Stub = g.resolver.Node(r.Domain)
-		if stub, direct, known := g.sessions.Path(r.Peer, sessionKey(r, "")); known {
+		x.Stub = l.resolver.Node(r.Domain)
+		if stub, direct, known := l.sessions.Path(r.Peer, sessionKey(r, "")); known {
 			x.Path = pathName(direct)
 			x.Stub = stub
 		}
 		// ExplanationAsked names no lane. If any bulk data to the peer uses the faster relay, report that path.
-		if stub := g.sessions.FasterRelay(r.Peer); stub != 0 && r.Direct && !r.Only && !r.Stay {
+		if stub := l.sessions.FasterRelay(r.Peer); stub != 0 && r.Direct && !r.Only && !r.Stay {
 			x.Path = "relay"
 			x.Stub = stub
 			x.Reason = session.Faster
 		}
 	}
-	g.emit(x)
+	l.emit(x)
 }
 
 func pathName(direct bool) string {
@@ -117,17 +117,17 @@ func pathName(direct bool) string {
 	return "relay"
 }
 
-func (g *routeLog) restarted() { clear(g.byFlow) }
+func (l *routeLog) restarted() { clear(l.byFlow) }
 
-func (g *routeLog) snapshot(c *snapshot.Codec) {
-	snapshotEach(c, inOrder(g.byFlow), func(r *loggedRoute) {
+func (l *routeLog) snapshot(c *snapshot.Codec) {
+	snapshotEach(c, inOrder(l.byFlow), func(r *loggedRoute) {
 		c.Uint64(&r.id)
 		snapshotAddresses(c, &r.flow.from, &r.flow.to)
-		c.Byte((*uint8)(&r.flow.wish))
+		c.Byte((*uint8)(&r.flow.preference))
 		c.Byte((*uint8)(&r.by))
 		c.Address(&r.peer)
 		c.String(&r.reason)
 		c.Uint64((*uint64)(&r.steps))
-		g.byFlow[r.flow] = r
+		l.byFlow[r.flow] = r
 	})
 }

@@ -19,57 +19,57 @@ type router struct {
 	policy     *policyGate
 }
 
-func (x *router) resolve(m *message, hint *resolver.Hint) *resolver.Route {
+func (rt *router) resolve(m *message, hint *resolver.Hint) *resolver.Route {
 	if m.verified {
-		return x.resolver.Onward(m.from, m.to, m.wish == WishNever, m.plain, true, hint)
+		return rt.resolver.Onward(m.from, m.to, m.preference == WishNever, m.plain, true, hint)
 	}
-	return x.resolver.Route(m.from, m.to, m.wish == WishNever, m.plain, hint)
+	return rt.resolver.Route(m.from, m.to, m.preference == WishNever, m.plain, hint)
 }
 
 // dispatch routes a message: it delivers the message locally, sends it, queues it or rejects it. A queued message
 // passes through dispatch again when its wait ends.
-func (x *router) dispatch(m *message, hint *resolver.Hint) {
-	r := x.resolve(m, hint)
-	if !x.lookups.empty() && x.lookups.holdBehindEarlier(m, r.By) {
+func (rt *router) dispatch(m *message, hint *resolver.Hint) {
+	r := rt.resolve(m, hint)
+	if !rt.lookups.empty() && rt.lookups.holdBehindEarlier(m, r.By) {
 		return
 	}
-	if x.routes.isNew(r) {
-		x.routes.record(&m.envelope, r, m.lookedUp)
+	if rt.routes.isNew(r) {
+		rt.routes.record(&m.envelope, r, m.lookedUp)
 	}
 	switch r.By {
 	case resolver.ByLocal, resolver.ByNode:
-		if r.By == resolver.ByLocal || m.to.Class() == address.Publish && x.resolver.Listens(m.to) {
-			if x.deliveries.full(m.to, m.response) {
+		if r.By == resolver.ByLocal || m.to.Class() == address.Publish && rt.resolver.Listens(m.to) {
+			if rt.deliveries.full(m.to, m.response) {
 				m.reject("too-many", false)
 				return
 			}
 			m.deliverLocally()
 		}
 		if r.By == resolver.ByNode {
-			x.nodes.open(r.Domain).forward(m)
+			rt.nodes.open(r.Domain).forward(m)
 		}
 	case resolver.ByLookup:
-		x.lookups.hold(m)
+		rt.lookups.hold(m)
 	case resolver.ByApplication:
-		x.policy.holdOutgoing(m, resolver.Inquiry{Question: r.Question, From: m.from, To: m.to, Peer: r.Peer})
+		rt.policy.holdOutgoing(m, resolver.Inquiry{Question: r.Question, From: m.from, To: m.to, Peer: r.Peer})
 	case resolver.BySession:
-		if !m.lookedUp && x.lookups.holdIfOffline(m, r.Peer) {
+		if !m.lookedUp && rt.lookups.holdIfOffline(m, r.Peer) {
 			return
 		}
-		if !x.peers.hold(m, r) {
-			x.postToSession(m, r)
+		if !rt.peers.hold(m, r) {
+			rt.postToSession(m, r)
 		}
 	default:
 		m.reject(r.Reason, false)
 	}
 }
 
-func (x *router) postToSession(m *message, r *resolver.Route) {
-	if x.nodes.superseded(r.Domain) {
+func (rt *router) postToSession(m *message, r *resolver.Route) {
+	if rt.nodes.superseded(r.Domain) {
 		m.reject(superseded, false)
 		return
 	}
-	reason := x.sessions.Post(r.Peer, sessionKey(r, m.lane), x.nodes.open(r.Domain).stubID(), session.Message{
+	reason := rt.sessions.Post(r.Peer, sessionKey(r, m.lane), rt.nodes.open(r.Domain).stubID(), session.Message{
 		Msg: m.msg, From: m.from, To: m.to, Size: m.size, Deadline: m.deadline, Response: m.response,
 		Request: m.answerWithin > 0, Lazy: m.lazy, Direct: r.Stay,
 	})
@@ -79,12 +79,12 @@ func (x *router) postToSession(m *message, r *resolver.Route) {
 	}
 	m.timeoutReason = ""
 	m.stopTimer() // the session enforces the deadline from here on
-	x.flights.add(m, r)
-	if x.sessions.Gone(r.Peer) {
-		x.lookups.watchOffline(m.to.Entity(), r.Peer)
+	rt.flights.add(m, r)
+	if rt.sessions.Gone(r.Peer) {
+		rt.lookups.watchOffline(m.to.Entity(), r.Peer)
 	}
 	if r.Direct {
-		x.peers.connect(r.Peer)
+		rt.peers.connect(r.Peer)
 	}
 }
 
@@ -96,8 +96,8 @@ func sessionKey(r *resolver.Route, lane string) session.Key {
 }
 
 // follow reroutes a message whose recipient is no longer in the runtime that it was sent to.
-func (x *router) follow(m *message) {
-	if m.flight == nil || m.to.Class() != address.Entity || m.moves > x.numbers.Moves {
+func (rt *router) follow(m *message) {
+	if m.flight == nil || m.to.Class() != address.Entity || m.moves > rt.numbers.Moves {
 		m.reject("no-listener", false)
 		return
 	}
@@ -105,25 +105,25 @@ func (x *router) follow(m *message) {
 	// releases the lookup's queue.
 	previous := m.peer
 	m.peer = address.Address{}
-	x.lookups.holdMoved(m, previous, m.flight.pending() > 1)
-	x.flights.remove(m)
+	rt.lookups.holdMoved(m, previous, m.flight.pending() > 1)
+	rt.flights.remove(m)
 }
 
 // fallBackToPlain resends a message as JSON to a peer that does not support sessions.
-func (x *router) fallBackToPlain(m *message) {
+func (rt *router) fallBackToPlain(m *message) {
 	entity := m.to.Entity()
-	if known, _ := x.resolver.Known(entity); known.Runtime == m.peer {
-		x.resolver.Remember(entity, codeOK, m.peer, false)
+	if known, _ := rt.resolver.Known(entity); known.Runtime == m.peer {
+		rt.resolver.Remember(entity, codeOK, m.peer, false)
 	}
 	m.detach()
 	m.plain = true
-	x.nodes.open(m.to.Domain()).forward(m)
+	rt.nodes.open(m.to.Domain()).forward(m)
 }
 
 // recall takes back the queued messages to an entity that were routed to a runtime other than owner but have not
 // entered a session. It returns them in the order of posting.
-func (x *router) recall(entity, owner address.Address) []*message {
-	recalled := append(x.policy.misrouted(entity, owner), x.peers.misrouted(entity, owner)...)
+func (rt *router) recall(entity, owner address.Address) []*message {
+	recalled := append(rt.policy.misrouted(entity, owner), rt.peers.misrouted(entity, owner)...)
 	for _, m := range recalled {
 		m.detach()
 		m.stopTimer()
@@ -132,19 +132,19 @@ func (x *router) recall(entity, owner address.Address) []*message {
 }
 
 // logUnresolved records that a message found no route before its deadline.
-func (x *router) logUnresolved(m *message, reason string) {
-	if r := *x.resolve(m, nil); r.By == resolver.ByLookup {
+func (rt *router) logUnresolved(m *message, reason string) {
+	if r := *rt.resolve(m, nil); r.By == resolver.ByLookup {
 		r.By = resolver.ByNone
 		r.Reason = reason
-		x.routes.record(&m.envelope, &r, m.lookedUp)
+		rt.routes.record(&m.envelope, &r, m.lookedUp)
 	}
 }
 
 // explain reports how a message would be routed. If the recipient's owner is unknown, a registry lookup comes first.
-func (x *router) explain(ev *ExplanationAsked) {
-	if x.resolver.Route(ev.From, ev.To, ev.Wish == WishNever, false, nil).By == resolver.ByLookup {
-		x.lookups.explain(ev)
+func (rt *router) explain(ev *ExplanationAsked) {
+	if rt.resolver.Route(ev.From, ev.To, ev.Wish == WishNever, false, nil).By == resolver.ByLookup {
+		rt.lookups.explain(ev)
 	} else {
-		x.routes.explain(ev, "")
+		rt.routes.explain(ev, "")
 	}
 }
