@@ -39,8 +39,8 @@ func (h *Header) read(head []byte, payload int, ignoredFlags uint8) error {
 	r := reader{b: head, at: n}
 	err := r.header(h, r.u8()&^ignoredFlags, payload)
 	switch {
-	case r.wrong != nil:
-		return r.wrong
+	case r.err != nil:
+		return r.err
 	case err != nil:
 		return err
 	case r.at < len(r.b):
@@ -66,7 +66,7 @@ func ReadQuote(start []byte) (q Quote, ok bool) {
 	}
 	if flags&flagLong != 0 {
 		q.Src = r.u64()
-		return q, r.wrong == nil
+		return q, r.err == nil
 	}
 	q.Tag = r.u32()
 	r.varint() // done
@@ -76,21 +76,21 @@ func ReadQuote(start []byte) (q Quote, ok bool) {
 	if flags&flagRun != 0 {
 		q.Last += r.varint() - 1
 	}
-	return q, r.wrong == nil
+	return q, r.err == nil
 }
 
-// reader decodes values from b. The first truncated or out-of-range value sets wrong, and all later reads return zero.
-// The reader advances an index instead of reslicing b, because a pointer write costs a write barrier while the garbage
-// collector runs.
+// reader decodes values from b. The first truncated or out-of-range value sets err, and all later reads return
+// zero. The reader advances an index instead of reslicing b, because a pointer write costs a write barrier while the
+// garbage collector runs.
 type reader struct {
-	b     []byte
-	at    int
-	wrong error
+	b   []byte
+	at  int
+	err error
 }
 
 func (r *reader) fail(why error) {
-	if r.wrong == nil {
-		r.wrong = why
+	if r.err == nil {
+		r.err = why
 	}
 	r.at = len(r.b)
 }
@@ -99,7 +99,7 @@ func (r *reader) take(n int) []byte {
 	if len(r.b)-r.at < n {
 		r.fail(errShort)
 	}
-	if r.wrong != nil {
+	if r.err != nil {
 		return nil
 	}
 	b := r.b[r.at : r.at+n]
