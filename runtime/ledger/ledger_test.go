@@ -79,14 +79,14 @@ func TestPlaces(t *testing.T) {
 			l.Remove(n - 1000)
 		}
 	}
-	if len(l.rest) != 0 || len(l.places) != 1024 {
-		t.Errorf("1000 numbers in a row stand in %d places and %d beside them", len(l.places), len(l.rest))
+	if len(l.overflow) != 0 || len(l.slots) != 1024 {
+		t.Errorf("1000 numbers in a row stand in %d places and %d beside them", len(l.slots), len(l.overflow))
 	}
 	for n := range uint64(1000) {
 		l.Put(n<<40, v)
 	}
-	if len(l.places) > 4096 {
-		t.Errorf("%d places", len(l.places))
+	if len(l.slots) > 4096 {
+		t.Errorf("%d places", len(l.slots))
 	}
 	if n := testing.AllocsPerRun(100, func() {
 		l.Remove(99_900)
