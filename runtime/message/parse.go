@@ -38,12 +38,12 @@ type parser struct {
 	seen     [maxKeys]string
 	keys     int
 	has      [len(fieldNames)]bool
-	wrong    *Error // the first invalid field; parsing continues after it
+	err      *Error // the first invalid field; parsing continues after it
 }
 
-func (p *parser) complain(field, problem string) {
-	if p.wrong == nil {
-		p.wrong = &Error{Field: field, Problem: problem}
+func (p *parser) fail(field, problem string) {
+	if p.err == nil {
+		p.err = &Error{Field: field, Problem: problem}
 	}
 }
 
@@ -94,11 +94,11 @@ func (p *parser) message() error {
 	}
 	for i, n := range fieldNames {
 		if !p.has[i] && i != fieldBody {
-			p.complain(n, "missing")
+			p.fail(n, "missing")
 		}
 	}
-	if p.wrong != nil {
-		return p.wrong
+	if p.err != nil {
+		return p.err
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (p *parser) field(known, depth int) string {
 	raw := p.JSON[start:p.At]
 	if known == fieldBody {
 		if first != '{' {
-			p.complain("body", "not an object")
+			p.fail("body", "not an object")
 			return ""
 		}
 		p.envelope.Body = raw
@@ -150,7 +150,7 @@ func (p *parser) field(known, depth int) string {
 	if first == '"' {
 		raw = text.Bytes()
 	} else if known != fieldID {
-		p.complain(fieldNames[known], "not a string")
+		p.fail(fieldNames[known], "not a string")
 		return ""
 	}
 	p.set(known, raw)
@@ -163,24 +163,24 @@ func (p *parser) set(known int, value []byte) {
 	case fieldID:
 		id, ok := decimal(value)
 		if !ok {
-			p.complain("id", "not an integer from 0 to 2^53-1, nor one in a string")
+			p.fail("id", "not an integer from 0 to 2^53-1, nor one in a string")
 			return
 		}
 		e.ID = id
 	case fieldType:
 		e.Type = TypeNamed(value)
 		if e.Type == None {
-			p.complain("type", "unknown: "+jsontext.Quote(string(value)))
+			p.fail("type", "unknown: "+jsontext.Quote(string(value)))
 		}
 	case fieldFrom:
 		e.From = string(value)
 		if e.From == "" {
-			p.complain("from", "empty")
+			p.fail("from", "empty")
 		}
 	case fieldTo:
 		e.To = string(value)
 		if e.To == "" {
-			p.complain("to", "empty")
+			p.fail("to", "empty")
 		}
 	}
 }
