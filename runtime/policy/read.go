@@ -39,11 +39,11 @@ func Read(text []byte) (*Set, error) {
 	}
 	r := reader{}
 	s := r.set(root)
-	if r.wrong != nil {
+	if r.err != nil {
 		if strings.IndexByte(string(text), '\n') >= 0 { // a single line was probably serialised from an object
-			r.wrong.Problem += jsontext.Position(text, locate(root, "", r.wrong.Where).Offset)
+			r.err.Problem += jsontext.Position(text, locate(root, "", r.err.Where).Offset)
 		}
-		return nil, r.wrong
+		return nil, r.err
 	}
 	return s, nil
 }
@@ -67,13 +67,13 @@ type reader struct {
 	question Question
 	groups   *jsontext.Value
 	timed    bool
-	wrong    *Error
+	err      *Error
 }
 
 //go:noinline
 func (r *reader) fail(where, problem string) {
-	if r.wrong == nil {
-		r.wrong = &Error{Where: where, Problem: problem}
+	if r.err == nil {
+		r.err = &Error{Where: where, Problem: problem}
 	}
 }
 
