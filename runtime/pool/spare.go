@@ -1,7 +1,7 @@
 package pool
 
-// spareMost is the maximum number of values in a Spare.
-const spareMost = 1024
+// maxSpare is the maximum number of values in a Spare.
+const maxSpare = 1024
 
 // Spare is a bounded free list. V should be a pointer type, as for Pool. The zero value is empty.
 type Spare[V any] struct{ values []V }
@@ -17,7 +17,7 @@ func (s *Spare[V]) Take() (v V) {
 
 // Give adds a value that is no longer in use. If the list is full, the value is dropped.
 func (s *Spare[V]) Give(v V) {
-	if len(s.values) < spareMost {
+	if len(s.values) < maxSpare {
 		s.values = append(s.values, v)
 	}
 }

@@ -7,7 +7,7 @@ func TestSpare(t *testing.T) {
 	if s.Take() != nil {
 		t.Error("a value came from nowhere")
 	}
-	for i := range spareMost + 1 {
+	for i := range maxSpare + 1 {
 		s.Give(&i)
 	}
 	seen := map[*int]bool{}
@@ -17,7 +17,7 @@ func TestSpare(t *testing.T) {
 		}
 		seen[x] = true
 	}
-	if len(seen) != spareMost {
-		t.Errorf("%d values were kept, at most %d should be", len(seen), spareMost)
+	if len(seen) != maxSpare {
+		t.Errorf("%d values were kept, at most %d should be", len(seen), maxSpare)
 	}
 }
