@@ -38,79 +38,79 @@ type record struct {
 	newer, older uint32
 	code         uint16
 	sessions     bool
-	used         uint8 // Resolver.moment when the record was last moved to the front
+	used         uint8 // Resolver.coarseTime when the record was last moved to the front
 	until        uint64
 }
 
 func newEntries(seed uint64) entries { return entries{names: names.New(seed)} }
 
-func (x *entries) record(number uint32) *record { return &x.pages[number/perPage][number%perPage] }
+func (es *entries) record(number uint32) *record { return &es.pages[number/perPage][number%perPage] }
 
-func (x *entries) get(number uint32) Entry {
-	r := x.record(number)
-	return Entry{x.runtimes.get(r.runtime), r.sessions, uint64(r.code), r.until}
+func (es *entries) get(number uint32) Entry {
+	r := es.record(number)
+	return Entry{es.runtimes.get(r.runtime), r.sessions, uint64(r.code), r.until}
 }
 
 // put stores the entry of an entity as the most recently used one. If the entity is new and the cache already has most
 // entries, put evicts the least recently used one.
-func (x *entries) put(entity address.Address, e Entry, used uint8, most int) {
-	number := x.names.Find(entity.String())
+func (es *entries) put(entity address.Address, e Entry, used uint8, most int) {
+	number := es.names.Find(entity.String())
 	if number != 0 {
-		x.unlink(number)
-		x.runtimes.release(x.record(number).runtime)
+		es.unlink(number)
+		es.runtimes.release(es.record(number).runtime)
 	} else {
-		if x.names.Len() >= most {
-			x.remove(x.oldest)
+		if es.names.Len() >= most {
+			es.remove(es.oldest)
 		}
-		number = x.names.Add(entity.String())
-		if int(number/perPage) == len(x.pages) {
-			x.pages = append(x.pages, new([perPage]record))
+		number = es.names.Add(entity.String())
+		if int(number/perPage) == len(es.pages) {
+			es.pages = append(es.pages, new([perPage]record))
 		}
 	}
-	*x.record(number) = record{runtime: x.runtimes.hold(e.Runtime), code: uint16(min(e.Code, 999)), sessions: e.Sessions, used: used, until: e.Until}
-	x.link(number)
+	*es.record(number) = record{runtime: es.runtimes.hold(e.Runtime), code: uint16(min(e.Code, 999)), sessions: e.Sessions, used: used, until: e.Until}
+	es.link(number)
 }
 
-func (x *entries) remove(number uint32) {
-	x.unlink(number)
-	x.runtimes.release(x.record(number).runtime)
-	x.names.Remove(number)
-	x.removed++
+func (es *entries) remove(number uint32) {
+	es.unlink(number)
+	es.runtimes.release(es.record(number).runtime)
+	es.names.Remove(number)
+	es.removed++
 }
 
 // use marks an entry as the most recently used one. It does so at most once per 16 s interval, because relinking
 // touches three other records.
-func (x *entries) use(number uint32, now uint8) {
-	if r := x.record(number); r.used != now {
+func (es *entries) use(number uint32, now uint8) {
+	if r := es.record(number); r.used != now {
 		r.used = now
-		x.unlink(number)
-		x.link(number)
+		es.unlink(number)
+		es.link(number)
 	}
 }
 
-func (x *entries) link(number uint32) {
-	r := x.record(number)
+func (es *entries) link(number uint32) {
+	r := es.record(number)
 	r.newer = 0
-	r.older = x.newest
-	if x.newest != 0 {
-		x.record(x.newest).newer = number
+	r.older = es.newest
+	if es.newest != 0 {
+		es.record(es.newest).newer = number
 	} else {
-		x.oldest = number
+		es.oldest = number
 	}
-	x.newest = number
+	es.newest = number
 }
 
-func (x *entries) unlink(number uint32) {
-	r := x.record(number)
+func (es *entries) unlink(number uint32) {
+	r := es.record(number)
 	if r.newer != 0 {
-		x.record(r.newer).older = r.older
+		es.record(r.newer).older = r.older
 	} else {
-		x.newest = r.older
+		es.newest = r.older
 	}
 	if r.older != 0 {
-		x.record(r.older).newer = r.newer
+		es.record(r.older).newer = r.newer
 	} else {
-		x.oldest = r.newer
+		es.oldest = r.newer
 	}
 }
 
@@ -126,49 +126,49 @@ type heldRuntime struct {
 	count   int // how many entries refer to the runtime
 }
 
-func (x *runtimes) get(number uint32) address.Address {
+func (rs *runtimes) get(number uint32) address.Address {
 	if number == 0 {
 		return address.Address{}
 	}
-	return x.held[number].runtime
+	return rs.held[number].runtime
 }
 
 // hold adds a reference to a runtime and returns its number, which is 0 for the zero Address.
-func (x *runtimes) hold(runtime address.Address) uint32 {
+func (rs *runtimes) hold(runtime address.Address) uint32 {
 	if runtime.IsZero() {
 		return 0
 	}
-	number := x.numbers[runtime]
+	number := rs.numbers[runtime]
 	if number == 0 {
-		if x.numbers == nil {
-			x.numbers = map[address.Address]uint32{}
-			x.held = make([]heldRuntime, 1)
+		if rs.numbers == nil {
+			rs.numbers = map[address.Address]uint32{}
+			rs.held = make([]heldRuntime, 1)
 		}
-		if n := len(x.free); n > 0 {
-			number = x.free[n-1]
-			x.free = x.free[:n-1]
+		if n := len(rs.free); n > 0 {
+			number = rs.free[n-1]
+			rs.free = rs.free[:n-1]
 		} else {
-			number = uint32(len(x.held))
-			x.held = append(x.held, heldRuntime{})
+			number = uint32(len(rs.held))
+			rs.held = append(rs.held, heldRuntime{})
 		}
-		x.numbers[runtime] = number
-		x.held[number].runtime = runtime
+		rs.numbers[runtime] = number
+		rs.held[number].runtime = runtime
 	}
-	x.held[number].count++
+	rs.held[number].count++
 	return number
 }
 
 // release drops a reference that hold added.
-func (x *runtimes) release(number uint32) {
+func (rs *runtimes) release(number uint32) {
 	if number == 0 {
 		return
 	}
-	h := &x.held[number]
+	h := &rs.held[number]
 	h.count--
 	if h.count == 0 {
-		delete(x.numbers, h.runtime)
+		delete(rs.numbers, h.runtime)
 		h.runtime = address.Address{}
-		x.free = append(x.free, number)
+		rs.free = append(rs.free, number)
 	}
 }
 
@@ -190,11 +190,11 @@ func (r *Resolver) Remember(entity address.Address, code uint64, runtime address
 	default:
 		e.Until = r.now + r.numbers.Silent
 	}
-	r.entries.put(entity, e, r.moment(), r.numbers.Entries)
+	r.entries.put(entity, e, r.coarseTime(), r.numbers.Entries)
 }
 
-// moment returns the low 8 bits of the time in units of about 16 s.
-func (r *Resolver) moment() uint8 { return uint8(r.now >> 14) }
+// coarseTime returns the low 8 bits of the time in units of about 16 s.
+func (r *Resolver) coarseTime() uint8 { return uint8(r.now >> 14) }
 
 // Forget removes the cached entry of an entity.
 func (r *Resolver) Forget(entity address.Address) {
@@ -223,7 +223,7 @@ func (r *Resolver) known(entity address.Address, hint *Hint) (e Entry, number ui
 	if number == 0 || r.now >= r.entries.record(number).until {
 		return e, 0, false
 	}
-	r.entries.use(number, r.moment())
+	r.entries.use(number, r.coarseTime())
 	return r.entries.get(number), number, true
 }
 

@@ -7,33 +7,33 @@ import (
 
 // listeners is the set of addresses that have a listener in this runtime.
 type listeners struct {
-	at    map[address.Address]bool
-	alike [1024]uint32 // listeners per hash bucket; rules out most addresses without a map lookup
-	wild  int          // number of wildcard listeners
-	last  hearing      // the last successful result of Listener
+	at        map[address.Address]bool
+	buckets   [1024]uint32  // listeners per hash bucket; rules out most addresses without a map lookup
+	wildcards int           // number of wildcard listeners
+	last      listenerMatch // the last successful result of Listener
 
 	refused map[address.Address]bool // entities whose registration the registry refused
 }
 
-// hearing pairs a recipient address with the address of the listener that receives its messages.
-type hearing struct{ to, listener address.Address }
+// listenerMatch pairs a recipient address with the address of the listener that receives its messages.
+type listenerMatch struct{ to, listener address.Address }
 
 func (l *listeners) has(a address.Address) bool {
-	return l.alike[a.Hash()%uint32(len(l.alike))] > 0 && l.at[a]
+	return l.buckets[a.Hash()%uint32(len(l.buckets))] > 0 && l.at[a]
 }
 
 // Listen records that this runtime has a listener at a.
 func (r *Resolver) Listen(a address.Address) {
 	l := &r.local
 	r.last = decision{}
-	l.last = hearing{}
+	l.last = listenerMatch{}
 	if l.at[a] {
 		return
 	}
 	l.at[a] = true
-	l.alike[a.Hash()%uint32(len(l.alike))]++
+	l.buckets[a.Hash()%uint32(len(l.buckets))]++
 	if a.IsWildcard() {
-		l.wild++
+		l.wildcards++
 	}
 }
 
@@ -41,15 +41,15 @@ func (r *Resolver) Listen(a address.Address) {
 func (r *Resolver) Unlisten(a address.Address) {
 	l := &r.local
 	r.last = decision{}
-	l.last = hearing{}
+	l.last = listenerMatch{}
 	r.sender = address.Address{}
 	if !l.at[a] {
 		return
 	}
 	delete(l.at, a)
-	l.alike[a.Hash()%uint32(len(l.alike))]--
+	l.buckets[a.Hash()%uint32(len(l.buckets))]--
 	if a.IsWildcard() {
-		l.wild--
+		l.wildcards--
 	}
 }
 
@@ -100,7 +100,7 @@ func (r *Resolver) Listener(a address.Address) address.Address {
 	at := a
 	if !l.has(a) {
 		at = (address.Address{})
-		if l.wild > 0 && a.Class() != address.Publish {
+		if l.wildcards > 0 && a.Class() != address.Publish {
 			for at = a.Wildcard(); !at.IsZero() && !l.has(at); {
 				at = at.Wildcard()
 			}
@@ -109,6 +109,6 @@ func (r *Resolver) Listener(a address.Address) address.Address {
 			return at
 		}
 	}
-	l.last = hearing{a, at}
+	l.last = listenerMatch{a, at}
 	return at
 }

@@ -8,10 +8,10 @@ import (
 // SetPolicy replaces the rules and discards the application's cached answers. A nil Set means no rules.
 func (r *Resolver) SetPolicy(s *policy.Set) {
 	r.last = decision{}
-	r.admitted = admission{}
+	r.admitted = incomingDecision{}
 	r.rules = s
 	r.answers = nil
-	r.eras++
+	r.policyChanges++
 }
 
 // Succeed continues the counters of the previous incarnation's resolver, so that route numbers, hints and eras from
@@ -19,8 +19,8 @@ func (r *Resolver) SetPolicy(s *policy.Set) {
 func (r *Resolver) Succeed(former *Resolver) {
 	r.route.Number = former.route.Number
 	r.entries.removed = former.entries.removed + 1 // invalidates hints into the former cache
-	if former.eras > 0 {
-		r.eras = former.eras + 1
+	if former.policyChanges > 0 {
+		r.policyChanges = former.policyChanges + 1
 	}
 }
 
@@ -28,19 +28,19 @@ func (r *Resolver) Succeed(former *Resolver) {
 // was ever set.
 func (r *Resolver) Era() uint64 {
 	if r.rules == nil || !r.rules.Timed() {
-		return r.eras << 32
+		return r.policyChanges << 32
 	}
-	return r.eras<<32 | (r.wall+r.now-r.wallAt)/60_000
+	return r.policyChanges<<32 | (r.wall+r.now-r.wallAt)/60_000
 }
 
 // SetClock sets the local wall-clock time, in ms since 1970 as if that clock showed UTC.
 func (r *Resolver) SetClock(local uint64) {
 	r.last = decision{}
-	r.admitted = admission{}
+	r.admitted = incomingDecision{}
 	r.wall = local
 	r.wallAt = r.now
 	if r.rules != nil {
-		r.eras++
+		r.policyChanges++
 	}
 }
 
@@ -98,7 +98,7 @@ type answer struct {
 // Answer caches the application's decision for lasts ms, or until the rules change if lasts is 0. If the cache is full,
 // Answer evicts the oldest answer.
 func (r *Resolver) Answer(about Inquiry, d policy.Decision, lasts uint64) {
-	r.eras++
+	r.policyChanges++
 	a := answer{about: about, decision: d}
 	if lasts > 0 {
 		a.until = r.now + lasts
@@ -114,11 +114,11 @@ func (r *Resolver) Answer(about Inquiry, d policy.Decision, lasts uint64) {
 	}
 	r.answers = append(kept, a)
 	r.last = decision{}
-	r.admitted = admission{}
+	r.admitted = incomingDecision{}
 }
 
-// admission caches the last policy decision about an incoming message.
-type admission struct {
+// incomingDecision caches the last policy decision about an incoming message.
+type incomingDecision struct {
 	from, to address.Address
 	user     string
 	until    uint64
@@ -139,7 +139,7 @@ func (r *Resolver) AdmitsUser(from, to address.Address, user string) policy.Deci
 	a := &r.admitted
 	if a.from != from || a.to != to || a.user != user || a.until != 0 && r.now >= a.until {
 		d, until := r.decide(policy.Message, policy.Facts{From: from, To: to, Incoming: true, User: user})
-		*a = admission{from, to, user, until, d}
+		*a = incomingDecision{from, to, user, until, d}
 	}
 	return a.decision
 }
@@ -159,15 +159,15 @@ func (r *Resolver) MayUse(domain string) bool {
 	if r.domains[domain] || r.rules == nil {
 		return r.domains[domain]
 	}
-	if r.nodes[domain] == 0 && r.further() >= r.numbers.Nodes {
+	if r.nodes[domain] == 0 && r.extraNodes() >= r.numbers.Nodes {
 		return false
 	}
 	node, err := address.Parse("domain://" + domain)
 	return err == nil && r.consult(policy.Node, policy.Facts{From: node}) == policy.Yes
 }
 
-// further counts the nodes in use whose domains were not given to New.
-func (r *Resolver) further() (n int) {
+// extraNodes counts the nodes in use whose domains were not given to New.
+func (r *Resolver) extraNodes() (n int) {
 	for domain := range r.nodes {
 		if domain != r.self.Domain() && !r.domains[domain] {
 			n++

@@ -20,12 +20,12 @@ type Resolver struct {
 	last    decision
 	sender  address.Address // the last address that Ours accepted
 
-	rules    *policy.Set
-	eras     uint64 // counts changes to the rules, the clock and the application's answers
-	wall     uint64 // local wall-clock time at wallAt
-	wallAt   uint64
-	admitted admission
-	answers  []answer
+	rules         *policy.Set
+	policyChanges uint64 // counts changes to the rules, the clock and the application's answers
+	wall          uint64 // local wall-clock time at wallAt
+	wallAt        uint64
+	admitted      incomingDecision
+	answers       []answer
 }
 
 // PeerStub describes the direct connection to a runtime.

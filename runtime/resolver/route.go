@@ -57,7 +57,7 @@ func (r *Resolver) Route(from, to address.Address, never, plain bool, hint *Hint
 	if l.made && l.to == to && l.from == from && l.never == never && l.plain == plain && (l.until == 0 || r.now < l.until) &&
 		(l.entry == 0 || r.now < l.expires) {
 		if l.entry != 0 {
-			r.entries.use(l.entry, r.moment())
+			r.entries.use(l.entry, r.coarseTime())
 		}
 		return &r.route
 	}
@@ -83,7 +83,7 @@ func (r *Resolver) Onward(from, to address.Address, never, plain, ours bool, hin
 }
 
 func (r *Resolver) onward(from, to address.Address, never, plain bool, hint *Hint) {
-	d := &r.route
+	route := &r.route
 	switch r.consult(policy.Message, policy.Facts{From: from, To: to}) {
 	case policy.No:
 		r.reject("refused")
@@ -93,16 +93,16 @@ func (r *Resolver) onward(from, to address.Address, never, plain bool, hint *Hin
 		return
 	}
 	if to.Class() != address.Publish && r.Listens(to) {
-		d.By = ByLocal
-		d.Steps = 0
+		route.By = ByLocal
+		route.Steps = 0
 		return
 	}
 	switch to.Class() {
 	case address.Backend:
-		d.Steps |= stepsBackend
+		route.Steps |= stepsBackend
 		r.byNode(to.Domain())
 	case address.Signalling, address.Publish:
-		d.Steps |= stepRelayMeanwhile
+		route.Steps |= stepRelayMeanwhile
 		r.byNode(to.Domain())
 	case address.Runtime:
 		switch {
@@ -111,7 +111,7 @@ func (r *Resolver) onward(from, to address.Address, never, plain bool, hint *Hin
 		case plain:
 			r.byNode(to.Domain())
 		default:
-			d.Steps |= stepsFindConnection
+			route.Steps |= stepsFindConnection
 			r.bySession(from, to, to.Entity(), never)
 		}
 	case address.Entity:
@@ -134,9 +134,9 @@ func (r *Resolver) toEntity(from, to address.Address, never bool, hint *Hint) {
 		r.reject("refused")
 		return
 	}
-	d := &r.route
+	route := &r.route
 	entity := to.Entity()
-	d.Steps |= stepsFindConnection
+	route.Steps |= stepsFindConnection
 	known, number, ok := r.known(entity, hint)
 	r.last.entry = number
 	r.last.expires = known.Until
@@ -148,15 +148,15 @@ func (r *Resolver) toEntity(from, to address.Address, never bool, hint *Hint) {
 		}
 	}
 	if known.Runtime.IsZero() {
-		d.By = ByLookup
-		d.Domain = domain
-		d.Steps |= stepsQueryRegistry
+		route.By = ByLookup
+		route.Domain = domain
+		route.Steps |= stepsQueryRegistry
 		return
 	}
-	d.Steps |= stepsMatchRuntime
+	route.Steps |= stepsMatchRuntime
 	if !known.Sessions {
-		d.Steps |= stepDirectImpossible
-		d.Reason = "no-sessions"
+		route.Steps |= stepDirectImpossible
+		route.Reason = "no-sessions"
 		r.byNode(domain)
 		return
 	}
@@ -169,50 +169,50 @@ func (r *Resolver) bySession(from, to, peer address.Address, never bool) {
 		r.reject("refused")
 		return
 	}
-	d := &r.route
-	d.By = BySession
-	d.Peer = peer
-	d.Domain = peer.Domain()
+	route := &r.route
+	route.By = BySession
+	route.Peer = peer
+	route.Domain = peer.Domain()
 	stub, exists := r.peers[peer]
 	barred := r.consult(policy.Peer, policy.Facts{From: peer}) == policy.No
 	wish := r.consult(policy.Path, policy.Facts{From: from, To: to, Peer: peer})
-	d.Stay = wish == policy.Wait
+	route.Stay = wish == policy.Wait
 	switch {
 	case wish == policy.Only && (never || barred || !r.direct):
 		r.reject("no-peer-connection")
 	case never:
-		d.Reason = "not-wanted"
-		d.Steps |= stepDirectUnwanted
+		route.Reason = "not-wanted"
+		route.Steps |= stepDirectUnwanted
 	case !r.direct:
-		d.Reason = "not-possible"
-		d.Steps |= stepDirectImpossible
+		route.Reason = "not-possible"
+		route.Steps |= stepDirectImpossible
 	case barred || wish == policy.No:
-		d.Reason = "policy"
-		d.Steps |= stepAskPolicy | stepDirectUnwanted
+		route.Reason = "policy"
+		route.Steps |= stepAskPolicy | stepDirectUnwanted
 	case wish == policy.Ask:
 		r.ask(policy.Path)
 	case wish == policy.Only:
-		d.Direct = true
-		d.Only = true
-		d.Stub = stub.Stub
-		d.Reason = "only"
-		d.Steps |= stepAskPolicy | stepsConnect
+		route.Direct = true
+		route.Only = true
+		route.Stub = stub.Stub
+		route.Reason = "only"
+		route.Steps |= stepAskPolicy | stepsConnect
 	case exists && stub.Live:
-		d.Direct = true
-		d.Stub = stub.Stub
+		route.Direct = true
+		route.Stub = stub.Stub
 	case wish == policy.Wait:
-		d.Direct = true
-		d.Wait = true
-		d.Reason = "wait"
-		d.Steps |= stepAskPolicy | stepsConnect
+		route.Direct = true
+		route.Wait = true
+		route.Reason = "wait"
+		route.Steps |= stepAskPolicy | stepsConnect
 	case exists:
-		d.Direct = true
-		d.Reason = "in-progress"
-		d.Steps |= stepRelayMeanwhile
+		route.Direct = true
+		route.Reason = "in-progress"
+		route.Steps |= stepRelayMeanwhile
 	default:
-		d.Direct = true
-		d.Reason = "upgrade"
-		d.Steps |= stepAskPolicy | stepsConnect
+		route.Direct = true
+		route.Reason = "upgrade"
+		route.Steps |= stepAskPolicy | stepsConnect
 	}
 }
 
@@ -231,13 +231,13 @@ func (r *Resolver) byNode(domain string) {
 }
 
 func (r *Resolver) reject(reason string) {
-	d := &r.route
-	*d = Route{Number: d.Number, By: ByNone, Reason: reason, Steps: d.Steps}
+	route := &r.route
+	*route = Route{Number: route.Number, By: ByNone, Reason: reason, Steps: route.Steps}
 }
 
 func (r *Resolver) ask(q policy.Question) {
-	d := &r.route
-	*d = Route{Number: d.Number, By: ByApplication, Question: q, Peer: d.Peer, Steps: d.Steps}
+	route := &r.route
+	*route = Route{Number: route.Number, By: ByApplication, Question: q, Peer: route.Peer, Steps: route.Steps}
 }
 
 // Ours reports whether this runtime may send as from (step 3). The sender must be an address with a local listener, a
@@ -247,7 +247,7 @@ func (r *Resolver) Ours(from address.Address) bool {
 		return !from.IsZero()
 	}
 	ours := r.local.has(from) || r.local.has(from.Entity()) || from.Within(r.self) ||
-		r.local.wild > 0 && !r.Listener(from).IsZero()
+		r.local.wildcards > 0 && !r.Listener(from).IsZero()
 	if ours {
 		r.sender = from
 	}

@@ -12,7 +12,7 @@ func (r *Resolver) Snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.now)
 	c.Uint64(&r.wall)
 	c.Uint64(&r.wallAt)
-	c.Uint64(&r.eras)
+	c.Uint64(&r.policyChanges)
 	r.snapshotEntries(c)
 	snapshot.Slice(c, &r.answers, func(a *answer) {
 		a.about.Snapshot(c)
@@ -49,17 +49,17 @@ type peerEntry struct {
 
 // snapshotEntries writes or reads the cache entries from least to most recently used, which preserves their order.
 func (r *Resolver) snapshotEntries(c *snapshot.Codec) {
-	x := &r.entries
-	number := x.oldest
-	for n := c.Length(x.names.Len()); n > 0; n-- {
+	es := &r.entries
+	number := es.oldest
+	for n := c.Length(es.names.Len()); n > 0; n-- {
 		var entity address.Address
 		var e Entry
 		var used uint8
 		if !c.Reading() {
-			entity = address.MustParse(x.names.Name(number))
-			e = x.get(number)
-			used = x.record(number).used
-			number = x.record(number).newer
+			entity = address.MustParse(es.names.Name(number))
+			e = es.get(number)
+			used = es.record(number).used
+			number = es.record(number).newer
 		}
 		c.Address(&entity)
 		c.Address(&e.Runtime)
@@ -68,7 +68,7 @@ func (r *Resolver) snapshotEntries(c *snapshot.Codec) {
 		c.Uint64(&e.Until)
 		c.Byte(&used)
 		if c.Reading() && !entity.IsZero() {
-			x.put(entity, e, used, r.numbers.Entries)
+			es.put(entity, e, used, r.numbers.Entries)
 		}
 	}
 }
