@@ -14,7 +14,7 @@ type Unpacker struct {
 	decoder Decoder
 	named   []named // indexed by handle
 	before  []named // named as it was before this frame reset it, for rollback
-	anew    bool
+	reset   bool
 	undo    []known    // handles defined in this call, with their previous addresses
 	pair    [2]known   // from and to of the last posted message in this call
 	line    int        // number of the record, for errors
@@ -71,7 +71,7 @@ func (u *Unpacker) Frame(b []byte) (now engine.Instant, events []engine.Event, e
 	case flags > afresh:
 		u.fail("unknown flags")
 	case flags == afresh:
-		u.before, u.named, u.anew = u.named, u.before[:0], true
+		u.before, u.named, u.reset = u.named, u.before[:0], true
 	}
 	now = engine.Instant(u.number())
 	for u.at < len(u.in) && u.bad == nil {
@@ -87,7 +87,7 @@ func (u *Unpacker) Frame(b []byte) (now engine.Instant, events []engine.Event, e
 }
 
 // Anew reports whether the last frame discarded all handles.
-func (u *Unpacker) Anew() bool { return u.anew }
+func (u *Unpacker) Anew() bool { return u.reset }
 
 // Effects parses effects, which are valid until the next call. The error is an *Error.
 func (u *Unpacker) Effects(b []byte) ([]engine.Effect, error) {
@@ -117,7 +117,7 @@ func (u *Unpacker) begin(b []byte) {
 	u.why = ""
 	u.bad = nil
 	u.line = 0
-	u.anew = false
+	u.reset = false
 	u.undo = u.undo[:0]
 	u.pair = [2]known{}
 }
@@ -127,7 +127,7 @@ func (u *Unpacker) end() error {
 	if u.why == "" && u.bad == nil {
 		return nil
 	}
-	if u.anew {
+	if u.reset {
 		u.before, u.named = u.named, u.before
 	} else {
 		for i := len(u.undo) - 1; i >= 0; i-- {

@@ -48,14 +48,14 @@ func (u *Unpacker) effect() {
 	case recordDelivered:
 		msg := u.number()
 		for i := range u.run(msg, u.number()) {
-			u.over(msg+uint64(i), "delivered")
+			u.finishMessage(msg+uint64(i), "delivered")
 		}
 	case recordForward:
 		stub := u.number()
 		msg := u.number()
 		for i := range u.run(msg, u.number()) {
 			u.effects = append(u.effects, &engine.Forward{Msg: msg + uint64(i), Stub: stub})
-			u.over(msg+uint64(i), "taken")
+			u.finishMessage(msg+uint64(i), "taken")
 		}
 	case recordRelease:
 		u.releases(u.number())
@@ -117,8 +117,8 @@ func (u *Unpacker) delivers(e engine.Deliver, n int) {
 	}
 }
 
-// over appends the Settle and Release effects that finish a message.
-func (u *Unpacker) over(msg uint64, outcome string) {
+// finishMessage appends the Settle and Release effects that finish a message.
+func (u *Unpacker) finishMessage(msg uint64, outcome string) {
 	e := u.settle.Lend()
 	if e == nil {
 		e = u.settle.Add(new(engine.Settle))
