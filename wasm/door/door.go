@@ -10,12 +10,12 @@ import (
 // Version is the ABI version, which the export abi_version returns.
 const Version = 8
 
-var errShut = errors.New("door: there is no machine yet: open or restore first")
+var errClosed = errors.New("door: there is no machine yet: open or restore first")
 
 // Door holds one core. The zero value has none until Open or Restore succeeds. The bytes that a method returns are
 // valid until the next method call. A call that returns an error has changed nothing.
 type Door struct {
-	machine  *engine.Engine
+	core     *engine.Engine
 	decoder  wire.Decoder
 	packer   wire.Packer
 	unpacker wire.Unpacker
@@ -38,29 +38,29 @@ func (d *Door) Open(line []byte) ([]byte, error) {
 
 // use replaces the core, and discards the address handles of the previous one.
 func (d *Door) use(machine *engine.Engine) {
-	d.machine = machine
+	d.core = machine
 	d.packer.Forget()
 	d.unpacker.Forget()
 }
 
 // Step passes one text frame to the core and returns the effects as text.
 func (d *Door) Step(frame []byte) ([]byte, error) {
-	if d.machine == nil {
-		return nil, errShut
+	if d.core == nil {
+		return nil, errClosed
 	}
 	now, events, err := d.decoder.Frame(frame)
 	if err != nil {
 		return nil, err
 	}
-	effects := d.machine.Step(now, events...)
+	effects := d.core.Step(now, events...)
 	trap(events)
 	return d.answer(effects), nil
 }
 
 // StepPacked is like Step, but the frame and the effects are in the packed form.
 func (d *Door) StepPacked(frame []byte) ([]byte, error) {
-	if d.machine == nil {
-		return nil, errShut
+	if d.core == nil {
+		return nil, errClosed
 	}
 	now, events, err := d.unpacker.Frame(frame)
 	if err != nil {
@@ -69,7 +69,7 @@ func (d *Door) StepPacked(frame []byte) ([]byte, error) {
 	if d.unpacker.Anew() {
 		d.packer.Forget()
 	}
-	effects := d.machine.Step(now, events...)
+	effects := d.core.Step(now, events...)
 	trap(events)
 	d.out = d.packer.AppendEffects(d.out[:0], effects)
 	return d.out, nil
@@ -77,17 +77,17 @@ func (d *Door) StepPacked(frame []byte) ([]byte, error) {
 
 // Snapshot returns the core's whole state.
 func (d *Door) Snapshot() ([]byte, error) {
-	if d.machine == nil {
-		return nil, errShut
+	if d.core == nil {
+		return nil, errClosed
 	}
 	if !d.compact() {
-		return d.machine.Snapshot(), nil
+		return d.core.Snapshot(), nil
 	}
-	d.out = d.machine.SnapshotInto(d.out)
+	d.out = d.core.SnapshotInto(d.out)
 	return d.out, nil
 }
 
-func (d *Door) compact() bool { return d.machine != nil && d.machine.Compact() }
+func (d *Door) compact() bool { return d.core != nil && d.core.Compact() }
 
 // Restore creates a core from the result of Snapshot, replacing any previous core.
 func (d *Door) Restore(snapshot []byte) error {

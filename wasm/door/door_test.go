@@ -47,8 +47,8 @@ func inputs(t testing.TB) (all [][]string) {
 	return all
 }
 
-// live gives a life to one machine, and each step of it also to one that was restored just before. They must answer alike:
-// a trap costs nothing but its own frame only if a snapshot is the whole state.
+// live gives a life to one machine, and each step of it also to one that was restored just before. They must answer
+// alike: a trap costs nothing but its own frame only if a snapshot is the whole state.
 func live(t *testing.T, steps []string) {
 	t.Helper()
 	var whole Door
@@ -87,8 +87,8 @@ func TestARestoredMachineAnswersAlike(t *testing.T) {
 	}
 }
 
-// FuzzDoor gives any frames to a machine and to restored ones. Frames are separated by zero bytes; one that has no first line
-// with the time gets one, later from time to time.
+// FuzzDoor gives any frames to a machine and to restored ones. Frames are separated by zero bytes; one that has no
+// first line with the time gets one, later from time to time.
 func FuzzDoor(f *testing.F) {
 	f.Add("time-passed\n\x00closing\n")
 	for _, steps := range inputs(f) {
@@ -108,10 +108,10 @@ func FuzzDoor(f *testing.F) {
 
 func TestShutDoorSaysSo(t *testing.T) {
 	var d Door
-	if _, err := d.Step([]byte("at now=1\n")); err != errShut {
+	if _, err := d.Step([]byte("at now=1\n")); err != errClosed {
 		t.Errorf("Step: %v", err)
 	}
-	if _, err := d.Snapshot(); err != errShut {
+	if _, err := d.Snapshot(); err != errClosed {
 		t.Errorf("Snapshot: %v", err)
 	}
 	if err := d.Restore(nil); err == nil {
@@ -120,7 +120,7 @@ func TestShutDoorSaysSo(t *testing.T) {
 	if _, err := d.Open([]byte("open\n")); err == nil {
 		t.Error("a machine without a runtime was made")
 	}
-	if _, err := d.Step([]byte("at now=1\n")); err != errShut {
+	if _, err := d.Step([]byte("at now=1\n")); err != errClosed {
 		t.Errorf("Step after all that: %v", err)
 	}
 }
