@@ -28,7 +28,7 @@ func Open(size int32) int32 { return port.Open(size) }
 //
 //go:wasmexport step
 func Step(size int32) int32 {
-	breathe()
+	yieldToCollector()
 	return port.Step(size)
 }
 
@@ -36,16 +36,16 @@ func Step(size int32) int32 {
 //
 //go:wasmexport step_packed
 func StepPacked(size int32) int32 {
-	breathe()
+	yieldToCollector()
 	return port.StepPacked(size)
 }
 
 var steps uint
 
-// breathe yields to Go's garbage collector every 64 steps. The collector has no thread of its own here, and the core
-// allocates too little to assist it, so a collection would otherwise never finish. While one is running, write barriers
-// double the cost of a step.
-func breathe() {
+// yieldToCollector yields to Go's garbage collector every 64 steps. The collector has no thread of its own here, and
+// the core allocates too little to assist it, so a collection would otherwise never finish. While one is running, write
+// barriers double the cost of a step.
+func yieldToCollector() {
 	steps++
 	if steps%64 == 0 {
 		runtime.Gosched()
