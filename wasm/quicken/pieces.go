@@ -2,11 +2,12 @@ package quicken
 
 import "github.com/hyroute/hyroute/wasm/format"
 
-// mostPiece is how many bytes are moved in place, at most.
-const mostPiece = 128
+// maxPiece is how many bytes are moved in place, at most.
+const maxPiece = 128
 
-// movePieces moves what is small in place. The compiler leaves what is larger than two or four words to memory.copy and memory.fill. Engines
-// make that a call out of the module, which takes longer than the words; wazero's fill is even a call for each time that the length doubles.
+// movePieces moves what is small in place. The compiler leaves what is larger than two or four words to memory.copy and
+// memory.fill. Engines make that a call out of the module, which takes longer than the words; wazero's fill is even a
+// call for each time that the length doubles.
 //
 // No copy of a size that the compiler knows overlaps what is copied, unless it is the same: it gives others to memmove.
 func (f *function) movePieces() {
@@ -17,7 +18,7 @@ func (f *function) movePieces() {
 	for i, x := range f.list {
 		size := f.at(i - 1)
 		fill := x.Is(format.OpPrefix, format.MemoryFill)
-		if !fill && !x.Is(format.OpPrefix, format.MemoryCopy) || size.Op != format.OpI32Const || size.Value < 8 || size.Value > mostPiece || fill && !f.at(i-2).Is(format.OpI32Const, 0) {
+		if !fill && !x.Is(format.OpPrefix, format.MemoryCopy) || size.Op != format.OpI32Const || size.Value < 8 || size.Value > maxPiece || fill && !f.at(i-2).Is(format.OpI32Const, 0) {
 			out = append(out, x)
 			continue
 		}
