@@ -120,7 +120,10 @@ func build(scheme, host, path string) Address {
 	}
 	hostEnd := len(scheme) + 3 + len(host)
 	url := scheme + "://" + host + path
-	return Address{url, partsOf(classOf(scheme, host, path), len(scheme), hostEnd-len(domainOf(scheme, host)), hostEnd, hostEnd+entity, url)}
+	return Address{
+		url, partsOf(classOf(scheme, host, path), len(scheme), hostEnd-len(domainOf(scheme, host)), hostEnd,
+			hostEnd+entity, url),
+	}
 }
 
 // lower converts ASCII letters to lower case. It leaves other letters alone, because their case mapping differs between
@@ -239,7 +242,8 @@ func (a Address) Entity() Address {
 	}
 	p := a.parts
 	a.url = a.url[:p.entityEnd()]
-	a.parts = partsOf(classOf(a.Scheme(), a.Host(), a.Path()), p.schemeEnd(), p.domainStart(), p.hostEnd(), p.entityEnd(), a.url)
+	a.parts = partsOf(classOf(a.Scheme(), a.Host(), a.Path()), p.schemeEnd(), p.domainStart(), p.hostEnd(),
+		p.entityEnd(), a.url)
 	return a
 }
 

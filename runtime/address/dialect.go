@@ -185,7 +185,8 @@ func (r *Reading) scheme(text string) (rest string, ok bool) {
 func (d *Dialect) prefix(text string, r *Reading) string {
 	longest := -1
 	for i := range d.Prefixes {
-		if p := &d.Prefixes[i]; strings.HasPrefix(text, p.Text) && (longest < 0 || len(p.Text) > len(d.Prefixes[longest].Text)) {
+		if p := &d.Prefixes[i]; strings.HasPrefix(text, p.Text) &&
+			(longest < 0 || len(p.Text) > len(d.Prefixes[longest].Text)) {
 			longest = i
 		}
 	}

@@ -4,7 +4,8 @@ import "strings"
 
 // parameters lists the allowed parameter keys of a destination, sorted.
 var parameters = [...]string{
-	"consumer-priority", "durable", "exclusive", "last-value", "last-value-key", "max-consumers", "non-destructive", "purge-on-no-consumers", "ring-size",
+	"consumer-priority", "durable", "exclusive", "last-value", "last-value-key", "max-consumers", "non-destructive",
+	"purge-on-no-consumers", "ring-size",
 }
 
 // readParameters validates a URI query and returns it sorted by key.

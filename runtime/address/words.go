@@ -83,7 +83,8 @@ func (s Syntax) canonical(text string) (name string, pattern bool) {
 // pattern reports whether a name without backslashes contains a wildcard.
 func (s Syntax) pattern(name string) bool {
 	for i := 0; i < len(name); i++ {
-		if c := name[i]; (c == s.One || c == s.Any) && (i == 0 || name[i-1] == s.Separator) && (i+1 == len(name) || name[i+1] == s.Separator) {
+		if c := name[i]; (c == s.One || c == s.Any) && (i == 0 || name[i-1] == s.Separator) &&
+			(i+1 == len(name) || name[i+1] == s.Separator) {
 			return true
 		}
 	}
