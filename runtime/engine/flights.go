@@ -16,12 +16,13 @@ type flightTable struct {
 	*env
 	onDrained func(entity, peer address.Address) // called when no message to entity is pending at peer any more
 
-	byEntity      map[address.Address]*flight // head of the linked list of each entity's flights
-	last          *flight                     // most recently used; kept even when empty, since it is usually needed next
-	lastRoute     uint64                      // number of the route that selected last
-	policyVersion uint64                      // current policy version
-	stale         int                         // number of stale messages in flight
-	staleLeft     bool                        // a stale message has finished since the last takeStaleLeft
+	byEntity map[address.Address]*flight // head of the linked list of each entity's flights
+	// Most recently used; kept even when empty, since it is usually needed next.
+	last          *flight
+	lastRoute     uint64 // number of the route that selected last
+	policyVersion uint64 // current policy version
+	stale         int    // number of stale messages in flight
+	staleLeft     bool   // a stale message has finished since the last takeStaleLeft
 }
 
 // flight counts the messages in flight to one entity at one peer.

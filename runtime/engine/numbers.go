@@ -48,10 +48,13 @@ type Numbers struct {
 // DefaultNumbers returns the default timeouts and limits.
 func DefaultNumbers() Numbers {
 	return Numbers{
-		Deadline: 30_000, Read: 5000, Probe: 10_000, Late: 60_000, Connect: 15_000, Offer: 1000, Answer: 60_000, Again: 2000, AgainMost: 10_000,
-		Reconnect: 500, ReconnectMax: 20_000, Soon: 30_000, ReconnectSoon: 2000, Settled: 5000, Return: 5000, Expires: 3600,
-		Hold: 1000, HoldMost: 60_000, Restart: 5000, Refused: 60_000, Connections: 64, PerMinute: 10, Peerings: 20_000,
-		Waiting: 16_384, WaitingBytes: 4 << 20, Lookups: 10_000, Queries: 500, Claims: 4096,
+		Deadline: 30_000, Read: 5000, Probe: 10_000, Late: 60_000, Connect: 15_000, Offer: 1000, Answer: 60_000,
+		Again: 2000, AgainMost: 10_000,
+		Reconnect: 500, ReconnectMax: 20_000, Soon: 30_000, ReconnectSoon: 2000, Settled: 5000, Return: 5000,
+		Expires: 3600,
+		Hold:    1000, HoldMost: 60_000, Restart: 5000, Refused: 60_000, Connections: 64, PerMinute: 10,
+		Peerings: 20_000,
+		Waiting:  16_384, WaitingBytes: 4 << 20, Lookups: 10_000, Queries: 500, Claims: 4096,
 		Inquiries: 1000, Handed: 10_000, Endpoints: 100_000, Listed: 16, Moves: 2, Flows: 1024,
 		Resolver: resolver.DefaultNumbers(), Session: session.DefaultNumbers(),
 	}
