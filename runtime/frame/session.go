@@ -158,7 +158,8 @@ func (h *Header) inRange() bool {
 	}
 	for i := range h.Chunks {
 		c := &h.Chunks[i]
-		if !c.Flags.valid() || c.Flow > MaxVarint || max(c.Number, c.Count) > MaxVarint || c.Length < 0 || !c.Flags.HasPayload() && c.Length > 0 {
+		if !c.Flags.valid() || c.Flow > MaxVarint || max(c.Number, c.Count) > MaxVarint || c.Length < 0 ||
+			!c.Flags.HasPayload() && c.Length > 0 {
 			return false
 		}
 	}

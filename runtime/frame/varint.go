@@ -13,7 +13,8 @@ func AppendVarint(b []byte, v uint64) []byte {
 	case v < 1<<30:
 		return append(b, 0x80|byte(v>>24), byte(v>>16), byte(v>>8), byte(v))
 	}
-	return append(b, 0xc0|byte(v>>56), byte(v>>48), byte(v>>40), byte(v>>32), byte(v>>24), byte(v>>16), byte(v>>8), byte(v))
+	return append(b, 0xc0|byte(v>>56), byte(v>>48), byte(v>>40), byte(v>>32), byte(v>>24), byte(v>>16), byte(v>>8),
+		byte(v))
 }
 
 // Varint decodes the number at the start of b. n is its size in bytes, or 0 if b is too short.
