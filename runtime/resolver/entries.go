@@ -67,7 +67,10 @@ func (es *entries) put(entity address.Address, e Entry, used uint8, most int) {
 			es.pages = append(es.pages, new([perPage]record))
 		}
 	}
-	*es.record(number) = record{runtime: es.runtimes.hold(e.Runtime), code: uint16(min(e.Code, 999)), sessions: e.Sessions, used: used, until: e.Until}
+	*es.record(number) = record{
+		runtime: es.runtimes.hold(e.Runtime), code: uint16(min(e.Code, 999)), sessions: e.Sessions, used: used,
+		until: e.Until,
+	}
 	es.link(number)
 }
 

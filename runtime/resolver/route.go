@@ -54,7 +54,8 @@ type decision struct {
 // and the tables do not change.
 func (r *Resolver) Route(from, to address.Address, never, plain bool, hint *Hint) *Route {
 	l := &r.last
-	if l.made && l.to == to && l.from == from && l.never == never && l.plain == plain && (l.until == 0 || r.now < l.until) &&
+	if l.made && l.to == to && l.from == from && l.never == never && l.plain == plain &&
+		(l.until == 0 || r.now < l.until) &&
 		(l.entry == 0 || r.now < l.expires) {
 		if l.entry != 0 {
 			r.entries.use(l.entry, r.coarseTime())
