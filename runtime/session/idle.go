@@ -10,7 +10,8 @@ func (t *Table) forgetOne() bool {
 	var oldest *Session
 	for _, s := range t.sessions.Values() {
 		last := len(s.peer.sessions) == 1 && len(s.peer.channels) > 0 // the channels' PINGs need a session
-		if !last && s.idle() && (oldest == nil || s.lastUse < oldest.lastUse || s.lastUse == oldest.lastUse && s.id < oldest.id) {
+		if !last && s.idle() && (oldest == nil || s.lastUse < oldest.lastUse ||
+			s.lastUse == oldest.lastUse && s.id < oldest.id) {
 			oldest = s
 		}
 	}

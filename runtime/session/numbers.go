@@ -63,12 +63,15 @@ func (n *Numbers) Compact() {
 // DefaultNumbers returns the default timers and limits.
 func DefaultNumbers() Numbers {
 	return Numbers{
-		AckDelay: 20, AckLater: maxAckLater, AckPause: 2, AckStream: 5, AckChunks: 256, AckBytes: 256 << 10, AckTaking: 5,
-		MinRTO: 1000, MaxRTO: 8000, FullPause: 50,
+		AckDelay: 20, AckLater: maxAckLater, AckPause: 2, AckStream: 5, AckChunks: 256, AckBytes: 256 << 10,
+		AckTaking: 5,
+		MinRTO:    1000, MaxRTO: 8000, FullPause: 50,
 		Ping: 700, Lease: 1500, Condemn: 4000, CondemnPings: 3, MaxHold: 60_000, Forgive: 60_000, Abandon: 15_000,
 		Together: 10_000, Idle: 3000, Answer: 300, LateWake: 2000, LongAnswer: 100, Forget: 90 * 24 * 3600_000,
-		Probe: 16 << 10, Window: 1 << 20, Chunk: 16_000, Whole: 60_000, Frame: 16 << 10, LargeFrame: 60 << 10, Turn: 128 << 10,
-		FirstFlight: 48 << 10, LeastFlight: 32 << 10, MostFlight: 768 << 10, Standing: 100, Rebase: 10_000, Largest: 16 << 20,
+		Probe: 16 << 10, Window: 1 << 20, Chunk: 16_000, Whole: 60_000, Frame: 16 << 10, LargeFrame: 60 << 10,
+		Turn:        128 << 10,
+		FirstFlight: 48 << 10, LeastFlight: 32 << 10, MostFlight: 768 << 10, Standing: 100, Rebase: 10_000,
+		Largest:    16 << 20,
 		QueueBytes: 4 << 20, QueueLength: 16_384, Flows: 64, Sessions: 10_000, Channels: 2,
 		PeerWindow: 16 << 20, RuntimeWindow: 64 << 20,
 	}

@@ -242,7 +242,8 @@ func (pt *path) updateState(t *Table) {
 			pt.becomeGood(t, "validated")
 			break
 		}
-		if pt.relay == nil && pt.state == heldDown && p.traffic(t) && t.now >= max(pt.heldSince, pt.leaseStart)+n.Abandon {
+		if pt.relay == nil && pt.state == heldDown && p.traffic(t) &&
+			t.now >= max(pt.heldSince, pt.leaseStart)+n.Abandon {
 			t.act(&CloseChannel{Stub: pt.stub, Peer: p.url})
 			t.ChannelGone(pt.stub, "abandoned")
 			break

@@ -122,7 +122,8 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 		s.reset(t, 0, "own-state-stale")
 	case isNew && bound: // S6
 		if have == 0 && dst == s.inc {
-			s.restoredQueued = 0 // this run of the peer has nothing from any copy of this state, so it cannot get these twice
+			// This run of the peer has nothing from any copy of this state, so it cannot get these twice.
+			s.restoredQueued = 0
 		}
 		s.reset(t, 0, "peer-lost-state")
 	}

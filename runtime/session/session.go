@@ -97,7 +97,8 @@ func newSession(t *Table, p *peer, key Key) *Session {
 
 // idle reports whether the session holds no messages or chunks in either direction.
 func (s *Session) idle() bool {
-	return s.queue.len() == 0 && s.part == nil && s.base+1 == s.next && len(s.controls) == 0 && s.pending.len() == 0 && len(s.known) == 0 &&
+	return s.queue.len() == 0 && s.part == nil && s.base+1 == s.next && len(s.controls) == 0 && s.pending.len() == 0 &&
+		len(s.known) == 0 &&
 		s.buffer.count == 0 && !s.open.any
 }
 

@@ -118,7 +118,8 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 	c.Byte(&state)
 	pt.state = pathState(state)
 	for _, v := range []*uint64{
-		&pt.stub, &pt.budget.step, &pt.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince, &pt.doubtSince, &pt.heldSince,
+		&pt.stub, &pt.budget.step, &pt.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince,
+		&pt.doubtSince, &pt.heldSince,
 		&pt.goodSince, &pt.srtt, &pt.failures.fails, &pt.failures.holdUntil, &pt.full,
 	} {
 		c.Uint64(v)
@@ -133,7 +134,8 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 		c.Bool(&pt.encrypted)
 	}
 	c.Int(&pt.unanswered)
-	for _, v := range []*bool{&pt.blocked, &pt.smallOK, &pt.largeOK, &pt.failuresCleared, &pt.measured, &pt.asked, &pt.absent} {
+	for _, v := range []*bool{&pt.blocked, &pt.smallOK, &pt.largeOK, &pt.failuresCleared, &pt.measured, &pt.asked,
+		&pt.absent} {
 		c.Bool(v)
 	}
 	snapshot.Slice(c, &pt.pings, func(p *ping) {
@@ -153,13 +155,16 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	s.key.Set = CarrierSet(set)
 	c.String(&s.key.Lane)
 	for _, v := range []*uint64{
-		&s.id, &s.lastUse, &s.served, &s.inc, &s.helloAt, &s.base, &s.next, &s.seen, &s.rto, &s.rtoAt, &s.pinc, &s.rinc, &s.rseen, &s.again,
-		&s.epoch, &s.ackAt, &s.lastFrameAt, &s.inquiry.at, &s.inquiry.tries, &s.counters.top, &s.counters.acknowledged, &s.counters.resent, &s.counters.repeated,
+		&s.id, &s.lastUse, &s.served, &s.inc, &s.helloAt, &s.base, &s.next, &s.seen, &s.rto, &s.rtoAt, &s.pinc, &s.rinc,
+		&s.rseen, &s.again,
+		&s.epoch, &s.ackAt, &s.lastFrameAt, &s.inquiry.at, &s.inquiry.tries, &s.counters.top, &s.counters.acknowledged,
+		&s.counters.resent, &s.counters.repeated,
 	} {
 		c.Uint64(v)
 	}
 	for _, v := range []*int{
-		&s.queueBytes, &s.restoredQueued, &s.unseenCost, &s.undoneCost, &s.window, &s.largest, &s.bufferCost, &s.pendingCost, &s.ackChunks, &s.ackBytes,
+		&s.queueBytes, &s.restoredQueued, &s.unseenCost, &s.undoneCost, &s.window, &s.largest, &s.bufferCost,
+		&s.pendingCost, &s.ackChunks, &s.ackBytes,
 	} {
 		c.Int(v)
 	}
@@ -227,7 +232,8 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 
 // consistent reports whether a restored session's numbers are consistent, so that valid frames can be built from them.
 func (s *Session) consistent() bool {
-	if s.base > s.seen || s.seen >= s.next || s.next > frame.MaxVarint || !s.chunks.spans(s.base, s.next) || len(s.continues) > frame.MaxContinues {
+	if s.base > s.seen || s.seen >= s.next || s.next > frame.MaxVarint || !s.chunks.spans(s.base, s.next) ||
+		len(s.continues) > frame.MaxContinues {
 		return false
 	}
 	for _, entry := range s.continues {
@@ -259,7 +265,8 @@ func (s *Session) consistent() bool {
 		return false
 	}
 	done := s.done()
-	return done <= s.rseen && s.rseen <= frame.MaxVarint && len(s.key.Lane) <= frame.MaxLane && (s.key.Set == Relay || s.key.Set == Direct || s.key.Set == Relay|Direct)
+	return done <= s.rseen && s.rseen <= frame.MaxVarint && len(s.key.Lane) <= frame.MaxLane &&
+		(s.key.Set == Relay || s.key.Set == Direct || s.key.Set == Relay|Direct)
 }
 
 func (t *Table) snapshotMessages(c *snapshot.Codec, s *Session) {
