@@ -55,7 +55,8 @@ func (f *fields) effect(e engine.Effect) {
 	case *engine.RestartPeer:
 		f.line("restart-peer", "stub generation", &e.Stub, &e.Generation)
 	case *engine.Routed:
-		f.line("routed", "from to by stub peer reason steps", &e.From, &e.To, &e.By, &e.Stub, &e.Peer, &e.Reason, (*steps)(&e.Steps))
+		f.line("routed", "from to by stub peer reason steps", &e.From, &e.To, &e.By, &e.Stub, &e.Peer, &e.Reason,
+			(*steps)(&e.Steps))
 	case *engine.PathChanged:
 		f.line("path-changed", "peer session stub path reason", &e.Peer, &e.Session, &e.Stub, &e.Path, &e.Reason)
 	case *engine.SessionReset:
@@ -65,14 +66,16 @@ func (f *fields) effect(e engine.Effect) {
 	case *engine.PresenceChanged:
 		f.line("presence-changed", "peer status reason", &e.Peer, &e.Status, &e.Reason)
 	case *engine.Explained:
-		f.line("explained", "job by stub peer path reason steps", &e.Job, &e.By, &e.Stub, &e.Peer, &e.Path, &e.Reason, (*steps)(&e.Steps))
+		f.line("explained", "job by stub peer path reason steps", &e.Job, &e.By, &e.Stub, &e.Peer, &e.Path, &e.Reason,
+			(*steps)(&e.Steps))
 	case *engine.AskApplication:
 		f.line("ask-application", "job question from to peer", &e.Job, &e.Question, &e.From, &e.To, &e.Peer)
 	case *engine.PolicyTaken:
 		f.line("policy-taken", "job problem", &e.Job, &e.Problem)
 	case *engine.SessionStats:
 		f.line("session-stats", "job session peer stub lane path rtt acknowledged resent repeated queued unacknowledged",
-			&e.Job, &e.Session, &e.Peer, &e.Stub, &e.Lane, &e.Path, &e.RTT, &e.Acknowledged, &e.Resent, &e.Repeated, &e.Queued, &e.Unacknowledged)
+			&e.Job, &e.Session, &e.Peer, &e.Stub, &e.Lane, &e.Path, &e.RTT, &e.Acknowledged, &e.Resent, &e.Repeated,
+			&e.Queued, &e.Unacknowledged)
 	case *engine.Stats:
 		f.line("stats", "job dropped", &e.Job, &e.Dropped)
 	case *engine.Wake:

@@ -207,7 +207,9 @@ func received(b []byte, e *engine.FrameReceived) []byte {
 func (p *Packer) posted(b []byte, e *engine.MessagePosted) []byte {
 	b, from, to := p.pair(b, e.From, e.To)
 	given := uint64(0)
-	set := [...]bool{e.Wish == engine.WishNever, e.Plain, e.Deadline != 0, e.Answer != 0, e.Lane != "", e.Response, e.Lazy}
+	set := [...]bool{
+		e.Wish == engine.WishNever, e.Plain, e.Deadline != 0, e.Answer != 0, e.Lane != "", e.Response, e.Lazy,
+	}
 	for i, is := range set {
 		if is {
 			given |= 1 << i
@@ -289,7 +291,8 @@ func holds(b []byte, first *engine.Hold, effects []engine.Effect) ([]byte, int) 
 	offset := first.Offset + first.Length
 	for ; n < len(effects) && n < maxRun; n++ {
 		e, ok := effects[n].(*engine.Hold)
-		if !ok || e.Session != first.Session || e.Frame != first.Frame || e.Number != first.Number+uint64(n) || e.Offset != offset {
+		if !ok || e.Session != first.Session || e.Frame != first.Frame || e.Number != first.Number+uint64(n) ||
+			e.Offset != offset {
 			break
 		}
 		offset += e.Length
@@ -309,7 +312,8 @@ func (p *Packer) delivers(b []byte, first *engine.Deliver, effects []engine.Effe
 		path++
 	}
 	posted := first.Msg != 0
-	if posted == (first.Session != 0) || posted && (first.First != 0 || first.Last != 0) || first.JSON != 0 || !first.Listener.IsZero() || path == len(paths) {
+	if posted == (first.Session != 0) || posted && (first.First != 0 || first.Last != 0) || first.JSON != 0 ||
+		!first.Listener.IsZero() || path == len(paths) {
 		p.text = AppendEffect(p.text[:0], first)
 		return p.line(b), 1
 	}
@@ -322,9 +326,11 @@ func (p *Packer) delivers(b []byte, first *engine.Deliver, effects []engine.Effe
 	}
 	b, from, to := p.pair(b, first.From, first.To)
 	if n > 1 || posted {
-		return putNumbers(b, recordDelivers, first.Delivery, first.Session, max(first.First, first.Msg), uint64(n), uint64(path), from, to), n
+		return putNumbers(b, recordDelivers, first.Delivery, first.Session, max(first.First, first.Msg), uint64(n),
+			uint64(path), from, to), n
 	}
-	return putNumbers(b, recordDeliver, first.Delivery, first.Session, first.First, first.Last, uint64(path), from, to), 1
+	return putNumbers(b, recordDeliver, first.Delivery, first.Session, first.First, first.Last, uint64(path), from, to),
+		1
 }
 
 // following advances e to the next delivery of a run.
@@ -351,7 +357,8 @@ func delivered(first *engine.Settle, effects []engine.Effect) (n int) {
 func forwarded(first *engine.Forward, effects []engine.Effect) (n int) {
 	for ; n < maxRun && 3*n < len(effects); n++ {
 		msg := first.Msg + uint64(n)
-		if e, ok := effects[3*n].(*engine.Forward); !ok || e.Msg != msg || e.Stub != first.Stub || !over(effects[3*n+1:], msg, "taken") {
+		if e, ok := effects[3*n].(*engine.Forward); !ok || e.Msg != msg || e.Stub != first.Stub ||
+			!over(effects[3*n+1:], msg, "taken") {
 			break
 		}
 	}

@@ -24,7 +24,9 @@ func (u *Unpacker) effect() {
 			if e == nil {
 				e = u.hold.Add(new(engine.Hold))
 			}
-			*e = engine.Hold{Session: session, Number: number + uint64(i), Frame: frame, Offset: offset, Length: u.count()}
+			*e = engine.Hold{
+				Session: session, Number: number + uint64(i), Frame: frame, Offset: offset, Length: u.count(),
+			}
 			offset += e.Length
 			if uint64(offset) > MaxNumber {
 				u.fail("a number is too large")
