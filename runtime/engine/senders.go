@@ -95,18 +95,18 @@ func (t *senderTable) awaits(name address.Address) bool {
 
 // answered applies the registry's answer to the claims to a name. owner is zero if the name has no owner.
 func (t *senderTable) answered(name, owner address.Address, code uint64) {
-	patience := uint64(retryUndecided)
+	retryFor := uint64(retryUndecided)
 	switch {
 	case code == codeNotFound:
-		patience = retryUnknownName
+		retryFor = retryUnknownName
 	case code == codePinMismatch, code == codeOK && !t.sessions.Gone(owner):
-		patience = retryOwnedName
+		retryFor = retryOwnedName
 	}
 	for _, c := range t.byName[name] {
 		if c.peer == owner {
 			c.confirm()
 		} else if c.due == 0 {
-			c.retry(patience)
+			c.retry(retryFor)
 		}
 	}
 }
@@ -172,13 +172,13 @@ func (t *senderTable) readFormat7(c *snapshot.Codec) {
 func (c *claim) query()   { c.table.lookups.refresh(c.name) }
 func (c *claim) timeout() { c.query() }
 
-// retry schedules another query, or refuses the claim once patience ms have passed since the first negative answer.
-func (c *claim) retry(patience uint64) {
+// retry schedules another query, or refuses the claim once retryFor ms have passed since the first negative answer.
+func (c *claim) retry(retryFor uint64) {
 	t := c.table
 	if c.tries == 0 {
 		c.deniedAt = t.now
 	}
-	if t.now >= c.deniedAt+patience {
+	if t.now >= c.deniedAt+retryFor {
 		c.refuse()
 		return
 	}
