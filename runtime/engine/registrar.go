@@ -122,10 +122,10 @@ func (r *registrar) nodeConnected(n *nodeConn, resumed bool) {
 		case reg.node != n:
 		case !resumed:
 			reg.register()
-		case reg.isSubscription():
-			reg.phase = registered
-		default:
+		case !reg.isSubscription():
 			reg.refresh()
+		case reg.phase != registered: // the node has kept only the subscriptions that reached it
+			reg.register()
 		}
 	}
 }
@@ -137,11 +137,15 @@ func (r *registrar) nodeSocketLost(n *nodeConn) {
 		}
 	}
 	for _, reg := range r.active {
-		if reg.node == n {
-			reg.phase = unregistered
-			reg.job = 0
-			reg.stopTimer()
+		if reg.node != n {
+			continue
 		}
+		// A confirmed subscription stays confirmed, in case the next socket resumes the connection.
+		if !reg.isSubscription() || reg.phase != registered {
+			reg.phase = unregistered
+		}
+		reg.job = 0
+		reg.stopTimer()
 	}
 }
 
