@@ -6,7 +6,7 @@ export const output = fileURLToPath(new URL("../dist/site", import.meta.url));
 export const base = process.env.SITE_BASE || "/";
 
 // The manual's code has up to 120 columns, and the theme leaves room for 80.
-const wideContent = `html:root { --vp-layout-max-width: 1700px }
+const wideContent = `html:root { --vp-layout-max-width: clamp(1440px, 100vw, 1700px) }
   html .VPDoc.has-aside .content .content-container { max-width: none }`;
 
 /**

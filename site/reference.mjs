@@ -61,7 +61,6 @@ export async function writeReference(folder, manual) {
     skipErrorChecking: true,
     disableSources: true,
     readme: "none",
-    sortEntryPoints: false,
     out: folder,
     navigationJson,
     entryFileName: "index",
