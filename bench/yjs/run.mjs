@@ -1,12 +1,16 @@
 // Compares a stored Yjs document on hyroute and on Hocuspocus with SQLite, in turns, both with default settings.
 //
-//   node bench/yjs/run.mjs [--parts document,editors,copies] [--subjects hocuspocus,hyroute] [--runs 3] ...
+//   node bench/yjs/run.mjs [--parts document,opening,start,editors,copies] [--subjects hocuspocus,hyroute] ...
 //
 // document  writes a document of --edits edits in a tab, and opens it --opens times
-// editors   --editors tabs type for --warm seconds, of which the first ten are reported, and then for --seconds
-// copies    the same with clients in this process, so that the server makes all copies. --rooms gives members:writers.
-//           With more writers the clients fall behind, and a server that sends in batches would seem cheaper.
+// opening   --members clients in this process open one document, and as many separate ones
+// start     --editors tabs open one document, and type for ten seconds
+// editors   --editors tabs type for --warm seconds, and then for --seconds, which are reported
+// copies    clients in this process type for --seconds, so that the server makes all copies, after it has warmed up.
+//           --rooms gives members:writers. With more writers the clients fall behind, and a server that sends in
+//           batches would seem cheaper.
 //
+// All parts but the first report the samples of --runs runs together.
 // The subject hyroute-relay has `directLimit: 0`. --dist is another build's web/dist, and $HYROUTE its command.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -17,34 +21,37 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { median } from "../median.mjs";
 import { inTabs, inThisProcess } from "./editors.mjs";
+import { measureOpening } from "./opening.mjs";
 import { mean, quantile, report } from "./report.mjs";
 import { startHocuspocus, startHyroute } from "./servers.mjs";
-import { editsPerSecond, measureTyping } from "./typing.mjs";
+import { editsPerSecond, measureTyping, warmUpServer } from "./typing.mjs";
 
 /** @typedef {import("./typing.mjs").Second} Second */
 /** @typedef {Awaited<ReturnType<typeof measureTyping>>} Typing */
 
 const defaults = {
-  parts: "document,editors,copies",
+  parts: "document,opening,start,editors,copies",
   subjects: "hocuspocus,hyroute",
   dist: fileURLToPath(new URL("../../web/dist", import.meta.url)),
   edits: 100_000,
   opens: 9,
+  members: 100,
   editors: 10,
   rooms: "10:10,100:3",
   runs: 3,
   warm: 20,
-  seconds: 10,
+  seconds: 15, // an editor renews its awareness state once in this time
 };
 const options = Object.entries(defaults).map(([name, value]) => [name, { type: "string", default: `${value}` }]);
 const { values } = parseArgs({ options: Object.fromEntries(options) });
 const [dist, subjects] = [resolve(values.dist), values.subjects.split(",")];
-const [edits, opens, editors, runs, warm, seconds] = ["edits", "opens", "editors", "runs", "warm", "seconds"].map(
-  (name) => count(name, values[name]),
-);
+const numeric = ["edits", "opens", "members", "editors", "runs", "warm", "seconds"];
+const [edits, opens, members, editors, runs, warm, seconds] = numeric.map((name) => count(name, values[name]));
 const rooms = values.rooms.split(",").map((room) => room.split(":").map((text) => count("rooms", text)));
 const editsPerSample = 2500;
-const firstSeconds = Math.min(10, warm);
+const firstSeconds = 10;
+// In the part `copies`, the servers are warm already, and only the last opening has to be over.
+const leadSeconds = 4;
 
 /** @param {string} name @param {string} text */
 function count(name, text) {
@@ -71,6 +78,15 @@ const typingFigures = {
 async function inTurns(round, measure) {
   const results = new Map(subjects.map((subject) => [subject, undefined]));
   for (const subject of round % 2 ? subjects.toReversed() : subjects) results.set(subject, await measure(subject));
+  return results;
+}
+
+/** Returns each subject's results. @type {<T>(measure: (subject: string) => Promise<T>) => Promise<Map<string, T[]>>} */
+async function inRuns(measure) {
+  const results = new Map(subjects.map((subject) => [subject, []]));
+  for (let run = 0; run < runs; run++) {
+    for (const [subject, result] of await inTurns(run, measure)) results.get(subject).push(result);
+  }
   return results;
 }
 
@@ -127,46 +143,73 @@ async function compareDocuments(tabs) {
   });
 }
 
-/** @param {Map<string, Typing>} results @param {string} who @param {number} writers */
-function announce(results, who, writers) {
-  const openings = [...results].map(([subject, { opening }]) => `${subject} ${(opening / 1000).toFixed(1)}`);
-  console.log(`${who}, of which ${writers} make ${editsPerSecond} edits a second each`);
-  console.log(`  all have opened the document, s: ${openings.join(", ")}`);
+async function compareOpenings() {
+  const clients = await inThisProcess(dist, folder);
+  const open = (subject, options) =>
+    measureOpening(clients, { subject, server: servers[subject], members, ...options });
+  await inTurns(0, (subject) => open(subject, { members: Math.ceil(members / 4) })); // compiles the code
+  const results = await inRuns(async (subject) => ({
+    separate: await open(subject, { separate: true }),
+    shared: await open(subject, { separate: false }),
+  }));
+  console.log(`${members} members in Node.js connect and open a document, one after another`);
+  for (const [subject, samples] of results) {
+    const times = new Map([
+      ["separate documents", samples.map(({ separate }) => separate)],
+      ["one document", samples.map(({ shared }) => shared)],
+    ]);
+    report(times, { [`${subject}, median ms`]: median });
+  }
 }
 
-/** @param {string} title @param {Map<string, Typing>} results @param {(result: Typing) => Second[]} pick */
-function reportTyping(title, results, pick) {
-  console.log(title);
-  report(select(results, pick), typingFigures);
+/**
+ * @param {import("./editors.mjs").Editors} host
+ * @param {(subject: string) => Omit<import("./typing.mjs").Plan, "subject" | "server">} plan
+ */
+const typeInRuns = (host, plan) =>
+  inRuns((subject) => measureTyping(host, { subject, server: servers[subject], ...plan(subject) }));
+
+/** @param {string} title @param {Map<string, Typing[]>} results */
+function reportTyping(title, results) {
+  console.log(`${title}; a writer makes ${editsPerSecond} edits a second`);
+  const samples = select(results, (typings) => typings.flatMap(({ reported }) => reported));
+  report(samples, typingFigures);
+}
+
+/** @param {import("./editors.mjs").Editors} tabs */
+async function compareStarts(tabs) {
+  const results = await typeInRuns(tabs, () => ({
+    members: editors,
+    writers: editors,
+    warm: 0,
+    seconds: firstSeconds,
+  }));
+  console.log(`${editors} new tabs open one document, one after another`);
+  report(results, { "all have synced, median ms": (samples) => median(samples.map(({ opening }) => opening)) });
+  reportTyping(`Their first ${firstSeconds} s, in which all write`, results);
 }
 
 /** @param {import("./editors.mjs").Editors} tabs */
 async function compareEditors(tabs) {
-  for (let run = 0; run < runs; run++) {
-    const results = await inTurns(run, (subject) => {
-      const plan = { subject, server: servers[subject], members: editors, writers: editors, warm, seconds };
-      return measureTyping(tabs, { ...plan, direct: subject === "hyroute" });
-    });
-    announce(results, `Run ${run + 1}: ${editors} tabs`, editors);
-    reportTyping(` The first ${firstSeconds} s`, results, ({ start }) => start.slice(0, firstSeconds));
-    reportTyping(` After ${warm} s`, results, ({ steady }) => steady);
-  }
+  const plan = { members: editors, writers: editors, warm, seconds };
+  const results = await typeInRuns(tabs, (subject) => ({ ...plan, direct: subject === "hyroute" }));
+  reportTyping(`${editors} tabs after ${warm} s, in which all write`, results);
 }
 
 async function compareCopies() {
   const clients = await inThisProcess(dist, folder);
+  await inTurns(0, (subject) => warmUpServer(clients, { subject, server: servers[subject] }));
   for (const [members, writers = members] of rooms) {
     assert.ok(members > 1 && writers <= members, "--rooms needs two members or more, and no more writers than members");
-    const results = await inTurns(0, (subject) =>
-      measureTyping(clients, { subject, server: servers[subject], members, writers, warm: firstSeconds, seconds }),
-    );
-    announce(results, `${members} members in Node.js`, writers);
-    reportTyping(` After ${firstSeconds} s`, results, ({ steady }) => steady);
+    const results = await typeInRuns(clients, () => ({ members, writers, warm: leadSeconds, seconds }));
+    reportTyping(`${members} members in Node.js, of which ${writers} write`, results);
   }
 }
 
 const parts = {
   document: () => withBrowser(compareDocuments),
+  opening: compareOpenings,
+  start: () => withBrowser(compareStarts),
   editors: () => withBrowser(compareEditors),
   copies: compareCopies,
 };

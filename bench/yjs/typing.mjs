@@ -1,7 +1,7 @@
 // Lets editors type into one document, and measures each second of it.
 import assert from "node:assert/strict";
-import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { closeAll, openAll } from "./opening.mjs";
 
 /**
  * @typedef {object} Second
@@ -15,37 +15,34 @@ import { setTimeout as sleep } from "node:timers/promises";
  * @property {import("./servers.mjs").Server} server
  * @property {number} members
  * @property {number} writers how many of the members type
- * @property {number} warm seconds before the steady state
- * @property {number} seconds
- * @property {boolean} [direct] whether the steady state waits for direct paths
+ * @property {number} warm seconds that are not reported
+ * @property {number} seconds that are
+ * @property {boolean} [direct] whether the reported seconds wait for direct paths
  */
 
 export const editsPerSecond = 5;
 const maxSecondsUntilDirect = 60;
+const warmUp = { members: 10, count: 1000, pause: 10 };
 
-/** Waits, for at most 5 s, until the browser has started or has closed the earlier tabs. @param {() => number} cpu */
-async function untilIdle(cpu) {
-  for (let i = 0; i < 10; i++) {
-    const before = cpu();
-    await sleep(500);
-    if (cpu() - before < 50) return;
-  }
+/**
+ * Sends 10,000 edits through a server, so that its code and the editors' is compiled before a measurement.
+ * @param {import("./editors.mjs").Editors} host @param {Pick<Plan, "subject" | "server">} target
+ */
+export async function warmUpServer(host, target) {
+  const { members, count, pause } = warmUp;
+  const { editors } = await openAll(host, { ...target, members });
+  await Promise.all(editors.map(({ call }) => call("type", { count, pause })));
+  await Promise.all(editors.map(({ call }) => call("settle", members * count)));
+  await closeAll(editors);
 }
 
 /**
  * The members open the document one after another, and all writers begin as soon as the last has it.
  * @param {import("./editors.mjs").Editors} host @param {Plan} plan
- * @returns {Promise<{ opening: number, start: Second[], steady: Second[] }>}
+ * @returns {Promise<{ opening: number, reported: Second[] }>}
  */
 export async function measureTyping(host, { subject, server, members, writers, warm, seconds, direct }) {
-  await untilIdle(await host.clock());
-  const [name, began] = [randomUUID(), performance.now()];
-  const editors = [];
-  while (editors.length < members) {
-    editors.push(await host.create());
-    await editors.at(-1).call("open", { subject, url: server.url, name, timed: true });
-  }
-  const opening = performance.now() - began;
+  const { editors, opening } = await openAll(host, { subject, server, members });
   const all = (method, argument) => Promise.all(editors.map(({ call }) => call(method, argument)));
   const editorCpu = await host.clock();
 
@@ -74,12 +71,12 @@ export async function measureTyping(host, { subject, server, members, writers, w
   await type(seconds);
   await all("settle", writers * measured.length * editsPerSecond);
   const times = await all("times");
-  await Promise.all(editors.map(({ close }) => close()));
+  await closeAll(editors);
 
   const sent = new Map(times.map(({ client, sent }) => [client, sent]));
   for (const [client, clock, time] of times.flatMap(({ received }) => received)) {
     measured[Math.floor(clock / editsPerSecond)].delays.push(time - sent.get(client)[clock]);
   }
   for (const { delays } of measured) assert.equal(delays.length, writers * (members - 1) * editsPerSecond);
-  return { opening, start: measured.slice(0, -seconds), steady: measured.slice(-seconds) };
+  return { opening, reported: measured.slice(-seconds) };
 }

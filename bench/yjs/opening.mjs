@@ -1,0 +1,55 @@
+// Lets editors open documents one after another, and measures how long that takes.
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** @typedef {import("./editors.mjs").Editor} Editor */
+/**
+ * @typedef {object} Group
+ * @property {string} subject
+ * @property {import("./servers.mjs").Server} server
+ * @property {number} members
+ * @property {boolean} [separate] whether each member has a document of its own
+ */
+
+/** Waits, for at most 5 s, until the browser has started or has closed the earlier tabs. @param {() => number} cpu */
+async function untilIdle(cpu) {
+  for (let i = 0; i < 10; i++) {
+    const before = cpu();
+    await sleep(500);
+    if (cpu() - before < 50) return;
+  }
+}
+
+/**
+ * Each member connects and opens the document when the one before has synced. `opening` is the time for all, in ms.
+ * @param {import("./editors.mjs").Editors} host @param {Group} group
+ * @returns {Promise<{ editors: Editor[], opening: number }>}
+ */
+export async function openAll(host, { subject, server, members, separate }) {
+  await untilIdle(await host.clock());
+  const shared = randomUUID();
+  const editors = [];
+  const began = performance.now();
+  while (editors.length < members) {
+    const editor = await host.create();
+    await editor.call("open", { subject, url: server.url, name: separate ? randomUUID() : shared, timed: true });
+    editors.push(editor);
+  }
+  return { editors, opening: performance.now() - began };
+}
+
+/** @param {Editor[]} editors */
+export const closeAll = (editors) => Promise.all(editors.map(({ close }) => close()));
+
+/**
+ * Returns the time of `openAll`, after checking that an edit reaches all who share the document.
+ * @param {import("./editors.mjs").Editors} host @param {Group} group
+ */
+export async function measureOpening(host, group) {
+  const { editors, opening } = await openAll(host, group);
+  await editors[0].call("type", { count: 1, pause: 0 });
+  const readers = group.separate ? [editors[0]] : editors;
+  await Promise.all(readers.map(({ call }) => call("settle", 1)));
+  await closeAll(editors);
+  return opening;
+}
