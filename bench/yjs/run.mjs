@@ -81,7 +81,7 @@ async function inTurns(round, measure) {
   return results;
 }
 
-/** Returns each subject's results. @type {<T>(measure: (subject: string) => Promise<T>) => Promise<Map<string, T[]>>} */
+/** @type {<T>(measure: (subject: string) => Promise<T>) => Promise<Map<string, T[]>>} */
 async function inRuns(measure) {
   const results = new Map(subjects.map((subject) => [subject, []]));
   for (let run = 0; run < runs; run++) {
