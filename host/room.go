@@ -80,9 +80,11 @@ func (r *Room) Name() string { return r.membership.Name() }
 func (r *Room) Self() Member { return Member(r.membership.Status().Self) }
 
 // Members returns all members including this one, in the order they joined. It does not wait for Events to be read.
-func (r *Room) Members() (members []Member) {
-	for _, member := range r.membership.Members() {
-		members = append(members, Member(member))
+func (r *Room) Members() []Member {
+	listed := r.membership.Members()
+	members := make([]Member, len(listed))
+	for i, member := range listed {
+		members[i] = Member(member)
 	}
 	return members
 }

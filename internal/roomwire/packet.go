@@ -134,18 +134,15 @@ func Marshal(value any) (json.RawMessage, error) {
 func ReadFeed(data []byte) (Feed, error) {
 	r := reader{rest: data}
 	f := Feed{Epoch: r.number(), Index: r.number()}
-	for len(r.rest) > 0 {
-		if sender := r.number(); sender != 0 {
-			f.Records = append(f.Records, Record{Sender: sender, Batch: r.batch()})
-			continue
-		}
-		event := new(Event)
-		if json.Unmarshal(r.bytes(r.number()), event) != nil {
-			r.fail()
-		}
-		f.Records = append(f.Records, Record{Event: event})
-	}
+	f.Records = r.records()
 	return f, r.err
+}
+
+// ReadRecords decodes a feed without its head. The bodies share memory with data.
+func ReadRecords(data []byte) ([]Record, error) {
+	r := reader{rest: data}
+	records := r.records()
+	return records, r.err
 }
 
 func appendNumbers(out []byte, numbers ...uint64) []byte {
@@ -185,6 +182,21 @@ func (r *reader) bytes(size uint64) []byte {
 	value := r.rest[:size:size]
 	r.rest = r.rest[size:]
 	return value
+}
+
+func (r *reader) records() (records []Record) {
+	for len(r.rest) > 0 {
+		if sender := r.number(); sender != 0 {
+			records = append(records, Record{Sender: sender, Batch: r.batch()})
+			continue
+		}
+		event, err := readEvent(r.bytes(r.number()))
+		if err != nil {
+			r.fail()
+		}
+		records = append(records, Record{Event: event})
+	}
+	return records
 }
 
 func (r *reader) message() (message.Form, []byte) {

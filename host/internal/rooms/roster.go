@@ -63,7 +63,8 @@ type Roster struct {
 
 // Members returns all members, in the order they joined.
 func (r *Roster) Members() []Member {
-	numbers := append(slices.Collect(maps.Keys(r.peers)), r.number)
+	numbers := append(make([]uint64, 0, len(r.peers)+1), r.number)
+	numbers = slices.AppendSeq(numbers, maps.Keys(r.peers))
 	slices.Sort(numbers)
 	members := make([]Member, len(numbers))
 	for i, number := range numbers {
@@ -262,8 +263,13 @@ func (r *Roster) announce(e Event) {
 
 // runtimeOf returns the runtime://domain/key prefix of a member's ID.
 func runtimeOf(id string) string {
-	if parts := strings.SplitN(id, "/", 5); len(parts) == 5 {
-		return id[:len(id)-len(parts[4])-1]
+	rest := id
+	for range 4 {
+		_, after, found := strings.Cut(rest, "/")
+		if !found {
+			return id
+		}
+		rest = after
 	}
-	return id
+	return id[:len(id)-len(rest)-1]
 }

@@ -1,0 +1,29 @@
+package roomwire
+
+import (
+	"encoding/json"
+	"reflect"
+	"testing"
+)
+
+func FuzzEventsAreReadAsByUnmarshal(f *testing.F) {
+	for _, seed := range []string{
+		`{"type":"member","number":1798000000000000,"id":"runtime://d/a/rooms/b","address":"x","state":{"a":[1,"}"]}}`,
+		`{"type":"member","number":2,"user":"\u00e9\ud800\n","state":null}`,
+		`{"type":"member","number":3,"state":1,"readOnly":true}`,
+		`{ "type" : "leave" , "number" : 4 , "reason" : "left" }`,
+		`{"TYPE":"ready"}`, `{"t\u0079pe":"ready"}`, `{"id":null}`, `{"id":1}`, "{\"id\":\"\xff\"}",
+		`{"number":01}`, `{"number":1.0}`, `{"number":-1}`, `{"number":18446744073709551616}`, `{"number":[1]}`,
+		`{"state":1,"state":2}`, `{"state":}`, `{"type":"ready"} `, `{"type":"ready"}x`, `{"type":"ready",}`, `null`, ``,
+	} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		want := new(Event)
+		wantErr := json.Unmarshal(text, want)
+		got, err := readEvent(text)
+		if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(got, want) {
+			t.Errorf("%q gives %+v, %v; want %+v, %v", text, got, err, want, wantErr)
+		}
+	})
+}
