@@ -22,12 +22,14 @@ type port struct {
 	run      string
 	watchers sync.Map // the keys are *func(layer.Change)
 	flushes  layer.Flushes
+	feeds    feedTable
 
 	addressRules atomic.Bool // see hasAddressRules
 }
 
 func newPort(r *Runtime) *port {
 	p := &port{runtime: r, run: rand.Text()}
+	p.feeds.plain = r.options.Encryption == EncryptionOff
 	p.usePolicy(r.options.Policy)
 	return p
 }
@@ -38,6 +40,8 @@ func (p *port) Self() layer.Self {
 }
 
 func (p *port) Flushes() *layer.Flushes { return &p.flushes }
+
+func (p *port) Feeds() layer.Feeds { return &p.feeds }
 
 func (p *port) Node() layer.Node {
 	link := p.runtime.links.get(p.runtime.Domain())
@@ -153,10 +157,12 @@ func (p *port) HasRulesFor(service string) bool {
 	return p.addressRules.Load()
 }
 
-// usePolicy records whether the new policy has address rules. If it has, the layers are notified with layer.Reset.
+// usePolicy records what the new policy restricts. The layers are notified with layer.Reset if it has address rules, or
+// ends the feeds on the socket.
 func (p *port) usePolicy(rules string) {
 	p.addressRules.Store(hasAddressRules(rules))
-	if p.addressRules.Load() {
+	hadPolicy := p.feeds.hasPolicy.Swap(rules != "")
+	if p.addressRules.Load() || rules != "" && !hadPolicy {
 		p.changed(layer.Reset)
 	}
 }

@@ -8,10 +8,11 @@ import (
 
 // withoutUsers wraps the event sink for the node of another domain, and removes that node's claims about logins. The
 // users of that node are not users of this runtime's domain, and the node may revoke only runtimes of its own domain.
+// It has none of this runtime's rooms either, so its feeds are dropped.
 func withoutUsers(domain string, sink func(stubs.Event)) func(stubs.Event) {
 	return func(event stubs.Event) {
 		switch e := event.(type) {
-		case stubs.LoggedIn:
+		case stubs.LoggedIn, stubs.FeedPacket:
 		case stubs.Revoked:
 			if e.Peer.Domain() == domain {
 				sink(e)
@@ -140,6 +141,8 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 			if inbox.putReceived(stubInput{number, e, generation}, len(e.Envelope.Body)+256) {
 				t.loop.runHere()
 			}
+		case stubs.FeedPacket:
+			t.loop.runtime.layers.port.feeds.receive(e)
 		case stubs.Revoked:
 			peers.Revoke(e.Peer)
 		default:

@@ -246,6 +246,16 @@ func (d *directory) frameEnds(peer *mesh.Peer, record []byte) (from *route, user
 	return from, user, to
 }
 
+// stamped returns the local client whose open has this stamp, or nil if it has since reconnected or left.
+func (d *directory) stamped(stamp uint64) *client {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := d.routes[attachmentID{stamp: stamp}]; r != nil {
+		return r.client.Load()
+	}
+	return nil
+}
+
 func (d *directory) receiveNotice(peer *mesh.Peer, record []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

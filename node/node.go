@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/node/internal/registry"
 	"github.com/hyroute/hyroute/node/internal/upload"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -33,6 +34,7 @@ type Node struct {
 	allocations *allocationTable
 	wakeups     *wakeups
 	uploads     upload.Gate
+	feeds       *fanout.Hub
 
 	// These fields are set only in a cluster.
 	mesh       *mesh.Mesh
@@ -63,11 +65,14 @@ func New(c Config) (*Node, error) {
 		Connected: n.routes.connected, ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,
 		AllocatedTo: n.allocations.holder, CutOff: n.cutOff, Assigned: n.assigned,
 	})
-	if n.clustered() {
-		if err := n.joinCluster(); err != nil {
-			n.Close()
-			return nil, err
-		}
+	var err error
+	n.feeds, err = fanout.New(feedDirectory{n}, n.mesh)
+	if err == nil && n.clustered() {
+		err = n.joinCluster()
+	}
+	if err != nil {
+		n.Close()
+		return nil, err
 	}
 	return n, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/node/internal/upload"
@@ -43,6 +44,8 @@ func (r *relay) envelope(b []byte) {
 		r.badEnvelope("no runtime is open on this socket")
 	case !r.client.sessions:
 		r.badEnvelope("frames need the subprotocol " + Subprotocol)
+	case feedwire.Is(b):
+		r.report(b)
 	case err != nil:
 		r.badEnvelope(err.Error())
 	case e.Kind == frame.KindName:
@@ -51,6 +54,14 @@ func (r *relay) envelope(b []byte) {
 		r.forward(e.Handle, e.Frame)
 	default:
 		r.badEnvelope("only the node may send a NOTICE")
+	}
+}
+
+// report handles a FEED envelope, in which a member of a room reports its position.
+func (r *relay) report(envelope []byte) {
+	err := r.client.node.feeds.Report(r.client.url(), envelope)
+	if err != nil {
+		r.badEnvelope(err.Error())
 	}
 }
 

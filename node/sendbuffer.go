@@ -121,6 +121,18 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) verdict {
 	return taken
 }
 
+// feed queues a FEED envelope.
+func (b *sendBuffer) feed(envelope []byte) verdict {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	v := b.reserve(len(envelope), b.frameLimit)
+	if v == taken {
+		b.beginRecord(len(envelope), binaryMark)
+		b.waiting.bytes = append(b.waiting.bytes, envelope...)
+	}
+	return v
+}
+
 // notice queues a NOTICE about session frame f. Notices are best effort, and are dropped if there is no room.
 func (b *sendBuffer) notice(handle uint64, reason byte, f []byte) {
 	b.mu.Lock()

@@ -279,6 +279,17 @@ func (s *socket) sendFrame(from *client, f []byte) verdict {
 	return verdict
 }
 
+// sendFeed queues a FEED envelope. The caller writes a small one inline if the socket is idle. It has already batched
+// all that was due, so a writer goroutine would gain nothing.
+func (s *socket) sendFeed(envelope []byte) verdict {
+	claimed := len(envelope) <= maxInline && s.tcp.canTry() && s.out.claim()
+	verdict := s.out.feed(envelope)
+	if claimed {
+		s.writeInline()
+	}
+	return verdict
+}
+
 // readSingle reports whether the current message is small and arrived alone. In a burst, writer goroutines do better
 // than inline writes, because they batch several frames into each system call.
 func (s *socket) readSingle() bool {

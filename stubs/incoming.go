@@ -5,6 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -12,6 +15,10 @@ import (
 
 // binary handles a binary message, which is a relay envelope. It must not retain b, which the reader reuses.
 func (l *link) binary(b []byte) {
+	if feedwire.Is(b) {
+		l.node.emit(FeedPacket{Envelope: b, Report: l.report})
+		return
+	}
 	e, err := frame.ReadEnvelope(b)
 	if err != nil {
 		l.complain(err.Error())
@@ -50,6 +57,9 @@ func (l *link) binary(b []byte) {
 		}
 	}
 }
+
+// report sends a member's position in a feed. It ignores errors, because the node repeats unreported packets.
+func (l *link) report(envelope []byte) { _ = l.queue.put(websocket.MessageBinary, envelope) }
 
 // text handles a JSON message. It must not retain b, which the reader reuses.
 func (l *link) text(b []byte) {

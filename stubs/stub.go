@@ -83,6 +83,14 @@ type Frame struct {
 	Encrypted bool // the frame was relayed by a node with end-to-end encryption
 }
 
+// FeedPacket is a packet of a room's feed that the node wrote straight to the socket (docs/internals/room-protocol.md).
+type FeedPacket struct {
+	Envelope []byte // valid only during the call of the sink
+	// Report sends an envelope back on the same connection, unless that has ended. It may be called later, from any
+	// goroutine.
+	Report func(envelope []byte)
+}
+
 // Blocked reports that the queued bytes exceed the high-water mark. The caller should stop sending until Writable.
 type Blocked struct{}
 
@@ -162,6 +170,7 @@ type ICEServer struct {
 
 func (Changed) event()    {}
 func (Frame) event()      {}
+func (FeedPacket) event() {}
 func (Blocked) event()    {}
 func (Writable) event()   {}
 func (Parallel) event()   {}

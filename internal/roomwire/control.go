@@ -73,6 +73,7 @@ type Request struct {
 	Last    uint64          `json:"last,omitempty"`    // Leave: Lost is ignored if the node has this batch
 	Lazy    bool            `json:"lazy,omitempty"`    // Join: the node may delay Progress events
 	Movable bool            `json:"movable,omitempty"` // Join: the member follows Answer.Service and the Moved event
+	Socket  string          `json:"socket,omitempty"`  // Join, Sync: how the member takes its feed on the socket
 
 	// In a rejoin, the following fields describe the member's previous membership.
 	Number  uint64   `json:"number,omitempty"` // in Remove: the number of the member to remove
@@ -156,6 +157,8 @@ type Event struct {
 	Secrets bool            `json:"secrets,omitempty"` // Welcome: the node's limits allow for the overhead of a Secret
 	Guest   bool            `json:"guest,omitempty"`   // Present: listed for one batch only, with no join or leave
 	Prekey  string          `json:"prekey,omitempty"`  // Present: the prekey of the member's runtime
+	Feed    uint64          `json:"feed,omitempty"`    // Welcome: the number of the feed on the socket
+	Key     string          `json:"key,omitempty"`     // Welcome: the key of that feed, in hex
 	Terms                   // the receiver's; in Present, only ReadOnly of the listed member
 }
 

@@ -100,6 +100,6 @@ func (n *nodeRooms) leave() {
 func roomOptions(s Services, grace time.Duration) rooms.Options {
 	return rooms.Options{
 		Auth: s.Auth, Resolver: s.Resolver, Budget: s.Budget, Grace: grace, Prekey: s.node.Prekey,
-		Observer: s.events.roomObserver(),
+		Observer: s.events.roomObserver(), Feeds: s.node.Feeds(),
 	}
 }

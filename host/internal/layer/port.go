@@ -39,10 +39,21 @@ type Port interface {
 	After(delay time.Duration, callback func()) (stop func())
 	// Flushes returns the runtime's flush timeouts. Every call returns the same value.
 	Flushes() *Flushes
+	// Feeds returns the runtime's feeds on the socket. It is nil if the port has no socket.
+	Feeds() Feeds
 	// Warn tells the application of a problem that no call can return.
 	Warn(problem error)
 	// Context ends when the runtime has stopped.
 	Context() context.Context
+}
+
+// Feeds passes on the packets that the node writes straight to the socket, outside all sessions.
+type Feeds interface {
+	// Mode returns feedwire.Encrypted or feedwire.Plain, or "" while the runtime takes no such packets.
+	Mode() string
+	// Listen passes the envelopes of one feed to receive, on the socket's reader, until stop is called. An envelope is
+	// valid only during the call. report sends an envelope back on the same connection, and may be kept.
+	Listen(feed uint64, receive func(envelope []byte, report func([]byte))) (stop func())
 }
 
 // A Layer is a feature above the sessions of a runtime.

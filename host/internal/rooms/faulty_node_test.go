@@ -215,6 +215,7 @@ func (*faultyNode) Watch(func(layer.Change)) (stop func()) { return func() {} }
 func (*faultyNode) Now() time.Time                         { return time.Now() }
 func (*faultyNode) HasRulesFor(string) bool                { return false }
 func (*faultyNode) Warn(error)                             {}
+func (*faultyNode) Feeds() layer.Feeds                     { return nil }
 func (n *faultyNode) Context() context.Context             { return n.t.Context() }
 
 func (*faultyNode) WithDeadline(ctx context.Context) (context.Context, context.CancelFunc) {

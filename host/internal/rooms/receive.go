@@ -15,7 +15,7 @@ func (m *Membership) receive(in *layer.Incoming) {
 			if in.From != service { // the welcome has overtaken the answer to the join
 				m.locator.moveTo(in.From)
 			}
-			m.applyFeed(feed)
+			m.applyFeed(feed, nil)
 		}
 	} else if packet, err := roomwire.ReadPacket(in.Body); err == nil {
 		m.monitor.Update(func() { last, accepted = m.state.Roster.ReceivePacket(in.From, in.Path, packet) })
@@ -58,11 +58,15 @@ func (m *Membership) reportProblem() {
 	}
 }
 
-func (m *Membership) applyFeed(feed roomwire.Feed) {
+// applyFeed applies a packet from the room's service, and reports whether it was the next one. via is nil if the packet
+// came in the session.
+func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied bool) {
 	logsRestarted := feed.Index == 0
 	for _, record := range feed.Records {
 		switch e := record.Event; {
 		case e == nil:
+		case e.Type == roomwire.Welcome && via == nil:
+			m.replaceSocketFeed(feed.Epoch, e)
 		case e.Type == roomwire.Moved:
 			putToken(m.registration.syncDue)
 		case e.Type == roomwire.NewOwner:
@@ -72,7 +76,9 @@ func (m *Membership) applyFeed(feed roomwire.Feed) {
 		}
 	}
 	m.monitor.Update(func() {
-		m.state.ApplyFeed(feed, m.port.Now())
+		if via == nil || via == m.socketFeed {
+			applied = m.state.ApplyFeed(feed, m.port.Now())
+		}
 		if m.state.Removed {
 			m.cancel(m.failure(layer.Refused, roomwire.ReasonRemoved, roomwire.RemovedText))
 		}
@@ -81,4 +87,15 @@ func (m *Membership) applyFeed(feed roomwire.Feed) {
 	if log := m.log.Load(); log != nil && logsRestarted {
 		log.Rejoined()
 	}
+	return applied
+}
+
+// replaceSocketFeed ends the previous membership's feed on the socket, and begins the one that a welcome offers.
+func (m *Membership) replaceSocketFeed(epoch uint64, welcome *roomwire.Event) {
+	m.monitor.Lock()
+	defer m.monitor.Unlock()
+	if m.socketFeed != nil {
+		m.socketFeed.close()
+	}
+	m.socketFeed = openSocketFeed(m, epoch, welcome)
 }

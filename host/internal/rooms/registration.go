@@ -317,6 +317,9 @@ func (g *registration) postWithState(
 		q.State = m.state.ListedState()
 	}
 	m.monitor.Unlock()
+	if feeds := m.port.Feeds(); feeds != nil {
+		q.Socket = feeds.Mode()
+	}
 	finished := m.locator.watch(service)
 	response := m.post(ctx, m.endpoint.Address(), service, q)
 	return func() (roomwire.Answer, bool, error) {

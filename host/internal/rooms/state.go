@@ -65,10 +65,10 @@ func (s *State) Previous() (number, epoch uint64, digest uint32) {
 }
 
 // ApplyFeed applies a feed from the node. It ignores a feed that is out of sequence or belongs to an earlier
-// membership.
-func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) {
+// membership, and then reports false.
+func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) bool {
 	if feed.Index > 0 && (feed.Index != s.nextFeed || feed.Epoch != s.epoch) {
-		return
+		return false
 	}
 	s.epoch = feed.Epoch
 	s.nextFeed = feed.Index + 1
@@ -88,6 +88,7 @@ func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) {
 	if changed && s.Ready() {
 		s.Publisher.reroute()
 	}
+	return true
 }
 
 func (s *State) apply(e *roomwire.Event, now time.Time) {

@@ -4,7 +4,8 @@
 // are clients that use a room without joining it, as over the HTTP API.
 //
 // A Service holds the rooms. A room encodes each batch of messages or event once, as an entry, and queues it in the
-// feed of each recipient. The feeder sends the feeds as packets. The gate checks identities and permissions.
+// feed of each recipient. The feeder sends the feeds as packets, each in the member's session or by its socketPath. The
+// gate checks identities and permissions.
 //
 // In a cluster, rooms are hashed into partitions. Each node's Cluster runs a Service, and the coordinator on the queue
 // owner assigns the partitions to those services (docs/internals/room-partitions.md).

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"encoding/hex"
 	"slices"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -29,23 +30,27 @@ type feed struct {
 	member     *member
 	roster     []*member // members to introduce to this member before the queue is sent
 	queue      entryQueue
-	inFlight   []*packet
+	socket     socketPath
 	index      uint64 // of the next packet
 	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
 	probing    bool   // a packet is due even if it is empty
 	scheduled  bool
 	reportDue  bool   // the progress report must be sent even if there is no other record
 	notice     []byte // the unsent last record, which tells a former member why its membership ended
+
+	inFlight      []*packet
+	lazyInFlight  int // how many of them are lazy
+	bytesInFlight int
 }
 
 // A packet is a part of a feed that is in flight.
 type packet struct {
 	member  *member
 	index   uint64
-	data    []byte
+	records [][]byte // shared with the packets of other members
 	entries []*entry
-	charged int
-	confirm bool // the packet announces a join, so the member acknowledges it only after applying it
+	size    int  // of the entries and introductions; charged to the budget while the session holds a copy
+	confirm bool // the member acknowledges the packet only after applying it
 	failed  bool
 	lazy    bool // nobody waits for its acknowledgement
 }
@@ -86,6 +91,7 @@ func (f *feed) reportNow() {
 }
 
 func (f *feed) probe() {
+	f.socket.fallBack()
 	f.probing = true
 	f.probeIndex = f.index
 	f.schedule()
@@ -112,93 +118,136 @@ func (f *feed) lag() int { return f.queue.bytes - f.member.room.unreached }
 // window returns the member's flow-control window. With that many bytes in flight, it gets only probes.
 func (f *feed) window() int { return roomWindow / len(f.member.room.members) }
 
-// load returns the numbers of prompt and lazy packets in flight, and their total size.
-func (f *feed) load() (prompt, lazy, bytes int) {
-	for _, p := range f.inFlight {
-		bytes += p.charged
-		if p.lazy {
-			lazy++
-		}
-	}
-	return len(f.inFlight) - lazy, lazy, bytes
-}
-
 // waiting reports whether the feed has something to send.
 func (f *feed) waiting() bool {
-	return f.index == 0 || len(f.roster) > 0 || len(f.queue.entries) > 0 || f.reportDue
+	return f.index == 0 || len(f.roster) > 0 || len(f.queue.entries) > 0 || f.reportDue || f.socket.hurried
 }
 
-// next returns the next packet, or nil if none is due. An error means that the memory budget is exhausted.
+// windowOpen reports whether another packet may be sent on a path.
+func (f *feed) windowOpen(via path) bool {
+	few := len(f.inFlight)-f.lazyInFlight < maxInFlight
+	if via == overSession {
+		return few && f.bytesInFlight < f.window()
+	}
+	// Packets on the socket are smaller, so full ones are limited only by their bytes.
+	return (few || f.queue.bytes > maxSocketPacket) && f.bytesInFlight < min(f.window(), f.socket.window())
+}
+
+// next returns the next packet, or nil if none is due. The packet is for the socket if f.socket.active is true
+// afterwards. An error means that the memory budget is exhausted.
 func (f *feed) next() (*packet, error) {
-	m := f.member
-	if !f.probing && !f.waiting() {
+	via := f.socket.choose()
+	if !f.probing && (!f.waiting() || via == noPath || !f.windowOpen(via)) {
 		return nil, nil
 	}
-	prompt, lazy, bytes := f.load()
-	if !f.probing && (prompt >= maxInFlight || bytes >= f.window()) {
+	if via == overSession && f.socket.active {
+		f.socket.fallBack() // the session must not skip a packet that the socket may have lost
 		return nil, nil
 	}
-	p := &packet{member: m, index: f.index, data: f.start()}
+	// The socket may take over only when the member has applied the packets in the session.
+	p := &packet{member: f.member, index: f.index, confirm: via == overSession && f.socket.usable()}
 	if f.index == 0 {
-		wait := m.room.partition.wait(m.room.name).Milliseconds()
-		welcome := roomwire.Event{Type: roomwire.Welcome, Number: m.number, User: m.user, Wait: wait, Terms: m.terms}
-		welcome.Secrets = true
-		p.data = append(p.data, welcome.Record()...)
+		p.records = append(p.records, f.welcome().Record())
 	}
 	if !f.probing {
-		if err := f.fill(p); err != nil {
+		if err := f.fill(p, via); err != nil {
 			return nil, err
 		}
-		small := lazy < roomwire.MaxLazyPackets && bytes+p.charged <= roomwire.MaxLazyBytes
-		p.lazy = small && f.index > 0 && m.absence == nil && !slices.ContainsFunc(p.entries, (*entry).awaited)
+		p.lazy = f.mayBeLazy(p, via)
 	}
 	f.index++
 	f.probing = false
-	f.inFlight = append(f.inFlight, p)
+	f.socket.started(via)
+	f.addInFlight(p)
 	return p, nil
 }
 
-func (f *feed) start() []byte { return roomwire.StartFeed(f.member.room.partition.epoch, f.index) }
+func (f *feed) welcome() roomwire.Event {
+	m := f.member
+	wait := m.room.partition.wait(m.room.name).Milliseconds()
+	e := roomwire.Event{Type: roomwire.Welcome, Number: m.number, User: m.user, Wait: wait, Terms: m.terms}
+	e.Secrets = true
+	if stream := f.socket.stream; stream != nil {
+		e.Feed = stream.Number
+		e.Key = hex.EncodeToString(stream.Key)
+	}
+	return e
+}
+
+// mayBeLazy reports whether the member may delay its acknowledgement of a packet.
+func (f *feed) mayBeLazy(p *packet, via path) bool {
+	m := f.member
+	if f.index == 0 || m.absence != nil || slices.ContainsFunc(p.entries, (*entry).awaited) {
+		return false
+	}
+	bytes := f.bytesInFlight + p.size
+	if via == overSocket {
+		return !m.room.partition.frozen && f.lazyInFlight < maxLazySocketPackets && bytes <= maxLazySocketBytes
+	}
+	return !f.socket.usable() && f.lazyInFlight < roomwire.MaxLazyPackets && bytes <= roomwire.MaxLazyBytes
+}
+
+func (f *feed) addInFlight(p *packet) {
+	f.inFlight = append(f.inFlight, p)
+	f.bytesInFlight += p.size
+	if p.lazy {
+		f.lazyInFlight++
+	}
+}
 
 // last returns the feed's final packet, which carries the notice.
 func (f *feed) last() *packet {
-	p := &packet{member: f.member, index: f.index, data: append(f.start(), f.notice...)}
+	p := &packet{member: f.member, index: f.index, records: [][]byte{f.notice}}
 	f.notice = nil
 	return p
 }
 
-func (f *feed) fill(p *packet) error {
-	m := f.member
+// measure returns how many introductions and entries the next packet takes, and their size.
+func (f *feed) measure(via path) (listed, queued, size int) {
 	limit := min(max(f.window()/maxInFlight, minPacketSize), maxPacketSize)
-	size := 0
-	listed := 0
-	queued := 0
+	if via == overSocket {
+		limit = minPacketSize
+	}
 	for ; listed < len(f.roster) && size < limit; listed++ {
 		size += len(f.roster[listed].record)
 	}
 	for ; queued < len(f.queue.entries) && size < limit; queued++ {
-		size += len(f.queue.entries[queued].record)
+		next := size + len(f.queue.entries[queued].record)
+		if via == overSocket && next > maxSocketPacket {
+			break
+		}
+		size = next
 	}
-	if err := m.room.service.options.Budget.Reserve(budget.Buffers, size, 0); err != nil {
-		return err
+	return listed, queued, size
+}
+
+func (f *feed) fill(p *packet, via path) error {
+	m := f.member
+	listed, queued, size := f.measure(via)
+	if via == overSession { // a socket's buffer charges for its own copy
+		if err := m.room.service.options.Budget.Reserve(budget.Buffers, size, 0); err != nil {
+			return err
+		}
 	}
 	if m.sent.changed {
 		m.sent.changed = false
 		m.sent.unreported = 0
 		f.reportDue = false
-		p.data = append(p.data, m.sent.progress().Record()...)
+		p.records = append(p.records, m.sent.progress().Record())
 	}
-	p.charged, p.data, p.entries = size, slices.Grow(p.data, size), f.queue.take(queued)
+	p.size = size
+	p.entries = f.queue.take(queued)
+	p.records = slices.Grow(p.records, listed+queued)
 	for _, other := range f.roster[:listed] {
-		p.data = append(p.data, other.introduction()...)
+		p.records = append(p.records, other.introduction())
 	}
 	f.roster = f.roster[listed:]
 	if len(f.roster) == 0 {
 		f.roster = nil
 	}
 	for _, e := range p.entries {
-		p.data = append(p.data, e.record...)
-		p.confirm = p.confirm || e.freed != nil
+		p.records = append(p.records, e.record)
+		p.confirm = p.confirm || e.freed != nil // the entry announces a join
 	}
 	return nil
 }
@@ -208,7 +257,7 @@ func (f *feed) acknowledged(p *packet) (batches uint64) {
 	if p.index >= f.probeIndex {
 		f.member.endAbsence()
 	}
-	f.inFlight = slices.DeleteFunc(f.inFlight, func(other *packet) bool { return other == p })
+	f.removeInFlight(p)
 	for _, e := range p.entries {
 		if e.unsettled != nil {
 			e.acknowledged()
@@ -222,13 +271,36 @@ func (f *feed) acknowledged(p *packet) (batches uint64) {
 	return batches
 }
 
+func (f *feed) removeInFlight(p *packet) {
+	if f.inFlight[0] == p { // the usual case, in constant time
+		f.inFlight[0] = nil
+		f.inFlight = f.inFlight[1:]
+	} else {
+		f.inFlight = slices.DeleteFunc(f.inFlight, func(other *packet) bool { return other == p })
+	}
+	f.bytesInFlight -= p.size
+	if p.lazy {
+		f.lazyInFlight--
+	}
+}
+
 func (f *feed) release() {
+	f.socket.close()
 	f.queue.release()
 	for _, p := range f.inFlight {
 		p.releaseEntries()
 	}
 	f.roster = nil
 	f.inFlight = nil
+}
+
+// encode returns the packet as a message for the session.
+func (p *packet) encode() []byte {
+	data := slices.Grow(roomwire.StartFeed(p.member.room.partition.epoch, p.index), p.size)
+	for _, record := range p.records {
+		data = append(data, record...)
+	}
+	return data
 }
 
 func (p *packet) releaseEntries() {

@@ -19,6 +19,7 @@ func newPair() (sender, receiver *member) {
 	for number := range uint64(2) {
 		m := &member{room: r, number: number + 1, lazy: true}
 		m.feed = feed{member: m, index: 1}
+		m.feed.socket.open(&m.feed, "")
 		r.members = append(r.members, m)
 	}
 	return r.members[0], r.members[1]

@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -19,6 +20,15 @@ const (
 	busyPause   = time.Millisecond       // requests this soon after a round are batched into the next round
 	memoryRetry = 20 * time.Millisecond
 )
+
+// maxInlineFeeds is the most packets that a request's goroutine sends itself. More would delay the next request.
+const maxInlineFeeds = 32
+
+// outgoing holds the packets of one round, by path.
+type outgoing struct {
+	session []*packet
+	socket  []fanout.Packet
+}
 
 // A feeder sends the packets of all feeds, in rounds. It posts them in order, and without the service's lock.
 type feeder struct {
@@ -38,6 +48,7 @@ type feeder struct {
 
 	mu          sync.Mutex // guards the following; separate, because the runtime's loop must not wait for Service.mu
 	finished    []*packet
+	noticed     []*socketPath // those with a new report or refusal
 	settleTimer *time.Timer
 }
 
@@ -99,7 +110,7 @@ func (f *feeder) serve(action func()) {
 // round processes finished packets, runs request unless it is nil, and posts the packets that are due. The caller must
 // hold f.posting.
 func (f *feeder) round(request func()) {
-	var packets []*packet
+	var due outgoing
 	f.service.locked(func() {
 		f.collecting = true
 		f.settle()
@@ -107,49 +118,73 @@ func (f *feeder) round(request func()) {
 			request()
 		}
 		f.collecting = false
-		packets = f.collect()
+		if request != nil && len(f.due) > maxInlineFeeds {
+			putToken(f.wake)
+			return
+		}
+		due = f.collect()
 	})
-	for i, p := range packets {
-		f.post(p, request != nil || i < len(packets)-1)
+	for i, p := range due.session {
+		f.post(p, request != nil || i < len(due.session)-1)
+	}
+	if len(due.socket) > 0 {
+		f.service.options.Feeds.Send(due.socket)
 	}
 	f.lastRound = time.Now()
 }
 
 // collect takes one packet from each feed that is due, so that members take turns.
-func (f *feeder) collect() (packets []*packet) {
+func (f *feeder) collect() (out outgoing) {
 	due := f.due
 	f.due = nil
+	out.socket = make([]fanout.Packet, 0, len(due))
 	for _, m := range due {
 		if m.feed.lag() > roomwire.MaxBacklog {
 			f.service.remove(m, roomwire.ReasonSlow)
 		}
-		if m.feed.notice != nil {
-			packets = append(packets, m.feed.last())
-		}
-		if m.removed {
-			continue
-		}
-		switch p, err := m.feed.next(); {
-		case err != nil:
+		err := out.take(&m.feed)
+		if err != nil {
+			m.feed.scheduled = true
 			f.service.after(memoryRetry, func() { f.schedule(m) })
-		case p != nil:
-			packets = append(packets, p)
-			m.feed.scheduled = m.feed.waiting()
-			if m.feed.scheduled {
-				f.schedule(m)
-			}
-		default:
-			m.feed.scheduled = false
 		}
 	}
-	return packets
+	return out
+}
+
+// take adds a feed's repeats and its next packet. An error means that the memory budget is exhausted.
+func (out *outgoing) take(f *feed) (err error) {
+	if f.member.removed && f.notice == nil {
+		return nil
+	}
+	out.session, err = f.socket.takeRepeats(out.session)
+	if err != nil {
+		return err
+	}
+	if f.member.removed {
+		out.session = append(out.session, f.last())
+		return nil
+	}
+	f.scheduled = false
+	p, err := f.next()
+	if p == nil {
+		return err
+	}
+	if f.socket.active {
+		out.socket = append(out.socket, f.socket.outgoing(p))
+	} else {
+		out.session = append(out.session, p)
+	}
+	if f.waiting() {
+		f.schedule()
+	}
+	return nil
 }
 
 func (f *feeder) post(p *packet, more bool) {
 	m := p.member
 	post := f.runtime.Post
-	data := p.data
-	p.data = nil
+	data := p.encode()
+	p.records = nil
 	if p.confirm { // the runtime makes a copy
 		post = f.runtime.PostRequest
 	}
@@ -162,7 +197,7 @@ func (f *feeder) post(p *packet, more bool) {
 
 // finish records the outcome of a packet for the next round. It runs on the runtime's loop.
 func (f *feeder) finish(p *packet, err error) {
-	f.service.options.Budget.Release(budget.Buffers, p.charged)
+	f.service.options.Budget.Release(budget.Buffers, p.size)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p.failed = err != nil
@@ -174,11 +209,28 @@ func (f *feeder) finish(p *packet, err error) {
 	}
 }
 
-// settle processes the outcomes that finish has recorded. The caller must hold Service.mu.
+// notice records that a path has a new report or refusal. It runs on a socket's reader, or on the mesh.
+func (f *feeder) notice(s *socketPath, prompt bool) {
+	listed := s.noticed.Swap(true)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !listed {
+		f.noticed = append(f.noticed, s)
+	}
+	if prompt {
+		putToken(f.wake)
+	} else if !listed && len(f.noticed) == 1 {
+		f.settleTimer.Reset(settleDelay)
+	}
+}
+
+// settle processes what finish and notice have recorded. The caller must hold Service.mu.
 func (f *feeder) settle() {
 	f.mu.Lock()
 	finished := f.finished
 	f.finished = nil
+	noticed := f.noticed
+	f.noticed = nil
 	f.settleTimer.Stop()
 	f.mu.Unlock()
 	for _, p := range finished {
@@ -187,5 +239,8 @@ func (f *feeder) settle() {
 		} else if !m.removed {
 			f.deliveries += m.feed.acknowledged(p)
 		}
+	}
+	for _, s := range noticed {
+		f.deliveries += s.settle()
 	}
 }

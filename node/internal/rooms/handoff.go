@@ -105,6 +105,11 @@ func (s mover) handOver(wanted partitionSet) map[int]handoff {
 				frozen.add(i)
 			}
 		}
+		for _, m := range s.members {
+			if m.room.partition.frozen {
+				m.feed.socket.hurry()
+			}
+		}
 	})
 	var handoffs map[int]handoff
 	for start := time.Now(); s.ctx.Err() == nil; time.Sleep(flushPoll) {
@@ -157,6 +162,7 @@ func (s mover) dropPartition(index int, p *partition) handoff {
 		}
 		h.Rooms[name] = r.handoff()
 		for _, m := range r.members {
+			m.feed.socket.fallBack() // the notice must not follow a lost packet
 			s.forget(m)
 			m.release()
 			m.feed.end(roomwire.Event{Type: roomwire.Moved})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +24,10 @@ const (
 	timeout   = 2 * time.Minute
 	longGrace = time.Hour // no member is lost, however slow the test runs
 	roomName  = "team.red"
+
+	inSessions = "sessions"
+	// allowsAll is a policy, and so keeps a client's feeds in its session.
+	allowsAll = `{"message": {"rules": [{"decision": true}]}}`
 )
 
 func must[T any](value T, err error) T {
@@ -48,10 +53,11 @@ func wantError(t *testing.T, err error, code host.Code, reason string) {
 	}
 }
 
-// onBothRoutes runs a test with members that send to each other, and with fan-out at the node.
+// onBothRoutes runs a test with members that send to each other, and with fan-out at the node. The node writes to the
+// members' sockets, and in a third run uses their sessions, as it does for released members.
 func onBothRoutes(t *testing.T, test func(t *testing.T, directLimit int)) {
 	t.Parallel()
-	for name, directLimit := range map[string]int{"direct": 16, "node": 0} {
+	for name, directLimit := range map[string]int{"direct": 16, "node": 0, inSessions: 0} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, directLimit)
@@ -101,17 +107,21 @@ type client struct {
 	site   atomic.Pointer[site] // nil: offline
 	conn   atomic.Pointer[gatedConn]
 	frozen sync.RWMutex
+	wire   atomic.Pointer[testbed.Buffer] // if set, records what the client reads
 }
 
 type gatedConn struct {
 	net.Conn
-	gate *sync.RWMutex
+	client *client
 }
 
 func (c *gatedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.gate.RLock()
-	defer c.gate.RUnlock()
+	if wire := c.client.wire.Load(); wire != nil {
+		wire.Write(p[:n])
+	}
+	c.client.frozen.RLock()
+	defer c.client.frozen.RUnlock()
 	return n, err
 }
 
@@ -119,6 +129,9 @@ func (s *site) connect(o host.Options) *client {
 	c := &client{}
 	c.site.Store(s)
 	o.NoDirect, o.Dial = !o.Loopback, c.dial
+	if path.Base(s.t.Name()) == inSessions && o.Policy == "" {
+		o.Policy = allowsAll
+	}
 	c.Runtime = must(host.Connect(s.ctx, s.node.Load().URL(), o))
 	s.t.Cleanup(func() { c.Close() })
 	return c
@@ -136,7 +149,7 @@ func (c *client) dial(ctx context.Context, network, _ string) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	gated := &gatedConn{conn, &c.frozen}
+	gated := &gatedConn{conn, c}
 	c.conn.Store(gated)
 	return gated, nil
 }

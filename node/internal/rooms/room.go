@@ -49,6 +49,7 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	r.highest = max(r.highest, m.number)
 	m.describe(q.State)
 	m.feed = feed{member: m, roster: slices.Clone(r.members)}
+	m.feed.socket.open(&m.feed, q.Socket)
 	index, _ := r.find(m.number)
 	r.members = slices.Insert(r.members, index, m)
 	if resumed {

@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -38,6 +39,8 @@ type Options struct {
 	// OpensLog reports whether a room has a log whose secret has this check value. It may be nil.
 	OpensLog func(room, check string) bool
 	Observer Observer // may be nil
+	// Feeds writes to the members' sockets. If it is nil, all packets go through sessions.
+	Feeds *fanout.Hub
 	// Cluster makes Start spread the rooms over the nodes. It is nil on a single node.
 	Cluster *Cluster
 }
@@ -218,6 +221,7 @@ func (s *Service) serve(request *host.Message) (answer roomwire.Answer, err erro
 		s.remove(m, roomwire.ReasonLeft)
 	default: // a sync, or a join whose answer was lost
 		m.heard = time.Now()
+		m.feed.socket.follow(q.Socket)
 		if q.State != nil {
 			if _, err = s.gate.allow(m, 1, len(q.State)); err == nil {
 				m.room.setState(m, q.State)
@@ -258,6 +262,7 @@ func (s *Service) removeOther(m *member, q *roomwire.Request) error {
 func (s *Service) expel(r *room, id string) {
 	s.removals.add(r.name, id)
 	if m := s.members[id]; m != nil && m.room == r {
+		m.feed.socket.fallBack() // the notice must not follow a lost packet
 		s.remove(m, roomwire.ReasonRemoved)
 		m.feed.end(roomwire.Event{Type: roomwire.Left, Number: m.number, Reason: roomwire.ReasonRemoved})
 	}
@@ -329,6 +334,7 @@ func (s *Service) disconnected(runtime string) {
 func (s *Service) review() {
 	for _, m := range s.members {
 		m.sent.recent = 0
+		m.feed.socket.review()
 		if time.Since(m.heard) > probeAfter {
 			m.heard = time.Now()
 			m.feed.probe()

@@ -180,6 +180,9 @@ func (p *Port) HasRulesFor(string) (has bool) {
 	return has
 }
 
+// Feeds returns nil, because traces have no socket.
+func (p *Port) Feeds() layer.Feeds { return nil }
+
 // Flushes is as in a runtime.
 func (p *Port) Flushes() *layer.Flushes { return &p.flushes }
 

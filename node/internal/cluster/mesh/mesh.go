@@ -35,6 +35,10 @@ const (
 	RoomServices
 	Logouts
 	linkReport
+	FeedKeys
+	FeedBundle
+	FeedReport
+	FeedRefusal
 )
 
 const (

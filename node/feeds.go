@@ -1,0 +1,38 @@
+package node
+
+import (
+	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+// Feeds returns the hub through which the node's room services write to their members' sockets.
+func (n *Node) Feeds() *fanout.Hub { return n.feeds }
+
+// feedDirectory implements fanout.Directory.
+type feedDirectory struct{ node *Node }
+
+func (d feedDirectory) Locate(runtime address.Address) fanout.Target {
+	r, _, remote := d.node.routes.locate(runtime)
+	if r == nil {
+		return fanout.Target{}
+	}
+	if c := r.client.Load(); c != nil {
+		return fanout.Target{Socket: feedSocket{c}}
+	}
+	if remote.connected() {
+		return fanout.Target{Peer: remote.peer, Stamp: remote.Stamp}
+	}
+	return fanout.Target{}
+}
+
+func (d feedDirectory) Stamped(stamp uint64) fanout.Socket {
+	if c := d.node.directory.stamped(stamp); c != nil {
+		return feedSocket{c}
+	}
+	return nil
+}
+
+// feedSocket implements fanout.Socket.
+type feedSocket struct{ client *client }
+
+func (s feedSocket) Write(envelope []byte) bool { return s.client.socket.sendFeed(envelope) == taken }

@@ -1,0 +1,219 @@
+package rooms
+
+import (
+	"encoding/binary"
+	"flag"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+var feedSeeds = flag.Int("feed-seeds", 40, "how many seeds the model of a feed runs")
+
+// A modelSocket is a connection that delivers in order until it ends.
+type modelSocket struct {
+	envelopes [][]byte
+	refuses   bool
+}
+
+func (s *modelSocket) Write(envelope []byte) bool {
+	if !s.refuses {
+		s.envelopes = append(s.envelopes, slices.Clone(envelope))
+	}
+	return !s.refuses
+}
+
+// A feedModel is one member's feed, with a socket that fails, a session that does not, and the member's client.
+type feedModel struct {
+	t                *testing.T
+	service          *Service
+	sender, receiver *member
+	socket           *modelSocket
+	session          []*packet
+	cipher           *feedwire.Cipher
+	written          map[uint64]bool // the indexes of the packets for the socket
+
+	next       uint64 // the index that the client expects
+	received   uint64 // the last batch that it has
+	unreported []byte // the header of the last packet from the socket
+	bySocket   int
+}
+
+func newFeedModel(t *testing.T) *feedModel {
+	m := &feedModel{t: t, socket: &modelSocket{}, next: 1, written: map[uint64]bool{}}
+	m.sender, m.receiver = newPair()
+	m.service = m.sender.room.service
+	hub, err := fanout.New(m, nil)
+	testbed.Check(t, err)
+	m.service.options.Feeds = hub
+	m.receiver.feed.socket.open(&m.receiver.feed, feedwire.Encrypted)
+	m.cipher, err = feedwire.NewCipher(m.receiver.feed.socket.stream.Key)
+	testbed.Check(t, err)
+	return m
+}
+
+func (m *feedModel) Locate(address.Address) fanout.Target { return fanout.Target{Socket: m.socket} }
+func (m *feedModel) Stamped(uint64) fanout.Socket         { return nil }
+
+func (m *feedModel) publish(size int) {
+	seq := m.sender.sent.last + 1
+	value := binary.AppendUvarint(make([]byte, size), seq)
+	batch := roomwire.Batch{Seq: seq, View: m.receiver.number, Body: roomwire.AppendMessage(nil, message.Bytes, value)}
+	err := m.sender.room.publish(m.sender, &batch)
+	if err != errBusy {
+		testbed.Check(m.t, err)
+	}
+}
+
+func (m *feedModel) round() {
+	m.service.feeder.settle()
+	due := m.service.feeder.collect()
+	m.session = append(m.session, due.session...)
+	for _, p := range due.socket {
+		if m.written[p.Index] {
+			m.t.Fatalf("the nonce %d is used twice", p.Index)
+		}
+		m.written[p.Index] = true
+	}
+	m.service.options.Feeds.Send(due.socket)
+}
+
+// apply does what a client does with a packet, and reports whether it was the next one.
+func (m *feedModel) apply(index uint64, records []roomwire.Record) bool {
+	if index != m.next {
+		return false
+	}
+	m.next++
+	for _, record := range records {
+		m.received++
+		if record.Batch.Seq != m.received {
+			m.t.Fatalf("got the batch %d, want %d", record.Batch.Seq, m.received)
+		}
+	}
+	return true
+}
+
+func (m *feedModel) readSocket() {
+	if len(m.socket.envelopes) == 0 {
+		return
+	}
+	envelope := m.socket.envelopes[0]
+	m.socket.envelopes = m.socket.envelopes[1:]
+	header, data, err := m.cipher.Open(envelope)
+	testbed.Check(m.t, err)
+	if len(data) > maxSocketPacket {
+		m.t.Fatalf("a packet on the socket has %d bytes", len(data))
+	}
+	records, err := roomwire.ReadRecords(data)
+	testbed.Check(m.t, err)
+	applied := m.apply(header.Index, records)
+	if !applied {
+		return
+	}
+	m.bySocket++
+	m.unreported = header.Append(nil)
+	if header.Prompt {
+		m.report()
+	}
+}
+
+func (m *feedModel) report() {
+	if m.unreported != nil {
+		testbed.Check(m.t, m.service.options.Feeds.Report(m.receiver.runtime.String(), m.unreported))
+		m.unreported = nil
+	}
+}
+
+func (m *feedModel) readSession() {
+	if len(m.session) == 0 {
+		return
+	}
+	p := m.session[0]
+	m.session = m.session[1:]
+	if p.member == m.receiver {
+		feed, err := roomwire.ReadFeed(p.encode())
+		testbed.Check(m.t, err)
+		if feed.Index > m.next {
+			m.t.Fatalf("the session skips from the packet %d to %d", m.next, feed.Index)
+		}
+		m.apply(feed.Index, feed.Records)
+	}
+	m.service.feeder.finish(p, nil)
+}
+
+func (m *feedModel) step(random *rand.Rand) {
+	feed := &m.receiver.feed
+	switch n := random.IntN(1000); {
+	case n < 200:
+		m.publish([]int{10, 10, 10, 10, 2000, 50_000}[random.IntN(6)])
+	case n < 205:
+		m.publish(100_000)
+	case n < 500:
+		m.round()
+	case n < 750:
+		m.readSocket()
+	case n < 930:
+		m.readSession()
+	case n < 950:
+		m.report()
+	case n < 965:
+		feed.socket.review()
+	case n < 970:
+		m.socket.refuses = true
+	case n < 985:
+		m.socket.refuses = false
+		feed.socket.follow(feedwire.Encrypted)
+	case n < 988: // a reconnect, of which the service hears only later
+		m.socket = &modelSocket{}
+		m.unreported = nil
+	case n < 991: // a loss of which nobody is told
+		m.socket.envelopes = nil
+	case n < 994:
+		feed.socket.follow("")
+	case n < 997:
+		feed.socket.hurry()
+	default:
+		feed.probe()
+	}
+}
+
+func (m *feedModel) drain() {
+	for i := 0; i < 10_000 && (!m.receiver.feed.idle() || len(m.session) > 0); i++ {
+		m.round()
+		m.readSocket()
+		m.readSession()
+		m.report()
+		m.receiver.feed.socket.review()
+	}
+}
+
+func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
+	bySocket := 0
+	for seed := range uint64(*feedSeeds) {
+		synctest.Test(t, func(t *testing.T) {
+			m := newFeedModel(t)
+			random := rand.New(rand.NewPCG(seed, 0))
+			for range 2000 {
+				m.step(random)
+			}
+			m.drain()
+			used := m.service.options.Budget.Used()
+			sent := m.sender.sent.last
+			if m.received != sent || !m.receiver.feed.idle() || used != 0 {
+				t.Fatalf("seed %d: %d of %d batches arrived, and %d bytes are charged", seed, m.received, sent, used)
+			}
+			bySocket += m.bySocket
+		})
+	}
+	if bySocket < 20**feedSeeds {
+		t.Errorf("only %d packets took the socket", bySocket)
+	}
+}
