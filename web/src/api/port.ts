@@ -1,4 +1,5 @@
 import { readRuntime } from "../base/address.ts";
+import { fromHex } from "../base/bytes.ts";
 import { after, now } from "../base/clock.ts";
 import type { HyrouteError, Warning } from "../base/errors.ts";
 import type { RequestOptions, Sent } from "../base/options.ts";
@@ -7,6 +8,7 @@ import { probeId } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
 import type { Change, Endpoint, Incoming, NodeState, Outgoing, Port, Receiver, Self } from "../layers/port.ts";
 import type { Login } from "../transport/login.ts";
+import type { FeedReceiver } from "../transport/node-feeds.ts";
 import type { Privacy } from "../transport/privacy.ts";
 import type { Relay } from "../transport/relay.ts";
 import type { EndpointTable } from "./endpoints.ts";
@@ -43,6 +45,7 @@ export class RuntimePort implements Port {
   #renewal: { at: number; done: Promise<void> } | undefined;
   #stopped: HyrouteError | undefined;
   #addressRules = false;
+  #hasPolicy = false;
 
   constructor(options: PortOptions) {
     const { emitter, home } = options;
@@ -122,7 +125,23 @@ export class RuntimePort implements Port {
   /** Takes note of the policy in force. */
   usePolicy(policy: Policy | undefined): void {
     this.#addressRules = addressRules.test(JSON.stringify(policy) ?? "");
-    if (this.#addressRules) this.tell("reset");
+    const endsFeeds = !!policy && !this.#hasPolicy;
+    this.#hasPolicy = !!policy;
+    if (this.#addressRules || endsFeeds) this.tell("reset");
+  }
+
+  // Feeds on the socket bypass the core, which applies the policy.
+  feedMode(): "encrypted" | "plain" | undefined {
+    if (this.#hasPolicy) return undefined;
+    return this.#options.privacy.mode === "off" ? "plain" : "encrypted";
+  }
+
+  listenToFeed(feed: number, hexKey: unknown, apply: FeedReceiver): (() => void) | undefined {
+    const key = typeof hexKey === "string" ? fromHex(hexKey) : undefined;
+    if (!key && this.feedMode() === "encrypted") return undefined;
+    return this.#options
+      .relay()
+      ?.feeds.listen(feed, key, (index, records) => !this.#hasPolicy && apply(index, records));
   }
 
   request(message: Outgoing): Promise<Incoming> {

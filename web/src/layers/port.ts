@@ -1,5 +1,6 @@
 // All that rooms, streams and queues see of a runtime, and all that it asks of them (docs/internals/runtime.md).
 // host/internal/layer has the same names. This file has only types.
+import type { Bytes } from "../base/bytes.ts";
 import type { HyrouteError, Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
 
@@ -86,6 +87,17 @@ export interface Port {
   learnPrekey?(address: string, prekey: string): void;
   /** Whether the pins or the policy may treat a service's address unlike others of its domain. */
   hasRulesFor(service: string): boolean;
+  /** How the runtime takes feeds that the node writes straight to the socket. Undefined while it takes none. */
+  feedMode?(): "encrypted" | "plain" | undefined;
+  /**
+   * Passes the packets of such a feed to `apply`, which returns false for one that it cannot use. `key` is in hex.
+   * Returns a function that stops it.
+   */
+  listenToFeed?(
+    feed: number,
+    key: unknown,
+    apply: (index: number, records: Bytes) => boolean,
+  ): (() => void) | undefined;
   /** One try, posted at once. A status from 400 is an error whose `cause` is the answer. */
   request(message: Outgoing): Promise<Incoming>;
   /** One try without an answer. Resolves when the message is delivered. */

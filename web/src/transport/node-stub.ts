@@ -176,7 +176,7 @@ export class NodeStub {
       this.#watchdog.heard(typeof data === "string" ? 0 : data.byteLength);
       link.out.look();
       if (typeof data === "string") this.#inOrder(() => this.#text(link, data));
-      else if (this.relay) this.relay.receive(viewOf(data));
+      else if (this.relay) this.relay.dispatch(viewOf(data));
       else this.#complain("a binary message came before the open");
     };
     socket.onclose = ({ code }) => this.#inOrder(() => {

@@ -7,6 +7,7 @@ import type { Identity } from "../base/identity.ts";
 import type { Json } from "../base/json.ts";
 import type { Event } from "../base/lines.ts";
 import { assemble, type FrameBuffers, type OutgoingFrame } from "./frame-buffers.ts";
+import { feedKind, NodeFeeds } from "./node-feeds.ts";
 import type { Outflow } from "./outflow.ts";
 import type { Privacy } from "./privacy.ts";
 
@@ -35,6 +36,7 @@ export interface RelaySocket {
 
 /** The frames that pass through one node, without encryption. It lasts as long as its stub, across sockets. */
 export class Relay {
+  readonly feeds = new NodeFeeds();
   protected readonly options: RelayOptions;
   protected link: RelaySocket | undefined;
   /** The peer of each outgoing handle. */
@@ -94,6 +96,13 @@ export class Relay {
   }
 
   /** Takes a binary message. */
+  dispatch(bytes: Bytes): void {
+    const { link } = this;
+    if (bytes[0] === feedKind) this.feeds.receive(bytes, (report) => link === this.link && this.write(report));
+    else this.receive(bytes);
+  }
+
+  /** Takes a NAME, FORWARD or NOTICE. */
   receive(bytes: Bytes): void {
     this.accept(readEnvelope(bytes));
   }

@@ -1,4 +1,5 @@
 import { deferred } from "../../base/async.ts";
+import type { Bytes } from "../../base/bytes.ts";
 import { HyrouteError, type Warning } from "../../base/errors.ts";
 import { defaultDeadline } from "../../base/options.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
@@ -10,7 +11,17 @@ import { labelOf, Registration, roomError } from "./registration.ts";
 import { Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
 import { Uplink } from "./uplink.ts";
-import { type Answer, type Feed, type FeedRecord, packetCode, readFeed, readPacket, type Terms } from "./wire.ts";
+import {
+  type Answer,
+  type Feed,
+  type FeedRecord,
+  packetCode,
+  readFeed,
+  readPacket,
+  readRecords,
+  type Terms,
+  type WelcomeEvent,
+} from "./wire.ts";
 
 const complaintInterval = 10_000;
 // A limit or a policy holds packets back. Other failures pass by themselves.
@@ -55,6 +66,7 @@ export class Membership {
   #vetted = false;
   #done = false;
   #nextFeed = 0;
+  #stopSocketFeed: (() => void) | undefined;
   #complained = -Infinity;
 
   constructor(port: Port, name: string, { state, directLimit, lazy, secret }: Settings) {
@@ -133,6 +145,7 @@ export class Membership {
     this.publisher.stop(error);
     for (const log of this.departure.openLogs) log.stop(error);
     this.#endpoint.close();
+    this.#stopSocketFeed?.();
     this.#unwatch();
     this.stopped.resolve();
   }
@@ -209,6 +222,19 @@ export class Membership {
     else reply(200, { last, path, oneWay: true });
   };
 
+  /** Ends the previous membership's feed on the socket, and begins the one that a welcome offers. */
+  #replaceSocketFeed({ feed, key }: WelcomeEvent): void {
+    this.#stopSocketFeed?.();
+    this.#stopSocketFeed = feed ? this.#port.listenToFeed?.(feed, key, this.#receiveFromSocket) : undefined;
+  }
+
+  readonly #receiveFromSocket = (index: number, bytes: Bytes): boolean => {
+    const records = readRecords(bytes);
+    if (!records || index !== this.#nextFeed) return false;
+    this.#applyFeed({ epoch: this.registration.epoch, index, records });
+    return true;
+  };
+
   #applyFeed(feed: Feed | undefined): void {
     if (!feed || (feed.index > 0 && (feed.index !== this.#nextFeed || feed.epoch !== this.registration.epoch))) return;
     const { version } = this.roster;
@@ -260,6 +286,7 @@ export class Membership {
         roster.removeUnconfirmed();
         break;
       case "welcome": {
+        this.#replaceSocketFeed(record);
         const renumbered = roster.welcome(record.number, record.user);
         this.incompleteUntil = this.#port.now() + (record.wait ?? 0);
         this.#vetted = !!record.secrets;

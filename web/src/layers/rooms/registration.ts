@@ -278,7 +278,7 @@ export class Registration {
   }
 
   #watched(value: object, to: string): Promise<Answer> {
-    const answer = this.#request(value, to);
+    const answer = this.#request({ ...value, socket: this.#port.feedMode?.() }, to);
     this.locator.watch(to, answer);
     return answer;
   }

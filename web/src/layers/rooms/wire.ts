@@ -74,9 +74,21 @@ export interface MemberEvent {
   prekey?: string;
 }
 
+export interface WelcomeEvent extends Terms {
+  type: "welcome";
+  number: number;
+  user?: string;
+  wait?: number;
+  secrets?: boolean;
+  /** The number of the feed on the socket, if the node offers one. */
+  feed?: number;
+  /** The key of that feed, in hex. */
+  key?: string;
+}
+
 export type FeedRecord =
   | MemberEvent
-  | ({ type: "welcome"; number: number; user?: string; wait?: number; secrets?: boolean } & Terms)
+  | WelcomeEvent
   | ({ type: "terms" } & Terms)
   | { type: "leave"; number: number; reason: LeaveReason }
   | { type: "progress"; reached?: number; settled?: number }
@@ -114,14 +126,12 @@ export function readPacket(value: unknown): Packet | undefined {
 
 /** Undefined if the value is not a feed. */
 export function readFeed(value: unknown): Feed | undefined {
-  return read(value, (reader) => {
-    const feed = { epoch: reader.number(), index: reader.number(), records: [] as FeedRecord[] };
-    while (reader.more) {
-      const sender = reader.number();
-      feed.records.push(sender ? { type: "batch", sender, batch: reader.batch() } : JSON.parse(reader.text()));
-    }
-    return feed;
-  });
+  return read(value, (reader) => ({ epoch: reader.number(), index: reader.number(), records: reader.records() }));
+}
+
+/** Reads a feed without its head. Undefined if it is malformed. */
+export function readRecords(value: Bytes): FeedRecord[] | undefined {
+  return read(value, (reader) => reader.records());
 }
 
 function read<T>(value: unknown, decode: (reader: Reader) => T): T | undefined {
@@ -168,6 +178,15 @@ export class Reader {
   batch(): Batch {
     const [seq, view, to] = [this.number(), this.number(), this.number()];
     return { seq, view, to, key: this.text(), body: this.bytes(this.number()) };
+  }
+
+  records(): FeedRecord[] {
+    const records: FeedRecord[] = [];
+    while (this.more) {
+      const sender = this.number();
+      records.push(sender ? { type: "batch", sender, batch: this.batch() } : JSON.parse(this.text()));
+    }
+    return records;
   }
 
   /** The next message in the body of a batch. */
