@@ -34,6 +34,7 @@ type feed struct {
 	index      uint64 // of the next packet
 	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
 	probing    bool   // a packet is due even if it is empty
+	holding    bool   // the queue has only changes of the member list, which wait for their batch
 	scheduled  bool
 	reportDue  bool   // the progress report must be sent even if there is no other record
 	notice     []byte // the unsent last record, which tells a former member why its membership ended
@@ -65,8 +66,15 @@ func (f *feed) schedule() {
 func (f *feed) push(e *entry) {
 	if !f.member.removed {
 		f.queue.push(e)
+		f.holding = false
 		f.schedule()
 	}
+}
+
+// hold queues an entry without making a packet due.
+func (f *feed) hold(e *entry) {
+	f.holding = f.holding || len(f.queue.entries) == 0
+	f.queue.push(e)
 }
 
 // reportProgress schedules a report to the member on the delivery of its batches. A lazy report waits up to reportDelay
@@ -120,7 +128,8 @@ func (f *feed) window() int { return roomWindow / len(f.member.room.members) }
 
 // waiting reports whether the feed has something to send.
 func (f *feed) waiting() bool {
-	return f.index == 0 || len(f.roster) > 0 || len(f.queue.entries) > 0 || f.reportDue || f.socket.hurried
+	queued := len(f.queue.entries) > 0 && !f.holding
+	return f.index == 0 || len(f.roster) > 0 || queued || f.reportDue || f.socket.hurried
 }
 
 // windowOpen reports whether another packet may be sent on a path.

@@ -26,6 +26,7 @@ type room struct {
 	highest   uint64    // the highest member number so far
 	entries   uint64    // the number of entries created so far
 	unreached int       // bytes of broadcasts that no member has acknowledged
+	batching  bool      // changes of the member list are waiting for a timer
 	recovery  recovery
 }
 
@@ -65,7 +66,7 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	announcement := r.newEntry(m.introduction(), len(r.members))
 	announcement.freed = sync.OnceFunc(func() { r.tell(m, roomwire.Event{Type: roomwire.Ready}) })
 	r.service.after(announceTimeout, announcement.freed)
-	r.announce(announcement, m)
+	r.announceChange(announcement, m)
 
 	if r.partition.arrived(r.name, m.id) && r.recovery.active() {
 		r.recovery.finish()
@@ -83,7 +84,7 @@ func (r *room) remove(m *member, reason string) {
 func (r *room) announceLeave(number uint64, reason string) {
 	e := r.newEntry(roomwire.Event{Type: roomwire.Left, Number: number, Reason: reason}.Record(), len(r.members))
 	r.recovery.keep(e)
-	r.announce(e, nil)
+	r.announceChange(e, nil)
 }
 
 func (r *room) deleteIfEmpty() {

@@ -1,0 +1,44 @@
+package rooms
+
+import (
+	"time"
+
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// A join or leave goes to every member, so a crowd would cost the square of its size in packets. In a large room these
+// changes therefore wait for each other. The wait grows with the room, which keeps the packets per second constant.
+const (
+	batchTimePerMember = 250 * time.Microsecond
+	maxBatchTime       = announceTimeout / 2 // the other half is for the acknowledgements
+)
+
+// announceChange queues a join or leave for all members but one, and releases the entry. Any other record that is due
+// for a member takes the waiting changes along, so the order of a feed stays the same.
+func (r *room) announceChange(e *entry, except *member) {
+	// Members that send to each other directly refuse packets from a member that they do not list yet.
+	if len(r.members) <= roomwire.MaxDirectLimit {
+		r.announce(e, except)
+		return
+	}
+	for _, m := range r.members {
+		if m != except {
+			m.feed.hold(e)
+		}
+	}
+	e.release()
+	if !r.batching {
+		r.batching = true
+		r.service.after(min(time.Duration(len(r.members))*batchTimePerMember, maxBatchTime), r.sendChanges)
+	}
+}
+
+func (r *room) sendChanges() {
+	r.batching = false
+	for _, m := range r.members {
+		if m.feed.holding {
+			m.feed.holding = false
+			m.feed.schedule()
+		}
+	}
+}
