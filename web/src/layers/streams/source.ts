@@ -16,6 +16,8 @@ export interface Source {
   readonly range?: ReadRange | undefined;
   /** For a source without `range`, at its end: the same bytes for a second reading, if they can be had. */
   readonly reopen?: (() => ReadRange | undefined) | undefined;
+  /** For a Blob: its first bytes as a new source. A browser streams them three times as fast as it reads ranges. */
+  readonly prefix?: (size: number) => Source;
   read(): Promise<{ done?: boolean; value?: unknown }>;
   cancel(reason: unknown): Promise<unknown>;
 }
@@ -56,7 +58,11 @@ export function skipTo(offset: number, source: Source): Source {
  * real end of a File that has grown in Firefox.
  */
 export function readAgain(source: Source, size: number, skipped: boolean): AsyncIterable<Uint8Array> | undefined {
-  if (skipped) return { [Symbol.asyncIterator]: () => ({ next: source.read }) as AsyncIterator<Uint8Array> };
+  const unread = skipped ? source : source.prefix?.(size);
+  if (unread) {
+    const iterator = { next: unread.read, return: unread.cancel } as AsyncIterator<Uint8Array>;
+    return { [Symbol.asyncIterator]: () => iterator };
+  }
   const range = source.range ?? source.reopen?.();
   return range && readInRanges(range, 0, size);
 }
@@ -73,6 +79,7 @@ function fromBlob(blob: File): Source {
     type: blob.type,
     size: blob.size,
     range: typeof blob.slice === "function" ? (start, end) => readBlob(blob.slice(start, end)) : undefined,
+    prefix: (size) => fromBlob(blob.slice(0, size) as File),
     read() {
       opened ??= blob.stream ? fromStream(blob.stream()) : fromIterator(readWhole(blob));
       return opened.read();
