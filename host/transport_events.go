@@ -82,7 +82,7 @@ func (t *transports) handle(in stubInput) {
 	case stubs.Writable:
 		t.loop.tell(&engine.StubWritable{Stub: in.stub})
 	case stubs.Parallel:
-		t.loop.tell(&engine.StubParallel{Stub: in.stub, Parallel: e.Active})
+		t.loop.tell(&engine.StubParallel{Stub: in.stub, Parallel: e.Active, Trying: e.Trying})
 	case stubs.Changed:
 		t.changed(in.stub, e)
 	case stubs.Named:

@@ -27,6 +27,8 @@ type bulk struct {
 	bytes       int // in the large frames of this transfer
 	until       time.Time
 	ticking     bool
+	trying      bool
+	reported    stubs.Parallel
 }
 
 func (b *bulk) allow(limit int) {
@@ -101,7 +103,7 @@ func (b *bulk) add(e *extra, roundTrip time.Duration) {
 	b.senders++
 	if b.senders == 1 {
 		b.scheduler.Remove(b.firstWindow)
-		b.first.flow.setParallel(true, b.first.sink)
+		b.first.flow.parallel = true
 	}
 	b.flushLocked(time.Now())
 }
@@ -118,7 +120,8 @@ func (b *bulk) remove(e *extra) {
 	if b.senders == 0 {
 		// The first connection carries only the pieces that are left when the last extra one ends.
 		b.scheduler.Add(b.firstWindow)
-		b.first.flow.setParallel(false, b.first.sink)
+		b.first.flow.parallel = false
+		b.first.flow.fell(b.first.sink)
 	}
 	b.flushLocked(time.Now())
 }
@@ -135,11 +138,14 @@ func (b *bulk) tick(count, limit int, now time.Time) int {
 	b.first.mu.Lock()
 	defer b.first.mu.Unlock()
 	b.ticking = false
-	b.flushLocked(now)
-	if now.After(b.until) {
-		return count
+	wanted := count
+	b.trying = false
+	if now.Before(b.until) {
+		wanted = b.trials.Wanted(count, limit, now)
+		b.trying = limit > 1 && b.trials.Trying()
 	}
-	return b.trials.Wanted(count, limit, now)
+	b.flushLocked(now)
+	return wanted
 }
 
 // scheduleTick has extras.tick called soon, unless there is neither bulk data nor an extra connection.
@@ -166,11 +172,16 @@ func (b *bulk) startTimerLocked() {
 	})
 }
 
-// flushLocked sends the pieces that fit, and reports Blocked or Writable.
+// flushLocked sends the pieces that fit, and reports what has changed.
 func (b *bulk) flushLocked(now time.Time) {
 	f := &b.first.flow
 	if f.channel == nil {
 		return
+	}
+	state := stubs.Parallel{Active: f.parallel, Trying: b.trying}
+	if state != b.reported {
+		b.reported = state
+		b.first.sink(state)
 	}
 	b.scheduler.Flush(now)
 	if !f.parallel || f.blocked == b.scheduler.Full() {

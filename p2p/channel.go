@@ -182,15 +182,6 @@ type flow struct {
 	parallel bool
 }
 
-// setParallel reports that extra connections have begun or ceased to take the large frames.
-func (f *flow) setParallel(parallel bool, sink func(stubs.Event)) {
-	f.parallel = parallel
-	if f.channel != nil {
-		sink(stubs.Parallel{Active: parallel})
-		f.fell(sink)
-	}
-}
-
 // transmit writes one message. An *ended error means that the channel is unusable, whatever state it reports.
 func (f *flow) transmit(pieces [][]byte, bulk *bulk, sink func(stubs.Event)) error {
 	if f.channel == nil {

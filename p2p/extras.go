@@ -85,12 +85,15 @@ func (x *extras) tick() {
 		}
 	}
 	outgoing := x.direction(true)
-	wanted := x.first.bulk.tick(len(outgoing)+1, x.limit(), now)
+	limit := x.limit()
+	if x.roundTrip > 0 && x.roundTrip < minRoundTrip {
+		limit = 1
+	}
+	wanted := x.first.bulk.tick(len(outgoing)+1, limit, now)
 	for _, e := range outgoing[min(wanted-1, len(outgoing)):] {
 		x.end(e)
 	}
-	distant := x.roundTrip == 0 || x.roundTrip >= minRoundTrip
-	for count := len(outgoing) + 1; count < wanted && distant; count++ {
+	for count := len(outgoing) + 1; count < wanted; count++ {
 		x.lastNumber++
 		x.create(extraID{outgoing: true, number: x.lastNumber}, "")
 	}

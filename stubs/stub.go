@@ -97,9 +97,11 @@ type Blocked struct{}
 // Writable reports that the queued bytes have fallen to the low-water mark after a Blocked.
 type Writable struct{}
 
-// Parallel reports that a direct stub has begun or ceased to spread large frames over several connections. Frames may
-// then arrive out of order.
-type Parallel struct{ Active bool }
+// Parallel reports a change in a direct stub's use of several connections.
+type Parallel struct {
+	Active bool // large frames are spread over several connections, and may arrive out of order
+	Trying bool // more connections may yet raise the rate of the current transfer
+}
 
 // Named reports that incoming frames with this Handle come from Runtime. The mapping applies to this connection only.
 type Named struct {

@@ -45,7 +45,7 @@ func (e *Engine) handle(ev Event) {
 	case *StubWritable:
 		e.sessions.Blocked(ev.Stub, false)
 	case *StubParallel:
-		e.sessions.ChannelParallel(ev.Stub, ev.Parallel)
+		e.sessions.ChannelParallel(ev.Stub, ev.Parallel, ev.Trying)
 	case *RelayGranted:
 		e.sessions.RelayGranted(ev.Stub, ev.Rate)
 	case *RegistryAnswered:

@@ -103,10 +103,11 @@ type StubBlocked struct{ Stub uint64 }
 // StubWritable reports that a stub's write buffer has drained to its low-water mark.
 type StubWritable struct{ Stub uint64 }
 
-// StubParallel reports that a peer stub has begun or ceased to spread large frames over several connections.
+// StubParallel reports a change in a peer stub's use of several connections.
 type StubParallel struct {
 	Stub     uint64
-	Parallel bool
+	Parallel bool // large frames are spread over several connections
+	Trying   bool // more connections may yet raise the rate of the current transfer
 }
 
 // RelayGranted reports the rate at which the node will relay bulk data even though a data channel works.

@@ -90,6 +90,26 @@ func TestAFileTakesTheFasterPath(t *testing.T) {
 	}
 }
 
+func TestTheRelayDoesNotWinWhileTheChannelTriesMoreConnections(t *testing.T) {
+	x := newTransfer(longLink)
+	table := x.ends[0].table
+	setTrying := func(trying bool) {
+		for stub := range table.channels {
+			table.ChannelParallel(stub, false, trying)
+		}
+	}
+	setTrying(true)
+	if took := x.send(64<<20, "files"); took > 6000 || slices.Contains(x.reasons(), Faster) {
+		t.Errorf("while trying: %d ms; paths changed for %v", took, x.reasons())
+	}
+	setTrying(false)
+	x.send(64<<20, "files")
+	if !slices.Contains(x.reasons(), Faster) {
+		t.Errorf("afterwards: paths changed for %v", x.reasons())
+	}
+	x.checkAllArrived(t)
+}
+
 func TestJitterIsNoSharedLink(t *testing.T) {
 	for seed := range uint64(5) {
 		x := newTransfer(paths{direct: transport{100, 60, 400}, relay: transport{100, 5000, 0}, grant: ample})

@@ -21,6 +21,7 @@ type flight struct {
 	halved       bool   // the limit is halved to drain the queue, so that base can be measured again
 	// parallel is set while the transport spreads large frames over several connections. See parallelRepair.
 	parallel bool
+	trying   bool // the transport may yet raise the rate with more connections
 
 	roundTrip roundTrip
 	stall     stall
@@ -271,5 +272,6 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 	}
 	if c.Since(13) {
 		c.Bool(&f.parallel)
+		c.Bool(&f.trying)
 	}
 }

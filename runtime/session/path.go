@@ -105,10 +105,12 @@ func (t *Table) ChannelGone(stub uint64, reason string) {
 	t.touch(p)
 }
 
-// ChannelParallel reports whether a data channel's transport spreads large frames over several connections.
-func (t *Table) ChannelParallel(stub uint64, parallel bool) {
+// ChannelParallel reports whether a data channel's transport spreads large frames over several connections, and
+// whether it is still trying how many to use.
+func (t *Table) ChannelParallel(stub uint64, parallel, trying bool) {
 	if pt := t.channels[stub]; pt != nil {
 		pt.flight.parallel = parallel
+		pt.flight.trying = trying
 	}
 }
 

@@ -11,6 +11,8 @@ const (
 	raceAgain  = 30_000   // how long a result holds
 	probeAgain = 2000     // how long a first loss without a race holds; a busy host may have caused it
 	maxPause   = 32 * raceAgain
+
+	maxRoundsTrying = 75 // replaces maxRounds while the channel's transport tries more connections
 )
 
 // A race finds out whether a peer's relay is at least twice as fast as its data channel (session.md 4.7). While the
@@ -205,6 +207,8 @@ func (r *race) judge(t *Table, channel, relay *path) {
 	over := r.relayed.rounds >= maxRounds
 	switch {
 	case r.relayed.rounds < 2:
+	case ahead && channel.flight.trying && r.relayed.rounds < maxRoundsTrying:
+		// The relay has to beat the channel with its parallel connections.
 	case ahead && (r.direct.settled() || over):
 		r.running = false
 		r.won = true

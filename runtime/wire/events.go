@@ -30,7 +30,7 @@ func (f *fields) event(e engine.Event) {
 	case *engine.StubWritable:
 		f.line("stub-writable", "stub", &e.Stub)
 	case *engine.StubParallel:
-		f.line("stub-parallel", "stub parallel", &e.Stub, &e.Parallel)
+		f.line("stub-parallel", "stub parallel trying", &e.Stub, &e.Parallel, &e.Trying)
 	case *engine.RelayGranted:
 		f.line("relay-granted", "stub rate", &e.Stub, &e.Rate)
 	case *engine.RegistryAnswered:

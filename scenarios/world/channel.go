@@ -145,7 +145,7 @@ func (c *channel) connect() {
 			if !c.closed && !e.gone {
 				e.body.tellStub(e.stub, engine.StatusLive, false, "")
 				if c.parallel != nil && e.body.alive && !e.stub.closed {
-					e.body.tell(&engine.StubParallel{Stub: e.stub.id, Parallel: true})
+					e.body.tell(&engine.StubParallel{Stub: e.stub.id, Parallel: true, Trying: c.parallel.percent(30)})
 				}
 			}
 		})

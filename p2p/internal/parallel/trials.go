@@ -36,6 +36,7 @@ type Trials struct {
 	lastRate   float64
 	before     *level // set during a trial
 	triesFewer bool
+	trying     bool
 	pause      time.Duration // after the last failed trial; 0 if one has succeeded since
 	notBefore  time.Time
 }
@@ -45,11 +46,15 @@ func (t *Trials) Moved(size int) { t.bytes += size }
 
 // Begin starts to measure a new transfer. The pause after a failed trial goes on.
 func (t *Trials) Begin(now time.Time) {
-	if t.notBefore.Sub(now) < warmUp {
+	t.trying = t.notBefore.Sub(now) <= warmUp
+	if t.trying {
 		t.notBefore = now.Add(warmUp)
 	}
 	t.restart(now, nil)
 }
+
+// Trying reports whether more connections may soon raise the rate.
+func (t *Trials) Trying() bool { return t.trying }
 
 // Wanted returns how many connections there should be, where there are count. Call it several times in a second.
 func (t *Trials) Wanted(count, limit int, now time.Time) int {
@@ -99,9 +104,14 @@ func (t *Trials) settledRate(now time.Time, overdue bool) (mean float64, ok bool
 
 func (t *Trials) tryMore(l level, limit int, now time.Time) int {
 	t.before = nil
-	if l.count >= limit || l.rate < minRate || l.rate >= fastEnough || now.Before(t.notBefore) {
+	if l.count >= limit || l.rate < minRate || l.rate >= fastEnough {
+		t.trying = false
 		return l.count
 	}
+	if now.Before(t.notBefore) {
+		return l.count
+	}
+	t.trying = true
 	t.restart(now, &l)
 	return min(max(2*l.count, firstCount), limit)
 }
@@ -116,6 +126,7 @@ func (t *Trials) tryFewer(l level, now time.Time) int {
 }
 
 func (t *Trials) stayAt(count int, now time.Time) int {
+	t.trying = false
 	t.pause = min(max(4*t.pause, firstPause), maxPause)
 	t.notBefore = now.Add(t.pause)
 	t.restart(now, nil)

@@ -28,6 +28,7 @@ func TestTrials(t *testing.T) {
 	for _, c := range cases {
 		var trials Trials
 		trials.Begin(time.UnixMilli(0))
+		triedAtFirst := trials.Trying()
 		counts := []int{1}
 		for now := 50; now <= 60_000; now += 50 {
 			count := counts[len(counts)-1]
@@ -41,6 +42,9 @@ func TestTrials(t *testing.T) {
 				wanted = min(wanted, c.Most)
 			}
 			counts = slices.Compact(append(counts, wanted))
+		}
+		if !triedAtFirst || trials.Trying() {
+			t.Errorf("%s: trying at first %v, and at the end %v", c.Name, triedAtFirst, trials.Trying())
 		}
 		if !slices.Equal(counts, c.Counts) {
 			t.Errorf("%s: got %v connections in turn, want %v", c.Name, counts, c.Counts)

@@ -34,7 +34,7 @@ export type Event =
   | { verb: "json-received"; json: number; stub: number; from: string; to: string; user?: string | undefined }
   | { verb: "stub-changed"; stub: number; status: Status; resumed?: boolean; reason?: string }
   | { verb: "stub-blocked" | "stub-writable"; stub: number }
-  | { verb: "stub-parallel"; stub: number; parallel: boolean }
+  | { verb: "stub-parallel"; stub: number; parallel: boolean; trying: boolean }
   | { verb: "relay-granted"; stub: number; rate: number }
   | { verb: "registry-answered"; job: number; code: number; runtime?: string | undefined; sessions?: boolean }
   | { verb: "registration-notified"; address: string; status: string }

@@ -12,6 +12,7 @@ test("the number of connections is the one that Go chooses", () => {
   for (const { name, each, link, slowFor = 0, limit, most = 16, counts } of JSON.parse(readFileSync(table, "utf8"))) {
     const trials = new Trials();
     trials.begin(0);
+    assert.equal(trials.trying, true);
     const seen = [1];
     for (let now = 50; now <= 60_000; now += 50) {
       const count = seen.at(-1)!;
@@ -21,6 +22,7 @@ test("the number of connections is the one that Go chooses", () => {
       if (wanted !== count) seen.push(wanted);
     }
     assert.deepEqual(seen, counts, name);
+    assert.equal(trials.trying, false, name);
   }
 });
 

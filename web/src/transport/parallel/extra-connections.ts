@@ -54,9 +54,9 @@ export class ExtraConnections {
     this.#hooks = hooks;
   }
 
-  /** How many connections, the first included, there may be for one direction. */
+  /** How many connections, the first included, are worth trying for outgoing data. */
   get limit(): number {
-    return Math.min(this.#hooks.limit(), this.#turn ? maxThroughTurn : Infinity);
+    return this.#roundTrip < minRoundTrip ? 1 : this.#allowed;
   }
 
   /** Reads the first connection's round trip. Call it before a transfer has filled any queue. */
@@ -104,6 +104,10 @@ export class ExtraConnections {
     this.#steps = this.#steps.then(step).catch(() => undefined);
   }
 
+  get #allowed(): number {
+    return Math.min(this.#hooks.limit(), this.#turn ? maxThroughTurn : Infinity);
+  }
+
   async #inspectPath(): Promise<void> {
     const { turn, rtt } = pairInUse((await this.#first.stats())!);
     this.#turn = turn;
@@ -111,13 +115,12 @@ export class ExtraConnections {
   }
 
   #hasRoom(extras: Map<number, Extra>): boolean {
-    return extras.size + 1 < this.limit && this.#limits.room > 0;
+    return extras.size + 1 < this.#allowed && this.#limits.room > 0;
   }
 
   async #open(count: number): Promise<void> {
     await this.#inspectPath();
-    if (this.#roundTrip < minRoundTrip) return;
-    while (this.outgoing.size + 1 < count && this.#hasRoom(this.outgoing)) {
+    while (this.outgoing.size + 1 < Math.min(count, this.limit) && this.#hasRoom(this.outgoing)) {
       this.#create(this.outgoing, this.#nextNumber++).dial();
     }
   }

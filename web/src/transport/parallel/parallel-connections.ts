@@ -30,6 +30,7 @@ export class ParallelConnections {
   #firstBlocked = false;
   #blocked = false; // as the core was told
   #parallel = false; // an outgoing extra connection is in use
+  #trying = false; // as the core was told
   #live = false;
   #cancelTick: (() => void) | undefined;
 
@@ -129,14 +130,17 @@ export class ParallelConnections {
     if (!this.#live) return;
     const { push, stub } = this.#options;
     const parallel = [...this.extras.outgoing.values()].some(({ window }) => window);
+    const now = performance.now();
+    const trying = now < this.#bulkUntil && this.#trials.trying && this.extras.limit > 1;
+    if (parallel !== this.#parallel || trying !== this.#trying) push({ verb: "stub-parallel", stub, parallel, trying });
+    this.#trying = trying;
     if (parallel !== this.#parallel) {
       this.#parallel = parallel;
       // The first connection carries only the pieces that are left when the last extra one ends.
       if (parallel) this.#scheduler.remove(this.#firstWindow!);
       else this.#scheduler.add(this.#firstWindow!);
-      push({ verb: "stub-parallel", stub, parallel });
     }
-    this.#scheduler.flush(performance.now());
+    this.#scheduler.flush(now);
     const blocked = parallel ? this.#scheduler.full : this.#firstBlocked;
     if (blocked === this.#blocked) return;
     this.#blocked = blocked;

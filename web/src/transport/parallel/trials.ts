@@ -20,6 +20,8 @@ interface Level {
 
 /** Decides how many connections a transfer has. It tries another number, and goes back if that was no improvement. */
 export class Trials {
+  /** Whether more connections may soon raise the rate. */
+  trying = false;
   #since = 0; // when the transfer began or the number of connections was changed
   #roundStart = 0;
   #bytes = 0;
@@ -36,7 +38,8 @@ export class Trials {
 
   /** Starts to measure a new transfer. The pause after a failed trial goes on. */
   begin(now: number): void {
-    this.#notBefore = Math.max(this.#notBefore, now + warmUp);
+    this.trying = this.#notBefore <= now + warmUp;
+    if (this.trying) this.#notBefore = now + warmUp;
     this.#restart(now);
   }
 
@@ -74,7 +77,10 @@ export class Trials {
   #tryMore(level: Level, limit: number, now: number): number {
     const { count, rate } = level;
     this.#before = undefined;
-    if (count >= limit || rate < minRate || rate >= fastEnough || now < this.#notBefore) return count;
+    const mayHelp = count < limit && rate >= minRate && rate < fastEnough;
+    if (!mayHelp) this.trying = false;
+    if (!mayHelp || now < this.#notBefore) return count;
+    this.trying = true;
     this.#restart(now, level);
     return Math.min(Math.max(2 * count, firstCount), limit);
   }
@@ -87,6 +93,7 @@ export class Trials {
   }
 
   #stayAt(count: number, now: number): number {
+    this.trying = false;
     this.#notBefore = now + this.#pause;
     this.#pause = Math.min(4 * this.#pause, maxPause);
     this.#restart(now);
