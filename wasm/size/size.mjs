@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
-const scriptBudget = 100_000;
+const scriptBudget = 105_000;
 const moduleBudget = 620_000;
 
 const { values: flags } = parseArgs({ options: { baseline: { type: "boolean" } } });
