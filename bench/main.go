@@ -132,6 +132,9 @@ func (s *settings) fill(set string) {
 // ofOther returns the settings that take hyroute from the checkout that -other names.
 func (s settings) ofOther() (settings, error) {
 	root, err := filepath.Abs(s.other)
+	if err == nil {
+		root, err = filepath.EvalSymlinks(root) // the go command ignores an overlay whose paths lead through a link
+	}
 	s.library = testbed.Build{Name: "other", Root: root}
 	s.hyroute = s.library.Path("bin/hyroute")
 	s.web = s.library.Path("web/dist")
