@@ -16,7 +16,9 @@ const modulePath = "github.com/hyroute/hyroute/"
 
 // A layer sees the port and wire formats. It may import neither host, and so the loop, nor another layer.
 func TestLayersImportOnlyThePortAndWireFormats(t *testing.T) {
-	allowed := []string{"host/internal/layer", "internal/roomwire", "runtime/address", "runtime/message"}
+	allowed := []string{
+		"host/internal/layer", "internal/feedwire", "internal/roomwire", "runtime/address", "runtime/message",
+	}
 	clock := regexp.MustCompile(`\btime\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
 	for _, name := range []string{"layer", "queues", "rooms", "rooms/stored", "streams"} {
 		pkg, err := gobuild.ImportDir("internal/"+name, 0)
