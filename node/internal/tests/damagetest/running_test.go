@@ -33,8 +33,12 @@ func TestDamageUnderARunningNode(t *testing.T) {
 			if !readAtOnce {
 				eventually(t, "the check repairs the file", func() bool { return n.metric("storage_repairs_total") > 0 })
 			}
+			// If a background task has read the file since the start, the first reads get its intact copy in memory.
+			eventually(t, "the damage is met", func() bool {
+				return len(w.readLogs(n, w.rooms())) > 0 || n.metric("storage_repairs_total") > 0
+			})
 			lost := w.readLogs(n, w.rooms())
-			if len(lost) > hit+1 || len(lost) == 0 && n.metric("storage_repairs_total") == 0 {
+			if len(lost) > hit+1 {
 				t.Fatalf("the damage hit %d logs, and %d are lost", hit, len(lost))
 			}
 			eventually(t, "a metric shows the damage", func() bool { return n.metric("storage_damaged_files") > 0 })
