@@ -1,12 +1,15 @@
 package testbed
 
 import (
+	"context"
 	"io"
 	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/memnet"
 )
 
 // A Router forwards TCP connections to a node. It can cut them, or forget them as a NAT does: neither end is told. If
@@ -15,6 +18,8 @@ type Router struct {
 	URL        string
 	generation atomic.Int64 // connections of an earlier one are forgotten
 	Passed     atomic.Int64 // bytes
+
+	dial dialFunc
 
 	mu     sync.Mutex
 	target string
@@ -29,7 +34,22 @@ func StartRouter(t testing.TB, node string) *Router {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Router{URL: "ws://" + listener.Addr().String() + "/ws"}
+	return startRouter(t, listener, new(net.Dialer).DialContext, node)
+}
+
+// StartRouterOn is StartRouter on an in-memory network.
+func StartRouterOn(t testing.TB, network *memnet.Network, node string) *Router {
+	listener, err := network.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return startRouter(t, listener, network.Dial, node)
+}
+
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+func startRouter(t testing.TB, listener net.Listener, dial dialFunc, node string) *Router {
+	r := &Router{URL: "ws://" + listener.Addr().String() + "/ws", dial: dial}
 	r.PointAt(node)
 	ended := make(chan struct{})
 	t.Cleanup(func() {
@@ -90,7 +110,7 @@ func (r *Router) serve(client net.Conn, generation int64, ended <-chan struct{})
 	target := r.target
 	r.open = append(r.open, client)
 	r.mu.Unlock()
-	server, err := net.Dial("tcp", target)
+	server, err := r.dial(context.Background(), "tcp", target)
 	if err != nil {
 		return
 	}
@@ -106,7 +126,7 @@ func (r *Router) serve(client net.Conn, generation int64, ended <-chan struct{})
 				return to.Write(b)
 			}), from)
 			if known() {
-				to.(*net.TCPConn).CloseWrite()
+				to.(interface{ CloseWrite() error }).CloseWrite()
 			}
 		}()
 	}

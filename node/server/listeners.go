@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/turn"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -26,6 +27,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 // listeners holds the listening sockets of a node. All are bound before any client is served, so a node starts either
 // completely or not at all.
 type listeners struct {
+	network   *memnet.Network // nil, except in tests
 	addresses map[string]net.Addr
 	tcp       map[string]net.Listener
 	stun      net.PacketConn // nil if STUN is off, or if the TURN server answers STUN requests
@@ -41,7 +43,7 @@ func (l *listeners) openTCP(acceptors []Acceptor, secure *tls.Config) error {
 		if p.Listen == "" {
 			continue
 		}
-		listener, err := net.Listen("tcp", p.Listen)
+		listener, err := l.listen(p.Listen)
 		if err != nil {
 			return &ListenError{p.Name, p.Listen, err}
 		}
@@ -52,6 +54,13 @@ func (l *listeners) openTCP(acceptors []Acceptor, secure *tls.Config) error {
 		l.addresses[p.Name] = listener.Addr()
 	}
 	return nil
+}
+
+func (l *listeners) listen(address string) (net.Listener, error) {
+	if l.network != nil {
+		return l.network.Listen(address)
+	}
+	return net.Listen("tcp", address)
 }
 
 func (l *listeners) openUDP(c *Config, a *auth.Authenticator) (err error) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"sync"
+
+	"github.com/hyroute/hyroute/internal/memnet"
 )
 
 // pipeHost is the host in the URL with which in-process runtimes reach the node. It uses localhost because proxy
@@ -16,6 +18,8 @@ type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
+
+	network *memnet.Network // how dial reaches other hosts; nil: the system's network
 }
 
 func newPipeListener() *pipeListener {
@@ -24,10 +28,13 @@ func newPipeListener() *pipeListener {
 
 // dial connects to the listener if host is pipeHost. It dials any other host, such as a peer node, over the network.
 func (l *pipeListener) dial(ctx context.Context, network, host string) (net.Conn, error) {
+	if host != pipeHost && l.network != nil {
+		return l.network.Dial(ctx, network, host)
+	}
 	if host != pipeHost {
 		return new(net.Dialer).DialContext(ctx, network, host)
 	}
-	client, server := newMemoryConns()
+	client, server := memnet.Pipe()
 	select {
 	case l.conns <- server:
 		return client, nil
@@ -61,4 +68,4 @@ func (l *pipeListener) Close() error {
 	return nil
 }
 
-func (l *pipeListener) Addr() net.Addr { return pipeAddr{} }
+func (l *pipeListener) Addr() net.Addr { return memnet.PipeAddr{} }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net"
 
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
@@ -40,8 +41,9 @@ type Services struct {
 	native  *native.Service // nil until it is created
 	node    *node.Node      // nil until it is created
 	logouts *logouts.Table
-	events  *eventSources // nil if the node publishes no events
-	rooms   *nodeRooms    // nil on a single node
+	events  *eventSources   // nil if the node publishes no events
+	rooms   *nodeRooms      // nil on a single node
+	network *memnet.Network // nil, except in tests
 }
 
 // Names of the built-in listeners, for Server.Addr and ListenError.

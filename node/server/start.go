@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/auth"
@@ -44,6 +45,9 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{config: c, registry: prometheus.NewRegistry(), pipe: newPipeListener()}
+	network := memnet.FromContext(ctx)
+	s.listeners.network = network
+	s.pipe.network = network
 	s.owner = &ownership{open: s.openQueues, logger: c.Logger}
 	s.workers = workers.New(c.Domain, c.Logger)
 	s.settings.Store(settings)
@@ -265,6 +269,7 @@ func (s *Server) openQueues(ctx context.Context) (*queues, error) {
 	settings := s.settings.Load()
 	services := s.services
 	services.node = s.node
+	services.network = s.listeners.network
 	q, err := newQueues(domain, settings, services)
 	if err != nil {
 		return nil, settings.locate(s.config.ConfigFile, err)

@@ -20,9 +20,11 @@ func describeWebhookMetric(name, help string, labels ...string) *prometheus.Desc
 // miss the first messages.
 func (q *queues) startWebhooks() {
 	s := q.services
-	q.webhooks = webhook.New(q.ctx, webhook.Options{
-		Broker: q.broker, Resolver: s.Resolver, Budget: s.Budget, Logger: s.Logger,
-	})
+	options := webhook.Options{Broker: q.broker, Resolver: s.Resolver, Budget: s.Budget, Logger: s.Logger}
+	if s.network != nil {
+		options.Dial = s.network.Dial
+	}
+	q.webhooks = webhook.New(q.ctx, options)
 	q.webhooks.Configure(q.firstWebhooks)
 	q.group.Go(func() {
 		<-q.ctx.Done()

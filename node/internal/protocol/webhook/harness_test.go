@@ -75,7 +75,7 @@ func withFixture(t *testing.T, yaml string, answer func(http.ResponseWriter, req
 		ctx, cancel := context.WithCancel(context.Background())
 		b.service = New(ctx, Options{
 			Broker: b.broker, Resolver: b.resolver, Budget: b.broker.Budget,
-			Logger: slog.New(slog.NewTextHandler(b, nil)), dial: b.dial,
+			Logger: slog.New(slog.NewTextHandler(b, nil)), Dial: b.dial,
 		})
 		b.stop = func() {
 			cancel()

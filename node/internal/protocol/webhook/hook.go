@@ -32,7 +32,7 @@ type hook struct {
 // startHook starts a webhook. When it returns, the source already collects messages, unless the broker refused to
 // create it; the hook then keeps retrying.
 func startHook(ctx context.Context, o Options, c *Config) *hook {
-	h := &hook{Options: o, changed: make(chan struct{}, 1), transport: newTransport(o.dial), done: make(chan struct{})}
+	h := &hook{Options: o, changed: make(chan struct{}, 1), transport: newTransport(o.Dial), done: make(chan struct{})}
 	h.monitor.logger = o.Logger.With("webhook", c.name)
 	h.monitor.stats.Name = c.name
 	h.config.Store(c)

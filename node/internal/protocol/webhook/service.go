@@ -25,7 +25,7 @@ type Options struct {
 	Budget   *budget.Budget
 	Logger   *slog.Logger
 
-	dial dialFunc // replaces the network in tests
+	Dial dialFunc // replaces the network in tests
 }
 
 // A Service runs the webhooks of a node while the node owns the queues. Its methods are safe for concurrent use.

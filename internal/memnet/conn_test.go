@@ -1,4 +1,4 @@
-package server
+package memnet
 
 import (
 	"bytes"
@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-func TestMemoryConnDeliversAllThatWasWrittenBeforeClose(t *testing.T) {
-	a, b := newMemoryConns()
-	want, random := make([]byte, 5*memoryConnBuffer), rand.NewChaCha8([32]byte{})
+func TestConnDeliversAllThatWasWrittenBeforeClose(t *testing.T) {
+	a, b := Pipe()
+	want, random := make([]byte, 5*bufferSize), rand.NewChaCha8([32]byte{})
 	random.Read(want)
 	go func() {
 		defer a.Close()
 		for rest := want; len(rest) > 0; {
-			part := rest[:min(len(rest), int(random.Uint64()%(2*memoryConnBuffer)))]
+			part := rest[:min(len(rest), int(random.Uint64()%(2*bufferSize)))]
 			if _, err := a.Write(part[a.TryWrite(part):]); err != nil {
 				t.Error(err)
 			}
@@ -30,23 +30,23 @@ func TestMemoryConnDeliversAllThatWasWrittenBeforeClose(t *testing.T) {
 	}
 }
 
-func TestMemoryConnEndsItsWaits(t *testing.T) {
+func TestConnEndsItsWaits(t *testing.T) {
 	for name, c := range map[string]struct {
-		end         func(own, other *memoryConn)
+		end         func(own, other *Conn)
 		read, write error
 	}{
 		"deadline": {
-			func(own, _ *memoryConn) { own.SetDeadline(time.Now().Add(time.Hour)) },
+			func(own, _ *Conn) { own.SetDeadline(time.Now().Add(time.Hour)) },
 			os.ErrDeadlineExceeded, os.ErrDeadlineExceeded,
 		},
-		"closed here":  {func(own, _ *memoryConn) { own.Close() }, io.ErrClosedPipe, io.ErrClosedPipe},
-		"closed there": {func(_, other *memoryConn) { other.Close() }, io.EOF, io.ErrClosedPipe},
+		"closed here":  {func(own, _ *Conn) { own.Close() }, io.ErrClosedPipe, io.ErrClosedPipe},
+		"closed there": {func(_, other *Conn) { other.Close() }, io.EOF, io.ErrClosedPipe},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			own, other := newMemoryConns()
+			own, other := Pipe()
 			written := make(chan error)
 			go func() {
-				_, err := own.Write(make([]byte, memoryConnBuffer+1))
+				_, err := own.Write(make([]byte, bufferSize+1))
 				written <- err
 			}()
 			time.AfterFunc(time.Second, func() { c.end(own, other) })

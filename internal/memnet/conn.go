@@ -1,4 +1,4 @@
-package server
+package memnet
 
 import (
 	"bytes"
@@ -9,23 +9,24 @@ import (
 	"time"
 )
 
-const memoryConnBuffer = 256 << 10
+const bufferSize = 256 << 10
 
-// A memoryConn is one end of an in-process connection. Unlike net.Pipe it is buffered, so a write does not wait for the
+// A Conn is one end of an in-process connection. Unlike net.Pipe it is buffered, so a write does not wait for the
 // reading goroutine, and two readers that answer each other's pings do not deadlock.
-type memoryConn struct{ in, out *byteQueue }
+type Conn struct{ in, out *byteQueue }
 
-func newMemoryConns() (a, b *memoryConn) {
+// Pipe returns the two ends of a new connection.
+func Pipe() (a, b *Conn) {
 	there := newByteQueue()
 	back := newByteQueue()
-	return &memoryConn{back, there}, &memoryConn{there, back}
+	return &Conn{back, there}, &Conn{there, back}
 }
 
 // InProcess marks the connection as one that cannot fail silently, so that the node's own runtime does not replace it
 // when a busy node is slow to answer.
-func (*memoryConn) InProcess() {}
+func (*Conn) InProcess() {}
 
-func (c *memoryConn) Read(b []byte) (int, error) {
+func (c *Conn) Read(b []byte) (int, error) {
 	q := c.in
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -43,7 +44,7 @@ func (c *memoryConn) Read(b []byte) (int, error) {
 	}
 }
 
-func (c *memoryConn) Write(b []byte) (n int, err error) {
+func (c *Conn) Write(b []byte) (n int, err error) {
 	q := c.out
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -61,44 +62,44 @@ func (c *memoryConn) Write(b []byte) (n int, err error) {
 }
 
 // TryWrite writes as much of b as fits without blocking, and ignores the deadline. See package nonblocking.
-func (c *memoryConn) TryWrite(b []byte) int {
+func (c *Conn) TryWrite(b []byte) int {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	n, _ := c.out.add(b)
 	return n
 }
 
-func (c *memoryConn) Close() error {
+func (c *Conn) Close() error {
 	c.in.update(func() { c.in.reader.closed = true })
 	c.out.update(func() { c.out.writer.closed = true })
 	return nil
 }
 
-func (c *memoryConn) SetDeadline(t time.Time) error {
+func (c *Conn) SetDeadline(t time.Time) error {
 	c.in.reader.setDeadline(t)
 	return c.SetWriteDeadline(t)
 }
 
-func (c *memoryConn) SetReadDeadline(t time.Time) error {
+func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.in.reader.setDeadline(t)
 	return nil
 }
 
-func (c *memoryConn) SetWriteDeadline(t time.Time) error {
+func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.out.writer.setDeadline(t)
 	return nil
 }
 
-func (*memoryConn) LocalAddr() net.Addr  { return pipeAddr{} }
-func (*memoryConn) RemoteAddr() net.Addr { return pipeAddr{} }
+func (*Conn) LocalAddr() net.Addr  { return PipeAddr{} }
+func (*Conn) RemoteAddr() net.Addr { return PipeAddr{} }
 
-// A pipeAddr is the same address that net.Pipe reports. Limits per IP address do not apply to it.
-type pipeAddr struct{}
+// A PipeAddr is the same address that net.Pipe reports. Limits per IP address do not apply to it.
+type PipeAddr struct{}
 
-func (pipeAddr) Network() string { return "pipe" }
-func (pipeAddr) String() string  { return "pipe" }
+func (PipeAddr) Network() string { return "pipe" }
+func (PipeAddr) String() string  { return "pipe" }
 
-// A byteQueue is one direction of a memoryConn.
+// A byteQueue is one direction of a Conn.
 type byteQueue struct {
 	mu             sync.Mutex
 	data           bytes.Buffer
@@ -118,7 +119,7 @@ func (q *byteQueue) add(b []byte) (int, error) {
 		return 0, io.ErrClosedPipe
 	}
 	q.reader.ready.Broadcast()
-	return q.data.Write(b[:min(len(b), memoryConnBuffer-q.data.Len())])
+	return q.data.Write(b[:min(len(b), bufferSize-q.data.Len())])
 }
 
 func (q *byteQueue) update(change func()) {
