@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 var releases []testbed.Build
@@ -57,7 +57,7 @@ func eachRelease(t *testing.T, since string, test func(t *testing.T, release, cu
 func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
 	var stderr bytes.Buffer
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*timeouts.Long)
 	defer cancel()
 	command := exec.CommandContext(ctx, program, args...)
 	command.Dir, command.Stderr = dir, &stderr

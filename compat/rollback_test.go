@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/process"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // A rollingCluster has three nodes whose builds are changed one at a time.
@@ -82,7 +82,7 @@ func (c *rollingCluster) awaitService() {
 
 func (c *rollingCluster) owner() (i int) {
 	c.t.Helper()
-	testbed.Within(time.Minute)(c.t, "an owner", func() bool {
+	testbed.Eventually(c.t, "an owner", func() bool {
 		i = slices.IndexFunc(c.nodes[:], func(n meteredNode) bool { return n.shows("queue_owner") })
 		return i >= 0
 	})
@@ -111,7 +111,7 @@ func (c *rollingCluster) expectRefusal(i int, release testbed.Build) {
 
 func (n meteredNode) awaitQueues(t *testing.T) {
 	t.Helper()
-	client := http.Client{Timeout: 20 * time.Second}
+	client := http.Client{Timeout: 2 * timeouts.Short}
 	check(t, n.Await(t.Context(), "a confirmed message", func() bool {
 		response, err := client.Post(n.HTTP()+"/api/v1/queues/orders", "application/json", strings.NewReader("1"))
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/internal/testbed/process"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // server is a Message Node, which can be ended and started again.
@@ -36,7 +37,7 @@ func (s *server) start(ctx context.Context) error {
 }
 
 // stop ends it as a service manager would.
-func (s *server) stop() error { return s.Stop(syscall.SIGTERM, 15*time.Second) }
+func (s *server) stop() error { return s.Stop(syscall.SIGTERM, timeouts.Scale(15*time.Second)) }
 
 // again kills it, and starts it after a while with nothing in its memory. It says how long it was away.
 func (s *server) again(ctx context.Context, after time.Duration) (away span, err error) {

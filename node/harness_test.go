@@ -16,14 +16,12 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
 const domain = "a.example"
-
-// patience is how long a test waits for what must come. It is no measure of anything.
-const patience = 20 * time.Second
 
 var check = testbed.Check
 
@@ -119,7 +117,7 @@ func newWorld(t testing.TB, change func(*Config)) *world {
 	config := Config{
 		Domain: domain, Clock: w.clock, Logger: slog.New(slog.NewTextHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		ICEServers: []ICEServer{{URLs: []string{"stun:stun.a.example"}}},
-		Limits:     Limits{CloseLimit: patience}, // so that a busy machine loses no close code
+		Limits:     Limits{CloseLimit: timeouts.Short}, // so that a busy machine loses no close code
 	}
 	if change != nil {
 		change(&config)
@@ -166,7 +164,7 @@ func (w *world) dial(sessions bool) *user {
 	if sessions {
 		options.Subprotocols = []string{Subprotocol}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, w.url(), options)
 	check(w.t, err)
@@ -249,13 +247,13 @@ func (u *user) sendBinary(b []byte) {
 
 func (u *user) write(kind websocket.MessageType, b []byte) {
 	u.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
 	defer cancel()
 	check(u.t, u.conn.Write(ctx, kind, b))
 }
 
 func (u *user) read() (packet, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
 	defer cancel()
 	kind, b, err := u.conn.Read(ctx)
 	return packet{kind == websocket.MessageBinary, b}, err
@@ -354,7 +352,7 @@ func (w *world) away(url string) bool {
 // until waits for what the node does in its own time.
 func (w *world) until(what string, done func() bool) {
 	w.t.Helper()
-	testbed.Within(patience)(w.t, what, done)
+	testbed.Eventually(w.t, what, done)
 }
 
 func (u *user) name(handle uint64, runtime string) {

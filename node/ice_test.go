@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // issuer numbers what it gives out.
@@ -60,7 +62,8 @@ func TestRuntimesGetCredentialsOfTheirOwn(t *testing.T) {
 func TestCredentialsAreRenewedInTime(t *testing.T) {
 	given := &issuer{lifetime: time.Hour, delay: 5 * time.Millisecond}
 	w := newWorld(t, func(c *Config) {
-		c.Limits.PingEvery, c.Limits.PingLimit = time.Millisecond, patience // a tick of it looks whether it is time
+		c.Limits.PingEvery = time.Millisecond // each tick checks whether a renewal is due
+		c.Limits.PingLimit = timeouts.Short
 		c.Issuer = given
 	})
 	u := w.enter()

@@ -6,12 +6,14 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // Frames that are written inline fill the socket of a client that does not read, so one of them is written in part. The sender is never
 // held up, and every accepted frame arrives whole and in order.
 func TestInlineWritesToAFullSocket(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.PingLimit = 10 * patience })
+	w := newWorld(t, func(c *Config) { c.Limits.PingLimit = 10 * timeouts.Short })
 	from, slow := w.enter(), w.enter()
 	from.name(1, slow.url)
 	random, counters := rand.New(rand.NewPCG(1, 2)), &w.node.counters

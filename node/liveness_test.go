@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // rawUpgrade is a socket that has upgraded and then says nothing at all.
@@ -27,7 +29,7 @@ func rawUpgrade(t *testing.T, w *world) net.Conn {
 func TestSilentClientIsPinged(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, 50*time.Millisecond })
 	conn := rawUpgrade(t, w)
-	check(t, conn.SetReadDeadline(time.Now().Add(patience)))
+	check(t, conn.SetReadDeadline(time.Now().Add(timeouts.Short)))
 	var got bytes.Buffer
 	if _, err := got.ReadFrom(conn); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Fatalf("the socket stays open: %v", err)
@@ -40,15 +42,15 @@ func TestSilentClientIsPinged(t *testing.T) {
 
 // Whose socket ends in the middle of a ping is gone at once: nobody waits for the answer.
 func TestClientThatGoesWhileItIsPinged(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, patience })
+	w := newWorld(t, func(c *Config) { c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, timeouts.Short })
 	conn := rawUpgrade(t, w)
 	if _, err := bufio.NewReader(conn).ReadString(0x89); err != nil {
 		t.Fatal(err)
 	}
 	begin := time.Now()
 	conn.Close()
-	w.until("the client is gone", func() bool { return len(w.node.sockets.list()) == 0 || time.Since(begin) > patience/2 })
-	if took := time.Since(begin); took > patience/2 {
+	w.until("the client is gone", func() bool { return len(w.node.sockets.list()) == 0 || time.Since(begin) > timeouts.Short/2 })
+	if took := time.Since(begin); took > timeouts.Short/2 {
 		t.Error("the ping was waited for")
 	}
 }
@@ -57,9 +59,9 @@ func TestClientThatAnswersPingsStays(t *testing.T) {
 	pings := make(chan struct{}, 1)
 	w := newWorld(t, func(c *Config) {
 		c.AllowUnsigned = true
-		c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, patience
+		c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, timeouts.Short
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, w.url(), &websocket.DialOptions{OnPingReceived: func(context.Context, []byte) bool {
 		select {
@@ -141,7 +143,7 @@ func TestTooManyClients(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.Limits.Clients = 2 })
 	w.enter()
 	a := w.enter()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, w.url(), nil)
 	check(t, err)

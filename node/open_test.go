@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -183,7 +184,7 @@ func TestReOpenOverALiveSocket(t *testing.T) {
 
 // The ping timer reads the login that a re-open replaces. Only the race detector sees a fault.
 func TestReOpenBesideThePingTimer(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.PingEvery, c.Limits.PingLimit = time.Millisecond, patience })
+	w := newWorld(t, func(c *Config) { c.Limits.PingEvery, c.Limits.PingLimit = time.Millisecond, timeouts.Short })
 	u := w.enter()
 	reopen := u.openMessage("re-open", u.token)
 	for range 100 {

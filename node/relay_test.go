@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
@@ -271,7 +272,7 @@ func TestHandlesHoldRoutes(t *testing.T) {
 
 // What a client sends after the message that closed it is not looked at.
 func TestNothingAfterTheLastError(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.CloseLimit = patience })
+	w := newWorld(t, func(c *Config) { c.Limits.CloseLimit = timeouts.Short })
 	a, b := w.enter(), w.enter()
 	a.name(1, b.url)
 	for range 16 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
@@ -40,7 +41,7 @@ func stuff(t *testing.T, from, u *user) int {
 }
 
 func TestSlowClientGetsNoMoreFrames(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.PingLimit = patience })
+	w := newWorld(t, func(c *Config) { c.Limits.PingLimit = timeouts.Short })
 	a, other := w.enter(), w.enter()
 	slow := w.enter()
 	accepted := stuff(t, a, slow)
@@ -84,7 +85,7 @@ func overfill(a, slow *user) {
 }
 
 func TestSlowClientIsClosed(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.PingLimit, c.Limits.CloseLimit = patience, 100*time.Millisecond })
+	w := newWorld(t, func(c *Config) { c.Limits.PingLimit, c.Limits.CloseLimit = timeouts.Short, 100*time.Millisecond })
 	a, other := w.enter(), w.enter()
 	slow := stuffed(t, w, a)
 	overfill(a, slow)
@@ -98,7 +99,7 @@ func TestSlowClientIsClosed(t *testing.T) {
 // Sixteen subscribe, one never reads: it is closed as too slow, and the others get everything in order.
 func TestSlowReaderDoesNotStallTheFanOut(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		c.Limits.PingLimit, c.Limits.CloseLimit, c.Limits.Queue = patience, 100*time.Millisecond, 1<<20
+		c.Limits.PingLimit, c.Limits.CloseLimit, c.Limits.Queue = timeouts.Short, 100*time.Millisecond, 1<<20
 	})
 	const object, readers, window, messages = "comm://a.example/o/changes", 15, 8, 200
 	sender := w.enter()
@@ -143,7 +144,7 @@ func TestSlowReaderDoesNotStallTheFanOut(t *testing.T) {
 // A slow client that still reads learns why it is closed.
 func TestSlowClientLearnsWhy(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		c.Limits.PingLimit, c.Limits.CloseLimit = patience, patience
+		c.Limits.PingLimit, c.Limits.CloseLimit = timeouts.Short, timeouts.Short
 		c.Limits.Queue = 1 << 20
 	})
 	a := w.enter()

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 func page() fstest.MapFS {
@@ -224,7 +226,7 @@ func TestOrigins(t *testing.T) {
 		if test.origin != "" {
 			header.Set("Origin", test.origin)
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
 		conn, _, err := websocket.Dial(ctx, w.url(), &websocket.DialOptions{HTTPHeader: header})
 		if err == nil {
 			conn.CloseNow()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // Every row of the conformance table.
@@ -57,7 +58,7 @@ func TestQueuesAndTopics(t *testing.T) {
 	file := tempFile(t, "node.yaml", "")
 	node := start(t, "serve", "--no-web", "--listen", "127.0.0.1:0", "--config", file)
 	url := node.url(t)
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	alice, bob := join(ctx, t, url, host.Options{Name: "alice"}), join(ctx, t, url, host.Options{Name: "bob"})
 	got := make(chan *host.Delivered, 100)
@@ -153,7 +154,7 @@ func next(t *testing.T, got <-chan *host.Delivered) *host.Delivered {
 	select {
 	case d := <-got:
 		return d
-	case <-time.After(limit):
+	case <-time.After(timeouts.Long):
 		t.Fatal("nothing came")
 		return nil
 	}
@@ -161,7 +162,7 @@ func next(t *testing.T, got <-chan *host.Delivered) *host.Delivered {
 
 // TestQueueOfAnotherNode: what is sent to a destination of another node is passed on to it, by the very names that it has (Q-3, D-2).
 func TestQueueOfAnotherNode(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	at := ports.Reserve(t, 2)
 	var last *running

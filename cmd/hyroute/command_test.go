@@ -20,10 +20,8 @@ import (
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
-
-// limit is how long a test waits for what must happen.
-const limit = 30 * time.Second
 
 var check = testbed.Check
 
@@ -40,7 +38,7 @@ var askToPrintStats func(t *testing.T)
 
 func start(t *testing.T, args ...string) *running {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	in, out := io.Pipe()
 	r := &running{lines: make(chan string, 10000), errors: &testbed.Buffer{}, stop: cancel, code: make(chan int, 1)}
 	go func() {
@@ -111,7 +109,7 @@ func tempFile(t *testing.T, name, text string) string {
 
 // once runs a command to its end.
 func once(in string, args ...string) (code int, out, problems string) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	var o, p testbed.Buffer
 	code = run(ctx, args, strings.NewReader(in), &o, &p)
@@ -137,7 +135,8 @@ func TestListenAndSend(t *testing.T) {
 		t.Error(got)
 	}
 	send := func(in string, args ...string) (int, string, string) {
-		return once(in, append([]string{"send", "hyperty://localhost/alice", "--node", node, "--loopback", "--timeout", "10s"}, args...)...)
+		command := []string{"send", "hyperty://localhost/alice", "--node", node, "--loopback"}
+		return once(in, slices.Concat(command, []string{"--timeout", timeouts.Short.String()}, args)...)
 	}
 	code, out, problems := send("", "good morning")
 	if code != 0 || !strings.HasPrefix(out, "delivered by the relay path in ") {
@@ -357,7 +356,7 @@ func TestMistakes(t *testing.T) {
 	} {
 		code, out, problems := once("", test.args...)
 		if i := slices.Index(test.args, "--timeout"); i >= 0 && !strings.Contains(problems, test.says) {
-			test.args[i+1] = "10s" // on a slow machine the time was up before the cause was known
+			test.args[i+1] = timeouts.Short.String() // on a slow machine the time was up before the cause was known
 			code, out, problems = once("", test.args...)
 		}
 		if code != test.code || !strings.Contains(problems, test.says) {

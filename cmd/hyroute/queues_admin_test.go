@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -23,7 +24,7 @@ type queueNode struct {
 }
 
 func startQueueNode(t *testing.T, config string) *queueNode {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	t.Cleanup(cancel)
 	n := &queueNode{t: t, ctx: ctx, dir: t.TempDir()}
 	key := func(name string) *identity.Key {

@@ -9,13 +9,14 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // What a program has of a queue outlives its connection: each message is handled once, and its queue for answers stays.
 func TestQueueOverABrokenConnection(t *testing.T) {
 	url := start(t, "serve", "--no-web", "--listen", "127.0.0.1:0").url(t)
 	w := testbed.StartRouter(t, url)
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	me, other := join(ctx, t, w.URL, host.Options{}), join(ctx, t, url, host.Options{})
 	got, goOn := make(chan *host.Delivered, 100), make(chan struct{})
@@ -78,7 +79,7 @@ func TestQueueOverABrokenConnection(t *testing.T) {
 // A handler that hangs, with more behind it than a session takes, holds up neither what its program sends nor what others of its handlers get.
 func TestHandlerThatHangs(t *testing.T) {
 	url := start(t, "serve", "--no-web", "--listen", "127.0.0.1:0").url(t)
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	me := join(ctx, t, url, host.Options{})
 	hangs, got := make(chan struct{}), make(chan *host.Delivered, 1)
@@ -114,7 +115,7 @@ func TestReloadCountsForWhatIsThere(t *testing.T) {
 	write("")
 	node := start(t, "serve", "--no-web", "--listen", "127.0.0.1:0", "--config", file)
 	url := node.url(t)
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	me := join(ctx, t, url, host.Options{})
 	check(t, me.Queue("small").Send(ctx, "1"))

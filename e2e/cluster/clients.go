@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/scenarios/history"
 )
 
@@ -77,7 +78,7 @@ func (c *Clients) StartAt(ctx context.Context, count int, o host.Options, url fu
 }
 
 func (c *Clients) connect(ctx context.Context, url string, o host.Options) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeouts.Long)
 	defer cancel()
 	o.NoDirect, o.Listener = true, func(m *host.Message) {
 		c.Log.record(history.Record{End: m.To, Kind: history.Delivered, Message: m.Text(), From: m.From, To: m.To, Path: "relay"})
@@ -95,7 +96,7 @@ func (c *Clients) relay(ctx context.Context, r *host.Runtime, to string) {
 	for n := 0; pause(ctx); n++ {
 		id := fmt.Sprint(from, "#", n)
 		c.Log.record(history.Record{End: from, Kind: history.Posted, Message: id, From: from, To: to})
-		sent := r.Post(host.Draft{To: to, Value: id, Deadline: patience})
+		sent := r.Post(host.Draft{To: to, Value: id, Deadline: timeouts.Long})
 		c.sending.Go(func() {
 			<-sent.Done()
 			result := history.Record{End: from, Kind: history.Settled, Message: id, Outcome: history.OutcomeDelivered}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 const (
@@ -62,7 +63,7 @@ func body(n int) []byte {
 }
 
 func (all Machines) withQueue(ctx context.Context, use func(context.Context, host.Queue) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeouts.Long)
 	defer cancel()
 	r, err := host.Connect(ctx, all.list("ws://%s"+httpPort+"/ws"), host.Options{Domain: domain, NoDirect: true})
 	if err != nil {

@@ -24,11 +24,11 @@ import (
 	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/internal/testbed/process"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 const (
-	domain   = "cluster.example"
-	patience = 3 * time.Minute // for anything that must happen
+	domain = "cluster.example"
 
 	httpPort, metricsPort, natsPort, routePort = ":8080", ":9090", ":4222", ":6222"
 )
@@ -163,7 +163,7 @@ func (m *Machine) Kill() error {
 // Stop ends the node and then its NATS server, as a service manager would.
 func (m *Machine) Stop() (err error) {
 	for _, p := range slices.Backward(m.programs) {
-		err = errors.Join(err, p.Stop(syscall.SIGINT, patience))
+		err = errors.Join(err, p.Stop(syscall.SIGINT, timeouts.Long))
 	}
 	return err
 }
@@ -202,7 +202,7 @@ func (all Machines) Owner(ctx context.Context) (owner *Machine, err error) {
 }
 
 func await(ctx context.Context, what string, done func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeouts.Long)
 	defer cancel()
 	for !done() {
 		if !pause(ctx) {

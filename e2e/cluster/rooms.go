@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // roomCount makes it likely that every node runs one.
@@ -131,7 +132,7 @@ func (r *Rooms) fail(err error) {
 func (r *Rooms) Finish(ctx context.Context) (int, error) {
 	r.stop()
 	r.sending.Wait()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeouts.Long)
 	defer cancel()
 	stored := map[string]int{}
 	for item, err := range r.reader.Read(ctx, host.RoomLogReadOptions{NoFollow: true}) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/e2e/delay"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // echo answers each connection with what it gets, until the client has said all.
@@ -93,7 +94,7 @@ func TestCloseEndsConnections(t *testing.T) {
 	if err := proxy.Close(); err != nil {
 		t.Error(err)
 	}
-	client.SetReadDeadline(time.Now().Add(5 * time.Second))
+	client.SetReadDeadline(time.Now().Add(timeouts.Short))
 	if _, err := client.Read(make([]byte, 1)); err == nil {
 		t.Error("a byte came out of a closed line")
 	} else if e, ok := err.(net.Error); ok && e.Timeout() {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // The test binary is three programs: the one that go test starts, the same in the sandbox, and an echo server at an end.
@@ -110,7 +112,7 @@ func TestFaults(t *testing.T) {
 	}
 	answered := func(network string, wait time.Duration) bool {
 		t.Helper()
-		ctx, stop := context.WithTimeout(t.Context(), 5*time.Second)
+		ctx, stop := context.WithTimeout(t.Context(), timeouts.Short)
 		defer stop()
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
 		if err != nil {
@@ -124,7 +126,7 @@ func TestFaults(t *testing.T) {
 		_, err = c.Read(make([]byte, 1))
 		return err == nil
 	}
-	if !answered("udp", 5*time.Second) {
+	if !answered("udp", timeouts.Short) {
 		t.Error("UDP does not pass")
 	}
 	if err := l.DropUDP(); err != nil {
@@ -133,7 +135,7 @@ func TestFaults(t *testing.T) {
 	if answered("udp", 200*time.Millisecond) {
 		t.Error("UDP passes while it is dropped")
 	}
-	if !answered("tcp", 5*time.Second) {
+	if !answered("tcp", timeouts.Short) {
 		t.Error("TCP does not pass while UDP is dropped")
 	}
 	if n, err := end.Dropped(); err != nil || n != 1 {
@@ -142,7 +144,7 @@ func TestFaults(t *testing.T) {
 	if err := l.PassUDP(); err != nil {
 		t.Fatal(err)
 	}
-	if !answered("udp", 5*time.Second) {
+	if !answered("udp", timeouts.Short) {
 		t.Error("UDP does not pass again")
 	}
 
@@ -150,27 +152,32 @@ func TestFaults(t *testing.T) {
 	took := func(network string) time.Duration {
 		t.Helper()
 		begun := time.Now()
-		if !answered(network, 5*time.Second) {
+		if !answered(network, timeouts.Short) {
 			t.Errorf("%s does not pass the long line", network)
 		}
 		return time.Since(begun)
 	}
 	const each = 100 * time.Millisecond
+	// A busy machine can make any answer late, but no answer on a delayed line can be early.
+	awaitQuickAnswer := func(network string) {
+		t.Helper()
+		testbed.Eventually(t, network+" passes without the delay", func() bool { return took(network) < 2*each })
+	}
 	stop, err := end.Delay(each)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if tcp, udp := took("tcp"), took("udp"); tcp >= 2*each || udp < 2*each {
-		t.Errorf("on a line of %v TCP took %v and UDP %v", each, tcp, udp)
+	awaitQuickAnswer("tcp")
+	if udp := took("udp"); udp < 2*each {
+		t.Errorf("on a line of %v UDP took %v", each, udp)
 	}
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
-	if udp := took("udp"); udp >= 2*each {
-		t.Errorf("UDP took %v after the line was short again", udp)
-	}
+	awaitQuickAnswer("udp")
 
-	sent := func(bytes int) bool {
+	const brief = 100 * time.Millisecond // for a packet that may be dropped
+	sent := func(bytes int, wait time.Duration) bool {
 		t.Helper()
 		c, err := net.Dial("udp", address)
 		if err != nil {
@@ -180,14 +187,14 @@ func TestFaults(t *testing.T) {
 		if _, err := c.Write(make([]byte, bytes)); err != nil {
 			t.Fatal(err)
 		}
-		c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+		c.SetReadDeadline(time.Now().Add(wait))
 		_, err = c.Read(make([]byte, 1500))
 		return err == nil
 	}
 	if err := end.DropLargeUDP(1000); err != nil {
 		t.Fatal(err)
 	}
-	if small, large := sent(900), sent(1100); !small || large {
+	if small, large := sent(900, timeouts.Short), sent(1100, brief); !small || large {
 		t.Errorf("of packets above 1000 bytes dropped: one of 900 passes %v, one of 1100 %v", small, large)
 	}
 	if err := end.LoseUDP(50); err != nil {
@@ -195,7 +202,7 @@ func TestFaults(t *testing.T) {
 	}
 	passed := 0
 	for range 20 {
-		if sent(1) {
+		if sent(1, brief) {
 			passed++
 		}
 	}
@@ -205,9 +212,9 @@ func TestFaults(t *testing.T) {
 	if err := end.DropUDPAfter(10_000); err != nil {
 		t.Fatal(err)
 	}
-	first, later := sent(100), 0
+	first, later := sent(100, timeouts.Short), 0
 	for range 8 {
-		if sent(1400) {
+		if sent(1400, brief) {
 			later++
 		}
 	}
@@ -230,14 +237,14 @@ func TestFaults(t *testing.T) {
 	if _, err := c.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	c.SetReadDeadline(time.Now().Add(5 * time.Second))
+	c.SetReadDeadline(time.Now().Add(timeouts.Short))
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the connection that was cut says %v", err)
 	}
 	if err := l.PassTCP(); err != nil {
 		t.Fatal(err)
 	}
-	if !answered("tcp", 5*time.Second) {
+	if !answered("tcp", timeouts.Short) {
 		t.Error("TCP does not pass again")
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node"
 )
 
@@ -25,7 +26,6 @@ const (
 	reach    = 2                      // a seat sends to so many others on either side
 	each     = 100 * time.Millisecond // a seat sends about so often, a few messages at once
 	deadline = 8 * time.Second        // of a message
-	rest     = 30 * time.Second       // at most, until all is settled
 	breaks   = 300 * time.Millisecond // from one fault to the next
 )
 
@@ -194,6 +194,7 @@ func (r *run) trouble(ctx context.Context, round time.Duration, random *rand.Ran
 
 // settle waits until nothing is owed to anybody.
 func (r *run) settle(ctx context.Context) error {
+	rest := timeouts.Scale(30 * time.Second)
 	ctx, stop := context.WithTimeout(ctx, rest)
 	defer stop()
 	for r.ledger.owed() > 0 {

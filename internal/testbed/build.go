@@ -9,11 +9,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
-	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // Timeout bounds every wait for something that must happen.
-const Timeout = 60 * time.Second
+var Timeout = timeouts.Long
 
 // Build is a source tree after `make build`.
 type Build struct {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/process"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // AnyPort lets the node choose a free loopback port.
@@ -46,7 +47,7 @@ func (n *Node) Start() error {
 
 // AwaitReady waits for the start-up lines and for /readyz, which 0.1.0 lacks.
 func (n *Node) AwaitReady(ctx context.Context) error {
-	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: timeouts.Scale(time.Second), Transport: &http.Transport{DisableKeepAlives: true}}
 	return n.Await(ctx, "the start-up lines and /readyz", func() bool {
 		if n.URL() == "" || slices.ContainsFunc([]string{"stomp", "mqtt", "amqp"}, func(listener string) bool {
 			return slices.Contains(n.Args, "--"+listener) && n.Addr(listener) == nil

@@ -26,6 +26,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
@@ -162,7 +163,7 @@ func TestANewKeyIsNeverCalledInvalid(t *testing.T) {
 	must(a.Login(signedBy(second)))
 	document.Store(jwks(third.Public()))
 	_, err := a.Login(signedBy(third))
-	for ; err == ErrUnavailable && time.Since(start) < time.Minute; _, err = a.Login(signedBy(third)) {
+	for ; err == ErrUnavailable && time.Since(start) < timeouts.Long; _, err = a.Login(signedBy(third)) {
 		time.Sleep(keyCooldown / 20)
 	}
 	if most := 1 + int64(time.Since(start)/keyCooldown); err != nil || fetches.Load() > most {

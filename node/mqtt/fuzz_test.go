@@ -8,6 +8,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // FuzzClient gives the server what clients may send, the first of them with a session that the second one takes over:
@@ -73,7 +75,7 @@ func FuzzClient(f *testing.F) {
 			}
 			select {
 			case <-done:
-			case <-time.After(limit):
+			case <-time.After(timeouts.Short):
 				t.Fatal("it hangs")
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -53,7 +54,7 @@ func TestOneIDAtOnce(t *testing.T) {
 				}
 				// Wait until the server is through with it, or it could take the session from the last login.
 				_ = conn.(*net.TCPConn).CloseWrite()
-				_ = conn.SetReadDeadline(time.Now().Add(limit))
+				_ = conn.SetReadDeadline(time.Now().Add(timeouts.Short))
 				_, _ = io.Copy(io.Discard, conn)
 			})
 		}

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/mochi-mqtt/server/v2/packets"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // Who sends faster than others take goes at their pace in 3.1.1, which has no word for a full queue, and is told so in 5.
 func TestFullQueue(t *testing.T) {
-	at := serve(t, &Server{Patience: limit}, "addressSettings: [{match: small, maxMessages: 2}]")
+	at := serve(t, &Server{Patience: timeouts.Short}, "addressSettings: [{match: small, maxMessages: 2}]")
 	const messages = 200
 	sender, _ := login(t, at, 4, "sender", nil)
 	publish := func(c *client, n int) {

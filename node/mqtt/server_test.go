@@ -13,13 +13,11 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
 )
-
-// limit is how long a test waits for what must come. It is no measure of anything.
-const limit = 10 * time.Second
 
 // configure gives a server its broker and its resolver.
 func configure(t *testing.T, s *Server, config string) {
@@ -57,7 +55,7 @@ func dial(t *testing.T, at string, version byte) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeouts.Short)); err != nil {
 		t.Fatal(err)
 	}
 	return &client{t: t, conn: conn, in: bufio.NewReader(conn), version: version}

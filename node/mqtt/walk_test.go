@@ -8,6 +8,7 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -23,7 +24,7 @@ type stroller struct {
 // look reads all that the server sent until now.
 func (s *stroller) look() {
 	s.t.Helper()
-	if err := s.conn.SetDeadline(time.Now().Add(limit)); err != nil {
+	if err := s.conn.SetDeadline(time.Now().Add(timeouts.Short)); err != nil {
 		s.t.Fatal(err)
 	}
 	s.send(&packets.Packet{FixedHeader: header(packets.Pingreq, 0)})

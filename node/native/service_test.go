@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -108,7 +109,7 @@ func TestClientsDoNotWaitForEachOther(t *testing.T) {
 		if code != 503 {
 			t.Errorf("%d", code)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(timeouts.Short):
 		t.Error("all of them wait")
 	}
 	if code := ask(t, s, "runtime://a.example/aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa/destinations", message.DestinationRequest{Do: "send", At: "queue:///here"}); code != 200 {

@@ -7,6 +7,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // One client too many is turned away, and those who are there are not disturbed.
@@ -31,7 +33,7 @@ func TestAcceptorIsBounded(t *testing.T) {
 	// ask says whether there is an answer.
 	ask := func(c net.Conn) bool {
 		t.Helper()
-		check(t, c.SetDeadline(time.Now().Add(10*time.Second)))
+		check(t, c.SetDeadline(time.Now().Add(timeouts.Short)))
 		_, _ = c.Write([]byte("x")) // that it failed shows below
 		_, err := io.ReadFull(c, make([]byte, 1))
 		return err == nil
@@ -54,7 +56,7 @@ func TestAcceptorIsBounded(t *testing.T) {
 		t.Error("the first one is not served any more")
 	}
 	first.Close()
-	for late := time.Now().Add(10 * time.Second); !ask(dial()); {
+	for late := time.Now().Add(timeouts.Short); !ask(dial()); {
 		if time.Now().After(late) {
 			t.Fatal("nobody is served after the first one left")
 		}

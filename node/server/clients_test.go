@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -29,7 +30,7 @@ type socket struct {
 }
 
 func (n *testNode) dialWebSocket(protocol string) (context.Context, *websocket.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	conn, _, err := websocket.Dial(ctx, n.URL(), &websocket.DialOptions{Subprotocols: []string{protocol}})
 	n.t.Cleanup(cancel)
 	check(n.t, err)
@@ -120,7 +121,7 @@ func (n *testNode) dial(listener, subprotocol string, ws bool) net.Conn {
 	}
 	conn := must(net.Dial("tcp", n.Addr(listener).String()))
 	n.t.Cleanup(func() { conn.Close() })
-	check(n.t, conn.SetDeadline(time.Now().Add(timeout)))
+	check(n.t, conn.SetDeadline(time.Now().Add(timeouts.Long)))
 	return conn
 }
 

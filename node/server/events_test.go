@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // An eventSubscriber has the events that one client has received, each as its type and room.
@@ -39,7 +40,7 @@ func (s eventSubscriber) expect(t *testing.T, who string, events ...string) {
 			if got != want {
 				t.Fatalf("%s got %q, want %q", who, got, want)
 			}
-		case <-time.After(timeout):
+		case <-time.After(timeouts.Long):
 			t.Fatalf("%s did not get %q", who, want)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/storage/archive"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
@@ -200,7 +201,7 @@ func TestTransferFromOneNodeToThreeAndBack(t *testing.T) {
 			})
 		}
 		defer group.Wait()
-		time.AfterFunc(10*timeout, cancel)
+		time.AfterFunc(5*timeouts.Long, cancel)
 		if err := lead(); err != nil {
 			cancel()
 			t.Fatal(err)
@@ -308,7 +309,7 @@ func TestImportIntoFullStorageFails(t *testing.T) {
 	s.Start()
 	t.Cleanup(s.Shutdown)
 	eventually(t, "NATS runs", func() bool { return s.ReadyForConnections(time.Second) })
-	small := func(c *Config) { c.NATS, c.ClusterTimeout = &NATS{URLs: []string{s.ClientURL()}}, timeout }
+	small := func(c *Config) { c.NATS, c.ClusterTimeout = &NATS{URLs: []string{s.ClientURL()}}, timeouts.Short }
 	large := start(t, "", withData(t.TempDir()))
 	large.enqueue(slices.Repeat([]string{strings.Repeat("x", 1<<20)}, 30)...)
 	large.Close()

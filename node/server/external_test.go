@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
 
@@ -25,14 +26,14 @@ func runNATS(t *testing.T, config string) (url string) {
 	s := must(natsserver.NewServer(options))
 	s.Start()
 	t.Cleanup(s.Shutdown)
-	if !s.ReadyForConnections(timeout) {
+	if !s.ReadyForConnections(timeouts.Long) {
 		t.Fatal("NATS did not start")
 	}
 	return s.ClientURL()
 }
 
 func onNATS(urls ...string) func(*Config) {
-	return func(c *Config) { c.NATS, c.ClusterTimeout = &NATS{URLs: urls}, timeout }
+	return func(c *Config) { c.NATS, c.ClusterTimeout = &NATS{URLs: urls}, timeouts.Short }
 }
 
 func TestSingleLeafServerGetsOneReplica(t *testing.T) {
@@ -50,7 +51,7 @@ func TestSingleLeafServerGetsOneReplica(t *testing.T) {
 
 func (n *testNode) register(name string) *host.Runtime {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), 2*timeout)
+	ctx, cancel := context.WithTimeout(n.t.Context(), timeouts.Long)
 	defer cancel()
 	r := must(host.Connect(ctx, n.URL(), host.Options{Domain: "localhost", NoDirect: true, Name: name}))
 	n.t.Cleanup(func() { r.Close() })
@@ -63,7 +64,7 @@ func (n *testNode) fill(size int) (confirmed int) {
 	n.t.Helper()
 	c, body := n.login("stomp", "", ""), strings.Repeat("x", size)
 	defer c.conn.Close()
-	c.conn.SetDeadline(time.Now().Add(4 * timeout))
+	c.conn.SetDeadline(time.Now().Add(2 * timeouts.Long))
 	go func() {
 		for err := error(nil); err == nil; {
 			_, err = fmt.Fprintf(c.conn, "SEND\ndestination:/queue/jobs\nreceipt:1\n\n%s\x00", body)
@@ -179,7 +180,8 @@ func TestAnAccountThatRequiresMaxBytes(t *testing.T) {
 
 func TestNodesForwardWithinASmallMaxPayload(t *testing.T) {
 	servers := onNATS(runNATS(t, "jetstream { store_dir: DIR }\nmax_payload: 2048"))
-	brief := func(c *Config) { c.ClusterTimeout = timeout / 6 } // the second node waits for a renewal of the lease
+	// The second node waits for a renewal of the lease.
+	brief := func(c *Config) { c.ClusterTimeout = briefClusterTimeout }
 	owner, other := start(t, "", servers, brief), start(t, "", servers, brief)
 	contains(t, owner.log.String(), "max_payload=2048")
 	body := strings.Repeat("0123456789", 10_000)

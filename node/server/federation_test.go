@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -87,7 +88,7 @@ func receive[T any](t *testing.T, c chan T) (value T) {
 	t.Helper()
 	select {
 	case value = <-c:
-	case <-time.After(timeout):
+	case <-time.After(timeouts.Long):
 		t.Fatal("timed out waiting for a message")
 	}
 	return value
@@ -190,7 +191,7 @@ func TestPeerQueueOverSTOMPAndMQTT(t *testing.T) {
 
 func TestMessageOptionsFromGo(t *testing.T) {
 	p := startPair(t, "")
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	me := must(host.Connect(ctx, p.near().URL(), host.Options{Domain: "n0.localhost", NoDirect: true}))
 	defer me.Close()

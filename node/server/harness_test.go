@@ -19,11 +19,13 @@ import (
 )
 
 const (
-	timeout    = 30 * time.Second
 	anyPort    = "127.0.0.1:0"
 	secret     = "a-secret-of-thirty-two-bytes-or-more"
 	withTokens = "auth: {jwt: {secret: " + secret + "}}\n"
 	withGuests = "auth: {anonymous: true, publicNames: [guest-*], jwt: {secret: " + secret + "}}\n"
+
+	// briefClusterTimeout is for tests that wait for a lease to be renewed or to expire, so it is not scaled.
+	briefClusterTimeout = 5 * time.Second
 )
 
 type fields = map[string]any
@@ -46,7 +48,7 @@ func contains(t *testing.T, got, want string) {
 	}
 }
 
-var eventually = testbed.Within(timeout)
+var eventually = testbed.Eventually
 
 func configFile(t *testing.T, yaml string) string {
 	file := filepath.Join(t.TempDir(), "node.yaml")

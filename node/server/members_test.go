@@ -33,7 +33,7 @@ func TestMemberIsReplacedOnlyUnderItsName(t *testing.T) {
 	addresses, names := ports.Reserve(t, 4), []string{"a", "b", "c"}
 	member := func(name string, at int, dir string) func(*Config) {
 		return func(c *Config) {
-			c.DataDir, c.ClusterTimeout = dir, timeout/6
+			c.DataDir, c.ClusterTimeout = dir, briefClusterTimeout
 			c.Cluster = &Cluster{Members: addresses[:3], Listen: addresses[at], Secret: secret, Name: name}
 		}
 	}

@@ -103,7 +103,8 @@ func TestAlertsAndDashboardUseRealMetrics(t *testing.T) {
 	var group sync.WaitGroup
 	for i := range nodes {
 		group.Go(func() {
-			nodes[i] = start(t, "", asMember(members, i, t.TempDir()), func(c *Config) { c.ClusterTimeout = timeout / 6 })
+			brief := func(c *Config) { c.ClusterTimeout = briefClusterTimeout }
+			nodes[i] = start(t, "", asMember(members, i, t.TempDir()), brief)
 		})
 	}
 	group.Wait()

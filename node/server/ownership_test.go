@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 )
@@ -27,7 +28,7 @@ func externalNATS(t *testing.T) func(*Config) {
 	roots := issue(t, files, time.Now()).RootCAs
 	s := must(natsserver.NewServer(&natsserver.Options{
 		Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoSigs: true, JetStream: true, StoreDir: t.TempDir(),
-		Username: "hyroute", Password: secret, AuthTimeout: timeout.Seconds(), TLSTimeout: timeout.Seconds(),
+		Username: "hyroute", Password: secret, AuthTimeout: timeouts.Long.Seconds(), TLSTimeout: timeouts.Long.Seconds(),
 		TLSConfig: &tls.Config{
 			Certificates: []tls.Certificate{must(tls.LoadX509KeyPair(files.Cert, files.Key))},
 			ClientCAs:    roots, ClientAuth: tls.RequireAndVerifyClientCert,
@@ -37,7 +38,8 @@ func externalNATS(t *testing.T) func(*Config) {
 	t.Cleanup(s.Shutdown)
 	return func(c *Config) {
 		url := fmt.Sprintf("tls://hyroute:%s@%s", secret, s.Addr())
-		c.NATS, c.ClusterTimeout = &NATS{URLs: []string{url}, CA: files.Cert, Cert: files.Cert, Key: files.Key}, timeout
+		c.NATS = &NATS{URLs: []string{url}, CA: files.Cert, Cert: files.Cert, Key: files.Key}
+		c.ClusterTimeout = timeouts.Short
 	}
 }
 
@@ -101,7 +103,7 @@ func TestRefusedNATSLoginIsReportedWithoutThePassword(t *testing.T) {
 func asMember(members []string, i int, dir string) func(*Config) {
 	return func(c *Config) {
 		c.DataDir, c.Cluster = dir, &Cluster{Members: members, Listen: members[i], Secret: secret}
-		c.ClusterTimeout = timeout
+		c.ClusterTimeout = timeouts.Short
 	}
 }
 

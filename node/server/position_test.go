@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 const unchecked = "cannot tell whether the journal has lost its end"
@@ -71,7 +73,7 @@ func TestMissingPositionBucketIsReported(t *testing.T) {
 		}
 		n.enqueue("order")
 		if n.Close(); missing {
-			conn := must((&storage{config: &n.config}).connect(timeout))
+			conn := must((&storage{config: &n.config}).connect(timeouts.Long))
 			check(t, conn.JetStream.DeleteKeyValue(t.Context(), conn.Name("journal_position")))
 			conn.Close()
 			n = start(t, "", servers)

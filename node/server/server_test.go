@@ -22,6 +22,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -119,7 +120,7 @@ func TestSTUN(t *testing.T) {
 		contains(t, n.open("").opened, `"stun:`+n.Addr(STUN).String()+`"`)
 		conn := must(net.Dial("udp", n.Addr(STUN).String()))
 		defer conn.Close()
-		check(t, conn.SetDeadline(time.Now().Add(timeout)))
+		check(t, conn.SetDeadline(time.Now().Add(timeouts.Long)))
 		request, packet := stun.MustBuild(stun.TransactionID, stun.BindingRequest), make([]byte, 1500)
 		must(conn.Write([]byte("not STUN")))
 		must(conn.Write(request.Raw))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/cluster"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
@@ -30,7 +31,7 @@ func TestEachFormatHasARelease(t *testing.T) {
 
 func TestNoNodeIsReadyBesideAnOwnerWithANewerFormat(t *testing.T) {
 	servers := onNATS(runNATS(t, "jetstream { store_dir: DIR }"))
-	brief := func(c *Config) { c.ClusterTimeout = timeout / 6 }
+	brief := func(c *Config) { c.ClusterTimeout = briefClusterTimeout }
 	owner, running := start(t, "", servers, brief), start(t, "", servers, brief)
 	eventually(t, "the second node is ready", func() bool { return running.Ready() == nil })
 	contains(t, running.get(Metrics, "/metrics"), "\nhyroute_ready 1\n")
@@ -48,12 +49,13 @@ func TestNoNodeIsReadyBesideAnOwnerWithANewerFormat(t *testing.T) {
 
 func TestEventsWaitForANodeThatCannotReadThem(t *testing.T) {
 	url := runNATS(t, "jetstream { store_dir: DIR }")
-	conn := must(natsconn.External{URLs: []string{url}}.Connect("localhost", timeout, nil))
+	conn := must(natsconn.External{URLs: []string{url}}.Connect("localhost", timeouts.Long, nil))
 	defer conn.Close()
-	old := must(cluster.Join(t.Context(), cluster.Config{Conn: conn, Timeout: timeout / 6})) // it names no formats
+	// This member names no formats.
+	old := must(cluster.Join(t.Context(), cluster.Config{Conn: conn, Timeout: briefClusterTimeout}))
 	defer old.Close()
 	check(t, old.Mesh().Start())
-	n := start(t, "events: {publish: [logs]}", onNATS(url), func(c *Config) { c.ClusterTimeout = timeout / 6 })
+	n := start(t, "events: {publish: [logs]}", onNATS(url), func(c *Config) { c.ClusterTimeout = briefClusterTimeout })
 	c := must(logclient.Connect(t.Context(), n.URL()))
 	defer c.Close()
 	events := make(chan string, 1)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 func TestAWebhookNamesTheSenderAndFollowsReloads(t *testing.T) {
@@ -40,7 +41,7 @@ func TestAWebhookNamesTheSenderAndFollowsReloads(t *testing.T) {
 		select {
 		case post := <-posts:
 			return post
-		case <-time.After(timeout):
+		case <-time.After(timeouts.Long):
 			return "nothing"
 		}
 	}

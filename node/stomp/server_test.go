@@ -10,13 +10,11 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
 )
-
-// patience is how long a test waits for what must come. It is no measure of anything.
-const patience = 10 * time.Second
 
 // serve serves STOMP on this machine, and gives the address.
 func serve(t *testing.T, s *Server, config string) string {
@@ -50,7 +48,7 @@ func dial(t *testing.T, at string) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeouts.Short)); err != nil {
 		t.Fatal(err)
 	}
 	return &client{t: t, Conn: conn, in: NewReader(conn, Limits{Headers: 200, Line: 1 << 20, Body: 1 << 25})}
@@ -102,7 +100,7 @@ func (c *client) next(command string) *Frame {
 // do sends a frame and waits for its receipt.
 func (c *client) do(command, body string, headers ...string) {
 	c.t.Helper()
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(timeouts.Short)); err != nil {
 		c.t.Fatal(err)
 	}
 	c.receipts++

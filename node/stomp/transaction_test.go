@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -73,7 +74,7 @@ func TestAbortedAck(t *testing.T) {
 
 // Who sends faster than others take goes at their pace.
 func TestSenderWaitsForRoom(t *testing.T) {
-	at := serve(t, &Server{Patience: patience}, "addressSettings: [{match: small, maxMessages: 2}]")
+	at := serve(t, &Server{Patience: timeouts.Short}, "addressSettings: [{match: small, maxMessages: 2}]")
 	const messages = 500
 	sender, c := login(t, at, V12), login(t, at, V12)
 	for n := range messages {
@@ -231,7 +232,7 @@ func (d *distant) SendAll(messages []*broker.Message) error {
 // What a transaction sends to another node goes there once, however often the rest is tried.
 func TestTransactionOverTwoNodes(t *testing.T) {
 	d := &distant{Broker: &broker.Memory{}, refused: make(chan struct{}, 100)}
-	s := &Server{Patience: patience, Broker: d}
+	s := &Server{Patience: timeouts.Short, Broker: d}
 	at := serve(t, s, "peers: {b.example: {}}\naddressSettings: [{match: small, maxMessages: 1}]")
 	c, other := login(t, at, V12), login(t, at, V12)
 	c.do("SEND", "x", "destination:/queue/small")

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // behindNAT stands for the address of a NAT that does not hairpin: the server's sockets do not listen at it.
@@ -19,7 +21,7 @@ func allocateBehindNAT(t *testing.T, s *Server, user string) net.PacketConn {
 func expectPacket(t *testing.T, at net.PacketConn, text string, source net.Addr) {
 	t.Helper()
 	got := make([]byte, 100)
-	at.SetReadDeadline(time.Now().Add(patience))
+	at.SetReadDeadline(time.Now().Add(timeouts.Short))
 	n, from, err := at.ReadFrom(got)
 	if err != nil || string(got[:n]) != text || source != nil && from.String() != source.String() {
 		t.Fatalf("got %q from %v (%v), want %q from %v", got[:n], from, err, text, source)

@@ -14,9 +14,9 @@ import (
 	"github.com/pion/logging"
 	"github.com/pion/stun/v4"
 	"github.com/pion/turn/v5"
-)
 
-const patience = 10 * time.Second
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
+)
 
 var loopback = netip.MustParseAddr("127.0.0.1")
 
@@ -90,7 +90,7 @@ func TestTwoAllocationsMeet(t *testing.T) {
 			t.Errorf("relayed by %v", at)
 		}
 	}
-	b.SetReadDeadline(time.Now().Add(patience))
+	b.SetReadDeadline(time.Now().Add(timeouts.Short))
 	// Either must permit the other one's address before anything comes through.
 	if _, err := b.WriteTo([]byte("first"), a.LocalAddr()); err != nil {
 		t.Fatal(err)
@@ -162,7 +162,7 @@ func TestQuota(t *testing.T) {
 	for begun := time.Now(); ; {
 		if _, err := allocate(t, s, "a"); err == nil {
 			break
-		} else if time.Since(begun) > patience {
+		} else if time.Since(begun) > timeouts.Short {
 			t.Fatalf("no allocation after one was given back: %v", err)
 		}
 	}
@@ -215,7 +215,7 @@ func TestNoWayToOtherPortsOfTheServer(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make([]byte, 100)
-		peer.SetReadDeadline(time.Now().Add(patience))
+		peer.SetReadDeadline(time.Now().Add(timeouts.Short))
 		if _, _, err := peer.ReadFrom(got); err != nil {
 			t.Fatal(err)
 		}
@@ -225,7 +225,7 @@ func TestNoWayToOtherPortsOfTheServer(t *testing.T) {
 		}
 		defer sender.Close()
 		sender.Write([]byte("directly"))
-		victim.SetReadDeadline(time.Now().Add(patience))
+		victim.SetReadDeadline(time.Now().Add(timeouts.Short))
 		n, _, err := victim.ReadFrom(got)
 		if err != nil || bytes.Equal(got[:n], []byte("through the server")) != private {
 			t.Errorf("private %t: the first packet was %q (%v)", private, got[:n], err)

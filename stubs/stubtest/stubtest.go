@@ -10,12 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/stubs"
 )
-
-// patience is the timeout for each wait in a test case.
-const patience = 20 * time.Second
 
 // Pair is two live stubs that are connected to each other.
 type Pair struct {
@@ -88,7 +86,7 @@ func (e *end) sink(event stubs.Event) {
 // wait blocks until ok returns true, and fails the test on timeout. It calls ok with e.mu held.
 func (e *end) wait(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	timeout := time.NewTimer(patience)
+	timeout := time.NewTimer(timeouts.Short)
 	defer timeout.Stop()
 	for {
 		e.mu.Lock()
@@ -101,7 +99,8 @@ func (e *end) wait(t *testing.T, what string, ok func() bool) {
 		select {
 		case <-changed:
 		case <-timeout.C:
-			t.Fatalf("%s: nothing of the kind within %v; last state %v (%s)", what, patience, e.last.Status, e.last.Reason)
+			t.Fatalf("%s: nothing of the kind within %v; last state %v (%s)",
+				what, timeouts.Short, e.last.Status, e.last.Reason)
 		}
 	}
 }
@@ -123,7 +122,7 @@ func done(t *testing.T, s stubs.Stub) {
 	t.Helper()
 	select {
 	case <-s.Done():
-	case <-time.After(patience):
+	case <-time.After(timeouts.Short):
 		t.Fatal("not done after Close")
 	}
 }
@@ -336,7 +335,7 @@ func testNoGoroutineLeft(t *testing.T, join Join) {
 // NoGoroutines waits until no goroutine runs code of the given packages, and fails the test on timeout.
 func NoGoroutines(t *testing.T, packages ...string) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeouts.Short)
 	for {
 		left := goroutinesOf(packages)
 		if len(left) == 0 {

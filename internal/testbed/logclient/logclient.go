@@ -11,12 +11,11 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // Writer is the ID of each Client.
 const Writer = 1 << 48
-
-const retryTimeout = time.Minute
 
 // A Client is safe for concurrent use.
 type Client struct{ *host.Runtime }
@@ -63,7 +62,7 @@ func (c Client) Ask(ctx context.Context, q roomwire.LogRequest, payload []byte) 
 			return a, payload, err
 		}
 		if reason := Refusal(err); reason != "" && reason != "unavailable" || ctx.Err() != nil ||
-			time.Since(start) > retryTimeout {
+			time.Since(start) > timeouts.Long {
 			return a, nil, err
 		}
 		time.Sleep(20 * time.Millisecond)

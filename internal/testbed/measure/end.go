@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/remote"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // What a message is stands in its byte 0, its number in bytes 4 to 7.
@@ -214,7 +215,7 @@ func (e *End) blast(size int, length time.Duration) (sent int, err error) {
 }
 
 func (e *End) received(ctx context.Context) (any, error) {
-	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
+	ctx, stop := context.WithTimeout(ctx, timeouts.Scale(30*time.Second))
 	defer stop()
 	s := e.seen
 	select {

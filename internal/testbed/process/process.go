@@ -15,6 +15,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // ErrExited is wrapped by the error of a wait that the server's end cut short.
@@ -28,7 +30,7 @@ type Process struct {
 	Files   map[string]string // written to Dir before each start
 	Ports   []string          // the addresses that Start waits for
 	Log     io.Writer         // takes standard error; if nil, that goes to Output
-	Timeout time.Duration     // of each wait; a minute if zero
+	Timeout time.Duration     // of each wait; timeouts.Long if zero
 
 	temporary bool
 	output    *os.File // not a pipe, so that a benchmark spends no time on reading it
@@ -90,7 +92,7 @@ func (p *Process) Launch(ctx context.Context) (err error) {
 
 // Await polls until a condition is met. It fails if the server exits first.
 func (p *Process) Await(ctx context.Context, what string, met func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(p.Timeout, time.Minute))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(p.Timeout, timeouts.Long))
 	defer cancel()
 	for !met() {
 		var cause error
@@ -112,7 +114,7 @@ func (p *Process) AwaitPorts(ctx context.Context) error {
 	left := p.Ports
 	return p.Await(ctx, fmt.Sprint("connections to ", p.Ports), func() bool {
 		for ; len(left) > 0; left = left[1:] {
-			conn, err := net.DialTimeout("tcp", left[0], time.Second)
+			conn, err := net.DialTimeout("tcp", left[0], timeouts.Scale(time.Second))
 			if err != nil {
 				return false
 			}

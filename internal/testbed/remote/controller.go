@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // ErrEnded is wrapped by the error of a call that the client's end cut short.
@@ -91,7 +93,8 @@ type Process struct {
 
 // Start runs a client. Its standard error goes to log.
 func Start(command *exec.Cmd, onEvent func([]byte), log io.Writer) (*Process, error) {
-	command.Stderr, command.WaitDelay = log, 5*time.Second
+	command.Stderr = log
+	command.WaitDelay = timeouts.Short
 	in, inErr := command.StdinPipe()
 	out, outErr := command.StdoutPipe()
 	if err := errors.Join(inErr, outErr, command.Start()); err != nil {
@@ -103,9 +106,9 @@ func Start(command *exec.Cmd, onEvent func([]byte), log io.Writer) (*Process, er
 // PID returns the process ID.
 func (p *Process) PID() int { return p.command.Process.Pid }
 
-// Stop ends the input. It fails unless the client then exits cleanly within five seconds.
+// Stop ends the input. It fails unless the client then exits cleanly within timeouts.Short.
 func (p *Process) Stop() error {
-	defer time.AfterFunc(5*time.Second, func() {
+	defer time.AfterFunc(timeouts.Short, func() {
 		fmt.Fprintln(p.command.Stderr, "killed: it did not end when its input did")
 		p.command.Process.Kill()
 	}).Stop()

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // Timeout bounds every wait.
-const Timeout = 2 * time.Minute
+var Timeout = timeouts.Long
 
 // The protocols. Those over TCP are named like their listeners.
 const (
@@ -118,7 +119,7 @@ func Must[T any](value T, err error) T {
 
 func (l Login) dial(listener string) Conn {
 	conn := Must(net.Dial("tcp", l.Node.Addr(listener).String()))
-	_ = conn.SetDeadline(time.Now().Add(5 * Timeout))
+	_ = conn.SetDeadline(time.Now().Add(10 * Timeout))
 	return NewConn(conn)
 }
 

@@ -17,6 +17,12 @@ const (
 
 var factor = factorFromEnvironment()
 
+// The usual limits for something that must happen, already scaled.
+var (
+	Short = Scale(10 * time.Second) // for a step within the test's process
+	Long  = Scale(time.Minute)      // for a whole test, another process, storage or a cluster
+)
+
 // Scale multiplies a limit that only guards against a hang. It is not for a duration that a test asserts or expects to
 // run out, nor for the virtual time of testing/synctest.
 func Scale(limit time.Duration) time.Duration {

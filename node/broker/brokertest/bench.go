@@ -6,12 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
-
-// patience is how long a test waits for what must come. It is no measure of anything.
-const patience = 10 * time.Second
 
 // inbox implements broker.Receiver.
 type inbox struct {
@@ -36,7 +34,7 @@ func (i *inbox) Deliver(d *broker.Delivery) {
 // take waits for n deliveries.
 func (i *inbox) take(t *testing.T, n int) []*broker.Delivery {
 	t.Helper()
-	limit := time.After(patience)
+	limit := time.After(timeouts.Short)
 	for {
 		i.mu.Lock()
 		if len(i.deliveries) >= n {

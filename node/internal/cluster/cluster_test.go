@@ -26,7 +26,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-var eventually = testbed.Within(time.Minute)
+var eventually = testbed.Eventually
 
 // join returns a member whose mesh is not started.
 func join(t *testing.T, s *natstest.Server, domain string) *Member {

@@ -44,7 +44,7 @@ func check(t testing.TB, err error) {
 	}
 }
 
-var eventually = testbed.Within(timeout)
+var eventually = testbed.Eventually
 
 func wantError(t *testing.T, err error, code host.Code, reason string) {
 	t.Helper()

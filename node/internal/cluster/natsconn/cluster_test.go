@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 func TestTheClusterPortSpeaksTLS13WithTheSecret(t *testing.T) {
@@ -20,7 +21,7 @@ func TestTheClusterPortSpeaksTLS13WithTheSecret(t *testing.T) {
 	handshake := func(secret string, version uint16) error {
 		conn := must(net.Dial("tcp", members[0]))
 		defer conn.Close()
-		if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(timeouts.Long)); err != nil {
 			t.Fatal(err)
 		}
 		config := must(mutualTLS(secret, "a"))

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 func must[T any](value T, err error) T {
@@ -82,7 +83,7 @@ func TestMemberOfAnotherDomainIsReported(t *testing.T) {
 		logger := slog.New(slog.NewTextHandler(lines, nil))
 		defer must(Embedded{Dir: t.TempDir(), Name: domain, Cluster: cluster, Logger: logger}.Start()).Close()
 	}
-	for line, late := "", time.After(time.Minute); !strings.Contains(line, "--cluster-secret or --domain"); {
+	for line, late := "", time.After(timeouts.Long); !strings.Contains(line, "--cluster-secret or --domain"); {
 		select {
 		case line = <-lines:
 		case <-late:
@@ -95,7 +96,7 @@ func TestExternalServerNeedsJetStream(t *testing.T) {
 	s := must(server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true}))
 	s.Start()
 	defer s.Shutdown()
-	_, err := External{URLs: []string{s.ClientURL()}}.Connect("localhost", time.Minute, nil)
+	_, err := External{URLs: []string{s.ClientURL()}}.Connect("localhost", timeouts.Long, nil)
 	if err == nil || !strings.Contains(err.Error(), "JetStream is not enabled") {
 		t.Errorf("got %v", err)
 	}

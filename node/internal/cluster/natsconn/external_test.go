@@ -6,12 +6,14 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 func TestBlockedWriteEndsTheConnection(t *testing.T) {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer listener.Close()
-	conn := must(strictDialer{time.Minute}.Dial("tcp", listener.Addr().String()))
+	conn := must(strictDialer{timeouts.Long}.Dial("tcp", listener.Addr().String()))
 	conn.SetDeadline(time.Now())
 	if _, err := conn.Write([]byte("PING")); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("write: %v", err)

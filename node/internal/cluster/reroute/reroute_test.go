@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/cluster/lease"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
@@ -55,7 +56,7 @@ func startServer(t *testing.T, name string, hub *server.Server) *server.Server {
 	}
 	s.Start()
 	t.Cleanup(s.Shutdown)
-	if !s.ReadyForConnections(time.Minute) {
+	if !s.ReadyForConnections(timeouts.Long) {
 		t.Fatal("the server did not start")
 	}
 	return s
@@ -63,13 +64,13 @@ func startServer(t *testing.T, name string, hub *server.Server) *server.Server {
 
 // pretendJetStream answers the one request that a new connection makes.
 func pretendJetStream(t *testing.T, url string) {
-	nc, err := nats.Connect(url, nats.Timeout(time.Minute))
+	nc, err := nats.Connect(url, nats.Timeout(timeouts.Long))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(nc.Close)
 	_, err = nc.Subscribe(server.JSApiAccountInfo, func(m *nats.Msg) { _ = m.Respond([]byte("{}")) })
-	if err := errors.Join(err, nc.FlushTimeout(time.Minute)); err != nil {
+	if err := errors.Join(err, nc.FlushTimeout(timeouts.Long)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -94,7 +95,7 @@ func TestConnectionMovesToAServerThatHearsTheOwner(t *testing.T) {
 	}
 	var group sync.WaitGroup
 	defer group.Wait()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*timeouts.Long)
 	defer cancel()
 	r := &Rerouter{Conns: map[*natsconn.Conn]string{node: "stream"}, Timeout: time.Second}
 	group.Go(func() { r.Run(ctx) })

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 	"github.com/hyroute/hyroute/node/writer"
@@ -33,7 +34,7 @@ func start(t *testing.T, ownerTimeout time.Duration) fixture {
 	s := natstest.Single(t)
 	f, owner := fixture{t: t, accepted: make(chan net.Conn, 1)}, s.Connect("localhost")
 	must(0, Listen(t.Context(), owner, "owner", ownerTimeout, func(_ string, c net.Conn) { f.accepted <- c }))
-	must(0, owner.NATS.FlushTimeout(time.Minute))
+	must(0, owner.NATS.FlushTimeout(timeouts.Long))
 	f.Link = must(Dial(t.Context(), s.Connect("localhost"), "owner", time.Hour))
 	return f
 }

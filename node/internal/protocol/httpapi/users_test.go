@@ -33,7 +33,7 @@ func (s site) device(o host.Options, got chan<- string) *host.Runtime {
 	return r
 }
 
-var eventually = testbed.Within(testclient.Timeout)
+var eventually = testbed.Eventually
 
 // admits tries a token at the node itself. Calls of the API are checked by the queue owner.
 func (s site) admits(token string) bool {

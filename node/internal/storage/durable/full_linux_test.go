@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 )
@@ -59,7 +60,7 @@ func (o owner) fill(queue string) (sent []string) {
 
 func (o owner) sendWhenRoom(queue, body string) {
 	err := o.send(queue, body)
-	for end := time.Now().Add(timeout); errors.Is(err, broker.ErrDiskFull) && time.Now().Before(end); {
+	for end := time.Now().Add(timeouts.Long); errors.Is(err, broker.ErrDiskFull) && time.Now().Before(end); {
 		time.Sleep(20 * time.Millisecond)
 		err = o.send(queue, body)
 	}

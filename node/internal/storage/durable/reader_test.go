@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
@@ -20,7 +21,7 @@ import (
 
 // openPaging opens an owner whose queues keep 1 MiB in memory.
 func (s *site) openPaging() owner {
-	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
+	ctx, cancel := context.WithTimeout(s.t.Context(), timeouts.Long)
 	defer cancel()
 	store, err := Open(ctx, s.js, &broker.Memory{Budget: budget.New(64 << 20)}, s.Options)
 	check(s.t, err)

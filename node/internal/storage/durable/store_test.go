@@ -12,18 +12,16 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/broker/brokertest"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 	"github.com/hyroute/hyroute/runtime/address"
 )
-
-const timeout = 2 * time.Minute
 
 func check(t testing.TB, err error) {
 	if t.Helper(); err != nil {
@@ -74,7 +72,7 @@ type owner struct {
 }
 
 func (s *site) tryOpen() (owner, error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
+	ctx, cancel := context.WithTimeout(s.t.Context(), timeouts.Long)
 	defer cancel()
 	store, err := Open(ctx, s.js, &broker.Memory{}, s.Options)
 	if err == nil {

@@ -12,9 +12,10 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
-var patient = fmt.Sprint("?timeout=", timeout.Milliseconds())
+var patient = fmt.Sprint("?timeout=", min(timeouts.Long, 5*time.Minute).Milliseconds()) // the API allows no more
 
 func statusIf(permitted bool) int { return map[bool]int{true: 200, false: 403}[permitted] }
 
@@ -160,7 +161,7 @@ func (r *apiRun) receive(u *user, reported int) {
 			select {
 			case got := <-r.messages:
 				same([]string{got}, []string{u.name})
-			case <-time.After(timeout):
+			case <-time.After(timeouts.Long):
 				panic("a device did not receive the message")
 			}
 			reported--
@@ -235,7 +236,7 @@ func (r *apiRun) awaitEnd(d *device) {
 	}
 	defer d.runtime.Close()
 	r.retry("the runtime is refused", func() bool {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 		defer cancel()
 		e, _ := errors.AsType[*host.Error](d.runtime.Ready(ctx))
 		return e != nil && strings.Contains(e.Error(), "revoked")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // seedsAtOnce share a site, because a logout waits for up to a second.
@@ -269,7 +270,7 @@ func same[T comparable](got, want []T) {
 // retry is for what reaches the queue owner, or a socket, a little later.
 func (r *apiRun) retry(what string, done func() bool) {
 	trace := r.trace
-	for late := time.Now().Add(timeout); !done(); time.Sleep(5 * time.Millisecond) {
+	for late := time.Now().Add(timeouts.Long); !done(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(late) {
 			panic("still waiting until " + what)
 		}

@@ -5,8 +5,6 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-const timeout = testclient.Timeout
-
 type (
 	fields       = testclient.Fields
 	nativeClient = testclient.NativeClient

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -54,7 +55,7 @@ func (r *directRun) changeNetwork() {
 	}
 	r.logf("the network seems to change")
 	for _, p := range r.parties() {
-		r.await(p.user+" to notice that it is away", timeout, func() bool { return !p.connected.Load() })
+		r.await(p.user+" to notice that it is away", timeouts.Long, func() bool { return !p.connected.Load() })
 		p.NetworkChanged()
 	}
 }
@@ -75,7 +76,7 @@ func (r *directRun) connect(p *party) {
 	p.node = r.IntN(len(r.site.nodes))
 	r.logf("%s connects to node %d", p.user, p.node)
 	p.pointAt(r.address(p.node))
-	r.await(p.user+" to connect", timeout, func() bool { return p.live.Load() > connections })
+	r.await(p.user+" to connect", timeouts.Long, func() bool { return p.live.Load() > connections })
 	r.tally["moves"]++
 }
 
@@ -100,7 +101,7 @@ func (r *directRun) letExpire(p *party) {
 	p.setToken(p.issue(p.org, time.Second))
 	p.leave()
 	p.pointAt(r.address(p.node))
-	r.await(p.user+" to connect", timeout, func() bool { return p.live.Load() > connections || !r.admitted(p) })
+	r.await(p.user+" to connect", timeouts.Long, func() bool { return p.live.Load() > connections || !r.admitted(p) })
 	// The new permit reaches the receiver before this message. On a busy computer the token may expire first.
 	draft := host.Draft{To: r.receiver.Address(), Value: "last", Lane: "relay", RelayOnly: true, Deadline: time.Second}
 	_, err := p.Post(draft).Result()

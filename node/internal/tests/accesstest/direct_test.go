@@ -15,6 +15,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -171,7 +172,7 @@ func (r *directRun) newParty(listener host.Listener) *party {
 func (r *directRun) addSender() {
 	p := r.newParty(nil)
 	r.senders = append(r.senders, p)
-	r.await("a direct path", timeout, func() bool { return r.deliver(p, false).Path == host.Direct })
+	r.await("a direct path", timeouts.Long, func() bool { return r.deliver(p, false).Path == host.Direct })
 	r.awaitPermit(p)
 }
 
@@ -224,7 +225,7 @@ func (r *directRun) await(what string, limit time.Duration, done func() bool) {
 func (r *directRun) deliver(p *party, relayOnly bool) *host.Message {
 	r.serial++
 	text := fmt.Sprint("m", r.serial)
-	draft := host.Draft{To: r.receiver.Address(), Value: text, RelayOnly: relayOnly, Deadline: timeout}
+	draft := host.Draft{To: r.receiver.Address(), Value: text, RelayOnly: relayOnly, Deadline: timeouts.Long}
 	if relayOnly {
 		draft.Lane = "relay"
 	}
@@ -247,7 +248,7 @@ func (r *directRun) deliver(p *party, relayOnly bool) *host.Message {
 // before its answer to a later request.
 func (r *directRun) awaitPermit(p *party) {
 	r.deliver(p, true)
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	r.serial++
 	endpoint := must(r.receiver.Register(fmt.Sprint(r.receiver.Address(), "/children/", r.serial), nil))
@@ -300,7 +301,7 @@ func (r *directRun) logOutByAPI(p *party) {
 	rights := []fields{{"pattern": "$users.*", manage: true}}
 	token := sign(jwt.MapClaims{"sub": "admin", "exp": time.Now().Add(time.Hour).Unix(), "rights": rights})
 	url := fmt.Sprintf("http://%s/api/v1/users/%s/logout", r.address(r.IntN(len(r.site.nodes))), p.user)
-	r.await("the logout", timeout, func() bool {
+	r.await("the logout", timeouts.Long, func() bool {
 		request := must(http.NewRequest(http.MethodPost, url, nil))
 		request.Header.Set("Authorization", "Bearer "+token)
 		response := must(http.DefaultClient.Do(request))

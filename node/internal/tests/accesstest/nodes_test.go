@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -146,7 +147,7 @@ func newCluster(t *testing.T) *site {
 	s, members := newSite(t, 3), ports.Reserve(t, 3)
 	for i := range s.configs {
 		c := &s.configs[i]
-		c.DataDir, c.ClusterTimeout = dirs[i], timeout
+		c.DataDir, c.ClusterTimeout = dirs[i], timeouts.Long
 		c.Cluster = &server.Cluster{Members: members, Listen: members[i], Secret: secret}
 	}
 	return s

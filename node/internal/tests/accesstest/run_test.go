@@ -10,6 +10,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
@@ -187,7 +188,7 @@ func (r *run) take(got receipt) {
 
 // settle waits until the consumers have all that the model says.
 func (r *run) settle() {
-	for late := time.After(timeout); ; {
+	for late := time.After(timeouts.Long); ; {
 		i := slices.IndexFunc(r.consumers, func(c *consumer) bool { return c.pool != nil && len(c.pool.pending) > 0 })
 		if i < 0 && len(r.receipts) == 0 {
 			return

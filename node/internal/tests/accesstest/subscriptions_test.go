@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -19,7 +20,7 @@ func (r *run) listed(u *user) []message.SubscriptionState {
 
 // change purges or deletes a subscription whose client has left, which the node may not have noticed yet.
 func (r *run) change(u *user, do, id string) (a answer, err error) {
-	for end := time.Now().Add(timeout); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(timeouts.Long); ; time.Sleep(time.Millisecond) {
 		a, err = r.native(u).Ask(fields{"do": do, "at": id}, "")
 		if err == nil || !strings.HasPrefix(err.Error(), "MALFORMED:") || time.Now().After(end) {
 			return a, err

@@ -21,7 +21,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 var (
@@ -29,7 +30,7 @@ var (
 	firstSeed = flag.Int("first", 1, "the first seed")
 	binary    = flag.String("hyroute", "", "the absolute path of a hyroute command to test in place of this source")
 	old       = flag.Bool("old", false, "do without whenFull and the reasons of dead letters, which 0.2.0 lacks")
-	patience  = flag.Duration("patience", time.Minute, "how long a message may be missing before it counts as lost")
+	patience  = flag.Duration("patience", timeouts.Long, "how long a message may be missing before it counts as lost")
 	shrink    = flag.Bool("shrink", false, "look for fewer steps with which a seed fails alone")
 )
 

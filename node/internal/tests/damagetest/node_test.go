@@ -18,15 +18,13 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
-
-// patience bounds each wait. It only has to end a failed run, so it suits a very busy machine.
-const patience = 2 * time.Minute
 
 // eventually pauses between tries, because each costs the nodes a request.
 func eventually(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	testbed.Within(patience)(t, what, func() bool {
+	testbed.Eventually(t, what, func() bool {
 		if met() {
 			return true
 		}
@@ -47,7 +45,7 @@ type node struct {
 func newNode(t *testing.T, flags ...string) *node {
 	reserved := ports.Reserve(t, 3)
 	n := &node{t: t, data: filepath.Join(t.TempDir(), "data"), http: reserved[0], stomp: reserved[1], metrics: reserved[2]}
-	n.Timeout = patience
+	n.Timeout = timeouts.Long
 	n.Files = map[string]string{"node.yaml": "limits: {memory: 2MiB}"}
 	n.Args = append([]string{
 		cmp.Or(*binary, testbed.Current().Path("bin/hyroute")), "serve", "--no-web", "--api", "--config", "node.yaml",
@@ -91,7 +89,7 @@ func (n *node) stop(kill bool) {
 	}
 	if kill {
 		n.Kill()
-	} else if err := n.Stop(syscall.SIGTERM, patience); err != nil {
+	} else if err := n.Stop(syscall.SIGTERM, timeouts.Long); err != nil {
 		n.t.Error(err)
 	}
 	fmt.Fprintf(&n.history, "%s-- stopped; killed: %v\n", n.Output(), kill)

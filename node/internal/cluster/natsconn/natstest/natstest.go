@@ -6,11 +6,11 @@ import (
 	"crypto/rand"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
 
@@ -34,7 +34,7 @@ func Cluster(t testing.TB) (servers []*Server) {
 		cluster := &natsconn.Cluster{Listen: listen, Members: members, Secret: secret}
 		servers = append(servers, start(t, fmt.Sprint("n", i), cluster))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*timeouts.Long)
 	defer cancel()
 	for _, s := range servers {
 		probe := s.Connect("probe")
