@@ -1,4 +1,5 @@
 import type { Member, Room, RoomMessage } from "../../index.ts";
+import { HeldPackets } from "./held-packets.ts";
 import { type Note, splitNote, withNote } from "./note.ts";
 
 /** The first byte of a message (docs/internals/yjs-protocol.md). */
@@ -34,12 +35,16 @@ export class Channel {
   // Both are kept per peer, so that a large packet to or from one member delays no other.
   readonly #sending = new Map<string | undefined, Promise<void>>();
   readonly #parts = new Map<string, { broadcast?: Uint8Array[]; single?: Uint8Array[] }>();
+  readonly #held: HeldPackets;
+  // Collects the packets during a call of `unhurried`.
+  #collected: (() => void)[] | undefined;
   #unawaited = 0;
   // The room ended before it had all packets.
   #cutShort = false;
 
   constructor(room: Room, fail: (error: unknown) => void) {
     this.#room = room;
+    this.#held = new HeldPackets(room);
     room.sendsWhileReadOnly = true;
     this.#fail = (error) => {
       // The recipient has left.
@@ -54,25 +59,29 @@ export class Channel {
   /** Sends a packet to one member, or to all. */
   send(kind: number, content: Uint8Array, to?: Member, note?: Note): void {
     const payload = note ? withNote(content, note) : content;
-    const id = to?.id;
-    const earlier = this.#sending.get(id);
-    const write = (): Promise<void> => this.#write(kind, payload, id).catch(this.#fail);
-    // Small packets are handed over at once, so that they are flushed even if the runtime is closed next.
-    if (!earlier && this.#unawaited + payload.length <= partSize) {
-      this.#unawaited += payload.length;
-      void write().then(() => {
-        this.#unawaited -= payload.length;
-      });
+    if (this.#collected) {
+      this.#collected.push(() => this.#enqueue(kind, payload, to?.id));
       return;
     }
-    const sent = (earlier?.then(write) ?? write()).then(() => {
-      if (this.#sending.get(id) === sent) this.#sending.delete(id);
-    });
-    this.#sending.set(id, sent);
+    this.#held.release();
+    this.#enqueue(kind, payload, to?.id);
+  }
+
+  /** Calls `action`, and lets the packets that it sends wait for those of later calls. No packet overtakes them. */
+  unhurried(action: () => void): void {
+    const sends: (() => void)[] = [];
+    this.#collected = sends;
+    try {
+      action();
+    } finally {
+      this.#collected = undefined;
+    }
+    this.#held.add(sends);
   }
 
   /** Broadcasts a small packet that supersedes undelivered ones. */
   sendLatest(kind: number, payload: Uint8Array, failed: () => void): void {
+    this.#held.release();
     this.#room.broadcast(concat([[kind, firstPart | lastPart], payload]), { latest: true }).catch((error) => {
       failed();
       this.#fail(error);
@@ -81,6 +90,7 @@ export class Channel {
 
   /** Resolves when all packets so far have been handed to the room. */
   async flush(): Promise<void> {
+    this.#held.release();
     await Promise.all(this.#sending.values());
   }
 
@@ -97,7 +107,7 @@ export class Channel {
   receive({ value, member, broadcast }: RoomMessage): Packet | undefined {
     if (!(value instanceof Uint8Array) || value.length < 2) throw new Error("it is not a Yjs provider's message");
     const [kind, flags, part] = [value[0]!, value[1]!, value.subarray(2)];
-    if (flags === (firstPart | lastPart)) return { kind, ...split(kind, part), member, broadcast };
+    if (flags === (firstPart | lastPart)) return readPacket(kind, part, member, broadcast);
 
     const pending = this.#parts.get(member.id) ?? {};
     this.#parts.set(member.id, pending);
@@ -109,7 +119,24 @@ export class Channel {
     parts?.push(part);
     if (!parts || !(flags & lastPart)) return undefined;
     pending[slot] = undefined;
-    return { kind, ...split(kind, concat(parts)), member, broadcast };
+    return readPacket(kind, concat(parts), member, broadcast);
+  }
+
+  #enqueue(kind: number, payload: Uint8Array, id: string | undefined): void {
+    const earlier = this.#sending.get(id);
+    const write = (): Promise<void> => this.#write(kind, payload, id).catch(this.#fail);
+    // Small packets are handed over at once, so that they are flushed even if the runtime is closed next.
+    if (!earlier && this.#unawaited + payload.length <= partSize) {
+      this.#unawaited += payload.length;
+      void write().then(() => {
+        this.#unawaited -= payload.length;
+      });
+      return;
+    }
+    const sent = (earlier?.then(write) ?? write()).then(() => {
+      if (this.#sending.get(id) === sent) this.#sending.delete(id);
+    });
+    this.#sending.set(id, sent);
   }
 
   async #write(kind: number, payload: Uint8Array, to: string | undefined): Promise<void> {
@@ -133,9 +160,11 @@ export class Channel {
   }
 }
 
-// A later version may give the end of a new kind another meaning.
-function split(kind: number, bytes: Uint8Array): Pick<Packet, "payload" | "note"> {
-  return kind === Kind.awareness || kind > Kind.receipt ? { payload: bytes } : splitNote(bytes);
+function readPacket(kind: number, bytes: Uint8Array, member: Member, broadcast: boolean): Packet {
+  // A later version may give the end of a new kind another meaning.
+  if (kind === Kind.awareness || kind > Kind.receipt) return { kind, payload: bytes, member, broadcast };
+  const { payload, note } = splitNote(bytes);
+  return { kind, payload, note, member, broadcast };
 }
 
 export function concat(parts: ArrayLike<number>[]): Uint8Array {

@@ -110,7 +110,7 @@ export class DocumentSync {
     const peer = this.#peers.of(member);
     const returns = this.#lost.delete(member.id);
     peer.joinedLater = true;
-    this.#greet(peer);
+    this.#channel.unhurried(() => this.#greet(peer));
     if (returns) this.#comparisons.request(peer, { want: "status" });
     // After a restart of the node, it may be an older one.
     this.#seekSource();
