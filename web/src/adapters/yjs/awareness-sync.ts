@@ -80,7 +80,7 @@ export class AwarenessSync {
   /** Removes the states of the members whose IDs are `gone`. */
   forget(gone: (id: string) => boolean): void {
     for (const id of this.#keepers) if (gone(id)) this.#keepers.delete(id);
-    this.#remote.remove(this.#origin, ({ id }) => gone(id));
+    this.#remote.remove(this.#origin, gone);
   }
 
   receive({ kind, payload, member }: Packet): void {

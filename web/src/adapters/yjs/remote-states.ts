@@ -26,6 +26,8 @@ export class RemoteStates {
   readonly #awareness: Awareness;
   /** By client ID. The last entry is the one shown. */
   readonly #entries = new Map<number, Entry[]>();
+  /** By provider and member ID, the client ID of the entry. A member has only one. */
+  readonly #clients = new Map<unknown, Map<string, number>>();
 
   static of(awareness: Awareness): RemoteStates {
     if (!instances.has(awareness)) instances.set(awareness, new RemoteStates(awareness));
@@ -59,8 +61,7 @@ export class RemoteStates {
     if (member.readOnly && entries.some((entry) => entry.member.user !== member.user)) return;
     const entry = { origin, member, clock, update, json };
     this.#entries.set(client, [...entries.filter((other) => other !== own), entry]);
-    // A member has one client ID.
-    if (!own) this.remove(origin, ({ id }) => id === member.id, client);
+    if (!own) this.#assign(origin, member.id, client);
     if (!this.#entries.get(client)?.includes(entry)) return;
     if (own && own === entries.at(-1)) applyAwarenessUpdate(this.#awareness, update, origin);
     else this.#replace(client, entry);
@@ -72,11 +73,33 @@ export class RemoteStates {
     return this.#entries.get(client)?.findLast((entry) => entry.origin === origin && entry.json === json)?.member;
   }
 
-  /** Removes what a provider has of the members that are `gone`. */
-  remove(origin: unknown, gone: (member: Member) => boolean, except?: number): void {
+  /** Removes what a provider has of the members whose IDs are `gone`. */
+  remove(origin: unknown, gone: (id: string) => boolean): void {
+    const clients = this.#clients.get(origin) ?? new Map<string, number>();
+    const affected = new Set<number>();
+    for (const [id, client] of clients) {
+      if (!gone(id)) continue;
+      clients.delete(id);
+      affected.add(client);
+    }
+    if (clients.size === 0) this.#clients.delete(origin);
+    this.#removeEntries(origin, gone, affected);
+  }
+
+  /** Notes a member's client ID, and removes its entry for an earlier one. */
+  #assign(origin: unknown, memberId: string, client: number): void {
+    const clients = this.#clients.get(origin) ?? new Map<string, number>();
+    const earlier = clients.get(memberId);
+    clients.set(memberId, client);
+    this.#clients.set(origin, clients);
+    if (earlier !== undefined) this.#removeEntries(origin, (id) => id === memberId, [earlier]);
+  }
+
+  #removeEntries(origin: unknown, gone: (id: string) => boolean, clients: Iterable<number>): void {
     const removed: number[] = [];
-    for (const [client, entries] of this.#entries) {
-      const kept = entries.filter((entry) => client === except || entry.origin !== origin || !gone(entry.member));
+    for (const client of clients) {
+      const entries = this.#entries.get(client) ?? [];
+      const kept = entries.filter((entry) => entry.origin !== origin || !gone(entry.member.id));
       const shown = kept.at(-1);
       if (shown) {
         this.#entries.set(client, kept);
