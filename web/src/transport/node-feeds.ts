@@ -13,6 +13,9 @@ const reportDelay = 1000;
 // Far above the node's window, so only a faulty node reaches it.
 const maxDecrypting = 4 << 20;
 const nonceSize = 12;
+// A cipher copies the nonce before its call returns, so all packets can use this buffer.
+const nonce = new Uint8Array(nonceSize);
+const nonceView = new DataView(nonce.buffer);
 
 /** Applies the records of a packet. Returns false if they are unreadable or out of sequence. */
 export type FeedReceiver = (index: number, records: Bytes) => boolean;
@@ -89,9 +92,10 @@ class Feed {
   #open({ index, header, body }: Packet): ReturnType<Cipher["open"]> {
     const cipher = this.#cipher;
     if (!cipher) return body;
-    const nonce = new Uint8Array(nonceSize);
-    new DataView(nonce.buffer).setBigUint64(nonceSize - 8, BigInt(index));
-    const open = (ready: Cipher) => ready.open(nonce, header, body);
+    const open = (ready: Cipher): ReturnType<Cipher["open"]> => {
+      nonceView.setBigUint64(nonceSize - 8, BigInt(index));
+      return ready.open(nonce, header, body);
+    };
     return cipher instanceof Promise ? cipher.then(open, () => undefined) : open(cipher);
   }
 

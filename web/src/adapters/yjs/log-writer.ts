@@ -136,9 +136,8 @@ export class LogWriter {
   }
 
   #nextDue(): number {
-    const { awaited, pending, deletedAt } = this.#unsaved;
+    const { awaited, pending, deletedAt, firstCounted: own } = this.#unsaved;
     if (awaited) return 0;
-    const own = pending.find(isCounted);
     const refusal = this.#refusal;
     if (refusal && (refusal.error || !own))
       return refusal.time + (deletedAt > refusal.time ? Math.min(refusal.pause, waitForAuthor) : refusal.pause);

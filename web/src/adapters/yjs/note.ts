@@ -45,10 +45,14 @@ function isWellFormed(note: Note): boolean {
   if (typeof note !== "object" || !note) return false;
   const { count = 0, buckets = [], clients = [], has = {}, left = [] } = note;
   if (!has || !Array.isArray(clients) || !Array.isArray(left)) return false;
-  const lists = [[count], buckets, Object.values(has), ...clients];
-  return lists.every(areCounts) && clients.every(({ length }) => length === 3);
+  if (!isCount(count) || !areCounts(buckets) || !areCounts(Object.values(has))) return false;
+  return clients.every((state) => areCounts(state) && state.length === 3);
 }
 
 function areCounts(list: unknown): boolean {
-  return Array.isArray(list) && list.every((value) => Number.isSafeInteger(value) && value >= 0);
+  return Array.isArray(list) && list.every(isCount);
+}
+
+function isCount(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 0;
 }

@@ -5,7 +5,7 @@ import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { isEssential } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
 import { damaged } from "./snapshot.ts";
-import { isCounted, type Unsaved } from "./unsaved.ts";
+import type { Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
 const readBackTime = 5000;
@@ -65,7 +65,7 @@ export class Storage {
   }
 
   async handOver(): Promise<void> {
-    if (!this.#writer && this.#unsaved.pending.some(isCounted)) await this.#opening;
+    if (!this.#writer && this.#unsaved.firstCounted) await this.#opening;
     await this.#writer?.handOver();
   }
 

@@ -58,6 +58,7 @@ export class Unsaved {
   #insertions = new RangeSet();
   #deletions = new RangeSet();
   #pending: Pending[] = [];
+  #firstCounted: Pending | undefined;
   #serial = 0;
   #changed = false;
   /** By the serial number of the last transaction that they wait for. */
@@ -77,6 +78,11 @@ export class Unsaved {
   /** From the oldest on. */
   get pending(): readonly Pending[] {
     return this.#pending;
+  }
+
+  /** The oldest transaction that keeps `saved` false. Each edit of any member asks for it, so it is kept at hand. */
+  get firstCounted(): Pending | undefined {
+    return this.#firstCounted;
   }
 
   /** The serial number of the latest transaction. */
@@ -107,6 +113,7 @@ export class Unsaved {
   /** Stops waiting for the edits of other members up to a serial number, which this one has no room to store. */
   leaveToAuthors(serial: number): void {
     for (const pending of this.#pending) pending.optional ||= !pending.own && pending.serial <= serial;
+    this.#firstCounted = this.#pending.find(isCounted);
     this.#announce();
   }
 
@@ -175,6 +182,7 @@ export class Unsaved {
       for (const { client, start } of insertions) missing.set(client, Math.min(start, missing.get(client) ?? start));
       return true;
     });
+    this.#firstCounted = this.#pending.find(isCounted);
     this.#announce();
   }
 
@@ -195,6 +203,7 @@ export class Unsaved {
     const fixed = { serial: 0, edit: false, optional: false, time: performance.now() };
     const dependencies = dependenciesOf(this.doc, insertions);
     this.#pending.unshift({ ...fixed, insertions, deletions, dependencies, own, change });
+    this.#firstCounted = this.#pending.find(isCounted);
   }
 
   stop(): void {
@@ -213,15 +222,21 @@ export class Unsaved {
     this.reader?.schedule();
   };
 
-  #push(contents: Contents, kind: Pick<Pending, "own" | "edit" | "optional">): void {
+  #push(
+    { insertions, deletions }: Contents,
+    { own, edit, optional }: Pick<Pending, "own" | "edit" | "optional">,
+  ): void {
     const time = performance.now();
-    const [dependencies, change] = [dependenciesOf(this.doc, contents.insertions), this.#changes.last];
+    const dependencies = dependenciesOf(this.doc, insertions);
+    const change = own ? this.#changes.last : Infinity;
     const serial = ++this.#serial;
-    this.#pending.push({ ...contents, ...kind, serial, dependencies, change: kind.own ? change : Infinity, time });
-    if (contents.deletions.length > 0) this.deletedAt = time;
-    if (!kind.own) return;
+    const pending = { insertions, deletions, own, edit, optional, serial, dependencies, change, time };
+    this.#pending.push(pending);
+    if (isCounted(pending)) this.#firstCounted ??= pending;
+    if (deletions.length > 0) this.deletedAt = time;
+    if (!own) return;
     this.#changed = true;
-    for (const { client, end } of contents.insertions) raise(this.own, client, end);
+    for (const { client, end } of insertions) raise(this.own, client, end);
   }
 
   #announce(): void {
