@@ -7,7 +7,8 @@ import (
 )
 
 // A join or leave goes to every member, so a crowd would cost the square of its size in packets. In a large room these
-// changes therefore wait for each other. The wait grows with the room, which keeps the packets per second constant.
+// changes therefore go in batches, with a pause after each. The pause grows with the room, which keeps the packets per
+// second constant.
 const (
 	batchTimePerMember = 250 * time.Microsecond
 	maxBatchTime       = announceTimeout / 2 // the other half is for the acknowledgements
@@ -29,12 +30,14 @@ func (r *room) announceChange(e *entry, except *member) {
 	e.release()
 	if !r.batching {
 		r.batching = true
-		r.service.after(min(time.Duration(len(r.members))*batchTimePerMember, maxBatchTime), r.sendChanges)
+		pause := min(time.Duration(len(r.members))*batchTimePerMember, maxBatchTime)
+		r.service.after(pause-time.Since(r.lastBatch), r.sendChanges)
 	}
 }
 
 func (r *room) sendChanges() {
 	r.batching = false
+	r.lastBatch = time.Now()
 	for _, m := range r.members {
 		if m.feed.holding {
 			m.feed.holding = false

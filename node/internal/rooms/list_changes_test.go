@@ -32,6 +32,10 @@ func TestChangesOfALargeListShareAPacket(t *testing.T) {
 				t.Fatalf("got %d packets, want %d with %d records", len(due.session), packets, records)
 			}
 		}
+		// A change after a quiet time waits for nothing.
+		r.service.locked(func() { r.announceLeave(999, roomwire.ReasonLeft) })
+		synctest.Wait()
+		expect(len(r.members), 1)
 		for number := range uint64(10) {
 			r.service.locked(func() { r.announceLeave(1000+number, roomwire.ReasonLeft) })
 			expect(0, 0)

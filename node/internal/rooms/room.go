@@ -27,6 +27,7 @@ type room struct {
 	entries   uint64    // the number of entries created so far
 	unreached int       // bytes of broadcasts that no member has acknowledged
 	batching  bool      // changes of the member list are waiting for a timer
+	lastBatch time.Time // when such changes were last sent
 	recovery  recovery
 }
 
