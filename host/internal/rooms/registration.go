@@ -27,6 +27,8 @@ type registration struct {
 	stateChanged chan struct{}
 	syncDue      chan struct{}
 	awaySince    atomic.Pointer[time.Time] // nil while the node knows the member
+	// lastSocketPacket is when a feed packet last came on the socket, which shows that the node still has the member.
+	lastSocketPacket atomic.Pointer[time.Time]
 
 	// The following fields are guarded by Membership.monitor. version counts the changes of the member's state.
 	version  int
@@ -194,11 +196,22 @@ func (g *registration) poll() error {
 		stopTimer()
 		stopTimer = port.After(delay, func() { putToken(due) })
 	}
-	syncIn(syncInterval)
+	pollDue := make(chan struct{}, 1)
+	pollIn := func(delay time.Duration) {
+		stopTimer()
+		stopTimer = port.After(delay, func() { putToken(pollDue) })
+	}
+	pollIn(syncInterval)
 	for stateChanged := g.stateChanged; ; {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-pollDue:
+			if wait := g.untilPoll(); wait > 0 {
+				pollIn(wait)
+			} else {
+				putToken(due)
+			}
 		case <-stateChanged:
 			g.m.monitor.Lock()
 			if g.unsaved() {
@@ -225,7 +238,7 @@ func (g *registration) poll() error {
 			switch {
 			case err == nil:
 				stateChanged = g.stateChanged
-				syncIn(syncInterval)
+				pollIn(syncInterval)
 			case e.Reason == roomwire.NotMember:
 				return nil
 			case g.isFinal(e):
@@ -235,6 +248,15 @@ func (g *registration) poll() error {
 			}
 		}
 	}
+}
+
+// untilPoll returns how long the next poll can wait because of packets on the socket.
+func (g *registration) untilPoll() time.Duration {
+	last := g.lastSocketPacket.Load()
+	if last == nil || g.awaySince.Load() != nil {
+		return 0
+	}
+	return syncInterval - g.m.port.Now().Sub(*last)
 }
 
 func (g *registration) setAway(away bool) {

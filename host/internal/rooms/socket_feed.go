@@ -66,6 +66,7 @@ func (f *socketFeed) receive(envelope []byte, report func([]byte)) {
 	applied := f.m.applyFeed(roomwire.Feed{Epoch: f.epoch, Index: header.Index, Records: records}, f)
 	f.m.reportProblem()
 	if applied {
+		f.m.registration.lastSocketPacket.Store(new(f.m.port.Now()))
 		f.advance(header, report)
 	}
 }

@@ -23,7 +23,7 @@ const (
 	defaultGrace      = 4 * time.Second
 	defaultMaxMembers = 2048
 	reviewInterval    = time.Second
-	probeAfter        = 15 * time.Second // silence after which a member is probed; members send a request every 3 s
+	probeAfter        = 15 * time.Second // silence after which a member is probed; members sync or report every 3 s
 	memberCost        = 2<<10 + roomwire.MaxState
 )
 

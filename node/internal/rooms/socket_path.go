@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/node/budget"
@@ -182,6 +183,7 @@ func (s *socketPath) settle() (batches uint64) {
 	for end := s.reported.Load(); s.active && f.inFlight[0].index < end; {
 		s.active = len(f.inFlight) > 1
 		s.silent = 0
+		f.member.heard = time.Now() // a member does not sync while packets come on the socket
 		s.recentBytes += f.inFlight[0].size
 		batches += f.acknowledged(f.inFlight[0])
 	}

@@ -231,6 +231,7 @@ export class Membership {
   readonly #receiveFromSocket = (index: number, bytes: Bytes): boolean => {
     const records = readRecords(bytes);
     if (!records || index !== this.#nextFeed) return false;
+    this.registration.sawSocketPacket();
     this.#applyFeed({ epoch: this.registration.epoch, index, records });
     return true;
   };

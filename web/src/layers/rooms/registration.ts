@@ -39,6 +39,7 @@ export class Registration {
   #admission: object | undefined;
   #awaySince: number | undefined;
   #cancelTimer: (() => void) | undefined;
+  #lastSocketPacket = -Infinity;
   // The member has left, for good or while its page is cached.
   #stopped = false;
   #syncPending = false;
@@ -75,6 +76,11 @@ export class Registration {
     if (change === "up" || change === "reset") void this.#syncSoon();
     else if (change === "down" && this.#admission) this.#setConnected(false);
     if (change === "down" && !this.#watchingLogin) void this.#watchLogin();
+  }
+
+  /** A feed packet on the socket shows that the node still has this member, so the next poll can wait. */
+  sawSocketPacket(): void {
+    this.#lastSocketPacket = this.#port.now();
   }
 
   get connected(): boolean {
@@ -222,7 +228,16 @@ export class Registration {
   #answered(): void {
     this.#setConnected(true);
     if (this.#unsaved.length > 0 && !this.#stateInFlight) void this.#sync();
-    else this.#syncIn(syncInterval);
+    else this.#pollIn(syncInterval);
+  }
+
+  /** Syncs after a delay, or later if the socket brings packets meanwhile. */
+  #pollIn(delay: number): void {
+    this.#schedule(delay, () => {
+      const wait = this.#lastSocketPacket + syncInterval - this.#port.now();
+      if (wait > 0 && this.connected) this.#pollIn(wait);
+      else void this.#sync();
+    });
   }
 
   // Changes often come in bursts.
@@ -235,9 +250,13 @@ export class Registration {
   }
 
   #syncIn(delay: number): void {
+    this.#schedule(delay, () => void this.#sync());
+  }
+
+  #schedule(delay: number, action: () => void): void {
     if (!this.#admission) return;
     this.#cancelTimer?.();
-    this.#cancelTimer = this.#port.after(delay, () => void this.#sync());
+    this.#cancelTimer = this.#port.after(delay, action);
   }
 
   #setConnected(connected: boolean): void {
