@@ -4,7 +4,7 @@ import { test } from "node:test";
 import * as Y from "yjs";
 import { Changes } from "../../src/adapters/yjs/changes.ts";
 import { encodeEntries, historyOf } from "../../src/adapters/yjs/log-entries.ts";
-import { type Pending, Unsaved } from "../../src/adapters/yjs/unsaved.ts";
+import { isCounted, type Pending, Unsaved } from "../../src/adapters/yjs/unsaved.ts";
 import type { RoomLogItem } from "../../src/index.ts";
 
 const provider = {};
@@ -96,6 +96,7 @@ test("a change counts as saved only when the log has it and all that it builds o
           other.unsaved.lost(true);
         }
       }
+      assert.equal(one.unsaved.firstCounted, one.unsaved.pending.find(isCounted), `seed ${seed}, step ${step}`);
       const stored = documentOf(log);
       (one.changes.unsynced === 0 ? one.states : []).forEach((saved) => {
         assert.ok(contains(stored, saved), `seed ${seed}, step ${step}`);
