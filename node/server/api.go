@@ -50,7 +50,7 @@ func (q *queues) startAPI(runtime host.Options) (err error) {
 	}
 	q.api, err = httpapi.New(q.ctx, httpapi.Options{
 		Domain: runtime.Domain, Auth: q.services.Auth, Budget: q.services.Budget,
-		Queues: q.native.service, Rooms: q.native.rooms, Logs: rooms.NewGuestLogs(q.logs, q.native.rooms),
+		Queues: q.native.service, Rooms: q.native.rooms, Logs: rooms.NewAPILogs(q.logs, q.native.rooms),
 		Logouts: q.logouts, NodeURL: "ws://" + pipeHost + "/ws", Dial: dial,
 	})
 	if err != nil {

@@ -206,7 +206,7 @@ func (c *Cluster) serve(ctx context.Context, from *mesh.Peer, q *call) (r result
 		return r, errMoving
 	}
 	if q.Coordinator == "" {
-		return guests(s).execute(ctx, q)
+		return apiCalls(s).execute(ctx, q)
 	}
 	c.control.Lock()
 	defer c.control.Unlock()

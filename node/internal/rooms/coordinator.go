@@ -100,11 +100,11 @@ func (c *coordinator) partitionsAt(at *place) (partitions partitionSet) {
 	return partitions
 }
 
-// forGuest executes a guest's call on the service at the given place.
-func (c *coordinator) forGuest(ctx context.Context, at *place, q *call) (result, error) {
+// executeAt executes a guest's call on the service at the given place.
+func (c *coordinator) executeAt(ctx context.Context, at *place, q *call) (result, error) {
 	switch {
 	case at == c.home:
-		return guests{c.service}.execute(ctx, q)
+		return apiCalls{c.service}.execute(ctx, q)
 	case at == nil, at.peer != nil && at.peer.Gone():
 		return result{}, errMoving
 	}

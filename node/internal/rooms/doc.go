@@ -1,6 +1,6 @@
 // Package rooms keeps the member lists of rooms, fans out their messages (docs/internals/room-protocol.md), and serves
 // their logs. Membership and messages are held only in memory: after a restart, members join again and resend what was
-// not delivered. Logs are stored by package roomlog. StartLogs serves them to runtimes, and GuestLogs to guests, which
+// not delivered. Logs are stored by package roomlog. StartLogs serves them to runtimes, and APILogs to guests, which
 // are clients that use a room without joining it, as over the HTTP API.
 //
 // A Service holds the rooms. A room encodes each batch of messages or event once, as an entry, and queues it in the

@@ -19,11 +19,11 @@ type ListedRoom struct {
 func (s *Service) List(
 	ctx context.Context, login *auth.Login, include func(room string) bool, after string, limit int,
 ) (rooms []ListedRoom, complete bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	all, err := guests{s}.listAll(ctx, after)
-	for err != nil && (guests{s}).pause(ctx) {
-		all, err = guests{s}.listAll(ctx, after)
+	all, err := apiCalls{s}.listAll(ctx, after)
+	for err != nil && (apiCalls{s}).pause(ctx) {
+		all, err = apiCalls{s}.listAll(ctx, after)
 	}
 	if err != nil {
 		return nil, false, err
@@ -41,7 +41,7 @@ func (s *Service) List(
 
 // listAll collects the rooms of every service that has partitions. It fails unless the replies cover each partition
 // exactly once.
-func (s guests) listAll(ctx context.Context, after string) (all result, err error) {
+func (s apiCalls) listAll(ctx context.Context, after string) (all result, err error) {
 	c := s.coordinator
 	if c == nil {
 		return s.listOwn(after)
@@ -51,7 +51,7 @@ func (s guests) listAll(ctx context.Context, after string) (all result, err erro
 		if slices.Index(table[:], at) < i {
 			continue
 		}
-		r, err := c.forGuest(ctx, at, &call{Do: doList, Room: after})
+		r, err := c.executeAt(ctx, at, &call{Do: doList, Room: after})
 		if err != nil {
 			return all, err
 		}
@@ -69,7 +69,7 @@ func (s guests) listAll(ctx context.Context, after string) (all result, err erro
 }
 
 // listOwn lists this service's rooms. The counts include members that are expected back after a move.
-func (s guests) listOwn(after string) (r result, err error) {
+func (s apiCalls) listOwn(after string) (r result, err error) {
 	counts := map[string]int{}
 	err = auth.ErrDraining
 	s.locked(func() {

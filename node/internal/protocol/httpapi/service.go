@@ -27,7 +27,7 @@ type Options struct {
 	Budget  *budget.Budget
 	Queues  *native.Service
 	Rooms   *rooms.Service
-	Logs    *rooms.GuestLogs
+	Logs    *rooms.APILogs
 	Logouts *logouts.Store
 	// NodeURL and Dial connect a runtime to this node.
 	NodeURL string

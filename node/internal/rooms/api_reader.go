@@ -8,7 +8,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-const guestPageBytes = 1 << 20 // a page ends with the item that reaches this size
+const logPageBytes = 1 << 20 // a page ends with the item that reaches this size
 
 // The types of a LogItem, as in the client libraries.
 const (
@@ -31,8 +31,8 @@ type LogPage struct {
 	More     bool   // the log has items after Position
 }
 
-// A guestReader reads one page of items from the store (docs/internals/room-log-protocol.md).
-type guestReader struct {
+// A pageReader reads one page of items from the store (docs/internals/room-log-protocol.md).
+type pageReader struct {
 	store   *roomlog.Store
 	room    string
 	reserve func(bytes int) error
@@ -45,7 +45,7 @@ type guestReader struct {
 	bytes int
 }
 
-func (r *guestReader) moveTo(position string) (ok bool) {
+func (r *pageReader) moveTo(position string) (ok bool) {
 	var pairs [][2]uint64
 	r.at, pairs, ok = roomwire.ParsePosition(position)
 	r.ahead = map[uint64]uint64{}
@@ -55,11 +55,11 @@ func (r *guestReader) moveTo(position string) (ok bool) {
 	return ok
 }
 
-func (r *guestReader) position() string { return roomwire.FormatPosition(r.at, r.ahead) }
+func (r *pageReader) position() string { return roomwire.FormatPosition(r.at, r.ahead) }
 
-func (r *guestReader) full() bool { return len(r.items) >= r.limit || r.bytes >= guestPageBytes }
+func (r *pageReader) full() bool { return len(r.items) >= r.limit || r.bytes >= logPageBytes }
 
-func (r *guestReader) read() (*LogPage, error) {
+func (r *pageReader) read() (*LogPage, error) {
 	for {
 		q := roomwire.LogRequest{Do: roomwire.LogRead, Room: r.room, LogPosition: r.at}
 		answer, payload, err := r.store.Read(&q, r.reserve)
@@ -79,7 +79,7 @@ func (r *guestReader) read() (*LogPage, error) {
 	}
 }
 
-func (r *guestReader) readSnapshot(answer roomwire.LogAnswer, first []byte) error {
+func (r *pageReader) readSnapshot(answer roomwire.LogAnswer, first []byte) error {
 	size := answer.Info.SnapshotBytes
 	if err := r.reserve(size); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (r *guestReader) readSnapshot(answer roomwire.LogAnswer, first []byte) erro
 	return nil
 }
 
-func (r *guestReader) readBatches(answer roomwire.LogAnswer, payload []byte) error {
+func (r *pageReader) readBatches(answer roomwire.LogAnswer, payload []byte) error {
 	batches, err := roomwire.ReadLogBatches(payload)
 	trimmed := answer.Index > r.at.Index
 	r.at = answer.LogPosition
@@ -125,7 +125,7 @@ func (r *guestReader) readBatches(answer roomwire.LogAnswer, payload []byte) err
 }
 
 // add appends an item. content is a form byte followed by the value; empty content makes the item a gap.
-func (r *guestReader) add(kind, user string, content []byte) {
+func (r *pageReader) add(kind, user string, content []byte) {
 	item := LogItem{Type: LogGap, Position: r.position()}
 	if len(content) > 0 {
 		item.Type = kind

@@ -15,12 +15,12 @@ import (
 
 // A guest is a client that uses a room without joining it, as over the HTTP API.
 
-// guestPath is appended to the node's runtime URL to form the ID and address of every guest. Nothing listens there.
-const guestPath = "/api"
+// apiPath is appended to the node's runtime URL to form the ID and address of every guest. Nothing listens there.
+const apiPath = "/api"
 
 const (
-	returnPoll   = 50 * time.Millisecond
-	guestTimeout = 10 * time.Second // for all calls except a broadcast
+	returnPoll = 50 * time.Millisecond
+	apiTimeout = 10 * time.Second // for all calls except a broadcast
 )
 
 // ErrUnconfirmed means that a guest's broadcast may or may not have reached members.
@@ -47,26 +47,26 @@ type ListedMember struct {
 
 // Members lists a room for a guest who could join it. complete is false while former members may still return.
 func (s *Service) Members(login *auth.Login, name string) (members []ListedMember, complete bool, err error) {
-	if err := admitGuest(login, name, 0, s.gate.mayRead); err != nil {
+	if err := admitAPICall(login, name, 0, s.gate.mayRead); err != nil {
 		return nil, false, err
 	}
-	r, err := guests{s}.callSoon(s.ctx, &call{Do: doMembers, Room: name})
+	r, err := apiCalls{s}.callSoon(s.ctx, &call{Do: doMembers, Room: name})
 	return r.Members, !r.Incomplete, err
 }
 
 // Remove ends the memberships with this ID or address, and returns their number. If none matches, member is recorded as
 // a removed ID, so that a disconnected member cannot rejoin automatically.
 func (s *Service) Remove(login *auth.Login, name, member string) (removed int, err error) {
-	if err := admitGuest(login, name, len(member), s.gate.mayRemove); err != nil {
+	if err := admitAPICall(login, name, len(member), s.gate.mayRemove); err != nil {
 		return 0, err
 	}
-	r, err := guests{s}.callSoon(s.ctx, &call{Do: doRemove, Room: name, Member: member})
+	r, err := apiCalls{s}.callSoon(s.ctx, &call{Do: doRemove, Room: name, Member: member})
 	return r.Count, err
 }
 
 // HasSecret reports whether any member of a room uses a secret. It checks no permission.
 func (s *Service) HasSecret(ctx context.Context, name string) (bool, error) {
-	r, err := guests{s}.callSoon(ctx, &call{Do: doHasSecret, Room: name})
+	r, err := apiCalls{s}.callSoon(ctx, &call{Do: doHasSecret, Room: name})
 	return r.HasSecret, err
 }
 
@@ -83,11 +83,11 @@ func (s *Service) mayBroadcast(login *auth.Login, name string) error {
 func (s *Service) Broadcast(
 	ctx context.Context, login *auth.Login, name string, form message.Form, value []byte,
 ) (recipients int, err error) {
-	if err := admitGuest(login, name, len(value), s.mayBroadcast); err != nil {
+	if err := admitAPICall(login, name, len(value), s.mayBroadcast); err != nil {
 		return 0, err
 	}
-	r, err := guests{s}.call(ctx, &call{
-		Do: doBroadcast, Room: name, Member: s.feeder.runtime.URL() + guestPath, User: login.User().ID(),
+	r, err := apiCalls{s}.call(ctx, &call{
+		Do: doBroadcast, Room: name, Member: s.feeder.runtime.URL() + apiPath, User: login.User().ID(),
 		Body: roomwire.AppendMessage(nil, form, value),
 	})
 	if err != nil {
@@ -96,22 +96,22 @@ func (s *Service) Broadcast(
 	return r.Count, nil
 }
 
-// guests groups the methods that route a guest's call to the service that has the room, and execute it there.
-type guests struct{ *Service }
+// apiCalls groups the methods that route a guest's call to the service that has the room, and execute it there.
+type apiCalls struct{ *Service }
 
-func (s guests) callSoon(ctx context.Context, q *call) (result, error) {
-	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
+func (s apiCalls) callSoon(ctx context.Context, q *call) (result, error) {
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	return s.call(ctx, q)
 }
 
 // call routes and executes q. It retries while the room is moving or its members are returning.
-func (s guests) call(ctx context.Context, q *call) (r result, err error) {
+func (s apiCalls) call(ctx context.Context, q *call) (r result, err error) {
 	for {
 		if c := s.coordinator; c == nil {
 			r, err = s.execute(ctx, q)
 		} else {
-			r, err = c.forGuest(ctx, c.table()[partitionOf(q.Room)], q)
+			r, err = c.executeAt(ctx, c.table()[partitionOf(q.Room)], q)
 		}
 		if q.Do == doBroadcast && errors.Is(err, errNoReply) {
 			return r, ErrUnconfirmed
@@ -123,7 +123,7 @@ func (s guests) call(ctx context.Context, q *call) (r result, err error) {
 }
 
 // pause waits before a retry. It returns false if ctx ends or the service stops first.
-func (s guests) pause(ctx context.Context) bool {
+func (s apiCalls) pause(ctx context.Context) bool {
 	select {
 	case <-time.After(returnPoll):
 		return true
@@ -133,13 +133,13 @@ func (s guests) pause(ctx context.Context) bool {
 	return false
 }
 
-func (s guests) execute(ctx context.Context, q *call) (r result, err error) {
+func (s apiCalls) execute(ctx context.Context, q *call) (r result, err error) {
 	if q.Do == doList {
 		return s.listOwn(q.Room)
 	}
 	reached := make(chan bool, 1)
 	err = auth.ErrDraining
-	s.locked(func() { r, err = s.room(q.Room).serveGuest(q, reached) })
+	s.locked(func() { r, err = s.room(q.Room).serveAPICall(q, reached) })
 	if err != nil || q.Do != doBroadcast || r.Count == 0 {
 		return r, err
 	}
@@ -153,7 +153,7 @@ func (s guests) execute(ctx context.Context, q *call) (r result, err error) {
 	return r, ErrUnconfirmed
 }
 
-func (r *room) serveGuest(q *call, reached chan<- bool) (answer result, err error) {
+func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err error) {
 	if r.partition == nil || r.partition.holdsNewcomers(r.name) {
 		return answer, errMoving
 	}
@@ -182,7 +182,7 @@ func (r *room) serveGuest(q *call, reached chan<- bool) (answer result, err erro
 	case doBroadcast:
 		answer.Count = len(r.members)
 		if answer.Count > 0 {
-			err = r.postGuest(q.Member, q.User, q.Body, reached)
+			err = r.postAPIBroadcast(q.Member, q.User, q.Body, reached)
 		} else if answer.Incomplete {
 			err = errReturning
 		}
@@ -192,10 +192,10 @@ func (r *room) serveGuest(q *call, reached chan<- bool) (answer result, err erro
 	return answer, err
 }
 
-// postGuest queues a guest's broadcast. Members accept batches only from senders on their member list, so a single
+// postAPIBroadcast queues a guest's broadcast. Members accept batches only from senders on their member list, so a single
 // entry adds the guest to the list, carries the batch, and removes the guest again. The first value sent on reached
 // says whether any member acknowledged the entry.
-func (r *room) postGuest(id, user string, body []byte, reached chan<- bool) error {
+func (r *room) postAPIBroadcast(id, user string, body []byte, reached chan<- bool) error {
 	if slices.ContainsFunc(r.members, hasSecret) {
 		return errSecret
 	}
@@ -214,9 +214,9 @@ func (r *room) postGuest(id, user string, body []byte, reached chan<- bool) erro
 	}
 	leave := roomwire.Event{Type: roomwire.Left, Number: number, Reason: roomwire.ReasonLeft}
 	e := r.newEntry(slices.Concat(listing.Record(), batch.Record(number), leave.Record()), len(r.members))
-	guest := &member{room: r, removed: true} // marked removed so that nothing is queued for it
-	guest.feed.member = guest
-	e.sender, e.batch, e.unsettled = guest, roomwire.Batch{View: number}, guest.sent.unsettled.PushBack(batch.Seq)
+	sender := &member{room: r, removed: true} // marked removed so that nothing is queued for it
+	sender.feed.member = sender
+	e.sender, e.batch, e.unsettled = sender, roomwire.Batch{View: number}, sender.sent.unsettled.PushBack(batch.Seq)
 	e.unreached, r.unreached = true, r.unreached+e.size()
 	report := func(ok bool) {
 		select {

@@ -7,8 +7,8 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 )
 
-// admitGuest checks the room name, the guest's permission (by calling may), and its rate limit.
-func admitGuest(login *auth.Login, name string, size int, may func(*auth.Login, string) error) error {
+// admitAPICall checks the room name, the guest's permission (by calling may), and its rate limit.
+func admitAPICall(login *auth.Login, name string, size int, may func(*auth.Login, string) error) error {
 	if err := login.MayUseDestinations(); err != nil {
 		return err
 	}

@@ -22,48 +22,48 @@ var errSecretLog = &refusal{409, roomwire.ReasonWrongSecret, "the room has a sec
 // IsDocument reports whether Yjs providers use a room of this name.
 func IsDocument(room string) bool { return strings.HasSuffix(room, yjsSuffix) }
 
-// GuestLogs serves the logs of rooms to guests. A guest has the permissions that it would have as a member, but cannot
+// APILogs serves the logs of rooms to guests. A guest has the permissions that it would have as a member, but cannot
 // present a room's secret.
-type GuestLogs struct {
+type APILogs struct {
 	store *roomlog.Store
 	rooms *Service
 }
 
-// NewGuestLogs returns the guests' access to a store.
-func NewGuestLogs(store *roomlog.Store, rooms *Service) *GuestLogs { return &GuestLogs{store, rooms} }
+// NewAPILogs returns the guests' access to a store.
+func NewAPILogs(store *roomlog.Store, rooms *Service) *APILogs { return &APILogs{store, rooms} }
 
 // List yields the logs whose names pass f and sort after the given name. It omits rooms that the guest could not join.
-func (g *GuestLogs) List(login *auth.Login, f Filter, after string) iter.Seq[roomlog.Description] {
-	return g.store.List(f.prefix, after, func(room string) bool {
-		return f.Matches(room) && g.rooms.gate.mayRead(login, room) == nil
+func (l *APILogs) List(login *auth.Login, f Filter, after string) iter.Seq[roomlog.Description] {
+	return l.store.List(f.prefix, after, func(room string) bool {
+		return f.Matches(room) && l.rooms.gate.mayRead(login, room) == nil
 	})
 }
 
 // Append adds one entry. wait blocks until the entry is stored, and returns its position. If whole is set, the log is
 // never trimmed afterwards.
-func (g *GuestLogs) Append(
+func (l *APILogs) Append(
 	ctx context.Context, login *auth.Login, name string, form message.Form, value []byte, whole bool,
 ) (wait func() (position string, err error)) {
 	q := roomwire.LogRequest{Room: name, Whole: whole}
-	if err := g.admitAppend(ctx, login, &q, len(value)); err != nil {
+	if err := l.admitAppend(ctx, login, &q, len(value)); err != nil {
 		return func() (string, error) { return "", err }
 	}
 	entry := roomwire.AppendSized(nil, append([]byte{byte(form)}, value...))
-	answer, err := g.store.AppendUnnumbered(q, login.User().ID(), entry)
-	stored := g.confirm(err)
+	answer, err := l.store.AppendUnnumbered(q, login.User().ID(), entry)
+	stored := l.confirm(err)
 	return func() (string, error) { return roomwire.FormatPosition(answer.LogPosition, nil), <-stored }
 }
 
 // admitAppend checks that a guest may append. If the room has no log yet, it also checks that no member uses a secret:
 // the first append fixes a log's secret, so a guest's append could lock the members out.
-func (g *GuestLogs) admitAppend(ctx context.Context, login *auth.Login, q *roomwire.LogRequest, size int) error {
-	if err := admitGuest(login, q.Room, size, g.rooms.mayBroadcast); err != nil {
+func (l *APILogs) admitAppend(ctx context.Context, login *auth.Login, q *roomwire.LogRequest, size int) error {
+	if err := admitAPICall(login, q.Room, size, l.rooms.mayBroadcast); err != nil {
 		return err
 	}
-	if log, err := g.store.Info(q); err != nil || log.Info.ID != 0 {
-		return guestLogError(err)
+	if log, err := l.store.Info(q); err != nil || log.Info.ID != 0 {
+		return apiLogError(err)
 	}
-	secret, err := g.rooms.HasSecret(ctx, q.Room)
+	secret, err := l.rooms.HasSecret(ctx, q.Room)
 	if secret {
 		return errSecretLog
 	}
@@ -71,31 +71,31 @@ func (g *GuestLogs) admitAppend(ctx context.Context, login *auth.Login, q *roomw
 }
 
 // Delete removes a log, whatever its secret, and reports whether there was one.
-func (g *GuestLogs) Delete(login *auth.Login, name string, permanent bool) (deleted bool, err error) {
-	if err := admitGuest(login, name, 0, g.rooms.gate.mayRemove); err != nil {
+func (l *APILogs) Delete(login *auth.Login, name string, permanent bool) (deleted bool, err error) {
+	if err := admitAPICall(login, name, 0, l.rooms.gate.mayRemove); err != nil {
 		return false, err
 	}
 	var answer roomwire.LogAnswer
 	if permanent {
-		answer, err = g.store.DeletePermanently(name, login.User().ID())
+		answer, err = l.store.DeletePermanently(name, login.User().ID())
 	} else {
-		answer = g.store.Delete(&roomwire.LogRequest{Do: roomwire.LogDelete, Room: name})
+		answer = l.store.Delete(&roomwire.LogRequest{Do: roomwire.LogDelete, Room: name})
 	}
-	return answer.Deleted, <-g.confirm(err)
+	return answer.Deleted, <-l.confirm(err)
 }
 
 // Read returns up to limit items after a position; an empty position means the start. Before it loads data, it calls
 // reserve with the size in bytes.
-func (g *GuestLogs) Read(login *auth.Login, name, after string, limit int, reserve func(int) error) (*LogPage, error) {
-	if err := admitGuest(login, name, 0, g.rooms.gate.mayRead); err != nil {
+func (l *APILogs) Read(login *auth.Login, name, after string, limit int, reserve func(int) error) (*LogPage, error) {
+	if err := admitAPICall(login, name, 0, l.rooms.gate.mayRead); err != nil {
 		return nil, err
 	}
-	r := guestReader{store: g.store, room: name, reserve: reserve, limit: limit}
+	r := pageReader{store: l.store, room: name, reserve: reserve, limit: limit}
 	if after != "" && !r.moveTo(after) {
 		return nil, &refusal{400, "bad-request", fmt.Sprintf("after must be the position of an item, got %.60q", after)}
 	}
 	page, err := r.read()
-	if err = <-g.confirm(err); errors.Is(err, ErrInDoubt) { // a read has changed nothing
+	if err = <-l.confirm(err); errors.Is(err, ErrInDoubt) { // a read has changed nothing
 		err = auth.ErrDraining
 	}
 	return page, err
@@ -103,20 +103,20 @@ func (g *GuestLogs) Read(login *auth.Login, name, after string, limit int, reser
 
 // confirm returns a channel that receives an operation's outcome once all changes so far are stored, so that a guest
 // never sees a result that a crash could undo.
-func (g *GuestLogs) confirm(err error) <-chan error {
+func (l *APILogs) confirm(err error) <-chan error {
 	outcome := make(chan error, 1)
-	g.store.AfterSync(func(failure error) {
+	l.store.AfterSync(func(failure error) {
 		if err == nil && failure != nil {
 			outcome <- ErrInDoubt
 		} else {
-			outcome <- guestLogError(err)
+			outcome <- apiLogError(err)
 		}
 	})
 	return outcome
 }
 
-// guestLogError translates an error of the store.
-func guestLogError(err error) error {
+// apiLogError translates an error of the store.
+func apiLogError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, budget.ErrExceeded):
 		return err
