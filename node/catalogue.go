@@ -165,7 +165,7 @@ func (st *settings) appendICE(b []byte, runtime address.Address) []byte {
 func (st *settings) renew() {
 	c := st.client
 	s := c.session.Load()
-	if s == nil || !c.sessions {
+	if s == nil || !c.usesFrames {
 		return
 	}
 	if told := st.told.Load(); told != nil && c.node.config.Clock.Now().Sub(told.at) >= told.lifetime/2 {

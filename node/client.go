@@ -19,7 +19,7 @@ const Subprotocol = "hyroute.1"
 // WebSocket close codes and reasons.
 const (
 	closeGoingAway = websocket.StatusGoingAway
-	closeErrors    = websocket.StatusPolicyViolation
+	closeViolation = websocket.StatusPolicyViolation
 	closeByClient  = websocket.StatusCode(4000)
 	closeReplaced  = websocket.StatusCode(4001)
 	closeTooSlow   = websocket.StatusCode(4002)
@@ -39,8 +39,8 @@ const (
 // A client is a runtime's connection to the node. One goroutine reads the socket, and passes binary messages to the
 // relay and text messages to the router.
 type client struct {
-	node     *Node
-	sessions bool // the client negotiated Subprotocol
+	node       *Node
+	usesFrames bool // the client negotiated Subprotocol
 
 	internal  atomic.Bool                // the client is the node's own runtime
 	returning atomic.Bool                // the client tried a re-open, so its runtime has not restarted
@@ -58,8 +58,8 @@ type client struct {
 	settings settings
 }
 
-func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, sessions bool, remote, stun string) *client {
-	c := &client{node: n, sessions: sessions}
+func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, usesFrames bool, remote, stun string) *client {
+	c := &client{node: n, usesFrames: usesFrames}
 	c.socket, c.out = newSocket(c, conn, tcp)
 	c.relay, c.router, c.requests = newRelay(c), newRouter(c), newRequests(c)
 	c.control, c.settings = newSessionControl(c, remote), newSettings(c, stun)
@@ -68,10 +68,10 @@ func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, sessions bool, re
 
 // serve reads the socket until it ends, and then releases the client's resources.
 func (c *client) serve() {
-	defer c.control.awaitLogin()()
+	defer c.control.countPendingLogin()()
 	idle := time.AfterFunc(c.node.config.Limits.OpenLimit, func() {
 		if c.session.Load() == nil {
-			c.socket.closeWith(closeErrors, "no open request in time")
+			c.socket.closeWith(closeViolation, "no open request in time")
 		}
 	})
 	defer idle.Stop()
@@ -128,7 +128,7 @@ func (c *client) encrypts() bool { return c.session.Load().route.ownPrekey() != 
 
 // closeDirect tells the client to close its direct connection to a peer. c may be nil.
 func (c *client) closeDirect(peer address.Address) {
-	if c != nil && c.sessions {
+	if c != nil && c.usesFrames {
 		c.update(append(message.AppendString([]byte(`{"peer":`), peer.String()), `,"revoked":true`...))
 	}
 }
@@ -162,9 +162,9 @@ var okBody = []byte(`{"code":200}`)
 // answer sends a response to e with the given body.
 func (c *client) answer(e *message.Envelope, body []byte) { c.socket.send(response(e, body)) }
 
-// question returns the fields of e that are needed to respond later. It omits the body, which may refer to the read
+// replyFields returns the fields of e that are needed to respond later. It omits the body, which may refer to the read
 // buffer.
-func question(e *message.Envelope) message.Envelope {
+func replyFields(e *message.Envelope) message.Envelope {
 	return message.Envelope{ID: e.ID, From: e.From, To: e.To}
 }
 
@@ -173,8 +173,8 @@ func response(e *message.Envelope, body []byte) []byte {
 	return answer.Append(nil)
 }
 
-// answerError responds to e with err, or with code 200 if err is nil.
-func (c *client) answerError(e *message.Envelope, err *refusal.Error) {
+// answerStatus responds to e with err, or with code 200 if err is nil.
+func (c *client) answerStatus(e *message.Envelope, err *refusal.Error) {
 	if err != nil {
 		c.answer(e, err.Body(""))
 		return

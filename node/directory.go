@@ -100,7 +100,7 @@ func (d *directory) announce(r *route) {
 	}
 	a := announcement{Stamp: r.stamp, Internal: r.login.Internal(), Login: r.login.Export()}
 	if c := r.client.Load(); c != nil {
-		a.Connected, a.Sessions, a.Returning = true, c.sessions, c.returning.Load()
+		a.Connected, a.Sessions, a.Returning = true, c.usesFrames, c.returning.Load()
 		a.Prekey = r.ownPrekey()
 	}
 	value, err := json.Marshal(a)

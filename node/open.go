@@ -144,7 +144,7 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 		return nil
 	}
 	var refused *refusal.Error
-	request := &openRequest{c, question(e), runtime, login, body.Prekey, signed}
+	request := &openRequest{c, replyFields(e), runtime, login, body.Prekey, signed}
 	if e.Type == message.ReOpen {
 		refused = c.node.routes.reopen(request, token)
 	} else {
@@ -248,7 +248,7 @@ func loginRefusal(err error) *refusal.Error {
 
 // refuseLogin answers an open with a login error and closes the socket.
 func (sc *sessionControl) refuseLogin(e *message.Envelope, err error) {
-	sc.client.answerError(e, loginRefusal(err))
+	sc.client.answerStatus(e, loginRefusal(err))
 	code := websocket.StatusTryAgainLater
 	if errors.Is(err, auth.ErrDenied) {
 		code = closeLogin
@@ -286,9 +286,9 @@ func (sc *sessionControl) refresh(e *message.Envelope) *refusal.Error {
 	return nil
 }
 
-// awaitLogin counts the socket against the limit on pending logins for its network address, until the client logs in or
+// countPendingLogin counts the socket against the limit on pending logins for its network address, until the client logs in or
 // done is called.
-func (sc *sessionControl) awaitLogin() (done func()) {
+func (sc *sessionControl) countPendingLogin() (done func()) {
 	pending, _ := sc.client.node.config.Auth.AwaitLogin(destinations.Native, sc.remote, func() {
 		sc.client.socket.closeWith(websocket.StatusTryAgainLater, auth.ErrTooManyPending.Error())
 	})

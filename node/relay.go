@@ -42,7 +42,7 @@ func (r *relay) envelope(b []byte) {
 	switch {
 	case r.client.session.Load() == nil:
 		r.badEnvelope("no runtime is open on this socket")
-	case !r.client.sessions:
+	case !r.client.usesFrames:
 		r.badEnvelope("frames need the subprotocol " + Subprotocol)
 	case feedwire.Is(b):
 		r.report(b)
@@ -119,14 +119,14 @@ func (r *relay) send(to *route, f []byte) (reason byte) {
 		return frame.NoticeTooBig
 	}
 	if peer := to.client.Load(); peer != nil {
-		if reason := r.admitFrame(to, peer.sessions, peer.internal.Load(), f); reason != 0 {
+		if reason := r.admitFrame(to, peer.usesFrames, peer.internal.Load(), f); reason != 0 {
 			return reason
 		}
-		verdict := peer.socket.sendFrame(c, f)
-		if verdict == overBudget {
+		result := peer.socket.sendFrame(c, f)
+		if result == overBudget {
 			r.explainRefusedFrame(refusal.OverLimit(503, errMemory))
 		}
-		return noticeFor(verdict)
+		return noticeFor(result)
 	}
 	remote := to.remote.Load()
 	if !remote.connected() {
@@ -161,8 +161,8 @@ func (r *relay) admitFrame(to *route, sessions, internal bool, f []byte) (reason
 	return 0
 }
 
-func noticeFor(v verdict) (reason byte) {
-	switch v {
+func noticeFor(result queueResult) (reason byte) {
+	switch result {
 	case taken:
 		return 0
 	case ended:
@@ -176,12 +176,12 @@ func (r *relay) badEnvelope(desc string) {
 	r.refuse(refusal.New(400, desc))
 	r.errors++
 	if r.errors >= r.client.node.config.Limits.Errors {
-		r.client.socket.closeWith(closeErrors, "too many errors")
+		r.client.socket.closeWith(closeViolation, "too many errors")
 	}
 }
 
 func (r *relay) refuse(cause *refusal.Error) {
-	r.client.answerError(&message.Envelope{From: cmp.Or(r.client.url(), clientURL), To: framesURL}, cause)
+	r.client.answerStatus(&message.Envelope{From: cmp.Or(r.client.url(), clientURL), To: framesURL}, cause)
 }
 
 const (

@@ -86,12 +86,12 @@ func (r *requests) registryMessage(e *message.Envelope) *refusal.Error {
 func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 	c := r.client
 	entity, refused := request.URL()
-	asked := question(e)
+	asked := replyFields(e)
 	answer := func(reached bool) {
 		if reached {
 			c.answer(&asked, r.readEntries(request))
 		} else {
-			c.answerError(&asked, refusal.New(408, entity.String()+": the node cannot reach its worker"))
+			c.answerStatus(&asked, refusal.New(408, entity.String()+": the node cannot reach its worker"))
 		}
 	}
 	if refused != nil || !c.node.wakeups.hold(entity, answer) {
@@ -132,7 +132,7 @@ func (r *requests) subscriptions(e *message.Envelope) *refusal.Error {
 	}
 	s := c.session.Load()
 	if e.Type == message.Unsubscribe {
-		c.answerError(e, s.unsubscribe(addresses...))
+		c.answerStatus(e, s.unsubscribe(addresses...))
 		return nil
 	}
 	for _, a := range addresses {
@@ -195,7 +195,7 @@ func (r *requests) allocation(e *message.Envelope) *refusal.Error {
 		}
 		r.answerWhenShared(e, append(value, `]}}`...))
 	case message.Delete:
-		c.answerError(e, c.session.Load().release(&b))
+		c.answerStatus(e, c.session.Load().release(&b))
 	default:
 		return refusal.New(400, "type: expected create or delete")
 	}
@@ -281,13 +281,13 @@ func (r *requests) inOrder(size int, job func()) {
 
 // answerInOrder runs a job with inOrder, and answers the request with the job's result.
 func (r *requests) answerInOrder(e *message.Envelope, job func() *refusal.Error) {
-	request := question(e)
-	r.inOrder(len(e.Body), func() { r.client.answerError(&request, job()) })
+	request := replyFields(e)
+	r.inOrder(len(e.Body), func() { r.client.answerStatus(&request, job()) })
 }
 
 // answerWhenShared answers a request once the other nodes of a cluster have applied its changes.
 func (r *requests) answerWhenShared(e *message.Envelope, body []byte) {
-	request := question(e)
+	request := replyFields(e)
 	r.inOrder(len(body), func() {
 		if r.client.node.clustered() {
 			r.client.node.mesh.Sync()

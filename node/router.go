@@ -78,7 +78,7 @@ func (r *router) text(b []byte) {
 	case e.Type == message.Response: // responses are never answered
 		c.node.config.Drops.Add(drops.Refused, to.String(), 1)
 	default:
-		c.answerError(&e, refused)
+		c.answerStatus(&e, refused)
 	}
 }
 

@@ -34,14 +34,14 @@ type sendBuffer struct {
 	senders           senderHandles
 }
 
-// A verdict is the result of adding a message to a send buffer.
-type verdict uint8
+// A queueResult is the result of adding a message to a send buffer.
+type queueResult uint8
 
 const (
-	taken      verdict = iota // the message was queued
-	full                      // the buffer is at its size limit
-	overBudget                // the memory budget refused
-	ended                     // the buffer accepts no more messages
+	taken      queueResult = iota // the message was queued
+	full                          // the buffer is at its size limit
+	overBudget                    // the memory budget refused
+	ended                         // the buffer accepts no more messages
 )
 
 const (
@@ -70,25 +70,25 @@ func (b *sendBuffer) makeEssential(l *Limits) {
 }
 
 // text queues a text message.
-func (b *sendBuffer) text(message []byte) verdict { return b.textFirst(message, func() {}) }
+func (b *sendBuffer) text(message []byte) queueResult { return b.textFirst(message, func() {}) }
 
 // textFirst calls let and queues a text message under one lock. If let makes the client reachable, the message precedes
 // everything that other clients send, and the client is reachable by the time it receives the message.
-func (b *sendBuffer) textFirst(message []byte, let func()) verdict {
+func (b *sendBuffer) textFirst(message []byte, let func()) queueResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	let()
-	v := b.reserve(len(message), b.limit)
-	if v == taken {
+	result := b.reserve(len(message), b.limit)
+	if result == taken {
 		b.beginRecord(len(message), 0)
 		b.waiting.bytes = append(b.waiting.bytes, message...)
 	}
-	return v
+	return result
 }
 
 // frame queues a FORWARD of session frame f. If the client does not know the sender's handle or user yet, a NAME or a
 // peerUser update is queued first.
-func (b *sendBuffer) frame(from *route, user string, f []byte) verdict {
+func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	source, known := b.senders.known[from]
@@ -99,8 +99,8 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) verdict {
 	if source.user != user {
 		bytes += recordHead + len(peerUser(frame.MaxHandle, from, user))
 	}
-	if v := b.reserve(bytes, b.frameLimit); v != taken {
-		return v
+	if result := b.reserve(bytes, b.frameLimit); result != taken {
+		return result
 	}
 	w := b.waiting
 	if !known {
@@ -122,15 +122,15 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) verdict {
 }
 
 // feed queues a FEED envelope.
-func (b *sendBuffer) feed(envelope []byte) verdict {
+func (b *sendBuffer) feed(envelope []byte) queueResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	v := b.reserve(len(envelope), b.frameLimit)
-	if v == taken {
+	result := b.reserve(len(envelope), b.frameLimit)
+	if result == taken {
 		b.beginRecord(len(envelope), binaryMark)
 		b.waiting.bytes = append(b.waiting.bytes, envelope...)
 	}
-	return v
+	return result
 }
 
 // notice queues a NOTICE about session frame f. Notices are best effort, and are dropped if there is no room.
@@ -146,7 +146,7 @@ func (b *sendBuffer) notice(handle uint64, reason byte, f []byte) {
 
 // reserve makes room for a record of the given size, if the limit and the budget allow it. The limit does not apply to
 // an empty send buffer. mu is held.
-func (b *sendBuffer) reserve(bytes, limit int) verdict {
+func (b *sendBuffer) reserve(bytes, limit int) queueResult {
 	if b.ended {
 		return ended
 	}

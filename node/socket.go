@@ -239,12 +239,12 @@ func (s *socket) end(err error) {
 // send closes the socket, unless the client is the node's own runtime.
 func (s *socket) send(text []byte) bool {
 	c := s.client
-	verdict := s.out.text(text)
+	result := s.out.text(text)
 	switch {
-	case verdict == taken:
+	case result == taken:
 		return true
-	case verdict == ended:
-	case verdict == overBudget:
+	case result == ended:
+	case result == overBudget:
 		c.node.config.Drops.Add(drops.MemoryLimit, c.url(), 1)
 		s.closeWith(websocket.StatusTryAgainLater, errMemory.Error())
 	case c.internal.Load(): // a flood from one client must not disconnect the queue service
@@ -269,25 +269,25 @@ var started = time.Now()
 
 // sendFrame queues a session frame from another client, on that client's reader goroutine. If the frame is not part of
 // a burst and the socket is idle, the caller writes it inline, which is cheaper than starting a writer goroutine.
-func (s *socket) sendFrame(from *client, f []byte) verdict {
+func (s *socket) sendFrame(from *client, f []byte) queueResult {
 	single := from.internal.Load() && from.socket.fansOut(s) || from.socket.readSingle()
 	claimed := single && s.tcp.canTry() && s.out.claim()
-	verdict := s.out.frame(from.session.Load().route, from.user(), f)
+	result := s.out.frame(from.session.Load().route, from.user(), f)
 	if claimed {
 		s.writeInline()
 	}
-	return verdict
+	return result
 }
 
 // sendFeed queues a FEED envelope. The caller writes a small one inline if the socket is idle. It has already batched
 // all that was due, so a writer goroutine would gain nothing.
-func (s *socket) sendFeed(envelope []byte) verdict {
+func (s *socket) sendFeed(envelope []byte) queueResult {
 	claimed := len(envelope) <= maxInline && s.tcp.canTry() && s.out.claim()
-	verdict := s.out.feed(envelope)
+	result := s.out.feed(envelope)
 	if claimed {
 		s.writeInline()
 	}
-	return verdict
+	return result
 }
 
 // readSingle reports whether the current message is small and arrived alone. In a burst, writer goroutines do better

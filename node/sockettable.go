@@ -67,7 +67,7 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		conn.Close(websocket.StatusTryAgainLater, reasonFull)
 		return
 	}
-	if c.sessions {
+	if c.usesFrames {
 		c.control.handshake()
 	}
 	n.tasks.start(c.serve) // returning frees the request, the HTTP buffers and the handler's large stack
