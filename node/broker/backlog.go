@@ -139,7 +139,7 @@ func (bl *backlog) take(d *Delivery) {
 func (bl *backlog) unlink(d *Delivery) {
 	switch {
 	case d.backoff != nil:
-		if d.backoff != untimed {
+		if d.backoff != parkedMark {
 			d.backoff.Stop()
 		}
 		d.backoff = nil
@@ -286,7 +286,7 @@ func (bl *backlog) firstUnreadIn(g *heldGroup, at *Position) (d *Delivery) {
 
 // park puts a dead letter that found no room back in the backlog, where it is counted but not delivered.
 func (bl *backlog) park(d *Delivery) {
-	d.backoff = untimed
+	d.backoff = parkedMark
 	bl.backoff.insert(d)
 	bl.tally(d.Message, 1)
 }

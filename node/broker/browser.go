@@ -204,7 +204,7 @@ func (bs *browserSet) end() {
 // step delivers as far as credit allows. done is false if step interrupted a long search, or stopped at the returned
 // placeholder.
 func (b *browser) step() (placeholder *Delivery, done bool) {
-	for ; b.credit > 0 && !b.options.withdrawn(); b.credit-- {
+	for ; b.credit > 0 && !b.options.revoked(); b.credit-- {
 		d, end := b.at.seek(b.queue, &b.options)
 		if d == nil || d.page != nil {
 			return d, end

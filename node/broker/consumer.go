@@ -163,7 +163,7 @@ func (c *consumer) awaited() *Delivery {
 		}
 	}
 	switch {
-	case c.credit == 0 || c.options.withdrawn() || c.standsBy():
+	case c.credit == 0 || c.options.revoked() || c.standsBy():
 		return nil
 	case c.scan != nil && (c.scan.page != nil || c.scan.match == nil):
 		return c.scan.page

@@ -105,7 +105,7 @@ func TestCrowd(t *testing.T) {
 	b.Configure(func(string) Settings { return Settings{DeadLetter: dead} })
 	for key := range consumed.Range {
 		q := key.(*queue)
-		for q.mu.Lock(); len(q.failed.kept) > 0; {
+		for q.mu.Lock(); len(q.failed.parked) > 0; {
 			q.yield()
 		}
 		q.mu.Unlock()

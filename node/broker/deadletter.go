@@ -64,8 +64,8 @@ func (f *failedMessages) add(d *Delivery) *deadLetter {
 		return nil
 	}
 	letter := &deadLetter{delivery: f.q.unacked.renew(d), from: f.q, to: to, reason: d.Reason()}
-	if _, full := f.kept[to]; full {
-		f.keep(letter)
+	if _, full := f.parked[to]; full {
+		f.parkForRetry(letter)
 		return nil
 	}
 	f.moving++
@@ -79,7 +79,7 @@ func (letter *deadLetter) move() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.failed.conclude(letter, err) {
-		q.failed.keep(letter)
+		q.failed.parkForRetry(letter)
 	}
 }
 
@@ -146,17 +146,17 @@ func (letter *deadLetter) forward() error {
 // refusal.
 const (
 	firstRetryPause = time.Millisecond
-	lastRetryPause  = 250 * time.Millisecond
+	maxRetryPause   = 250 * time.Millisecond
 )
 
-// untimed is the sentinel in Delivery.backoff for a dead letter that waits for room in the dead-letter queue.
-var untimed = &time.Timer{}
+// parkedMark is the sentinel in Delivery.backoff for a dead letter that waits for room in the dead-letter queue.
+var parkedMark = &time.Timer{}
 
 // failedMessages moves a queue's dead letters. Dead letters that find no room stay in the queue, where they count as
 // waiting and can be browsed, purged and moved, but are not delivered.
 type failedMessages struct {
 	q      *queue
-	kept   map[address.Destination][]*deadLetter // by dead-letter address, in order
+	parked map[address.Destination][]*deadLetter // by dead-letter address, in order
 	moving int
 }
 
@@ -170,17 +170,17 @@ func (f *failedMessages) target(d *Delivery) (address.Destination, bool) {
 	return to, to != (address.Destination{}) && keyOf(to) != keyOf(f.q.destination)
 }
 
-// keep parks a dead letter in its queue, behind the others for the same address, and schedules a retry.
-func (f *failedMessages) keep(letter *deadLetter) {
+// parkForRetry parks a dead letter in its queue, behind the others for the same address, and schedules a retry.
+func (f *failedMessages) parkForRetry(letter *deadLetter) {
 	f.q.backlog.park(letter.delivery)
 	recordDelivery(f.q, letter.delivery, 0)
-	if f.kept == nil {
-		f.kept = map[address.Destination][]*deadLetter{}
+	if f.parked == nil {
+		f.parked = map[address.Destination][]*deadLetter{}
 	}
-	if _, retrying := f.kept[letter.to]; !retrying {
+	if _, retrying := f.parked[letter.to]; !retrying {
 		f.retryLater(letter.to, firstRetryPause)
 	}
-	f.kept[letter.to] = append(f.kept[letter.to], letter)
+	f.parked[letter.to] = append(f.parked[letter.to], letter)
 }
 
 func (f *failedMessages) retryLater(to address.Destination, pause time.Duration) {
@@ -190,7 +190,7 @@ func (f *failedMessages) retryLater(to address.Destination, pause time.Duration)
 			case !more:
 				return
 			case !moved:
-				f.retryLater(to, min(2*pause, lastRetryPause))
+				f.retryLater(to, min(2*pause, maxRetryPause))
 				return
 			}
 			pause = firstRetryPause
@@ -207,15 +207,15 @@ func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
 	defer res.journal.Release()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	letters := f.kept[to]
+	letters := f.parked[to]
 	first := slices.IndexFunc(letters, func(l *deadLetter) bool { return l.delivery.backoff != nil })
 	if first < 0 { // all remaining ones were purged or have expired
-		delete(f.kept, to)
+		delete(f.parked, to)
 		return false, false
 	}
 	clear(letters[:first])
 	letter := letters[first]
-	f.kept[to] = letters[first:]
+	f.parked[to] = letters[first:]
 	q.backlog.take(letter.delivery)
 	letter.delivery = q.unacked.renew(letter.delivery)
 	f.moving++

@@ -54,7 +54,7 @@ func (dp *dispatcher) deliver() *Delivery {
 		switch c := dp.choose(d); {
 		case c == nil:
 			return nil
-		case c.credit == 0 || d.Message.Group != "" && c.options.withdrawn():
+		case c.credit == 0 || d.Message.Group != "" && c.options.revoked():
 			if blocked := q.backlog.block(d, c); q.entry != nil && blocked > max(q.pager.window(), minBlocked) {
 				// Scanning consumers skip such messages instead of blocking them, so the messages can be paged out.
 				for _, other := range q.consumers.active() {
@@ -120,7 +120,7 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 	for i := range candidates {
 		k := (dp.turn + i) % len(candidates)
 		c := candidates[k]
-		if c.credit == 0 || c.scan != nil && c.scan.match != d || c.options.withdrawn() {
+		if c.credit == 0 || c.scan != nil && c.scan.match != d || c.options.revoked() {
 			continue
 		}
 		if best == nil || c.options.Priority > best.options.Priority {
@@ -188,7 +188,7 @@ func groupOf(group string) uint32 {
 
 // unblock delivers the messages in a consumer's blocked list, as far as its credit allows.
 func (dp *dispatcher) unblock(c *consumer) {
-	for d := c.blocked.first(); d != nil && c.credit > 0 && !c.options.withdrawn(); d = c.blocked.first() {
+	for d := c.blocked.first(); d != nil && c.credit > 0 && !c.options.revoked(); d = c.blocked.first() {
 		if dp.resumeGroup(d) {
 			continue
 		}

@@ -79,7 +79,7 @@ func (g *heldGroup) atLimit() bool {
 
 // deliverable reports whether the consumer could take the group's next message now.
 func (g *heldGroup) deliverable() bool {
-	return g.consumer.credit > 0 && !g.atLimit() && !g.consumer.options.withdrawn()
+	return g.consumer.credit > 0 && !g.atLimit() && !g.consumer.options.revoked()
 }
 
 // wantedPage returns the placeholder that must be loaded before the consumer can get the group's next message, if any.

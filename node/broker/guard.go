@@ -84,8 +84,8 @@ func (b *Binding) scope() *Scope {
 	return &Scope{Narrowed: true}
 }
 
-// withdrawn reports whether a consumer has lost its permission. Such a consumer gets no further deliveries.
-func (o *ConsumerOptions) withdrawn() bool { return o.Guard != nil && o.Guard.Scope() == nil }
+// revoked reports whether a consumer has lost its permission. Such a consumer gets no further deliveries.
+func (o *ConsumerOptions) revoked() bool { return o.Guard != nil && o.Guard.Scope() == nil }
 
 // forbids reports whether d is outside the current permissions of a subscription's consumer. That happens if the
 // subscription collected the message under wider permissions.

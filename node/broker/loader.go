@@ -90,7 +90,7 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 		all = append(all, next)
 	}
 	for _, s := range q.consumers.selective() {
-		if c := s.consumer; s.page != nil && c.credit > 0 && !c.standsBy() && !c.options.withdrawn() {
+		if c := s.consumer; s.page != nil && c.credit > 0 && !c.standsBy() && !c.options.revoked() {
 			all = append(all, s.page)
 		}
 	}
