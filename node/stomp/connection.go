@@ -38,8 +38,8 @@ type connection struct {
 
 	subscriptionsMu sync.Mutex               // held to change subscriptions, and by other goroutines to read them
 	subscriptions   map[string]*subscription // keyed by the id that the client chose
-	numbers         map[uint64]*subscription // keyed by subscription.serial
-	number          uint64                   // the last subscription.serial assigned
+	bySerial        map[uint64]*subscription // keyed by subscription.serial
+	lastSerial      uint64                   // the last subscription.serial assigned
 	temporaries     map[string]*temporary    // keyed by the name that the client chose
 	transactions    map[string]*transaction
 	held            int      // total size of the open transactions, in bytes

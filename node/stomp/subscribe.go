@@ -116,10 +116,10 @@ func (c *connection) register(req *request, hint string) (s *subscription, r des
 	if c.subscriptions[req.id] != nil {
 		return nil, r, faultf("MALFORMED", "the subscription id %q is already in use", req.id)
 	}
-	c.number++
+	c.lastSerial++
 	s = &subscription{
 		connection: c, id: req.id, named: req.named, ack: req.ack, use: destinations.Consume,
-		prefix: fmt.Sprintf("%s-%d-", c.id(), c.number), serial: c.number,
+		prefix: fmt.Sprintf("%s-%d-", c.id(), c.lastSerial), serial: c.lastSerial,
 	}
 	if req.browse {
 		s.use = destinations.Browse
@@ -139,7 +139,7 @@ func (c *connection) register(req *request, hint string) (s *subscription, r des
 		t.subscriptions++
 	}
 	c.subscriptions[s.id] = s
-	c.numbers[s.serial] = s
+	c.bySerial[s.serial] = s
 	return s, r, nil
 }
 
@@ -267,7 +267,7 @@ func (c *connection) remove(s *subscription) {
 	c.subscriptionsMu.Lock()
 	defer c.subscriptionsMu.Unlock()
 	delete(c.subscriptions, s.id)
-	delete(c.numbers, s.serial)
+	delete(c.bySerial, s.serial)
 }
 
 // reviewSubscriptions disconnects a client that has lost the permission for a subscription, since STOMP has no frame

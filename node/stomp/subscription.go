@@ -109,7 +109,7 @@ func (c *connection) acknowledge(f *Frame) error {
 		t.acknowledgements = append(t.acknowledgements, a)
 		return nil
 	}
-	if s := c.numbers[a.subscription]; s != nil && s.consumer != nil {
+	if s := c.bySerial[a.subscription]; s != nil && s.consumer != nil {
 		done := s.take(a)
 		for _, u := range done {
 			u.delivery.Giver.Settle(u.delivery, a.outcome)
@@ -126,21 +126,21 @@ func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error
 	if c.version < V12 || id == "" {
 		id = f.Value("message-id")
 	}
-	session, place, n, ok := readMessageID(id)
-	s := c.numbers[place]
+	session, serial, n, ok := readMessageID(id)
+	s := c.bySerial[serial]
 	o := options{frame: f}
 	switch {
-	case ok && session != c.id(), s == nil && place > 0 && place <= c.number:
+	case ok && session != c.id(), s == nil && serial > 0 && serial <= c.lastSerial:
 		return a, nil
 	case s == nil || !s.hasDelivered(n):
 		return a, faultf("MALFORMED", "%s of %q, which was not delivered on this connection", f.Command, id)
 	case f.Command == "ACK":
-		return acknowledgement{place, n, broker.Accepted, ""}, nil
+		return acknowledgement{serial, n, broker.Accepted, ""}, nil
 	case s.ack == ackAuto:
 		return a, faultf("MALFORMED", "cannot NACK %q: with ack:auto it was acknowledged on delivery", id)
 	}
 	reason := f.Value(reasonHeader)
-	a = acknowledgement{place, n, broker.Rejected, strings.Clone(reason[:min(len(reason), broker.MaxReason)])}
+	a = acknowledgement{serial, n, broker.Rejected, strings.Clone(reason[:min(len(reason), broker.MaxReason)])}
 	if o.flag(true, "requeue") {
 		a.outcome = broker.Returned
 	}

@@ -93,7 +93,7 @@ func (c *connection) commit(t *transaction) error {
 	var settlements []broker.Settlement
 	credit := map[*subscription]int{}
 	for _, a := range t.acknowledgements {
-		if s := c.numbers[a.subscription]; s != nil {
+		if s := c.bySerial[a.subscription]; s != nil {
 			for _, u := range s.take(a) {
 				settlements = append(settlements, broker.Settlement{Delivery: u.delivery, Outcome: a.outcome})
 				credit[s]++
