@@ -56,7 +56,7 @@ func (s *Service) batch(c *call) *response {
 		cost += messageCost + messages[i].headers()*headerCost
 	}
 	if err := c.reserve(s.options.Budget, cost); err != nil {
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	c.broadcasts = map[string]chan struct{}{}
 	begun := s.beginAll(c, messages, s.messageLimit(maxMessage))
@@ -71,7 +71,7 @@ func (s *Service) batch(c *call) *response {
 		body = strconv.AppendInt(append(body, `{"status":`...), int64(r.status), 10)
 		body = append(append(body, ','), r.body[1:len(r.body)-1]...)
 	}
-	return &response{status: 200, contentType: jsonType, body: append(body, "]}\n"...), noEffect: !effect}
+	return &response{status: 200, contentType: jsonType, body: append(body, "]}\n"...), emptySuccess: !effect}
 }
 
 // beginAll starts the messages of a batch until a deadline, because each append may wait for an offloaded log or a

@@ -75,7 +75,7 @@ func (c *call) readValue(memory *budget.Budget, limit int) *response {
 		return tooBig(limit)
 	case len(c.value.body) > len(body):
 		if err := c.reserve(memory, len(c.value.body)-len(body)); err != nil {
-			return refusalOf(err)
+			return admissionFailure(err)
 		}
 	}
 	return nil
@@ -106,7 +106,7 @@ func (c *call) readBody(memory *budget.Budget, limit int) (body []byte, refusal 
 		if len(body) == cap(body) {
 			size := min(max(2*len(body), firstBuffer), most)
 			if err := c.reserve(memory, size-len(body)); err != nil {
-				return nil, refusalOf(err)
+				return nil, admissionFailure(err)
 			}
 			body = append(make([]byte, 0, size), body...)
 		}

@@ -125,7 +125,7 @@ func (s *Service) draft(c *call) (r *sender, d host.Draft, refusal *response) {
 	d.Deadline = c.timeout
 	r, err := s.admitSends(c, 1)
 	if err != nil {
-		return nil, d, refusalOf(err)
+		return nil, d, admissionFailure(err)
 	}
 	return r, d, nil
 }

@@ -196,7 +196,7 @@ func (t *keyTable) settle(o *outcome, r *response, route *route) {
 		o.result = &response{status: r.status, contentType: r.contentType, body: slices.Clone(r.body)}
 	}
 	switch j := t.journal; {
-	case o.stored == nil || route.atomic && !r.effect:
+	case o.stored == nil || route.atomic && !r.failedWithEffect:
 		return
 	case route.atomic: // the send is in doubt, so the response stored with the message is wrong or gone
 		j.Hold()

@@ -75,7 +75,7 @@ func (s *Service) readLog(c *call) *response {
 		size += len(item.Value)/3*4 + len(item.Position) + len(item.User) + 64
 	}
 	if err := reserve(size); err != nil {
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	// The body is built by hand, because encoding/json would hold several copies of a large snapshot.
 	body := append(make([]byte, 0, size+len(page.Position)+64), `{"items":[`...)

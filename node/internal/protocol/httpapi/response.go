@@ -24,17 +24,17 @@ const (
 
 // A response is the outcome of a call. It is not changed once a repeat can see it.
 type response struct {
-	status      int
-	contentType string
-	body        []byte
-	allow       string
-	replayed    bool
-	effect      bool // the call failed, but took effect or may have
-	noEffect    bool // the call has succeeded, but did nothing: all messages of a batch failed
+	status           int
+	contentType      string
+	body             []byte
+	allow            string
+	replayed         bool
+	failedWithEffect bool // the call failed, but took effect or may have
+	emptySuccess     bool // the call has succeeded, but did nothing: all messages of a batch failed
 }
 
 // tookEffect reports whether the call took effect, or may have.
-func (r *response) tookEffect() bool { return r.effect || r.status < 400 && !r.noEffect }
+func (r *response) tookEffect() bool { return r.failedWithEffect || r.status < 400 && !r.emptySuccess }
 
 // A pending is a function that waits for the outcome of a started operation. It is called once. It must not read the
 // name, value or options of its call, because a batch replaces those for each message.
@@ -57,7 +57,7 @@ type problem struct {
 func (p problem) response(status int) *response {
 	r := jsonResponse(p)
 	r.status = status
-	r.effect = p.Maybe || p.ReplyCode != 0
+	r.failedWithEffect = p.Maybe || p.ReplyCode != 0
 	return r
 }
 
@@ -102,8 +102,8 @@ func refused(status uint64, p problem) *response {
 	return p.response(int(status))
 }
 
-// refusalOf translates an error of a login or of the memory budget.
-func refusalOf(err error) *response {
+// admissionFailure translates an error of a login or of the memory budget.
+func admissionFailure(err error) *response {
 	limit, isLimit := errors.AsType[*auth.LimitError](err)
 	switch {
 	case isLimit && strings.HasSuffix(limit.Limit, "PerSecond"):

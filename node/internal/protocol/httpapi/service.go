@@ -72,7 +72,7 @@ func (s *Service) serve(c *call) *response {
 	}
 	var err error
 	if c.caller, err = s.callers.enter(token, c.remote); err != nil {
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	defer s.callers.leave(c.caller)
 	c.restoreNames(s.options.Queues.Resolver)
@@ -82,7 +82,7 @@ func (s *Service) serve(c *call) *response {
 	memory := s.options.Budget
 	defer func() { memory.Release(budget.Buffers, c.charged) }()
 	if err := c.reserve(memory, callCost); err != nil {
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	if limit := c.route.maxBody; limit > 0 {
 		if c.route.pattern != batchPattern {
@@ -104,7 +104,7 @@ func (s *Service) messageLimit(most int) int {
 
 func (s *Service) perform(c *call) *response {
 	if err := c.caller.login.Err(); err != nil { // the login may have ended while the call waited for its body or key
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	return c.route.serve(s, c)
 }

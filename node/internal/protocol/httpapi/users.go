@@ -33,7 +33,7 @@ func (s *Service) authorizeUser(c *call, use destinations.Use) *response {
 	login := c.caller.login
 	resolver := s.options.Queues.Resolver
 	if err := login.MayUseDestinations(); err != nil {
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	if err := auth.CheckUser(c.name); err != nil {
 		return failure(400, "bad-address", "bad-name", "%v", err)
@@ -68,7 +68,7 @@ func (s *Service) listUsers(c *call) *response {
 		err = login.Allow(0)
 	}
 	if err != nil {
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	after := c.query.Get("after")
 	users := slices.DeleteFunc(presence.Users(), func(user string) bool { return user <= after })
@@ -96,13 +96,13 @@ func (s *Service) sendToUser(c *call) pending {
 	all = slices.DeleteFunc(all, func(conn auth.Connection) bool { return conn.Runtime.IsZero() })
 	if len(all) == 0 {
 		if err := c.caller.login.Allow(len(c.value.body)); err != nil {
-			return refusalOf(err).done
+			return admissionFailure(err).done
 		}
 		return jsonResponse(receipt).done
 	}
 	r, err := s.admitSends(c, len(all))
 	if err != nil {
-		return refusalOf(err).done
+		return admissionFailure(err).done
 	}
 	sends := make([]*host.Sent, len(all))
 	value := c.value.forHost()
@@ -139,7 +139,7 @@ func (s *Service) logOut(c *call) *response {
 		return failure(403, "refused", "forbidden", "this node has no logins, so nobody can be logged out")
 	}
 	if err := c.caller.login.Allow(len(c.name)); err != nil {
-		return refusalOf(err)
+		return admissionFailure(err)
 	}
 	closed := len(s.options.Auth.Presence().Connections(c.name))
 	switch err := s.options.Logouts.LogOut(c.name); {
