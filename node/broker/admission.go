@@ -27,13 +27,13 @@ func LimitStorage(b Broker, limit func(user string) int) bool {
 
 // CheckStorage returns an ErrStorageQuota if a user may not store n more bytes.
 func CheckStorage(b Broker, user string, n int) error {
-	_, err := AdmissionOf(b).Admit(journal.Request{Payer: journal.Payer{User: user}, Quota: n})
+	_, err := AdmissionOf(b).Admit(journal.Request{QuotaKey: journal.QuotaKey{User: user}, Quota: n})
 	return err
 }
 
 // ChargeStorage counts n bytes that the node stores for a user outside queues, or with a negative n frees them.
 func ChargeStorage(b Broker, user string, n int) {
-	AdmissionOf(b).Quotas.Charge(journal.Payer{User: user}, n, nil)
+	AdmissionOf(b).Quotas.Charge(journal.QuotaKey{User: user}, n, nil)
 }
 
 // LimitDisk sets the size in bytes at which the journal of a durable broker refuses sends. 0 allows the whole disk.

@@ -58,14 +58,14 @@ func TestPublishNeedsDiskSpaceForEachSubscription(t *testing.T) {
 func TestWhoPaysForANamedQueue(t *testing.T) {
 	named := address.Destination{Routing: address.Multicast, Name: "t", Queue: "q"}
 	settings := Settings{DeadLetter: queueAt("dead")}
-	sender, owner := journal.Payer{User: "shop"}, journal.Payer{User: "eve", Receiver: true}
+	sender, owner := journal.QuotaKey{User: "shop"}, journal.QuotaKey{User: "eve", Receiver: true}
 	for name, c := range map[string]struct {
 		queue Address
 		to    address.Destination
-		pays  journal.Payer
+		pays  journal.QuotaKey
 	}{
 		"its creator":               {Address{User: "eve"}, topicAt("t"), owner},
-		"nobody, without one":       {Address{}, topicAt("t"), journal.Payer{}},
+		"nobody, without one":       {Address{}, topicAt("t"), journal.QuotaKey{}},
 		"the sender, if direct":     {Address{User: "eve"}, named, sender},
 		"the sender, if configured": {Address{Lasting: true}, topicAt("t"), sender},
 	} {
@@ -78,7 +78,7 @@ func TestWhoPaysForANamedQueue(t *testing.T) {
 			before := f.usages()
 			f.must(f.post(sentBy("shop", c.to, 1000)))
 			after := f.usages()
-			for _, p := range []journal.Payer{sender, owner} {
+			for _, p := range []journal.QuotaKey{sender, owner} {
 				if grown := after[p] > before[p]; grown != (p == c.pays) {
 					t.Errorf("%+v: %d bytes before, and %d after", p, before[p], after[p])
 				}

@@ -12,13 +12,13 @@ func (binding *activeBinding) quotaSize() int {
 	return binding.cost + queueOverhead + 2*len(binding.queue.label)
 }
 
-// bindingPayer returns who pays for a binding of q. Only durable subscriptions and named queues are charged; other
+// bindingQuotaKey returns who pays for a binding of q. Only durable subscriptions and named queues are charged; other
 // subscriptions count against the limits of their connection.
-func bindingPayer(q *queue, owner string) journal.Payer {
+func bindingQuotaKey(q *queue, owner string) journal.QuotaKey {
 	if q.id == (ID{}) && q.destination.Queue == "" || q.transient {
-		return journal.Payer{}
+		return journal.QuotaKey{}
 	}
-	return journal.Payer{User: owner, Receiver: true}
+	return journal.QuotaKey{User: owner, Receiver: true}
 }
 
 // subscribed reports whether a message is in a queue because somebody other than its sender asked for it: the queue is
@@ -41,24 +41,24 @@ func (bi *billing) user() string           { return bi.owner }
 func (bi *billing) recent() *journal.Usage { return bi.recentUsage }
 func (bi *billing) chargeSenders()         { bi.configured = true }
 
-func (bi *billing) charge(payer journal.Payer, m *Message) *journal.Usage {
-	bi.recentUsage = bi.q.resources.admission.Quotas.Charge(payer, m.quotaSize(), bi.recentUsage)
+func (bi *billing) charge(quotaKey journal.QuotaKey, m *Message) *journal.Usage {
+	bi.recentUsage = bi.q.resources.admission.Quotas.Charge(quotaKey, m.quotaSize(), bi.recentUsage)
 	return bi.recentUsage
 }
 
-// payerOf returns whose storage quota pays for m: the queue's owner for messages that it subscribed to, and otherwise
+// quotaKeyOf returns whose storage quota pays for m: the queue's owner for messages that it subscribed to, and otherwise
 // the sender. Nobody pays for a dead letter from a subscription. A subscriber therefore cannot use up a sender's quota
 // by not reading, or by rejecting messages. The queue's lock must be held.
-func (bi *billing) payerOf(m *Message) journal.Payer {
+func (bi *billing) quotaKeyOf(m *Message) journal.QuotaKey {
 	if subscribed(bi.q.destination, m) && !bi.configured {
-		return journal.Payer{User: bi.owner, Receiver: true}
+		return journal.QuotaKey{User: bi.owner, Receiver: true}
 	}
 	for f := m.failure; f != nil; f = f.original.failure {
 		if subscribed(f.queue, f.original) {
-			return journal.Payer{}
+			return journal.QuotaKey{}
 		}
 	}
-	return journal.Payer{User: m.User}
+	return journal.QuotaKey{User: m.User}
 }
 
 func (bi *billing) setOwner(user string) {

@@ -40,7 +40,7 @@ func (f fixture) subscribeAs(s *Scope, name, pattern string) (Queue, error) {
 	return q, q.Collect(Binding{Filter: pattern, Pattern: true, QoS: 1, Guard: s})
 }
 
-func (b *Memory) usages() map[journal.Payer]int { return b.resources().admission.Quotas.Totals() }
+func (b *Memory) usages() map[journal.QuotaKey]int { return b.resources().admission.Quotas.Totals() }
 
 func TestStorageQuotaHoldsUnderRandomUseAndRestarts(t *testing.T) {
 	for seed := range uint64(20) {

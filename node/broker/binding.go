@@ -50,7 +50,7 @@ func (binding *activeBinding) limitsFor(topic *Settings) *limitCounter {
 // the request may use the disk's reserve.
 func bindingRequest(binding *activeBinding, held int) journal.Request {
 	r := journal.Request{
-		Payer: bindingPayer(binding.queue, binding.scope().User), Quota: binding.quotaSize(),
+		QuotaKey: bindingQuotaKey(binding.queue, binding.scope().User), Quota: binding.quotaSize(),
 		Kind: budget.Subscriptions, Memory: binding.cost, Held: held, Reserve: true,
 	}
 	if binding.queue.entry != nil {
@@ -110,7 +110,7 @@ func (qb *queueBindings) add(binding Binding, force bool) error {
 	if err != nil {
 		return err
 	}
-	active.usage = admission.Quotas.Charge(request.Payer, active.quotaSize(), nil)
+	active.usage = admission.Quotas.Charge(request.QuotaKey, active.quotaSize(), nil)
 	q.billing.setOwner(owner)
 	res.journal.Hold()
 	defer res.journal.Release()

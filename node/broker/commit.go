@@ -45,7 +45,7 @@ func (b *Memory) commit(batch Batch) error {
 	batch.Sends = allStamped(batch.Sends)
 	b.multiQueue.Lock()
 	defer b.multiQueue.Unlock()
-	t := transaction{tables: ts, parts: map[*queue]*Batch{}, growth: map[journal.Payer]int{}}
+	t := transaction{tables: ts, parts: map[*queue]*Batch{}, growth: map[journal.QuotaKey]int{}}
 	if err := t.plan(batch); err != nil {
 		return err
 	}
@@ -69,11 +69,11 @@ func (b *Memory) commit(batch Batch) error {
 type transaction struct {
 	tables     *tables
 	parts      map[*queue]*Batch
-	publishes  []*Message            // the messages that go to topics
-	cost       int                   // the memory that the batch needs
-	disk       int                   // the disk space that the batch needs
-	holding    int                   // the largest journal.Request.Held among the receiving queues
-	growth     map[journal.Payer]int // the change in each payer's storage usage
+	publishes  []*Message               // the messages that go to topics
+	cost       int                      // the memory that the batch needs
+	disk       int                      // the disk space that the batch needs
+	holding    int                      // the largest journal.Request.Held among the receiving queues
+	growth     map[journal.QuotaKey]int // the change in each payer's storage usage
 	dead       []*deadLetter
 	guaranteed map[guaranteedKey]*guaranteedSends
 }
@@ -155,7 +155,7 @@ func (t *transaction) planPublish(addr *addressState, m *Message) error {
 		t.expect(*to, match.settings, m)
 		return nil
 	})
-	t.growth[needs.Payer] += needs.Quota
+	t.growth[needs.QuotaKey] += needs.Quota
 	t.cost += needs.Memory
 	t.disk += needs.Disk
 	t.holding = max(t.holding, needs.Held)
@@ -188,8 +188,8 @@ func (t *transaction) commitQueues() error {
 		}
 	}
 	admission := &t.tables.admission
-	for payer, n := range t.growth {
-		if _, err := admission.Admit(journal.Request{Payer: payer, Quota: n}); err != nil {
+	for quotaKey, n := range t.growth {
+		if _, err := admission.Admit(journal.Request{QuotaKey: quotaKey, Quota: n}); err != nil {
 			return err
 		}
 	}
@@ -230,7 +230,7 @@ func (t *transaction) check(q *queue, part *Batch) error {
 			freed.bytes += d.charge.size
 			t.cost -= d.charge.cost
 			if u := d.charge.usage; u != nil {
-				t.growth[u.Payer] -= d.Message.quotaSize()
+				t.growth[u.QuotaKey] -= d.Message.quotaSize()
 			}
 		}
 	}
@@ -243,7 +243,7 @@ func (t *transaction) check(q *queue, part *Batch) error {
 		if i > 0 { // an earlier send may displace the same message, so only the first gets the refund
 			r.Quota = m.quotaSize()
 		}
-		t.growth[r.Payer] += r.Quota
+		t.growth[r.QuotaKey] += r.Quota
 		t.disk += r.Disk
 		t.holding = max(t.holding, r.Held)
 	}

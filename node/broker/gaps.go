@@ -132,7 +132,7 @@ func (g *gaps) withhold(p *placement) {
 	q.resources.budget.Charge(budget.Messages, own)
 	q.lastNumber++
 	d := &Delivery{Message: p.message, Matched: p.matched, Giver: q, number: q.lastNumber, since: q.lastNumber}
-	d.charge = p.charge(q.billing.payerOf(p.message))
+	d.charge = p.charge(q.billing.quotaKeyOf(p.message))
 	if p.stored() {
 		recordMessage(q.resources.admission.Accepted(), d)
 	}

@@ -65,17 +65,18 @@ func (p *placement) request() journal.Request {
 	m := p.message
 	own, body := p.memory()
 	r := journal.Request{
-		Payer: q.billing.payerOf(m), Usage: q.billing.recent(), Kind: budget.Messages, Memory: own + body,
+		QuotaKey: q.billing.quotaKeyOf(m), Usage: q.billing.recent(), Kind: budget.Messages, Memory: own + body,
 		Held: q.capacity.memory(),
 	}
 	if len(q.consumers.active()) == 0 { // rank by the payer's total: a user with many small queues is refused first
-		r.Held = max(q.capacity.memory()+budget.Idle, q.resources.admission.Quotas.Used(r.Payer, r.Usage))
+		r.Held = max(q.capacity.memory()+budget.Idle, q.resources.admission.Quotas.Used(r.QuotaKey, r.Usage))
 	}
-	if r.Payer.User != "" && (m.failure == nil || r.Payer.Receiver) { // a dead letter's sender was checked on sending
+	// A dead letter's sender was checked on sending.
+	if r.QuotaKey.User != "" && (m.failure == nil || r.QuotaKey.Receiver) {
 		r.Quota = m.quotaSize()
 	}
 	if old := q.backlog.displacedBy(m); old != nil {
-		r.Quota -= refundOf(old, r.Payer)
+		r.Quota -= refundOf(old, r.QuotaKey)
 		r.BeyondBudget = old.Message.cost() >= m.cost()
 	}
 	if p.stored() {
@@ -89,12 +90,12 @@ func (p *placement) request() journal.Request {
 
 // refundOf returns the storage quota that payer regains when d leaves the queue. For a placeholder, that is the quota
 // of the page's first message.
-func refundOf(d *Delivery, payer journal.Payer) int {
+func refundOf(d *Delivery, quotaKey journal.QuotaKey) int {
 	if d.page != nil {
-		if desc := d.page.head(); desc.usage != nil && desc.usage.Payer == payer {
+		if desc := d.page.head(); desc.usage != nil && desc.usage.QuotaKey == quotaKey {
 			return desc.quotaSize
 		}
-	} else if u := d.charge.usage; u != nil && u.Payer == payer {
+	} else if u := d.charge.usage; u != nil && u.QuotaKey == quotaKey {
 		return d.Message.quotaSize()
 	}
 	return 0
@@ -108,7 +109,7 @@ func (p *placement) admit(r journal.Request) error {
 	if err != nil {
 		return err
 	}
-	d := &Delivery{Message: m, Matched: p.matched, Giver: q, charge: p.charge(r.Payer)}
+	d := &Delivery{Message: m, Matched: p.matched, Giver: q, charge: p.charge(r.QuotaKey)}
 	if p.stored() {
 		recordMessage(ticket, d)
 	}
@@ -129,14 +130,14 @@ func (p *placement) admit(r journal.Request) error {
 // force adds a message without checking limits, because it was admitted earlier, for example with its transaction.
 func (p *placement) force() {
 	own, body := p.memory()
-	payer := p.queue.billing.payerOf(p.message)
+	quotaKey := p.queue.billing.quotaKeyOf(p.message)
 	// A request for memory beyond the budget cannot fail.
-	_ = p.admit(journal.Request{Payer: payer, Kind: budget.Messages, Memory: own + body, BeyondBudget: true})
+	_ = p.admit(journal.Request{QuotaKey: quotaKey, Kind: budget.Messages, Memory: own + body, BeyondBudget: true})
 }
 
 // charge counts the message against the queue's limits and the payer's storage quota. Its memory must already be taken
 // from the budget.
-func (p *placement) charge(payer journal.Payer) charge {
+func (p *placement) charge(quotaKey journal.QuotaKey) charge {
 	q := p.queue
 	own, body := p.memory()
 	c := charge{limits: p.limits, size: p.message.size(), cost: own}
@@ -146,8 +147,8 @@ func (p *placement) charge(payer journal.Payer) charge {
 			p.body.cost = body
 		}
 	}
-	if payer.User != "" {
-		c.usage = q.billing.charge(payer, p.message)
+	if quotaKey.User != "" {
+		c.usage = q.billing.charge(quotaKey, p.message)
 	}
 	p.limits.messages++
 	p.limits.size += c.size
@@ -196,7 +197,7 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 		return ErrFull
 	}
 	r := p.request()
-	if !r.Payer.Receiver || t.guaranteed && policy == RefuseWhenFull {
+	if !r.QuotaKey.Receiver || t.guaranteed && policy == RefuseWhenFull {
 		r.Quota = 0
 	}
 	r.Reserve = how == replayedRetained

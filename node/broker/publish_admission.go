@@ -54,11 +54,11 @@ func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 		err = q.capacity.refuse(limit, limits, messages)
 	} else if policy == RefuseWhenFull {
 		p := t.placement(messages[0], topic, nil)
-		if r := p.request(); r.Payer.Receiver {
+		if r := p.request(); r.QuotaKey.Receiver {
 			for _, m := range messages[1:] {
 				r.Quota += m.quotaSize()
 			}
-			_, err = q.resources.admission.Admit(journal.Request{Payer: r.Payer, Quota: r.Quota, Usage: r.Usage})
+			_, err = q.resources.admission.Admit(journal.Request{QuotaKey: r.QuotaKey, Quota: r.Quota, Usage: r.Usage})
 		}
 	}
 	if err != nil {
@@ -83,7 +83,7 @@ func (needs *publishRequest) addPublish(
 	addr *addressState, match *topicMatch, m *Message, guaranteed func(*target) error,
 ) (err error) {
 	needs.Kind = budget.Messages
-	needs.Payer = journal.Payer{User: m.User}
+	needs.QuotaKey = journal.QuotaKey{User: m.User}
 	event := isEvent(m, needs.syntax)
 	stored := m.Retain && len(m.Body) > 0 && addr.entry != nil
 	for i := range match.targets {
@@ -123,7 +123,7 @@ func (needs *publishRequest) addPublish(
 func (needs *publishRequest) addCopy(t *target, topic *Settings, m *Message) {
 	p := t.placement(m, topic, nil)
 	r := p.request()
-	if !r.Payer.Receiver && t.queue.keeps(m.QoS, t.matched) {
+	if !r.QuotaKey.Receiver && t.queue.keeps(m.QoS, t.matched) {
 		needs.Quota += r.Quota
 	}
 	if needs.transactional || t.guaranteed && !r.BeyondBudget {

@@ -303,7 +303,7 @@ func (r *restorer) readDelivery(q *queue, entry journal.Ref, fields *journal.Dec
 	p := placement{queue: q, message: d.Message, matched: d.Matched, limits: limits, body: body}
 	own, unpaid := p.memory()
 	r.tables.budget.Charge(budget.Messages, own+unpaid)
-	d.charge = p.charge(q.billing.payerOf(d.Message))
+	d.charge = p.charge(q.billing.quotaKeyOf(d.Message))
 	q.lastNumber = max(q.lastNumber, d.number, d.since)
 	if isEvent(m, r.tables.syntax) {
 		q.eventGaps().restore(d)

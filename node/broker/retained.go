@@ -106,9 +106,9 @@ func (ix *retainedIndex) set(res *resources, addr *addressState, m *Message, bod
 	// A retained message that no subscription still holds can always be replaced by one that is no larger.
 	force = force || r != nil && r.share.cost >= cost && r.share.holders.Load() == 1
 	admission := &res.admission
-	payer := journal.Payer{User: m.User}
+	quotaKey := journal.QuotaKey{User: m.User}
 	ticket, err := admission.Admit(journal.Request{ // the publishRequest has checked the quota and the disk
-		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(payer, nil)),
+		Kind: budget.Retained, Memory: cost, Held: max(budget.Idle, admission.Quotas.Used(quotaKey, nil)),
 		BeyondBudget: force,
 	})
 	if err != nil {
@@ -128,7 +128,7 @@ func (ix *retainedIndex) set(res *resources, addr *addressState, m *Message, bod
 	r.release(res)
 	r.Message = m
 	r.share = body.hold()
-	r.usage = admission.Quotas.Charge(payer, m.quotaSize(), r.usage)
+	r.usage = admission.Quotas.Charge(quotaKey, m.quotaSize(), r.usage)
 	if res.journal != nil {
 		res.journal.Delete(r.entry)
 		recordRetained(ticket, addr)

@@ -25,8 +25,8 @@ func (r *sessionRecord) admit(name sessionKey, names int) (journal.Ticket, error
 	if r.journal == nil {
 		return journal.Ticket{}, nil
 	}
-	payer := journal.Payer{User: name.user, Receiver: true}
-	return r.admission.Admit(journal.Request{Payer: payer, Disk: entrySize + names, Reserve: true})
+	quotaKey := journal.QuotaKey{User: name.user, Receiver: true}
+	return r.admission.Admit(journal.Request{QuotaKey: quotaKey, Disk: entrySize + names, Reserve: true})
 }
 
 func (r *sessionRecord) fields() journal.Encoder {

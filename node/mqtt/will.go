@@ -41,7 +41,7 @@ func newWill(s *Server, login *auth.Login, name sessionKey, p *packets.Packet) (
 		return nil, err
 	}
 	admission := broker.AdmissionOf(s.Broker)
-	request := journal.Request{Payer: w.payer(), Quota: w.quotaSize(), Reserve: w.quotaSize() == 0}
+	request := journal.Request{QuotaKey: w.quotaKey(), Quota: w.quotaSize(), Reserve: w.quotaSize() == 0}
 	stored := &storedWill{name, storedLogin{user: login.User(), expires: login.Expires()}, w.packet}
 	if admission.Journal() != nil {
 		stored.login.claims = login.Claims()
@@ -52,12 +52,12 @@ func newWill(s *Server, login *auth.Login, name sessionKey, p *packets.Packet) (
 		s.Budget.Release(budget.Buffers, w.size)
 		return nil, err
 	}
-	admission.Quotas.Charge(w.payer(), w.quotaSize(), nil)
+	admission.Quotas.Charge(w.quotaKey(), w.quotaSize(), nil)
 	w.entry = ticket.AddValue(journal.MQTTWill, stored)
 	return w, nil
 }
 
-func (w *will) payer() journal.Payer { return journal.Payer{User: w.name.user} }
+func (w *will) quotaKey() journal.QuotaKey { return journal.QuotaKey{User: w.name.user} }
 
 // quotaSize returns the bytes that the will counts against its user's storage quota.
 func (w *will) quotaSize() int {
@@ -76,7 +76,7 @@ func (w *will) quotaSize() int {
 // release returns the will's memory to the budget and its size to the storage quota.
 func (w *will) release() {
 	w.server.Budget.Release(budget.Buffers, w.size)
-	broker.AdmissionOf(w.server.Broker).Quotas.Charge(w.payer(), -w.quotaSize(), nil)
+	broker.AdmissionOf(w.server.Broker).Quotas.Charge(w.quotaKey(), -w.quotaSize(), nil)
 }
 
 func (w *will) delay() time.Duration {

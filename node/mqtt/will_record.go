@@ -105,7 +105,7 @@ func decodeWill(s *Server, e *journal.Entry, d *journal.Decoder) *will {
 	w.login = login
 	w.size = decodedSize(p)
 	s.Budget.Charge(budget.Buffers, w.size)
-	broker.AdmissionOf(s.Broker).Quotas.Charge(w.payer(), w.quotaSize(), nil)
+	broker.AdmissionOf(s.Broker).Quotas.Charge(w.quotaKey(), w.quotaSize(), nil)
 	return w
 }
 

@@ -63,7 +63,7 @@ func (o *outbox) add(fw *forward, record func(), done func(error)) error {
 	}
 	o.journal.Begin()
 	defer o.journal.Release()
-	ticket, err := o.admission.Admit(journal.Request{Payer: journal.Payer{User: fw.message.User}, Disk: fw.size})
+	ticket, err := o.admission.Admit(journal.Request{QuotaKey: journal.QuotaKey{User: fw.message.User}, Disk: fw.size})
 	if err != nil {
 		f.release(fw)
 		return err

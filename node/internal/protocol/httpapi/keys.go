@@ -48,7 +48,7 @@ type outcome struct {
 
 func (o *outcome) cost() int { return keyCost + 2*(len(o.user)+len(o.result.body)) }
 
-func (o *outcome) payer() journal.Payer { return journal.Payer{User: o.user} }
+func (o *outcome) quotaKey() journal.QuotaKey { return journal.QuotaKey{User: o.user} }
 
 // encode returns the journal entry (docs/internals/data-format.md).
 func (o *outcome) encode(r *response) []byte {
@@ -167,7 +167,7 @@ func (t *keyTable) begin(o *outcome, c *call) *response {
 	// For an atomic call, the send itself decides whether the disk is too full, because the message may be a reply that
 	// is not stored.
 	reserve := c.route.atomic || c.route.removes()
-	ticket, err := t.admission.Admit(journal.Request{Payer: o.payer(), Disk: keyCost, Reserve: reserve})
+	ticket, err := t.admission.Admit(journal.Request{QuotaKey: o.quotaKey(), Disk: keyCost, Reserve: reserve})
 	switch {
 	case err != nil && c.route.pattern == logoutPattern: // proceed: a repeated logout is better than none
 	case err != nil:
@@ -206,7 +206,7 @@ func (t *keyTable) settle(o *outcome, r *response, route *route) {
 	case o.result == nil:
 		j.Delete(o.stored)
 	default:
-		request := journal.Request{Payer: o.payer(), Disk: len(o.result.body), Reserve: route.removes()}
+		request := journal.Request{QuotaKey: o.quotaKey(), Disk: len(o.result.body), Reserve: route.removes()}
 		if ticket, err := t.admission.Admit(request); err == nil {
 			ticket.Set(o.stored, journal.APICall, o.encode(o.result))
 		}

@@ -87,7 +87,7 @@ func (s *Store) DeletePermanently(room, user string) (roomwire.LogAnswer, error)
 	l.tombstone = true
 	l.whole = true
 	l.written = time.Now()
-	l.snapshot.payers = cost
+	l.snapshot.byQuota = cost
 	s.storage.charge(cost, 1)
 	l.beginRun()
 	l.save()

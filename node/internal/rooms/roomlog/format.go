@@ -20,13 +20,13 @@ func encodeLog(l *log) journal.Encoder {
 	for _, part := range l.snapshot.parts {
 		e = e.Uint(part.ref.ID)
 	}
-	return l.snapshot.payers.encode(e.Flags(l.tombstone, l.snapshot.checked))
+	return l.snapshot.byQuota.encode(e.Flags(l.tombstone, l.snapshot.checked))
 }
 
 func (c charges) encode(e journal.Encoder) journal.Encoder {
-	payers := c.payers()
-	e = e.Uint(uint64(len(payers)))
-	for _, a := range payers {
+	keys := c.keys()
+	e = e.Uint(uint64(len(keys)))
+	for _, a := range keys {
 		e = e.Strings(a.User).Flags(a.ForOthers).Uint(uint64(c[a]))
 	}
 	return e
@@ -35,7 +35,7 @@ func (c charges) encode(e journal.Encoder) journal.Encoder {
 func readCharges(d *journal.Decoder) charges {
 	c := charges{}
 	for range d.Count() {
-		var a journal.Payer
+		var a journal.QuotaKey
 		d.Strings(&a.User)
 		d.Flags(&a.ForOthers)
 		c[a] = int(d.Uint())
@@ -62,7 +62,7 @@ func readLog(s *storage, d *journal.Decoder) *log {
 	}
 	if d.More() {
 		d.Flags(&l.tombstone, &l.snapshot.checked)
-		l.snapshot.payers = readCharges(d)
+		l.snapshot.byQuota = readCharges(d)
 	}
 	d.Require(len(l.runs) > 0 && (l.snapshot.id != 0) == (len(l.snapshot.parts) > 0))
 	return l
@@ -183,7 +183,7 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 		return nil
 	})
 	for _, l := range logs {
-		l.snapshot.restorePayers(s)
+		l.snapshot.restoreCharges(s)
 		if err == nil && !l.restoreBatches(batches[l]) {
 			err = fmt.Errorf("%w: a part of the log of the room %q is missing", journal.ErrDamaged, l.room)
 		}
@@ -199,13 +199,13 @@ func (x *snapshot) restorePart(b block) bool {
 	return i >= 0
 }
 
-// restorePayers charges a restored snapshot to the quotas. One stored by version 0.3.0 names no payers, and is charged
+// restoreCharges charges a restored snapshot to the quotas. One stored by version 0.3.0 names no payers, and is charged
 // to its sender.
-func (x *snapshot) restorePayers(s *storage) {
-	if x.payers == nil && len(x.parts) > 0 {
-		x.payers = split(x.parts[0].user, x.charge(), 0)
+func (x *snapshot) restoreCharges(s *storage) {
+	if x.byQuota == nil && len(x.parts) > 0 {
+		x.byQuota = split(x.parts[0].user, x.charge(), 0)
 	}
-	s.charge(x.payers, 1)
+	s.charge(x.byQuota, 1)
 }
 
 // restoreBatches adds the recovered batches in order, and reports whether the log is complete.

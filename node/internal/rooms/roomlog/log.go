@@ -28,7 +28,7 @@ type batch struct {
 	forOthers     int // the bytes of its charge that its user stores on behalf of others
 }
 
-func (b *batch) payers() charges { return split(b.user, b.charge(), b.forOthers) }
+func (b *batch) byQuota() charges { return split(b.user, b.charge(), b.forOthers) }
 
 func (b *batch) end() uint64 { return b.start + b.count }
 
@@ -183,7 +183,7 @@ func (l *log) beginRun() {
 
 func (l *log) add(b batch) {
 	l.batches, l.end, l.entryBytes = append(l.batches, b), b.end(), l.entryBytes+b.charge()
-	l.storage.charge(b.payers(), 1)
+	l.storage.charge(b.byQuota(), 1)
 	l.writers.note(l.storage, b.writer, b.first+b.count-1, b.end())
 }
 
@@ -216,7 +216,7 @@ func (l *log) cut(index uint64) {
 		b := &l.batches[0]
 		l.writers.keep(l, b)
 		l.storage.drop(&b.block)
-		l.storage.charge(b.payers(), -1)
+		l.storage.charge(b.byQuota(), -1)
 		l.entryBytes -= b.charge()
 		*b = batch{}
 	}

@@ -211,7 +211,7 @@ func TestRetentionOfOffloadedLogs(t *testing.T) {
 		n.disk.Full.Store(true)
 		size, one := n.Stats().BlobBytes, len(body([]string{entry}))+blockOverhead
 		n.after(6*time.Hour+2*time.Minute, 1)
-		want := map[journal.Payer]int{{User: "alice"}: 3 * one}
+		want := map[journal.QuotaKey]int{{User: "alice"}: 3 * one}
 		if got := n.storage.admission.Quotas.Totals(); !maps.Equal(got, want) || deleted.Load() != 1 {
 			t.Errorf("the quotas are %v after %d deletions, want %v", got, deleted.Load(), want)
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // charges maps each payer, a user's storage quota account, to the bytes charged to it.
-type charges map[journal.Payer]int
+type charges map[journal.QuotaKey]int
 
 func (c charges) add(more charges) {
 	for a, bytes := range more {
@@ -27,11 +27,11 @@ func (c charges) total() (sum int) {
 	return sum
 }
 
-// payers lists the payers with a nonzero charge, in a deterministic order.
-func (c charges) payers() []journal.Payer {
-	paying := slices.DeleteFunc(slices.Collect(maps.Keys(c)), func(a journal.Payer) bool { return c[a] == 0 })
+// keys lists the quotas with a nonzero charge, in a deterministic order.
+func (c charges) keys() []journal.QuotaKey {
+	paying := slices.DeleteFunc(slices.Collect(maps.Keys(c)), func(a journal.QuotaKey) bool { return c[a] == 0 })
 	rank := map[bool]int{true: 1}
-	slices.SortFunc(paying, func(a, b journal.Payer) int {
+	slices.SortFunc(paying, func(a, b journal.QuotaKey) int {
 		return cmp.Or(strings.Compare(a.User, b.User), rank[a.ForOthers]-rank[b.ForOthers])
 	})
 	return paying
@@ -54,19 +54,19 @@ func split(user string, bytes, forOthers int) charges {
 func divide(q *roomwire.LogRequest, sender string, bytes int, paid charges) charges {
 	result := charges{}
 	left := min(bytes-min(max(q.Added, 0), bytes), paid.total())
-	assign := func(a journal.Payer, n int) int {
+	assign := func(a journal.QuotaKey, n int) int {
 		n = max(min(n, paid[a]-result[a], left), 0)
 		result[a] += n
 		left -= n
 		return n
 	}
 	for _, user := range slices.Sorted(maps.Keys(q.Payers)) {
-		forOthers := assign(journal.Payer{User: user, ForOthers: true}, q.Payers[user])
-		assign(journal.Payer{User: user}, q.Payers[user]-forOthers)
+		forOthers := assign(journal.QuotaKey{User: user, ForOthers: true}, q.Payers[user])
+		assign(journal.QuotaKey{User: user}, q.Payers[user]-forOthers)
 	}
 	if left > 0 {
 		part := float64(left) / float64(paid.total()-result.total())
-		for _, a := range paid.payers() {
+		for _, a := range paid.keys() {
 			assign(a, int(math.Ceil(part*float64(paid[a]-result[a]))))
 		}
 	}

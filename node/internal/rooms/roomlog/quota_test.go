@@ -21,7 +21,8 @@ func (n *node) limitUsers() *node {
 func (n *node) uses(user string, own, forOthers int) {
 	n.t.Helper()
 	totals := n.storage.admission.Quotas.Totals()
-	if totals[journal.Payer{User: user}] != own || totals[journal.Payer{User: user, ForOthers: true}] != forOthers {
+	if totals[journal.QuotaKey{User: user}] != own ||
+		totals[journal.QuotaKey{User: user, ForOthers: true}] != forOthers {
 		n.t.Errorf("%s does not use %d bytes, and %d for others: %v", user, own, forOthers, totals)
 	}
 }
@@ -77,7 +78,7 @@ func TestNoSnapshotRaisesTheChargeOfAnotherUser(t *testing.T) {
 	for range 5000 {
 		paid, q := charges{}, roomwire.LogRequest{Payers: map[string]int{}}
 		for range random.IntN(6) {
-			paid[journal.Payer{User: users[random.IntN(4)], ForOthers: random.IntN(2) == 0}] = max(amount(), 0)
+			paid[journal.QuotaKey{User: users[random.IntN(4)], ForOthers: random.IntN(2) == 0}] = max(amount(), 0)
 			q.Payers[users[random.IntN(4)]] = amount()
 		}
 		if random.IntN(2) == 0 {

@@ -20,21 +20,21 @@ type snapshot struct {
 	size      int
 	parts     []block
 	checked   bool    // its sender vouches that it is equivalent to the entries that it replaces
-	payers    charges // during an upload, only the increase over what was paid before
+	byQuota   charges // during an upload, only the increase over what was paid before
 }
 
 func (x *snapshot) charge() int {
 	return x.size + (x.size+roomwire.SnapshotPart-1)/roomwire.SnapshotPart*blockOverhead
 }
 
-func (x *snapshot) setPayers(s *storage, payers charges) {
-	s.charge(x.payers, -1)
-	s.charge(payers, 1)
-	x.payers = payers
+func (x *snapshot) setCharges(s *storage, byQuota charges) {
+	s.charge(x.byQuota, -1)
+	s.charge(byQuota, 1)
+	x.byQuota = byQuota
 }
 
 func (x *snapshot) drop(s *storage) {
-	x.setPayers(s, nil)
+	x.setCharges(s, nil)
 	for i := range x.parts {
 		s.drop(&x.parts[i])
 	}
@@ -75,7 +75,7 @@ func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destina
 	if q.Offset != u.received() {
 		return u.received(), nil
 	}
-	payers, ticket, err := l.admit(u, q, user, len(part), r)
+	byQuota, ticket, err := l.admit(u, q, user, len(part), r)
 	if err != nil {
 		l.dropUploads(func(other *upload) bool { return other == u })
 		return 0, err
@@ -89,7 +89,7 @@ func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destina
 	}
 	u.parts = append(u.parts, s.add(ticket, blockValue{fields: encodePart(l.entry.ID(), user), data: part}, user))
 	if u.received() == u.size {
-		u.setPayers(s, payers)
+		u.setCharges(s, byQuota)
 		l.replace(u, q)
 	} else if l.uploads == nil {
 		l.uploads = map[uint64]*upload{u.id: u}
@@ -107,27 +107,27 @@ func (l *log) admit(
 ) (charges, journal.Ticket, error) {
 	growth := u.size - l.snapshot.size
 	paid := charges{}
-	paid.add(l.snapshot.payers)
+	paid.add(l.snapshot.byQuota)
 	for i := 0; i < len(l.batches) && l.batches[i].end() <= u.index; i++ {
 		growth -= l.batches[i].charge()
-		paid.add(l.batches[i].payers())
+		paid.add(l.batches[i].byQuota())
 	}
 	if growth > 0 && growth > r.MaxBytes-l.size() {
 		return nil, journal.Ticket{}, l.fullError(growth, r)
 	}
-	payers := divide(q, user, u.charge(), paid)
+	byQuota := divide(q, user, u.charge(), paid)
 	more := charges{}
 	if growth > 0 || q.Added > 0 {
-		for p, bytes := range payers {
+		for p, bytes := range byQuota {
 			more[p] = max(bytes-paid[p], 0)
 		}
 	}
-	u.setPayers(l.storage, nil)
+	u.setCharges(l.storage, nil)
 	ticket, err := l.storage.begin(part, l.size(), more, growth <= 0)
 	if err == nil {
-		u.setPayers(l.storage, more)
+		u.setCharges(l.storage, more)
 	}
-	return payers, ticket, err
+	return byQuota, ticket, err
 }
 
 func (l *log) replace(u *upload, q *roomwire.LogRequest) {

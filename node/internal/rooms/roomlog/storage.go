@@ -66,8 +66,8 @@ func (s *storage) chargeMemory(n int) {
 // and more is the increase of each payer's charge. A block that frees space may use the disk's reserve. On success, the
 // caller must release the journal.
 func (s *storage) begin(size, held int, more charges, frees bool) (journal.Ticket, error) {
-	for _, p := range more.payers() {
-		if ticket, err := s.admission.Admit(journal.Request{Payer: p, Quota: more[p]}); err != nil {
+	for _, p := range more.keys() {
+		if ticket, err := s.admission.Admit(journal.Request{QuotaKey: p, Quota: more[p]}); err != nil {
 			return ticket, err
 		}
 	}
@@ -117,7 +117,7 @@ func (s *storage) hold(b *block, sign int) {
 }
 
 func (s *storage) charge(c charges, sign int) {
-	for _, p := range c.payers() {
+	for _, p := range c.keys() {
 		s.admission.Quotas.Charge(p, sign*c[p], nil)
 	}
 }

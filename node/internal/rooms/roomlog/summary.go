@@ -22,7 +22,7 @@ type summary struct {
 	whole, tombstone bool
 	oldest           time.Time // of the first batch
 	start            uint64    // trimming can raise it above the start in the blob's header
-	payers           charges
+	byQuota          charges
 	location
 }
 
@@ -35,14 +35,14 @@ type location struct {
 func summarize(l *log, at location) summary {
 	x := summary{
 		Description: l.describe(), check: l.check, whole: l.whole, tombstone: l.tombstone, start: l.start,
-		payers: charges{}, location: at,
+		byQuota: charges{}, location: at,
 	}
-	x.payers.add(l.snapshot.payers)
+	x.byQuota.add(l.snapshot.byQuota)
 	if len(l.batches) > 0 {
 		x.oldest = l.batches[0].time
 	}
 	for i := range l.batches {
-		x.payers.add(l.batches[i].payers())
+		x.byQuota.add(l.batches[i].byQuota())
 	}
 	return x
 }
@@ -51,7 +51,7 @@ func (x summary) encode() journal.Encoder {
 	e := journal.Encoder{}.Strings(x.Room, x.check).Uint(x.ID).Flags(x.whole, x.tombstone)
 	e = e.Time(x.Written).Time(x.oldest).Uint(x.start)
 	e = e.Uint(uint64(x.Entries)).Uint(uint64(x.EntryBytes)).Uint(uint64(x.SnapshotBytes))
-	return x.blob.Encode(x.payers.encode(e).Uint(uint64(x.headerSize)))
+	return x.blob.Encode(x.byQuota.encode(e).Uint(uint64(x.headerSize)))
 }
 
 func readSummary(d *journal.Decoder) (x summary) {
@@ -61,7 +61,7 @@ func readSummary(d *journal.Decoder) (x summary) {
 	d.Flags(&x.whole, &x.tombstone)
 	x.Written, x.oldest, x.start = d.Time(), d.Time(), d.Uint()
 	x.Entries, x.EntryBytes, x.SnapshotBytes = int(d.Uint()), int(d.Uint()), int(d.Uint())
-	x.payers, x.headerSize = readCharges(d), int(d.Uint())
+	x.byQuota, x.headerSize = readCharges(d), int(d.Uint())
 	x.blob = blob.ReadRef(d)
 	return x
 }
@@ -74,7 +74,7 @@ func (x summary) count(s *storage, sign int) {
 		s.offloaded.Add(int64(sign))
 	}
 	s.bytes.Add(int64(sign * (x.EntryBytes + (&snapshot{size: x.SnapshotBytes}).charge())))
-	s.charge(x.payers, sign)
+	s.charge(x.byQuota, sign)
 }
 
 // due reports what log.retain would do.

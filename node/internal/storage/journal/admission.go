@@ -23,9 +23,9 @@ func (e fullError) Is(target error) bool { return target == ErrFull || errors.Is
 
 // A Request lists the quota, memory and disk space that a write needs. A need of 0 is never refused.
 type Request struct {
-	Payer Payer
-	Quota int    // additional bytes that the payer would store
-	Usage *Usage // an earlier result of Quotas.Charge for any payer, which saves a lookup; may be nil
+	QuotaKey QuotaKey
+	Quota    int    // additional bytes that the quotaKey would store
+	Usage    *Usage // an earlier result of Quotas.Charge for any quotaKey, which saves a lookup; may be nil
 
 	Memory       int
 	Kind         budget.Kind
@@ -62,7 +62,7 @@ func (a *Admission) Journal() *Journal { return a.journal }
 // Admit returns a Ticket, or an error that matches ErrFull, and never waits for room. On success r.Memory is taken from
 // the budget, and the caller must release it. The quota is only checked: the caller charges what it then keeps.
 func (a *Admission) Admit(r Request) (Ticket, error) {
-	if limit := a.Quotas.exceeded(r.Payer, r.Quota, r.Usage); limit > 0 {
+	if limit := a.Quotas.exceeded(r.QuotaKey, r.Quota, r.Usage); limit > 0 {
 		const format = "%w (limits.perUser.storage or the user's storage is %d bytes)"
 		return Ticket{}, fullError{fmt.Errorf(format, ErrQuota, limit)}
 	}

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// A Payer identifies the quota that stored bytes count against. The messages that a user has sent and those that wait
+// A QuotaKey identifies the quota that stored bytes count against. The messages that a user has sent and those that wait
 // for the user as a Receiver are counted separately, so that the user's own backlog does not block the user's
 // subscriptions. Nothing is counted if User is empty.
-type Payer struct {
+type QuotaKey struct {
 	User     string
 	Receiver bool
 	// ForOthers selects the quota for edits that a user stores in a room's log on behalf of others. The node cannot
@@ -19,7 +19,7 @@ type Payer struct {
 
 // A Usage counts the bytes that one payer has stored. A nil Usage counts nothing.
 type Usage struct {
-	Payer
+	QuotaKey
 	bytes atomic.Int64 // far below zero once Sweep has removed the Usage from its Quotas
 }
 
@@ -33,7 +33,7 @@ func (u *Usage) Release(n int) {
 // Quotas counts storage by user, even without a limit, because a configuration reload may set one. The counts are not
 // stored: restoring the entries counts them again.
 type Quotas struct {
-	all   sync.Map // *Usage by Payer
+	all   sync.Map // *Usage by QuotaKey
 	limit atomic.Pointer[func(user string) int]
 }
 
@@ -41,11 +41,11 @@ type Quotas struct {
 func (q *Quotas) SetLimit(limit func(user string) int) { q.limit.Store(&limit) }
 
 // find returns a payer's usage, or nil. recent is an earlier result for any payer, which saves the lookup.
-func (q *Quotas) find(p Payer, recent *Usage) *Usage {
+func (q *Quotas) find(p QuotaKey, recent *Usage) *Usage {
 	if p.User == "" {
 		return nil
 	}
-	if recent != nil && recent.Payer == p && recent.bytes.Load() >= 0 {
+	if recent != nil && recent.QuotaKey == p && recent.bytes.Load() >= 0 {
 		return recent
 	}
 	found, _ := q.all.Load(p)
@@ -54,7 +54,7 @@ func (q *Quotas) find(p Payer, recent *Usage) *Usage {
 }
 
 // Used returns the bytes that a payer stores. recent is as in Request.Usage.
-func (q *Quotas) Used(p Payer, recent *Usage) int {
+func (q *Quotas) Used(p QuotaKey, recent *Usage) int {
 	if u := q.find(p, recent); u != nil {
 		return int(max(u.bytes.Load(), 0))
 	}
@@ -62,7 +62,7 @@ func (q *Quotas) Used(p Payer, recent *Usage) int {
 }
 
 // exceeded returns the limit that n more bytes would exceed, or 0. Concurrent senders can each overshoot it once.
-func (q *Quotas) exceeded(p Payer, n int, recent *Usage) int {
+func (q *Quotas) exceeded(p QuotaKey, n int, recent *Usage) int {
 	limitOf := q.limit.Load()
 	if limitOf == nil || p.User == "" || n <= 0 {
 		return 0
@@ -75,13 +75,13 @@ func (q *Quotas) exceeded(p Payer, n int, recent *Usage) int {
 
 // Charge counts n bytes, even beyond the quota, and returns the Usage on which to release them. recent is as in
 // Request.Usage.
-func (q *Quotas) Charge(p Payer, n int, recent *Usage) *Usage {
+func (q *Quotas) Charge(p QuotaKey, n int, recent *Usage) *Usage {
 	if p.User == "" {
 		return nil
 	}
 	for u := q.find(p, recent); ; u = nil {
 		if u == nil {
-			found, _ := q.all.LoadOrStore(p, &Usage{Payer: p})
+			found, _ := q.all.LoadOrStore(p, &Usage{QuotaKey: p})
 			u = found.(*Usage)
 		}
 		if u.bytes.Add(int64(n)) >= 0 {
@@ -101,11 +101,11 @@ func (q *Quotas) Sweep() {
 }
 
 // Totals returns the stored bytes of every payer that has any.
-func (q *Quotas) Totals() map[Payer]int {
-	totals := map[Payer]int{}
+func (q *Quotas) Totals() map[QuotaKey]int {
+	totals := map[QuotaKey]int{}
 	for p, u := range q.all.Range {
 		if n := u.(*Usage).bytes.Load(); n != 0 && n > math.MinInt64/4 {
-			totals[p.(Payer)] = int(n)
+			totals[p.(QuotaKey)] = int(n)
 		}
 	}
 	return totals
