@@ -13,9 +13,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A guest is a client that uses a room without joining it, as over the HTTP API.
+// This file serves API clients: callers of the HTTP API, which use a room without joining it. The room protocol lists
+// an API client for the length of one broadcast, with the flag "guest".
 
-// apiPath is appended to the node's runtime URL to form the ID and address of every guest. Nothing listens there.
+// apiPath is appended to the node's runtime URL to form the ID and address of every API client. Nothing listens there.
 const apiPath = "/api"
 
 const (
@@ -23,7 +24,7 @@ const (
 	apiTimeout = 10 * time.Second // for all calls except a broadcast
 )
 
-// ErrUnconfirmed means that a guest's broadcast may or may not have reached members.
+// ErrUnconfirmed means that an API client's broadcast may or may not have reached members.
 var ErrUnconfirmed = errors.New("no member has confirmed the message")
 
 var (
@@ -33,10 +34,10 @@ var (
 
 func hasSecret(m *member) bool { return m.check != "" }
 
-// Refusal returns the status and reason for an error of a guest's call.
+// Refusal returns the status and reason for an error of an API client's call.
 func Refusal(err error) (uint64, roomwire.Answer) { return refusalOf(err) }
 
-// A ListedMember is what a guest sees of a member.
+// A ListedMember is what an API client sees of a member.
 type ListedMember struct {
 	ID       string          `json:"id"`
 	Address  string          `json:"address"`
@@ -45,7 +46,7 @@ type ListedMember struct {
 	ReadOnly bool            `json:"readOnly"`
 }
 
-// Members lists a room for a guest who could join it. complete is false while former members may still return.
+// Members lists a room for an API client that could join it. complete is false while former members may still return.
 func (s *Service) Members(login *auth.Login, name string) (members []ListedMember, complete bool, err error) {
 	if err := admitAPICall(login, name, 0, s.gate.mayRead); err != nil {
 		return nil, false, err
@@ -78,8 +79,8 @@ func (s *Service) mayBroadcast(login *auth.Login, name string) error {
 	return err
 }
 
-// Broadcast sends a guest's message to all members, and waits until one of them has acknowledged it. It returns the
-// number of members, which is 0 for an empty room. After ErrUnconfirmed, the message may have been delivered.
+// Broadcast sends an API client's message to all members, and waits until one of them has acknowledged it. It returns
+// the number of members, which is 0 for an empty room. After ErrUnconfirmed, the message may have been delivered.
 func (s *Service) Broadcast(
 	ctx context.Context, login *auth.Login, name string, form message.Form, value []byte,
 ) (recipients int, err error) {
@@ -96,7 +97,7 @@ func (s *Service) Broadcast(
 	return r.Count, nil
 }
 
-// apiCalls groups the methods that route a guest's call to the service that has the room, and execute it there.
+// apiCalls groups the methods that route an API client's call to the service that has the room, and execute it there.
 type apiCalls struct{ *Service }
 
 func (s apiCalls) callSoon(ctx context.Context, q *call) (result, error) {
@@ -192,9 +193,9 @@ func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err er
 	return answer, err
 }
 
-// postAPIBroadcast queues a guest's broadcast. Members accept batches only from senders on their member list, so a single
-// entry adds the guest to the list, carries the batch, and removes the guest again. The first value sent on reached
-// says whether any member acknowledged the entry.
+// postAPIBroadcast queues an API client's broadcast. Members accept batches only from senders on their member list, so
+// a single entry adds the client to the list, carries the batch, and removes the client again. The first value sent on
+// reached says whether any member acknowledged the entry.
 func (r *room) postAPIBroadcast(id, user string, body []byte, reached chan<- bool) error {
 	if slices.ContainsFunc(r.members, hasSecret) {
 		return errSecret

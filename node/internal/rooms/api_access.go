@@ -7,7 +7,7 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 )
 
-// admitAPICall checks the room name, the guest's permission (by calling may), and its rate limit.
+// admitAPICall checks the room name, the API client's permission (by calling may), and its rate limit.
 func admitAPICall(login *auth.Login, name string, size int, may func(*auth.Login, string) error) error {
 	if err := login.MayUseDestinations(); err != nil {
 		return err
@@ -33,8 +33,8 @@ type Filter struct {
 	Matches func(room string) bool
 }
 
-// AdmitListing checks that a guest may list rooms, and returns the filter for its pattern. An empty pattern matches all
-// rooms.
+// AdmitListing checks that an API client may list rooms, and returns the filter for its pattern. An empty pattern
+// matches all rooms.
 func (s *Service) AdmitListing(login *auth.Login, pattern string) (f Filter, err error) {
 	if err := login.MayUseDestinations(); err != nil {
 		return f, err

@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// ErrInDoubt means that a guest's change of a log may or may not be stored.
+// ErrInDoubt means that an API client's change of a log may or may not be stored.
 var ErrInDoubt = errors.New("the node's storage has stopped")
 
 var errSecretLog = &refusal{409, roomwire.ReasonWrongSecret, "the room has a secret, so only members can use its log"}
@@ -22,17 +22,17 @@ var errSecretLog = &refusal{409, roomwire.ReasonWrongSecret, "the room has a sec
 // IsDocument reports whether Yjs providers use a room of this name.
 func IsDocument(room string) bool { return strings.HasSuffix(room, yjsSuffix) }
 
-// APILogs serves the logs of rooms to guests. A guest has the permissions that it would have as a member, but cannot
-// present a room's secret.
+// APILogs serves the logs of rooms to API clients. An API client has the permissions that it would have as a member,
+// but cannot present a room's secret.
 type APILogs struct {
 	store *roomlog.Store
 	rooms *Service
 }
 
-// NewAPILogs returns the guests' access to a store.
+// NewAPILogs returns the API clients' access to a store.
 func NewAPILogs(store *roomlog.Store, rooms *Service) *APILogs { return &APILogs{store, rooms} }
 
-// List yields the logs whose names pass f and sort after the given name. It omits rooms that the guest could not join.
+// List yields the logs whose names pass f and sort after the given name. It omits rooms that the login could not join.
 func (l *APILogs) List(login *auth.Login, f Filter, after string) iter.Seq[roomlog.Description] {
 	return l.store.List(f.prefix, after, func(room string) bool {
 		return f.Matches(room) && l.rooms.gate.mayRead(login, room) == nil
@@ -54,8 +54,8 @@ func (l *APILogs) Append(
 	return func() (string, error) { return roomwire.FormatPosition(answer.LogPosition, nil), <-stored }
 }
 
-// admitAppend checks that a guest may append. If the room has no log yet, it also checks that no member uses a secret:
-// the first append fixes a log's secret, so a guest's append could lock the members out.
+// admitAppend checks that an API client may append. If the room has no log yet, it also checks that no member uses a
+// secret: the first append fixes a log's secret, so this append could lock the members out.
 func (l *APILogs) admitAppend(ctx context.Context, login *auth.Login, q *roomwire.LogRequest, size int) error {
 	if err := admitAPICall(login, q.Room, size, l.rooms.mayBroadcast); err != nil {
 		return err
@@ -101,8 +101,8 @@ func (l *APILogs) Read(login *auth.Login, name, after string, limit int, reserve
 	return page, err
 }
 
-// confirm returns a channel that receives an operation's outcome once all changes so far are stored, so that a guest
-// never sees a result that a crash could undo.
+// confirm returns a channel that receives an operation's outcome once all changes so far are stored, so that an API
+// client never sees a result that a crash could undo.
 func (l *APILogs) confirm(err error) <-chan error {
 	outcome := make(chan error, 1)
 	l.store.AfterSync(func(failure error) {

@@ -32,9 +32,9 @@ type call struct {
 	Partitions  partitionSet    `json:"partitions,omitzero"`
 	Handoffs    map[int]handoff `json:"handoffs,omitzero"`
 
-	// These fields are set in calls for a guest, whose permissions the queue owner has checked.
+	// These fields are set in calls for an API client, whose permissions the queue owner has checked.
 	Room   string `json:"room,omitzero"`   // for doList, the name after which the list begins
-	Member string `json:"member,omitzero"` // the member to remove, or the guest's own ID
+	Member string `json:"member,omitzero"` // the member to remove, or the API client's own ID
 	User   string `json:"user,omitzero"`
 	Body   []byte `json:"body,omitzero"`
 }

@@ -100,7 +100,7 @@ func (c *coordinator) partitionsAt(at *place) (partitions partitionSet) {
 	return partitions
 }
 
-// executeAt executes a guest's call on the service at the given place.
+// executeAt executes an API client's call on the service at the given place.
 func (c *coordinator) executeAt(ctx context.Context, at *place, q *call) (result, error) {
 	switch {
 	case at == c.home:

@@ -1,7 +1,7 @@
 // Package rooms keeps the member lists of rooms, fans out their messages (docs/internals/room-protocol.md), and serves
 // their logs. Membership and messages are held only in memory: after a restart, members join again and resend what was
-// not delivered. Logs are stored by package roomlog. StartLogs serves them to runtimes, and APILogs to guests, which
-// are clients that use a room without joining it, as over the HTTP API.
+// not delivered. Logs are stored by package roomlog. StartLogs serves them to runtimes, and APILogs to callers of the
+// HTTP API, which use a room without joining it.
 //
 // A Service holds the rooms. A room encodes each batch of messages or event once, as an entry, and queues it in the
 // feed of each recipient. The feeder sends the feeds as packets, each in the member's session or by its socketPath. The
