@@ -46,9 +46,9 @@ func (bi *billing) charge(quotaKey journal.QuotaKey, m *Message) *journal.Usage 
 	return bi.recentUsage
 }
 
-// quotaKeyOf returns whose storage quota pays for m: the queue's owner for messages that it subscribed to, and otherwise
-// the sender. Nobody pays for a dead letter from a subscription. A subscriber therefore cannot use up a sender's quota
-// by not reading, or by rejecting messages. The queue's lock must be held.
+// quotaKeyOf returns the storage quota that m counts against: that of the queue's owner for messages that it subscribed
+// to, and otherwise the sender's. A dead letter from a subscription counts against none. A subscriber therefore cannot
+// use up a sender's quota by not reading, or by rejecting messages. The queue's lock must be held.
 func (bi *billing) quotaKeyOf(m *Message) journal.QuotaKey {
 	if subscribed(bi.q.destination, m) && !bi.configured {
 		return journal.QuotaKey{User: bi.owner, Receiver: true}

@@ -73,7 +73,7 @@ type transaction struct {
 	cost       int                      // the memory that the batch needs
 	disk       int                      // the disk space that the batch needs
 	holding    int                      // the largest journal.Request.Held among the receiving queues
-	growth     map[journal.QuotaKey]int // the change in each payer's storage usage
+	growth     map[journal.QuotaKey]int // the change in each quota's usage
 	dead       []*deadLetter
 	guaranteed map[guaranteedKey]*guaranteedSends
 }

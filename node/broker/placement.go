@@ -68,7 +68,7 @@ func (p *placement) request() journal.Request {
 		QuotaKey: q.billing.quotaKeyOf(m), Usage: q.billing.recent(), Kind: budget.Messages, Memory: own + body,
 		Held: q.capacity.memory(),
 	}
-	if len(q.consumers.active()) == 0 { // rank by the payer's total: a user with many small queues is refused first
+	if len(q.consumers.active()) == 0 { // rank by the user's total: a user with many small queues is refused first
 		r.Held = max(q.capacity.memory()+budget.Idle, q.resources.admission.Quotas.Used(r.QuotaKey, r.Usage))
 	}
 	// A dead letter's sender was checked on sending.
@@ -88,8 +88,8 @@ func (p *placement) request() journal.Request {
 	return r
 }
 
-// refundOf returns the storage quota that payer regains when d leaves the queue. For a placeholder, that is the quota
-// of the page's first message.
+// refundOf returns the bytes that a quota regains when d leaves the queue. For a placeholder, those are the bytes of
+// the page's first message.
 func refundOf(d *Delivery, quotaKey journal.QuotaKey) int {
 	if d.page != nil {
 		if desc := d.page.head(); desc.usage != nil && desc.usage.QuotaKey == quotaKey {
@@ -135,7 +135,7 @@ func (p *placement) force() {
 	_ = p.admit(journal.Request{QuotaKey: quotaKey, Kind: budget.Messages, Memory: own + body, BeyondBudget: true})
 }
 
-// charge counts the message against the queue's limits and the payer's storage quota. Its memory must already be taken
+// charge counts the message against the queue's limits and a storage quota. Its memory must already be taken
 // from the budget.
 func (p *placement) charge(quotaKey journal.QuotaKey) charge {
 	q := p.queue

@@ -199,8 +199,8 @@ func (x *snapshot) restorePart(b block) bool {
 	return i >= 0
 }
 
-// restoreCharges charges a restored snapshot to the quotas. One stored by version 0.3.0 names no payers, and is charged
-// to its sender.
+// restoreCharges charges a restored snapshot to the quotas. A snapshot stored by version 0.3.0 lists no charges, and is
+// charged to the user who uploaded it.
 func (x *snapshot) restoreCharges(s *storage) {
 	if x.byQuota == nil && len(x.parts) > 0 {
 		x.byQuota = split(x.parts[0].user, x.charge(), 0)

@@ -11,7 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// charges maps each payer, a user's storage quota account, to the bytes charged to it.
+// charges maps each storage quota to the bytes charged to it.
 type charges map[journal.QuotaKey]int
 
 func (c charges) add(more charges) {
@@ -49,8 +49,9 @@ func split(user string, bytes, forOthers int) charges {
 	return charges{{User: user}: bytes - forOthers, {User: user, ForOthers: true}: forOthers}
 }
 
-// divide returns the charges for a snapshot of the given size. The payers of the data that it replaces keep paying, but
-// never more than before. The sender pays for the rest, and for the bytes that it declares as new.
+// divide returns the charges for a snapshot of the given size. The users who were charged for the data that it replaces
+// are still charged, but never more than before. The sender is charged for the rest, and for the bytes that it declares
+// as new.
 func divide(q *roomwire.LogRequest, sender string, bytes int, paid charges) charges {
 	result := charges{}
 	left := min(bytes-min(max(q.Added, 0), bytes), paid.total())

@@ -63,7 +63,7 @@ func (s *storage) chargeMemory(n int) {
 }
 
 // begin checks the limits and opens a journal group for a block of the given size. held is the size of the block's log,
-// and more is the increase of each payer's charge. A block that frees space may use the disk's reserve. On success, the
+// and more is the increase of each quota's charge. A block that frees space may use the disk's reserve. On success, the
 // caller must release the journal.
 func (s *storage) begin(size, held int, more charges, frees bool) (journal.Ticket, error) {
 	for _, p := range more.keys() {

@@ -24,8 +24,8 @@ func (e fullError) Is(target error) bool { return target == ErrFull || errors.Is
 // A Request lists the quota, memory and disk space that a write needs. A need of 0 is never refused.
 type Request struct {
 	QuotaKey QuotaKey
-	Quota    int    // additional bytes that the quotaKey would store
-	Usage    *Usage // an earlier result of Quotas.Charge for any quotaKey, which saves a lookup; may be nil
+	Quota    int    // additional bytes that would count against the quota
+	Usage    *Usage // an earlier result of Quotas.Charge for any quota, which saves a lookup; may be nil
 
 	Memory       int
 	Kind         budget.Kind
@@ -38,7 +38,7 @@ type Request struct {
 	Reserve bool
 }
 
-// An Admission decides whether the disk, the memory budget and the payer's quota have room for a write. It is the only
+// An Admission decides whether the disk, the memory budget and the user's quota have room for a write. It is the only
 // source of Tickets, without which no entry can be added or changed. The zero value admits everything. An Admission is
 // safe for concurrent use.
 type Admission struct {

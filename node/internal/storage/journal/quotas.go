@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// A QuotaKey identifies the quota that stored bytes count against. The messages that a user has sent and those that wait
-// for the user as a Receiver are counted separately, so that the user's own backlog does not block the user's
+// A QuotaKey identifies the quota that stored bytes count against. The messages that a user has sent and those that
+// wait for the user as a Receiver are counted separately, so that the user's own backlog does not block the user's
 // subscriptions. Nothing is counted if User is empty.
 type QuotaKey struct {
 	User     string
@@ -17,7 +17,7 @@ type QuotaKey struct {
 	ForOthers bool
 }
 
-// A Usage counts the bytes that one payer has stored. A nil Usage counts nothing.
+// A Usage counts the bytes stored under one quota. A nil Usage counts nothing.
 type Usage struct {
 	QuotaKey
 	bytes atomic.Int64 // far below zero once Sweep has removed the Usage from its Quotas
@@ -40,7 +40,7 @@ type Quotas struct {
 // SetLimit sets how many bytes each user may store; limit returns 0 for no limit.
 func (q *Quotas) SetLimit(limit func(user string) int) { q.limit.Store(&limit) }
 
-// find returns a payer's usage, or nil. recent is an earlier result for any payer, which saves the lookup.
+// find returns a quota's usage, or nil. recent is an earlier result for any quota, which saves the lookup.
 func (q *Quotas) find(p QuotaKey, recent *Usage) *Usage {
 	if p.User == "" {
 		return nil
@@ -53,7 +53,7 @@ func (q *Quotas) find(p QuotaKey, recent *Usage) *Usage {
 	return u
 }
 
-// Used returns the bytes that a payer stores. recent is as in Request.Usage.
+// Used returns the bytes stored under a quota. recent is as in Request.Usage.
 func (q *Quotas) Used(p QuotaKey, recent *Usage) int {
 	if u := q.find(p, recent); u != nil {
 		return int(max(u.bytes.Load(), 0))
@@ -100,7 +100,7 @@ func (q *Quotas) Sweep() {
 	}
 }
 
-// Totals returns the stored bytes of every payer that has any.
+// Totals returns the stored bytes of every quota that is in use.
 func (q *Quotas) Totals() map[QuotaKey]int {
 	totals := map[QuotaKey]int{}
 	for p, u := range q.all.Range {
