@@ -56,7 +56,8 @@ func headerHistory(m *Message) ([]Header, []PropertyType) {
 }
 
 // add takes a message that has failed permanently. If add returns a dead letter, the caller must call its move method
-// after unlocking the queue. Until then the message counts as held, and against the queue's limits.
+// after unlocking the queue. Until then the message still counts against the queue's limits, like one that a consumer
+// holds.
 func (f *failedMessages) add(d *Delivery) *deadLetter {
 	to, ok := f.target(d)
 	if !ok {
@@ -124,11 +125,13 @@ func (letter *deadLetter) forward() error {
 	if matched := letter.delivery.Matched; len(matched) > 0 {
 		m.failure.filter = matched[0].Filter
 	}
-	// The memory budget does not refuse a move that frees the original's memory, unless the budget is already exceeded.
+	// A movedLetter bypasses the memory budget. That is allowed if the move frees the original, whose body no other
+	// queue shares, and the rest fits the budget; if the restored backlog is already beyond the budget, so that nothing
+	// would fit; and on a durable node, which can page messages out.
 	how := newMessage
 	paid := letter.delivery.charge
 	frees := paid.share == nil && ts.budget.Used()-int64(paid.cost) <= ts.budget.Limit()
-	overdraft := ts.budget.InOverdraft() // the backlog was accepted under a higher limit
+	overdraft := ts.budget.InOverdraft() // the node restarted with a lower limit than its backlog needs
 	if frees || overdraft || ts.journal != nil {
 		how = movedLetter
 	}
@@ -137,6 +140,7 @@ func (letter *deadLetter) forward() error {
 	}
 	err := ts.send(to, &m, how)
 	if err == nil && overdraft {
+		// The copy belongs to the backlog, so it must not use up the memory that is left for clients.
 		ts.budget.ExtendOverdraft(m.cost() + deliveryOverhead + storedOverhead)
 	}
 	return err
@@ -149,15 +153,16 @@ const (
 	maxRetryPause   = 250 * time.Millisecond
 )
 
-// parkedMark is the sentinel in Delivery.backoff for a dead letter that waits for room in the dead-letter queue.
+// parkedMark is the value of Delivery.backoff while a dead letter is parked: it waits, with no timer of its own, for
+// room in the dead-letter queue. Removing the delivery from the backlog sets the field to nil.
 var parkedMark = &time.Timer{}
 
-// failedMessages moves a queue's dead letters. Dead letters that find no room stay in the queue, where they count as
-// waiting and can be browsed, purged and moved, but are not delivered.
+// failedMessages moves a queue's dead letters. A dead letter that finds no room is parked in its queue. There it counts
+// as a waiting message, and can be browsed, purged and moved, but is not delivered.
 type failedMessages struct {
 	q      *queue
 	parked map[address.Destination][]*deadLetter // by dead-letter address, in order
-	moving int
+	moving int                                   // dead letters that are being forwarded while the queue is unlocked
 }
 
 func newFailedMessages(q *queue) failedMessages { return failedMessages{q: q} }

@@ -12,7 +12,11 @@ import (
 // window is.
 const minBlocked = 64 << 10
 
-// A dispatcher chooses the consumer for each message.
+// A dispatcher chooses the consumer for each message. Other parts call update after a change to the queue. update calls
+// dispatch, which runs deliver for the messages in memory and loads more; handOver passes one message to a consumer.
+//
+// A message of a group can wait in two more places. It is blocked, in its consumer's list, while that consumer has no
+// credit. It is set aside, in its group's list, while the group may get no further message (see heldGroup.atLimit).
 type dispatcher struct {
 	q      *queue
 	turn   int                    // the round-robin index of the next consumer
@@ -30,13 +34,14 @@ func (dp *dispatcher) dispatch() {
 	}
 }
 
-// deliver is dispatch for the messages in memory. It returns the placeholder at which it stopped, if any.
+// deliver is dispatch for the messages in memory. If it stops at a placeholder, which stands for messages that are
+// paged out to the journal, it returns that placeholder.
 func (dp *dispatcher) deliver() *Delivery {
 	q := dp.q
 	var now time.Time
 	for q.consumers.withCredit() > 0 && q.backlog.ready().count+q.backlog.asideCount() > 0 {
 		d := dp.candidate()
-		if dp.resumeGroup(d) {
+		if dp.resumeGroup(d) { // a message that was set aside came before d, or d is nil
 			continue
 		}
 		if d == nil || d.page != nil {
@@ -72,7 +77,8 @@ func (dp *dispatcher) deliver() *Delivery {
 	return nil
 }
 
-// candidate returns the first waiting message that a consumer with credit accepts.
+// candidate returns the first waiting message that a consumer with credit accepts. A selective consumer is one with a
+// scan, with which it skips the messages that it cannot take. Any other consumer takes the head of the queue.
 func (dp *dispatcher) candidate() (first *Delivery) {
 	unselective := dp.q.consumers.withCredit()
 	for _, s := range dp.q.consumers.selective() {
@@ -98,8 +104,8 @@ func (dp *dispatcher) candidate() (first *Delivery) {
 	return first
 }
 
-// standsBy reports whether another consumer gets all messages of the queue. A search for a standby consumer would load
-// pages needlessly.
+// standsBy reports whether the queue has a single active consumer (firstOnly), and c is another one. A search for a
+// standby consumer would load pages needlessly.
 func (c *consumer) standsBy() bool {
 	return c.queue.options.firstOnly && c != c.queue.consumers.active()[0]
 }
@@ -126,6 +132,7 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 		if best == nil || c.options.Priority > best.options.Priority {
 			best = c
 			at = k
+			// active is sorted by priority, so no later consumer is better.
 			if c.options.Priority == dp.q.consumers.active()[0].options.Priority {
 				break
 			}
