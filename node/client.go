@@ -13,7 +13,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// Subprotocol is the WebSocket subprotocol of clients that can exchange session frames.
+// Subprotocol is the WebSocket subprotocol of clients that can exchange session frames: the binary messages between two
+// runtimes.
 const Subprotocol = "hyroute.1"
 
 // WebSocket close codes and reasons.
@@ -32,22 +33,24 @@ const (
 const (
 	maxCloseReason = 123       // RFC 6455 section 5.5
 	maxBeforeLogin = 32 << 10  // largest message before the login, on a node that requires one
-	setupMessages  = 32        // enough messages for a typical open, registrations and subscriptions
-	maxReadGuess   = 128 << 10 // largest initial size of the read buffer; holds any FORWARD
+	setupMessages  = 32        // enough for a typical open, registrations and subscriptions; see router.handle
+	maxReadGuess   = 128 << 10 // largest initial size of the read buffer; holds any relayed frame
 )
 
 // A client is a runtime's connection to the node. One goroutine reads the socket, and passes binary messages to the
 // relay and text messages to the router.
 type client struct {
 	node       *Node
-	usesFrames bool // the client negotiated Subprotocol
+	usesFrames bool // the client negotiated Subprotocol, so the node may relay session frames for it
 
 	internal  atomic.Bool                // the client is the node's own runtime
-	returning atomic.Bool                // the client tried a re-open, so its runtime has not restarted
-	session   atomic.Pointer[session]    // nil until a runtime is opened
-	login     atomic.Pointer[auth.Login] // set before session
+	returning atomic.Bool                // the client asked to resume its node session, so it has not restarted
+	session   atomic.Pointer[session]    // the runtime's session with the node; nil before the open request
+	login     atomic.Pointer[auth.Login] // stored before session, so a client with a session has a login
 
-	stamp uint64 // in a cluster, the stamp of this client's open; only the reader goroutine sets it
+	// stamp is the directory's clock at this client's open request. In a cluster, it decides which of two connections
+	// of one runtime is the newer. Only the reader goroutine sets it.
+	stamp uint64
 
 	out      *sendBuffer
 	socket   *socket
@@ -123,7 +126,8 @@ func (c *client) user() string {
 	return ""
 }
 
-// encrypts reports whether the client has a prekey.
+// encrypts reports whether the client has published a prekey, with which peers encrypt the frames that they relay to
+// it.
 func (c *client) encrypts() bool { return c.session.Load().route.ownPrekey() != "" }
 
 // closeDirect tells the client to close its direct connection to a peer. c may be nil.
@@ -149,7 +153,7 @@ func (c *client) mayMessage(to *route) bool {
 	return login.MayMessage(to.sharedLogin.Load())
 }
 
-// Addresses of the node's own parts.
+// Addresses of the node's own parts. "mn" is short for Message Node, reTHINK's name for a node.
 const (
 	sessionURL   = "mn:/session"
 	validatorURL = "mn:/validator"

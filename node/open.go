@@ -286,8 +286,8 @@ func (sc *sessionControl) refresh(e *message.Envelope) *refusal.Error {
 	return nil
 }
 
-// countPendingLogin counts the socket against the limit on pending logins for its network address, until the client logs in or
-// done is called.
+// countPendingLogin counts the socket against the limit on pending logins for its network address, until the client
+// logs in or done is called.
 func (sc *sessionControl) countPendingLogin() (done func()) {
 	pending, _ := sc.client.node.config.Auth.AwaitLogin(destinations.Native, sc.remote, func() {
 		sc.client.socket.closeWith(websocket.StatusTryAgainLater, auth.ErrTooManyPending.Error())

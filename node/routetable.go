@@ -20,7 +20,7 @@ type route struct {
 	url         address.Address
 	client      atomic.Pointer[client]     // nil: no socket here. Changed with routeTable.mu held
 	remote      atomic.Pointer[attachment] // nil: no other node has a newer session. Changed with routeTable.mu held
-	sharedLogin atomic.Pointer[auth.Login] // copy of login that the relay can read without a lock
+	sharedLogin atomic.Pointer[auth.Login] // copy of login, for goroutines that do not hold the lock
 	localPrekey atomic.Pointer[string]     // prekey of the latest socket; set before client
 
 	// Guarded by routeTable.mu.

@@ -38,10 +38,10 @@ type subscription struct {
 	named      bool   // the client gave an id; in STOMP 1.0 the destination can serve as the id
 	implied    bool   // created for a reply-to header; an explicit SUBSCRIBE to the destination replaces it
 	ack        ackMode
-	form       address.Form
-	alias      string // what the client calls a temporary destination
+	form       address.Form // how the client spelled the destination; MESSAGE frames spell it alike
+	alias      string       // what the client calls a temporary destination
 	to         address.Destination
-	use        destinations.Use
+	use        destinations.Use // whether the subscription consumes or browses
 	guard      *destinations.Guard
 	release    func()          // returns its share of the limits and the budget
 	consumer   broker.Consumer // nil for a browser
@@ -70,7 +70,8 @@ func (s *subscription) Deliver(d *broker.Delivery) {
 	s.connection.writer.Put(outgoing{delivery: d, subscription: s, number: n})
 }
 
-// Ended implements broker.EndReceiver. STOMP has no frame that cancels one subscription when a peer refuses it.
+// Ended implements broker.EndReceiver. If another domain's node refuses or ends the subscription, Ended closes the
+// whole connection, because STOMP has no frame that cancels one subscription.
 func (s *subscription) Ended(cause error) {
 	if s.to.Host != "" {
 		s.connection.source.Stop(cause)
@@ -120,7 +121,7 @@ func (c *connection) acknowledge(f *Frame) error {
 }
 
 // readAcknowledgement parses an ACK or NACK. It tolerates a message that is already settled, by a cumulative ACK or by
-// UNSUBSCRIBE.
+// UNSUBSCRIBE, and a message of an earlier connection, which a client may acknowledge after it has reconnected.
 func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error) {
 	id := f.Value("id")
 	if c.version < V12 || id == "" {
@@ -141,7 +142,7 @@ func (c *connection) readAcknowledgement(f *Frame) (a acknowledgement, err error
 	}
 	reason := f.Value(reasonHeader)
 	a = acknowledgement{serial, n, broker.Rejected, strings.Clone(reason[:min(len(reason), broker.MaxReason)])}
-	if o.flag(true, "requeue") {
+	if o.flag(true, "requeue") { // true is the default
 		a.outcome = broker.Returned
 	}
 	return a, o.err
@@ -193,7 +194,7 @@ func (s *subscription) omit(b []byte, d *broker.Delivery, number uint64) []byte 
 		return s.append(b, &broker.Delivery{Message: oversize.Placeholder(d.Message, oversize.Headers)}, number)
 	}
 	d.TooLarge(oversize.Headers)
-	s.consumer.Grant(len(s.remove(number, false))) // with ack:auto, written gives the credit back
+	s.consumer.Grant(len(s.remove(number, false))) // with ack:auto, connection.written returns the credit
 	return b
 }
 

@@ -13,10 +13,11 @@ import (
 
 const (
 	minSecretBytes    = 32
-	defaultMaxObjects = 10_000
+	defaultMaxObjects = 10_000 // applies if maxObjects is absent or 0
 )
 
-// Check validates the workers section of the configuration. reserved lists the names of the node's own services.
+// Check validates the workers section of the configuration. A worker is a Cloudflare Worker whose Durable Objects the
+// node dials, one for each name that matches. reserved lists the names of the node's own services.
 func Check(workers destinations.Workers, users []destinations.User, reserved ...string) error {
 	seen := map[string]bool{}
 	for i, w := range workers {
@@ -78,6 +79,8 @@ func checkURL(text string) error {
 	return nil
 }
 
+// isLocal reports whether host is on this computer or a private network. A name without a dot, such as a container's,
+// counts as local.
 func isLocal(host string) bool {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip.IsLoopback() || ip.IsPrivate()

@@ -22,25 +22,26 @@ const (
 	writeTimeout = time.Minute
 )
 
-// A response is the outcome of a call. It is not changed once a repeat can see it.
+// A response is the outcome of a call. It must not change once it is stored under an idempotency key, because retries
+// of the call share it.
 type response struct {
 	status           int
 	contentType      string
 	body             []byte
-	allow            string
-	replayed         bool
-	failedWithEffect bool // the call failed, but took effect or may have
-	emptySuccess     bool // the call has succeeded, but did nothing: all messages of a batch failed
+	allow            string // the Allow header
+	replayed         bool   // the response was stored for an earlier call with the same idempotency key
+	failedWithEffect bool   // the call failed, but took effect or may have
+	emptySuccess     bool   // the call has succeeded, but did nothing: all messages of a batch failed
 }
 
 // tookEffect reports whether the call took effect, or may have.
 func (r *response) tookEffect() bool { return r.failedWithEffect || r.status < 400 && !r.emptySuccess }
 
-// A pending is a function that waits for the outcome of a started operation. It is called once. It must not read the
-// name, value or options of its call, because a batch replaces those for each message.
+// A pending is a function that waits for the outcome of a started operation. It is called once. It must not use the
+// per-message fields of its call struct (name, value and options), because a batch overwrites those for each message.
 type pending func() *response
 
-// done returns r. The method value r.done is the pending of an operation that has already ended.
+// done returns r. An operation that has already ended uses the method value r.done as its pending.
 func (r *response) done() *response { return r }
 
 // A problem is the body of an error response (docs/errors.md).
@@ -48,7 +49,7 @@ type problem struct {
 	Code      string `json:"code"`
 	Reason    string `json:"reason,omitempty"`
 	Text      string `json:"text"`
-	Maybe     bool   `json:"maybe"`
+	Maybe     bool   `json:"maybe"`               // the call may have taken effect
 	ReplyCode uint64 `json:"replyCode,omitempty"` // the code with which the receiver refused a request
 	// Reply is that refusal's value, if it is JSON or text.
 	Reply json.RawMessage `json:"reply,omitempty"`
@@ -61,15 +62,18 @@ func (p problem) response(status int) *response {
 	return r
 }
 
+// jsonResponse returns a response with status 200. It uses roomwire.Marshal because that does not escape HTML.
 func jsonResponse(body any) *response {
-	text, _ := roomwire.Marshal(body) // raw parts have been validated
+	text, _ := roomwire.Marshal(body) // cannot fail: callers pass only valid JSON as a json.RawMessage
 	return &response{status: 200, contentType: jsonType, body: append(text, '\n')}
 }
 
+// failure returns an error response with the given status and error code.
 func failure(status int, code, reason, format string, args ...any) *response {
 	return problem{Code: code, Reason: reason, Text: fmt.Sprintf(format, args...)}.response(status)
 }
 
+// unavailable returns a 503 response. Its code is the one that the client libraries use when they cannot reach a node.
 func unavailable(text string) *response {
 	return failure(503, "no-message-node", "unavailable", "%s", text)
 }
@@ -118,9 +122,10 @@ func admissionFailure(err error) *response {
 	return unavailable(err.Error())
 }
 
-// These header values are shared, because allocating them is measurable in the profile of a publication.
+// These header values are shared, because allocating them adds measurably to the CPU time of a publish call.
 var jsonHeader, noSniff, noStore = []string{jsonType}, []string{"nosniff"}, []string{"no-store"}
 
+// write sends the response. If much of the request's body may be unread, it also closes the connection.
 func (r *response) write(w http.ResponseWriter, c *call, memory *budget.Budget) {
 	r.setHeaders(w.Header(), methodOf(c.request))
 	control := http.NewResponseController(w)
@@ -130,7 +135,7 @@ func (r *response) write(w http.ResponseWriter, c *call, memory *budget.Budget) 
 		_ = control.EnableFullDuplex()
 		w.Header().Set("Connection", "close")
 	}
-	if unread || len(r.body) > smallBody/2 { // the server sets it itself for a short, unflushed response
+	if unread || len(r.body) > smallBody/2 { // net/http sets it for an unflushed response of up to 2 KiB
 		w.Header().Set("Content-Length", strconv.Itoa(len(r.body)))
 	}
 	if len(r.body) > largeAnswer {
