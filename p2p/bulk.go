@@ -26,6 +26,7 @@ type bulk struct {
 	senders     int // live outgoing extra connections
 	bytes       int // in the large frames of this transfer
 	until       time.Time
+	pieceAt     time.Time // when the last piece arrived
 	ticking     bool
 	trying      bool
 	reported    stubs.Parallel
@@ -87,6 +88,8 @@ func (b *bulk) received(s *Stub, message []byte) (frame []byte, valid bool) {
 		return nil, false
 	}
 	s.writeRaw(parallel.Acknowledgement)
+	b.pieceAt = now
+	b.startTimerLocked()
 	return b.reassembly.Add(message), true
 }
 
@@ -148,11 +151,13 @@ func (b *bulk) tick(count, limit int, now time.Time) int {
 	return wanted
 }
 
-// scheduleTick has extras.tick called soon, unless there is neither bulk data nor an extra connection.
+// scheduleTick has extras.tick called soon, unless there is neither bulk data nor an extra connection. Incomplete
+// frames outlast the extra connections, because their other pieces then come on the first one.
 func (b *bulk) scheduleTick(hasExtras bool) {
 	b.first.mu.Lock()
 	defer b.first.mu.Unlock()
-	if hasExtras || time.Now().Before(b.until) {
+	now := time.Now()
+	if hasExtras || now.Before(b.until) || now.Sub(b.pieceAt) < unusedAfter {
 		b.startTimerLocked()
 		return
 	}
@@ -172,9 +177,25 @@ func (b *bulk) startTimerLocked() {
 	})
 }
 
-// flushLocked sends the pieces that fit, and reports what has changed.
+// drain sends the pieces that fit after Close, and returns how many the peer still lacks. The first connection helps,
+// in case the extra ones are dead.
+func (b *bulk) drain() (pending int) {
+	b.first.mu.Lock()
+	defer b.first.mu.Unlock()
+	if b.firstWindow == nil {
+		return 0
+	}
+	b.scheduler.Add(b.firstWindow)
+	b.flushLocked(time.Now())
+	return b.scheduler.Pending()
+}
+
+// flushLocked sends the pieces that fit. Until Close, it also reports what has changed.
 func (b *bulk) flushLocked(now time.Time) {
 	f := &b.first.flow
+	if b.first.leaving != nil {
+		b.scheduler.Flush(now)
+	}
 	if f.channel == nil {
 		return
 	}

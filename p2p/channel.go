@@ -15,13 +15,6 @@ import (
 // maxQueued is the hard limit of a channel's send buffer, in bytes. Senders that respect Blocked stay far below it.
 const maxQueued = 16 << 20
 
-// These timeouts limit how long a closed stub waits for its data in flight. SCTP retransmits a lost final packet only
-// after a second (RFC 9260 6.3.1, RTO.Min), or after up to maxRTO if it is lost again.
-const (
-	stalled  = maxRTO + time.Second // without progress for this long, the peer is considered gone
-	farewell = 10 * time.Second     // limit for the whole wait
-)
-
 // detached reads and writes whole messages of an open channel.
 type detached interface {
 	ReadDataChannel(b []byte) (n int, isString bool, err error)
@@ -215,40 +208,6 @@ func (f *flow) transmit(pieces [][]byte, bulk *bulk, sink func(stubs.Event)) err
 		f.fell(sink)
 	}
 	return nil
-}
-
-// flush waits, after Close, until the peer's SCTP has acknowledged all data or a timeout expires. Closing the
-// connection would discard the data in flight.
-func (s *Stub) flush() {
-	s.mu.Lock()
-	channel := s.leaving
-	s.mu.Unlock()
-	if channel == nil {
-		return
-	}
-	timeout := time.NewTimer(farewell)
-	stall := time.NewTimer(stalled)
-	defer timeout.Stop()
-	defer stall.Stop()
-	least := channel.BufferedAmount()
-	for least > 0 {
-		// Request a callback for the next acknowledgement. The check below catches one that came before this call.
-		channel.SetBufferedAmountLowThreshold(least - 1)
-		if waiting := channel.BufferedAmount(); waiting < least {
-			least = waiting
-			stall.Reset(stalled)
-			continue
-		}
-		select {
-		case <-s.low:
-		case <-s.readEnded: // the peer has closed and will acknowledge nothing more
-			return
-		case <-stall.C:
-			return
-		case <-timeout.C:
-			return
-		}
-	}
 }
 
 // look updates f.waiting, and records in f.marks how many bytes have left the buffer since the last call.

@@ -75,8 +75,9 @@ type Options struct {
 // Endpoint manages the direct connections of one runtime. Its methods are safe for concurrent use, and only Close
 // blocks.
 type Endpoint struct {
-	options Options
-	api     *webrtc.API
+	options       Options
+	api           *webrtc.API
+	closeTimeouts closeTimeouts
 
 	mu       sync.Mutex
 	awaited  chan struct{} // closed by SetICEServers; nil if connections need not wait
@@ -128,7 +129,8 @@ func New(o Options) (*Endpoint, error) {
 		s.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled) // multicast DNS would bypass Net
 	}
 	return &Endpoint{
-		options: o,
+		options:       o,
+		closeTimeouts: defaultCloseTimeouts,
 		// Data channels need no codecs and no interceptors.
 		api:      webrtc.NewAPI(webrtc.WithSettingEngine(s), webrtc.WithMediaEngine(&webrtc.MediaEngine{}), webrtc.WithInterceptorRegistry(&interceptor.Registry{})),
 		stubs:    map[attemptOf]*Stub{},

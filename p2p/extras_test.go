@@ -23,8 +23,10 @@ import (
 type transfer struct {
 	a, b     *side
 	stub     *Stub
+	receiver *Stub
 	blocked  atomic.Bool
 	parallel atomic.Bool
+	cut      atomic.Bool // the network drops all packets
 
 	mu      sync.Mutex
 	sent    uint32
@@ -42,9 +44,9 @@ func newTransfer(t *testing.T, changeA, changeB func(*Options)) *transfer {
 	})
 	testbed.Check(t, err)
 	var packets atomic.Int64
-	var cut atomic.Bool
+	x := &transfer{missing: map[uint32]bool{}}
 	router.AddChunkFilter(func(c vnet.Chunk) bool {
-		return !cut.Load() && (len(c.UserData()) < 1000 || packets.Add(1)%100 != 0)
+		return !x.cut.Load() && (len(c.UserData()) < 1000 || packets.Add(1)%100 != 0)
 	})
 	sideAt := func(ip string, change func(*Options)) *side {
 		host, err := vnet.NewNet(&vnet.NetConfig{StaticIPs: []string{ip}})
@@ -56,17 +58,18 @@ func newTransfer(t *testing.T, changeA, changeB func(*Options)) *transfer {
 			change(o)
 		})
 	}
-	x := &transfer{a: sideAt("10.0.0.1", changeA), b: sideAt("10.0.0.2", changeB), missing: map[uint32]bool{}}
+	x.a = sideAt("10.0.0.1", changeA)
+	x.b = sideAt("10.0.0.2", changeB)
 	x.a.other = x.b
 	x.b.other = x.a
 	testbed.Check(t, router.Start())
 	t.Cleanup(func() {
-		cut.Store(true) // as in outageOf
+		x.cut.Store(true) // as in outageOf
 		x.a.endpoint.Close()
 		x.b.endpoint.Close()
 		testbed.Check(t, router.Stop())
 	})
-	x.stub, _ = join(t, x.a, x.b, x.senderEvent, func(event stubs.Event) {
+	x.stub, x.receiver = join(t, x.a, x.b, x.senderEvent, func(event stubs.Event) {
 		switch e := event.(type) {
 		case stubs.Complained:
 			t.Error(e.Text)
@@ -151,6 +154,54 @@ func TestBulkOpensConnectionsAndLosesNothingWithThem(t *testing.T) {
 		})
 		if !x.stub.live() || x.a.endpoint.Failure(x.b.runtime) != nil {
 			t.Error("the end of the extra connections affected the first")
+		}
+	})
+}
+
+func TestCloseDeliversThePiecesOfExtraConnections(t *testing.T) {
+	for name, fault := range map[string]func(*transfer){
+		"while they work": func(*transfer) {},
+		"after they broke": func(x *transfer) {
+			for _, extra := range extrasOf(x.a) {
+				extra.Break()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := newTransfer(t, defaults, defaults)
+				x.until(t, "extra connections", true, x.parallel.Load)
+				x.until(t, "all frames so far", false, x.allArrived)
+				x.until(t, "a full queue of pieces", true, x.blocked.Load)
+				if !x.parallel.Load() {
+					t.Fatal("the extra connections ended before Close")
+				}
+				x.stub.Close()
+				fault(x)
+				x.until(t, "the end of the connection", false, x.stub.isDone)
+				if !x.allArrived() {
+					t.Errorf("%d frames that were sent before Close never arrived", len(x.missing))
+				}
+			})
+		})
+	}
+}
+
+// The rest of a frame comes on the first connection when the last extra one has ended.
+func TestAnIncompleteFrameOutlastsTheExtraConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newTransfer(t, defaults, defaults)
+		piece := func(number, index byte) []byte {
+			return append([]byte{0, 0, 0, 0, number, index, 2}, make([]byte, 2000)...)
+		}
+		for number, pause := range []time.Duration{time.Second, 2 * unusedAfter} {
+			x.receiver.bulk.received(x.receiver, piece(byte(number), 0))
+			x.receiver.bulk.scheduleTick(true) // as for the last extra connection
+			time.Sleep(pause)
+			whole, _ := x.receiver.bulk.received(x.receiver, piece(byte(number), 1))
+			if kept := whole != nil; kept != (pause < unusedAfter) {
+				t.Errorf("the first piece was kept for %v: %v", pause, kept)
+			}
 		}
 	})
 }

@@ -63,22 +63,6 @@ type Stub struct {
 	leaving *webrtc.DataChannel // the channel to flush, if it was live when Close was called
 }
 
-// Close starts a graceful close and returns. The connection ends once the peer has received the buffered data, after a
-// few seconds without progress, or after 10 s at the latest.
-func (s *Stub) Close() {
-	s.closeOnce.Do(func() {
-		s.conclude(false)
-		s.mu.Lock()
-		s.reports = false
-		if s.extra == nil { // the pieces in flight on an extra connection are sent again on another
-			s.leaving = s.flow.channel
-		}
-		s.flow.channel = nil
-		s.mu.Unlock()
-		close(s.closing)
-	})
-}
-
 // User returns the peer's verified user, or "" if the peer is anonymous. The user is known once the stub is live.
 func (s *Stub) User() string {
 	if user := s.user.Load(); user != nil {
@@ -165,22 +149,23 @@ func (s *Stub) run() {
 	wasLive := s.flow.channel != nil
 	s.flow.channel = nil
 	s.mu.Unlock()
-	s.extras.closeAll()
 	s.flush()
+	s.extras.closeAll()
 	if s.connection != nil {
 		// An error here only means that some part was already closed.
 		_ = s.connection.GracefulClose()
 	}
+	// Report the received frames of all connections before the final state.
 	if s.readEnded != nil {
-		<-s.readEnded // report all received frames before the final state
+		<-s.readEnded
 	}
+	s.extras.wait()
 	if !errors.Is(err, errClosing) {
 		over := overBecause(err, wasLive)
 		s.conclude(over.Reason != "ice-failed")
 		s.emit(over)
 	}
 	s.endpoint.forget(s)
-	s.extras.wait()
 }
 
 var errClosing = errors.New("p2p: closing")

@@ -1,6 +1,7 @@
 package parallel
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -89,10 +90,33 @@ type Scheduler struct {
 	queue       []*piece
 	frameNumber uint32
 	full        bool
+	closing     bool
 }
 
-// Add starts to use a connection.
-func (s *Scheduler) Add(w *SendWindow) { s.windows = append(s.windows, w) }
+// Add starts to use a connection, unless it is in use.
+func (s *Scheduler) Add(w *SendWindow) {
+	if !slices.Contains(s.windows, w) {
+		s.windows = append(s.windows, w)
+	}
+}
+
+// BeginClose keeps old pieces from now on, because no session repeats their frames once the connections close.
+func (s *Scheduler) BeginClose() { s.closing = true }
+
+// Pending returns how many pieces have been neither acknowledged nor dropped.
+func (s *Scheduler) Pending() int {
+	pending := map[*piece]bool{}
+	for _, p := range s.queue {
+		pending[p] = true
+	}
+	for _, w := range s.windows {
+		for _, sent := range w.unacknowledged {
+			pending[sent.piece] = true
+		}
+	}
+	maps.DeleteFunc(pending, func(p *piece, _ bool) bool { return p.arrived })
+	return len(pending)
+}
 
 // Remove stops using a connection. Its pieces in flight are sent again.
 func (s *Scheduler) Remove(w *SendWindow) {
@@ -117,7 +141,7 @@ func (s *Scheduler) Flush(now time.Time) {
 	}
 	for len(s.queue) > 0 {
 		p := s.queue[0]
-		if !p.arrived && now.Sub(p.createdAt) < staleAfter {
+		if !p.arrived && (s.closing || now.Sub(p.createdAt) < staleAfter) {
 			w := s.leastLoaded(now)
 			if w == nil {
 				break

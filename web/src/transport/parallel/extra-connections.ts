@@ -7,7 +7,8 @@ import type { SendWindow } from "./scheduler.ts";
 // Times are in ms.
 const maxQueueing = 20;
 const minRoundTrip = 10; // on a shorter path, one connection is limited by the processors and not by the distance
-const unusedAfter = 6000;
+/** An extra connection that has brought no message for this long is closed. */
+export const unusedAfter = 6000;
 // A browser allows a page only so many connections, closed ones included, until it has collected them.
 const answersAtOnce = 32;
 const answerInterval = 1000;

@@ -1,7 +1,7 @@
 import type { Bytes } from "../../base/bytes.ts";
 import { after } from "../../base/clock.ts";
 import { PeerStub, type PeerStubOptions } from "../peer-stub.ts";
-import { type Extra, ExtraConnections } from "./extra-connections.ts";
+import { type Extra, ExtraConnections, unusedAfter } from "./extra-connections.ts";
 import type { ParallelLimits } from "./limits.ts";
 import { acknowledgement, isPiece, largeFrame, Reassembly } from "./pieces.ts";
 import { Scheduler, SendWindow } from "./scheduler.ts";
@@ -10,6 +10,7 @@ import { Trials } from "./trials.ts";
 const tickInterval = 50; // ms
 const bulkBegins = 65_536; // bytes in large frames; fewer start no timer
 const bulkEndsAfter = 2000; // ms
+const drainTimeout = 1000; // ms; long enough to repeat the pieces of a stalled connection
 
 /**
  * Sends and receives a peer's frames on its first connection, and on the extra ones that bulk data opens. The core sees
@@ -27,14 +28,26 @@ export class ParallelConnections {
   #limit = 1; // as both sides allow; 1 for a peer that announces nothing
   #bulkBytes = 0;
   #bulkUntil = 0;
+  #pieceAt = -Infinity; // when the last piece arrived
   #firstBlocked = false;
   #blocked = false; // as the core was told
   #parallel = false; // an outgoing extra connection is in use
   #trying = false; // as the core was told
   #live = false;
   #cancelTick: (() => void) | undefined;
+  #endDrain: (() => void) | undefined; // set once `close` waits for pieces
 
-  constructor(options: PeerStubOptions, limits: ParallelLimits) {
+  constructor(given: PeerStubOptions, limits: ParallelLimits) {
+    // The connections outlive `close` while they drain, but the core has forgotten them.
+    const options: PeerStubOptions = {
+      ...given,
+      push: (event, payload) => {
+        if (!this.#endDrain) given.push(event, payload);
+      },
+      signal: (kind, value) => {
+        if (!this.#endDrain) given.signal(kind, value);
+      },
+    };
     this.#options = options;
     this.#limits = limits;
     this.first = new PeerStub({
@@ -87,10 +100,26 @@ export class ParallelConnections {
     }
   }
 
-  /** Closes all connections, as PeerStub's `close` does. */
-  close(): Promise<void> {
+  /** Closes all connections, as PeerStub's `close` does, once the peer has the pieces or a second has passed. */
+  async close(): Promise<void> {
+    if (this.#live && !this.#scheduler.idle) await this.#drain();
     this.#stop();
-    return this.first.close();
+    await this.first.close();
+  }
+
+  /** Waits for the acknowledgements of all pieces. The first connection helps, in case the extra ones are dead. */
+  #drain(): Promise<void> {
+    return new Promise((resolve) => {
+      const cancelTimeout = after(drainTimeout, resolve);
+      this.#endDrain = () => {
+        cancelTimeout();
+        resolve();
+      };
+      this.#bulkUntil = 0;
+      this.#scheduler.closing = true;
+      this.#scheduler.add(this.#firstWindow!);
+      this.#flush();
+    });
   }
 
   #noteBulk(size: number, now: number): void {
@@ -120,6 +149,8 @@ export class ParallelConnections {
     }
     if (this.#limit === 1 || !isPiece(message)) return false;
     stub.send(acknowledgement);
+    this.#pieceAt = performance.now();
+    this.#keepTicking();
     const frame = this.#reassembly.add(message);
     if (frame) this.first.received(frame);
     return true;
@@ -141,6 +172,7 @@ export class ParallelConnections {
       else this.#scheduler.add(this.#firstWindow!);
     }
     this.#scheduler.flush(now);
+    if (this.#endDrain && this.#scheduler.idle) this.#endDrain();
     const blocked = parallel ? this.#scheduler.full : this.#firstBlocked;
     if (blocked === this.#blocked) return;
     this.#blocked = blocked;
@@ -159,13 +191,16 @@ export class ParallelConnections {
     const inBulk = now < this.#bulkUntil;
     if (inBulk) extras.resize(this.#trials.wanted(extras.outgoing.size + 1, extras.limit, now));
     this.#flush();
-    if (inBulk || extras.outgoing.size + extras.incoming.size > 0) this.#keepTicking();
+    // Incomplete frames outlast the extra connections, because their other pieces then come on the first one.
+    const receiving = now < this.#pieceAt + unusedAfter;
+    if (inBulk || receiving || extras.outgoing.size + extras.incoming.size > 0) this.#keepTicking();
     else this.#reassembly.clear();
   }
 
   #stop(): void {
     this.#live = false;
     this.#cancelTick?.();
+    this.#endDrain?.();
     this.extras.closeAll();
   }
 }

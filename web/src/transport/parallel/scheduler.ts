@@ -74,9 +74,17 @@ export class SendWindow {
 export class Scheduler {
   /** Whether so many pieces are queued that the sender should wait. */
   full = false;
+  /** Set while the connections close. Old pieces are then kept, because no session repeats their frames. */
+  closing = false;
   readonly #windows = new Set<SendWindow>();
   readonly #queue: Piece[] = [];
   #frameNumber = 0;
+
+  /** Whether every piece has been acknowledged or dropped. */
+  get idle(): boolean {
+    const inFlight = [...this.#windows].flatMap((window) => window.unacknowledged.map(({ piece }) => piece));
+    return [...this.#queue, ...inFlight].every(({ arrived }) => arrived);
+  }
 
   add(window: SendWindow): void {
     this.#windows.add(window);
@@ -100,7 +108,7 @@ export class Scheduler {
     for (const window of this.#windows) if (window.isStalled(now)) this.#repeat(window);
     while (this.#queue.length > 0) {
       const piece = this.#queue[0]!;
-      const needed = !piece.arrived && now < piece.createdAt + staleAfter;
+      const needed = !piece.arrived && (this.closing || now < piece.createdAt + staleAfter);
       const window = needed ? this.#leastLoaded(now) : undefined;
       if (needed && !window) break;
       this.#queue.shift();

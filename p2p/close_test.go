@@ -115,7 +115,7 @@ func TestCloseDoesNotWaitForAPeerThatHasClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gaveUp := time.After(stalled)
+	gaveUp := time.After(defaultCloseTimeouts.stall)
 	stubA.Close()
 	<-got
 	stubB.Close()
