@@ -26,6 +26,9 @@ const (
 	maxQueueing  = 20 * time.Millisecond
 	tickInterval = 50 * time.Millisecond
 	unusedAfter  = 6 * time.Second
+	// A peer may open answersAtOnce extra connections at once, and then one in each answerInterval.
+	answersAtOnce  = 32
+	answerInterval = time.Second
 )
 
 var (
@@ -58,6 +61,7 @@ type extras struct {
 	closed     []*Stub  // that may not be done yet
 	lastNumber int
 	roundTrip  time.Duration // the shortest that ICE has measured on the first connection; 0 if none
+	nextAnswer time.Time     // the rate limit refuses offers until then
 }
 
 // announce adds this side's limit on connections to an offer or answer. Earlier releases ignore the attribute.
@@ -141,13 +145,24 @@ func (x *extras) signalled(value string) {
 	}
 }
 
+// answer accepts the offer of an extra connection, or refuses it if a limit is reached.
 func (x *extras) answer(id extraID, offer string) {
-	allowed := x.first.live() && len(x.direction(false))+1 < x.limit() && !x.first.tooMany()
-	if allowed && x.create(id, offer) {
-		x.first.bulk.scheduleTick(true)
+	now := time.Now()
+	if !x.first.live() || len(x.direction(false))+1 >= x.limit() || now.Before(x.nextAnswer) {
+		x.sendBye(id)
 		return
 	}
-	_ = x.signal(id, "bye", "") // if it is lost, the peer closes the connection as unused
+	created := x.create(id, offer)
+	if !created {
+		x.sendBye(id)
+		return
+	}
+	fullBurst := now.Add(-(answersAtOnce - 1) * answerInterval)
+	if x.nextAnswer.Before(fullBurst) {
+		x.nextAnswer = fullBurst
+	}
+	x.nextAnswer = x.nextAnswer.Add(answerInterval)
+	x.first.bulk.scheduleTick(true)
 }
 
 // create starts an extra connection, and reports whether the endpoint's limits allowed that.
@@ -201,9 +216,14 @@ func (x *extras) signal(id extraID, kind, value string) error {
 	return x.first.endpoint.send(x.first.id, "extra", fmt.Sprintf("%d %d %s\n%s", opener, id.number, kind, value))
 }
 
-// end closes an extra connection, and tells the peer through the node, because the connection itself may be dead.
+// sendBye refuses or ends an extra connection. It goes through the node, because the connection itself may be dead.
+func (x *extras) sendBye(id extraID) {
+	_ = x.signal(id, "bye", "") // if it is lost, the peer closes the connection as unused
+}
+
+// end closes an extra connection, and tells the peer.
 func (x *extras) end(e *extra) {
-	_ = x.signal(e.extraID, "bye", "") // if it is lost, the peer closes the connection as unused
+	x.sendBye(e.extraID)
 	x.remove(e)
 }
 

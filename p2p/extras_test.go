@@ -3,6 +3,7 @@ package p2p
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -223,6 +224,42 @@ func TestExtraConnectionsStayWithinThePeersLimits(t *testing.T) {
 			})
 		})
 	}
+}
+
+// offer makes the receiver handle offers of extra connections, and returns how many it accepted. With withdraw, a bye
+// follows each, so that only the rate limit applies.
+func (x *transfer) offer(count int, withdraw bool) int {
+	result := make(chan int)
+	x.receiver.do(func() error {
+		extras := &x.receiver.extras
+		accepted := 0
+		for number := range count {
+			before := len(extras.all)
+			extras.signalled(fmt.Sprintf("1 %d offer\n", 1000+number))
+			accepted += len(extras.all) - before
+			if withdraw {
+				extras.signalled(fmt.Sprintf("1 %d bye\n", 1000+number))
+			}
+		}
+		result <- accepted
+		return nil
+	})
+	return <-result
+}
+
+func TestOffersOfExtraConnectionsAreRateLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newTransfer(t, defaults, defaults)
+		for _, step := range []struct {
+			pause time.Duration
+			want  int
+		}{{0, 32}, {time.Millisecond, 0}, {3 * time.Second, 3}, {time.Minute, 32}} {
+			time.Sleep(step.pause)
+			if got := x.offer(40, true); got != step.want {
+				t.Errorf("after %v, %d offers were accepted, want %d", step.pause, got, step.want)
+			}
+		}
+	})
 }
 
 func TestAnExtraConnectionMakesRoomForAnotherPeer(t *testing.T) {

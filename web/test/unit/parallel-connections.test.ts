@@ -158,3 +158,19 @@ for (const { pause, kept } of [
     assert.equal(frames.length, kept ? 1 : 0);
   });
 }
+
+test("a peer may open 32 extra connections at once, and then one a second", async (t) => {
+  const { connections, channels } = await setUp(t);
+  const accepted: number[] = [];
+  for (const pause of [0, 1, 3000, 60_000]) {
+    t.mock.timers.tick(pause);
+    const before = channels.length;
+    for (let number = 1; number <= 40; number++) {
+      connections.extras.signalled(`1 ${number} offer\n`);
+      connections.extras.signalled(`1 ${number} bye\n`);
+    }
+    await setImmediate();
+    accepted.push(channels.length - before);
+  }
+  assert.deepEqual(accepted, [32, 0, 3, 32]);
+});

@@ -4,12 +4,13 @@ import { PeerStub, type PeerStubOptions } from "../peer-stub.ts";
 import { maxThroughTurn, type ParallelLimits } from "./limits.ts";
 import type { SendWindow } from "./scheduler.ts";
 
-// Times are in ms.
+// p2p has the same values. Times are in ms.
 const maxQueueing = 20;
 const minRoundTrip = 10; // on a shorter path, one connection is limited by the processors and not by the distance
 /** An extra connection that has brought no message for this long is closed. */
 export const unusedAfter = 6000;
-// A browser allows a page only so many connections, closed ones included, until it has collected them.
+// The rate limit on a peer's offers. A browser allows a page only so many connections, closed ones included, until it
+// has collected them.
 const answersAtOnce = 32;
 const answerInterval = 1000;
 
@@ -134,7 +135,8 @@ export class ExtraConnections {
       this.#signal(this.incoming, number, "bye", "");
       return;
     }
-    this.#nextAnswerAt = Math.max(this.#nextAnswerAt, now - answersAtOnce * answerInterval) + answerInterval;
+    const fullBurst = now - (answersAtOnce - 1) * answerInterval;
+    this.#nextAnswerAt = Math.max(this.#nextAnswerAt, fullBurst) + answerInterval;
     this.#create(this.incoming, number).answer(offer);
   }
 
