@@ -44,28 +44,34 @@ func (b *bulk) allowed() int {
 	return b.limit
 }
 
-// takeLocked measures an outgoing frame, and reports whether the extra connections have taken it.
-func (b *bulk) takeLocked(frame []byte) bool {
-	if len(frame) < parallel.LargeFrame || b.limit <= 1 {
-		return false
-	}
+// isBulkLocked reports whether an outgoing frame of this size counts as bulk data.
+func (b *bulk) isBulkLocked(size int) bool { return size >= parallel.LargeFrame && b.limit > 1 }
+
+// parallelLocked reports whether extra connections take the bulk data. Their queue then decides on Blocked.
+func (b *bulk) parallelLocked() bool { return b.senders > 0 }
+
+// measureLocked counts an outgoing frame of bulk data.
+func (b *bulk) measureLocked(size int) {
 	now := time.Now()
 	if now.After(b.until) {
 		b.bytes = 0
 		b.trials.Begin(now)
 	}
-	b.bytes += len(frame)
+	b.bytes += size
 	b.until = now.Add(bulkEndsAfter)
 	if b.bytes > bulkBegins {
 		b.startTimerLocked()
 	}
-	if b.senders == 0 {
-		b.trials.Moved(len(frame))
-		return false
+	if !b.parallelLocked() { // pieces count when they are acknowledged
+		b.trials.Moved(size)
 	}
+}
+
+// sendLocked gives a frame of bulk data to the extra connections.
+func (b *bulk) sendLocked(frame []byte) {
+	now := time.Now()
 	b.scheduler.Push(frame, now)
 	b.flushLocked(now)
-	return true
 }
 
 // received handles a message that starts with a zero byte and came on connection s. It returns the frame that the
@@ -106,7 +112,6 @@ func (b *bulk) add(e *extra, roundTrip time.Duration) {
 	b.senders++
 	if b.senders == 1 {
 		b.scheduler.Remove(b.firstWindow)
-		b.first.flow.parallel = true
 	}
 	b.flushLocked(time.Now())
 }
@@ -123,8 +128,7 @@ func (b *bulk) remove(e *extra) {
 	if b.senders == 0 {
 		// The first connection carries only the pieces that are left when the last extra one ends.
 		b.scheduler.Add(b.firstWindow)
-		b.first.flow.parallel = false
-		b.first.flow.fell(b.first.sink)
+		b.first.flow.fell(b, b.first.sink)
 	}
 	b.flushLocked(time.Now())
 }
@@ -199,13 +203,13 @@ func (b *bulk) flushLocked(now time.Time) {
 	if f.channel == nil {
 		return
 	}
-	state := stubs.Parallel{Active: f.parallel, Trying: b.trying}
+	state := stubs.Parallel{Active: b.parallelLocked(), Trying: b.trying}
 	if state != b.reported {
 		b.reported = state
 		b.first.sink(state)
 	}
 	b.scheduler.Flush(now)
-	if !f.parallel || f.blocked == b.scheduler.Full() {
+	if !b.parallelLocked() || f.blocked == b.scheduler.Full() {
 		return
 	}
 	f.blocked = b.scheduler.Full()

@@ -97,7 +97,11 @@ func (s *Stub) read(raw detached) {
 			})
 			return
 		}
-		if isString || !s.received(b[:n], user) {
+		valid := false
+		if !isString {
+			valid = s.received(b[:n], user)
+		}
+		if !valid {
 			s.emit(stubs.Complained{Text: "p2p: " + s.id.peer.String() + " sent a message that is not a session frame"})
 		}
 	}
@@ -171,8 +175,6 @@ type flow struct {
 	waiting int // the channel's buffered amount at the last check
 	marks   stubs.Marks
 	blocked bool
-	// parallel is set while extra connections take the large frames. Their queue then decides on blocked.
-	parallel bool
 }
 
 // transmit writes one message. An *ended error means that the channel is unusable, whatever state it reports.
@@ -188,8 +190,12 @@ func (f *flow) transmit(pieces [][]byte, bulk *bulk, sink func(stubs.Event)) err
 	if size > stubs.MaxFrame {
 		return fmt.Errorf("%w: a frame of %d bytes", stubs.ErrTooBig, size)
 	}
-	if bulk.takeLocked(f.scratch) {
-		return nil
+	if bulk.isBulkLocked(size) {
+		bulk.measureLocked(size)
+		if bulk.parallelLocked() {
+			bulk.sendLocked(f.scratch)
+			return nil
+		}
 	}
 	if f.waiting > maxQueued {
 		return stubs.ErrFull
@@ -200,12 +206,12 @@ func (f *flow) transmit(pieces [][]byte, bulk *bulk, sink func(stubs.Event)) err
 	f.waiting += size
 	now := time.Now()
 	f.look(now)
-	if high := f.marks.High(now); !f.blocked && !f.parallel && f.waiting > high {
+	if high := f.marks.High(now); !f.blocked && !bulk.parallelLocked() && f.waiting > high {
 		f.blocked = true
 		f.channel.SetBufferedAmountLowThreshold(uint64(f.marks.Low(now)))
 		sink(stubs.Blocked{})
 		// The buffered amount may have fallen before the threshold was set, and then no callback comes.
-		f.fell(sink)
+		f.fell(bulk, sink)
 	}
 	return nil
 }
@@ -220,12 +226,12 @@ func (f *flow) look(now time.Time) {
 }
 
 // fell reports Writable if the sender is blocked and the buffered amount has fallen to the low-water mark.
-func (f *flow) fell(sink func(stubs.Event)) {
+func (f *flow) fell(bulk *bulk, sink func(stubs.Event)) {
 	if f.channel == nil {
 		return
 	}
 	f.look(time.Now())
-	if f.blocked && !f.parallel && f.waiting <= int(f.channel.BufferedAmountLowThreshold()) {
+	if f.blocked && !bulk.parallelLocked() && f.waiting <= int(f.channel.BufferedAmountLowThreshold()) {
 		f.blocked = false
 		sink(stubs.Writable{})
 	}

@@ -23,9 +23,11 @@ const (
 	maxThroughTURN = 4 // replaces MaxConnectionsPerPeer where each connection takes TURN allocations
 	// On a path shorter than minRoundTrip, one connection is limited by the processors and not by the distance.
 	minRoundTrip = 10 * time.Millisecond
+	// maxQueueing is how much longer than the first connection's the round trip of a new one may always be.
 	maxQueueing  = 20 * time.Millisecond
 	tickInterval = 50 * time.Millisecond
-	unusedAfter  = 6 * time.Second
+	// unusedAfter is the silence after which an extra connection is closed, and incomplete frames are dropped.
+	unusedAfter = 6 * time.Second
 	// A peer may open answersAtOnce extra connections at once, and then one in each answerInterval.
 	answersAtOnce  = 32
 	answerInterval = time.Second
@@ -33,7 +35,9 @@ const (
 
 var (
 	announcedLimit = regexp.MustCompile(`(?m)^a=hyroute-connections:([1-9]\d{0,8})\r?$`)
-	extraSignal    = regexp.MustCompile(`^([01]) (\d{1,9}) (\w+)\n`)
+	// extraSignal matches the start of an "extra" signal: 1 if its sender opened the connection, the connection's
+	// number, and the kind of the signal inside.
+	extraSignal = regexp.MustCompile(`^([01]) (\d{1,9}) (\w+)\n`)
 )
 
 // extra is a connection beside a stub's first one. The side that opened it sends pieces, and the other side
@@ -179,7 +183,8 @@ func (x *extras) create(id extraID, offer string) bool {
 	e.stub.offer = offer
 	e.stub.extra = e
 	e.stub.first = x.first
-	if !x.first.endpoint.admitExtra(e.stub) {
+	admitted := x.first.endpoint.admitExtra(e.stub)
+	if !admitted {
 		return false
 	}
 	x.all = append(x.all, e)

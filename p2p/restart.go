@@ -112,12 +112,12 @@ const (
 	signalsPerSecond = 4
 )
 
-// tooMany counts a signal and reports whether the peer has exceeded the rate limit, which leaves room for restarts.
-func (s *Stub) tooMany() bool {
+// countSignal counts a signal and reports whether the peer is within the rate limit, which leaves room for restarts.
+func (s *Stub) countSignal() (allowed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.signals++
-	return s.signals > signalsAtOnce+signalsPerSecond*int(time.Since(s.since)/time.Second)
+	return s.signals <= signalsAtOnce+signalsPerSecond*int(time.Since(s.since)/time.Second)
 }
 
 // candidate handles an ICE candidate from the peer. A candidate that does not match the current remote description is

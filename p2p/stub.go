@@ -191,7 +191,7 @@ func (s *Stub) turn() error {
 	case <-s.low:
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.flow.fell(s.sink)
+		s.flow.fell(&s.bulk, s.sink)
 		return nil
 	case <-s.work:
 	}
@@ -338,7 +338,8 @@ func (s *Stub) signal(kind, value string) error {
 
 // signalled handles a signal from the peer for this attempt. It drops signals that exceed the rate limit.
 func (s *Stub) signalled(kind, value string) {
-	if s.tooMany() {
+	allowed := s.countSignal()
+	if !allowed {
 		return
 	}
 	s.observer.received(kind, value)

@@ -5,7 +5,7 @@ import { maxThroughTurn, type ParallelLimits } from "./limits.ts";
 import type { SendWindow } from "./scheduler.ts";
 
 // p2p has the same values. Times are in ms.
-const maxQueueing = 20;
+const maxQueueing = 20; // how much longer than the first connection's the round trip of a new one may always be
 const minRoundTrip = 10; // on a shorter path, one connection is limited by the processors and not by the distance
 /** An extra connection that has brought no message for this long is closed. */
 export const unusedAfter = 6000;
