@@ -157,15 +157,16 @@ func (b *bulk) tick(count, limit int, now time.Time) int {
 
 // scheduleTick has extras.tick called soon, unless there is neither bulk data nor an extra connection. Incomplete
 // frames outlast the extra connections, because their other pieces then come on the first one.
-func (b *bulk) scheduleTick(hasExtras bool) {
+func (b *bulk) scheduleTick(hasExtras bool) (scheduled bool) {
 	b.first.mu.Lock()
 	defer b.first.mu.Unlock()
 	now := time.Now()
 	if hasExtras || now.Before(b.until) || now.Sub(b.pieceAt) < unusedAfter {
 		b.startTimerLocked()
-		return
+		return true
 	}
 	b.reassembly = parallel.Reassembly{}
+	return false
 }
 
 func (b *bulk) startTimerLocked() {

@@ -66,6 +66,7 @@ type extras struct {
 	lastNumber int
 	roundTrip  time.Duration // the shortest that ICE has measured on the first connection; 0 if none
 	nextAnswer time.Time     // the rate limit refuses offers until then
+	ticking    bool          // the last tick scheduled another
 }
 
 // announce adds this side's limit on connections to an offer or answer. Earlier releases ignore the attribute.
@@ -85,7 +86,9 @@ func limitOf(sdp string) int {
 
 // tick closes unused connections, and opens or closes others as the rate of the bulk data demands.
 func (x *extras) tick() {
-	x.measure()
+	if !x.ticking {
+		x.measure() // before the transfer has filled any queue
+	}
 	now := time.Now()
 	for _, e := range slices.Clone(x.all) {
 		if now.Sub(x.first.bulk.lastUse(e)) > unusedAfter {
@@ -93,21 +96,26 @@ func (x *extras) tick() {
 		}
 	}
 	outgoing := x.direction(true)
-	limit := x.limit()
-	if x.roundTrip > 0 && x.roundTrip < minRoundTrip {
-		limit = 1
-	}
-	wanted := x.first.bulk.tick(len(outgoing)+1, limit, now)
+	wanted := x.first.bulk.tick(len(outgoing)+1, x.usefulLimit(), now)
 	for _, e := range outgoing[min(wanted-1, len(outgoing)):] {
 		x.end(e)
 	}
-	for count := len(outgoing) + 1; count < wanted; count++ {
+	if wanted > len(outgoing)+1 {
+		x.open(len(outgoing)+1, wanted)
+	}
+	x.ticking = x.first.bulk.scheduleTick(len(x.all) > 0)
+}
+
+// open starts the connections of a trial, where there are count.
+func (x *extras) open(count, wanted int) {
+	x.measure()
+	for range min(wanted, x.usefulLimit()) - count {
 		x.lastNumber++
 		x.create(extraID{outgoing: true, number: x.lastNumber}, "")
 	}
-	x.first.bulk.scheduleTick(len(x.all) > 0)
 }
 
+// measure reads the first connection's round trip from ICE's statistics.
 func (x *extras) measure() {
 	rtt := summary(x.first.connection).RTT
 	if rtt > 0 && (x.roundTrip == 0 || rtt < x.roundTrip) {
@@ -122,6 +130,14 @@ func (x *extras) limit() int {
 		return min(limit, maxThroughTURN)
 	}
 	return limit
+}
+
+// usefulLimit returns how many connections, the first included, are worth trying for outgoing data.
+func (x *extras) usefulLimit() int {
+	if x.roundTrip > 0 && x.roundTrip < minRoundTrip {
+		return 1
+	}
+	return x.limit()
 }
 
 func (x *extras) direction(outgoing bool) []*extra {
