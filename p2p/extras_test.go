@@ -38,29 +38,48 @@ func payloadOf(number uint32) []byte {
 	return bytes.Repeat(binary.BigEndian.AppendUint32(nil, number), 5000)
 }
 
-func newTransfer(t *testing.T, changeA, changeB func(*Options)) *transfer {
+func newRouter(t *testing.T) *vnet.Router {
 	t.Helper()
 	router, err := vnet.NewRouter(&vnet.RouterConfig{
 		CIDR: "10.0.0.0/24", LoggerFactory: logging.NewDefaultLoggerFactory(), MinDelay: 30 * time.Millisecond,
 	})
 	testbed.Check(t, err)
+	return router
+}
+
+func addHost(t *testing.T, router *vnet.Router, ip string) *vnet.Net {
+	t.Helper()
+	host, err := vnet.NewNet(&vnet.NetConfig{StaticIPs: []string{ip}})
+	testbed.Check(t, err)
+	testbed.Check(t, router.AddNet(host))
+	return host
+}
+
+func newTransfer(t *testing.T, changeA, changeB func(*Options)) *transfer {
+	t.Helper()
+	return newTransferOn(t, newRouter(t), nil, changeA, changeB)
+}
+
+// newTransferOn starts the router, and gives the ICE servers to a.
+func newTransferOn(
+	t *testing.T, router *vnet.Router, servers []stubs.ICEServer, changeA, changeB func(*Options),
+) *transfer {
+	t.Helper()
 	var packets atomic.Int64
 	x := &transfer{missing: map[uint32]bool{}}
 	router.AddChunkFilter(func(c vnet.Chunk) bool {
 		return !x.cut.Load() && (len(c.UserData()) < 1000 || packets.Add(1)%100 != 0)
 	})
 	sideAt := func(ip string, change func(*Options)) *side {
-		host, err := vnet.NewNet(&vnet.NetConfig{StaticIPs: []string{ip}})
-		testbed.Check(t, err)
-		testbed.Check(t, router.AddNet(host))
 		return newSide(t, func(o *Options) {
-			o.Net = host
+			o.Net = addHost(t, router, ip)
 			o.Loopback = false
 			change(o)
 		})
 	}
 	x.a = sideAt("10.0.0.1", changeA)
 	x.b = sideAt("10.0.0.2", changeB)
+	x.a.endpoint.SetICEServers(servers)
 	x.a.other = x.b
 	x.b.other = x.a
 	testbed.Check(t, router.Start())
