@@ -115,7 +115,7 @@ func TestCloseDoesNotWaitForAPeerThatHasClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gaveUp := time.After(defaultCloseTimeouts.stall)
+	gaveUp := time.After(realCloseTimeout)
 	stubA.Close()
 	<-got
 	stubB.Close()

@@ -7,10 +7,14 @@ import (
 	"github.com/pion/transport/v5"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 	"github.com/hyroute/hyroute/stubs"
 )
+
+// realCloseTimeout replaces the timeouts of Close in the tests on real sockets.
+var realCloseTimeout = timeouts.Scale(defaultCloseTimeouts.total)
 
 // side is one endpoint, whose signals go to another one as a Message Node would pass them on.
 type side struct {
@@ -40,6 +44,9 @@ func newSide(t *testing.T, change func(*Options)) *side {
 	}
 	if s.endpoint, err = New(o); err != nil {
 		t.Fatal(err)
+	}
+	if o.Net == nil { // in real time, a busy machine must not make Close give up
+		s.endpoint.closeTimeouts = closeTimeouts{stall: realCloseTimeout, total: realCloseTimeout}
 	}
 	return s
 }

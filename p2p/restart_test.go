@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -179,7 +180,8 @@ func TestSignalsOfAPeerAreBounded(t *testing.T) {
 		stubB.signalled("reoffer", "9\nnonsense")
 	}
 	ufrags(stubB) // all that was taken is done
-	if n := complaints.Load(); n == 0 || n > signalsAtOnce+signalsPerSecond*60 {
+	allowed := signalsAtOnce + signalsPerSecond*int32(time.Since(stubB.since).Seconds())
+	if n := complaints.Load(); n == 0 || n > allowed {
 		t.Errorf("%d of %d signals were looked at", n, 10*signalsAtOnce)
 	}
 	head, err := (&frame.Header{Tag: 1}).Append(nil)

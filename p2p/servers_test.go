@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/stubs"
 )
 
@@ -27,7 +28,7 @@ func TestAConnectionUsesServersThatAreNamedAfterTheDial(t *testing.T) {
 	})
 	<-begun
 	a.endpoint.SetICEServers([]stubs.ICEServer{{URLs: []string{"stun:" + server.LocalAddr().String()}}})
-	server.SetReadDeadline(time.Now().Add(time.Minute))
+	server.SetReadDeadline(time.Now().Add(timeouts.Scale(20 * time.Second)))
 	if _, _, err := server.ReadFrom(make([]byte, 1500)); err != nil {
 		t.Errorf("the STUN server was never asked: %v", err)
 	}
