@@ -4,9 +4,9 @@ package session
 // when the path reports that it is blocked. This keeps a slow path's write buffer short, so that a PING at its end is
 // answered in time.
 type allowance struct {
-	step  uint64
-	bytes int // bytes sent in that step
-	turn  int // the limit per step; 0: a quarter of Numbers.Turn
+	step    uint64
+	bytes   int // bytes sent in that step
+	perStep int // the limit per step; 0: a quarter of Numbers.Turn
 }
 
 // left reports whether more may be sent in this step.
@@ -23,10 +23,10 @@ func (a *allowance) begin(t *Table) {
 }
 
 func (a *allowance) limit(t *Table) int {
-	if a.turn == 0 {
+	if a.perStep == 0 {
 		return t.numbers.Turn / 4
 	}
-	return a.turn
+	return a.perStep
 }
 
 // spend records that n bytes were sent, and reports whether they used up this step's allowance.
@@ -38,19 +38,19 @@ func (a *allowance) spend(t *Table, n int) (last bool) {
 	if before >= limit || a.bytes < limit {
 		return false
 	}
-	a.turn = min(limit+t.numbers.Frame/4, t.numbers.Turn)
-	a.bytes = max(a.bytes, a.turn)
+	a.perStep = min(limit+t.numbers.Frame/4, t.numbers.Turn)
+	a.bytes = max(a.bytes, a.perStep)
 	return true
 }
 
-func (a *allowance) blocked(t *Table) { a.turn = max(a.limit(t)/2, t.numbers.Frame) }
+func (a *allowance) blocked(t *Table) { a.perStep = max(a.limit(t)/2, t.numbers.Frame) }
 
 // allowance returns the path's allowance. All peers behind a relay share one.
 func (pt *path) allowance() *allowance {
 	if pt.relay != nil {
-		return &pt.relay.budget
+		return &pt.relay.stepLimit
 	}
-	return &pt.budget
+	return &pt.stepLimit
 }
 
 // spent records that n bytes were sent on the path. If that uses up the allowance, the peer continues in a later step,

@@ -25,7 +25,7 @@ type bulk struct {
 
 // backlog is how many bytes wait for the path. What waits for a listener does not count.
 func (s *Session) backlog(t *Table) int {
-	if !s.waits(t) && s.unseenCost <= s.sendWindow(t) {
+	if !s.hasChunkReady(t) && s.unseenCost <= s.sendWindow(t) {
 		return s.unseenCost
 	}
 	n := s.unseenCost + s.queueBytes

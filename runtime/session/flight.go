@@ -17,7 +17,7 @@ type flight struct {
 	limit        int    // limit on sentBytes - clearedBytes; 0: Numbers.FirstFlight
 	steady       bool   // slow start is over: the delay exceeded its target, or a queue overflowed
 	base         uint64 // base delay: the shortest recent round trip, in ms
-	based        uint64 // when base was measured
+	baseAt       uint64 // when base was measured
 	halved       bool   // the limit is halved to drain the queue, so that base can be measured again
 	// parallel is set while the transport spreads large frames over several connections. See parallelRepair.
 	parallel bool
@@ -84,9 +84,9 @@ func (pt *path) admits(t *Table, s *Session) bool {
 	return pt.flight.inFlight() < most || s.unseenCost < smallFlight
 }
 
-// marked records that a frame with chunks up to number was sent on path pt. It reports whether the frame got a mark,
+// addMark records that a frame with chunks up to number was sent on path pt. It reports whether the frame got a mark,
 // which requires that this is the first and only copy of its last chunk.
-func (s *Session) marked(t *Table, pt *path, number uint64, lazy bool) bool {
+func (s *Session) addMark(t *Table, pt *path, number uint64, lazy bool) bool {
 	alone := true
 	for i := range s.cursors {
 		cur := &s.cursors[i]
@@ -121,8 +121,8 @@ func (f *flight) forget(session, number uint64) {
 	f.marks = kept
 }
 
-// lost gives up all bytes in flight as lost.
-func (f *flight) lost() {
+// markAllLost gives up all bytes in flight as lost.
+func (f *flight) markAllLost() {
 	f.clearedBytes = f.sentBytes
 	f.marks = f.marks[:0]
 }
@@ -135,8 +135,8 @@ func (f *flight) overflowed(t *Table) {
 	f.ceilingUntil = t.now + t.numbers.Rebase
 }
 
-// seen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a mark.
-func (f *flight) seen(t *Table, s *Session, number uint64, relayed bool) bool {
+// confirmSeen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a mark.
+func (f *flight) confirmSeen(t *Table, s *Session, number uint64, relayed bool) bool {
 	last := -1
 	for i := range f.marks {
 		if f.marks[i].session == s.id && f.marks[i].number <= number {
@@ -149,18 +149,18 @@ func (f *flight) seen(t *Table, s *Session, number uint64, relayed bool) bool {
 	m := f.marks[last]
 	f.marks = f.marks[:copy(f.marks, f.marks[last+1:])]
 	if m.lazy() {
-		f.arrived(t, m.sentBytes, t.now)
+		f.confirmBytes(t, m.sentBytes, t.now)
 		return true
 	}
 	f.roundTrip.add(max(t.now-m.at, 1))
-	s.demandSendWindow(t, f.timed(t, m, relayed))
-	f.limit = min(f.limit, f.highest(t, s.peer))
+	s.demandSendWindow(t, f.applyDelay(t, m, relayed))
+	f.limit = min(f.limit, f.upperLimit(t, s.peer))
 	return true
 }
 
-// timed adjusts the limit to the delay of a frame that has arrived. It returns how many bytes the link needs in flight.
-func (f *flight) timed(t *Table, m mark, relayed bool) int {
-	f.arrived(t, m.sentBytes, m.at)
+// applyDelay adjusts the limit to the delay of a frame that has arrived. It returns how many bytes the link needs in flight.
+func (f *flight) applyDelay(t *Table, m mark, relayed bool) int {
+	f.confirmBytes(t, m.sentBytes, m.at)
 	took := max(t.now-m.at, 1)
 	var repair uint64
 	switch {
@@ -171,17 +171,17 @@ func (f *flight) timed(t *Table, m mark, relayed bool) int {
 	}
 	if f.stall.delayed(m.at) {
 		f.limit = f.stall.limit
-		f.measured(t, max(took-min(took, f.stall.length), f.base, 1), m.ahead, repair)
+		f.updateLimit(t, max(took-min(took, f.stall.length), f.base, 1), m.ahead, repair)
 		f.limit = min(f.limit, f.stall.maxLimit())
 	} else {
-		f.measured(t, took, m.ahead, repair)
+		f.updateLimit(t, took, m.ahead, repair)
 	}
 	// Twice the product of bandwidth and delay keeps the link full, and lets the rate double each round trip.
 	return int(uint64(m.ahead) * (2*f.base + repair) / took)
 }
 
-// arrived records that the first sentBytes bytes have arrived. sent is when the last of them was sent.
-func (f *flight) arrived(t *Table, sentBytes, sent uint64) {
+// confirmBytes records that the first sentBytes bytes have arrived. sent is when the last of them was sent.
+func (f *flight) confirmBytes(t *Table, sentBytes, sent uint64) {
 	if sentBytes > f.clearedBytes {
 		f.stall.arrived(t, f, sentBytes, sent)
 		f.confirmed += sentBytes - f.clearedBytes
@@ -193,8 +193,8 @@ func (f *flight) arrived(t *Table, sentBytes, sent uint64) {
 // stuck reports whether the limit is filled by frames without marks, so that only a PING can confirm their arrival.
 func (f *flight) stuck(t *Table) bool { return len(f.marks) == 0 && f.inFlight() >= f.currentLimit(t) }
 
-// highest returns the upper bound of limit.
-func (f *flight) highest(t *Table, p *peer) int {
+// upperLimit returns the upper bound of limit.
+func (f *flight) upperLimit(t *Table, p *peer) int {
 	most := t.numbers.MostFlight
 	for _, s := range t.windows[sending].sessions {
 		if s.peer == p {
@@ -207,38 +207,38 @@ func (f *flight) highest(t *Table, p *peer) int {
 	return most
 }
 
-// answered records the answer to a PING that was sent at time sent. It confirms the first sentBytes bytes.
-func (f *flight) answered(t *Table, p *peer, sentBytes, sent uint64) {
+// confirmByPing records the answer to a PING that was sent at time sent. It confirms the first sentBytes bytes.
+func (f *flight) confirmByPing(t *Table, p *peer, sentBytes, sent uint64) {
 	if took := max(t.now-sent, 1); f.base == 0 || took < f.base {
 		f.base = took
-		f.based = t.now
+		f.baseAt = t.now
 	}
 	if f.stuck(t) && sentBytes == f.sentBytes {
-		f.timed(t, mark{sentBytes: sentBytes, at: sent, ahead: f.inFlight()}, false)
-		f.limit = min(f.limit, f.highest(t, p))
+		f.applyDelay(t, mark{sentBytes: sentBytes, at: sent, ahead: f.inFlight()}, false)
+		f.limit = min(f.limit, f.upperLimit(t, p))
 	}
-	f.arrived(t, sentBytes, sent)
+	f.confirmBytes(t, sentBytes, sent)
 }
 
-// measured updates the base delay and the limit from one sample: a frame took that many ms with ahead bytes in flight.
+// updateLimit updates the base delay and the limit from one sample: a frame took that many ms with ahead bytes in flight.
 // repair is the extra delay to allow for TCP retransmissions.
-func (f *flight) measured(t *Table, took uint64, ahead int, repair uint64) {
+func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
 	n := &t.numbers
 	switch {
 	case f.base == 0 || took < f.base || f.halved && ahead <= f.currentLimit(t)+n.frameFor(f.currentLimit(t)):
 		f.base = took
-		f.based = t.now
+		f.baseAt = t.now
 		f.halved = false
-	case t.now >= f.based+n.Rebase && f.currentLimit(t) < n.MostFlight:
+	case t.now >= f.baseAt+n.Rebase && f.currentLimit(t) < n.MostFlight:
 		f.halved = true
 	}
-	room := f.base + n.Standing + repair
-	fits := int(uint64(ahead) * room / took)
+	target := f.base + n.Standing + repair
+	fits := int(uint64(ahead) * target / took)
 	if f.steady {
 		fits = min(fits, 2*ahead) // a small frame behind one that had almost arrived makes a slow link look fast
 	}
-	f.steady = f.steady || took > room
-	if took <= room {
+	f.steady = f.steady || took > target
+	if took <= target {
 		fits = max(fits, f.limit)
 	}
 	if !f.steady {
@@ -248,7 +248,7 @@ func (f *flight) measured(t *Table, took uint64, ahead int, repair uint64) {
 }
 
 func (f *flight) snapshot(c *snapshot.Codec) {
-	for _, v := range []*uint64{&f.sentBytes, &f.clearedBytes, &f.base, &f.based} {
+	for _, v := range []*uint64{&f.sentBytes, &f.clearedBytes, &f.base, &f.baseAt} {
 		c.Uint64(v)
 	}
 	snapshot.Slice(c, &f.marks, func(m *mark) {

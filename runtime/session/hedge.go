@@ -113,7 +113,7 @@ func (pt *path) checkLate(t *Table) {
 		}
 	case kind == lateLazy:
 		pt.hedge.reminded = t.now
-		pt.asked = true
+		pt.pingWanted = true
 		pt.nextPing = 0
 	default:
 		// Retransmitted chunks give no samples, so only a longer wait can detect a longer round trip (Karn's
@@ -125,7 +125,7 @@ func (pt *path) checkLate(t *Table) {
 
 func (pt *path) startHedge(t *Table) {
 	pt.hedge.since = t.now
-	pt.asked = true
+	pt.pingWanted = true
 	pt.nextPing = 0
 }
 

@@ -135,8 +135,8 @@ func (s *Session) shrink(t *Table) {
 
 // dropPartial frees incomplete messages. The session continues as after a restore, so the peer sends them again.
 func (s *Session) dropPartial(t *Table) {
-	if s.open.any || s.buffer.count > 0 {
-		s.followed(t, s.rinc, s.handedOver())
+	if s.open.begun || s.buffer.count > 0 {
+		s.continueAfter(t, s.rinc, s.handedOver())
 		s.restoreSending(t)
 		t.touch(s.peer)
 	}

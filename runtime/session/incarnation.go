@@ -19,12 +19,12 @@ func resetsOf(inc uint64) uint64 { return inc & resetMask }
 
 // newRun returns the first incarnation of a new run ID, which is higher than all that this table has used.
 func (t *Table) newRun() uint64 {
-	life := ((t.wall + t.now) >> tickBits << resetBits & runIDMask) | t.random.Uint64()&resetMask
-	if life <= t.runID {
-		life = t.runID + 1
+	run := ((t.wall + t.now) >> tickBits << resetBits & runIDMask) | t.random.Uint64()&resetMask
+	if run <= t.runID {
+		run = t.runID + 1
 	}
-	t.runID = life
-	return life << resetBits
+	t.runID = run
+	return run << resetBits
 }
 
 // nextIncarnation returns the incarnation that follows inc after a reset. That is the next reset number of the same
@@ -35,8 +35,8 @@ func (t *Table) nextIncarnation(inc, above uint64) uint64 {
 		next = (runIDOf(inc)+1)<<resetBits | 1
 	}
 	if next <= above {
-		life := (runIDOf(above)>>resetBits+1)<<resetBits | t.random.Uint64()&resetMask
-		next = life<<resetBits | 1
+		run := (runIDOf(above)>>resetBits+1)<<resetBits | t.random.Uint64()&resetMask
+		next = run<<resetBits | 1
 	}
 	return next
 }

@@ -231,7 +231,7 @@ func TestAbsentPeersHoldLimitedPartialMessages(t *testing.T) {
 	for _, heldByOthers := range []int{0, 16 << 20} {
 		p := stalledPair(t)
 		receiver := p.sides[1]
-		other := receiver.known(address.MustParse("runtime://d/other"))
+		other := receiver.findOrAddPeer(address.MustParse("runtime://d/other"))
 		other.gone = true
 		other.session(receiver, Key{Set: Relay}).open.size = heldByOthers
 		p.offer(Message{Msg: 2, To: healthy, Size: 5_000_000})

@@ -10,7 +10,7 @@ type inquiry struct {
 // lost with a path. Seen chunks are not retransmitted, so the outcomes and the window would otherwise stall forever.
 // The interval doubles, because a listener may simply be slow.
 func (s *Session) inquire(t *Table) {
-	if !s.undone() {
+	if !s.awaitsDone() {
 		s.inquiry = inquiry{}
 		return
 	}
@@ -36,8 +36,8 @@ func (s *Session) inquire(t *Table) {
 	}
 }
 
-// undone reports whether the peer has seen all chunks, and an outcome or a queued message waits for done to advance.
-func (s *Session) undone() bool {
+// awaitsDone reports whether the peer has seen all chunks, and an outcome or a queued message waits for done to advance.
+func (s *Session) awaitsDone() bool {
 	if s.seen+1 < s.next || s.outstanding.len() == 0 || s.suspended() {
 		return false
 	}

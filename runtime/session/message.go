@@ -175,16 +175,16 @@ func (s *Session) erase(m *message) {
 
 // abandon settles all posted messages with outcome o, drops them, and starts a new stream.
 func (s *Session) abandon(t *Table, o Outcome) {
-	twin := o == Superseded // the duplicate may have restored these queued messages, and may deliver them
+	duplicate := o == Superseded // the duplicate may have restored these queued messages, and may deliver them
 	returned := o == Legacy || (o == PeerForbidden || o == NotEncrypted) && s.probe.frames == 0
 	for _, m := range s.outstanding.list() {
 		m.leave(t, o, !returned)
 	}
 	if s.part != nil {
-		s.part.settle(t, o, twin)
+		s.part.settle(t, o, duplicate)
 	}
 	for _, m := range s.queue.list() {
-		m.settle(t, o, twin)
+		m.settle(t, o, duplicate)
 	}
 	s.outstanding = fifo[*message]{}
 	s.part = nil

@@ -214,8 +214,8 @@ func (w *lives) finish(t *testing.T, seed uint64) {
 			w.fail("side %d: %d bytes are still held", i, e.heldBytes())
 		}
 		for _, s := range inSessions(e.table) {
-			if w.err == "" && !over && s.next > 1 && (s.long() || s.base != s.next-1 || len(s.known) > 0) {
-				w.fail("settles: side %d, lane %q: knows %v, base %d, next %d, remembers %d", i, s.key.Lane, s.knows, s.base, s.next, len(s.known))
+			if w.err == "" && !over && s.next > 1 && (s.long() || s.base != s.next-1 || len(s.restoredPending) > 0) {
+				w.fail("settles: side %d, lane %q: knows %v, base %d, next %d, remembers %d", i, s.key.Lane, s.knows, s.base, s.next, len(s.restoredPending))
 			}
 		}
 	}
@@ -223,7 +223,7 @@ func (w *lives) finish(t *testing.T, seed uint64) {
 		for i, e := range w.ends {
 			for _, s := range inSessions(e.table) {
 				t.Logf("side %d, lane %q: inc %x continues %x knows %v hello %v, base %d next %d seen %d, queue %d old %d part %v, pinc %x, rinc %x rseen %d done %d, known %v owed %v open %+v buffer %d (%d)",
-					i, s.key.Lane, s.inc, s.continues, s.knows, s.hello, s.base, s.next, s.seen, s.queue.len(), s.restoredQueued, s.part != nil, s.pinc, s.rinc, s.rseen, s.done(), s.known, s.pending.list(), s.open, s.buffer.count, s.bufferCost)
+					i, s.key.Lane, s.inc, s.continues, s.knows, s.forceLong, s.base, s.next, s.seen, s.queue.len(), s.restoredQueued, s.part != nil, s.pinc, s.rinc, s.rseen, s.done(), s.restoredPending, s.pending.list(), s.open, s.buffer.count, s.bufferCost)
 			}
 		}
 	}

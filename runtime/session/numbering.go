@@ -268,8 +268,8 @@ func (s *Session) moveSeen(t *Table, n uint64) {
 	s.seen = n
 	if forward {
 		for _, cur := range s.cursors {
-			cur.path.full = 0
-			if cur.path.flight.seen(t, s, n, cur.path.relay != nil) {
+			cur.path.fullNotices = 0
+			if cur.path.flight.confirmSeen(t, s, n, cur.path.relay != nil) {
 				cur.path.hedge.backoff = 0
 			}
 		}
@@ -278,7 +278,7 @@ func (s *Session) moveSeen(t *Table, n uint64) {
 		if s.unseen() {
 			s.rtoAt = t.now + s.rtoLength(t)
 		}
-		s.passGates(t)
+		s.releaseSeenRefusals(t)
 		s.chunks.compact(s.seen, t.numbers.reach())
 	}
 }

@@ -20,13 +20,13 @@ type path struct {
 	state           pathState
 	blocked         bool // the data channel's write buffer is full
 	queued          bool // the path is in its relay's relayQueue
-	budget          allowance
+	stepLimit       allowance
 	flight          flight
 	hedge           hedge
 	pausedUntil     uint64         // relay: no chunks are sent before this time, as after a NOTICE
 	pings           []ping         // unanswered PINGs, oldest first
 	nextPing        uint64         // earliest time of the next PING
-	asked           bool           // send one PING even if there is no traffic
+	pingWanted      bool           // send one PING even if there is no traffic
 	smallOK         bool           // a small PING was answered
 	largeOK         bool           // a large PING was answered
 	streak          uint64         // PINGs answered in a row
@@ -34,7 +34,7 @@ type path struct {
 	unanswered      int            // PINGs since the last answer
 	silentSince     uint64         // when the first of those PINGs was sent
 	failures        failureHistory // relay only; data channels share peer.failureHistory
-	full            uint64         // NOTICEs of a full queue at the node since seen last advanced
+	fullNotices     uint64         // NOTICEs of a full queue at the node since seen last advanced
 	checkAt         uint64         // relay: when to PING so that a new socket names the peer; 0: not needed
 	returned        uint64         // flight.sentBytes at the last NOTICE, after which all unseen chunks were resent
 	encrypted       bool           // relay: the host encrypts the frames to the peer
@@ -171,7 +171,7 @@ func (t *Table) AskChannels(url address.Address) {
 
 func (t *Table) askChannels(p *peer) {
 	for _, pt := range p.channels {
-		pt.asked = true
+		pt.pingWanted = true
 		pt.nextPing = 0
 		t.touch(p)
 	}
@@ -244,7 +244,7 @@ func (pt *path) updateState(t *Table) {
 			pt.becomeGood(t, "validated")
 			break
 		}
-		if pt.relay == nil && pt.state == heldDown && p.traffic(t) &&
+		if pt.relay == nil && pt.state == heldDown && p.hasTraffic(t) &&
 			t.now >= max(pt.heldSince, pt.leaseStart)+n.Abandon {
 			t.act(&CloseChannel{Stub: pt.stub, Peer: p.url})
 			t.ChannelGone(pt.stub, "abandoned")
@@ -257,7 +257,7 @@ func (pt *path) updateState(t *Table) {
 }
 
 // leaseRuns reports whether the end of the lease would put the path into doubt.
-func (pt *path) leaseRuns(t *Table) bool { return pt.expected(t) && !pt.allAnswered() }
+func (pt *path) leaseRuns(t *Table) bool { return pt.expectsAnswers(t) && !pt.allAnswered() }
 
 // allAnswered reports whether a good channel has answered every PING. Time without PINGs is then no reason for doubt:
 // if the channel died meanwhile, hedging covers the next message.
@@ -291,7 +291,7 @@ func (pt *path) wake(t *Table) uint64 {
 	n := &t.numbers
 	p := pt.peer
 	at := pt.pingDue(t)
-	traffic := p.traffic(t)
+	traffic := p.hasTraffic(t)
 	switch pt.state {
 	case good:
 		if pt.leaseRuns(t) {

@@ -17,7 +17,7 @@ type peer struct {
 	failureHistory        // failure history of the data channels
 	bothGood       uint64 // 1 + the time since which two channels are good; 0: fewer are good
 	absent         bool   // all open relays have reported the peer absent
-	missed         uint64 // when the peer became absent; 0: it is not absent
+	absentSince    uint64 // when the peer became absent; 0: it is not absent
 	gone           bool   // a Presence action has reported the peer gone
 	pathReason     string // reason for the last change of paths
 	race           *race  // nil before the first bulk data under a grant
@@ -29,7 +29,7 @@ type peer struct {
 // peer returns the peer with that URL, creating it if necessary. home is the stub of the node of the peer's own domain,
 // which becomes its first relay.
 func (t *Table) peer(url address.Address, home uint64) *peer {
-	p := t.known(url)
+	p := t.findOrAddPeer(url)
 	if pt := p.relayBy(t, home); p.relays[0] != pt {
 		for i := len(p.relays) - 1; i > 0; i-- {
 			if p.relays[i] == pt {
@@ -41,8 +41,8 @@ func (t *Table) peer(url address.Address, home uint64) *peer {
 	return p
 }
 
-// known returns the peer with that URL, creating it if necessary.
-func (t *Table) known(url address.Address) *peer {
+// findOrAddPeer returns the peer with that URL, creating it if necessary.
+func (t *Table) findOrAddPeer(url address.Address) *peer {
 	p := t.find(url)
 	if p == nil {
 		p = &peer{id: t.id(), url: url}
@@ -92,8 +92,8 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 		return p.session(t, Key{Set: Relay | Direct})
 	}
 	for _, s := range p.sessions[1:] {
-		s.hello = true
-		s.sayHello = true
+		s.forceLong = true
+		s.helloDue = true
 	}
 	return p.sessions[0]
 }
@@ -104,15 +104,15 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 func (p *peer) suspectStateLoss(forgotten *Session) {
 	for _, s := range p.sessions {
 		if s != forgotten && s.pinc != 0 {
-			s.hello = true
-			s.sayHello = s.sayHello || s.unseen()
+			s.forceLong = true
+			s.helloDue = s.helloDue || s.unseen()
 			s.suspectRestart()
 		}
 	}
 }
 
-// traffic reports whether chunks moved recently or a session waits for an answer. Regular PINGs are sent only then.
-func (p *peer) traffic(t *Table) bool {
+// hasTraffic reports whether chunks moved recently or a session waits for an answer. Regular PINGs are sent only then.
+func (p *peer) hasTraffic(t *Table) bool {
 	if p.hadChunks && t.now < p.lastChunk+t.numbers.Idle {
 		return true
 	}
@@ -124,13 +124,13 @@ func (p *peer) traffic(t *Table) bool {
 	return false
 }
 
-// present records that an absent peer has returned, and ends the pauses of its relays and restart probes.
-func (p *peer) present(t *Table, why string) {
+// markPresent records that an absent peer has returned, and ends the pauses of its relays and restart probes.
+func (p *peer) markPresent(t *Table, why string) {
 	if !p.absent {
 		return
 	}
 	p.absent = false
-	p.missed = 0
+	p.absentSince = 0
 	if p.gone {
 		p.gone = false
 		t.act(&Presence{Peer: p.url, Live: true, Reason: why})
@@ -147,7 +147,7 @@ func (p *peer) present(t *Table, why string) {
 // PeerBack reports that the peer may be connected to its node again.
 func (t *Table) PeerBack(url address.Address) {
 	if p := t.peers[url]; p != nil && p.absent {
-		p.present(t, "registered")
+		p.markPresent(t, "registered")
 		t.touch(p)
 	}
 }
@@ -180,11 +180,11 @@ func (p *peer) reportGone(t *Table) {
 	if !p.absent || p.gone {
 		return
 	}
-	if p.missed == 0 {
-		p.missed = t.now
+	if p.absentSince == 0 {
+		p.absentSince = t.now
 		t.askChannels(p)
 	}
-	if t.now < p.missed+p.answerTimeout(t) {
+	if t.now < p.absentSince+p.answerTimeout(t) {
 		return
 	}
 	p.gone = true
@@ -343,8 +343,8 @@ func (p *peer) wake(t *Table) uint64 {
 	if p.bothGood != 0 && p.decides(t) {
 		at = earlier(at, p.bothGood-1+t.numbers.Together)
 	}
-	if p.missed != 0 && !p.gone {
-		at = earlier(at, p.missed+p.answerTimeout(t))
+	if p.absentSince != 0 && !p.gone {
+		at = earlier(at, p.absentSince+p.answerTimeout(t))
 	}
 	if at != 0 {
 		at = max(at, t.now)

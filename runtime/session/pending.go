@@ -13,7 +13,7 @@ type pendingReceipt struct {
 	flow       uint64
 	state      receiptState
 	code       uint8
-	gate       uint64 // number of the REFUSE chunk in the send stream; 0: not numbered yet
+	refusalAt  uint64 // number of the REFUSE chunk in the send stream; 0: not numbered yet
 	again      bool   // a listener of an earlier run got the message too
 	report     bool   // a TAKEN is due for the numbers between this entry and the next
 }
@@ -33,11 +33,11 @@ func (s *Session) restorePending(t *Table, entry pendingReceipt) {
 	}
 	s.pending.add(entry)
 	s.pendingCost += entry.cost
-	s.passGates(t)
+	s.releaseSeenRefusals(t)
 }
 
-// taken marks messages as taken. It is fastest in the usual case that the receipts are in stream order.
-func (s *Session) taken(t *Table, receipts []Receipt) {
+// markTaken marks messages as taken. It is fastest in the usual case that the receipts are in stream order.
+func (s *Session) markTaken(t *Table, receipts []Receipt) {
 	list := s.pending.list()
 	next := 0
 	changed := 0
@@ -56,11 +56,11 @@ func (s *Session) taken(t *Table, receipts []Receipt) {
 }
 
 func (s *Session) takeAll(t *Table) {
-	if end := s.knownEnd(); end > s.rseen {
+	if end := s.handledEnd(); end > s.rseen {
 		s.dropOpen(t)
 		s.dropBuffer(t)
 		s.rseen = end
-		s.known = nil
+		s.restoredPending = nil
 	}
 	list := s.pending.list()
 	for i := range list {
@@ -133,21 +133,21 @@ func (s *Session) refusal(o *pendingReceipt) chunk {
 }
 
 func (s *Session) refusalNumbered(end, number uint64) {
-	for _, list := range [][]pendingReceipt{s.pending.list(), s.known} {
+	for _, list := range [][]pendingReceipt{s.pending.list(), s.restoredPending} {
 		for i := range list {
 			if o := &list[i]; o.end == end && o.state == refusing {
-				o.gate = number
+				o.refusalAt = number
 			}
 		}
 	}
 }
 
-// passGates advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier would
+// releaseSeenRefusals advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier would
 // report them as delivered.
-func (s *Session) passGates(t *Table) {
+func (s *Session) releaseSeenRefusals(t *Table) {
 	list := s.pending.list()
 	for i := range list {
-		if o := &list[i]; o.state == refusing && o.gate != 0 && o.gate <= s.seen {
+		if o := &list[i]; o.state == refusing && o.refusalAt != 0 && o.refusalAt <= s.seen {
 			o.state = taken
 		}
 	}

@@ -21,7 +21,7 @@ func (pt *path) pingDue(t *Table) uint64 {
 	if pt.relay != nil {
 		return pt.relayPingDue(t)
 	}
-	if pt.state != unvalidated && !pt.asked && !pt.peer.traffic(t) {
+	if pt.state != unvalidated && !pt.pingWanted && !pt.peer.hasTraffic(t) {
 		return 0
 	}
 	return max(pt.nextPing, t.now)
@@ -78,13 +78,13 @@ func (pt *path) timeByPing(t *Table) {
 
 // timedByPing treats the answer to a PING from timeByPing as an acknowledgement of the bulk data sent before it.
 func (pt *path) timedByPing(t *Table, p ping) {
-	needed := pt.flight.timed(t, mark{sentBytes: p.sentBytes, at: p.at, ahead: p.ahead}, pt.relay != nil)
+	needed := pt.flight.applyDelay(t, mark{sentBytes: p.sentBytes, at: p.at, ahead: p.ahead}, pt.relay != nil)
 	for _, s := range pt.peer.sessions {
 		if s.bulk.until != 0 && s.use.has(pt) {
 			s.demandSendWindow(t, needed)
 		}
 	}
-	pt.flight.limit = min(pt.flight.limit, pt.flight.highest(t, pt.peer))
+	pt.flight.limit = min(pt.flight.limit, pt.flight.upperLimit(t, pt.peer))
 }
 
 // newPing records a PING on this path and returns its nonce. The caller sends the frame.
@@ -96,7 +96,7 @@ func (pt *path) newPing(t *Table, large bool) (nonce uint32) {
 		pt.leaseStart = t.now - t.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
 	}
 	pt.nextPing = t.now + t.numbers.Ping
-	pt.asked = false
+	pt.pingWanted = false
 	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, sentBytes: pt.flight.sentBytes}
 	pt.pings = append(pt.pings, p)
 	if pt.unanswered == 0 {
@@ -120,7 +120,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 	if !pt.open() || pt.relay.blocked || len(pt.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
 	}
-	wanted := pt.healthChecked() && (pt.expected(t) || pt.state != good && pt.peer.traffic(t))
+	wanted := pt.healthChecked() && (pt.expectsAnswers(t) || pt.state != good && pt.peer.hasTraffic(t))
 	pause := t.numbers.Ping
 	for _, s := range pt.peer.sessions {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
@@ -129,7 +129,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		}
 		// A peer of an earlier release acknowledges on its dead channel, but answers a PING on the path that brought
 		// it.
-		hedged := s.hedged() && (s.unseen() || s.undone())
+		hedged := s.hedged() && (s.unseen() || s.awaitsDone())
 		if !hedged && (s.use[0] != pt || !s.awaitsAck()) {
 			continue
 		}
@@ -171,7 +171,7 @@ func (pt *path) receivePong(t *Table, nonce uint32) {
 // recoverLoss resends the unseen chunks after an answer that skipped earlier PINGs. A relay keeps order, so it must
 // have lost those PINGs and the frames around them. That happens when the peer replaces a dead socket.
 func (pt *path) recoverLoss(t *Table) {
-	pt.flight.lost()
+	pt.flight.markAllLost()
 	for _, s := range pt.peer.sessions {
 		s.lostBy(t, pt)
 	}
@@ -189,7 +189,7 @@ func (pt *path) answered(t *Table, p ping) {
 	if p.ahead > 0 {
 		pt.timedByPing(t, p)
 	} else {
-		pt.flight.answered(t, pt.peer, p.sentBytes, p.at)
+		pt.flight.confirmByPing(t, pt.peer, p.sentBytes, p.at)
 	}
 	if r := pt.peer.race; r != nil {
 		r.sharing.answered(t, pt, p)

@@ -69,7 +69,7 @@ func (s *Session) sendProbe(t *Table) {
 	}
 	for _, pt := range s.use {
 		if pt != nil && pt.open() {
-			s.hello = true
+			s.forceLong = true
 			s.transmitBare(t, pt, pt.newPing(t, false), 0, 0)
 		}
 	}

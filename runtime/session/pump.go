@@ -9,11 +9,11 @@ import (
 // ago. A session with little to send thus never waits for one with a backlog, whether they are lanes to one peer or
 // sessions with different peers behind one relay.
 func (t *Table) pump(peers []*peer) {
-	all := t.runs[:0]
+	all := t.turnOrder[:0]
 	for _, p := range peers {
 		all = append(all, p.sessions...)
 	}
-	t.runs = all
+	t.turnOrder = all
 	order.Sort(len(all), func(i, j int) bool {
 		a, b := all[i], all[j]
 		return a.served < b.served || a.served == b.served && a.id < b.id
@@ -29,7 +29,7 @@ func (t *Table) pump(peers []*peer) {
 		}
 		all = more
 	}
-	clear(t.runs)
+	clear(t.turnOrder)
 }
 
 // pump sends at most one frame on each path in use, and reports whether it sent any.
@@ -42,25 +42,25 @@ func (s *Session) pump(t *Table) bool {
 		switch {
 		case pt == nil || !pt.ready(t) || !pt.admits(t, s) || s.bulk.holds(t, pt):
 		case pt.allowance().left(t):
-			moved = s.sendRun(t, pt) || moved
-		case max(s.cursor(pt).at, s.seen)+1 < s.next || s.waits(t):
+			moved = s.sendChunks(t, pt) || moved
+		case max(s.cursor(pt).at, s.seen)+1 < s.next || s.hasChunkReady(t):
 			pt.park(t) // the path's allowance for this step is used up
 		}
 	}
 	return moved
 }
 
-// waits reports whether a chunk is ready to be numbered.
-func (s *Session) waits(t *Table) bool {
+// hasChunkReady reports whether a chunk is ready to be numbered.
+func (s *Session) hasChunkReady(t *Table) bool {
 	if s.part != nil {
 		return s.roomToNumber(t)
 	}
 	return len(s.controls) > 0 || s.reportsDue(t) || s.nextQueued(t) >= 0
 }
 
-// sendRun sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was a
+// sendChunks sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was a
 // chunk to send.
-func (s *Session) sendRun(t *Table, pt *path) bool {
+func (s *Session) sendChunks(t *Table, pt *path) bool {
 	cur := s.cursor(pt)
 	first := max(cur.at, s.seen) + 1
 	var h frame.Header
@@ -114,7 +114,7 @@ func (s *Session) sendRun(t *Table, pt *path) bool {
 	}
 	before := pt.flight.sentBytes
 	s.transmit(t, pt, &h, 0, t.pooled.parts[from:len(t.pooled.parts):len(t.pooled.parts)])
-	if timed := s.marked(t, pt, cur.at, h.AckLater); s.bulk.until != 0 {
+	if timed := s.addMark(t, pt, cur.at, h.AckLater); s.bulk.until != 0 {
 		s.bulk.sent(t, pt, pt.flight.sentBytes-before, timed)
 	}
 	if pt.relay != nil && s.peer.absent {
@@ -186,7 +186,7 @@ func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts [
 		s.ackChunks = 0
 		s.ackBytes = 0
 		s.lastFrameAt = t.now
-		s.sayHello = false
+		s.helloDue = false
 		if h.Long {
 			s.helloAt = t.now
 		}
@@ -196,14 +196,14 @@ func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts [
 // acknowledge sends a frame without chunks if an acknowledgement, a hello or a window announcement is due.
 func (s *Session) acknowledge(t *Table) {
 	due := s.ackAt != 0 && t.now >= s.ackAt
-	due = due || s.sayHello && (s.helloAt == 0 || t.now >= s.helloAt+t.numbers.LongAnswer)
+	due = due || s.helloDue && (s.helloAt == 0 || t.now >= s.helloAt+t.numbers.LongAnswer)
 	announce := s.growth[receiving].announce
 	if !due && !announce {
 		return
 	}
 	use := s.use
-	hello := s.hello
-	s.hello = hello || announce // only a hello carries the window
+	hello := s.forceLong
+	s.forceLong = hello || announce // only a hello carries the window
 	for _, pt := range use {
 		if pt != nil && pt.open() {
 			s.transmitBare(t, pt, 0, 0, 0)
@@ -213,6 +213,6 @@ func (s *Session) acknowledge(t *Table) {
 	if pt := s.lastRelay; pt != nil && !use.has(pt) && use[0] != nil && use[0].relay == nil {
 		s.transmitBare(t, pt, 0, 0, 0)
 	}
-	s.hello = hello
+	s.forceLong = hello
 	s.growth[receiving].announce = false
 }

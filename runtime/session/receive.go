@@ -7,7 +7,7 @@ import (
 
 // partialMessage is the incoming message that is being reassembled.
 type partialMessage struct {
-	any         bool
+	begun       bool
 	first, last uint64
 	size        int
 	flow        uint64
@@ -28,7 +28,7 @@ func (s *Session) done() uint64 {
 	if s.pending.len() > 0 {
 		return s.pending.list()[0].begin - 1
 	}
-	if s.open.any {
+	if s.open.begun {
 		return s.open.first - 1
 	}
 	return s.rseen
@@ -41,7 +41,7 @@ func (s *Session) receiveHalf(t *Table, pt *path, h *frame.Header, src, dst, num
 	}
 	if src != s.rinc { // F2
 		if !h.Long || !s.follow(t, &h.Hello) {
-			s.sayHello = true
+			s.helloDue = true
 			return
 		}
 	}
@@ -57,10 +57,10 @@ func (s *Session) receiveHalf(t *Table, pt *path, h *frame.Header, src, dst, num
 	}
 	offset := 0
 	for i := range h.Chunks {
-		s.keep(t, pt, h.First+uint64(i), &h.Chunks[i], number, offset)
+		s.bufferChunk(t, pt, h.First+uint64(i), &h.Chunks[i], number, offset)
 		offset += h.Chunks[i].Length
 	}
-	s.takeInOrder(t)
+	s.processInOrder(t)
 	s.growReceiveWindow(t, offset+len(h.Chunks)*chunkCost)
 	switch {
 	case !s.ackEarly(t):
@@ -73,12 +73,12 @@ func (s *Session) receiveHalf(t *Table, pt *path, h *frame.Header, src, dst, num
 
 // follow switches the receive half to the stream that the hello names, and reports whether that was possible.
 func (s *Session) follow(t *Table, h *frame.Hello) bool {
-	sentBytes := s.handedOver()
+	position := s.handedOver()
 	for _, entry := range h.Continues {
-		if entry.Inc == s.rinc && h.Base <= sentBytes {
-			if max(sentBytes, s.knownEnd()) < entry.Fork {
+		if entry.Inc == s.rinc && h.Base <= position {
+			if max(position, s.handledEnd()) < entry.Fork {
 				s.forgetFrom(entry.Fork)
-				s.followed(t, h.Src, sentBytes)
+				s.continueAfter(t, h.Src, position)
 				return true
 			}
 			// This side got more messages than the peer remembers sending. Counting them all as taken moves done past
@@ -97,10 +97,10 @@ func (s *Session) follow(t *Table, h *frame.Hello) bool {
 		t.act(&Gap{Session: s.id, Peer: s.peer.url})
 	}
 	first := s.rinc == 0
-	s.followed(t, h.Src, 0)
+	s.continueAfter(t, h.Src, 0)
 	s.pending = fifo[pendingReceipt]{}
 	s.pendingCost = 0
-	s.known = nil
+	s.restoredPending = nil
 	s.again = 0
 	s.incoming = nil
 	s.defined = nil
@@ -114,15 +114,15 @@ func (s *Session) follow(t *Table, h *frame.Hello) bool {
 
 // handedOver returns the number up to which complete messages were handed over, whether taken or not.
 func (s *Session) handedOver() uint64 {
-	if s.open.any {
+	if s.open.begun {
 		return s.open.first - 1
 	}
 	return s.rseen
 }
 
-// followed drops all incomplete input, and continues with stream inc after chunk number seen.
-func (s *Session) followed(t *Table, inc, seen uint64) {
-	if s.open.any {
+// continueAfter drops all incomplete input, and continues with stream inc after chunk number seen.
+func (s *Session) continueAfter(t *Table, inc, seen uint64) {
+	if s.open.begun {
 		t.act(&Drop{Session: s.id, First: s.held(s.open.first), Last: s.held(s.open.last)})
 	}
 	s.dropBuffer(t)
@@ -147,8 +147,8 @@ func (s *Session) dropBuffer(t *Table) {
 	s.bufferCost = 0
 }
 
-// keep puts chunk n in the reorder buffer, if the windows allow it. Of two chunks with one number, the first counts.
-func (s *Session) keep(t *Table, pt *path, n uint64, ch *frame.Chunk, number uint64, offset int) {
+// bufferChunk puts chunk n in the reorder buffer, if the windows allow it. Of two chunks with one number, the first counts.
+func (s *Session) bufferChunk(t *Table, pt *path, n uint64, ch *frame.Chunk, number uint64, offset int) {
 	if n <= s.rseen {
 		s.ackAt = t.now // a duplicate: the peer has not received the acknowledgement
 		s.counters.repeated++
@@ -203,8 +203,8 @@ func (s *Session) ackEarly(t *Table) bool {
 	return s.ackChunks >= t.numbers.AckChunks || s.ackBytes >= t.numbers.AckBytes
 }
 
-// takeInOrder processes the buffered chunks that are next in sequence (rule F4).
-func (s *Session) takeInOrder(t *Table) {
+// processInOrder processes the buffered chunks that are next in sequence (rule F4).
+func (s *Session) processInOrder(t *Table) {
 	for {
 		n := s.rseen + 1
 		a, here := s.buffer.get(n)
@@ -222,21 +222,21 @@ func (s *Session) takeInOrder(t *Table) {
 		case a.flags&frame.Def != 0:
 			s.define(n, &ch, t.numbers.Flows)
 		case a.flags&frame.Refuse != 0:
-			s.refused(t, &ch)
+			s.refusedByPeer(t, &ch)
 		case a.flags&frame.Taken != 0:
 			s.takenByPeer(t, n, &ch)
 		default:
-			s.take(t, n, a)
-			if last := s.pending.len() - 1; last >= 0 && !s.open.any && s.pending.list()[last].end != n {
+			s.reassemble(t, n, a)
+			if last := s.pending.len() - 1; last >= 0 && !s.open.begun && s.pending.list()[last].end != n {
 				s.reportBehind(last) // the chunk reached no listener, but counts against the sender's window
 			}
 		}
-		s.forgetKnown()
+		s.trimRestoredPending()
 	}
 }
 
-// take adds a content chunk to the message being reassembled, or discards that message at a tombstone.
-func (s *Session) take(t *Table, n uint64, a arrived) {
+// reassemble adds a content chunk to the message being reassembled, or discards that message at a tombstone.
+func (s *Session) reassemble(t *Table, n uint64, a arrived) {
 	if a.flags&(frame.Tomb|frame.Begin) != 0 {
 		s.dropOpen(t)
 	}
@@ -244,8 +244,8 @@ func (s *Session) take(t *Table, n uint64, a arrived) {
 	case a.flags&frame.Tomb != 0:
 		return
 	case a.flags&frame.Begin != 0:
-		s.open = partialMessage{any: true, first: n, flow: uint64(a.flow)}
-	case !s.open.any:
+		s.open = partialMessage{begun: true, first: n, flow: uint64(a.flow)}
+	case !s.open.begun:
 		if a.length > 0 {
 			t.act(&Drop{Session: s.id, First: s.held(n), Last: s.held(n)})
 		}
@@ -300,7 +300,7 @@ func (s *Session) markMoved(index, n uint64) {
 }
 
 func (s *Session) dropOpen(t *Table) {
-	if s.open.any && !s.open.tooBig {
+	if s.open.begun && !s.open.tooBig {
 		t.act(&Drop{Session: s.id, First: s.held(s.open.first), Last: s.held(s.open.last)})
 	}
 	s.open = partialMessage{}
@@ -349,8 +349,8 @@ func (s *Session) handOver(t *Table, direct bool) {
 	t.act(a)
 }
 
-// refused processes a REFUSE chunk: the peer has rejected a message from this side.
-func (s *Session) refused(t *Table, a *frame.Chunk) {
+// refusedByPeer processes a REFUSE chunk: the peer has rejected a message from this side.
+func (s *Session) refusedByPeer(t *Table, a *frame.Chunk) {
 	if !s.inCurrentStream(a.Inc, a.Number) {
 		return
 	}

@@ -9,17 +9,17 @@ import (
 // relay is the connection to one node: a socket and its handle tables, shared by all peers behind that node. A handle
 // is a small number that stands for a runtime's URL on one socket.
 type relay struct {
-	stub    uint64
-	live    bool
-	blocked bool
-	budget  allowance
-	grant   grant
-	waiting relayQueue
-	next    uint64 // the outgoing handle that was defined last
-	last    uint64 // cache: the outgoing handle that was looked up last
-	out     map[address.Address]uint64
-	named   []address.Address // URLs by outgoing handle
-	in      []address.Address // URLs by incoming handle, which the node defines
+	stub        uint64
+	live        bool
+	blocked     bool
+	stepLimit   allowance
+	grant       grant
+	waiting     relayQueue
+	lastDefined uint64 // the outgoing handle that was defined last
+	cached      uint64 // cache: the outgoing handle that was looked up last
+	out         map[address.Address]uint64
+	named       []address.Address // URLs by outgoing handle
+	in          []address.Address // URLs by incoming handle, which the node defines
 }
 
 func (t *Table) relay(stub uint64) *relay {
@@ -42,7 +42,7 @@ func (t *Table) findRelay(stub uint64) *relay {
 }
 
 func (r *relay) forgetHandles() {
-	r.next = 0
+	r.lastDefined = 0
 	r.out = map[address.Address]uint64{}
 	r.named = nil
 	r.in = nil
@@ -51,20 +51,20 @@ func (r *relay) forgetHandles() {
 // handle returns the outgoing handle for url, and emits Name if it has to define one. When all handles are in use, it
 // redefines the oldest.
 func (r *relay) handle(t *Table, url address.Address) uint64 {
-	if r.last < uint64(len(r.named)) && r.named[r.last] == url {
-		return r.last
+	if r.cached < uint64(len(r.named)) && r.named[r.cached] == url {
+		return r.cached
 	}
 	if h, ok := r.out[url]; ok {
-		r.last = h
+		r.cached = h
 		return h
 	}
-	r.next = r.next%frame.MaxHandle + 1
-	h := r.next
+	r.lastDefined = r.lastDefined%frame.MaxHandle + 1
+	h := r.lastDefined
 	if h < uint64(len(r.named)) {
 		delete(r.out, r.named[h])
 	}
 	r.out[url] = h
-	set(&r.named, h, url)
+	setHandle(&r.named, h, url)
 	t.act(&Name{Stub: r.stub, Handle: h, Peer: url})
 	return h
 }
@@ -75,13 +75,13 @@ func (t *Table) RelayOpened(stub uint64) {
 	r.live = true
 	r.blocked = false
 	r.grant.rate = 0
-	named := r.out
+	oldOut := r.out
 	r.forgetHandles()
 	for _, p := range t.behind(stub) {
 		pt := p.findRelay(stub)
 		// The node reports a departure only on a socket that has named the peer, so schedule a PING. The old socket may
 		// also have lost such a report, or the first frame of a peer that returned.
-		if _, watched := named[p.url]; pt.checkAt != 0 || watched && (!p.gone || t.now < p.missed+recentWindow) {
+		if _, watched := oldOut[p.url]; pt.checkAt != 0 || watched && (!p.gone || t.now < p.absentSince+recentWindow) {
 			pt.checkAt = max(t.now, 1)
 		}
 		pt.pings = nil
@@ -92,7 +92,7 @@ func (t *Table) RelayOpened(stub uint64) {
 		pt.leaseStart = t.now
 		pt.unanswered = 0
 		pt.silentSince = 0
-		pt.flight.lost()
+		pt.flight.markAllLost()
 		for _, s := range p.sessions {
 			s.lostBy(t, pt)
 			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
@@ -146,11 +146,11 @@ func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
 		t.dropped++
 		url = address.Address{}
 	}
-	set(&t.relay(stub).in, handle, url)
+	setHandle(&t.relay(stub).in, handle, url)
 }
 
-// set stores url at index handle, and grows the table if necessary.
-func set(table *[]address.Address, handle uint64, url address.Address) {
+// setHandle stores url at index handle, and grows the table if necessary.
+func setHandle(table *[]address.Address, handle uint64, url address.Address) {
 	for uint64(len(*table)) <= handle {
 		*table = append(*table, address.Address{})
 	}
@@ -162,7 +162,7 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	if pt := t.channels[stub]; pt != nil {
 		pt.blocked = blocked
 		if blocked {
-			pt.budget.blocked(t)
+			pt.stepLimit.blocked(t)
 		}
 		t.touch(pt.peer)
 		return
@@ -173,7 +173,7 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	}
 	r.blocked = blocked
 	if blocked {
-		r.budget.blocked(t)
+		r.stepLimit.blocked(t)
 	} else {
 		r.waiting.resume(t)
 	}
@@ -233,18 +233,18 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		if reason == frame.NoticeNoRuntime {
 			pt.markAbsent(t)
 		} else {
-			p.present(t, "heard")
+			p.markPresent(t, "heard")
 			// The node's queue is short, so it drains quickly if the peer is reading at all.
-			pause = min(t.numbers.FullPause<<min(pt.full, 16), pause)
+			pause = min(t.numbers.FullPause<<min(pt.fullNotices, 16), pause)
 		}
-		pt.flight.lost()
+		pt.flight.markAllLost()
 		pt.returned = pt.flight.sentBytes
 		if pt.pausedUntil > t.now {
 			return // already paused: this NOTICE is about another frame of the same burst
 		}
 		pt.pausedUntil = t.now + pause
 		if reason == frame.NoticeFull {
-			pt.full++
+			pt.fullNotices++
 			pt.flight.overflowed(t)
 		}
 	}
@@ -254,10 +254,10 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.stub)
 	c.Bool(&r.live)
 	c.Bool(&r.blocked)
-	c.Uint64(&r.budget.step)
-	c.Int(&r.budget.bytes)
-	c.Int(&r.budget.turn)
-	c.Uint64(&r.next)
+	c.Uint64(&r.stepLimit.step)
+	c.Int(&r.stepLimit.bytes)
+	c.Int(&r.stepLimit.perStep)
+	c.Uint64(&r.lastDefined)
 	if c.Since(11) {
 		r.grant.snapshot(c)
 	}

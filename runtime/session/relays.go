@@ -66,9 +66,9 @@ func (p *peer) chooseRelays(t *Table) (first, second *path) {
 // too.
 func (pt *path) healthChecked() bool { return pt.relay == nil || pt.open() && pt.peer.liveRelays() > 1 }
 
-// expected reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session uses it.
-func (pt *path) expected(t *Table) bool {
-	if !pt.peer.traffic(t) {
+// expectsAnswers reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session uses it.
+func (pt *path) expectsAnswers(t *Table) bool {
+	if !pt.peer.hasTraffic(t) {
 		return false
 	}
 	if pt.relay == nil {
@@ -107,7 +107,7 @@ func (pt *path) resend(t *Table) {
 	pt.unanswered = 0
 	pt.silentSince = 0
 	pt.encrypted = false
-	pt.flight.lost()
+	pt.flight.markAllLost()
 	pt.returned = pt.flight.sentBytes
 	for _, s := range pt.peer.sessions {
 		s.lostBy(t, pt)
@@ -121,7 +121,7 @@ func (pt *path) resend(t *Table) {
 // messages. The relay is tried again after a pause, because the node's rules or the peer may change.
 func (pt *path) forbidden(t *Table, outcome Outcome) {
 	pt.encrypted = pt.encrypted && outcome != NotEncrypted
-	pt.flight.lost()
+	pt.flight.markAllLost()
 	pt.returned = pt.flight.sentBytes
 	if pt.pausedUntil <= t.now {
 		pt.pausedUntil = t.now + t.numbers.MinRTO

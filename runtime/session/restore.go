@@ -12,7 +12,7 @@ const recentWindow = 10 * 60_000
 func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 	t.wall = wall - t.now
 	t.skipRunIDs()
-	t.asked = 0
+	t.wakeAsked = 0
 	t.parked = nil
 	t.dirty = nil
 	t.channels = map[uint64]*path{}
@@ -52,7 +52,7 @@ func (p *peer) restored() {
 	p.failureHistory = failureHistory{}
 	p.bothGood = 0
 	p.absent = false
-	p.missed = 0
+	p.absentSince = 0
 	p.gone = false
 	p.pathReason = "restored"
 }
@@ -60,7 +60,7 @@ func (p *peer) restored() {
 func (s *Session) restored(t *Table) {
 	s.restoreReceiving()
 	s.restoreSending(t)
-	s.sayHello = !s.settled() || t.now < s.lastUse+recentWindow
+	s.helloDue = !s.settled() || t.now < s.lastUse+recentWindow
 }
 
 // restoreSending gives the send half a new incarnation that continues the old one's chunk numbers. The flows stay
@@ -70,7 +70,7 @@ func (s *Session) restoreSending(t *Table) {
 	silent := s.helloAt == 0
 	s.inc = t.newRun()
 	s.knows = false
-	s.hello = false
+	s.forceLong = false
 	s.helloAt = 0
 	s.superseded = false
 	s.probe = restartProbe{resent: s.next - 1, frames: 1} // what the previous run sent is unknown
@@ -115,7 +115,7 @@ func (s *Session) inCurrentStream(inc, number uint64) bool {
 
 // restoreReceiving moves the receive half back to done. The host has lost the later chunks, and the peer resends them.
 func (s *Session) restoreReceiving() {
-	s.known = append(s.pending.list(), s.known...)
+	s.restoredPending = append(s.pending.list(), s.restoredPending...)
 	s.again = max(s.again, s.handedOver())
 	s.rseen = s.done()
 	s.pending = fifo[pendingReceipt]{}
@@ -124,7 +124,7 @@ func (s *Session) restoreReceiving() {
 		s.incoming[s.defined[i].flow] = s.defined[i].before
 	}
 	s.defined = nil
-	s.buffer = window{}
+	s.buffer = reorderBuffer{}
 	s.bufferCost = 0
 	s.open = partialMessage{}
 	s.ackAt = 0
@@ -175,27 +175,27 @@ func (s *Session) compactDefined(flows int) {
 // recall removes and returns the entry that an earlier run had for the message in these chunks. Up to Session.again, a
 // message without an entry was already taken or known to have expired, and must not be handed over.
 func (s *Session) recall(begin, end uint64) (o pendingReceipt, ok bool) {
-	for i, entry := range s.known {
+	for i, entry := range s.restoredPending {
 		if entry.begin == begin && entry.end == end {
-			s.known = append(s.known[:i:i], s.known[i+1:]...)
+			s.restoredPending = append(s.restoredPending[:i:i], s.restoredPending[i+1:]...)
 			return entry, true
 		}
 	}
 	return pendingReceipt{}, false
 }
 
-// forgetKnown drops the entries of known whose chunks have arrived again without forming a message, as tombstones do.
-func (s *Session) forgetKnown() {
-	for len(s.known) > 0 && s.known[0].end <= s.rseen {
-		s.known = s.known[1:]
+// trimRestoredPending drops the entries of known whose chunks have arrived again without forming a message, as tombstones do.
+func (s *Session) trimRestoredPending() {
+	for len(s.restoredPending) > 0 && s.restoredPending[0].end <= s.rseen {
+		s.restoredPending = s.restoredPending[1:]
 	}
 }
 
-// knownEnd returns the highest number that was taken out of order, or that an earlier run took or refused.
-func (s *Session) knownEnd() uint64 {
-	for i := len(s.known) - 1; i >= 0; i-- {
-		if s.known[i].state != handed {
-			return max(s.known[i].end, s.acks.takenEnd)
+// handledEnd returns the highest number that was taken out of order, or that an earlier run took or refused.
+func (s *Session) handledEnd() uint64 {
+	for i := len(s.restoredPending) - 1; i >= 0; i-- {
+		if s.restoredPending[i].state != handed {
+			return max(s.restoredPending[i].end, s.acks.takenEnd)
 		}
 	}
 	return s.acks.takenEnd
@@ -205,7 +205,7 @@ func (s *Session) knownEnd() uint64 {
 // chunks, and will reuse their numbers.
 func (s *Session) forgetFrom(fork uint64) {
 	s.again = min(s.again, fork-1)
-	for n := len(s.known); n > 0 && s.known[n-1].end >= fork; n-- {
-		s.known = s.known[:n-1]
+	for n := len(s.restoredPending); n > 0 && s.restoredPending[n-1].end >= fork; n-- {
+		s.restoredPending = s.restoredPending[:n-1]
 	}
 }

@@ -7,7 +7,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 	if s.superseded {
 		return
 	}
-	s.peer.present(t, "heard")
+	s.peer.markPresent(t, "heard")
 	s.lastUse = t.now
 	src := s.pinc
 	dst := s.inc
@@ -36,7 +36,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 	moved := src != s.pinc
 	if moved { // R3
 		isNew = runIDOf(src) != runIDOf(s.pinc)
-		bound = s.knows || s.base > 0 || s.pinc != 0 && s.next > 1 && !names(h.Hello.Continues, s.pinc)
+		bound = s.knows || s.base > 0 || s.pinc != 0 && s.next > 1 && !listsInc(h.Hello.Continues, s.pinc)
 		s.pinc = src
 		s.knows = false
 		if isNew && bound {
@@ -60,7 +60,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 	}
 	s.receiveHalf(t, pt, h, src, dst, number)
 	if h.Long && (dst != s.inc || have != s.inc) && s.long() {
-		s.sayHello = true // the peer does not know this runtime or its current stream
+		s.helloDue = true // the peer does not know this runtime or its current stream
 	}
 	if h.Ping != 0 {
 		pad := 0
@@ -106,7 +106,7 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 			for i := range s.cursors {
 				s.cursors[i].at = s.seen
 				if s.rinc != 0 {
-					s.cursors[i].path.flight.lost() // those frames were addressed to the peer's old incarnation
+					s.cursors[i].path.flight.markAllLost() // those frames were addressed to the peer's old incarnation
 				}
 			}
 		} else {
@@ -114,7 +114,7 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 		}
 		if have == s.inc {
 			s.knows = true
-			s.hello = false
+			s.forceLong = false
 			s.continues = nil
 			s.restoredQueued = 0
 		}
@@ -129,7 +129,7 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 	}
 }
 
-func names(list []frame.Continue, inc uint64) bool {
+func listsInc(list []frame.Continue, inc uint64) bool {
 	for _, entry := range list {
 		if entry.Inc == inc {
 			return true
@@ -218,10 +218,10 @@ func (s *Session) startOver(t *Table, above uint64) {
 	}
 	s.inc = t.nextIncarnation(s.inc, above)
 	t.runID = max(t.runID, runIDOf(s.inc))
-	for _, list := range [][]pendingReceipt{s.pending.list(), s.known} {
+	for _, list := range [][]pendingReceipt{s.pending.list(), s.restoredPending} {
 		for i := range list {
 			if o := &list[i]; o.state == refusing {
-				o.gate = 0
+				o.refusalAt = 0
 				s.controls = append(s.controls, s.refusal(o))
 			}
 		}

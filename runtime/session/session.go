@@ -18,8 +18,8 @@ type Session struct {
 	continues   []frame.Continue // earlier incarnations that inc continues, until the peer confirms inc
 	earlierIncs []frame.Continue // earlier incarnations that a late REFUSE or TAKEN may still name
 	knows       bool             // the peer has shown that it follows inc
-	hello       bool             // send long frames until the peer shows that again
-	sayHello    bool             // a frame with a hello is due even if there is nothing else to send
+	forceLong   bool             // send long frames until the peer shows that again
+	helloDue    bool             // a frame with a hello is due even if there is nothing else to send
 	helloAt     uint64           // when the last long frame was sent on a path in use
 	resets      []uint64         // times of the name-taken resets in the last minute
 	superseded  bool             // a duplicate instance of this runtime has superseded the session
@@ -54,23 +54,23 @@ type Session struct {
 	acks selectiveAcks
 
 	// Receive half.
-	rinc, rseen uint64 // the incarnation being received, and its last chunk that arrived in order
-	epoch       uint64 // how often a new stream of the peer has replaced the one being received
-	buffer      window
-	bufferCost  int
-	open        partialMessage
-	pending     fifo[pendingReceipt]
-	pendingCost int
-	again       uint64           // messages up to this number were handed over before a restore
-	known       []pendingReceipt // the entries of pending at the restore, until their chunks arrive again
-	incoming    []inflow         // the peer's flows, by index
-	defined     []flowUndo       // undo log of the flow definitions above done
-	ackAt       uint64           // when an acknowledgement is due; 0: none
-	ackChunks   int              // chunks received since the last acknowledgement
-	ackBytes    int              // payload bytes of those chunks
-	ackNow      ackNow
-	ackLater    ackLater
-	lastFrameAt uint64 // when a frame was last sent on a path in use
+	rinc, rseen     uint64 // the incarnation being received, and its last chunk that arrived in order
+	epoch           uint64 // how often a new stream of the peer has replaced the one being received
+	buffer          reorderBuffer
+	bufferCost      int
+	open            partialMessage
+	pending         fifo[pendingReceipt]
+	pendingCost     int
+	again           uint64           // messages up to this number were handed over before a restore
+	restoredPending []pendingReceipt // the entries of pending at the restore, until their chunks arrive again
+	incoming        []inflow         // the peer's flows, by index
+	defined         []flowUndo       // undo log of the flow definitions above done
+	ackAt           uint64           // when an acknowledgement is due; 0: none
+	ackChunks       int              // chunks received since the last acknowledgement
+	ackBytes        int              // payload bytes of those chunks
+	ackNow          ackNow
+	ackLater        ackLater
+	lastFrameAt     uint64 // when a frame was last sent on a path in use
 
 	lastRelay *path // the relay that brought the last chunk; nil if a data channel did
 
@@ -98,8 +98,8 @@ func newSession(t *Table, p *peer, key Key) *Session {
 // idle reports whether the session holds no messages or chunks in either direction.
 func (s *Session) idle() bool {
 	return s.queue.len() == 0 && s.part == nil && s.base+1 == s.next && len(s.controls) == 0 && s.pending.len() == 0 &&
-		len(s.known) == 0 &&
-		s.buffer.count == 0 && !s.open.any
+		len(s.restoredPending) == 0 &&
+		s.buffer.count == 0 && !s.open.begun
 }
 
 // settled reports whether every posted message has its outcome, and every received message is done. Unlike an idle
@@ -124,13 +124,13 @@ func (s *Session) suspended() bool { return s.peer.absent && s.settled() }
 func (s *Session) unseen() bool { return s.seen+1 < s.next && !s.suspended() }
 
 // long reports whether the next frame must carry a hello (session.md 3.2).
-func (s *Session) long() bool { return !s.knows || s.hello || s.rinc != s.pinc }
+func (s *Session) long() bool { return !s.knows || s.forceLong || s.rinc != s.pinc }
 
 // scheduleHello schedules a long frame. If no other frame carries the hello, acknowledge sends it, at most once every
 // Numbers.LongAnswer.
 func (s *Session) scheduleHello() {
-	s.hello = true
-	s.sayHello = true
+	s.forceLong = true
+	s.helloDue = true
 }
 
 func (s *Session) cursor(pt *path) *cursor {
@@ -229,13 +229,13 @@ func (s *Session) checkRTO(t *Table) {
 	s.rto = min(2*max(s.rto, t.numbers.MinRTO), t.numbers.MaxRTO)
 	s.rtoAt = t.now + s.rtoLength(t)
 	// The peer may have lost the state that a short frame's tag refers to, and could then not identify the session.
-	s.hello = true
+	s.forceLong = true
 	for _, pt := range s.use {
 		if pt == nil || pt.relay == nil && t.channels[pt.stub] != pt {
 			continue // no path, or a data channel that has closed since the paths were chosen
 		}
 		s.rewind(pt)
-		pt.flight.lost()
+		pt.flight.markAllLost()
 		if pt.healthChecked() {
 			pt.intoDoubt(t, "timeout")
 		}
@@ -282,7 +282,7 @@ func (s *Session) wake(t *Table) uint64 {
 	if s.limits.overtakeAt > t.now {
 		at = earlier(at, s.limits.overtakeAt)
 	}
-	if s.sayHello {
+	if s.helloDue {
 		at = earlier(at, max(t.now, s.helloAt+t.numbers.LongAnswer))
 	}
 	return at

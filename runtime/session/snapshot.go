@@ -15,7 +15,7 @@ var errReference = errors.New("session: snapshot: a reference leads nowhere")
 // Snapshot writes the table's state between two steps, or reads it into a table fresh from New. The random source is
 // not included; its owner must save it.
 func (t *Table) Snapshot(c *snapshot.Codec) {
-	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.runID, &t.ids, &t.turns, &t.asked, &t.dropped} {
+	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.runID, &t.ids, &t.turns, &t.wakeAsked, &t.dropped} {
 		c.Uint64(v)
 	}
 	if c.Since(11) {
@@ -63,7 +63,7 @@ func (t *Table) snapshotPeerList(c *snapshot.Codec, peers []*peer) (read []*peer
 func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 	c.Uint64(&p.id)
 	c.Address(&p.url)
-	for _, v := range []*uint64{&p.lastChunk, &p.fails, &p.holdUntil, &p.bothGood, &p.missed, &p.wakeAt} {
+	for _, v := range []*uint64{&p.lastChunk, &p.fails, &p.holdUntil, &p.bothGood, &p.absentSince, &p.wakeAt} {
 		c.Uint64(v)
 	}
 	c.Bool(&p.hadChunks)
@@ -118,14 +118,14 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 	c.Byte(&state)
 	pt.state = pathState(state)
 	for _, v := range []*uint64{
-		&pt.stub, &pt.budget.step, &pt.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince,
+		&pt.stub, &pt.stepLimit.step, &pt.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince,
 		&pt.doubtSince, &pt.heldSince,
-		&pt.goodSince, &pt.srtt, &pt.failures.fails, &pt.failures.holdUntil, &pt.full,
+		&pt.goodSince, &pt.srtt, &pt.failures.fails, &pt.failures.holdUntil, &pt.fullNotices,
 	} {
 		c.Uint64(v)
 	}
-	c.Int(&pt.budget.bytes)
-	c.Int(&pt.budget.turn)
+	c.Int(&pt.stepLimit.bytes)
+	c.Int(&pt.stepLimit.perStep)
 	pt.flight.snapshot(c)
 	if c.Since(11) {
 		pt.hedge.snapshot(c)
@@ -134,7 +134,7 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 		c.Bool(&pt.encrypted)
 	}
 	c.Int(&pt.unanswered)
-	for _, v := range []*bool{&pt.blocked, &pt.smallOK, &pt.largeOK, &pt.failuresCleared, &pt.measured, &pt.asked,
+	for _, v := range []*bool{&pt.blocked, &pt.smallOK, &pt.largeOK, &pt.failuresCleared, &pt.measured, &pt.pingWanted,
 		&pt.absent} {
 		c.Bool(v)
 	}
@@ -168,15 +168,15 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	} {
 		c.Int(v)
 	}
-	for _, v := range []*bool{&s.knows, &s.hello, &s.sayHello, &s.superseded} {
+	for _, v := range []*bool{&s.knows, &s.forceLong, &s.helloDue, &s.superseded} {
 		c.Bool(v)
 	}
-	lives := func(entry *frame.Continue) {
+	eachInc := func(entry *frame.Continue) {
 		c.Uint64(&entry.Inc)
 		c.Uint64(&entry.Fork)
 	}
-	snapshot.Slice(c, &s.continues, lives)
-	snapshot.Slice(c, &s.earlierIncs, lives)
+	snapshot.Slice(c, &s.continues, eachInc)
+	snapshot.Slice(c, &s.earlierIncs, eachInc)
 	snapshot.Slice(c, &s.resets, c.Uint64)
 	t.snapshotMessages(c, s)
 	byID := map[uint64]*message{}
@@ -261,7 +261,7 @@ func (s *Session) consistent() bool {
 		}
 		last = o.end
 	}
-	if s.handedOver() > s.rseen || s.knownEnd() > frame.MaxVarint {
+	if s.handedOver() > s.rseen || s.handledEnd() > frame.MaxVarint {
 		return false
 	}
 	done := s.done()
@@ -421,7 +421,7 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 			s.restoreArrived(c, t, n, &ch, direct)
 		}
 	}
-	c.Bool(&s.open.any)
+	c.Bool(&s.open.begun)
 	c.Uint64(&s.open.first)
 	c.Uint64(&s.open.last)
 	c.Int(&s.open.size)
@@ -429,7 +429,7 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 	c.Bool(&s.open.tooBig)
 	each := func(o *pendingReceipt) {
 		state := uint8(o.state)
-		for _, v := range []*uint64{&o.begin, &o.end, &o.flow, &o.gate} {
+		for _, v := range []*uint64{&o.begin, &o.end, &o.flow, &o.refusalAt} {
 			c.Uint64(v)
 		}
 		c.Int(&o.cost)
@@ -444,7 +444,7 @@ func (t *Table) snapshotReceived(c *snapshot.Codec, s *Session) {
 	list := s.pending.list()
 	snapshot.Slice(c, &list, each)
 	s.pending.set(list)
-	snapshot.Slice(c, &s.known, each)
+	snapshot.Slice(c, &s.restoredPending, each)
 	snapshot.Slice(c, &s.incoming, func(in *inflow) { in.snapshot(c) })
 	s.trimDefined()
 	snapshot.Slice(c, &s.defined, func(d *flowUndo) {

@@ -51,18 +51,18 @@ type Table struct {
 	parked    []*peer // peers that used up a data channel's allowance and continue in the next step
 	wakes     agenda.Agenda[*peer]
 	deadlines agenda.Agenda[*message]
-	asked     uint64       // the last result of Wake; 0: none
+	wakeAsked uint64       // the last result of Wake; 0: none
 	header    frame.Header // header of the last received frame
 	dropped   uint64       // count of unusable frames
 	actions   []Action
-	done      []Action // the slice that Actions returned last, kept for reuse
+	returned  []Action // the slice that Actions returned last, kept for reuse
 
 	// Storage that is reused to avoid allocations.
-	clean  []*peer
-	runs   []*Session
-	chunks []frame.Chunk
-	spare  pool.Spare[*message]
-	pooled pooledActions
+	spareDirty []*peer
+	turnOrder  []*Session
+	chunks     []frame.Chunk
+	spare      pool.Spare[*message]
+	pooled     pooledActions
 }
 
 // pooledActions holds pooled actions and the buffers that they refer to. All are valid until the next Advance.
@@ -103,8 +103,8 @@ func (t *Table) Actions() []Action {
 	if len(t.actions) == 0 {
 		return nil
 	}
-	t.done, t.actions = t.actions, t.done[:0]
-	return t.done
+	t.returned, t.actions = t.actions, t.returned[:0]
+	return t.returned
 }
 
 func (t *Table) act(a Action) { t.actions = append(t.actions, a) }
@@ -129,13 +129,13 @@ func (t *Table) Advance(now uint64) {
 			r.waiting.resume(t)
 		}
 	}
-	late := t.asked != 0 && now > t.asked+t.numbers.LateWake
+	late := t.wakeAsked != 0 && now > t.wakeAsked+t.numbers.LateWake
 	t.sweepDue = t.sweepDue || now/sweepEvery > t.now/sweepEvery
 	t.now = max(t.now, now)
 	if !late {
 		return
 	}
-	t.asked = 0
+	t.wakeAsked = 0
 	for _, p := range t.inOrder() {
 		for _, pt := range p.channels {
 			pt.wokenLate(t)
@@ -231,7 +231,7 @@ func (t *Table) source(stub, handle uint64) (*peer, *path) {
 		return nil, nil
 	}
 	url := r.in[handle]
-	p := t.known(url)
+	p := t.findOrAddPeer(url)
 	return p, p.relayBy(t, stub)
 }
 
@@ -242,7 +242,7 @@ func (t *Table) Taken(list ...Receipt) {
 		for n = 1; n < len(list) && list[n].Session == r.Session && list[n].Epoch == r.Epoch; n++ {
 		}
 		if s := t.sessions.Get(r.Session); s != nil && s.epoch == r.Epoch {
-			s.taken(t, list[:n])
+			s.markTaken(t, list[:n])
 			t.touch(s.peer)
 		}
 	}
@@ -284,7 +284,7 @@ func (t *Table) Flush() {
 	}
 	dirty := t.dirty
 	sortByID(dirty)
-	t.dirty = t.clean[:0]
+	t.dirty = t.spareDirty[:0]
 	for _, p := range dirty {
 		p.dirty = false
 		p.prepare(t)
@@ -302,14 +302,14 @@ func (t *Table) Flush() {
 		}
 	}
 	clear(dirty)
-	t.clean = dirty
+	t.spareDirty = dirty
 }
 
 // Wake returns when Flush next has work if no event comes first, or 0 for never. Advance compares its time with the
 // last result to detect that this runtime was suspended.
 func (t *Table) Wake() uint64 {
-	t.asked = t.nextWake()
-	return t.asked
+	t.wakeAsked = t.nextWake()
+	return t.wakeAsked
 }
 
 func (t *Table) nextWake() uint64 {
@@ -367,7 +367,7 @@ func (t *Table) Close() {
 			s.use = p.choose(t, s.key.Set) // a path in use may have closed in this step
 			s.bulk = bulk{}
 			s.probe.pending = true // no new message may leave with the last control chunks
-			for s.part == nil && s.waits(t) && s.pump(t) {
+			for s.part == nil && s.hasChunkReady(t) && s.pump(t) {
 			}
 			if s.ackAt != 0 {
 				s.ackAt = t.now

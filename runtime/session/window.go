@@ -14,29 +14,29 @@ type arrived struct {
 
 const maxFlow = 1<<32 - 1
 
-// window is the reorder buffer: a ring in which chunk n has slot n modulo the ring's size. The chunk numbers must lie
+// reorderBuffer is the reorder buffer: a ring in which chunk n has slot n modulo the ring's size. The chunk numbers must lie
 // within a bounded range. The zero value is empty.
-type window struct {
+type reorderBuffer struct {
 	slots    []arrived // the length is a power of 2
 	count    int
 	controls map[uint64]frame.Chunk // control chunks in full, by number
 }
 
 // get returns chunk n and whether it is in the buffer.
-func (w *window) get(n uint64) (a arrived, here bool) {
+func (w *reorderBuffer) get(n uint64) (a arrived, here bool) {
 	if w.count > 0 {
 		a = w.slots[n&uint64(len(w.slots)-1)]
 	}
 	return a, a.number == n
 }
 
-func (w *window) has(n uint64) bool {
+func (w *reorderBuffer) has(n uint64) bool {
 	_, here := w.get(n)
 	return here
 }
 
 // put adds chunk n, which must not be in the buffer. n and all buffered numbers must be above base.
-func (w *window) put(base, n uint64, ch *frame.Chunk, direct bool) {
+func (w *reorderBuffer) put(base, n uint64, ch *frame.Chunk, direct bool) {
 	if n-base > uint64(len(w.slots)) {
 		w.grow(base, n)
 	}
@@ -50,23 +50,23 @@ func (w *window) put(base, n uint64, ch *frame.Chunk, direct bool) {
 	}
 }
 
-func (w *window) grow(base, n uint64) {
+func (w *reorderBuffer) grow(base, n uint64) {
 	size := max(16, 2*uint64(len(w.slots)))
 	for size < n-base {
 		size *= 2
 	}
-	places := make([]arrived, size)
+	slots := make([]arrived, size)
 	for i, left := base+1, w.count; left > 0; i++ {
 		if a, here := w.get(i); here {
-			places[i&(size-1)] = a
+			slots[i&(size-1)] = a
 			left--
 		}
 	}
-	w.slots = places
+	w.slots = slots
 }
 
 // chunk returns the full header entry of chunk n.
-func (w *window) chunk(n uint64) frame.Chunk {
+func (w *reorderBuffer) chunk(n uint64) frame.Chunk {
 	if ch, ok := w.controls[n]; ok {
 		return ch
 	}
@@ -75,7 +75,7 @@ func (w *window) chunk(n uint64) frame.Chunk {
 }
 
 // remove deletes chunk n, which must be in the buffer.
-func (w *window) remove(n uint64) {
+func (w *reorderBuffer) remove(n uint64) {
 	a := &w.slots[n&uint64(len(w.slots)-1)]
 	if a.flags.Control() {
 		delete(w.controls, n)

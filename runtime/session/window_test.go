@@ -11,7 +11,7 @@ import (
 func TestWindow(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		var w window
+		var w reorderBuffer
 		want := map[uint64]frame.Chunk{}
 		base := r.Uint64N(1 << 40)
 		reach := uint64(1) << r.IntN(12)
@@ -56,7 +56,7 @@ func TestWindow(t *testing.T) {
 			t.Errorf("%d definitions and refusals, not %d", len(w.controls), rare)
 		}
 	}
-	var w window
+	var w reorderBuffer
 	w.put(0, 1, &frame.Chunk{Flow: 1 << 40}, false)
 	if a, _ := w.get(1); a.flow != maxFlow {
 		t.Error("a flow that can not be became one that can")
