@@ -42,17 +42,17 @@ const (
 	optionLane                 // length, text
 	optionResponse             // true; no bytes follow
 	optionLazy                 // true; no bytes follow
-	options        = 1<<iota - 1
+	allOptions     = 1<<iota - 1
 )
 
 // afresh, as the first byte of a frame, tells both sides to discard all handles first.
-const afresh = 1
+const flagReset = 1
 
 // MaxHandles is one above the highest handle.
 const MaxHandles = 1 << 17
 
 // packed is one more than the highest handle that a Packer assigns. After that handle, it reuses handles from 1.
-const packed = 1024
+const packerHandles = 1024
 
 // maxRun is the maximum number of consecutive messages, chunks or deliveries that one record describes.
 const maxRun = 1 << 16
@@ -65,8 +65,8 @@ type Packer struct {
 	handles map[address.Address]uint64
 	named   []address.Address // indexed by handle
 	next    uint64
-	recent  [4]known // recently used handles, checked before the map
-	turn    uint     // the entry of recent to replace next
+	recent  [4]handleEntry // recently used handles, checked before the map
+	turn    uint           // the entry of recent to replace next
 	text    []byte
 }
 
@@ -94,7 +94,7 @@ func (p *Packer) handle(b []byte, a address.Address) ([]byte, uint64) {
 	if !ok {
 		b, h = p.define(b, a)
 	}
-	p.recent[p.turn] = known{a, h}
+	p.recent[p.turn] = handleEntry{a, h}
 	p.turn = (p.turn + 1) % uint(len(p.recent))
 	return b, h
 }
@@ -104,7 +104,7 @@ func (p *Packer) define(b []byte, a address.Address) ([]byte, uint64) {
 		p.handles = map[address.Address]uint64{}
 		p.named = make([]address.Address, 1, 8)
 	}
-	p.next = p.next%(packed-1) + 1
+	p.next = p.next%(packerHandles-1) + 1
 	h := p.next
 	if h < uint64(len(p.named)) {
 		delete(p.handles, p.named[h])
@@ -153,7 +153,7 @@ func (p *Packer) AppendFrame(b []byte, anew bool, now engine.Instant, events ...
 	flags := uint64(0)
 	if anew {
 		p.Forget()
-		flags = afresh
+		flags = flagReset
 	}
 	b = putNumbers(b, flags, uint64(now))
 	for i := 0; i < len(events); i++ {
@@ -161,7 +161,7 @@ func (p *Packer) AppendFrame(b []byte, anew bool, now engine.Instant, events ...
 		case *engine.MessagePosted:
 			b = p.posted(b, e)
 		case *engine.FrameReceived:
-			b = received(b, e)
+			b = appendReceived(b, e)
 		case *engine.DeliveryTaken:
 			n := 1
 			for ; n < maxRun && i+n < len(events); n++ {
@@ -192,7 +192,7 @@ func (p *Packer) AppendFrame(b []byte, anew bool, now engine.Instant, events ...
 	return b
 }
 
-func received(b []byte, e *engine.FrameReceived) []byte {
+func appendReceived(b []byte, e *engine.FrameReceived) []byte {
 	kind := uint64(recordFrame)
 	if e.User != "" {
 		kind = recordUserFrame
@@ -236,13 +236,13 @@ func (p *Packer) AppendEffects(b []byte, effects []engine.Effect) []byte {
 		case *engine.Transmit:
 			b = p.transmit(b, e)
 		case *engine.Hold:
-			b, n = holds(b, e, effects[i:])
+			b, n = appendHolds(b, e, effects[i:])
 		case *engine.Drop:
 			b = putNumbers(b, recordDrop, e.Session, e.First, e.Last)
 		case *engine.Deliver:
 			b, n = p.delivers(b, e, effects[i:])
 		case *engine.Settle:
-			n = delivered(e, effects[i:])
+			n = countDelivered(e, effects[i:])
 			if n > 0 {
 				b = putNumbers(b, recordDelivered, e.Msg, uint64(n))
 				n *= 2
@@ -252,7 +252,7 @@ func (p *Packer) AppendEffects(b []byte, effects []engine.Effect) []byte {
 				b = p.line(b)
 			}
 		case *engine.Forward:
-			n = forwarded(e, effects[i:])
+			n = countForwarded(e, effects[i:])
 			if n > 0 {
 				b = putNumbers(b, recordForward, e.Stub, e.Msg, uint64(n))
 				n *= 3
@@ -284,9 +284,9 @@ func (p *Packer) transmit(b []byte, e *engine.Transmit) []byte {
 	return b
 }
 
-// holds appends one record for the leading Hold effects that cover contiguous chunks of one frame. It returns how many
+// appendHolds appends one record for the leading Hold effects that cover contiguous chunks of one frame. It returns how many
 // effects the record covers.
-func holds(b []byte, first *engine.Hold, effects []engine.Effect) ([]byte, int) {
+func appendHolds(b []byte, first *engine.Hold, effects []engine.Effect) ([]byte, int) {
 	n := 1
 	offset := first.Offset + first.Length
 	for ; n < len(effects) && n < maxRun; n++ {
@@ -319,7 +319,7 @@ func (p *Packer) delivers(b []byte, first *engine.Deliver, effects []engine.Effe
 	}
 	n := 1
 	for next := *first; first.First == first.Last && n < len(effects) && n < maxRun; n++ {
-		following(&next)
+		advanceDelivery(&next)
 		if e, ok := effects[n].(*engine.Deliver); !ok || *e != next {
 			break
 		}
@@ -333,8 +333,8 @@ func (p *Packer) delivers(b []byte, first *engine.Deliver, effects []engine.Effe
 		1
 }
 
-// following advances e to the next delivery of a run.
-func following(e *engine.Deliver) {
+// advanceDelivery advances e to the next delivery of a run.
+func advanceDelivery(e *engine.Deliver) {
 	e.Delivery++
 	if e.Session == 0 {
 		e.Msg++
@@ -344,29 +344,29 @@ func following(e *engine.Deliver) {
 	}
 }
 
-// delivered counts the leading pairs of Settle ("delivered") and Release effects with consecutive message numbers.
-func delivered(first *engine.Settle, effects []engine.Effect) (n int) {
-	for n < maxRun && over(effects[2*n:], first.Msg+uint64(n), "delivered") {
+// countDelivered counts the leading pairs of Settle ("delivered") and Release effects with consecutive message numbers.
+func countDelivered(first *engine.Settle, effects []engine.Effect) (n int) {
+	for n < maxRun && isFinished(effects[2*n:], first.Msg+uint64(n), "delivered") {
 		n++
 	}
 	return n
 }
 
-// forwarded counts the leading triples of Forward, Settle ("taken") and Release effects that have the same transport
+// countForwarded counts the leading triples of Forward, Settle ("taken") and Release effects that have the same transport
 // and consecutive message numbers.
-func forwarded(first *engine.Forward, effects []engine.Effect) (n int) {
+func countForwarded(first *engine.Forward, effects []engine.Effect) (n int) {
 	for ; n < maxRun && 3*n < len(effects); n++ {
 		msg := first.Msg + uint64(n)
 		if e, ok := effects[3*n].(*engine.Forward); !ok || e.Msg != msg || e.Stub != first.Stub ||
-			!over(effects[3*n+1:], msg, "taken") {
+			!isFinished(effects[3*n+1:], msg, "taken") {
 			break
 		}
 	}
 	return n
 }
 
-// over reports whether effects begins with a plain Settle of msg with the given outcome, followed by its Release.
-func over(effects []engine.Effect, msg uint64, outcome string) bool {
+// isFinished reports whether effects begins with a plain Settle of msg with the given outcome, followed by its Release.
+func isFinished(effects []engine.Effect, msg uint64, outcome string) bool {
 	if len(effects) < 2 {
 		return false
 	}

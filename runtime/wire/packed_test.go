@@ -121,7 +121,7 @@ func TestHandlesAreBounded(t *testing.T) {
 	var p Packer
 	var u Unpacker
 	name := func() address.Address {
-		return address.MustParse(fmt.Sprintf("hyperty://a.example/%d", r.IntN(3*packed)))
+		return address.MustParse(fmt.Sprintf("hyperty://a.example/%d", r.IntN(3*packerHandles)))
 	}
 	for range 200 {
 		var events []engine.Event
@@ -132,7 +132,7 @@ func TestHandlesAreBounded(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(bare(got), events) {
 			t.Fatal(err)
 		}
-		if len(p.handles) >= packed || len(u.named) > packed {
+		if len(p.handles) >= packerHandles || len(u.named) > packerHandles {
 			t.Fatalf("%d and %d handles", len(p.handles), len(u.named))
 		}
 	}

@@ -12,13 +12,13 @@ import (
 // An Unpacker reads what a Packer writes. The zero value is ready to use. It is not safe for concurrent use.
 type Unpacker struct {
 	decoder Decoder
-	named   []named // indexed by handle
-	before  []named // named as it was before this frame reset it, for rollback
+	named   []handleTarget // indexed by handle
+	before  []handleTarget // named as it was before this frame reset it, for rollback
 	reset   bool
-	undo    []known    // handles defined in this call, with their previous addresses
-	pair    [2]known   // from and to of the last posted message in this call
-	line    int        // number of the record, for errors
-	users   [64]string // cache of user names, so that steady traffic allocates nothing
+	undo    []handleEntry  // handles defined in this call, with their previous addresses
+	pair    [2]handleEntry // from and to of the last posted message in this call
+	line    int            // number of the record, for errors
+	users   [64]string     // cache of user names, so that steady traffic allocates nothing
 
 	// The input and the read offset. Reslicing would cost a write barrier per value while the garbage collector runs.
 	in  []byte
@@ -44,14 +44,14 @@ type Unpacker struct {
 	parts    []engine.Part
 }
 
-// named is the address of a handle, with the resolver's lookup hint for it.
-type named struct {
+// handleTarget is the address of a handle, with the resolver's lookup hint for it.
+type handleTarget struct {
 	address.Address
 	hint resolver.Hint
 }
 
-// known pairs an address with its handle.
-type known struct {
+// handleEntry pairs an address with its handle.
+type handleEntry struct {
 	address address.Address
 	handle  uint64
 }
@@ -68,9 +68,9 @@ func (u *Unpacker) Frame(b []byte) (now engine.Instant, events []engine.Event, e
 	u.received.Reset()
 	u.taken.Reset()
 	switch flags := u.byte(); {
-	case flags > afresh:
+	case flags > flagReset:
 		u.fail("unknown flags")
-	case flags == afresh:
+	case flags == flagReset:
 		u.before, u.named, u.reset = u.named, u.before[:0], true
 	}
 	now = engine.Instant(u.number())
@@ -119,7 +119,7 @@ func (u *Unpacker) begin(b []byte) {
 	u.line = 0
 	u.reset = false
 	u.undo = u.undo[:0]
-	u.pair = [2]known{}
+	u.pair = [2]handleEntry{}
 }
 
 // end returns the error of this call, if any. On an error it also rolls back the call's handle definitions.
@@ -131,7 +131,7 @@ func (u *Unpacker) end() error {
 		u.before, u.named = u.named, u.before
 	} else {
 		for i := len(u.undo) - 1; i >= 0; i-- {
-			u.named[u.undo[i].handle] = named{Address: u.undo[i].address}
+			u.named[u.undo[i].handle] = handleTarget{Address: u.undo[i].address}
 		}
 	}
 	if u.bad != nil {
@@ -265,11 +265,11 @@ func (u *Unpacker) define() {
 		}
 	}
 	for uint64(len(u.named)) <= h {
-		u.named = append(u.named, named{})
+		u.named = append(u.named, handleTarget{})
 	}
-	u.undo = append(u.undo, known{u.named[h].Address, h})
-	u.pair = [2]known{}
-	u.named[h] = named{Address: a}
+	u.undo = append(u.undo, handleEntry{u.named[h].Address, h})
+	u.pair = [2]handleEntry{}
+	u.named[h] = handleTarget{Address: a}
 }
 
 func (u *Unpacker) event(kind byte) {
@@ -366,7 +366,7 @@ func (u *Unpacker) messagePosted() {
 	e.Answer = 0
 	e.Lane = ""
 	given := u.byte()
-	if given > options {
+	if given > allOptions {
 		u.fail("unknown options")
 	}
 	if given&optionWish != 0 {

@@ -115,7 +115,7 @@ func (u *Unpacker) delivers(e engine.Deliver, n int) {
 		}
 		*one = e
 		u.effects = append(u.effects, one)
-		following(&e)
+		advanceDelivery(&e)
 	}
 }
 
