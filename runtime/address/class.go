@@ -34,7 +34,7 @@ func classOf(scheme, host, path string) Class {
 	if scheme == "runtime" {
 		return classOfComponent(below(path))
 	}
-	if publishes(below(path)) {
+	if isPublishPath(below(path)) {
 		return Publish
 	}
 	return Entity
@@ -59,8 +59,8 @@ func classOfComponent(sub string) Class {
 	return Runtime
 }
 
-// publishes reports whether the sub-path of an entity is a publish address, which can have many listeners.
-func publishes(sub string) bool {
+// isPublishPath reports whether the sub-path of an entity is a publish address, which can have many listeners.
+func isPublishPath(sub string) bool {
 	first, _, _ := strings.Cut(sub, "/")
 	switch first {
 	case "children":

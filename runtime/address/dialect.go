@@ -40,12 +40,12 @@ const longestName = 65535
 
 // Queue parses a queue's name or URI as an application writes it: foo, queue://foo and queue:///foo are the same queue.
 // The error is a *DestinationError.
-func Queue(text string) (Destination, error) { return called(text, Anycast) }
+func Queue(text string) (Destination, error) { return parseAs(text, Anycast) }
 
 // Topic is like Queue, but parses a topic.
-func Topic(text string) (Destination, error) { return called(text, Multicast) }
+func Topic(text string) (Destination, error) { return parseAs(text, Multicast) }
 
-func called(text string, routing Routing) (Destination, error) {
+func parseAs(text string, routing Routing) (Destination, error) {
 	r, err := (&Dialect{Syntax: DefaultSyntax}).Read(text)
 	if err != nil {
 		return Destination{}, err
@@ -240,7 +240,7 @@ func (d *Dialect) name(path string, encoded bool) (name string, pattern bool, er
 // levels converts an MQTT topic name or filter to a canonical name.
 func (d *Dialect) levels(path string) (name string, pattern bool, err error) {
 	s := d.Syntax
-	if name, ok := s.translated(path); ok {
+	if name, ok := s.convertPlainLevels(path); ok {
 		return name, false, nil
 	}
 	var short [64]byte
@@ -293,8 +293,8 @@ func (d *Dialect) uriLevels(path string) (name string, pattern bool, err error) 
 	return name, pattern, nil
 }
 
-// translated is the fast path of levels. It reports false if path contains a character with a special meaning.
-func (s Syntax) translated(path string) (name string, ok bool) {
+// convertPlainLevels is the fast path of levels. It reports false if path contains a character with a special meaning.
+func (s Syntax) convertPlainLevels(path string) (name string, ok bool) {
 	var short [64]byte
 	b := short[:0]
 	for i := 0; i < len(path); i++ {
@@ -341,8 +341,8 @@ func (d *Dialect) decode(s string) (string, error) {
 				return "", malformedName("bad-percent")
 			}
 			high, ok := digit(s[i+1])
-			low, too := digit(s[i+2])
-			if !ok || !too {
+			low, lowOK := digit(s[i+2])
+			if !ok || !lowOK {
 				return "", malformedName("bad-percent")
 			}
 			c = high<<4 | low

@@ -26,8 +26,8 @@ func (r *Reading) host(path *string) error {
 func validHost(host string) bool {
 	name := host
 	port := ""
-	ported := false
-	letters := "-."
+	hasPort := false
+	punctuation := "-."
 	if strings.HasPrefix(host, "[") {
 		end := strings.IndexByte(host, ']')
 		if end < 3 {
@@ -38,17 +38,17 @@ func validHost(host string) bool {
 		if port != "" && port[0] != ':' {
 			return false
 		}
-		port, ported = strings.CutPrefix(port, ":")
-		letters = ":."
+		port, hasPort = strings.CutPrefix(port, ":")
+		punctuation = ":."
 	} else {
-		name, port, ported = strings.Cut(host, ":")
+		name, port, hasPort = strings.Cut(host, ":")
 	}
-	if name == "" || ported && !validPort(port) {
+	if name == "" || hasPort && !validPort(port) {
 		return false
 	}
 	for i := 0; i < len(name); i++ {
 		c := name[i] | 0x20
-		if !(c >= 'a' && c <= 'z' || name[i] >= '0' && name[i] <= '9' || strings.IndexByte(letters, name[i]) >= 0) {
+		if !(c >= 'a' && c <= 'z' || name[i] >= '0' && name[i] <= '9' || strings.IndexByte(punctuation, name[i]) >= 0) {
 			return false
 		}
 	}

@@ -14,8 +14,8 @@ type Syntax struct {
 // DefaultSyntax is the syntax of names such as news.europe.sport, news.*.sport and news.#.
 var DefaultSyntax = Syntax{'.', '*', '#'}
 
-// wild reports whether a word, in its escaped form, is a wildcard.
-func (s Syntax) wild(word string) bool {
+// isWildcard reports whether a word, in its escaped form, is a wildcard.
+func (s Syntax) isWildcard(word string) bool {
 	return len(word) == 1 && (word[0] == s.One || word[0] == s.Any)
 }
 
@@ -49,39 +49,39 @@ func (s Syntax) Split(name string) []string {
 // whether the name contains a wildcard.
 func (s Syntax) canonical(text string) (name string, pattern bool) {
 	if strings.IndexByte(text, '\\') < 0 {
-		return text, s.pattern(text)
+		return text, s.hasWildcard(text)
 	}
 	var b []byte
-	tidy := true
+	unchanged := true
 	for rest, more := text, true; more; {
 		var word string
 		word, rest, more = s.next(rest)
-		pattern = pattern || s.wild(word)
-		kept := strings.IndexByte(word, '\\') < 0 || s.escaped(word)
-		if tidy && !kept {
-			tidy = false
+		pattern = pattern || s.isWildcard(word)
+		kept := strings.IndexByte(word, '\\') < 0 || s.validEscapes(word)
+		if unchanged && !kept {
+			unchanged = false
 			b = append(b, text[:len(text)-len(rest)-len(word)-btoi(more)]...)
 		}
-		if tidy {
+		if unchanged {
 			continue
 		}
 		if kept {
 			b = append(b, word...)
 		} else {
-			b = s.tidied(b, word)
+			b = s.appendCanonical(b, word)
 		}
 		if more {
 			b = append(b, s.Separator)
 		}
 	}
-	if tidy {
+	if unchanged {
 		return text, pattern
 	}
 	return string(b), pattern
 }
 
-// pattern reports whether a name without backslashes contains a wildcard.
-func (s Syntax) pattern(name string) bool {
+// hasWildcard reports whether a name without backslashes contains a wildcard.
+func (s Syntax) hasWildcard(name string) bool {
 	for i := 0; i < len(name); i++ {
 		if c := name[i]; (c == s.One || c == s.Any) && (i == 0 || name[i-1] == s.Separator) &&
 			(i+1 == len(name) || name[i+1] == s.Separator) {
@@ -98,9 +98,9 @@ func btoi(b bool) int {
 	return 0
 }
 
-// escaped reports whether every backslash in word is part of a valid escape.
-func (s Syntax) escaped(word string) bool {
-	if len(word) == 2 && s.wild(word[1:]) {
+// validEscapes reports whether every backslash in word is part of a valid escape.
+func (s Syntax) validEscapes(word string) bool {
+	if len(word) == 2 && s.isWildcard(word[1:]) {
 		return true
 	}
 	for i := 0; i < len(word); i++ {
@@ -114,7 +114,7 @@ func (s Syntax) escaped(word string) bool {
 	return true
 }
 
-func (s Syntax) tidied(b []byte, word string) []byte {
+func (s Syntax) appendCanonical(b []byte, word string) []byte {
 	for i := 0; i < len(word); i++ {
 		if word[i] != '\\' {
 			b = append(b, word[i])
@@ -133,7 +133,7 @@ func (s Syntax) tidied(b []byte, word string) []byte {
 
 // appendLiteral appends word, escaped so that none of its characters has a special meaning.
 func (s Syntax) appendLiteral(b []byte, word string) []byte {
-	if s.wild(word) {
+	if s.isWildcard(word) {
 		return append(b, '\\', word[0])
 	}
 	for i := 0; i < len(word); i++ {
@@ -150,7 +150,7 @@ func (s Syntax) literal(word string) string {
 	if strings.IndexByte(word, '\\') < 0 {
 		return word
 	}
-	if len(word) == 2 && s.wild(word[1:]) {
+	if len(word) == 2 && s.isWildcard(word[1:]) {
 		return word[1:]
 	}
 	b := make([]byte, 0, len(word))
