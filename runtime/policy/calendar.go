@@ -6,8 +6,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/jsontext"
 )
 
-// moment parses a date, weekday or time into the numeric form that the function at returns.
-func (r *reader) moment(c *condition, v *jsontext.Value, where string) (n int) {
+// timeOperand parses a date, weekday or time into the numeric form that the function at returns.
+func (r *reader) timeOperand(c *condition, v *jsontext.Value, where string) (n int) {
 	text := fold(v.Text)
 	bound := c.operator > like
 	ok := false

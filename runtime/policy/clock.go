@@ -5,9 +5,9 @@ const (
 	day    = 24 * 60 * minute
 )
 
-// at returns the value of a time attribute at the given local time: a date as yyyymmdd, a weekday with 0 for Sunday, or
+// timeValue returns the value of a time attribute at the given local time: a date as yyyymmdd, a weekday with 0 for Sunday, or
 // a time as hhmm.
-func at(a attribute, local uint64) int {
+func timeValue(a attribute, local uint64) int {
 	days := int(local / day)
 	switch a {
 	case weekday:
@@ -16,12 +16,12 @@ func at(a attribute, local uint64) int {
 		minutes := int(local % day / minute)
 		return minutes/60*100 + minutes%60
 	}
-	return civil(days)
+	return calendarDate(days)
 }
 
-// civil converts days since 1 January 1970 to yyyymmdd. The calculation starts years in March, so that the leap day is
+// calendarDate converts days since 1 January 1970 to yyyymmdd. The calculation starts years in March, so that the leap day is
 // the last day of a year.
-func civil(days int) int {
+func calendarDate(days int) int {
 	days += 719_468 // since 1 March of year 0
 	era := days / 146_097
 	day := days % 146_097

@@ -46,11 +46,11 @@ var attributeNames = [...]string{
 	"source", "domain", "scheme", "dst", "dstDomain", "dstScheme", "peer", "user", "date", "weekday", "time",
 }
 
-// ofTime reports whether the attribute is a date, weekday or time.
-func (a attribute) ofTime() bool { return a >= date }
+// isTime reports whether the attribute is a date, weekday or time.
+func (a attribute) isTime() bool { return a >= date }
 
-// asked reports whether the attribute is available in rules for the question q.
-func (a attribute) asked(q Question) bool {
+// availableIn reports whether the attribute is available in rules for the question q.
+func (a attribute) availableIn(q Question) bool {
 	switch a {
 	case target, targetDomain, targetScheme:
 		return q == Message || q == Path
@@ -105,8 +105,8 @@ func (c *condition) holds(f *Facts, unknown bool) bool {
 	case not:
 		return !c.parts[0].holds(f, !unknown)
 	}
-	if c.attribute.ofTime() {
-		return c.holdsAt(at(c.attribute, f.Local))
+	if c.attribute.isTime() {
+		return c.holdsAt(timeValue(c.attribute, f.Local))
 	}
 	if c.attribute == user && !f.Incoming {
 		return unknown

@@ -73,7 +73,7 @@ type rule struct {
 }
 
 // last is the priority of a rule that specifies none.
-const last = 1 << 30
+const lowestPriority = 1 << 30
 
 func (r *rule) before(other *rule) bool {
 	return r.priority < other.priority || r.priority == other.priority && r.number < other.number

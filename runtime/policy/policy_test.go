@@ -63,13 +63,13 @@ func TestConditions(t *testing.T) {
 func TestTimes(t *testing.T) {
 	for at0 := time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC); at0.Year() < 2110; at0 = at0.Add(11*time.Hour + 59*time.Minute) {
 		local := uint64(at0.UnixMilli())
-		if got, want := at(date, local), at0.Year()*10_000+int(at0.Month())*100+at0.Day(); got != want {
+		if got, want := timeValue(date, local), at0.Year()*10_000+int(at0.Month())*100+at0.Day(); got != want {
 			t.Fatalf("%v: date %d", at0, got)
 		}
-		if got, want := at(weekday, local), int(at0.Weekday()); got != want {
+		if got, want := timeValue(weekday, local), int(at0.Weekday()); got != want {
 			t.Fatalf("%v: weekday %d", at0, got)
 		}
-		if got, want := at(clock, local), at0.Hour()*100+at0.Minute(); got != want {
+		if got, want := timeValue(clock, local), at0.Hour()*100+at0.Minute(); got != want {
 			t.Fatalf("%v: time %d", at0, got)
 		}
 	}

@@ -191,7 +191,7 @@ func (r *reader) policy(v *jsontext.Value, where string) (p policy) {
 }
 
 func (r *reader) rule(v *jsontext.Value, number int, where string) *rule {
-	x := &rule{number: number, priority: last}
+	x := &rule{number: number, priority: lowestPriority}
 	r.object(v, where, "name", "scope", "target", "condition", "decision", "priority")
 	if name := v.Member("name"); name != nil {
 		r.is(name, jsontext.String, below(where, "name"))
@@ -274,7 +274,7 @@ func Answered(q Question, word string) Decision {
 func (r *reader) number(v *jsontext.Value, where string) int {
 	text := trim(v.Text)
 	n, rest := digits(text)
-	if text == "" || rest != "" || n >= last {
+	if text == "" || rest != "" || n >= lowestPriority {
 		r.fail(where, "expected a non-negative integer")
 	}
 	return n
@@ -284,7 +284,7 @@ func (r *reader) number(v *jsontext.Value, where string) int {
 func digits(text string) (n int, rest string) {
 	i := 0
 	for ; i < len(text) && text[i] >= '0' && text[i] <= '9'; i++ {
-		n = min(10*n+int(text[i]-'0'), last)
+		n = min(10*n+int(text[i]-'0'), lowestPriority)
 	}
 	return n, text[i:]
 }
@@ -293,7 +293,7 @@ func digits(text string) (n int, rest string) {
 func (r *reader) condition(v *jsontext.Value, where string) *condition {
 	c := &condition{}
 	if v.Kind == jsontext.Array {
-		return r.joined(v, where)
+		return r.combination(v, where)
 	}
 	r.object(v, where, "attribute", "operator", "params")
 	about := v.Member("attribute")
@@ -307,12 +307,12 @@ func (r *reader) condition(v *jsontext.Value, where string) *condition {
 	}
 	place := below(where, "attribute")
 	c.attribute = attribute(r.word(about, place, attributeNames[:]))
-	if !c.attribute.asked(r.question) {
+	if !c.attribute.availableIn(r.question) {
 		r.fail(place, attributeNames[c.attribute]+" is not available in "+questionNames[r.question]+" rules")
 	}
 	place = below(where, "operator")
 	c.operator = equals + operator(r.word(compare, place, operatorNames[equals:]))
-	timed := c.attribute.ofTime()
+	timed := c.attribute.isTime()
 	if c.operator == like && timed || c.operator > like && !timed {
 		r.fail(place, operatorNames[c.operator]+" cannot be used with "+attributeNames[c.attribute])
 	}
@@ -321,7 +321,7 @@ func (r *reader) condition(v *jsontext.Value, where string) *condition {
 	return c
 }
 
-func (r *reader) joined(v *jsontext.Value, where string) *condition {
+func (r *reader) combination(v *jsontext.Value, where string) *condition {
 	c := &condition{}
 	if len(v.Items) < 2 {
 		r.fail(where, "expected an operator (and, or, not) followed by conditions")
@@ -372,8 +372,8 @@ func (r *reader) params(c *condition, v *jsontext.Value, where string) {
 		if v.Kind == jsontext.Array {
 			place = item(where, i)
 		}
-		if c.attribute.ofTime() {
-			c.numbers = append(c.numbers, r.moment(c, items[i], place))
+		if c.attribute.isTime() {
+			c.numbers = append(c.numbers, r.timeOperand(c, items[i], place))
 		} else if r.is(items[i], jsontext.String, place) {
 			c.texts = append(c.texts, r.text(c, items[i].Text, place))
 		}
