@@ -139,7 +139,7 @@ func (ds *deliveries) taken(events []Event) (n int) {
 		case d == nil:
 			continue
 		case d.message != nil:
-			d.message.listenerTook()
+			d.message.listenerAcknowledged()
 		case d.json == 0:
 			ds.receipts = append(ds.receipts, d.receipt)
 		}

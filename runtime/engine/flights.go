@@ -22,7 +22,7 @@ type flightTable struct {
 	lastRoute     uint64 // number of the route that selected last
 	policyVersion uint64 // current policy version
 	stale         int    // number of stale messages in flight
-	staleLeft     bool   // a stale message has finished since the last takeStaleLeft
+	staleFinished bool   // a stale message has finished since the last takeStaleLeft
 }
 
 // flight counts the messages in flight to one entity at one peer.
@@ -155,7 +155,7 @@ func (t *flightTable) finish(m *message) {
 	if m.policyVersion != t.policyVersion {
 		f.stale[m.pathSet]--
 		t.stale--
-		t.staleLeft = true
+		t.staleFinished = true
 	}
 	if f != t.last && f.empty() {
 		t.unlink(f)
@@ -187,10 +187,10 @@ func (t *flightTable) wouldOvertake(entity address.Address, r *resolver.Route) b
 	return f != nil && f.stale.total() > f.stale[pathSetOf(r)]
 }
 
-// takeStaleLeft reports whether a stale message has finished since the last call.
-func (t *flightTable) takeStaleLeft() (left bool) {
-	left = t.staleLeft
-	t.staleLeft = false
+// takeStaleFinished reports whether a stale message has finished since the last call.
+func (t *flightTable) takeStaleFinished() (left bool) {
+	left = t.staleFinished
+	t.staleFinished = false
 	return left
 }
 

@@ -101,9 +101,9 @@ func (m *message) deliverLocally() {
 	m.waitIn(m.holder, m.deadline, "expired")
 }
 
-// listenerTook handles a local listener's acknowledgement. It settles the message, unless the message is a publication
+// listenerAcknowledged handles a local listener's acknowledgement. It settles the message, unless the message is a publication
 // that is still queued for its node.
-func (m *message) listenerTook() {
+func (m *message) listenerAcknowledged() {
 	m.delivery = 0
 	if m.holder == nil {
 		m.outbox.settle(m, Settle{Outcome: "delivered"})

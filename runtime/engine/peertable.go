@@ -77,12 +77,12 @@ func (t *peerTable) hold(m *message, r *resolver.Route) bool {
 
 // releaseReady routes held messages again if their wait may be over, and reports whether it released any.
 func (t *peerTable) releaseReady() (released bool) {
-	staleLeft := t.flights.takeStaleLeft()
+	staleFinished := t.flights.takeStaleFinished()
 	if t.held == 0 {
 		return false
 	}
 	for _, p := range inOrder(t.byPeer) {
-		if b := &p.backlog; !b.queue.empty() && (staleLeft || b.awaitsConn && (p.usable() || !p.expected())) {
+		if b := &p.backlog; !b.queue.empty() && (staleFinished || b.awaitsConn && (p.usable() || !p.expected())) {
 			b.release()
 			released = true
 		}
