@@ -11,14 +11,15 @@ const (
 	lazyTimeout = 500 // added to the retransmission timeout of such a frame: a hidden tab's timers fire once a second
 )
 
-// ackLater is the state of the ACK-LATER flag, which lets the peer piggyback the acknowledgement of messages that
-// nobody waits for on other traffic (session.md 4.4).
+// ackLater is the state of the ACK-LATER flag (session.md 4.4). A sender sets the flag on a lazy frame: one whose
+// acknowledgement nobody waits for. The peer may then delay the acknowledgement, and piggyback it on other traffic.
 type ackLater struct {
 	understood     bool // the peer supports the flag
 	sent, received lazyRun
 }
 
-// lazyRun is the first chunk number of the latest consecutive frames with ACK-LATER, or 0 if the last frame lacked it.
+// lazyRun tracks the latest series of consecutive frames with ACK-LATER. It is the first chunk number of that series,
+// or 0 if the last frame lacked the flag.
 type lazyRun uint64
 
 func (r *lazyRun) note(h *frame.Header) {

@@ -9,7 +9,7 @@ import (
 // RFC 7053 does (docs/internals/session.md 4.4).
 type ackNow struct {
 	understood bool   // the peer supports the ACK-NOW flag
-	asked      uint64 // the peer waits until its stream is done up to this number
+	asked      uint64 // the peer wants an acknowledgement as soon as done reaches this number
 }
 
 // waitsOnlyFor reports whether the application may be waiting for just the messages that end in this frame.

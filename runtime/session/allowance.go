@@ -1,12 +1,12 @@
 package session
 
-// allowance limits the bytes sent on a path in one step. The limit grows while the path takes all of it, and is halved
-// when the path reports that it is blocked. This keeps a slow path's write buffer short, so that a PING at its end is
-// answered in time.
+// allowance limits the bytes sent on a path in one step of the Table. The limit grows while the path takes all of it,
+// and is halved when the path reports that it is blocked. This keeps a slow path's write buffer short, so that a PING
+// at the end of that buffer is answered in time.
 type allowance struct {
-	step    uint64
-	bytes   int // bytes sent in that step
-	perStep int // the limit per step; 0: a quarter of Numbers.Turn
+	step    uint64 // the Table.step in which the path last sent
+	bytes   int    // bytes sent in that step
+	perStep int    // the limit per step; 0: a quarter of Numbers.Turn
 }
 
 // left reports whether more may be sent in this step.
@@ -15,6 +15,7 @@ func (a *allowance) left(t *Table) bool {
 	return a.bytes < a.limit(t)
 }
 
+// begin resets the byte count if a new step has begun.
 func (a *allowance) begin(t *Table) {
 	if a.step != t.step {
 		a.step = t.step

@@ -14,8 +14,9 @@ const (
 	bulkLinger = 1000      // ms with a smaller backlog after which a session stops being bulk
 )
 
-// bulk is a session's state in the choice of the faster path (session.md 4.7). A peer's bulk sessions follow the result
-// of its race, and its other sessions stay on the data channel.
+// bulk is a session's state in the choice of the faster path (session.md 4.7). A session is bulk while it has a large
+// backlog. A peer's bulk sessions follow the result of the peer's race, and its other sessions stay on the data
+// channel.
 type bulk struct {
 	until  uint64 // when the session stops being bulk unless it has a backlog; 0: it is not bulk
 	barred bool   // a message with Message.Direct keeps the session on the data channel
@@ -23,7 +24,7 @@ type bulk struct {
 	moved  bool   // the session also prefers the relay
 }
 
-// backlog is how many bytes wait for the path. What waits for a listener does not count.
+// backlog returns how many bytes wait for the path. Bytes that wait because a listener is slow do not count.
 func (s *Session) backlog(t *Table) int {
 	if !s.hasChunkReady(t) && s.unseenCost <= s.sendWindow(t) {
 		return s.unseenCost
@@ -79,13 +80,13 @@ func (b *bulk) choose(p *peer, usual pathList) (use pathList, why string) {
 	return use, p.pathReason
 }
 
-// holds reports whether the relay's granted rate makes the session wait before it sends on path pt.
+// holds reports whether the session must wait before it sends on path pt, to stay within the relay's granted rate.
 func (b *bulk) holds(t *Table, pt *path) bool {
 	return b.paced && pt.relay != nil && t.now < pt.relay.grant.readyAt()
 }
 
-// sent charges a frame of that size to the grant, and times the path by PING if necessary. timed says whether the
-// frame's acknowledgement will time the path.
+// sent charges a frame of the given size to the grant, and measures the path's delay by PING if necessary. timed says
+// whether the frame's acknowledgement will measure that delay.
 func (b *bulk) sent(t *Table, pt *path, size uint64, timed bool) {
 	if b.paced && pt.relay != nil {
 		pt.relay.grant.spend(t.now, size)

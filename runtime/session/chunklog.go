@@ -7,8 +7,8 @@ import (
 
 // chunkLog holds the numbered chunks that the peer may need again.
 //
-// One message that no listener takes stops the cumulative acknowledgement while other traffic goes on. So that the log
-// does not grow with that traffic, its older part is sparse: a number that is missing there stands for a tombstone.
+// A message that no listener takes stops the cumulative acknowledgement, while other traffic goes on. The log must not
+// grow with that traffic, so its older part is sparse: a number that is missing there stands for a tombstone.
 type chunkLog struct {
 	sparse []numberedChunk // numbers up to floor, ascending
 	floor  uint64

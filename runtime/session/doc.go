@@ -12,14 +12,23 @@
 //
 // # Terms
 //
-// A chunk is a numbered piece of a stream: part of a message, or a DEF, REFUSE or TAKEN control record. A tombstone is
-// a chunk whose message was given up; it keeps its number. There are two cumulative acknowledgements: "seen" covers the
-// chunks that have arrived, and "done" the messages that were handled or refused. A message is "taken" when the
-// receiver's listeners have handled it, and "settled" when its sender has been given the outcome.
+// A chunk is a numbered piece of a stream: part of a message, or a DEF, REFUSE or TAKEN control record. A flow is a
+// pair of sender and receiver addresses, to which a DEF gives a short index. A tombstone is a chunk whose message was
+// given up; it keeps its number. A lane is a name that the application chooses, to get a separate session with its own
+// order.
 //
-// An incarnation identifies one send stream, and changes with each reset or restore. A run is
-// one execution of a program. A long frame carries a hello with both sides' incarnations; a short frame carries only a
-// tag of them. A stub is one of the host's transports, identified by a number.
+// There are two cumulative acknowledgements: "seen" covers the chunks that have arrived, and "done" the messages that
+// were handled or refused. A chunk is "unseen" until seen covers it. A message is "taken" when the receiver's listeners
+// have handled it, and "settled" when its sender has been given the outcome. A chunk's "cost" is what it counts against
+// a window: its payload plus chunkCost.
+//
+// An incarnation identifies one send stream, and changes with each reset or restore. A run is one execution of a
+// program. A long frame carries a hello with both sides' incarnations; a short frame carries only a tag, which is a
+// hash of them.
+//
+// A stub is one of the host's transports, identified by a number. A path's lease is the time after an answered PING for
+// which the path is trusted. When the lease ends, the path is "in doubt"; after a longer silence it is "held down", and
+// carries only PINGs. A NOTICE is a node's report that it did not forward a frame; that frame is "returned".
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package session

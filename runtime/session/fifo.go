@@ -23,7 +23,7 @@ func (f *fifo[T]) add(x T) {
 
 // drop removes the first n elements.
 func (f *fifo[T]) drop(n int) {
-	if n == 1 {
+	if n == 1 { // the usual case; an assignment is cheaper than a call of clear
 		var none T
 		f.all[f.head] = none
 	} else {
@@ -57,6 +57,7 @@ func (f *fifo[T]) cut(from, to int) {
 		copy(list[n:], list[:from])
 		f.drop(n)
 	default:
+		// Move the tail forward, and zero the slots that it leaves.
 		clear(list[from+copy(list[from:], list[to:]):])
 		f.all = f.all[:len(f.all)-n]
 	}

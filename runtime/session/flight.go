@@ -3,13 +3,13 @@ package session
 import "github.com/hyroute/hyroute/runtime/snapshot"
 
 // flight is the congestion control of one path: it limits the bytes in flight. Data that a slow link cannot move yet
-// waits in a socket, the kernel, a router or the node. It delays whatever is sent next, such as a message of another
-// lane or the PING that renews the lease. The limit therefore follows the measured delay of frames. It allows the
-// product of bandwidth and base delay, plus a queue of Numbers.Standing, as LEDBAT does (RFC 6817). If no queue builds
-// up, the limit grows to Numbers.MostFlight plus the growth of the send windows.
+// waits in a socket, the kernel, a router or the node. That data delays whatever is sent next, such as a message of
+// another session or a PING that checks the path's health. The limit therefore follows the measured delay of frames. It
+// allows the product of bandwidth and base delay, plus as much as can wait for Numbers.Standing ms, as LEDBAT does (RFC
+// 6817). If no queue builds up, the limit grows to Numbers.MostFlight plus the growth of the send windows.
 //
-// A path keeps order, so one arrival confirms all earlier bytes. The evidence is an answered PING, or a seen chunk that
-// was sent on no other path.
+// A path keeps order, so one arrival confirms all earlier bytes. An arrival is proven by an answered PING, or by the
+// peer's report that it has seen a chunk that was sent on no other path.
 type flight struct {
 	sentBytes    uint64 // total bytes sent
 	clearedBytes uint64 // how many of those bytes have arrived or were given up as lost
@@ -21,14 +21,14 @@ type flight struct {
 	halved       bool   // the limit is halved to drain the queue, so that base can be measured again
 	// parallel is set while the transport spreads large frames over several connections. See parallelRepair.
 	parallel bool
-	trying   bool // the transport may yet raise the rate with more connections
+	trying   bool // the transport is still testing whether more connections raise the rate
 
-	roundTrip roundTrip
-	stall     stall
-	movedAt   uint64 // when an arrival last advanced clearedBytes
-	confirmed uint64 // clearedBytes, without the bytes given up as lost
+	roundTrip roundTrip // from sending a chunk to its acknowledgement
+	stall     stall     // the last silence of the path, during which a host may have been paused
+	movedAt   uint64    // when an arrival last advanced clearedBytes
+	confirmed uint64    // clearedBytes, without the bytes given up as lost
 
-	ceiling      int // temporary upper bound of limit after a queue on the path overflowed
+	ceiling      int // caps limit until ceilingUntil, after a queue on the path overflowed
 	ceilingUntil uint64
 }
 
@@ -37,26 +37,28 @@ type mark struct {
 	session, number uint64
 	sentBytes       uint64 // flight.sentBytes, including this frame
 	at              uint64 // when the frame was sent
-	ahead           int    // bytes in flight at that time, including this frame; 0 with ACK-LATER
+	ahead           int    // bytes in flight at that time, including this frame; 0 marks a lazy frame
 }
 
-// lazy reports whether the frame had ACK-LATER, so that the time of its acknowledgement says nothing of the path.
+// lazy reports whether the frame had ACK-LATER. The peer may delay the acknowledgement of such a frame, so it cannot
+// measure the path.
 func (m *mark) lazy() bool { return m.ahead == 0 }
 
-// smallFlight is how much a session may have unseen regardless of the path's limit, so that a lane with little traffic
-// never waits for the others.
+// smallFlight is how many bytes a session may have in flight regardless of the path's limit, so that a session with
+// little traffic never waits for the others.
 const smallFlight = 4 << 10
 
-// While TCP repairs a loss, it holds back all later bytes, on each of the relay's two connections. With much in flight,
-// a lossy link is always in that state. That delay is not queueing, and sending less would not shorten it.
+// While TCP repairs a loss, it holds back all later bytes, on each of the relay's two connections. With many bytes in
+// flight, a lossy link is always repairing. That delay is not queueing, and sending less would not shorten it, so the
+// limit allows for it.
 const (
 	repairFlight = 192 << 10 // bytes in flight from which the limit allows for repairs
 	maxRepair    = 300       // ms
 )
 
-// parallelRepair is the same allowance, in ms, for parallel connections. One of them is nearly always repairing a loss
-// or opening its congestion window, and that holds back the acknowledgement of all later frames. The transport limits
-// each connection's queue itself, and small frames pass the large ones that wait.
+// parallelRepair is the extra delay, in ms, that the limit allows on a path with parallel connections. One of those is
+// nearly always repairing a loss or opening its congestion window, which holds back the acknowledgement of all later
+// frames. The transport limits each connection's queue itself, and small frames overtake the large ones that wait.
 const parallelRepair = 600
 
 func (f *flight) currentLimit(t *Table) int {
@@ -79,13 +81,14 @@ func (f *flight) inFlight() int { return int(f.sentBytes - f.clearedBytes) }
 func (pt *path) admits(t *Table, s *Session) bool {
 	most := pt.flight.currentLimit(t)
 	if pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
-		most = t.numbers.Frame // the relay carries the data too, and the PING should not wait behind a queue
+		most = t.numbers.Frame // the relay carries the data too; keep the queue short for the PING
 	}
 	return pt.flight.inFlight() < most || s.unseenCost < smallFlight
 }
 
-// addMark records that a frame with chunks up to number was sent on path pt. It reports whether the frame got a mark,
-// which requires that this is the first and only copy of its last chunk.
+// addMark records that a frame with chunks up to number was sent on path pt, and reports whether the frame got a mark.
+// Only the first and only copy of a chunk gets one. With two copies, an acknowledgement does not show which arrived, so
+// addMark also drops the other paths' marks for these chunks.
 func (s *Session) addMark(t *Table, pt *path, number uint64, lazy bool) bool {
 	alone := true
 	for i := range s.cursors {
@@ -135,7 +138,8 @@ func (f *flight) overflowed(t *Table) {
 	f.ceilingUntil = t.now + t.numbers.Rebase
 }
 
-// confirmSeen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a mark.
+// confirmSeen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a
+// mark.
 func (f *flight) confirmSeen(t *Table, s *Session, number uint64, relayed bool) bool {
 	last := -1
 	for i := range f.marks {
@@ -158,7 +162,8 @@ func (f *flight) confirmSeen(t *Table, s *Session, number uint64, relayed bool) 
 	return true
 }
 
-// applyDelay adjusts the limit to the delay of a frame that has arrived. It returns how many bytes the link needs in flight.
+// applyDelay adjusts the limit to the delay of a frame that has arrived, leaving out the time for which a host was
+// paused. It returns how many bytes the link needs in flight.
 func (f *flight) applyDelay(t *Table, m mark, relayed bool) int {
 	f.confirmBytes(t, m.sentBytes, m.at)
 	took := max(t.now-m.at, 1)
@@ -167,6 +172,7 @@ func (f *flight) applyDelay(t *Table, m mark, relayed bool) int {
 	case f.parallel:
 		repair = parallelRepair
 	case relayed && m.ahead >= repairFlight:
+		// A repair takes a little more than one round trip.
 		repair = min(3*f.base/2, maxRepair)
 	}
 	if f.stall.delayed(m.at) {
@@ -193,7 +199,8 @@ func (f *flight) confirmBytes(t *Table, sentBytes, sent uint64) {
 // stuck reports whether the limit is filled by frames without marks, so that only a PING can confirm their arrival.
 func (f *flight) stuck(t *Table) bool { return len(f.marks) == 0 && f.inFlight() >= f.currentLimit(t) }
 
-// upperLimit returns the upper bound of limit.
+// upperLimit returns the highest value that limit may have: Numbers.MostFlight plus the growth of the peer's send
+// windows, or the ceiling if that is lower.
 func (f *flight) upperLimit(t *Table, p *peer) int {
 	most := t.numbers.MostFlight
 	for _, s := range t.windows[sending].sessions {
@@ -220,8 +227,8 @@ func (f *flight) confirmByPing(t *Table, p *peer, sentBytes, sent uint64) {
 	f.confirmBytes(t, sentBytes, sent)
 }
 
-// updateLimit updates the base delay and the limit from one sample: a frame took that many ms with ahead bytes in flight.
-// repair is the extra delay to allow for TCP retransmissions.
+// updateLimit updates the base delay and the limit from one sample: a frame was acknowledged after took ms, and was
+// sent with ahead bytes in flight. repair is the extra delay to allow for TCP retransmissions.
 func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
 	n := &t.numbers
 	switch {
@@ -233,9 +240,12 @@ func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
 		f.halved = true
 	}
 	target := f.base + n.Standing + repair
+	// At the rate of this sample, fits bytes would arrive within the target delay.
 	fits := int(uint64(ahead) * target / took)
 	if f.steady {
-		fits = min(fits, 2*ahead) // a small frame behind one that had almost arrived makes a slow link look fast
+		// One sample may at most double the bytes in flight. It overstates the rate if most of the bytes counted in
+		// ahead had already crossed the link when the frame was sent.
+		fits = min(fits, 2*ahead)
 	}
 	f.steady = f.steady || took > target
 	if took <= target {

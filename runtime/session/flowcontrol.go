@@ -8,17 +8,18 @@ const sharedLimits = 4
 // overtakeAfter is how long, in ms, a listener must be stalled before responses pass the messages that wait for it.
 const overtakeAfter = 100
 
-// flowControl limits queued and unacknowledged messages per receiving address, so that a stalled listener holds up
-// only its own messages. All but overtakeAt is derived from the session's messages.
+// flowControl limits queued and unacknowledged messages per receiving address, so that a stalled listener holds up only
+// its own messages. All fields except overtakeAt can be derived from the session's messages; see recount.
 type flowControl struct {
 	receivers  map[receiverKey]*receiver
-	last       *receiver // cached, and kept while unused
+	last       *receiver // the last result of receiverOf; stays in receivers even while unused
 	unacked    int       // window cost of the unacknowledged messages of all receivers
 	blocked    int       // how many messages at the head of the queue are known to face a full window
 	overtakeAt uint64    // when responses may pass blocked messages; 0: no response is waiting
 }
 
-// receiverKey separates responses from other messages, because they wait for no listener.
+// receiverKey is a receiving address. Responses are counted apart from other messages, because they wait for no
+// listener.
 type receiverKey struct {
 	to       address.Address
 	response bool
@@ -86,7 +87,7 @@ func (f *flowControl) unqueued(n *Numbers, m *message, i int) {
 	f.forgetUnused(m.receiver)
 }
 
-// sent charges m to its receiver's window. Expiry gives nothing back: the peer may still hold the message.
+// sent charges m to its receiver's window. The charge stays if m expires, because the peer may still hold the message.
 func (f *flowControl) sent(m *message) {
 	m.receiver.unacked += m.Size + chunkCost
 	f.unacked += m.Size + chunkCost
@@ -125,8 +126,8 @@ func (f *flowControl) next(queue, sent []*message, window int, seen, now uint64)
 	return -1
 }
 
-// mayOvertake reports whether response m may pass the queued messages to its address. It may do so only if their
-// listener is stalled, because that listener may be waiting for this very response.
+// mayOvertake reports whether response m may pass the queued messages to its address. It may pass them only if their
+// listener is stalled, because that listener may be waiting for m.
 func (f *flowControl) mayOvertake(m *message, sent []*message, window int, seen, now uint64) bool {
 	r := f.receivers[receiverKey{to: m.To}]
 	switch {

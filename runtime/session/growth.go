@@ -4,7 +4,7 @@ import "github.com/hyroute/hyroute/runtime/snapshot"
 
 const (
 	growthPeriod = 1000 // ms over which a window's demand is measured
-	growthIdle   = 3000 // ms without demand after which other sessions may take its share
+	growthIdle   = 3000 // ms without demand after which a window's growth is taken back
 )
 
 // A direction selects one of a session's two windows.
@@ -43,7 +43,8 @@ type windowBudget struct {
 	sessions  []*Session // the sessions whose window has grown; rebuilt when a snapshot is read
 }
 
-// demand resizes a session's window if need be.
+// demand records that a session wants a window of the given size. If a resize is due, the session gets that size or its
+// fair share of the budget, whichever is less.
 func (b *windowBudget) demand(t *Table, s *Session, size int) {
 	n := &t.numbers
 	size, due := s.growth[b.direction].demand(min(size, n.PeerWindow), n.Window, t.now)
@@ -77,7 +78,7 @@ func (b *windowBudget) demand(t *Table, s *Session, size int) {
 	b.resize(t, s, extra)
 }
 
-// held returns how many bytes of the session's window wait for listeners to take them.
+// held returns how many bytes of the session's window are used by messages that wait for a listener.
 func (b *windowBudget) held(s *Session) int {
 	if b.direction == receiving {
 		return s.pendingCost
@@ -137,8 +138,9 @@ func (s *Session) sendWindow(t *Table) int {
 
 func (s *Session) receiveWindow(t *Table) int { return t.numbers.Window + s.growth[receiving].extra }
 
-// growReceiveWindow offers the peer four times what it sent in this period, which stays ahead of a sender that doubles
-// its rate each round trip. The sender knows the delay, and uses only what the link needs.
+// growReceiveWindow offers the peer four times as many bytes as it sent in this period, which stays ahead of a sender
+// that doubles its rate each round trip. A window that is too large does no harm: the sender knows the delay, and uses
+// only what the link needs.
 func (s *Session) growReceiveWindow(t *Table, cost int) {
 	if !s.acks.enabled {
 		return // a peer without selective acknowledgements keeps a fixed window

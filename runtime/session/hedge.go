@@ -6,8 +6,9 @@ import "github.com/hyroute/hyroute/runtime/snapshot"
 const (
 	minAckWait = 50 // least wait for an acknowledgement; longer than a healthy host's garbage collection pauses
 	stallGrace = 10 // time to read what arrived while this side was not running
-	// busyWait is the most that a lazy frame waits longer for each sign of a busy processor rather than a dead channel.
-	// Hedging would add to the load that delays the acknowledgements, in all of a room's members at once.
+	// busyWait limits the extra wait for a lazy frame's acknowledgement, each time that something suggests a busy
+	// processor rather than a dead channel. Hedging would add to the load that delays the acknowledgements, in all of a
+	// room's members at once.
 	busyWait = 400
 )
 
@@ -32,9 +33,9 @@ const (
 )
 
 // roundTrip estimates the time from sending a chunk to its acknowledgement, as in RFC 6298. The round trips of PINGs
-// would not do: they include stalls, and one stall would hide the next.
+// are not used, because they include stalls, and an estimate raised by one stall would hide the next.
 type roundTrip struct {
-	mean8, deviation4 uint64 // mean × 8 and deviation × 4; mean8 is 0 before the first sample
+	mean8, deviation4 uint64 // in fixed point: mean × 8 and deviation × 4; mean8 is 0 before the first sample
 }
 
 func (r *roundTrip) add(took uint64) {
@@ -50,12 +51,12 @@ func (r *roundTrip) add(took uint64) {
 
 func (pt *path) hedging() bool { return pt.hedge.since != 0 }
 
-// mayHedge reports whether the channel is relied on alone, and a relay could help.
+// mayHedge reports whether the path is a good data channel that is not hedging yet, and a relay is open.
 func (pt *path) mayHedge() bool {
 	return pt.relay == nil && pt.state == good && !pt.hedging() && pt.peer.liveRelays() > 0
 }
 
-// ackWait returns how long a frame of that size may go without an acknowledgement.
+// ackWait returns how long a frame of the given size may go without an acknowledgement.
 func (pt *path) ackWait(t *Table, size int) uint64 {
 	f := &pt.flight
 	wait := 3 * pt.srtt

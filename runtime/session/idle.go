@@ -22,7 +22,7 @@ func (t *Table) forgetOne() bool {
 	return true
 }
 
-// forget drops a session. It also drops the peer if that has no other session and no data channel.
+// forget drops a session. It also drops the peer, unless the peer has another session or a data channel.
 func (t *Table) forget(s *Session) {
 	t.windows[sending].remove(s)
 	t.windows[receiving].remove(s)
@@ -52,8 +52,8 @@ func (t *Table) forget(s *Session) {
 // never wakes the host.
 const sweepEvery = 3600_000
 
-// shrinkAfter is how long, in ms, a session is unused before it keeps only its position in the streams. The position is
-// kept much longer, because the peer may be offline with messages in its store.
+// shrinkAfter is how long, in ms, a session is unused before it frees everything but its position in the streams. The
+// position is kept for Numbers.Forget, because the peer may be offline with messages in its store.
 const shrinkAfter = 24 * 3600_000
 
 // sweep drops or shrinks the settled sessions that have long been unused. Their incomplete incoming messages are freed.
@@ -118,7 +118,7 @@ func (p *peer) longUnused(t *Table) (oldest *Session) {
 	return oldest
 }
 
-// shrink frees the expired messages of a settled session, and what the peer left unfinished.
+// shrink frees the expired messages of a settled session, and the incomplete messages from the peer.
 func (s *Session) shrink(t *Table) {
 	if s.outstanding.len() > 0 {
 		for _, m := range s.outstanding.list() {
@@ -150,9 +150,9 @@ func (p *peer) partialBytes() (n int) {
 	return n
 }
 
-// limitPartial is called when p has left, and frees its incomplete messages if those of all departed peers exceed
-// Numbers.Largest. That is enough for a transfer to resume after a reconnect, but senders that never return cannot fill
-// the memory.
+// limitPartial is called when p has left. It frees the incomplete messages from p if those from all departed peers
+// exceed Numbers.Largest. That allowance lets a transfer resume after a reconnect, and keeps senders that never return
+// from filling the memory.
 func (t *Table) limitPartial(p *peer) {
 	if p.partialBytes() == 0 {
 		return

@@ -27,8 +27,8 @@ func (t *Table) newRun() uint64 {
 	return run << resetBits
 }
 
-// nextIncarnation returns the incarnation that follows inc after a reset. That is the next reset number of the same
-// run, unless the result would not exceed above. In that case it has a new run ID higher than that of above.
+// nextIncarnation returns the incarnation that follows inc after a reset. The result is greater than both inc and
+// above. It is the next reset number of the same run if possible, and otherwise has a new run ID.
 func (t *Table) nextIncarnation(inc, above uint64) uint64 {
 	next := inc + 1
 	if resetsOf(inc) == resetMask {

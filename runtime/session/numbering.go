@@ -113,7 +113,7 @@ func (f *flowTable) forget(x flow) {
 	}
 }
 
-// number gives c the next number.
+// number appends chunk c to the send stream, under the next number.
 func (s *Session) number(t *Table, c chunk) {
 	s.chunks.dense.add(c)
 	s.next++
@@ -122,7 +122,8 @@ func (s *Session) number(t *Table, c chunk) {
 }
 
 // roomToNumber reports whether the windows allow numbering one more content chunk. Without selective acknowledgements,
-// the oldest unacknowledged message may exceed the window for done, or a large one would never end.
+// the chunks above done must fit the window too. The oldest message is exempt from that, because a message larger than
+// the window could otherwise never be completed.
 func (s *Session) roomToNumber(t *Table) bool {
 	window := s.sendWindow(t)
 	if s.acks.enabled {

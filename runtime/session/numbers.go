@@ -5,10 +5,10 @@ type Numbers struct {
 	AckDelay     uint64 // longest delay of an acknowledgement
 	AckLater     uint64 // longest delay if the frame had ACK-LATER; 0: neither set nor honour that flag
 	AckPause     uint64 // least time between the last frame and the acknowledgement of a taken message
-	AckStream    uint64 // replaces AckPause in a burst, as an acknowledgement costs as much as a lone message
+	AckStream    uint64 // replaces AckPause in a burst, where one acknowledgement should cover many messages
 	AckChunks    int    // number of received chunks that triggers an acknowledgement
 	AckBytes     int    // number of received bytes that triggers an acknowledgement
-	AckTaking    uint64 // how long a triggered acknowledgement waits for listeners to take the messages
+	AckTaking    uint64 // how long an early acknowledgement waits for listeners to take the messages
 	MinRTO       uint64 // initial retransmission timeout
 	MaxRTO       uint64 // limit of the retransmission timeout's backoff
 	FullPause    uint64 // first pause after the node's queue to the peer was full; doubles each time
@@ -33,7 +33,7 @@ type Numbers struct {
 	LargeFrame   int    // size limit of a frame with chunks on a fast path
 	Turn         int    // most bytes sent on one path in one step; a path starts with a quarter of this
 	FirstFlight  int    // initial limit on the bytes in flight on one path
-	LeastFlight  int    // lower bound of that limit
+	LeastFlight  int    // lower bound of the limit on the bytes in flight
 	MostFlight   int    // upper bound of that limit before windows grow; below a node's queue size per peer
 	Standing     uint64 // target queueing delay on a path
 	Rebase       uint64 // interval at which a path's base delay is measured again
@@ -54,7 +54,7 @@ func (n *Numbers) Compact() {
 	n.PeerWindow = 4 << 20
 	n.RuntimeWindow = 4 << 20
 	n.Dormant = 64
-	// a delayed acknowledgement would need a snapshot of its own
+	// A host that stores its state after most steps would have to store it again for a delayed acknowledgement.
 	n.AckPause = 0
 	n.AckStream = 0
 	n.AckLater = 0

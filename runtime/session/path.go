@@ -8,8 +8,8 @@ type pathState uint8
 const (
 	unvalidated pathState = iota // open, not yet validated
 	good
-	inDoubt  // the lease has ended or a timeout fired, so the relay is used as well
-	heldDown // held down after a failure: gets PINGs but no chunks
+	inDoubt  // the lease has ended or a timeout fired, so a relay carries the chunks as well
+	heldDown // failed: gets PINGs but no chunks
 )
 
 // A path leads to one peer: a relay if the relay field is set, and otherwise a data channel.
@@ -18,9 +18,9 @@ type path struct {
 	relay           *relay
 	stub            uint64 // the data channel's stub; 0 for a relay
 	state           pathState
-	blocked         bool // the data channel's write buffer is full
-	queued          bool // the path is in its relay's relayQueue
-	stepLimit       allowance
+	blocked         bool      // the data channel's write buffer is full
+	queued          bool      // the path is in its relay's relayQueue
+	stepLimit       allowance // data channel only; a relay has one for all peers
 	flight          flight
 	hedge           hedge
 	pausedUntil     uint64         // relay: no chunks are sent before this time, as after a NOTICE
@@ -34,7 +34,7 @@ type path struct {
 	unanswered      int            // PINGs since the last answer
 	silentSince     uint64         // when the first of those PINGs was sent
 	failures        failureHistory // relay only; data channels share peer.failureHistory
-	fullNotices     uint64         // NOTICEs of a full queue at the node since seen last advanced
+	fullNotices     uint64         // NOTICEs of a full queue since seen last advanced
 	checkAt         uint64         // relay: when to PING so that a new socket names the peer; 0: not needed
 	returned        uint64         // flight.sentBytes at the last NOTICE, after which all unseen chunks were resent
 	encrypted       bool           // relay: the host encrypts the frames to the peer
@@ -42,12 +42,12 @@ type path struct {
 	doubtSince      uint64
 	heldSince       uint64
 	goodSince       uint64
-	failuresCleared bool // the failure count was cleared since the path became good
-	srtt            uint64
-	measured        bool
+	failuresCleared bool   // the failure count was cleared since the path became good
+	srtt            uint64 // smoothed round trip of PINGs, in ms
+	measured        bool   // srtt has a sample
 }
 
-// failureHistory is the failure history that sets the length of a hold-down.
+// failureHistory counts a path's recent failures. Each one doubles the next hold-down.
 type failureHistory struct {
 	fails     uint64 // number of recent hold-downs
 	holdUntil uint64
@@ -259,14 +259,15 @@ func (pt *path) updateState(t *Table) {
 // leaseRuns reports whether the end of the lease would put the path into doubt.
 func (pt *path) leaseRuns(t *Table) bool { return pt.expectsAnswers(t) && !pt.allAnswered() }
 
-// allAnswered reports whether a good channel has answered every PING. Time without PINGs is then no reason for doubt:
-// if the channel died meanwhile, hedging covers the next message.
+// allAnswered reports whether a good channel has answered every PING. Such a channel stays good while no PINGs are
+// sent. If it dies meanwhile, hedging covers the next message.
 func (pt *path) allAnswered() bool {
 	return pt.relay == nil && pt.state == good && pt.unanswered == 0 && len(pt.pings) == 0
 }
 
-// valid reports whether a fresh or held path may become good. A small and a large PING must have been answered, and the
-// lease must be running. After a failure, it also takes three answers in a row and the end of the hold-down.
+// valid reports whether an unvalidated or held-down path may become good. A small and a large PING must have been
+// answered, and the lease must be running. After a failure, the path also needs three answers in a row, and its
+// hold-down must have ended.
 func (pt *path) valid(t *Table) bool {
 	large := pt.largeOK || pt.relay != nil // a relay needs no large PING: the node reports oversized frames
 	if !pt.smallOK || !large || t.now > pt.leaseStart+t.numbers.Lease {

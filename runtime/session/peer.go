@@ -15,7 +15,7 @@ type peer struct {
 	lastChunk      uint64 // when a chunk was last sent or received; see chunkMoved
 	hadChunks      bool   // lastChunk is set
 	failureHistory        // failure history of the data channels
-	bothGood       uint64 // 1 + the time since which two channels are good; 0: fewer are good
+	bothGood       uint64 // when a second channel became good, plus 1; 0: fewer than two are good
 	absent         bool   // all open relays have reported the peer absent
 	absentSince    uint64 // when the peer became absent; 0: it is not absent
 	gone           bool   // a Presence action has reported the peer gone
@@ -41,7 +41,7 @@ func (t *Table) peer(url address.Address, home uint64) *peer {
 	return p
 }
 
-// findOrAddPeer returns the peer with that URL, creating it if necessary.
+// findOrAddPeer returns the peer with that URL. A peer that it creates has no paths yet.
 func (t *Table) findOrAddPeer(url address.Address) *peer {
 	p := t.find(url)
 	if p == nil {
@@ -261,7 +261,8 @@ func (p *peer) prepare(t *Table) {
 	for _, s := range p.sessions {
 		s.checkRTO(t)
 	}
-	for _, pt := range p.channels { // updateState may remove pt, but ChannelGone does not modify the slice being iterated
+	// updateState may remove pt, but ChannelGone does not modify the slice being iterated.
+	for _, pt := range p.channels {
 		pt.updateState(t)
 	}
 	p.prune(t)

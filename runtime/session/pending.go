@@ -5,8 +5,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// pendingReceipt is a received message that holds back done: either no listener has taken it yet, or it was refused and
-// its sender has not seen the refusal.
+// pendingReceipt is a received message that keeps done from advancing. Either no listener has taken the message yet, or
+// it was refused and its sender has not seen the refusal.
 type pendingReceipt struct {
 	begin, end uint64
 	cost       int
@@ -21,9 +21,9 @@ type pendingReceipt struct {
 type receiptState uint8
 
 const (
-	handed receiptState = iota
-	refusing
-	taken
+	handed   receiptState = iota // handed to the owner, which has not answered yet
+	refusing                     // refused, but the peer has not seen the REFUSE chunk
+	taken                        // finished, so done may pass it
 )
 
 // restorePending restores the entry of a message that an earlier run had already taken or refused.
@@ -55,6 +55,7 @@ func (s *Session) markTaken(t *Table, receipts []Receipt) {
 	s.settlePending(t, changed)
 }
 
+// takeAll counts everything that was received as taken, so that done shows the peer how far this side has got.
 func (s *Session) takeAll(t *Table) {
 	if end := s.handledEnd(); end > s.rseen {
 		s.dropOpen(t)
@@ -142,8 +143,8 @@ func (s *Session) refusalNumbered(end, number uint64) {
 	}
 }
 
-// releaseSeenRefusals advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier would
-// report them as delivered.
+// releaseSeenRefusals advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier
+// would report them as delivered.
 func (s *Session) releaseSeenRefusals(t *Table) {
 	list := s.pending.list()
 	for i := range list {

@@ -60,8 +60,8 @@ func (pt *path) sendPing(t *Table, large bool) {
 	pt.peer.sessions[0].transmitBare(t, pt, nonce, 0, pad)
 }
 
-// timeByPing sends a PING after each eighth of the in-flight limit, to measure the path. An acknowledgement cannot time
-// a chunk that was sent on two paths, because it does not say which one delivered.
+// timeByPing measures the path's delay with a PING after each eighth of the in-flight limit. It is for chunks that are
+// sent on two paths, whose acknowledgement does not say which path delivered them.
 func (pt *path) timeByPing(t *Table) {
 	f := &pt.flight
 	last := len(pt.pings) - 1
@@ -116,6 +116,7 @@ func (pt *path) pingRelay(t *Table) {
 	pt.sendPing(t, false)
 }
 
+// relayPingDue returns when the next PING on a relay is due, or 0 if none is needed.
 func (pt *path) relayPingDue(t *Table) uint64 {
 	if !pt.open() || pt.relay.blocked || len(pt.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
@@ -127,8 +128,8 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		if !s.knows || !s.use.has(pt) {
 			continue
 		}
-		// A peer of an earlier release acknowledges on its dead channel, but answers a PING on the path that brought
-		// it.
+		// A peer of an earlier release sends its acknowledgements on the dead channel, but answers a PING on the path
+		// that brought the PING.
 		hedged := s.hedged() && (s.unseen() || s.awaitsDone())
 		if !hedged && (s.use[0] != pt || !s.awaitsAck()) {
 			continue
@@ -177,6 +178,7 @@ func (pt *path) recoverLoss(t *Table) {
 	}
 }
 
+// answered updates the path's round trip, lease and state from the answer to PING p.
 func (pt *path) answered(t *Table, p ping) {
 	took := t.now - p.at
 	if !pt.measured {

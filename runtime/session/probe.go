@@ -14,7 +14,7 @@ type restartProbe struct {
 	at       uint64 // when the next probe is due
 	tries    uint64
 	resent   uint64 // the highest number that was sent more than once
-	returned uint64 // a chunk whose only copy the node returned, so no message from there on was delivered; 0: none
+	returned uint64 // first chunk whose only copy the node returned; no later message was delivered. 0: none
 	through  uint64 // end of the consecutive chunks, starting at returned, whose only copy the node returned
 	frames   uint64 // frames with chunks that this stream sent and the node did not return
 }
@@ -29,7 +29,8 @@ func (p *restartProbe) confirm() {
 	p.resetTimer()
 }
 
-// holds reports whether chunk n must wait. Sending a returned chunk again would void the proof that it never arrived.
+// holds reports whether chunk n must wait. A returned chunk is known not to have arrived only while it is not sent
+// again.
 func (p *restartProbe) holds(n uint64) bool { return p.pending && p.returned != 0 && n >= p.returned }
 
 func (p *restartProbe) sentAgain(n uint64) {
@@ -42,13 +43,14 @@ func (p *restartProbe) sentAgain(n uint64) {
 // undelivered reports whether a fully numbered message is known not to have reached the peer.
 func (p *restartProbe) undelivered(m *message) bool { return p.returned != 0 && m.end >= p.returned }
 
-// cancels reports whether m can never be delivered once it is a tombstone. One of its own chunks must have been
-// returned: later ones may wait in the peer's reorder buffer.
+// cancels reports whether m is certain not to be delivered once its chunks are tombstones. That requires that the node
+// returned every frame, or one of m's own chunks. A later chunk may be waiting in the peer's reorder buffer.
 func (p *restartProbe) cancels(m *message) bool {
 	return p.frames == 0 || p.undelivered(m) && m.begin <= p.through
 }
 
-// suspectRestart starts holding back messages. It spares an unused session, unless the peer is known to be absent.
+// suspectRestart starts holding back messages. It does not hold those of a session that was never used, unless the peer
+// is known to be absent.
 func (s *Session) suspectRestart() {
 	s.probe.pending = s.pinc != 0 || s.probe.frames > 0 || s.peer.absent
 }
@@ -58,7 +60,7 @@ func (s *Session) probing() bool {
 	return s.probe.pending && (s.queue.len() > 0 || s.probe.returned != 0 && !s.suspended())
 }
 
-// sendProbe sends a hello with a PING if one is due. Every run of the peer answers that.
+// sendProbe sends a hello with a PING if one is due. The peer answers such a frame even if it has lost the session.
 func (s *Session) sendProbe(t *Table) {
 	if !s.probing() {
 		s.probe.resetTimer()

@@ -58,8 +58,8 @@ func (s *Session) hasChunkReady(t *Table) bool {
 	return len(s.controls) > 0 || s.reportsDue(t) || s.nextQueued(t) >= 0
 }
 
-// sendChunks sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was a
-// chunk to send.
+// sendChunks sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was
+// a chunk to send.
 func (s *Session) sendChunks(t *Table, pt *path) bool {
 	cur := s.cursor(pt)
 	first := max(cur.at, s.seen) + 1
@@ -102,7 +102,7 @@ func (s *Session) sendChunks(t *Table, pt *path) bool {
 		return false
 	}
 	t.chunks = h.Chunks
-	// A retransmission never has these flags: the peer may have restarted as an earlier release, which would drop it.
+	// A retransmission has neither flag: the peer may have restarted as an earlier release, which drops such a frame.
 	h.AckLater = !repeats && s.mayAckLater(t, &h)
 	h.AckNow = !repeats && !h.AckLater && s.waitsOnlyFor(&h)
 	s.probe.frames++

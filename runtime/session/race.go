@@ -9,15 +9,15 @@ const (
 	maxRounds  = 20       // most rounds in one race
 	fastEnough = 10_000   // a channel with this rate is not raced
 	raceAgain  = 30_000   // how long a result holds
-	probeAgain = 2000     // how long a first loss without a race holds; a busy host may have caused it
+	probeAgain = 2000     // how long the first decision against a race holds; a busy host may have caused it
 	maxPause   = 32 * raceAgain
 
 	maxRoundsTrying = 75 // replaces maxRounds while the channel's transport tries more connections
 )
 
-// A race finds out whether a peer's relay is at least twice as fast as its data channel (session.md 4.7). While the
+// A race finds out whether a peer's relay is more than twice as fast as its data channel (session.md 4.7). While the
 // race runs, both paths carry all bulk data, so the transfer has the speed of the faster one and each has time to ramp
-// up. "Won" and "lost" are from the relay's point of view.
+// up. Their rates are measured in intervals called rounds. "Won" and "lost" are from the relay's point of view.
 type race struct {
 	channel, relay uint64 // the stubs being compared
 	running        bool

@@ -15,8 +15,8 @@ type partialMessage struct {
 }
 
 // inflow is a flow of the peer's stream. After a refusal with RefuseMoved, the flow refuses all messages until the peer
-// defines it again. The peer does so only after all that it sent before it learned of the move, so no message overtakes
-// a refused one.
+// defines it again. The new DEF follows every message that the peer sent before it learned of the move, so no message
+// overtakes a refused one.
 type inflow struct {
 	flow
 	defined bool
@@ -147,7 +147,8 @@ func (s *Session) dropBuffer(t *Table) {
 	s.bufferCost = 0
 }
 
-// bufferChunk puts chunk n in the reorder buffer, if the windows allow it. Of two chunks with one number, the first counts.
+// bufferChunk puts chunk n in the reorder buffer, if the windows allow it. Of two chunks with one number, the first
+// counts. number and offset locate the chunk's payload: they are the host's ID of the frame, and the position in it.
 func (s *Session) bufferChunk(t *Table, pt *path, n uint64, ch *frame.Chunk, number uint64, offset int) {
 	if n <= s.rseen {
 		s.ackAt = t.now // a duplicate: the peer has not received the acknowledgement
@@ -377,8 +378,8 @@ func (s *Session) refusedByPeer(t *Table, a *frame.Chunk) {
 	}
 }
 
-// pullBack follows a refusal of m because its address has moved. It returns the queued messages for that endpoint to
-// the owner, so that they can follow m in order.
+// pullBack is called when the peer has refused m because its address has moved. It returns the queued messages for that
+// endpoint to the owner, so that they can follow m in order.
 func (s *Session) pullBack(t *Table, m *message) {
 	s.flows.forget(flow{m.From, m.To})
 	s.giveBack(t, m.To.Entity())

@@ -12,14 +12,14 @@ type relay struct {
 	stub        uint64
 	live        bool
 	blocked     bool
-	stepLimit   allowance
-	grant       grant
-	waiting     relayQueue
-	lastDefined uint64 // the outgoing handle that was defined last
-	cached      uint64 // cache: the outgoing handle that was looked up last
-	out         map[address.Address]uint64
-	named       []address.Address // URLs by outgoing handle
-	in          []address.Address // URLs by incoming handle, which the node defines
+	stepLimit   allowance                  // limits the bytes written in one step, to keep the socket's buffer short
+	grant       grant                      // limits the rate of bulk data that could use a data channel instead
+	waiting     relayQueue                 // peers that have more to send when the relay has room
+	lastDefined uint64                     // the outgoing handle that was defined last
+	cached      uint64                     // cache: the outgoing handle that was looked up last
+	out         map[address.Address]uint64 // outgoing handles by URL
+	named       []address.Address          // URLs by outgoing handle
+	in          []address.Address          // URLs by incoming handle, which the node defines
 }
 
 func (t *Table) relay(stub uint64) *relay {
@@ -79,10 +79,11 @@ func (t *Table) RelayOpened(stub uint64) {
 	r.forgetHandles()
 	for _, p := range t.behind(stub) {
 		pt := p.findRelay(stub)
-		// The node reports a departure only on a socket that has named the peer, so schedule a PING. The old socket may
-		// also have lost such a report, or the first frame of a peer that returned.
+		// The node reports that a peer has left only on a socket that has defined a handle for that peer. A PING
+		// defines the handle again. The PING also finds out whether the peer left, or returned, while the old socket
+		// was losing messages.
 		if _, watched := oldOut[p.url]; pt.checkAt != 0 || watched && (!p.gone || t.now < p.absentSince+recentWindow) {
-			pt.checkAt = max(t.now, 1)
+			pt.checkAt = max(t.now, 1) // 0 would mean that no PING is needed
 		}
 		pt.pings = nil
 		pt.pausedUntil = 0
@@ -124,6 +125,7 @@ func (t *Table) RelayGone(stub uint64) {
 	}
 }
 
+// behind returns the peers that have a path through the stub's relay, in the order of their creation.
 func (t *Table) behind(stub uint64) []*peer {
 	var all []*peer
 	for _, p := range t.peers {
@@ -157,7 +159,7 @@ func setHandle(table *[]address.Address, handle uint64, url address.Address) {
 	(*table)[handle] = url
 }
 
-// Blocked reports that a stub's write buffer is full, or that it has room again.
+// Blocked reports that the write buffer of a relay or a data channel is full, or that it has room again.
 func (t *Table) Blocked(stub uint64, blocked bool) {
 	if pt := t.channels[stub]; pt != nil {
 		pt.blocked = blocked

@@ -98,9 +98,9 @@ func (s *Session) restoreSending(t *Table) {
 	s.earlierIncs = kept
 }
 
-// inCurrentStream reports whether chunk number of incarnation inc is also a chunk of the current stream. A peer that
-// has not yet learned of a restore names the earlier incarnation in its REFUSE and TAKEN chunks, and those may arrive
-// late.
+// inCurrentStream reports whether the chunk with this number in incarnation inc is also a chunk of the current stream.
+// A peer that has not yet learned of a restore names the earlier incarnation in its REFUSE and TAKEN chunks, and those
+// may arrive late.
 func (s *Session) inCurrentStream(inc, number uint64) bool {
 	if inc == s.inc {
 		return true
@@ -184,7 +184,8 @@ func (s *Session) recall(begin, end uint64) (o pendingReceipt, ok bool) {
 	return pendingReceipt{}, false
 }
 
-// trimRestoredPending drops the entries of known whose chunks have arrived again without forming a message, as tombstones do.
+// trimRestoredPending drops the entries of restoredPending whose chunks have arrived again without forming a message,
+// as tombstones do.
 func (s *Session) trimRestoredPending() {
 	for len(s.restoredPending) > 0 && s.restoredPending[0].end <= s.rseen {
 		s.restoredPending = s.restoredPending[1:]
@@ -201,8 +202,8 @@ func (s *Session) handledEnd() uint64 {
 	return s.acks.takenEnd
 }
 
-// forgetFrom discards what an earlier run received from number fork on. The peer does not remember sending those
-// chunks, and will reuse their numbers.
+// forgetFrom discards the records of the chunks that an earlier run received from number fork on. The peer does not
+// remember sending those chunks, and will reuse their numbers.
 func (s *Session) forgetFrom(fork uint64) {
 	s.again = min(s.again, fork-1)
 	for n := len(s.restoredPending); n > 0 && s.restoredPending[n-1].end >= fork; n-- {

@@ -73,8 +73,10 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 	}
 }
 
-// sendHalf applies what the peer reports about this side's stream (rules S1 to S7). moved means that the peer's
-// incarnation changed, isNew that its run did too, and bound that its previous run may have received this stream.
+// sendHalf applies the peer's report about this side's stream (rules S1 to S7). dst is this side's newest incarnation
+// that the peer knows, and have is the one whose stream the peer follows. moved means that the peer's incarnation has
+// changed, and isNew that its run has changed too. bound means that the peer's previous run may have received part of
+// this stream.
 func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, isNew, bound bool) {
 	fork := s.next
 	mine := have == s.inc
@@ -122,7 +124,8 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 		s.reset(t, 0, "own-state-stale")
 	case isNew && bound: // S6
 		if have == 0 && dst == s.inc {
-			// This run of the peer has nothing from any copy of this state, so it cannot get these twice.
+			// This run of the peer has received nothing from any copy of the saved state, so the restored messages in
+			// the queue cannot reach it twice.
 			s.restoredQueued = 0
 		}
 		s.reset(t, 0, "peer-lost-state")

@@ -5,8 +5,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// selectiveAcks is the state of the TAKEN chunks, which acknowledge messages behind one that is still with its
-// listener (docs/internals/session.md, Selective acknowledgements).
+// selectiveAcks is the state of the TAKEN chunks. While a listener is busy with one message, done cannot advance, and
+// TAKEN chunks acknowledge the later messages (session.md, Selective acknowledgements).
 type selectiveAcks struct {
 	enabled  bool   // the peer's hello announces support for TAKEN
 	due      bool   // an entry of pending may have its report flag set
@@ -15,8 +15,8 @@ type selectiveAcks struct {
 	ackedBy  uint64 // the number of the last TAKEN in the peer's stream
 }
 
-// forgotten reports whether a new run of the peer lacks messages that it acknowledged out of order. Its saved state
-// has them if it also has the TAKEN chunk that said so.
+// forgotten reports whether a new run of the peer has lost messages that it acknowledged out of order. The peer's saved
+// state has those messages if it also has the last TAKEN chunk. followed is the incarnation that this side receives.
 func (a *selectiveAcks) forgotten(h *frame.Header, followed uint64) bool {
 	for _, entry := range h.Hello.Continues {
 		if entry.Inc == followed && entry.Fork > a.ackedBy {
@@ -32,7 +32,8 @@ func (s *Session) reportBehind(i int) {
 	s.acks.due = true
 }
 
-// reportsDue reports whether a TAKEN may be numbered. Its limit is above the window so that content cannot block it.
+// reportsDue reports whether a TAKEN chunk is due and may be numbered. TAKEN chunks have a higher limit than the
+// window, so that content cannot block them.
 func (s *Session) reportsDue(t *Table) bool {
 	return s.acks.due && s.acks.enabled && s.unseenCost <= 2*t.numbers.Window+t.numbers.PeerWindow
 }

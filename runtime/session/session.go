@@ -14,11 +14,11 @@ type Session struct {
 	served  uint64 // Table.turns when the session last sent chunks; pump serves the lowest first
 
 	// Identity of the send stream.
-	inc         uint64
+	inc         uint64           // the current incarnation
 	continues   []frame.Continue // earlier incarnations that inc continues, until the peer confirms inc
 	earlierIncs []frame.Continue // earlier incarnations that a late REFUSE or TAKEN may still name
 	knows       bool             // the peer has shown that it follows inc
-	forceLong   bool             // send long frames until the peer shows that again
+	forceLong   bool             // send long frames until the peer confirms inc again
 	helloDue    bool             // a frame with a hello is due even if there is nothing else to send
 	helloAt     uint64           // when the last long frame was sent on a path in use
 	resets      []uint64         // times of the name-taken resets in the last minute
@@ -38,11 +38,11 @@ type Session struct {
 	unseenCost     int    // window cost of the chunks above seen
 	undoneCost     int    // window cost of the chunks above base
 	cursors        []cursor
-	use            pathList
-	window         int    // the receive window that the peer offers
-	largest        int    // the largest message that both sides accept
-	rto            uint64 // retransmission timeout after backoff; 0: no backoff
-	rtoAt          uint64 // when the retransmission timeout fires; 0: not running
+	use            pathList // the paths in use
+	window         int      // the receive window that the peer offers
+	largest        int      // the largest message that both sides accept
+	rto            uint64   // retransmission timeout after backoff; 0: no backoff
+	rtoAt          uint64   // when the retransmission timeout fires; 0: not running
 	inquiry        inquiry
 	limits         flowControl
 	probe          restartProbe
@@ -54,12 +54,12 @@ type Session struct {
 	acks selectiveAcks
 
 	// Receive half.
-	rinc, rseen     uint64 // the incarnation being received, and its last chunk that arrived in order
-	epoch           uint64 // how often a new stream of the peer has replaced the one being received
-	buffer          reorderBuffer
+	rinc, rseen     uint64        // the incarnation being received, and its last chunk that arrived in order
+	epoch           uint64        // how often a new stream of the peer has replaced the one being received
+	buffer          reorderBuffer // chunks above rseen
 	bufferCost      int
-	open            partialMessage
-	pending         fifo[pendingReceipt]
+	open            partialMessage       // the message being reassembled
+	pending         fifo[pendingReceipt] // received messages that done has not passed
 	pendingCost     int
 	again           uint64           // messages up to this number were handed over before a restore
 	restoredPending []pendingReceipt // the entries of pending at the restore, until their chunks arrive again

@@ -3,15 +3,16 @@ package session
 const (
 	firstSharingPings = 2   // timely PINGs needed at first; the first one may only set the base delay
 	laterSharingPings = 5   // timely PINGs needed after the relay has lost
-	maxSharingPings   = 8   // doubt at which the link counts as shared
+	maxSharingPings   = 8   // value of sharingTest.remaining at which the link counts as shared
 	sharingPause      = 100 // ms between two PINGs
 )
 
 // sharingTest detects whether the relay shares a bottleneck link with a busy data channel, in which case the relay's
-// PINGs wait in the channel's queue. A race would gain nothing there, and would put a second queue in front of other
-// lanes. The channel's own delay is no evidence, because it also rises when only its congestion window is full.
+// PINGs wait in the channel's queue. A race would gain nothing on such a link, and would put a second queue in front of
+// other sessions. The channel's own delay does not show a shared link, because it also rises when only the channel's
+// congestion window is full.
 type sharingTest struct {
-	remaining uint64 // how many more PINGs must be answered in time
+	remaining uint64 // how many more PINGs must be answered in time; a late answer adds two
 	next      uint64 // when the next PING is due
 	nonce     uint32 // nonce of the last PING
 }

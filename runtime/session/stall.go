@@ -4,9 +4,9 @@ import "github.com/hyroute/hyroute/runtime/snapshot"
 
 // stall records the last silence of a path that had data in flight. A slow link confirms its frames one by one. If
 // several are confirmed at once after a silence, one of the hosts was paused, and that part of the delay is not
-// queueing. Counting it as queueing would shrink the in-flight limit of an overloaded host to the minimum.
+// queueing. Counting the pause as queueing would shrink the in-flight limit of an overloaded host to the minimum.
 type stall struct {
-	length, end uint64
+	length, end uint64 // duration and end of the silence, in ms
 	confirmed   uint64 // flight.confirmed before the stall
 	limit       int    // the in-flight limit before the stall
 	burst       bool   // several frames were confirmed when the stall ended
@@ -16,7 +16,7 @@ type stall struct {
 // arrived records that a frame sent at time sent confirms the first sentBytes bytes, and detects a stall before it.
 func (s *stall) arrived(t *Table, f *flight, sentBytes, sent uint64) {
 	n := &t.numbers
-	// Until the delay is known, a long link cannot be told from a stall.
+	// Until the base delay is known, a link with a long delay looks like a stall.
 	if since := max(f.movedAt, sent+f.base); f.base > 0 && t.now > since+n.Standing {
 		again := s.burst && since <= s.end+f.base+n.Standing
 		*s = stall{length: t.now - since, end: t.now, confirmed: f.confirmed, limit: f.limitOrFirst(t), again: again}

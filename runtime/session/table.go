@@ -58,8 +58,8 @@ type Table struct {
 	returned  []Action // the slice that Actions returned last, kept for reuse
 
 	// Storage that is reused to avoid allocations.
-	spareDirty []*peer
-	turnOrder  []*Session
+	spareDirty []*peer    // the next value of dirty
+	turnOrder  []*Session // pump's list of sessions
 	chunks     []frame.Chunk
 	spare      pool.Spare[*message]
 	pooled     pooledActions

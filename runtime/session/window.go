@@ -2,8 +2,8 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
-// arrived is a received chunk in the reorder buffer. It contains no pointers; window.controls has the fields of control
-// chunks.
+// arrived is a received chunk in the reorder buffer. It contains no pointers, so the garbage collector need not scan
+// the buffer. reorderBuffer.controls has the fields of control chunks.
 type arrived struct {
 	number uint64 // 0: the slot is empty
 	length int
@@ -14,8 +14,8 @@ type arrived struct {
 
 const maxFlow = 1<<32 - 1
 
-// reorderBuffer is the reorder buffer: a ring in which chunk n has slot n modulo the ring's size. The chunk numbers must lie
-// within a bounded range. The zero value is empty.
+// reorderBuffer holds received chunks until all earlier ones have arrived. It is a ring in which chunk n has slot n
+// modulo the ring's size. The chunk numbers must lie within a bounded range. The zero value is empty.
 type reorderBuffer struct {
 	slots    []arrived // the length is a power of 2
 	count    int
