@@ -15,7 +15,7 @@ type deliveries struct {
 	last     uint64 // most recent delivery ID
 	open     ledger.Ledger[*delivery]
 	counted  int                     // number of open deliveries that count towards Numbers.Handed
-	backlogs map[address.Address]int // counted, per listener; nil unless a listener may be near its limit
+	backlogs map[address.Address]int // those deliveries by listener; nil unless a listener may be near its limit
 	spare    pool.Spare[*delivery]
 	pooled   pool.Pool[*Deliver]
 	receipts []session.Receipt // scratch buffer for the taken method

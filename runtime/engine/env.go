@@ -12,8 +12,8 @@ import (
 type env struct {
 	config   Config
 	numbers  Numbers
-	now      uint64
-	random   *random.Source // current time in ms on the host's monotonic clock; never decreases
+	now      uint64 // current time in ms on the host's monotonic clock; never decreases
+	random   *random.Source
 	resolver *resolver.Resolver
 	sessions *session.Table
 	ids      idSource

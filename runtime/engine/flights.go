@@ -17,12 +17,12 @@ type flightTable struct {
 	onDrained func(entity, peer address.Address) // called when no message to entity is pending at peer any more
 
 	byEntity map[address.Address]*flight // head of the linked list of each entity's flights
-	// Most recently used; kept even when empty, since it is usually needed next.
+	// last is the flight that was used most recently. It is kept even when empty, since it is usually needed next.
 	last          *flight
 	lastRoute     uint64 // number of the route that selected last
 	policyVersion uint64 // current policy version
 	stale         int    // number of stale messages in flight
-	staleFinished bool   // a stale message has finished since the last takeStaleLeft
+	staleFinished bool   // a stale message has finished since the last takeStaleFinished
 }
 
 // flight counts the messages in flight to one entity at one peer.

@@ -294,6 +294,7 @@ func (l *lookup) endIfIdle() {
 	}
 }
 
+// end removes the lookup from its table, and cancels its subscription.
 func (l *lookup) end() {
 	if l.table.byEntity[l.entity] != l {
 		return

@@ -43,7 +43,8 @@ func (b *peerBacklog) hasFlowOf(m *message) bool {
 	return false
 }
 
-// worthWaiting dials if necessary, and reports whether a direct connection is not usable yet but is expected.
+// worthWaiting reports whether a direct connection is expected but not usable yet. It first dials the peer if
+// necessary.
 func (b *peerBacklog) worthWaiting() bool {
 	if b.conn.usable() {
 		return false

@@ -82,9 +82,10 @@ func (p *peerConn) connect() {
 func (p *peerConn) answer(attempt uint64) {
 	switch {
 	case p.attempt == attempt:
+		// The peer has repeated its offer. If this side is still answering, the answer was lost and is sent again.
 		if p.phase != answering {
 			return
-		} // The peer has repeated its offer, so the answer was lost and is sent again.
+		}
 	case p.phase == dialing && p.table.config.Runtime.Less(p.peer):
 		return // both sides dialled at once (glare); the offer of the runtime with the lower URL wins
 	default:

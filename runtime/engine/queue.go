@@ -5,7 +5,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
-// sendQueue holds the outgoing messages of one holder, in the order of posting.
+// sendQueue holds outgoing messages that wait in one place (see holder), in the order of posting.
 type sendQueue struct {
 	messages []*message
 	bytes    int
