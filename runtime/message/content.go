@@ -26,17 +26,17 @@ const (
 	flagResponse = 1 << 3
 )
 
-// MaxNumber is the largest ID or Code of a Content: the largest QUIC varint.
+// MaxNumber is the largest ID or Code of a Content. It is the largest number that a varint holds (frame.MaxVarint).
 const MaxNumber = 1<<62 - 1
 
 // A Content is one message as a session carries it, without the sender's and recipient's addresses.
 type Content struct {
 	Form     Form
 	Request  bool   // the sender expects a response with the same ID
-	Response bool   // answers the request ID with Code
-	ID       uint64 // of a request or response
-	Code     uint64 // of a response
-	Type     Type   // None to Event
+	Response bool   // the message answers the request with the same ID
+	ID       uint64 // set in a request or a response
+	Code     uint64 // status of a response, as in HTTP; the application chooses it
+	Type     Type   // one of the types up to Event; a label for the application, independent of Request and Response
 	Body     []byte
 }
 

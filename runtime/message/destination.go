@@ -33,7 +33,7 @@ type DestinationRequest struct {
 	// The remaining fields apply to some operations only. To identifies a consumer by the address in the runtime that
 	// receives its messages.
 	To       string `json:"to,omitempty"`
-	Life     string `json:"life,omitempty"`    // for consume, temporary: the program's run; ends what earlier runs held
+	Life     string `json:"life,omitempty"`    // for consume, temporary: this run's ID; frees what earlier runs held
 	Durable  string `json:"durable,omitempty"` // name of a durable subscription; with close, deletes it
 	Credit   int    `json:"credit,omitempty"`  // maximum number of unsettled deliveries
 	Priority int    `json:"priority,omitempty"`
@@ -89,8 +89,8 @@ type DestinationAnswer struct {
 	List []DestinationState `json:"list,omitempty"`
 	// Reason is a stable code for the cause of an error, such as queue-full.
 	Reason string `json:"reason,omitempty"`
-	// Epoch answers consume. It changes when the node has given the consumer's messages to others.
-	// In the answer to a send, it changes when the node restarts.
+	// In the answer to consume, Epoch changes when the node has given the consumer's messages to other consumers. In
+	// the answer to a send, it changes when the node restarts.
 	Epoch uint64 `json:"epoch,omitempty"`
 	// Lease is the minimum time, in ms after the consume request, for which the consumer keeps its unsettled messages.
 	Lease int64 `json:"lease,omitempty"`
@@ -101,7 +101,8 @@ type DestinationAnswer struct {
 	Messages []QueuedMessage `json:"messages,omitempty"`
 	// Position answers browse: where the next page starts.
 	Position []uint64 `json:"position,omitempty"`
-	// Through answers flow: the highest delivery number that the node may send, or after a drain has sent.
+	// Through answers flow. It is the highest delivery number that the node may send or, after a drain, the highest
+	// that it has sent.
 	Through uint64 `json:"through,omitempty"`
 	// Subscriptions is the answer to subscriptions.
 	Subscriptions []SubscriptionState `json:"subscriptions,omitempty"`
@@ -136,7 +137,7 @@ type SubscriptionState struct {
 	Protocol string   `json:"protocol"`
 	Name     string   `json:"name"`
 	Topics   []string `json:"topics"`           // fully qualified names and patterns
-	User     string   `json:"user,omitempty"`   // User and Client are shown only to those who may manage it
+	User     string   `json:"user,omitempty"`   // User and Client are shown only to users who may manage it
 	Client   string   `json:"client,omitempty"` // client ID, AMQP container or runtime ID
 
 	Waiting   int `json:"waiting"`

@@ -12,7 +12,7 @@ type Envelope struct {
 	From string // not parsed or canonicalized
 	To   string // not parsed or canonicalized
 	Body []byte // one JSON object, or empty; shares memory with the input of Parse
-	User string // the sender's verified user, as a node reports it. Append leaves it out, so it is never passed on
+	User string // the sender's verified user, as a node reports it; Append omits it, so it is never passed on
 }
 
 // An Error says which field of a message is invalid, and why. Field is "json" if the error is not in a particular
@@ -21,7 +21,7 @@ type Error struct{ Field, Problem string }
 
 func (e *Error) Error() string { return "message: " + e.Field + ": " + e.Problem }
 
-// Append appends e as JSON, its type in lower case. The body must be JSON already.
+// Append appends e as JSON, with the type's name in lower case. The body must already be JSON.
 func (e *Envelope) Append(b []byte) []byte {
 	b = append(b, `{"id":`...)
 	b = strconv.AppendUint(b, e.ID, 10)

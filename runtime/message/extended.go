@@ -47,8 +47,8 @@ type Flow struct {
 	Return  []uint64 `json:"return,omitempty"`  // after a failed attempt
 	Release []uint64 `json:"release,omitempty"` // without an attempt
 	Reject  []uint64 `json:"reject,omitempty"`
-	Decline []uint64 `json:"decline,omitempty"` // those of Return and Release that this consumer must not get again
-	// TooLarge lists those of Decline that the consumer's protocol or limits cannot carry.
+	Decline []uint64 `json:"decline,omitempty"` // deliveries in Return or Release that this consumer must not get again
+	// TooLarge lists the deliveries in Decline that the consumer's protocol or limits cannot carry.
 	TooLarge []uint64 `json:"tooLarge,omitempty"`
 	// Reasons say why deliveries were returned, rejected or too large.
 	Reasons map[uint64]string `json:"reasons,omitempty"`
