@@ -1,12 +1,13 @@
 package frame
 
-// An encrypted frame keeps its header readable, with flagEncrypted set, and ends with a trailer: the tag, an optional
-// introduction, and the nonce. Only the hosts have keys; the core and the node need no more than this layout.
+// An encrypted frame keeps its header readable, with flagEncrypted set. It ends with a trailer: the authentication tag,
+// an optional introduction, and the nonce (docs/internals/relay-encryption.md). Only the hosts have keys; the core and
+// the node need to know only this layout.
 const (
 	TagSize          = 16
 	IntroductionSize = 164
 	NonceSize        = 12
-	// FormOffset is where the nonce says whether an introduction precedes it (1) or not (0).
+	// FormOffset is the offset of the nonce's byte that says whether an introduction precedes the nonce (1) or not (0).
 	FormOffset = 8
 
 	flagEncrypted = 1 << 7
@@ -27,7 +28,8 @@ func MarkEncrypted(head []byte, encrypted bool) {
 	}
 }
 
-// TrailerSize returns the length of the trailer, given all that follows the header. It is 0 if there is no valid one.
+// TrailerSize returns the length of the trailer, or 0 if the frame has no valid one. rest is everything after the
+// header.
 func TrailerSize(rest []byte) int {
 	if len(rest) < TagSize+NonceSize {
 		return 0

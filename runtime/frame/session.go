@@ -32,12 +32,12 @@ type ChunkFlags uint8
 
 // The flags of a chunk.
 const (
-	Begin  ChunkFlags = 1 << 0
-	End    ChunkFlags = 1 << 1
-	Tomb   ChunkFlags = 1 << 2
-	Def    ChunkFlags = 1 << 3
-	Taken  ChunkFlags = 1 << 4 // only to a peer with FeatureTaken
-	Refuse ChunkFlags = 1 << 5
+	Begin  ChunkFlags = 1 << 0 // first chunk of a message
+	End    ChunkFlags = 1 << 1 // last chunk of a message
+	Tomb   ChunkFlags = 1 << 2 // tombstone: the message was given up, and the chunk has no payload
+	Def    ChunkFlags = 1 << 3 // gives an index to a flow, which is a pair of sender and receiver addresses
+	Taken  ChunkFlags = 1 << 4 // acknowledges messages out of order; only to a peer with FeatureTaken
+	Refuse ChunkFlags = 1 << 5 // rejects a message that was received
 )
 
 // FeatureTaken in Hello.Features says that the sender understands TAKEN chunks (application acknowledgements) and
@@ -70,19 +70,22 @@ func (f ChunkFlags) valid() bool {
 	return true
 }
 
-// Continue declares that the sender's chunk numbers below Fork mean the same as in its earlier incarnation Inc.
+// Continue declares that the sender's stream continues that of its earlier incarnation Inc: the chunks with numbers
+// below Fork are the same in both.
 type Continue struct{ Inc, Fork uint64 }
 
 // Hello is the handshake part of a long header: the sender's view of the session (docs/internals/session.md).
 type Hello struct {
+	// Src is the sender's incarnation, and Dst the newest incarnation of the receiver that the sender knows. Have is
+	// the incarnation whose stream the sender is receiving.
 	Src, Dst, Have uint64
-	Base           uint64
-	Continues      []Continue
-	Set            uint8  // bit set of the paths that the session may use: 1 relay, 2 direct
-	Lane           string // the session's lane
-	Window         uint64
-	Largest        uint64
-	Features       uint64
+	Base           uint64     // the sender has released its chunks up to this number
+	Continues      []Continue // earlier incarnations whose stream Src continues
+	Set            uint8      // bit set of the paths that the session may use: 1 relay, 2 direct
+	Lane           string     // the session's lane
+	Window         uint64     // the sender's receive window in bytes
+	Largest        uint64     // size of the largest message that the sender accepts
+	Features       uint64     // bit set of the Feature constants
 }
 
 // Chunk describes one numbered chunk of a frame.
@@ -99,11 +102,11 @@ type Chunk struct {
 
 // Header is a session frame without its payload.
 type Header struct {
-	Long       bool
+	Long       bool   // the frame has a Hello instead of a Tag
 	Tag        uint32 // short frames
 	Hello      Hello  // long frames
-	Done, Seen uint64
-	Ping, Pong uint32 // 0: none
+	Done, Seen uint64 // cumulative acknowledgements: of handled messages, and of received chunks
+	Ping, Pong uint32 // nonce of a PING, and of the PING being answered; 0: none
 	First      uint64 // number of the first chunk
 	Chunks     []Chunk
 	AckNow     bool // with chunks, to a peer with FeatureAckNow: do not delay their acknowledgement
