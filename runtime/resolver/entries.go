@@ -51,8 +51,8 @@ func (es *entries) get(number uint32) Entry {
 	return Entry{es.runtimes.get(r.runtime), r.sessions, uint64(r.code), r.until}
 }
 
-// put stores the entry of an entity as the most recently used one. If the entity is new and the cache already has most
-// entries, put evicts the least recently used one.
+// put stores the entry of an entity as the most recently used one. most is the cache's capacity. If the entity is new
+// and the cache is full, put evicts the least recently used entry.
 func (es *entries) put(entity address.Address, e Entry, used uint8, most int) {
 	number := es.names.Find(entity.String())
 	if number != 0 {

@@ -5,9 +5,9 @@ type Numbers struct {
 	Found   uint64 // lifetime of an entry that names a runtime
 	Absent  uint64 // lifetime of a "not found" entry
 	Silent  uint64 // lifetime of an entry if the registry did not answer or the entity is disconnected
-	Entries int
-	Answers int // limit on cached policy answers from the application
-	Nodes   int // limit on nodes of domains that the policy allows but New was not given
+	Entries int    // limit on cached registry entries
+	Answers int    // limit on cached policy answers from the application
+	Nodes   int    // limit on the nodes that only a policy rule allows, and that were not given to New
 }
 
 // DefaultNumbers returns the default lifetimes and limits.

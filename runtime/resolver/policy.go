@@ -14,8 +14,8 @@ func (r *Resolver) SetPolicy(s *policy.Set) {
 	r.policyChanges++
 }
 
-// Succeed continues the counters of the previous incarnation's resolver, so that route numbers, hints and eras from
-// that resolver are not mistaken for current ones.
+// Succeed continues the counters of the previous run's resolver, so that its route numbers, hints and policy versions
+// are not mistaken for current ones.
 func (r *Resolver) Succeed(former *Resolver) {
 	r.route.Number = former.route.Number
 	r.entries.removed = former.entries.removed + 1 // invalidates hints into the former cache
@@ -24,8 +24,8 @@ func (r *Resolver) Succeed(former *Resolver) {
 	}
 }
 
-// Era returns the policy generation, which changes whenever a rule may give a different answer. It is 0 if no policy
-// was ever set.
+// Era returns the policy version, which changes whenever a rule may give a different answer. It is 0 if no policy was
+// ever set.
 func (r *Resolver) Era() uint64 {
 	if r.rules == nil || !r.rules.Timed() {
 		return r.policyChanges << 32
@@ -95,8 +95,8 @@ type answer struct {
 	until    uint64 // expiry time; 0 means until the rules change
 }
 
-// Answer caches the application's decision for lasts ms, or until the rules change if lasts is 0. If the cache is full,
-// Answer evicts the oldest answer.
+// Answer caches the application's decision. lasts is the decision's lifetime in ms; 0 means until the rules change. If
+// the cache is full, Answer evicts the oldest answer.
 func (r *Resolver) Answer(about Inquiry, d policy.Decision, lasts uint64) {
 	r.policyChanges++
 	a := answer{about: about, decision: d}
@@ -144,7 +144,8 @@ func (r *Resolver) AdmitsUser(from, to address.Address, user string) policy.Deci
 	return a.decision
 }
 
-// Welcomes reports whether a runtime may have a direct connection with this one. If no rule applies, it returns known.
+// Welcomes reports whether the policy lets a runtime have a direct connection with this one. If no rule applies, the
+// result is the argument known.
 func (r *Resolver) Welcomes(runtime address.Address, known bool) bool {
 	d, _ := r.decide(policy.Peer, policy.Facts{From: runtime})
 	return d == policy.Yes || d == policy.Open && known

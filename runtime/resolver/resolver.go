@@ -14,7 +14,7 @@ type Resolver struct {
 	domains map[string]bool // domains whose nodes may be used without a rule
 	local   listeners
 	entries entries
-	nodes   map[string]uint64
+	nodes   map[string]uint64 // stubs by domain
 	peers   map[address.Address]PeerStub
 	route   Route // the result of the last decision
 	last    decision

@@ -45,7 +45,8 @@ type decision struct {
 }
 
 // Route decides where a message from a local sender goes. never forbids direct connections. plain means that the
-// message travels as a JSON envelope instead of in a session. hint belongs to the address to, and may be nil.
+// message travels as a JSON envelope instead of in a session. hint speeds up the cache lookup of the recipient, and may
+// be nil.
 //
 // The steps are those of reTHINK's Routing Address Resolve. By default the relay is used at once while a direct
 // connection is set up in the background (steps 18-22), so a message waits only for the registry.

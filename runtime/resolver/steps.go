@@ -5,7 +5,7 @@ import "math/bits"
 // Steps is the set of routing steps that a decision took: bit n is step n of docs/internals/rethink.md.
 type Steps uint64
 
-// Each constant is one bit per step, shifted to the number of its first step.
+// Each constant has one bit for each of its steps, shifted to the number of the first.
 const (
 	stepsCheckSender     Steps = 0b111 << 1    // the recipient is remote; the sender must be local
 	stepsBackend         Steps = 0b11 << 4     // a back-end address goes to its node
@@ -13,7 +13,7 @@ const (
 	stepsQueryRegistry   Steps = 0b111111 << 9 // ask the registry
 	stepsMatchRuntime    Steps = 0b111 << 15   // look for a direct connection to the entry's runtime
 	stepAskPolicy        Steps = 1 << 18       // may a direct connection be used?
-	stepsConnect         Steps = 0b1111 << 19  // set one up
+	stepsConnect         Steps = 0b1111 << 19  // set up a direct connection
 	stepDirectImpossible Steps = 1 << 23       // relay: no direct connection is possible
 	stepDirectUnwanted   Steps = 1 << 24       // relay: the sender or the policy wants none
 	stepRelayMeanwhile   Steps = 1 << 25       // relay: still connecting, or signalling
