@@ -234,8 +234,8 @@ func domainOf(scheme, host string) string {
 	return host
 }
 
-// Entity returns a truncated after its first path segment. That is the address that the registry has an entry for, or
-// the runtime that a component belongs to.
+// Entity returns the address up to and including its first path segment. The result is the address that the registry
+// has an entry for, or the runtime that a component belongs to.
 func (a Address) Entity() Address {
 	if a.parts.entityEnd() == len(a.url) {
 		return a
@@ -267,5 +267,6 @@ func (a Address) Join(sub string) Address {
 	return build(a.Scheme(), a.Host(), a.Path()+"/"+sub)
 }
 
-// Less compares the canonical forms byte by byte. Two runtimes use this order to break ties: the lower one decides.
+// Less compares the canonical forms byte by byte. Two runtimes use this order to break ties, such as which of them
+// restarts ICE.
 func (a Address) Less(b Address) bool { return a.url < b.url }

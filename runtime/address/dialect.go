@@ -9,7 +9,7 @@ import (
 // dialects of a node. The zero values of the other fields give the client libraries' dialect, as in queue("orders").
 type Dialect struct {
 	Syntax   Syntax
-	Levels   bool     // MQTT: levels, + and #, and $share
+	Levels   bool     // MQTT: / separates levels, + and # are wildcards, and $share is understood
 	Brackets bool     // OpenWire: > matches the remaining words, and # is an ordinary character
 	Plain    bool     // ? is an ordinary character, except in URIs
 	Prefixes []Prefix // the longest matching prefix applies

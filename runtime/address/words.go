@@ -114,6 +114,7 @@ func (s Syntax) validEscapes(word string) bool {
 	return true
 }
 
+// appendCanonical appends word, and doubles each backslash that escapes nothing.
 func (s Syntax) appendCanonical(b []byte, word string) []byte {
 	for i := 0; i < len(word); i++ {
 		if word[i] != '\\' {
@@ -198,8 +199,9 @@ func (c *cursor) next(s Syntax) (word string) {
 
 func isWord(word string, wildcard byte) bool { return len(word) == 1 && word[0] == wildcard }
 
-// match backtracks only to the latest multi-word wildcard, so a pattern with many of them costs no exponential time.
-// If covering, name is a pattern too, and a single-word wildcard does not match a multi-word one.
+// match reports whether pattern matches name. It backtracks only to the latest multi-word wildcard, so a pattern with
+// many of them does not take exponential time. If covering is set, name is a pattern too, and a single-word wildcard
+// does not match a multi-word one.
 func (s Syntax) match(pattern, name string, covering bool) bool {
 	p := cursor{pattern, true}
 	n := cursor{name, true}
