@@ -6,7 +6,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/jsontext"
 )
 
-// timeOperand parses a date, weekday or time into the numeric form that the function at returns.
+// timeOperand parses a date, weekday or time into the numeric form that timeValue returns.
 func (r *reader) timeOperand(c *condition, v *jsontext.Value, where string) (n int) {
 	text := fold(v.Text)
 	bound := c.operator > like
@@ -47,7 +47,7 @@ func numbers(text, separators string) (all []int) {
 	}
 }
 
-// parseDate returns yyyymmdd. As the bound of a range, day 31 works for the end of any month.
+// parseDate returns a date as yyyymmdd. If the date is the bound of a range, day 31 is accepted in any month.
 func parseDate(text string, bound bool) (int, bool) {
 	var year, month, day int
 	firstYear := 1000 // so that 26 is not taken for 2026
@@ -86,7 +86,8 @@ func parseWeekday(text string) (int, bool) {
 	return n, text != "" && rest == "" && n < 7
 }
 
-// parseTime returns hhmm. As the bound of a range, 24:00 is the end of the day.
+// parseTime returns a time of day as hhmm. If the time is the bound of a range, 24:00 is accepted as the end of the
+// day.
 func parseTime(text string, isNumber, bound bool) (int, bool) {
 	text, am := strings.CutSuffix(text, "am")
 	text, pm := strings.CutSuffix(text, "pm")

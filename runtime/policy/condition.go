@@ -84,8 +84,8 @@ func (a attribute) text(f *Facts) string {
 	return from.String()
 }
 
-// holds evaluates the condition. The user is known only for incoming messages. For others, a comparison with the user
-// yields the value of unknown, which is inverted below a "not" so that the negation yields that value too.
+// holds evaluates the condition. The user is known only for incoming messages. For other messages, a comparison with
+// the user yields the argument unknown, and so does the negation of such a comparison.
 func (c *condition) holds(f *Facts, unknown bool) bool {
 	switch c.operator {
 	case and:
@@ -146,7 +146,7 @@ func (c *condition) holdsAt(n int) bool {
 
 // matches reports whether text matches pattern, in which * matches any text.
 func matches(pattern, text string) bool {
-	// the last star in pattern, and where the text after its match begins
+	// star is the index of the last * seen in pattern, and back is where the text after that star's match begins.
 	star := -1
 	back := 0
 	p := 0

@@ -79,8 +79,9 @@ func (r *rule) before(other *rule) bool {
 	return r.priority < other.priority || r.priority == other.priority && r.number < other.number
 }
 
-// decide returns Open if the rule does not apply. The user of a recipient is not known, so a rule that depends on it
-// may let an outgoing message pass, but never stops it: otherwise a list of allowed users would block the responses.
+// decide returns the rule's decision, or Open if the rule does not apply. The user of a recipient is not known, so a
+// rule that tests the user may let an outgoing message pass, but never stops one. Otherwise a list of allowed users
+// would block the responses to those users.
 func (r *rule) decide(f *Facts) Decision {
 	switch {
 	case !r.own.IsZero() && r.own != f.From && r.own != f.To:

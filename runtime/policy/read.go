@@ -280,7 +280,8 @@ func (r *reader) number(v *jsontext.Value, where string) int {
 	return n
 }
 
-// digits parses the decimal number at the start of text, capped at last. If there is no digit, rest equals text.
+// digits parses the decimal number at the start of text, capped at lowestPriority. If there is no digit, rest equals
+// text.
 func digits(text string) (n int, rest string) {
 	i := 0
 	for ; i < len(text) && text[i] >= '0' && text[i] <= '9'; i++ {
