@@ -15,7 +15,7 @@ type mode uint8
 const (
 	writing mode = iota
 	reading
-	asking // checking whether the list has fields.key
+	asking // finds out whether the list has the key in fields.key
 )
 
 // fields writes or reads the field list of one type. Its methods are called once per field, in the order of the keys on
@@ -212,8 +212,8 @@ func (f *fields) flag(key string, v *bool) {
 	}
 }
 
-// only handles a field that has one possible value. When writing, it appends word and returns false. When reading, it
-// reports whether the value is word.
+// only writes or reads a field that has one possible value. When writing, it appends word and returns false. When
+// reading, it reports whether the value is word.
 func (f *fields) only(word string) bool {
 	if f.mode == writing {
 		f.out = append(f.out, word...)

@@ -45,7 +45,7 @@ const (
 	allOptions     = 1<<iota - 1
 )
 
-// afresh, as the first byte of a frame, tells both sides to discard all handles first.
+// flagReset, as the first byte of a frame, tells both sides to discard all handles first.
 const flagReset = 1
 
 // MaxHandles is one above the highest handle.
@@ -119,7 +119,8 @@ func (p *Packer) define(b []byte, a address.Address) ([]byte, uint64) {
 	return append(b, s...), h
 }
 
-// pair returns the handles of two addresses. Defining to may reuse the handle of from, which is then defined again.
+// pair returns the handles of two addresses. If the recipient's definition takes over the sender's handle, pair defines
+// the sender again.
 func (p *Packer) pair(b []byte, from, to address.Address) (_ []byte, f, t uint64) {
 	b, f = p.handle(b, from)
 	size := len(b)
@@ -284,8 +285,8 @@ func (p *Packer) transmit(b []byte, e *engine.Transmit) []byte {
 	return b
 }
 
-// appendHolds appends one record for the leading Hold effects that cover contiguous chunks of one frame. It returns how many
-// effects the record covers.
+// appendHolds appends one record for the leading Hold effects that cover contiguous chunks of one frame. It returns how
+// many effects the record covers.
 func appendHolds(b []byte, first *engine.Hold, effects []engine.Effect) ([]byte, int) {
 	n := 1
 	offset := first.Offset + first.Length
@@ -333,7 +334,7 @@ func (p *Packer) delivers(b []byte, first *engine.Deliver, effects []engine.Effe
 		1
 }
 
-// advanceDelivery advances e to the next delivery of a run.
+// advanceDelivery changes e to the next delivery in a record of consecutive ones.
 func advanceDelivery(e *engine.Deliver) {
 	e.Delivery++
 	if e.Session == 0 {
@@ -352,8 +353,8 @@ func countDelivered(first *engine.Settle, effects []engine.Effect) (n int) {
 	return n
 }
 
-// countForwarded counts the leading triples of Forward, Settle ("taken") and Release effects that have the same transport
-// and consecutive message numbers.
+// countForwarded counts the leading triples of Forward, Settle ("taken") and Release effects that have the same
+// transport and consecutive message numbers.
 func countForwarded(first *engine.Forward, effects []engine.Effect) (n int) {
 	for ; n < maxRun && 3*n < len(effects); n++ {
 		msg := first.Msg + uint64(n)

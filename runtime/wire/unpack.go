@@ -13,7 +13,7 @@ import (
 type Unpacker struct {
 	decoder Decoder
 	named   []handleTarget // indexed by handle
-	before  []handleTarget // named as it was before this frame reset it, for rollback
+	before  []handleTarget // the value of named before this frame reset it, for rollback
 	reset   bool
 	undo    []handleEntry  // handles defined in this call, with their previous addresses
 	pair    [2]handleEntry // from and to of the last posted message in this call
@@ -158,7 +158,8 @@ func (u *Unpacker) byte() byte {
 	return u.in[u.at-1]
 }
 
-// numbers reads n varints of at most MaxNumber. The result is valid until the next read, and is 0 from an error on.
+// numbers reads n varints of at most MaxNumber. The result is valid until the next read. After an error, the remaining
+// numbers are 0.
 //
 //go:noinline
 func (u *Unpacker) numbers(n int) *[5]uint64 {
