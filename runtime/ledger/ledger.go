@@ -5,7 +5,7 @@ package ledger
 // The low bits of an ID select its slot, so consecutive IDs do not collide while they fit in the table. An ID whose
 // slot is occupied goes to an overflow map, so any set of IDs works.
 type Ledger[V any] struct {
-	slots    []slot[V] // the slots; the length is a power of 2
+	slots    []slot[V] // the length is a power of 2
 	overflow map[uint64]V
 	used     int
 }

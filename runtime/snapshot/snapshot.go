@@ -20,7 +20,8 @@ func (c *Codec) Version(v *uint64) {
 	c.version = *v
 }
 
-// Since reports whether the snapshot has the fields added in that format version. One without a version has them all.
+// Since reports whether the snapshot has the fields that were added in the given format version. A snapshot without a
+// version has all fields.
 func (c *Codec) Since(version uint64) bool { return c.version == 0 || c.version >= version }
 
 // Writer returns a codec that writes.
