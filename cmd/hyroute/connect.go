@@ -120,8 +120,11 @@ type nodeWatch struct {
 const refusalWait = time.Second
 
 func (w *nodeWatch) event(n host.NodeChanged) {
-	if w.reconnected != nil && !w.reconnected.Stop() {
-		w.lost = time.Time{}
+	if w.reconnected != nil {
+		fired := !w.reconnected.Stop()
+		if fired {
+			w.lost = time.Time{}
+		}
 	}
 	w.reconnected = nil
 	switch n.Status {

@@ -17,7 +17,8 @@ func flagsFromEnvironment(flags *pflag.FlagSet) (err error) {
 			return
 		}
 		for _, value := range flagValues(f, text) {
-			if f.Value.Set(value) != nil && err == nil {
+			setErr := f.Value.Set(value)
+			if setErr != nil && err == nil {
 				err = usageError{fmt.Errorf("%s: %q is not a valid %s for --%s", name, value, f.Value.Type(), f.Name)}
 			}
 		}
