@@ -93,7 +93,8 @@ func (c *call) apply(l *loop) {
 	if !c.blocked() || current != c.handling {
 		return
 	}
-	if l.stalls.due(l, c, backlog) {
+	due := l.stalls.due(l, c, backlog)
+	if due {
 		l.stalls.release(c)
 	} else {
 		l.deadlocks.watch(l, c, backlog)

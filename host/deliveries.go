@@ -98,8 +98,11 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 		User: sender.user, Encrypted: sender.encrypted, peer: sender.peer, content: content, plain: e.JSON != 0,
 		runtime: d.loop.runtime, local: e.Msg, generation: d.loop.generation,
 	}
-	if isControl(&content) && !m.plain && d.control(m, e.Delivery) {
-		return
+	if isControl(&content) && !m.plain {
+		handled := d.control(m, e.Delivery)
+		if handled {
+			return
+		}
 	}
 	if content.Response {
 		// A response that arrives too late is still acknowledged, because it has no other receiver.

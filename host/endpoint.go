@@ -29,7 +29,11 @@ type Endpoint struct {
 
 // acknowledgeHeld acknowledges the message that Receive returned last, if that is still due. It runs on the loop.
 func (e *Endpoint) acknowledgeHeld(l *loop) {
-	if m := e.unacknowledged.Swap(nil); m != nil && !m.acknowledged.Swap(true) {
+	m := e.unacknowledged.Swap(nil)
+	if m == nil {
+		return
+	}
+	if !m.acknowledged.Swap(true) {
 		(*ackMessage)(m).apply(l)
 	}
 }
@@ -54,7 +58,11 @@ func (r *Runtime) Register(name string, listener Listener) (*Endpoint, error) {
 	}
 	e := newEndpoint(r, a)
 	result := make(chan error, 1)
-	if r.closing.Load() || !r.inbox.put(registerInput{e, result}) {
+	queued := false
+	if !r.closing.Load() {
+		queued = r.inbox.put(registerInput{e, result})
+	}
+	if !queued {
 		return nil, &Error{Code: Closed, To: a.String()}
 	}
 	select {

@@ -76,7 +76,11 @@ func (l *loop) run(effects []engine.Effect) {
 	l.steps()
 	for inbox := l.runtime.inbox; l.phase != stopped; {
 		l.turn()
-		if l.phase != stopped && inbox.release(l.outbox.waiting > 0) {
+		if l.phase == stopped {
+			break
+		}
+		released := inbox.release(l.outbox.waiting > 0)
+		if released {
 			<-inbox.wake
 		}
 	}
@@ -140,7 +144,8 @@ func (l *loop) feed(events []engine.Event) {
 	now := l.clock.now()
 	// A step handles its events before its timers. After system sleep, the timers get a step of their own first, so
 	// that messages that expired during the sleep are not sent.
-	if l.clock.woke() {
+	woke := l.clock.woke()
+	if woke {
 		l.feed([]engine.Event{&engine.TimePassed{}})
 		if l.phase == stopped {
 			return

@@ -262,7 +262,11 @@ func (o *outbox) post(p *posted) {
 // abandon fails a message with err without waiting for its outcome. If the core has the message, it may still be
 // delivered.
 func (o *outbox) abandon(p *posted, err error) {
-	if p.settled || o.loop.guess.fail(p, err) {
+	if p.settled {
+		return
+	}
+	handled := o.loop.guess.fail(p, err)
+	if handled {
 		return
 	}
 	if p.request != 0 {

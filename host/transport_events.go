@@ -172,8 +172,11 @@ func (t *transports) useICEServers(stub uint64, servers []ICEServer) {
 func (t *transports) changed(number uint64, c stubs.Changed) {
 	w := &t.loop.runtime.watchers
 	if n := t.nodes[number]; n != nil {
-		if n.domain == t.loop.runtime.domain && t.loop.guess.active && t.loop.checkGuess(c) {
-			return
+		if n.domain == t.loop.runtime.domain && t.loop.guess.active {
+			handled := t.loop.checkGuess(c)
+			if handled {
+				return
+			}
 		}
 		switch c.Status {
 		case stubs.Live:
