@@ -30,7 +30,12 @@ func Retry(ctx context.Context, p Port, attempt func() error, pause func(e *Erro
 		if err == nil {
 			return nil
 		}
-		if delay := pause(ErrorOf(err), tries); delay == 0 || !Sleep(ctx, p, delay) {
+		delay := pause(ErrorOf(err), tries)
+		if delay == 0 {
+			return err
+		}
+		slept := Sleep(ctx, p, delay)
+		if !slept {
 			return err
 		}
 	}
@@ -41,7 +46,11 @@ func Retry(ctx context.Context, p Port, attempt func() error, pause func(e *Erro
 func WithFreshLogin(ctx context.Context, p Port, attempt func() error) error {
 	began := p.Now()
 	err := attempt()
-	if err != nil && ErrorOf(err).Reason == "forbidden" && p.RenewLogin(ctx, began) {
+	if err == nil || ErrorOf(err).Reason != "forbidden" {
+		return err
+	}
+	renewed := p.RenewLogin(ctx, began)
+	if renewed {
 		return attempt()
 	}
 	return err
