@@ -162,10 +162,18 @@ func (c *Consumer) receive(m *layer.Incoming) {
 // is not nil, the delivery is returned without running the handler.
 func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
 	cl := c.client
-	if c.returns.skips(head) {
+	skipped := c.returns.skips(head)
+	if skipped {
 		return
 	}
-	if c.shared && !c.lease.covers(c.ctx, head.Epoch) || !c.begin(head.Delivery) {
+	if c.shared {
+		covered := c.lease.covers(c.ctx, head.Epoch)
+		if !covered {
+			return // the node requeues the message
+		}
+	}
+	begun := c.begin(head.Delivery)
+	if !begun {
 		return // the node requeues the message
 	}
 	defer cl.work.Update(func() {
