@@ -82,7 +82,11 @@ func (a *archived) call(name string, input []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if at == 0 || !a.module.Memory().Write(uint32(at), input) {
+	written := false
+	if at != 0 {
+		written = a.module.Memory().Write(uint32(at), input)
+	}
+	if !written {
 		return nil, fmt.Errorf("%s: input of %d bytes is too large", name, len(input))
 	}
 	size, err := a.invoke(name, len(input))
