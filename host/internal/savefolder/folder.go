@@ -80,9 +80,12 @@ func (f *Folder) Save(s *streams.Incoming, content io.Reader, resumed func(int64
 		return "", 0, err
 	}
 	var file *partial
-	if key != "" && f.claim(key, s) {
-		defer f.release(key)
-		file = openPartial(f.root, key)
+	if key != "" {
+		claimed := f.claim(key, s)
+		if claimed {
+			defer f.release(key)
+			file = openPartial(f.root, key)
+		}
 	}
 	if file == nil {
 		if file, err = createTemporary(f.root); err != nil {
@@ -125,8 +128,12 @@ func (f *Folder) claim(key string, s *streams.Incoming) bool {
 			f.writers[key] = writer{s, make(chan struct{})}
 		}
 		f.mu.Unlock()
-		if !taken || other.stream.Alive() {
-			return !taken
+		if !taken {
+			return true
+		}
+		alive := other.stream.Alive()
+		if alive {
+			return false
 		}
 		select {
 		case <-other.done:

@@ -92,7 +92,11 @@ func (p *partial) Write(b []byte) (written int, err error) {
 		p.written.Add(b[written : written+n])
 		written += n
 		p.size += int64(n)
-		if !diskFull(err) || !deleteOldest(p.root) {
+		if !diskFull(err) {
+			return written, err
+		}
+		deleted := deleteOldest(p.root)
+		if !deleted {
 			return written, err
 		}
 	}
