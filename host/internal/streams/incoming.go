@@ -173,10 +173,13 @@ func (s *Incoming) serve(handler Handler) {
 		s.link.fail("declined", err)
 	case err != nil:
 		s.link.fail("cancelled", err)
-	case s.atEnd():
-		s.link.end(errFinished, &Packet{Kind: KindDone})
 	default:
-		s.link.fail("cancelled", errors.New("the receiver stopped reading"))
+		complete := s.atEnd()
+		if complete {
+			s.link.end(errFinished, &Packet{Kind: KindDone})
+		} else {
+			s.link.fail("cancelled", errors.New("the receiver stopped reading"))
+		}
 	}
 	s.mu.Lock()
 	s.pieces = nil

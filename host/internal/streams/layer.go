@@ -80,8 +80,11 @@ func (ly *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
 	link := newLink(ly, key{id: binary.BigEndian.Uint64(id[:])}, transfer.From, transfer.To, transfer.Offer)
 	s := &outgoing{link: link, reread: transfer.Reread, credited: newWakeup(), progressed: newWakeup()}
 	link.onPacket = s.receive
-	if ctx.Err() == nil && ly.add(link) {
-		go s.run(transfer.Encoded, transfer.Source)
+	if ctx.Err() == nil {
+		added := ly.add(link)
+		if added {
+			go s.run(transfer.Encoded, transfer.Source)
+		}
 	}
 	err := s.wait(ctx, transfer)
 	return s.arrived.Load(), err
@@ -166,7 +169,11 @@ func (ly *Layer) Receive(m *layer.Incoming, done func(taken bool)) {
 	if ok {
 		link = ly.linkOf(m, packet)
 	}
-	if link == nil || !link.receive(packet) {
+	needsPong := false
+	if link != nil {
+		needsPong = link.receive(packet)
+	}
+	if !needsPong {
 		done(true)
 		return
 	}
