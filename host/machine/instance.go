@@ -94,7 +94,11 @@ func (in *instance) call(name string, f api.Function, b []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	if at == 0 || !in.memory.Write(uint32(at), b) {
+	written := false
+	if at != 0 {
+		written = in.memory.Write(uint32(at), b)
+	}
+	if !written {
 		return nil, &refusedError{fmt.Sprintf("input of %d bytes is too large", len(b))}
 	}
 	n, err := in.callInt(name, f, len(b))

@@ -177,7 +177,11 @@ func (m *module) compact() {
 		m.resetTables = true
 		return
 	}
-	if m.fatal == nil && !m.journal.extend() {
+	if m.fatal != nil {
+		return
+	}
+	extended := m.journal.extend()
+	if !extended {
 		m.fail(fmt.Errorf("machine: the journal is full and there is no snapshot: %w", err))
 	}
 }
