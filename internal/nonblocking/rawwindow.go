@@ -37,8 +37,11 @@ func (w *rawWindow) allow() bool {
 	if w.open.Load() {
 		return true
 	}
-	if w.calls.Add(1)%denseCalls == 0 {
-		if now := int64(time.Since(w.origin)); now-w.counted.Swap(now) < int64(windowLength/2) {
+	calls := w.calls.Add(1)
+	if calls%denseCalls == 0 {
+		now := int64(time.Since(w.origin))
+		previous := w.counted.Swap(now)
+		if now-previous < int64(windowLength/2) {
 			w.open.Store(true)
 			w.timer.Reset(windowLength)
 		}

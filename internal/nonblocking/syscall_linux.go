@@ -15,15 +15,21 @@ const maxRaw = 8 << 10
 var rawCalls = newRawWindow()
 
 func read(fd uintptr, data []byte) (int, error) {
-	if len(data) <= maxRaw && rawCalls.allow() {
-		return rawCall(syscall.SYS_READ, fd, data)
+	if len(data) <= maxRaw {
+		allowed := rawCalls.allow()
+		if allowed {
+			return rawCall(syscall.SYS_READ, fd, data)
+		}
 	}
 	return syscall.Read(int(fd), data)
 }
 
 func write(fd uintptr, data []byte) (int, error) {
-	if len(data) <= maxRaw && rawCalls.allow() {
-		return rawCall(syscall.SYS_WRITE, fd, data)
+	if len(data) <= maxRaw {
+		allowed := rawCalls.allow()
+		if allowed {
+			return rawCall(syscall.SYS_WRITE, fd, data)
+		}
 	}
 	return syscall.Write(int(fd), data)
 }
