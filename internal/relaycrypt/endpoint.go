@@ -234,7 +234,10 @@ func (e *Endpoint) change(p *peer, to status, key prekey) {
 	if to != unknown {
 		handle, named := e.handles.byURL[p.url]
 		for _, f := range e.peers.takeHeld(p) {
-			if named && e.send(p, handle, [][]byte{f}) != nil {
+			if !named {
+				continue
+			}
+			if err := e.send(p, handle, [][]byte{f}); err != nil {
 				break // the session retransmits the remaining frames
 			}
 		}
@@ -299,7 +302,8 @@ func (e *Endpoint) Offered(url address.Address, text string, required bool) {
 	case p != nil && text != "":
 		before := p.status
 		p.key = nil
-		if e.learn(p, text) && before == keyed {
+		learned := e.learn(p, text)
+		if learned && before == keyed {
 			e.notify(url, frame.NoticeResend, nil)
 		}
 	}
