@@ -113,8 +113,11 @@ func (f forwarder) receiveFrame(peer *mesh.Peer, record []byte) {
 // sendMessage queues a JSON message for a runtime's node, and reports whether it did. signaller is the sender if the
 // message is a WebRTC signal, and zero otherwise.
 func (f forwarder) sendMessage(signaller, runtime address.Address, to *attachment, message []byte) (bool, *refusal.Error) {
-	if to.Connected && to.peer.Send(mesh.Message, mesh.Field(signaller.String()), mesh.Field(runtime.String()), message) {
-		return true, nil
+	if to.Connected {
+		sent := to.peer.Send(mesh.Message, mesh.Field(signaller.String()), mesh.Field(runtime.String()), message)
+		if sent {
+			return true, nil
+		}
 	}
 	if to.Connected && !to.peer.Gone() {
 		return false, refusal.New(503, runtime.String()+": its node is not keeping up")

@@ -46,7 +46,10 @@ func (t *routeTable) announceLogin(r *route) {
 // loginEnded disconnects a runtime whose login has ended. A revocation also removes the session and the registry
 // entries. After an expiry the session is kept, so that the runtime can re-open it with a new token.
 func (t *routeTable) loginEnded(r *route, login *auth.Login, cause error) {
-	if errors.Is(cause, auth.ErrDraining) || !t.node.tasks.enter() { // Node.Close notifies the clients
+	if errors.Is(cause, auth.ErrDraining) { // Node.Close notifies the clients
+		return
+	}
+	if !t.node.tasks.enter() {
 		return
 	}
 	defer t.node.tasks.leave()

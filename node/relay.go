@@ -150,12 +150,16 @@ func (r *relay) admitFrame(to *route, sessions, internal bool, f []byte) (reason
 		return frame.NoticeNoSessions
 	}
 	reason = r.checkEncryption(to, f)
-	switch {
-	case reason != 0:
+	if reason != 0 {
 		return reason
-	case internal && !c.node.uploads.Admit(c.node.config.Budget, &r.upload, f):
-		return frame.NoticeFull
-	case !internal && !r.allowFrame(f): // the queue service applies the limits to each send itself
+	}
+	var admitted bool
+	if internal { // the queue service applies the limits to each send itself
+		admitted = c.node.uploads.Admit(c.node.config.Budget, &r.upload, f)
+	} else {
+		admitted = r.allowFrame(f)
+	}
+	if !admitted {
 		return frame.NoticeFull
 	}
 	return 0

@@ -94,7 +94,11 @@ func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 			c.answerStatus(&asked, refusal.New(408, entity.String()+": the node cannot reach its worker"))
 		}
 	}
-	if refused != nil || !c.node.wakeups.hold(entity, answer) {
+	held := false
+	if refused == nil {
+		held = c.node.wakeups.hold(entity, answer)
+	}
+	if !held {
 		answer(true)
 	}
 }
@@ -223,7 +227,7 @@ type backlog struct {
 func (b *backlog) add(size int, job func()) {
 	b.mu.Lock()
 	b.jobs = append(b.jobs, job)
-	b.bytes = b.bytes + requestOverhead + size
+	b.bytes += requestOverhead + size
 	first := b.empty == nil
 	full := b.bytes > maxBacklog
 	if first {

@@ -94,8 +94,11 @@ func (r *router) routeMessage(e *message.Envelope, to address.Address, size int)
 	if user := c.user(); user != "" {
 		b = append(message.AppendString(append(b[:len(b)-1], `,"user":`...), user), '}')
 	}
-	if to.Class() == address.Entity && c.node.wakeups.start(to.Entity()) {
-		c.node.wakeups.awaitRegistration(to.Entity())
+	if to.Class() == address.Entity {
+		waking := c.node.wakeups.start(to.Entity())
+		if waking {
+			c.node.wakeups.awaitRegistration(to.Entity())
+		}
 	}
 	reached, failed := r.deliver(to, b)
 	if failed == nil && !reached {

@@ -301,7 +301,8 @@ func (t *routeTable) detach(c *client) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s.route.client.CompareAndSwap(c, nil) && !t.node.tasks.stopped() {
+	detached := s.route.client.CompareAndSwap(c, nil)
+	if detached && !t.node.tasks.stopped() {
 		s.route.notifyGone()
 		t.node.directory.announce(s.route)
 		s.away()

@@ -155,7 +155,14 @@ func (b *sendBuffer) reserve(bytes, limit int) queueResult {
 		return full
 	}
 	need := len(b.waiting.data()) + maxFraming + bytes
-	if need <= cap(b.waiting.data()) || b.lastBatch > need && b.grow(b.lastBatch, size) || b.grow(need, size) {
+	fits := need <= cap(b.waiting.data())
+	if !fits && b.lastBatch > need {
+		fits = b.grow(b.lastBatch, size)
+	}
+	if !fits {
+		fits = b.grow(need, size)
+	}
+	if fits {
 		return taken
 	}
 	return overBudget

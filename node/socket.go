@@ -188,7 +188,10 @@ func (s *socket) writeRecords(records []byte) (unwritten []byte, err error) {
 // tick. Without a reply it closes the TCP connection, because the client would not answer a close frame either.
 func (s *socket) tick() {
 	c := s.client
-	if s.gone.Load() || !c.node.tasks.enter() {
+	if s.gone.Load() {
+		return
+	}
+	if !c.node.tasks.enter() {
 		return
 	}
 	defer c.node.tasks.leave()
@@ -320,8 +323,11 @@ func (s *socket) writeInline() {
 			}
 			releaseCharged(c.node.config.Budget, batch)
 		}
-		if s.tcp.tryUncork() && s.out.unclaim() {
-			return
+		if s.tcp.tryUncork() {
+			unclaimed := s.out.unclaim()
+			if unclaimed {
+				return
+			}
 		}
 	}
 	go func() {

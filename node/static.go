@@ -75,7 +75,11 @@ func (s *staticFiles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", cacheControl(name))
 	h.Set("Vary", "Accept-Encoding")
 	for _, form := range compressed {
-		if accepts(r.Header.Get("Accept-Encoding"), form.coding) && s.serve(w, r, name+form.suffix, kind, form.coding) {
+		if !accepts(r.Header.Get("Accept-Encoding"), form.coding) {
+			continue
+		}
+		served := s.serve(w, r, name+form.suffix, kind, form.coding)
+		if served {
 			return
 		}
 	}

@@ -127,7 +127,8 @@ func (w *wakeups) whileWatched(topic address.Address) (stop func()) {
 // hold wakes an entity, and calls done on another goroutine when the entity has registered or wakeTimeout has passed.
 // It reports false, and does not call done, if there is nothing to wait for or maxHeldReads calls are already waiting.
 func (w *wakeups) hold(entity address.Address, done func(registered bool)) bool {
-	if !w.start(entity) || w.held.Load() >= maxHeldReads {
+	waking := w.start(entity)
+	if !waking || w.held.Load() >= maxHeldReads {
 		return false
 	}
 	w.held.Add(1)
