@@ -143,7 +143,10 @@ func (c *consumer) Drain() int {
 	for {
 		placeholder := c.awaited()
 		lent := placeholder != nil && !q.loader.affordable()
-		if placeholder == nil || lent && !q.loader.canLend() || q.loader.load(placeholder, lent) != nil {
+		if placeholder == nil || lent && !q.loader.canLend() {
+			return q.consumers.spend(c, c.credit)
+		}
+		if err := q.loader.load(placeholder, lent); err != nil {
 			return q.consumers.spend(c, c.credit)
 		}
 	}

@@ -97,7 +97,10 @@ func (s *sharedBody) hold() *sharedBody {
 }
 
 func (s *sharedBody) release(res *resources) {
-	if s != nil && s.holders.Add(-1) == 0 {
+	if s == nil {
+		return
+	}
+	if s.holders.Add(-1) == 0 {
 		res.budget.Release(s.kind, s.cost)
 		res.journal.Drop(s.content)
 	}

@@ -230,8 +230,11 @@ func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
 	moved = f.conclude(letter, err)
 	if !moved {
 		q.backlog.park(letter.delivery)
-	} else if q.loader.settled() {
-		q.dispatcher.update()
+	} else {
+		loaderWaited := q.loader.settled()
+		if loaderWaited {
+			q.dispatcher.update()
+		}
 	}
 	return moved, true
 }

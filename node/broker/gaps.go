@@ -78,7 +78,8 @@ func (g *gaps) offer(p *placement) error {
 
 func (g *gaps) checkRoom(p *placement) error {
 	q := g.q
-	if q.capacity.exceeded(p.limits, allowance{}, p.message) != withinLimits || p.exceedsUnpaged() {
+	exceeded := q.capacity.exceeded(p.limits, allowance{}, p.message)
+	if exceeded != withinLimits || p.exceedsUnpaged() {
 		return ErrFull
 	}
 	r := p.request()

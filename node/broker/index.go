@@ -96,7 +96,12 @@ func (p *patternSearch) walk(sets []*bindingSet, n *trieNode[bindingSet], words 
 	if n == nil {
 		return sets
 	}
-	if wild := p.trie.child(n, p.any); wild != nil && (!nested || p.firstVisit(wild)) {
+	wild := p.trie.child(n, p.any)
+	expand := wild != nil
+	if expand && nested {
+		expand = p.firstVisit(wild)
+	}
+	if expand {
 		for skip := range len(words) + 1 {
 			sets = p.walk(sets, wild, words[skip:], true)
 		}

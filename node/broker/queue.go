@@ -115,7 +115,8 @@ func (q *queue) Settle(d *Delivery, how Outcome) {
 	}
 	q.mu.Lock()
 	letter := q.unacked.settle(d, how)
-	if q.loader.settled() || how == Returned || len(q.backlog.groupsWithAside()) > 0 {
+	loaderWaited := q.loader.settled()
+	if loaderWaited || how == Returned || len(q.backlog.groupsWithAside()) > 0 {
 		q.dispatcher.update()
 	}
 	q.mu.Unlock()
@@ -131,8 +132,11 @@ func (q *queue) Bind(b Binding) { _ = q.bind(b, true) } // fails only on a delet
 func (q *queue) Collect(b Binding) error {
 	q.tables.mu.Lock()
 	err := q.bindings.replace(b, false)
-	if err != nil && q.bindings.count() == 0 && q.id != (ID{}) && q.endIfIdle() {
-		q.tables.forgetQueue(q)
+	if err != nil && q.bindings.count() == 0 && q.id != (ID{}) {
+		ended := q.endIfIdle()
+		if ended {
+			q.tables.forgetQueue(q)
+		}
 	}
 	q.tables.mu.Unlock()
 	if err != nil {

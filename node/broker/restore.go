@@ -188,7 +188,9 @@ func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
 	}
 	binding.Guard = readScope(d)
 	var err error
-	if binding.Selector, err = ParseSelector(selector); !d.Require(err == nil) || q == nil {
+	binding.Selector, err = ParseSelector(selector)
+	valid := d.Require(err == nil)
+	if !valid || q == nil {
 		return false
 	}
 	if own := q.capacity.settings(); q.id != (ID{}) && !own.PerBinding {

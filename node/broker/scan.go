@@ -70,7 +70,8 @@ func (s *scan) advance() bool {
 				}
 				return true
 			}
-			if s.accepts(d) {
+			accepted := s.accepts(d)
+			if accepted {
 				s.match = d
 				s.rejected = 0
 				return true
@@ -89,7 +90,11 @@ func (s *scan) advance() bool {
 
 // search sets match, or continues the search in a goroutine if it takes more than one step.
 func (s *scan) search() {
-	if s.searching || s.advance() {
+	if s.searching {
+		return
+	}
+	finished := s.advance()
+	if finished {
 		return
 	}
 	s.searching = true
@@ -103,7 +108,11 @@ func (s *scan) search() {
 // catchUp finishes a long search and delivers what it finds. It releases the queue's lock between steps.
 func (s *scan) catchUp() {
 	for q := s.consumer.queue; s.searching; {
-		if s.consumer.credit == 0 || s.advance() {
+		finished := s.consumer.credit == 0
+		if !finished {
+			finished = s.advance()
+		}
+		if finished {
 			s.searching = false
 			s.match = nil
 			q.dispatcher.update()
@@ -125,7 +134,11 @@ func (q *queue) yield() {
 func (s *scan) inserted(d *Delivery) {
 	c := &s.cursors[d.Message.Priority()]
 	passed := c.passed != nil && d.number <= c.passed.number
-	if !passed && (c.resume == nil || d.number > c.resume.number) || !s.accepts(d) {
+	if !passed && (c.resume == nil || d.number > c.resume.number) {
+		return
+	}
+	accepted := s.accepts(d)
+	if !accepted {
 		return
 	}
 	if c.resume == nil {

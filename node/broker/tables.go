@@ -99,11 +99,17 @@ func (ts *tables) sweepAddresses(now time.Time) {
 	ts.unswept = 0
 	for addr := range ts.addresses.all() {
 		used := addr.used.Swap(false)
-		if ts.retained.unexpired(ts.resources, addr, now) != nil || used || !addr.autoCreated() ||
-			len(addr.queues) > 0 {
+		retained := ts.retained.unexpired(ts.resources, addr, now)
+		if retained != nil || used || !addr.autoCreated() || len(addr.queues) > 0 {
 			continue
 		}
-		if addr.queue == nil && !ts.index.hasExact(addr.Name) || addr.queue != nil && addr.queue.endIfIdle() {
+		var idle bool
+		if addr.queue == nil {
+			idle = !ts.index.hasExact(addr.Name)
+		} else {
+			idle = addr.queue.endIfIdle()
+		}
+		if idle {
 			ts.deleteAddress(addr)
 		}
 	}
