@@ -92,7 +92,8 @@ func (f *follower) purge(ctx context.Context, before time.Time) error {
 		if !ok {
 			return nil
 		}
-		if f.replica.forget(t.url, t.revision) && f.mesh.Assignee(t.url.String()) == nil {
+		forgotten := f.replica.forget(t.url, t.revision)
+		if forgotten && f.mesh.Assignee(t.url.String()) == nil {
 			if err := f.bucket.purge(ctx, t); err != nil {
 				return err
 			}
