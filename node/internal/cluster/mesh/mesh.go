@@ -279,9 +279,12 @@ func (m *Mesh) receive(packet []byte) {
 	case h.from == m.id:
 		m.quorum.unheard = 0
 	case h.flags&flagLeaving != 0:
-		if p != nil && m.remove(p, "it shut down") {
-			m.quorum.size--
-			m.service.left(p, true)
+		if p != nil {
+			removed := m.remove(p, "it shut down")
+			if removed {
+				m.quorum.size--
+				m.service.left(p, true)
+			}
 		}
 	case p == nil:
 		m.add(h.from, max(m.epoch, h.epoch)+1)
@@ -343,7 +346,8 @@ func (m *Mesh) check() {
 			m.remove(p, "this node was paused")
 		} else {
 			p.silent++
-			if max(p.silent, p.out.tick()) > limit {
+			stuck := p.out.tick()
+			if max(p.silent, stuck) > limit {
 				m.lose(p)
 			}
 		}
