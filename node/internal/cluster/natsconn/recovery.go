@@ -21,7 +21,12 @@ func (s *Server) restartAfterFailures(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if cause := s.log.failure.Load(); cause != nil && writable(s.options.StoreDir) {
+		cause := s.log.failure.Load()
+		if cause == nil {
+			continue
+		}
+		written := writable(s.options.StoreDir)
+		if written {
 			s.log.logger.Warn("restarting storage after a failed write", "cause", *cause)
 			if err := s.restart(func() error { return nil }); err != nil {
 				s.log.logger.Error("storage did not restart", "error", err)
