@@ -51,7 +51,11 @@ func (l *Link) Forward(protocol string, client net.Conn, memory *budget.Budget) 
 	}
 	// Wait briefly for the upload. Closing a socket with unread input resets it, and the client would miss the last
 	// frame. Also, the last input of a client that has left must still be forwarded.
-	if half, ok := client.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil || s.ctx.Err() == nil {
+	halfClosed := false
+	if half, ok := client.(interface{ CloseWrite() error }); ok {
+		halfClosed = half.CloseWrite() == nil
+	}
+	if halfClosed || s.ctx.Err() == nil {
 		select {
 		case <-uploaded:
 		case <-time.After(lingerTimeout):

@@ -136,7 +136,9 @@ func (l *Link) receive(m *nats.Msg) {
 	}
 	l.expected++
 	l.silence.Store(0)
-	if size := uint64(len(m.Data)); l.received.Add(size)%(linkWindow/4) < size {
+	size := uint64(len(m.Data))
+	received := l.received.Add(size)
+	if received%(linkWindow/4) < size {
 		l.ping()
 	}
 	switch kind, id, payload := m.Data[0], binary.BigEndian.Uint64(m.Data[9:]), m.Data[headerSize:]; {
