@@ -199,7 +199,15 @@ func (c *consumer) receive(in *host.Message) {
 		c.end(fmt.Errorf("%w: invalid message from %s: %v", broker.ErrAway, c.queue.at, err))
 		return
 	}
-	for !c.admit(d, r) && c.queue.peer.pause() {
+	for {
+		admitted := c.admit(d, r)
+		if admitted {
+			return
+		}
+		running := c.queue.peer.pause()
+		if !running {
+			return
+		}
 	}
 }
 

@@ -171,7 +171,11 @@ func (f *forwarder) run() {
 		answer, err := fw.call.wait(context.Background())
 		fw.doubt = fw.doubt || errors.Is(err, broker.ErrDoubt)
 		timeLeft := f.note(answer, err, fw)
-		if fw.fallBack(err) || errors.Is(err, errRestarted) && timeLeft > retryPause && f.peer.pause() {
+		retry := fw.fallBack(err)
+		if !retry && errors.Is(err, errRestarted) && timeLeft > retryPause {
+			retry = f.peer.pause()
+		}
+		if retry {
 			f.rewind()
 			continue
 		}

@@ -120,7 +120,15 @@ func withoutParameters(d address.Destination) address.Destination {
 func (o *outbox) resendInOrder(recovered []*forward, done chan<- struct{}) {
 	defer close(done)
 	for i, fw := range recovered {
-		for !o.peer.left.Load() && !o.try(fw) && o.peer.pause() {
+		for !o.peer.left.Load() {
+			finished := o.try(fw)
+			if finished {
+				break
+			}
+			running := o.peer.pause()
+			if !running {
+				break
+			}
 		}
 		o.peer.budget.Release(budget.Buffers, fw.size)
 		recovered[i] = nil
