@@ -161,7 +161,8 @@ func (l *consumerLink) pump() {
 	}
 	t := &l.session.transmitter
 	for t.link == l || l.credit > 0 && l.pending.len() > 0 {
-		if !t.admits(l) {
+		admitted := t.admits(l)
+		if !admitted {
 			l.adjustGrant()
 			return
 		}

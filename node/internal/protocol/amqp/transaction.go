@@ -126,9 +126,11 @@ func (t *transaction) end(committed bool) {
 	// Return the messages in one commit, so that other consumers get them in order. The commit fails if the consumer no
 	// longer holds one of them.
 	batch := broker.Batch{Settlements: returned, Staged: true}
-	if len(returned) > 0 && broker.CommitWait(c.server.Broker, batch) != nil {
-		for _, s := range returned {
-			s.Delivery.Return(true)
+	if len(returned) > 0 {
+		if err := broker.CommitWait(c.server.Broker, batch); err != nil {
+			for _, s := range returned {
+				s.Delivery.Return(true)
+			}
 		}
 	}
 	for _, a := range t.acknowledgements {
