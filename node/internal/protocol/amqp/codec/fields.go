@@ -90,8 +90,8 @@ func (f *fields) readNumber(limit uint64) Optional {
 	return Optional{uint32(n), !v.IsNull()}
 }
 
-// present reports whether the next field must be written. If not, it writes null.
-func (f *fields) present(set bool) bool {
+// advance moves to the next field, and reports whether it must be written. If not, it writes null.
+func (f *fields) advance(set bool) bool {
 	f.index++
 	set = set || f.mandatory
 	f.mandatory = false
@@ -110,7 +110,7 @@ func (f *fields) wrote(b []byte) {
 func (f *fields) value(v *Value) {
 	if !f.writing {
 		*v = f.next()
-	} else if f.present(!v.IsNull()) {
+	} else if f.advance(!v.IsNull()) {
 		f.wrote(AppendValue(f.b, *v))
 	}
 }
@@ -126,7 +126,7 @@ func (f *fields) typed(v *Value, kind Kind) {
 func (f *fields) text(s *string, kind Kind) {
 	if !f.writing {
 		*s = f.read(kind).Text()
-	} else if f.present(*s != "") {
+	} else if f.advance(*s != "") {
 		f.wrote(AppendText(f.b, kind, *s))
 	}
 }
@@ -134,7 +134,7 @@ func (f *fields) text(s *string, kind Kind) {
 func (f *fields) binary(b *[]byte) {
 	if !f.writing {
 		*b = f.read(Binary).Bytes()
-	} else if f.present(*b != nil) {
+	} else if f.advance(*b != nil) {
 		f.wrote(append(AppendPrefix(f.b, Binary, len(*b)), *b...))
 	}
 }
@@ -142,7 +142,7 @@ func (f *fields) binary(b *[]byte) {
 func (f *fields) flag(set *bool) {
 	if !f.writing {
 		*set = f.read(Bool).Bool()
-	} else if f.present(*set) {
+	} else if f.advance(*set) {
 		f.wrote(AppendBool(f.b, *set))
 	}
 }
@@ -150,7 +150,7 @@ func (f *fields) flag(set *bool) {
 func (f *fields) ubyte(n *uint8) {
 	if !f.writing {
 		*n = uint8(f.readNumber(math.MaxUint8).N)
-	} else if f.present(*n != 0) {
+	} else if f.advance(*n != 0) {
 		f.wrote(append(f.b, codeUbyte, *n))
 	}
 }
@@ -158,7 +158,7 @@ func (f *fields) ubyte(n *uint8) {
 func (f *fields) uint(n *uint32) {
 	if !f.writing {
 		*n = f.readNumber(math.MaxUint32).N
-	} else if f.present(*n != 0) {
+	} else if f.advance(*n != 0) {
 		f.wrote(appendUint(f.b, *n))
 	}
 }
@@ -166,7 +166,7 @@ func (f *fields) uint(n *uint32) {
 func (f *fields) ulong(n *uint64) {
 	if !f.writing {
 		*n = f.read(Unsigned).Uint()
-	} else if f.present(*n != 0) {
+	} else if f.advance(*n != 0) {
 		f.wrote(AppendUlong(f.b, *n))
 	}
 }
@@ -174,7 +174,7 @@ func (f *fields) ulong(n *uint64) {
 func (f *fields) timestamp(ms *int64) {
 	if !f.writing {
 		*ms = f.read(Timestamp).Int()
-	} else if f.present(*ms != 0) {
+	} else if f.advance(*ms != 0) {
 		f.wrote(binary.BigEndian.AppendUint64(append(f.b, codeTimestamp), uint64(*ms)))
 	}
 }
@@ -183,7 +183,7 @@ func (f *fields) optional(o *Optional, code byte) {
 	switch {
 	case !f.writing:
 		*o = f.readNumber(1<<(8*widths[code>>4]) - 1)
-	case !f.present(o.Set):
+	case !f.advance(o.Set):
 	case code == codeUbyte:
 		f.wrote(append(f.b, code, byte(o.N)))
 	case code == codeUshort:
