@@ -146,7 +146,13 @@ func (r *response) write(w http.ResponseWriter, c *call, memory *budget.Budget) 
 	w.WriteHeader(r.status)
 	_, _ = w.Write(r.body) // an error means that the caller has left
 	// Closing a socket with unread input resets it, and a caller that is still sending would lose the error.
-	if unread && control.Flush() == nil && control.SetReadDeadline(time.Now().Add(drainTimeout)) == nil {
+	if !unread {
+		return
+	}
+	if err := control.Flush(); err != nil {
+		return
+	}
+	if err := control.SetReadDeadline(time.Now().Add(drainTimeout)); err == nil {
 		_, _ = io.Copy(io.Discard, c.request.Body)
 	}
 }
