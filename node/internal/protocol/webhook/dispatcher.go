@@ -280,9 +280,11 @@ func (dp *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	defer func() { dp.finished <- j }()
 	// Wait until the message is durable. If a crash lost a message that the endpoint has seen, its sender would repeat
 	// it under another ID.
-	if journal := broker.JournalOf(dp.hook.Broker); journal != nil && journal.Wait(j.horizon) != nil {
-		j.outcome = outcome{result: Unreachable}
-		return
+	if journal := broker.JournalOf(dp.hook.Broker); journal != nil {
+		if err := journal.Wait(j.horizon); err != nil {
+			j.outcome = outcome{result: Unreachable}
+			return
+		}
 	}
 	id, body := payload(j.Delivery, dp.hook.Resolver)
 	dp.hook.Budget.Charge(budget.Buffers, cap(body))
