@@ -176,7 +176,8 @@ func (r *Reader) checked(n int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Equal(r.sum.add(b[:n]), b[n:]) {
+	sum := r.sum.add(b[:n])
+	if !slices.Equal(sum, b[n:]) {
 		return nil, fmt.Errorf("%w: wrong checksum before byte %d", ErrDamaged, r.offset)
 	}
 	return b[:n], nil
