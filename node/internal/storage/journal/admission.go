@@ -71,9 +71,12 @@ func (a *Admission) Admit(r Request) (Ticket, error) {
 	} else if err := a.Budget.Reserve(r.Kind, r.Memory, r.Held); err != nil {
 		return Ticket{}, fullError{err}
 	}
-	if r.Disk > 0 && a.journal != nil && !a.journal.claim(r.Disk, r.Reserve) {
-		a.Budget.Release(r.Kind, r.Memory)
-		return Ticket{}, ErrDiskFull
+	if r.Disk > 0 && a.journal != nil {
+		claimed := a.journal.claim(r.Disk, r.Reserve)
+		if !claimed {
+			a.Budget.Release(r.Kind, r.Memory)
+			return Ticket{}, ErrDiskFull
+		}
 	}
 	return Ticket{a.journal}, nil
 }

@@ -40,9 +40,13 @@ func (cs *claims) recordFull(c *compactor, t *table) bool {
 }
 
 func (cs *claims) grant(c *compactor, t *table, size int64, reserve bool) bool {
-	if cs.fits(c, t, size) {
+	granted := cs.fits(c, t, size)
+	if granted {
 		cs.base = 0
-	} else if !reserve || !cs.fitsInReserve(c, t, cs.unwritten(t, size)) {
+	} else if reserve {
+		granted = cs.fitsInReserve(c, t, cs.unwritten(t, size))
+	}
+	if !granted {
 		cs.refused = max(cs.refused, size)
 		return false
 	}

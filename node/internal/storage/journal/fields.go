@@ -82,7 +82,10 @@ func (d *Decoder) Require(ok bool) bool {
 func (d *Decoder) More() bool { return len(d.rest) > 0 }
 
 func (d *Decoder) take(n uint64) (field []byte) {
-	if n > 0 && d.Require(n <= uint64(len(d.rest))) {
+	if n == 0 {
+		return nil
+	}
+	if d.Require(n <= uint64(len(d.rest))) {
 		field = d.rest[:n:n]
 		d.rest = d.rest[n:]
 	}

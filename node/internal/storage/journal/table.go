@@ -222,7 +222,8 @@ func readChanges(position uint64, record []byte, visit func(change)) error {
 		id := d.Uint()
 		kind := d.Uint()
 		c := change{id: id, kind: Kind(kind)}
-		if d.Require(kind < uint64(kinds)) && c.kind != deleted {
+		valid := d.Require(kind < uint64(kinds))
+		if valid && c.kind != deleted {
 			if length := d.take(4); length != nil {
 				c.data = d.take(uint64(binary.BigEndian.Uint32(length)))
 			}
