@@ -69,9 +69,12 @@ func (p *pool) wake(name string) {
 		o.wanted = time.Now()
 		return
 	}
-	if len(p.objects) >= cmp.Or(p.config.MaxObjects, defaultMaxObjects) && !p.dropIdle() {
-		p.warn(name, errFull)
-		return
+	if len(p.objects) >= cmp.Or(p.config.MaxObjects, defaultMaxObjects) {
+		dropped := p.dropIdle()
+		if !dropped {
+			p.warn(name, errFull)
+			return
+		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	o := &object{name: name, stop: stop, wanted: time.Now()}
