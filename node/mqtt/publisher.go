@@ -92,7 +92,10 @@ func (p *publisher) resolve(name string, user *destinations.User) (topic, error)
 	size := 192 + len(name) + len(r.Name)
 	// Creating an address changes the version, so that result would be stale at once.
 	cacheable := err == nil && r.Effect != destinations.Made
-	if cacheable && p.server.Budget.Reserve(budget.Buffers, size, maxTopicCache) == nil {
+	if !cacheable {
+		return t, err
+	}
+	if refused := p.server.Budget.Reserve(budget.Buffers, size, maxTopicCache); refused == nil {
 		if p.topics == nil {
 			p.topics = map[string]topic{}
 		}

@@ -140,7 +140,11 @@ func (r *restorer) readFilter(s *restoredSession, e *journal.Entry, d *journal.D
 		s.queue.Bind(sub.binding)
 		sub.link()
 		s.restored[sub.filter] = sub
-	} else if stored, found := r.shares[sub.shared]; sub.shared != (broker.ID{}) && d.Require(found) {
+	} else if sub.shared != (broker.ID{}) {
+		stored, found := r.shares[sub.shared]
+		if !d.Require(found) {
+			return
+		}
 		group := cmp.Or(r.server.shares[sub.shared], &share{queue: stored.Queue})
 		group.members++
 		sub.queue = group.queue

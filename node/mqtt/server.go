@@ -136,10 +136,13 @@ func (s *Server) attach(c *connection, p *packets.Packet) (present bool, err err
 	s.mu.Lock()
 	old := s.sessions[name]
 	s.mu.Unlock()
-	if old != nil && !p.Connect.Clean && old.claim(c) {
-		c.session = old
-		old.expiry = expiry
-		return c.version > 3, nil // MQTT 3.1 has no Session Present flag
+	if old != nil && !p.Connect.Clean {
+		claimed := old.claim(c)
+		if claimed {
+			c.session = old
+			old.expiry = expiry
+			return c.version > 3, nil // MQTT 3.1 has no Session Present flag
+		}
 	}
 	if old != nil {
 		old.end()

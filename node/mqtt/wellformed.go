@@ -192,10 +192,12 @@ func (s *scanner) connect() {
 		}
 		return header[0]&flag != 0
 	}
-	if present(flagUser) {
+	hasUser := present(flagUser)
+	if hasUser {
 		s.text()
 	}
-	if present(flagPassword) {
+	hasPassword := present(flagPassword)
+	if hasPassword {
 		s.binary()
 	}
 }

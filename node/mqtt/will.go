@@ -114,7 +114,10 @@ func (w *will) publish() {
 	if err == nil {
 		m, err = newMessage(w.packet, w.name.origin(), resolver, user)
 	}
-	if err != nil || p.send(w.packet.TopicName, m, user) != nil {
+	if err == nil {
+		err = p.send(w.packet.TopicName, m, user)
+	}
+	if err != nil {
 		w.refused()
 	}
 }
