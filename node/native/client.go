@@ -202,7 +202,8 @@ func (c *client) dropShared() {
 // the delivery that the client is still processing stays with the client until it is settled.
 func (c *client) close(cons *consumer, request *message.DestinationRequest) {
 	forget := request.Durable != "" && cons.durable
-	if cons.keep(request.Delivery) && !forget && (cons.shared || cons.durable) {
+	kept := cons.keep(request.Delivery)
+	if kept && !forget && (cons.shared || cons.durable) {
 		return
 	}
 	c.drop(cons)

@@ -55,7 +55,11 @@ func (cons *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	}
 	cost := transitOverhead + nativewire.Size(d.Message)
 	held := int(cons.transit.Load())
-	if cons.pull != nil && held > pullTransit || !reserveTransit(s.Budget, cost, held) {
+	if cons.pull != nil && held > pullTransit {
+		return false
+	}
+	reserved := reserveTransit(s.Budget, cost, held)
+	if !reserved {
 		return false
 	}
 	head := cons.head(number, follows, d)
