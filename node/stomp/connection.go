@@ -131,7 +131,8 @@ func (c *connection) send(f *Frame) error {
 		return err
 	}
 	r, err := c.target(f)
-	if c.dropsReply(f, err) {
+	dropped := c.dropsReply(f, err)
+	if dropped {
 		return nil
 	}
 	if err != nil {
