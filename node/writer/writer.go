@@ -252,7 +252,11 @@ func (w *Writer[T]) run() {
 // would send a TCP reset, and the client could lose the last data written.
 func closeGracefully(conn net.Conn) {
 	defer conn.Close()
-	if half, ok := conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+	half, ok := conn.(interface{ CloseWrite() error })
+	if !ok {
+		return
+	}
+	if err := half.CloseWrite(); err == nil {
 		late := time.AfterFunc(lingerTimeout, func() { conn.Close() })
 		defer late.Stop()
 		_, _ = io.Copy(io.Discard, conn) // until the client closes or the timer fires
