@@ -69,12 +69,21 @@ func (l *link) text(b []byte) {
 		return
 	}
 	e.Body = append([]byte(nil), e.Body...)
-	switch {
-	case strings.HasPrefix(e.From, "mn:"):
+	if strings.HasPrefix(e.From, "mn:") {
 		l.ofNode(e)
-	case e.Type == message.Response && l.answers(e):
-	case l.notifies(e), l.offers(e):
-	default:
+		return
+	}
+	handled := false
+	if e.Type == message.Response {
+		handled = l.answers(e)
+	}
+	if !handled {
+		handled = l.notifies(e)
+	}
+	if !handled {
+		handled = l.offers(e)
+	}
+	if !handled {
 		l.node.emit(Received{Envelope: e})
 	}
 }

@@ -73,11 +73,14 @@ func (q *queue) put(kind websocket.MessageType, pieces ...[]byte) error {
 	for _, p := range pieces {
 		*data = append(*data, p...)
 	}
-	if size <= maxLone && time.Since(q.lastPut) > lonePause && q.writeLone(kind, *data) {
-		buffers.Put(data)
-		q.lastPut = time.Now()
-		q.marks.Moved(q.lastPut, size)
-		return nil
+	if size <= maxLone && time.Since(q.lastPut) > lonePause {
+		written := q.writeLone(kind, *data)
+		if written {
+			buffers.Put(data)
+			q.lastPut = time.Now()
+			q.marks.Moved(q.lastPut, size)
+			return nil
+		}
 	}
 	q.items = append(q.items, item{kind, data})
 	q.bytes += size
@@ -94,7 +97,10 @@ func (q *queue) put(kind websocket.MessageType, pieces ...[]byte) error {
 // holds q.mu.
 func (q *queue) writeLone(kind websocket.MessageType, data []byte) bool {
 	s := q.idle
-	if s == nil || len(q.items) > 0 || q.corked || !s.wire.tryCork() {
+	if s == nil || len(q.items) > 0 || q.corked {
+		return false
+	}
+	if !s.wire.tryCork() {
 		return false
 	}
 	if s.conn.Write(context.Background(), kind, data) != nil {

@@ -119,9 +119,13 @@ func (d *watchdog) sentFrame(size int, payload bool) {
 	if transferTime(size) > answerLate {
 		d.busyUntil.Store(max(d.busyUntil.Load(), int64(d.now()+transferTime(size))))
 	}
-	if payload || d.acks.Add(1) >= acksPerProbe {
-		d.expectAnswer()
+	if !payload {
+		acks := d.acks.Add(1)
+		if acks < acksPerProbe {
+			return
+		}
 	}
+	d.expectAnswer()
 }
 
 // sentText records that a JSON message or NAME envelope was sent. Nothing acknowledges these, so their transfer times

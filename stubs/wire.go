@@ -74,7 +74,10 @@ func (w *wire) uncork() error {
 
 // tryCork is like cork, but returns false if a write is in progress or non-blocking writes are not supported.
 func (w *wire) tryCork() bool {
-	if w.now == nil || !w.mu.TryLock() {
+	if w.now == nil {
+		return false
+	}
+	if !w.mu.TryLock() {
 		return false
 	}
 	defer w.mu.Unlock()
