@@ -18,8 +18,8 @@ const (
 	bucketsEach = 1 << (placeBits - bucketBits)
 )
 
-// lookupAnew takes that table out of the image, of which it is a fourth, and gives code that makes it. The code has two locals.
-func lookupAnew(image []byte, functions int) ([]byte, error) {
+// lookupTableCode takes that table out of the image, of which it is a fourth, and gives code that makes it. The code has two locals.
+func lookupTableCode(image []byte, functions int) ([]byte, error) {
 	count := bucketsEach*(functions-1) + 1
 	buckets := make([]byte, (count-1)*bucketSize+4) // the last one may be cut off
 	for i := range count {

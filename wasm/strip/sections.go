@@ -34,7 +34,7 @@ func read(b []byte) (*module, error) {
 	if data == nil {
 		return nil, errors.New("the module has no data")
 	}
-	if err := m.lay(format.Reader{Rest: data.Body}); err != nil {
+	if err := m.loadSegments(format.Reader{Rest: data.Body}); err != nil {
 		return nil, err
 	}
 	return m, CheckVersion(b)
@@ -50,8 +50,8 @@ func (m *module) section(id byte) *format.Section {
 	return nil
 }
 
-// lay puts all segments where they belong.
-func (m *module) lay(r format.Reader) error {
+// loadSegments puts all segments where they belong.
+func (m *module) loadSegments(r format.Reader) error {
 	for left := r.Number(); left > 0 && !r.Failed; left-- {
 		kind := r.Byte()
 		instruction := r.Byte()

@@ -42,26 +42,26 @@ func start(file []byte) ([]byte, error) {
 		return nil, err
 	}
 	entry, ok := c.exported["_initialize"]
-	random, drawn := c.imported["random_get"]
-	if !ok || !drawn || entry < uint64(c.imports) {
+	random, hasRandom := c.imported["random_get"]
+	if !ok || !hasRandom || entry < uint64(c.imports) {
 		return nil, errors.New("the module has no _initialize, or no chance")
 	}
-	if err := m.takeStarted(c); err != nil {
+	if err := m.captureStart(c); err != nil {
 		return nil, err
 	}
 	t, err := find(m.image)
 	if err != nil {
 		return nil, err
 	}
-	lookup, err := lookupAnew(m.image, t.count)
+	lookup, err := lookupTableCode(m.image, t.count)
 	if err != nil {
 		return nil, err
 	}
-	chance, err := drawAnew(m.image, random)
+	reseed, err := reseedCode(m.image, random)
 	if err != nil {
 		return nil, err
 	}
-	c.bodies[entry-uint64(c.imports)] = slices.Concat([]byte{1, 2, api.ValueTypeI32}, lookup, chance, []byte{format.OpEnd})
+	c.bodies[entry-uint64(c.imports)] = slices.Concat([]byte{1, 2, api.ValueTypeI32}, lookup, reseed, []byte{format.OpEnd})
 	if err := m.dropUnused(c, t); err != nil {
 		return nil, err
 	}
@@ -89,9 +89,9 @@ func run(file []byte, look func(api.Module) error) error {
 	return look(running)
 }
 
-// takeStarted starts the module, and takes over its memory and its globals.
-func (m *module) takeStarted(c *contents) error {
-	return run(m.open(c), func(running api.Module) error {
+// captureStart starts the module, and takes over its memory and its globals.
+func (m *module) captureStart(c *contents) error {
+	return run(m.withExportedGlobals(c), func(running api.Module) error {
 		memory := running.Memory()
 		image, ok := memory.Read(0, memory.Size())
 		if !ok || len(image) > maxImage {
@@ -115,8 +115,8 @@ func (m *module) takeStarted(c *contents) error {
 	})
 }
 
-// open is the module with all its globals among its exports, so that they can be read.
-func (m *module) open(c *contents) []byte {
+// withExportedGlobals is the module with all its globals among its exports, so that they can be read.
+func (m *module) withExportedGlobals(c *contents) []byte {
 	exports := m.section(format.ExportSection)
 	closed := exports.Body
 	defer func() { exports.Body = closed }()

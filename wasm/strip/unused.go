@@ -9,10 +9,10 @@ import (
 )
 
 // first is the function that starts the runtime. Its frame lies at the bottom of the first stack for ever, and nothing returns to it.
-const first = "runtime.rt0_go"
+const startFunction = "runtime.rt0_go"
 
 // nothing is the body of a function that is never called: it has no locals.
-var nothing = []byte{0, format.OpUnreachable, format.OpEnd}
+var emptyBody = []byte{0, format.OpUnreachable, format.OpEnd}
 
 // dropUnused empties the functions that only the start needed, 4 % of the code. What may still be called is what an export leads to, or anything in
 // memory: a function is known there by its program counter, or, in what is said of types, by its place in the table of those that can be called so.
@@ -50,7 +50,7 @@ func (m *module) dropUnused(c *contents, t *table) error {
 	}
 	for i, used := range w.used {
 		if !used {
-			c.bodies[i] = nothing
+			c.bodies[i] = emptyBody
 		}
 	}
 	return nil
@@ -66,13 +66,13 @@ func (t *table) place(size int) (begin, end int, start uint64, err error) {
 			return 0, 0, 0, err
 		}
 		end = max(end, begin+int(get(t.functions, 8*i+4))+len(d))
-		if name, _, _ := bytes.Cut(t.names[get(d, nameAt):], []byte{0}); string(name) == first {
+		if name, _, _ := bytes.Cut(t.names[get(d, nameAt):], []byte{0}); string(name) == startFunction {
 			start = uint64(i)
 			found = true
 		}
 	}
 	if !found {
-		return 0, 0, 0, errors.New("no " + first)
+		return 0, 0, 0, errors.New("no " + startFunction)
 	}
 	return begin, end, start, nil
 }

@@ -17,9 +17,9 @@ const (
 // generators is how many the runtime has: its own, and that of its one thread.
 const generators = 2
 
-// drawAnew is code that fills all generators of the runtime by the import random. Each map takes a seed from them when it is made, so nobody
+// reseedCode is code that fills all generators of the runtime by the import random. Each map takes a seed from them when it is made, so nobody
 // outside can know which keys collide in it. A generator is found by what it does.
-func drawAnew(image []byte, random uint64) ([]byte, error) {
+func reseedCode(image []byte, random uint64) ([]byte, error) {
 	var code []byte
 	found := 0
 	for at := 0; at+generatorSize <= len(image); at += 8 {
