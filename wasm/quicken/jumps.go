@@ -41,14 +41,14 @@ func (f *function) straighten() error {
 // The loop is there only if there are jumps. Around it there may be one more block, through which calls are left when the goroutine stops.
 type tabled struct {
 	*function
-	table int   // where it stands in list
-	first int   // the outermost of the blocks
-	loop  int   // -1: there is none
-	last  int   // the unreachable behind all parts
-	leads []int // to which part, by target; the last one is that of all others
-	parts []part
-	jumps map[int]jump // those that lead forward, by where they begin
-	back  bool         // there are others
+	table        int   // where it stands in list
+	first        int   // the outermost of the blocks
+	loop         int   // -1: there is none
+	last         int   // the unreachable behind all parts
+	partByTarget []int // to which part, by target; the last one is that of all others
+	parts        []part
+	jumps        map[int]jump // those that lead forward, by where they begin
+	back         bool         // there are others
 }
 
 // part is a part of a function.
@@ -70,7 +70,7 @@ func (t *tabled) findBlocks() bool {
 	most := 0
 	for n := r.Number() + 1; n > 0; n-- {
 		part := int(min(r.Number(), uint64(t.table)))
-		t.leads = append(t.leads, part)
+		t.partByTarget = append(t.partByTarget, part)
 		most = max(most, part)
 	}
 	t.first = t.blockOf(most)
@@ -126,7 +126,7 @@ func (t *tabled) findParts() bool {
 				t.last = i - 1
 			}
 		case format.OpBr, format.OpBrIf:
-			if x.Value >= int64(len(open)) || !t.leaves(i, open[len(open)-1-int(x.Value)]) {
+			if x.Value >= int64(len(open)) || !t.noteBranch(i, open[len(open)-1-int(x.Value)]) {
 				return false
 			}
 		case format.OpBrTable:
@@ -157,8 +157,8 @@ func (t *tabled) resumes(i int) bool {
 	return t.at(i-1).Op == format.OpBrIf && t.at(next).Op != format.OpUnreachable // that is behind a call that never returns
 }
 
-// leaves takes note of a branch at i out of the block that began at. It is false if the branch is none that the compiler makes.
-func (t *tabled) leaves(i, began int) bool {
+// noteBranch takes note of a branch at i out of the block that began at. It is false if the branch is none that the compiler makes.
+func (t *tabled) noteBranch(i, began int) bool {
 	if began < 0 || began != t.loop {
 		return t.partOf(began) < 0
 	}
@@ -166,7 +166,7 @@ func (t *tabled) leaves(i, began int) bool {
 	if t.list[i].Op != format.OpBr || !t.at(i-1).Is(format.OpLocalSet, target) || number.Op != format.OpI32Const || number.Value < 0 {
 		return false
 	}
-	p := t.leads[min(int(number.Value), len(t.leads)-1)]
+	p := t.partByTarget[min(int(number.Value), len(t.partByTarget)-1)]
 	switch {
 	case t.parts[p].begun:
 		t.parts[p].entered = true

@@ -2,10 +2,10 @@ package quicken
 
 import "github.com/hyroute/hyroute/wasm/format"
 
-// leaveAtOnce says that a call in the midst of a part never comes back. There are two: of sigpanic, where a pointer is nil, and of morestack,
+// skipResumeChecks says that a call in the midst of a part never comes back. There are two: of sigpanic, where a pointer is nil, and of morestack,
 // where the stack is too small. They always end in another goroutine's turn, or in this one's anew. The compiler asks all the same whether it is
 // so, and to an engine the function goes on behind them: what it knew of the memory and the stack before, it has to look up again.
-func (f *function) leaveAtOnce() {
+func (f *function) skipResumeChecks() {
 	out := make([]format.Instruction, 0, len(f.list))
 	var open []byte // what each block is that is open
 	for i, x := range f.list {

@@ -5,12 +5,12 @@ import "github.com/hyroute/hyroute/wasm/format"
 // maxPiece is how many bytes are moved in place, at most.
 const maxPiece = 128
 
-// movePieces moves what is small in place. The compiler leaves what is larger than two or four words to memory.copy and
+// inlineSmallCopies moves what is small in place. The compiler leaves what is larger than two or four words to memory.copy and
 // memory.fill. Engines make that a call out of the module, which takes longer than the words; wazero's fill is even a
 // call for each time that the length doubles.
 //
 // No copy of a size that the compiler knows overlaps what is copied, unless it is the same: it gives others to memmove.
-func (f *function) movePieces() {
+func (f *function) inlineSmallCopies() {
 	to := f.locals
 	from := f.locals + 1
 	moved := false

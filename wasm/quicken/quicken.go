@@ -109,11 +109,11 @@ func code(section []byte, parameters []uint64) ([]byte, error) {
 }
 
 func (f *function) quicken() error {
-	f.leaveAtOnce()
+	f.skipResumeChecks()
 	if err := f.straighten(); err != nil {
 		return err
 	}
-	f.movePieces()
+	f.inlineSmallCopies()
 	f.shortenReturns()
 	return nil
 }

@@ -22,7 +22,7 @@ func (t *tabled) write() []format.Instruction {
 	for p, x := range t.parts {
 		needed = needed || p > 0 && x.entered
 	}
-	for _, p := range t.leads {
+	for _, p := range t.partByTarget {
 		missing = missing || !t.parts[p].entered
 	}
 	start := t.first
@@ -89,8 +89,8 @@ func (w *writing) depth(at int) uint64 { return uint64(len(w.now) - 1 - slices.I
 
 // writeTable writes the table, for the parts that are still entered by it.
 func (w *writing) writeTable() {
-	depths := make([]uint64, len(w.leads))
-	for i, p := range w.leads {
+	depths := make([]uint64, len(w.partByTarget))
+	for i, p := range w.partByTarget {
 		at := trap
 		if w.parts[p].entered {
 			at = w.blockOf(p)
