@@ -9,7 +9,7 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// contents is what of a module concerns its functions. Those that are imported have the first numbers.
+// contents holds a module's imports, exports, globals and function bodies. Imported functions have the lowest indexes.
 type contents struct {
 	imports  int
 	imported map[string]uint64
@@ -79,7 +79,7 @@ func (c *contents) addBody(r *format.Reader, _ uint64) bool {
 	return true
 }
 
-// code is the section that the bodies make.
+// code returns the code section for the bodies.
 func (c *contents) code() []byte {
 	out := binary.AppendUvarint(nil, uint64(len(c.bodies)))
 	for _, b := range c.bodies {

@@ -8,20 +8,21 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// The table that leads from a program counter to the number of its function is made of buckets (type findfuncbucket in package runtime): that
-// number, and 16 bytes that are zero here. In WebAssembly a program counter is the number of a function, and in its lower 16 bits a place
-// within it, so each function has buckets of its own.
+// Go's runtime maps a program counter to its function's number with a table of buckets (type findfuncbucket in package
+// runtime). A bucket holds that number, and 16 bytes that are zero here. In WebAssembly a program counter is a
+// function's number, followed by 16 bits for the position within the function, so each function has buckets of its own.
 const (
 	bucketSize  = 20
-	bucketBits  = 12 // of program counters, that share one
+	bucketBits  = 12 // program counters that differ only in this many low bits share a bucket
 	placeBits   = 16
 	bucketsEach = 1 << (placeBits - bucketBits)
 )
 
-// lookupTableCode takes that table out of the image, of which it is a fourth, and gives code that makes it. The code has two locals.
+// lookupTableCode clears the bucket table, which is a quarter of the image, and returns code that rebuilds the table.
+// The code uses two locals.
 func lookupTableCode(image []byte, functions int) ([]byte, error) {
 	count := bucketsEach*(functions-1) + 1
-	buckets := make([]byte, (count-1)*bucketSize+4) // the last one may be cut off
+	buckets := make([]byte, (count-1)*bucketSize+4) // the last bucket may be truncated
 	for i := range count {
 		binary.LittleEndian.PutUint32(buckets[i*bucketSize:], uint32(i/bucketsEach))
 	}

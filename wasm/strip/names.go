@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Names gives module without the names of what is Go's own, functions and types; ours stay, for whoever reads what a trap says. Start finds
-// functions by their names, so it comes before.
+// Names returns module without the names of the standard library's functions and types. hyroute's own names stay, so
+// that the traceback of a trap remains readable. Start finds functions by name, so it must run before Names.
 func Names(module []byte) ([]byte, error) {
 	m, t, err := open(module)
 	if err != nil {
@@ -31,14 +31,14 @@ func Names(module []byte) ([]byte, error) {
 	return m.bytes(), nil
 }
 
-// scheduler begins the names by which the scheduler knows its own goroutines.
+// scheduler is the prefix by which Go's scheduler recognizes its own goroutines, so Names keeps it.
 const scheduler = "runtime."
 
-// generated begins the names of functions that the compiler makes of a type.
+// generated is the prefix of the functions that the compiler generates for a type.
 const generated = "type:"
 
-// packageOf is the name of the package that a function belongs to, if it is one of the standard library, whose paths have no dot in their first
-// part.
+// packageOf returns the package name of a function of the standard library, and "" for any other function. A standard
+// package's path has no dot in its first element.
 func packageOf(function string) string {
 	if strings.HasPrefix(function, "main.") || strings.HasPrefix(function, generated) {
 		return ""
@@ -57,12 +57,13 @@ func packageOf(function string) string {
 	return name
 }
 
-// typeName is how the name of a type lies in memory (type Name in package internal/abi): flags, its length, and the text, which begins with a star.
+// typeName matches the name of a type in memory (type Name in package internal/abi): flags, the length, and the text,
+// which begins with a star.
 var typeName = regexp.MustCompile(`(?s-i:[\x00-\x0f]([\x04-\x7f])(\*[ -~]+))`)
 
 var qualifier = regexp.MustCompile(`(\w+)\.`)
 
-// dropTypes clears the names of types that are made of nothing but types of these packages.
+// dropTypes clears the names of the types that refer only to the given packages.
 func dropTypes(image []byte, packages map[string]bool) {
 	for at := 0; ; {
 		found := typeName.FindSubmatchIndex(image[at:])

@@ -8,17 +8,19 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// A generator as it lies in memory (type State in package internal/chacha8rand): what it gives next, and its seed.
+// The memory layout of a random generator (type State in package internal/chacha8rand): its buffered output, and then
+// its seed.
 const (
 	seedAt        = 32 * 8
 	generatorSize = seedAt + 32
 )
 
-// generators is how many the runtime has: its own, and that of its one thread.
+// generators is the number of random generators in Go's runtime: the global one, and that of the only thread.
 const generators = 2
 
-// reseedCode is code that fills all generators of the runtime by the import random. Each map takes a seed from them when it is made, so nobody
-// outside can know which keys collide in it. A generator is found by what it does.
+// reseedCode clears the runtime's random generators in image, and returns code that fills them from the imported
+// function with index random. Each map takes its hash seed from these generators, so without fresh values an outsider
+// could predict which keys collide. A generator is recognized by a seed that produces the output before it.
 func reseedCode(image []byte, random uint64) ([]byte, error) {
 	var code []byte
 	found := 0
@@ -32,7 +34,7 @@ func reseedCode(image []byte, random uint64) ([]byte, error) {
 		code = format.AppendSigned(append(code, format.OpI32Const), int64(at))
 		code = format.AppendSigned(append(code, format.OpI32Const), generatorSize)
 		code = binary.AppendUvarint(append(code, format.OpCall), random)
-		code = append(code, format.OpIf, format.NoValue, format.OpUnreachable, format.OpEnd) // it gave an error
+		code = append(code, format.OpIf, format.NoValue, format.OpUnreachable, format.OpEnd) // trap on an error
 	}
 	if found != generators {
 		return nil, fmt.Errorf("the runtime has %d generators of chance, and not %d", found, generators)

@@ -7,18 +7,18 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// module is a WebAssembly module taken apart, with its data laid out as they will lie in memory.
+// module is a parsed WebAssembly module. image is its initial memory, built from the data segments.
 type module struct {
 	sections []format.Section
 	image    []byte
 }
 
 const (
-	// maxImage is more than any module here has; an offset beyond it is a mistake.
+	// maxImage limits the size of the image. No real module comes near it, so a larger offset is an error.
 	maxImage = 64 << 20
-	// gap is the run of zeros that ends a segment, for memory is zero where nothing is put. The linker ends one at the first 8:
-	// the heads of many segments in the midst of tables break what a compressor sees in them (40 KB in brotli). A larger gap
-	// than this saves nothing more.
+	// gap is the number of consecutive zeros that ends a data segment; memory outside the segments is zero anyway. The
+	// linker ends a segment after 8 zeros, and the many segment headers inside tables then cost 40 KB after brotli
+	// compression. A larger gap than this saves nothing more.
 	gap = 512
 )
 
@@ -40,7 +40,7 @@ func read(b []byte) (*module, error) {
 	return m, CheckVersion(b)
 }
 
-// section is the one of that kind, nil if there is none.
+// section returns the section with the given ID, or nil.
 func (m *module) section(id byte) *format.Section {
 	for i := range m.sections {
 		if m.sections[i].ID == id {
@@ -50,7 +50,7 @@ func (m *module) section(id byte) *format.Section {
 	return nil
 }
 
-// loadSegments puts all segments where they belong.
+// loadSegments copies the data segments into the image.
 func (m *module) loadSegments(r format.Reader) error {
 	for left := r.Number(); left > 0 && !r.Failed; left-- {
 		kind := r.Byte()
@@ -72,13 +72,13 @@ func (m *module) loadSegments(r format.Reader) error {
 	return nil
 }
 
-// bytes is the module as a file.
+// bytes returns the encoded module.
 func (m *module) bytes() []byte {
 	m.section(format.DataSection).Body = m.segments()
 	return format.Join(m.sections)
 }
 
-// segments is the section that makes the image.
+// segments returns the data section for the image.
 func (m *module) segments() []byte {
 	var segments []byte
 	count := 0

@@ -16,14 +16,15 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// memoryLimit is from where on Go's collector works harder, well below what any body grants. The runtime reads it when it starts.
+// memoryLimit is the GOMEMLIMIT of the module: the heap size from which Go's collector works harder. It is well below
+// the memory that any host grants. The runtime reads it only at start-up.
 const memoryLimit = "256MiB"
 
-// Start gives module with the start of Go's runtime behind it: its _initialize is called here, once, and what that left in memory is the data
-// of the module. An engine that compiles a function when it first runs has hundreds less to compile before the first message. The new
-// _initialize draws anew what the runtime has of chance, and makes the table that need not be in a file.
+// Start returns module with Go's runtime already initialized. It calls _initialize once, and makes the resulting memory
+// the module's data. An engine that compiles each function on first use then has hundreds fewer to compile before the
+// first message. The new _initialize only reseeds the random generators and rebuilds the bucket table (lookup.go).
 //
-// The module has to be a reactor made by a Go linker. What Start gives was started once; an error says what is not as it should be.
+// The module must be a WASI reactor from Go's linker. Start runs the result once as a check.
 func Start(module []byte) ([]byte, error) {
 	out, err := start(module)
 	if err != nil {
@@ -70,7 +71,7 @@ func start(file []byte) ([]byte, error) {
 	return out, run(out, func(api.Module) error { return nil })
 }
 
-// run starts a module and looks at it.
+// run instantiates and initializes a module, and passes it to look.
 func run(file []byte, look func(api.Module) error) error {
 	ctx := context.Background()
 	runtime := wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfigInterpreter())
@@ -78,7 +79,8 @@ func run(file []byte, look func(api.Module) error) error {
 	if _, err := wasi_snapshot_preview1.Instantiate(ctx, runtime); err != nil {
 		return err
 	}
-	// Its clocks are behind those of any body, and must not stand at 0. Chance is the same in each build, so that equal sources give equal modules.
+	// The clocks must be earlier than those of any host, but not 0. The random source is fixed, so that equal sources
+	// give equal modules.
 	config := wazero.NewModuleConfig().WithName("").WithStartFunctions("_initialize").WithEnv("GOMEMLIMIT", memoryLimit).
 		WithNanotime(func() int64 { return 1 }, 1).WithWalltime(func() (int64, int32) { return 0, 1 }, 1).
 		WithRandSource(rand.NewChaCha8([32]byte([]byte("the start of hyroute.wasm in Go."))))
@@ -89,7 +91,7 @@ func run(file []byte, look func(api.Module) error) error {
 	return look(running)
 }
 
-// captureStart starts the module, and takes over its memory and its globals.
+// captureStart initializes the module, and stores the resulting memory and globals in m.
 func (m *module) captureStart(c *contents) error {
 	return run(m.withExportedGlobals(c), func(running api.Module) error {
 		memory := running.Memory()
@@ -115,7 +117,7 @@ func (m *module) captureStart(c *contents) error {
 	})
 }
 
-// withExportedGlobals is the module with all its globals among its exports, so that they can be read.
+// withExportedGlobals returns the encoded module with all its globals exported, so that they can be read.
 func (m *module) withExportedGlobals(c *contents) []byte {
 	exports := m.section(format.ExportSection)
 	closed := exports.Body

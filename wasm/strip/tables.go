@@ -1,7 +1,9 @@
-// Package strip takes out of a module what Go's linker puts into it for tracebacks alone: which line of which file an
-// instruction came from. There is no flag for that (-s and -w drop symbols and DWARF only), and in brotli it is 12 % of
-// hyroute.wasm. A traceback still names its functions and tells the offsets in them, from which a build with the tables
-// tells the lines. What the module does first, once and always alike, it does there too: see Start.
+// Package strip makes a linked Go module smaller and quicker to start. Lines removes the tables of source files and
+// lines, Names removes the standard library's names, and Start runs the start-up of Go's runtime at build time.
+//
+// Only tracebacks need the line tables, which are 12% of hyroute.wasm after brotli compression. No linker flag omits
+// them: -s and -w drop only symbols and DWARF. A traceback still has function names and offsets, which a build with the
+// tables can turn into lines.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package strip
@@ -12,9 +14,8 @@ import (
 	"fmt"
 )
 
-// Lines gives module without its tables of lines. What it computes stays the same. The module has to be made by a Go linker
-// whose tables are laid out as those of Go 1.26: every function's entry is checked before anything is changed, and an error
-// says what is not as it should be.
+// Lines returns module without its line tables. The module's results stay the same. Its tables must have the layout of
+// Go 1.26: Lines checks every function's entry, and otherwise returns an error that says what differs.
 func Lines(module []byte) ([]byte, error) {
 	m, t, err := open(module)
 	if err != nil {
@@ -42,14 +43,14 @@ func open(file []byte) (*module, *table, error) {
 // table is the linker's table of functions (type moduledata and type _func in package runtime).
 type table struct {
 	names     []byte
-	units     []byte // for each compilation unit and file of it, where the file's name is
+	units     []byte // offsets into files, for each file of each compilation unit
 	files     []byte
-	values    []byte // tables of values by program counter: run lengths
+	values    []byte // run-length encoded tables that map a program counter to a value
 	functions []byte // pairs (entry, offset of the description), and the descriptions
 	count     int
 }
 
-// magic is how the table begins: its version, the size of an instruction, that of a pointer.
+// magic is the start of the table: its version, the size of an instruction, and the size of a pointer.
 const magic = "\xf1\xff\xff\xff\x00\x00\x01\x08"
 
 const (
@@ -57,7 +58,7 @@ const (
 	descriptionSize = 44
 )
 
-// Offsets in a description.
+// These are offsets in a function's description. A field marked "values" holds an offset into table.values.
 const (
 	entryAt     = 0
 	nameAt      = 4
@@ -89,7 +90,7 @@ func find(image []byte) (*table, error) {
 	return found, nil
 }
 
-// parse takes a table apart; nil: it is none.
+// parse parses the table at the start of b. It returns nil if b does not hold a valid one.
 func parse(b []byte) *table {
 	word := func(at int) uint64 { return binary.LittleEndian.Uint64(b[at:]) }
 	count := word(8)
@@ -109,9 +110,10 @@ func parse(b []byte) *table {
 	}
 }
 
-// dropLines makes all functions have no lines, nor what else only tracebacks look at, and moves the tables of values that are left together.
+// dropLines removes the files, lines and inlining records of all functions, and compacts the remaining tables of
+// values.
 func (t *table) dropLines() error {
-	values := []byte{0} // an offset of 0: there is no such table
+	values := []byte{0} // offset 0 means that a function has no such table
 	moved := map[uint32]uint32{0: 0}
 	all := make([][]byte, t.count)
 	for i := range all {
@@ -149,7 +151,7 @@ func (t *table) dropLines() error {
 	return nil
 }
 
-// offsets is where in a description stands where a table of values begins.
+// offsets returns the positions of the fields in a description that refer to a table of values.
 func offsets(description []byte) []int {
 	all := []int{stackAt, fileAt, lineAt}
 	for at := descriptionSize; at < len(description); at += 4 {
@@ -158,8 +160,8 @@ func offsets(description []byte) []int {
 	return all
 }
 
-// description is what the table says of function i, with the offsets of values that follow it. It is checked in all that tells
-// whether the layout is the one that is known here.
+// description returns the description of function i, including the offsets that follow it. It checks every field that
+// could reveal an unknown layout.
 func (t *table) description(i int) ([]byte, error) {
 	entry := get(t.functions, 8*i)
 	offset := get(t.functions, 8*i+4)
@@ -190,8 +192,8 @@ func (t *table) description(i int) ([]byte, error) {
 	return d, nil
 }
 
-// size is how long a table of values is: pairs of numbers in base 128 (value difference, distance) until a difference of 0
-// that is not the first.
+// size returns the length in bytes of a table of values. A table consists of pairs of varints (value difference,
+// distance), and ends at a difference of 0 that is not the first.
 func (t *table) size(offset uint32) (int, error) {
 	if offset == 0 {
 		return 0, nil

@@ -8,15 +8,16 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// first is the function that starts the runtime. Its frame lies at the bottom of the first stack for ever, and nothing returns to it.
+// startFunction starts Go's runtime. Its frame stays at the bottom of the first stack, but nothing returns to it.
 const startFunction = "runtime.rt0_go"
 
-// nothing is the body of a function that is never called: it has no locals.
+// emptyBody replaces the body of a function that is never called. It has no locals, and traps.
 var emptyBody = []byte{0, format.OpUnreachable, format.OpEnd}
 
-// dropUnused empties the functions that only the start needed, 4 % of the code. What may still be called is what an export leads to, or anything in
-// memory: a function is known there by its program counter, or, in what is said of types, by its place in the table of those that can be called so.
-// Whatever looks like one counts, but for what describes all functions.
+// dropUnused empties the functions that only the start-up needed, which are 4% of the code. It keeps every function
+// that is reachable from an export or from memory. Memory refers to a function by a program counter or, in type
+// descriptors, by its index in the table for indirect calls. Any number that looks like such a reference counts, unless
+// it is in the linker's table of functions, which lists them all.
 func (m *module) dropUnused(c *contents, t *table) error {
 	w := &walk{contents: c, used: make([]bool, len(c.bodies))}
 	elements := m.section(format.ElementSection)
@@ -56,7 +57,8 @@ func (m *module) dropUnused(c *contents, t *table) error {
 	return nil
 }
 
-// place is where in the image, of which the tables are a part, the table of functions lies, and which function is the first.
+// place returns the range of the linker's table of functions within an image of the given size, and the number of
+// startFunction.
 func (t *table) place(size int) (begin, end int, start uint64, err error) {
 	begin = size - len(t.functions)
 	found := false
@@ -77,11 +79,11 @@ func (t *table) place(size int) (begin, end int, start uint64, err error) {
 	return begin, end, start, nil
 }
 
-// walk goes from function to function.
+// walk finds the reachable functions.
 type walk struct {
 	*contents
-	base  uint64   // the first place in the table of functions that can be called by their program counters
-	table []uint64 // their numbers
+	base  uint64   // index of the first entry in the table for indirect calls
+	table []uint64 // function indexes of that table's entries
 	used  []bool
 	todo  []int
 }
@@ -98,7 +100,7 @@ func (w *walk) readTable(r format.Reader) bool {
 	return !r.Failed && len(r.Rest) == 0
 }
 
-// reachPlace reaches what stands at a place in the table, if there is one.
+// reachPlace marks the function at an index of the table for indirect calls as reachable, if there is one.
 func (w *walk) reachPlace(place uint64) {
 	if place >= w.base && place < w.base+uint64(len(w.table)) {
 		w.reach(w.table[place-w.base])
