@@ -6,11 +6,11 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// function is one of the module.
+// function is the body of one function of the module.
 type function struct {
-	locals uint64 // parameters too
-	groups uint64 // in which they are declared: each is a count and a type
-	head   []byte // the groups
+	locals uint64 // number of locals, including the parameters
+	groups uint64 // number of declarations of locals; each is a count and a type
+	head   []byte // those declarations, encoded
 	list   []format.Instruction
 }
 
@@ -32,7 +32,7 @@ func readFunction(b []byte, parameters uint64) (*function, error) {
 	return f, err
 }
 
-// addLocals declares so many 32-bit ones more.
+// addLocals declares n more locals of type i32.
 func (f *function) addLocals(n uint64) {
 	const i32 = 0x7f
 	f.head = append(binary.AppendUvarint(f.head, n), i32)
@@ -40,7 +40,7 @@ func (f *function) addLocals(n uint64) {
 	f.locals += n
 }
 
-// at is the instruction at i; one that there is not, where the function does not reach.
+// at returns instruction i, or an invalid instruction that matches nothing if i is out of range.
 func (f *function) at(i int) *format.Instruction {
 	if i < 0 || i >= len(f.list) {
 		return &format.Instruction{Op: 0xff}

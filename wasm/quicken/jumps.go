@@ -8,16 +8,16 @@ import (
 
 var errTable = errors.New("its table of jumps is not as Go's compiler makes it")
 
-// target is the local in which a jump notes where it goes: the function's parameter.
+// target is the index of the local in which a jump stores its destination. That local is the function's parameter.
 const target = 0
 
-// straighten lets jumps lead where they go.
+// straighten replaces the function's forward jumps with direct branches.
 //
-// WebAssembly has no jump to anywhere, and the compiler makes do with a table at the start of each function: a jump notes the number of its
-// target and goes back to the start, from where the table leads on. A goroutine that was interrupted goes on the same way. An engine can not
-// see through that: to it each `if` in a function is a turn of one loop, at whose start all that the function holds has to be in its place.
-// But most jumps lead forward, and WebAssembly can say those: they become branches. The table is left with what leads back, and with the
-// places where a goroutine may go on.
+// WebAssembly has no goto, so Go's compiler puts a jump table at the start of each function. A jump stores the number
+// of its target and branches back to that table. A suspended goroutine resumes through the table too. An engine
+// therefore sees each `if` as an iteration of one large loop, and cannot optimize across it. Most jumps go forward, and
+// WebAssembly can express those as branches. The table keeps only the targets of backward jumps, and the points at
+// which a goroutine may resume.
 func (f *function) straighten() error {
 	t := &tabled{function: f, loop: -1, jumps: map[int]jump{}}
 	for i := range f.list {
@@ -33,38 +33,40 @@ func (f *function) straighten() error {
 	return nil
 }
 
-// tabled is a function that begins with a table. Its parts stand one behind the other, and the way into one is out of the block that ends
-// before it:
+// tabled is a function that begins with a jump table. Its code is a sequence of parts. Each part follows the end of a
+// block, so a branch out of that block enters the part:
 //
 //	loop block block ... local.get target, br_table, end, part 0, end, part 1, ... end, unreachable
 //
-// The loop is there only if there are jumps. Around it there may be one more block, through which calls are left when the goroutine stops.
+// The loop exists only if the function has jumps. One more block may enclose it; the code branches out of that block
+// when the goroutine is suspended during a call.
 type tabled struct {
 	*function
-	table        int   // where it stands in list
-	first        int   // the outermost of the blocks
-	loop         int   // -1: there is none
-	last         int   // the unreachable behind all parts
-	partByTarget []int // to which part, by target; the last one is that of all others
+	table        int   // index in list of the br_table
+	first        int   // index of the outermost block before the table
+	loop         int   // index of the loop; -1 if there is none
+	last         int   // index of the unreachable after the last part
+	partByTarget []int // the table's entries; the last is the default
 	parts        []part
-	jumps        map[int]jump // those that lead forward, by where they begin
-	back         bool         // there are others
+	jumps        map[int]jump // forward jumps, by the index of their first instruction
+	back         bool         // the function has a backward jump
 }
 
-// part is a part of a function.
+// part is a stretch of code that the jump table can enter.
 type part struct {
-	begun   bool // the end before it was read
-	entered bool // by the table: a jump leads back there, or a goroutine may go on there
-	reached bool // by a straight jump
+	begun   bool // findParts has passed the start of the part
+	entered bool // the table must still lead here, for a backward jump or a resuming goroutine
+	reached bool // a forward jump leads here
 }
 
-// jump is a constant, the setting of target, and a branch to the loop; if it has a condition, an `if` is around them.
+// jump is a forward jump as the compiler emits it: a constant, a local.set of target, and a branch to the loop. A
+// conditional jump has an `if` around them.
 type jump struct {
 	part        int
 	conditional bool
 }
 
-// findBlocks finds the blocks before the table. It is false if they are not as the compiler makes them.
+// findBlocks finds the blocks before the table. It reports false if they differ from what the compiler emits.
 func (t *tabled) findBlocks() bool {
 	r := &format.Reader{Rest: t.list[t.table].Bytes[1:]}
 	most := 0
@@ -89,10 +91,11 @@ func (t *tabled) findBlocks() bool {
 	return true
 }
 
-// blockOf is the block that the way to a part leads out of.
+// blockOf returns the index of the block whose end precedes a part.
 func (t *tabled) blockOf(part int) int { return t.table - 2 - part }
 
-// partOf is the part that the way leads to out of the block that begins at i; -1: that is another block.
+// partOf returns the part that follows the block which begins at index i, or -1 if that block is not one of the
+// table's.
 func (t *tabled) partOf(i int) int {
 	if t.first <= i && i < t.table-1 {
 		return t.table - 2 - i
@@ -100,13 +103,14 @@ func (t *tabled) partOf(i int) int {
 	return -1
 }
 
-// findParts finds the parts, and the jumps between them. It is false if something is not as the compiler makes it.
+// findParts finds the parts, and the jumps between them. It reports false if the code differs from what the compiler
+// emits.
 func (t *tabled) findParts() bool {
 	const wholeFunction = -1
-	around := wholeFunction // the block that the table and all parts stand in
+	around := wholeFunction // the block that encloses the table and all parts
 	open := []int{wholeFunction}
 	for i := range t.list {
-		if len(open) == 0 { // the function ended before
+		if len(open) == 0 { // instructions after the function's end
 			return false
 		}
 		switch x := &t.list[i]; x.Op {
@@ -134,7 +138,7 @@ func (t *tabled) findParts() bool {
 				return false
 			}
 		case format.OpLocalGet:
-			// A call by a pointer keeps the pointer there for a moment.
+			// An indirect call uses the same local briefly for the function pointer.
 			if x.Value == target && i != t.table-1 && !(t.at(i-2).Is(format.OpLocalSet, target) && t.at(i-1).Op == format.OpI32Const) {
 				return false
 			}
@@ -143,21 +147,24 @@ func (t *tabled) findParts() bool {
 	return len(open) == 0 && t.last > t.table && t.list[t.last].Op == format.OpUnreachable
 }
 
-// resumes says whether a goroutine may go on in the part behind the end at i. It does so where a call returns to: the compiler ends a part
-// behind the branch by which the call is left when the goroutine stops. And after a panic it goes on where the function calls deferreturn:
-// that begins a part too, and as it has no arguments, the address that it returns to is pushed at once.
+// resumes reports whether a goroutine may resume in the part after the end instruction at index i. There are two such
+// places. One is the return point of a call, which follows the branch that leaves the function if the goroutine is
+// suspended. The other is the call of deferreturn, where a goroutine resumes after a panic. That call has no arguments,
+// so its part begins by pushing the return address.
 func (t *tabled) resumes(i int) bool {
 	next := i + 1
-	for t.at(next).Op == format.OpNop { // stands there if the function would end with a call that never returns
+	for t.at(next).Op == format.OpNop { // emitted if the function would end with a call that never returns
 		next++
 	}
 	if t.at(next).Is(format.OpLocalGet, stackPointer) && t.at(next+1).Is(format.OpI32Const, 8) && t.at(next+3).Is(format.OpLocalTee, stackPointer) {
 		return true
 	}
-	return t.at(i-1).Op == format.OpBrIf && t.at(next).Op != format.OpUnreachable // that is behind a call that never returns
+	// An unreachable follows a call that never returns, where no goroutine resumes.
+	return t.at(i-1).Op == format.OpBrIf && t.at(next).Op != format.OpUnreachable
 }
 
-// noteBranch takes note of a branch at i out of the block that began at. It is false if the branch is none that the compiler makes.
+// noteBranch records the branch at index i, which targets the block that begins at index began. It reports false if the
+// compiler emits no such branch.
 func (t *tabled) noteBranch(i, began int) bool {
 	if began < 0 || began != t.loop {
 		return t.partOf(began) < 0

@@ -2,12 +2,13 @@ package quicken
 
 import "github.com/hyroute/hyroute/wasm/format"
 
-// skipResumeChecks says that a call in the midst of a part never comes back. There are two: of sigpanic, where a pointer is nil, and of morestack,
-// where the stack is too small. They always end in another goroutine's turn, or in this one's anew. The compiler asks all the same whether it is
-// so, and to an engine the function goes on behind them: what it knew of the memory and the stack before, it has to look up again.
+// skipResumeChecks makes the branch after a call of sigpanic (for a nil pointer) or morestack (for a full stack)
+// unconditional. These are the only calls in the middle of a part, and they never return normally: they switch
+// goroutines, or restart this one. The compiler still tests their result. An engine then assumes that the function
+// continues, and must reload what it knew about the memory and the stack.
 func (f *function) skipResumeChecks() {
 	out := make([]format.Instruction, 0, len(f.list))
-	var open []byte // what each block is that is open
+	var open []byte // opcodes of the open blocks
 	for i, x := range f.list {
 		switch x.Op {
 		case format.OpBlock, format.OpLoop, format.OpIf:

@@ -2,14 +2,15 @@ package quicken
 
 import "github.com/hyroute/hyroute/wasm/format"
 
-// maxPiece is how many bytes are moved in place, at most.
+// maxPiece is the largest copy or fill, in bytes, that is inlined.
 const maxPiece = 128
 
-// inlineSmallCopies moves what is small in place. The compiler leaves what is larger than two or four words to memory.copy and
-// memory.fill. Engines make that a call out of the module, which takes longer than the words; wazero's fill is even a
-// call for each time that the length doubles.
+// inlineSmallCopies replaces each small memory.copy, and each small memory.fill with zeros, by loads and stores. The
+// compiler uses those instructions for anything above two or four words. Engines implement them as a call out of the
+// module, which is slower than moving the words; wazero's fill even makes one call for each doubling of the length.
 //
-// No copy of a size that the compiler knows overlaps what is copied, unless it is the same: it gives others to memmove.
+// The order of the words does not matter. The source and destination of a copy of constant size are either disjoint or
+// identical, because the compiler calls memmove for all other copies.
 func (f *function) inlineSmallCopies() {
 	to := f.locals
 	from := f.locals + 1
@@ -28,7 +29,7 @@ func (f *function) inlineSmallCopies() {
 		} else {
 			out = append(out[:len(out)-1], format.Instruct(format.OpLocalSet, from), format.Instruct(format.OpLocalSet, to))
 		}
-		// The last word comes first: an engine that has seen that it lies in the memory knows it of the others.
+		// The last word comes first, so that its bounds check lets an engine omit those of the other words.
 		for at := uint64(size.Value) - 8; ; at = (at - 1) &^ 7 {
 			out = append(out, format.Instruct(format.OpLocalGet, to))
 			if fill {

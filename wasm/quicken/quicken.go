@@ -1,5 +1,7 @@
-// Package quicken makes the code of a module faster, after Go's linker. What it computes stays the same. It mends what Go's compiler does
-// where WebAssembly gives it no better way, and where engines take longer than it thinks: see jumps.go, panics.go, pieces.go and returns.go.
+// Package quicken rewrites the code of a linked Go module so that WebAssembly engines run it faster. The results stay
+// the same. Code applies four steps to each function: it removes needless checks after calls that never return
+// (panics.go), turns forward jumps into branches (jumps.go), inlines small copies (pieces.go), and shortens returns
+// (returns.go).
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package quicken
@@ -13,12 +15,13 @@ import (
 	"github.com/hyroute/hyroute/wasm/format"
 )
 
-// compiler is the one whose code is known here: where a goroutine may go on is nowhere written, but follows from what it does.
+// compiler is the Go release whose output this package understands. A module does not record where a goroutine may
+// resume, so the package infers that from this compiler's instruction patterns.
 const compiler = "go1.26"
 
 var errModule = errors.New("not a module")
 
-// Code gives module with faster code. It is an error if anything is not as Go 1.26 makes it.
+// Code returns module with faster code. It fails if anything differs from what Go 1.26 emits.
 func Code(module []byte) ([]byte, error) {
 	out, err := rewrite(module)
 	if err != nil {
@@ -58,7 +61,7 @@ func rewrite(module []byte) ([]byte, error) {
 	return format.Join(sections), nil
 }
 
-// parameters is how many each function takes.
+// parameters returns the number of parameters of each function.
 func parameters(types, functions []byte) ([]uint64, error) {
 	r := format.Reader{Rest: types}
 	var ofType []uint64

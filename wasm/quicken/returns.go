@@ -4,11 +4,11 @@ import "github.com/hyroute/hyroute/wasm/format"
 
 import "math"
 
-// stackPointer is the local that holds global 0 while a function runs.
+// stackPointer is the index of the local that caches Go's stack pointer, global 0, while a function runs.
 const stackPointer = 1
 
-// shortenReturns takes the stack pointer back in one go. The compiler does so twice, over the frame and over the address that the call left,
-// and notes it in a local that nobody asks any more.
+// shortenReturns pops the stack in one addition before a return. The compiler pops twice, for the frame and for the
+// return address, and also updates a local that is not read again.
 func (f *function) shortenReturns() {
 	out := make([]format.Instruction, 0, len(f.list))
 	for i := 0; i < len(f.list); i++ {
@@ -27,7 +27,8 @@ func (f *function) shortenReturns() {
 	f.list = out
 }
 
-// pop says by how much the instructions from i on take the stack pointer back, and how many they are: 0 if they do something else.
+// pop recognizes a stack pop that starts at index i. It returns the bytes popped and the number of instructions, or
+// zeros if the instructions do something else.
 func (f *function) pop(i int) (size int64, n int) {
 	by := f.at(i + 1)
 	if !f.at(i).Is(format.OpLocalGet, stackPointer) || by.Op != format.OpI32Const || by.Value < 0 || f.at(i+2).Op != format.OpI32Add ||

@@ -4,19 +4,20 @@ import "github.com/hyroute/hyroute/wasm/format"
 
 import "slices"
 
-// writing is a function with straight jumps that is being written. Blocks that nothing leads out of are left out.
+// writing is the output of straighten while it is being written. Blocks that no branch targets are left out.
 type writing struct {
 	*tabled
 	out    []format.Instruction
-	before []int // the blocks that are open, by where they began
-	now    []int // those of them that were written
+	before []int // the open blocks of the original code, by the index of their start
+	now    []int // the open blocks of the output
 }
 
-// trap is a block that was not there before: out of it lead the entries of the table for parts that nobody enters.
+// trap identifies a new block that ends in unreachable. The table's entries for parts that it no longer enters lead
+// there.
 const trap = -2
 
 func (t *tabled) write() []format.Instruction {
-	// whether there is still a table, and whether some of its entries lead nowhere
+	// needed: the function still needs a table. missing: some of the table's entries must lead to the trap.
 	needed := false
 	missing := false
 	for p, x := range t.parts {
@@ -81,13 +82,13 @@ func (t *tabled) write() []format.Instruction {
 	return w.out
 }
 
-// branch writes a branch that leads out of the block that began at.
+// branch writes a branch to the block that begins at index at.
 func (w *writing) branch(op byte, at int) { w.out = append(w.out, format.Instruct(op, w.depth(at))) }
 
-// depth is how far out the block that began at is.
+// depth returns the branch depth of the block that begins at index at.
 func (w *writing) depth(at int) uint64 { return uint64(len(w.now) - 1 - slices.Index(w.now, at)) }
 
-// writeTable writes the table, for the parts that are still entered by it.
+// writeTable writes the jump table for the parts that are still entered through it.
 func (w *writing) writeTable() {
 	depths := make([]uint64, len(w.partByTarget))
 	for i, p := range w.partByTarget {
@@ -101,7 +102,7 @@ func (w *writing) writeTable() {
 	for last > 0 && depths[last-1] == depths[last] {
 		last--
 	}
-	// A function that is called begins at its first part, and an engine knows that sooner of a branch than of a table.
+	// An ordinary call begins at the first part. A branch gets there faster than the table does.
 	w.out = append(w.out, format.Instruct(format.OpLocalGet, target), format.Instruct(format.OpI32Eqz))
 	w.branch(format.OpBrIf, w.blockOf(0))
 	w.out = append(w.out, format.Instruct(format.OpLocalGet, target), format.Instruct(format.OpBrTable, append([]uint64{uint64(last)}, depths[:last+1]...)...))

@@ -1,4 +1,4 @@
-// Package wasmtest builds the module for tests, from the sources as they stand.
+// Package wasmtest builds hyroute.wasm for tests, from the current sources.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package wasmtest
@@ -17,7 +17,7 @@ var (
 	built = map[string][]byte{}
 )
 
-// Module is hyroute.wasm, built once a process for each set of build tags. The test fails if it does not compile.
+// Module returns hyroute.wasm, built once per process for each set of build tags. The test fails if the build does.
 func Module(t testing.TB, tags ...string) []byte {
 	t.Helper()
 	mu.Lock()

@@ -1,5 +1,5 @@
-// This program uses what the compiler makes jumps, resumptions and copies of. Its output is compared with that of the program as it was
-// linked, so all that it prints is the same at each run.
+// This program makes the compiler emit every kind of jump, resume point and copy. A test compares its output before and
+// after the rewrite, so the output must be the same in every run.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 )
 
 func main() {
-	debug.SetGCPercent(5) // the collector finds all stacks in the midst of things
+	debug.SetGCPercent(5) // collect often, so that stacks are scanned at many points
 	for _, part := range []struct {
 		name string
 		run  func() any
