@@ -101,8 +101,8 @@ func (m *message) deliverLocally() {
 	m.waitIn(m.holder, m.deadline, "expired")
 }
 
-// listenerAcknowledged handles a local listener's acknowledgement. It settles the message, unless the message is a publication
-// that is still queued for its node.
+// listenerAcknowledged handles a local listener's acknowledgement. It settles the message, unless the message is a
+// publication that is still queued for its node.
 func (m *message) listenerAcknowledged() {
 	m.delivery = 0
 	if m.holder == nil {

@@ -5,8 +5,8 @@ const (
 	day    = 24 * 60 * minute
 )
 
-// timeValue returns the value of a time attribute at the given local time: a date as yyyymmdd, a weekday with 0 for Sunday, or
-// a time as hhmm.
+// timeValue returns the value of a time attribute at the given local time: a date as yyyymmdd, a weekday with 0 for
+// Sunday, or a time as hhmm.
 func timeValue(a attribute, local uint64) int {
 	days := int(local / day)
 	switch a {
@@ -19,8 +19,8 @@ func timeValue(a attribute, local uint64) int {
 	return calendarDate(days)
 }
 
-// calendarDate converts days since 1 January 1970 to yyyymmdd. The calculation starts years in March, so that the leap day is
-// the last day of a year.
+// calendarDate converts days since 1 January 1970 to yyyymmdd. The calculation starts years in March, so that the leap
+// day is the last day of a year.
 func calendarDate(days int) int {
 	days += 719_468 // since 1 March of year 0
 	era := days / 146_097

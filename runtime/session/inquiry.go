@@ -36,7 +36,8 @@ func (s *Session) inquire(t *Table) {
 	}
 }
 
-// awaitsDone reports whether the peer has seen all chunks, and an outcome or a queued message waits for done to advance.
+// awaitsDone reports whether the peer has seen all chunks, and an outcome or a queued message waits for done to
+// advance.
 func (s *Session) awaitsDone() bool {
 	if s.seen+1 < s.next || s.outstanding.len() == 0 || s.suspended() {
 		return false

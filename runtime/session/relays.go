@@ -66,7 +66,8 @@ func (p *peer) chooseRelays(t *Table) (first, second *path) {
 // too.
 func (pt *path) healthChecked() bool { return pt.relay == nil || pt.open() && pt.peer.liveRelays() > 1 }
 
-// expectsAnswers reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session uses it.
+// expectsAnswers reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session
+// uses it.
 func (pt *path) expectsAnswers(t *Table) bool {
 	if !pt.peer.hasTraffic(t) {
 		return false
