@@ -220,7 +220,7 @@ func (s *featureScenario) recoverStreams() {
 	}
 	running := s.running()
 	for i, p := range running {
-		// Each end's downloads may still fail twice.
+		// Each end may still have two scripted token failures left.
 		for attempt := 1; ; attempt++ {
 			it := s.addStream(p, running[(i+1)%len(running)], 300_000) // long enough to resume
 			outcome := s.expect(hung, p, control.Settled, it.ID)

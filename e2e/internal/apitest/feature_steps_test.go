@@ -25,8 +25,8 @@ type participant struct {
 	providing  bool     // its Yjs provider is meant to be connected
 	closed     bool     // close was called
 	stayed     bool     // it ran until the end
-	disturbed  bool     // a token, download or connection of it has failed
-	badStart   bool     // a token or download fails, so a call may fail once
+	disturbed  bool     // a token request, a download of hyroute.wasm or a connection has failed
+	badStart   bool     // token requests or downloads of hyroute.wasm are scripted to fail
 	begun      []string // commands that were not awaited
 }
 

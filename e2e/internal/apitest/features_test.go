@@ -28,7 +28,8 @@ const (
 	defaultFeatureSeeds = 24
 )
 
-// TestFeatures uses rooms, streams and Yjs at random, amid failing tokens and downloads, cuts, closes and restarts.
+// TestFeatures uses rooms, streams and Yjs at random, while token requests and downloads of hyroute.wasm fail,
+// connections are cut, runtimes close and the node restarts.
 func TestFeatures(t *testing.T) {
 	build := chooseBuild(t)
 	if !build.HasRooms() {
