@@ -121,8 +121,8 @@ func (l *loader) firstPageWithin(bytes int) *Delivery {
 	return nil
 }
 
-// affordable reports whether the budget allows consumers more messages in memory. One that holds nothing always gets
-// a message, so a backlog can be consumed under any budget.
+// affordable reports whether the budget allows the consumers more messages in memory. A consumer that holds nothing
+// always gets a message, so a backlog can be consumed under any budget.
 func (l *loader) affordable() bool {
 	little := l.loadSize()
 	holdsLittle := func(c *consumer) bool { return c.credit > 0 && c.activeBytes() <= little }

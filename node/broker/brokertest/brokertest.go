@@ -1,4 +1,4 @@
-// Package brokertest proves a Broker: what the protocols in front of one rely on.
+// Package brokertest tests that a Broker has the behaviour that the protocol front ends rely on.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package brokertest
@@ -16,7 +16,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Run proves the brokers that make gives, each empty.
+// Run runs the tests. make must return a new, empty broker each time.
 func Run(t *testing.T, make func(t *testing.T) broker.Broker) {
 	for name, f := range map[string]func(b bench){
 		"a message waits for a consumer": func(b bench) {
@@ -91,7 +91,7 @@ func Run(t *testing.T, make func(t *testing.T) broker.Broker) {
 			if got[0].Attempt != 2 || got[1].Attempt != 1 || !got[0].Again || got[1].Again {
 				b.t.Errorf("attempts %d and %d", got[0].Attempt, got[1].Attempt)
 			}
-			had[2].Accept() // too late: it is another's now
+			had[2].Accept() // too late: another consumer has the message now
 			got[1].Return(true)
 			expect(b.t, two.take(b.t, 1), "2")
 		},
@@ -395,7 +395,7 @@ func Run(t *testing.T, make func(t *testing.T) broker.Broker) {
 	}
 }
 
-// manyAtOnce has producers send while consumers come and go, each of which leaves some of what it has.
+// manyAtOnce has producers send while consumers come and go. Each consumer leaves some of its messages unsettled.
 func manyAtOnce(b bench) {
 	const producers, each = 4, 2000
 	b.create(queue, broker.Settings{})

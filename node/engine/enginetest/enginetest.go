@@ -1,4 +1,4 @@
-// Package enginetest proves that an engine.Engine keeps its promises. Every engine runs it.
+// Package enginetest tests that an engine.Engine keeps the interface's guarantees. Every implementation runs it.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package enginetest
@@ -15,10 +15,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Limit is how many entries the engine of Test must have room for, and no more.
+// Limit is the exact number of entries for which an engine under test must have room.
 const Limit = 100
 
-// Test runs all tests. fresh makes an empty engine with room for Limit entries, which ends with the test.
+// Test runs all tests. fresh must return an empty engine with room for Limit entries, and close it when the test ends.
 func Test(t *testing.T, fresh func(t *testing.T) engine.Engine) {
 	for name, test := range map[string]func(*testing.T, engine.Engine){
 		"publish reaches exactly the subscribers":   testPublish,

@@ -23,7 +23,7 @@ func keyOf(url address.Address) string {
 	return entryKeys + base64.RawURLEncoding.EncodeToString(sum[:18])
 }
 
-// A value is an entry as the bucket stores it. One without a runtime is a tombstone.
+// A value is an entry as the bucket stores it. A value without a runtime is a tombstone.
 type value struct {
 	Format   int           `json:"format"`
 	Write    string        `json:"write"` // random, so that a writer recognises its own value after a timeout

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// quorum decides whether this node is cut off. A node that still sees most of the cluster is not. One that sees fewer
-// cannot tell a partition from crashes, and asks Config.Confirm.
+// quorum decides whether this node is cut off. A node that still sees most of the cluster is not cut off. A node that
+// sees fewer members cannot tell a partition from crashes, and asks Config.Confirm.
 type quorum struct {
 	mesh     *Mesh
 	onCutOff func()

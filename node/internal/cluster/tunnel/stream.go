@@ -67,7 +67,7 @@ func (s *stream) receive(kind byte, payload []byte) {
 	}
 }
 
-// read waits for bytes, and reports false after the last. What arrived before a close is still returned.
+// read waits for bytes, and reports false once there are no more. It still returns bytes that arrived before a close.
 func (s *stream) read() (batch, bool) {
 	if s.consumed >= streamWindow/4 {
 		s.link.send(kindCredit, s.id, binary.BigEndian.AppendUint64(nil, uint64(s.consumed)))

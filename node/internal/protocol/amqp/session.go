@@ -8,8 +8,8 @@ import (
 
 const (
 	handleMax = 65535
-	// sessionWindow is the window that every flow frame announces anew. Link credit and the memory budget impose the
-	// real limits.
+	// sessionWindow is the window that every flow frame announces. Link credit and the memory budget impose the real
+	// limits.
 	sessionWindow = math.MaxInt32
 	sessionCost   = 1024 // bytes charged to the memory budget
 )

@@ -100,7 +100,8 @@ func (s *survey) waste() (total int64) {
 	return total
 }
 
-// plan returns files that free about so many bytes, the cheapest first. None begins after the sequence limit.
+// plan returns files whose compaction frees about the given number of bytes, the cheapest first. No returned file
+// begins after the sequence limit.
 func (s *survey) plan(bytes int64, limit uint64, movable func(part) bool) []*usedFile {
 	candidates := slices.DeleteFunc(slices.Clone(s.files), func(f *usedFile) bool {
 		return f == s.last || f.First > limit || f.sparse() || !f.worthwhile()

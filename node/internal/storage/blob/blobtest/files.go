@@ -122,7 +122,7 @@ func (f Files) Bytes() int64 {
 	return f.largest().size()
 }
 
-// Replace makes a copy anew, without waste, as on a member that has lost its folder.
+// Replace rebuilds a copy without its garbage, as happens on a member that has lost its folder.
 func (f Files) Replace(copy int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
