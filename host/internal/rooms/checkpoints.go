@@ -10,8 +10,8 @@ import (
 const maxUnreported = 2048 // as many as a room has members
 
 // checkpoints adds checkpoints to the send log in a room with a secret. A checkpoint is a batch that has counts but no
-// messages, and lets a member detect that messages were withheld. One is added before a member's first message, and one
-// before a broadcast that follows a send (docs/internals/room-protocol.md, "Secrets").
+// messages, and lets a member detect that messages were withheld. A checkpoint precedes a member's first message, and
+// each broadcast that follows a send (docs/internals/room-protocol.md, "Secrets").
 type checkpoints struct {
 	roster *Roster
 	log    *sendLog
