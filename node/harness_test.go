@@ -15,6 +15,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -102,18 +103,24 @@ func (c *testClock) running() int {
 	return len(c.timers)
 }
 
-// world is a node on a real socket of 127.0.0.1.
+// world is a node on a real socket of 127.0.0.1, or inside synctest.Test on an in-memory network.
 type world struct {
-	t      testing.TB
-	node   *Node
-	clock  *testClock
-	server *httptest.Server
-	log    *testbed.Buffer
+	t       testing.TB
+	node    *Node
+	clock   *testClock
+	server  *httptest.Server
+	log     *testbed.Buffer
+	network *memnet.Network // nil outside a bubble
 }
 
 func newWorld(t testing.TB, change func(*Config)) *world {
 	t.Helper()
-	w := &world{t: t, clock: newTestClock(), log: &testbed.Buffer{}}
+	return newWorldOn(t, nil, change)
+}
+
+func newWorldOn(t testing.TB, network *memnet.Network, change func(*Config)) *world {
+	t.Helper()
+	w := &world{t: t, clock: newTestClock(), log: &testbed.Buffer{}, network: network}
 	config := Config{
 		Domain: domain, Clock: w.clock, Logger: slog.New(slog.NewTextHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		ICEServers: []ICEServer{{URLs: []string{"stun:stun.a.example"}}},
@@ -125,7 +132,14 @@ func newWorld(t testing.TB, change func(*Config)) *world {
 	node, err := New(config)
 	check(t, err)
 	w.node = node
-	w.server = httptest.NewServer(node)
+	if network == nil {
+		w.server = httptest.NewServer(node)
+	} else {
+		listener, err := network.Listen("127.0.0.1:0")
+		check(t, err)
+		w.server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: node}}
+		w.server.Start()
+	}
 	t.Cleanup(func() {
 		node.Close()
 		w.server.Close()
@@ -137,6 +151,14 @@ func newWorld(t testing.TB, change func(*Config)) *world {
 }
 
 func (w *world) url() string { return strings.Replace(w.server.URL, "http", "ws", 1) + "/ws" }
+
+// httpClient returns the client with which to dial the node. nil stands for the default one.
+func (w *world) httpClient() *http.Client {
+	if w.network == nil {
+		return nil
+	}
+	return w.network.Client()
+}
 
 // user is a client with a socket.
 type user struct {
@@ -160,7 +182,7 @@ type fields = map[string]any
 // dial connects; a client that speaks sessions reads the handshake.
 func (w *world) dial(sessions bool) *user {
 	w.t.Helper()
-	options := &websocket.DialOptions{}
+	options := &websocket.DialOptions{HTTPClient: w.httpClient()}
 	if sessions {
 		options.Subprotocols = []string{Subprotocol}
 	}

@@ -5,106 +5,126 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"runtime"
-	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 // rawUpgrade is a socket that has upgraded and then says nothing at all.
 func rawUpgrade(t *testing.T, w *world) net.Conn {
 	t.Helper()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(w.server.URL, "http://"))
+	dial := new(net.Dialer).DialContext
+	if w.network != nil {
+		dial = w.network.Dial
+	}
+	conn, err := dial(t.Context(), "tcp", w.server.Listener.Addr().String())
 	check(t, err)
 	t.Cleanup(func() { conn.Close() })
 	fmt.Fprintf(conn, "GET /ws HTTP/1.1\r\nHost: a.example\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n")
 	return conn
 }
 
+// The defaults of Limits.
+const (
+	pingEvery = 10 * time.Second
+	pingLimit = 10 * time.Second
+)
+
+// openLate keeps OpenLimit from closing a client that only pings are to test.
+func openLate(c *Config) { c.Limits.OpenLimit = time.Hour }
+
 func TestSilentClientIsPinged(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, 50*time.Millisecond })
-	conn := rawUpgrade(t, w)
-	check(t, conn.SetReadDeadline(time.Now().Add(timeouts.Short)))
-	var got bytes.Buffer
-	if _, err := got.ReadFrom(conn); err != nil && !strings.Contains(err.Error(), "reset") {
-		t.Fatalf("the socket stays open: %v", err)
-	}
-	if !bytes.Contains(got.Bytes(), []byte{0x89}) {
-		t.Errorf("no ping in %q", got.Bytes())
-	}
-	w.until("the client is gone", func() bool { return len(w.node.sockets.list()) == 0 })
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldOn(t, new(memnet.Network), openLate)
+		start := time.Now()
+		got, err := io.ReadAll(rawUpgrade(t, w))
+		check(t, err)
+		if !bytes.Contains(got, []byte{0x89}) {
+			t.Errorf("no ping in %q", got)
+		}
+		if took := time.Since(start); took < pingEvery+pingLimit || took > 2*pingEvery+pingLimit {
+			t.Errorf("closed after %v", took)
+		}
+		w.until("the client is gone", func() bool { return len(w.node.sockets.list()) == 0 })
+	})
 }
 
 // Whose socket ends in the middle of a ping is gone at once: nobody waits for the answer.
 func TestClientThatGoesWhileItIsPinged(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, timeouts.Short })
-	conn := rawUpgrade(t, w)
-	if _, err := bufio.NewReader(conn).ReadString(0x89); err != nil {
-		t.Fatal(err)
-	}
-	begin := time.Now()
-	conn.Close()
-	w.until("the client is gone", func() bool { return len(w.node.sockets.list()) == 0 || time.Since(begin) > timeouts.Short/2 })
-	if took := time.Since(begin); took > timeouts.Short/2 {
-		t.Error("the ping was waited for")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldOn(t, new(memnet.Network), openLate)
+		conn := rawUpgrade(t, w)
+		_, err := bufio.NewReader(conn).ReadString(0x89)
+		check(t, err)
+		conn.Close()
+		synctest.Wait()
+		if len(w.node.sockets.list()) != 0 {
+			t.Error("the ping was waited for")
+		}
+	})
 }
 
 func TestClientThatAnswersPingsStays(t *testing.T) {
-	pings := make(chan struct{}, 1)
-	w := newWorld(t, func(c *Config) {
-		c.AllowUnsigned = true
-		c.Limits.PingEvery, c.Limits.PingLimit = 5*time.Millisecond, timeouts.Short
+	synctest.Test(t, func(t *testing.T) {
+		pings := make(chan struct{}, 1)
+		w := newWorldOn(t, new(memnet.Network), func(c *Config) { c.AllowUnsigned = true })
+		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+		defer cancel()
+		onPing := func(context.Context, []byte) bool {
+			select {
+			case pings <- struct{}{}:
+			default:
+			}
+			return true
+		}
+		options := &websocket.DialOptions{HTTPClient: w.httpClient(), OnPingReceived: onPing}
+		conn, _, err := websocket.Dial(ctx, w.url(), options)
+		check(t, err)
+		defer conn.CloseNow()
+		url := "runtime://a.example/legacy"
+		open := `{"id":1,"type":"open","from":"` + url + `","to":"mn:/session"}`
+		check(t, conn.Write(ctx, websocket.MessageText, []byte(open)))
+		read := make(chan error, 1)
+		go func() {
+			_, _, err := conn.Read(ctx) // the answer
+			if err == nil {
+				_, _, err = conn.Read(ctx) // only pings come now
+			}
+			read <- err
+		}()
+		for range 5 {
+			select {
+			case <-pings:
+			case err := <-read:
+				t.Fatal(err)
+			}
+		}
+		if w.away(url) {
+			t.Error("the client is gone")
+		}
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
-	defer cancel()
-	conn, _, err := websocket.Dial(ctx, w.url(), &websocket.DialOptions{OnPingReceived: func(context.Context, []byte) bool {
-		select {
-		case pings <- struct{}{}:
-		default:
-		}
-		return true
-	}})
-	check(t, err)
-	defer conn.CloseNow()
-	url := "runtime://a.example/legacy"
-	check(t, conn.Write(ctx, websocket.MessageText, []byte(`{"id":1,"type":"open","from":"`+url+`","to":"mn:/session"}`)))
-	read := make(chan error, 1)
-	go func() {
-		_, _, err := conn.Read(ctx) // the answer
-		if err == nil {
-			_, _, err = conn.Read(ctx) // only pings come now
-		}
-		read <- err
-	}()
-	for range 5 {
-		select {
-		case <-pings:
-		case err := <-read:
-			t.Fatal(err)
-		}
-	}
-	if w.away(url) {
-		t.Error("the client is gone")
-	}
 }
 
 func TestClientThatOpensNothing(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Limits.OpenLimit = 5 * time.Millisecond })
-	u := w.dial(true)
-	if code := u.closed(); code != websocket.StatusPolicyViolation {
-		t.Errorf("closed with %d", code)
-	}
-	// A client that has opened outlasts the limit.
-	w = newWorld(t, func(c *Config) { c.Limits.OpenLimit = time.Second })
-	u, other := w.enter(), w.dial(true)
-	other.closed()
-	u.quiet()
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 5 * time.Second
+		w := newWorldOn(t, new(memnet.Network), func(c *Config) { c.Limits.OpenLimit = limit })
+		start := time.Now()
+		opened, idle := w.enter(), w.dial(true)
+		if code := idle.closed(); code != websocket.StatusPolicyViolation || time.Since(start) != limit {
+			t.Errorf("closed with %d after %v", code, time.Since(start))
+		}
+		synctest.Wait()
+		opened.quiet() // a client that has opened outlasts the limit
+	})
 }
 
 func TestCloseEndsEverything(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/memnet"
 )
 
 // A socket whose client does not read is closed at once, in the middle of what is written to it: one large message, or many small ones.
@@ -24,28 +26,31 @@ func TestCloseOfAStreamThatIsStuck(t *testing.T) {
 		"v12.stomp": func(s *protocolConn) error { return s.WriteEach(frames, ends, time.Minute) },
 	} {
 		t.Run(protocol, func(t *testing.T) {
-			took := make(chan time.Duration, 1)
-			w := newWorld(t, func(c *Config) {
-				c.Protocols = map[string]func(net.Conn){protocol: func(conn net.Conn) {
-					for {
-						late := time.AfterFunc(100*time.Millisecond, func() {
-							begin := time.Now()
-							conn.Close()
-							took <- time.Since(begin)
-						})
-						if write(conn.(*protocolConn)) != nil {
-							return
+			synctest.Test(t, func(t *testing.T) {
+				took := make(chan time.Duration, 1)
+				w := newWorldOn(t, new(memnet.Network), func(c *Config) {
+					c.Protocols = map[string]func(net.Conn){protocol: func(conn net.Conn) {
+						for {
+							late := time.AfterFunc(100*time.Millisecond, func() {
+								begin := time.Now()
+								conn.Close()
+								took <- time.Since(begin)
+							})
+							if write(conn.(*protocolConn)) != nil {
+								return
+							}
+							late.Stop()
 						}
-						late.Stop()
-					}
-				}}
+					}}
+				})
+				options := &websocket.DialOptions{HTTPClient: w.httpClient(), Subprotocols: []string{protocol}}
+				conn, _, err := websocket.Dial(context.Background(), w.url(), options)
+				check(t, err)
+				defer conn.CloseNow()
+				if d := <-took; d > 0 {
+					t.Errorf("after %v", d)
+				}
 			})
-			conn, _, err := websocket.Dial(context.Background(), w.url(), &websocket.DialOptions{Subprotocols: []string{protocol}})
-			check(t, err)
-			defer conn.CloseNow()
-			if d := <-took; d > 2*time.Second { // a goodbye takes five
-				t.Errorf("after %v", d)
-			}
 		})
 	}
 }
