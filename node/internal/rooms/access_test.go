@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
@@ -34,8 +35,8 @@ func (c *client) tryJoin(name string) error {
 }
 
 func TestPermissions(t *testing.T) {
-	onBothRoutes(t, func(t *testing.T, directLimit int) {
-		s := startSite(t, longGrace, withTokens+"users: [{name: bob, rights: [{pattern: '#', send: true, consume: true}]}]")
+	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
+		s := startBubbleSite(t, withTokens+"users: [{name: bob, rights: [{pattern: '#', send: true, consume: true}]}]")
 		a := s.join("a", directLimit, as("alice", destinations.Right{Pattern: "rooms.team.*", Send: true, Consume: true}))
 		for _, name := range []string{"board", "team.red.private", "team.#"} {
 			wantError(t, a.client.tryJoin(name), host.Refused, "forbidden")
@@ -56,32 +57,33 @@ func TestPermissions(t *testing.T) {
 			t.Errorf("the removed member got %q", describe(e))
 		}
 		wantError(t, b.Err(), host.Refused, "forbidden")
-	})
+	}))
 }
 
 func TestARefusedLoginEndsTheRoomUnlessItCanBeRenewed(t *testing.T) {
-	t.Parallel()
-	s := startSite(t, longGrace, withTokens)
-	all := destinations.Right{Pattern: "#", Send: true, Consume: true}
-	login, first, restarted := as("alice", all), s.node.Load(), make(chan struct{})
-	var refused atomic.Bool
-	renew := func(context.Context) (string, error) { // is refused once; a second refusal would end the room
-		if s.node.Load() != first {
-			if <-restarted; refused.Swap(true) {
-				token := auth.Token{User: "alice", Expires: time.Now().Add(time.Hour), Rights: []destinations.Right{all}}
-				return token.Sign([]byte(secret + "-rotated"))
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, withTokens)
+		all := destinations.Right{Pattern: "#", Send: true, Consume: true}
+		login, first, restarted := as("alice", all), s.node.Load(), make(chan struct{})
+		var refused atomic.Bool
+		renew := func(context.Context) (string, error) { // is refused once; a second refusal would end the room
+			if s.node.Load() != first {
+				if <-restarted; refused.Swap(true) {
+					token := auth.Token{User: "alice", Expires: time.Now().Add(time.Hour), Rights: []destinations.Right{all}}
+					return token.Sign([]byte(secret + "-rotated"))
+				}
 			}
+			return login.Token, nil
 		}
-		return login.Token, nil
-	}
-	fixed, renewing := s.join("fixed", 0, login), s.join("renewing", 0, host.Options{TokenFunc: renew})
-	s.stop()
-	s.configure(strings.Replace(withTokens, secret, secret+"-rotated", 1))
-	s.start()
-	close(restarted)
-	wantError(t, fixed.SetState(s.ctx, 1), host.Unauthorized, "")
-	wantError(t, fixed.Broadcast(s.ctx, "late"), host.Unauthorized, "")
-	check(t, renewing.SetState(s.ctx, 1))
+		fixed, renewing := s.join("fixed", 0, login), s.join("renewing", 0, host.Options{TokenFunc: renew})
+		s.stop()
+		s.configure(strings.Replace(withTokens, secret, secret+"-rotated", 1))
+		s.start()
+		close(restarted)
+		wantError(t, fixed.SetState(s.ctx, 1), host.Unauthorized, "")
+		wantError(t, fixed.Broadcast(s.ctx, "late"), host.Unauthorized, "")
+		check(t, renewing.SetState(s.ctx, 1))
+	})
 }
 
 func TestOnlyMembersAreHeard(t *testing.T) {
@@ -141,21 +143,22 @@ func TestInvalidArguments(t *testing.T) {
 }
 
 func TestNodeLimits(t *testing.T) {
-	t.Parallel()
-	s := startSite(t, longGrace, "limits: {perConnection: {subscriptions: 1, messagesPerSecond: 100}}")
-	a, b, _ := s.trio(0)
-	wantError(t, a.client.tryJoin("second"), host.Refused, "subscription-limit")
-	for n := range 150 { // over the rate, messages are delayed and not lost
-		a.say(n)
-		b.expect(fmt.Sprint("a: ", n))
-	}
-	check(t, b.Leave(s.ctx))
-	check(t, b.client.tryJoin("second"))
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, "limits: {perConnection: {subscriptions: 1, messagesPerSecond: 100}}")
+		a, b, _ := s.trio(0)
+		wantError(t, a.client.tryJoin("second"), host.Refused, "subscription-limit")
+		for n := range 150 { // over the rate, messages are delayed and not lost
+			a.say(n)
+			b.expect(fmt.Sprint("a: ", n))
+		}
+		check(t, b.Leave(s.ctx))
+		check(t, b.client.tryJoin("second"))
 
-	c := startSite(t, longGrace, "limits: {memory: 4MiB}").connect(host.Options{})
-	var err error
-	for n := 0; err == nil && n < 1000; n++ {
-		err = c.tryJoin(fmt.Sprint(n))
-	}
-	wantError(t, err, host.Refused, "memory-limit")
+		c := startBubbleSite(t, "limits: {memory: 4MiB}").connect(host.Options{})
+		var err error
+		for n := 0; err == nil && n < 1000; n++ {
+			err = c.tryJoin(fmt.Sprint(n))
+		}
+		wantError(t, err, host.Refused, "memory-limit")
+	})
 }

@@ -32,11 +32,16 @@ type status struct {
 	Leaving     bool         `json:"leaving,omitzero"` // the node is stopping, or mesh.Aside is true
 }
 
+// A Lease tells which term owns the queues. *lease.Lease implements it.
+type Lease interface {
+	Holder() (lease.Holder, <-chan struct{})
+}
+
 // A Cluster is one node's part in spreading rooms (docs/internals/room-partitions.md). It runs a Service with the
 // partitions that the queue owner's coordinator gives it.
 type Cluster struct {
 	mesh    *mesh.Mesh
-	lease   *lease.Lease
+	lease   Lease
 	logger  *slog.Logger
 	table   *mesh.Table
 	calls   *mesh.Calls
@@ -44,7 +49,9 @@ type Cluster struct {
 	service atomic.Pointer[Service]
 	leaving atomic.Bool
 
-	control sync.Mutex // held while partitions are taken or given up; guards the following
+	// control is locked while partitions are taken or given up, and guards the following. It is a channel because its
+	// holder sleeps, and a wait for a sync.Mutex would stop the clock of testing/synctest.
+	control chan struct{}
 	term    string     // the lease term of the current coordinator
 	owner   *mesh.Peer // the coordinator's node; nil for this node
 
@@ -53,8 +60,8 @@ type Cluster struct {
 }
 
 // NewCluster returns this node's Cluster. It must be called before the mesh starts.
-func NewCluster(m *mesh.Mesh, l *lease.Lease, logger *slog.Logger) *Cluster {
-	c := &Cluster{mesh: m, lease: l, logger: logger, changed: make(chan struct{}, 1)}
+func NewCluster(m *mesh.Mesh, l Lease, logger *slog.Logger) *Cluster {
+	c := &Cluster{mesh: m, lease: l, logger: logger, changed: make(chan struct{}, 1), control: make(chan struct{}, 1)}
 	c.table = m.Table(mesh.RoomServices, func(*mesh.Peer, string) { putToken(c.changed) })
 	c.calls = m.Calls(c.receive)
 	c.update(func(*status) {})
@@ -97,6 +104,9 @@ func (c *Cluster) Leave() {
 		}
 	}
 }
+
+func (c *Cluster) lockControl()   { c.control <- struct{}{} }
+func (c *Cluster) unlockControl() { <-c.control }
 
 func (c *Cluster) update(change func(*status)) {
 	c.mu.Lock()
@@ -146,7 +156,7 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 		case <-stopped:
 			return
 		}
-		c.control.Lock()
+		c.lockControl()
 		holder, _ := c.lease.Holder()
 		unknown++
 		if !holder.Serving || holder.Term == c.term && (c.owner == nil || !c.owner.Gone()) {
@@ -161,7 +171,7 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 			c.term = ""
 			c.update(func(own *status) { own.Coordinator = "" })
 		}
-		c.control.Unlock()
+		c.unlockControl()
 		_, occupied, _ := mover{s}.served()
 		c.update(func(own *status) { own.Occupied, own.Leaving = occupied, aside || c.leaving.Load() })
 	}
@@ -208,8 +218,8 @@ func (c *Cluster) serve(ctx context.Context, from *mesh.Peer, q *call) (r result
 	if q.Coordinator == "" {
 		return apiCalls(s).execute(ctx, q)
 	}
-	c.control.Lock()
-	defer c.control.Unlock()
+	c.lockControl()
+	defer c.unlockControl()
 	if holder, _ := c.lease.Holder(); holder.Term != q.Term || q.Term == "" {
 		return r, errNotOwner
 	}

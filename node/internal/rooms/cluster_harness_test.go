@@ -17,6 +17,7 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -24,9 +25,10 @@ import (
 const (
 	// namesService is a policy that keeps a client's rooms on the queue owner, like those of a released client.
 	namesService = `{"message": {"rules": [{"decision": true, "scope": "hyperty", "target": "` + service + `"}]}}`
-	// noFailures is a cluster timeout that no busy machine reaches.
-	noFailures = 30 * time.Second
 )
+
+// noFailures is a cluster timeout that no busy machine reaches.
+var noFailures = timeouts.Short
 
 // A cluster is any number of nodes on one NATS server.
 type cluster struct {
@@ -45,7 +47,7 @@ func startCluster(t *testing.T, nodes int, silence time.Duration, yaml string) *
 	}))
 	nats.Start()
 	t.Cleanup(nats.Shutdown)
-	if !nats.ReadyForConnections(timeout) {
+	if !nats.ReadyForConnections(timeouts.Long) {
 		t.Fatal("NATS did not start")
 	}
 	c := &cluster{t: t, nats: nats.Addr().String(), silence: silence, yaml: yaml, cuts: map[*site]func(){}}
@@ -121,20 +123,30 @@ func (c *cluster) owner() (owner *site) {
 	return owner
 }
 
-// awaitBalance waits until every partition is served, and no node has more than its share, apart from a few that
-// may stay with the owner.
+// balanced reports whether every partition is served, and no node has more than its share, apart from a few that may
+// stay with the owner. counts has the number of partitions of each node, and owner is an index into it.
+func balanced(counts []int, owner int) bool {
+	share := (rooms.Partitions + len(counts) - 1) / len(counts)
+	total := 0
+	for i, own := range counts {
+		if own > share+2 || own > share && i != owner {
+			return false
+		}
+		total += own
+	}
+	return total == rooms.Partitions
+}
+
 func (c *cluster) awaitBalance() {
 	c.t.Helper()
 	eventually(c.t, "the partitions are spread", func() bool {
 		time.Sleep(20 * time.Millisecond)
-		owner, total, share := c.owner(), 0, (rooms.Partitions+len(c.sites)-1)/len(c.sites)
+		owner := slices.Index(c.sites, c.owner())
+		var counts []int
 		for _, s := range c.sites {
-			own := s.gauge("room_partitions")
-			if total += own; own > share+2 || own > share && s != owner {
-				return false
-			}
+			counts = append(counts, s.gauge("room_partitions"))
 		}
-		return total == rooms.Partitions
+		return balanced(counts, owner)
 	})
 }
 
@@ -177,11 +189,18 @@ func (c *client) enter(t *testing.T, room, name string, o host.JoinOptions) *mem
 
 // roomAt finds a room that a node serves.
 func (c *cluster) roomAt(s *site, through *client) string {
+	return findRoom(c.t, through, func() int { return s.gauge("room_members") })
+}
+
+// findRoom tries rooms until joining one raises a count of members.
+func findRoom(t *testing.T, through *client, members func() int) string {
 	for i := 0; ; i++ {
-		name, before := fmt.Sprint("team.", i), s.gauge("room_members")
-		m := through.enter(c.t, name, "probe", host.JoinOptions{})
-		here := s.gauge("room_members") > before
-		if check(c.t, m.Leave(m.ctx)); here {
+		name := fmt.Sprint("team.", i)
+		before := members()
+		m := through.enter(t, name, "probe", host.JoinOptions{})
+		here := members() > before
+		check(t, m.Leave(m.ctx))
+		if here {
 			return name
 		}
 	}

@@ -11,12 +11,10 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 )
 
-const moveInterval = 250 * time.Millisecond // between the moves of partitions that have members
-
-// Tests shorten these.
-var (
-	settleTime = 30 * time.Second // how long a new node waits before it gets rooms that have members
-	holdTime   = 30 * time.Second // how long a partition stays at home after its last immovable member has left
+const (
+	moveInterval = 250 * time.Millisecond // between the moves of partitions that have members
+	settleTime   = 30 * time.Second       // how long a new node waits before it gets rooms that have members
+	holdTime     = 30 * time.Second       // how long a partition stays at home after its last immovable member has left
 )
 
 // A place is the coordinator's record of a service to which it can assign partitions.

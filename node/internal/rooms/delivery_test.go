@@ -2,10 +2,10 @@ package rooms_test
 
 import (
 	"fmt"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
@@ -95,8 +95,8 @@ func TestSwitchingRoutesUnderTraffic(t *testing.T) {
 }
 
 func TestReconnectAndRestartUnderTraffic(t *testing.T) {
-	onBothRoutes(t, func(t *testing.T, directLimit int) {
-		s := startSite(t, longGrace, "")
+	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
+		s := startBubbleSite(t, "")
 		a, b, c := s.trio(directLimit)
 		underTraffic([]*member{a, b, c}, func() {
 			b.client.moveTo(s)
@@ -110,21 +110,23 @@ func TestReconnectAndRestartUnderTraffic(t *testing.T) {
 			}
 			c.client.moveTo(s) // long after the others
 		})
-	})
+	}))
 }
 
 func TestLostMemberReturnsAndIsTold(t *testing.T) {
-	onBothRoutes(t, func(t *testing.T, directLimit int) {
-		s := startSite(t, 50*time.Millisecond, "")
+	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
+		s := startBubbleSite(t, "")
 		a, b, _ := s.trio(directLimit)
 		b.say("hello")
 		a.expect("b: hello")
 		thaw := b.client.freeze() // it does not see the acknowledgement, so it will resend
 		b.say("before")
 		a.expect("b: before")
+		start := time.Now()
 		b.client.moveTo(nil)
 		thaw()
 		a.expect("lost b")
+		wantElapsed(t, "b was lost", start, defaultGrace, 100*time.Millisecond)
 		a.say("missed")
 		b.say("offline")
 		b.client.moveTo(s)
@@ -132,37 +134,41 @@ func TestLostMemberReturnsAndIsTold(t *testing.T) {
 		a.say("after")
 		b.expect("gap", "a: after")
 		b.awaitMembers("a", "c", "b")
-	})
+	}))
 }
 
 func TestMemberThatDiesDuringARestartIsRemoved(t *testing.T) {
-	t.Parallel()
-	s := startSite(t, 50*time.Millisecond, "")
-	a, b := s.join("a", 0, host.Options{}), s.join("b", 0, host.Options{})
-	a.expect("join b")
-	s.stop()
-	b.client.moveTo(nil)
-	s.start()
-	a.expect("lost b")
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, "")
+		a, b := s.join("a", 0, host.Options{}), s.join("b", 0, host.Options{})
+		a.expect("join b")
+		s.stop()
+		b.client.moveTo(nil)
+		s.start()
+		check(t, a.SetState(s.ctx, "a")) // returns when a is back, which starts the room's recovery
+		start := time.Now()
+		a.expect("lost b")
+		wantElapsed(t, "b was lost", start, defaultGrace-time.Second, time.Second+100*time.Millisecond)
+	})
 }
 
 func TestLateMemberIsToldOfMessagesFromARoomThatEmptied(t *testing.T) {
-	t.Parallel()
-	s := startSite(t, 50*time.Millisecond, "")
-	a, late := s.join("a", 0, host.Options{NoDirect: true}), s.join("late", 0, host.Options{NoDirect: true})
-	a.expect("join late")
-	s.stop()
-	late.client.moveTo(nil)
-	s.start()
-	a.say("missed")
-	check(t, a.Leave(s.ctx))
-	eventually(t, "the room is forgotten", func() bool {
-		page := httptest.NewRecorder()
-		s.node.Load().MetricsHandler().ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
-		return strings.Contains(page.Body.String(), "\nhyroute_rooms 0\n")
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, "")
+		a, late := s.join("a", 0, host.Options{NoDirect: true}), s.join("late", 0, host.Options{NoDirect: true})
+		a.expect("join late")
+		s.stop()
+		late.client.moveTo(nil)
+		s.start()
+		a.say("missed")
+		check(t, a.Leave(s.ctx))
+		time.Sleep(defaultGrace + time.Second)
+		if n := s.gauge("rooms"); n != 0 {
+			t.Fatalf("%d rooms are left, want the room to be forgotten", n)
+		}
+		late.client.moveTo(s)
+		late.expect("gap")
 	})
-	late.client.moveTo(s)
-	late.expect("gap")
 }
 
 func TestNewRunReplacesTheOldOne(t *testing.T) {
@@ -176,8 +182,8 @@ func TestNewRunReplacesTheOldOne(t *testing.T) {
 }
 
 func TestLatestDropsSupersededValues(t *testing.T) {
-	onBothRoutes(t, func(t *testing.T, directLimit int) {
-		s := startSite(t, longGrace, "")
+	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
+		s := startBubbleSite(t, "")
 		a, b, c := s.trio(directLimit)
 		thaw := c.client.freeze()
 		defer thaw()
@@ -192,7 +198,7 @@ func TestLatestDropsSupersededValues(t *testing.T) {
 		if got := c.until("a: end"); len(got) > 20 || got[0] != "a: red" || got[len(got)-1] != "a: 99" {
 			t.Errorf("the frozen member got %q", got)
 		}
-	})
+	}))
 }
 
 // flood sends 40 MiB from a, all of which b must get.

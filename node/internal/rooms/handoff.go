@@ -16,8 +16,8 @@ const (
 )
 
 // orphanFlushTime replaces flushTime for batches that nobody would resend. A member that still lacks such a batch
-// afterwards gets a gap. Tests extend this time.
-var orphanFlushTime = 2 * time.Second
+// afterwards gets a gap.
+const orphanFlushTime = 2 * time.Second
 
 // A handoff is the state that a partition's previous service passes to the next one.
 type handoff struct {

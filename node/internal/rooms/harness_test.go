@@ -13,17 +13,24 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/server"
 )
 
 const (
-	timeout   = 2 * time.Minute
 	longGrace = time.Hour // no member is lost, however slow the test runs
 	roomName  = "team.red"
+
+	bubbleAddress = "127.0.0.1:8080"
+	bubbleTimeout = 10 * time.Minute // of virtual time
+	defaultGrace  = 4 * time.Second
 
 	inSessions = "sessions"
 	// allowsAll is a policy, and so keeps a client's feeds in its session.
@@ -65,18 +72,27 @@ func onBothRoutes(t *testing.T, test func(t *testing.T, directLimit int)) {
 	}
 }
 
+// inBubble makes a test for onBothRoutes run in virtual time.
+func inBubble(test func(t *testing.T, directLimit int)) func(*testing.T, int) {
+	return func(t *testing.T, directLimit int) {
+		synctest.Test(t, func(t *testing.T) { test(t, directLimit) })
+	}
+}
+
 // A site is a node that can be replaced. Its clients reach the current one, whatever its port.
 type site struct {
-	t      *testing.T
-	ctx    context.Context
-	config server.Config
-	node   atomic.Pointer[server.Server]
+	t       *testing.T
+	ctx     context.Context
+	config  server.Config
+	node    atomic.Pointer[server.Server]
+	network *memnet.Network // nil outside a bubble
 }
 
 func newSite(t *testing.T, config server.Config) *site {
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), timeouts.Long)
 	t.Cleanup(cancel)
-	config.Listen, config.OfflineAfter = "127.0.0.1:0", timeout
+	config.Listen = "127.0.0.1:0"
+	config.OfflineAfter = timeouts.Long
 	s := &site{t: t, ctx: ctx, config: config}
 	t.Cleanup(s.stop)
 	return s
@@ -89,11 +105,51 @@ func startSite(t *testing.T, grace time.Duration, yaml string) *site {
 	return s
 }
 
+// newBubbleSite returns a site inside synctest.Test, with the product's default durations and a network of its own.
+func newBubbleSite(t *testing.T) *site {
+	ctx, cancel := context.WithTimeout(t.Context(), bubbleTimeout)
+	t.Cleanup(cancel)
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the last timers run, because the clock stops with the test
+	return &site{t: t, ctx: ctx, config: server.Config{Listen: bubbleAddress}, network: new(memnet.Network)}
+}
+
+func startBubbleSite(t *testing.T, yaml string) *site {
+	s := newBubbleSite(t)
+	s.config.ConfigFile = filepath.Join(t.TempDir(), "node.yaml")
+	s.configure(yaml)
+	s.start()
+	return s
+}
+
 func (s *site) configure(yaml string) {
 	check(s.t, os.WriteFile(s.config.ConfigFile, []byte(yaml), 0o600))
 }
 
-func (s *site) start() { s.node.Store(must(server.Start(s.config))) }
+func (s *site) start() {
+	if s.network != nil {
+		s.node.Store(bubble.StartOn(s.t, s.network, s.config).Server)
+	} else {
+		s.node.Store(must(server.Start(s.config)))
+	}
+}
+
+func (s *site) url() string {
+	if s.network != nil {
+		return "ws://" + bubbleAddress + "/ws"
+	}
+	return s.node.Load().URL()
+}
+
+func (s *site) dial(ctx context.Context) (net.Conn, error) {
+	if s.network != nil {
+		return s.network.Dial(ctx, "tcp", bubbleAddress)
+	}
+	node := s.node.Load()
+	if node == nil {
+		return nil, net.ErrClosed
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", node.Addr(server.HTTP).String())
+}
 
 func (s *site) stop() {
 	if node := s.node.Swap(nil); node != nil {
@@ -104,10 +160,11 @@ func (s *site) stop() {
 // A client is a runtime whose connection can be cut or frozen.
 type client struct {
 	*host.Runtime
-	site   atomic.Pointer[site] // nil: offline
-	conn   atomic.Pointer[gatedConn]
-	frozen sync.RWMutex
-	wire   atomic.Pointer[testbed.Buffer] // if set, records what the client reads
+	site    atomic.Pointer[site] // nil: offline
+	conn    atomic.Pointer[gatedConn]
+	thawed  atomic.Pointer[chan struct{}]  // closed when the last freeze ends
+	latency atomic.Int64                   // a time.Duration, by which each read is delayed
+	wire    atomic.Pointer[testbed.Buffer] // if set, records what the client reads
 }
 
 type gatedConn struct {
@@ -120,8 +177,10 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 	if wire := c.client.wire.Load(); wire != nil {
 		wire.Write(p[:n])
 	}
-	c.client.frozen.RLock()
-	defer c.client.frozen.RUnlock()
+	time.Sleep(time.Duration(c.client.latency.Load()))
+	if thawed := c.client.thawed.Load(); thawed != nil {
+		<-*thawed
+	}
 	return n, err
 }
 
@@ -132,20 +191,17 @@ func (s *site) connect(o host.Options) *client {
 	if path.Base(s.t.Name()) == inSessions && o.Policy == "" {
 		o.Policy = allowsAll
 	}
-	c.Runtime = must(host.Connect(s.ctx, s.node.Load().URL(), o))
+	c.Runtime = must(host.Connect(s.ctx, s.url(), o))
 	s.t.Cleanup(func() { c.Close() })
 	return c
 }
 
-func (c *client) dial(ctx context.Context, network, _ string) (net.Conn, error) {
-	var node *server.Server
-	if s := c.site.Load(); s != nil {
-		node = s.node.Load()
-	}
-	if node == nil {
+func (c *client) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	s := c.site.Load()
+	if s == nil {
 		return nil, net.ErrClosed
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, node.Addr(server.HTTP).String())
+	conn, err := s.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -161,8 +217,9 @@ func (c *client) moveTo(s *site) {
 }
 
 func (c *client) freeze() (thaw func()) {
-	c.frozen.Lock()
-	return sync.OnceFunc(c.frozen.Unlock)
+	thawed := make(chan struct{})
+	c.thawed.Store(&thawed)
+	return sync.OnceFunc(func() { close(thawed) })
 }
 
 // A member is a client in the test's room. Its state is its name.

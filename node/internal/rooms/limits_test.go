@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 const (
@@ -13,10 +14,9 @@ const (
 	withRate = "limits: {perConnection: {messagesPerSecond: 50}}"
 )
 
-// A slow machine only makes this test take longer, which passes.
 func TestBroadcastsKeepToTheRateLimitOnEveryRouteThroughTheNode(t *testing.T) {
-	onBothRoutes(t, func(t *testing.T, directLimit int) {
-		s := startSite(t, longGrace, withRate)
+	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
+		s := startBubbleSite(t, withRate)
 		a, b, c := s.trio(directLimit)
 		const count = 4 * rate
 		start := time.Now()
@@ -27,7 +27,7 @@ func TestBroadcastsKeepToTheRateLimitOnEveryRouteThroughTheNode(t *testing.T) {
 			b.expect(fmt.Sprint("a: ", n))
 			c.expect(fmt.Sprint("a: ", n))
 		}
-		if took := time.Since(start); took < 2*time.Second {
+		if took := time.Since(start); took < 2*time.Second || took > 5*time.Second {
 			t.Errorf("%d broadcasts took %v under a limit of %d a second", count, took, rate)
 		}
 
@@ -38,7 +38,7 @@ func TestBroadcastsKeepToTheRateLimitOnEveryRouteThroughTheNode(t *testing.T) {
 		if got := b.until("left a"); len(got) != rate {
 			t.Errorf("got %d of the last %d broadcasts", len(got), rate)
 		}
-	})
+	}))
 }
 
 func TestDirectPathsAreNotRateLimited(t *testing.T) {
@@ -59,7 +59,7 @@ func TestDirectPathsAreNotRateLimited(t *testing.T) {
 	b.expect("removed guest")
 	sendUntil(host.Direct)
 
-	const count = 200 * rate // would take longer than the test may
+	count := rate * int(timeouts.Long/time.Second+20) // at that rate, they would take longer than the test may
 	for n := range count {
 		a.say(n)
 	}

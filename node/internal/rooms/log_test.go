@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -93,26 +94,27 @@ func TestLogRetentionIsReloaded(t *testing.T) {
 }
 
 func TestAReaderNoticesThatALogInMemoryIsLost(t *testing.T) {
-	t.Parallel()
-	s := startSite(t, longGrace, "")
-	log := s.log(roomName, host.Options{})
-	if check(t, log.Append(s.ctx, "old")); log.Info().Durable {
-		t.Error("a node without storage calls its log durable")
-	}
-	position := s.expectLog(log, "entry old;current;")
-	next, stop := iter.Pull2(log.Read(s.ctx, host.RoomLogReadOptions{After: position}))
-	defer stop()
-	next()
-	s.stop()
-	s.start()
-	_, err, _ := next()
-	wantError(t, err, host.Refused, "log-lost")
-	check(t, log.Append(s.ctx, "new", "newer"))
-	_, _, err = s.readAll(log, position)
-	wantError(t, err, host.Refused, "log-lost")
-	_, err = log.Snapshot(s.ctx, position, "old")
-	wantError(t, err, host.Refused, "log-lost")
-	s.expectLog(log, "entry new;entry newer;current;")
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, "")
+		log := s.log(roomName, host.Options{})
+		if check(t, log.Append(s.ctx, "old")); log.Info().Durable {
+			t.Error("a node without storage calls its log durable")
+		}
+		position := s.expectLog(log, "entry old;current;")
+		next, stop := iter.Pull2(log.Read(s.ctx, host.RoomLogReadOptions{After: position}))
+		defer stop()
+		next()
+		s.stop()
+		s.start()
+		_, err, _ := next()
+		wantError(t, err, host.Refused, "log-lost")
+		check(t, log.Append(s.ctx, "new", "newer"))
+		_, _, err = s.readAll(log, position)
+		wantError(t, err, host.Refused, "log-lost")
+		_, err = log.Snapshot(s.ctx, position, "old")
+		wantError(t, err, host.Refused, "log-lost")
+		s.expectLog(log, "entry new;entry newer;current;")
+	})
 }
 
 func TestEntriesTakeDirectPathsWhileTheNodeIsDown(t *testing.T) {

@@ -4,13 +4,17 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/runtime/message"
 )
 
 var moveSeeds = flag.Int("move-seeds", 1, "seeds for TestMovesLoseNothing")
@@ -23,6 +27,10 @@ type ledger struct {
 	sent      map[[2]string]int
 	received  map[[3]string]int
 	listeners []*member
+}
+
+func newLedger(t *testing.T) *ledger {
+	return &ledger{t: t, sent: map[[2]string]int{}, received: map[[3]string]int{}}
 }
 
 func (l *ledger) listen(m *member) {
@@ -101,88 +109,160 @@ func while(change func(), actions ...func()) {
 	change()
 }
 
+// populate has each client join six rooms, the first with a secret, and returns the names of the other five.
+func (l *ledger) populate(clients []*client, random *rand.Rand) (plain []string) {
+	var names []string
+	for i := range 6 {
+		names = append(names, fmt.Sprint("room-", random.Uint32()))
+		for k, client := range clients {
+			o := host.JoinOptions{DirectLimit: new([]int{0, 0, 16}[random.IntN(3)]), Secret: []string{secret, ""}[min(i, 1)]}
+			l.listen(client.enter(l.t, names[i], fmt.Sprint("member", k), o))
+		}
+	}
+	return names[1:]
+}
+
+func (l *ledger) talk() {
+	for range 6 {
+		m := l.listeners[rand.IntN(len(l.listeners))]
+		m.say(l.next(m.Name(), m.name))
+	}
+}
+
+// awaitReturns waits until every listener is back in its room. Until then, a room may seem to lack members.
+func (l *ledger) awaitReturns() {
+	for _, m := range l.listeners {
+		check(l.t, m.SetState(m.ctx, m.name))
+	}
+}
+
 // TestMovesLoseNothing adds and removes nodes under traffic. Members must notice nothing: no gap, no leave, and all
 // messages once and in order, also those of callers of the HTTP API and of visitors that leave at once.
 func TestMovesLoseNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range *moveSeeds {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { testMoves(t, rand.New(rand.NewPCG(uint64(seed), 0))) })
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testMoves(t, rand.New(rand.NewPCG(uint64(seed), 0))) })
+		})
 	}
 }
 
+// The steps of testMoves.
+const (
+	addNode = iota
+	stopOtherNode
+	immovableVisit
+	stopOwner
+)
+
+// A movesRun is the traffic of one run of testMoves.
+type movesRun struct {
+	*ledger
+	cluster            *virtualCluster
+	random             *rand.Rand
+	plain              []string // the rooms without a secret
+	movable, immovable *client  // the visitors
+	visits             atomic.Int64
+}
+
 func testMoves(t *testing.T, random *rand.Rand) {
-	c := startCluster(t, 2, noFailures, "")
-	l := &ledger{t: t, sent: map[[2]string]int{}, received: map[[3]string]int{}}
-	for i := range 3 {
-		c.connect(c.sites[i%2], host.Options{Name: []string{"", "named", ""}[i]})
-	}
-	var names []string
-	for i := range 6 {
-		names = append(names, fmt.Sprint("room-", random.Uint32()))
-		for k, client := range c.clients {
-			o := host.JoinOptions{DirectLimit: new([]int{0, 0, 16}[random.IntN(3)]), Secret: []string{secret, ""}[min(i, 1)]}
-			l.listen(client.enter(t, names[i], fmt.Sprint("member", k), o))
-		}
-	}
-	plain, visits, calls := names[1:], 0, 0
-	visitors := []*client{c.connect(c.sites[0], host.Options{}), c.connect(c.sites[1], host.Options{Policy: namesService})}
-	visit := func(visitor *client, room string) {
-		visits++
-		m := visitor.enter(t, room, fmt.Sprint("visitor", visits), host.JoinOptions{})
-		if listed := len(m.Members()); listed < 4 {
-			t.Errorf("a visitor finds only %d members in %s", listed, room)
-		}
-		m.say(l.next(room, m.name), l.next(room, m.name))
-		check(t, m.Leave(m.ctx))
-	}
-	talk := func() {
-		for range 6 {
-			m := l.listeners[rand.IntN(len(l.listeners))]
-			m.say(l.next(m.Name(), m.name))
-		}
-	}
-	steps := []int{0, 1, 2, 3, 0}
+	r := &movesRun{ledger: newLedger(t), cluster: startVirtualCluster(t, 2), random: random}
+	clients := []*client{r.connect(host.Options{}), r.connect(host.Options{Name: "named"}), r.connect(host.Options{})}
+	r.plain = r.populate(clients, random)
+	r.movable = r.connect(host.Options{})
+	r.immovable = r.connect(host.Options{Policy: namesService})
+	steps := []int{addNode, stopOtherNode, immovableVisit, stopOwner, addNode}
 	random.Shuffle(len(steps), func(i, k int) { steps[i], steps[k] = steps[k], steps[i] })
 	for _, step := range steps {
-		if len(c.sites) == 1 && (step == 1 || step == 3) {
-			step = 0
-		}
-		owner, room, pick := c.owner(), plain[random.IntN(len(plain))], random.Int()
-		call := func() {
-			calls++
-			room := plain[calls%len(plain)]
-			path := fmt.Sprintf("rooms/%s/broadcast?timeout=%d", room, timeout.Milliseconds())
-			got := owner.api("", "POST", path, strconv.Quote(l.next(room, "guest")))
-			if !strings.HasPrefix(got, "200") {
-				t.Errorf("a broadcast in %s: %s", room, got)
-			}
-		}
-		others := []func(){talk, call, func() { visit(visitors[0], plain[visits%len(plain)]) }}
-		change := c.add
-		switch step {
-		case 1:
-			other := c.sites[pick%len(c.sites)]
-			for ; other == owner; other = c.sites[pick%len(c.sites)] {
-				pick++
-			}
-			change = func() { c.stop(other) }
-		case 2:
-			change, others = func() { visit(visitors[1], room) }, others[:2]
-		case 3: // what only the queue owner has ends with it
-			change, others = func() { c.stop(owner) }, others[:1]
-		}
-		t.Logf("step %d with %d nodes", step, len(c.sites))
-		while(func() {
-			change()
-			c.awaitBalance()
-		}, others...)
-		if step == 3 { // until all have returned, a room may seem to lack members
-			for _, m := range l.listeners {
-				check(t, m.SetState(m.ctx, m.name))
-			}
-		}
-		if l.awaitAll(); t.Failed() {
+		r.step(step)
+		r.awaitAll()
+		if t.Failed() {
 			return
 		}
+	}
+}
+
+// connect gives a client some latency. Without it, no message would be in flight when a room moves.
+func (r *movesRun) connect(o host.Options) *client {
+	c := r.cluster.connect(o)
+	c.latency.Store(int64(time.Duration(1+r.random.IntN(30)) * time.Millisecond))
+	return c
+}
+
+func (r *movesRun) step(step int) {
+	c := r.cluster
+	if len(c.nodes) == 1 && (step == stopOtherNode || step == stopOwner) {
+		step = addNode
+	}
+	r.t.Logf("step %d with %d nodes", step, len(c.nodes))
+	owner := c.nodes[0]
+	call := func() { r.broadcastAsGuest(owner) }
+	traffic := []func(){r.talk, call, func() { r.visit(r.movable) }}
+	switch step {
+	case addNode:
+		while(func() { c.add() }, traffic...)
+		time.Sleep(settleTime - time.Second) // no room with members moves yet
+		while(func() {
+			time.Sleep(2 * time.Second)
+			c.awaitBalance()
+		}, traffic...)
+	case stopOtherNode:
+		other := c.nodes[1+r.random.IntN(len(c.nodes)-1)]
+		while(func() {
+			c.stopNode(other)
+			c.awaitBalance()
+		}, traffic...)
+	case immovableVisit:
+		while(func() { r.visit(r.immovable) }, traffic...)
+		time.Sleep(holdTime - time.Second)
+		while(func() { time.Sleep(2 * time.Second) }, traffic...) // the room leaves the owner again
+	case stopOwner: // what only the queue owner has ends with it
+		while(func() {
+			c.stopNode(owner)
+			c.awaitBalance()
+		}, r.talk)
+		r.awaitReturns()
+	}
+}
+
+func (r *movesRun) visit(visitor *client) {
+	n := int(r.visits.Add(1))
+	room := r.plain[n%len(r.plain)]
+	m := visitor.enter(r.t, room, fmt.Sprint("visitor", n), host.JoinOptions{})
+	if listed := len(m.Members()); listed < 4 {
+		r.t.Errorf("a visitor finds only %d members in %s", listed, room)
+	}
+	m.say(r.next(room, m.name), r.next(room, m.name))
+	check(r.t, m.Leave(m.ctx))
+}
+
+// broadcastAsGuest makes the call that the HTTP API makes.
+func (r *movesRun) broadcastAsGuest(owner *virtualNode) {
+	room := r.plain[rand.IntN(len(r.plain))]
+	text := []byte(r.next(room, "guest"))
+	if _, err := owner.wellKnown.Broadcast(r.cluster.ctx, r.cluster.guest, room, message.Text, text); err != nil {
+		r.t.Errorf("a broadcast in %s: %v", room, err)
+	}
+}
+
+// TestStoppingNodesLoseNothing has what a virtualCluster lacks: real nodes on NATS, whose lease changes hands and whose
+// clients reconnect elsewhere. It has only members, which resend, so that no result depends on how quick a move is.
+func TestStoppingNodesLoseNothing(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, noFailures, "")
+	for i, name := range []string{"", "named", ""} {
+		c.connect(c.sites[i], host.Options{Name: name})
+	}
+	l := newLedger(t)
+	l.populate(c.clients, rand.New(rand.NewPCG(0, 0)))
+	owner := c.owner()
+	other := c.sites[slices.IndexFunc(c.sites, func(s *site) bool { return s != owner })]
+	for _, s := range []*site{other, owner} {
+		while(func() {
+			c.stop(s)
+			c.awaitBalance()
+		}, l.talk)
+		l.awaitReturns()
+		l.awaitAll()
 	}
 }

@@ -13,7 +13,7 @@ import (
 const Partitions = 64
 
 // returnHold is how long, after a room has moved, new joins are held back so that its members can return first.
-var returnHold = 2 * time.Second
+const returnHold = 2 * time.Second
 
 var errMoving = &refusal{503, "unavailable", "the room is moving to another node"}
 

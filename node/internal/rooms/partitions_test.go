@@ -90,28 +90,6 @@ func TestJoinNeedsTheOwnersTicket(t *testing.T) {
 	must(ask(moved.Service, q))
 }
 
-// TestRulesKeepARoomOnTheOwner has clients whose pins or policy are about the well-known service.
-func TestRulesKeepARoomOnTheOwner(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 2, noFailures, "")
-	owner, other := c.sites[0], c.sites[1]
-	const blocksOneName = `{"message": {"rules": [{"decision": false,
-		"condition": {"attribute": "source", "operator": "equals", "params": "hyperty://localhost/spam"}}]}}`
-	plain := c.connect(other, host.Options{Policy: blocksOneName})
-	pinning := c.connect(other, host.Options{Pins: map[string]string{"destinations": owner.node.Load().PeerID()}})
-	room := c.roomAt(other, plain)
-	a := plain.enter(t, room, "a", host.JoinOptions{})
-	b := pinning.enter(t, room, "b", host.JoinOptions{})
-	if len(b.Members()) != 2 || owner.gauge("room_members") != 2 {
-		t.Errorf("b lists %v, and the owner has %d members", b.Members(), owner.gauge("room_members"))
-	}
-	check(t, b.Leave(b.ctx))
-	a.expect("join b", "left b")
-	eventually(t, "the room has left the owner", func() bool { return other.gauge("room_members") == 1 })
-	check(t, plain.SetPolicy(a.ctx, namesService))
-	eventually(t, "the room is back", func() bool { return owner.gauge("room_members") == 1 })
-}
-
 // TestCrashes silences the owner, and then the node that has a room.
 func TestCrashes(t *testing.T) {
 	if testing.Short() {

@@ -24,7 +24,7 @@ func (c lookupCounter) Read(p []byte) (int, error) {
 
 func TestMembersGetEachOthersPrekeysFromTheList(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, timeout, "")
+	s := startSite(t, longGrace, "")
 	var lookups atomic.Int64
 	o := host.Options{NoDirect: true, Encryption: host.EncryptionRequire}
 	o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {

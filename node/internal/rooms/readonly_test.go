@@ -173,11 +173,11 @@ func TestReadOnlyYjsMemberPassesOnlyWhatChangesNoDocument(t *testing.T) {
 }
 
 func TestReadOnlyFollowsThePermissions(t *testing.T) {
-	onBothRoutes(t, func(t *testing.T, directLimit int) {
+	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
 		config := func(rights string) string {
 			return withTokens + "users: [{name: bob, rights: [{pattern: '#', " + rights + "}]}]"
 		}
-		s := startSite(t, longGrace, config("observe: true"))
+		s := startBubbleSite(t, config("observe: true"))
 		a, b := s.join("a", directLimit, as("alice", writer)), s.join("b", directLimit, as("bob"))
 		a.expect("join b")
 		for round, rights := range []string{"send: true, consume: true", "observe: true", "send: true, consume: true"} {
@@ -197,5 +197,5 @@ func TestReadOnlyFollowsThePermissions(t *testing.T) {
 			a.say(round)
 			b.expect(fmt.Sprint("a: ", round))
 		}
-	})
+	}))
 }

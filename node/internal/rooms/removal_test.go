@@ -2,7 +2,7 @@ package rooms_test
 
 import (
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -77,34 +77,31 @@ func TestRemovedMemberThatIgnoresTheNoticeIsCutOff(t *testing.T) {
 func TestMemberThatIsRemovedWhileAwayDoesNotReturn(t *testing.T) {
 	for _, when := range []string{"in its grace period", "when lost", "before a restart", "after a restart"} {
 		t.Run(when, func(t *testing.T) {
-			t.Parallel()
-			grace := longGrace
-			if when == "when lost" {
-				grace = time.Second
-			}
-			s := startSite(t, grace, withTokens)
-			a, b, c := s.managed(16)
-			restart := func() {
-				s.stop()
-				s.start()
-				check(t, a.SetState(s.ctx, "a"))
-			}
-			c.client.moveTo(nil)
-			switch when {
-			case "when lost":
-				a.expect("lost c")
-			case "after a restart":
-				restart()
-			}
-			check(t, a.Remove(s.ctx, c.Self().ID))
-			b.awaitMembers("a", "b")
-			if when == "before a restart" {
-				restart()
-			}
-			a.say("secret")
-			c.client.moveTo(s)
-			c.expectRemoval()
-			b.until("a: secret")
+			synctest.Test(t, func(t *testing.T) {
+				s := startBubbleSite(t, withTokens)
+				a, b, c := s.managed(16)
+				restart := func() {
+					s.stop()
+					s.start()
+					check(t, a.SetState(s.ctx, "a"))
+				}
+				c.client.moveTo(nil)
+				switch when {
+				case "when lost":
+					a.expect("lost c")
+				case "after a restart":
+					restart()
+				}
+				check(t, a.Remove(s.ctx, c.Self().ID))
+				b.awaitMembers("a", "b")
+				if when == "before a restart" {
+					restart()
+				}
+				a.say("secret")
+				c.client.moveTo(s)
+				c.expectRemoval()
+				b.until("a: secret")
+			})
 		})
 	}
 }

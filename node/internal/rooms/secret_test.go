@@ -43,8 +43,8 @@ func TestRoomWithASecret(t *testing.T) {
 }
 
 func TestFirstMemberAfterARestartCannotLockOthersOut(t *testing.T) {
-	onBothRoutes(t, func(t *testing.T, directLimit int) {
-		s, restarted := startSite(t, longGrace, ""), startSite(t, longGrace, "")
+	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
+		s, restarted := startBubbleSite(t, ""), startBubbleSite(t, "")
 		a := must(s.joinWith("a", shared, directLimit))
 		stranger := must(restarted.joinWith("stranger", "", directLimit))
 		a.client.moveTo(restarted)
@@ -62,7 +62,7 @@ func TestFirstMemberAfterARestartCannotLockOthersOut(t *testing.T) {
 		if len(a.Others()) != 1 || len(b.Others()) != 1 || len(stranger.Others()) != 0 {
 			t.Errorf("the lists are %v, %v and %v", a.Others(), b.Others(), stranger.Others())
 		}
-	})
+	}))
 }
 
 func TestTheSecretOfTheLogIsNeverLockedOut(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/feedwire"
@@ -79,17 +80,18 @@ func TestMembersChangeBetweenSocketAndSessionUnderTraffic(t *testing.T) {
 }
 
 func TestANewPolicyAppliesToTheFeed(t *testing.T) {
-	t.Parallel()
-	s := startSite(t, longGrace, "")
-	a, b, c := s.trio(0)
-	awaitSocketFeed(a, b, "allowed")
-	fromService := `{"attribute": "source", "operator": "equals", "params": "` + service + `"}`
-	rule := `{"decision": false, "condition": ` + fromService + `}`
-	check(t, b.client.SetPolicy(s.ctx, `{"message": {"rules": [`+rule+`]}}`))
-	a.say("refused")
-	c.until("lost b")
-	check(t, b.client.SetPolicy(s.ctx, ""))
-	b.expect("gap")
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, "")
+		a, b, c := s.trio(0)
+		awaitSocketFeed(a, b, "allowed")
+		fromService := `{"attribute": "source", "operator": "equals", "params": "` + service + `"}`
+		rule := `{"decision": false, "condition": ` + fromService + `}`
+		check(t, b.client.SetPolicy(s.ctx, `{"message": {"rules": [`+rule+`]}}`))
+		a.say("refused")
+		c.until("lost b")
+		check(t, b.client.SetPolicy(s.ctx, ""))
+		b.expect("gap")
+	})
 }
 
 func TestMembersAtEveryNodeGetTheirFeedsOnTheSocket(t *testing.T) {
