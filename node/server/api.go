@@ -13,10 +13,10 @@ import (
 
 // withAPI returns a handler that serves the HTTP API and passes other requests to next. If another node owns the
 // queues, API calls are forwarded to that node.
-func (s *Server) withAPI(life context.Context, next http.Handler) http.Handler {
+func (s *Server) withAPI(running context.Context, next http.Handler) http.Handler {
 	gateway := s.owner.gateway
 	forwarder := httpapi.NewForwarder(func(term string, conn net.Conn) {
-		gateway.forward(life, term, HTTP, conn)
+		gateway.forward(running, term, HTTP, conn)
 	})
 	owner := func(ctx context.Context) httpapi.Owner {
 		term := ""

@@ -76,15 +76,15 @@ func (g *startupGate) await(conn net.Conn) (*auth.PendingSocket, bool) {
 	return awaiting(g.auth, HTTP)(conn)
 }
 
-// handler returns the handler for the named listener. The context life ends when the node stops.
-func (g *startupGate) handler(life context.Context, listener string) http.Handler {
+// handler returns the handler for the named listener. running is a context that ends when the node stops.
+func (g *startupGate) handler(running context.Context, listener string) http.Handler {
 	cause := g.pending()
 	starting := withHealth(func() error { return cause },
 		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if !g.clustered {
 				select {
 				case <-g.opened:
-				case <-life.Done():
+				case <-running.Done():
 				case <-r.Context().Done():
 				}
 			}

@@ -51,10 +51,10 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 	s.owner = &ownership{open: s.openQueues, logger: c.Logger}
 	s.workers = workers.New(c.Domain, c.Logger)
 	s.settings.Store(settings)
-	var life context.Context
-	life, s.stop = context.WithCancel(context.Background())
+	var running context.Context
+	running, s.stop = context.WithCancel(context.Background())
 	detach := context.AfterFunc(ctx, s.stop)
-	if err = s.start(life, settings); !detach() {
+	if err = s.start(running, settings); !detach() {
 		err = ctx.Err()
 	}
 	if err != nil {

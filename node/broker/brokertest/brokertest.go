@@ -152,17 +152,17 @@ func Run(t *testing.T, make func(t *testing.T) broker.Broker) {
 			expect(b.t, two.take(b.t, 2), "0", "2")
 		},
 		"a queue and a topic of one name are two": func(b bench) {
-			twin := address.Destination{Routing: address.Multicast, Name: "q"}
+			sameName := address.Destination{Routing: address.Multicast, Name: "q"}
 			b.create(queue, broker.Settings{})
-			b.create(twin, broker.Settings{})
+			b.create(sameName, broker.Settings{})
 			q, _ := b.consume(b.queue(queue), 10, broker.ConsumerOptions{})
 			all, _ := b.consume(b.subscribe(broker.ID{}, "#"), 10, broker.ConsumerOptions{})
 			b.send(queue, "queue")
-			b.send(twin, "topic")
+			b.send(sameName, "topic")
 			expect(b.t, q.take(b.t, 1), "queue")
 			expect(b.t, all.take(b.t, 1), "topic")
-			b.Delete(twin)
-			if !b.Has(queue) || b.Has(twin) {
+			b.Delete(sameName)
+			if !b.Has(queue) || b.Has(sameName) {
 				b.t.Error("to delete one is to delete the other")
 			}
 		},

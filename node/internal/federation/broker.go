@@ -23,11 +23,11 @@ type Broker struct {
 // Connect makes the peers reachable through r, the node's own runtime, and resumes forwarding stored messages. Messages
 // for a host that is no longer a peer stay stored.
 func (b *Broker) Connect(r *host.Runtime, peers map[string]destinations.Peer) {
-	life := rand.Text()
+	runID := rand.Text()
 	j := broker.JournalOf(b)
 	recovered := recoverForwards(j)
 	for name, config := range peers {
-		p := &peer{runtime: r, domain: config.Domain, runID: life, budget: b.Budget}
+		p := &peer{runtime: r, domain: config.Domain, runID: runID, budget: b.Budget}
 		p.forwarder = newForwarder(p)
 		if j != nil {
 			p.outbox = &outbox{peer: p, journal: j, admission: broker.AdmissionOf(b), drops: b.Drops}

@@ -15,8 +15,8 @@ import (
 const (
 	logCost = 2 << 10 // bytes of memory per log, excluding blocks and writers
 	maxRuns = 1024
-	// emptyLife is how long a log stays after trimming has emptied it, so that the positions in it remain valid.
-	emptyLife = 30 * 24 * time.Hour
+	// emptyLifetime is how long a log stays after trimming has emptied it, so that the positions in it remain valid.
+	emptyLifetime = 30 * 24 * time.Hour
 )
 
 // A batch holds the entries that one append added.
@@ -207,7 +207,7 @@ func (l *log) retain(r destinations.RoomLog, now time.Time) bool {
 			l.save()
 		}
 	}
-	return len(l.batches) > 0 || !expired(l.written.Add(emptyLife))
+	return len(l.batches) > 0 || !expired(l.written.Add(emptyLifetime))
 }
 
 // cut drops the entries up to an index. The caller must have opened a journal group.

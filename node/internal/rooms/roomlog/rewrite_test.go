@@ -75,7 +75,7 @@ func TestAPermanentDeletionOutlastsRestartsAndRetention(t *testing.T) {
 			_, err := n.DeletePermanently(room, "alice")
 			check(t, err)
 			n.Delete(&roomwire.LogRequest{Room: room})
-			time.Sleep(2 * emptyLife)
+			time.Sleep(2 * emptyLifetime)
 			n = n.restart()
 			fails(t, n.append(room, 1, 2, "b"), ErrDeleted)
 			_, err = n.tryRead(room, at)

@@ -142,7 +142,7 @@ func TestAge(t *testing.T) {
 		_, err = n.tryRead("chat", chat)
 		check(t, err)
 		n.has("chat", " 2 []")
-		time.Sleep(emptyLife)
+		time.Sleep(emptyLifetime)
 		n.has("chat", " 0 []")
 		n.checkEmpty()
 	})

@@ -83,7 +83,7 @@ func (x summary) due(r destinations.RoomLog, now time.Time) (expired, trimmed bo
 	case !r.Trim || x.whole || x.SnapshotBytes > 0:
 		return !x.tombstone && tooOld(r, x.Written, now), false
 	case x.Entries == 0:
-		return tooOld(r, x.Written.Add(emptyLife), now), false
+		return tooOld(r, x.Written.Add(emptyLifetime), now), false
 	}
 	return false, x.EntryBytes > r.MaxBytes || tooOld(r, x.oldest, now)
 }
