@@ -361,7 +361,7 @@ func lost(err error) Changed {
 // closes the socket. After the goodbye timeout it drops the connection.
 func (l *link) bye() {
 	e := message.Envelope{ID: firstID, Type: message.Close, From: l.node.config.Runtime.String(), To: "mn:/session"}
-	timeout := time.AfterFunc(goodbye, l.node.cancel)
+	timeout := time.AfterFunc(closeTimeout, l.node.cancel)
 	defer timeout.Stop()
 	if l.queue.put(websocket.MessageText, e.Append(nil)) != nil {
 		l.node.cancel()

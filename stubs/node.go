@@ -16,8 +16,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// goodbye limits a graceful close: the time for the queue to drain and for the node to close the socket.
-const goodbye = time.Second
+// closeTimeout limits a graceful close: the time for the queue to drain and for the node to close the socket.
+const closeTimeout = time.Second
 
 // NodeConfig configures a Node.
 type NodeConfig struct {

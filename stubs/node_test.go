@@ -336,7 +336,7 @@ func TestCloseSaysGoodbye(t *testing.T) {
 		if got := []message.Type{<-said, <-said}; got[0] != message.Event || got[1] != message.Close {
 			t.Errorf("the node heard %v", got)
 		}
-		if time.Since(start) > goodbye/2 {
+		if time.Since(start) > closeTimeout/2 {
 			t.Errorf("took %v", time.Since(start))
 		}
 		if len(events) > 0 {
@@ -359,7 +359,7 @@ func TestCloseDoesNotWaitForADeadNode(t *testing.T) {
 		start := time.Now()
 		n.Close()
 		<-n.Done()
-		if time.Since(start) > goodbye {
+		if time.Since(start) > closeTimeout {
 			t.Errorf("took %v", time.Since(start))
 		}
 	})
