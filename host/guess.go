@@ -111,7 +111,7 @@ func (g *domainGuess) fail(p *posted, err error) bool {
 	return true
 }
 
-// end stops guessing and returns what was parked.
+// end stops guessing, and returns the parked messages and endpoints.
 func (g *domainGuess) end() (messages []*posted, endpoints []*Endpoint) {
 	for _, entry := range g.messages {
 		entry.stopTimer()

@@ -358,7 +358,7 @@ func lost(err error) Changed {
 }
 
 // bye closes the connection gracefully. It queues a close message, lets the queue drain, and waits until the node
-// closes the socket. After the goodbye timeout it drops the connection.
+// closes the socket. After closeTimeout it drops the connection.
 func (l *link) bye() {
 	e := message.Envelope{ID: firstID, Type: message.Close, From: l.node.config.Runtime.String(), To: "mn:/session"}
 	timeout := time.AfterFunc(closeTimeout, l.node.cancel)
