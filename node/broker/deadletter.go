@@ -125,9 +125,9 @@ func (letter *deadLetter) forward() error {
 	if matched := letter.delivery.Matched; len(matched) > 0 {
 		m.failure.filter = matched[0].Filter
 	}
-	// A movedLetter bypasses the memory budget. That is allowed if the move frees the original, whose body no other
-	// queue shares, and the rest fits the budget; if the restored backlog is already beyond the budget, so that nothing
-	// would fit; and on a durable node, which can page messages out.
+	// A movedLetter bypasses the memory budget, which is allowed in three cases. The move may free the original: no
+	// other queue shares its body, and the budget is not exceeded without it. The restored backlog may already exceed
+	// the budget, so that no message would fit. Or the node is durable, and can page messages out.
 	how := newMessage
 	paid := letter.delivery.charge
 	frees := paid.share == nil && ts.budget.Used()-int64(paid.cost) <= ts.budget.Limit()
