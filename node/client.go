@@ -69,7 +69,8 @@ func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, usesFrames bool, 
 	return c
 }
 
-// serve reads the socket until it ends, and then releases the client's resources.
+// serve reads the socket until it ends, and then releases what belongs to this connection. The runtime's session, route
+// and login can outlast the socket, so that the runtime can reconnect and resume.
 func (c *client) serve() {
 	defer c.control.countPendingLogin()()
 	idle := time.AfterFunc(c.node.config.Limits.OpenLimit, func() {
