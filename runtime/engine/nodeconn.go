@@ -30,6 +30,8 @@ type nodeConn struct {
 	probeJob  uint64 // job number of the open liveness probe; 0 if none is open
 	queue     sendQueue
 	watched   []address.Address // subscriptions of lookups; the registrar keeps those of endpoints
+
+	unsubscribing unsubscriptions
 }
 
 func (n *nodeConn) stubID() uint64            { return n.stub }
@@ -62,6 +64,7 @@ func (n *nodeConn) connected(resumed bool) {
 	if !resumed {
 		t.sessions.PostponeChecks(n.stub, t.numbers.Return)
 	}
+	n.unsubscribing.connected(resumed)
 	const batch = 1000 // keeps a request below the node's message size limit
 	for i := 0; !resumed && i < len(n.watched); i += batch {
 		n.subscribe(nil, append([]address.Address(nil), n.watched[i:min(i+batch, len(n.watched))]...)...)
@@ -105,6 +108,7 @@ func (n *nodeConn) socketLost() {
 	if n.probeJob != 0 {
 		n.endProbe()
 	}
+	n.unsubscribing.socketLost()
 	t.sessions.RelayGone(n.stub)
 	t.observer.nodeSocketLost(n)
 }
@@ -194,8 +198,11 @@ func (n *nodeConn) query(id uint64, entity address.Address) {
 }
 
 // subscribe sends a subscription request and returns its job number. The answer goes to j, if j is not nil. While the
-// node is disconnected, subscribe does nothing and returns 0.
+// node is disconnected, subscribe sends nothing and returns 0.
 func (n *nodeConn) subscribe(j job, addresses ...address.Address) (id uint64) {
+	for _, a := range addresses {
+		n.withdrawUnsubscribe(a)
+	}
 	if n.live {
 		id = n.table.jobs.start(j)
 		n.table.emit(&Subscribe{Job: id, Stub: n.stub, Addresses: addresses})
@@ -203,11 +210,11 @@ func (n *nodeConn) subscribe(j job, addresses ...address.Address) (id uint64) {
 	return id
 }
 
-func (n *nodeConn) unsubscribe(a address.Address) {
-	if n.live {
-		n.table.emit(&Unsubscribe{Job: n.table.jobs.start(nil), Stub: n.stub, Addresses: []address.Address{a}})
-	}
-}
+// unsubscribe ends a subscription. The request is repeated on each resumed connection until the node answers it.
+func (n *nodeConn) unsubscribe(a address.Address) { n.unsubscribing.add(n, a) }
+
+// withdrawUnsubscribe stops repeating the request for an address that is wanted again.
+func (n *nodeConn) withdrawUnsubscribe(a address.Address) { n.unsubscribing.withdraw(a) }
 
 // watch subscribes to an address until unwatch is called. The subscription is renewed after each reconnect that the
 // node does not report as resumed.

@@ -38,7 +38,7 @@ func (t *nodeTable) open(domain string) *nodeConn {
 			return n
 		}
 	}
-	n := &nodeConn{timer: timer{id: t.ids.nextObject()}, table: t, domain: domain}
+	n := &nodeConn{timer: timer{id: t.ids.nextObject()}, table: t, domain: domain, unsubscribing: unsubscriptions{}}
 	t.conns = append(t.conns, n)
 	n.deploy()
 	return n
@@ -94,7 +94,10 @@ func (t *nodeTable) restarted() map[uint64]uint64 {
 	stubs := map[uint64]uint64{}
 	for _, n := range t.conns {
 		old := n.stub
-		*n = nodeConn{timer: timer{id: n.id}, table: t, domain: n.domain, queue: n.queue, watched: n.watched}
+		*n = nodeConn{
+			timer: timer{id: n.id}, table: t, domain: n.domain, queue: n.queue, watched: n.watched,
+			unsubscribing: unsubscriptions{},
+		}
 		n.deploy()
 		stubs[old] = n.stub
 	}
@@ -114,13 +117,19 @@ func (t *nodeTable) snapshot(c *snapshot.Codec) {
 		c.Bool(&n.live)
 		c.String(&n.failed)
 		snapshot.Slice(c, &n.watched, c.Address)
+		if c.Reading() {
+			n.table = t
+			n.unsubscribing = unsubscriptions{}
+		}
+		if c.Since(14) {
+			n.unsubscribing.snapshot(c, n)
+		}
 		if !c.Reading() {
 			return
 		}
 		if _, err := address.Parse(registryPrefix + n.domain); err != nil {
 			c.Fail(err)
 		}
-		n.table = t
 		t.resolver.SetNode(n.domain, n.stub)
 		t.timers.set(n, n.due)
 		t.jobs.expect(n.probeJob, n)

@@ -67,6 +67,7 @@ func (r *registrar) open(name address.Address) *registration {
 		delete(r.leaving, name)
 		r.jobs.cancel(d.job)
 	}
+	reg.node.withdrawUnsubscribe(name)
 	reg.register()
 	return reg
 }

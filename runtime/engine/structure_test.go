@@ -18,7 +18,7 @@ var parts = [][]string{
 	{"senderTable", "claim"},
 	{"quota", "quotaKey", "usage"},
 	{"registrar", "registration", "deregistration"},
-	{"nodeTable", "nodeConn"},
+	{"nodeTable", "nodeConn", "unsubscriptions", "unsubscription"},
 	{"peerTable", "peerConn", "peerBacklog"},
 	{"deliveries", "delivery"},
 	{"policyGate", "prompt"},
