@@ -145,7 +145,13 @@ func (m *Message) Reply(value any) *Sent { return m.ReplyCode(200, value) }
 // ReplyCode is Reply with a status. With 400 or above, the request fails. Below 200 the response is provisional: the
 // sender gets it and keeps waiting.
 func (m *Message) ReplyCode(code uint64, value any) *Sent {
-	d := Draft{From: m.To, To: m.From, Value: value}
+	return m.reply(code, Draft{Value: value})
+}
+
+// reply posts d as a response to the message, whose addresses it takes.
+func (m *Message) reply(code uint64, d Draft) *Sent {
+	d.From = m.To
+	d.To = m.From
 	if !m.content.Request {
 		return m.runtime.post(d, func(_ *message.Content, p *posted) { p.reply = true })
 	}

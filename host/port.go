@@ -209,6 +209,9 @@ func draftOf(m *layer.Outgoing) Draft {
 	return d
 }
 
+// relayedReplyLane keeps relay-only replies from waiting behind the layers' uploads to the node.
+const relayedReplyLane = "hyroute.reply"
+
 func incomingOf(m *Message) *layer.Incoming {
 	if m == nil {
 		return nil
@@ -217,7 +220,14 @@ func incomingOf(m *Message) *layer.Incoming {
 		From: m.From, To: m.To, User: m.User, Path: string(m.Path), Body: m.Bytes(), Status: m.Code, Source: m,
 	}
 	if m.WantsReply() {
-		in.Reply = func(status uint64, value any) { m.ReplyCode(status, value) }
+		in.Reply = func(status uint64, value any, relayOnly bool) {
+			d := Draft{Value: value}
+			if relayOnly && !m.runtime.options.NoDirect {
+				d.RelayOnly = true
+				d.Lane = relayedReplyLane
+			}
+			m.reply(status, d)
+		}
 	}
 	return in
 }

@@ -136,7 +136,9 @@ type Incoming struct {
 	Path     string
 	Peer     string // control packets only: the sender's runtime, or empty for this runtime
 	Body     []byte
-	Status   uint64                         // answers only
-	Reply    func(status uint64, value any) // nil unless the sender waits; value travels as JSON
-	Source   any                            // for the port's own use
+	Status   uint64 // answers only
+	Source   any    // for the port's own use
+
+	// Reply is nil unless the sender waits. The value travels as JSON.
+	Reply func(status uint64, value any, relayOnly bool)
 }

@@ -9,8 +9,9 @@ import (
 func (m *Membership) receive(in *layer.Incoming) {
 	var last uint64
 	service, _ := m.locator.current()
-	accepted := in.From == service || in.From == m.locator.home
-	if accepted {
+	fromNode := in.From == service || in.From == m.locator.home
+	accepted := fromNode
+	if fromNode {
 		if feed, err := roomwire.ReadFeed(in.Body); err == nil && (in.From == service || feed.Index == 0) {
 			if in.From != service { // the welcome has overtaken the answer to the join
 				m.locator.moveTo(in.From)
@@ -24,9 +25,10 @@ func (m *Membership) receive(in *layer.Incoming) {
 	switch {
 	case in.Reply == nil:
 	case accepted:
-		in.Reply(200, roomwire.Answer{Last: last, Path: in.Path, OneWay: true})
+		// The node refuses direct connections, so a reply to it must not start one.
+		in.Reply(200, roomwire.Answer{Last: last, Path: in.Path, OneWay: true}, fromNode)
 	default:
-		in.Reply(410, roomwire.Answer{Reason: roomwire.NotMember})
+		in.Reply(410, roomwire.Answer{Reason: roomwire.NotMember}, false)
 	}
 }
 

@@ -19,6 +19,8 @@ import type { Sender } from "./sender.ts";
 
 // A policy without these cannot tell the node's services from another runtime of their domain.
 const addressRules = /destinations|scheme|"\s*(?:like|ask)\s*"|"attribute":"\s*peer/i;
+// The lane keeps these replies from waiting behind the layers' uploads to the node.
+const relayedReply: RequestOptions = { wish: "never", lane: "hyroute.reply" };
 
 export interface PortOptions {
   home: Home;
@@ -95,11 +97,13 @@ export class RuntimePort implements Port {
   }
 
   open(address: string, receive?: Receiver): Endpoint {
-    const { endpoints, sender } = this.#options;
+    const { endpoints, sender, direct } = this.#options;
     const inbox: Inbox = endpoints.open(address, (message) => {
       const { id } = inbox.runs[0]!.delivery;
-      receive?.(message, (code, json) => {
-        if (message.wantsReply) sender.send(message.to, message.from, json, {}, { id, code }).catch(() => undefined);
+      receive?.(message, (code, json, relayOnly) => {
+        if (!message.wantsReply) return;
+        const options = relayOnly && direct ? relayedReply : {};
+        sender.send(message.to, message.from, json, options, { id, code }).catch(() => undefined);
       });
     });
     inbox.tracked = false;

@@ -61,7 +61,7 @@ export interface Incoming extends Pick<Message, "from" | "to" | "value" | "user"
 }
 
 /** Handles a message. `reply` does nothing unless it is a request, and is silent if the answer cannot be delivered. */
-export type Receiver = (message: Incoming, reply: (status: number, json: unknown) => void) => void;
+export type Receiver = (message: Incoming, reply: (status: number, json: unknown, relayOnly?: boolean) => void) => void;
 
 export interface Endpoint {
   readonly address: string;

@@ -88,8 +88,8 @@ class Replay {
 
   #deliver({ deliver: to, from, user, peer, path = "relay", body, control, as }: Fields): void {
     const message = { from, to, user, peer, path, code: control, value: new Uint8Array(build(body)) };
-    const reply = (status: number, value?: unknown): void =>
-      as && this.#record({ fields: { reply: as, status }, value });
+    const reply = (status: number, value?: unknown, relayOnly?: boolean): void =>
+      as && this.#record({ fields: { reply: as, status, relayOnly }, value });
     if (control) this.#driven.layer.receive!(message, (taken) => reply(taken ? 200 : 500));
     else if (this.#port.endpoints.has(to)) this.#port.endpoints.get(to)?.(message, reply);
     else throw new Error(`${to} is not open`);

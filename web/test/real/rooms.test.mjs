@@ -304,3 +304,17 @@ test("the Go example echoes every kind of value, on both routes", async (t) => {
   await Promise.all([room, ...crowd].map((member) => member.leave()));
   await program;
 });
+
+test("a member makes no peer connection for the node", async (t) => {
+  let made = 0;
+  class RTCPeerConnection {
+    constructor() {
+      made++;
+      throw new Error("this test has no WebRTC");
+    }
+  }
+  const me = await node.join(t, { RTCPeerConnection });
+  const room = await me.join(t.name);
+  await room.leave();
+  assert.equal(made, 0);
+});

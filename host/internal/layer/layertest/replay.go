@@ -156,13 +156,14 @@ func (r *replay) deliver(step Fields) (err error) {
 		From: step.Text("from"), To: step.Text("deliver"), User: step.Text("user"), Peer: step.Text("peer"),
 		Path: cmp.Or(step.Text("path"), "relay"), Body: build(step.list("body")),
 	}
-	reply := func(status uint64, value any) {
+	reply := func(status uint64, value any, relayOnly bool) {
 		if step.has("as") {
-			p.record(&action{fields: Fields{"reply": step["as"], "status": status}, body: marshal(value)})
+			fields := Fields{"reply": step["as"], "status": status, "relayOnly": relayOnly}
+			p.record(&action{fields: fields, body: marshal(value)})
 		}
 	}
 	if step.has("control") {
-		r.layer.Receive(m, func(taken bool) { reply(map[bool]uint64{true: 200, false: 500}[taken], nil) })
+		r.layer.Receive(m, func(taken bool) { reply(map[bool]uint64{true: 200, false: 500}[taken], nil, false) })
 		return nil
 	}
 	if step.has("as") {

@@ -210,7 +210,8 @@ export class Membership {
   readonly #receive: Receiver = ({ from, value, path }, reply) => {
     let last: number | undefined = 0;
     const { locator } = this.registration;
-    if (from === locator.address || from === locator.home) {
+    const fromNode = from === locator.address || from === locator.home;
+    if (fromNode) {
       const feed = readFeed(value);
       if (feed?.index === 0) locator.address = from; // a welcome may overtake the answer to the join
       if (from === locator.address) this.#applyFeed(feed);
@@ -218,8 +219,9 @@ export class Membership {
       const packet = readPacket(value);
       last = packet && this.roster.receivePacket(from, packet, path);
     }
+    // The node refuses direct connections, so a reply to it must not start one.
     if (last === undefined) reply(410, { reason: "not-member" });
-    else reply(200, { last, path, oneWay: true });
+    else reply(200, { last, path, oneWay: true }, fromNode);
   };
 
   /** Ends the previous membership's feed on the socket, and begins the one that a welcome offers. */
