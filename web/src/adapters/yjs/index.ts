@@ -111,7 +111,7 @@ export class HyrouteProvider {
     this.#secret = secret;
     this.#initialContent = initialContent;
     // Without storage, only the members' acknowledgements tell that a change has arrived.
-    const settings = { directLimit, persist: true, prompt: !store };
+    const settings = { directLimit, persist: true, prompt: !store, greets: true };
     this.#join = (signal) => runtime.join(this.#name, { ...settings, signal, secret: this.#secret });
     doc.on("destroy", this.destroy);
     doc.on("beforeTransaction", this.#finishDisconnecting);

@@ -6,7 +6,7 @@ import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../p
 import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
 import { EventQueue } from "./event-queue.ts";
-import { Publisher } from "./publisher.ts";
+import { Publisher, type PublisherSettings } from "./publisher.ts";
 import { labelOf, Registration, roomError } from "./registration.ts";
 import { Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
@@ -30,9 +30,8 @@ const blockedBySettings = /-limit$|^refused$|^no-peer-connection$/;
 const sealOverhead = 64;
 
 /** The checked options of a join. */
-export interface Settings {
+export interface Settings extends PublisherSettings {
   readonly state: unknown;
-  readonly directLimit: number;
   /** Acknowledgements of its messages may come late. */
   readonly lazy: boolean;
   readonly secret: Secret | undefined;
@@ -69,7 +68,8 @@ export class Membership {
   #stopSocketFeed: (() => void) | undefined;
   #complained = -Infinity;
 
-  constructor(port: Port, name: string, { state, directLimit, lazy, secret }: Settings) {
+  constructor(port: Port, name: string, settings: Settings) {
+    const { state, lazy, secret } = settings;
     const { runtime, address } = port.self();
     const id = `${runtime}/rooms/${Math.random().toString(36).slice(2)}`;
     this.#port = port;
@@ -81,7 +81,7 @@ export class Membership {
     this.roster = new Roster(self, this.events, secret, (text) =>
       this.#complain({ code: "wrong-secret", text: `${labelOf(name)}: ${text}` }),
     );
-    this.publisher = new Publisher(port, this.roster, directLimit, {
+    this.publisher = new Publisher(port, this.roster, settings, {
       transmit: (to, packet) => this.#transmit(to, packet),
       post: (to, value, small) =>
         this.#upload(value, (deadline) =>

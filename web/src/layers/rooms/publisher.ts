@@ -22,6 +22,12 @@ const confirmTime = 250;
 const node = 0;
 const resolved = Promise.resolve();
 
+export interface PublisherSettings {
+  readonly directLimit: number;
+  /** The application sends to each member that it meets, which sets up the direct connection. */
+  readonly greets: boolean;
+}
+
 export interface PublisherHooks {
   /** Sends a packet to a member's ID, or to the node. */
   transmit(id: string | undefined, packet: Uint8Array): Promise<Answer>;
@@ -44,7 +50,7 @@ export class Publisher {
   readonly #links = new Map<number, Link>();
   readonly #port: Port;
   readonly #roster: Roster;
-  readonly #directLimit: number;
+  readonly #settings: PublisherSettings;
   readonly #hooks: PublisherHooks;
   #terms: Terms = {};
   // Under a rate limit, some link is on the relay.
@@ -61,12 +67,12 @@ export class Publisher {
   #suspended = false;
   #stopped: HyrouteError | undefined;
 
-  constructor(port: Port, roster: Roster, directLimit: number, hooks: PublisherHooks) {
+  constructor(port: Port, roster: Roster, settings: PublisherSettings, hooks: PublisherHooks) {
     this.#log = new SendLog(roster.sealer);
     this.#checkpoints = new Checkpoints(roster, this.#log);
     this.#port = port;
     this.#roster = roster;
-    this.#directLimit = directLimit;
+    this.#settings = settings;
     this.#hooks = hooks;
   }
 
@@ -132,7 +138,8 @@ export class Publisher {
   reroute(): void {
     if (this.#suspended) return;
     const { peers, number: sender } = this.#roster;
-    const hasLinks = peers.size < this.#directLimit && !this.#terms.readOnly && !this.#terms.viaNode;
+    const { directLimit, greets } = this.#settings;
+    const hasLinks = peers.size < directLimit && !this.#terms.readOnly && !this.#terms.viaNode;
     this.direct = hasLinks && !this.#relayed;
     const targets = new Set(hasLinks ? peers.keys() : []);
     if (this.#leaving || !this.direct) targets.add(node);
@@ -148,7 +155,7 @@ export class Publisher {
         changed: this.#schedule,
       });
       this.#links.set(target, link);
-      if (id && !this.#rate) link.greet();
+      if (id && !this.#rate && !greets) link.greet();
     }
     this.#log.forget((to) => to !== 0 && !peers.has(to));
     this.#schedule();

@@ -27,6 +27,7 @@ const joinOptions: (keyof JoinOptions)[] = [
   "signal",
   "persist",
   "prompt",
+  "greets",
 ];
 const eventNames: (keyof RoomEvents)[] = ["message", "join", "leave", "state", "gap", "change", "close"];
 
@@ -48,14 +49,15 @@ export class Rooms implements Layer {
       throw new HyrouteError("bad-option", "rooms have no password; use secret, or the node's permissions");
     for (const option in options) warnIfUnknown("join option", option, joinOptions);
     const port = this.#port;
-    const { signal, persist, prompt = false } = options;
+    const { signal, persist, prompt = false, greets = false } = options;
     const state = copyState(options.state);
     const directLimit = directLimitOf(options, port.self().direct);
     const secret = secretOf(options);
     const deadline = duration("deadline", options.deadline) ?? (persist ? Infinity : defaultDeadline);
     const mayPass = ({ code, reason = code }: HyrouteError): boolean =>
       limitOrName.test(reason) || (code === "unauthorized" && port.node().renewable);
-    const settings = { state, directLimit, lazy: !prompt, secret: secret ? this.#deriveKeys(name, secret) : undefined };
+    const keys = secret ? this.#deriveKeys(name, secret) : undefined;
+    const settings = { state, directLimit, greets, lazy: !prompt, secret: keys };
     return within(port, { label: labelOf(name), deadline, signal }, (ended) =>
       retry(
         port,

@@ -40,6 +40,8 @@ export interface JoinOptions<State = unknown> {
   persist?: boolean;
   /** Has its messages acknowledged at once, because somebody waits for `settled`. @internal */
   prompt?: boolean;
+  /** The caller sends to each member that it meets, so the room needs no empty packet to connect them. @internal */
+  greets?: boolean;
 }
 
 /** A member of a room. A change of state makes a new object, so compare members by `id`. */
