@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -98,33 +97,24 @@ func startEmpty() (*subject, error) {
 	return &subject{Process: p, name: "empty handler", request: post("/", "", strings.Repeat(payload, *batch))}, p.Start()
 }
 
-// Centrifugo sends usage statistics to its makers unless that is turned off. By default it disconnects a subscriber
-// that is 1 MiB behind, which one round of batches can cause.
-const centrifugoConfig = `{
-	"http_server": {"address": "127.0.0.1", "port": %s}, "http_api": {"key": %q}, "log": {"level": "error"},
-	"client": {"insecure": true, "queue_max_size": 67108864}, "usage_stats": {"disabled": true}
-}`
+// By default Centrifugo disconnects a subscriber that is 1 MiB behind, which one round of batches can cause.
+const centrifugoSettings = `"http_api": {"key": "` + secret + `"},
+	"client": {"insecure": true, "queue_max_size": 67108864}`
 
 func startCentrifugo() (*subject, error) {
-	binary, err := filepath.Abs(*centrifugoPath)
+	server, err := servers.Centrifugo(*centrifugoPath, centrifugoSettings)
 	if err != nil {
 		return nil, err
 	}
-	at, err := servers.FreeAddresses(1)
-	if err != nil {
-		return nil, err
+	subscribe := func(_ subscriber, count *atomic.Int64) (func(), error) {
+		return subscribeCentrifugo(server.HTTP, count)
 	}
-	p := &process.Process{
-		Args: []string{binary, "--config", "config.json"}, Ports: at,
-		Files: map[string]string{"config.json": fmt.Sprintf(centrifugoConfig, servers.Port(at[0]), secret)},
-	}
-	subscribe := func(_ subscriber, count *atomic.Int64) (func(), error) { return subscribeCentrifugo(at[0], count) }
 	key, publication := "X-API-Key: "+secret+"\r\n", `{"channel":"news","data":`+payload+`}`
 	request, success := post("/api/publish", key, publication), `{"result":`
 	if *batch > 1 {
 		request, success = post("/api/batch", key, batchOf("commands", `{"publish":`+publication+`}`)), `{"publish":`
 	}
-	return &subject{p, "Centrifugo", request, success, subscribe}, p.Start()
+	return &subject{&server.Process, "Centrifugo", request, success, subscribe}, nil
 }
 
 // subscribeCentrifugo speaks its JSON protocol, in which a WebSocket message has one or more lines.

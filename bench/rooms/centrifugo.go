@@ -4,47 +4,30 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"path/filepath"
 	"strconv"
 
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/bench/internal/servers"
-	"github.com/hyroute/hyroute/internal/testbed/process"
 )
 
 // The channel has presence, and a history from which subscribers recover. As on an open hyroute node, clients need no
-// token, and may fall 32 MiB behind. The sender's pong waits behind a whole burst, so it gets more time. Centrifugo
-// sends usage statistics to its makers unless that is turned off.
-const centrifugoConfig = `{
-	"http_server": {"address": "127.0.0.1", "port": %s}, "log": {"level": "error"}, "usage_stats": {"disabled": true},
+// token, and may fall 32 MiB behind. The sender's pong waits behind a whole burst, so it gets more time.
+const centrifugoSettings = `
 	"client": {"insecure": true, "queue_max_size": 33554432, "pong_timeout": "20s"},
 	"channel": {"without_namespace": {
 		"presence": true, "history_size": 300, "history_ttl": "60s", "force_recovery": true
-	}}
-}`
+	}}`
 
 // gatherCentrifugo starts Centrifugo, and subscribes all members to one channel. The sender gets its own messages too.
 func gatherCentrifugo(size int) (*crowd, error) {
-	binary, err := filepath.Abs(*centrifugoPath)
+	server, err := servers.Centrifugo(*centrifugoPath, centrifugoSettings)
 	if err != nil {
 		return nil, err
 	}
-	at, err := servers.FreeAddresses(1)
-	if err != nil {
-		return nil, err
-	}
-	server := &process.Process{
-		Args:  []string{binary, "--config", "config.json"},
-		Ports: at,
-		Files: map[string]string{"config.json": fmt.Sprintf(centrifugoConfig, servers.Port(at[0]))},
-	}
-	if err := server.Start(); err != nil {
-		return nil, err
-	}
-	c := newCrowd(server, size)
+	c := newCrowd(&server.Process, size)
 	for i := range size {
-		member, err := joinCentrifugo(c, at[0], i+1)
+		member, err := joinCentrifugo(c, server.HTTP, i+1)
 		if err != nil {
 			c.close()
 			return nil, fmt.Errorf("member %d of Centrifugo: %w", i+1, err)

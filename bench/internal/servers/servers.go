@@ -66,3 +66,24 @@ func Mosquitto() (*Server, error) {
 	}}
 	return s, s.Start()
 }
+
+// Centrifugo starts Centrifugo. settings are further members of its JSON configuration.
+func Centrifugo(binary, settings string) (*Server, error) {
+	binary, err := filepath.Abs(binary)
+	if err != nil {
+		return nil, err
+	}
+	at, err := FreeAddresses(1)
+	if err != nil {
+		return nil, err
+	}
+	// Centrifugo sends usage statistics to its makers unless that is turned off.
+	config := `{"http_server": {"address": "127.0.0.1", "port": ` + Port(at[0]) + `}, "log": {"level": "error"},` +
+		`"usage_stats": {"disabled": true},` + settings + `}`
+	s := &Server{HTTP: at[0], Process: process.Process{
+		Args:  []string{binary, "--config", "config.json"},
+		Files: map[string]string{"config.json": config},
+		Ports: at,
+	}}
+	return s, s.Start()
+}
