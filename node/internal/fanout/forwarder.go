@@ -14,6 +14,8 @@ type forwarder struct {
 	hub  *Hub
 	mesh *mesh.Mesh
 	keys *keyring
+
+	ciphers cipherCache
 }
 
 func newForwarder(h *Hub, m *mesh.Mesh) (*forwarder, error) {
@@ -76,8 +78,13 @@ func (f *forwarder) receiveBundle(from *mesh.Peer, sealed []byte) {
 
 func (f *forwarder) write(p *bundledPacket) bool {
 	socket := f.hub.directory.Stamped(p.stamp)
-	cipher, err := feedwire.NewCipher(p.key)
-	if socket == nil || err != nil {
+	if socket == nil {
+		return false
+	}
+	f.ciphers.Lock()
+	defer f.ciphers.Unlock()
+	cipher, err := f.ciphers.get(p.key)
+	if err != nil {
 		return false
 	}
 	return f.hub.write(socket, cipher, p.header, p.records)
