@@ -116,7 +116,18 @@ func (e *Endpoint) Send(handle uint64, pieces [][]byte) error {
 		return nil
 	}
 	e.Rotate()
-	return e.send(e.peers.get(url), handle, pieces)
+	return e.send(e.use(url), handle, pieces)
+}
+
+// use returns the peer for a frame that is sent or received. It verifies a prekey that Learn has put aside.
+func (e *Endpoint) use(url address.Address) *peer {
+	p := e.peers.get(url)
+	signed := p.unverified
+	p.unverified = nil
+	if signed != nil && signed.verify(url) == nil {
+		e.change(p, keyed, signed.prekey())
+	}
+	return p
 }
 
 func (e *Endpoint) send(p *peer, handle uint64, pieces [][]byte) error {
@@ -183,7 +194,7 @@ func (e *Endpoint) Receive(from address.Address, f []byte) (opened []byte, encry
 		return slices.Clone(f), false
 	}
 	e.Rotate()
-	p := e.peers.get(from)
+	p := e.use(from)
 	switch {
 	case frame.Encrypted(f):
 		return e.open(p, f), true
@@ -222,6 +233,7 @@ func (e *Endpoint) open(p *peer, f []byte) []byte {
 
 // change records a peer's status and prekey, and sends the frames that were held for the lookup.
 func (e *Endpoint) change(p *peer, to status, key prekey) {
+	p.unverified = nil
 	if p.status == to && p.prekey == key {
 		return
 	}
@@ -248,11 +260,18 @@ func (e *Endpoint) change(p *peer, to status, key prekey) {
 }
 
 // Learn records a peer's signed prekey as reported by the node; text is "" if the peer has none. An invalid prekey is
-// ignored.
+// ignored. A member list has prekeys that may never be needed, so the signature of a new peer is verified on first use.
 func (e *Endpoint) Learn(url address.Address, text string) {
-	if e.encrypts && url.IsRuntime() {
-		e.learn(e.peers.get(url), text)
+	if !e.encrypts || !url.IsRuntime() {
+		return
 	}
+	p := e.peers.get(url)
+	signed, ok := readSignedPrekey(text)
+	if ok && p.status == unknown && p.unverified == nil && len(p.held) == 0 && !p.dropped {
+		p.unverified = signed
+		return
+	}
+	e.learn(p, text)
 }
 
 func (e *Endpoint) learn(p *peer, text string) (valid bool) {
@@ -319,6 +338,7 @@ func (e *Endpoint) Noticed(handle uint64, reason byte, quote []byte) (pass bool)
 			p.status = unknown
 			p.prekey = prekey{}
 			p.key = nil
+			p.unverified = nil
 		}
 		e.notify(url, frame.NoticeNotEncrypted, quote)
 	case reason == frame.NoticeNotEncrypted:

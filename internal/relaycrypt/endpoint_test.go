@@ -37,6 +37,21 @@ func TestAKnownPrekeyNeedsNoLookupAndTheIntroductionEnds(t *testing.T) {
 	a.expectNotices(frame.NoticeEncrypted)
 }
 
+func TestALearnedPrekeyIsVerifiedOnFirstUse(t *testing.T) {
+	n := newNetwork(t, prefer, prefer)
+	a, b := n.runtimes[0], n.runtimes[1]
+	a.Learn(b.url, a.published) // signed, but by another runtime
+	a.post(b)
+	if a.lookups != 1 || a.peers.byURL[b.url].status != unknown {
+		t.Errorf("a false prekey was used; %d lookups", a.lookups)
+	}
+	b.Learn(a.url, a.published)
+	b.reconnect()
+	if f, _ := b.Receive(a.url, testHead(1)); f != nil {
+		t.Error("plaintext was accepted from a peer that has a prekey")
+	}
+}
+
 func TestFramesWaitInOrderForOneLookup(t *testing.T) {
 	n := newNetwork(t, require, prefer)
 	a, b := n.runtimes[0], n.runtimes[1]

@@ -28,6 +28,8 @@ type peer struct {
 	key       *sendKey // nil until the next frame
 	peerKeyID uint32   // the ID of the key that decrypted the peer's latest frame
 
+	unverified signedPrekey // reported by the node while the status was unknown; verified on first use
+
 	held    [][]byte // frames that wait for a lookup
 	dropped bool     // there was no room to hold a frame
 
@@ -95,8 +97,8 @@ func (t *peerTable) rotated() {
 func (t *peerTable) reconnected(keep bool) {
 	t.heldBytes = 0
 	for url, p := range t.byURL {
-		*p = (peer{url: url, status: p.status, prekey: p.prekey, peerKeyID: p.peerKeyID})
-		if !keep || p.status != keyed {
+		*p = (peer{url: url, status: p.status, prekey: p.prekey, peerKeyID: p.peerKeyID, unverified: p.unverified})
+		if !keep || p.status != keyed && p.unverified == nil {
 			delete(t.byURL, url)
 		}
 	}

@@ -203,7 +203,7 @@ func FuzzLearn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		clear(a.peers.byURL)
 		a.Learn(b.url, text)
-		if p := a.peers.byURL[b.url]; p.status != unknown && p.prekey != b.keys.current.public {
+		if p := a.use(b.url); p.status != unknown && p.prekey != b.keys.current.public {
 			t.Errorf("learned %x", p.prekey)
 		}
 	})
