@@ -1,12 +1,15 @@
 package stubs
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coder/websocket"
@@ -222,22 +225,27 @@ func (l *link) live(resumed bool) {
 	l.node.emit(Changed{Status: Live, Resumed: resumed})
 }
 
+// readBuffers holds *[]byte. A link borrows one for each message, so that an idle link keeps none.
+var readBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // read handles incoming messages until the connection ends.
 func (l *link) read() error {
-	var scratch []byte
 	for l.over == nil {
 		kind, r, err := l.socket.conn.Reader(context.Background())
 		if err != nil {
 			return err
 		}
-		if scratch, err = readAll(r, scratch[:0]); err != nil {
+		buffer := readBuffers.Get().(*[]byte)
+		*buffer, err = readAll(r, (*buffer)[:0])
+		if err != nil {
 			return err
 		}
 		if kind == websocket.MessageBinary {
-			l.binary(scratch)
+			l.binary(*buffer)
 		} else {
-			l.text(scratch)
+			l.text(*buffer)
 		}
+		readBuffers.Put(buffer)
 	}
 	return nil
 }
@@ -245,7 +253,7 @@ func (l *link) read() error {
 func readAll(r io.Reader, b []byte) ([]byte, error) {
 	for {
 		if len(b) == cap(b) {
-			b = append(b, 0)[:len(b)]
+			b = slices.Grow(b, max(len(b), bytes.MinRead))
 		}
 		n, err := r.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]
