@@ -81,12 +81,7 @@ func (r *Room) Self() Member { return Member(r.membership.Status().Self) }
 
 // Members returns all members including this one, in the order they joined. It does not wait for Events to be read.
 func (r *Room) Members() []Member {
-	listed := r.membership.Members()
-	members := make([]Member, len(listed))
-	for i, member := range listed {
-		members[i] = Member(member)
-	}
-	return members
+	return rooms.Members(r.membership, func(m rooms.Member) Member { return Member(m) })
 }
 
 // Others returns all members except this one, in the order they joined.

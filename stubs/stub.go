@@ -85,7 +85,7 @@ type Frame struct {
 
 // FeedPacket is a packet of a room's feed that the node wrote straight to the socket (docs/internals/room-protocol.md).
 type FeedPacket struct {
-	Envelope []byte // valid only during the call of the sink
+	Envelope []byte // valid only during the call of the sink, which may overwrite it
 	// Report sends an envelope back on the same connection, unless that has ended. It may be called later, from any
 	// goroutine.
 	Report func(envelope []byte)

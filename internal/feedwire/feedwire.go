@@ -106,16 +106,17 @@ func (c *Cipher) Seal(space []byte, h Header, records [][]byte) []byte {
 	return c.gcm.Seal(envelope[:size], c.nonceOf(h), envelope[size:], envelope[:size])
 }
 
-// Open returns the header of a packet, and a copy of its records.
+// Open returns the header of a packet, and its records. It decrypts them in place, so it overwrites the envelope.
 func (c *Cipher) Open(envelope []byte) (h Header, records []byte, err error) {
 	h, size, err := ReadHeader(envelope)
 	if err != nil {
 		return h, nil, err
 	}
+	records = envelope[size:]
 	if c.gcm == nil {
-		return h, append(records, envelope[size:]...), nil
+		return h, records, nil
 	}
-	records, err = c.gcm.Open(nil, c.nonceOf(h), envelope[size:], envelope[:size])
+	records, err = c.gcm.Open(records[:0], c.nonceOf(h), records, envelope[:size])
 	return h, records, err
 }
 

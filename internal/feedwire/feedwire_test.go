@@ -15,7 +15,7 @@ func TestAlteredPacketsDoNotOpen(t *testing.T) {
 	// Without space, and with so much that the records are encrypted in place.
 	for _, space := range [][]byte{nil, make([]byte, 100)} {
 		envelope := cipher.Seal(space, want, [][]byte{[]byte("one"), []byte("two")})
-		header, records, err := cipher.Open(envelope)
+		header, records, err := cipher.Open(slices.Clone(envelope))
 		if header != want || string(records) != "onetwo" || err != nil {
 			t.Fatalf("got %+v, %q, %v", header, records, err)
 		}
@@ -23,7 +23,7 @@ func TestAlteredPacketsDoNotOpen(t *testing.T) {
 			altered := slices.Clone(envelope)
 			altered[i] ^= 1
 			_, _, alteredErr := cipher.Open(altered)
-			_, _, cutErr := cipher.Open(envelope[:i])
+			_, _, cutErr := cipher.Open(slices.Clone(envelope[:i]))
 			if alteredErr == nil || cutErr == nil {
 				t.Errorf("byte %d: altered gives %v, and cut off gives %v", i, alteredErr, cutErr)
 			}

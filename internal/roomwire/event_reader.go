@@ -2,79 +2,129 @@ package roomwire
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
-	"strconv"
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/runtime/jsontext"
 )
 
-// unusual is the problem of an event that only json.Unmarshal reads.
-const unusual = "unusual"
+// readEvent decodes an event into e, which must be empty. Every member reads one for each other member, and
+// json.Unmarshal would take most of the time of joining a large room. So the frequent events are read directly if they
+// have the form that Event.Record gives them.
+func readEvent(text []byte, e *Event) error {
+	r := eventReader{rest: text}
+	e.Type = r.eventType()
+	e.Number = r.number(`,"number":`)
+	id := r.unescaped(`,"id":"`)
+	address := r.unescaped(`,"address":"`)
+	user := r.unescaped(`,"user":"`)
+	identity := string(id) + string(address) + string(user) // one allocation
+	e.ID = identity[:len(id)]
+	e.Address = identity[len(id):][:len(address)]
+	e.User = identity[len(id)+len(address):]
+	e.State = r.value(`,"state":`)
+	e.Reason = r.text(`,"reason":"`)
+	e.Reached = r.number(`,"reached":`)
+	e.Settled = r.number(`,"settled":`)
+	e.Prekey = r.text(`,"prekey":"`)
+	if string(r.rest) == "}" && utf8.Valid(text) {
+		return nil
+	}
+	*e = Event{}
+	return json.Unmarshal(text, e)
+}
 
-// readEvent decodes an event. Every member reads one for each other member, and json.Unmarshal would take most of the
-// time of joining a large room. So the usual forms of Present and Left are read in one pass.
-func readEvent(text []byte) (*Event, error) {
-	r := eventReader{Scanner: jsontext.Scanner{JSON: text}, event: new(Event)}
-	if r.Peek() == '{' && utf8.Valid(text) {
-		problem := r.Container(jsontext.MaxDepth, '}', r.field)
-		if problem == "" && r.At == len(text) {
-			return r.event, nil
+// An eventReader reads the fields of an event in their usual order. Each method takes the text that precedes its value,
+// and yields the zero value if the field is absent. At an unusual value, the reader discards the rest.
+type eventReader struct{ rest []byte }
+
+// skip passes over a prefix, and reports whether it was there.
+func (r *eventReader) skip(prefix string) bool {
+	if len(r.rest) < len(prefix) || string(r.rest[:len(prefix)]) != prefix {
+		return false
+	}
+	r.rest = r.rest[len(prefix):]
+	return true
+}
+
+func (r *eventReader) eventType() string {
+	name := r.unescaped(`{"type":"`)
+	for _, known := range [...]string{Present, Left, Progress, Complete, Ready} {
+		if string(name) == known {
+			return known
 		}
 	}
-	*r.event = Event{}
-	return r.event, json.Unmarshal(text, r.event)
+	r.rest = nil
+	return ""
 }
 
-// The methods of an eventReader return a problem, or "" on success.
-type eventReader struct {
-	jsontext.Scanner
-	event *Event
+func (r *eventReader) text(prefix string) string { return string(r.unescaped(prefix)) }
+
+// unescaped reads a string that has no escapes.
+func (r *eventReader) unescaped(prefix string) []byte {
+	found := r.skip(prefix)
+	if !found {
+		return nil
+	}
+	end := bytes.IndexByte(r.rest, '"')
+	if end < 0 || bytes.IndexByte(r.rest[:end], '\\') >= 0 || hasControl(r.rest[:end]) {
+		r.rest = nil
+		return nil
+	}
+	value := r.rest[:end]
+	r.rest = r.rest[end+1:]
+	return value
 }
 
-func (r *eventReader) field(depth int) (problem string) {
-	key, problem := r.Key()
+// hasControl reports whether text has a byte below 0x20. It tests eight bytes at a time.
+func hasControl(text []byte) bool {
+	const spaces, highBits = 0x2020202020202020, 0x8080808080808080
+	for ; len(text) >= 8; text = text[8:] {
+		word := binary.LittleEndian.Uint64(text)
+		if (word-spaces)&^word&highBits != 0 {
+			return true
+		}
+	}
+	for _, c := range text {
+		if c < ' ' {
+			return true
+		}
+	}
+	return false
+}
+
+// number reads a positive integer.
+func (r *eventReader) number(prefix string) (value uint64) {
+	const maxDigits = 19 // more could overflow
+	found := r.skip(prefix)
+	if !found {
+		return 0
+	}
+	rest := r.rest
+	digits := 0
+	for ; digits < len(rest) && '0' <= rest[digits] && rest[digits] <= '9'; digits++ {
+		value = 10*value + uint64(rest[digits]-'0')
+	}
+	r.rest = rest[digits:]
+	if digits == 0 || digits > maxDigits || rest[0] == '0' {
+		r.rest = nil
+	}
+	return value
+}
+
+// value returns a copy of any JSON value.
+func (r *eventReader) value(prefix string) json.RawMessage {
+	found := r.skip(prefix)
+	if !found {
+		return nil
+	}
+	s := jsontext.Scanner{JSON: r.rest}
+	problem := s.Value(jsontext.MaxDepth)
 	if problem != "" {
-		return problem
+		r.rest = nil
+		return nil
 	}
-	switch e := r.event; string(key.Bytes()) {
-	case "type":
-		return r.text(&e.Type)
-	case "id":
-		return r.text(&e.ID)
-	case "address":
-		return r.text(&e.Address)
-	case "user":
-		return r.text(&e.User)
-	case "reason":
-		return r.text(&e.Reason)
-	case "number":
-		return r.number(&e.Number)
-	case "state":
-		start := r.At
-		problem = r.Value(depth)
-		e.State = bytes.Clone(r.JSON[start:r.At])
-		return problem
-	}
-	return unusual
-}
-
-func (r *eventReader) text(value *string) (problem string) {
-	if r.Peek() != '"' {
-		return unusual
-	}
-	token, problem := r.Text()
-	*value = string(token.Bytes())
-	return problem
-}
-
-func (r *eventReader) number(value *uint64) (problem string) {
-	start := r.At
-	problem = r.Value(0)
-	number, err := strconv.ParseUint(string(r.JSON[start:r.At]), 10, 64)
-	if err != nil {
-		return unusual
-	}
-	*value = number
-	return problem
+	r.rest = r.rest[s.At:]
+	return bytes.Clone(s.JSON[:s.At])
 }

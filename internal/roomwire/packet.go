@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -145,6 +146,24 @@ func ReadRecords(data []byte) ([]Record, error) {
 	return records, r.err
 }
 
+// A member list has one record for each member, so decoding reuses memory.
+var (
+	spareEvents  = sync.Pool{New: func() any { return new(Event) }}
+	spareRecords = sync.Pool{New: func() any { return new([]Record) }}
+)
+
+// Recycle lets later reads reuse decoded records and their events. The values of their fields stay valid.
+func Recycle(records []Record) {
+	for _, record := range records {
+		if record.Event != nil {
+			*record.Event = Event{}
+			spareEvents.Put(record.Event)
+		}
+	}
+	clear(records)
+	spareRecords.Put(new(records[:0]))
+}
+
 func appendNumbers(out []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
 		out = frame.AppendVarint(out, n)
@@ -184,13 +203,15 @@ func (r *reader) bytes(size uint64) []byte {
 	return value
 }
 
-func (r *reader) records() (records []Record) {
+func (r *reader) records() []Record {
+	records := *spareRecords.Get().(*[]Record)
 	for len(r.rest) > 0 {
 		if sender := r.number(); sender != 0 {
 			records = append(records, Record{Sender: sender, Batch: r.batch()})
 			continue
 		}
-		event, err := readEvent(r.bytes(r.number()))
+		event := spareEvents.Get().(*Event)
+		err := readEvent(r.bytes(r.number()), event)
 		if err != nil {
 			r.fail()
 		}

@@ -1,7 +1,6 @@
 package rooms
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -17,7 +16,7 @@ type checkpoints struct {
 	log    *sendLog
 	// unreported holds the members that were sent a batch since the last broadcast checkpoint. A member stays in the
 	// list even if the node reports that it has left.
-	unreported   []*history
+	unreported   []*peer
 	checked      int  // the roster's version at the latest broadcast
 	allUseCounts bool // no member runs version 0.3.0, which cannot decrypt a broadcast checkpoint
 }
@@ -28,8 +27,8 @@ func (c *checkpoints) beforeSend(p *peer, key string) (counts []byte) {
 		return nil
 	}
 	c.start(p)
-	if key == "" && !slices.Contains(c.unreported, p.history) {
-		c.unreported = append(c.unreported[max(0, len(c.unreported)+1-maxUnreported):], p.history)
+	if key == "" && !slices.Contains(c.unreported, p) {
+		c.unreported = append(c.unreported[max(0, len(c.unreported)+1-maxUnreported):], p)
 	}
 	return roomwire.BroadcastCount(c.log.everyone.position)
 }
@@ -39,8 +38,8 @@ func (c *checkpoints) beforeBroadcast() {
 	if r.secret != nil && c.checked != r.version {
 		c.checked = r.version
 		c.allUseCounts = true
-		for _, number := range slices.Sorted(maps.Keys(r.peers)) {
-			if p := r.peers[number]; p.opener.UsesCounts() {
+		for _, p := range r.peers.all {
+			if p.opener.UsesCounts() {
 				c.start(p)
 			} else {
 				c.allUseCounts = false
@@ -51,8 +50,8 @@ func (c *checkpoints) beforeBroadcast() {
 		return
 	}
 	var counts []byte
-	for _, h := range c.unreported {
-		counts = roomwire.AppendSendCount(counts, h.id, h.position)
+	for _, p := range c.unreported {
+		counts = roomwire.AppendSendCount(counts, p.id, p.position)
 	}
 	c.log.addCheckpoint(r.view, 0, &c.log.everyone, counts)
 	c.unreported = nil

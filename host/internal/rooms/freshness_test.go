@@ -254,8 +254,8 @@ func TestForgottenMemberCannotBeReplayed(t *testing.T) {
 		s.Roster.update(&roomwire.Event{ID: id, Number: number, State: sealer.State("", nil)})
 		b := roomwire.Batch{Seq: 1, View: view, Body: roomwire.AppendMessage(nil, message.Text, nil)}
 		b.Body = sealer.Batch(&b, roomwire.Place{})
-		s.Roster.receive(s.Roster.peers[number], b, "relay")
-		s.Roster.remove(s.Roster.peers[number], roomwire.ReasonLeft)
+		s.Roster.receive(s.Roster.peers.get(number), b, "relay")
+		s.Roster.remove(s.Roster.peers.get(number), roomwire.ReasonLeft)
 	}
 	s.Roster.welcome(&roomwire.Event{Number: 1})
 	visit("first", 2, 2)

@@ -102,11 +102,11 @@ func (m *Membership) Status() Status {
 	return Status{m.state.Roster.Self, connected, m.state.Publisher.Direct(), m.state.IncompleteUntil}
 }
 
-// Members returns all members, in the order they joined.
-func (m *Membership) Members() []Member {
+// Members returns all members of m's room in the order they joined, each converted to the caller's type.
+func Members[T any](m *Membership, convert func(Member) T) []T {
 	m.monitor.Lock()
 	defer m.monitor.Unlock()
-	return m.state.Roster.Members()
+	return listMembers(&m.state.Roster, convert)
 }
 
 // Find returns the number of the other member with this ID or address.

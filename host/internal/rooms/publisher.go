@@ -41,7 +41,7 @@ type Publisher struct {
 func (p *Publisher) Direct() bool { return p.hasLinks() && !p.relayed }
 
 func (p *Publisher) hasLinks() bool {
-	return len(p.roster.peers) < p.directLimit && !p.terms.ReadOnly && !p.terms.ViaNode
+	return len(p.roster.peers.all) < p.directLimit && !p.terms.ReadOnly && !p.terms.ViaNode
 }
 
 // rate returns the limit on messages per second, or 0 for none. It returns 0 during a flush, because a leaving member
@@ -80,7 +80,7 @@ func (p *Publisher) Add(slot roomwire.Slot, form message.Form, value []byte) boo
 	counts := []byte(nil)
 	if slot.To == 0 {
 		p.checkpoints.beforeBroadcast()
-	} else if peer := p.roster.peers[slot.To]; peer != nil {
+	} else if peer := p.roster.peers.get(slot.To); peer != nil {
 		to, counts = &peer.recipient, p.checkpoints.beforeSend(peer, slot.Key)
 	} else {
 		to = &recipient{} // the recipient has left
@@ -180,10 +180,10 @@ func (p *Publisher) followPaths() {
 
 // reroute adapts the links to the member list. A new link starts with the oldest batch; receivers drop duplicates.
 func (p *Publisher) reroute() {
-	peers, direct := p.roster.peers, p.hasLinks()
-	p.log.forget(func(to uint64) bool { return to != 0 && peers[to] == nil })
+	peers, direct := &p.roster.peers, p.hasLinks()
+	p.log.forget(func(to uint64) bool { return to != 0 && peers.get(to) == nil })
 	maps.DeleteFunc(p.links, func(target uint64, l *link) bool {
-		return !direct || peers[target] == nil || l.sender != p.roster.number
+		return !direct || peers.get(target) == nil || l.sender != p.roster.number
 	})
 	if p.Direct() && !p.flushing {
 		p.node = nil
@@ -193,9 +193,9 @@ func (p *Publisher) reroute() {
 	if !direct {
 		return
 	}
-	for target, peer := range peers {
-		if p.links[target] == nil {
-			p.links[target] = &link{log: &p.log, id: peer.ID, sender: p.roster.number, target: target}
+	for _, peer := range peers.all {
+		if target := peer.number; p.links[target] == nil {
+			p.links[target] = &link{log: &p.log, id: peer.id, sender: p.roster.number, target: target}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"container/list"
+	"sync"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -58,6 +59,8 @@ type Queue struct {
 	bytes  int
 }
 
+var spareEvents = sync.Pool{New: func() any { return new(Event) }}
+
 func (q *Queue) push(e Event) {
 	if q.bytes > roomwire.MaxBacklog {
 		q.discard(func(kind Kind) bool { return kind == Message || kind == Gap })
@@ -66,7 +69,9 @@ func (q *Queue) push(e Event) {
 		}
 		q.push(Event{Kind: Gap})
 	}
-	element := q.events.PushBack(&e)
+	queued := spareEvents.Get().(*Event)
+	*queued = e
+	element := q.events.PushBack(queued)
 	q.bytes += e.size()
 	if slot, supersedes := e.memberSlot(); supersedes {
 		if old := q.latest[slot]; old != nil {
@@ -101,6 +106,8 @@ func (q *Queue) remove(element *list.Element) {
 	if slot, supersedes := e.memberSlot(); supersedes {
 		delete(q.latest, slot)
 	}
+	*e = Event{}
+	spareEvents.Put(e)
 }
 
 func (q *Queue) discard(unwanted func(Kind) bool) {

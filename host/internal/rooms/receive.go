@@ -17,6 +17,7 @@ func (m *Membership) receive(in *layer.Incoming) {
 				m.locator.moveTo(in.From)
 			}
 			m.applyFeed(feed, nil)
+			roomwire.Recycle(feed.Records)
 		}
 	} else if packet, err := roomwire.ReadPacket(in.Body); err == nil {
 		m.monitor.Update(func() { last, accepted = m.state.Roster.ReceivePacket(in.From, in.Path, packet) })

@@ -3,7 +3,6 @@ package rooms
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
@@ -22,22 +21,25 @@ type Member struct {
 	ReadOnly bool
 }
 
-// A history records what this member has exchanged with another member. It is kept by member ID, so it survives a
-// change of that member's number.
-type history struct {
+// A peer is another member, and what this member has exchanged with it. It is kept by member ID, so it survives a
+// change of that member's number. A room has a peer for each pair of members, so the struct is small.
+type peer struct {
 	recipient
-	last    uint64           // the highest batch received from the member
-	started bool             // the member was told, or can infer, which broadcast is its first
-	opener  *roomwire.Opener // nil in a room without a secret
+	last   uint64           // the highest batch received from the member
+	opener *roomwire.Opener // nil in a room without a secret
+
+	number        uint64
+	address, user string
+	state         json.RawMessage
+	runtimeLength int32 // of the prefix of id that is the runtime's URL
+	readOnly      bool
+	guest         bool // listed only within one feed, for a broadcast over the HTTP API
+	confirmed     bool // the node has listed the member since the latest welcome
+	started       bool // the member was told, or can infer, which broadcast is its first
 }
 
-// A peer is another member.
-type peer struct {
-	Member
-	*history
-	number    uint64
-	guest     bool // listed only within one feed, for a broadcast over the HTTP API
-	confirmed bool // the node has listed the member since the latest welcome
+func (p *peer) member() Member {
+	return Member{p.id, p.address, p.id[:p.runtimeLength], p.user, p.state, p.readOnly}
 }
 
 // A Roster is the member list, and how far each member's messages have been received.
@@ -52,37 +54,35 @@ type Roster struct {
 	view       uint64 // the highest member number so far
 	version    int    // incremented whenever a member is added or removed
 	announcing bool   // changes are reported as events
-	peers      map[uint64]*peer
-	byID       map[string]*peer
+	peers      peerTable
 
 	// departed holds former members that may return and resend; with a secret, all former members, because the node
 	// could replay their batches.
-	departed      []*history
+	departed      []*peer
 	forgottenView uint64 // the highest view in the batches of the members evicted from departed
 }
 
-// Members returns all members, in the order they joined.
-func (r *Roster) Members() []Member {
-	numbers := append(make([]uint64, 0, len(r.peers)+1), r.number)
-	numbers = slices.AppendSeq(numbers, maps.Keys(r.peers))
-	slices.Sort(numbers)
-	members := make([]Member, len(numbers))
-	for i, number := range numbers {
-		members[i] = r.Self
-		if number != r.number {
-			members[i] = r.peers[number].Member
-		}
+// listMembers returns all members, converted, in the order they joined.
+func listMembers[T any](r *Roster, convert func(Member) T) []T {
+	members := make([]T, 0, len(r.peers.all)+1)
+	earlier, _ := r.peers.search(r.number)
+	for _, p := range r.peers.all[:earlier] {
+		members = append(members, convert(p.member()))
+	}
+	members = append(members, convert(r.Self))
+	for _, p := range r.peers.all[earlier:] {
+		members = append(members, convert(p.member()))
 	}
 	return members
 }
 
 // Find returns the number of another member by ID or address, or 0. Of several with one address, the latest counts.
 func (r *Roster) Find(name string) (number uint64) {
-	if p := r.byID[name]; p != nil {
+	if p := r.peers.byID[name]; p != nil {
 		return p.number
 	}
-	for _, p := range r.peers {
-		if p.Address == name {
+	for _, p := range r.peers.all {
+		if p.address == name {
 			number = max(number, p.number)
 		}
 	}
@@ -91,8 +91,8 @@ func (r *Roster) Find(name string) (number uint64) {
 
 // Lookup returns the ID of the other member with this number, or "".
 func (r *Roster) Lookup(number uint64) string {
-	if p := r.peers[number]; p != nil {
-		return p.ID
+	if p := r.peers.get(number); p != nil {
+		return p.id
 	}
 	return ""
 }
@@ -100,8 +100,8 @@ func (r *Roster) Lookup(number uint64) string {
 // ReceivePacket handles a packet from a verified address. isMember reports whether the sender is a member that may
 // send. If so, last is the highest batch received from that member.
 func (r *Roster) ReceivePacket(from, path string, packet roomwire.Packet) (last uint64, isMember bool) {
-	p := r.byID[from]
-	if p == nil || p.ReadOnly || p.number != packet.Sender || packet.Target != r.number {
+	p := r.peers.byID[from]
+	if p == nil || p.readOnly || p.number != packet.Sender || packet.Target != r.number {
 		return 0, false
 	}
 	if packet.After <= p.last {
@@ -126,19 +126,19 @@ func (r *Roster) receive(p *peer, b roomwire.Batch, path string) {
 	if ok {
 		p.last = b.Seq
 	} else {
-		r.Problem = "dropped a message in the name of " + p.Address + " that was not encrypted with the secret"
+		r.Problem = "dropped a message in the name of " + p.address + " that was not encrypted with the secret"
 	}
 	if missed || !ok {
-		r.events.push(Event{Kind: Gap, Member: p.Member})
+		r.events.push(Event{Kind: Gap, Member: p.member()})
 	}
 	if len(b.Body) > 0 {
-		r.events.push(Event{Kind: Message, Member: p.Member, Slot: b.Slot(), Body: b.Body, Path: path})
+		r.events.push(Event{Kind: Message, Member: p.member(), Slot: b.Slot(), Body: b.Body, Path: path})
 	}
 }
 
 // welcome begins a new member list.
 func (r *Roster) welcome(e *roomwire.Event) {
-	for _, p := range r.peers {
+	for _, p := range r.peers.all {
 		p.confirmed = false
 	}
 	if e.Number != r.number {
@@ -151,48 +151,59 @@ func (r *Roster) welcome(e *roomwire.Event) {
 
 func (r *Roster) update(e *roomwire.Event) {
 	e.ID = e.MemberID()
-	h := r.historyOf(e)
-	if !r.openState(e, h.opener) {
+	listed := r.peers.byID[e.ID]
+	p := listed
+	if p == nil {
+		p = r.unlistedPeer(e)
+	}
+	if !r.openState(e, p.opener) {
 		r.exclude(e)
 		return
 	}
-	if r.byID[e.ID] != r.peers[e.Number] {
-		r.remove(r.byID[e.ID], roomwire.ReasonLost)
-		r.remove(r.peers[e.Number], roomwire.ReasonLost)
-	}
-	if p := r.peers[e.Number]; p != nil {
-		p.confirmed = true
-		if !bytes.Equal(p.State, e.State) || p.ReadOnly != e.ReadOnly {
-			p.State, p.ReadOnly = e.State, e.ReadOnly
-			r.announce(Event{Kind: Changed, Member: p.Member})
-		}
+	if listed == nil || listed.number != e.Number {
+		r.remove(listed, roomwire.ReasonLost)
+		r.remove(r.peers.get(e.Number), roomwire.ReasonLost)
+		r.add(p, e)
 		return
 	}
-	member := Member{e.ID, e.Address, runtimeOf(e.ID), e.User, e.State, e.ReadOnly}
-	guest := e.Guest && r.secret == nil // guests are not remembered, and have no secret
-	p := &peer{Member: member, history: h, number: e.Number, guest: guest, confirmed: true}
-	r.departed = slices.DeleteFunc(r.departed, func(other *history) bool { return other == h })
-	r.version++
-	r.peers[e.Number], r.byID[e.ID], r.view = p, p, max(r.view, e.Number)
-	if !p.guest {
-		r.announce(Event{Kind: Joined, Member: p.Member})
+	p.confirmed = true
+	if !bytes.Equal(p.state, e.State) || p.readOnly != e.ReadOnly {
+		p.state = e.State
+		p.readOnly = e.ReadOnly
+		r.announce(Event{Kind: Changed, Member: p.member()})
 	}
 }
 
-func (r *Roster) historyOf(e *roomwire.Event) *history {
-	if p := r.byID[e.ID]; p != nil {
-		return p.history
+// add lists a peer as an event describes it.
+func (r *Roster) add(p *peer, e *roomwire.Event) {
+	p.number = e.Number
+	p.address = e.Address
+	p.user = e.User
+	p.state = e.State
+	p.readOnly = e.ReadOnly
+	p.guest = e.Guest && r.secret == nil // guests are not remembered, and have no secret
+	p.confirmed = true
+	r.departed = slices.DeleteFunc(r.departed, func(other *peer) bool { return other == p })
+	r.version++
+	r.peers.add(p)
+	r.view = max(r.view, e.Number)
+	if !p.guest {
+		r.announce(Event{Kind: Joined, Member: p.member()})
 	}
-	if i := slices.IndexFunc(r.departed, func(h *history) bool { return h.id == e.ID }); i >= 0 {
+}
+
+// unlistedPeer returns the departed peer with an event's ID, or else a new one.
+func (r *Roster) unlistedPeer(e *roomwire.Event) *peer {
+	if i := slices.IndexFunc(r.departed, func(p *peer) bool { return p.id == e.ID }); i >= 0 {
 		return r.departed[i]
 	}
-	h := &history{recipient: recipient{id: e.ID}}
+	p := &peer{recipient: recipient{id: e.ID}, runtimeLength: int32(len(runtimeOf(e.ID)))}
 	if r.secret != nil {
-		h.opener = r.secret.Opener(e.ID)
-		h.opener.JoinedLater = e.Number > r.number
-		h.opener.ForgottenView = r.forgottenView
+		p.opener = r.secret.Opener(e.ID)
+		p.opener.JoinedLater = e.Number > r.number
+		p.opener.ForgottenView = r.forgottenView
 	}
-	return h
+	return p
 }
 
 // openState decrypts the state in an event in place. It reports whether the event's member and this member have the
@@ -202,8 +213,8 @@ func (r *Roster) openState(e *roomwire.Event, opener *roomwire.Opener) bool {
 		return !roomwire.IsSealed(e.State)
 	}
 	var stale, ok bool
-	if e.State, stale, ok = opener.State(e.Address, e.State); stale && r.byID[e.ID] != nil {
-		e.State = r.byID[e.ID].State
+	if e.State, stale, ok = opener.State(e.Address, e.State); stale && r.peers.byID[e.ID] != nil {
+		e.State = r.peers.byID[e.ID].state
 		stale = false
 	}
 	return ok && !stale && e.ID != r.Self.ID
@@ -211,7 +222,7 @@ func (r *Roster) openState(e *roomwire.Event, opener *roomwire.Opener) bool {
 
 // exclude keeps a member out of the list, so that nothing is sent to it or accepted from it.
 func (r *Roster) exclude(e *roomwire.Event) {
-	r.remove(r.byID[e.ID], roomwire.ReasonLost)
+	r.remove(r.peers.byID[e.ID], roomwire.ReasonLost)
 	r.Problem = "ignoring the member " + e.ID + ", because the secrets differ"
 	if !r.announcing && e.Number < r.number {
 		r.strangers[e.Number] = true
@@ -222,22 +233,22 @@ func (r *Roster) remove(p *peer, reason string) {
 	if p == nil {
 		return
 	}
-	delete(r.peers, p.number)
-	delete(r.byID, p.ID)
+	r.peers.remove(p)
 	r.version++
 	if p.guest {
 		return
 	}
 	if r.announcing || p.last > 0 { // a member that leaves during the join is in no list, but its messages are queued
-		r.events.push(Event{Kind: Left, Member: p.Member, Reason: reason})
+		r.events.push(Event{Kind: Left, Member: p.member(), Reason: reason})
 	}
 	if reason != roomwire.ReasonLeft && p.last > 0 || r.secret != nil {
-		r.remember(p.history)
+		r.remember(p)
 	}
 }
 
-func (r *Roster) remember(h *history) {
-	r.departed = append(r.departed, h)
+func (r *Roster) remember(p *peer) {
+	p.state = nil
+	r.departed = append(r.departed, p)
 	if len(r.departed) <= maxDeparted {
 		return
 	}
@@ -248,7 +259,7 @@ func (r *Roster) remember(h *history) {
 }
 
 func (r *Roster) removeUnconfirmed() {
-	for _, p := range r.peers {
+	for _, p := range slices.Clone(r.peers.all) {
 		if !p.confirmed {
 			r.remove(p, roomwire.ReasonLost)
 		}

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"sync"
@@ -62,6 +63,10 @@ func (f *socketFeed) receive(envelope []byte, report func([]byte)) {
 	records, err := roomwire.ReadRecords(data)
 	if err != nil {
 		return
+	}
+	defer roomwire.Recycle(records)
+	for i := range records { // events outlive the envelope
+		records[i].Batch.Body = bytes.Clone(records[i].Batch.Body)
 	}
 	applied := f.m.applyFeed(roomwire.Feed{Epoch: f.epoch, Index: header.Index, Records: records}, f)
 	f.m.reportProblem()

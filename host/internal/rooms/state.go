@@ -28,7 +28,7 @@ type State struct {
 // newState returns the state of a member that has not joined yet.
 func newState(self Member, directLimit int, secret *roomwire.Secret) *State {
 	s := &State{Events: Queue{latest: map[memberSlot]*list.Element{}}}
-	s.Roster = Roster{Self: self, events: &s.Events, peers: map[uint64]*peer{}, byID: map[string]*peer{}}
+	s.Roster = Roster{Self: self, events: &s.Events}
 	s.Roster.secret = secret
 	s.Roster.strangers = map[uint64]bool{}
 	s.Publisher = Publisher{
@@ -58,8 +58,8 @@ func (s *State) ListedState() json.RawMessage {
 // Previous returns the values that describe the previous membership in a rejoin. All are 0 before the first welcome.
 func (s *State) Previous() (number, epoch uint64, digest uint32) {
 	digest = uint32(s.Roster.number)
-	for other := range s.Roster.peers {
-		digest += uint32(other)
+	for _, other := range s.Roster.peers.all {
+		digest += uint32(other.number)
 	}
 	return s.Roster.number, s.epoch, digest
 }
@@ -76,7 +76,7 @@ func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) bool {
 	for _, record := range feed.Records {
 		switch e := record.Event; {
 		case e == nil:
-			s.Roster.receive(s.Roster.peers[record.Sender], record.Batch, "relay")
+			s.Roster.receive(s.Roster.peers.get(record.Sender), record.Batch, "relay")
 		case e.Type == roomwire.Progress:
 			s.Publisher.log.reach(e.Reached)
 			s.Publisher.log.drop(e.Settled)
@@ -109,12 +109,12 @@ func (s *State) apply(e *roomwire.Event, now time.Time) {
 		r.update(e)
 	case roomwire.Left:
 		s.Removed = s.Removed || e.Number == r.number && e.Reason == roomwire.ReasonRemoved
-		r.remove(r.peers[e.Number], e.Reason)
+		r.remove(r.peers.get(e.Number), e.Reason)
 		delete(r.strangers, e.Number)
 	case roomwire.Complete:
 		r.removeUnconfirmed()
 	case roomwire.Ready:
-		s.WrongSecret = s.WrongSecret || !s.vetted && !r.announcing && len(r.peers) == 0 && len(r.strangers) > 0
+		s.WrongSecret = s.WrongSecret || !s.vetted && !r.announcing && len(r.peers.all) == 0 && len(r.strangers) > 0
 		r.announcing = true
 	}
 }

@@ -47,8 +47,8 @@ func (v logView) member(id string) (user string, writes bool) {
 	defer v.m.monitor.Unlock()
 	if roster := &v.m.state.Roster; id == roster.Self.ID {
 		return roster.Self.User, !roster.Self.ReadOnly
-	} else if p := roster.byID[id]; p != nil {
-		return p.User, !p.ReadOnly
+	} else if p := roster.peers.byID[id]; p != nil {
+		return p.user, !p.readOnly
 	}
 	return "", false
 }
@@ -57,8 +57,8 @@ func (v logView) recipients() (ids []string) {
 	v.m.monitor.Lock()
 	defer v.m.monitor.Unlock()
 	if v.m.state.Publisher.Direct() {
-		for _, p := range v.m.state.Roster.peers {
-			ids = append(ids, p.ID)
+		for _, p := range v.m.state.Roster.peers.all {
+			ids = append(ids, p.id)
 		}
 	}
 	return ids

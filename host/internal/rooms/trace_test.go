@@ -103,7 +103,7 @@ func (a *application) callLog(ctx context.Context, name string, with layertest.F
 
 func (a *application) status(m *Membership) layertest.Fields {
 	var ids []string
-	for _, member := range m.Members() {
+	for _, member := range Members(m, func(m Member) Member { return m }) {
 		ids = append(ids, member.ID)
 	}
 	s := m.Status()
