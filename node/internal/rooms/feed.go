@@ -158,7 +158,7 @@ func (f *feed) next() (*packet, error) {
 	if f.index == 0 {
 		p.records = append(p.records, f.welcome().Record())
 	}
-	if !f.probing {
+	if !f.probing && !f.welcomesAlone() {
 		if err := f.fill(p, via); err != nil {
 			return nil, err
 		}
@@ -169,6 +169,12 @@ func (f *feed) next() (*packet, error) {
 	f.socket.started(via)
 	f.addInFlight(p)
 	return p, nil
+}
+
+// welcomesAlone reports whether the next packet has only the welcome, so that a long member list can follow on the
+// socket, where it costs less.
+func (f *feed) welcomesAlone() bool {
+	return f.index == 0 && f.socket.usable() && len(f.roster) > roomwire.MaxDirectLimit
 }
 
 func (f *feed) welcome() roomwire.Event {

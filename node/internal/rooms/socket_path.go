@@ -96,7 +96,7 @@ func (s *socketPath) choose() path {
 		return overSession
 	case s.active || len(f.inFlight) == 0:
 		return overSocket
-	case f.queue.bytes > maxSocketPacket: // waiting would cost throughput
+	case f.queue.bytes > maxSocketPacket && len(f.roster) == 0: // waiting would cost throughput
 		return overSession
 	}
 	return noPath // a packet on the socket would overtake those in the session
