@@ -23,12 +23,11 @@ type roomMember struct {
 	sent int
 }
 
-// TestRollingRooms upgrades the three nodes of 0.3.0 one at a time, while the Go and JavaScript clients of all releases
-// that have rooms talk in the same ones. Nobody may miss a message, get one twice, or seem to leave.
-func TestRollingRooms(t *testing.T) {
-	start(t)
-	current := testbed.Current()
-	old := releases[slices.IndexFunc(releases, func(b testbed.Build) bool { return b.Name == third })]
+// TestRollingRooms upgrades the three nodes of a release one at a time, while the Go and JavaScript clients of all
+// releases that have rooms talk in the same ones. Nobody may miss a message, get one twice, or seem to leave.
+func TestRollingRooms(t *testing.T) { eachRelease(t, third, testRollingRooms) }
+
+func testRollingRooms(t *testing.T, old, current testbed.Build) {
 	at, dir := ports.Reserve(t, 9), t.TempDir()
 	routes, listen, metrics := at[:3], at[3:6], at[6:]
 	launch := func(b testbed.Build, i int) *testbed.Node {
@@ -67,13 +66,22 @@ func TestRollingRooms(t *testing.T) {
 			nodes[i] = launch(current, i)
 			return nodes[i].AwaitReady(t.Context())
 		})
-		// Until the last node is upgraded, one node has all partitions. Afterwards each has some.
+		// While a node of 0.3.0 runs, one node has all partitions. Otherwise each has some.
+		spread := old.Name != third || i == 2
 		check(t, nodes[i].Await(t.Context(), "the partitions to be placed", func() bool {
 			return !slices.ContainsFunc(metrics[:i+1], func(at string) bool {
 				count := gauge(at, "hyroute_room_partitions")
-				return (count > 0 && count < 64) != (i == 2)
+				return (count > 0 && count < 64) != spread
 			})
 		}))
+		if !spread || i == 2 {
+			continue
+		}
+		// Rooms on the upgraded node get members at every node. Their feeds take the socket only at upgraded ones.
+		for before := gauge(metrics[i], "hyroute_rooms"); gauge(metrics[i], "hyroute_rooms") <= before; {
+			rooms = append(rooms, join(fmt.Sprint("mixed-", len(rooms)), 0, slices.Repeat(drivers[:2], len(nodes))))
+		}
+		talkDuring(t, rooms, func() error { return nil })
 	}
 
 	// Released clients bring a room that has started on any node back to the queue owner.
