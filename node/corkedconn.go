@@ -24,6 +24,7 @@ type corkedConn struct {
 
 	mu      sync.Mutex
 	corked  bool
+	closing bool        // the WebSocket may have written its close frame
 	waiting *buffer     // data buffered since cork
 	pieces  net.Buffers // reused by flushWith
 }
@@ -70,6 +71,7 @@ func (o *corkedConn) Close() error {
 func (o *corkedConn) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.closing = o.closing || resemblesCloseFrame(b)
 	if !o.corked {
 		return o.write(b)
 	}
@@ -84,11 +86,49 @@ func (o *corkedConn) Write(b []byte) (int, error) {
 			return 0, err
 		}
 	}
+	o.hold(b)
+	return len(b), nil
+}
+
+// hold adds b to the buffered data, which must then have at most maxCorked bytes.
+func (o *corkedConn) hold(b []byte) {
 	if need := len(o.waiting.data()) + len(b); o.waiting == nil || need > cap(o.waiting.bytes) {
 		o.waiting = o.waiting.grow(min(4*need, maxCorked))
 	}
 	o.waiting.bytes = append(o.waiting.bytes, b...)
-	return len(b), nil
+}
+
+// Values in the header of a WebSocket frame (RFC 6455, section 5.2).
+const (
+	finalBinary    = 0x82
+	finalClose     = 0x88
+	maxShortLength = 125
+	hasLength16    = 126
+)
+
+// resemblesCloseFrame is true for every close frame, because the WebSocket writes a control frame in one piece. It can
+// also be true for a piece of a message.
+func resemblesCloseFrame(b []byte) bool {
+	return len(b) >= 2 && b[0] == finalClose && len(b) == 2+int(b[1])
+}
+
+// holdBinary buffers a small binary message as a frame. That bypasses the WebSocket's locks, which take a tenth of a
+// room's CPU time for each copy. The caller must be the only writer of messages. holdBinary reports false if the
+// message has to go through the WebSocket, which refuses it after a close frame.
+func (o *corkedConn) holdBinary(message []byte) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	size := len(message)
+	if !o.corked || o.closing || size >= minUncopied || len(o.waiting.data())+maxWebSocket+size > maxCorked {
+		return false
+	}
+	if size <= maxShortLength {
+		o.hold([]byte{finalBinary, byte(size)})
+	} else {
+		o.hold([]byte{finalBinary, hasLength16, byte(size >> 8), byte(size)})
+	}
+	o.hold(message)
+	return true
 }
 
 func (o *corkedConn) write(b []byte) (int, error) {

@@ -175,13 +175,23 @@ func (s *socket) writeRecords(records []byte) (unwritten []byte, err error) {
 				return records, err
 			}
 		}
-		if err := s.conn.Write(context.Background(), kind, payload); err != nil {
+		if err := s.writeMessage(kind, payload); err != nil {
 			return records, err
 		}
 		s.out.wrote(len(records) - len(rest))
 		records = rest
 	}
 	return nil, nil
+}
+
+func (s *socket) writeMessage(kind websocket.MessageType, payload []byte) error {
+	if kind == websocket.MessageBinary {
+		held := s.tcp.holdBinary(payload)
+		if held {
+			return nil
+		}
+	}
+	return s.conn.Write(context.Background(), kind, payload)
 }
 
 // tick runs every Limits.PingEvery. It renews the client's settings, and pings a client that was silent since the last
