@@ -59,7 +59,7 @@ var (
 // CompilePeer builds the remote-controlled Go client with the build's library, and returns its path.
 func (b Build) CompilePeer() (string, error) {
 	return b.Compile("e2e/peer/main.go", "e2e/peer", "internal/testbed/apidriver", "internal/testbed/control",
-		"internal/testbed/measure", "internal/testbed/remote")
+		"internal/testbed/measure", "internal/testbed/remote", "internal/testbed/timeouts")
 }
 
 // Compile builds a program of this checkout against the build's packages, and returns its path. The directories hold
