@@ -69,7 +69,8 @@ func TestARefusedLoginEndsTheRoomUnlessItCanBeRenewed(t *testing.T) {
 		renew := func(context.Context) (string, error) { // is refused once; a second refusal would end the room
 			if s.node.Load() != first {
 				if <-restarted; refused.Swap(true) {
-					token := auth.Token{User: "alice", Expires: time.Now().Add(time.Hour), Rights: []destinations.Right{all}}
+					expires := time.Now().Add(time.Hour)
+					token := auth.Token{User: "alice", Expires: expires, Rights: []destinations.Right{all}}
 					return token.Sign([]byte(secret + "-rotated"))
 				}
 			}

@@ -115,7 +115,10 @@ func (l *ledger) populate(clients []*client, random *rand.Rand) (plain []string)
 	for i := range 6 {
 		names = append(names, fmt.Sprint("room-", random.Uint32()))
 		for k, client := range clients {
-			o := host.JoinOptions{DirectLimit: new([]int{0, 0, 16}[random.IntN(3)]), Secret: []string{secret, ""}[min(i, 1)]}
+			o := host.JoinOptions{DirectLimit: new([]int{0, 0, 16}[random.IntN(3)])}
+			if i == 0 {
+				o.Secret = secret
+			}
 			l.listen(client.enter(l.t, names[i], fmt.Sprint("member", k), o))
 		}
 	}
