@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -44,20 +45,26 @@ func TestEveryCallNeedsAValidToken(t *testing.T) {
 }
 
 func TestOnlyGuessesAreThrottled(t *testing.T) {
-	t.Parallel()
-	settings := withLogins()
-	settings.Limits.FailedLogins, settings.Auth.RevokedUsers = 1, []string{"revoked"}
-	s := start(t, server.Config{Settings: settings})
-	sign := func(life time.Duration, audience, key string) string {
-		return must(auth.Token{User: "x", Expires: time.Now().Add(life), Audience: audience}.Sign([]byte(key)))
-	}
-	for _, forgedGets := range []int{401, 429} {
-		for _, token := range []string{"", token("revoked"), sign(-time.Hour, "", secret), sign(time.Hour, "a", secret)} {
-			s.with(token).call("POST topics/a", "").is(401)
+	synctest.Test(t, func(t *testing.T) {
+		settings := withLogins()
+		settings.Limits.FailedLogins, settings.Auth.RevokedUsers = 1, []string{"revoked"}
+		s := startInBubble(t, server.Config{Settings: settings})
+		sign := func(life time.Duration, audience, key string) string {
+			return must(auth.Token{User: "x", Expires: time.Now().Add(life), Audience: audience}.Sign([]byte(key)))
 		}
-		s.with(sign(time.Hour, "", secret+"!")).call("POST topics/a", "").is(forgedGets)
-		s.with(sign(-time.Hour, "", secret+"!")).call("POST topics/a", "").is(429)
-	}
+		for _, forgedGets := range []int{401, 429} {
+			for _, token := range []string{"", token("revoked"), sign(-time.Hour, "", secret), sign(time.Hour, "a", secret)} {
+				s.with(token).call("POST topics/a", "").is(401)
+			}
+			s.with(sign(time.Hour, "", secret+"!")).call("POST topics/a", "").is(forgedGets)
+			s.with(sign(-time.Hour, "", secret+"!")).call("POST topics/a", "").is(429)
+		}
+		guesser := s.with(sign(time.Hour, "", secret+"!"))
+		time.Sleep(time.Minute - time.Second)
+		guesser.call("POST topics/a", "").is(429)
+		time.Sleep(time.Second)
+		guesser.call("POST topics/a", "").is(401)
+	})
 }
 
 func TestAnAnonymousCallerMayOnlyUseAddressesOnANodeWithLogins(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -137,23 +139,25 @@ func TestMessageOptionsReachTheConsumer(t *testing.T) {
 }
 
 func TestAReceiverThatDoesNotTakeTheMessage(t *testing.T) {
-	t.Parallel()
-	s := start(t, server.Config{})
-	s.callAbsent("POST send/nobody", "x").is(404, `"code":"not-found"`, `"maybe":false`)
-	s.call("POST send/destinations", "x").is(400, "unsupported-address")
-	s.call("POST request/destinations/rooms", "x").is(400, "unsupported-address")
-	s.call("POST send/queue:///a", "x").is(400)
-	s.call("POST send/runtime://localhost/a/p2p", "x").is(400, "unsupported-address")
-	s.call("POST send/nobody/changes"+patient, "x").is(202, `{"delivered":false}`)
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{})
+		s.call("POST send/nobody", "x").is(404, `"code":"not-found"`, `"maybe":false`).after(10 * time.Second)
+		s.call("POST send/destinations", "x").is(400, "unsupported-address")
+		s.call("POST request/destinations/rooms", "x").is(400, "unsupported-address")
+		s.call("POST send/queue:///a", "x").is(400)
+		s.call("POST send/runtime://localhost/a/p2p", "x").is(400, "unsupported-address")
+		s.call("POST send/nobody/changes", "x").is(202, `{"delivered":false}`)
 
-	s.connect(host.Options{Name: "deaf"})
-	s.call("POST send/deaf?timeout=300", "x").is(504)
-	s.connect(host.Options{Name: "mute", Listener: func(*host.Message) {}})
-	s.call("POST request/mute?timeout=300", "x").is(504)
-	s.connect(host.Options{Name: "strict", Policy: `{"message": {"rules": [{"decision": false}]}}`})
-	s.call("POST send/strict"+patient, "x").is(403, `"code":"refused"`)
-	s.connect(host.Options{Name: "failing", Listener: func(m *host.Message) { m.ReplyCode(418, m.Raw()) }})
-	s.call("POST request/failing"+patient, `{"why":1}`).is(424, `"replyCode":418`, `"reply":{"why":1}`)
+		s.connect(host.Options{Name: "deaf"})
+		s.call("POST send/deaf", "x").is(504).after(10 * time.Second)
+		s.connect(host.Options{Name: "mute", Listener: func(*host.Message) {}})
+		s.call("POST request/mute", "x").is(504).after(10 * time.Second)
+		s.call("POST request/mute?timeout=90000", "x").is(504).after(90 * time.Second) // beyond the read timeout
+		s.connect(host.Options{Name: "strict", Policy: `{"message": {"rules": [{"decision": false}]}}`})
+		s.call("POST send/strict", "x").is(403, `"code":"refused"`)
+		s.connect(host.Options{Name: "failing", Listener: func(m *host.Message) { m.ReplyCode(418, m.Raw()) }})
+		s.call("POST request/failing", `{"why":1}`).is(424, `"replyCode":418`, `"reply":{"why":1}`)
+	})
 }
 
 func TestRequestsWithOneTokenRunSideBySide(t *testing.T) {
@@ -276,17 +280,18 @@ func TestAReceiverThatRequiresEncryptionGetsTheMessage(t *testing.T) {
 }
 
 func TestABroadcastThatNoMemberConfirmsIsNoSuccess(t *testing.T) {
-	t.Parallel()
-	s := start(t, server.Config{})
-	me := s.connect(host.Options{})
-	frozen := must(me.Register(me.URL()+"/rooms/frozen", nil))
-	must(me.Ask(s.context(), host.Draft{
-		From: frozen.Address(), To: "hyperty://localhost/" + roomwire.Service,
-		Value: roomwire.Request{Do: roomwire.Join, Room: "a", Address: me.Address()},
-	}))
-	s.call("POST rooms/a/broadcast?timeout=100", "x").is(504, `"maybe":true`)
-	must(s.connect(host.Options{}).Join(s.context(), "a", host.JoinOptions{}))
-	s.call("POST rooms/a/broadcast"+patient, "x").is(200)
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{})
+		me := s.connect(host.Options{})
+		frozen := must(me.Register(me.URL()+"/rooms/frozen", nil))
+		must(me.Ask(s.context(), host.Draft{
+			From: frozen.Address(), To: "hyperty://localhost/" + roomwire.Service,
+			Value: roomwire.Request{Do: roomwire.Join, Room: "a", Address: me.Address()},
+		}))
+		s.call("POST rooms/a/broadcast", "x").is(504, `"maybe":true`).after(10 * time.Second)
+		must(s.connect(host.Options{}).Join(s.context(), "a", host.JoinOptions{}))
+		s.call("POST rooms/a/broadcast", "x").is(200).after(0)
+	})
 }
 
 func TestANewTokenForEachCallKeepsWithinMemory(t *testing.T) {
@@ -305,4 +310,21 @@ func TestANewTokenForEachCallKeepsWithinMemory(t *testing.T) {
 	}
 	s.Close()
 	equal(t, memory.UsedBy(budget.API), 0)
+}
+
+func TestAnIdleCallerIsReleased(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		s := startInBubble(t, server.Config{Settings: withLogins()})
+		s.connect(host.Options{Name: "alice", Listener: func(*host.Message) {}})
+		s.call("POST send/alice", "x").is(200)
+		memory := s.Services().Budget
+		sweep := start.Add(40 * time.Second) // the first one after 30 idle seconds
+		time.Sleep(time.Until(sweep) - time.Millisecond)
+		equal(t, memory.UsedBy(budget.API) > 0, true)
+		time.Sleep(time.Millisecond)
+		synctest.Wait()
+		equal(t, memory.UsedBy(budget.API), 0)
+		s.call("POST send/alice", "x").is(200)
+	})
 }

@@ -4,26 +4,30 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/httpapi"
 	"github.com/hyroute/hyroute/node/server"
 )
 
-const (
-	secret = "a-secret-that-only-these-tests-use"
-	// patient keeps a slow machine from failing a call that must succeed.
-	patient = "?timeout=120000"
-)
+const secret = "a-secret-that-only-these-tests-use"
+
+// patient keeps a slow machine from failing a call that must succeed. The API allows at most five minutes.
+var patient = fmt.Sprint("?timeout=", min(timeouts.Scale(40*time.Second), 5*time.Minute).Milliseconds())
 
 var allRights = destinations.Right{
 	Pattern: "#", Send: true, Consume: true, Browse: true, Manage: true, CreateAddress: true,
@@ -42,21 +46,63 @@ func withLogins() *destinations.Config {
 // A site is a node, and the token with which calls to it are made.
 type site struct {
 	*server.Server
-	t     *testing.T
-	proxy string // its URL, if calls go through one
-	token string
+	t      *testing.T
+	bubble *bubble.Node // nil if the node is on real sockets
+	proxy  string       // its URL, if calls go through one
+	token  string
 }
 
 func start(t *testing.T, c server.Config) site {
 	c.Listen, c.API = "127.0.0.1:0", true
-	s := site{Server: must(server.Start(c)), t: t}
+	s := site{Server: must(server.Start(c)), t: t}.prepare(c)
+	t.Cleanup(s.Close)
+	return s
+}
+
+// prepare adds the proxy and the token, if the test needs them.
+func (s site) prepare(c server.Config) site {
 	if *proxied {
 		s = s.behindProxy()
 	}
-	if t.Cleanup(s.Close); c.Settings != nil && c.Settings.Auth.JWT != nil {
+	if c.Settings != nil && c.Settings.Auth.JWT != nil {
 		s.token = token("backend", allRights)
 	}
 	return s
+}
+
+// startInBubble is start on an in-memory network, for tests inside synctest.Test.
+func startInBubble(t *testing.T, c server.Config) site {
+	c.API = true
+	n := bubble.Start(t, c)
+	return site{Server: n.Server, t: t, bubble: n}.prepare(c)
+}
+
+func (s site) client() *http.Client {
+	if s.bubble != nil {
+		return s.bubble.Client
+	}
+	return http.DefaultClient
+}
+
+// serve runs another HTTP server on the node's network until the test ends, and returns its address.
+func (s site) serve(handler http.Handler) string {
+	var l net.Listener
+	if s.bubble != nil {
+		l = must(s.bubble.Network.Listen("127.0.0.1:0"))
+	} else {
+		l = must(net.Listen("tcp", "127.0.0.1:0"))
+	}
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler}}
+	server.Start()
+	s.t.Cleanup(server.Close)
+	return l.Addr().String()
+}
+
+func (s site) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if s.bubble != nil {
+		return s.bubble.Network.Dial(ctx, network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
 func (s site) url() string { return cmp.Or(s.proxy, "http://"+s.Addr(server.HTTP).String()) }
@@ -69,6 +115,9 @@ func (s site) with(token string) site {
 func (s site) connect(o host.Options) *host.Runtime {
 	if o.NoDirect = true; s.token != "" && o.Token == "" {
 		o.Token = token(cmp.Or(o.Name, "reader"), allRights)
+	}
+	if s.bubble != nil {
+		return s.bubble.Connect(o)
 	}
 	r := must(host.Connect(s.context(), s.URL(), o))
 	s.t.Cleanup(func() { r.Close() })
@@ -97,6 +146,7 @@ type result struct {
 	status int
 	header http.Header
 	body   string
+	took   time.Duration
 	Maybe  bool
 }
 
@@ -118,8 +168,8 @@ func (s site) call(line, body string, headers ...string) result {
 	return s.do(s.request(line, strings.NewReader(body), headers...))
 }
 
-// callAbsent calls an address that is not registered. That takes the whole timeout, in which a slow machine may not
-// even get the registry's answer.
+// callAbsent calls an address that is not registered, on a node with storage, which cannot run in a bubble. The call
+// takes the whole timeout, in which a slow machine may not even get the registry's answer.
 func (s site) callAbsent(line, body string, headers ...string) result {
 	s.t.Helper()
 	for timeout := 100; ; timeout *= 2 {
@@ -131,7 +181,10 @@ func (s site) callAbsent(line, body string, headers ...string) result {
 
 func (s site) do(request *http.Request) result {
 	s.t.Helper()
-	return s.read(request, must(http.DefaultClient.Do(request)))
+	start := time.Now()
+	r := s.read(request, must(s.client().Do(request)))
+	r.took = time.Since(start)
+	return r
 }
 
 // read also checks the response against the OpenAPI description, so that every test keeps that true.
@@ -158,6 +211,16 @@ func (r result) is(status int, parts ...string) result {
 	}
 	if !ok {
 		r.t.Errorf("got %d %.300s, want %d with %q", r.status, r.body, status, parts)
+	}
+	return r
+}
+
+// after checks how long the call took. It is for calls in a bubble, and allows for the 20 ms by which a
+// session may delay an acknowledgement.
+func (r result) after(want time.Duration) result {
+	r.t.Helper()
+	if r.took < want || r.took > want+20*time.Millisecond {
+		r.t.Errorf("got %d after %v, want it after %v", r.status, r.took, want)
 	}
 	return r
 }

@@ -4,11 +4,10 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
@@ -84,27 +83,29 @@ func TestTheSizeLimitIsExactWithAndWithoutALength(t *testing.T) {
 
 // begin sends the head of a call and the start of its body, and returns the response.
 func (s site) begin(at string, length int) result {
-	conn := must(net.Dial("tcp", at))
+	conn := must(s.dial(s.context(), "tcp", at))
 	defer conn.Close()
 	must(0, conn.SetDeadline(time.Now().Add(testclient.Timeout)))
 	fmt.Fprintf(conn, "POST /api/v1/queues/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\nx", length)
 	request := s.request("POST queues/a", nil)
-	return s.read(request, must(http.ReadResponse(bufio.NewReader(conn), request)))
+	start := time.Now()
+	r := s.read(request, must(http.ReadResponse(bufio.NewReader(conn), request)))
+	r.took = time.Since(start)
+	return r
 }
 
 func TestAnOversizedBodyIsRefusedBeforeItArrives(t *testing.T) {
-	t.Parallel()
-	s := start(t, server.Config{})
-	s.begin(s.Addr(server.HTTP).String(), 1<<30).is(413)
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{})
+		s.begin(s.Addr(server.HTTP).String(), 1<<30).is(413).after(0)
+	})
 }
 
 func TestABodyThatStopsIsRefusedAlsoInAnEmbeddersServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the timeout")
-	}
-	t.Parallel()
-	s := start(t, server.Config{})
-	own := httptest.NewServer(s)
-	defer own.Close()
-	s.begin(own.Listener.Addr().String(), 2).is(408)
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{})
+		for _, at := range []string{s.Addr(server.HTTP).String(), s.serve(s)} {
+			s.begin(at, 2).is(408).after(10 * time.Second)
+		}
+	})
 }

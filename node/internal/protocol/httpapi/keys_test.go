@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
@@ -115,26 +115,27 @@ func TestSpellingsOfAKeyAndAnOptionAreOneCall(t *testing.T) {
 }
 
 func TestARepeatGetsTheReplyThatACallerDidNotWaitFor(t *testing.T) {
-	t.Parallel()
-	s := start(t, server.Config{})
-	s.callAbsent("POST request/alice", "x", key, "k").is(404) // without effect, so the key stays free
-	requests := make(chan *host.Message, 2)
-	s.connect(host.Options{Name: "alice", Listener: func(m *host.Message) { requests <- m }})
-	ctx, hangUp := context.WithCancel(s.context())
-	first := s.request("POST request/alice"+patient, strings.NewReader("x"), key, "k").WithContext(ctx)
-	var group sync.WaitGroup
-	group.Go(func() { _, _ = http.DefaultClient.Do(first) })
-	request := <-requests
-	hangUp()
-	group.Wait()
-	request.Reply("late")
-	equal(t, s.call("POST request/alice", "x", key, "k").is(200, "late").replayed(), true)
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{})
+		s.call("POST request/alice", "x", key, "k").is(404) // without effect, so the key stays free
+		requests := make(chan *host.Message, 2)
+		s.connect(host.Options{Name: "alice", Listener: func(m *host.Message) { requests <- m }})
+		ctx, hangUp := context.WithCancel(s.context())
+		first := s.request("POST request/alice", strings.NewReader("x"), key, "k").WithContext(ctx)
+		var group sync.WaitGroup
+		group.Go(func() { _, _ = s.client().Do(first) })
+		request := <-requests
+		hangUp()
+		group.Wait()
+		request.Reply("late")
+		equal(t, s.call("POST request/alice", "x", key, "k").is(200, "late").replayed(), true)
 
-	group.Go(func() { (<-requests).Reply(make([]byte, 1<<20)) })
-	equal(t, len(s.call("POST request/alice"+patient, "x", key, "large").is(200).body), 1<<20)
-	s.call("POST request/alice", "x", key, "large").is(409, "too large")
-	group.Wait()
-	equal(t, len(requests), 0)
+		group.Go(func() { (<-requests).Reply(make([]byte, 1<<20)) })
+		equal(t, len(s.call("POST request/alice", "x", key, "large").is(200).body), 1<<20)
+		s.call("POST request/alice", "x", key, "large").is(409, "too large")
+		group.Wait()
+		equal(t, len(requests), 0)
+	})
 }
 
 func TestABusyUserKeepsWithinMemoryAndLeavesTheKeysOfOthers(t *testing.T) {

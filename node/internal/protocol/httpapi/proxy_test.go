@@ -3,7 +3,6 @@ package httpapi_test
 import (
 	"flag"
 	"fmt"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -22,7 +21,8 @@ var repeatedSlashes = regexp.MustCompile(`//+`)
 // behindProxy returns the site as it is reached through a proxy that merges slashes.
 func (s site) behindProxy() site {
 	target := must(url.Parse(s.url()))
-	proxy := httptest.NewServer(&httputil.ReverseProxy{
+	s.proxy = "http://" + s.serve(&httputil.ReverseProxy{
+		Transport: s.client().Transport,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
 			r.Out.Host, r.Out.URL.RawQuery = r.In.Host, r.In.URL.RawQuery
@@ -30,8 +30,6 @@ func (s site) behindProxy() site {
 			r.Out.URL.Path = must(url.PathUnescape(r.Out.URL.RawPath))
 		},
 	})
-	s.t.Cleanup(proxy.Close)
-	s.proxy = proxy.URL
 	return s
 }
 

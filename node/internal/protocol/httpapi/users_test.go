@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -96,13 +97,14 @@ func TestARefusalNamesTheRightThatAllowsTheCall(t *testing.T) {
 }
 
 func TestAClientThatDoesNotAnswerIsUnconfirmed(t *testing.T) {
-	t.Parallel()
-	s := start(t, server.Config{Settings: withLogins()})
-	got := make(chan string)
-	s.device(host.Options{Name: "ann"}, got)
-	s.admin().call("POST users/ann/send"+patient, "1").is(200, `"received":1`) // and the listener blocks
-	s.admin().call("POST users/ann/send?timeout=200", "2").is(200, `"received":0,"unconfirmed":1`)
-	go func() { _, _ = <-got, <-got }()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{Settings: withLogins()})
+		got := make(chan string)
+		s.device(host.Options{Name: "ann"}, got)
+		s.admin().call("POST users/ann/send", "1").is(200, `"received":1`) // and the listener blocks
+		s.admin().call("POST users/ann/send", "2").is(200, `"received":0,"unconfirmed":1`).after(10 * time.Second)
+		go func() { _, _ = <-got, <-got }()
+	})
 }
 
 func TestTheMessagingRulesApplyToUsers(t *testing.T) {
@@ -116,28 +118,29 @@ func TestTheMessagingRulesApplyToUsers(t *testing.T) {
 }
 
 func TestALogoutRefusesEveryTokenThatMayBeOlder(t *testing.T) {
-	t.Parallel()
-	s := start(t, server.Config{Settings: withLogins()})
-	issuedAt := func(iat any) string {
-		claims := jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(time.Hour).Unix(), "iat": iat}
-		return must(jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret)))
-	}
-	now := time.Now()
-	ahead := issuedAt(now.Unix() + 2)
-	old := []string{token("ann"), ahead, issuedAt(nil), issuedAt("soon"), issuedAt(now.UnixMilli())}
-	s.connect(host.Options{Token: ahead})
-	for _, token := range old {
-		s.with(token).call("GET users", "").is(200)
-	}
-	s.call("POST users/ann/logout", "").is(403, "$users.ann") // with # and every permission
-	s.admin().call("POST users/ann/logout", "").is(200, `"closed":1`, `"durable":false`)
-	s.with(token("ann")).call("GET users", "").is(200)
-	s.admin().call("GET users", "").is(200, `"users":[]`)
-	must(0, s.Reload())
-	for _, token := range old {
-		s.with(token).call("GET users", "").is(401)
-	}
-	start(t, server.Config{}).call("POST users/ann/logout", "").is(403, "no logins")
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{Settings: withLogins()})
+		issuedAt := func(iat any) string {
+			claims := jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(time.Hour).Unix(), "iat": iat}
+			return must(jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret)))
+		}
+		now := time.Now()
+		ahead := issuedAt(now.Unix() + 2)
+		old := []string{token("ann"), ahead, issuedAt(nil), issuedAt("soon"), issuedAt(now.UnixMilli())}
+		s.connect(host.Options{Token: ahead})
+		for _, token := range old {
+			s.with(token).call("GET users", "").is(200)
+		}
+		s.call("POST users/ann/logout", "").is(403, "$users.ann") // with # and every permission
+		s.admin().call("POST users/ann/logout", "").is(200, `"closed":1`, `"durable":false`)
+		s.with(token("ann")).call("GET users", "").is(200)
+		s.admin().call("GET users", "").is(200, `"users":[]`)
+		must(0, s.Reload())
+		for _, token := range old {
+			s.with(token).call("GET users", "").is(401)
+		}
+		startInBubble(t, server.Config{}).call("POST users/ann/logout", "").is(403, "no logins")
+	})
 }
 
 func TestAPasscodeLogsInAgainAfterALogout(t *testing.T) {
