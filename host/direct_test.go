@@ -123,7 +123,7 @@ func TestTrafficMovesToTheDirectPathAndBack(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			machines(t, func(t *testing.T, o Options) {
 				n := startNode(t)
-				ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
+				ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
 				defer cancel()
 				var cut atomic.Bool
 				var traces [2]testbed.Buffer

@@ -3,65 +3,30 @@ package host
 import (
 	"errors"
 	"fmt"
-	"net"
-	"net/http/httptest"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/hyroute/hyroute/node"
+	"github.com/hyroute/hyroute/internal/memnet"
 )
 
-// standing is a Message Node that can be restarted at its address. It keeps nothing.
-type standing struct {
-	t      *testing.T
-	domain string
-	listen string
-	node   *node.Node
-	server *httptest.Server
-}
-
-func startStanding(t *testing.T, domain string) *standing {
-	s := &standing{t: t, domain: domain, listen: freePort(t)}
-	s.start()
-	t.Cleanup(s.stop)
-	return s
-}
-
-func (s *standing) url() string { return "ws://" + s.listen + "/ws" }
-
-func (s *standing) start() {
-	s.t.Helper()
-	n, err := node.New(node.Config{Domain: s.domain})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", s.listen)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.node, s.server = n, httptest.NewUnstartedServer(n)
-	s.server.Listener.Close()
-	s.server.Listener = l
-	s.server.Start()
-}
-
-func (s *standing) stop() {
-	s.node.Close()
-	s.server.Close()
+func twoDomains(t *testing.T) (a, b *memoryNode) {
+	network := new(memnet.Network)
+	return newMemoryNode(t, network, "a.example").start(), newMemoryNode(t, network, "b.example").start()
 }
 
 // TestTwoDomains lets runtimes of two domains talk while each of their nodes is restarted once: the other one carries on.
 func TestTwoDomains(t *testing.T) {
-	machines(t, func(t *testing.T, o Options) {
+	machinesInBubble(t, func(t *testing.T, o Options) {
 		const count = 600
 		ctx := testContext(t)
-		a, b := startStanding(t, "a.example"), startStanding(t, "b.example")
-		o.NoDirect, o.Loopback = true, true
-		join := func(home, other *standing, name string) *Runtime {
+		a, b := twoDomains(t)
+		o = onNetwork(a.network, o)
+		join := func(home, other *memoryNode, name string) *Runtime {
 			mine := o
-			mine.Name, mine.Domain, mine.Nodes = name, home.domain, map[string]string{other.domain: other.url()}
-			r, err := Connect(ctx, home.url(), mine)
+			mine.Name, mine.Domain, mine.Nodes = name, home.domain, map[string]string{other.domain: other.url}
+			r, err := Connect(ctx, home.url, mine)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -114,7 +79,7 @@ func TestTwoDomains(t *testing.T) {
 		}
 		<-halfway
 		<-halfway
-		for _, n := range []*standing{a, b} {
+		for _, n := range []*memoryNode{a, b} {
 			back := nodeBack(t, alice, n.domain)
 			n.stop()
 			n.start()
@@ -152,26 +117,30 @@ func nodeBack(t *testing.T, r *Runtime, domain string) <-chan struct{} {
 
 // TestStrangeDomain refuses what is not configured, at both ends.
 func TestStrangeDomain(t *testing.T) {
-	ctx := testContext(t)
-	a, b := startStanding(t, "a.example"), startStanding(t, "b.example")
-	alice, err := Connect(ctx, a.url(), Options{Domain: a.domain, Nodes: map[string]string{b.domain: b.url()}, NoDirect: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer alice.Close()
-	bob, err := Connect(ctx, b.url(), Options{Domain: b.domain, NoDirect: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer bob.Close()
-	// Before that the node knows of no such runtime.
-	if err := bob.Registered(ctx); err != nil {
-		t.Fatal(err)
-	}
-	var e *Error
-	if _, err := bob.Post(Draft{To: alice.Address(), Value: 1}).Wait(ctx); !errors.As(err, &e) || e.Code != Refused || e.Maybe {
-		t.Errorf("to a domain that is not configured: %v", err)
-	}
-	// Bob's runtime does not talk to that domain, and so hears nothing of it.
-	postExpiresWith(t, Expired, alice, bob.Address())
+	synctest.Test(t, func(t *testing.T) {
+		ctx := testContext(t)
+		a, b := twoDomains(t)
+		nodes := map[string]string{b.domain: b.url}
+		alice, err := Connect(ctx, a.url, onNetwork(a.network, Options{Domain: a.domain, Nodes: nodes}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer alice.Close()
+		bob, err := Connect(ctx, b.url, onNetwork(b.network, Options{Domain: b.domain}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer bob.Close()
+		// Before that the node knows of no such runtime.
+		if err := bob.Registered(ctx); err != nil {
+			t.Fatal(err)
+		}
+		var e *Error
+		_, err = bob.Post(Draft{To: alice.Address(), Value: 1}).Wait(ctx)
+		if !errors.As(err, &e) || e.Code != Refused || e.Maybe {
+			t.Errorf("to a domain that is not configured: %v", err)
+		}
+		// Bob's runtime does not talk to that domain, and so hears nothing of it.
+		failsAfter(t, defaultDeadline, Expired, alice, bob.Address())
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host/machine"
@@ -21,7 +22,11 @@ import (
 // two makes alice and bob, both registered.
 func two(t *testing.T, o Options) (alice, bob *Runtime) {
 	t.Helper()
-	n := startNode(t)
+	return startNode(t).two(t, o)
+}
+
+func (n *testNode) two(t *testing.T, o Options) (alice, bob *Runtime) {
+	t.Helper()
 	o.Name = "alice"
 	alice = n.connect(t, o)
 	o.Name = "bob"
@@ -76,9 +81,9 @@ func code(err error) Code {
 }
 
 func TestFailures(t *testing.T) {
-	machines(t, func(t *testing.T, o Options) {
-		alice, bob := two(t, o)
-		ctx := testContext(t)
+	machinesInBubble(t, func(t *testing.T, o Options) {
+		alice, bob := startMemoryNode(t).two(t, o)
+		ctx := t.Context() // every wait has a deadline of its own
 		post := func(d Draft) error {
 			_, err := alice.Post(d).Wait(ctx)
 			return err
@@ -87,19 +92,21 @@ func TestFailures(t *testing.T) {
 		wantError(t, post(Draft{To: bob.Address(), From: "x"}), BadAddress)
 		wantError(t, post(Draft{To: bob.Address(), From: bob.Address()}), UnknownSender)
 		wantError(t, post(Draft{To: bob.Address(), Type: "open"}), BadOption)
-		postExpiresWith(t, NotFound, alice, "hyperty://a.example/nobody")
-		postExpiresWith(t, NoSuchRuntime, alice, "runtime://a.example/nobody/x")
-		postExpiresWith(t, NoListener, alice, alice.URL()+"/nothing")
+		failsAfter(t, defaultDeadline, NotFound, alice, "hyperty://a.example/nobody")
+		failsAfter(t, defaultDeadline, NoSuchRuntime, alice, "runtime://a.example/nobody/x")
+		failsAfter(t, 0, NoListener, alice, alice.URL()+"/nothing")
 		var answer atomic.Bool
 		bob.Listen(func(m *Message) {
 			if answer.Load() {
 				m.ReplyCode(403, "no")
 			}
 		})
-		expiresWith(t, NoAnswer, func(deadline time.Duration) error {
-			_, err := alice.Ask(ctx, Draft{To: bob.Address(), Value: 1, AnswerWithin: deadline})
-			return err
-		})
+		for within, want := range map[time.Duration]time.Duration{0: 15 * time.Second, time.Second: time.Second} {
+			start := time.Now()
+			_, err := alice.Ask(t.Context(), Draft{To: bob.Address(), Value: 1, AnswerWithin: within})
+			wantError(t, err, NoAnswer)
+			wantElapsedWithAck(t, start, want) // the time for the answer counts from the delivery
+		}
 		answer.Store(true)
 		if err := post(Draft{To: bob.Address(), Value: make([]byte, 17<<20)}); code(err) != TooBig {
 			t.Errorf("17 MiB: %v", err)
@@ -116,26 +123,30 @@ func TestFailures(t *testing.T) {
 }
 
 func TestContextsEndWaiting(t *testing.T) {
-	alice, bob := two(t, Options{})
-	ctx, cancel := context.WithCancel(testContext(t))
-	bob.Listen(func(m *Message) { cancel() }) // and never answers
-	if _, err := alice.Request(ctx, bob.Address(), 1); code(err) != Cancelled || !errors.Is(err, context.Canceled) {
-		t.Errorf("cancelled: %v", err)
-	}
-	short, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
-	defer cancel()
-	if err := alice.Send(short, "hyperty://a.example/nobody", 1); code(err) != NotFound && code(err) != Expired {
-		t.Errorf("out of time: %v", err)
-	}
-	// What was given up is no burden.
-	if err := alice.Send(testContext(t), bob.Address(), 1); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		alice, bob := startMemoryNode(t).two(t, Options{})
+		ctx, cancel := context.WithCancel(testContext(t))
+		bob.Listen(func(m *Message) { cancel() }) // and never answers
+		if _, err := alice.Request(ctx, bob.Address(), 1); code(err) != Cancelled || !errors.Is(err, context.Canceled) {
+			t.Errorf("cancelled: %v", err)
+		}
+		start := time.Now()
+		short, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+		defer cancel()
+		if err := alice.Send(short, "hyperty://a.example/nobody", 1); code(err) != NotFound {
+			t.Errorf("out of time: %v", err)
+		}
+		wantElapsed(t, start, 45*time.Millisecond) // shortly before the context, so that the cause is known
+		// What was given up is no burden.
+		if err := alice.Send(testContext(t), bob.Address(), 1); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestLocalMessages(t *testing.T) {
-	machines(t, func(t *testing.T, o Options) {
-		alice, _ := two(t, o)
+	machinesInBubble(t, func(t *testing.T, o Options) {
+		alice, _ := startMemoryNode(t).two(t, o)
 		ctx := testContext(t)
 		desk, err := alice.Register("desk", func(m *Message) { m.Reply(m.Text() + m.Text()) })
 		if err != nil {
@@ -155,9 +166,7 @@ func TestLocalMessages(t *testing.T) {
 			t.Errorf("no address: %v", err)
 		}
 		desk.Close()
-		if _, err := alice.Post(Draft{To: desk.Address(), Value: "ha", Deadline: 50 * time.Millisecond}).Wait(ctx); err == nil {
-			t.Error("an endpoint that is closed takes messages")
-		}
+		failsAfter(t, defaultDeadline, NotFound, alice, desk.Address())
 		if _, err := desk.Receive(ctx); code(err) != Closed {
 			t.Errorf("receive at it: %v", err)
 		}
@@ -177,8 +186,8 @@ func TestNameOfAnotherIsRefused(t *testing.T) {
 
 // What nobody takes is not delivered, and its sender is told so in the end.
 func TestSlowListenerHoldsItsSender(t *testing.T) {
-	machines(t, func(t *testing.T, o Options) {
-		alice, bob := two(t, o)
+	machinesInBubble(t, func(t *testing.T, o Options) {
+		alice, bob := startMemoryNode(t).two(t, o)
 		ctx := testContext(t)
 		value := make([]byte, 64<<10)
 		var sent []*Sent
@@ -186,6 +195,7 @@ func TestSlowListenerHoldsItsSender(t *testing.T) {
 			sent = append(sent, alice.Post(Draft{To: bob.Address(), Value: value}))
 		}
 		for i, m := range sent {
+			synctest.Wait()
 			select {
 			case <-m.Done():
 				t.Fatalf("message %d is settled, and nobody took it", i)
@@ -200,8 +210,9 @@ func TestSlowListenerHoldsItsSender(t *testing.T) {
 		}
 		// Without end, the queue says no.
 		sent = nil
+		start := time.Now()
 		for range 200 {
-			sent = append(sent, alice.Post(Draft{To: bob.Address(), Value: value, Deadline: time.Second}))
+			sent = append(sent, alice.Post(Draft{To: bob.Address(), Value: value}))
 		}
 		full := 0
 		for _, m := range sent {
@@ -213,6 +224,7 @@ func TestSlowListenerHoldsItsSender(t *testing.T) {
 				t.Fatalf("nobody takes it: %v", err)
 			}
 		}
+		wantElapsed(t, start, defaultDeadline)
 		if full == 0 || full == len(sent) {
 			t.Errorf("%d of %d were too many", full, len(sent))
 		}

@@ -8,10 +8,12 @@ import (
 
 // For the tests that need a whole node, which imports this package.
 var (
-	Check       = check
-	WantError   = wantError
-	TestContext = testContext
-	FreePort    = freePort
+	Check              = check
+	WantError          = wantError
+	TestContext        = testContext
+	WantElapsed        = wantElapsed
+	WantElapsedWithAck = wantElapsedWithAck
+	OnNetwork          = onNetwork
 )
 
 func Next[T any](t *testing.T, c <-chan T) T {
@@ -24,4 +26,9 @@ func Prefetched(t *testing.T, r *Runtime, c *Consumer, count int) {
 	found := make(chan *Endpoint)
 	r.inbox.put(task(func(l *loop) { found <- l.endpoints.get(address.MustParse(c.consumer.Address())) }))
 	queued(t, <-found, count)
+}
+
+// StartMemoryNode starts a node without queues or rooms, and returns a function that connects a runtime to it.
+func StartMemoryNode(t *testing.T) func(*testing.T, Options) *Runtime {
+	return startMemoryNode(t).connect
 }

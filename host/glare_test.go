@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 )
 
 // Two runtimes send their first message at one barrier, so that both offer a connection: one connection survives, the same on both sides, and
@@ -24,7 +23,7 @@ func TestSimultaneousOffersLeaveOneConnection(t *testing.T) {
 
 func bothOffer(t *testing.T, n *testNode, o Options) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*limit)
 	defer cancel()
 	ends := []*Runtime{n.connect(t, o), n.connect(t, o)}
 	defer ends[0].Close()

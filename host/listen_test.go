@@ -5,57 +5,69 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestRequesterThatLeftHoldsUpNobody(t *testing.T) {
-	for _, size := range []int{1, 2 * maxReleasedBytes} {
-		n, ctx := startNode(t), testContext(t)
-		server, leaver, other := n.ready(t, Options{}), n.ready(t, Options{}), n.ready(t, Options{})
-		for range 3 {
-			go leaver.Request(ctx, server.Address(), "x")
-		}
-		queued(t, server.own, 3)
-		leaver.Close()
-		server.Listen(func(m *Message) { m.Reply(make([]byte, size)).Result() })
-		_, err := other.Request(ctx, server.Address(), "x")
-		check(t, err)
+	// A large reply is released only at the second check, once a query has shown that its receiver is gone.
+	for size, checks := range map[int]int{1: 1, 2 * maxReleasedBytes: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			n, ctx := startMemoryNode(t), testContext(t)
+			server, leaver, other := n.ready(t, Options{}), n.ready(t, Options{}), n.ready(t, Options{})
+			for range 3 {
+				go leaver.Request(ctx, server.Address(), "x")
+			}
+			queued(t, server.own, 3)
+			leaver.Close()
+			server.Listen(func(m *Message) { m.Reply(make([]byte, size)).Result() })
+			start := time.Now()
+			_, err := other.Request(ctx, server.Address(), "x")
+			check(t, err)
+			if took := time.Since(start); int(took/stallTime) != checks {
+				t.Errorf("three replies of %d bytes took %v, want %d checks", size, took, checks)
+			}
+		})
 	}
 }
 
 func TestEarlyResultIsFollowedByTheRealOne(t *testing.T) {
-	n, ctx := startNode(t), testContext(t)
-	server, client := n.ready(t, Options{}), n.ready(t, Options{})
-	deaf, err := client.Register("deaf", nil)
-	check(t, err)
-	check(t, deaf.Ready(ctx))
-	replies := make(chan *Sent, 1)
-	server.Listen(func(m *Message) {
-		if m.Text() == "first" {
-			reply := m.Reply("unread")
-			if receipt, err := reply.Wait(ctx); err != nil || !receipt.Pending || receipt.Delivered {
-				t.Errorf("%+v, %v", receipt, err)
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := startMemoryNode(t), testContext(t)
+		server, client := n.ready(t, Options{}), n.ready(t, Options{})
+		deaf, err := client.Register("deaf", nil)
+		check(t, err)
+		check(t, deaf.Ready(ctx))
+		replies := make(chan *Sent, 1)
+		server.Listen(func(m *Message) {
+			if m.Text() == "first" {
+				reply := m.Reply("unread")
+				if receipt, err := reply.Wait(ctx); err != nil || !receipt.Pending || receipt.Delivered {
+					t.Errorf("%+v, %v", receipt, err)
+				}
+				replies <- reply
 			}
-			replies <- reply
+		})
+		start := time.Now()
+		client.Post(Draft{From: deaf.Address(), To: server.Address(), Value: "first"})
+		synctest.Wait()
+		check(t, client.Send(ctx, server.Address(), "second"))
+		reply := next(t, replies)
+		wantElapsed(t, start, stallTime)
+
+		_, err = server.Post(Draft{To: deaf.Address(), Value: "not from a listener", Deadline: 3 * stallTime}).Result()
+		wantError(t, err, Expired)
+
+		deaf.Close()
+		_, err = reply.Wait(ctx)
+		wantError(t, err, NoListener)
+		for e := range server.Events(ctx) {
+			if p, ok := e.(Problem); ok && strings.Contains(p.Text, "undelivered") {
+				return
+			}
 		}
+		t.Error("the failure was not reported")
 	})
-	client.Post(Draft{From: deaf.Address(), To: server.Address(), Value: "first"})
-	queued(t, deaf, 1)
-	check(t, client.Send(ctx, server.Address(), "second"))
-	reply := next(t, replies)
-
-	_, err = server.Post(Draft{To: deaf.Address(), Value: "not from a listener", Deadline: 3 * stallTime}).Result()
-	wantError(t, err, Expired)
-
-	deaf.Close()
-	_, err = reply.Wait(ctx)
-	wantError(t, err, NoListener)
-	for e := range server.Events(ctx) {
-		if p, ok := e.(Problem); ok && strings.Contains(p.Text, "undelivered") {
-			return
-		}
-	}
-	t.Error("the failure was not reported")
 }
 
 func TestEndpointsAreIndependent(t *testing.T) {
@@ -79,38 +91,40 @@ func TestEndpointsAreIndependent(t *testing.T) {
 }
 
 func TestConcurrencyKeepsOrderPerSender(t *testing.T) {
-	const senders, each, concurrency = 5, 50, 3
-	n := startNode(t)
-	var mu sync.Mutex
-	busy, seen := map[string]bool{}, map[string]int{}
-	full, done := make(chan struct{}), make(chan bool, senders*each)
-	server := n.ready(t, Options{Concurrency: concurrency, Listener: func(m *Message) {
-		mu.Lock()
-		if busy[m.From] || len(busy) == concurrency || m.Text() != fmt.Sprint(seen[m.From]) {
-			t.Errorf("message %s of %s started after %d, beside %v", m.Text(), m.From, seen[m.From], busy)
+	synctest.Test(t, func(t *testing.T) {
+		const senders, each, concurrency = 5, 50, 3
+		n := startMemoryNode(t)
+		var mu sync.Mutex
+		busy, seen := map[string]bool{}, map[string]int{}
+		full, done := make(chan struct{}), make(chan bool, senders*each)
+		server := n.ready(t, Options{Concurrency: concurrency, Listener: func(m *Message) {
+			mu.Lock()
+			if busy[m.From] || len(busy) == concurrency || m.Text() != fmt.Sprint(seen[m.From]) {
+				t.Errorf("message %s of %s started after %d, beside %v", m.Text(), m.From, seen[m.From], busy)
+			}
+			seen[m.From]++
+			if busy[m.From] = true; len(busy) == concurrency && !isClosed(full) {
+				close(full)
+			}
+			mu.Unlock()
+			<-full
+			time.Sleep(time.Millisecond)
+			mu.Lock()
+			delete(busy, m.From)
+			mu.Unlock()
+			done <- true
+		}})
+		for range senders {
+			r := n.ready(t, Options{})
+			for i := range each {
+				r.Post(Draft{To: server.Address(), Value: i})
+			}
 		}
-		seen[m.From]++
-		if busy[m.From] = true; len(busy) == concurrency && !isClosed(full) {
-			close(full)
+		for range senders * each {
+			next(t, done)
 		}
-		mu.Unlock()
-		<-full
-		time.Sleep(100 * time.Microsecond)
-		mu.Lock()
-		delete(busy, m.From)
-		mu.Unlock()
-		done <- true
-	}})
-	for range senders {
-		r := n.ready(t, Options{})
-		for i := range each {
-			r.Post(Draft{To: server.Address(), Value: i})
-		}
-	}
-	for range senders * each {
-		next(t, done)
-	}
-	wantError(t, server.ListenWith(func(*Message) {}, ListenOptions{Concurrency: -1}), BadOption, "-1")
+		wantError(t, server.ListenWith(func(*Message) {}, ListenOptions{Concurrency: -1}), BadOption, "-1")
+	})
 }
 
 func TestLateReplyDoesNotAnswerTheNextRun(t *testing.T) {

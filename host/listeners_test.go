@@ -8,8 +8,8 @@ import (
 
 // TestListenersBelowAnAddress: one entry makes an entity known with all its parts, and a wildcard takes what no other listener of them does.
 func TestListenersBelowAnAddress(t *testing.T) {
-	machines(t, func(t *testing.T, o Options) {
-		alice, bob := two(t, o)
+	machinesInBubble(t, func(t *testing.T, o Options) {
+		alice, bob := startMemoryNode(t).two(t, o)
 		ctx := testContext(t)
 		heard := make(chan string, 16)
 		at := func(name string) *Endpoint {
@@ -46,7 +46,7 @@ func TestListenersBelowAnAddress(t *testing.T) {
 		} else if got := <-heard; got != "files/* files/x" {
 			t.Error(got)
 		}
-		postExpiresWith(t, NoListener, alice, "hyperty://a.example/files") // above the wildcard
+		failsAfter(t, 0, NoListener, alice, "hyperty://a.example/files") // above the wildcard
 		all.Close()
 		part.Close()
 		if err := alice.Send(ctx, "hyperty://a.example/files/old/2", 1); err != nil {

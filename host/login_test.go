@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
@@ -147,4 +148,27 @@ func TestExpiredLoginEndsTheDirectPath(t *testing.T) {
 		}
 	}
 	t.Error("messages still arrive")
+}
+
+func TestTokenIsRefreshedAfterTwoThirdsOfItsLifetime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		calls := make(chan time.Duration, 100)
+		alice := serveInBubble(t, withLogins).Connect(host.Options{TokenFunc: func(context.Context) (string, error) {
+			now := time.Since(start)
+			calls <- now
+			if now == 4*time.Minute {
+				return "", errors.New("the backend is down")
+			}
+			return token(t, "alice", 3*time.Minute), nil
+		}})
+		// The retry comes after a third of the minute that is left.
+		for _, want := range []time.Duration{0, 2 * time.Minute, 4 * time.Minute, 4*time.Minute + 20*time.Second} {
+			time.Sleep(want - time.Since(start))
+			if got := host.Next(t, calls); got != want {
+				t.Fatalf("a token was fetched after %v, want %v", got, want)
+			}
+		}
+		send(t, alice, "after the first token has expired")
+	})
 }

@@ -10,16 +10,18 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/identity"
-	"github.com/hyroute/hyroute/node"
+	"github.com/hyroute/hyroute/internal/memnet"
 )
 
 // A message waits for a node that is away, and fails with the right word when its time is over.
 func TestNodeUnreachable(t *testing.T) {
-	machines(t, func(t *testing.T, o Options) {
-		ctx := testContext(t)
-		address := freePort(t)
-		o.Domain, o.Loopback = testDomain, true
-		r, err := Connect(ctx, "ws://"+address+"/ws", o)
+	machinesInBubble(t, func(t *testing.T, o Options) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		n := newMemoryNode(t, new(memnet.Network), testDomain)
+		o = onNetwork(n.network, o)
+		o.Domain = testDomain
+		r, err := Connect(ctx, n.url, o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -27,29 +29,20 @@ func TestNodeUnreachable(t *testing.T) {
 		if r.Domain() != testDomain {
 			t.Errorf("domain %q", r.Domain())
 		}
-		_, err = r.Post(Draft{To: "hyperty://a.example/bob", Value: 1, Deadline: 100 * time.Millisecond}).Wait(ctx)
+		start := time.Now()
+		_, err = r.Post(Draft{To: "hyperty://a.example/bob", Value: 1}).Wait(ctx)
 		var e *Error
 		if !errors.As(err, &e) || e.Code != NoMessageNode || e.Maybe {
 			t.Errorf("while the node is away: %v", err)
 		}
+		wantElapsed(t, start, 30*time.Second)
 		// It comes up before the next one's time is over.
-		waits := r.Post(Draft{To: "hyperty://a.example/bob", Value: 2})
-		n, err := node.New(node.Config{Domain: testDomain})
-		if err != nil {
-			t.Fatal(err)
-		}
-		listener, err := net.Listen("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		server := httptest.NewUnstartedServer(n)
-		server.Listener.Close()
-		server.Listener = listener
-		server.Start()
-		defer server.Close()
-		defer n.Close()
+		waits := r.Post(Draft{To: "hyperty://a.example/bob", Value: 2, Deadline: time.Hour})
+		time.Sleep(10 * time.Minute)
+		n.start()
+		started := time.Now()
 		o.Name = "bob"
-		bob, err := Connect(ctx, "ws://"+address+"/ws", o)
+		bob, err := Connect(ctx, n.url, o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,21 +50,13 @@ func TestNodeUnreachable(t *testing.T) {
 		if m, err := bob.Receive(ctx); err != nil || m.Text() != "2" {
 			t.Errorf("%v %v", m, err)
 		}
+		if took := time.Since(started); took > 20*time.Second { // the pause is random, up to this
+			t.Errorf("the runtime paused for %v between attempts to connect", took)
+		}
 		if _, err := waits.Wait(ctx); err != nil {
 			t.Errorf("after the node came back: %v", err)
 		}
 	})
-}
-
-// freePort is an address of this machine that nobody listens at.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 func TestSocketsThatBreakLoseNothing(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -93,18 +94,21 @@ func TestBadPolicyMakesNoRuntime(t *testing.T) {
 
 // It is 03:00 where bob is, whatever time it is elsewhere.
 func TestRulesSeeLocalTime(t *testing.T) {
-	now := time.Now().UTC()
-	east := (27*60 - now.Hour()*60 - now.Minute()) % (24 * 60)
-	zone := time.FixedZone("bob's", east*60)
-	n := startNode(t)
-	alice := n.connect(t, Options{Name: "alice"})
-	bob := n.connect(t, Options{
-		Name: "bob", Listener: func(*Message) {}, Clock: func() time.Time { return time.Now().In(zone) },
-		Policy: `{"message":{"rules":[{"condition":{"attribute":"time","operator":"between","params":["02:00","04:00"]},"decision":false}]}}`,
+	synctest.Test(t, func(t *testing.T) {
+		zone := time.FixedZone("bob's", 3*60*60) // a bubble starts at midnight UTC
+		n := startMemoryNode(t)
+		alice := n.connect(t, Options{Name: "alice"})
+		bob := n.connect(t, Options{
+			Name: "bob", Listener: func(*Message) {}, Clock: func() time.Time { return time.Now().In(zone) },
+			Policy: `{"message":{"rules":[
+				{"condition":{"attribute":"time","operator":"between","params":["02:00","04:00"]},"decision":false}]}}`,
+		})
+		if err := alice.Send(testContext(t), bob.Address(), "are you awake?"); code(err) != Refused {
+			t.Errorf("%v", err)
+		}
+		time.Sleep(time.Hour + time.Minute)
+		check(t, alice.Send(testContext(t), bob.Address(), "and now?"))
 	})
-	if err := alice.Send(testContext(t), bob.Address(), "are you awake?"); code(err) != Refused {
-		t.Errorf("%v", err)
-	}
 }
 
 // sentTwice reports whether a runtime repeated anything, as it does by the relay when a channel answers late.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hyroute/hyroute/host"
 )
@@ -58,22 +59,24 @@ func TestSlowGroupHoldsUpNoOther(t *testing.T) {
 func TestFailingGroupKeepsItsOrderAndHoldsUpNoOther(t *testing.T) {
 	const config = "addressSettings: [{match: jobs, maxDeliveryAttempts: -1}]"
 	for _, concurrency := range []int{1, 4} {
-		r, got := connect(t, serve(t, config), host.Options{}), make(chan *host.Delivered, 100)
-		for n := range 10 {
-			send(t, r, fmt.Sprint(n), host.Properties{Group: "g"})
-		}
-		send(t, r, "other")
-		var mended atomic.Bool
-		_, err := r.Queue("jobs").Consume(t.Context(), func(d *host.Delivered) error {
-			if d.Text() == "0" && !mended.Load() {
-				return errors.New("not yet")
+		synctest.Test(t, func(t *testing.T) {
+			r, got := serveInBubble(t, config).Connect(host.Options{}), make(chan *host.Delivered, 100)
+			for n := range 10 {
+				send(t, r, fmt.Sprint(n), host.Properties{Group: "g"})
 			}
-			got <- d
-			mended.Store(true)
-			return nil
-		}, host.ConsumeOptions{Concurrency: concurrency, Credit: 4})
-		host.Check(t, err)
-		expect(t, got, "other", "0", "1", "2", "3", "4", "5", "6", "7", "8", "9")
+			send(t, r, "other")
+			var mended atomic.Bool
+			_, err := r.Queue("jobs").Consume(t.Context(), func(d *host.Delivered) error {
+				if d.Text() == "0" && !mended.Load() {
+					return errors.New("not yet")
+				}
+				got <- d
+				mended.Store(true)
+				return nil
+			}, host.ConsumeOptions{Concurrency: concurrency, Credit: 4})
+			host.Check(t, err)
+			expect(t, got, "other", "0", "1", "2", "3", "4", "5", "6", "7", "8", "9")
+		})
 	}
 }
 

@@ -1,17 +1,17 @@
 package host_test
 
 import (
-	"context"
 	"errors"
-	"net"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/memnet"
+	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -19,12 +19,23 @@ import (
 // serve starts a whole node with a YAML configuration, and returns its URL.
 func serve(t *testing.T, config string) string {
 	t.Helper()
-	settings, err := destinations.ReadConfig(strings.NewReader(config))
-	host.Check(t, err)
-	s, err := server.Start(server.Config{Listen: "127.0.0.1:0", Settings: &settings})
+	s, err := server.Start(server.Config{Listen: "127.0.0.1:0", Settings: readConfig(t, config)})
 	host.Check(t, err)
 	t.Cleanup(s.Close)
 	return s.URL()
+}
+
+// serveInBubble is serve on an in-memory network, for tests inside synctest.Test.
+func serveInBubble(t *testing.T, config string) *bubble.Node {
+	t.Helper()
+	return bubble.Start(t, server.Config{Settings: readConfig(t, config)})
+}
+
+func readConfig(t *testing.T, config string) *destinations.Config {
+	t.Helper()
+	settings, err := destinations.ReadConfig(strings.NewReader(config))
+	host.Check(t, err)
+	return &settings
 }
 
 func connect(t *testing.T, url string, o host.Options) *host.Runtime {
@@ -65,23 +76,26 @@ func expect(t *testing.T, got chan *host.Delivered, texts ...string) {
 }
 
 func TestQueueValuesAndErrors(t *testing.T) {
-	ctx := host.TestContext(t)
-	r := connect(t, serve(t, "addressSettings: [{match: small, maxMessages: 1}]"), host.Options{})
-	send(t, r, "expires", host.Properties{TTL: time.Millisecond / 2})
-	time.Sleep(2 * time.Millisecond)
-	send(t, r, "\uFEFFtext")
-	send(t, r, host.CBOR{Value: map[int][]byte{1: []byte("x")}})
-	_, got := consume(t, r, nil)
-	expect(t, got, "\uFEFFtext")
-	var value map[int][]byte
-	if err := host.Next(t, got).Decode(&value); err != nil || string(value[1]) != "x" {
-		t.Errorf("%v, %v", value, err)
-	}
-	host.WantError(t, r.Queue("jobs").Send(ctx, 1, host.Properties{TTL: -1}), host.BadOption, "TTL")
-	host.Check(t, r.Queue("small").Send(ctx, 1))
-	if err := r.Queue("small").Send(ctx, 2); !errors.Is(err, &host.Error{Code: host.Refused, Reason: "queue-full"}) {
-		t.Errorf("a full queue: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx := host.TestContext(t)
+		r := serveInBubble(t, "addressSettings: [{match: small, maxMessages: 1}]").Connect(host.Options{})
+		send(t, r, "expires", host.Properties{TTL: time.Millisecond / 2})
+		send(t, r, "lasts", host.Properties{TTL: 2 * time.Millisecond})
+		time.Sleep(time.Millisecond)
+		send(t, r, "\uFEFFtext")
+		send(t, r, host.CBOR{Value: map[int][]byte{1: []byte("x")}})
+		_, got := consume(t, r, nil)
+		expect(t, got, "lasts", "\uFEFFtext")
+		var value map[int][]byte
+		if err := host.Next(t, got).Decode(&value); err != nil || string(value[1]) != "x" {
+			t.Errorf("%v, %v", value, err)
+		}
+		host.WantError(t, r.Queue("jobs").Send(ctx, 1, host.Properties{TTL: -1}), host.BadOption, "TTL")
+		host.Check(t, r.Queue("small").Send(ctx, 1))
+		if err := r.Queue("small").Send(ctx, 2); !errors.Is(err, &host.Error{Code: host.Refused, Reason: "queue-full"}) {
+			t.Errorf("a full queue: %v", err)
+		}
+	})
 }
 
 func TestConcurrentConsumerKeepsGroupsInOrder(t *testing.T) {
@@ -98,37 +112,31 @@ func TestConcurrentConsumerKeepsGroupsInOrder(t *testing.T) {
 }
 
 func TestStalePrefetchedJobsAreSkipped(t *testing.T) {
-	t.Parallel()
-	url, gate := serve(t, "{}"), make(chan struct{})
-	var network sync.Mutex // held while it is down
-	var socket net.Conn
-	sleeper := connect(t, url, host.Options{Dial: func(ctx context.Context, kind, at string) (_ net.Conn, err error) {
-		network.Lock()
-		defer network.Unlock()
-		socket, err = new(net.Dialer).DialContext(ctx, kind, at)
-		return socket, err
-	}})
-	other := connect(t, url, host.Options{})
-	c, got := consume(t, sleeper, gate)
-	for n := range 3 {
-		send(t, other, n)
-	}
-	expect(t, got, "0")
-	host.Prefetched(t, sleeper, c, 2)
+	synctest.Test(t, func(t *testing.T) {
+		n, gate := serveInBubble(t, "{}"), make(chan struct{})
+		sleeper, router := n.ConnectRouted(host.Options{})
+		other := n.Connect(host.Options{})
+		c, got := consume(t, sleeper, gate)
+		for n := range 3 {
+			send(t, other, n)
+		}
+		expect(t, got, "0")
+		host.Prefetched(t, sleeper, c, 2)
 
-	network.Lock()
-	reconnect := sync.OnceFunc(network.Unlock)
-	defer reconnect()
-	socket.Close()
-	second, takenOver := consume(t, other, nil)
-	for range 3 {
-		host.Next(t, takenOver)
-	}
-	host.Check(t, second.Close(t.Context()))
-	close(gate)
-	reconnect()
-	send(t, other, "new")
-	expect(t, got, "new")
+		router.PointAt("") // so that the sleeper cannot reconnect
+		router.Cut()
+		start := time.Now()
+		second, takenOver := consume(t, other, nil)
+		for range 3 {
+			host.Next(t, takenOver)
+		}
+		host.WantElapsed(t, start, 5*time.Second) // the node's grace period for an absent consumer
+		host.Check(t, second.Close(t.Context()))
+		close(gate)
+		router.PointAt(n.URL())
+		send(t, other, "new")
+		expect(t, got, "new")
+	})
 }
 
 func TestCloseReleasesConsumers(t *testing.T) {
@@ -154,18 +162,20 @@ func TestCloseReleasesConsumers(t *testing.T) {
 }
 
 func TestConsumeBeforeTheNodeStarts(t *testing.T) {
-	listen := host.FreePort(t)
-	r := connect(t, listen, host.Options{})
-	result := make(chan error)
-	go func() {
-		_, err := r.Queue("jobs").Consume(t.Context(), func(*host.Delivered) error { close(result); return nil })
-		result <- err
-	}()
-	s, err := server.Start(server.Config{Domain: "a.example", Listen: listen})
-	host.Check(t, err)
-	defer s.Close()
-	host.Check(t, host.Next(t, result))
-	send(t, r, "job")
-	host.Next(t, result)
-	r.Close()
+	synctest.Test(t, func(t *testing.T) {
+		const listen = "127.0.0.1:8080"
+		network := new(memnet.Network)
+		r := connect(t, listen, host.OnNetwork(network, host.Options{}))
+		result := make(chan error)
+		go func() {
+			_, err := r.Queue("jobs").Consume(t.Context(), func(*host.Delivered) error { close(result); return nil })
+			result <- err
+		}()
+		time.Sleep(time.Second)
+		bubble.StartOn(t, network, server.Config{Domain: "a.example", Listen: listen})
+		host.Check(t, host.Next(t, result))
+		send(t, r, "job")
+		host.Next(t, result)
+		r.Close()
+	})
 }

@@ -7,13 +7,13 @@ import (
 	"math/rand/v2"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/node/server"
+	"github.com/hyroute/hyroute/host/internal/layer"
 )
 
 func join(t *testing.T, r *host.Runtime, state any) *host.Room {
@@ -23,136 +23,146 @@ func join(t *testing.T, r *host.Runtime, state any) *host.Room {
 	return room
 }
 
-// stalledConn holds its writes while the lock is held.
+// stalledConn holds its writes until a time.
 type stalledConn struct {
 	net.Conn
-	stall *sync.RWMutex
+	until *atomic.Pointer[time.Time]
 }
 
 func (c stalledConn) Write(b []byte) (int, error) {
-	c.stall.RLock()
-	defer c.stall.RUnlock()
+	if until := c.until.Load(); until != nil {
+		time.Sleep(time.Until(*until))
+	}
 	return c.Conn.Write(b)
 }
 
 // The reader starts only after the sender is gone, so this also shows that no message follows its sender's leave.
 func TestCloseDeliversMessagesAndStateOverAStalledLink(t *testing.T) {
-	t.Parallel()
-	url, ctx := serve(t, "{}"), host.TestContext(t)
-	var stall sync.RWMutex
-	dial := func(ctx context.Context, kind, at string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, kind, at)
-		return stalledConn{conn, &stall}, err
-	}
-	sender := connect(t, url, host.Options{NoDirect: true, Dial: dial})
-	reader := join(t, connect(t, url, host.Options{NoDirect: true}), nil)
-	room := join(t, sender, "first")
-
-	stall.Lock()
-	var sizes []int
-	for random := rand.New(rand.NewPCG(1, 2)); len(sizes) < 40; {
-		sizes = append(sizes, random.IntN(20_000))
-		host.Check(t, room.Broadcast(ctx, make([]byte, sizes[len(sizes)-1])))
-	}
-	ended, cancel := context.WithCancel(ctx)
-	cancel()
-	host.WantError(t, room.SetState(ended, "last"), host.Cancelled)
-	time.AfterFunc(1500*time.Millisecond, stall.Unlock) // longer than Close waits for other messages
-	host.Check(t, sender.Close())
-	if err := room.Broadcast(ctx, "late"); !errors.Is(err, room.Err()) {
-		t.Errorf("a broadcast after Close: got %v, want %v", err, room.Err())
-	}
-
-	for event := range reader.Events(ctx) {
-		switch e := event.(type) {
-		case *host.RoomMessage:
-			if len(sizes) == 0 || len(e.Bytes()) != sizes[0] {
-				t.Fatalf("got %d bytes, want the first of %v", len(e.Bytes()), sizes)
-			}
-			sizes = sizes[1:]
-		case *host.MemberLeft:
-			if len(sizes) > 0 || e.Reason != "left" || string(e.Member.State) != `"last"` {
-				t.Errorf("%s with the state %s and %d messages missing", e.Reason, e.Member.State, len(sizes))
-			}
-			return
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := serveInBubble(t, "{}"), host.TestContext(t)
+		var stalledUntil atomic.Pointer[time.Time]
+		dial := func(ctx context.Context, kind, at string) (net.Conn, error) {
+			conn, err := n.Network.Dial(ctx, kind, at)
+			return stalledConn{conn, &stalledUntil}, err
 		}
-	}
-	t.Error("the sender never left")
+		sender := n.Connect(host.Options{Dial: dial})
+		reader := join(t, n.Connect(host.Options{}), nil)
+		room := join(t, sender, "first")
+
+		const stall = 9 * time.Second // far longer than Close waits for other messages
+		start := time.Now()
+		stalledUntil.Store(new(start.Add(stall)))
+		var sizes []int
+		for random := rand.New(rand.NewPCG(1, 2)); len(sizes) < 40; {
+			sizes = append(sizes, random.IntN(20_000))
+			host.Check(t, room.Broadcast(ctx, make([]byte, sizes[len(sizes)-1])))
+		}
+		ended, cancel := context.WithCancel(ctx)
+		cancel()
+		host.WantError(t, room.SetState(ended, "last"), host.Cancelled)
+		host.Check(t, sender.Close())
+		host.WantElapsedWithAck(t, start, stall)
+		if err := room.Broadcast(ctx, "late"); !errors.Is(err, room.Err()) {
+			t.Errorf("a broadcast after Close: got %v, want %v", err, room.Err())
+		}
+
+		for event := range reader.Events(ctx) {
+			switch e := event.(type) {
+			case *host.RoomMessage:
+				if len(sizes) == 0 || len(e.Bytes()) != sizes[0] {
+					t.Fatalf("got %d bytes, want the first of %v", len(e.Bytes()), sizes)
+				}
+				sizes = sizes[1:]
+			case *host.MemberLeft:
+				if len(sizes) > 0 || e.Reason != "left" || string(e.Member.State) != `"last"` {
+					t.Errorf("%s with the state %s and %d messages missing", e.Reason, e.Member.State, len(sizes))
+				}
+				return
+			}
+		}
+		t.Error("the sender never left")
+	})
 }
 
 func TestCloseSaysWhatItCouldNotDeliver(t *testing.T) {
-	t.Parallel()
-	s, err := server.Start(server.Config{Listen: "127.0.0.1:0"})
-	host.Check(t, err)
-	stop := sync.OnceFunc(s.Close)
-	defer stop()
-	r, gate := connect(t, s.URL(), host.Options{NoDirect: true}), make(chan struct{})
-	join(t, connect(t, s.URL(), host.Options{NoDirect: true}), nil)
-	room := join(t, r, nil)
-	_, got := consume(t, r, gate)
-	send(t, r, "job")
-	send(t, r, "next")
-	expect(t, got, "job")
+	synctest.Test(t, func(t *testing.T) {
+		n := serveInBubble(t, "{}")
+		r, gate := n.Connect(host.Options{}), make(chan struct{})
+		join(t, n.Connect(host.Options{}), nil)
+		room := join(t, r, nil)
+		_, got := consume(t, r, gate)
+		send(t, r, "job")
+		send(t, r, "next")
+		expect(t, got, "job")
 
-	stop()
-	close(gate)
-	host.Check(t, room.Broadcast(t.Context(), "lost"))
-	err = r.Close()
-	host.WantError(t, err, host.Expired, `room "room"`, "the last messages", "acknowledgements")
-	if !errors.Is(err, &host.Error{Code: host.Expired, Reason: "undelivered"}) {
-		t.Errorf("no reason in %v", err)
-	}
+		n.Close()
+		close(gate)
+		host.Check(t, room.Broadcast(t.Context(), "lost"))
+		start := time.Now()
+		err := r.Close()
+		host.WantElapsed(t, start, 2*layer.Grace) // for the flush, and for leaving
+		host.WantError(t, err, host.Expired, `room "room"`, "the last messages", "acknowledgements")
+		if !errors.Is(err, &host.Error{Code: host.Expired, Reason: "undelivered"}) {
+			t.Errorf("no reason in %v", err)
+		}
+	})
 }
 
 func TestCloseDeliversTheLastAcknowledgement(t *testing.T) {
-	url, ctx := serve(t, "{}"), host.TestContext(t)
-	other := connect(t, url, host.Options{})
-	for range 5 {
-		r := connect(t, url, host.Options{})
-		send(t, other, "job")
-		_, err := r.Queue("jobs").Consume(ctx, func(*host.Delivered) error {
-			go r.Close()
-			time.Sleep(10 * time.Millisecond) // lets Close go first
-			return nil
-		})
-		host.Check(t, err)
-		host.Next(t, r.Done())
-		states, err := other.Destinations(ctx, "jobs")
-		host.Check(t, err)
-		for _, s := range states {
-			if s.Waiting+s.Held > 0 {
-				t.Fatalf("the handled message is still there: %+v", s)
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := serveInBubble(t, "{}"), host.TestContext(t)
+		other := n.Connect(host.Options{})
+		for range 5 {
+			r := n.Connect(host.Options{})
+			send(t, other, "job")
+			_, err := r.Queue("jobs").Consume(ctx, func(*host.Delivered) error {
+				go r.Close()
+				time.Sleep(10 * time.Millisecond) // lets Close go first
+				return nil
+			})
+			host.Check(t, err)
+			host.Next(t, r.Done())
+			states, err := other.Destinations(ctx, "jobs")
+			host.Check(t, err)
+			for _, s := range states {
+				if s.Waiting+s.Held > 0 {
+					t.Fatalf("the handled message is still there: %+v", s)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestFeaturesOutlastFailedTokenFetches(t *testing.T) {
-	t.Parallel()
-	url := serve(t, withLogins)
-	flaky := func() *host.Runtime {
-		var calls atomic.Int32
-		return connect(t, url, host.Options{TokenFunc: func(context.Context) (string, error) {
-			if calls.Add(1) <= 2 {
-				return "", errors.New("the backend is down")
-			}
-			return token(t, "alice", time.Hour), nil
-		}})
-	}
-	join(t, flaky(), nil)
-	send(t, flaky(), "job")
-	_, got := consume(t, flaky(), nil)
-	expect(t, got, "job")
+	synctest.Test(t, func(t *testing.T) {
+		n := serveInBubble(t, withLogins)
+		withTokens := func(tokens func(context.Context) (string, error)) *host.Runtime {
+			return connect(t, n.URL(), host.OnNetwork(n.Network, host.Options{TokenFunc: tokens}))
+		}
+		flaky := func() *host.Runtime {
+			var calls atomic.Int32
+			return withTokens(func(context.Context) (string, error) {
+				if calls.Add(1) <= 2 {
+					return "", errors.New("the backend is down")
+				}
+				return token(t, "alice", time.Hour), nil
+			})
+		}
+		join(t, flaky(), nil)
+		send(t, flaky(), "job")
+		_, got := consume(t, flaky(), nil)
+		expect(t, got, "job")
 
-	// A token that the node refuses again and again is no passing error.
-	refused := connect(t, url, host.Options{TokenFunc: func(context.Context) (string, error) { return "nonsense", nil }})
-	ctx := host.TestContext(t)
-	_, err := refused.Join(ctx, "room", host.JoinOptions{})
-	host.WantError(t, err, host.Unauthorized)
-	_, err = refused.Queue("jobs").Consume(ctx, func(*host.Delivered) error { return nil })
-	if host.WantError(t, err, host.Unauthorized); ctx.Err() != nil {
-		t.Error("a call waited for its deadline")
-	}
+		// A token that the node refuses again and again is no passing error.
+		refused := withTokens(func(context.Context) (string, error) { return "nonsense", nil })
+		ctx := host.TestContext(t)
+		_, err := refused.Join(ctx, "room", host.JoinOptions{})
+		host.WantError(t, err, host.Unauthorized)
+		_, err = refused.Queue("jobs").Consume(ctx, func(*host.Delivered) error { return nil })
+		if host.WantError(t, err, host.Unauthorized); ctx.Err() != nil {
+			t.Error("a call waited for its deadline")
+		}
+	})
 }
 
 func TestStatesWorkOrFailWithTheCause(t *testing.T) {
@@ -186,32 +196,32 @@ func TestStatesWorkOrFailWithTheCause(t *testing.T) {
 }
 
 func TestSendsToARefusedNameReachItsOwner(t *testing.T) {
-	t.Parallel()
-	url, ctx := serve(t, "{}"), host.TestContext(t)
-	answer := func(who string) host.Listener { return func(m *host.Message) { m.Reply(who) } }
-	ask := func(r *host.Runtime, from, to, want string) {
-		t.Helper()
-		reply, err := r.Ask(ctx, host.Draft{From: from, To: to})
-		if host.Check(t, err); reply.Text() != want {
-			t.Errorf("%s answered a request to %s, want %s", reply.Text(), to, want)
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := serveInBubble(t, "{}"), host.TestContext(t)
+		answer := func(who string) host.Listener { return func(m *host.Message) { m.Reply(who) } }
+		ask := func(r *host.Runtime, from, to, want string) {
+			t.Helper()
+			reply, err := r.Ask(ctx, host.Draft{From: from, To: to})
+			if host.Check(t, err); reply.Text() != want {
+				t.Errorf("%s answered a request to %s, want %s", reply.Text(), to, want)
+			}
 		}
-	}
-	owner := connect(t, url, host.Options{Name: "alice", Listener: answer("owner"), NoDirect: true})
-	host.Check(t, owner.Ready(ctx))
-	other := connect(t, url, host.Options{Listener: answer("other"), NoDirect: true})
-	refused, err := other.Register("alice", answer("refused"))
-	host.Check(t, err)
-	host.WantError(t, refused.Ready(ctx), host.NameTaken)
+		owner := n.Connect(host.Options{Name: "alice", Listener: answer("owner")})
+		other := n.Connect(host.Options{Listener: answer("other")})
+		refused, err := other.Register("alice", answer("refused"))
+		host.Check(t, err)
+		host.WantError(t, refused.Ready(ctx), host.NameTaken)
 
-	ask(other, "", owner.Address(), "owner")
-	ask(owner, "", other.Address(), "other")                // the reply goes to the owner
-	ask(other, refused.Address(), other.Address(), "other") // and this one stays here
+		ask(other, "", owner.Address(), "owner")
+		ask(owner, "", other.Address(), "other")                // the reply goes to the owner
+		ask(other, refused.Address(), other.Address(), "other") // and this one stays here
 
-	host.Check(t, owner.Close())
-	for e := range other.Events(ctx) {
-		if e == (host.Registered{Address: refused.Address(), Code: 200}) {
-			break
+		host.Check(t, owner.Close())
+		for e := range other.Events(ctx) {
+			if e == (host.Registered{Address: refused.Address(), Code: 200}) {
+				break
+			}
 		}
-	}
-	ask(other, "", refused.Address(), "refused")
+		ask(other, "", refused.Address(), "refused")
+	})
 }

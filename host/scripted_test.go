@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/internal/testbed"
@@ -188,39 +190,46 @@ func TestBrokenMachineEndsTheRuntime(t *testing.T) {
 }
 
 func TestCloseWaitsForWhatIsSettledSoon(t *testing.T) {
-	s := &scripted{}
-	released := make(chan uint64, 1)
-	s.step = func(e engine.Event) ([]engine.Effect, error) {
-		switch e := e.(type) {
-		case *engine.MessagePosted:
-			if e.To.Path() == "/soon" {
-				released <- e.Msg
+	synctest.Test(t, func(t *testing.T) {
+		s := &scripted{}
+		released := make(chan uint64, 1)
+		s.step = func(e engine.Event) ([]engine.Effect, error) {
+			switch e := e.(type) {
+			case *engine.MessagePosted:
+				if e.To.Path() == "/soon" {
+					released <- e.Msg
+				}
+			case *engine.DeliveryTaken:
+				return []engine.Effect{
+					&engine.Settle{Msg: e.Delivery, Outcome: "delivered"}, &engine.Release{Msg: e.Delivery},
+				}, nil
 			}
-		case *engine.DeliveryTaken:
-			return []engine.Effect{&engine.Settle{Msg: e.Delivery, Outcome: "delivered"}, &engine.Release{Msg: e.Delivery}}, nil
+			return nil, nil
 		}
-		return nil, nil
-	}
-	r := s.runtime(t, Options{})
-	soon := r.Post(Draft{To: "hyperty://a.example/soon", Value: 1})
-	msg := <-released
-	never := r.Post(Draft{To: "hyperty://a.example/never", Value: 1})
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		r.Close()
-	}()
-	r.inbox.put(&ackMessage{delivery: engine.DeliveryTaken{Delivery: msg}})
-	if _, err := soon.Wait(testContext(t)); err != nil {
-		t.Errorf("soon: %v", err)
-	}
-	if _, err := never.Wait(testContext(t)); !errors.Is(err, &Error{Code: Closed}) {
-		t.Errorf("never: %v", err)
-	}
-	<-closed
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, ok := s.told[len(s.told)-1].(*engine.Closing); !ok {
-		t.Errorf("the last event is %T", s.told[len(s.told)-1])
-	}
+		r := s.runtime(t, Options{})
+		soon := r.Post(Draft{To: "hyperty://a.example/soon", Value: 1})
+		msg := <-released
+		never := r.Post(Draft{To: "hyperty://a.example/never", Value: 1})
+		start := time.Now()
+		closed := make(chan struct{})
+		go func() {
+			defer close(closed)
+			r.Close()
+		}()
+		synctest.Wait()
+		r.inbox.put(&ackMessage{delivery: engine.DeliveryTaken{Delivery: msg}})
+		if _, err := soon.Wait(testContext(t)); err != nil {
+			t.Errorf("soon: %v", err)
+		}
+		if _, err := never.Wait(testContext(t)); !errors.Is(err, &Error{Code: Closed}) {
+			t.Errorf("never: %v", err)
+		}
+		<-closed
+		wantElapsed(t, start, time.Second)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if _, ok := s.told[len(s.told)-1].(*engine.Closing); !ok {
+			t.Errorf("the last event is %T", s.told[len(s.told)-1])
+		}
+	})
 }

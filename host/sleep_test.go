@@ -106,7 +106,7 @@ func TestTimersFireOnTimeOrSoonAfterSleep(t *testing.T) {
 			t.Errorf("the first fired at %v", at)
 		}
 		slept.Store(int64(time.Hour))
-		if at := <-fired; at > 5*time.Second+sleepPoll {
+		if at := <-fired; at != 3*sleepPoll {
 			t.Errorf("the second fired at %v", at)
 		}
 	})

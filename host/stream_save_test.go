@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/streams"
@@ -331,20 +332,23 @@ func TestOneFileFromTwoSendersAtOnce(t *testing.T) {
 }
 
 func TestNewOfferReplacesASilentSender(t *testing.T) {
-	t.Parallel()
-	n, content := startNode(t), randomContent(4*block)
-	router := testbed.StartRouter(t, n.url)
-	behind := &testNode{url: router.URL}
-	to := startSaver(t, n, t.TempDir())
-	first := to.stall(t, behind.ready(t, Options{}), content, 3*block)
-	router.PointAt("") // so that the sender cannot reconnect
-	router.Forget()
-	if resumed := to.complete(t, n.ready(t, Options{}), content); resumed != 2*block {
-		t.Errorf("resumed at %d", resumed)
-	}
-	wantInterrupted(t, context.Cause(first.incoming.Context()), "peer-lost")
-	router.PointAt(n.url) // or closing it would wait for the node
-	router.Cut()
+	synctest.Test(t, func(t *testing.T) {
+		n, content := startMemoryNode(t), randomContent(4*block)
+		router := testbed.StartRouterOn(t, n.network, n.url)
+		behind := &testNode{url: router.URL, network: n.network}
+		to := startSaver(t, &n.testNode, t.TempDir())
+		first := to.stall(t, behind.ready(t, Options{}), content, 3*block)
+		router.PointAt("") // so that the sender cannot reconnect
+		router.Forget()
+		start := time.Now()
+		if resumed := to.complete(t, n.ready(t, Options{}), content); resumed != 2*block {
+			t.Errorf("resumed at %d", resumed)
+		}
+		wantElapsedWithAck(t, start, 3*time.Second)
+		wantInterrupted(t, context.Cause(first.incoming.Context()), "peer-lost")
+		router.PointAt(n.url) // or closing it would wait for the node
+		router.Cut()
+	})
 }
 
 func TestSaveReplacesNothingAndKeepsNothingOfAPipe(t *testing.T) {

@@ -14,13 +14,17 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/streams"
 )
 
 func streamPair(t *testing.T, handler StreamHandler) (a, b *Runtime) {
-	n := startNode(t)
+	return startNode(t).streamPair(t, handler)
+}
+
+func (n *testNode) streamPair(t *testing.T, handler StreamHandler) (a, b *Runtime) {
 	a = n.ready(t, Options{})
 	b = n.ready(t, Options{Listener: func(m *Message) { t.Errorf("the listener got %q", m.Text()) }})
 	b.HandleStreams(handler)
@@ -162,38 +166,41 @@ func TestStreamStopsAtTheCreditAndHoldsUpNoOther(t *testing.T) {
 func TestStreamsWaitForTheirTurn(t *testing.T) {
 	const count = streams.MaxPerSender + 150
 	for _, addresses := range []int{1, 3} {
-		var open atomic.Int64
-		full := make(chan struct{})
-		filled := sync.OnceFunc(func() { close(full) })
-		a, b := streamPair(t, func(s *IncomingStream) error {
-			defer open.Add(-1)
-			if n := open.Add(1); n > streams.MaxPerSender {
-				t.Errorf("%d streams are open", n)
-			} else if n == streams.MaxPerSender {
-				filled()
-			}
-			<-full
-			_, err := io.ReadAll(s)
-			return err
-		})
-		bases := []string{a.Address(), a.URL(), "second-name"}
-		second, err := b.Register(b.Address()+"/second", nil)
-		check(t, err)
-		targets := []string{b.Address(), second.Address(), b.Address()}
-		// Together the offers are larger than a session's queue.
-		ctx, outcomes, metadata := testContext(t), make(chan error, count), strings.Repeat("m", 20_000)
-		for i := range count {
-			from, err := a.Register(bases[i%addresses]+"/"+strconv.Itoa(i), nil)
+		synctest.Test(t, func(t *testing.T) {
+			var open atomic.Int64
+			full := make(chan struct{})
+			filled := sync.OnceFunc(func() { close(full) })
+			a, b := startMemoryNode(t).streamPair(t, func(s *IncomingStream) error {
+				defer open.Add(-1)
+				if n := open.Add(1); n > streams.MaxPerSender {
+					t.Errorf("%d streams are open", n)
+				} else if n == streams.MaxPerSender {
+					filled()
+				}
+				<-full
+				time.Sleep(time.Second) // ends only when every other offer has arrived, or waits at its sender
+				_, err := io.ReadAll(s)
+				return err
+			})
+			bases := []string{a.Address(), a.URL(), "second-name"}
+			second, err := b.Register(b.Address()+"/second", nil)
 			check(t, err)
-			o := StreamOptions{From: from.Address(), Metadata: metadata}
-			go func() {
-				_, err := a.SendStream(ctx, targets[i%addresses], strings.NewReader("x"), o)
-				outcomes <- err
-			}()
-		}
-		for range count {
-			check(t, next(t, outcomes))
-		}
+			targets := []string{b.Address(), second.Address(), b.Address()}
+			// Together the offers are larger than a session's queue.
+			ctx, outcomes, metadata := testContext(t), make(chan error, count), strings.Repeat("m", 20_000)
+			for i := range count {
+				from, err := a.Register(bases[i%addresses]+"/"+strconv.Itoa(i), nil)
+				check(t, err)
+				o := StreamOptions{From: from.Address(), Metadata: metadata}
+				go func() {
+					_, err := a.SendStream(ctx, targets[i%addresses], strings.NewReader("x"), o)
+					outcomes <- err
+				}()
+			}
+			for range count {
+				check(t, next(t, outcomes))
+			}
+		})
 	}
 }
 

@@ -8,14 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node"
 )
 
 const testDomain = "a.example"
 
 // limit is how long a test waits for what must happen.
-const limit = 20 * time.Second
+var limit = timeouts.Scale(20 * time.Second)
 
 func testContext(t testing.TB) context.Context {
 	t.Helper()
@@ -24,11 +26,10 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-// testNode is a real Message Node on a real port.
+// testNode is a real Message Node, as its clients see it.
 type testNode struct {
-	node   *node.Node
-	server *httptest.Server
-	url    string
+	url     string
+	network *memnet.Network // nil: the node is on a real port
 }
 
 func startNode(t testing.TB) *testNode {
@@ -42,13 +43,16 @@ func startNode(t testing.TB) *testNode {
 		n.Close()
 		server.Close()
 	})
-	return &testNode{n, server, "ws" + strings.TrimPrefix(server.URL, "http") + "/ws"}
+	return &testNode{url: "ws" + strings.TrimPrefix(server.URL, "http") + "/ws"}
 }
 
 // connect makes a runtime at the node, closed when the test ends.
 func (n *testNode) connect(t *testing.T, o Options) *Runtime {
 	t.Helper()
 	o.Domain, o.Loopback = testDomain, true
+	if n.network != nil {
+		o = onNetwork(n.network, o)
+	}
 	r, err := Connect(testContext(t), n.url, o)
 	if err != nil {
 		t.Fatal(err)
@@ -107,26 +111,6 @@ func wantError(t *testing.T, err error, want Code, parts ...string) {
 			t.Errorf("%q does not mention %q", err, part)
 		}
 	}
-}
-
-// expiresWith checks the error that try gets when its deadline passes. That depends on what the runtime has learnt by
-// then, so a slow machine gets longer deadlines.
-func expiresWith(t *testing.T, want Code, try func(deadline time.Duration) error) {
-	t.Helper()
-	err := try(100 * time.Millisecond)
-	for deadline := time.Second; code(err) != want && deadline < limit/2; deadline *= 3 {
-		err = try(deadline)
-	}
-	wantError(t, err, want)
-}
-
-// postExpiresWith is expiresWith for a message.
-func postExpiresWith(t *testing.T, want Code, from *Runtime, to string) {
-	t.Helper()
-	expiresWith(t, want, func(deadline time.Duration) error {
-		_, err := from.Post(Draft{To: to, Deadline: deadline}).Result()
-		return err
-	})
 }
 
 // queued waits until count messages are waiting at an endpoint.

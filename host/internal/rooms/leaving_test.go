@@ -76,7 +76,8 @@ func TestLeavingGivesUpOnceASlowLinkWouldHaveCarriedTheMessage(t *testing.T) {
 		testbed.Check(t, stuck.Publish(t.Context(), roomwire.Slot{}, message.Text, make([]byte, 400_000)))
 		began := time.Now()
 		err := stuck.Leave(t.Context())
-		if took := time.Since(began); err == nil || took > time.Minute {
+		const want = 25*time.Second + 10*time.Second // the upload at 16 kB/s, and the flush timeout
+		if took := time.Since(began); err == nil || took != want {
 			t.Errorf("leaving has ended with %v after %v", err, took)
 		}
 	})
