@@ -12,8 +12,10 @@ import (
 )
 
 var (
-	errLoggedOut = fmt.Errorf("%w: the user was logged out, and needs a token with a later iat", ErrRevoked)
-	errUndated   = invalidToken("this node has forgotten old logouts, and needs a time of issue (iat) in seconds " +
+	errLoggedOut   = fmt.Errorf("%w: the user was logged out, and needs a token with a later iat", ErrRevoked)
+	errNoIssueTime = fmt.Errorf("%w: the user was logged out, so its tokens need a time of issue (iat), "+
+		"and this one has none", ErrRevoked)
+	errUndated = invalidToken("this node has forgotten old logouts, and needs a time of issue (iat) in seconds " +
 		"that is not in the future")
 )
 
@@ -140,6 +142,8 @@ func (ls *Logouts) check(user string, issued *jwt.NumericDate) error {
 	switch {
 	case ls.expired(issued):
 		return ErrExpired
+	case ls.refuses(user, issued) && issued == nil:
+		return errNoIssueTime
 	case ls.refuses(user, issued):
 		return errLoggedOut
 	case !validIssueTime(issued) && !ls.At(undatedTokens).IsZero():

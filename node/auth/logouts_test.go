@@ -47,6 +47,17 @@ func TestMaxAgeShortensTheLifeOfTokens(t *testing.T) {
 }
 
 // Delayed and stored wills are judged in these two ways.
+func TestTheRefusalAfterALogoutNamesAMissingTimeOfIssue(t *testing.T) {
+	a, _ := withMaxAge(t)
+	a.Logouts().Add("ann", time.Now())
+	earlier := jwt.NewNumericDate(time.Now().Add(-time.Second))
+	for issued, want := range map[*jwt.NumericDate]string{nil: "this one has none", earlier: "a later iat"} {
+		if err := a.Logouts().check("ann", issued); !errors.Is(err, ErrRevoked) || !strings.Contains(err.Error(), want) {
+			t.Errorf("a token with the iat %v got %v, want %q", issued, err, want)
+		}
+	}
+}
+
 func TestALogoutReachesWhatAClientHasLeftBehind(t *testing.T) {
 	a, logIn := withMaxAge(t)
 	l, err := logIn(time.Now().Unix())

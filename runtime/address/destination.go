@@ -112,6 +112,9 @@ func (e *DestinationError) Error() string {
 	if why := reasons[e.Detail]; why != "" {
 		return e.Kind() + ": " + why
 	}
+	if e.Code == NoAutoCreate && e.Denied() {
+		return e.Kind() + ": " + explanations[e.Code] + "; the user lacks the permission createAddress"
+	}
 	if why := explanations[e.Code]; why != "" {
 		return e.Kind() + ": " + why
 	}

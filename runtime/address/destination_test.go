@@ -167,3 +167,12 @@ func BenchmarkDestination(b *testing.B) {
 		})
 	}
 }
+
+func TestRefusedCreationNamesThePermission(t *testing.T) {
+	for detail, want := range map[string]bool{"permission": true, "broker,permission": true, "broker": false} {
+		text := (&DestinationError{NoAutoCreate, detail}).Error()
+		if strings.Contains(text, "createAddress") != want {
+			t.Errorf("with the detail %q, the text is %q", detail, text)
+		}
+	}
+}
