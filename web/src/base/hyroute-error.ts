@@ -51,6 +51,11 @@ export type Code =
  * ```
  */
 export class HyrouteError extends Error {
+  static {
+    // Node.js prints the name of an error's class, which minifying has changed.
+    Object.defineProperty(HyrouteError, "name", { value: "HyrouteError" });
+  }
+
   /** Always "HyrouteError". */
   override readonly name: string = "HyrouteError";
 
