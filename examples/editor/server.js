@@ -19,6 +19,7 @@ const tokenFor = (user, lifetime) =>
   new SignJWT({ rights: [{ pattern: "rooms.editor.#", ...rightsOf(user) }] })
     .setProtectedHeader({ alg: "HS256" })
     .setSubject(user)
+    .setIssuedAt() // without it, a user who was logged out cannot log in again
     .setExpirationTime(lifetime)
     .sign(Buffer.from(secret));
 
