@@ -19,8 +19,11 @@ const saveRow = `
   database.exec("CREATE TABLE IF NOT EXISTS documents (name TEXT UNIQUE, data BLOB)");
   database.prepare("REPLACE INTO documents VALUES (?, ?)").run(Deno.args[0], Uint8Array.from(JSON.parse(Deno.args[1])));`;
 
-/** @type {(folder: string) => Buffer[]} */
-const filesOf = (folder) => readdirSync(folder).map((name) => readFileSync(join(folder, name)));
+/** LevelDB's write-ahead logs. Its temporary files may be gone before they are read. @param {string} folder */
+function logsOf(folder) {
+  const names = readdirSync(folder).filter((name) => name.endsWith(".log"));
+  return names.map((name) => readFileSync(join(folder, name)));
+}
 
 describe("guides", { ...slow, timeout: 900_000 }, () => {
   let project;
@@ -69,21 +72,37 @@ describe("guides", { ...slow, timeout: 900_000 }, () => {
     await ann(/Bob: hello\nBob left/);
 
     await start(t, project, [process.execPath, "server.mjs"])(/ready/);
-    assert.match(await script(["client.mjs", "hi"]), /guest: hi\n1 in the history/);
+    await start(t, project, [process.execPath, "client.mjs"])(/guest: one/, "one");
+    await start(t, project, [process.execPath, "client.mjs"])(/^guest: one\nguest: two\n/, "two");
   });
 
   test("Socket.IO: with logins, only the server broadcasts", async (t) => {
-    withLogins();
-    const { url } = await follow(t, project, ["socket-io.md"], ["--config", "node.yaml"]);
-    await background(t, ["server.mjs"], await tokenOfPage(project, "socket-io.md", "chat-server"))(/ready/);
-    const ann = await tokenOfPage(project, "socket-io.md", "ann");
-    assert.match(await script(["client.mjs", "hi"], ann), /ann: hi/);
-    assert.equal(
-      await script(["client.mjs", "x".repeat(501)], ann),
-      "not sent: at most 500 characters\n1 in the history",
-    );
-    const room = await (await connect(t, url, ann)).join("moderated");
+    const { url } = await follow(t, project, ["socket-io.md"], ["--api", "--config", "node.yaml"]);
+    const { serverToken, userToken } = await load("login.mjs");
+    await background(t, ["server.mjs"], await serverToken())(/ready/);
+    const ann = await userToken("ann");
+    const client = background(t, ["client.mjs"], ann);
+    await client(/ann: hi/, "hi");
+    await client(/not sent: at most 500 characters/, "x".repeat(501));
+    const page = await connect(t, url, ann);
+    const room = await page.join("moderated");
     await assert.rejects(room.broadcast("past the server"), { reason: "read-only" });
+    await room.setState({ typing: true });
+
+    const server = await connect(t, url, await serverToken());
+    let announced;
+    const announcement = new Promise((resolve) => {
+      announced = resolve;
+    });
+    await page.topic("announcements").subscribe(announced);
+    await server.topic("announcements").publish("closing soon");
+    assert.equal((await announcement).value, "closing soon");
+
+    const { sendToUser } = await load("private.mjs");
+    const heard = new Promise((resolve) => page.register(`${page.url}/user`, resolve));
+    assert.deepEqual([await sendToUser("ann", { text: "psst" }), await sendToUser("bob", {})], [true, false]);
+    const { user, value } = await heard;
+    assert.deepEqual([user, value], ["chat-server", { text: "psst" }]);
   });
 
   test("Hocuspocus: documents move from its database, twice, and tokens open them", async (t) => {
@@ -114,6 +133,27 @@ describe("guides", { ...slow, timeout: 900_000 }, () => {
     await assert.rejects(stranger.join(`${name}.yjs`), { reason: "forbidden" });
   });
 
+  test("Hocuspocus: a page shows its state, and a user returns after a logout", async (t) => {
+    withLogins();
+    const { url } = await follow(t, project, ["hocuspocus.md"], ["--api", "--config", "node.yaml"]);
+    const { tokenFor } = await load("token.mjs");
+    const { watch } = await load("indicator.mjs");
+    async function shown(token) {
+      const runtime = await connect(t, url, token);
+      const provider = new lib.HyrouteProvider(runtime, "plan", new lib.Y.Doc(), { store: true });
+      t.after(() => provider.destroy());
+      return new Promise((resolve) => watch(runtime, provider, resolve));
+    }
+    assert.equal(await shown(() => Promise.reject(new Error("401"))), "Please log in");
+    assert.equal(await shown(await tokenFor("eve", "other", true)), "No access");
+
+    const earlier = await tokenFor("ann", "plan", true);
+    const headers = { Authorization: `Bearer ${await token("--user", "admin", "--manage", "$users.*")}` };
+    await fetch(`http://${url}/api/v1/users/ann/logout`, { method: "POST", headers });
+    assert.equal(await shown(earlier), "Please log in");
+    assert.equal(await shown(await tokenFor("ann", "plan", true)), "Saved");
+  });
+
   test("Hocuspocus: an import that does not fit fails", async (t) => {
     writeFileSync(join(project, "small.yaml"), 'roomLogs: [{match: "#", maxBytes: 64KiB}]');
     const { url } = await follow(t, project, ["hocuspocus.md"], ["--config", "small.yaml"]);
@@ -140,7 +180,7 @@ describe("guides", { ...slow, timeout: 900_000 }, () => {
     const folder = join(project, "leveldb");
     const watcher = watch(folder);
     t.after(() => watcher.close());
-    await until(watcher, "change", () => filesOf(folder).some((content) => content.includes("on the old server")));
+    await until(watcher, "change", () => logsOf(folder).some((content) => content.includes("on the old server")));
     await server.stop();
 
     assert.equal(await script(["from-leveldb.mjs", "leveldb"]), "imported plan");
