@@ -39,13 +39,19 @@ func (t *Table) forget(s *Session) {
 			break
 		}
 	}
-	if len(p.sessions) == 0 && len(p.channels) == 0 {
-		for _, pt := range p.relays {
-			pt.relay.waiting.remove(pt)
-		}
-		delete(t.peers, p.url)
-		t.latest = nil
+	t.forgetIfUnused(p)
+}
+
+// forgetIfUnused drops a peer that has neither a session nor a data channel.
+func (t *Table) forgetIfUnused(p *peer) {
+	if len(p.sessions) > 0 || len(p.channels) > 0 {
+		return
 	}
+	for _, pt := range p.relays {
+		pt.relay.waiting.remove(pt)
+	}
+	delete(t.peers, p.url)
+	t.latest = nil
 }
 
 // sweepEvery is the interval, in ms, between searches for long-unused sessions. A sweep runs along with other work, and

@@ -67,8 +67,13 @@ func (p *peer) session(t *Table, key Key) *Session {
 			return s
 		}
 	}
-	if t.sessions.Len() >= t.numbers.Sessions && !t.forgetOne() {
-		return nil
+	if t.sessions.Len() >= t.numbers.Sessions {
+		madeRoom := t.forgetOne()
+		if !madeRoom {
+			t.forgetIfUnused(p)
+			return nil
+		}
+		t.peers[p.url] = p // the forgotten session may have been this peer's last
 	}
 	t.sweepDue = t.sweepDue || t.tooManyDormant(t.sessions.Len())
 	s := newSession(t, p, key)

@@ -206,6 +206,7 @@ func (t *Table) FrameReceived(stub, handle, number uint64, head []byte, size int
 	}
 	h := &t.header
 	if h.Read(head, size) != nil {
+		t.forgetIfUnused(p)
 		t.dropped++
 		return
 	}
