@@ -40,8 +40,8 @@ func indexFold(names []string, name string) int {
 	return -1
 }
 
-// canonicalPattern lower-cases the scheme and domain of a pattern, as they are in addresses. Otherwise a rule that
-// blocks "*.Spam.example" would never apply.
+// canonicalPattern spells a pattern as address.Parse spells addresses. Otherwise a rule that blocks "*.Spam.example"
+// would never apply.
 func canonicalPattern(a attribute, pattern string) string {
 	if a != source && a != target && a != peer {
 		return fold(pattern)
@@ -54,6 +54,9 @@ func canonicalPattern(a attribute, pattern string) string {
 	if end < 0 { // a star may reach into the path, where case matters
 		end = strings.IndexByte(rest+"*", '*')
 	}
-	start := strings.IndexByte(rest[:end], '@') + 1
-	return fold(scheme) + "://" + rest[:start] + fold(rest[start:end]) + rest[end:]
+	scheme = fold(scheme)
+	if scheme == "hyperty-runtime" {
+		scheme = "runtime"
+	}
+	return scheme + "://" + fold(rest[:end]) + strings.TrimSuffix(rest[end:], "/")
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // denying returns a policy file, as Notepad saves it, that denies what "attribute operator params" matches.
@@ -39,6 +41,20 @@ func TestSpellings(t *testing.T) {
 		facts := &Facts{From: ann, To: bob, Local: uint64(thursday.UnixMilli())}
 		if got := read(t, denying(condition)).Decide(Message, facts); got != want {
 			t.Errorf("%s: decision %d, want %d", condition, got, want)
+		}
+	}
+}
+
+func TestAPatternMatchesAnAddressThatIsSpelledAlike(t *testing.T) {
+	for pattern, from := range map[string]string{
+		"user://Bob@Example.org/*":  "user://Bob@Example.org/x",
+		"hyperty-runtime://d/*":     "hyperty-runtime://d/abc",
+		"hyperty://*.example/Ann/":  "hyperty://a.example/Ann/",
+		"Hyperty://*@Example.org/x": "hyperty://Bob@example.org/x",
+	} {
+		facts := &Facts{From: address.MustParse(from), To: bob}
+		if got := read(t, denying(`source like "`+pattern+`"`)).Decide(Message, facts); got != No {
+			t.Errorf("%s does not match %s", pattern, from)
 		}
 	}
 }
