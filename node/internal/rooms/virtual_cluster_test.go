@@ -46,10 +46,10 @@ type virtualCluster struct {
 type virtualNode struct {
 	mesh    *mesh.Mesh
 	cluster *rooms.Cluster
-	runtime *host.Runtime
+	runtime *client
 
 	// These fields are nil unless the node is the queue owner.
-	ownerRuntime *host.Runtime
+	ownerRuntime *client
 	wellKnown    *rooms.Service
 }
 
@@ -82,10 +82,8 @@ func startVirtualCluster(t *testing.T, nodes int) *virtualCluster {
 // Holder implements rooms.Lease.
 func (c *virtualCluster) Holder() (lease.Holder, <-chan struct{}) { return *c.holder.Load(), nil }
 
-func (c *virtualCluster) startRuntime(o host.Options) *host.Runtime {
-	o.NoDirect = true
-	o.Dial = c.network.Dial
-	r := must(host.Connect(c.ctx, c.url(), o))
+func (c *virtualCluster) startRuntime(o host.Options) *client {
+	r := c.connect(o)
 	check(c.t, r.Ready(c.ctx))
 	return r
 }
@@ -99,7 +97,7 @@ func (c *virtualCluster) add() *virtualNode {
 	})
 	n.cluster = rooms.NewCluster(n.mesh, c, quiet)
 	check(c.t, n.mesh.Start())
-	check(c.t, n.cluster.Start(n.runtime, c.options))
+	check(c.t, n.cluster.Start(n.runtime.Runtime, c.options))
 	c.nodes = append(c.nodes, n)
 	return n
 }
@@ -112,7 +110,7 @@ func (c *virtualCluster) elect() {
 	o := c.options
 	o.Cluster = n.cluster
 	n.ownerRuntime = c.startRuntime(host.Options{Name: "destinations", Key: c.ownerKey})
-	n.wellKnown = must(rooms.Start(n.ownerRuntime, o))
+	n.wellKnown = must(rooms.Start(n.ownerRuntime.Runtime, o))
 }
 
 // stopNode shuts a node down gracefully.
@@ -125,8 +123,11 @@ func (c *virtualCluster) stopNode(n *virtualNode) {
 	}
 }
 
+// close cuts the runtimes off before it closes them, because a server closes its relay first.
 func (n *virtualNode) close() {
+	n.runtime.moveTo(nil)
 	if n.wellKnown != nil {
+		n.ownerRuntime.moveTo(nil)
 		n.ownerRuntime.Close()
 		n.wellKnown.Close()
 	}
