@@ -237,7 +237,7 @@ func (s *Session) processInOrder(t *Table) {
 }
 
 // reassemble adds a content chunk to the message being reassembled, or discards that message at a tombstone.
-func (s *Session) reassemble(t *Table, n uint64, a arrived) {
+func (s *Session) reassemble(t *Table, n uint64, a bufferedChunk) {
 	if a.flags&(frame.Tomb|frame.Begin) != 0 {
 		s.dropOpen(t)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // TestWindow plays the same to a window and to a map: chunks arrive in any order within a range that moves up.
-func TestWindow(t *testing.T) {
+func TestReorderBuffer(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var w reorderBuffer
