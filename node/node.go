@@ -58,7 +58,7 @@ func New(c Config) (*Node, error) {
 	n.watches = newPeerWatches(n)
 	n.allocations, n.wakeups = newAllocationTable(n.mesh), newWakeups(n)
 	n.registry = registry.New(registry.Config{
-		Domain: c.Domain, Engine: c.Engine, Local: local, Auth: c.Auth, Budget: c.Budget, Logger: c.Logger,
+		Domain: c.Domain, Engine: c.Engine, LocalBus: local, Auth: c.Auth, Budget: c.Budget, Logger: c.Logger,
 		Now: c.Clock.Now, After: n.tasks.after, AbsentAfter: c.Limits.AbsentAfter, KeepEntry: c.Limits.KeepEntry,
 		Entries: c.Limits.Entries, AllEntries: c.Limits.AllEntries,
 		EntrySize: c.Limits.EntrySize, AnswerSize: c.Limits.Queue,

@@ -13,9 +13,9 @@ var lastArrival atomic.Int64
 // It is 0 for a message that a release before 0.4.0 stored.
 func (m *Message) Arrival() int64 { return m.arrival }
 
-// stamped sets the arrival time of m and returns m. If m was sent before, stamped returns a copy instead, because
+// stampArrival sets the arrival time of m and returns m. If m was sent before, it returns a copy instead, because
 // queues may still hold the original.
-func stamped(m *Message) *Message {
+func stampArrival(m *Message) *Message {
 	at := nextArrival()
 	if atomic.LoadInt64(&m.arrival) == 0 && atomic.CompareAndSwapInt64(&m.arrival, 0, at) {
 		return m
@@ -25,10 +25,10 @@ func stamped(m *Message) *Message {
 	return &again
 }
 
-func allStamped(messages []*Message) []*Message {
+func stampAll(messages []*Message) []*Message {
 	all := make([]*Message, len(messages))
 	for i, m := range messages {
-		all[i] = stamped(m)
+		all[i] = stampArrival(m)
 	}
 	return all
 }

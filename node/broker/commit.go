@@ -42,7 +42,7 @@ func (b *Memory) commit(batch Batch) error {
 	if len(batch.Sends) == 1 && len(batch.Settlements) == 0 {
 		return ts.receive(batch.Sends[0].To, batch.Sends[0])
 	}
-	batch.Sends = allStamped(batch.Sends)
+	batch.Sends = stampAll(batch.Sends)
 	b.multiQueue.Lock()
 	defer b.multiQueue.Unlock()
 	t := transaction{tables: ts, parts: map[*queue]*Batch{}, growth: map[journal.QuotaKey]int{}}

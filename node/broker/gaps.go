@@ -115,7 +115,7 @@ func (g *gaps) notify(missed *placement) {
 		return
 	}
 	p := placement{
-		queue: q, message: stamped((*notice)(missed.message)), matched: missed.matched, limits: missed.limits,
+		queue: q, message: stampArrival((*notice)(missed.message)), matched: missed.matched, limits: missed.limits,
 	}
 	g.track(p.message, q.lastNumber+1)
 	if g.overLimit {

@@ -19,7 +19,7 @@ func (b *Memory) Send(to address.Destination, m *Message) error {
 
 // receive sets the arrival time of a client's message, sends it, and counts it.
 func (ts *tables) receive(to address.Destination, m *Message) error {
-	err := ts.send(to, stamped(m), newMessage)
+	err := ts.send(to, stampArrival(m), newMessage)
 	if err == nil {
 		ts.received.Add(1)
 	}

@@ -72,8 +72,8 @@ func (s *Server) holdOffline(name sessionKey) (release func(), ok bool) {
 	if s.connections[name] != nil {
 		return nil, false
 	}
-	unused, _ := net.Pipe()
-	c := &connection{source: inbound.NewReader(unused), gone: make(chan struct{})}
+	placeholder, _ := net.Pipe()
+	c := &connection{source: inbound.NewReader(placeholder), gone: make(chan struct{})}
 	if s.connections == nil {
 		s.connections = map[sessionKey]*connection{}
 	}

@@ -210,7 +210,7 @@ func (c *connection) deliver(p *packets.Packet) error {
 // acknowledgements.
 func (c *connection) awaitRoom(send func() error) error {
 	done := make(chan error, 1)
-	go func() { done <- broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.Open, send) }()
+	go func() { done <- broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.KeepOpen, send) }()
 	for {
 		var pingDue <-chan time.Time
 		ahead := c.reader.ahead()

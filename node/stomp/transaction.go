@@ -113,7 +113,7 @@ func (c *connection) commit(t *transaction) error {
 // without disconnecting, so deliver waits for room in a full queue. user is the user for whom the destinations were
 // resolved.
 func (c *connection) deliver(all []sending, settlements []broker.Settlement, user *destinations.User) error {
-	err := broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.Open, func() error {
+	err := broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.KeepOpen, func() error {
 		if err := c.source.Denied(); err != nil {
 			return err
 		}

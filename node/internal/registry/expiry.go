@@ -111,7 +111,7 @@ func (ex *expiry) stop() {
 // expire marks an expired entry as disconnected, or removes it if it is disconnected already or memory is short. An
 // entry that is not due yet is scheduled for another check.
 func (r *Registry) expire(url address.Address, now time.Time) {
-	if r.Local != nil {
+	if r.LocalBus != nil {
 		defer r.watchAgain(url, now)
 	}
 	if !r.Assigned(url) {
@@ -171,7 +171,7 @@ func (r *Registry) Returned(runtime address.Address) {
 // RemoveAll removes the entries of a runtime.
 func (r *Registry) RemoveAll(runtime address.Address) {
 	r.changeAll(runtime, func(current *engine.Entry) *engine.Entry {
-		if r.Local != nil && r.Connected(runtime) {
+		if r.LocalBus != nil && r.Connected(runtime) {
 			return current // the runtime reconnected while the write was waiting
 		}
 		return nil

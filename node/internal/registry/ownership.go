@@ -61,7 +61,7 @@ func (r *Registry) Review(runtime address.Address, login *auth.Login) {
 		if r.mayOwn(runtime, login, e.URL) == nil && r.mayLabel(login, e.User) == nil {
 			continue
 		}
-		removeErr := r.owned(runtime, e.URL, func(*engine.Entry) (*engine.Entry, error) { return nil, nil })
+		removeErr := r.changeOwn(runtime, e.URL, func(*engine.Entry) (*engine.Entry, error) { return nil, nil })
 		if removeErr == nil {
 			r.Logger.Info("removed a name that its runtime may no longer use", "name", e.URL.String())
 		}

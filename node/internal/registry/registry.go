@@ -17,14 +17,14 @@ import (
 
 // Config holds the dependencies and limits that a node gives its Registry.
 type Config struct {
-	Domain string
-	Engine engine.Engine
-	Local  engine.Bus // in a cluster, publishes only to this node's subscribers; nil on a single node
-	Auth   *auth.Authenticator
-	Budget *budget.Budget
-	Logger *slog.Logger
-	Now    func() time.Time
-	After  func(time.Duration, func()) (stop func() bool)
+	Domain   string
+	Engine   engine.Engine
+	LocalBus engine.Bus // in a cluster, publishes only to this node's subscribers; nil on a single node
+	Auth     *auth.Authenticator
+	Budget   *budget.Budget
+	Logger   *slog.Logger
+	Now      func() time.Time
+	After    func(time.Duration, func()) (stop func() bool)
 
 	Entries, AllEntries, EntrySize, AnswerSize int // see node.Limits
 	AbsentAfter, KeepEntry                     time.Duration
@@ -40,10 +40,10 @@ type Config struct {
 // A Registry records which runtime owns each name. Its methods are safe for concurrent use.
 type Registry struct {
 	Config
-	address  address.Address
-	expiry   *expiry
-	entries  atomic.Int64
-	messages atomic.Uint64 // the ID of the latest notification
+	address        address.Address
+	expiry         *expiry
+	entries        atomic.Int64
+	notificationID atomic.Uint64 // the ID of the latest notification
 }
 
 // New returns a registry over the entries of c.Engine.
@@ -85,7 +85,7 @@ func (r *Registry) change(url address.Address, held int, change edit) *refusal.E
 			}
 			reserved += more
 		}
-		if r.Local != nil {
+		if r.LocalBus != nil {
 			return next, nil
 		}
 		before = current
@@ -98,7 +98,7 @@ func (r *Registry) change(url address.Address, held int, change edit) *refusal.E
 		}
 		return next, nil
 	})
-	if err != nil || r.Local != nil {
+	if err != nil || r.LocalBus != nil {
 		newCost = oldCost
 	}
 	r.Budget.Release(budget.Registry, reserved-(newCost-oldCost))
@@ -127,7 +127,7 @@ func (r *Registry) observe(before, after *engine.Entry) {
 	} else {
 		r.expiry.watch(after.URL, r.due(after))
 	}
-	r.notify(r.Local, before, after)
+	r.notify(r.LocalBus, before, after)
 }
 
 // Create registers a name for a runtime.
@@ -217,8 +217,8 @@ func (r *Registry) Read(request *Request) (body []byte, owner address.Address) {
 	return entryBody(&entry, now), owner
 }
 
-// owned applies change to the entry of url. It fails if there is no such entry, or if another runtime owns it.
-func (r *Registry) owned(runtime, url address.Address, change edit) *refusal.Error {
+// changeOwn applies change to the entry of url. It fails if there is no such entry, or if another runtime owns it.
+func (r *Registry) changeOwn(runtime, url address.Address, change edit) *refusal.Error {
 	return r.change(url, budget.Idle, func(current *engine.Entry) (*engine.Entry, error) {
 		if current == nil {
 			return nil, refusal.New(404, url.String()+": no such entry")
@@ -249,7 +249,7 @@ func (r *Registry) Update(runtime address.Address, login *auth.Login, request *R
 	if err := r.mayLabel(login, v.user); err != nil {
 		return err
 	}
-	return r.owned(runtime, url, func(current *engine.Entry) (*engine.Entry, error) {
+	return r.changeOwn(runtime, url, func(current *engine.Entry) (*engine.Entry, error) {
 		next := *current
 		next.Live = true
 		next.Absent = false
@@ -262,13 +262,13 @@ func (r *Registry) Update(runtime address.Address, login *auth.Login, request *R
 func (r *Registry) Delete(runtime address.Address, request *Request) *refusal.Error {
 	url, err := request.URL()
 	if err != nil {
-		v, wrong := request.fields()
-		if wrong != nil || v.url.IsZero() {
+		v, malformed := request.fields()
+		if malformed != nil || v.url.IsZero() {
 			return err
 		}
 		url = v.url
 	}
-	return r.owned(runtime, url, func(*engine.Entry) (*engine.Entry, error) { return nil, nil })
+	return r.changeOwn(runtime, url, func(*engine.Entry) (*engine.Entry, error) { return nil, nil })
 }
 
 // Registered returns the runtime of the live entry for entity, or zero if there is none.
@@ -294,7 +294,7 @@ func (r *Registry) notify(bus engine.Bus, before, after *engine.Entry) {
 	body = append(message.AppendString(append(body, `,"resource":`...), entity.String()), '}')
 	to := entity.Join("registration")
 	e := message.Envelope{
-		ID: r.messages.Add(1), Type: message.Update, From: r.address.String(), To: to.String(), Body: body,
+		ID: r.notificationID.Add(1), Type: message.Update, From: r.address.String(), To: to.String(), Body: body,
 	}
 	if _, err := bus.Publish(to, e.Append(nil)); err != nil {
 		r.Logger.Error("notification failed", "entity", entity.String(), "error", err)

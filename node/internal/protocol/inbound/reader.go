@@ -64,7 +64,7 @@ func (r *Reader) renewDeadline() error {
 }
 
 // Open reports whether the connection is neither stopped nor closed, for callers that are not reading.
-func (r *Reader) Open() bool { return r.Cause() == nil && r.renewDeadline() == nil }
+func (r *Reader) KeepOpen() bool { return r.Cause() == nil && r.renewDeadline() == nil }
 
 // Stop makes reads fail with cause, so that the connection's own goroutine can tell the client. It closes the
 // connection after closeTimeout. Only the first call has an effect.
