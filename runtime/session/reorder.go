@@ -7,22 +7,22 @@ import "github.com/hyroute/hyroute/runtime/frame"
 type bufferedChunk struct {
 	number uint64 // 0: the slot is empty
 	length int
-	flow   uint32 // clamped to maxFlow, which is never a valid index
+	flow   uint32 // index of the pair of addresses; clamped to maxFlow, which no session reaches
 	flags  frame.ChunkFlags
-	direct bool
+	direct bool // the chunk came on a data channel
 }
 
 const maxFlow = 1<<32 - 1
 
 // reorderBuffer holds received chunks until all earlier ones have arrived. It is a ring in which chunk n has slot n
-// modulo the ring's size. The chunk numbers must lie within a bounded range. The zero value is empty.
+// modulo the ring's size. The caller keeps the chunk numbers within Numbers.reach. The zero value is empty.
 type reorderBuffer struct {
 	slots    []bufferedChunk // the length is a power of 2
 	count    int
 	controls map[uint64]frame.Chunk // control chunks in full, by number
 }
 
-// get returns chunk n and whether it is in the buffer.
+// get returns chunk n and whether it is in the buffer. Chunk numbers start at 1.
 func (b *reorderBuffer) get(n uint64) (a bufferedChunk, found bool) {
 	if b.count > 0 {
 		a = b.slots[n&uint64(len(b.slots)-1)]
@@ -35,7 +35,8 @@ func (b *reorderBuffer) has(n uint64) bool {
 	return found
 }
 
-// put adds chunk n, which must not be in the buffer. n and all buffered numbers must be above base.
+// put adds chunk n, which must not be in the buffer. base is the last chunk that arrived in order, and n and all
+// buffered numbers must be above it.
 func (b *reorderBuffer) put(base, n uint64, ch *frame.Chunk, direct bool) {
 	if n-base > uint64(len(b.slots)) {
 		b.grow(base, n)
@@ -65,7 +66,7 @@ func (b *reorderBuffer) grow(base, n uint64) {
 	b.slots = slots
 }
 
-// chunk returns the full header entry of chunk n.
+// chunk returns chunk n, which must be in the buffer, as its frame described it.
 func (b *reorderBuffer) chunk(n uint64) frame.Chunk {
 	if ch, ok := b.controls[n]; ok {
 		return ch
