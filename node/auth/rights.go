@@ -10,7 +10,7 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
-// right is an entry of the rights claim.
+// right is an entry of the rights claim, as Token writes it.
 type right struct {
 	Pattern       string `json:"pattern"`
 	Type          string `json:"type,omitempty"`
@@ -25,9 +25,9 @@ type right struct {
 var errRights = errors.New(
 	"rights must be a list of {pattern, type, send, consume, browse, createAddress, manage, observe}")
 
-// parseRights parses the rights claim. It refuses unknown members, because a misspelt "type" would grant more than
-// intended. Since no unrelated member can be present, names match in any letter case, as some languages capitalize
-// struct fields. Two spellings of one member are refused.
+// parseRights parses the rights claim. It refuses unknown keys, because a misspelt "type" would grant more than
+// intended. Keys match in any letter case, as some languages capitalize struct fields. Two spellings of one key are
+// refused.
 func parseRights(claim json.RawMessage) ([]destinations.Right, error) {
 	var entries []object
 	if json.Unmarshal(claim, &entries) != nil {
@@ -52,7 +52,8 @@ func parseRights(claim json.RawMessage) ([]destinations.Right, error) {
 	return rights, nil
 }
 
-// resemblesRights reports whether a claim has a member that is typical of a right.
+// resemblesRights reports whether a claim that does not parse has a key that is typical of a right. Such a claim is a
+// mistake, and the token is refused. Otherwise the issuer uses the claim's name for something else, and it is ignored.
 func resemblesRights(claim json.RawMessage) bool {
 	var entries []json.RawMessage
 	if json.Unmarshal(claim, &entries) != nil {

@@ -33,6 +33,7 @@ func stampAll(messages []*Message) []*Message {
 	return all
 }
 
+// nextArrival returns the current time, or a later one if that is needed to exceed all earlier results.
 func nextArrival() int64 {
 	for now := time.Now().UnixNano(); ; {
 		last := lastArrival.Load()

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// A PropertyType says how to read the text of a Header. The types are those of JMS.
+// A PropertyType says how to read the text of a Header. JMS calls a header a property, and these are its types.
 type PropertyType uint8
 
 // The property types.
@@ -106,8 +106,8 @@ func (m *Message) setProperty(i int, value any) {
 	m.Headers[i].Value, m.Types[i] = formatProperty(value)
 }
 
-// DeclareType sets the type of Headers[i] by its JMS name. It fails if the name is unknown, or if the header's text is
-// not a valid value of the type.
+// DeclareType sets the type of Headers[i] by its JMS name, and rewrites the header's text in that type's usual form. It
+// fails if the name is unknown, or if the text is not a valid value of the type.
 func (m *Message) DeclareType(i int, name string) error {
 	h := m.Headers[i]
 	t := slices.Index(propertyTypeNames, name)
@@ -130,7 +130,8 @@ func (m *Message) PropertyType(i int) PropertyType {
 	return Untyped
 }
 
-// Property returns the value of Headers[i]: a string, bool, int8, int16, int32, int64, float32 or float64.
+// Property returns the value of Headers[i]: a string, bool, int8, int16, int32, int64, float32 or float64. Text that is
+// not valid for the header's type is returned as a string.
 func (m *Message) Property(i int) any {
 	if value, err := m.PropertyType(i).parse(m.Headers[i].Value); err == nil {
 		return value

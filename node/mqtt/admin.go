@@ -17,7 +17,8 @@ func (s *Server) Owns(id broker.ID) bool {
 
 // DeleteSubscription ends a session as if it had expired, or removes all members from a shared subscription. It fails
 // with broker.ErrInUse while one of the clients is connected. Ending a session may delete its shared subscriptions, so
-// DeleteSubscription first calls allow with the topic of each, and stops at an error.
+// DeleteSubscription first calls allow with the topic of each, and stops at an error. The caller checks the permission
+// for the subscription that id names.
 func (s *Server) DeleteSubscription(id broker.ID, allow func(topic string) error) error {
 	if id.Protocol == shareProtocol {
 		return s.deleteShare(id)
@@ -56,7 +57,7 @@ func (s *Server) deleteShare(id broker.ID) error {
 		if !ok {
 			return broker.ErrInUse
 		}
-		defer release()
+		defer release() // all members stay offline until all have left
 	}
 	for _, sess := range members {
 		sess.leaveGroup(id)
@@ -72,7 +73,7 @@ func (s *Server) holdOffline(name sessionKey) (release func(), ok bool) {
 	if s.connections[name] != nil {
 		return nil, false
 	}
-	placeholder, _ := net.Pipe()
+	placeholder, _ := net.Pipe() // a client that takes over the ID stops this connection
 	c := &connection{source: inbound.NewReader(placeholder), gone: make(chan struct{})}
 	if s.connections == nil {
 		s.connections = map[sessionKey]*connection{}

@@ -26,15 +26,19 @@ type Config struct {
 	Now      func() time.Time
 	After    func(time.Duration, func()) (stop func() bool)
 
-	Entries, AllEntries, EntrySize, AnswerSize int // see node.Limits
-	AbsentAfter, KeepEntry                     time.Duration
+	Entries     int           // the most entries of one runtime
+	AllEntries  int           // the most entries in all
+	EntrySize   int           // the most bytes of an entry
+	AnswerSize  int           // the most bytes of an answer that lists entries
+	AbsentAfter time.Duration // how long a runtime may lack a socket until its entries become disconnected
+	KeepEntry   time.Duration // how long a disconnected entry is kept
 
-	Connected     func(runtime address.Address) bool              // the runtime is connected to some node
-	ConnectedHere func(runtime address.Address) bool              // the runtime is connected to this node
-	Abandoned     func(runtime address.Address, user string) bool // the runtime belongs to user and has lost its socket
-	AllocatedTo   func(entity address.Address) (runtime address.Address)
-	CutOff        func() bool                // this node has lost contact with its cluster
-	Assigned      func(address.Address) bool // this node expires and disconnects entries for the address
+	Connected     func(runtime address.Address) bool                     // the runtime is connected to some node
+	ConnectedHere func(runtime address.Address) bool                     // the runtime is connected to this node
+	Abandoned     func(runtime address.Address, user string) bool        // the runtime belongs to user and has lost its socket
+	AllocatedTo   func(entity address.Address) (runtime address.Address) // the runtime that has reserved the address
+	CutOff        func() bool                                            // this node has lost contact with its cluster
+	Assigned      func(address.Address) bool                             // the address's entries are this node's to expire
 }
 
 // A Registry records which runtime owns each name. Its methods are safe for concurrent use.
@@ -190,7 +194,8 @@ func (r *Registry) mayRegister(url address.Address) *refusal.Error {
 }
 
 // Read returns the response body for a read request. If the request is for a single entry that is live, owner is the
-// entry's runtime; otherwise it is zero.
+// entry's runtime, whose prekey the node can add to the body; otherwise it is zero. A request for a user gets all of
+// that user's entries.
 func (r *Registry) Read(request *Request) (body []byte, owner address.Address) {
 	url, refused := request.URL()
 	if refused != nil {
@@ -258,7 +263,7 @@ func (r *Registry) Update(runtime address.Address, login *auth.Login, request *R
 	})
 }
 
-// Delete removes an entry of a runtime.
+// Delete removes an entry of a runtime. The request names it in its resource, or else in its value.
 func (r *Registry) Delete(runtime address.Address, request *Request) *refusal.Error {
 	url, err := request.URL()
 	if err != nil {

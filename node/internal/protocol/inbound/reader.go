@@ -20,7 +20,7 @@ const (
 	closeTimeout = 3 * time.Second
 )
 
-// Reader reads from a client and owns the connection's read deadline. Any received byte resets the idle timeout.
+// Reader reads from a client and owns the connection's read deadline. Each Read restarts the idle timeout.
 type Reader struct {
 	conn  net.Conn
 	cause atomic.Pointer[error]
@@ -35,7 +35,7 @@ func NewReader(conn net.Conn) *Reader {
 	return &Reader{conn: conn, deadline: time.Now().Add(LoginTimeout)}
 }
 
-// Admit replaces the login deadline by an idle timeout, and stops the Reader when the login ends.
+// Admit replaces the login deadline by an idle timeout, and stops the Reader when the login expires or is revoked.
 func (r *Reader) Admit(login *auth.Login, idle time.Duration) {
 	r.mu.Lock()
 	r.deadline = time.Time{}
@@ -44,7 +44,7 @@ func (r *Reader) Admit(login *auth.Login, idle time.Duration) {
 	login.OnEnd(r.Stop)
 }
 
-// Read implements io.Reader. After Stop it fails with the cause.
+// Read implements io.Reader. From readGrace after Stop, it fails with Stop's cause.
 func (r *Reader) Read(b []byte) (int, error) {
 	_ = r.renewDeadline() // on a closed connection the read fails too
 	n, err := r.conn.Read(b)
@@ -63,14 +63,15 @@ func (r *Reader) renewDeadline() error {
 	return r.conn.SetReadDeadline(r.deadline)
 }
 
-// Open reports whether the connection is neither stopped nor closed, for callers that are not reading.
+// KeepOpen restarts the idle timeout, and reports whether the connection is neither stopped nor closed on this side. It
+// is for a caller that has stopped reading while it waits for room in a queue.
 func (r *Reader) KeepOpen() bool { return r.Cause() == nil && r.renewDeadline() == nil }
 
 // Stop makes reads fail with cause, so that the connection's own goroutine can tell the client. It closes the
 // connection after closeTimeout. Only the first call has an effect.
 func (r *Reader) Stop(cause error) { r.StopWithin(cause, closeTimeout) }
 
-// StopWithin is like Stop, but closes the connection after the given timeout, in case the client is not reading.
+// StopWithin is Stop with another time until the connection is closed.
 func (r *Reader) StopWithin(cause error, timeout time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
