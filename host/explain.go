@@ -11,13 +11,13 @@ import (
 
 // An Explanation is the route that a message would take now, and the reason for it.
 type Explanation struct {
-	By      string         `json:"by"`             // local, session, node (as plain JSON) or none
+	By      string         `json:"by"`             // local, session, node (to a client without sessions) or none
 	Path    Path           `json:"path,omitempty"` // empty if no path is open yet
 	Peer    string         `json:"peer,omitempty"` // runtime URL
 	Reason  string         `json:"reason,omitempty"`
 	Cause   string         `json:"cause,omitempty"` // details of Reason, if any
 	Steps   Steps          `json:"steps,omitempty"`
-	Earlier []Decision     `json:"earlier,omitempty"` // decisions for this address among the last 256, oldest first
+	Earlier []Decision     `json:"earlier,omitempty"` // for this address, of the core's last 256; oldest first
 	Warning string         `json:"warning,omitempty"` // about a setup that limits direct connections
 	TURN    bool           `json:"turn,omitempty"`    // the direct path passes through a TURN server
 	Failure *DirectFailure `json:"failure,omitempty"` // of the last attempt to connect directly to Peer
@@ -54,10 +54,12 @@ func (r *Runtime) Explain(ctx context.Context, to string) (Explanation, error) {
 }
 
 // explainQuery returns a query for a route. The query writes the core's answer to explanation, and adds what only the
-// host knows.
+// host knows. Explain uses it, and so does the check of a blocked call.
 func explainQuery(from, to address.Address, explanation *Explanation) *query {
 	ask := func(l *loop, job uint64) {
-		from, to = l.guess.correct(from), l.guess.correct(to)
+		// The addresses may have a domain that was guessed while the node was down. The answer's handler uses them too.
+		from = l.guess.correct(from)
+		to = l.guess.correct(to)
 		l.tell(&engine.ExplanationAsked{Job: job, From: from, To: to})
 	}
 	return newQuery(ask, func(l *loop, effect engine.Effect) bool {
@@ -70,6 +72,6 @@ func explainQuery(from, to address.Address, explanation *Explanation) *query {
 			explanation.Cause = cause.Error()
 		}
 		l.transports.explain(e, explanation)
-		return true
+		return true // the query is finished
 	})
 }

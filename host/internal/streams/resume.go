@@ -41,9 +41,10 @@ type Resumer struct {
 	stream    *Incoming
 	roundTrip time.Duration
 
-	mu            sync.Mutex
-	asked, hashed int64
-	hashes        []blockHash // received, and not yet compared
+	mu     sync.Mutex
+	asked  int64       // the offset up to which the sender was asked for hashes
+	hashed int64       // the offset up to which hashes have arrived
+	hashes []blockHash // received, and not yet compared
 }
 
 // Key returns the key that identifies the stream's partial file. It waits for the sender's hash of the first block. The
@@ -54,7 +55,7 @@ func (r *Resumer) Key() (string, error) {
 		return "", nil
 	}
 	start := s.link.owner.port.Now()
-	r.ask(1)
+	r.ask(1) // any offset within the first block
 	first, err := r.peek()
 	if err != nil {
 		return "", err
@@ -64,8 +65,9 @@ func (r *Resumer) Key() (string, error) {
 	return hex.EncodeToString(key[:16]), nil
 }
 
-// Resume compares the stored bytes with the sender's, returns the length of the common prefix, and makes Read start
-// after it. It adds the prefix to kept. Call it only after Key has returned a key.
+// Resume compares the stored bytes with the sender's, returns the length of the leading blocks that are equal, and
+// makes Read start after them. A stored block that cannot be read counts as different. Resume adds the equal blocks to
+// kept, with which the finished file is verified. Call it only after Key has returned a key.
 func (r *Resumer) Resume(stored io.ReaderAt, length int64, kept *Checksums) (equal int64, err error) {
 	size := r.stream.Offer.Length()
 	length = min(length, size)
@@ -93,6 +95,7 @@ func (r *Resumer) Resume(stored io.ReaderAt, length int64, kept *Checksums) (equ
 	return equal, nil
 }
 
+// ask requests the hashes of all blocks that begin below offset.
 func (r *Resumer) ask(offset int64) {
 	r.mu.Lock()
 	r.asked = offset
