@@ -13,14 +13,14 @@ import (
 // Go escapes such as \n, \x1b and \u009b.
 func Line(text string) string { return escape(text, "") }
 
-// Block is Line for text that is the whole output: newlines and tabs are kept.
+// Block escapes text as Line does, but keeps newlines and tabs.
 func Block(text string) string { return escape(text, "\n\t") }
 
-// JSON escapes the control characters that encoding/json leaves in strings. The value is unchanged.
+// JSON escapes the control characters that encoding/json leaves in strings. The result decodes to the same value.
 func JSON(encoded []byte) []byte {
 	out := make([]byte, 0, len(encoded))
 	for _, r := range string(encoded) {
-		if r < ' ' || !isControl(r) { // below ' ' only white space between tokens is left
+		if r < ' ' || !isControl(r) { // valid JSON has characters below ' ' only as white space
 			out = utf8.AppendRune(out, r)
 			continue
 		}
@@ -31,8 +31,8 @@ func JSON(encoded []byte) []byte {
 	return out
 }
 
-// isControl reports whether r must be escaped. Zero-width joiners are not escaped, because emoji and several scripts
-// need them.
+// isControl reports whether r is a control character, separates lines or changes the direction of text. Zero-width
+// joiners do not count, because emoji and several scripts need them.
 func isControl(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
