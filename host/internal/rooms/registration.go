@@ -15,6 +15,8 @@ const (
 	syncInterval   = 3 * time.Second
 	retryDelay     = 250 * time.Millisecond
 	requestTimeout = 10 * time.Second
+	// joinPatience is how long a join stays unanswered after a change that may have lost its answer.
+	joinPatience = time.Second
 )
 
 // A registration keeps a member and its state known to the node: it joins, polls, and joins again if the node has
@@ -114,13 +116,32 @@ func nodeIsAway(e *layer.Error) bool {
 	return e.Passing() || e.Reason == roomwire.NotMember || e.Reason == "unavailable"
 }
 
+// join makes one attempt to join. It gives up soon after a reconnect or a restart, because the service that took the
+// request may be gone, and the request's timeout is longer than the time for which a room waits for its members.
 func (g *registration) join() error {
+	port := g.m.port
+	ctx, cancel := context.WithCancel(g.ctx)
+	defer cancel()
+	unwatch := port.Watch(func(change layer.Change) {
+		if change != layer.Down {
+			port.After(joinPatience, cancel)
+		}
+	})
+	defer unwatch()
+	err := g.requestJoin(ctx)
+	if err != nil && ctx.Err() != nil && g.ctx.Err() == nil {
+		return g.m.failure(layer.Refused, roomwire.NotMember, "the service may have restarted")
+	}
+	return err
+}
+
+func (g *registration) requestJoin(ctx context.Context) error {
 	m, self := g.m, g.m.port.Self()
 	q := roomwire.Request{Do: roomwire.Join, Room: m.name, Run: self.Run, Address: self.Address, Version: roomwire.Version}
 	q.Check, q.Movable, q.Lazy = m.secret.Check(), m.locator.movable(), true
 	home := m.locator.home
 	if q.Address != roomwire.DefaultAddress(self.Runtime) {
-		answer, err := m.post(g.ctx, q.Address, home, roomwire.Request{Do: roomwire.Prove, ID: m.endpoint.Address()})()
+		answer, err := m.post(ctx, q.Address, home, roomwire.Request{Do: roomwire.Prove, ID: m.endpoint.Address()})()
 		if err != nil {
 			return err
 		}
@@ -133,7 +154,7 @@ func (g *registration) join() error {
 	q.Number, q.Epoch, q.Digest = m.state.Previous()
 	q.Removed = g.removed
 	m.monitor.Unlock()
-	answer, err := g.joinAt(g.ctx, home, q)
+	answer, err := g.joinAt(ctx, home, q)
 	switch {
 	case err != nil:
 		return err

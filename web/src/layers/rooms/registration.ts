@@ -9,6 +9,8 @@ import { version as protocolVersion } from "./wire.ts";
 const syncInterval = 3000;
 const retryDelay = 250;
 const requestDeadline = 10_000;
+// How long a join stays unanswered after a change that may have lost its answer.
+const joinPatience = 1000;
 const removeDeadline = 30_000;
 const maxRemoved = 32;
 
@@ -73,7 +75,7 @@ export class Registration {
 
   /** Follows the connection. `reset` counts too, because on a cluster the service can move while that stays up. */
   notice(change: Change): void {
-    if (change === "up" || change === "reset") void this.#syncSoon();
+    if (change === "up" || change === "reset") this.#checkService();
     else if (change === "down" && this.#admission) this.#setConnected(false);
     if (change === "down" && !this.#watchingLogin) void this.#watchLogin();
   }
@@ -237,6 +239,16 @@ export class Registration {
       const wait = this.#lastSocketPacket + syncInterval - this.#port.now();
       if (wait > 0 && this.connected) this.#pollIn(wait);
       else void this.#sync();
+    });
+  }
+
+  // The service that took a join may be gone, and a room waits for its members less long than that request would.
+  #checkService(): void {
+    void this.#syncSoon();
+    if (this.#admission || this.#stopped) return;
+    const turn = this.#turn;
+    this.#port.after(joinPatience + retryDelay, () => {
+      if (turn === this.#turn && !this.#admission) void this.#join();
     });
   }
 
