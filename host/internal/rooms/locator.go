@@ -95,7 +95,11 @@ func (l *locator) arm() {
 			l.arm()
 		}
 		l.mu.Unlock()
-		if silent && l.m.port.Node().Connected && l.isElsewhere(stay, address) {
+		if !silent || !l.m.port.Node().Connected {
+			return
+		}
+		elsewhere := l.isElsewhere(stay, address)
+		if elsewhere {
 			leave()
 		}
 	})
