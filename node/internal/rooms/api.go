@@ -200,7 +200,11 @@ func (r *room) postAPIBroadcast(id, user string, body []byte, reached chan<- boo
 	if slices.ContainsFunc(r.members, hasSecret) {
 		return errSecret
 	}
-	if r.unreached > maxUnreached || !r.recovery.makeSpace() {
+	if r.unreached > maxUnreached {
+		return errBusy
+	}
+	hasSpace := r.recovery.makeSpace()
+	if !hasSpace {
 		return errBusy
 	}
 	if err := r.checkBudget(len(body)); err != nil {

@@ -91,7 +91,11 @@ func (l *APILogs) Read(login *auth.Login, name, after string, limit int, reserve
 		return nil, err
 	}
 	r := pageReader{store: l.store, room: name, reserve: reserve, limit: limit}
-	if after != "" && !r.moveTo(after) {
+	valid := true
+	if after != "" {
+		valid = r.moveTo(after)
+	}
+	if !valid {
 		return nil, &refusal{400, "bad-request", fmt.Sprintf("after must be the position of an item, got %.60q", after)}
 	}
 	page, err := r.read()

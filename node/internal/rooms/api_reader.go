@@ -134,5 +134,5 @@ func (r *pageReader) add(kind, user string, content []byte) {
 		item.Value = content[1:]
 	}
 	r.items = append(r.items, item)
-	r.bytes = r.bytes + len(content) + len(item.Position)
+	r.bytes += len(content) + len(item.Position)
 }

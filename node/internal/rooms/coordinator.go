@@ -207,7 +207,14 @@ func (c *coordinator) plan(supported bool) map[route]partitionSet {
 			r.to = nodes[node]
 		}
 		urgent := r.from == nil || r.from.status.Leaving || r.to == c.home
-		if r.from != r.to && (urgent || !occupied.has(p) || c.mayMoveMembers(r.to)) {
+		if r.from == r.to {
+			continue
+		}
+		allowed := urgent || !occupied.has(p)
+		if !allowed {
+			allowed = c.mayMoveMembers(r.to)
+		}
+		if allowed {
 			moves[r] |= 1 << p
 		}
 	}

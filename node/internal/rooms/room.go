@@ -69,7 +69,8 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	r.service.after(announceTimeout, announcement.freed)
 	r.announceChange(announcement, m)
 
-	if r.partition.arrived(r.name, m.id) && r.recovery.active() {
+	complete := r.partition.arrived(r.name, m.id)
+	if complete && r.recovery.active() {
 		r.recovery.finish()
 	}
 }
@@ -138,7 +139,11 @@ func (r *room) publish(sender *member, b *roomwire.Batch) error {
 			return nil
 		}
 	}
-	if sent.unreached > maxUnreached || !r.recovery.makeSpace() {
+	if sent.unreached > maxUnreached {
+		return errBusy
+	}
+	hasSpace := r.recovery.makeSpace()
+	if !hasSpace {
 		return errBusy
 	}
 	if err := r.checkBudget(len(b.Body)); err != nil {
