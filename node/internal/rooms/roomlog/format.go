@@ -184,7 +184,11 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 	})
 	for _, l := range logs {
 		l.snapshot.restoreCharges(s)
-		if err == nil && !l.restoreBatches(batches[l]) {
+		if err != nil {
+			continue
+		}
+		complete := l.restoreBatches(batches[l])
+		if !complete {
 			err = fmt.Errorf("%w: a part of the log of the room %q is missing", journal.ErrDamaged, l.room)
 		}
 	}

@@ -99,7 +99,7 @@ func (p *page) blocks() (blocks []*block, size int) {
 	for i := range p.batches {
 		b := &p.batches[i].block
 		blocks = append(blocks, b)
-		size = size + b.charge() + len(b.user)
+		size += b.charge() + len(b.user)
 	}
 	return blocks, size
 }

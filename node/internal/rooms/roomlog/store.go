@@ -248,8 +248,11 @@ func (s *Store) makeRoom(refusal error) error {
 	if errors.Is(refusal, budget.ErrExceeded) && s.offloader.freeing {
 		return ErrFreeing
 	}
-	if errors.Is(refusal, ErrDiskFull) && s.storage.sweepDue() {
-		signal(s.sweepNow)
+	if errors.Is(refusal, ErrDiskFull) {
+		due := s.storage.sweepDue()
+		if due {
+			signal(s.sweepNow)
+		}
 	}
 	return refusal
 }
