@@ -119,16 +119,21 @@ func (f *flowControl) next(queue, sent []*message, window int, seen, now uint64)
 			if i == f.blocked {
 				f.blocked++
 			}
-		case !m.Response || f.mayOvertake(m, sent, window, seen, now):
+		case !m.Response:
 			return i
+		default:
+			overtakes := f.tryOvertake(m, sent, window, seen, now)
+			if overtakes {
+				return i
+			}
 		}
 	}
 	return -1
 }
 
-// mayOvertake reports whether response m may pass the queued messages to its address. It may pass them only if their
-// listener is stalled, because that listener may be waiting for m.
-func (f *flowControl) mayOvertake(m *message, sent []*message, window int, seen, now uint64) bool {
+// tryOvertake reports whether response m may pass the queued messages to its address. It may pass them only if their
+// listener is stalled, because that listener may be waiting for m. The first try starts the wait that shows a stall.
+func (f *flowControl) tryOvertake(m *message, sent []*message, window int, seen, now uint64) bool {
 	r := f.receivers[receiverKey{to: m.To}]
 	switch {
 	case r == nil || r.queued == 0 || r.unacked <= window:

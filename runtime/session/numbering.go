@@ -151,10 +151,20 @@ func (s *Session) nextQueued(t *Table) int {
 // numberNext numbers the next chunk and reports whether it did. The windows must allow the chunk, and its header entry
 // and payload must fit in room. room is the space left in the frame, and full the space in an empty frame.
 func (s *Session) numberNext(t *Table, room, full int) bool {
+	if s.part == nil && len(s.controls) == 0 && s.reportsDue(t) {
+		numbered := s.numberReport(t, room)
+		if numbered {
+			return true
+		}
+	}
 	var c chunk
 	switch {
 	case s.part != nil:
-		if !s.roomToNumber(t) || !s.slice(t, &c, s.part, room-8, full-8) {
+		if !s.roomToNumber(t) {
+			return false
+		}
+		fits := s.slice(t, &c, s.part, room-8, full-8)
+		if !fits {
 			return false
 		}
 	case len(s.controls) > 0:
@@ -165,8 +175,6 @@ func (s *Session) numberNext(t *Table, room, full int) bool {
 		s.controls = s.controls[1:]
 		s.number(t, c)
 		s.refusalNumbered(c.control.end, s.next-1)
-		return true
-	case s.reportsDue(t) && s.numberReport(t, room):
 		return true
 	case s.queue.len() > 0:
 		at := s.nextQueued(t)
@@ -186,7 +194,8 @@ func (s *Session) numberNext(t *Table, room, full int) bool {
 			return true
 		}
 		c = chunk{flags: frame.Begin, flow: i}
-		if !s.slice(t, &c, m, room-12, full-12) {
+		fits := s.slice(t, &c, m, room-12, full-12)
+		if !fits {
 			return false
 		}
 		m.begin = s.next

@@ -66,7 +66,10 @@ func (pt *path) history() *failureHistory {
 // peer already has Numbers.Channels channels, the oldest is closed.
 func (t *Table) ChannelOpened(url address.Address, node, stub uint64) {
 	p := t.peer(url, node)
-	if len(p.sessions) == 0 && p.session(t, Key{Set: Relay | Direct}) == nil {
+	if len(p.sessions) == 0 {
+		p.session(t, Key{Set: Relay | Direct})
+	}
+	if len(p.sessions) == 0 { // the table is full
 		t.act(&CloseChannel{Stub: stub, Peer: url})
 		return
 	}

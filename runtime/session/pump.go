@@ -76,8 +76,14 @@ func (s *Session) sendChunks(t *Table, pt *path) bool {
 	full := room
 	repeats := first <= s.counters.top
 	for n := first; ; n++ {
-		if s.probe.holds(n) || n >= s.next && !s.numberNext(t, room, full) {
+		if s.probe.holds(n) {
 			break
+		}
+		if n >= s.next {
+			numbered := s.numberNext(t, room, full)
+			if !numbered {
+				break
+			}
 		}
 		ch := s.chunks.at(n)
 		h.Chunks = append(h.Chunks, ch.describe())

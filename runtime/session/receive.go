@@ -40,7 +40,11 @@ func (s *Session) receiveHalf(t *Table, pt *path, h *frame.Header, src, dst, num
 		return
 	}
 	if src != s.rinc { // F2
-		if !h.Long || !s.follow(t, &h.Hello) {
+		followed := false
+		if h.Long {
+			followed = s.follow(t, &h.Hello)
+		}
+		if !followed {
 			s.helloDue = true
 			return
 		}

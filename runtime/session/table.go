@@ -368,7 +368,11 @@ func (t *Table) Close() {
 			s.use = p.choose(t, s.key.Set) // a path in use may have closed in this step
 			s.bulk = bulk{}
 			s.probe.pending = true // no new message may leave with the last control chunks
-			for s.part == nil && s.hasChunkReady(t) && s.pump(t) {
+			for s.part == nil && s.hasChunkReady(t) {
+				sent := s.pump(t)
+				if !sent {
+					break
+				}
 			}
 			if s.ackAt != 0 {
 				s.ackAt = t.now
