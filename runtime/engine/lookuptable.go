@@ -125,7 +125,8 @@ func (t *lookupTable) watchOffline(entity, owner address.Address) *lookup {
 // refresh queries the registry even if an answer is cached. The answer goes to the senderTable. If the node connection
 // has failed for good, refresh refuses all claims to the entity instead.
 func (t *lookupTable) refresh(entity address.Address) {
-	if t.nodes.open(entity.Domain()).failure() != "" {
+	node := t.nodes.open(entity.Domain())
+	if node.failure() != "" {
 		t.senders.refuseAll(entity)
 	} else {
 		t.open(entity).query()

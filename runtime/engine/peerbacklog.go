@@ -17,7 +17,11 @@ func (b *peerBacklog) hold(m *message, r *resolver.Route) bool {
 	t := b.conn.table
 	switch {
 	case b.hasFlowOf(m), t.flights.wouldOvertake(m.to.Entity(), r):
-	case r.Wait && b.worthWaiting():
+	case r.Wait && !b.conn.usable():
+		b.conn.connect()
+		if b.timedOut || !b.conn.expected() {
+			return false
+		}
 		b.awaitsConn = true
 	default:
 		return false
@@ -41,16 +45,6 @@ func (b *peerBacklog) hasFlowOf(m *message) bool {
 		}
 	}
 	return false
-}
-
-// worthWaiting reports whether a direct connection is expected but not usable yet. It first dials the peer if
-// necessary.
-func (b *peerBacklog) worthWaiting() bool {
-	if b.conn.usable() {
-		return false
-	}
-	b.conn.connect()
-	return !b.timedOut && b.conn.expected()
 }
 
 // stopWaiting lets the held messages use the relay, because the direct connection is taking too long.

@@ -139,6 +139,7 @@ func (p *peerConn) scheduleRepeat() {
 func (p *peerConn) timeout() {
 	switch {
 	case p.phase == connected:
+		p.endFinishedRestart()
 		if p.restarting() {
 			p.requestRestart()
 		}
@@ -190,8 +191,9 @@ func (p *peerConn) signalled(kind string) {
 		p.fail("refused")
 	case kind == "bye":
 		p.fail("peer-closed")
-	case kind == "restart" && p.phase == connected && p.offerer && !p.restarting():
-		if p.restartedAt == 0 || t.now >= p.restartedAt+t.numbers.Restart {
+	case kind == "restart" && p.phase == connected && p.offerer:
+		p.endFinishedRestart()
+		if !p.restarting() && (p.restartedAt == 0 || t.now >= p.restartedAt+t.numbers.Restart) {
 			p.restartICE()
 		}
 	}
@@ -300,18 +302,16 @@ func (p *peerConn) restartICE() {
 	p.requestRestart()
 }
 
-// restarting reports whether an ICE restart is in progress. As a side effect, it ends a restart that has succeeded or
-// timed out. The session layer and the host are responsible for closing a connection that stays dead.
-func (p *peerConn) restarting() bool {
-	if p.phase != connected || p.deadline == 0 {
-		return false
-	}
-	if p.usable() || p.table.now >= p.deadline {
+// restarting reports whether an ICE restart has begun, and endFinishedRestart has not ended it.
+func (p *peerConn) restarting() bool { return p.phase == connected && p.deadline != 0 }
+
+// endFinishedRestart ends an ICE restart that has succeeded or timed out. The session layer and the host are
+// responsible for closing a connection that stays dead.
+func (p *peerConn) endFinishedRestart() {
+	if p.restarting() && (p.usable() || p.table.now >= p.deadline) {
 		p.deadline = 0
 		p.stopTimer()
-		return false
 	}
-	return true
 }
 
 func (p *peerConn) requestRestart() {

@@ -185,7 +185,12 @@ func (t *peerTable) closeSurplus(stub uint64) {
 }
 
 func (t *peerTable) restartICE(stub uint64) {
-	if p := t.byStub[stub]; p != nil && !p.restarting() {
+	p := t.byStub[stub]
+	if p == nil {
+		return
+	}
+	p.endFinishedRestart()
+	if !p.restarting() {
 		p.restartICE()
 	}
 }
@@ -229,8 +234,11 @@ func (t *peerTable) nodeConnected(n *nodeConn) {
 			p.connect()
 		case p.phase != connected:
 			p.redial() // a new socket is often the only sign of a new network
-		case p.restarting():
-			p.requestRestart() // the last request may have been lost with the socket
+		default:
+			p.endFinishedRestart()
+			if p.restarting() {
+				p.requestRestart() // the last request may have been lost with the socket
+			}
 		}
 	}
 }

@@ -35,9 +35,9 @@ type loggedRoute struct {
 
 func (r *loggedRoute) number() uint64 { return r.id }
 
-// isNew is a cheap test of whether record needs to be called for r. It is always true while a direct connection is
-// allowed but not live, because the reported reason can then change although the route does not.
-func (l *routeLog) isNew(r *resolver.Route) bool {
+// note remembers r as the latest route, and reports cheaply whether record needs to be called. That is always so while
+// a direct connection is allowed but not live, because the reported reason can then change although the route does not.
+func (l *routeLog) note(r *resolver.Route) bool {
 	changed := r.Number != l.lastRoute
 	l.lastRoute = r.Number
 	return changed || r.Direct && r.Stub == 0

@@ -30,10 +30,14 @@ func (rt *router) resolve(m *message, hint *resolver.Hint) *resolver.Route {
 // passes through dispatch again when its wait ends.
 func (rt *router) dispatch(m *message, hint *resolver.Hint) {
 	r := rt.resolve(m, hint)
-	if !rt.lookups.empty() && rt.lookups.holdBehindEarlier(m, r.By) {
-		return
+	if !rt.lookups.empty() {
+		held := rt.lookups.holdBehindEarlier(m, r.By)
+		if held {
+			return
+		}
 	}
-	if rt.routes.isNew(r) {
+	changed := rt.routes.note(r)
+	if changed {
 		rt.routes.record(&m.envelope, r, m.lookedUp)
 	}
 	switch r.By {
@@ -53,8 +57,11 @@ func (rt *router) dispatch(m *message, hint *resolver.Hint) {
 	case resolver.ByApplication:
 		rt.policy.holdOutgoing(m, resolver.Inquiry{Question: r.Question, From: m.from, To: m.to, Peer: r.Peer})
 	case resolver.BySession:
-		if !m.lookedUp && rt.lookups.holdIfOffline(m, r.Peer) {
-			return
+		if !m.lookedUp {
+			held := rt.lookups.holdIfOffline(m, r.Peer)
+			if held {
+				return
+			}
 		}
 		if !rt.peers.hold(m, r) {
 			rt.postToSession(m, r)
