@@ -92,7 +92,7 @@ func below(where, key string) string {
 
 // object records an error if v is not an object, or has a key that is not in names.
 func (r *reader) object(v *jsontext.Value, where string, names ...string) {
-	if !r.is(v, jsontext.Object, where) {
+	if !r.expect(v, jsontext.Object, where) {
 		return
 	}
 	for _, key := range v.Keys {
@@ -103,8 +103,10 @@ func (r *reader) object(v *jsontext.Value, where string, names ...string) {
 	}
 }
 
+// expect reports whether v is of that kind, and records an error if it is not.
+//
 //go:noinline
-func (r *reader) is(v *jsontext.Value, kind jsontext.Kind, where string) bool {
+func (r *reader) expect(v *jsontext.Value, kind jsontext.Kind, where string) bool {
 	if v.Kind != kind {
 		r.fail(where, "expected "+kind.String()+", got "+v.Kind.String())
 	}
@@ -133,7 +135,7 @@ func list(names []string) string {
 
 // word returns the index of the string v in names, ignoring case. If there is none, it records an error and returns 0.
 func (r *reader) word(v *jsontext.Value, where string, names []string) int {
-	if !r.is(v, jsontext.String, where) {
+	if !r.expect(v, jsontext.String, where) {
 		return 0
 	}
 	i := indexFold(names, v.Text)
@@ -148,9 +150,9 @@ func (r *reader) set(root *jsontext.Value) *Set {
 	s := &Set{}
 	r.object(root, "", append(questionNames[:], "groups")...)
 	r.groups = root.Member("groups")
-	if r.groups != nil && r.is(r.groups, jsontext.Object, "groups") {
+	if r.groups != nil && r.expect(r.groups, jsontext.Object, "groups") {
 		for i := range r.groups.Items {
-			r.is(r.groups.Items[i], jsontext.Array, below("groups", r.groups.Keys[i]))
+			r.expect(r.groups.Items[i], jsontext.Array, below("groups", r.groups.Keys[i]))
 		}
 	}
 	for q, name := range questionNames {
@@ -175,7 +177,7 @@ func (r *reader) policy(v *jsontext.Value, where string) (p policy) {
 	case rules == nil:
 		r.fail(where, "missing")
 		return p
-	case !r.is(rules, jsontext.Array, where):
+	case !r.expect(rules, jsontext.Array, where):
 		return p
 	case len(rules.Items) > maxRules:
 		r.fail(where, "more than "+strconv.Itoa(maxRules)+" rules")
@@ -194,7 +196,7 @@ func (r *reader) rule(v *jsontext.Value, number int, where string) *rule {
 	x := &rule{number: number, priority: lowestPriority}
 	r.object(v, where, "name", "scope", "target", "condition", "decision", "priority")
 	if name := v.Member("name"); name != nil {
-		r.is(name, jsontext.String, below(where, "name"))
+		r.expect(name, jsontext.String, below(where, "name"))
 	}
 	if priority := v.Member("priority"); priority != nil {
 		x.priority = r.number(priority, below(where, "priority"))
@@ -220,7 +222,7 @@ func (r *reader) target(v *jsontext.Value, where string) address.Address {
 		r.fail(where, "missing; scope hyperty needs an address")
 	case narrow && r.question != Message && r.question != Path:
 		r.fail(where, "allowed only in message and path rules")
-	case narrow && r.is(target, jsontext.String, where):
+	case narrow && r.expect(target, jsontext.String, where):
 		a, err := address.Parse(target.Text)
 		if err != nil {
 			r.fail(where, err.Error())
@@ -375,7 +377,7 @@ func (r *reader) params(c *condition, v *jsontext.Value, where string) {
 		}
 		if c.attribute.isTime() {
 			c.numbers = append(c.numbers, r.timeOperand(c, items[i], place))
-		} else if r.is(items[i], jsontext.String, place) {
+		} else if r.expect(items[i], jsontext.String, place) {
 			c.texts = append(c.texts, r.text(c, items[i].Text, place))
 		}
 	}
