@@ -60,12 +60,24 @@ func startNodes() (all nodes, err error) {
 		if err := all[i].Start(); err != nil {
 			return err
 		}
-		response, err := (&http.Client{Timeout: ioTimeout}).Get("http://" + all[i].HTTP + "/readyz")
+		return awaitReady(all[i])
+	})
+}
+
+// awaitReady waits until a member takes clients. It answers HTTP before that.
+func awaitReady(s *servers.Server) error {
+	client := &http.Client{Timeout: ioTimeout}
+	for end := time.Now().Add(ioTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		response, err := client.Get("http://" + s.HTTP + "/readyz")
 		if err != nil {
 			return err
 		}
-		return response.Body.Close()
-	})
+		response.Body.Close()
+		if response.StatusCode == http.StatusOK {
+			return nil
+		}
+	}
+	return fmt.Errorf("the member at %s is not ready after %v", s.HTTP, ioTimeout)
 }
 
 // cpuDuring returns the processor time that all nodes use during f, and how long f took.
@@ -83,7 +95,7 @@ func (all nodes) cpuDuring(f func() error) (cpu, took time.Duration, err error) 
 }
 
 func (all nodes) compareRelay() error {
-	printTable("Relay between two Go clients, medians (target: across nodes at least half the rate)",
+	printTable("Relay between two Go clients, medians",
 		"messages", "same node", "across nodes", "ratio", "node CPU each, same", "across")
 	var open closers
 	defer open.close()

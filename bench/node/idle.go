@@ -13,7 +13,7 @@ const idleTime = 5 * time.Second
 // idle measures the growth of resident memory per connection. Each client has one name or one subscription.
 func idle() error {
 	clients := scaled(10_000)
-	printTable(fmt.Sprintf("Memory with %d idle connections (target: at most 24 KB for a native one)", clients),
+	printTable(fmt.Sprintf("Memory with %d idle connections", clients),
 		"server", "RSS before", "RSS after", "per connection")
 	return printRows(func(s subject) (string, error) { return measureIdle(s, clients) },
 		hyrouteNative, natsWebSocket, hyrouteMQTT, mosquitto, natsTCP)

@@ -118,7 +118,7 @@ func manyLogs() error {
 		return err
 	}
 	defer n.Close()
-	printTable(fmt.Sprintf("%d closed logs of 2 KB (target: under 500 bytes of the budget each)", count),
+	printTable(fmt.Sprintf("%d closed logs of 2 KB", count),
 		"after", "offloaded", "budget for each", "RSS", "peak RSS", "CPU of this process")
 	report := func(when string) error {
 		rss, _ := n.RSS()
@@ -177,7 +177,7 @@ func logRestart() error {
 		}
 	}
 	small, large := stats.Median(seconds[0]), stats.Median(seconds[1])
-	printTable(fmt.Sprintf("CPU of a restart with %d closed logs (target: within 1.5 times)", count),
+	printTable(fmt.Sprintf("CPU of a restart with %d closed logs", count),
 		"2 KB", "20 KB", "ratio", "journals")
 	fmt.Printf("| %.2f s | %.2f s | %.2f | %d and %d KiB |\n", small, large, large/small,
 		all[0].metric("journal_bytes")>>10, all[1].metric("journal_bytes")>>10)
@@ -186,7 +186,7 @@ func logRestart() error {
 
 // logOpening measures a connected client from its join until it has read the log.
 func logOpening() error {
-	printTable("Opening a document, median (target: an offloaded one within 1.5 times)",
+	printTable("Opening a document, median",
 		"entries", "in the journal", "offloaded", "offloaded, opened again", "ratio")
 	for _, size := range []int{200, 10_000} {
 		if err := measureOpening(scaled(100), size); err != nil {

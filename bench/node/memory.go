@@ -15,7 +15,7 @@ const memoryBudget = 256 << 20
 // memory offers a fresh node far more than its budget by each route, while other clients keep using it.
 func memory() (err error) {
 	offered := scaled(2 << 30)
-	printTable(fmt.Sprintf("hyroute with a budget of %d MiB and %d MiB offered (target: RSS under twice the budget)",
+	printTable(fmt.Sprintf("hyroute with a budget of %d MiB and %d MiB offered",
 		memoryBudget>>20, offered>>20),
 		"route", "peak RSS", "of the budget", "refused by limits.memory", "other clients served", "slowest", "took")
 	for _, r := range routes {

@@ -20,7 +20,7 @@ const (
 // wildcards measures the server's CPU time for a publish to a new topic that matches one of many filters.
 func wildcards() error {
 	many := max(scaled(100_000), fewFilters)
-	printTable("CPU per publish, by number of wildcard subscriptions (target: a ratio of at most 2)", "server",
+	printTable("CPU per publish, by number of wildcard subscriptions", "server",
 		fmt.Sprint(fewFilters), fmt.Sprint(many), "ratio",
 		fmt.Sprint(fewFilters, " with churn"), fmt.Sprint(many, " with churn"), "ratio")
 	return printRows(func(s subject) (string, error) {
