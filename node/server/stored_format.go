@@ -39,21 +39,20 @@ func (f *storedFormat) get() int {
 }
 
 // raise records a higher format. It ignores lower values as stale, since a journal's format never decreases. It logs
-// the format that the node starts with, and warns of each later change, which rules out a rollback to some release.
+// each change, as a warning if the format rules out a rollback to some release.
 func (f *storedFormat) raise(format int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if format <= f.format {
 		return
 	}
-	attributes := []any{"format", format, "oldest_release", journal.OldestRelease(format)}
-	if f.format == 0 {
-		f.logger.Info("opened the stored data; a rollback needs at least the release named here", attributes...)
-	} else {
-		f.logger.Warn("a feature that is now in use has raised the format of the stored data; this matters only "+
-			"for a rollback, which needs at least the release named here", attributes...)
-	}
 	f.format = format
+	level := slog.LevelInfo
+	if format > 1 {
+		level = slog.LevelWarn
+	}
+	const text = "no action is needed unless you downgrade: the stored data needs at least the release named here"
+	f.logger.Log(context.Background(), level, text, "format", format, "oldest_release", journal.OldestRelease(format))
 }
 
 // readable returns an error if the stored format is too new for this release, so that this node could not take over the
