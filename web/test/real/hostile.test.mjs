@@ -14,9 +14,10 @@ async function tapped(direct = true) {
   page.on("pageerror", (error) => page.faults.push(String(error)));
   await page.routeWebSocket(/\/ws$/, (socket) => {
     const server = socket.connectToServer();
-    page.inject = (message) => socket.send(message);
-    page.heard = [];
+    page.heard ??= [];
     socket.onMessage((message) => {
+      // The socket in use. A busy page also opens spare ones, and closes them unread.
+      page.inject = (injected) => socket.send(injected);
       page.heard.push(message);
       server.send(message);
     });
