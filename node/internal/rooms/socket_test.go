@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/feedwire"
@@ -62,6 +63,44 @@ func TestFeedReturnsToTheSocketAfterAReconnectARestartAndALargeMessage(t *testin
 	a.say("before", "too large"+strings.Repeat(" ", 100<<10), "after")
 	b.expect("a: before", "a: too larg", "a: after")
 	awaitSocketFeed(a, b, "fourth")
+}
+
+// hasSessionFrames reports whether some WebSocket messages include a binary one that is not a FEED envelope.
+func hasSessionFrames(wire string) bool {
+	const smallBinaryMessage, maxSize = 0x82, 125
+	for wire != "" {
+		end := 2 + int(wire[1])
+		if wire[1] > maxSize || wire[0] == smallBinaryMessage && !feedwire.Is([]byte(wire[2:end])) {
+			return true
+		}
+		wire = wire[end:]
+	}
+	return false
+}
+
+func TestPacketsOnTheSocketReplacePollsAndProbes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a, b, _ := startBubbleSite(t, "").trio(0)
+		chat := func(seconds int) {
+			for range seconds {
+				a.say("hello")
+				b.expect("a: hello")
+				time.Sleep(time.Second)
+			}
+		}
+		chat(5)
+		wire := new(testbed.Buffer)
+		b.client.wire.Store(wire)
+		chat(60)
+		if hasSessionFrames(wire.String()) {
+			t.Error("the session was used while packets came on the socket")
+		}
+		time.Sleep(3 * time.Second)
+		if !hasSessionFrames(wire.String()) {
+			t.Error("the member did not poll after the last packet")
+		}
+	})
 }
 
 func TestMembersChangeBetweenSocketAndSessionUnderTraffic(t *testing.T) {
