@@ -78,6 +78,7 @@ type Endpoint struct {
 	options       Options
 	api           *webrtc.API
 	closeTimeouts closeTimeouts
+	beforeClose   func() // called before a peer connection is closed; tests in virtual time need it
 
 	mu       sync.Mutex
 	awaited  chan struct{} // closed by SetICEServers; nil if connections need not wait
@@ -107,6 +108,17 @@ func New(o Options) (*Endpoint, error) {
 	if o.ConnectionsPerPeer == 0 {
 		o.ConnectionsPerPeer = MaxConnectionsPerPeer
 	}
+	return &Endpoint{
+		options:       o,
+		closeTimeouts: defaultCloseTimeouts,
+		beforeClose:   func() {},
+		api:           newAPI(settingsFor(o)),
+		stubs:         map[attemptOf]*Stub{},
+		failures:      map[address.Address]*Failure{},
+	}, nil
+}
+
+func settingsFor(o Options) webrtc.SettingEngine {
 	var s webrtc.SettingEngine
 	s.DetachDataChannels()
 	s.DisableActiveTCP(true) // a peer must not be able to make this runtime open TCP connections
@@ -128,14 +140,16 @@ func New(o Options) (*Endpoint, error) {
 		s.SetNet(o.Net)
 		s.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled) // multicast DNS would bypass Net
 	}
-	return &Endpoint{
-		options:       o,
-		closeTimeouts: defaultCloseTimeouts,
-		// Data channels need no codecs and no interceptors.
-		api:      webrtc.NewAPI(webrtc.WithSettingEngine(s), webrtc.WithMediaEngine(&webrtc.MediaEngine{}), webrtc.WithInterceptorRegistry(&interceptor.Registry{})),
-		stubs:    map[attemptOf]*Stub{},
-		failures: map[address.Address]*Failure{},
-	}, nil
+	return s
+}
+
+// newAPI returns an API without codecs and interceptors, which data channels do not need.
+func newAPI(settings webrtc.SettingEngine) *webrtc.API {
+	return webrtc.NewAPI(
+		webrtc.WithSettingEngine(settings),
+		webrtc.WithMediaEngine(&webrtc.MediaEngine{}),
+		webrtc.WithInterceptorRegistry(&interceptor.Registry{}),
+	)
 }
 
 // SetICEServers sets the STUN and TURN servers for later connections and ICE restarts.

@@ -3,6 +3,7 @@ package p2p
 import (
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pion/transport/v5"
 
@@ -47,8 +48,20 @@ func newSide(t *testing.T, change func(*Options)) *side {
 	}
 	if o.Net == nil { // in real time, a busy machine must not make Close give up
 		s.endpoint.closeTimeouts = closeTimeouts{stall: realCloseTimeout, total: realCloseTimeout}
+	} else {
+		prepareForVirtualTime(s.endpoint)
 	}
 	return s
+}
+
+// prepareForVirtualTime avoids a deadlock of the virtual clock. Closing a connection whose SCTP association has just
+// ended, pion waits 200 ms with a mutex held. If one of its goroutines still needs that mutex, the clock never advances.
+// So only the stub closes a connection, and only after all other goroutines have come to rest.
+func prepareForVirtualTime(e *Endpoint) {
+	settings := settingsFor(e.options)
+	settings.DisableCloseByDTLS(true)
+	e.api = newAPI(settings)
+	e.beforeClose = func() { time.Sleep(time.Nanosecond) }
 }
 
 func (s *side) send(_ address.Address, m message.Envelope) error {

@@ -96,6 +96,7 @@ func (s *Stub) Break() {
 		if s.connection == nil {
 			return nil
 		}
+		s.endpoint.beforeClose()
 		return s.connection.Close()
 	})
 }
@@ -152,6 +153,7 @@ func (s *Stub) run() {
 	s.flush()
 	s.extras.closeAll()
 	if s.connection != nil {
+		s.endpoint.beforeClose()
 		// An error here only means that some part was already closed.
 		_ = s.connection.GracefulClose()
 	}
