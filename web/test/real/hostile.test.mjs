@@ -14,10 +14,12 @@ async function tapped(direct = true) {
   page.on("pageerror", (error) => page.faults.push(String(error)));
   await page.routeWebSocket(/\/ws$/, (socket) => {
     const server = socket.connectToServer();
+    // A busy page also opens spare sockets, and closes them unread. A later socket counts only once the page uses it.
+    const inject = (message) => socket.send(message);
+    page.inject ??= inject;
     page.heard ??= [];
     socket.onMessage((message) => {
-      // The socket in use. A busy page also opens spare ones, and closes them unread.
-      page.inject = (injected) => socket.send(injected);
+      page.inject = inject;
       page.heard.push(message);
       server.send(message);
     });
