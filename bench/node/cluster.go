@@ -67,17 +67,14 @@ func startNodes() (all nodes, err error) {
 // awaitReady waits until a member takes clients. It answers HTTP before that.
 func awaitReady(s *servers.Server) error {
 	client := &http.Client{Timeout: ioTimeout}
-	for end := time.Now().Add(ioTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	return s.Await(context.Background(), "/readyz", func() bool {
 		response, err := client.Get("http://" + s.HTTP + "/readyz")
 		if err != nil {
-			return err
+			return false
 		}
 		response.Body.Close()
-		if response.StatusCode == http.StatusOK {
-			return nil
-		}
-	}
-	return fmt.Errorf("the member at %s is not ready after %v", s.HTTP, ioTimeout)
+		return response.StatusCode == http.StatusOK
+	})
 }
 
 // cpuDuring returns the processor time that all nodes use during f, and how long f took.
