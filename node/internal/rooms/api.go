@@ -200,14 +200,7 @@ func (r *room) postAPIBroadcast(id, user string, body []byte, reached chan<- boo
 	if slices.ContainsFunc(r.members, hasSecret) {
 		return errSecret
 	}
-	if r.unreached > maxUnreached {
-		return errBusy
-	}
-	hasSpace := r.recovery.makeSpace()
-	if !hasSpace {
-		return errBusy
-	}
-	if err := r.checkBudget(len(body)); err != nil {
+	if err := r.admitBatch(len(body), r.unreached); err != nil {
 		return err
 	}
 	r.highest = max(r.highest+1, uint64(time.Now().UnixMicro()))

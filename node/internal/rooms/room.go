@@ -139,14 +139,7 @@ func (r *room) publish(sender *member, b *roomwire.Batch) error {
 			return nil
 		}
 	}
-	if sent.unreached > maxUnreached {
-		return errBusy
-	}
-	hasSpace := r.recovery.makeSpace()
-	if !hasSpace {
-		return errBusy
-	}
-	if err := r.checkBudget(len(b.Body)); err != nil {
+	if err := r.admitBatch(len(b.Body), sent.unreached); err != nil {
 		return err
 	}
 	recipients := r.recipients(b.To)
@@ -167,6 +160,19 @@ func (r *room) publish(sender *member, b *roomwire.Batch) error {
 	r.recovery.keep(e)
 	e.release()
 	return nil
+}
+
+// admitBatch makes space for a batch of that size, or returns why it must wait. unreached is how many bytes of the
+// earlier batches that count against its sender no member has yet.
+func (r *room) admitBatch(size, unreached int) error {
+	if unreached > maxUnreached {
+		return errBusy
+	}
+	hasSpace := r.recovery.makeSpace()
+	if !hasSpace {
+		return errBusy
+	}
+	return r.checkBudget(size)
 }
 
 // checkBudget returns an error if the memory budget has no room for a batch. In that case it also removes the slowest
