@@ -119,7 +119,8 @@ func (r *relay) send(to *route, f []byte) (reason byte) {
 		return frame.NoticeTooBig
 	}
 	if peer := to.client.Load(); peer != nil {
-		if reason := r.admitFrame(to, peer.usesFrames, peer.internal.Load(), f); reason != 0 {
+		reason = r.admitFrame(to, peer.usesFrames, peer.internal.Load(), f)
+		if reason != 0 {
 			return reason
 		}
 		result := peer.socket.sendFrame(c, f)
@@ -132,7 +133,8 @@ func (r *relay) send(to *route, f []byte) (reason byte) {
 	if !remote.connected() {
 		return frame.NoticeNoRuntime
 	}
-	if reason := r.admitFrame(to, remote.Sessions, remote.Internal, f); reason != 0 {
+	reason = r.admitFrame(to, remote.Sessions, remote.Internal, f)
+	if reason != 0 {
 		return reason
 	}
 	return c.node.forwarder.sendFrame(c, remote, f)

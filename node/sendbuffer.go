@@ -99,7 +99,8 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 	if source.user != user {
 		bytes += recordHead + len(peerUser(frame.MaxHandle, from, user))
 	}
-	if result := b.reserve(bytes, b.frameLimit); result != taken {
+	result := b.reserve(bytes, b.frameLimit)
+	if result != taken {
 		return result
 	}
 	w := b.waiting

@@ -213,7 +213,8 @@ func (r *Roster) openState(e *roomwire.Event, opener *roomwire.Opener) bool {
 		return !roomwire.IsSealed(e.State)
 	}
 	var stale, ok bool
-	if e.State, stale, ok = opener.State(e.Address, e.State); stale && r.peers.byID[e.ID] != nil {
+	e.State, stale, ok = opener.State(e.Address, e.State)
+	if stale && r.peers.byID[e.ID] != nil {
 		e.State = r.peers.byID[e.ID].state
 		stale = false
 	}
