@@ -1,9 +1,10 @@
 """Tells Schemathesis of the rules that JSON Schema cannot state."""
 
 import json
+from urllib.parse import parse_qs, urlsplit
 
 import schemathesis
-from schemathesis.core.failures import Failure
+from schemathesis.core.failures import AcceptedNegativeData, Failure
 from schemathesis.openapi.checks import RejectedPositiveData, UseAfterFree
 
 
@@ -17,6 +18,20 @@ def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwar
         case.headers["Idempotency-Key"] = (case.id + key)[:255].strip()
 
 
+def is_valid_as_sent(case: schemathesis.Case, response: schemathesis.Response) -> bool:
+    """Reports whether serialization undid every violation. Schemathesis recognizes that for one violation only."""
+    declared = {parameter.name for parameter in case.operation.query}
+    sent = parse_qs(urlsplit(response.request.url).query, keep_blank_values=True)
+    undone = set()
+    if declared.issuperset(sent):  # an extra parameter whose value is empty is not sent
+        undone.add(("query", ("additionalProperties",)))
+    if case.media_type in ("text/plain", "application/octet-stream"):  # a body of any type is sent as a string
+        undone.add(("body", ("type",)))
+    mutations = getattr(case.meta.phase.data, "mutations", ())
+    violations = {(mutation.parameter_location.value, mutation.keywords) for mutation in mutations}
+    return bool(violations) and violations <= undone
+
+
 @schemathesis.hook
 def filter_failure(
     context: schemathesis.HookContext, failure: Failure, case: schemathesis.Case, response: schemathesis.Response
@@ -24,6 +39,8 @@ def filter_failure(
     """Excuses the refusal of a malformed name, a used key, a log that is gone, and a ttl that does not exceed the delay."""
     if isinstance(failure, UseAfterFree):  # a room without a log reads as empty, as in the client libraries
         return json.loads(response.content) != {"items": [], "position": "0.0", "more": False}
+    if isinstance(failure, AcceptedNegativeData):
+        return not is_valid_as_sent(case, response)
     if not isinstance(failure, RejectedPositiveData):
         return True
     error = json.loads(response.content)
