@@ -217,6 +217,22 @@ func TestReturnedMessagesFollowAMovedAddress(t *testing.T) {
 	}
 }
 
+// A NOTICE quotes too little of a retransmission to show which chunks came back.
+func TestMessageSentAgainBeforeItWasReturnedIsInDoubt(t *testing.T) {
+	p := stalledPair(t)
+	p.offer(Message{Msg: 2, To: healthy, Size: 10})
+	head := p.mail[0].head
+	p.mail = nil
+	p.dead[relayStub] = true
+	p.until(p.now + 1100)
+	p.sides[0].Returned(relayStub, 1, frame.NoticeNoRuntime, head)
+	p.sides[0].Notice(relayStub, 1, frame.NoticeNoRuntime)
+	p.run(0)
+	p.sides[0].Moved(p.urls[1], healthy)
+	p.run(0)
+	p.expect(2, ExpiredNoRuntime, true)
+}
+
 func TestMessageThatThePreviousRunHadIsInDoubt(t *testing.T) {
 	p := stalledPair(t)
 	p.offer(Message{Msg: 2, To: stalled, Size: 10})

@@ -36,7 +36,7 @@ func expectOutcomes(t reporter, calls ...*call) {
 		if c.Kind == "request" && outcome.Error == "" && (outcome.Form != c.Form || outcome.Body != c.Body) {
 			t.fault(altered, "%s was answered with %s %.100q", c.ID, outcome.Form, outcome.Body)
 		}
-		if c.mayFail {
+		if c.mayFail || c.sentAgainToPreviousKey(outcome) {
 			continue
 		}
 		expectSuccess(t, outcome)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/control"
@@ -14,11 +15,15 @@ import (
 // to a departed peer is retried.
 const generousDeadline = 15_000
 
+// retransmissionTimeout is the least time after which a runtime sends a frame again.
+const retransmissionTimeout = time.Second
+
 // program is an application that keeps its name across restarts.
 type program struct {
 	*testbed.Runtime // the current run
 	options          control.Options
 	router           *testbed.Router // nil if it connects straight to the node
+	newKey           bool            // the current run has another key than the previous one
 }
 
 // endpoint is an address and what the model knows about it.
@@ -38,6 +43,15 @@ type call struct {
 	sender, receiver *testbed.Runtime
 	nested           *call
 	mayFail          bool // it races with a close or a restart; it must still settle in time, and truthfully
+	toNewKey         bool // the sender may still know the receiver by its previous key
+	created          time.Time
+}
+
+// sentAgainToPreviousKey reports whether the outcome is that of a sender that stalled for a retransmission timeout
+// before it read the node's notice. The sender then cannot tell whether the receiver's previous run got a copy.
+func (c *call) sentAgainToPreviousKey(outcome control.Event) bool {
+	inDoubt := outcome.Code == "no-such-runtime" && outcome.Maybe
+	return c.toNewKey && inDoubt && time.Since(c.created) >= retransmissionTimeout
 }
 
 // model generates calls, and knows which of them must succeed.
@@ -72,6 +86,8 @@ func (m *model) newCall(kind string, from, to *endpoint, script control.Script, 
 		ID: script.ID, Kind: kind, From: from.address, To: to.address, Form: m.form(), Body: encode(script),
 		Deadline: generousDeadline,
 	}}
+	c.toNewKey = to.owner.newKey
+	c.created = time.Now()
 	if mayFail {
 		c.Deadline = float64(20 + m.random.IntN(300))
 	}

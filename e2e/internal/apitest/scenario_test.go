@@ -96,12 +96,13 @@ func (s *scenario) stop(p *program) {
 
 // resume starts a stopped program under its old name, with the same key or a new one.
 func (s *scenario) resume(p *program) {
-	newKey := s.oneIn(2)
-	if newKey {
+	p.newKey = s.oneIn(2)
+	if p.newKey {
 		p.options.Key += "+"
 	}
 	s.start(p, p.Driver)
-	if s.restarted = newKey; !newKey {
+	s.restarted = p.newKey
+	if !p.newKey {
 		s.syncWithNode()
 	}
 	for _, e := range s.endpoints {
