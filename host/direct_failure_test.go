@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/node/turn"
 )
 
@@ -59,6 +60,13 @@ func TestAPathThroughTURNIsToldApart(t *testing.T) {
 		from := n.connect(t, Options{ICEServers: servers, TURNOnly: onlyTURN[0]})
 		to := n.connect(t, Options{ICEServers: servers, RelayOnly: onlyTURN[1]})
 		x, _ := explainDirect(t, from, to)
+		if onlyTURN[1] {
+			testbed.Eventually(t, "the node has passed on the peer's TURN candidate", func() bool {
+				x, err = from.Explain(testContext(t), to.Address())
+				check(t, err)
+				return x.TURN
+			})
+		}
 		stats, err := from.Stats(testContext(t))
 		check(t, err)
 		if want := onlyTURN[0] || onlyTURN[1]; x.Path != Direct || x.TURN != want || stats.Peers[0].TURN != want {

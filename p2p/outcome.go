@@ -140,5 +140,6 @@ func (e *Endpoint) Failure(peer address.Address) *Failure {
 	return nil
 }
 
-// UsesTURN reports whether the packets of this connection pass through a TURN server.
+// UsesTURN reports whether the packets of this connection pass through a TURN server. If only the peer uses
+// one, that is known once its candidate has arrived, which can be just after the stub became live.
 func (s *Stub) UsesTURN() bool { return s.observer.usesTURN() }

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/pion/turn/v5"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/runtime/message"
 	"github.com/hyroute/hyroute/stubs"
 )
 
@@ -54,5 +56,48 @@ func TestAPathThroughTURNHasAtMostFourConnections(t *testing.T) {
 			t.Error("the receiver accepted a fifth connection")
 		}
 		x.until(t, "all frames", false, x.allArrived)
+	})
+}
+
+// The peer's packets do not show that they come from a TURN server. Only its signal does, and they can overtake it.
+func TestTURNIsRecognizedWhenThePeersCandidateComesLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		router := newRouter(t)
+		_, servers := startTURN(t, router)
+		a := newSide(t, func(o *Options) {
+			o.Net = addHost(t, router, "10.0.0.1")
+			o.Loopback = false
+		})
+		b := newSide(t, func(o *Options) {
+			o.Net = addHost(t, router, "10.0.0.2")
+			o.Loopback = false
+			o.RelayOnly = true
+		})
+		b.endpoint.SetICEServers(servers)
+		a.other, b.other = b, a
+		held := make(chan message.Envelope, 1)
+		b.filter = func(m *message.Envelope) bool {
+			hasRelayCandidate := bytes.Contains(m.Body, []byte("typ relay"))
+			if hasRelayCandidate {
+				held <- *m
+			}
+			return !hasRelayCandidate
+		}
+		testbed.Check(t, router.Start())
+		t.Cleanup(func() {
+			a.endpoint.Close()
+			b.endpoint.Close()
+			testbed.Check(t, router.Stop())
+		})
+
+		stub, _ := join(t, a, b, func(stubs.Event) {}, func(stubs.Event) {})
+		if stats, _ := stub.Stats(); stats.Remote != "prflx" {
+			t.Fatalf("the packets did not overtake the signal: %+v", stats)
+		}
+		_, err := a.endpoint.Receive(<-held)
+		testbed.Check(t, err)
+		if !stub.UsesTURN() {
+			t.Error("the connection is not reported to use TURN")
+		}
 	})
 }
