@@ -190,7 +190,8 @@ func (e *Endpoint) acknowledge(m *Message) {
 
 // acknowledgePrevious acknowledges the message that Receive returned last, if that is still due.
 func (e *Endpoint) acknowledgePrevious() {
-	if m := e.unacknowledged.Swap(nil); m != nil {
+	m := e.unacknowledged.Swap(nil)
+	if m != nil {
 		e.acknowledge(m)
 	}
 }

@@ -127,7 +127,8 @@ func (e *Endpoint) next(ctx context.Context, w *worker) (*Message, error) {
 			return nil, contextError(ctx)
 		default:
 		}
-		if m := e.mailbox.pop(w); m != nil {
+		m := e.mailbox.pop(w)
+		if m != nil {
 			return m, nil
 		}
 		// Run the loop for the deferred acknowledgement. Yielding first lets it share a step with messages from

@@ -57,7 +57,8 @@ func (s *IncomingStream) Cancel() { s.stream.Cancel() }
 // Read returns io.EOF only after the last byte of a complete stream, and an *Error if the stream is cut off.
 func (s *IncomingStream) Read(p []byte) (int, error) {
 	n, err := s.stream.Read(p)
-	if total := s.read.Add(int64(n)); n > 0 && s.Progress != nil {
+	total := s.read.Add(int64(n))
+	if n > 0 && s.Progress != nil {
 		s.Progress(total, s.Size)
 	}
 	return n, err

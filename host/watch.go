@@ -114,7 +114,8 @@ func (w *watchers) notify(e Event) {
 
 // warnOnce reports a Problem, unless one with this key was reported before.
 func (w *watchers) warnOnce(key, text string) {
-	if _, again := w.warned.LoadOrStore(key, true); !again {
+	_, again := w.warned.LoadOrStore(key, true)
+	if !again {
 		w.notify(Problem{Text: text})
 	}
 }

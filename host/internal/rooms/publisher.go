@@ -151,8 +151,11 @@ func (p *Publisher) Poll() (packets []*Transmission) {
 	for _, l := range p.links {
 		if p.rate() == 0 || l.path == directPath && !p.relayed {
 			drain(l, 0)
-		} else if t := l.probe(); t != nil {
-			packets = append(packets, t)
+		} else {
+			t := l.probe()
+			if t != nil {
+				packets = append(packets, t)
+			}
 		}
 		p.log.reach(l.acknowledged)
 		settled = min(settled, l.settled())

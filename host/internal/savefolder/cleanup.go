@@ -59,7 +59,8 @@ func hasRoom(root *os.Root, size int64) bool {
 		return true
 	}
 	for _, file := range listPartials(root) {
-		if p := lockPartial(root, file.Name()); p != nil {
+		p := lockPartial(root, file.Name())
+		if p != nil {
 			free += p.size
 			p.close(true)
 		}

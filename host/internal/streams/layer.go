@@ -199,7 +199,9 @@ func (ly *Layer) linkOf(m *layer.Incoming, packet Packet) *link {
 	}
 	link = newLink(ly, key, m.To, m.From, offer)
 	link.peer = m.Peer
-	if stream := newIncoming(link, m.User); ly.add(link) {
+	stream := newIncoming(link, m.User)
+	added := ly.add(link)
+	if added {
 		link.keepAlive()
 		go stream.serve(*handler)
 	}

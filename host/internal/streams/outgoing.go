@@ -174,7 +174,8 @@ func (s *outgoing) sendHashes(source io.ReaderAt) {
 			return
 		}
 		s.read.Add(blocks.block)
-		if free := link.owner.queued.acquire(link.ctx, link.remote); free != nil {
+		free := link.owner.queued.acquire(link.ctx, link.remote)
+		if free != nil {
 			s.hashed.Store(blocks.offset)
 			link.send(Packet{Kind: KindHash, Offset: blocks.offset, Body: hash[:]}, free, func(error) { free() })
 		}
