@@ -234,7 +234,8 @@ func (b *browser) notify() {
 	if b.reading > 0 {
 		return
 	}
-	if _, done := b.step(); done {
+	_, done := b.step()
+	if done {
 		return
 	}
 	b.reading++

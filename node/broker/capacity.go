@@ -177,7 +177,8 @@ func Patiently(timeout time.Duration, connected func() bool, send func() error) 
 			if !connected() {
 				return err
 			}
-			if once := send(); Room(once) == nil { // there may be room for one message, but not for all senders
+			once := send()
+			if Room(once) == nil { // there may be room for one message, but not for all senders
 				return once
 			}
 			if now := asFull(err).left.Load(); now > left {

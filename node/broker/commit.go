@@ -203,7 +203,8 @@ func (t *transaction) commitQueues() error {
 			q.loader.settled()
 		}
 		for _, s := range part.Settlements {
-			if letter := q.unacked.settle(s.Delivery, s.Outcome); letter != nil {
+			letter := q.unacked.settle(s.Delivery, s.Outcome)
+			if letter != nil {
 				t.dead = append(t.dead, letter)
 			}
 		}

@@ -85,7 +85,8 @@ func (c *consumer) Close() {
 	var dead []*deadLetter
 	for i, d := range slices.Backward(held) {
 		q.unacked.takeBack(d)
-		if letter := q.unacked.requeue(d, c, i == tried); letter != nil {
+		letter := q.unacked.requeue(d, c, i == tried)
+		if letter != nil {
 			dead = append(dead, letter)
 		}
 	}

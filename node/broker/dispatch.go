@@ -29,7 +29,8 @@ func (dp *dispatcher) end() { dp.groups = nil }
 
 // dispatch delivers waiting messages until no consumer with credit can take one.
 func (dp *dispatcher) dispatch() {
-	if next := dp.deliver(); dp.q.pager.pageCount() > 0 {
+	next := dp.deliver()
+	if dp.q.pager.pageCount() > 0 {
 		dp.q.loader.fetch(next)
 	}
 }

@@ -87,8 +87,14 @@ func (enc Encoded) Decode(d *journal.Decoder) {
 	m.AMQP = content()
 	if !m.BodyInAMQP {
 		m.Body = content()
-	} else if at, n, size := d.Uint(), d.Uint(), uint64(len(m.AMQP)); d.Require(at <= size && n <= size-at) {
-		m.Body = m.AMQP[at : at+n]
+	} else {
+		at := d.Uint()
+		n := d.Uint()
+		size := uint64(len(m.AMQP))
+		valid := d.Require(at <= size && n <= size-at)
+		if valid {
+			m.Body = m.AMQP[at : at+n]
+		}
 	}
 	readEnvelope(d, m)
 	if d.More() {
@@ -107,7 +113,9 @@ func readEnvelope(d *journal.Decoder, m *Message) {
 	original := *m
 	m.failure = &failure{original: &original, queue: d.Destination(), subscription: readID(d)}
 	d.Strings(&m.failure.filter)
-	if n := d.Uint(); d.Require(n < uint64(len(m.Headers)) && m.Headers[n].describesFailure()) {
+	n := d.Uint()
+	valid := d.Require(n < uint64(len(m.Headers)) && m.Headers[n].describesFailure())
+	if valid {
 		original.Headers = m.Headers[:n:n]
 		readEnvelope(d, &original)
 		m.Headers, m.Types = failureHeaders(&original, m.Headers[n:])

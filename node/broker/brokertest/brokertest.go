@@ -184,7 +184,8 @@ func Run(t *testing.T, make func(t *testing.T) broker.Broker) {
 				b.t.Errorf("%v, and %d messages of the topic before", err, len(q.Browse()))
 			}
 			q.Delete()
-			if again := b.subscribe(id); again == q {
+			again := b.subscribe(id)
+			if again == q {
 				b.t.Error("it is there after Delete")
 			}
 		},
