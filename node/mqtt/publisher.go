@@ -95,7 +95,8 @@ func (p *publisher) resolve(name string, user *destinations.User) (topic, error)
 	if !cacheable {
 		return t, err
 	}
-	if refused := p.server.Budget.Reserve(budget.Buffers, size, maxTopicCache); refused == nil {
+	refused := p.server.Budget.Reserve(budget.Buffers, size, maxTopicCache)
+	if refused == nil {
 		if p.topics == nil {
 			p.topics = map[string]topic{}
 		}

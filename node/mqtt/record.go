@@ -39,7 +39,8 @@ func (r *sessionRecord) session(name sessionKey, expiry uint32, disconnected tim
 		return
 	}
 	e := journal.Encoder{}.Strings(name.user, name.client).Uint(uint64(expiry)).Time(disconnected)
-	if entry := r.admission.Accepted().Set(r.entry, journal.MQTTSession, e); r.entry == nil {
+	entry := r.admission.Accepted().Set(r.entry, journal.MQTTSession, e)
+	if r.entry == nil {
 		r.entry = entry
 	}
 }

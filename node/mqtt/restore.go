@@ -94,7 +94,8 @@ func (r *restorer) part(
 	read func(*restoredSession, *journal.Entry, *journal.Decoder),
 ) func(*journal.Entry, *journal.Decoder) {
 	return func(e *journal.Entry, d *journal.Decoder) {
-		if s := r.sessions[d.Uint()]; s != nil {
+		s := r.sessions[d.Uint()]
+		if s != nil {
 			read(s, e, d)
 		} else {
 			r.journal.Delete(e)
@@ -168,7 +169,8 @@ func (s *restoredSession) readReceived(e *journal.Entry, d *journal.Decoder) {
 
 func (s *restoredSession) readSent(e *journal.Entry, d *journal.Decoder) {
 	f := &flight{id: uint16(d.Uint()), qos: 2, sent: true, entry: e}
-	if delivery := d.Uint(); delivery == 0 {
+	delivery := d.Uint()
+	if delivery == 0 {
 		f.released = true
 	} else {
 		s.sent[delivery] = f

@@ -136,7 +136,8 @@ func (s *scanner) reason() (code byte) {
 
 func (s *scanner) filters(withOptions bool) {
 	for n := 1; len(s.rest) > 0; n++ {
-		if filter := s.text(); withOptions {
+		filter := s.text()
+		if withOptions {
 			s.require(s.integer(1)&0xc0 == 0, "reserved subscription option bits are set") // [MQTT-3.8.3-5]
 		} else {
 			s.allow(len(filter) > 0, "a topic filter is empty") // [MQTT-4.7.3-1]

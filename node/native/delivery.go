@@ -71,8 +71,9 @@ func (cons *consumer) transmit(number uint64, d *broker.Delivery) bool {
 		s.Budget.Release(budget.Buffers, cost)
 	}
 	cons.transit.Add(int64(cost))
-	if posted, inLane := cons.posted.Add(size), cons.inLane.Add(size); posted > max(size, maxPosted) ||
-		inLane > maxInLane {
+	posted := cons.posted.Add(size)
+	inLane := cons.inLane.Add(size)
+	if posted > max(size, maxPosted) || inLane > maxInLane {
 		release()
 		return false
 	}

@@ -78,7 +78,8 @@ func (p *pull) apply(f *message.Flow) {
 
 func (p *pull) settle(numbers []uint64, outcome func(*broker.Delivery)) {
 	for _, n := range numbers {
-		if d := p.consumer.take(n); d != nil {
+		d := p.consumer.take(n)
+		if d != nil {
 			outcome(d)
 		}
 	}

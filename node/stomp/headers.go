@@ -142,7 +142,8 @@ func (s *Server) ignoreHeader(key, advice string) {
 	if s.ignored.Load() == nil {
 		s.ignored.CompareAndSwap(nil, new(sync.Map))
 	}
-	if _, again := s.ignored.Load().LoadOrStore(key, true); !again {
+	_, again := s.ignored.Load().LoadOrStore(key, true)
+	if !again {
 		s.Logger.Warn("a STOMP header has no effect", "header", key, "hint", advice)
 	}
 }

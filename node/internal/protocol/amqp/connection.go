@@ -250,7 +250,8 @@ func (c *connection) nextBatch() (batch *[]byte, last bool) {
 	defer c.mu.Unlock()
 	c.mailbox.dispatch()
 	for c.ready.len() > 0 && c.output.size() < writeBatch {
-		if l := c.ready.pop(); c.source.Cause() == nil {
+		l := c.ready.pop()
+		if c.source.Cause() == nil {
 			l.pump()
 		}
 	}

@@ -36,7 +36,8 @@ func (t *deliveryTable) add(id uint32, sent sentDelivery) {
 		if t.recent.first().link != nil && n <= 2*t.live+spareSlots && t.first+uint32(n) == id {
 			break
 		}
-		if oldest := t.recent.pop(); oldest.link != nil {
+		oldest := t.recent.pop()
+		if oldest.link != nil {
 			t.live--
 			if t.old == nil {
 				t.old = map[uint32]sentDelivery{}

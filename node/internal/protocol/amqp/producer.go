@@ -114,7 +114,8 @@ func (l *producerLink) transfer(t *codec.Transfer, f *frame) error {
 	if in.err == nil {
 		in.err = cmp.Or(l.readOptions(t), f.refused)
 	}
-	if raw := in.add(f.Payload, t.More, c.server.messageSize(), c.account); !t.More {
+	raw := in.add(f.Payload, t.More, c.server.messageSize(), c.account)
+	if !t.More {
 		if err := l.receive(raw); err != nil {
 			l.answer(in.receipt, in.transaction, err)
 		}

@@ -119,7 +119,8 @@ func (t *transaction) end(committed bool) {
 	c := t.connection
 	var returned []broker.Settlement
 	for _, a := range t.acknowledgements {
-		if held := a.link.session.unsettled.discharge(a, committed); !committed && !held {
+		held := a.link.session.unsettled.discharge(a, committed)
+		if !committed && !held {
 			returned = append(returned, failed.settlement(a.delivery))
 		}
 	}

@@ -88,7 +88,8 @@ func (s *Service) serve(c *call) *response {
 		if c.route.pattern != batchPattern {
 			limit = s.messageLimit(limit)
 		}
-		if refusal := c.readValue(memory, limit); refusal != nil {
+		refusal := c.readValue(memory, limit)
+		if refusal != nil {
 			return refusal
 		}
 	}
