@@ -263,7 +263,9 @@ func (o *Opener) followCounts(b *Batch, counts []byte, self string, isCheckpoint
 	switch {
 	case b.To == 0:
 		for len(r.rest) > 0 {
-			if id, position := r.bytes(r.number()), r.number(); string(id) == self {
+			id := r.bytes(r.number())
+			position := r.number()
+			if string(id) == self {
 				return o.sends.skips(position, false)
 			}
 		}

@@ -111,7 +111,8 @@ func (c *coordinator) executeAt(ctx context.Context, at *place, q *call) (result
 
 func (c *coordinator) run(ctx context.Context) {
 	for ticks := time.Tick(moveInterval); ; {
-		if supported, ready := c.survey(ctx); ready {
+		supported, ready := c.survey(ctx)
+		if ready {
 			c.carryOut(ctx, c.plan(supported))
 		}
 		select {
@@ -251,7 +252,8 @@ func (c *coordinator) carryOut(ctx context.Context, moves map[route]partitionSet
 	var unsure sync.Map // of *place
 	for r, partitions := range moves {
 		group.Go(func() {
-			if failed := c.move(ctx, r, partitions); failed != nil {
+			failed := c.move(ctx, r, partitions)
+			if failed != nil {
 				unsure.Store(failed, nil)
 			}
 		})

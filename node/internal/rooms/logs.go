@@ -208,7 +208,8 @@ func (s *logService) read(c *logCall) {
 		}
 		return err
 	})
-	if _, refusal := s.admit(c, 0); refusal != nil { // the permission may have ended during the wait
+	_, refusal := s.admit(c, 0)
+	if refusal != nil { // the permission may have ended during the wait
 		err = refusal
 	}
 	stored := make(chan error, 1)

@@ -339,7 +339,8 @@ func (s *Service) review() {
 			m.heard = time.Now()
 			m.feed.probe()
 		}
-		if terms, revoked := s.gate.review(m); revoked {
+		terms, revoked := s.gate.review(m)
+		if revoked {
 			s.remove(m, roomwire.ReasonForbidden)
 		} else {
 			m.room.setTerms(m, terms)
