@@ -188,7 +188,8 @@ type issuedICE struct {
 // appendLimits appends the JSON member with the client's limits.bulkRelay, unless that limit is 0 and was 0 before.
 func (st *settings) appendLimits(b []byte) []byte {
 	rate := st.bulkRelay()
-	if before := st.toldBulk.Swap(rate); before == 0 && rate == 0 {
+	before := st.toldBulk.Swap(rate)
+	if before == 0 && rate == 0 {
 		return b
 	}
 	return append(strconv.AppendInt(append(b, `,"limits":{"bulkRelay":`...), rate, 10), '}')

@@ -207,7 +207,8 @@ func (o *corkedConn) tryUncork() bool {
 	}
 	defer o.mu.Unlock()
 	if data := o.waiting.data(); len(data) > 0 {
-		if n := o.now.Write(data); n < len(data) {
+		n := o.now.Write(data)
+		if n < len(data) {
 			o.waiting.bytes = data[:copy(data, data[n:])]
 			return false
 		}

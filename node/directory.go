@@ -165,7 +165,8 @@ func (d *directory) keep(r *route) {
 // displace removes and returns the local session, if any, of a runtime that has opened at another node. The caller must
 // end the session after unlocking. mu is held.
 func (d *directory) displace(r *route, by *attachment) *session {
-	if c := r.client.Swap(nil); c != nil {
+	c := r.client.Swap(nil)
+	if c != nil {
 		// A client does not reconnect after closeReplaced, so that code needs certainty. After a partition the stamps
 		// may be misordered, and between two nodes' own runtimes the lease decides.
 		if by.peer.Synced() && !by.Internal {

@@ -103,7 +103,8 @@ func (r *relay) forward(handle uint64, f []byte) {
 		return
 	}
 	counters := &r.client.node.counters
-	if reason := r.send(r.names[handle], f); reason != 0 {
+	reason := r.send(r.names[handle], f)
+	if reason != 0 {
 		counters.refusedFrames.Add(1)
 		r.client.out.notice(handle, reason, f)
 		return

@@ -326,7 +326,8 @@ func (s *socket) fansOut(to *socket) bool {
 func (s *socket) writeInline() {
 	c := s.client
 	if s.tcp.tryCork() {
-		if batch := s.out.takeAtMost(2 * maxInline); batch != nil {
+		batch := s.out.takeAtMost(2 * maxInline)
+		if batch != nil {
 			if unwritten, err := s.writeRecords(batch.data()); err != nil {
 				c.node.config.Drops.Add(drops.Offline, c.url(), countText(unwritten))
 				s.tcp.Close()

@@ -142,7 +142,8 @@ func (o *ownership) hold(ctx context.Context, q *queues) (cause error) {
 // serve serves a connection on this node, or forwards it to the queue owner.
 func (o *ownership) serve(ctx context.Context, protocol string, conn net.Conn) {
 	if o.gateway != nil {
-		if term := o.gateway.awaitOwner(ctx); term != "" && o.current.Load() == nil {
+		term := o.gateway.awaitOwner(ctx)
+		if term != "" && o.current.Load() == nil {
 			o.gateway.forward(ctx, term, protocol, conn)
 			return
 		}

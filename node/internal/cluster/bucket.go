@@ -115,7 +115,10 @@ func (b *bucket) scan(ctx context.Context, visit func(stored) error) error {
 		if e == nil {
 			err = nil
 			cancel()
-		} else if failed := visit(stored{e.Revision(), e.Value()}); failed != nil {
+			continue
+		}
+		failed := visit(stored{e.Revision(), e.Value()})
+		if failed != nil {
 			err = failed
 			cancel()
 		}

@@ -136,7 +136,8 @@ func (p *Publisher) Run(ctx context.Context) {
 	}
 	p.presence.start(time.Now())
 	for ctx.Err() == nil {
-		if pause := p.step(); pause > 0 {
+		pause := p.step()
+		if pause > 0 {
 			sleep.For(ctx, pause)
 		}
 		if p.presence.idle() && p.logs.idle() {

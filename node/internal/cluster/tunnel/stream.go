@@ -126,7 +126,8 @@ func (s *stream) awaitCredit(limit func() time.Duration) error {
 
 func (s *stream) close() {
 	s.cancel()
-	if _, open := s.link.streams.LoadAndDelete(s.id); open {
+	_, open := s.link.streams.LoadAndDelete(s.id)
+	if open {
 		s.link.send(kindClose, s.id, nil)
 	}
 }

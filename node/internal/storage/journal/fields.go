@@ -109,7 +109,9 @@ func (d *Decoder) Int() int64 {
 
 // Count reads the length that precedes a list. The Decoder fails if fewer bytes than that are left.
 func (d *Decoder) Count() int {
-	if n := d.Uint(); d.Require(n <= uint64(len(d.rest))) {
+	n := d.Uint()
+	valid := d.Require(n <= uint64(len(d.rest)))
+	if valid {
 		return int(n)
 	}
 	return 0

@@ -224,7 +224,8 @@ func readChanges(position uint64, record []byte, visit func(change)) error {
 		c := change{id: id, kind: Kind(kind)}
 		valid := d.Require(kind < uint64(kinds))
 		if valid && c.kind != deleted {
-			if length := d.take(4); length != nil {
+			length := d.take(4)
+			if length != nil {
 				c.data = d.take(uint64(binary.BigEndian.Uint32(length)))
 			}
 		}
