@@ -107,7 +107,8 @@ func (s *Stub) conclude(broken bool) {
 	if s.extra != nil {
 		return // the first connection has shown that there is a path
 	}
-	if failure := s.observer.ended(!broken && time.Since(s.since) >= longEnough); failure != nil {
+	failure := s.observer.ended(!broken && time.Since(s.since) >= longEnough)
+	if failure != nil {
 		s.endpoint.setFailure(s.id.peer, new(*failure))
 	}
 }

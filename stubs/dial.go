@@ -41,7 +41,8 @@ func upgradeThrough(ctx context.Context, node string, proxy *url.URL, dial DialF
 	conn, err := requestUpgrade(ctx, node, &http.Transport{DialContext: tunnel(ctx, proxy, dial)})
 	if _, refused := errors.AsType[*tunnelRefusal](err); refused && !usesTLS(node) {
 		// Some proxies allow tunnels only to port 443, but do pass an upgrade.
-		if conn, plainErr := requestUpgrade(ctx, node, plain); plainErr == nil {
+		conn, plainErr := requestUpgrade(ctx, node, plain)
+		if plainErr == nil {
 			return conn, nil
 		}
 	}

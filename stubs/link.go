@@ -106,7 +106,8 @@ func (l *link) run(ctx context.Context) Changed {
 		l.node.link = nil
 	}
 	l.node.mu.Unlock()
-	if silence := stopWatching(); silence != nil {
+	silence := stopWatching()
+	if silence != nil {
 		return Changed{Status: Disconnected, Reason: "timed-out", Err: silence}
 	}
 	if l.over != nil {
@@ -137,7 +138,8 @@ func (l *link) watch() (stop func() *SilenceError) {
 		case <-ctx.Done():
 			return
 		}
-		if spare, dead := d.run(ctx); dead {
+		spare, dead := d.run(ctx)
+		if dead {
 			since := d.start.Add(d.silentSince())
 			n.keepSpare(spare)
 			l.socket.Close()

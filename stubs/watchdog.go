@@ -162,7 +162,8 @@ func (d *watchdog) reopenRefused(after time.Duration) {
 // run returns when ctx ends or the socket is dead. spare, if not nil, has completed its handshake.
 func (d *watchdog) run(ctx context.Context) (spare *Socket, dead bool) {
 	for !dead && ctx.Err() == nil {
-		if urgent := d.awaitReason(ctx); ctx.Err() == nil {
+		urgent := d.awaitReason(ctx)
+		if ctx.Err() == nil {
 			spare, dead = d.examine(ctx, urgent)
 		}
 	}
