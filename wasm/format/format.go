@@ -88,7 +88,8 @@ func (r *Reader) Take(n uint64) []byte {
 
 // Byte returns the next byte.
 func (r *Reader) Byte() byte {
-	if b := r.Take(1); len(b) > 0 {
+	b := r.Take(1)
+	if len(b) > 0 {
 		return b[0]
 	}
 	return 0
