@@ -110,7 +110,8 @@ func (ib *inbox) refuse(a *arrival, code uint8) {
 
 // receivePlain handles a plain (JSON) message from a node.
 func (ib *inbox) receivePlain(ev *JSONReceived) {
-	if reason := ib.admitPlain(ev); reason != "" {
+	reason := ib.admitPlain(ev)
+	if reason != "" {
 		ib.emit(&Discard{JSON: ev.JSON, Reason: reason})
 	}
 }

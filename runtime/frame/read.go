@@ -118,14 +118,16 @@ func (r *reader) u8() byte {
 }
 
 func (r *reader) u32() uint32 {
-	if b := r.take(4); b != nil {
+	b := r.take(4)
+	if b != nil {
 		return binary.BigEndian.Uint32(b)
 	}
 	return 0
 }
 
 func (r *reader) u64() uint64 {
-	if b := r.take(8); b != nil {
+	b := r.take(8)
+	if b != nil {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0

@@ -30,7 +30,8 @@ type peer struct {
 // which becomes its first relay.
 func (t *Table) peer(url address.Address, home uint64) *peer {
 	p := t.findOrAddPeer(url)
-	if pt := p.relayBy(t, home); p.relays[0] != pt {
+	pt := p.relayBy(t, home)
+	if p.relays[0] != pt {
 		for i := len(p.relays) - 1; i > 0; i-- {
 			if p.relays[i] == pt {
 				p.relays[i] = p.relays[i-1]

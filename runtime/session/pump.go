@@ -120,7 +120,8 @@ func (s *Session) sendChunks(t *Table, pt *path) bool {
 	}
 	before := pt.flight.sentBytes
 	s.transmit(t, pt, &h, 0, t.pooled.parts[from:len(t.pooled.parts):len(t.pooled.parts)])
-	if timed := s.addMark(t, pt, cur.at, h.AckLater); s.bulk.until != 0 {
+	timed := s.addMark(t, pt, cur.at, h.AckLater)
+	if s.bulk.until != 0 {
 		s.bulk.sent(t, pt, pt.flight.sentBytes-before, timed)
 	}
 	if pt.relay != nil && s.peer.absent {

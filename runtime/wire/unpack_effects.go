@@ -80,7 +80,8 @@ func (u *Unpacker) frame() {
 		e = u.transmit.Add(new(engine.Transmit))
 	}
 	*e = engine.Transmit{Stub: u.number(), Handle: u.number(), Pad: u.count()}
-	if head := u.bytes(); len(head) > 0 {
+	head := u.bytes()
+	if len(head) > 0 {
 		start := len(u.heads)
 		u.heads = append(u.heads, head...)
 		e.Head = u.heads[start:len(u.heads):len(u.heads)]
