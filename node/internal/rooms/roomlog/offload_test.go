@@ -341,6 +341,37 @@ func TestLossOfOffloadedLogsIsNoticed(t *testing.T) {
 	})
 }
 
+func TestALogThatAReadFoundDamagedCountsUntilItIsWholeOrDeleted(t *testing.T) {
+	offloading(t, eager, forever, func(t *testing.T, n *node) {
+		expectMissing := func(want int) {
+			t.Helper()
+			if missing := n.Stats().MissingParts; missing != want {
+				t.Fatalf("%d parts are missing, want %d", missing, want)
+			}
+		}
+		check(t, n.append("a", 1, 1, "x"))
+		n.after(time.Minute, 1)
+		whole, err := n.stream.Get(t.Context(), 1)
+		check(t, err)
+		damageAndRead := func() {
+			n.stream.Damage(1, []byte("other bytes"))
+			_, err := n.tryRead("a", roomwire.LogPosition{})
+			fails(t, err, ErrDamaged)
+			n.after(2*time.Minute, 1)
+			expectMissing(1)
+		}
+
+		damageAndRead()
+		n.stream.Damage(1, whole)
+		n.after(2*time.Minute, 1)
+		expectMissing(0)
+
+		damageAndRead()
+		n.Delete(&roomwire.LogRequest{Room: "a"})
+		expectMissing(0)
+	})
+}
+
 // A log that is offloaded after a loss must not get the lost one's place, which deleting the lost one frees.
 func TestALostEndOfTheStreamCostsOnlyItsLogs(t *testing.T) {
 	offloading(t, eager, forever, func(t *testing.T, n *node) {

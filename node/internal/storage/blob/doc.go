@@ -6,6 +6,6 @@
 //
 // A Store writes blobs in Batches, split into parts of one message each, and reads them by Ref. A Packer frees the
 // space of deleted blobs. Store.Collect and Packer.Run each run in a goroutine that the caller starts. Packer.Turn
-// serializes Verify and Batches. Store.mu guards the high-water mark and the count of parts; the garbage lists and the
-// usage totals have their own locks.
+// serializes Verify and Batches. Store.mu guards the high-water mark and the count of parts; the garbage lists, the
+// usage totals and the failed reads have their own locks.
 package blob

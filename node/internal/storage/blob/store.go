@@ -58,6 +58,7 @@ type Store struct {
 	logger      *slog.Logger
 	garbage     garbage
 	usage       usage
+	failedReads failedReads
 	needsVerify atomic.Bool // a request has failed since the last verification
 	missing     atomic.Uint64
 
@@ -108,6 +109,7 @@ func (s *Store) Retain(r Ref) { s.count(r, 1) }
 // Discard lists a blob as garbage. Call it in the journal's group that removes the reference.
 func (s *Store) Discard(r Ref) {
 	s.count(r, -1)
+	s.failedReads.remove(r)
 	s.garbage.add(spansOf(r.parts))
 }
 
@@ -136,10 +138,19 @@ func (s *Store) Read(r Ref, offset, size int, needed func() bool) ([]byte, error
 		case !damaged && (tries > 1 || time.Since(start) >= requestTimeout):
 			return nil, fmt.Errorf("%w: %v", ErrUnavailable, err)
 		case damaged && time.Since(start) >= settle:
-			s.needsVerify.Store(true)
+			s.noteDamage(blobRange{r, offset, size}, needed)
 			return nil, s.unlessFenced(err)
 		}
 		sleep.For(ctx, retryPause)
+	}
+}
+
+// noteDamage counts a blob as missing until it is discarded or can be read again.
+func (s *Store) noteDamage(read blobRange, needed func() bool) {
+	s.needsVerify.Store(true)
+	s.failedReads.add(read)
+	if !needed() { // Discard may have run just before add
+		s.failedReads.remove(read.ref)
 	}
 }
 
@@ -160,8 +171,8 @@ func (s *Store) setMark(sequence uint64) {
 	s.markEntry = s.admission.Accepted().Set(s.markEntry, journal.BlobMark, journal.Encoder{}.Uint(sequence))
 }
 
-// Missing returns a lower bound for the number of parts that the stream lacked at the last verification.
-func (s *Store) Missing() int { return int(s.missing.Load()) }
+// Missing returns a lower bound for the number of lost parts, from the last verification and from failed reads.
+func (s *Store) Missing() int { return max(int(s.missing.Load()), s.failedReads.count()) }
 
 // compare returns the stream's state, and a lower bound for the number of referenced parts that it lacks. NATS treats a
 // lost file as deleted messages, so only the counts show a loss.
@@ -220,6 +231,7 @@ func (s *Store) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.failedReads.retry(ctx, s.stream)
 	if missing > s.missing.Load() {
 		if err := s.unlessFenced(nil); err != nil {
 			return err

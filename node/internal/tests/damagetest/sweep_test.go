@@ -216,3 +216,38 @@ func followAdvice(n *node, w *workload, lost []string) {
 	w.expectQueue(n)
 	w.expectLogs(n, w.rooms())
 }
+
+// NATS notes deletions in its newest file. Without that file the deleted messages return, and their number can make up
+// for that of the lost ones.
+func TestLostLogsAreReportedAlthoughDeletedOnesReturn(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	startAll(n)
+	w := fill(n)
+	for range 30 {
+		label := w.nextLabel() + "-large"
+		w.append(n, "room-"+label, label)
+	}
+	eventually(t, "a second file has large logs", func() bool { return n.metric("room_log_offloaded_bytes") > 5<<20 })
+	for _, room := range w.rooms() {
+		if !strings.HasSuffix(w.logs[room][0], "large") {
+			w.delete(n, room)
+		}
+	}
+	n.stop(false)
+	files := n.blockFiles("*_logs")
+	testbed.Check(t, os.Remove(files[len(files)-1]))
+	startAll(n)
+	lost := w.readLogs(n, w.rooms())
+	if len(lost) == 0 {
+		t.Fatal("the removed file had no log")
+	}
+	if n.metric("storage_damaged_files") == 0 {
+		t.Fatal("no metric shows the loss")
+	}
+	for _, room := range lost {
+		w.delete(n, room)
+	}
+	eventually(t, "the metric is 0 again", func() bool { return n.metric("storage_damaged_files") == 0 })
+	w.expectLogs(n, w.rooms())
+}
