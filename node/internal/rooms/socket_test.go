@@ -128,6 +128,7 @@ func TestANewPolicyAppliesToTheFeed(t *testing.T) {
 		check(t, b.client.SetPolicy(s.ctx, `{"message": {"rules": [`+rule+`]}}`))
 		a.say("refused")
 		c.until("lost b")
+		synctest.Wait() // b can be lost while the message is still on its way, which must end under the policy
 		check(t, b.client.SetPolicy(s.ctx, ""))
 		b.expect("gap")
 	})
