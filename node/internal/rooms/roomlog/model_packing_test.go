@@ -322,15 +322,22 @@ func TestReadersFollowPartsThatMove(t *testing.T) {
 	})
 }
 
+// damageSomeParts changes every seventh part, and returns their former content by sequence.
+func (m *spaceModel) damageSomeParts() map[uint64][]byte {
+	whole := map[uint64][]byte{}
+	for sequence := uint64(1); sequence < spaceLimit/partWeight; sequence += 7 {
+		if message, err := m.stream.Get(m.t.Context(), sequence); err == nil {
+			whole[sequence] = message
+			m.stream.Damage(sequence, append([]byte{^message[0]}, message[1:]...))
+		}
+	}
+	return whole
+}
+
 func TestDamagedPartsDoNotHoldUpPacking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, damaged := withHoles(t), 0
-		for sequence := uint64(1); sequence < spaceLimit/partWeight; sequence += 7 {
-			if message, err := m.stream.Get(t.Context(), sequence); err == nil {
-				m.stream.Damage(sequence, append([]byte{^message[0]}, message[1:]...))
-				damaged++
-			}
-		}
+		m := withHoles(t)
+		damaged := len(m.damageSomeParts())
 		m.checkRest()
 		for room, entry := range m.logs {
 			v, err := m.tryRead(room, roomwire.LogPosition{})
@@ -342,6 +349,30 @@ func TestDamagedPartsDoNotHoldUpPacking(t *testing.T) {
 		}
 		if damaged < 0 {
 			t.Errorf("%d more logs than parts are damaged", -damaged)
+		}
+	})
+}
+
+func TestALogThatMovedAfterAFailedReadNoLongerCountsOnceItIsWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSpaceModel(t, 1)
+		m.fill(1)
+		whole := m.damageSomeParts()
+		for room := range m.logs {
+			_, _ = m.tryRead(room, roomwire.LogPosition{})
+		}
+		if m.Stats().MissingParts == 0 {
+			t.Fatal("no read met the damage")
+		}
+		m.remove(m.scattered(), false)
+		m.checkRest()
+		for sequence, message := range whole {
+			m.stream.Damage(sequence, message)
+		}
+		time.Sleep(2 * time.Minute)
+		m.checkLogs()
+		if missing := m.Stats().MissingParts; missing > 0 {
+			t.Errorf("%d logs still count as damaged", missing)
 		}
 	})
 }

@@ -27,6 +27,16 @@ func (f *failedReads) add(read blobRange) {
 	f.byBlob[read.ref.ID] = read
 }
 
+// moved gives the blob's failed read, if it has one, the Ref with the new sequences of its parts.
+func (f *failedReads) moved(r Ref) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if read, found := f.byBlob[r.ID]; found {
+		read.ref = r
+		f.byBlob[r.ID] = read
+	}
+}
+
 func (f *failedReads) remove(r Ref) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

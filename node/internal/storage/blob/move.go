@@ -73,6 +73,7 @@ func (p *Packer) moveSome(ctx context.Context, b *Batch, parts []part) (failure 
 				r.parts = slices.Clone(r.parts) // readers have the earlier Ref
 				r.parts[c.index] = c.copy
 				refs.Set(c.owner, r)
+				p.Store.failedReads.moved(r)
 				old = append(old, c.sequence)
 				used = append(used, c.copy)
 			}
