@@ -23,7 +23,7 @@ type program struct {
 	*testbed.Runtime // the current run
 	options          control.Options
 	router           *testbed.Router // nil if it connects straight to the node
-	newKey           bool            // the current run has another key than the previous one
+	newKey           bool            // the run has a new key, and the others may not have read the node's notice yet
 }
 
 // endpoint is an address and what the model knows about it.

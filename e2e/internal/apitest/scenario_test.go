@@ -120,6 +120,7 @@ func (s *scenario) syncWithNode() {
 	for _, e := range s.endpoints {
 		if e.isMain() {
 			e.owner.Do("register", testbed.Unique("sync"))
+			e.owner.newKey = false
 		}
 	}
 }
