@@ -55,6 +55,16 @@ func addHost(t *testing.T, router *vnet.Router, ip string) *vnet.Net {
 	return host
 }
 
+// newSideOn returns a side whose only network is the router's.
+func newSideOn(t *testing.T, router *vnet.Router, ip string, change func(*Options)) *side {
+	t.Helper()
+	return newSide(t, func(o *Options) {
+		o.Net = addHost(t, router, ip)
+		o.Loopback = false
+		change(o)
+	})
+}
+
 func newTransfer(t *testing.T, changeA, changeB func(*Options)) *transfer {
 	t.Helper()
 	return newTransferOn(t, newRouter(t), nil, changeA, changeB)
@@ -70,15 +80,8 @@ func newTransferOn(
 	router.AddChunkFilter(func(c vnet.Chunk) bool {
 		return !x.cut.Load() && (len(c.UserData()) < 1000 || packets.Add(1)%100 != 0)
 	})
-	sideAt := func(ip string, change func(*Options)) *side {
-		return newSide(t, func(o *Options) {
-			o.Net = addHost(t, router, ip)
-			o.Loopback = false
-			change(o)
-		})
-	}
-	x.a = sideAt("10.0.0.1", changeA)
-	x.b = sideAt("10.0.0.2", changeB)
+	x.a = newSideOn(t, router, "10.0.0.1", changeA)
+	x.b = newSideOn(t, router, "10.0.0.2", changeB)
 	x.a.endpoint.SetICEServers(servers)
 	x.a.other = x.b
 	x.b.other = x.a

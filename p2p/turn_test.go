@@ -64,15 +64,8 @@ func TestTURNIsRecognizedWhenThePeersCandidateComesLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		router := newRouter(t)
 		_, servers := startTURN(t, router)
-		a := newSide(t, func(o *Options) {
-			o.Net = addHost(t, router, "10.0.0.1")
-			o.Loopback = false
-		})
-		b := newSide(t, func(o *Options) {
-			o.Net = addHost(t, router, "10.0.0.2")
-			o.Loopback = false
-			o.RelayOnly = true
-		})
+		a := newSideOn(t, router, "10.0.0.1", func(*Options) {})
+		b := newSideOn(t, router, "10.0.0.2", func(o *Options) { o.RelayOnly = true })
 		b.endpoint.SetICEServers(servers)
 		a.other, b.other = b, a
 		held := make(chan message.Envelope, 1)

@@ -202,8 +202,7 @@ func followAdvice(n *node, w *workload, lost []string) {
 	if len(lost) > 0 {
 		before := n.metric("room_log_offloads_total")
 		eventually(n.t, "more logs are closed", func() bool {
-			label := w.nextLabel() + "-large"
-			w.append(n, "room-"+label, label)
+			w.addLargeLog(n)
 			return n.metric("room_log_offloads_total") > before
 		})
 	}
@@ -225,8 +224,7 @@ func TestLostLogsAreReportedAlthoughDeletedOnesReturn(t *testing.T) {
 	startAll(n)
 	w := fill(n)
 	for range 30 {
-		label := w.nextLabel() + "-large"
-		w.append(n, "room-"+label, label)
+		w.addLargeLog(n)
 	}
 	eventually(t, "a second file has large logs", func() bool { return n.metric("room_log_offloaded_bytes") > 5<<20 })
 	for _, room := range w.rooms() {

@@ -73,6 +73,11 @@ func fill(nodes ...*node) *workload {
 	return w
 }
 
+func (w *workload) addLargeLog(n *node) {
+	label := w.nextLabel() + "-large"
+	w.append(n, "room-"+label, label)
+}
+
 func (w *workload) append(n *node, room, label string) {
 	n.t.Helper()
 	if a := n.call("POST", "logs/"+room, entryText(label), label); a.status != http.StatusOK {
