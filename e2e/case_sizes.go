@@ -6,10 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/scenarios/history"
@@ -18,8 +15,9 @@ import (
 const (
 	chatRate     = 20 // messages a second
 	chatLatest   = 500 * time.Millisecond
-	sessionBytes = 1 << 20 // the session's window (session.md 4.6)
+	sessionBytes = 1 << 20 // the session's window at first (session.md 4.6)
 	bigFile      = 16 << 20
+	filesLane    = "files"
 )
 
 // sizes: files of all sizes go in a lane of their own beside a chat. In the middle of the longest the direct path dies.
@@ -42,7 +40,7 @@ func sizes(ctx context.Context, st *stage) error {
 	}
 	b := st.network.Ends()[1]
 	send := func(number int) error {
-		return st.a.file(ctx, file{To: st.b.address, Number: number, Size: files[number], Lane: "files", Deadline: 60_000})
+		return st.a.file(ctx, file{To: st.b.address, Number: number, Size: files[number], Lane: filesLane, Deadline: 60_000})
 	}
 	err := both(
 		func() error { return st.bothStream(ctx, plan{Count: count, Rate: chatRate, First: st.first}) },
@@ -59,19 +57,19 @@ func sizes(ctx context.Context, st *stage) error {
 			begun := st.since()
 			sent := make(chan error, 1)
 			go func() { sent <- send(last) }()
+			// The relay can finish the file before the counter is read, so it is read once more after the file's end.
 			for cut.from == 0 {
-				n, err := b.Dropped()
+				time.Sleep(20 * time.Millisecond)
+				ended := len(sent) > 0
+				dropped, err := b.Dropped()
 				if err != nil {
 					return err
 				}
-				select {
-				case err := <-sent:
-					return errors.Join(err, errors.New("the file was there before the path died: that says nothing"))
-				case <-time.After(20 * time.Millisecond):
-				}
-				if n > 0 {
+				if dropped > 0 {
 					cut.from = st.since()
 					st.note("the direct path is dead, in the middle of the file")
+				} else if ended {
+					return errors.Join(<-sent, errors.New("the file was there before the path died: that says nothing"))
 				}
 			}
 			err := <-sent
@@ -114,13 +112,8 @@ func (st *stage) chatInTime(records []history.Record, cut span) error {
 	return nil
 }
 
-var (
-	transmits = regexp.MustCompile(`(?:^|\s)transmit .*parts=(\S+)`)
-	part      = regexp.MustCompile(`(\d+):(\d+):(\d+)`)
-)
-
-// sentAgain says so if more than two windows of the longest file were sent more than once: it counts the bytes that the
-// sender's machine had transmitted.
+// sentAgain fails unless the longest file went on from what the receiver had, and at most two windows were sent again.
+// A window grows with the link's speed, so its size is taken from the sender's trace.
 func (st *stage) sentAgain(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 	defer stop()
@@ -128,32 +121,22 @@ func (st *stage) sentAgain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	bytes := map[string]int{}
-	for line := range strings.Lines(trace) {
-		m := transmits.FindStringSubmatch(line)
-		if m == nil {
-			continue
-		}
-		for _, p := range part.FindAllStringSubmatch(m[1], -1) {
-			n, err := strconv.Atoi(p[3])
-			if err != nil {
-				return err
-			}
-			bytes[p[1]] += n
-		}
+	files, err := readLaneTrace(trace, filesLane)
+	if err != nil {
+		return err
 	}
-	again := -1
-	for _, n := range bytes {
-		again = max(again, n-bigFile)
-	}
-	st.seen["sentAgain"] = again
+	window := max(sessionBytes, files.mostUnseen)
+	st.seen["sentAgain"] = files.resent
+	st.seen["mostUnseen"] = files.mostUnseen
 	switch {
-	case again < 0:
+	case files.sent < bigFile:
 		return fmt.Errorf("no message of %d bytes was transmitted", bigFile)
-	case again == 0:
+	case files.resent == 0:
 		return errors.New("nothing was sent again: the path did not die in the middle of the file")
-	case again > 2*sessionBytes:
-		return fmt.Errorf("%d bytes of the file were sent again: two windows are %d", again, 2*sessionBytes)
+	case files.resentSeen > 0:
+		return fmt.Errorf("%d bytes were sent again although the receiver had reported them", files.resentSeen)
+	case files.resent > 2*window:
+		return fmt.Errorf("%d bytes of the files were sent again: two windows are %d", files.resent, 2*window)
 	}
 	return nil
 }
