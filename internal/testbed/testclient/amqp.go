@@ -1,9 +1,11 @@
 package testclient
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -15,15 +17,36 @@ type amqpClient struct {
 	conn    *amqp.Conn
 	session *amqp.Session
 	senders map[string]*amqp.Sender
+	flows   chan struct{} // see flowWatcher
+}
+
+// A flowWatcher signals that a flow frame, which grants credit, was written. The library sends a receiver's first one
+// in the background, where the frames of later calls can overtake it.
+type flowWatcher struct {
+	net.Conn
+	flows chan<- struct{}
+}
+
+// Write relies on the library writing one frame at a time.
+func (w flowWatcher) Write(frame []byte) (int, error) {
+	const headerSize, flowDescriptor = 8, "\x00\x53\x13"
+	n, err := w.Conn.Write(frame)
+	if n > headerSize && bytes.HasPrefix(frame[headerSize:], []byte(flowDescriptor)) {
+		select {
+		case w.flows <- struct{}{}:
+		default:
+		}
+	}
+	return n, err
 }
 
 func connectAMQP(l Login) *amqpClient {
-	c := &amqpClient{login: l, senders: map[string]*amqp.Sender{}}
+	c := &amqpClient{login: l, senders: map[string]*amqp.Sender{}, flows: make(chan struct{}, 1)}
 	options := &amqp.ConnOptions{ContainerID: l.ID, SASLType: amqp.SASLTypeAnonymous()}
 	if l.Token != "" {
 		options.SASLType = amqp.SASLTypePlain("anyone", l.Token)
 	}
-	c.conn = Must(amqp.NewConn(context.Background(), l.dial(AMQP).Conn, options))
+	c.conn = Must(amqp.NewConn(context.Background(), flowWatcher{l.dial(AMQP).Conn, c.flows}, options))
 	c.session = Must(c.conn.NewSession(context.Background(), nil))
 	return c
 }
@@ -78,11 +101,17 @@ func (c *amqpClient) Subscribe(s Source) error {
 	if s.Selector != "" {
 		o.Filters = []amqp.LinkFilter{amqp.NewSelectorFilter(s.Selector)}
 	}
+	select {
+	case <-c.flows: // of an earlier receiver
+	default:
+	}
 	receiver, err := c.session.NewReceiver(context.Background(), s.From, o)
 	if err != nil {
 		return err
 	}
+	ended := make(chan struct{})
 	go func() {
+		defer close(ended)
 		for {
 			m, err := receiver.Receive(context.Background(), nil)
 			if err != nil {
@@ -91,6 +120,10 @@ func (c *amqpClient) Subscribe(s Source) error {
 			l.Receive(decodeAMQP(receiver, m))
 		}
 	}()
+	select {
+	case <-c.flows:
+	case <-ended:
+	}
 	return nil
 }
 
