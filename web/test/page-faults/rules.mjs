@@ -47,8 +47,15 @@ function brokenFileRules(transfers, faults) {
     if (!last || faults.some((fault) => fault.load <= load)) continue;
     const had = last.bytes === size ? size : last.bytes - (last.bytes % block);
     const common = commonLength(last.version, version);
-    if (resumed < Math.min(had, common) || resumed > common)
+    const most = Math.max(...versionsStored(transfers.slice(0, n)).map((stored) => commonLength(stored, version)));
+    if (resumed < Math.min(had, common) || resumed > most)
       broken.push(`the file of load ${load} continued at ${resumed}; ${had} bytes had arrived, ${common} are equal`);
   }
   return broken;
+}
+
+/** The versions whose blocks may be stored. A transfer that ends before its first new byte may leave older ones. */
+function versionsStored(transfers) {
+  const lastToWrite = transfers.findLastIndex(({ bytes, resumed }) => bytes > resumed);
+  return transfers.slice(Math.max(lastToWrite, 0)).map(({ version }) => version);
 }
