@@ -3,18 +3,12 @@
 package main
 
 import (
-	"encoding/hex"
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 
+	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/frame"
-)
-
-var (
-	frameLine   = regexp.MustCompile(`(?:^|\s)(transmit|frame-received) .*head=([0-9a-f]+)`)
-	payloadSize = regexp.MustCompile(`(?: size=| pad=|\d+:\d+:)(\d+)`)
+	"github.com/hyroute/hyroute/runtime/wire"
 )
 
 // A laneTrace counts the payload bytes that a sender's trace shows for one lane.
@@ -24,6 +18,8 @@ type laneTrace struct {
 	resentSeen int // copies of chunks that the receiver had already reported as seen
 	mostUnseen int // the most that was sent and not yet seen at one time: the window that the sender used
 
+	lane        string
+	decoder     wire.Decoder
 	tags        map[uint32]bool // of the lane's session, in both directions
 	last, seen  uint64          // chunk numbers
 	unseen      map[uint64]int  // the length of each chunk above seen
@@ -31,46 +27,60 @@ type laneTrace struct {
 }
 
 func readLaneTrace(trace, lane string) (*laneTrace, error) {
-	l := &laneTrace{tags: map[uint32]bool{}, unseen: map[uint64]int{}}
+	l := &laneTrace{lane: lane, tags: map[uint32]bool{}, unseen: map[uint64]int{}}
 	for line := range strings.Lines(trace) {
-		match := frameLine.FindStringSubmatch(line)
-		if match == nil {
-			continue
+		// A page puts the time before each line.
+		line = strings.TrimSpace(strings.TrimLeft(line, "0123456789"))
+		var err error
+		switch {
+		case strings.HasPrefix(line, "transmit "):
+			err = l.readTransmit(line)
+		case strings.HasPrefix(line, "frame-received "):
+			err = l.readReceived(line)
 		}
-		header, err := readHeader(match[2], line)
 		if err != nil {
 			return nil, fmt.Errorf("the trace's line %q: %w", line, err)
-		}
-		if header.Long && header.Hello.Lane == lane {
-			l.tags[frame.Tag(header.Hello.Src, header.Hello.Dst)] = true
-			l.tags[frame.Tag(header.Hello.Dst, header.Hello.Src)] = true
-		} else if header.Long || !l.tags[header.Tag] {
-			continue
-		}
-		if match[1] == "transmit" {
-			l.addTransmitted(header)
-		} else {
-			l.addReceived(header)
 		}
 	}
 	return l, nil
 }
 
-// readHeader parses the hexadecimal head of the frame in a trace's line.
-func readHeader(head, line string) (frame.Header, error) {
-	payload := 0
-	for _, match := range payloadSize.FindAllStringSubmatch(line, -1) {
-		size, err := strconv.Atoi(match[1])
-		if err != nil {
-			return frame.Header{}, err
-		}
-		payload += size
-	}
-	encoded, err := hex.DecodeString(head)
+func (l *laneTrace) readTransmit(line string) error {
+	effect, err := l.decoder.Effect([]byte(line))
 	if err != nil {
-		return frame.Header{}, err
+		return err
 	}
-	return frame.Read(encoded, payload)
+	transmit := effect.(*engine.Transmit)
+	payload := transmit.Pad
+	for _, part := range transmit.Parts {
+		payload += part.Length
+	}
+	return l.readFrame(transmit.Head, payload, l.addTransmitted)
+}
+
+func (l *laneTrace) readReceived(line string) error {
+	event, err := l.decoder.Event([]byte(line))
+	if err != nil {
+		return err
+	}
+	received := event.(*engine.FrameReceived)
+	return l.readFrame(received.Head, received.Size, l.addReceived)
+}
+
+// readFrame passes a frame's header to add, if the frame belongs to the lane.
+func (l *laneTrace) readFrame(head []byte, payload int, add func(frame.Header)) error {
+	header, err := frame.Read(head, payload)
+	if err != nil {
+		return err
+	}
+	if header.Long && header.Hello.Lane == l.lane {
+		l.tags[frame.Tag(header.Hello.Src, header.Hello.Dst)] = true
+		l.tags[frame.Tag(header.Hello.Dst, header.Hello.Src)] = true
+		add(header)
+	} else if !header.Long && l.tags[header.Tag] {
+		add(header)
+	}
+	return nil
 }
 
 func (l *laneTrace) addTransmitted(header frame.Header) {
