@@ -130,9 +130,9 @@ func (st *stage) sentAgain(ctx context.Context) error {
 	st.seen["mostUnseen"] = files.mostUnseen
 	switch {
 	case files.sent < bigFile:
-		return fmt.Errorf("no message of %d bytes was transmitted", bigFile)
-	case files.resent == 0:
-		return errors.New("nothing was sent again: the path did not die in the middle of the file")
+		return fmt.Errorf("only %d bytes were transmitted, and the longest file has %d", files.sent, bigFile)
+	case files.sentSinceResend >= bigFile: // the longest file is the last
+		return errors.New("nothing of the longest file was sent again: the path did not die in the middle of it")
 	case files.resentSeen > 0:
 		return fmt.Errorf("%d bytes were sent again although the receiver had reported them", files.resentSeen)
 	case files.resent > 2*window:

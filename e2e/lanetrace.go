@@ -13,10 +13,11 @@ import (
 
 // A laneTrace counts the payload bytes that a sender's trace shows for one lane.
 type laneTrace struct {
-	sent       int // first copies
-	resent     int // further copies
-	resentSeen int // copies of chunks that the receiver had already reported as seen
-	mostUnseen int // the most that was sent and not yet seen at one time: the window that the sender used
+	sent            int // first copies
+	sentSinceResend int // first copies after the last further copy
+	resent          int // further copies
+	resentSeen      int // copies of chunks that the receiver had already reported as seen
+	mostUnseen      int // the most that was sent and not yet seen at one time: the window that the sender used
 
 	lane        string
 	decoder     wire.Decoder
@@ -91,10 +92,12 @@ func (l *laneTrace) addTransmitted(header frame.Header) {
 		}
 		if number <= l.last {
 			l.resent += chunk.Length
+			l.sentSinceResend = 0
 			continue
 		}
 		l.last = number
 		l.sent += chunk.Length
+		l.sentSinceResend += chunk.Length
 		l.unseen[number] = chunk.Length
 		l.unseenBytes += chunk.Length
 	}
