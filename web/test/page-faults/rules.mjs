@@ -48,8 +48,9 @@ function brokenFileRules(transfers, faults) {
     const had = last.bytes === size ? size : last.bytes - (last.bytes % block);
     const common = commonLength(last.version, version);
     const most = Math.max(...versionsStored(transfers.slice(0, n)).map((stored) => commonLength(stored, version)));
-    if (resumed < Math.min(had, common) || resumed > most)
-      broken.push(`the file of load ${load} continued at ${resumed}; ${had} bytes had arrived, ${common} are equal`);
+    const least = Math.min(had, common);
+    if (resumed < least || resumed > most)
+      broken.push(`the file of load ${load} continued at ${resumed}, not between ${least} and ${most}`);
   }
   return broken;
 }
