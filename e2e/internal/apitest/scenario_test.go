@@ -16,8 +16,6 @@ type scenario struct {
 	t    reporter
 	runs []*testbed.Runtime // in the order of their start
 	log  []string
-
-	restarted bool // a program has a new key, and the others may not have read the node's notice yet
 }
 
 func play(t reporter, sys system, seed int) {
@@ -101,7 +99,6 @@ func (s *scenario) resume(p *program) {
 		p.options.Key += "+"
 	}
 	s.start(p, p.Driver)
-	s.restarted = p.newKey
 	if !p.newKey {
 		s.syncWithNode()
 	}
@@ -194,9 +191,9 @@ func (s *scenario) restartBusy() {
 
 // loseSockets lets the sockets of one or two programs die in silence amid traffic. Nothing may fail.
 func (s *scenario) loseSockets() {
-	if s.restarted { // a notice that dies with the socket leaves messages to the former owner of a name in doubt
+	// A notice that dies with the socket leaves messages to the former owner of a name in doubt.
+	if slices.ContainsFunc(s.endpoints, func(e *endpoint) bool { return e.owner.newKey }) {
 		s.syncWithNode()
-		s.restarted = false
 	}
 	calls := s.postMany(nil)
 	for range 1 + s.random.IntN(2) {
