@@ -32,7 +32,7 @@ func (s joiner) join(id string, q *roomwire.Request) (answer roomwire.Answer, er
 	endpoint, _ := address.Parse(id) // identify has checked it
 	m := &member{
 		room: s.room(q.Room), id: id, runtime: runtime, run: q.Run, address: q.Address, version: q.Version, heard: time.Now(),
-		check: q.Check, movable: q.Movable, lazy: q.Lazy, endpoint: endpoint,
+		check: q.Check, movable: q.Movable, lazy: q.Lazy, endpoint: endpoint, cameFrom: q.Epoch,
 	}
 	switch p := m.room.partition; {
 	case p == nil && s.coordinator != nil:

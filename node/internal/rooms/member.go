@@ -22,6 +22,7 @@ type member struct {
 	user     string
 	login    *auth.Login // from the latest permission check
 	version  int
+	cameFrom uint64 // the epoch in its join
 	movable  bool   // the client can follow its room to another service
 	lazy     bool   // the client accepts delayed progress reports
 	check    string // the check value of its secret; empty without a secret
@@ -64,6 +65,12 @@ func (m *member) introduction() []byte {
 	e := m.presence()
 	e.Prekey, _ = prekey(m.runtime)
 	return e.Record()
+}
+
+// wasWelcomedElsewhere reports whether a further join shows that the member has taken another service's feed since it
+// joined here. While a link between nodes is broken, a room can briefly be at two services.
+func (m *member) wasWelcomedElsewhere(q *roomwire.Request) bool {
+	return q.Epoch != m.cameFrom && q.Epoch != m.room.partition.epoch
 }
 
 // mayHearLate reports whether the progress report for batch seq can be delayed without blocking the sender. Under a

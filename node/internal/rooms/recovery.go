@@ -42,6 +42,12 @@ func (c *recovery) key() textHash {
 	return hashOf(fmt.Sprint(c.room.partition.epoch, " ", c.room.name))
 }
 
+// lostKey identifies a member in Service.lost. Such a member has missed messages, even if it returns with the epoch of
+// a service that had the room at the same time.
+func (c *recovery) lostKey(id string) textHash {
+	return hashOf(fmt.Sprint(c.room.partition.epoch, " ", id))
+}
+
 // makeSpace reports whether the room can accept another batch. When the buffer is full and the digests show that all
 // members have returned, it ends the recovery early so that senders are not blocked.
 func (c *recovery) makeSpace() bool {
@@ -71,7 +77,7 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 	switch {
 	case q.Number == 0, q.Number > uint64(now.Add(maxClockSkew).UnixMicro()), inUse, returned:
 		return false
-	case !c.room.partition.mayResume(id, q):
+	case !c.room.partition.mayResume(id, q), service.lost.has(c.lostKey(id)):
 		return false
 	case c.started.IsZero() && c.over():
 		return false

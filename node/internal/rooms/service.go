@@ -73,6 +73,7 @@ type Service struct {
 	byRuntime  map[string][]*member // by runtime URL
 	removals   removals
 	recovered  recentSet // the rooms whose recovery has ended
+	lost       recentSet // the members that were removed without leaving; see lostKey
 }
 
 // Start serves rooms on the node's own runtime until Close is called or the runtime ends.
@@ -211,6 +212,9 @@ func (s *Service) serve(request *host.Message) (answer roomwire.Answer, err erro
 	case q.Do == roomwire.Locate: // the room is here
 	case q.Do == roomwire.Join && m == nil:
 		answer, err = joiner{s}.join(request.From, q)
+	case q.Do == roomwire.Join && m.wasWelcomedElsewhere(q):
+		s.remove(m, roomwire.ReasonLost)
+		answer, err = joiner{s}.join(request.From, q)
 	case m == nil:
 		err = errNotMember
 	case q.Do == roomwire.Remove:
@@ -296,10 +300,14 @@ func (s *Service) publish(id string, data []byte) (last uint64, err error) {
 }
 
 func (s *Service) remove(m *member, reason string) {
-	if !m.removed {
-		s.forget(m)
-		m.room.remove(m, reason)
+	if m.removed {
+		return
 	}
+	if reason != roomwire.ReasonLeft {
+		s.lost.add(m.room.recovery.lostKey(m.id))
+	}
+	s.forget(m)
+	m.room.remove(m, reason)
 }
 
 func (s *Service) forget(m *member) {

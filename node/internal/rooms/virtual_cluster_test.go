@@ -44,6 +44,7 @@ type virtualCluster struct {
 
 // A virtualNode is one node's room services.
 type virtualNode struct {
+	link    meshLink
 	mesh    *mesh.Mesh
 	cluster *rooms.Cluster
 	runtime *client
@@ -91,8 +92,9 @@ func (c *virtualCluster) startRuntime(o host.Options) *client {
 func (c *virtualCluster) add() *virtualNode {
 	quiet := slog.New(slog.DiscardHandler)
 	n := &virtualNode{runtime: c.startRuntime(host.Options{})}
+	n.link.meshTransport = &c.transport
 	n.mesh = mesh.New(mesh.Config{
-		Transport: &c.transport, Timeout: meshTimeout, Logger: quiet,
+		Transport: &n.link, Timeout: meshTimeout, Logger: quiet,
 		Confirm: func(context.Context) error { return nil },
 	})
 	n.cluster = rooms.NewCluster(n.mesh, c, quiet)
@@ -207,4 +209,25 @@ func (s *meshSubscriber) deliverFirst() {
 	defer s.mu.Unlock()
 	s.handle(s.packets[0])
 	s.packets = s.packets[1:]
+}
+
+// A meshLink is one node's connection to the meshTransport.
+type meshLink struct {
+	*meshTransport
+	cut atomic.Bool
+}
+
+func (l *meshLink) Subscribe(subject string, handle func([]byte)) (stop func() error, err error) {
+	return l.meshTransport.Subscribe(subject, func(packet []byte) {
+		if !l.cut.Load() {
+			handle(packet)
+		}
+	})
+}
+
+func (l *meshLink) Publish(subject string, packet []byte) error {
+	if l.cut.Load() {
+		return nil
+	}
+	return l.meshTransport.Publish(subject, packet)
 }
