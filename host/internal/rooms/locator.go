@@ -25,6 +25,7 @@ type locator struct {
 	stay      context.Context // ends when the room is no longer at that address
 	leave     context.CancelFunc
 	stopTimer func() // nil unless an answer from the service is outstanding
+	feedFrom  string // the service that sent the latest welcome; empty before the first
 }
 
 func newLocator(m *Membership) *locator {
@@ -49,6 +50,35 @@ func (l *locator) mayFollow(address string) bool {
 	id, ownDomain := strings.CutPrefix(address, "runtime://"+l.m.port.Self().Domain+"/")
 	id, isService := strings.CutSuffix(id, roomwire.NodeServicePath)
 	return ownDomain && isService && !strings.Contains(id, "/") && l.movable()
+}
+
+// knows reports whether a sender is one of the services that may send a feed.
+func (l *locator) knows(sender string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return sender == l.address || sender == l.home || sender == l.feedFrom
+}
+
+// acceptFeed reports whether a packet from a known service counts, and records the sender of a welcome. A feed counts
+// until the next welcome, because the member may yet return to its service.
+func (l *locator) acceptFeed(sender string, index uint64) bool {
+	current, _ := l.current()
+	if index == 0 && sender == l.home && sender != current { // the welcome has overtaken the answer to the join
+		l.moveTo(sender)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if index == 0 {
+		l.feedFrom = sender
+	}
+	return sender == l.feedFrom
+}
+
+// lacksFeed reports whether the latest welcome came from another service than the current one.
+func (l *locator) lacksFeed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.feedFrom != "" && l.feedFrom != l.address
 }
 
 func (l *locator) moveTo(address string) {

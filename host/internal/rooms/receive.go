@@ -8,17 +8,10 @@ import (
 // receive is the endpoint's listener. It handles a feed from a room service, or a packet from a member.
 func (m *Membership) receive(in *layer.Incoming) {
 	var last uint64
-	service, _ := m.locator.current()
-	fromNode := in.From == service || in.From == m.locator.home
+	fromNode := m.locator.knows(in.From)
 	accepted := fromNode
 	if fromNode {
-		if feed, err := roomwire.ReadFeed(in.Body); err == nil && (in.From == service || feed.Index == 0) {
-			if in.From != service { // the welcome has overtaken the answer to the join
-				m.locator.moveTo(in.From)
-			}
-			m.applyFeed(feed, nil)
-			roomwire.Recycle(feed.Records)
-		}
+		m.receiveFeed(in)
 	} else if packet, err := roomwire.ReadPacket(in.Body); err == nil {
 		m.monitor.Update(func() { last, accepted = m.state.Roster.ReceivePacket(in.From, in.Path, packet) })
 	}
@@ -30,6 +23,18 @@ func (m *Membership) receive(in *layer.Incoming) {
 		in.Reply(200, roomwire.Answer{Last: last, Path: in.Path, OneWay: true}, fromNode)
 	default:
 		in.Reply(410, roomwire.Answer{Reason: roomwire.NotMember}, false)
+	}
+}
+
+func (m *Membership) receiveFeed(in *layer.Incoming) {
+	feed, err := roomwire.ReadFeed(in.Body)
+	if err != nil {
+		return
+	}
+	defer roomwire.Recycle(feed.Records)
+	counts := m.locator.acceptFeed(in.From, feed.Index)
+	if counts {
+		m.applyFeed(feed, nil)
 	}
 }
 

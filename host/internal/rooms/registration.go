@@ -17,6 +17,8 @@ const (
 	requestTimeout = 10 * time.Second
 	// joinPatience is how long a join stays unanswered after a change that may have lost its answer.
 	joinPatience = time.Second
+	// welcomePatience is how long a welcome may lag behind the answer to its join.
+	welcomePatience = syncInterval
 )
 
 // A registration keeps a member and its state known to the node: it joins, polls, and joins again if the node has
@@ -201,6 +203,7 @@ func (g *registration) poll() error {
 	defer cancel()
 	service, _ := g.m.locator.current()
 	port := g.m.port
+	joined := port.Now()
 	results := make(chan error)
 	due := g.syncDue
 	g.setAway(false)
@@ -257,6 +260,9 @@ func (g *registration) poll() error {
 			e := layer.ErrorOf(err)
 			g.setAway(err != nil && e.Reason != "rate-limit")
 			switch {
+			case err == nil && g.m.locator.lacksFeed() && port.Now().Sub(joined) >= welcomePatience:
+				g.leaveStaleMembership(ctx)
+				return nil
 			case err == nil:
 				stateChanged = g.stateChanged
 				pollIn(syncInterval)
@@ -269,6 +275,13 @@ func (g *registration) poll() error {
 			}
 		}
 	}
+}
+
+// leaveStaleMembership leaves a service that took a join for a repeat, and so sent no welcome. That happens when the
+// member returns to a service that still lists it. If the request fails, the next poll finds the same and tries again.
+func (g *registration) leaveStaleMembership(ctx context.Context) {
+	g.m.monitor.Update(func() { g.m.state.LostFeed = true })
+	_ = g.request(ctx, roomwire.Request{Do: roomwire.Leave, Lost: true})
 }
 
 // untilPoll returns how long the next poll can wait because of packets on the socket.

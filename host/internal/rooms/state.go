@@ -15,6 +15,7 @@ type State struct {
 	Publisher   Publisher
 	Removed     bool // another member has removed this one
 	WrongSecret bool // the first join found other members, but none that shares this member's secret or lack of one
+	LostFeed    bool // the member has missed packets since its last welcome, and so must not resume
 	MaxMessage  int  // in bytes
 	// IncompleteUntil is the time until which members from before a restart of the node may still rejoin.
 	IncompleteUntil time.Time
@@ -57,6 +58,9 @@ func (s *State) ListedState() json.RawMessage {
 
 // Previous returns the values that describe the previous membership in a rejoin. All are 0 before the first welcome.
 func (s *State) Previous() (number, epoch uint64, digest uint32) {
+	if s.LostFeed {
+		return 0, s.epoch, 0
+	}
 	digest = uint32(s.Roster.number)
 	for _, other := range s.Roster.peers.all {
 		digest += uint32(other.number)
@@ -95,6 +99,7 @@ func (s *State) apply(e *roomwire.Event, now time.Time) {
 	switch r := &s.Roster; e.Type {
 	case roomwire.Welcome:
 		r.welcome(e)
+		s.LostFeed = false
 		s.vetted = e.Secrets
 		s.IncompleteUntil = now.Add(time.Duration(e.Wait) * time.Millisecond)
 		s.MaxMessage = roomwire.MaxMessage

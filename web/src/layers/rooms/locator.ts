@@ -17,6 +17,8 @@ export class Locator {
   address: string;
   readonly #port: Port;
   readonly #hooks: LocatorHooks;
+  // The service that sent the latest welcome.
+  #feedFrom: string | undefined;
   // Counts the resets, so that answers from before one are ignored.
   #stay = 0;
   // Set while the service owes an answer.
@@ -38,6 +40,26 @@ export class Locator {
   mayFollow(address: unknown): address is string {
     const domain = typeof address === "string" && /^runtime:\/\/([^/]+)\/[^/]+\/room-service$/.exec(address)?.[1];
     return domain === this.#port.self().domain && this.movable;
+  }
+
+  /** Whether the latest welcome came from another service than the current one. */
+  get lacksFeed(): boolean {
+    return this.#feedFrom !== undefined && this.#feedFrom !== this.address;
+  }
+
+  /** Whether a sender is one of the services that may send a feed. */
+  knows(sender: string): boolean {
+    return sender === this.address || sender === this.home || sender === this.#feedFrom;
+  }
+
+  /**
+   * Whether a packet from a known service counts. Records the sender of a welcome. A feed counts until the next
+   * welcome, because the member may yet return to its service.
+   */
+  acceptFeed(sender: string, index: number): boolean {
+    if (index === 0) this.#feedFrom = sender;
+    if (index === 0 && sender === this.home) this.address = sender; // a welcome may overtake the answer to the join
+    return sender === this.#feedFrom;
   }
 
   /** Forgets the requests so far. */

@@ -210,11 +210,11 @@ export class Membership {
   readonly #receive: Receiver = ({ from, value, path }, reply) => {
     let last: number | undefined = 0;
     const { locator } = this.registration;
-    const fromNode = from === locator.address || from === locator.home;
+    const fromNode = locator.knows(from);
     if (fromNode) {
       const feed = readFeed(value);
-      if (feed?.index === 0) locator.address = from; // a welcome may overtake the answer to the join
-      if (from === locator.address) this.#applyFeed(feed);
+      const counts = feed && locator.acceptFeed(from, feed.index);
+      if (counts) this.#applyFeed(feed);
     } else {
       const packet = readPacket(value);
       last = packet && this.roster.receivePacket(from, packet, path);
@@ -238,8 +238,8 @@ export class Membership {
     return true;
   };
 
-  #applyFeed(feed: Feed | undefined): void {
-    if (!feed || (feed.index > 0 && (feed.index !== this.#nextFeed || feed.epoch !== this.registration.epoch))) return;
+  #applyFeed(feed: Feed): void {
+    if (feed.index > 0 && (feed.index !== this.#nextFeed || feed.epoch !== this.registration.epoch)) return;
     const { version } = this.roster;
     this.registration.epoch = feed.epoch;
     this.#nextFeed = feed.index + 1;
@@ -290,6 +290,7 @@ export class Membership {
         break;
       case "welcome": {
         this.#replaceSocketFeed(record);
+        this.registration.lostFeed = false;
         const renumbered = roster.welcome(record.number, record.user);
         this.incompleteUntil = this.#port.now() + (record.wait ?? 0);
         this.#vetted = !!record.secrets;

@@ -11,6 +11,8 @@ const retryDelay = 250;
 const requestDeadline = 10_000;
 // How long a join stays unanswered after a change that may have lost its answer.
 const joinPatience = 1000;
+// How long a welcome may lag behind the answer to its join.
+const welcomePatience = syncInterval;
 const removeDeadline = 30_000;
 const maxRemoved = 32;
 
@@ -32,13 +34,15 @@ export class Registration {
   readonly locator: Locator;
   /** The run of the service that last welcomed this member. */
   epoch = 0;
+  /** The member has missed packets since its last welcome, and so must not resume. */
+  lostFeed = false;
   readonly #port: Port;
   readonly #room: string;
   readonly #roster: Roster;
   readonly #lazy: boolean;
   readonly #hooks: RegistrationHooks;
   // Identifies the accepted join, so that answers from before it are ignored. Undefined while joining.
-  #admission: object | undefined;
+  #admission: { readonly time: number } | undefined;
   #awaySince: number | undefined;
   #cancelTimer: (() => void) | undefined;
   #lastSocketPacket = -Infinity;
@@ -145,7 +149,7 @@ export class Registration {
     try {
       await withFreshLogin(this.#port, () => this.#requestJoin(turn));
       if (turn !== this.#turn) return;
-      this.#admission = {};
+      this.#admission = { time: this.#port.now() };
       this.#answered();
     } catch (cause) {
       const error = cause as HyrouteError;
@@ -168,7 +172,8 @@ export class Registration {
     const away = this.#awaySince === undefined ? 0 : Math.round(this.#port.now() - this.#awaySince);
     const { number, peers } = this.#roster;
     const digest = [number, ...peers.keys()].reduce((sum, member) => (sum + member) % 2 ** 32, 0);
-    const previous = { number, digest, epoch: this.epoch, away, removed: this.#removed };
+    const resumed = this.lostFeed ? undefined : { number, digest };
+    const previous = { ...resumed, epoch: this.epoch, away, removed: this.#removed };
     const join = { do: "join", version: protocolVersion, room: this.#room, run: this.#port.self().run };
     const request = {
       ...join,
@@ -199,7 +204,10 @@ export class Registration {
     this.#syncIn(syncInterval);
     try {
       await (withState ? this.#withState({ do: "sync" }, address) : this.#watched({ do: "sync" }, address));
-      if (admission === this.#admission) this.#answered();
+      if (admission !== this.#admission) return;
+      const stale = this.locator.lacksFeed && this.#port.now() - admission.time >= welcomePatience;
+      if (stale) await this.#leaveStaleMembership();
+      else this.#answered();
     } catch (cause) {
       const error = cause as HyrouteError;
       if (admission !== this.#admission) return;
@@ -209,6 +217,19 @@ export class Registration {
       else if (this.#isFinal(error)) this.#hooks.refused(error);
       else this.#syncIn(retryDelay);
     }
+  }
+
+  /**
+   * Leaves a service that took a join for a repeat, and so sent no welcome. That happens when the member returns to a
+   * service that still lists it. If the request fails, the next poll finds the same and tries again.
+   */
+  async #leaveStaleMembership(): Promise<void> {
+    const turn = this.#turn;
+    this.lostFeed = true;
+    this.#admission = undefined;
+    this.#cancelTimer?.();
+    await this.#request({ do: "leave", lost: true }).catch(() => undefined);
+    if (turn === this.#turn) await this.#join();
   }
 
   /** Gives up if the node keeps refusing the login. Each failed connection starts it again. */
