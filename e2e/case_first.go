@@ -14,12 +14,12 @@ import (
 	"github.com/hyroute/hyroute/e2e/lan"
 )
 
-// oneWay is how far the ends are from the node in firstMessage (farther in short runs, which share their machine with other
-// tests and should count round trips, not the machine's work), and inRoundTrips in how many of the sender's round trips
-// after its WebSocket is open the first message must be there.
 const (
-	oneWayNear   = 50 * time.Millisecond
-	oneWayShort  = 250 * time.Millisecond
+	// firstOneWay is how far the ends of firstMessage are from the node. It is long, so that the case counts round trips
+	// and not the tenth of a second in which new pages start their cores and agree on keys.
+	firstOneWay = 250 * time.Millisecond
+	// inRoundTrips is how soon after the sender's WebSocket is open the message must arrive. One round trip fetches the
+	// receiver's prekey, and one carries the message.
 	inRoundTrips = 2.5
 )
 
@@ -34,10 +34,6 @@ func firstMessage(ctx context.Context, st *stage) error {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	st.wants = wants{sent: 1}
-	oneWay := oneWayNear
-	if st.settings.short {
-		oneWay = oneWayShort
-	}
 	if err := st.enter(ctx, nil); err != nil {
 		return err
 	}
@@ -47,21 +43,22 @@ func firstMessage(ctx context.Context, st *stage) error {
 	var lock sync.Mutex
 	var open, left time.Time // the sender's WebSocket is open; its first session frame came out at the node
 	var said opcodes
-	far, err := delay.Listen(lan.NodeIP+":0", nodeAddress, oneWay, func(way delay.Direction, at time.Time, b []byte) {
+	watch := func(way delay.Direction, at time.Time, b []byte) {
 		lock.Lock()
 		defer lock.Unlock()
 		switch {
 		case way == delay.ToClient && open.IsZero() && bytes.HasPrefix(b, upgraded):
 			open = at
 		case way == delay.ToServer && left.IsZero() && bytes.IndexByte(said.read(b), binaryFrame) >= 0:
-			left = at.Add(-oneWay)
+			left = at.Add(-firstOneWay)
 		}
-	})
+	}
+	far, err := delay.Listen(lan.NodeIP+":0", nodeAddress, firstOneWay, watch)
 	if err != nil {
 		return err
 	}
 	defer far.Close()
-	near, err := delay.Listen(lan.NodeIP+":0", nodeAddress, oneWay, nil)
+	near, err := delay.Listen(lan.NodeIP+":0", nodeAddress, firstOneWay, nil)
 	if err != nil {
 		return err
 	}
@@ -86,7 +83,7 @@ func firstMessage(ctx context.Context, st *stage) error {
 	if open.IsZero() || left.IsZero() {
 		return errors.New("the sender's WebSocket was never seen to open, or no session frame went through it")
 	}
-	took := float64(delivered.at.Sub(open)) / float64(2*oneWay)
+	took := float64(delivered.at.Sub(open)) / float64(2*firstOneWay)
 	if took > inRoundTrips {
 		wrong = fmt.Errorf("the first message took %.2f round trips after the WebSocket was open: at most %.1f were wanted", took, inRoundTrips)
 	}
