@@ -1,0 +1,3 @@
+// Package pacing measures one direction of a WebSocket, and limits its bytes in flight to what the link moves soon.
+// The node and the Go client use it (docs/internals/protocol.md, Slow links).
+package pacing

@@ -1,0 +1,28 @@
+package pacing
+
+import (
+	"errors"
+
+	"github.com/hyroute/hyroute/runtime/frame"
+)
+
+// markKind is the first byte of a MARK envelope, in both directions.
+const markKind = 0x05
+
+// Backlog is the ID of the MARK with which the node says that it is moving a backlog to the client.
+const Backlog = 0
+
+// IsMark reports whether a binary message is a MARK envelope.
+func IsMark(envelope []byte) bool { return len(envelope) > 0 && envelope[0] == markKind }
+
+// AppendMark encodes a MARK envelope.
+func AppendMark(out []byte, id uint64) []byte { return frame.AppendVarint(append(out, markKind), id) }
+
+// ReadMark decodes a MARK envelope.
+func ReadMark(envelope []byte) (id uint64, err error) {
+	id, size := frame.Varint(envelope[1:])
+	if size == 0 || 1+size != len(envelope) {
+		return 0, errors.New("malformed MARK envelope")
+	}
+	return id, nil
+}

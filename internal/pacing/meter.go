@@ -1,0 +1,220 @@
+package pacing
+
+import "time"
+
+// web/src/transport/meter.ts has the same values.
+const (
+	// SlowestRate is the rate, in bytes per second, of the slowest link on which the guarantees hold.
+	SlowestRate = 8000
+	// FirstBudget is the budget of a link whose rate is unknown.
+	FirstBudget = 10 << 10
+	// MaxBudget equals the largest window of a session.
+	MaxBudget = 16 << 20
+
+	minBudget = 3 << 10
+	maxGrowth = 8 // one measurement justifies a budget of at most this many times its bytes
+
+	targetQueue = 400 * time.Millisecond // how long the bytes in flight may wait for a full link
+	// shortQueue is the wait up to which the link counts as keeping up. Its budget then has room for spareTime more.
+	shortQueue = 50 * time.Millisecond
+	spareTime  = 1200 * time.Millisecond
+	// markInterval is the time between marks on a full link.
+	markInterval = 200 * time.Millisecond
+	// proofLifetime is how long a budget lasts without being used, because the link may have become slower.
+	proofLifetime = time.Minute
+	// A queue cannot be told from a round trip that has grown, except by letting it drain. That idles the link for one
+	// round trip, so the pauses between the drains double.
+	firstDrainPause = 2 * time.Second
+	maxDrainPause   = time.Minute
+	maxMarks        = 64
+
+	minPacketSize = 2 << 10
+	maxPacketSize = 256 << 10
+)
+
+// Progress is what is known of a socket.
+type Progress struct {
+	// MovedAt is when the socket last moved part of a backlog. Traffic on a link that keeps up does not change it.
+	MovedAt   time.Time
+	RoundTrip time.Duration // without queues
+	Rate      int           // bytes per second that the link is known to move
+	Budget    int           // bytes that may be in flight
+}
+
+// Unmeasured describes a socket of which nothing is known.
+var Unmeasured = Progress{Rate: SlowestRate, Budget: FirstBudget}
+
+// PacketSize returns about what the link moves in a quarter of a second.
+func (p Progress) PacketSize() int { return min(max(p.Rate/4, minPacketSize), maxPacketSize) }
+
+// A Meter measures a link with marks: the sender puts them between its messages, and the receiver echoes them. Bytes
+// that wait in a kernel or a router delay everything behind them, so the sender keeps what exceeds the budget.
+//
+// A Meter admits everything until the first echo or a call of Enforce, because the receiver may echo nothing. It is not
+// safe for concurrent use. Create it with NewMeter.
+type Meter struct {
+	progress Progress
+	enforced bool
+	provenAt time.Time // when a measurement last justified the budget
+	// drainTo, unless it is 0, is the offset that must arrive before a mark measures the round trip again.
+	drainTo    int64
+	drainAfter time.Time // a queue before this time causes no drain
+	drainPause time.Duration
+
+	// Totals of bytes: sent, followed by a mark, and known to have arrived.
+	sent, marked, arrived int64
+	since                 time.Time // when the link began to carry the bytes now in flight
+	marks                 []mark    // without an echo, oldest first
+	lastMark              uint64
+	markedAt              time.Time
+}
+
+type mark struct {
+	id     uint64
+	offset int64     // Meter.sent
+	ahead  int       // the bytes in flight before it
+	since  time.Time // Meter.since
+	sentAt time.Time
+	alone  bool // it meets no queue
+}
+
+// NewMeter returns the meter of a new socket.
+func NewMeter() Meter { return Meter{progress: Unmeasured} }
+
+// Progress returns the current measurements.
+func (m *Meter) Progress() Progress { return m.progress }
+
+// Enforce applies the budget from now on. Call it if the receiver is known to echo marks.
+func (m *Meter) Enforce() { m.enforced = true }
+
+// Enforced reports whether the budget applies.
+func (m *Meter) Enforced() bool { return m.enforced }
+
+func (m *Meter) draining() bool { return m.drainTo != 0 }
+
+func (m *Meter) inFlight() int { return int(m.sent - m.arrived) }
+
+// Full reports whether the sender must wait for an echo. Otherwise it may send one message of any size.
+func (m *Meter) Full() bool { return m.enforced && (m.draining() || m.inFlight() >= m.progress.Budget) }
+
+// Advance applies the time that has passed. Call it before Full and Sent.
+func (m *Meter) Advance(now time.Time) {
+	if len(m.marks) > 0 || m.draining() {
+		return
+	}
+	// Even the slowest link has moved these bytes by now, so light traffic needs no marks.
+	if now.Sub(m.since) >= time.Duration(m.inFlight())*(time.Second/SlowestRate) {
+		m.arrived = m.sent
+		m.marked = m.sent
+		m.since = now
+	}
+	if m.progress.Budget > FirstBudget && now.Sub(m.provenAt) > proofLifetime {
+		m.progress.Budget = FirstBudget
+		m.progress.Rate = SlowestRate
+	}
+}
+
+// Sent counts a message.
+func (m *Meter) Sent(size int) { m.sent += int64(size) }
+
+// MarkDue reports whether a mark must follow the last message.
+func (m *Meter) MarkDue(now time.Time) bool {
+	unmarked := int(m.sent - m.marked)
+	switch {
+	case !m.enforced || len(m.marks) >= maxMarks:
+		return false
+	case m.draining():
+		return m.marked < m.drainTo || m.arrived >= m.drainTo
+	case len(m.marks) == 0 && (m.Full() || m.doubtsRoundTrip(now)):
+		return true
+	}
+	interval := m.progress.Budget / 2
+	if now.Sub(m.progress.MovedAt) < 2*(m.progress.RoundTrip+targetQueue) {
+		interval = min(interval, max(bytesIn(markInterval, m.progress.Rate), minBudget/2))
+	}
+	return unmarked >= interval
+}
+
+// doubtsRoundTrip reports whether a long round trip should be timed again, because a busy host may have delayed the
+// few echoes so far.
+func (m *Meter) doubtsRoundTrip(now time.Time) bool {
+	pause := time.Duration(min(m.lastMark, 60)) * time.Second
+	return m.progress.RoundTrip > shortQueue && now.Sub(m.markedAt) > pause
+}
+
+// Mark records a mark, which the caller sends next, and returns its ID. The first is 1.
+func (m *Meter) Mark(now time.Time) (id uint64) {
+	m.lastMark++
+	drained := m.draining() && m.arrived >= m.drainTo
+	if drained {
+		m.drainTo = 0
+	}
+	m.marks = append(m.marks, mark{m.lastMark, m.sent, m.inFlight(), m.since, now, drained || m.lastMark == 1})
+	m.marked = m.sent
+	m.markedAt = now
+	return m.lastMark
+}
+
+// Echoed records the echo of a mark, which also confirms the earlier ones. It reports whether the mark was
+// outstanding.
+func (m *Meter) Echoed(now time.Time, id uint64) bool {
+	if len(m.marks) == 0 || id < m.marks[0].id || id > m.lastMark {
+		return false
+	}
+	wasFull := m.Full()
+	i := id - m.marks[0].id
+	echoed := m.marks[i]
+	m.marks = m.marks[i+1:]
+	m.arrived = echoed.offset
+	m.since = now
+	p := &m.progress
+	took := now.Sub(echoed.sentAt)
+	if echoed.alone {
+		p.RoundTrip = took
+		m.drainPause = min(max(2*m.drainPause, firstDrainPause, 8*took), maxDrainPause)
+		m.drainAfter = now.Add(m.drainPause)
+	}
+	p.RoundTrip = min(p.RoundTrip, took)
+	queued := took - p.RoundTrip
+	if wasFull || queued > shortQueue {
+		p.MovedAt = now
+	}
+	m.enforced = true
+	if !echoed.alone {
+		m.resize(now, echoed, queued)
+	}
+	return true
+}
+
+// resize sets the budget from the rate at which the bytes ahead of a mark arrived. queued is how long they delayed it.
+func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
+	p := &m.progress
+	rate := float64(echoed.ahead) / max(now.Sub(echoed.since), time.Millisecond).Seconds()
+	span := p.RoundTrip + targetQueue
+	if queued <= targetQueue/2 {
+		span += p.RoundTrip // doubles the budget in each round trip
+	}
+	if queued <= shortQueue {
+		span += spareTime
+	}
+	fits := int(min(rate*span.Seconds(), maxGrowth*float64(echoed.ahead), MaxBudget))
+	proven := max(int(min(rate, float64(fits)/targetQueue.Seconds())), SlowestRate)
+	if fits >= p.Budget/2 {
+		m.provenAt = now
+	}
+	tooSlow := queued > targetQueue && fits < minBudget*3/4
+	if tooSlow || queued > shortQueue && now.After(m.drainAfter) {
+		m.drainTo = m.sent
+		m.drainAfter = now.Add(m.drainPause)
+	}
+	if queued <= targetQueue {
+		p.Budget = max(p.Budget, fits)
+		p.Rate = max(p.Rate, proven)
+		return
+	}
+	p.Budget = max(fits, minBudget)
+	p.Rate = proven
+	m.provenAt = now
+}
+
+func bytesIn(d time.Duration, rate int) int { return int(float64(rate) * d.Seconds()) }

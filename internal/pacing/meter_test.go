@@ -1,0 +1,151 @@
+package pacing
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// link simulates a sender with an endless backlog of packets, on a link that keeps order and loses nothing.
+type link struct {
+	Meter
+	rate      int
+	roundTrip time.Duration
+	now       time.Time
+	freeAt    time.Time // when the link has moved all that was sent
+	echoes    []echo
+	longest   time.Duration // the longest wait for the link
+}
+
+type echo struct {
+	id uint64
+	at time.Time
+}
+
+func newLink(rate int, roundTrip time.Duration) *link {
+	l := &link{Meter: NewMeter(), rate: rate, roundTrip: roundTrip, now: time.Unix(1e9, 0)}
+	l.mark()
+	l.awaitEcho()
+	return l
+}
+
+func (l *link) carry(size int) {
+	if l.freeAt.Before(l.now) {
+		l.freeAt = l.now
+	}
+	l.freeAt = l.freeAt.Add(time.Duration(size) * time.Second / time.Duration(l.rate))
+	l.longest = max(l.longest, l.freeAt.Sub(l.now))
+}
+
+func (l *link) mark() {
+	l.carry(4)
+	l.echoes = append(l.echoes, echo{l.Mark(l.now), l.freeAt.Add(l.roundTrip)})
+}
+
+func (l *link) awaitEcho() {
+	next := l.echoes[0]
+	l.echoes = l.echoes[1:]
+	l.now = next.at
+	l.Echoed(l.now, next.id)
+}
+
+// run sends for a time, and returns the share of the link's capacity that it used.
+func (l *link) run(d time.Duration) float64 {
+	began, sent := l.now, 0
+	for l.now.Sub(began) < d {
+		l.Advance(l.now)
+		size := l.Progress().PacketSize()
+		admitted := !l.Full()
+		if admitted {
+			l.Sent(size)
+			l.carry(size)
+			sent += size
+		}
+		if l.MarkDue(l.now) {
+			l.mark()
+		} else if !admitted {
+			l.awaitEcho()
+		}
+	}
+	return float64(sent) / (float64(l.rate) * l.now.Sub(began).Seconds())
+}
+
+func TestBudgetFillsTheLinkAndKeepsItsQueueShort(t *testing.T) {
+	for _, rate := range []int{8000, 16_000, 50_000, 125_000, 1e6, 5e6} {
+		for _, ms := range []time.Duration{0, 20, 100, 300, 600, 1500} {
+			for _, lateDelay := range []bool{false, true} {
+				t.Run(fmt.Sprint(rate, "B/s,", int(ms), "ms,late:", lateDelay), func(t *testing.T) {
+					roundTrip := ms * time.Millisecond
+					l := newLink(rate, roundTrip)
+					if lateDelay {
+						l = newLink(rate, 0)
+						l.roundTrip = roundTrip
+					}
+					l.run(time.Second + 16*roundTrip)
+					used := l.run(time.Minute)
+					if used < 0.9 {
+						t.Errorf("%.2f of the link was used, with %+v", used, l.Progress())
+					}
+					if limit := 1600*time.Millisecond + 3*roundTrip/2; l.longest > limit {
+						t.Errorf("a message waited %v for the link, want at most %v", l.longest, limit)
+					}
+					if l.now.Sub(l.Progress().MovedAt) > 0 {
+						t.Error("the last echo does not count as progress")
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestBudgetFollowsALinkThatSlowsDown(t *testing.T) {
+	l := newLink(125_000, 50*time.Millisecond)
+	l.run(10 * time.Second)
+	l.rate = SlowestRate
+	l.run(20 * time.Second)
+	l.longest = 0
+	l.run(time.Minute)
+	if l.longest > time.Second {
+		t.Errorf("a message waited %v for the link, with %+v", l.longest, l.Progress())
+	}
+}
+
+func TestLightTrafficNeedsNoMarksAndIsNoBacklog(t *testing.T) {
+	l := newLink(1e6, 40*time.Millisecond)
+	for range 1000 {
+		l.now = l.now.Add(100 * time.Millisecond)
+		l.Advance(l.now)
+		if l.Full() {
+			t.Fatal("a message was held")
+		}
+		l.Sent(500)
+		if l.MarkDue(l.now) {
+			t.Fatal("a mark is due")
+		}
+	}
+	if !l.Progress().MovedAt.IsZero() {
+		t.Error("the link seems to have moved a backlog")
+	}
+}
+
+func TestAnUnusedBudgetExpires(t *testing.T) {
+	l := newLink(1e6, 0)
+	l.run(10 * time.Second)
+	for len(l.echoes) > 0 {
+		l.awaitEcho()
+	}
+	grown := l.Progress().Budget
+	l.Advance(l.now.Add(2 * time.Minute))
+	if now := l.Progress().Budget; grown < 300_000 || now != FirstBudget {
+		t.Errorf("the budget was %d, and is %d", grown, now)
+	}
+}
+
+func TestAReceiverThatEchoesNothingIsNotLimited(t *testing.T) {
+	m, now := NewMeter(), time.Now()
+	m.Mark(now)
+	m.Sent(1 << 20)
+	if m.Full() || m.MarkDue(now) || m.Echoed(now, 2) {
+		t.Error("the meter limits, marks, or takes the echo of a mark that was never sent")
+	}
+}
