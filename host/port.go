@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/delivery"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 	"github.com/hyroute/hyroute/stubs"
@@ -46,6 +47,18 @@ func (p *port) Feeds() layer.Feeds { return &p.feeds }
 func (p *port) Node() layer.Node {
 	link := p.runtime.links.get(p.runtime.Domain())
 	return layer.Node{Connected: link.open, Renewable: p.runtime.options.TokenFunc != nil, Err: link.err}
+}
+
+func (p *port) Progress() pacing.Progress {
+	node := p.runtime.nodes.get(p.runtime.Domain(), "")
+	if node == nil {
+		return pacing.Unmeasured
+	}
+	progress := node.Progress()
+	if !progress.MovedAt.IsZero() {
+		progress.MovedAt = p.Now().Add(-time.Since(progress.MovedAt)) // the transport uses the system clock
+	}
+	return progress
 }
 
 func (p *port) Ready(ctx context.Context) error {

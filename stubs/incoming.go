@@ -8,6 +8,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -17,6 +18,10 @@ import (
 func (l *link) binary(b []byte) {
 	if feedwire.Is(b) {
 		l.node.emit(FeedPacket{Envelope: b, Report: l.report})
+		return
+	}
+	if pacing.IsMark(b) {
+		l.marked(b)
 		return
 	}
 	e, err := frame.ReadEnvelope(b)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -45,6 +46,8 @@ type link struct {
 	over   *Changed      // set when the node refuses the login; ends the read loop
 	ended  chan struct{} // closed when run returns
 
+	backlogAt atomic.Pointer[time.Time] // when the node last moved a backlog to this client
+
 	watchdog *watchdog
 	wentLive chan struct{} // starts the watchdog
 	opening  *time.Timer   // closes a connection that does not become live in time
@@ -61,6 +64,7 @@ func newLink(n *Node, s *Socket, loginToken string) *link {
 	l.users, l.refresher = map[uint64]string{}, newRefresher(l)
 	l.senders = map[uint64]address.Address{}
 	l.watchdog = newWatchdog(s, n.probeDelay)
+	l.watchdog.roundTrip = func() time.Duration { return l.queue.progress().RoundTrip }
 	l.wentLive = make(chan struct{}, 1)
 	return l
 }
@@ -214,6 +218,9 @@ func (l *link) reopened(body []byte, took time.Duration) error {
 
 // live makes l the Node's current link and reports Live, unless the Node is closed.
 func (l *link) live(resumed bool) {
+	if l.socket.marks {
+		l.queue.startMeter()
+	}
 	l.node.mu.Lock()
 	if l.node.closed {
 		l.node.mu.Unlock()
@@ -241,6 +248,9 @@ func (l *link) read() error {
 		*buffer, err = readAll(r, (*buffer)[:0])
 		if err != nil {
 			return err
+		}
+		if !l.socket.marks && len(*buffer) >= backlogMessage {
+			l.sawBacklog()
 		}
 		if kind == websocket.MessageBinary {
 			l.binary(*buffer)

@@ -334,5 +334,6 @@ func (n *Node) proof(s *Socket, token, prekey string) ([]byte, error) {
 		Token     string `json:"token,omitempty"`
 		Heartbeat bool   `json:"heartbeat,omitempty"`
 		Prekey    string `json:"prekey,omitempty"`
-	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey})
+		Marks     bool   `json:"marks,omitempty"`
+	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey, s.marks})
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/pacing"
 )
 
 // maxQueued is the hard limit of a send queue, in bytes. Senders that respect Blocked stay far below it.
@@ -24,8 +26,9 @@ type item struct {
 	data *[]byte // borrowed from buffers
 }
 
-// queue is the send queue of one socket, drained by one writer goroutine. It reports Blocked and Writable under its
-// lock, because a Writable that overtook the preceding Blocked would leave the sender waiting forever.
+// queue is the send queue of one socket, drained by one writer goroutine. It is blocked while it is long, or while the
+// bytes in flight fill the meter's budget. It reports Blocked and Writable under its lock, because a Writable that
+// overtook the preceding Blocked would leave the sender waiting forever.
 type queue struct {
 	sink func(Event)
 
@@ -34,6 +37,7 @@ type queue struct {
 	items   []item
 	bytes   int // size of items, plus the unwritten part of the writer's batch
 	marks   Marks
+	meter   pacing.Meter
 	blocked bool    // Blocked was reported, and Writable not yet
 	closing bool    // the writer exits once the queue is empty
 	dead    bool    // the writer exits without writing the rest
@@ -43,7 +47,7 @@ type queue struct {
 }
 
 func newQueue(sink func(Event)) *queue {
-	q := &queue{sink: sink}
+	q := &queue{sink: sink, meter: pacing.NewMeter()}
 	q.wake.L = &q.mu
 	return q
 }
@@ -73,24 +77,75 @@ func (q *queue) put(kind websocket.MessageType, pieces ...[]byte) error {
 	for _, p := range pieces {
 		*data = append(*data, p...)
 	}
-	if size <= maxLone && time.Since(q.lastPut) > lonePause {
-		written := q.writeLone(kind, *data)
-		if written {
-			buffers.Put(data)
-			q.lastPut = time.Now()
-			q.marks.Moved(q.lastPut, size)
-			return nil
-		}
+	lone := size <= maxLone && time.Since(q.lastPut) > lonePause
+	written := false
+	if lone {
+		written = q.writeLone(kind, *data)
 	}
-	q.items = append(q.items, item{kind, data})
-	q.bytes += size
 	q.lastPut = time.Now()
-	if !q.blocked && q.bytes > q.marks.High(q.lastPut) {
+	if written {
+		buffers.Put(data)
+		q.marks.Moved(q.lastPut, size)
+	} else {
+		q.add(kind, data)
+	}
+	q.meter.Advance(q.lastPut)
+	q.meter.Sent(size)
+	q.regulate(q.lastPut)
+	return nil
+}
+
+// add passes a message to the writer. The caller holds q.mu.
+func (q *queue) add(kind websocket.MessageType, data *[]byte) {
+	q.items = append(q.items, item{kind, data})
+	q.bytes += len(*data)
+	q.wake.Signal()
+}
+
+// regulate sends the marks that are due, and reports Blocked or Writable. The caller holds q.mu.
+func (q *queue) regulate(now time.Time) {
+	for q.meter.MarkDue(now) {
+		q.mark(now)
+	}
+	switch {
+	case !q.blocked && (q.meter.Full() || q.bytes > q.marks.High(now)):
 		q.blocked = true
 		q.sink(Blocked{})
+	case q.blocked && !q.meter.Full() && q.bytes <= q.marks.Low(now):
+		q.blocked = false
+		q.sink(Writable{})
 	}
-	q.wake.Signal()
-	return nil
+}
+
+func (q *queue) mark(now time.Time) {
+	envelope := pacing.AppendMark(nil, q.meter.Mark(now))
+	q.add(websocket.MessageBinary, &envelope)
+}
+
+// startMeter begins to limit the bytes in flight. The node must echo marks.
+func (q *queue) startMeter() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.meter.Enforce()
+	q.mark(time.Now())
+}
+
+// echoed handles the node's echo of a mark.
+func (q *queue) echoed(id uint64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.dead || q.closing {
+		return
+	}
+	now := time.Now()
+	q.meter.Echoed(now, id)
+	q.regulate(now)
+}
+
+func (q *queue) progress() pacing.Progress {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.meter.Progress()
 }
 
 // writeLone writes a message without blocking if nothing is queued ahead of it, and reports whether it did. The caller
@@ -192,8 +247,7 @@ func (q *queue) wrote(n int) {
 	now := time.Now()
 	q.bytes -= n
 	q.marks.Moved(now, n)
-	if q.blocked && q.bytes <= q.marks.Low(now) {
-		q.blocked = false
-		q.sink(Writable{})
+	if q.blocked {
+		q.regulate(now)
 	}
 }

@@ -42,6 +42,7 @@ type Socket struct {
 	silence time.Duration // heartbeat timeout of a cluster's node; 0 for a single node
 	prekeys bool          // the node distributes prekeys
 	permits bool          // the node answers WatchPeer
+	marks   bool          // the node echoes marks, and answers while a long upload arrives
 }
 
 // Dial connects to the node at a ws:// or wss:// URL and waits for its handshake, for at most 15 s per URL. node may be
@@ -104,6 +105,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 		Silence       uint32
 		Prekeys       bool
 		Permits       bool
+		Marks         bool
 	}
 	if m.Type != message.Handshake || json.Unmarshal(m.Body, &body) != nil {
 		return fmt.Errorf("the first message is %q, not a handshake", m.Type)
@@ -115,6 +117,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 	s.domain = body.Domain
 	s.prekeys = body.Prekeys
 	s.permits = body.Permits
+	s.marks = body.Marks
 	s.silence = time.Duration(body.Silence) * time.Millisecond
 	return nil
 }

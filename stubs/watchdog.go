@@ -25,7 +25,9 @@ const (
 	delayHalfLife   = 2 * time.Minute
 	shortLife       = time.Second // a socket that goes silent this early raises the delay estimate
 	acksPerProbe    = 16
-	slowestRate     = 24_000 // bytes per second assumed when waiting for a large message
+	// oldNodeRate is the rate, in bytes per second, at which an upload is assumed to reach a node that shows no
+	// progress of it, as those up to 0.5.0.
+	oldNodeRate = 24_000
 )
 
 // SilenceError is the Err of a Changed whose socket stopped responding without being closed.
@@ -50,6 +52,9 @@ type watchdog struct {
 	idle   time.Duration // silence after which the node is probed without any other reason
 	// heartbeats is set if the node sends heartbeats. Silence alone then justifies an urgent probe.
 	heartbeats bool
+	// showsUploads is set if the node answers while a long upload arrives, so that silence is never due to one.
+	showsUploads bool
+	roundTrip    func() time.Duration // of the socket; 0 if it is unknown
 
 	// Times are durations since start, which the hot path can store atomically.
 	start       time.Time
@@ -72,7 +77,8 @@ const notReading = math.MaxInt64
 
 // newWatchdog returns the watchdog for s. delay is the probe delay that the previous socket's watchdog measured.
 func newWatchdog(s *Socket, delay time.Duration) *watchdog {
-	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay}
+	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay, showsUploads: s.marks}
+	d.roundTrip = func() time.Duration { return 0 }
 	d.unread = func() bool { return nonblocking.Pending(s.wire.Conn) }
 	d.sends = make(chan struct{}, 1)
 	d.alarms = make(chan struct{}, 1)
@@ -116,8 +122,8 @@ func (d *watchdog) silentSince() time.Duration {
 // sentFrame records that a session frame was sent. Acknowledgements get no response, so it takes acksPerProbe of them
 // to start the response timeout.
 func (d *watchdog) sentFrame(size int, payload bool) {
-	if transferTime(size) > answerLate {
-		d.busyUntil.Store(max(d.busyUntil.Load(), int64(d.now()+transferTime(size))))
+	if d.transferTime(size) > answerLate {
+		d.busyUntil.Store(max(d.busyUntil.Load(), int64(d.now()+d.transferTime(size))))
 	}
 	if !payload {
 		acks := d.acks.Add(1)
@@ -133,11 +139,20 @@ func (d *watchdog) sentFrame(size int, payload bool) {
 func (d *watchdog) sentText(size int) {
 	now := d.now()
 	from := max(now, time.Duration(d.busyUntil.Load()))
-	d.busyUntil.Store(int64(min(from+transferTime(size), now+maxProbeWait)))
+	d.busyUntil.Store(int64(min(from+d.transferTime(size), now+maxProbeWait)))
 	d.expectAnswer()
 }
 
-func transferTime(size int) time.Duration { return time.Duration(size) * time.Second / slowestRate }
+// transferTime returns for how long an upload may keep the node silent.
+func (d *watchdog) transferTime(size int) time.Duration {
+	if d.showsUploads {
+		return 0
+	}
+	return time.Duration(size) * time.Second / oldNodeRate
+}
+
+// usualDelay returns the time within which an answer normally comes.
+func (d *watchdog) usualDelay() time.Duration { return d.roundTrip() * 3 / 2 }
 
 // expectAnswer starts the answerLate timeout, unless it is already running.
 func (d *watchdog) expectAnswer() {
@@ -181,7 +196,7 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 			return d.heartbeats
 		}
 		if sentAt != 0 {
-			wait = min(wait, max(since, sentAt, d.patientUntil)+answerLate-d.now())
+			wait = min(wait, max(since, sentAt, d.patientUntil)+max(answerLate, d.usualDelay())-d.now())
 		} else if recentSend { // polling is cheaper than waking for each of many sends
 			wait = min(wait, answerLate)
 		}
@@ -218,7 +233,7 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 
 	ctx, cancel := context.WithCancel(ctx)
 	spares := make(chan spareSocket, 1)
-	go d.openSpare(ctx, wait/3, spares)
+	go d.openSpare(ctx, max(wait/3, d.usualDelay()), spares)
 	defer func() {
 		cancel()
 		for unused := range spares {

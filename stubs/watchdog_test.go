@@ -27,6 +27,8 @@ type timeline struct {
 	Name           string
 	Silence, Until int
 	Refused        int // the time until the re-open was refused
+	RoundTrip      int
+	Marks          bool // the node shows the progress of uploads
 	Events         [][3]any
 	Answers, Dials []int
 	readerIsLate   bool // answers have arrived at once, and their times say when they are read
@@ -48,7 +50,8 @@ func (line timeline) play(t *testing.T, delay time.Duration) (got outcome, learn
 	})
 	began := time.Now()
 	now := func() int { return int(time.Since(began).Round(time.Millisecond).Milliseconds()) }
-	d := newWatchdog(&Socket{wire: &wire{}, silence: ms(line.Silence)}, delay)
+	d := newWatchdog(&Socket{wire: &wire{}, silence: ms(line.Silence), marks: line.Marks}, delay)
+	d.roundTrip = func() time.Duration { return ms(line.RoundTrip) }
 	d.reopenRefused(ms(line.Refused))
 	hear := func() {
 		d.heard()

@@ -3,6 +3,8 @@ package layer
 import (
 	"context"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/pacing"
 )
 
 // A Port is a layer's view of its runtime. Its methods are safe for concurrent use. Errors are *Error.
@@ -10,6 +12,8 @@ type Port interface {
 	// Self identifies the runtime. The result changes once if the runtime guessed its domain wrong.
 	Self() Self
 	Node() Node
+	// Progress describes the socket to the runtime's own node. MovedAt is on the clock of Now.
+	Progress() pacing.Progress
 	// Ready waits until the node has accepted the runtime and Self is final. It keeps waiting after transient errors,
 	// such as a failed token fetch.
 	Ready(ctx context.Context) error

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/pacing"
 )
 
 // An action is something that the layer did.
@@ -184,6 +185,8 @@ func (p *Port) HasRulesFor(string) (has bool) {
 func (p *Port) Feeds() layer.Feeds { return nil }
 
 // Flushes is as in a runtime.
+func (p *Port) Progress() pacing.Progress { return pacing.Unmeasured }
+
 func (p *Port) Flushes() *layer.Flushes { return &p.flushes }
 
 // Warn records a warning.

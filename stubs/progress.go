@@ -1,0 +1,38 @@
+package stubs
+
+import (
+	"time"
+
+	"github.com/hyroute/hyroute/internal/pacing"
+)
+
+// backlogMessage is the size from which a message counts as part of a backlog, if the node is too old to say so.
+const backlogMessage = 4 << 10
+
+// Progress returns what is known of the current connection. The rate and the budget are those of the uplink.
+func (n *Node) Progress() pacing.Progress {
+	l := n.current()
+	if l == nil {
+		return pacing.Unmeasured
+	}
+	p := l.queue.progress()
+	if at := l.backlogAt.Load(); at != nil && at.After(p.MovedAt) {
+		p.MovedAt = *at
+	}
+	return p
+}
+
+// marked handles a MARK envelope.
+func (l *link) marked(envelope []byte) {
+	id, err := pacing.ReadMark(envelope)
+	switch {
+	case err != nil:
+		l.complain(err.Error())
+	case id == pacing.Backlog:
+		l.sawBacklog()
+	default:
+		l.queue.echoed(id)
+	}
+}
+
+func (l *link) sawBacklog() { l.backlogAt.Store(new(time.Now())) }
