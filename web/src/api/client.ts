@@ -114,6 +114,7 @@ export class Client {
       own: () => this.own,
       login: () => options.first.stub.login,
       relay: () => this.bridge.carriers.homeRelay,
+      progress: () => options.first.stub.monitor.progress.measurements,
     });
     this.layers = new Layers(this.port, emitter);
     this.bridge = this.#createBridge(options.first);

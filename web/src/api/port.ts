@@ -6,7 +6,17 @@ import type { RequestOptions, Sent } from "../base/options.ts";
 import type { Policy } from "../base/policy.ts";
 import { probeId } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
-import type { Change, Endpoint, Incoming, NodeState, Outgoing, Port, Receiver, Self } from "../layers/port.ts";
+import type {
+  Change,
+  Endpoint,
+  Incoming,
+  NodeState,
+  Outgoing,
+  Port,
+  Progress,
+  Receiver,
+  Self,
+} from "../layers/port.ts";
 import type { Login } from "../transport/login.ts";
 import type { FeedReceiver } from "../transport/node-feeds.ts";
 import type { Privacy } from "../transport/privacy.ts";
@@ -34,6 +44,7 @@ export interface PortOptions {
   own(): Inbox;
   login(): Login;
   relay(): Relay | undefined;
+  progress(): Progress;
 }
 
 /** The port of a runtime. */
@@ -70,6 +81,10 @@ export class RuntimePort implements Port {
     const state = readiness.nodeOf(home.url);
     const error = typeof state === "object" ? state : undefined;
     return { connected: state === true, renewable: login().renewable, error };
+  }
+
+  progress(): Progress {
+    return this.#options.progress();
   }
 
   stopped(): HyrouteError | undefined {

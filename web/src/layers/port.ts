@@ -27,6 +27,16 @@ export interface NodeState {
   readonly error?: HyrouteError | undefined;
 }
 
+/** What is known of the socket to the runtime's own node. */
+export interface Progress {
+  /** When it last moved part of a backlog, in either direction. Traffic on a link that keeps up does not count. */
+  readonly movedAt: number;
+  /** Without queues; 0 if it is unknown. */
+  readonly roundTrip: number;
+  /** About what the uplink moves in a quarter of a second. */
+  readonly packetSize: number;
+}
+
 /**
  * - `up`, `down`: the connection to the node.
  * - `reset`: a peer or service went, returned or restarted.
@@ -71,6 +81,8 @@ export interface Endpoint {
 export interface Port {
   self(): Self;
   node(): NodeState;
+  /** `movedAt` is on the clock of `now`. */
+  progress(): Progress;
   /** Why the runtime has stopped, if it has. */
   stopped(): HyrouteError | undefined;
   /**

@@ -12,9 +12,8 @@ import { watchNetworkChanges } from "./network-changes.ts";
 import { type Entry, readAllowance, readEntry, readNotification } from "./node-messages.ts";
 import type { Opening } from "./opening.ts";
 import { Relay, type RelaySocket } from "./relay.ts";
-import { SpareSocket } from "./spare-socket.ts";
+import { SocketMonitor } from "./socket-monitor.ts";
 import { displayUrl, isDomain } from "./url.ts";
-import { Watchdog } from "./watchdog.ts";
 
 const subprotocol = "hyroute.1";
 const attemptTime = 15_000;
@@ -93,15 +92,12 @@ export class NodeStub {
   #timeouts = 0; // since the last heartbeat; they extend the limits, for slow networks
   readonly #options: NodeStubOptions;
   #link: Link | undefined;
-  #spare: SpareSocket | undefined;
   #unwatchNetwork: (() => void) | undefined;
-  readonly #watchdog = new Watchdog({
-    probe: () => void this.sendJson({ id: probeId, type: "ping", from: this.#runtime, to: "mn:/session" }),
-    dial: (settled) => {
-      const spare = new SpareSocket(this.#nextUrl(), this.#openSocket, settled);
-      this.#spare = spare;
-      return () => spare.close();
-    },
+  readonly monitor = new SocketMonitor({
+    ping: (body) => JSON.stringify({ id: probeId, type: "ping", from: this.#runtime, to: "mn:/session", body }),
+    write: (data) => this.#writable && this.relay!.write(data),
+    nextUrl: () => this.#nextUrl(),
+    open: (url) => this.#openSocket(url),
     dead: (silentFor) => {
       const detail = `the node sent nothing for ${Math.round(silentFor)} ms and did not answer a probe`;
       this.#over(this.#link!, "disconnected", "timed-out", connectionError(this.#shownUrl, "timed-out", detail));
@@ -127,10 +123,7 @@ export class NodeStub {
   /** Makes one attempt; a connection that is there ends. What comes of it is reported as stub-changed. */
   connect(untried = this.#urls.length - 1): void {
     this.#drop();
-    const ready = this.#spare?.ready;
-    const url = ready ? this.#spare!.url : this.#nextUrl();
-    if (!ready) this.#spare?.close();
-    this.#spare = undefined;
+    const { ready, url = this.#nextUrl() } = this.monitor.renew() ?? {};
     this.#shownUrl = displayUrl(url);
     this.#unwatchNetwork ??= watchNetworkChanges(() =>
       this.#link?.state === "live" ? this.probe() : this.#options.push(() => ({ verb: "network-changed" })),
@@ -157,7 +150,7 @@ export class NodeStub {
     const changed = (blocked: boolean) => push((stub) => ({ verb: blocked ? "stub-blocked" : "stub-writable", stub }));
     const link: Link = {
       socket,
-      out: new Outflow(socket, changed, () => this.relay?.queued ?? 0),
+      out: new Outflow(socket, changed, () => this.relay?.queued ?? 0, this.monitor.progress.meter),
       prekeys: false,
       deadline: performance.now() + attemptTime,
       opening: undefined,
@@ -173,10 +166,12 @@ export class NodeStub {
     socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer | Bytes>) => {
       if (this.#link !== link) return;
       link.silentTicks = 0;
-      this.#watchdog.heard(typeof data === "string" ? 0 : data.byteLength);
+      const bytes = typeof data === "string" ? undefined : viewOf(data);
+      const isMark = this.monitor.heard(bytes);
       link.out.look();
-      if (typeof data === "string") this.#inOrder(() => this.#text(link, data));
-      else if (this.relay) this.relay.dispatch(viewOf(data));
+      if (isMark) return;
+      if (!bytes) this.#inOrder(() => this.#text(link, data as string));
+      else if (this.relay) this.relay.dispatch(bytes);
       else this.#complain("a binary message came before the open");
     };
     socket.onclose = ({ code }) => this.#inOrder(() => {
@@ -187,13 +182,13 @@ export class NodeStub {
 
   /** Tests the connection at once, because something suggests that the network has changed. */
   probe(): void {
-    this.#watchdog.suspect();
+    this.monitor.watchdog.suspect();
   }
 
   /** Sends a session frame. What can not be sent now is lost, as on any carrier. */
   transmit(handle: number, frame: OutgoingFrame, payload: boolean): void {
     if (!this.#writable) return;
-    this.#watchdog.sentFrame(frame.head.length + frame.size, payload);
+    this.monitor.watchdog.sentFrame(frame.head.length + frame.size, payload);
     this.relay!.transmit(handle, frame);
   }
 
@@ -210,7 +205,7 @@ export class NodeStub {
   /** As sendJson, for a message that is text already. */
   sendText(text: string): boolean {
     if (!this.#writable) return false;
-    this.#watchdog.sentText(text.length);
+    this.monitor.watchdog.sentText(text.length);
     this.relay!.write(text);
     return true;
   }
@@ -246,8 +241,7 @@ export class NodeStub {
     const link = this.#link;
     this.#notShaken(new HyrouteError("closed", "this runtime is closed"));
     this.#unwatchNetwork?.();
-    this.#watchdog.stop();
-    this.#spare?.close();
+    this.monitor.close();
     this.relay?.close?.();
     if (link?.state !== "live") {
       this.#drop();
@@ -301,7 +295,7 @@ export class NodeStub {
     if (!link) return;
     this.#link = undefined;
     clearInterval(link.openingTimer);
-    this.#watchdog.stop();
+    this.monitor.watchdog.stop();
     this.login.closed();
     link.out.stop();
     this.relay?.detach();
@@ -360,7 +354,7 @@ export class NodeStub {
   }
 
   #handshake(link: Link, json: Json): void {
-    const { nonce, domain, silence, prekeys, permits } = json.body ?? {};
+    const { nonce, domain, silence, prekeys, permits, marks } = json.body ?? {};
     if (json.type !== "handshake" || typeof nonce !== "string" || !/^[A-Za-z0-9_-]{22,128}$/.test(nonce) || !isDomain(domain)) {
       this.#complain("the first message is not a handshake");
       return this.#over(link, "failed", "unsupported-node");
@@ -368,6 +362,7 @@ export class NodeStub {
     link.nonce = nonce;
     link.prekeys = prekeys === true;
     link.permits = permits === true;
+    this.monitor.progress.marks = marks === true && !link.socket.supervised;
     this.#silence = Number(silence) || 0;
     this.#limitOpening(link);
     this.#shaken(domain);
@@ -402,7 +397,8 @@ export class NodeStub {
     if (!proofs || this.#link !== link) return this.#over(link, "disconnected", "unreachable");
     const [signature, signed] = proofs;
     const prekey = link.prekeys ? signed : undefined;
-    const body = { key: identity.key, signature, nonce, token, heartbeat: !!this.#silence, announce: true, prekey };
+    const { marks } = this.monitor.progress;
+    const body = { key: identity.key, signature, nonce, token, heartbeat: !!this.#silence, announce: true, marks, prekey };
     if (this.#silence) this.#limitOpening(link, this.#silence);
     if (this.#token === "") return this.#open(link, body);
     link.state = "re-opening";
@@ -416,14 +412,14 @@ export class NodeStub {
     link.out.send(JSON.stringify({ id: openId, type: "open", from: this.#runtime, to: "mn:/session", body }));
     if (link.token) return;
     this.#live(link, false);
-    this.#watchdog.sentText(0);
+    this.monitor.watchdog.sentText(0);
   }
 
   #reopened(link: Link, json: Json): void {
     if (answerCode(json) === 200) return this.#admitted(link, json, true);
     if (json.body?.["error"]) return this.#refused(link, json);
     this.#token = "";
-    this.#watchdog.reopenRefused(performance.now() - link.reopenedAt!);
+    this.monitor.watchdog.reopenRefused(performance.now() - link.reopenedAt!);
     link.state = "connecting";
     void this.#prove(link, link.opening!, link.opening!.domain);
   }
@@ -432,7 +428,7 @@ export class NodeStub {
     clearInterval(link.openingTimer);
     link.state = "live";
     this.relay!.attach(link);
-    if (!link.socket.supervised) this.#watchdog.start(this.#silence);
+    if (!link.socket.supervised) this.monitor.start(link.nonce, this.#silence);
     this.#changed("live", "", resumed);
   }
 
@@ -463,8 +459,8 @@ export class NodeStub {
   #updated(json: Json): void {
     this.#named(json);
     this.#granted(json);
-    const { handle, peer, user, revoked, permitted, next } = json.body ?? {};
-    if (typeof next === "number") this.#watchdog.expectLarge(next);
+    const { handle, peer, user, revoked, permitted } = json.body ?? {};
+    this.monitor.announced(json);
     if (!peer) this.#timeouts = 0;
     if (permitted) this.#options.permitted?.(json.body!);
     if (typeof peer !== "string") return;

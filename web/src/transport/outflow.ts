@@ -1,4 +1,5 @@
 import type { Bytes } from "../base/bytes.ts";
+import type { Meter } from "./meter.ts";
 
 const slotTime = 50;
 const slotCount = 5;
@@ -17,11 +18,13 @@ export interface Channel {
 /**
  * Watches how much waits to be written on a channel. The high mark is what the channel moved in the last 250 ms, between 64 KiB
  * and 1 MiB, so that a probe never waits behind seconds of payload on a slow link; the low mark is a quarter of it.
+ * A channel with a meter is also blocked while that is full.
  */
 export class Outflow {
   readonly #channel: Channel;
   readonly #changed: (blocked: boolean) => void;
   readonly #queued: (() => number) | undefined;
+  readonly #meter: Meter | undefined;
   readonly #slots = new Array<number>(slotCount).fill(0);
   #slot = 0;
   #waiting = 0; // when last looked at
@@ -29,7 +32,8 @@ export class Outflow {
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   /** `queued` counts the bytes that wait in front of the channel. */
-  constructor(channel: Channel, changed: (blocked: boolean) => void, queued?: () => number) {
+  constructor(channel: Channel, changed: (blocked: boolean) => void, queued?: () => number, meter?: Meter) {
+    this.#meter = meter;
     this.#queued = queued;
     this.#channel = channel;
     this.#changed = changed;
@@ -45,7 +49,8 @@ export class Outflow {
   /** Counts bytes that were put on the channel, or queued in front of it. */
   added(size: number): void {
     this.#look(size);
-    if (!this.#blocked && this.#waiting > minMark && this.#waiting > this.#high()) {
+    this.#meter?.sent(performance.now(), size);
+    if (!this.#blocked && (this.#meter?.full || (this.#waiting > minMark && this.#waiting > this.#high()))) {
       this.#blocked = true;
       this.#changed(true);
       this.#watch();
@@ -56,7 +61,7 @@ export class Outflow {
   look(): void {
     if (!this.#blocked) return;
     this.#look(0);
-    if (this.#waiting > this.#high() / 4) return;
+    if (this.#meter?.full || this.#waiting > this.#high() / 4) return;
     this.stop();
     this.#changed(false);
   }

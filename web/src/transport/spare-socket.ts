@@ -1,3 +1,11 @@
+import { type Json, readJson } from "../base/json.ts";
+
+/** A message that is sent after the handshake. */
+interface Question {
+  readonly text: string;
+  answered(json: Json): void;
+}
+
 /** A socket that is opened beside one that may be dead, and waits at the node's handshake. */
 export class SpareSocket {
   readonly url: string;
@@ -6,13 +14,17 @@ export class SpareSocket {
   #socket: WebSocket | undefined;
 
   /** `settled` is told when it works, and when it has failed. */
-  constructor(url: string, open: (url: string) => WebSocket, settled: (works: boolean) => void) {
+  constructor(url: string, open: (url: string) => WebSocket, settled: (works: boolean) => void, question?: Question) {
     this.url = url;
     try {
       const socket = open(url);
       this.#socket = socket;
       socket.onmessage = (greeting) => {
-        socket.onmessage = null;
+        socket.onmessage = ({ data }) => {
+          const json = readJson(data);
+          if (typeof json !== "string") question?.answered(json);
+        };
+        if (question) socket.send(question.text);
         this.ready = { socket, greeting };
         settled(true);
       };

@@ -13,10 +13,16 @@ const lastChance = 50; // lets a program that was paused read what has arrived
 const delayHalfLife = 120_000;
 const shortLife = 1000;
 const acksPerProbe = 16;
-const slowestRate = 24; // bytes per ms at which a large message is still waited for
+
+/** The ms that are allowed for a message of `size` bytes. The node scales the sizes that it announces to this rate. */
+export function transferTime(size: number): number {
+  return size / 24;
+}
 
 export interface WatchdogHooks {
   probe(): void;
+  /** The socket's round trip, or 0 if it is unknown. */
+  roundTrip(): number;
   /** Opens a spare socket. `settled` is told whether it works. Returns a function that closes it. */
   dial(settled: (works: boolean) => void): () => void;
   /** The socket is dead. A spare that works is now the caller's. */
@@ -45,10 +51,12 @@ interface Probe {
 export class Watchdog {
   readonly #hooks: WatchdogHooks;
   #idle = 0; // silence after which the node is probed without any other reason; 0 while there is no socket
+  #showsUploads = false; // the node answers while a long upload arrives, so silence is never due to one
   #startedAt = 0;
   #heardAt = 0;
   #sentAt = 0; // of the first send since the node was last heard
   #busyUntil = 0; // large messages may occupy a slow link until then
+  #announcedUntil = 0; // the next message may take until then
   #patientUntil = 0; // an answer is not yet late
   #acks = 0; // sent since the last probe
   #delay = 0; // the slowest recent answer to a probe
@@ -62,10 +70,11 @@ export class Watchdog {
   }
 
   /** Watches a new socket. `silence` is what a node that sends heartbeats gave as its limit, or 0. */
-  start(silence: number): void {
+  start(silence: number, showsUploads = false): void {
+    this.#showsUploads = showsUploads;
     this.#idle = Math.min(idleProbe, Math.max(silence - urgentProbeWait, silence * 0.75) || idleProbe);
     this.#startedAt = this.#heardAt = performance.now();
-    this.#sentAt = this.#busyUntil = 0;
+    this.#sentAt = this.#busyUntil = this.#announcedUntil = 0;
     this.#wakeAt(this.#heardAt + this.#idle);
   }
 
@@ -81,32 +90,37 @@ export class Watchdog {
     const probe = this.#probe;
     this.#heardAt = now;
     this.#sentAt = 0;
+    this.#announcedUntil = 0;
     if (probe) {
       if (!probe.paused && now < this.#firesAt + redialPause) this.#learn(now - probe.began);
       // Text that was sent before the probe has probably arrived too.
       this.#busyUntil -= Math.max(0, probe.busyUntil - now);
       this.#endProbe();
     }
-    this.expectLarge(size);
+    this.#expectLarge(size);
     if (probe || this.#firesAt < now) this.#wakeAt(now + this.#idle);
   }
 
-  /** A message of `size` bytes is on its way, in either direction. */
-  expectLarge(size: number): void {
-    if (size / slowestRate <= answerLate) return;
-    this.#busyUntil = Math.max(this.#busyUntil, performance.now() + Math.min(size / slowestRate, maxProbeWait));
+  /** The node says that a message of `size` bytes is on its way. */
+  announced(size: number): void {
+    const probe = this.#probe;
+    this.#announcedUntil = performance.now() + transferTime(size);
+    if (!probe?.spareDue) return;
+    probe.spareDue = Math.max(probe.spareDue, this.#announcedUntil);
+    this.#scheduleVerdict(probe);
   }
 
   /** Notes a session frame. Acknowledgements get no answer, so only a run of them is worth a probe. */
   sentFrame(size: number, payload: boolean): void {
-    this.expectLarge(size);
+    if (!this.#showsUploads) this.#expectLarge(size);
     if (payload || ++this.#acks >= acksPerProbe) this.#expectAnswer();
   }
 
   /** Notes a JSON message. Nothing acknowledges those, so all of them may still be ahead of a probe. */
   sentText(size: number): void {
     const now = performance.now();
-    this.#busyUntil = Math.min(Math.max(now, this.#busyUntil) + size / slowestRate, now + maxProbeWait);
+    const until = Math.min(Math.max(now, this.#busyUntil) + transferTime(size), now + maxProbeWait);
+    if (!this.#showsUploads) this.#busyUntil = until;
     this.#expectAnswer();
   }
 
@@ -125,6 +139,16 @@ export class Watchdog {
       probe.wait = Math.min(probe.wait, performance.now() - probe.began + urgentProbeWait + 2 * this.#recentDelay());
       if (!probe.final) this.#scheduleVerdict(probe);
     } else if (this.#idle) this.#begin(urgentProbeWait);
+  }
+
+  #expectLarge(size: number): void {
+    if (transferTime(size) <= answerLate) return;
+    this.#busyUntil = Math.max(this.#busyUntil, performance.now() + Math.min(transferTime(size), maxProbeWait));
+  }
+
+  // The time within which an answer normally comes.
+  get #usualDelay(): number {
+    return 1.5 * this.#hooks.roundTrip();
   }
 
   #expectAnswer(): void {
@@ -147,7 +171,8 @@ export class Watchdog {
     const probe = this.#probe;
     if (!probe) {
       const idleAt = this.#heardAt + this.#idle;
-      const due = Math.min(idleAt, this.#sentAt ? Math.max(this.#sentAt, this.#patientUntil) + answerLate : idleAt);
+      const lateAt = Math.max(this.#sentAt, this.#patientUntil) + Math.max(answerLate, this.#usualDelay);
+      const due = Math.min(idleAt, this.#sentAt ? lateAt : idleAt);
       if (now < due) this.#wakeAt(due);
       else this.#begin(now >= idleAt && this.#idle < idleProbe ? urgentProbeWait : probeWait);
       return;
@@ -168,13 +193,14 @@ export class Watchdog {
   #begin(base: number): void {
     const began = performance.now();
     const wait = Math.min(base + 2 * this.#recentDelay(), maxProbeWait);
-    const busyUntil = this.#busyUntil;
+    const busyUntil = Math.max(this.#busyUntil, this.#announcedUntil);
     const probe: Probe = { began, wait, busyUntil, due: Math.max(began + Math.max(wait, giveUpAfter), busyUntil) };
     this.#probe = probe;
     this.#acks = 0;
     this.#hooks.probe();
     this.#wakeAt(began + answerLate);
-    this.#openSpare(probe, wait / 3, Math.max(firstDialLimit, (2 * wait) / 3));
+    const pause = Math.max(wait / 3, this.#usualDelay);
+    this.#openSpare(probe, pause, Math.max(firstDialLimit, 2 * pause));
   }
 
   // Attempts are short at first, because one that began before the new network was up never ends by itself.

@@ -1,6 +1,16 @@
 import { aborted, deferred } from "../../src/base/async.ts";
 import { HyrouteError, type Warning } from "../../src/base/errors.ts";
-import type { Change, Endpoint, Incoming, NodeState, Outgoing, Port, Receiver, Self } from "../../src/layers/port.ts";
+import type {
+  Change,
+  Endpoint,
+  Incoming,
+  NodeState,
+  Outgoing,
+  Port,
+  Progress,
+  Receiver,
+  Self,
+} from "../../src/layers/port.ts";
 import { build, type Fields } from "./patterns.ts";
 
 /** Something that the layer did. */
@@ -39,6 +49,10 @@ export class FakePort implements Port {
 
   node(): NodeState {
     return this.state;
+  }
+
+  progress(): Progress {
+    return { movedAt: -Infinity, roundTrip: 0, packetSize: 2048 };
   }
 
   hasRulesFor(): boolean {

@@ -28,6 +28,7 @@ function play(t: TestContext, line, throttle = (time: number) => time) {
       got.probes.push(Math.round(now));
       if (after >= 0) at(now + after, () => watchdog.heard(0));
     },
+    roundTrip: () => line.roundTrip ?? 0,
     dial(settled) {
       const after = pick(line.dials, dials++);
       const timer = at(after < 0 ? Infinity : now + after, () => {
@@ -49,12 +50,12 @@ function play(t: TestContext, line, throttle = (time: number) => time) {
     acks: (count) => Array.from({ length: count }, () => watchdog.sentFrame(20, false)),
     text: (size) => watchdog.sentText(size),
     heard: (size) => watchdog.heard(size),
-    announced: (size) => watchdog.expectLarge(size),
+    announced: (size) => watchdog.announced(size),
     suspect: () => watchdog.suspect(),
   };
   for (const [time, kind, size] of line.events ?? []) at(time, () => actions[kind](size));
   watchdog.reopenRefused(line.refused ?? 0);
-  watchdog.start(line.silence ?? 0);
+  watchdog.start(line.silence ?? 0, line.marks);
   while (!got.dead) {
     const next = [...timers].reduce((first, timer) => (timer.at < first.at ? timer : first));
     if (next.at > (line.until ?? 3_600_000)) break;
@@ -80,6 +81,15 @@ test("watchdog: a large message that the node has announced is waited for", (t) 
     [3100, "frame", 200],
   ];
   assert.equal(play(t, { events, answers: [9000], dials: [120], until: 20_000 }).dead, 0);
+});
+
+test("watchdog: an announcement counts for one message, and may come by the spare socket", (t) => {
+  const dead = (...events) => play(t, { events, answers: [-1], dials: [120] }).dead;
+  assert.equal(
+    dead([1000, "announced", 240_000], [1010, "heard", 0], [3000, "frame", 200]),
+    dead([3000, "frame", 200]),
+  );
+  assert.ok(dead([3000, "frame", 200], [4100, "announced", 120_000]) > 9100);
 });
 
 test("watchdog: however late timers fire, a slow socket is kept and a dead one is found", (t) => {

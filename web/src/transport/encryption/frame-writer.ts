@@ -44,8 +44,8 @@ export class FrameWriter {
       return;
     }
     const copy = typeof data === "string" ? data : data.slice();
-    this.#reserve(copy.length);
     this.#queue.add(() => this.#release(copy.length, copy));
+    this.#reserve(copy.length);
   }
 
   /** `confirmed` is the ID of the peer's key that last opened a frame. */
@@ -68,12 +68,12 @@ export class FrameWriter {
       return;
     }
     const size = head.length + frame.size;
-    this.#reserve(size);
     const send = (pieces: Bytes[] | undefined): void => {
       this.#release(size, pieces && join(pieces));
       if (!pieces) this.#failed(handle);
     };
     this.#queue.addResult<Bytes[] | undefined>(sealed, send, sealNow);
+    this.#reserve(size);
   }
 
   /** The page gets no further task: writes what waits, and for a moment all that follows, at once. */
@@ -102,6 +102,7 @@ export class FrameWriter {
     return bytes;
   }
 
+  // Called after the message is queued, because a mark may have to follow it.
   #reserve(size: number): void {
     this.queued += size;
     this.#link.out.added(size);

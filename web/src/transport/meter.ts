@@ -1,0 +1,164 @@
+// Measures the uplink of a socket (docs/internals/protocol.md, Slow links). internal/pacing/meter.go has the same values
+// and steps, with their reasons. Times are in ms, and rates in bytes per ms.
+const slowestRate = 8;
+const firstBudget = 10 << 10;
+const maxBudget = 16 << 20;
+const minBudget = 3 << 10;
+const maxGrowth = 8;
+const targetQueue = 400;
+const shortQueue = 50;
+const spareTime = 1200;
+const markInterval = 200;
+const proofLifetime = 60_000;
+const firstDrainPause = 2000;
+const maxDrainPause = 60_000;
+const maxMarks = 64;
+const minPacketSize = 2 << 10;
+const maxPacketSize = 256 << 10;
+
+interface Mark {
+  readonly id: number;
+  readonly offset: number;
+  /** The bytes in flight before it, and since when the link has carried them. */
+  readonly ahead: number;
+  readonly since: number;
+  readonly sentAt: number;
+  /** It meets no queue. */
+  readonly alone: boolean;
+}
+
+/** Limits the bytes in flight to what the link moves soon. It times them with marks, which the node echoes. */
+export class Meter {
+  /** When the link last moved part of a backlog. */
+  movedAt = -Infinity;
+  /** Without queues. */
+  roundTrip = 0;
+  readonly #sendMark: (id: number) => void;
+  #rate = slowestRate;
+  #budget = firstBudget;
+  #provenAt = 0;
+  // Unless it is 0, the offset that must arrive before a mark measures the round trip again.
+  #drainTo = 0;
+  #drainAfter = 0;
+  #drainPause = 0;
+  // Totals of bytes: sent, followed by a mark, and known to have arrived.
+  #sent = 0;
+  #marked = 0;
+  #arrived = 0;
+  #since = 0;
+  readonly #marks: Mark[] = [];
+  #lastMark = 0;
+  #markedAt = 0;
+
+  constructor(sendMark: (id: number) => void) {
+    this.#sendMark = sendMark;
+  }
+
+  /** About what the link moves in a quarter of a second. */
+  get packetSize(): number {
+    return Math.min(Math.max(Math.floor(this.#rate * 250), minPacketSize), maxPacketSize);
+  }
+
+  /** Whether senders must wait for an echo. */
+  get full(): boolean {
+    return this.#drainTo > 0 || this.#inFlight >= this.#budget;
+  }
+
+  /** Sends the first mark, and applies the budget from then on. The node must echo marks. */
+  start(now: number): void {
+    this.#mark(now, true);
+  }
+
+  /** Counts a message that has been given to the socket. */
+  sent(now: number, size: number): void {
+    if (this.#lastMark === 0) return;
+    this.#advance(now);
+    this.#sent += size;
+    this.#sendDueMarks(now);
+  }
+
+  /** Takes the echo of a mark, which also confirms the earlier ones. */
+  echoed(now: number, id: number): void {
+    const index = this.#marks.findIndex((mark) => mark.id === id);
+    const mark = this.#marks.splice(0, index + 1)[index];
+    if (!mark) return;
+    const took = now - mark.sentAt;
+    if (mark.alone) {
+      this.roundTrip = took;
+      this.#drainPause = Math.min(Math.max(2 * this.#drainPause, firstDrainPause, 8 * took), maxDrainPause);
+      this.#drainAfter = now + this.#drainPause;
+    }
+    this.roundTrip = Math.min(this.roundTrip, took);
+    const queued = took - this.roundTrip;
+    if (this.full || queued > shortQueue) this.movedAt = now;
+    this.#arrived = mark.offset;
+    this.#since = now;
+    if (!mark.alone) this.#resize(now, mark, queued);
+    this.#sendDueMarks(now);
+  }
+
+  get #inFlight(): number {
+    return this.#sent - this.#arrived;
+  }
+
+  #advance(now: number): void {
+    if (this.#marks.length > 0) return;
+    if (now - this.#since >= this.#inFlight / slowestRate) {
+      this.#arrived = this.#sent;
+      this.#marked = this.#sent;
+      this.#since = now;
+    }
+    if (this.#budget > firstBudget && now - this.#provenAt > proofLifetime) {
+      this.#budget = firstBudget;
+      this.#rate = slowestRate;
+    }
+  }
+
+  #sendDueMarks(now: number): void {
+    if (this.#drainTo > 0 && this.#arrived >= this.#drainTo) {
+      this.#drainTo = 0;
+      this.#mark(now, true);
+    }
+    if (this.#marks.length < maxMarks && this.#markDue(now)) this.#mark(now, false);
+  }
+
+  #markDue(now: number): boolean {
+    if (this.#drainTo > 0) return this.#marked < this.#drainTo;
+    const doubtsRoundTrip = this.roundTrip > shortQueue && now - this.#markedAt > 1000 * Math.min(this.#lastMark, 60);
+    if (this.#marks.length === 0 && (this.full || doubtsRoundTrip)) return true;
+    const busy = now - this.movedAt < 2 * (this.roundTrip + targetQueue);
+    const interval = busy ? Math.max(this.#rate * markInterval, minBudget / 2) : Infinity;
+    return this.#sent - this.#marked >= Math.min(interval, this.#budget / 2);
+  }
+
+  #mark(now: number, alone: boolean): void {
+    const id = ++this.#lastMark;
+    this.#marks.push({ id, offset: this.#sent, ahead: this.#inFlight, since: this.#since, sentAt: now, alone });
+    this.#marked = this.#sent;
+    this.#markedAt = now;
+    this.#sendMark(id);
+  }
+
+  #resize(now: number, { ahead, since }: Mark, queued: number): void {
+    const rate = ahead / Math.max(now - since, 1);
+    let span = this.roundTrip + targetQueue;
+    if (queued <= targetQueue / 2) span += this.roundTrip;
+    if (queued <= shortQueue) span += spareTime;
+    const fits = Math.min(rate * span, maxGrowth * ahead, maxBudget);
+    const proven = Math.max(Math.min(rate, fits / targetQueue), slowestRate);
+    if (fits >= this.#budget / 2) this.#provenAt = now;
+    const tooSlow = queued > targetQueue && fits < minBudget * 0.75;
+    if (tooSlow || (queued > shortQueue && now > this.#drainAfter)) {
+      this.#drainTo = this.#sent;
+      this.#drainAfter = now + this.#drainPause;
+    }
+    if (queued <= targetQueue) {
+      this.#budget = Math.max(this.#budget, fits);
+      this.#rate = Math.max(this.#rate, proven);
+      return;
+    }
+    this.#budget = Math.max(fits, minBudget);
+    this.#rate = proven;
+    this.#provenAt = now;
+  }
+}
