@@ -54,6 +54,7 @@ type client struct {
 
 	out      *sendBuffer
 	socket   *socket
+	progress *socketProgress
 	relay    relay
 	router   router
 	requests requests
@@ -63,6 +64,7 @@ type client struct {
 
 func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, usesFrames bool, remote, stun string) *client {
 	c := &client{node: n, usesFrames: usesFrames}
+	c.progress = newSocketProgress(c)
 	c.socket, c.out = newSocket(c, conn, tcp)
 	c.relay, c.router, c.requests = newRelay(c), newRouter(c), newRequests(c)
 	c.control, c.settings = newSessionControl(c, remote), newSettings(c, stun)

@@ -21,6 +21,8 @@ type corkedConn struct {
 	in    io.Reader     // reads from Conn
 	ahead readAhead
 	now   *nonblocking.Writer // nil if Conn has no non-blocking writes, as with TLS
+	// onRead, unless it is nil, is told the size of each read from Conn. It is set before the first read.
+	onRead func(size int)
 
 	mu      sync.Mutex
 	corked  bool
@@ -57,7 +59,14 @@ func (u *corkingHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 }
 
 // Read implements net.Conn.
-func (o *corkedConn) Read(b []byte) (int, error) { return o.ahead.read(o.in, b) }
+func (o *corkedConn) Read(b []byte) (int, error) {
+	buffered := len(o.ahead.unread) > 0
+	n, err := o.ahead.read(o.in, b)
+	if !buffered && n > 0 && o.onRead != nil {
+		o.onRead(n + len(o.ahead.unread))
+	}
+	return n, err
+}
 
 // Close implements net.Conn. It skips the TLS close alert, which would block on a client that does not read.
 func (o *corkedConn) Close() error {
@@ -72,6 +81,11 @@ func (o *corkedConn) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.closing = o.closing || resemblesCloseFrame(b)
+	return o.put(b)
+}
+
+// put writes or buffers b. mu is held.
+func (o *corkedConn) put(b []byte) (int, error) {
 	if !o.corked {
 		return o.write(b)
 	}
@@ -100,6 +114,8 @@ func (o *corkedConn) hold(b []byte) {
 
 // Values in the header of a WebSocket frame (RFC 6455, section 5.2).
 const (
+	finalBit       = 0x80
+	continuation   = 0
 	finalBinary    = 0x82
 	finalClose     = 0x88
 	maxShortLength = 125
@@ -122,13 +138,48 @@ func (o *corkedConn) holdBinary(message []byte) bool {
 	if !o.corked || o.closing || size >= minUncopied || len(o.waiting.data())+maxWebSocket+size > maxCorked {
 		return false
 	}
-	if size <= maxShortLength {
-		o.hold([]byte{finalBinary, byte(size)})
-	} else {
-		o.hold([]byte{finalBinary, hasLength16, byte(size >> 8), byte(size)})
-	}
+	var header [4]byte
+	o.hold(appendFrameHeader(header[:0], finalBinary, size))
 	o.hold(message)
 	return true
+}
+
+// appendFrameHeader appends the header of a frame with a payload below 64 KiB.
+func appendFrameHeader(b []byte, first byte, size int) []byte {
+	if size <= maxShortLength {
+		return append(b, first, byte(size))
+	}
+	return append(b, first, hasLength16, byte(size>>8), byte(size))
+}
+
+// writeFrame writes a frame that the WebSocket has no call for. The caller must be the only writer of messages.
+func (o *corkedConn) writeFrame(first byte, payload []byte) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_, err := o.put(appendFrameHeader(nil, first, len(payload)))
+	if err == nil && len(payload) > 0 {
+		_, err = o.put(payload)
+	}
+	return err
+}
+
+// fragmentSize is what the slowest link moves in about four seconds, well within Limits.PingLimit.
+const fragmentSize = 32 << 10
+
+// writeFragments writes a large message in fragments, with a ping after each. The write timeout then applies to each
+// fragment, and the pongs show that a slow client is reading.
+func (o *corkedConn) writeFragments(opcode byte, payload []byte) error {
+	for len(payload) > fragmentSize {
+		if err := o.writeFrame(opcode, payload[:fragmentSize]); err != nil {
+			return err
+		}
+		if err := o.writeFrame(finalBit|byte(messagePing), nil); err != nil {
+			return err
+		}
+		opcode = continuation
+		payload = payload[fragmentSize:]
+	}
+	return o.writeFrame(finalBit|opcode, payload)
 }
 
 func (o *corkedConn) write(b []byte) (int, error) {

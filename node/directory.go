@@ -9,6 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
@@ -42,6 +43,7 @@ type announcement struct {
 	Sessions  bool             `json:"sessions,omitzero"`
 	Internal  bool             `json:"internal,omitzero"`
 	Returning bool             `json:"returning,omitzero"`
+	Measured  bool             `json:"measured,omitzero"` // the node sends the socket's progress
 	Prekey    string           `json:"prekey,omitzero"`
 	Login     auth.RemoteLogin `json:"login"`
 }
@@ -63,6 +65,7 @@ func (a *attachment) newerThan(stamp, node uint64) bool {
 func newDirectory(n *Node) *directory {
 	d := &directory{node: n, mu: n.routes.locker(), routes: map[attachmentID]*route{}}
 	d.runtimes = n.mesh.Table(mesh.Runtimes, d.changed)
+	n.mesh.Handle(mesh.SocketProgress, d.receiveProgress)
 	return d
 }
 
@@ -78,6 +81,7 @@ func (d *directory) attach(r *route, c *client) {
 	c.stamp = d.clock
 	d.routes[attachmentID{stamp: r.stamp}] = r
 	d.announce(r)
+	c.progress.attach(r.stamp)
 	if c.returning.Load() || c.internal.Load() {
 		r.notify(frame.NoticeFull)
 	}
@@ -102,6 +106,7 @@ func (d *directory) announce(r *route) {
 	if c := r.client.Load(); c != nil {
 		a.Connected, a.Sessions, a.Returning = true, c.usesFrames, c.returning.Load()
 		a.Prekey = r.ownPrekey()
+		a.Measured = c.progress.measured()
 	}
 	value, err := json.Marshal(a)
 	if err != nil {
@@ -213,6 +218,9 @@ func (d *directory) setRemote(r *route, a *attachment) {
 	if old.connected() && (!a.connected() || a.id() != old.id()) {
 		r.notifyGone()
 	}
+	if a.connected() && (old == nil || a.id() != old.id()) {
+		r.gauge.Store(remoteGauge(a.Measured))
+	}
 	r.remote.Store(a)
 	if old != nil {
 		delete(d.routes, old.id())
@@ -262,7 +270,42 @@ func (d *directory) receiveNotice(peer *mesh.Peer, record []byte) {
 	defer d.mu.Unlock()
 	if about, to := d.ends(peer, record); about != nil && len(record) > stampsSize {
 		if handle, ok := about.named[to]; ok {
-			to.out.notice(handle, record[stampsSize], record[stampsSize+1:])
+			to.out.notice(about, handle, record[stampsSize], record[stampsSize+1:])
 		}
+	}
+}
+
+// remoteGauge returns the gauge of a new socket at another node. Nodes up to 0.5.0 measure none.
+func remoteGauge(measured bool) *pacing.Gauge {
+	gauge := new(pacing.Gauge)
+	if !measured {
+		gauge.Store(pacing.Unlimited)
+	}
+	return gauge
+}
+
+// A progressRecord is the progress of one socket. It has durations, because the nodes' clocks may differ.
+type progressRecord struct {
+	Stamp            uint64
+	Still, RoundTrip time.Duration
+	Rate, Budget     int64
+}
+
+// shareProgress sends the measurements of a local socket to the other nodes.
+func (d *directory) shareProgress(stamp uint64, p pacing.Progress) {
+	still := min(time.Since(p.MovedAt), time.Hour)
+	fields := progressRecord{stamp, still, p.RoundTrip, int64(p.Rate), int64(p.Budget)}
+	record, _ := binary.Append(nil, binary.BigEndian, fields) // the type has a fixed size
+	d.node.mesh.Broadcast(mesh.SocketProgress, record)
+}
+
+func (d *directory) receiveProgress(peer *mesh.Peer, record []byte) {
+	var p progressRecord
+	_, err := binary.Decode(record, binary.BigEndian, &p)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := d.routes[attachmentID{peer, p.Stamp}]; err == nil && r != nil {
+		movedAt := time.Now().Add(-p.Still)
+		r.gauge.Load().Store(pacing.Progress{MovedAt: movedAt, RoundTrip: p.RoundTrip, Rate: int(p.Rate), Budget: int(p.Budget)})
 	}
 }

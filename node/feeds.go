@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -25,6 +26,14 @@ func (d feedDirectory) Locate(runtime address.Address) fanout.Target {
 	return fanout.Target{}
 }
 
+func (d feedDirectory) Gauge(runtime address.Address) (gauge *pacing.Gauge, connected bool) {
+	r, _, _ := d.node.routes.locate(runtime)
+	if r == nil {
+		return nil, false
+	}
+	return r.gauge.Load(), r.connected()
+}
+
 func (d feedDirectory) Stamped(stamp uint64) fanout.Socket {
 	if c := d.node.directory.stamped(stamp); c != nil {
 		return feedSocket{c}
@@ -35,4 +44,6 @@ func (d feedDirectory) Stamped(stamp uint64) fanout.Socket {
 // feedSocket implements fanout.Socket.
 type feedSocket struct{ client *client }
 
-func (s feedSocket) Write(envelope []byte) bool { return s.client.socket.sendFeed(envelope) == taken }
+func (s feedSocket) Write(feed uint64, envelope []byte) bool {
+	return s.client.socket.sendFeed(feed, envelope) == taken
+}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"strconv"
@@ -43,6 +44,9 @@ func (sc *sessionControl) handshake() {
 	body := message.AppendString([]byte(`{"nonce":`), sc.nonce)
 	body = message.AppendString(append(body, `,"domain":`...), c.node.config.Domain)
 	body = append(body, `,"prekeys":true,"permits":true`...)
+	if !c.socket.inProcess() {
+		body = append(body, `,"marks":true`...)
+	}
 	if c.node.clustered() && !c.socket.inProcess() { // an in-process client cannot move to another node
 		body = strconv.AppendInt(append(body, `,"silence":`...), c.node.silence().Milliseconds(), 10)
 	}
@@ -66,7 +70,7 @@ func (sc *sessionControl) handle(e *message.Envelope) {
 	case message.Subscribe, message.Unsubscribe:
 		err = c.node.watches.request(c, e)
 	case message.Ping:
-		c.answer(e, okBody)
+		sc.ping(e)
 	case message.Close:
 		err = sc.close(e)
 	default:
@@ -81,6 +85,27 @@ func (sc *sessionControl) handle(e *message.Envelope) {
 	}
 }
 
+// ping answers a probe. One that names another socket by its nonce comes from a spare socket, and asks about that one.
+func (sc *sessionControl) ping(e *message.Envelope) {
+	c := sc.client
+	var body struct{ Socket string }
+	if json.Unmarshal(e.Body, &body) != nil || body.Socket == "" {
+		c.progress.probed()
+		c.answer(e, okBody)
+		return
+	}
+	runtime, _ := address.Parse(e.From)
+	var other *client
+	if r, _, _ := c.node.routes.locate(runtime); r != nil {
+		other = r.client.Load()
+	}
+	if other != nil && subtle.ConstantTimeCompare([]byte(other.control.nonce), []byte(body.Socket)) == 1 {
+		c.answer(e, other.progress.probeStatus())
+	} else {
+		c.answer(e, okBody)
+	}
+}
+
 type openBody struct {
 	Key       string `json:"key"`
 	Signature string `json:"signature"`
@@ -88,6 +113,7 @@ type openBody struct {
 	Token     string `json:"token"`
 	Heartbeat bool   `json:"heartbeat"`
 	Announce  bool   `json:"announce"`
+	Marks     bool   `json:"marks"`
 	Prekey    string `json:"prekey"`
 }
 
@@ -120,7 +146,10 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	if err := checkPrekey(body.Prekey); err != nil {
 		return err
 	}
-	c.socket.enable(body.Heartbeat, body.Announce)
+	if body.Heartbeat {
+		c.socket.enableHeartbeats()
+	}
+	c.progress.enable(body.Announce, body.Marks)
 	signed := body.Key != "" || body.Signature != ""
 	if signed {
 		if err := sc.verify(body, runtime); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/node/internal/upload"
@@ -46,6 +47,8 @@ func (r *relay) envelope(b []byte) {
 		r.badEnvelope("frames need the subprotocol " + Subprotocol)
 	case feedwire.Is(b):
 		r.report(b)
+	case pacing.IsMark(b):
+		r.mark(b)
 	case err != nil:
 		r.badEnvelope(err.Error())
 	case e.Kind == frame.KindName:
@@ -60,6 +63,14 @@ func (r *relay) envelope(b []byte) {
 // report handles a FEED envelope, in which a member of a room reports its position.
 func (r *relay) report(envelope []byte) {
 	err := r.client.node.feeds.Report(r.client.url(), envelope)
+	if err != nil {
+		r.badEnvelope(err.Error())
+	}
+}
+
+// mark handles a MARK envelope, with which a client measures its uplink.
+func (r *relay) mark(envelope []byte) {
+	err := r.client.progress.echo(envelope)
 	if err != nil {
 		r.badEnvelope(err.Error())
 	}
@@ -106,7 +117,7 @@ func (r *relay) forward(handle uint64, f []byte) {
 	reason := r.send(r.names[handle], f)
 	if reason != 0 {
 		counters.refusedFrames.Add(1)
-		r.client.out.notice(handle, reason, f)
+		r.client.out.notice(r.names[handle], handle, reason, f)
 		return
 	}
 	counters.frames.Add(1)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/refusal"
@@ -18,10 +19,11 @@ import (
 // 0.
 type route struct {
 	url         address.Address
-	client      atomic.Pointer[client]     // nil: no socket here. Changed with routeTable.mu held
-	remote      atomic.Pointer[attachment] // nil: no other node has a newer session. Changed with routeTable.mu held
-	sharedLogin atomic.Pointer[auth.Login] // copy of login, for goroutines that do not hold the lock
-	localPrekey atomic.Pointer[string]     // prekey of the latest socket; set before client
+	client      atomic.Pointer[client]       // nil: no socket here. Changed with routeTable.mu held
+	remote      atomic.Pointer[attachment]   // nil: no other node has a newer session. Changed with routeTable.mu held
+	sharedLogin atomic.Pointer[auth.Login]   // copy of login, for goroutines that do not hold the lock
+	localPrekey atomic.Pointer[string]       // prekey of the latest socket; set before client
+	gauge       atomic.Pointer[pacing.Gauge] // of the latest socket, at any node; set before client or remote
 
 	// Guarded by routeTable.mu.
 	uses      int                          // references by handles and by directory.keep
@@ -61,7 +63,7 @@ func (r *route) notifyGone() { r.notify(frame.NoticeNoRuntime) }
 // frame.NoticeFull means that the runtime has reconnected. routeTable.mu is held.
 func (r *route) notify(reason byte) {
 	for c, handle := range r.named {
-		c.out.notice(handle, reason, nil)
+		c.out.notice(r, handle, reason, nil)
 	}
 }
 
@@ -234,6 +236,7 @@ func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	prekey := o.prekey
 	c.setSession(r.session, o.login)
 	r.localPrekey.Store(&prekey)
+	r.gauge.Store(c.progress.Gauge())
 	t.bindLogin(r, o.login)
 	c.out.textFirst(response(&o.question, c.control.openedBody(r.url, token)), func() { r.client.Store(c) })
 	t.node.directory.attach(r, c)

@@ -1,37 +1,35 @@
 package node
 
 import (
-	"encoding/binary"
-	"strconv"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A sendBuffer queues the outgoing messages of one client, in order. Senders never wait for the client: a single writer
-// takes all queued messages as one batch. The messages are length-prefixed records in one pooled buffer, so queueing a
-// frame costs a copy and no allocation.
+// A sendBuffer queues the outgoing messages of one client. Senders never wait for the client: a single writer takes all
+// queued messages as one batch. The messages are records in one pooled buffer, so queueing a frame costs a copy and no
+// allocation. While the link is full, messages wait in the pacer instead.
 type sendBuffer struct {
-	// size is the number of bytes that are queued or being written.
+	// size is the number of bytes that are held, queued or being written.
 	size   atomic.Int64
 	writer func() // run as a goroutine when data is queued, and calls take until it is empty; nil: the owner calls take
 	budget *budget.Budget
 
 	mu                sync.Mutex
 	frameLimit, limit int
-	growth            limitGrowth
+	grows             bool    // the limits are raised by the link's budget
+	extra             int     // by how much
 	essential         bool    // the buffer is charged to the budget even beyond the limit
 	waiting           *buffer // the queued records
 	lastBatch         int     // size of the previous batch, as an estimate for the next
 	writing           bool    // a writer is running, or a sender has claimed that role
 	ended             bool
 	senders           senderHandles
+	pacer             pacer
 }
 
 // A queueResult is the result of adding a message to a send buffer.
@@ -44,19 +42,14 @@ const (
 	ended                         // the buffer accepts no more messages
 )
 
-const (
-	recordHead         = 4              // size of a record's length prefix
-	binaryMark         = 1 << 31        // set in the length prefix of a binary message
-	maxFraming         = recordHead + 8 // overhead of a FORWARD, NAME or NOTICE: kind, handle, and length or reason
-	serviceQueueFactor = 8              // all clients share the send buffer to the node's own runtime
-)
+const serviceQueueFactor = 8 // all clients share the send buffer to the node's own runtime
 
 func newSendBuffer(l *Limits, memory *budget.Budget, writer func()) *sendBuffer {
-	growth := limitGrowth{enabled: l.growFrameQueue}
-	return &sendBuffer{writer: writer, budget: memory, frameLimit: l.FrameQueue, limit: l.Queue, growth: growth}
+	b := &sendBuffer{writer: writer, budget: memory, frameLimit: l.FrameQueue, limit: l.Queue, grows: l.growFrameQueue}
+	b.pacer = newPacer()
+	return b
 }
 
-func (b *sendBuffer) empty() bool     { return b.size.Load() == 0 }
 func (b *sendBuffer) wrote(bytes int) { b.size.Add(-int64(bytes)) }
 
 // makeEssential raises the limits and stops the budget from refusing this buffer. It is for the node's own runtime,
@@ -67,6 +60,7 @@ func (b *sendBuffer) makeEssential(l *Limits) {
 	b.essential = true
 	b.frameLimit = serviceQueueFactor * l.FrameQueue
 	b.limit = serviceQueueFactor * l.Queue
+	b.pacer.disable()
 }
 
 // text queues a text message.
@@ -78,113 +72,173 @@ func (b *sendBuffer) textFirst(message []byte, let func()) queueResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	let()
-	result := b.reserve(len(message), b.limit)
-	if result == taken {
-		b.beginRecord(len(message), 0)
-		b.waiting.bytes = append(b.waiting.bytes, message...)
-	}
-	return result
+	return b.add(&outgoing{kind: websocket.MessageText, data: message}, b.limit)
 }
 
-// frame queues a FORWARD of session frame f. If the client does not know the sender's handle or user yet, a NAME or a
-// peerUser update is queued first.
+// frame queues a FORWARD of session frame f.
 func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	source, known := b.senders.known[from]
-	bytes := len(f)
-	if !known {
-		bytes += maxFraming + len(from.url.String())
+	if b.pacer.isRepeat(from, f) {
+		return taken
 	}
-	if source.user != user {
-		bytes += recordHead + len(peerUser(frame.MaxHandle, from, user))
-	}
-	result := b.reserve(bytes, b.frameLimit)
+	o := outgoing{flow: flow{peer: from}, kind: websocket.MessageBinary, data: f, isFrame: true, user: user}
+	return b.add(&o, b.frameLimit)
+}
+
+// feed queues a FEED envelope of the feed with that number.
+func (b *sendBuffer) feed(number uint64, envelope []byte) queueResult {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.add(&outgoing{flow: flow{feed: number}, kind: websocket.MessageBinary, data: envelope}, b.frameLimit)
+}
+
+// notice queues a NOTICE about a peer, or about session frame f to that peer. Notices are best effort, and are dropped
+// if there is no room.
+func (b *sendBuffer) notice(about *route, handle uint64, reason byte, f []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	envelope := frame.AppendNotice(nil, handle, reason, f)
+	b.add(&outgoing{flow: flow{peer: about}, kind: websocket.MessageBinary, data: envelope}, b.frameLimit)
+}
+
+// urgent queues a small message ahead of those that wait for the link.
+func (b *sendBuffer) urgent(kind websocket.MessageType, payload []byte) queueResult {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	result := b.checkLimit(len(payload), b.limit)
 	if result != taken {
 		return result
 	}
-	w := b.waiting
-	if !known {
-		source.handle = b.senders.define(from)
-		url := from.url.String()
-		b.beginRecord(1+varintSize(source.handle)+varintSize(uint64(len(url)))+len(url), binaryMark)
-		w.bytes = frame.AppendName(w.bytes, source.handle, url)
+	return b.write(&outgoing{kind: kind, data: payload}, b.essential)
+}
+
+// pace calls change with the lock held, and then queues what the link has room for.
+func (b *sendBuffer) pace(change func(*pacer)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ended {
+		return
 	}
-	if source.user != user {
-		source.user = user
-		b.senders.known[from] = source
-		text := peerUser(source.handle, from, user)
-		b.beginRecord(len(text), 0)
-		w.bytes = append(w.bytes, text...)
+	change(&b.pacer)
+	b.release(b.pacer.hasRoom)
+}
+
+// releaseAll queues the held messages although the link seems to be full.
+func (b *sendBuffer) releaseAll() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.release(func() bool { return true })
+}
+
+// add queues a message, or holds it until the link has room. mu is held.
+func (b *sendBuffer) add(o *outgoing, limit int) queueResult {
+	result := b.checkLimit(len(o.data), limit)
+	if result != taken {
+		return result
 	}
-	b.beginRecord(1+varintSize(source.handle)+len(f), binaryMark)
-	w.bytes = append(frame.AppendForward(w.bytes, source.handle), f...)
+	if b.pacer.admit() {
+		return b.write(o, b.essential)
+	}
+	if b.budget.Reserve(budget.Buffers, heldCost(o), int(b.size.Load())) != nil {
+		return overBudget
+	}
+	b.size.Add(int64(heldCost(o)))
+	b.pacer.hold(o)
 	return taken
 }
 
-// feed queues a FEED envelope.
-func (b *sendBuffer) feed(envelope []byte) queueResult {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	result := b.reserve(len(envelope), b.frameLimit)
-	if result == taken {
-		b.beginRecord(len(envelope), binaryMark)
-		b.waiting.bytes = append(b.waiting.bytes, envelope...)
-	}
-	return result
-}
-
-// notice queues a NOTICE about session frame f. Notices are best effort, and are dropped if there is no room.
-func (b *sendBuffer) notice(handle uint64, reason byte, f []byte) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.reserve(frame.NoticeHead, b.frameLimit) != taken {
-		return
-	}
-	b.beginRecord(1+varintSize(handle)+1+min(len(f), frame.NoticeHead), binaryMark)
-	b.waiting.bytes = frame.AppendNotice(b.waiting.bytes, handle, reason, f)
-}
-
-// reserve makes room for a record of the given size, if the limit and the budget allow it. The limit does not apply to
-// an empty send buffer. mu is held.
-func (b *sendBuffer) reserve(bytes, limit int) queueResult {
-	if b.ended {
-		return ended
-	}
+// checkLimit returns taken if the buffer has room for a message. The limit does not apply to an empty buffer. mu is
+// held.
+func (b *sendBuffer) checkLimit(bytes, limit int) queueResult {
 	size := int(b.size.Load())
-	if size > 0 && size+bytes > limit+b.growth.extra {
+	if size == 0 {
+		b.extra = 0
+	}
+	if b.grows {
+		// A sender on a fast and long link has megabytes in flight, and would resend them all after one refusal.
+		b.extra = max(b.extra, b.pacer.growth())
+	}
+	switch {
+	case b.ended:
+		return ended
+	case size > 0 && size+bytes > limit+b.extra:
 		return full
 	}
-	need := len(b.waiting.data()) + maxFraming + bytes
-	fits := need <= cap(b.waiting.data())
-	if !fits && b.lastBatch > need {
-		fits = b.grow(b.lastBatch, size)
-	}
-	if !fits {
-		fits = b.grow(need, size)
-	}
-	if fits {
-		return taken
-	}
-	return overBudget
+	return taken
 }
 
-func (b *sendBuffer) grow(need, held int) bool {
+// release queues held messages for as long as more returns true. mu is held.
+func (b *sendBuffer) release(more func() bool) {
+	b.appendMarks()
+	for b.pacer.holding() && more() {
+		o := b.takeHeld()
+		b.write(&o, true)
+	}
+}
+
+func (b *sendBuffer) takeHeld() outgoing {
+	o := b.pacer.next()
+	b.size.Add(-int64(heldCost(&o)))
+	b.budget.Release(budget.Buffers, heldCost(&o))
+	return o
+}
+
+// write appends the records of a message. With force, the memory budget cannot refuse. mu is held.
+func (b *sendBuffer) write(o *outgoing, force bool) queueResult {
+	announcement := b.pacer.announce(o)
+	reserved := b.reserve(b.senders.size(o)+len(announcement)+markRoom, force)
+	if !reserved {
+		return overBudget
+	}
+	size := b.setRecords(b.senders.append(b.waiting.bytes, o, announcement))
+	b.pacer.sent(o, size)
+	b.appendMarks()
+	return taken
+}
+
+// markRoom is the size of a mark's record, for which each message leaves room.
+const markRoom = recordHead + 8
+
+// appendMarks appends the pings that the pacer asks for. mu is held.
+func (b *sendBuffer) appendMarks() {
+	for b.pacer.markDue() {
+		b.reserve(markRoom, true)
+		b.setRecords(appendRecord(b.waiting.bytes, messagePing, b.pacer.mark()))
+	}
+}
+
+// setRecords replaces the queued records with a longer list, and returns how many bytes that added. mu is held.
+func (b *sendBuffer) setRecords(records []byte) (added int) {
+	added = len(records) - len(b.waiting.bytes)
+	b.waiting.bytes = records
+	b.size.Add(int64(added))
+	b.startWriter()
+	return added
+}
+
+// reserve makes room for more records, and reports whether the memory budget allowed it. mu is held.
+func (b *sendBuffer) reserve(bytes int, force bool) bool {
+	need := len(b.waiting.data()) + bytes
+	fits := need <= cap(b.waiting.data())
+	if !fits && b.lastBatch > need {
+		fits = b.grow(b.lastBatch, b.essential)
+	}
+	if !fits {
+		fits = b.grow(need, force)
+	}
+	return fits
+}
+
+func (b *sendBuffer) grow(need int, force bool) bool {
 	cost := bufferCost(bufferSize(need)) - bufferCost(cap(b.waiting.data()))
-	if b.essential {
+	if force {
 		b.budget.Charge(budget.Buffers, cost)
-	} else if b.budget.Reserve(budget.Buffers, cost, held) != nil {
+	} else if b.budget.Reserve(budget.Buffers, cost, int(b.size.Load())) != nil {
 		return false
 	}
 	b.waiting = b.waiting.grow(need)
 	return true
-}
-
-// beginRecord appends a record's length prefix and starts the writer. The caller appends the message. mu is held.
-func (b *sendBuffer) beginRecord(bytes int, mark uint32) {
-	b.startWriter()
-	b.size.Add(int64(recordHead + bytes))
-	b.waiting.bytes = binary.BigEndian.AppendUint32(b.waiting.bytes, uint32(bytes)|mark)
 }
 
 func (b *sendBuffer) startWriter() {
@@ -216,14 +270,23 @@ func (b *sendBuffer) unclaim() bool {
 	return true
 }
 
-// end makes the buffer refuse further messages. Queued messages are still written unless drop is set. end returns the
-// number of text messages that it dropped.
+// end makes the buffer refuse further messages. Held and queued messages are still written unless drop is set. end
+// returns the number of text messages that it dropped.
 func (b *sendBuffer) end(drop bool) (dropped int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.pacer.disable()
+	for b.pacer.holding() {
+		o := b.takeHeld()
+		if !drop {
+			b.write(&o, true)
+		} else if o.kind == websocket.MessageText {
+			dropped++
+		}
+	}
 	b.ended = true
 	if drop {
-		dropped = countText(b.waiting.data())
+		dropped += countText(b.waiting.data())
 		releaseCharged(b.budget, b.waiting)
 		b.waiting = nil
 	}
@@ -252,107 +315,9 @@ func (b *sendBuffer) takeAtMost(limit int) *buffer {
 func (b *sendBuffer) takeWaiting() (batch *buffer) {
 	batch = b.waiting
 	b.waiting = nil
-	b.growth.took(len(batch.data()), b.frameLimit)
 	if batch != nil {
 		b.lastBatch = len(batch.bytes)
 	}
 	b.writing = batch != nil || b.ended
 	return batch
-}
-
-// countText counts the JSON messages in records. Frames do not count as dropped, because their sender resends them.
-func countText(records []byte) (n int) {
-	for len(records) > 0 {
-		var kind websocket.MessageType
-		kind, _, records = nextRecord(records)
-		if kind == websocket.MessageText {
-			n++
-		}
-	}
-	return n
-}
-
-// nextRecord splits records into the first message and the remaining records.
-func nextRecord(records []byte) (kind websocket.MessageType, message, rest []byte) {
-	head := binary.BigEndian.Uint32(records)
-	kind = websocket.MessageText
-	if head&binaryMark != 0 {
-		kind = websocket.MessageBinary
-	}
-	size := recordHead + int(head&^binaryMark)
-	return kind, records[recordHead:size], records[size:]
-}
-
-func varintSize(v uint64) int {
-	var b [8]byte
-	return len(frame.AppendVarint(b[:0], v))
-}
-
-// senderHandles assigns the handles by which a client knows the senders of its frames. When all handles are in use, the
-// oldest is reassigned.
-type senderHandles struct {
-	known  map[*route]source
-	routes []*route // indexed by handle-1
-	oldest int      // index of the next handle to reassign
-}
-
-// A source holds the handle and user that a client was last told for a sending runtime.
-type source struct {
-	handle uint64
-	user   string
-}
-
-// define assigns a handle to a runtime.
-func (s *senderHandles) define(of *route) (handle uint64) {
-	if s.known == nil {
-		s.known = map[*route]source{}
-	}
-	if len(s.routes) < frame.MaxHandle {
-		s.routes = append(s.routes, of)
-		handle = uint64(len(s.routes))
-	} else {
-		delete(s.known, s.routes[s.oldest])
-		s.routes[s.oldest] = of
-		handle = uint64(s.oldest + 1)
-		s.oldest = (s.oldest + 1) % frame.MaxHandle
-	}
-	s.known[of] = source{handle: handle}
-	return handle
-}
-
-// maxLimitGrowth caps limitGrowth.extra. It equals the largest session window.
-const maxLimitGrowth = 16 << 20
-
-// limitGrowth raises a send buffer's limits by half of what the client reads in a second. A sender on a fast link with
-// high latency has megabytes in flight, and would have to resend all of them if one frame were refused.
-type limitGrowth struct {
-	enabled bool
-	extra   int       // bytes added to the limits
-	writing int       // size of the batch being written
-	written int       // bytes written in the current interval of about a second
-	since   time.Time // start of that interval
-}
-
-// took records that the writer has finished a batch and taken the next one, which may be empty.
-func (g *limitGrowth) took(batch, baseLimit int) {
-	if !g.enabled {
-		return
-	}
-	if age := time.Since(g.since); age >= time.Second {
-		g.extra = min(g.extra, max(int(float64(g.written/2)/age.Seconds()), batch-baseLimit))
-		g.written = 0
-		g.since = time.Now()
-	}
-	g.written = min(g.written+g.writing, 2*maxLimitGrowth)
-	g.writing = batch
-	g.extra = max(g.extra, g.written/2)
-}
-
-// peerUser returns the update that tells a client which user is behind one of its incoming handles.
-func peerUser(handle uint64, peer *route, user string) []byte {
-	body := strconv.AppendUint([]byte(`{"handle":`), handle, 10)
-	body = message.AppendString(append(body, `,"peer":`...), peer.url.String())
-	body = message.AppendString(append(body, `,"user":`...), user)
-	e := message.Envelope{Type: message.Update, From: sessionURL, To: clientURL, Body: append(body, '}')}
-	return e.Append(nil)
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"strings"
@@ -27,12 +26,11 @@ type socket struct {
 	out     *sendBuffer
 	written sync.WaitGroup // done when the last writer has exited
 
-	heard     atomic.Bool  // data arrived since the last tick
-	gone      atomic.Bool  // the read loop has ended
-	announces atomic.Bool  // the client asked for a sizeNotice before each large message
-	served    atomic.Int64 // time since started of the last small frame from the node's own runtime
-	ticker    *time.Timer
-	closing   atomic.Pointer[closeFrame]
+	heard   atomic.Bool  // data arrived since the last tick
+	gone    atomic.Bool  // the read loop has ended
+	served  atomic.Int64 // time since started of the last small frame from the node's own runtime
+	ticker  *time.Timer
+	closing atomic.Pointer[closeFrame]
 
 	// Only the reader goroutine uses these fields.
 	in         *buffer
@@ -44,7 +42,16 @@ func newSocket(c *client, conn *websocket.Conn, tcp *corkedConn) (*socket, *send
 	s := &socket{client: c, conn: conn, tcp: tcp}
 	s.out = newSendBuffer(&c.node.config.Limits, c.node.config.Budget, s.write)
 	s.written.Add(1)
+	tcp.onRead = s.noteRead
 	return s, s.out
+}
+
+// noteRead runs after each read from the connection, because a large message can take long on a slow link.
+func (s *socket) noteRead(size int) {
+	if !s.heard.Load() {
+		s.heard.Store(true)
+	}
+	s.client.progress.read(size)
 }
 
 // A closeFrame holds the code and reason with which the node closes a socket.
@@ -106,9 +113,6 @@ func (s *socket) receive() (websocket.MessageType, error) {
 		b := s.in.bytes
 		n, err := reader.Read(b[len(b):cap(b)])
 		s.in.bytes = b[:len(b)+n]
-		if !s.heard.Load() { // after each read, because a large message can take long on a slow link
-			s.heard.Store(true)
-		}
 		if err == io.EOF {
 			s.lastSize = len(s.in.bytes)
 			return kind, nil
@@ -168,13 +172,9 @@ func (s *socket) write() {
 }
 
 func (s *socket) writeRecords(records []byte) (unwritten []byte, err error) {
+	s.client.progress.wrote()
 	for len(records) > 0 {
 		kind, payload, rest := nextRecord(records)
-		if kind == websocket.MessageText && len(payload) > announceAbove && s.announces.Load() {
-			if err := s.conn.Write(context.Background(), kind, sizeNotice(len(payload))); err != nil {
-				return records, err
-			}
-		}
 		if err := s.writeMessage(kind, payload); err != nil {
 			return records, err
 		}
@@ -185,7 +185,12 @@ func (s *socket) writeRecords(records []byte) (unwritten []byte, err error) {
 }
 
 func (s *socket) writeMessage(kind websocket.MessageType, payload []byte) error {
-	if kind == websocket.MessageBinary {
+	switch {
+	case kind == messagePing || kind == messagePong:
+		return s.tcp.writeFrame(finalBit|byte(kind), payload)
+	case len(payload) > longestMessage && s.client.progress.measured():
+		return s.tcp.writeFragments(byte(kind), payload)
+	case kind == websocket.MessageBinary:
 		held := s.tcp.holdBinary(payload)
 		if held {
 			return nil
@@ -207,12 +212,17 @@ func (s *socket) tick() {
 	defer c.node.tasks.leave()
 	c.settings.renew() // before the timer is reset, so that the next tick cannot send the same update
 	s.ticker.Reset(c.node.config.Limits.PingEvery)
-	if s.heard.Swap(false) {
+	heard := s.heard.Swap(false)
+	c.progress.review(heard)
+	if heard {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.node.config.Limits.PingLimit)
 	defer cancel()
-	if err := s.conn.Ping(ctx); err != nil && s.closing.Load() == nil && !s.heard.Load() {
+	err := s.conn.Ping(ctx)
+	if err == nil {
+		s.heard.Store(false) // the pong does not spare the client the next ping
+	} else if s.closing.Load() == nil && !s.heard.Load() {
 		s.tcp.Close()
 	}
 }
@@ -248,11 +258,13 @@ func (s *socket) end(err error) {
 	}
 }
 
-// send queues a text message and reports whether it was accepted. If the send buffer is full or the budget refuses,
-// send closes the socket, unless the client is the node's own runtime.
-func (s *socket) send(text []byte) bool {
+// send queues a text message and reports whether it was accepted.
+func (s *socket) send(text []byte) bool { return s.checkQueued(s.out.text(text)) }
+
+// checkQueued reports whether a message that nobody would repeat was accepted. If the send buffer is full or the budget
+// refuses, it closes the socket, unless the client is the node's own runtime.
+func (s *socket) checkQueued(result queueResult) bool {
 	c := s.client
-	result := s.out.text(text)
 	switch {
 	case result == taken:
 		return true
@@ -294,9 +306,9 @@ func (s *socket) sendFrame(from *client, f []byte) queueResult {
 
 // sendFeed queues a FEED envelope. The caller writes a small one inline if the socket is idle. It has already batched
 // all that was due, so a writer goroutine would gain nothing.
-func (s *socket) sendFeed(envelope []byte) queueResult {
+func (s *socket) sendFeed(number uint64, envelope []byte) queueResult {
 	claimed := len(envelope) <= maxInline && s.tcp.canTry() && s.out.claim()
-	result := s.out.feed(envelope)
+	result := s.out.feed(number, envelope)
 	if claimed {
 		s.writeInline()
 	}
@@ -349,28 +361,15 @@ func (s *socket) writeInline() {
 	}()
 }
 
-// announceAbove is the size above which a JSON message gets a sizeNotice. On a slow link, the client could mistake the
-// transfer time of such a message for a dead connection.
-const announceAbove = 16 << 10
-
-// sizeNotice returns the update that announces a large message. Browsers expose nothing of a message until it is
-// complete.
-func sizeNotice(size int) []byte {
-	return fmt.Appendf(nil, `{"id":0,"type":"update","from":%q,"to":%q,"body":{"next":%d}}`, sessionURL, clientURL, size)
-}
-
 var heartbeat = []byte(`{"id":0,"type":"update","from":"` + sessionURL + `","to":"` + clientURL + `","body":{}}`)
 
 // inProcess reports whether the client runs in this process.
 func (s *socket) inProcess() bool { return s.tcp.LocalAddr().Network() == "pipe" }
 
-// enable turns on the options that a client requested in its open. Heartbeats are sent only in a cluster.
-func (s *socket) enable(heartbeats, sizeNotices bool) {
-	if heartbeats && s.client.node.clustered() {
+// enableHeartbeats grants a client's request for heartbeats, which are sent only in a cluster.
+func (s *socket) enableHeartbeats() {
+	if s.client.node.clustered() {
 		s.heartbeats.Do(s.startHeartbeats)
-	}
-	if sizeNotices {
-		s.announces.Store(true)
 	}
 }
 
@@ -378,9 +377,7 @@ func (s *socket) enable(heartbeats, sizeNotices bool) {
 // expose WebSocket pings.
 func (s *socket) startHeartbeats() {
 	time.AfterFunc(s.client.node.mesh.Timeout()/2, func() {
-		if s.out.empty() {
-			s.out.text(heartbeat)
-		}
+		s.out.urgent(websocket.MessageText, heartbeat)
 		if !s.gone.Load() {
 			s.startHeartbeats()
 		}

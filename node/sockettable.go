@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net/http"
 	"slices"
@@ -49,10 +50,16 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	protocols := slices.Sorted(maps.Keys(n.config.Protocols))
 	slices.Reverse(protocols) // prefers the newest version that the client offers
 	hijacker := &corkingHijacker{ResponseWriter: w, limit: n.config.Limits.PingLimit}
+	var c *client // set before the first read, unless the socket is for another protocol
 	conn, err := websocket.Accept(hijacker, r, &websocket.AcceptOptions{
 		Subprotocols:       append([]string{Subprotocol}, protocols...),
 		InsecureSkipVerify: len(n.config.Origins) == 0 || origins.Allowed(r, n.config.Origins), // false: 403
 		CompressionMode:    websocket.CompressionDisabled,
+		OnPongReceived: func(_ context.Context, payload []byte) {
+			if c != nil {
+				c.progress.pong(payload)
+			}
+		},
 	})
 	if err != nil {
 		n.config.Logger.Debug("socket refused", "remote", r.RemoteAddr, "error", err)
@@ -62,11 +69,12 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		t.serveProtocol(conn, hijacker.tcp, r, name)
 		return
 	}
-	c := newClient(n, conn, hijacker.tcp, conn.Subprotocol() == Subprotocol, r.RemoteAddr, n.catalogue.stunURL(r))
+	c = newClient(n, conn, hijacker.tcp, conn.Subprotocol() == Subprotocol, r.RemoteAddr, n.catalogue.stunURL(r))
 	if !t.add(c) {
 		conn.Close(websocket.StatusTryAgainLater, reasonFull)
 		return
 	}
+	c.progress.start()
 	if c.usesFrames {
 		c.control.handshake()
 	}

@@ -20,7 +20,7 @@ var parts = map[string][]string{
 	"node": {
 		"tasks", "socketTable", "routeTable", "allocationTable", "wakeups", "catalogue", "staticFiles", "directory",
 		"forwarder", "socket", "sendBuffer", "relay", "router", "requests", "backlog", "sessionControl", "settings",
-		"peerWatches",
+		"peerWatches", "pacer", "repeatFilter", "socketProgress",
 	},
 	"registry": {"expiry"},
 }

@@ -27,25 +27,7 @@ const (
 	firstDrainPause = 2 * time.Second
 	maxDrainPause   = time.Minute
 	maxMarks        = 64
-
-	minPacketSize = 2 << 10
-	maxPacketSize = 256 << 10
 )
-
-// Progress is what is known of a socket.
-type Progress struct {
-	// MovedAt is when the socket last moved part of a backlog. Traffic on a link that keeps up does not change it.
-	MovedAt   time.Time
-	RoundTrip time.Duration // without queues
-	Rate      int           // bytes per second that the link is known to move
-	Budget    int           // bytes that may be in flight
-}
-
-// Unmeasured describes a socket of which nothing is known.
-var Unmeasured = Progress{Rate: SlowestRate, Budget: FirstBudget}
-
-// PacketSize returns about what the link moves in a quarter of a second.
-func (p Progress) PacketSize() int { return min(max(p.Rate/4, minPacketSize), maxPacketSize) }
 
 // A Meter measures a link with marks: the sender puts them between its messages, and the receiver echoes them. Bytes
 // that wait in a kernel or a router delay everything behind them, so the sender keeps what exceeds the budget.
@@ -117,6 +99,26 @@ func (m *Meter) Advance(now time.Time) {
 // Sent counts a message.
 func (m *Meter) Sent(size int) { m.sent += int64(size) }
 
+// Offset returns the bytes that were sent so far.
+func (m *Meter) Offset() int64 { return m.sent }
+
+// Arrived returns how many of those are known to have arrived.
+func (m *Meter) Arrived() int64 { return m.arrived }
+
+// Unmarked reports whether a further mark would confirm more bytes than those in flight do.
+func (m *Meter) Unmarked() bool { return m.marked < m.sent && len(m.marks) < maxMarks }
+
+// Waited returns for how long the oldest mark has awaited its echo, counted from the previous echo. It is 0 without one.
+func (m *Meter) Waited(now time.Time) time.Duration {
+	if len(m.marks) == 0 {
+		return 0
+	}
+	return min(now.Sub(m.since), now.Sub(m.marks[0].sentAt))
+}
+
+// Moved records that the socket moves a backlog in the other direction.
+func (m *Meter) Moved(now time.Time) { m.progress.MovedAt = now }
+
 // MarkDue reports whether a mark must follow the last message.
 func (m *Meter) MarkDue(now time.Time) bool {
 	unmarked := int(m.sent - m.marked)
@@ -129,17 +131,22 @@ func (m *Meter) MarkDue(now time.Time) bool {
 		return true
 	}
 	interval := m.progress.Budget / 2
-	if now.Sub(m.progress.MovedAt) < 2*(m.progress.RoundTrip+targetQueue) {
+	if m.busy(now) {
 		interval = min(interval, max(bytesIn(markInterval, m.progress.Rate), minBudget/2))
 	}
 	return unmarked >= interval
+}
+
+// busy reports whether the socket is moving a backlog.
+func (m *Meter) busy(now time.Time) bool {
+	return now.Sub(m.progress.MovedAt) < 2*(m.progress.RoundTrip+targetQueue)
 }
 
 // doubtsRoundTrip reports whether a long round trip should be timed again, because a busy host may have delayed the
 // few echoes so far.
 func (m *Meter) doubtsRoundTrip(now time.Time) bool {
 	pause := time.Duration(min(m.lastMark, 60)) * time.Second
-	return m.progress.RoundTrip > shortQueue && now.Sub(m.markedAt) > pause
+	return m.progress.RoundTrip > shortQueue && now.Sub(m.markedAt) > pause && !m.busy(now)
 }
 
 // Mark records a mark, which the caller sends next, and returns its ID. The first is 1.

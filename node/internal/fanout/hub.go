@@ -7,14 +7,15 @@ import (
 	"sync"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // A Socket is one connection of a runtime to this node.
 type Socket interface {
-	// Write queues a copy of a binary message, and never blocks. It reports false if the socket is full or has ended.
-	Write(envelope []byte) bool
+	// Write queues a copy of a feed's packet, and never blocks. It reports false if the socket is full or has ended.
+	Write(feed uint64, envelope []byte) bool
 }
 
 // A Target is one connection of a runtime, to any node. Targets are comparable, and the zero value is no connection.
@@ -27,6 +28,8 @@ type Target struct {
 // A Directory knows where runtimes are connected.
 type Directory interface {
 	Locate(runtime address.Address) Target
+	// Gauge returns the gauge of a runtime's latest socket, or nil, and whether that socket is still open.
+	Gauge(runtime address.Address) (gauge *pacing.Gauge, connected bool)
 	// Stamped returns this node's socket with that stamp, or nil.
 	Stamped(stamp uint64) Socket
 }
@@ -113,6 +116,11 @@ func (h *Hub) Locate(runtime address.Address) Target {
 	return target
 }
 
+// Gauge returns the gauge of a runtime's latest socket, and whether that socket is still open.
+func (h *Hub) Gauge(runtime address.Address) (gauge *pacing.Gauge, connected bool) {
+	return h.directory.Gauge(runtime)
+}
+
 // Send writes packets, or passes them to the nodes of their members. Calls for the same feed must not overlap.
 func (h *Hub) Send(packets []Packet) {
 	if h.forwarder != nil {
@@ -134,7 +142,7 @@ func (h *Hub) write(to Socket, cipher *feedwire.Cipher, header feedwire.Header, 
 	space := h.spaces.Get().(*[]byte)
 	defer h.spaces.Put(space)
 	*space = cipher.Seal(*space, header, records)
-	return to.Write(*space)
+	return to.Write(header.Feed, *space)
 }
 
 // Report handles a FEED envelope from a runtime that is connected to this node. A report for a feed that has ended, or

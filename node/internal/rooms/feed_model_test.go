@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/node/internal/fanout"
@@ -24,7 +25,7 @@ type modelSocket struct {
 	refuses   bool
 }
 
-func (s *modelSocket) Write(envelope []byte) bool {
+func (s *modelSocket) Write(_ uint64, envelope []byte) bool {
 	if !s.refuses {
 		s.envelopes = append(s.envelopes, slices.Clone(envelope))
 	}
@@ -37,6 +38,7 @@ type feedModel struct {
 	service          *Service
 	sender, receiver *member
 	socket           *modelSocket
+	gauge            pacing.Gauge
 	session          []*packet
 	cipher           *feedwire.Cipher
 	written          map[uint64]bool // the indexes of the packets for the socket
@@ -62,6 +64,8 @@ func newFeedModel(t *testing.T) *feedModel {
 
 func (m *feedModel) Locate(address.Address) fanout.Target { return fanout.Target{Socket: m.socket} }
 func (m *feedModel) Stamped(uint64) fanout.Socket         { return nil }
+
+func (m *feedModel) Gauge(address.Address) (*pacing.Gauge, bool) { return &m.gauge, true }
 
 func (m *feedModel) publish(size int) {
 	seq := m.sender.sent.last + 1

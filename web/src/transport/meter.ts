@@ -124,9 +124,10 @@ export class Meter {
 
   #markDue(now: number): boolean {
     if (this.#drainTo > 0) return this.#marked < this.#drainTo;
-    const doubtsRoundTrip = this.roundTrip > shortQueue && now - this.#markedAt > 1000 * Math.min(this.#lastMark, 60);
-    if (this.#marks.length === 0 && (this.full || doubtsRoundTrip)) return true;
     const busy = now - this.movedAt < 2 * (this.roundTrip + targetQueue);
+    const pause = 1000 * Math.min(this.#lastMark, 60);
+    const doubtsRoundTrip = this.roundTrip > shortQueue && now - this.#markedAt > pause && !busy;
+    if (this.#marks.length === 0 && (this.full || doubtsRoundTrip)) return true;
     const interval = busy ? Math.max(this.#rate * markInterval, minBudget / 2) : Infinity;
     return this.#sent - this.#marked >= Math.min(interval, this.#budget / 2);
   }

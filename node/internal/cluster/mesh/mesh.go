@@ -39,6 +39,7 @@ const (
 	FeedBundle
 	FeedReport
 	FeedRefusal
+	SocketProgress
 )
 
 const (
