@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-const bufferSize = 256 << 10
+const defaultBufferSize = 256 << 10
 
 // A Conn is one end of an in-process connection. Unlike net.Pipe it is buffered, so a write does not wait for the
 // reading goroutine, and two readers that answer each other's pings do not deadlock.
@@ -103,11 +103,12 @@ func (PipeAddr) String() string  { return "pipe" }
 type byteQueue struct {
 	mu             sync.Mutex
 	data           bytes.Buffer
+	limit          int // on the length of data
 	reader, writer queueEnd
 }
 
 func newByteQueue() *byteQueue {
-	q := &byteQueue{}
+	q := &byteQueue{limit: defaultBufferSize}
 	q.reader.ready.L = &q.mu
 	q.writer.ready.L = &q.mu
 	return q
@@ -119,7 +120,8 @@ func (q *byteQueue) add(b []byte) (int, error) {
 		return 0, io.ErrClosedPipe
 	}
 	q.reader.ready.Broadcast()
-	return q.data.Write(b[:min(len(b), bufferSize-q.data.Len())])
+	free := max(0, q.limit-q.data.Len())
+	return q.data.Write(b[:min(len(b), free)])
 }
 
 func (q *byteQueue) update(change func()) {

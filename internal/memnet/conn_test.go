@@ -13,12 +13,12 @@ import (
 
 func TestConnDeliversAllThatWasWrittenBeforeClose(t *testing.T) {
 	a, b := Pipe()
-	want, random := make([]byte, 5*bufferSize), rand.NewChaCha8([32]byte{})
+	want, random := make([]byte, 5*defaultBufferSize), rand.NewChaCha8([32]byte{})
 	random.Read(want)
 	go func() {
 		defer a.Close()
 		for rest := want; len(rest) > 0; {
-			part := rest[:min(len(rest), int(random.Uint64()%(2*bufferSize)))]
+			part := rest[:min(len(rest), int(random.Uint64()%(2*defaultBufferSize)))]
 			if _, err := a.Write(part[a.TryWrite(part):]); err != nil {
 				t.Error(err)
 			}
@@ -46,7 +46,7 @@ func TestConnEndsItsWaits(t *testing.T) {
 			own, other := Pipe()
 			written := make(chan error)
 			go func() {
-				_, err := own.Write(make([]byte, bufferSize+1))
+				_, err := own.Write(make([]byte, defaultBufferSize+1))
 				written <- err
 			}()
 			time.AfterFunc(time.Second, func() { c.end(own, other) })

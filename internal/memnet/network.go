@@ -156,3 +156,10 @@ func (s *socket) CloseWrite() error {
 	out.update(func() { out.writer.closed = true })
 	return nil
 }
+
+// SetReadBuffer sets how many bytes the other end can write before this end reads them.
+func (s *socket) SetReadBuffer(bytes int) error {
+	in := s.pipe.in
+	in.update(func() { in.limit = bytes })
+	return nil
+}

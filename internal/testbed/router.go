@@ -2,22 +2,24 @@ package testbed
 
 import (
 	"context"
-	"io"
 	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/memnet"
 )
 
 // A Router forwards TCP connections to a node. It can cut them, or forget them as a NAT does: neither end is told. If
-// a test does either and never hits a connection, the test fails.
+// a test does either and never hits a connection, the test fails. Its links are unlimited until a test shapes them.
 type Router struct {
 	URL        string
 	generation atomic.Int64 // connections of an earlier one are forgotten
 	Passed     atomic.Int64 // bytes
+	Up, Down   Link         // to the node, and from it
+	accepted   atomic.Int64
 
 	dial dialFunc
 
@@ -104,35 +106,42 @@ func (r *Router) Cut() {
 	r.open = nil
 }
 
+// Connections returns how many connections the router has accepted.
+func (r *Router) Connections() int { return int(r.accepted.Load()) }
+
 func (r *Router) serve(client net.Conn, generation int64, ended <-chan struct{}) {
 	defer client.Close()
+	r.accepted.Add(1)
 	r.mu.Lock()
 	target := r.target
 	r.open = append(r.open, client)
 	r.mu.Unlock()
+	r.Up.attach(client)
+	handshake := r.Up.Shape().Delay + r.Down.Shape().Delay
+	if !sleepUntil(time.Now().Add(handshake), ended) {
+		return
+	}
 	server, err := r.dial(context.Background(), "tcp", target)
 	if err != nil {
 		return
 	}
 	defer server.Close()
+	r.Down.attach(server)
 	known := func() bool { return r.generation.Load() == generation }
-	for from, to := range map[net.Conn]net.Conn{client: server, server: client} {
-		go func() {
-			io.Copy(writerFunc(func(b []byte) (int, error) {
-				if !known() {
-					return len(b), nil
-				}
-				r.Passed.Add(int64(len(b)))
-				return to.Write(b)
-			}), from)
-			if known() {
-				to.(interface{ CloseWrite() error }).CloseWrite()
+	forward := func(link *Link, from, to net.Conn) {
+		link.carry(from, ended, func(b []byte) error {
+			if !known() {
+				return nil
 			}
-		}()
+			r.Passed.Add(int64(len(b)))
+			_, err := to.Write(b)
+			return err
+		})
+		if known() {
+			to.(interface{ CloseWrite() error }).CloseWrite()
+		}
 	}
+	go forward(&r.Up, client, server)
+	go forward(&r.Down, server, client)
 	<-ended
 }
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(b []byte) (int, error) { return f(b) }

@@ -58,8 +58,17 @@ func (n *Node) Connect(o host.Options) *host.Runtime {
 // ConnectRouted is Connect through a router of its own, which can cut or stall this runtime's connection.
 func (n *Node) ConnectRouted(o host.Options) (*host.Runtime, *testbed.Router) {
 	n.t.Helper()
-	router := testbed.StartRouterOn(n.t, n.Network, n.URL())
-	return n.connect(router.URL, o), router
+	router := n.StartRouter()
+	return n.ConnectThrough(router, o), router
+}
+
+// StartRouter starts a router that forwards to the node.
+func (n *Node) StartRouter() *testbed.Router { return testbed.StartRouterOn(n.t, n.Network, n.URL()) }
+
+// ConnectThrough is Connect through this router, whose links the test may have shaped.
+func (n *Node) ConnectThrough(router *testbed.Router, o host.Options) *host.Runtime {
+	n.t.Helper()
+	return n.connect(router.URL, o)
 }
 
 func (n *Node) connect(url string, o host.Options) *host.Runtime {
