@@ -1,0 +1,87 @@
+// Package slowlinktest is a model-based test that a slow link loses nothing. Each seed draws the clients' links and a
+// story of rooms, logs, queues, lanes and streams, and plays it against a whole node in virtual time.
+//
+// A seed fixes the story, but not the order of goroutines, so a narrow failure may need -count to show again.
+package slowlinktest
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+var (
+	first = flag.Uint64("first", 1, "the first seed")
+	seeds = flag.Uint64("seeds", 60, "how many seeds to run")
+)
+
+const maxByteRatio = 1.2
+
+func TestSeeds(t *testing.T) {
+	count := *seeds
+	if testing.Short() {
+		count = min(count, 4)
+	}
+	var mu sync.Mutex
+	failed := map[rule][]uint64{}
+	t.Cleanup(func() {
+		for _, r := range slices.Sorted(maps.Keys(failed)) {
+			list := slices.Sorted(slices.Values(failed[r]))
+			t.Logf("%s broke in %d of %d seeds, first in %v", r, len(list), count, list[:min(len(list), 12)])
+		}
+	})
+	for seed := *first; seed < *first+count; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			broken := testSeed(t, seed)
+			mu.Lock()
+			defer mu.Unlock()
+			for r := range broken {
+				failed[r] = append(failed[r], seed)
+			}
+		})
+	}
+}
+
+// testSeed plays a story on its links and then on fast ones, and returns the rules that broke.
+func testSeed(t *testing.T, seed uint64) map[rule]string {
+	s := drawStory(seed)
+	defer func() {
+		if t.Failed() {
+			t.Logf("run again with -first %d -seeds 1\n%v", seed, s)
+		}
+	}()
+	slow := play(t, s, 0)
+	// Both runs last equally long, so that they have the same idle traffic.
+	fast := play(t, s.onFastLinks(), slow.took)
+	broken := slow.broken
+	for r, text := range fast.broken {
+		broken[r] = strings.TrimSpace(broken[r] + " on fast links " + text)
+	}
+	if text := compareBytes(s, slow, fast); text != "" {
+		broken[ruleBytes] = text
+	}
+	for _, r := range slices.Sorted(maps.Keys(broken)) {
+		t.Errorf("%s: %s", r, broken[r])
+	}
+	return broken
+}
+
+// compareBytes describes the first client whose link carried too much.
+func compareBytes(s story, slow, fast outcome) string {
+	for i := range s.clients {
+		// What was in flight on the broken socket may also cross the link of the client at the other end again.
+		got := slow.wire[i].sum() - slow.inFlight
+		ratio := float64(got) / float64(fast.wire[i].sum())
+		if ratio > maxByteRatio {
+			return fmt.Sprintf("client %d has %.2f times the bytes of a fast link in %v: %+v against %+v, %d in flight",
+				i, ratio, slow.took.Round(time.Second), slow.wire[i], fast.wire[i], slow.inFlight)
+		}
+	}
+	return ""
+}

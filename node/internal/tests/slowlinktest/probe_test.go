@@ -1,0 +1,80 @@
+package slowlinktest
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+)
+
+// probeBytes is about what a probe takes on the wire.
+const probeBytes = 300
+
+// A probe is a small message that has a room or a lane to itself, so it waits only behind other traffic.
+type probe struct {
+	Rule   rule
+	From   int
+	Sent   time.Time
+	Warmup bool // it opens sessions, so its time does not count
+}
+
+// allowedWait is how long a small message may wait behind other traffic.
+func allowedWait(roundTrip time.Duration) time.Duration { return 2*time.Second + 2*roundTrip }
+
+// sendProbes sends a probe of each kind, and waits until the node and the next client have them.
+func (c *client) sendProbes(warmup bool) {
+	r := c.run
+	newProbe := func(kind rule) probe { return probe{Rule: kind, From: c.index, Sent: time.Now(), Warmup: warmup} }
+	r.probesDue.Add(int64(len(r.clients))) // one on the lane, and one for each other member
+	next := r.clients[(c.index+1)%len(r.clients)]
+	sent := c.Post(host.Draft{To: next.Address(), Lane: "probes", Value: newProbe(ruleLaneWait), Deadline: callDeadline})
+	err := c.quiet.Broadcast(r.ctx, newProbe(ruleRoomWait))
+	r.judge.succeeded(err, "client %d broadcasts a probe", c.index)
+	c.probeNode(newProbe(ruleNodeWait))
+	_, err = sent.Wait(r.ctx)
+	r.judge.succeeded(err, "client %d sends a probe", c.index)
+}
+
+// probeNode times a request to the node. A state waits for the answer to the previous one, so they must not overlap.
+func (c *client) probeNode(p probe) {
+	if !c.probing.CompareAndSwap(false, true) {
+		return
+	}
+	defer c.probing.Store(false)
+	err := c.quiet.SetState(c.run.ctx, p.Sent.UnixMilli())
+	if c.run.judge.succeeded(err, "client %d sets its state", c.index) {
+		c.checkWait(p, c.roundTrip())
+	}
+}
+
+func (c *client) onProbe(message []byte) {
+	var p probe
+	err := json.Unmarshal(message, &p)
+	if !c.run.judge.succeeded(err, "client %d reads a probe", c.index) {
+		return
+	}
+	c.run.probesDue.Add(-1)
+	sender := c.run.clients[p.From]
+	c.checkWait(p, sender.roundTrip()+c.roundTrip())
+}
+
+// checkWait judges a probe that has arrived at c, by a path with this round trip.
+func (c *client) checkWait(p probe, roundTrip time.Duration) {
+	if p.Warmup {
+		return
+	}
+	sender := c.run.clients[p.From]
+	start := p.Sent
+	for _, end := range []*client{sender, c} {
+		// A reconnect is no other traffic. It is over when the node's answer to the new socket has come.
+		if back := end.connectedSince(); back.After(start) {
+			start = back
+		}
+	}
+	unloaded := sender.up.Delay + sender.up.Duration(probeBytes) + c.down.Delay + c.down.Duration(probeBytes)
+	waited := time.Since(start) - unloaded
+	if limit := allowedWait(roundTrip); waited > limit {
+		c.run.judge.report(p.Rule, "a probe from client %d to client %d waited %v, want at most %v",
+			p.From, c.index, waited.Round(time.Millisecond), limit)
+	}
+}
