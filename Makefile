@@ -44,7 +44,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links damage needs clean
+.PHONY: help build run cluster editor test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -287,6 +287,10 @@ links: build needs bin/e2e bin/nats-server ## cut each link of a cluster under t
 	go test -count=1 -timeout 60m -run InService ./node/internal/cluster/mesh -seeds $(SEEDS)
 	compat/release 0.4.0
 	bin/e2e -case links $(if $(PAIR),-pair '$(PAIR)') $(if $(LOGS),-logs $(LOGS))
+
+slow-links: SEEDS = 1000
+slow-links: ## model-based test that a slow link loses nothing, SEEDS=1000 times in virtual time
+	go test -count=1 -timeout 60m ./node/internal/tests/slowlinktest -seeds $(SEEDS)
 
 bin/nats-server: go.mod
 	go build -o $@ github.com/nats-io/nats-server/v2

@@ -18,7 +18,7 @@ jobs:
           - fuzz FUZZTIME=2m
           - sim api access
           - conservation documents secrets
-          - events
+          - events slow-links
           - pages soak
           - openapi package race release
           - interop MODE=memory
