@@ -39,6 +39,7 @@ type Proxy struct {
 	watch    func(Direction, time.Time, []byte)
 	running  sync.WaitGroup
 	stop     context.CancelFunc
+	open     sync.Map // the clients' connections, as keys
 }
 
 // Listen passes connections to address on to target, each way `each` late. watch, if not nil, is called for each piece
@@ -65,6 +66,17 @@ func (p *Proxy) Close() error {
 	return err
 }
 
+// Cut resets the open connections, and returns how many there were. New ones are taken.
+func (p *Proxy) Cut() (count int) {
+	for key := range p.open.Range {
+		client := key.(*net.TCPConn)
+		client.SetLinger(0) // drops what is buffered
+		client.Close()
+		count++
+	}
+	return count
+}
+
 func (p *Proxy) accept(ctx context.Context) {
 	for {
 		client, err := p.listener.Accept()
@@ -77,6 +89,8 @@ func (p *Proxy) accept(ctx context.Context) {
 
 func (p *Proxy) connect(ctx context.Context, client net.Conn) {
 	defer client.Close()
+	p.open.Store(client, nil)
+	defer p.open.Delete(client)
 	server, err := new(net.Dialer).DialContext(ctx, "tcp", p.target)
 	if err != nil {
 		return

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -66,7 +67,7 @@ func (e *End) delay(each time.Duration, affects func([]byte) bool) (stop func() 
 
 // link carries frames between two packet sockets.
 type link struct {
-	line    Line
+	line    atomic.Pointer[Line]
 	affects func(frame []byte) bool // other frames pass at once
 	queues  [2]queue                // by the socket that frames come from
 	ends    [2]int
@@ -85,7 +86,8 @@ func newLink(near, far string, line Line, affects func([]byte) bool) (*link, err
 		unix.Close(one)
 		return nil, err
 	}
-	l := &link{line: line, affects: affects, ends: [2]int{one, other}, over: make(chan struct{})}
+	l := &link{affects: affects, ends: [2]int{one, other}, over: make(chan struct{})}
+	l.line.Store(&line)
 	l.carry()
 	return l, nil
 }
@@ -140,7 +142,7 @@ func (l *link) read(from, to int, q *queue, late chan<- frame) {
 			unix.Write(to, buffer[:n])
 			continue
 		}
-		due, ok := q.admit(l.line, time.Now(), n-headSize)
+		due, ok := q.admit(*l.line.Load(), time.Now(), n-headSize)
 		if !ok {
 			continue
 		}

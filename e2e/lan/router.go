@@ -114,6 +114,9 @@ func (r *Router) connect(line Line, public []string) (err error) {
 	return r.outer.ip(configure("wan", public)...)
 }
 
+// SetLine changes the router's line, for the packets that enter it from now on.
+func (r *Router) SetLine(line Line) { r.link.line.Store(&line) }
+
 // Host adds an end to the router's network.
 func (r *Router) Host(name string) (*End, error) {
 	e := &End{Name: name}
