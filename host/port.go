@@ -106,7 +106,9 @@ func (p *port) Open(address string) (layer.Endpoint, error) {
 }
 
 func (p *port) Request(ctx context.Context, m layer.Outgoing) func() (*layer.Incoming, error) {
-	sent := p.runtime.PostRequest(withDeadline(ctx, draftOf(&m)))
+	_, bounded := ctx.Deadline()
+	fixed := bounded && m.Deadline == 0 // the message gets the application's deadline
+	sent := p.runtime.PostRequest(withDeadline(ctx, draftOf(&m, !fixed)))
 	return func() (*layer.Incoming, error) {
 		answer, err := sent.Response(ctx)
 		return incomingOf(answer), layerError(err)
@@ -114,7 +116,7 @@ func (p *port) Request(ctx context.Context, m layer.Outgoing) func() (*layer.Inc
 }
 
 func (p *port) Send(m layer.Outgoing, done func(error)) {
-	out, err := p.runtime.prepare(draftOf(&m), func(c *message.Content, out *posted) {
+	out, err := p.runtime.prepare(draftOf(&m, true), func(c *message.Content, out *posted) {
 		if m.Control != 0 {
 			c.Type = message.Response
 			c.Response = true
@@ -208,7 +210,7 @@ func (e portEndpoint) Listen(receive func(*layer.Incoming)) {
 	e.listen(func(m *Message) { receive(incomingOf(m)) }, 1, nil)
 }
 
-func draftOf(m *layer.Outgoing) Draft {
+func draftOf(m *layer.Outgoing, sliding bool) Draft {
 	d := Draft{
 		From: m.From, To: m.To, Value: m.Body, Lane: m.Lane, RelayOnly: m.RelayOnly,
 		Deadline: m.Deadline, AnswerWithin: m.Deadline,
@@ -216,9 +218,7 @@ func draftOf(m *layer.Outgoing) Draft {
 	if m.JSON {
 		d.Value = json.RawMessage(m.Body)
 	}
-	if m.Lazy {
-		d.Value = delivery.Options{Value: d.Value, Lazy: true}
-	}
+	d.Value = delivery.Options{Value: d.Value, Lazy: m.Lazy, Sliding: sliding}
 	return d
 }
 
@@ -234,7 +234,7 @@ func incomingOf(m *Message) *layer.Incoming {
 	}
 	if m.WantsReply() {
 		in.Reply = func(status uint64, value any, relayOnly bool) {
-			d := Draft{Value: value}
+			d := Draft{Value: delivery.Options{Value: value, Sliding: true}}
 			if relayOnly && !m.runtime.options.NoDirect {
 				d.RelayOnly = true
 				d.Lane = relayedReplyLane

@@ -316,6 +316,7 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 	if o, ok := d.Value.(delivery.Options); ok {
 		d.Value = o.Value
 		e.Lazy = o.Lazy
+		e.Sliding = o.Sliding
 		e.From = o.From
 		e.To = o.To
 		if o.Done != nil {

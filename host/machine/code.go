@@ -12,7 +12,7 @@ import (
 )
 
 // abiVersion is the version of wasm/ABI.md that this package implements.
-const abiVersion = 8
+const abiVersion = 9
 
 // memoryPages is the memory limit of one instance: 512 MiB in pages of 64 KiB. The whole address space is reserved at
 // the start, so that growing the memory never copies it; copying 300 MiB would pause the runtime for a second.

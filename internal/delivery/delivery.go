@@ -8,6 +8,9 @@ type Options struct {
 	// Lazy says that nobody waits for the outcome, so the acknowledgement may be piggybacked on other traffic, and
 	// delayed by up to 250 ms.
 	Lazy bool
+	// Sliding makes the deadline, and the wait for an answer, count from the last progress of what the message waits
+	// behind. The sender must limit the bytes of such messages, because a receiver that trickles keeps them alive.
+	Sliding bool
 	// More says that another message follows at once, so both can share a step of the core.
 	More bool
 	// From and To, unless both are zero, are the draft's addresses, already parsed.

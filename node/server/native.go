@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
@@ -72,7 +73,7 @@ func (n *nativeService) listen() {
 	n.runtime.Listen(func(m *host.Message) {
 		n.service.Handle(m.From, m.Bytes(), func(code uint64, a message.DestinationAnswer) {
 			if m.WantsReply() {
-				m.ReplyCode(code, a)
+				m.ReplyCode(code, delivery.Options{Value: a, Sliding: true})
 			}
 		})
 	})
@@ -95,7 +96,8 @@ func (n *nativeService) Send(to, lane string, value []byte, lost func(error)) {
 
 // SendTracked implements native.TrackingRuntime.
 func (n *nativeService) SendTracked(to, lane string, value []byte, done func(error)) {
-	sent := n.runtime.Post(host.Draft{To: to, Lane: lane, Value: value, Deadline: deliveryTimeout})
+	sliding := delivery.Options{Value: value, Sliding: true}
+	sent := n.runtime.Post(host.Draft{To: to, Lane: lane, Value: sliding, Deadline: deliveryTimeout})
 	go func() {
 		<-sent.Done()
 		_, err := sent.Result()

@@ -46,6 +46,8 @@ func (e *Engine) handle(ev Event) {
 		e.sessions.Blocked(ev.Stub, false)
 	case *StubParallel:
 		e.sessions.ChannelParallel(ev.Stub, ev.Parallel, ev.Trying)
+	case *SocketMoved:
+		e.sessions.SocketMoved(e.now - min(ev.Ago, e.now))
 	case *RelayGranted:
 		e.sessions.RelayGranted(ev.Stub, ev.Rate)
 	case *RegistryAnswered:

@@ -24,6 +24,15 @@ type env struct {
 
 func (v *env) emit(f Effect) { v.effects = append(v.effects, f) }
 
+// postpone restarts a timer so that its length counts from movedAt, and reports whether that left any time.
+func (v *env) postpone(owner timed, movedAt, length uint64) bool {
+	if movedAt+length <= v.now {
+		return false
+	}
+	v.timers.set(owner, movedAt+length)
+	return true
+}
+
 // backoff returns an exponential delay: first, doubled once for each of tries, and capped at limit.
 func backoff(first, tries, limit uint64) uint64 { return min(first<<min(tries, 16), limit) }
 

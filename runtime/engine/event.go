@@ -36,6 +36,7 @@ type MessagePosted struct {
 	Hint     *resolver.Hint // speeds up the cache lookup of To; valid only for this Engine; may be nil
 	Response bool           // the message answers a request, so it may bypass a full session window
 	Lazy     bool           // nobody awaits the outcome, so the acknowledgement may be piggybacked on other traffic
+	Sliding  bool           // Deadline and Answer count from the last progress of what the message waits behind
 }
 
 // AnswerReceived reports that a response to the request Msg has arrived.
@@ -108,6 +109,12 @@ type StubParallel struct {
 	Stub     uint64
 	Parallel bool // large frames are spread over several connections
 	Trying   bool // more connections may yet raise the rate of the current transfer
+}
+
+// SocketMoved reports that the socket to the runtime's own node has moved part of a backlog. Sliding deadlines, and the
+// timeouts of requests to a node, count from then.
+type SocketMoved struct {
+	Ago uint64 // ms before now
 }
 
 // RelayGranted reports the rate at which the node will relay bulk data even though a data channel works.
@@ -211,6 +218,7 @@ func (*StubChanged) event()          {}
 func (*StubBlocked) event()          {}
 func (*StubWritable) event()         {}
 func (*StubParallel) event()         {}
+func (*SocketMoved) event()          {}
 func (*RelayGranted) event()         {}
 func (*RegistryAnswered) event()     {}
 func (*RegistrationNotified) event() {}

@@ -73,6 +73,8 @@ func (l *lookup) queryIfAwaited() {
 	}
 }
 
+func (l *lookup) querying() bool { return l.job != 0 }
+
 func (l *lookup) endQuery() {
 	l.job = 0
 	l.queued = false

@@ -13,6 +13,7 @@ type envelope struct {
 	size       int
 	lane       string
 	deadline   uint64 // absolute time
+	sliding    uint64 // length of a sliding deadline in ms; 0 if the deadline is fixed
 	preference Wish
 	response   bool
 	lazy       bool
@@ -33,6 +34,7 @@ type message struct {
 	delivery      uint64 // delivery ID while a local listener has the message, otherwise 0
 
 	peer          address.Address // runtime whose session has the message; zero if no session has it
+	answerFrom    address.Address // runtime that got the message, if its deadline is sliding
 	flight        *flight         // in-flight counters that include the message
 	policyVersion uint64          // policy version under which the message was routed
 	moves         int             // how often the message has followed its recipient to another runtime
@@ -131,6 +133,10 @@ func (m *message) timeout() {
 		o.forgetLate(m)
 		return
 	}
+	slid := m.slide()
+	if slid {
+		return
+	}
 	if m.settled {
 		o.emit(&GiveUpAnswer{Msg: m.msg})
 		o.forget(m)
@@ -148,6 +154,24 @@ func (m *message) timeout() {
 		o.router.logUnresolved(m, reason)
 	}
 	m.reject(reason, m.reachedListener())
+}
+
+// slide restarts a sliding wait for a response or a lookup if a backlog has moved meanwhile, and reports whether it
+// did. Sessions do the same for the messages that they have.
+func (m *message) slide() bool {
+	o := m.outbox
+	if m.sliding == 0 {
+		return false
+	}
+	if m.settled {
+		return o.postpone(m, o.sessions.AnswerProgress(m.answerFrom), m.answerWithin)
+	}
+	l, waits := m.holder.(*lookup)
+	if !waits || !l.querying() {
+		return false
+	}
+	m.deadline = max(m.deadline, o.sessions.SocketMovedAt()+m.sliding)
+	return o.postpone(m, o.sessions.SocketMovedAt(), m.sliding)
 }
 
 func (m *message) snapshot(c *snapshot.Codec) {
@@ -172,5 +196,9 @@ func (m *message) snapshot(c *snapshot.Codec) {
 	}
 	if c.Since(12) {
 		c.Bool(&m.lazy)
+	}
+	if c.Since(15) {
+		c.Uint64(&m.sliding)
+		c.Address(&m.answerFrom)
 	}
 }

@@ -57,6 +57,9 @@ func (o *outbox) post(ev *MessagePosted) {
 	m.response = ev.Response
 	m.lazy = ev.Lazy
 	m.deadline = o.now + within
+	if ev.Sliding {
+		m.sliding = within
+	}
 	o.messages.Put(m.msg, m)
 	if len(m.lane) > frame.MaxLane {
 		m.reject("bad-option", false)
@@ -164,6 +167,9 @@ func (o *outbox) sessionSettled(a *session.Settled) {
 	}
 	switch a.Outcome {
 	case session.Delivered:
+		if m.sliding != 0 {
+			m.answerFrom = m.peer
+		}
 		o.settle(m, Settle{Outcome: "delivered"})
 	case session.PeerMoved:
 		m.moves++

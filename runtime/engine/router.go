@@ -78,7 +78,7 @@ func (rt *router) postToSession(m *message, r *resolver.Route) {
 	}
 	reason := rt.sessions.Post(r.Peer, sessionKey(r, m.lane), rt.nodes.open(r.Domain).stubID(), session.Message{
 		Msg: m.msg, From: m.from, To: m.to, Size: m.size, Deadline: m.deadline, Response: m.response,
-		Request: m.answerWithin > 0, Lazy: m.lazy, Direct: r.Stay,
+		Request: m.answerWithin > 0, Lazy: m.lazy, Sliding: m.sliding, Direct: r.Stay,
 	})
 	if reason != "" {
 		m.reject(reason, false)

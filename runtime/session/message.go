@@ -8,6 +8,7 @@ type Message struct {
 	From, To address.Address
 	Size     int    // content size in bytes
 	Deadline uint64 // when the message expires
+	Sliding  uint64 // if not 0, the message lives on until nothing has moved for so many ms; see slide
 	Response bool   // the message answers a request, so it waits for no listener at the peer
 	Request  bool   // the sender waits for a response
 	Lazy     bool   // nobody waits for the acknowledgement
@@ -21,6 +22,7 @@ type message struct {
 	session  *Session
 	receiver *receiver
 	at       uint64 // when the message expires
+	seenAt   uint64 // when the peer last received one of its chunks
 	sent     int    // bytes that are in numbered chunks
 	begin    uint64 // number of the first chunk; 0: not numbered yet
 	end      uint64 // number of the last chunk; 0: not numbered yet
@@ -87,6 +89,10 @@ func (m *message) expire(t *Table) {
 	if m.settled || m.at > t.now {
 		return
 	}
+	slid := m.slide(t)
+	if slid {
+		return
+	}
 	s := m.session
 	t.touch(s.peer)
 	switch {
@@ -111,6 +117,7 @@ func (m *message) expire(t *Table) {
 func (s *Session) settleMoved(t *Table, entity address.Address) {
 	if m := s.part; m != nil && m.To.Within(entity) {
 		m.at = t.now
+		m.Sliding = 0
 		m.expire(t)
 	}
 	for _, m := range s.outstanding.list() {

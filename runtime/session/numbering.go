@@ -275,8 +275,10 @@ func (s *Session) moveSeen(t *Table, n uint64) {
 	}
 	forward := n > s.seen
 	s.unseenCost += s.chunks.cost(n, s.seen) - s.chunks.cost(max(s.seen, s.base), n)
+	before := s.seen
 	s.seen = n
 	if forward {
+		s.noteSeen(t.now, before)
 		for _, cur := range s.cursors {
 			cur.path.fullNotices = 0
 			if cur.path.flight.confirmSeen(t, s, n, cur.path.relay != nil) {

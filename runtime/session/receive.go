@@ -256,6 +256,7 @@ func (s *Session) reassemble(t *Table, n uint64, a bufferedChunk) {
 		}
 		return
 	}
+	s.noteArrival(t.now, a.flags&frame.Begin != 0)
 	s.open.last = n
 	s.open.size += a.length
 	s.open.tooBig = s.open.tooBig || s.open.size > t.numbers.Largest+Preface

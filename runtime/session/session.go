@@ -76,6 +76,7 @@ type Session struct {
 
 	growth   [2]windowGrowth // by direction
 	counters counters
+	progress progress
 }
 
 // cursor is a session's send position on one path.

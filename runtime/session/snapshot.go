@@ -18,6 +18,9 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.runID, &t.ids, &t.turns, &t.wakeAsked, &t.dropped} {
 		c.Uint64(v)
 	}
+	if c.Since(15) {
+		c.Uint64(&t.socketMovedAt)
+	}
 	if c.Since(11) {
 		c.Bool(&t.granted)
 	}
@@ -178,6 +181,7 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	snapshot.Slice(c, &s.continues, eachInc)
 	snapshot.Slice(c, &s.earlierIncs, eachInc)
 	snapshot.Slice(c, &s.resets, c.Uint64)
+	s.progress.snapshot(c)
 	t.snapshotMessages(c, s)
 	byID := map[uint64]*message{}
 	if c.Reading() {
@@ -288,6 +292,10 @@ func (t *Table) snapshotMessages(c *snapshot.Codec, s *Session) {
 		}
 		if c.Since(12) {
 			c.Bool(&x.Lazy)
+		}
+		if c.Since(15) {
+			c.Uint64(&x.Sliding)
+			c.Uint64(&x.seenAt)
 		}
 		for _, v := range []*uint64{&x.at, &x.begin, &x.end} {
 			c.Uint64(v)

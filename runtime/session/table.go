@@ -57,6 +57,8 @@ type Table struct {
 	actions   []Action
 	returned  []Action // the slice that Actions returned last, kept for reuse
 
+	socketMovedAt uint64 // see SocketMoved
+
 	// Storage that is reused to avoid allocations.
 	spareDirty []*peer    // the next value of dirty
 	turnOrder  []*Session // pump's list of sessions

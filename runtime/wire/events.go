@@ -10,8 +10,9 @@ func (f *fields) event(e engine.Event) {
 	case *engine.EndpointUnregistered:
 		f.line("endpoint-unregistered", "address", &e.Address)
 	case *engine.MessagePosted:
-		f.line("message-posted", "msg from to size wish deadline answer plain lane response lazy",
-			&e.Msg, &e.From, &e.To, &e.Size, &e.Wish, &e.Deadline, &e.Answer, &e.Plain, &e.Lane, &e.Response, &e.Lazy)
+		f.line("message-posted", "msg from to size wish deadline answer plain lane response lazy sliding",
+			&e.Msg, &e.From, &e.To, &e.Size, &e.Wish, &e.Deadline, &e.Answer, &e.Plain, &e.Lane, &e.Response, &e.Lazy,
+			&e.Sliding)
 	case *engine.AnswerReceived:
 		f.line("answer-received", "msg more", &e.Msg, &e.More)
 	case *engine.FrameReceived:
@@ -31,6 +32,8 @@ func (f *fields) event(e engine.Event) {
 		f.line("stub-writable", "stub", &e.Stub)
 	case *engine.StubParallel:
 		f.line("stub-parallel", "stub parallel trying", &e.Stub, &e.Parallel, &e.Trying)
+	case *engine.SocketMoved:
+		f.line("socket-moved", "ago", &e.Ago)
 	case *engine.RelayGranted:
 		f.line("relay-granted", "stub rate", &e.Stub, &e.Rate)
 	case *engine.RegistryAnswered:
@@ -103,6 +106,8 @@ func newEvent(verb []byte) engine.Event {
 		return new(engine.StubWritable)
 	case "stub-parallel":
 		return new(engine.StubParallel)
+	case "socket-moved":
+		return new(engine.SocketMoved)
 	case "relay-granted":
 		return new(engine.RelayGranted)
 	case "registry-answered":

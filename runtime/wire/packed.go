@@ -42,6 +42,7 @@ const (
 	optionLane                 // length, text
 	optionResponse             // true; no bytes follow
 	optionLazy                 // true; no bytes follow
+	optionSliding              // true; no bytes follow
 	allOptions     = 1<<iota - 1
 )
 
@@ -210,6 +211,7 @@ func (p *Packer) posted(b []byte, e *engine.MessagePosted) []byte {
 	given := uint64(0)
 	set := [...]bool{
 		e.Wish == engine.WishNever, e.Plain, e.Deadline != 0, e.Answer != 0, e.Lane != "", e.Response, e.Lazy,
+		e.Sliding,
 	}
 	for i, is := range set {
 		if is {

@@ -366,7 +366,7 @@ func (u *Unpacker) messagePosted() {
 	e.Deadline = 0
 	e.Answer = 0
 	e.Lane = ""
-	given := u.byte()
+	given := u.number()
 	if given > allOptions {
 		u.fail("unknown options")
 	}
@@ -376,6 +376,7 @@ func (u *Unpacker) messagePosted() {
 	e.Plain = given&optionPlain != 0
 	e.Response = given&optionResponse != 0
 	e.Lazy = given&optionLazy != 0
+	e.Sliding = given&optionSliding != 0
 	if given&optionDeadline != 0 {
 		e.Deadline = u.number()
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Version is the ABI version, which the export abi_version returns.
-const Version = 8
+const Version = 9
 
 var errClosed = errors.New("door: there is no machine yet: open or restore first")
 

@@ -117,6 +117,9 @@ type Header struct {
 }
 
 // Outgoing is a message to send. The port copies Body and Tail once, at the call.
+//
+// Its deadline is sliding: it counts from the last progress of what the message, or its answer, waits behind. Only a
+// request without a Deadline, whose context has one, fails at that fixed time.
 type Outgoing struct {
 	From      string // empty for the runtime's own address
 	To        string

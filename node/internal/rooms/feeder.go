@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	feedTimeout = time.Minute            // a member that takes longer to acknowledge a packet is lost
+	feedTimeout = time.Minute            // a member whose session moves nothing for so long is lost
 	reportDelay = 250 * time.Millisecond // how long a progress report waits for a packet to carry it
 	settleDelay = 100 * time.Millisecond // how long the acknowledgement of a lazy packet waits for a round
 	busyPause   = time.Millisecond       // requests this soon after a round are batched into the next round
@@ -191,7 +191,9 @@ func (f *feeder) post(p *packet, more bool) {
 	done := func(err error) { f.finish(p, err) }
 	post(host.Draft{
 		To: m.id, Deadline: feedTimeout, AnswerWithin: feedTimeout,
-		Value: delivery.Options{Value: data, Lazy: p.lazy, More: more, From: f.from, To: m.endpoint, Done: done},
+		Value: delivery.Options{
+			Value: data, Lazy: p.lazy, Sliding: true, More: more, From: f.from, To: m.endpoint, Done: done,
+		},
 	})
 }
 

@@ -69,7 +69,7 @@ func (s *logService) handle(m *host.Message) {
 		user, err = s.admit(c, len(m.Bytes()))
 	}
 	if err != nil {
-		m.ReplyCode(refusalOf(err))
+		refuse(m, err)
 		return
 	}
 	switch c.Do {
@@ -239,9 +239,10 @@ func (s *logService) release(runtime address.Address, bytes int) {
 
 func (c *logCall) reply(answer roomwire.LogAnswer, payload []byte, err error) *host.Sent {
 	if err != nil {
-		return c.message.ReplyCode(refusalOf(logRefusal(err)))
+		return refuse(c.message, logRefusal(err))
 	}
-	return c.message.Reply(delivery.Options{Value: roomwire.EncodeLogMessage(answer, payload), Lazy: true})
+	value := roomwire.EncodeLogMessage(answer, payload)
+	return c.message.Reply(delivery.Options{Value: value, Lazy: true, Sliding: true})
 }
 
 // logRefusal gives an error of the store its status and reason.

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
@@ -78,4 +79,10 @@ func classify(err error) (status uint64, reason string) {
 		return 503, "subscription-limit"
 	}
 	return 503, "rate-limit"
+}
+
+// refuse answers a request with the refusal for err.
+func refuse(m *host.Message, err error) *host.Sent {
+	status, answer := refusalOf(err)
+	return m.ReplyCode(status, delivery.Options{Value: answer, Sliding: true})
 }

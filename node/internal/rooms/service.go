@@ -193,9 +193,9 @@ func (s *Service) handle(m *host.Message) {
 		stays = s.members[m.From] != nil
 	})
 	if err != nil {
-		m.ReplyCode(refusalOf(err))
+		refuse(m, err)
 	} else {
-		m.Reply(delivery.Options{Value: answer, Lazy: stays})
+		m.Reply(delivery.Options{Value: answer, Lazy: stays, Sliding: true})
 	}
 }
 

@@ -2,7 +2,7 @@ import { readRuntime } from "../base/address.ts";
 import { fromHex } from "../base/bytes.ts";
 import { after, now } from "../base/clock.ts";
 import type { HyrouteError, Warning } from "../base/errors.ts";
-import type { RequestOptions, Sent } from "../base/options.ts";
+import { defaultDeadline, type RequestOptions, type Sent } from "../base/options.ts";
 import type { Policy } from "../base/policy.ts";
 import { probeId } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
@@ -118,7 +118,7 @@ export class RuntimePort implements Port {
       receive?.(message, (code, json, relayOnly) => {
         if (!message.wantsReply) return;
         const options = relayOnly && direct ? relayedReply : {};
-        sender.send(message.to, message.from, json, options, { id, code }).catch(() => undefined);
+        sender.send(message.to, message.from, json, options, { id, code, sliding: true }).catch(() => undefined);
       });
     });
     inbox.tracked = false;
@@ -164,13 +164,15 @@ export class RuntimePort implements Port {
   }
 
   request(message: Outgoing): Promise<Incoming> {
-    const { from, to, value, lazy } = message;
-    return this.#options.sender.request(from, to, value, optionsOf(message, true), { lazy });
+    const { from, to, value, lazy, fixed, deadline = defaultDeadline } = message;
+    const options = { ...optionsOf(message), total: fixed, timeout: fixed ? 0 : deadline };
+    return this.#options.sender.request(from, to, value, options, { lazy, sliding: !fixed });
   }
 
   send(message: Outgoing): Promise<Sent> {
     const { from, to, value, control: code, left, lazy } = message;
-    return this.#options.sender.send(from, to, value, optionsOf(message), { id: code && probeId, code, left, lazy });
+    const extra = { id: code && probeId, code, left, lazy, sliding: true };
+    return this.#options.sender.send(from, to, value, optionsOf(message), extra);
   }
 
   // Requests that were under way together share one renewal.
@@ -221,6 +223,6 @@ export class RuntimePort implements Port {
   }
 }
 
-function optionsOf({ lane, deadline, signal, relayOnly }: Outgoing, total?: boolean): RequestOptions {
-  return { lane, deadline, signal, wish: relayOnly ? "never" : undefined, total, timeout: 0 };
+function optionsOf({ lane, deadline, signal, relayOnly }: Outgoing): RequestOptions {
+  return { lane, deadline, signal, wish: relayOnly ? "never" : undefined };
 }

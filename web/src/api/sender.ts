@@ -148,6 +148,7 @@ export class Sender {
       replyTo: reply?.message,
       left: reply?.left,
       lazy: reply?.lazy,
+      sliding: reply?.sliding,
       run: currentRun(),
       lastRun,
     };

@@ -26,6 +26,7 @@ export type Event =
       wish?: "never" | undefined; deadline?: number | undefined; answer?: number | undefined; plain?: boolean | undefined; lane?: string | undefined;
       response?: boolean | undefined;
       lazy?: boolean | undefined;
+      sliding?: boolean | undefined;
     }
   | { verb: "answer-received"; msg: number; more?: boolean }
   | { verb: "frame-received"; stub: number; handle: number; frame: number; head: Uint8Array; size: number; user?: string | undefined }
@@ -35,6 +36,7 @@ export type Event =
   | { verb: "stub-changed"; stub: number; status: Status; resumed?: boolean; reason?: string }
   | { verb: "stub-blocked" | "stub-writable"; stub: number }
   | { verb: "stub-parallel"; stub: number; parallel: boolean; trying: boolean }
+  | { verb: "socket-moved"; ago: number }
   | { verb: "relay-granted"; stub: number; rate: number }
   | { verb: "registry-answered"; job: number; code: number; runtime?: string | undefined; sessions?: boolean }
   | { verb: "registration-notified"; address: string; status: string }

@@ -31,6 +31,8 @@ export interface Reply {
   readonly left?: (() => void) | undefined;
   /** Nobody waits for the acknowledgement. */
   readonly lazy?: boolean | undefined;
+  /** The deadline and the timeout count from the last progress of what the message waits behind. */
+  readonly sliding?: boolean | undefined;
 }
 
 export type SendReply = (from: string, to: string, value: unknown, reply: Reply) => Promise<Sent>;

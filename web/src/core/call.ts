@@ -21,6 +21,7 @@ export interface Call extends Head {
   readonly replyTo: Message | undefined;
   /** Nobody waits for its acknowledgement. */
   readonly lazy: boolean | undefined;
+  readonly sliding: Reply["sliding"];
   readonly left: Reply["left"];
   /** The run that certainly made the call. */
   readonly run: Run | undefined;

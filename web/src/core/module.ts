@@ -5,7 +5,7 @@ import { resolveViteUrl } from "./vite-url.ts";
 import { HyrouteError } from "../base/errors.ts";
 import { Wasi } from "./wasi.ts";
 
-const abiVersion = 8;
+const abiVersion = 9;
 const maxSilence = 10_000;
 const advice = "Put the file beside the script, or give its location with connect(url, { module })";
 

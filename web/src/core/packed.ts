@@ -204,13 +204,13 @@ export class Packer {
   #pack(batch: Batch, event: Event): boolean {
     switch (event.verb) {
       case "message-posted": {
-        const { msg, size, wish, deadline, answer, plain, lane, response, lazy } = event;
+        const { msg, size, wish, deadline, answer, plain, lane, response, lazy, sliding } = event;
         const from = this.#handle(batch, event.from);
         const to = this.#handle(batch, event.to);
         // When all handles are taken, messages between further addresses go as lines.
         if (from < 0 || to < 0) return false;
         const name = lane ? utf8(lane) : undefined;
-        const given = (wish ? 1 : 0) | (plain ? 2 : 0) | (deadline ? 4 : 0) | (answer ? 8 : 0) | (name ? 16 : 0) | (response ? 32 : 0) | (lazy ? 64 : 0);
+        const given = (wish ? 1 : 0) | (plain ? 2 : 0) | (deadline ? 4 : 0) | (answer ? 8 : 0) | (name ? 16 : 0) | (response ? 32 : 0) | (lazy ? 64 : 0) | (sliding ? 128 : 0);
         batch.put(name?.length ?? 0, 3).number(msg).number(from).number(to).number(size).number(given);
         if (deadline) batch.number(deadline);
         if (answer) batch.number(answer);

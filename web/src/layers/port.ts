@@ -55,8 +55,13 @@ export interface Outgoing {
   readonly control?: number | undefined;
   readonly lane?: string | undefined;
   readonly relayOnly?: boolean | undefined;
-  /** For delivery, and for the answer to a request. Default 30,000. */
+  /**
+   * For delivery, and again for the answer to a request. Default 30,000. It is sliding: it counts from the last progress
+   * of what the message, or its answer, waits behind.
+   */
   readonly deadline?: number | undefined;
+  /** The request has an application's deadline, which covers the answer and does not slide. */
+  readonly fixed?: boolean | undefined;
   /** Called whenever a part of the message has left the session's queue. */
   readonly left?: (() => void) | undefined;
   /** Nobody waits for its delivery, so the acknowledgement may ride on other traffic, and come 250 ms late. */

@@ -9,14 +9,14 @@ const { url, directory, to, dieAt, releasedCore } = JSON.parse(process.argv[2]);
 
 /**
  * The core of version 0.1.0. It does not know the last key of today's `open` line, which is therefore cut off. It
- * passes for ABI version 8, which only adds users, lazy messages and parallel connections, and this test has none.
+ * passes for ABI version 9, which only adds users, lazy and sliding messages and parallel connections. This test has none.
  */
 function loadReleasedCore() {
   const { instantiate } = WebAssembly;
   WebAssembly.instantiate = async (module, imports) => {
     const { exports } = await instantiate(module, imports);
     const open = (size) => exports.open(size - " compact=1\n".length);
-    return { exports: { ...exports, open, abi_version: () => 8 } };
+    return { exports: { ...exports, open, abi_version: () => 9 } };
   };
   return gunzipSync(readFileSync(new URL("../../../host/internal/replay/cores/0.1.0.wasm.gz", import.meta.url)));
 }

@@ -32,6 +32,8 @@ export type Head = { do: string } & Record<string, unknown>;
 /** How a request is sent and repeated. */
 interface Attempts {
   readonly due: number;
+  /** The application has set `due`. Otherwise an attempt goes on for as long as it makes progress. */
+  readonly fixed?: boolean;
   readonly signal?: AbortSignal | undefined;
   encode(): Uint8Array;
   pause(): Promise<void>;
@@ -92,7 +94,7 @@ export class Requests {
   }
 
   /** Like `request`, with a body, a deadline and an order of its own. */
-  async repeat(at: string, head: Head, { due, signal, encode, pause }: Attempts): Promise<Answer> {
+  async repeat(at: string, head: Head, { due, fixed, signal, encode, pause }: Attempts): Promise<Answer> {
     let maybe = false;
     for (let retries = 0; ; retries++) {
       const deadline = due - this.#port.now();
@@ -101,7 +103,7 @@ export class Requests {
       try {
         if (this.ended) throw this.ended;
         const reply = await this.#replies.watch(at, signal, (signal) =>
-          this.#port.request(this.#message(value, deadline, signal)),
+          this.#port.request({ ...this.#message(value, deadline), fixed, signal }),
         );
         this.#answered = true;
         return reply.value;
@@ -150,8 +152,8 @@ export class Requests {
     });
   }
 
-  #message(value: Uint8Array, deadline?: number, signal?: AbortSignal): Outgoing {
-    return { from: this.#from, to: this.service, value, relayOnly: true, deadline, signal };
+  #message(value: Uint8Array, deadline?: number): Outgoing {
+    return { from: this.#from, to: this.service, value, relayOnly: true, deadline };
   }
 
   // An address below the runtime URL proves to the node whose request this is.
