@@ -15,7 +15,13 @@ type coreClock struct {
 	timer *time.Timer
 	due   engine.Instant // when the core wants to be woken; 0: never
 	set   engine.Instant // the instant that the timer was started for; 0: it is not running
+
+	checked  engine.Instant // when socketMoved last looked at the socket
+	reported time.Time      // the movement that the core knows of
 }
+
+// socketCheckInterval is how often, in ms, the loop looks at the socket's progress. The core's timeouts are far longer.
+const socketCheckInterval = 250
 
 func newCoreClock(l *loop) *coreClock {
 	c := &coreClock{time: l.runtime.clock}
@@ -30,6 +36,7 @@ func (c *coreClock) begin(start time.Time) {
 	c.start = start
 	c.due = 0
 	c.set = 0
+	c.checked = 0
 }
 
 func (c *coreClock) advance(by time.Duration) { c.start = c.start.Add(-by) }
@@ -47,6 +54,21 @@ func (c *coreClock) woke() bool {
 	before := c.slept
 	c.slept = c.time.slept.Load()
 	return c.slept != before
+}
+
+// socketMoved returns the event that tells the core of new progress of the socket, or nil.
+func (c *coreClock) socketMoved(p *port) engine.Event {
+	now := c.now()
+	if now < c.checked+socketCheckInterval {
+		return nil
+	}
+	c.checked = now
+	movedAt := p.Progress().MovedAt
+	if movedAt.Sub(c.reported) < time.Millisecond { // converting between clocks adds a little jitter
+		return nil
+	}
+	c.reported = movedAt
+	return &engine.SocketMoved{Ago: milliseconds(max(p.Now().Sub(movedAt), 0))}
 }
 
 // wakeAt schedules a TimePassed event for the instant at, or cancels it if at is 0. An instant in the past fires at

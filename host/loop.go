@@ -127,6 +127,9 @@ func (l *loop) step() {
 	if e := l.policy.localTime(l); e != nil {
 		l.events = slices.Insert(l.events, 0, e)
 	}
+	if e := l.clock.socketMoved(l.runtime.layers.port); e != nil {
+		l.events = slices.Insert(l.events, 0, e)
+	}
 	events := l.events
 	l.events = l.spareEvents[:0]
 	// feed may need several steps of the core, after sleep or a trap. The events are stored only after the last one.

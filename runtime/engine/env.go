@@ -33,6 +33,12 @@ func (v *env) postpone(owner timed, movedAt, length uint64) bool {
 	return true
 }
 
+// awaitNode restarts the timeout of a request to a node if the socket has moved a backlog meanwhile, which the request
+// or its answer may wait behind. It reports whether it did.
+func (v *env) awaitNode(owner timed, length uint64) bool {
+	return v.postpone(owner, v.sessions.SocketMovedAt(), length)
+}
+
 // backoff returns an exponential delay: first, doubled once for each of tries, and capped at limit.
 func backoff(first, tries, limit uint64) uint64 { return min(first<<min(tries, 16), limit) }
 

@@ -84,7 +84,10 @@ func (l *lookup) endQuery() {
 func (l *lookup) timeout() {
 	if l.job == 0 {
 		l.query()
-	} else {
+		return
+	}
+	postponed := l.table.awaitNode(l, l.table.numbers.Read)
+	if !postponed {
 		l.table.jobs.answer(&RegistryAnswered{Job: l.job}) // status code 0 stands for a timeout
 	}
 }

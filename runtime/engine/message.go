@@ -171,7 +171,7 @@ func (m *message) slide() bool {
 		return false
 	}
 	m.deadline = max(m.deadline, o.sessions.SocketMovedAt()+m.sliding)
-	return o.postpone(m, o.sessions.SocketMovedAt(), m.sliding)
+	return o.awaitNode(m, m.sliding)
 }
 
 func (m *message) snapshot(c *snapshot.Codec) {

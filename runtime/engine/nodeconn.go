@@ -116,6 +116,13 @@ func (n *nodeConn) socketLost() {
 // timeout reconnects, because either the backoff has ended or the liveness probe was not answered.
 func (n *nodeConn) timeout() {
 	if n.live {
+		t := n.table
+		if n.serves(t.config.Runtime.Domain()) {
+			postponed := t.awaitNode(n, t.numbers.Probe)
+			if postponed {
+				return
+			}
+		}
 		n.socketLost()
 	}
 	n.table.emit(&ConnectStub{Stub: n.stub})

@@ -108,8 +108,11 @@ func (reg *registration) timeout() {
 	}
 	switch reg.phase {
 	case registering, refreshing:
-		reg.registrar.jobs.cancel(reg.job)
-		reg.retryLater(unregistered)
+		postponed := reg.registrar.awaitNode(reg, reg.registrar.numbers.Read)
+		if !postponed {
+			reg.registrar.jobs.cancel(reg.job)
+			reg.retryLater(unregistered)
+		}
 	case unregistered, denied:
 		reg.register()
 	case registered:

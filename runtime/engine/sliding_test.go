@@ -173,3 +173,32 @@ func TestOtherTrafficDoesNotHideALostAnswer(t *testing.T) {
 	p.chat(1, 10_000)
 	p.expect(1, "no-answer", slidingLength, slidingLength+200)
 }
+
+func TestRequestsToTheNodeWaitWhileItsSocketMoves(t *testing.T) {
+	name := address.MustParse("hyperty://d/name")
+	for request, event := range map[string]Event{
+		"lookup":       &MessagePosted{Msg: 1, From: here, To: name, Sliding: true},
+		"registration": &EndpointRegistered{Address: name},
+		"probe":        &NetworkChanged{},
+	} {
+		e := bounded(t, func(*Numbers) {})
+		e.Step(10, event)
+		repeats := func(effects []Effect) int {
+			return len(find[*QueryRegistry](effects)) + len(find[*RegisterEndpoint](effects)) +
+				len(find[*ConnectStub](effects)) + len(find[*Settle](effects))
+		}
+		now := Instant(1000)
+		for ; now < 40_000; now += 1000 {
+			if repeats(e.Step(now, &SocketMoved{})) > 0 {
+				t.Fatalf("the %s was given up at %d", request, now)
+			}
+		}
+		repeated := 0
+		for end := now + 10_000; now < end; now += 1000 {
+			repeated += repeats(e.Step(now, &TimePassed{}))
+		}
+		if repeated == 0 {
+			t.Errorf("the %s was not given up when the socket stood still", request)
+		}
+	}
+}

@@ -79,6 +79,7 @@ export class Client {
       perform: (effects, names, batch) => this.bridge.perform(effects, names, batch),
       leftOut: (event, error) => this.bridge.skipped(event, error),
       broken: (cause) => this.fail(cause),
+      movedAt: () => this.port.progress().movedAt,
     });
     const push = (event: Event): void => loop.push(event);
     this.options = options;

@@ -15,6 +15,9 @@ const settled = Promise.resolve();
 type Clock = () => Event | undefined;
 
 /** What a loop does for its owner. */
+// The timeouts that count from the progress of the socket are far longer.
+const socketCheckInterval = 250;
+
 export interface LoopHooks {
   /** Do what the machine asks: lines at its start, from then on packed, by `names`. `batch` has the payloads of this step's frames until it returns. */
   perform(effects: string | Bytes, names: string[], batch: Batch): void;
@@ -22,6 +25,8 @@ export interface LoopHooks {
   leftOut(event: Event, error: Error): void;
   /** The machine broke and can not be made anew. */
   broken(error: Error): void;
+  /** When the socket to the node last moved part of a backlog. */
+  movedAt?(): number;
 }
 
 /** Lets a store follow the loop. */
@@ -73,6 +78,8 @@ export class Loop {
   #start = 0;
   #now = 0;
   #slept = 0; // as of the last step
+  #checked = 0; // when the socket was last looked at
+  #movedAt = -Infinity; // as far as the machine knows
 
   constructor(hooks: LoopHooks) {
     this.#hooks = hooks;
@@ -88,7 +95,7 @@ export class Loop {
     this.#machine = machine;
     this.#start = clock.now() - now;
     this.#slept = clock.slept;
-    this.#now = now;
+    this.#now = this.#checked = now;
     for (const [event, payload] of this.#early) this.push(event, payload);
     this.#early.clear();
     if (first) this.#queue.first(first);
@@ -242,6 +249,7 @@ export class Loop {
     // A step handles its events before its timers, and what expired during sleep must not be sent.
     if (this.#slept !== clock.slept) this.#queue.first({ verb: "time-passed" });
     this.#slept = clock.slept;
+    if (now >= this.#checked + socketCheckInterval) this.#checkSocket(now);
     const batch = this.#queue.take();
     let effects: Bytes;
     this.#half = true;
@@ -266,6 +274,13 @@ export class Loop {
     } catch (error) {
       this.#fault(machine, undefined, error as Error);
     }
+  }
+
+  #checkSocket(now: number): void {
+    const movedAt = this.#hooks.movedAt?.() ?? -Infinity;
+    this.#checked = now;
+    if (movedAt > this.#movedAt) this.#queue.add({ verb: "socket-moved", ago: Math.max(0, Math.round(clock.now() - movedAt)) });
+    this.#movedAt = movedAt;
   }
 
   #time(): number {
