@@ -28,6 +28,7 @@ const (
 // A feed is the stream of records to one member.
 type feed struct {
 	member     *member
+	connection *connection
 	roster     []*member // members to introduce to this member before the queue is sent
 	queue      entryQueue
 	socket     socketPath
@@ -40,14 +41,18 @@ type feed struct {
 	notice     []byte // the unsent last record, which tells a former member why its membership ended
 
 	inFlight      []*packet
-	lazyInFlight  int // how many of them are lazy
+	path          path // of those packets, or of the last one
+	lazyInFlight  int  // how many of them are lazy
 	bytesInFlight int
+	lazyBytes     int
+	awaitsWindow  bool // the feed is in connection.waiting
 }
 
 // A packet is a part of a feed that is in flight.
 type packet struct {
 	member  *member
 	index   uint64
+	path    path
 	records [][]byte // shared with the packets of other members
 	entries []*entry
 	size    int  // of the entries and introductions; charged to the budget while the session holds a copy
@@ -132,33 +137,28 @@ func (f *feed) waiting() bool {
 	return f.index == 0 || len(f.roster) > 0 || queued || f.reportDue || f.socket.hurried
 }
 
-// windowOpen reports whether another packet may be sent on a path.
-func (f *feed) windowOpen(via path) bool {
-	few := len(f.inFlight)-f.lazyInFlight < maxInFlight
-	if via == overSession {
-		return few && f.bytesInFlight < f.window()
-	}
-	// Packets on the socket are smaller, so full ones are limited only by their bytes.
-	return (few || f.queue.bytes > maxSocketPacket) && f.bytesInFlight < min(f.window(), f.socket.window())
-}
-
-// next returns the next packet, or nil if none is due. The packet is for the socket if f.socket.active is true
-// afterwards. An error means that the memory budget is exhausted.
+// next returns the next packet, or nil if none is due. An error means that the memory budget is exhausted.
 func (f *feed) next() (*packet, error) {
-	via := f.socket.choose()
-	if !f.probing && (!f.waiting() || via == noPath || !f.windowOpen(via)) {
+	if !f.probing && !f.waiting() {
 		return nil, nil
 	}
-	if via == overSession && f.socket.active {
-		f.socket.fallBack() // the session must not skip a packet that the socket may have lost
+	via := f.choosePath()
+	if via == noPath {
 		return nil, nil
+	}
+	empty := f.probing || f.socket.hurried && via == overSocket
+	if !empty {
+		open := f.windowOpen(via)
+		if !open {
+			return nil, nil
+		}
 	}
 	// The socket may take over only when the member has applied the packets in the session.
-	p := &packet{member: f.member, index: f.index, confirm: via == overSession && f.socket.usable()}
+	p := &packet{member: f.member, index: f.index, path: via, confirm: via != overSocket && f.socket.usable()}
 	if f.index == 0 {
 		p.records = append(p.records, f.welcome().Record())
 	}
-	if !f.probing && !f.welcomesAlone() {
+	if !empty && !f.welcomesAlone() {
 		if err := f.fill(p, via); err != nil {
 			return nil, err
 		}
@@ -166,7 +166,8 @@ func (f *feed) next() (*packet, error) {
 	}
 	f.index++
 	f.probing = false
-	f.socket.started(via)
+	f.socket.starting()
+	f.path = via
 	f.addInFlight(p)
 	return p, nil
 }
@@ -195,6 +196,9 @@ func (f *feed) mayBeLazy(p *packet, via path) bool {
 	if f.index == 0 || m.absence != nil || slices.ContainsFunc(p.entries, (*entry).awaited) {
 		return false
 	}
+	if via == overBulkLane || f.connection.bytesInFlight+p.size > f.connection.window(via)/2 {
+		return false
+	}
 	bytes := f.bytesInFlight + p.size
 	if via == overSocket {
 		return !m.room.partition.frozen && f.lazyInFlight < maxLazySocketPackets && bytes <= maxLazySocketBytes
@@ -205,30 +209,32 @@ func (f *feed) mayBeLazy(p *packet, via path) bool {
 func (f *feed) addInFlight(p *packet) {
 	f.inFlight = append(f.inFlight, p)
 	f.bytesInFlight += p.size
+	f.connection.add(p)
 	if p.lazy {
 		f.lazyInFlight++
+		f.lazyBytes += p.size
 	}
 }
 
 // last returns the feed's final packet, which carries the notice.
 func (f *feed) last() *packet {
-	p := &packet{member: f.member, index: f.index, records: [][]byte{f.notice}}
+	p := &packet{member: f.member, index: f.index, path: overSession, records: [][]byte{f.notice}}
+	if f.path == overBulkLane { // it must not pass the packets in flight
+		p.path = overBulkLane
+	}
 	f.notice = nil
 	return p
 }
 
 // measure returns how many introductions and entries the next packet takes, and their size.
 func (f *feed) measure(via path) (listed, queued, size int) {
-	limit := min(max(f.window()/maxInFlight, minPacketSize), maxPacketSize)
-	if via == overSocket {
-		limit = minPacketSize
-	}
+	limit := f.packetLimit(via)
 	for ; listed < len(f.roster) && size < limit; listed++ {
 		size += len(f.roster[listed].record)
 	}
 	for ; queued < len(f.queue.entries) && size < limit; queued++ {
 		next := size + len(f.queue.entries[queued].record)
-		if via == overSocket && next > maxSocketPacket {
+		if via == overSocket && size > 0 && next > f.largeEntry() {
 			break
 		}
 		size = next
@@ -239,7 +245,7 @@ func (f *feed) measure(via path) (listed, queued, size int) {
 func (f *feed) fill(p *packet, via path) error {
 	m := f.member
 	listed, queued, size := f.measure(via)
-	if via == overSession { // a socket's buffer charges for its own copy
+	if via != overSocket { // a socket's buffer charges for its own copy
 		if err := m.room.service.options.Budget.Reserve(budget.Buffers, size, 0); err != nil {
 			return err
 		}
@@ -294,8 +300,10 @@ func (f *feed) removeInFlight(p *packet) {
 		f.inFlight = slices.DeleteFunc(f.inFlight, func(other *packet) bool { return other == p })
 	}
 	f.bytesInFlight -= p.size
+	f.connection.remove(p)
 	if p.lazy {
 		f.lazyInFlight--
+		f.lazyBytes -= p.size
 	}
 }
 
@@ -303,6 +311,7 @@ func (f *feed) release() {
 	f.socket.close()
 	f.queue.release()
 	for _, p := range f.inFlight {
+		f.connection.remove(p)
 		p.releaseEntries()
 	}
 	f.roster = nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/internal/pacing"
@@ -56,6 +57,7 @@ func newFeedModel(t *testing.T) *feedModel {
 	hub, err := fanout.New(m, nil)
 	testbed.Check(t, err)
 	m.service.options.Feeds = hub
+	m.receiver.feed.connection = newConnection(hub, m.receiver.runtime)
 	m.receiver.feed.socket.open(&m.receiver.feed, feedwire.Encrypted)
 	m.cipher, err = feedwire.NewCipher(m.receiver.feed.socket.stream.Key)
 	testbed.Check(t, err)
@@ -136,12 +138,14 @@ func (m *feedModel) report() {
 	}
 }
 
-func (m *feedModel) readSession() {
-	if len(m.session) == 0 {
+// readSession takes the oldest packet of the bulk lane, or of the other one. Lanes pass each other.
+func (m *feedModel) readSession(bulk bool) {
+	i := slices.IndexFunc(m.session, func(p *packet) bool { return (p.path == overBulkLane) == bulk })
+	if i < 0 {
 		return
 	}
-	p := m.session[0]
-	m.session = m.session[1:]
+	p := m.session[i]
+	m.session = slices.Delete(m.session, i, i+1)
 	if p.member == m.receiver {
 		feed, err := roomwire.ReadFeed(p.encode())
 		testbed.Check(m.t, err)
@@ -164,8 +168,11 @@ func (m *feedModel) step(random *rand.Rand) {
 		m.round()
 	case n < 750:
 		m.readSocket()
+	case n < 925:
+		m.readSession(n%2 == 0)
 	case n < 930:
-		m.readSession()
+		rate := pacing.SlowestRate << random.IntN(10)
+		m.gauge.Store(pacing.Progress{Rate: rate, Budget: rate / 2})
 	case n < 950:
 		m.report()
 	case n < 965:
@@ -193,9 +200,11 @@ func (m *feedModel) drain() {
 	for i := 0; i < 10_000 && (!m.receiver.feed.idle() || len(m.session) > 0); i++ {
 		m.round()
 		m.readSocket()
-		m.readSession()
+		m.readSession(true)
+		m.readSession(false)
 		m.report()
 		m.receiver.feed.socket.review()
+		time.Sleep(reviewInterval)
 	}
 }
 
@@ -213,6 +222,9 @@ func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
 			sent := m.sender.sent.last
 			if m.received != sent || !m.receiver.feed.idle() || used != 0 {
 				t.Fatalf("seed %d: %d of %d batches arrived, and %d bytes are charged", seed, m.received, sent, used)
+			}
+			if left := m.receiver.feed.connection.bytesInFlight; left != 0 {
+				t.Fatalf("seed %d: the shared window still counts %d bytes", seed, left)
 			}
 			bySocket += m.bySocket
 		})

@@ -18,7 +18,7 @@ func newPair() (sender, receiver *member) {
 	r.recovery.room = r
 	for number := range uint64(2) {
 		m := &member{room: r, number: number + 1, lazy: true}
-		m.feed = feed{member: m, index: 1}
+		m.feed = feed{member: m, connection: newConnection(nil, m.runtime), index: 1}
 		m.feed.socket.open(&m.feed, "")
 		r.members = append(r.members, m)
 	}

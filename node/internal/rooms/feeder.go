@@ -169,7 +169,7 @@ func (out *outgoing) take(f *feed) (err error) {
 	if p == nil {
 		return err
 	}
-	if f.socket.active {
+	if p.path == overSocket {
 		out.socket = append(out.socket, f.socket.outgoing(p))
 	} else {
 		out.session = append(out.session, p)
@@ -190,7 +190,7 @@ func (f *feeder) post(p *packet, more bool) {
 	}
 	done := func(err error) { f.finish(p, err) }
 	post(host.Draft{
-		To: m.id, Deadline: feedTimeout, AnswerWithin: feedTimeout,
+		To: m.id, Lane: p.path.lane(), Deadline: feedTimeout, AnswerWithin: feedTimeout,
 		Value: delivery.Options{
 			Value: data, Lazy: p.lazy, Sliding: true, More: more, From: f.from, To: m.endpoint, Done: done,
 		},

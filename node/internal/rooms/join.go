@@ -85,9 +85,10 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	}
 	m.user = login.User().ID()
 	m.terms = admitted.terms
+	connection := s.connectionOf(m.runtime)
 	s.rooms[q.Room], s.members[m.id], s.byRuntime[url] = r, m, append(s.byRuntime[url], m)
 	r.partition.count(m, 1)
-	r.add(m, q)
+	r.add(m, q, connection)
 	m.report(true)
 	if m.terms.ViaNode { // the other members get their new terms together with the join
 		for _, other := range r.members {
@@ -102,6 +103,16 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 		}
 	}
 	return nil
+}
+
+// connectionOf returns what a new feed shares with the runtime's other feeds.
+func (s joiner) connectionOf(runtime address.Address) *connection {
+	others := s.byRuntime[runtime.String()]
+	if len(others) == 0 {
+		return newConnection(s.options.Feeds, runtime)
+	}
+	others[0].feed.connection.refresh()
+	return others[0].feed.connection
 }
 
 // sharesSecret reports whether the room is empty, or has a member whose secret has this check value.

@@ -14,7 +14,7 @@ func newCrowd() *room {
 	r := first.room
 	for len(r.members) <= roomwire.MaxDirectLimit {
 		m := &member{room: r, number: uint64(len(r.members) + 1)}
-		m.feed = feed{member: m, index: 1}
+		m.feed = feed{member: m, connection: newConnection(nil, m.runtime), index: 1}
 		m.feed.socket.open(&m.feed, "")
 		r.members = append(r.members, m)
 	}

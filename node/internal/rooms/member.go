@@ -80,6 +80,37 @@ func (m *member) mayHearLate(seq uint64) bool {
 	return m.lazy && seq <= m.sent.reached+maxLazyBatches && !nearRate
 }
 
+// synced handles a request from the member. That shows which connection it uses, and that it has returned.
+func (m *member) synced(socketMode string) {
+	m.heard = time.Now()
+	m.feed.socket.follow(socketMode)
+	connected := m.feed.connection.refresh()
+	if connected { // otherwise the request is older than the disconnect
+		m.endAbsence()
+	}
+}
+
+// awaitReturn starts the grace period. A sync or the acknowledgement of a later packet ends it. A reconnection does
+// not, because the runtime may be a reloaded page, which is in no room. The period starts again while the new socket
+// moves a backlog, which both may be waiting behind.
+func (m *member) awaitReturn() {
+	s, c := m.room.service, m.feed.connection
+	grace := c.progress().Grace(s.options.Grace)
+	var timer *time.Timer
+	timer = s.after(grace, func() {
+		if m.absence != timer {
+			return
+		}
+		connected := c.refresh()
+		if connected && recently(c.progress().MovedAt, grace) {
+			m.awaitReturn()
+		} else {
+			s.remove(m, roomwire.ReasonLost)
+		}
+	})
+	m.absence = timer
+}
+
 func (m *member) endAbsence() {
 	if m.absence != nil {
 		m.absence.Stop()

@@ -41,7 +41,7 @@ func (r *room) find(number uint64) (index int, found bool) {
 	return slices.BinarySearchFunc(r.members, number, func(m *member, n uint64) int { return cmp.Compare(m.number, n) })
 }
 
-func (r *room) add(m *member, q *roomwire.Request) {
+func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	resumed := r.recovery.admit(m.id, q)
 	m.number = q.Number
 	if !resumed {
@@ -50,7 +50,7 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	}
 	r.highest = max(r.highest, m.number)
 	m.describe(q.State)
-	m.feed = feed{member: m, roster: slices.Clone(r.members)}
+	m.feed = feed{member: m, connection: connection, roster: slices.Clone(r.members)}
 	m.feed.socket.open(&m.feed, q.Socket)
 	index, _ := r.find(m.number)
 	r.members = slices.Insert(r.members, index, m)

@@ -224,8 +224,7 @@ func (s *Service) serve(request *host.Message) (answer roomwire.Answer, err erro
 	case q.Do == roomwire.Leave:
 		s.remove(m, roomwire.ReasonLeft)
 	default: // a sync, or a join whose answer was lost
-		m.heard = time.Now()
-		m.feed.socket.follow(q.Socket)
+		m.synced(q.Socket)
 		if q.State != nil {
 			if _, err = s.gate.allow(m, 1, len(q.State)); err == nil {
 				m.room.setState(m, q.State)
@@ -320,21 +319,13 @@ func (s *Service) forget(m *member) {
 	}
 }
 
-// disconnected starts the grace period of a runtime's members. Only the acknowledgement of a later packet ends the
-// period. A reconnection does not, because the runtime may be a reloaded page, which is in no room.
+// disconnected starts the grace period of a runtime's members.
 func (s *Service) disconnected(runtime string) {
 	for _, m := range s.byRuntime[runtime] {
 		m.feed.probe()
-		if m.absence != nil {
-			continue
+		if m.absence == nil {
+			m.awaitReturn()
 		}
-		var timer *time.Timer
-		timer = s.after(s.options.Grace, func() {
-			if m.absence == timer {
-				s.remove(m, roomwire.ReasonLost)
-			}
-		})
-		m.absence = timer
 	}
 }
 
@@ -343,7 +334,7 @@ func (s *Service) review() {
 	for _, m := range s.members {
 		m.sent.recent = 0
 		m.feed.socket.review()
-		if time.Since(m.heard) > probeAfter {
+		if time.Since(m.heard) > probeAfter && len(m.feed.inFlight) == 0 { // a packet in flight serves as a probe
 			m.heard = time.Now()
 			m.feed.probe()
 		}

@@ -10,41 +10,27 @@ import (
 )
 
 const (
-	// maxSocketPacket is about the size of a session frame. A client sees nothing of a WebSocket message until it is
-	// complete, so a larger one could make a slow connection look dead. Larger entries go through the session.
+	// maxSocketPacket is about the size of a session frame. Larger entries go through the session on any link.
 	maxSocketPacket = 72 << 10
-	// maxSocketWindow stays below the relay buffer, so that the member's other traffic still fits.
-	maxSocketWindow = 768 << 10
 	// Limits on the packets and bytes in flight, beyond which the member is asked to report at once.
 	maxLazySocketPackets = 64
 	maxLazySocketBytes   = 32 << 10
-	// maxSilentReviews is how many reviews may pass without a report before the session takes over.
-	maxSilentReviews = 5
-)
-
-// A path is the way that a feed's next packet takes.
-type path int
-
-const (
-	noPath path = iota // the packet must wait
-	overSession
-	overSocket
+	// The session takes over after minSilentReviews reviews without a report. While the connection moves other bytes,
+	// it waits for up to maxSilentReviews.
+	minSilentReviews = 5
+	maxSilentReviews = 60
 )
 
 // A socketPath lets a feed bypass the node's runtime: its packets are written straight to the member's socket, and the
 // member reports its position now and then. The socket guarantees nothing, so after any doubt the session repeats the
-// unreported packets. The packets in flight are always either all on the socket or all in the session.
+// unreported packets.
 type socketPath struct {
 	feed    *feed
 	stream  *fanout.Feed  // nil if the member takes its feed only in the session
 	target  fanout.Target // the connection of the member's latest request; zero if none can be used
-	active  bool          // the packets in flight are on the socket
 	repeats []*packet     // packets that the session has yet to repeat
 	silent  int           // reviews since the last report, while packets are in flight
 	hurried bool          // a prompt packet is due, even if it is empty
-
-	// The bytes that the member has reported since the last review, and between the last two.
-	recentBytes, earlierBytes int
 
 	// Any goroutine sets these fields, and the feeder applies them.
 	reported atomic.Uint64 // the index after the highest reported one
@@ -81,48 +67,36 @@ func (s *socketPath) follow(mode string) {
 
 func (s *socketPath) usable() bool { return s.target != fanout.Target{} }
 
-// window returns how many bytes may be in flight: about what the member reads in a second. The socket has no lanes, so
-// more would delay the member's other traffic on a slow connection.
-func (s *socketPath) window() int {
-	return min(max(s.recentBytes, s.earlierBytes, minPacketSize), maxSocketWindow)
-}
+// active reports whether the feed has packets in flight on the socket.
+func (s *socketPath) active() bool { return s.feed.path == overSocket && len(s.feed.inFlight) > 0 }
 
-// choose returns the path for the feed's next packet.
-func (s *socketPath) choose() path {
-	f := s.feed
-	large := len(f.queue.entries) > 0 && len(f.queue.entries[0].record) > maxSocketPacket
-	switch {
-	case !s.usable() || f.probing || f.index == 0 || large:
-		return overSession
-	case s.active || len(f.inFlight) == 0:
-		return overSocket
-	case f.queue.bytes > maxSocketPacket && len(f.roster) == 0: // waiting would cost throughput
-		return overSession
-	}
-	return noPath // a packet on the socket would overtake those in the session
-}
-
-// started records the path of a new packet.
-func (s *socketPath) started(via path) {
-	if !s.active {
+// starting records that a packet is about to be sent on any path.
+func (s *socketPath) starting() {
+	if !s.active() {
 		s.silent = 0
 	}
-	s.active = via == overSocket
 	s.hurried = false
 }
 
 // fallBack has the session repeat all unreported packets. The member skips those that it has.
 func (s *socketPath) fallBack() {
-	if !s.active {
+	if !s.active() {
 		return
 	}
 	f := s.feed
-	s.active = false
+	f.path = overSession
+	if f.bytesInFlight > smallFeed {
+		f.path = overBulkLane
+	}
 	s.repeats = append(s.repeats, f.inFlight...)
 	for _, p := range f.inFlight {
+		f.connection.remove(p)
+		p.path = f.path
 		p.lazy = false
+		f.connection.add(p)
 	}
 	f.lazyInFlight = 0
+	f.lazyBytes = 0
 	f.inFlight[len(f.inFlight)-1].confirm = true
 	f.schedule()
 }
@@ -145,7 +119,7 @@ func (s *socketPath) takeRepeats(packets []*packet) ([]*packet, error) {
 
 // hurry asks the member for its position.
 func (s *socketPath) hurry() {
-	if s.active {
+	if s.active() {
 		s.hurried = true
 		s.feed.schedule()
 	}
@@ -153,13 +127,11 @@ func (s *socketPath) hurry() {
 
 // review falls back to the session if reports have stopped. The session then finds out whether the member is lost.
 func (s *socketPath) review() {
-	s.earlierBytes = s.recentBytes
-	s.recentBytes = 0
-	if !s.active {
+	if !s.active() {
 		return
 	}
 	s.silent++
-	if s.silent > maxSilentReviews {
+	if s.silent > maxSilentReviews || s.silent > minSilentReviews && !s.feed.connection.moving() {
 		s.fallBack()
 	}
 }
@@ -180,11 +152,10 @@ func (s *socketPath) Refused() {
 func (s *socketPath) settle() (batches uint64) {
 	f := s.feed
 	s.noticed.Store(false)
-	for end := s.reported.Load(); s.active && f.inFlight[0].index < end; {
-		s.active = len(f.inFlight) > 1
+	for end := s.reported.Load(); s.active() && f.inFlight[0].index < end; {
 		s.silent = 0
 		f.member.heard = time.Now() // a member does not sync while packets come on the socket
-		s.recentBytes += f.inFlight[0].size
+		f.connection.reportedAt = f.member.heard
 		batches += f.acknowledged(f.inFlight[0])
 	}
 	refused := s.refused.Swap(false)
@@ -200,7 +171,6 @@ func (s *socketPath) outgoing(p *packet) fanout.Packet {
 }
 
 func (s *socketPath) close() {
-	s.active = false
 	if s.stream != nil {
 		s.feed.member.room.service.options.Feeds.Close(s.stream)
 	}

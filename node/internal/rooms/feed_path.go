@@ -1,0 +1,106 @@
+package rooms
+
+// A path is the way that a feed's packets take. Only one path keeps their order, so a feed has all its packets in
+// flight on the same one.
+type path int
+
+const (
+	noPath path = iota // the packet must wait
+	overSession
+	// overBulkLane is a second session. The first one has the service's answers and other feeds' small packets, which
+	// must not wait for a packet that takes long.
+	overBulkLane
+	overSocket
+)
+
+// bulkLane is the name of that session's lane.
+const bulkLane = "hyroute.feed"
+
+const (
+	// smallFeed is how many bytes a feed may have outstanding regardless of the window that it shares, so that a quiet
+	// room never waits for the busy ones.
+	smallFeed = 2 << 10
+	// minLargeEntry is what the slowest link moves in under a second.
+	minLargeEntry = 6 << 10
+)
+
+func (p path) lane() string {
+	if p == overBulkLane {
+		return bulkLane
+	}
+	return ""
+}
+
+// largeEntry returns the size above which an entry is not written to the socket. A session splits it, so that other
+// traffic can pass, and a page sees progress.
+func (f *feed) largeEntry() int {
+	return min(max(f.connection.progress().Budget, minLargeEntry), maxSocketPacket)
+}
+
+// preferredPath returns the path that suits the next packet.
+func (f *feed) preferredPath() path {
+	first := 0
+	if len(f.queue.entries) > 0 {
+		first = len(f.queue.entries[0].record)
+	}
+	switch {
+	case f.probing || f.index == 0:
+		return overSession
+	case f.socket.usable() && (first <= minLargeEntry || first <= f.largeEntry()):
+		return overSocket
+	case f.queue.bytes > max(f.connection.progress().Budget, minLargeEntry):
+		return overBulkLane
+	}
+	return overSession
+}
+
+// choosePath returns the path for the next packet. To change paths, the feed waits until the packets in flight have
+// arrived, because repeating them would add to the traffic.
+func (f *feed) choosePath() path {
+	preferred := f.preferredPath()
+	switch {
+	case len(f.inFlight) == 0 || preferred == f.path:
+		return preferred
+	case f.path == overSocket && f.inFlight[len(f.inFlight)-1].lazy:
+		f.socket.hurried = true // an empty packet asks for the report
+		return overSocket
+	case f.path == overSocket || preferred == overBulkLane:
+		return noPath
+	case preferred == overSession:
+		return f.path
+	case f.queue.bytes > maxSocketPacket && len(f.roster) == 0: // waiting for the socket would cost throughput
+		return f.path
+	}
+	return noPath
+}
+
+// packetLimit returns the size at which a packet is full.
+func (f *feed) packetLimit(via path) int {
+	p := f.connection.progress()
+	if via == overSocket {
+		return min(p.PacketSize(), minPacketSize)
+	}
+	limit := min(max(f.window()/maxInFlight, minPacketSize), maxPacketSize)
+	if via == overSession {
+		return min(limit, p.PacketSize())
+	}
+	return min(limit, p.Budget)
+}
+
+// windowOpen reports whether another packet may be sent on a path. If only the shared window is full, the feed is
+// scheduled again when that has room.
+func (f *feed) windowOpen(via path) bool {
+	few := len(f.inFlight)-f.lazyInFlight < maxInFlight
+	if via == overSocket && !few { // packets on the socket are smaller, so full ones are limited only by their bytes
+		few = f.queue.bytes >= f.packetLimit(via)
+	}
+	if !few || f.bytesInFlight >= f.window() {
+		return false
+	}
+	small := len(f.roster) == 0 && f.bytesInFlight-f.lazyBytes+f.queue.bytes <= smallFeed
+	if small || via == overBulkLane || f.index == 0 || f.connection.bytesInFlight < f.connection.window(via) {
+		return true
+	}
+	f.connection.wait(f)
+	return false
+}
