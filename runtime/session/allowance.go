@@ -44,7 +44,7 @@ func (a *allowance) spend(t *Table, n int) (last bool) {
 	return true
 }
 
-func (a *allowance) blocked(t *Table) { a.perStep = max(a.limit(t)/2, t.numbers.Frame) }
+func (a *allowance) blocked(t *Table, least int) { a.perStep = max(a.limit(t)/2, least) }
 
 // allowance returns the path's allowance. All peers behind a relay share one.
 func (pt *path) allowance() *allowance {
@@ -71,10 +71,25 @@ func (pt *path) park(t *Table) {
 	}
 }
 
-// frameSize returns the size limit of the next frame: half of the allowance or of the in-flight limit, whichever is
-// less, within Numbers.Frame and Numbers.LargeFrame. Small frames keep a PING from waiting long on a slow path.
+// frameSize returns the size limit of the next frame. Small frames keep a PING from waiting long on a slow path, and
+// show a page that its socket moves.
 func (pt *path) frameSize(t *Table) int {
-	return t.numbers.frameFor(min(pt.allowance().limit(t), pt.flight.currentLimit(t)))
+	n := &t.numbers
+	return min(n.frameFor(max(pt.allowance().limit(t), n.LeastFlight)), pt.flight.frameSize(t))
 }
 
-func (n *Numbers) frameFor(limit int) int { return min(max(limit/2, n.Frame), n.LargeFrame) }
+// frameSize returns the size limit of a frame that suits the in-flight limit.
+func (f *flight) frameSize(t *Table) int {
+	if f.slow(t) {
+		return t.numbers.frameFor(f.limitOrFirst(t))
+	}
+	return t.numbers.frameFor(max(f.currentLimit(t), t.numbers.LeastFlight))
+}
+
+// frameFor returns half of a limit, within Numbers.Frame and Numbers.LargeFrame, or a quarter of a small limit.
+func (n *Numbers) frameFor(limit int) int {
+	if limit < n.LeastFlight {
+		return min(max(limit/4, n.SlowFlight/2), n.Frame)
+	}
+	return min(max(limit/2, n.Frame), n.LargeFrame)
+}

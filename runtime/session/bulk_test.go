@@ -290,7 +290,7 @@ func TestChatBesideAFileWithAGrant(t *testing.T) {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			t.Parallel()
 			rate, latency := c[0], c[1]
-			play := func(grant uint64) (file, p99, worst uint64) {
+			play := func(grant, chatEvery uint64) (file, p99, worst uint64) {
 				m := newTimed()
 				k := m.addChannel(latency, 5)
 				m.grant(grant, true)
@@ -300,14 +300,16 @@ func TestChatBesideAFileWithAGrant(t *testing.T) {
 				m.ends[0].post(16<<20, 600_000, "files", 0)
 				m.arm(m.ends[0])
 				least := 16 << 20 / rate
-				m.chat(0, 50, m.now+least)
+				m.chat(0, chatEvery, m.now+least)
 				m.runUntil(m.now + 3*least + 10_000)
 				m.check(t)
 				chat := m.latencies("")
 				return m.latencies("files")[0], chat[len(chat)*99/100], chat[len(chat)-1]
 			}
-			file0, _, worst0 := play(0)
-			file, p99, worst := play(ample)
+			file0, _, worst0 := play(0, 50)
+			_, _, worst1 := play(0, 49) // the worst case depends on where a message falls between two frames
+			worst0 = max(worst0, worst1)
+			file, p99, worst := play(ample, 50)
 			if p99 >= 500+latency || worst > worst0+50 || file > file0+max(file0/20, 100) {
 				t.Errorf("file %d ms, chat p99 %d, worst %d; without a grant %d and %d", file, p99, worst, file0, worst0)
 			}

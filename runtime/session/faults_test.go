@@ -328,7 +328,10 @@ func TestScenario24LargeMessageCutTwice(t *testing.T) {
 	m.runUntil(m.now + size/3/12_500)
 	stream := m.ends[0].table.peers[m.ends[0].peer].sessions[1]
 	k.stop(true) // the channel dies in silence
-	for sent < size*2/3 {
+	for limit := m.now + 60_000; sent < size*2/3; {
+		if m.now > limit {
+			t.Fatalf("the transfer stands still after %d bytes", sent)
+		}
 		m.runUntil(m.now + 1)
 	}
 	lost := DefaultNumbers().Window + stream.unseenCost // the relay's window has grown

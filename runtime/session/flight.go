@@ -17,7 +17,7 @@ type flight struct {
 	limit        int    // limit on sentBytes - clearedBytes; 0: Numbers.FirstFlight
 	steady       bool   // slow start is over: the delay exceeded its target, or a queue overflowed
 	base         uint64 // base delay: the shortest recent round trip, in ms
-	baseAt       uint64 // when base was measured
+	baseAt       uint64 // when base was measured, or the limit halved for that
 	halved       bool   // the limit is halved to drain the queue, so that base can be measured again
 	// parallel is set while the transport spreads large frames over several connections. See parallelRepair.
 	parallel bool
@@ -25,8 +25,9 @@ type flight struct {
 
 	roundTrip roundTrip // from sending a chunk to its acknowledgement
 	stall     stall     // the last silence of the path, during which a host may have been paused
-	movedAt   uint64    // when an arrival last advanced clearedBytes
-	confirmed uint64    // clearedBytes, without the bytes given up as lost
+	jitter    jitter
+	movedAt   uint64 // when an arrival last advanced clearedBytes
+	confirmed uint64 // clearedBytes, without the bytes given up as lost
 
 	ceiling      int // caps limit until ceilingUntil, after a queue on the path overflowed
 	ceilingUntil uint64
@@ -62,10 +63,16 @@ const (
 const parallelRepair = 600
 
 func (f *flight) currentLimit(t *Table) int {
-	if f.halved {
-		return f.limitOrFirst(t) / 2
+	limit := f.limitOrFirst(t)
+	switch {
+	case !f.halved:
+		return limit
+	case !f.slow(t):
+		return limit / 2
+	case t.now < f.baseAt+3*(f.base+t.numbers.SlowStanding): // no longer, because light sessions may keep it full
+		return limit / 4 // half would still leave a queue
 	}
-	return f.limitOrFirst(t)
+	return limit
 }
 
 func (f *flight) limitOrFirst(t *Table) int {
@@ -83,8 +90,25 @@ func (pt *path) admits(t *Table, s *Session) bool {
 	if pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
 		most = t.numbers.Frame // the relay carries the data too; keep the queue short for the PING
 	}
-	return pt.flight.inFlight() < most || s.unseenCost < smallFlight
+	return pt.flight.inFlight() < most || pt.flight.exempts(t, s)
 }
+
+// exempts reports whether a session has so little to send that it need not wait for the others. On a slow path its
+// backlog counts too, or the exempt bytes of a few busy lanes would fill the link.
+func (f *flight) exempts(t *Table, s *Session) bool {
+	// Without a mark, no acknowledgement would make room.
+	if !f.slow(t) || len(f.marks) == 0 && s.unseenCost == 0 {
+		return s.unseenCost < smallFlight
+	}
+	bytes := s.unseenCost + s.queueBytes
+	if s.part != nil {
+		bytes += s.part.Size - s.part.sent
+	}
+	return bytes < smallFlight
+}
+
+// slow reports whether the path has not shown that it moves Numbers.LeastFlight bytes soon.
+func (f *flight) slow(t *Table) bool { return f.limitOrFirst(t) < t.numbers.LeastFlight }
 
 // addMark records that a frame with chunks up to number was sent on path pt, and reports whether the frame got a mark.
 // Only the first and only copy of a chunk gets one. With two copies, an acknowledgement does not show which arrived, so
@@ -132,7 +156,7 @@ func (f *flight) markAllLost() {
 
 // overflowed halves the limit and caps its growth for Numbers.Rebase, after a queue on the path was full.
 func (f *flight) overflowed(t *Table) {
-	f.limit = max(f.currentLimit(t)/2, t.numbers.LeastFlight)
+	f.limit = max(f.currentLimit(t)/2, min(f.limitOrFirst(t), t.numbers.LeastFlight))
 	f.steady = true
 	f.ceiling = max(f.limit, t.numbers.MostFlight)
 	f.ceilingUntil = t.now + t.numbers.Rebase
@@ -215,14 +239,10 @@ func (f *flight) upperLimit(t *Table, p *peer) int {
 }
 
 // confirmByPing records the answer to a PING that was sent at time sent. It confirms the first sentBytes bytes.
-func (f *flight) confirmByPing(t *Table, p *peer, sentBytes, sent uint64) {
+func (f *flight) confirmByPing(t *Table, sentBytes, sent uint64) {
 	if took := max(t.now-sent, 1); f.base == 0 || took < f.base {
 		f.base = took
 		f.baseAt = t.now
-	}
-	if f.stuck(t) && sentBytes == f.sentBytes {
-		f.applyDelay(t, mark{sentBytes: sentBytes, at: sent, ahead: f.inFlight()}, false)
-		f.limit = min(f.limit, f.upperLimit(t, p))
 	}
 	f.confirmBytes(t, sentBytes, sent)
 }
@@ -232,16 +252,23 @@ func (f *flight) confirmByPing(t *Table, p *peer, sentBytes, sent uint64) {
 func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
 	n := &t.numbers
 	switch {
-	case f.base == 0 || took < f.base || f.halved && ahead <= f.currentLimit(t)+n.frameFor(f.currentLimit(t)):
+	case f.base == 0 || took < f.base || f.halved && ahead <= f.drainedFlight(t):
 		f.base = took
 		f.baseAt = t.now
 		f.halved = false
 	case t.now >= f.baseAt+n.Rebase && f.currentLimit(t) < n.MostFlight:
 		f.halved = true
+		f.baseAt = t.now
 	}
-	target := f.base + n.Standing + repair
+	target := f.base + max(n.Standing, f.base/3) + repair // on a long link, Standing alone would allow too little growth
 	// At the rate of this sample, fits bytes would arrive within the target delay.
 	fits := int(uint64(ahead) * target / took)
+	// A small limit tolerates a longer queue, so that jitter and other senders' traffic do not starve it.
+	least := min(int(uint64(ahead)*(f.base+n.SlowStanding)/took), n.LeastFlight)
+	if took <= f.base+n.SlowStanding {
+		least = max(least, min(f.limitOrFirst(t), n.LeastFlight))
+	}
+	least = max(least, min(f.jitter.flight(t, f.base), n.LeastFlight))
 	if f.steady {
 		// One sample may at most double the bytes in flight. It overstates the rate if most of the bytes counted in
 		// ahead had already crossed the link when the frame was sent.
@@ -252,9 +279,45 @@ func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
 		fits = max(fits, f.limit)
 	}
 	if !f.steady {
-		fits = max(fits, 2*ahead, n.FirstFlight)
+		fits = max(fits, 2*ahead)
 	}
-	f.limit = max(fits, n.LeastFlight)
+	if f.slow(t) && !f.steady {
+		fits = max(fits, slowStartGrowth*ahead)
+	}
+	// A few bytes that arrived at once do not show that many would.
+	proven := max(f.limitOrFirst(t), maxGrowth*ahead)
+	f.limit = max(min(max(fits, least), proven), n.SlowFlight)
+}
+
+// Factors of the bytes in flight. The first applies until a path has shown a queue or is no longer slow, and makes up
+// for the small first flight.
+const (
+	slowStartGrowth = 4
+	maxGrowth       = 8
+)
+
+// drainedFlight returns the most bytes in flight at which a frame measures the base delay, while the limit is halved.
+func (f *flight) drainedFlight(t *Table) int {
+	if f.slow(t) {
+		return f.limitOrFirst(t)/4 + f.frameSize(t)
+	}
+	return f.currentLimit(t) + f.frameSize(t)
+}
+
+// probed records that a large PING was answered after took ms. If it met no queue, the path is not slow.
+func (f *flight) probed(t *Table, took uint64) {
+	if f.limit == 0 && took <= f.base+t.numbers.SlowStanding {
+		f.limit = 3 * t.numbers.Probe
+	}
+}
+
+// restart forgets the measurements, because one end has a new socket, and may be on another network.
+func (f *flight) restart() {
+	f.markAllLost()
+	f.limit = 0
+	f.steady = false
+	f.halved = false
+	f.base = 0
 }
 
 func (f *flight) snapshot(c *snapshot.Codec) {
@@ -283,5 +346,9 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 	if c.Since(13) {
 		c.Bool(&f.parallel)
 		c.Bool(&f.trying)
+	}
+	if c.Since(15) {
+		c.Uint64(&f.jitter.length)
+		c.Uint64(&f.jitter.until)
 	}
 }

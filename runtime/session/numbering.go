@@ -169,7 +169,7 @@ func (s *Session) numberNext(t *Table, room, full int) bool {
 		}
 	case len(s.controls) > 0:
 		c = s.controls[0]
-		if d := c.describe(); d.Size() > room {
+		if d := c.describe(); d.Size() > room && room < full {
 			return false
 		}
 		s.controls = s.controls[1:]
@@ -186,7 +186,7 @@ func (s *Session) numberNext(t *Table, room, full int) bool {
 		i, ok := s.flows.find(x)
 		if !ok {
 			c = chunk{flags: frame.Def, control: &controlFields{from: m.From, to: m.To}}
-			if d := c.describe(); d.Size()+8 > room {
+			if d := c.describe(); d.Size()+8 > room && room < full {
 				return false
 			}
 			c.flow = s.flows.define(x, t.numbers.Flows)
@@ -225,7 +225,7 @@ func (s *Session) slice(t *Table, c *chunk, m *message, room, full int) bool {
 		if m.sent == 0 && length <= min(whole, full) && 2*room < full {
 			return false
 		}
-		length = min(length, t.numbers.Chunk)
+		length = min(length, t.numbers.Chunk, full)
 		if length > room {
 			return false
 		}

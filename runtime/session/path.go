@@ -29,6 +29,8 @@ type path struct {
 	pingWanted      bool           // send one PING even if there is no traffic
 	smallOK         bool           // a small PING was answered
 	largeOK         bool           // a large PING was answered
+	largeTries      uint64         // large PINGs since one was answered in time
+	nextLarge       uint64         // earliest time of the next one, unless the path is in doubt
 	streak          uint64         // PINGs answered in a row
 	leaseStart      uint64         // start of the lease: usually when the newest answered PING was sent
 	unanswered      int            // PINGs since the last answer

@@ -35,10 +35,26 @@ func (pt *path) ping(t *Table) {
 		return
 	}
 	begins := pt.state == unvalidated && !pt.measured && pt.unanswered == 0
-	pt.sendPing(t, pt.state != good && pt.smallOK && !pt.largeOK)
+	large := pt.state != good && pt.smallOK && !pt.largeOK
+	if large && pt.state != inDoubt && t.now < pt.nextLarge {
+		pt.skipPing(t)
+		return
+	}
+	pt.sendPing(t, large)
 	if begins {
 		pt.sendPing(t, true)
 	}
+}
+
+// skipPing counts a large PING as unanswered without sending it. On a link that is too slow to answer one in time, one
+// in each interval would leave no room for the relay's traffic.
+func (pt *path) skipPing(t *Table) {
+	pt.nextPing = t.now + t.numbers.Ping
+	pt.pingWanted = false
+	if pt.unanswered == 0 {
+		pt.silentSince = t.now
+	}
+	pt.unanswered++
 }
 
 // largeInFlight reports whether a large PING is unanswered.
@@ -57,6 +73,10 @@ func (pt *path) sendPing(t *Table, large bool) {
 	if large {
 		pad = t.numbers.Probe
 	}
+	if large && pt.state != inDoubt {
+		pt.nextLarge = t.now + t.numbers.Ping<<min(2*pt.largeTries, 6)
+		pt.largeTries++
+	}
 	pt.peer.sessions[0].transmitBare(t, pt, nonce, 0, pad)
 }
 
@@ -70,13 +90,18 @@ func (pt *path) timeByPing(t *Table) {
 		covered = max(covered, pt.pings[last].sentBytes)
 	}
 	if int(f.sentBytes-covered) >= f.currentLimit(t)/8 && len(pt.pings) < fastPings {
-		ahead := f.inFlight()
-		pt.sendPing(t, false)
-		pt.pings[last+1].ahead = ahead
+		pt.sendTimingPing(t)
 	}
 }
 
-// timedByPing treats the answer to a PING from timeByPing as an acknowledgement of the bulk data sent before it.
+// sendTimingPing sends a PING whose answer times the bytes in flight.
+func (pt *path) sendTimingPing(t *Table) {
+	ahead := pt.flight.inFlight()
+	pt.sendPing(t, false)
+	pt.pings[len(pt.pings)-1].ahead = ahead
+}
+
+// timedByPing treats the answer to a PING from sendTimingPing as an acknowledgement of the data sent before it.
 func (pt *path) timedByPing(t *Table, p ping) {
 	needed := pt.flight.applyDelay(t, mark{sentBytes: p.sentBytes, at: p.at, ahead: p.ahead}, pt.relay != nil)
 	for _, s := range pt.peer.sessions {
@@ -113,7 +138,11 @@ func (pt *path) pingRelay(t *Table) {
 	if due := pt.relayPingDue(t); due == 0 || due > t.now {
 		return
 	}
-	pt.sendPing(t, false)
+	if len(pt.pings) == 0 && pt.flight.stuck(t) { // repeated chunks give no samples, so the limit could not grow
+		pt.sendTimingPing(t)
+	} else {
+		pt.sendPing(t, false)
+	}
 }
 
 // relayPingDue returns when the next PING on a relay is due, or 0 if none is needed.
@@ -150,8 +179,9 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 	return due
 }
 
-// receivePong processes the answer to a PING. It ignores the answer unless that PING is in this path's list.
-func (pt *path) receivePong(t *Table, nonce uint32) {
+// receivePong processes the answer to a PING, and returns that PING. It ignores the answer unless the PING is in this
+// path's list.
+func (pt *path) receivePong(t *Table, nonce uint32) (answered ping, known bool) {
 	for i, p := range pt.pings {
 		if p.nonce != nonce {
 			continue
@@ -165,8 +195,9 @@ func (pt *path) receivePong(t *Table, nonce uint32) {
 			pt.pings = append(pt.pings[:i:i], pt.pings[i+1:]...)
 		}
 		pt.answered(t, p)
-		return
+		return p, true
 	}
+	return ping{}, false
 }
 
 // recoverLoss resends the unseen chunks after an answer that skipped earlier PINGs. A relay keeps order, so it must
@@ -191,7 +222,7 @@ func (pt *path) answered(t *Table, p ping) {
 	if p.ahead > 0 {
 		pt.timedByPing(t, p)
 	} else {
-		pt.flight.confirmByPing(t, pt.peer, p.sentBytes, p.at)
+		pt.flight.confirmByPing(t, p.sentBytes, p.at)
 	}
 	if r := pt.peer.race; r != nil {
 		r.sharing.answered(t, pt, p)
@@ -207,7 +238,10 @@ func (pt *path) answered(t *Table, p ping) {
 		pt.hedge.since = 0
 	}
 	if p.large {
+		pt.flight.probed(t, took)
 		pt.largeOK = true
+		pt.largeTries = 0
+		pt.nextLarge = 0
 	} else {
 		pt.smallOK = true
 	}

@@ -74,6 +74,7 @@ func (t *Table) RelayOpened(stub uint64) {
 	r := t.relay(stub)
 	r.live = true
 	r.blocked = false
+	r.stepLimit.perStep = t.numbers.FirstFlight // the host can block the socket only between steps
 	r.grant.rate = 0
 	oldOut := r.out
 	r.forgetHandles()
@@ -93,7 +94,7 @@ func (t *Table) RelayOpened(stub uint64) {
 		pt.leaseStart = t.now
 		pt.unanswered = 0
 		pt.silentSince = 0
-		pt.flight.markAllLost()
+		pt.flight.restart()
 		for _, s := range p.sessions {
 			s.lostBy(t, pt)
 			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
@@ -164,7 +165,7 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	if pt := t.channels[stub]; pt != nil {
 		pt.blocked = blocked
 		if blocked {
-			pt.stepLimit.blocked(t)
+			pt.stepLimit.blocked(t, t.numbers.Frame)
 		}
 		t.touch(pt.peer)
 		return
@@ -175,9 +176,9 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	}
 	r.blocked = blocked
 	if blocked {
-		r.stepLimit.blocked(t)
+		r.stepLimit.blocked(t, 2*t.numbers.SlowFlight)
 	} else {
-		r.waiting.resume(t)
+		r.waiting.resume(t, r.stepLimit.limit(t))
 	}
 }
 
@@ -234,6 +235,7 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		}
 		if reason == frame.NoticeNoRuntime {
 			pt.markAbsent(t)
+			pt.flight.restart()
 		} else {
 			p.markPresent(t, "heard")
 			// The node's queue is short, so it drains quickly if the peer is reading at all.

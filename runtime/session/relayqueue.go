@@ -27,10 +27,11 @@ func (q *relayQueue) remove(pt *path) {
 	}
 }
 
-// resume schedules peers from the front of the queue for the next Flush, until their backlog fills one step.
-func (q *relayQueue) resume(t *Table) {
+// resume schedules peers from the front of the queue for the next Flush, until their backlog fills a step of so many
+// bytes.
+func (q *relayQueue) resume(t *Table, step int) {
 	n := 0
-	for bytes := 0; n < len(q.paths) && (n < minResumed || bytes < t.numbers.Turn); n++ {
+	for bytes := 0; n < len(q.paths) && (n < minResumed || bytes < step); n++ {
 		pt := q.paths[n]
 		pt.queued = false
 		t.touch(pt.peer)

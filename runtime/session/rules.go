@@ -56,7 +56,10 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		s.scheduleHello() // the peer's saved state does not record the features of this side
 	}
 	if h.Pong != 0 {
-		pt.receivePong(t, h.Pong)
+		p, known := pt.receivePong(t, h.Pong)
+		if known && pt.relay != nil {
+			s.finishLossCheck(t, pt, p)
+		}
 	}
 	s.receiveHalf(t, pt, h, src, dst, number)
 	if h.Long && (dst != s.inc || have != s.inc) && s.long() {
@@ -106,7 +109,7 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 		if moved {
 			s.moveSeen(t, seen)
 			for i := range s.cursors {
-				s.cursors[i].at = s.seen
+				s.rewind(s.cursors[i].path)
 				if s.rinc != 0 {
 					s.cursors[i].path.flight.markAllLost() // those frames were addressed to the peer's old incarnation
 				}
@@ -216,7 +219,7 @@ func (s *Session) startOver(t *Table, above uint64) {
 	s.rto = 0
 	s.rtoAt = 0
 	for i := range s.cursors {
-		s.cursors[i].at, s.cursors[i].highest = 0, 0
+		s.cursors[i] = cursor{path: s.cursors[i].path}
 		s.cursors[i].path.flight.forget(s.id, frame.MaxVarint)
 	}
 	s.inc = t.nextIncarnation(s.inc, above)

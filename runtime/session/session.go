@@ -84,6 +84,7 @@ type cursor struct {
 	path    *path
 	at      uint64 // the last chunk number sent on the path; a rewind lowers it
 	highest uint64 // the highest chunk number of this stream ever sent on the path
+	check   lossCheck
 }
 
 func newSession(t *Table, p *peer, key Key) *Session {
@@ -154,7 +155,11 @@ func (s *Session) forgetCursor(pt *path) {
 }
 
 // rewind makes the session send all unseen chunks on path pt again.
-func (s *Session) rewind(pt *path) { s.cursor(pt).at = s.seen }
+func (s *Session) rewind(pt *path) {
+	cur := s.cursor(pt)
+	cur.at = s.seen
+	cur.check = lossCheck{}
+}
 
 // lostBy resends the unseen chunks after relay pt has lost frames and recovered. It also clears the backoff that the
 // retransmission timeout built up during the outage.
@@ -217,8 +222,8 @@ func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known b
 	return pt.stub, true, true
 }
 
-// checkRTO handles an expired retransmission timeout. It doubles the timeout, rewinds the paths in use, and puts those
-// that are health-checked into doubt.
+// checkRTO handles an expired retransmission timeout. It doubles the timeout, rewinds the data channel in use, checks
+// the relays in use for a loss, and puts the paths that are health-checked into doubt.
 func (s *Session) checkRTO(t *Table) {
 	if s.rtoAt == 0 || t.now < s.rtoAt {
 		return
@@ -235,8 +240,12 @@ func (s *Session) checkRTO(t *Table) {
 		if pt == nil || pt.relay == nil && t.channels[pt.stub] != pt {
 			continue // no path, or a data channel that has closed since the paths were chosen
 		}
-		s.rewind(pt)
-		pt.flight.markAllLost()
+		if pt.relay != nil {
+			s.checkForLoss(t, pt)
+		} else {
+			s.rewind(pt)
+			pt.flight.markAllLost()
+		}
 		if pt.healthChecked() {
 			pt.intoDoubt(t, "timeout")
 		}

@@ -22,8 +22,12 @@ func (s *stall) arrived(t *Table, f *flight, sentBytes, sent uint64) {
 		*s = stall{length: t.now - since, end: t.now, confirmed: f.confirmed, limit: f.limitOrFirst(t), again: again}
 	}
 	if !s.burst && t.now <= s.end+n.AckDelay {
-		oneFrame := n.frameFor(s.limit) + n.Frame/2
+		size := n.frameFor(s.limit)
+		oneFrame := size + min(size, n.Frame)/2
 		s.burst = f.confirmed+sentBytes-f.clearedBytes-s.confirmed > uint64(oneFrame)
+		if s.burst {
+			f.jitter.add(t, s.length)
+		}
 	}
 }
 
@@ -46,4 +50,25 @@ func (s *stall) snapshot(c *snapshot.Codec) {
 	c.Int(&s.limit)
 	c.Bool(&s.burst)
 	c.Bool(&s.again)
+}
+
+// slowestRate is the rate, in bytes per ms, of the slowest link on which the guarantees hold.
+const slowestRate = 8
+
+// jitter is the longest recent stall. Sending less does not shorten such a delay, so it must not shrink the limit to
+// where even the slowest link would be idle.
+type jitter struct{ length, until uint64 }
+
+func (j *jitter) add(t *Table, length uint64) {
+	if length >= j.length || t.now >= j.until {
+		*j = jitter{length, t.now + 3*t.numbers.Rebase}
+	}
+}
+
+// flight returns the bytes that the slowest link moves in a round trip with such a stall, or 0 if there was none.
+func (j *jitter) flight(t *Table, base uint64) int {
+	if t.now >= j.until {
+		return 0
+	}
+	return int(slowestRate * (base + j.length))
 }

@@ -128,7 +128,7 @@ func (t *Table) Advance(now uint64) {
 	t.parked = t.parked[:0]
 	for _, r := range t.relays {
 		if r.resumable() {
-			r.waiting.resume(t)
+			r.waiting.resume(t, r.stepLimit.limit(t))
 		}
 	}
 	late := t.wakeAsked != 0 && now > t.wakeAsked+t.numbers.LateWake

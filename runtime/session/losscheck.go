@@ -1,0 +1,45 @@
+package session
+
+import "github.com/hyroute/hyroute/runtime/snapshot"
+
+// A lossCheck finds out whether a relay has lost chunks, or is only slow (session.md 4.2). A relay keeps order, so the
+// answer to a PING acknowledges all the chunks before it that have arrived. To resend on a timeout alone would add to
+// the queue that caused the timeout.
+type lossCheck struct {
+	through   uint64 // the last chunk that was sent before the check began; 0: no check is running
+	sentBytes uint64 // flight.sentBytes at that time
+}
+
+// checkForLoss sends a PING behind the unseen chunks on relay pt. It goes in this session, so that the answer has this
+// session's seen.
+func (s *Session) checkForLoss(t *Table, pt *path) {
+	cur := s.cursor(pt)
+	if cur.at <= s.seen || !pt.open() {
+		return
+	}
+	if cur.check.through <= s.seen {
+		cur.check = lossCheck{through: cur.at, sentBytes: pt.flight.sentBytes}
+	}
+	s.transmitBare(t, pt, pt.newPing(t, false), 0, 0)
+}
+
+// finishLossCheck resends the unseen chunks if the answer to PING p shows that some of them were lost.
+func (s *Session) finishLossCheck(t *Table, pt *path, p ping) {
+	cur := s.cursor(pt)
+	if cur.check.through == 0 || p.sentBytes < cur.check.sentBytes {
+		return
+	}
+	lost := s.seen < cur.check.through
+	cur.check = lossCheck{}
+	if lost {
+		s.rewind(pt)
+		pt.flight.markAllLost()
+	}
+}
+
+func (l *lossCheck) snapshot(c *snapshot.Codec) {
+	if c.Since(15) {
+		c.Uint64(&l.through)
+		c.Uint64(&l.sentBytes)
+	}
+}
