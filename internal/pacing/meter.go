@@ -210,7 +210,8 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 		m.provenAt = now
 	}
 	tooSlow := queued > targetQueue && fits < minBudget*3/4
-	if tooSlow || queued > shortQueue && now.After(m.drainAfter) {
+	drainDue := tooSlow || queued > shortQueue && now.After(m.drainAfter)
+	if drainDue && !m.draining() {
 		m.drainTo = m.sent
 		m.drainAfter = now.Add(m.drainPause)
 	}

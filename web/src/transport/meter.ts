@@ -149,7 +149,8 @@ export class Meter {
     const proven = Math.max(Math.min(rate, fits / targetQueue), slowestRate);
     if (fits >= this.#budget / 2) this.#provenAt = now;
     const tooSlow = queued > targetQueue && fits < minBudget * 0.75;
-    if (tooSlow || (queued > shortQueue && now > this.#drainAfter)) {
+    const drainDue = tooSlow || (queued > shortQueue && now > this.#drainAfter);
+    if (drainDue && this.#drainTo === 0) {
       this.#drainTo = this.#sent;
       this.#drainAfter = now + this.#drainPause;
     }
