@@ -90,20 +90,24 @@ func (m *member) synced(socketMode string) {
 	}
 }
 
-// awaitReturn starts the grace period. A sync or the acknowledgement of a later packet ends it. A reconnection does
-// not, because the runtime may be a reloaded page, which is in no room. The period starts again while the new socket
-// moves a backlog, which both may be waiting behind.
-func (m *member) awaitReturn() {
+// awaitReturn runs the grace period from start. A sync or the acknowledgement of a later packet ends it. A reconnection
+// does not, because the runtime may be a reloaded page, which is in no room. The period counts from the new socket's
+// last progress, because both may be waiting behind a backlog.
+func (m *member) awaitReturn(start time.Time) {
 	s, c := m.room.service, m.feed.connection
-	grace := c.progress().Grace(s.options.Grace)
+	end := start.Add(c.progress().Grace(s.options.Grace))
 	var timer *time.Timer
-	timer = s.after(grace, func() {
+	timer = s.after(time.Until(end), func() {
 		if m.absence != timer {
 			return
 		}
 		connected := c.refresh()
-		if connected && recently(c.progress().MovedAt, grace) {
-			m.awaitReturn()
+		progress := c.progress() // the new socket may be on a longer link
+		if progress.MovedAt.After(start) {
+			start = progress.MovedAt
+		}
+		if connected && time.Since(start) < progress.Grace(s.options.Grace) {
+			m.awaitReturn(start)
 		} else {
 			s.remove(m, roomwire.ReasonLost)
 		}

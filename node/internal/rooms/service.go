@@ -324,7 +324,7 @@ func (s *Service) disconnected(runtime string) {
 	for _, m := range s.byRuntime[runtime] {
 		m.feed.probe()
 		if m.absence == nil {
-			m.awaitReturn()
+			m.awaitReturn(time.Now())
 		}
 	}
 }
