@@ -94,10 +94,12 @@ func (o *outbox) slice(part engine.Part, path Path) []byte {
 	}
 	p.path = path
 	p.maybeSent = true
-	if p.watcher != nil && p.watcher.left != nil {
-		p.watcher.left()
+	end := part.Offset + part.Length
+	if p.left != nil && end > p.leftBytes {
+		p.leftBytes = end
+		p.left(end == len(p.content))
 	}
-	return p.content[part.Offset : part.Offset+part.Length]
+	return p.content[part.Offset:end]
 }
 
 // markSent records that a part of a message was sent on path.

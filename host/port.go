@@ -22,7 +22,8 @@ type port struct {
 	runtime  *Runtime
 	run      string
 	watchers sync.Map // the keys are *func(layer.Change)
-	flushes  layer.Flushes
+	flushes  *layer.Flushes
+	lanes    layer.Lanes
 	feeds    feedTable
 
 	addressRules atomic.Bool // see hasAddressRules
@@ -30,6 +31,7 @@ type port struct {
 
 func newPort(r *Runtime) *port {
 	p := &port{runtime: r, run: rand.Text()}
+	p.flushes = layer.NewFlushes(p.Now)
 	p.feeds.plain = r.options.Encryption == EncryptionOff
 	p.usePolicy(r.options.Policy)
 	return p
@@ -40,7 +42,9 @@ func (p *port) Self() layer.Self {
 	return layer.Self{Runtime: r.URL(), Address: r.Address(), Domain: r.Domain(), Run: p.run}
 }
 
-func (p *port) Flushes() *layer.Flushes { return &p.flushes }
+func (p *port) Flushes() *layer.Flushes { return p.flushes }
+
+func (p *port) Lanes() *layer.Lanes { return &p.lanes }
 
 func (p *port) Feeds() layer.Feeds { return &p.feeds }
 
@@ -134,7 +138,7 @@ func (p *port) Send(m layer.Outgoing, done func(error)) {
 		stop = context.AfterFunc(m.Until, func() { p.runtime.inbox.put(abandoned{out}) })
 	}
 	out.event.Size = len(out.content)
-	out.watcher = &postWatcher{m.Left, func(err error) {
+	out.watcher = &postWatcher{settled: func(err error) {
 		stop()
 		if err == nil && m.Took != nil {
 			m.Took(string(out.path))
@@ -218,7 +222,7 @@ func draftOf(m *layer.Outgoing, sliding bool) Draft {
 	if m.JSON {
 		d.Value = json.RawMessage(m.Body)
 	}
-	d.Value = delivery.Options{Value: d.Value, Lazy: m.Lazy, Sliding: sliding}
+	d.Value = delivery.Options{Value: d.Value, Lazy: m.Lazy, Sliding: sliding, Left: m.Left}
 	return d
 }
 

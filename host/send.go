@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -226,12 +227,13 @@ type posted struct {
 	reply        bool   // made by Message.Reply
 	stall        *stall // set if the sender's wait ended early; see stalls
 	watcher      *postWatcher
+	left         func(whole bool) // see delivery.Options.Left
+	leftBytes    int              // the bytes of which left has been told
 }
 
-// postWatcher holds callbacks that report a message's progress, so that no goroutine has to wait for it. The callbacks
-// must not block. They run on the loop, or in the sender's goroutine if the message never reaches the loop.
+// postWatcher holds a callback for a message's outcome, so that no goroutine has to wait for it. The callback
+// must not block. It runs on the loop, or in the sender's goroutine if the message never reaches the loop.
 type postWatcher struct {
-	left    func() // optional; called whenever a part of the message is sent in a session
 	settled func(error)
 }
 
@@ -317,6 +319,8 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 		d.Value = o.Value
 		e.Lazy = o.Lazy
 		e.Sliding = o.Sliding
+		p.left = o.Left
+		d.Lane = cmp.Or(o.Lane, d.Lane)
 		e.From = o.From
 		e.To = o.To
 		if o.Done != nil {

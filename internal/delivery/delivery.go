@@ -15,6 +15,11 @@ type Options struct {
 	More bool
 	// From and To, unless both are zero, are the draft's addresses, already parsed.
 	From, To address.Address
+	// Lane replaces the draft's lane. It is for replies, which have no draft.
+	Lane string
+	// Left, if set, is called on the runtime's loop whenever a part of the message is first sent in a session. whole
+	// is true for the last part.
+	Left func(whole bool)
 	// Done, if set, receives the outcome, so that no goroutine has to wait for it. It runs on the runtime's loop, and
 	// must not block.
 	Done func(error)

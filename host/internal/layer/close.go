@@ -7,8 +7,10 @@ import (
 )
 
 const (
-	// flushTimeout is how long a flush may go without delivering anything before it is abandoned.
+	// flushTimeout is how long a flush may go without progress before it is abandoned.
 	flushTimeout = 10 * time.Second
+	// maxFailedUploads is the number of failures in a row after which moving bytes are retries, which buy no time.
+	maxFailedUploads = 3
 	// Grace bounds the other waits during a close, including the wait for a disconnected node.
 	Grace = time.Second
 )
@@ -25,7 +27,7 @@ func Close(p Port, layers ...Layer) (errs []error) {
 	group.Wait()
 	flushed()
 
-	leaving, left := context.WithTimeout(p.Context(), Grace)
+	leaving, left := WithSlidingTimeout(p.Context(), p, Grace)
 	defer left()
 	for _, l := range layers {
 		group.Go(func() { l.Leave(leaving) })
@@ -41,38 +43,74 @@ func Close(p Port, layers ...Layer) (errs []error) {
 	return errs
 }
 
-// Flushes holds the timeouts of all flushes in progress in one runtime. The flushes compete for one connection, so
-// progress of any one of them restarts every timeout. The zero value is ready to use.
+// Flushes records the progress of a runtime's flushes. They compete for one connection, so the progress of any one
+// counts for all. Create it with NewFlushes.
 type Flushes struct {
-	renewals sync.Map // keys are *func(), each of which restarts one timeout
+	now func() time.Time
+
+	mu           sync.Mutex
+	progressedAt time.Time
+	failures     int // of uploads, since something was last delivered
 }
+
+// NewFlushes returns the Flushes of a port with this clock.
+func NewFlushes(now func() time.Time) *Flushes { return &Flushes{now: now} }
 
 // Progressed restarts the timeout of every flush. A flush calls it when it has delivered something.
 func (f *Flushes) Progressed() {
-	for renew := range f.renewals.Range {
-		(*renew.(*func()))()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.failures = 0
+	f.progressedAt = f.now()
+}
+
+// moved records that a part of a slow upload has left. Unlike the socket's progress, that shows with any node.
+func (f *Flushes) moved() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.failures < maxFailedUploads {
+		f.progressedAt = f.now()
 	}
 }
 
-// WithFlushTimeout returns a context that ends when the port's flushes have made no progress for 10 s.
+// failed records that an upload has failed.
+func (f *Flushes) failed() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.failures++
+}
+
+// begin returns the start of a new flush, for which earlier failures do not count.
+func (f *Flushes) begin() time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.failures = 0
+	return f.now()
+}
+
+// timeLeft returns what is left of the time of a flush that began at start.
+func (f *Flushes) timeLeft(p Port, start time.Time) time.Duration {
+	f.mu.Lock()
+	if f.progressedAt.After(start) {
+		start = f.progressedAt
+	}
+	retrying := f.failures >= maxFailedUploads
+	f.mu.Unlock()
+	if retrying {
+		return start.Add(flushTimeout).Sub(p.Now())
+	}
+	return TimeLeft(p, start, flushTimeout)
+}
+
+// WithFlushTimeout returns a context that ends when neither the port's flushes nor its socket have made progress for
+// 10 s.
 func WithFlushTimeout(parent context.Context, p Port) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	var mu sync.Mutex
-	stop := func() {}
-	renew := func() {
-		mu.Lock()
-		defer mu.Unlock()
-		stop()
-		if ctx.Err() == nil {
-			stop = p.After(flushTimeout, func() { cancel(context.DeadlineExceeded) })
-		}
-	}
-	renew()
-	p.Flushes().renewals.Store(&renew, nil)
-	context.AfterFunc(ctx, func() {
-		p.Flushes().renewals.Delete(&renew)
-		renew() // stops the timer
-	})
+	flushes := p.Flushes()
+	start := flushes.begin()
+	timeLeft := func() time.Duration { return flushes.timeLeft(p, start) }
+	stop := afterTimeLeft(p, flushTimeout, timeLeft, func() { cancel(context.DeadlineExceeded) })
+	context.AfterFunc(ctx, stop)
 	return ctx, cancel
 }
 

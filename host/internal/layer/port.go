@@ -43,6 +43,8 @@ type Port interface {
 	After(delay time.Duration, callback func()) (stop func())
 	// Flushes returns the runtime's flush timeouts. Every call returns the same value.
 	Flushes() *Flushes
+	// Lanes returns the state that the runtime's flows share. Every call returns the same value.
+	Lanes() *Lanes
 	// Feeds returns the runtime's feeds on the socket. It is nil if the port has no socket.
 	Feeds() Feeds
 	// Warn tells the application of a problem that no call can return.
@@ -130,7 +132,7 @@ type Outgoing struct {
 	Lane      string
 	RelayOnly bool
 	Deadline  time.Duration     // applies to the delivery, and again to the answer; 0 means host.Draft's defaults
-	Left      func()            // Send only: called on the loop whenever a chunk leaves the session's queue
+	Left      func(whole bool)  // called on the loop as each chunk leaves the session's queue; whole for the last
 	Lazy      bool              // nobody waits for the delivery, so the acknowledgement may be piggybacked
 	Until     context.Context   // Send only, optional: ends when the sender stops waiting for the outcome
 	Took      func(path string) // Send only, optional: called before done with the path of a delivered message

@@ -133,7 +133,7 @@ func (c *Consumer) renew() {
 	if c.client.consuming.Err() != nil || c.closing.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(port.Context(), 2*closeTimeout)
+	ctx, cancel := layer.WithSlidingTimeout(port.Context(), port, 2*closeTimeout)
 	defer cancel()
 	_ = c.Close(ctx, false) // there is no caller to report to
 }

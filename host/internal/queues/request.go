@@ -53,7 +53,7 @@ func (cl *Client) Ask(
 	if closed {
 		return answer, &layer.Error{Code: layer.Closed, To: request.At}
 	}
-	ctx, cancel := cl.port.WithDeadline(ctx) // one deadline for all tries
+	ctx, cancel := cl.withDeadline(ctx, request) // one deadline for all tries
 	defer cancel()
 	m := cl.outgoing(request, body)
 	maybe := false
@@ -69,6 +69,18 @@ func (cl *Client) Ask(
 		return failed
 	}, cl.pause)
 	return answer, err
+}
+
+// withDeadline bounds a request. A send fails at a fixed time, as documented. The default for other requests, whose
+// answers may be large or wait behind others, counts from the socket's progress.
+func (cl *Client) withDeadline(
+	ctx context.Context, request *message.DestinationRequest,
+) (context.Context, context.CancelFunc) {
+	_, bounded := ctx.Deadline()
+	if bounded || request.Do == "send" || request.Do == message.SendExtended {
+		return cl.port.WithDeadline(ctx)
+	}
+	return layer.WithSlidingTimeout(ctx, cl.port, layer.DefaultTimeout)
 }
 
 // pause returns the delay before retrying after an error that may be due to a restart or failover of the node. It
@@ -91,18 +103,20 @@ func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.
 	if _, rest, uri := strings.Cut(at, "://"); uri && !strings.HasPrefix(rest, "/") {
 		delay = peerProbeDelay
 	}
-	defer cl.port.After(delay, func() {
+	var flow layer.Flow // keeps the probe behind the request
+	wait := flow.Request(ctx, cl.port, m)
+	defer layer.SlidingTimer(cl.port, delay, func() {
 		probe := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
-		probe.Deadline = probeDelay
+		probe.Deadline = probeDelay + 2*cl.port.Progress().RoundTrip
 		send := func() error {
-			_, err := cl.port.Request(ctx, probe)()
+			_, err := flow.Request(ctx, cl.port, probe)()
 			return err
 		}
 		if layer.Retry(ctx, cl.port, send, func(*layer.Error, int) time.Duration { return retryDelay }) == nil {
 			cancel(errReplyLost)
 		}
 	})()
-	reply, err := cl.port.Request(ctx, m)()
+	reply, err := wait()
 	if err != nil && layer.ErrorOf(err).Answer == nil && context.Cause(ctx) == errReplyLost {
 		return nil, &layer.Error{Code: layer.SessionReset, Maybe: true, Err: errReplyLost}
 	}

@@ -3,6 +3,7 @@ package queues
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,7 +34,7 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 	case "send":
 		q := &message.DestinationRequest{Do: "send", At: with.Text("at")}
 		q.Text = true
-		return nil, a.client.Send(ctx, q, []byte(with.Text("text")))
+		return nil, a.client.Send(ctx, q, []byte(strings.Repeat(with.Text("text"), max(with.Int("times"), 1))))
 	case "consume":
 		at, err := address.Queue(with.Text("at"))
 		if err != nil {

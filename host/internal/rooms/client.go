@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -17,8 +16,7 @@ import (
 
 // A Client is the room layer of one runtime.
 type Client struct {
-	port      layer.Port
-	uploading atomic.Int64 // see stored.Room
+	port layer.Port
 
 	mu          sync.Mutex
 	memberships map[string]*Membership // by ID
@@ -45,7 +43,7 @@ func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership,
 	if err := c.port.Ready(ctx); err != nil { // the runtime's address is final only then
 		return nil, err
 	}
-	m, err := newMembership(c.port, &c.uploading, name, o)
+	m, err := newMembership(c.port, name, o)
 	if err != nil {
 		return nil, err
 	}

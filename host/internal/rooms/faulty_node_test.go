@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -23,7 +25,9 @@ type faultyNode struct {
 	layer.Port // nil: rooms need no other methods than those below
 	t          *testing.T
 	client     *Client
-	flushes    layer.Flushes
+	flushes    *layer.Flushes
+	lanes      layer.Lanes
+	busyUntil  atomic.Pointer[time.Time]          // when the uplink has moved its backlog
 	uplink     func(layer.Outgoing) time.Duration // how long a request takes to arrive; may be nil
 
 	mu        sync.Mutex
@@ -42,13 +46,22 @@ type listed struct {
 
 // newFaultyNode belongs in a synctest bubble.
 func newFaultyNode(t *testing.T) *faultyNode {
-	n := &faultyNode{t: t, receivers: map[string]func(*layer.Incoming){}}
+	n := &faultyNode{t: t, receivers: map[string]func(*layer.Incoming){}, flushes: layer.NewFlushes(time.Now)}
+	n.busyUntil.Store(new(time.Time))
 	n.client, n.log = New(n), memoryLog{id: 2, runs: []int{0, math.MaxInt}}
 	t.Cleanup(func() { n.client.Stop(&layer.Error{Code: layer.Closed}) })
 	return n
 }
 
-func (n *faultyNode) Flushes() *layer.Flushes { return &n.flushes }
+func (n *faultyNode) Flushes() *layer.Flushes { return n.flushes }
+
+func (n *faultyNode) Lanes() *layer.Lanes { return &n.lanes }
+
+func (n *faultyNode) Progress() pacing.Progress {
+	progress := pacing.Unmeasured
+	progress.MovedAt = time.Now().Add(min(0, time.Until(*n.busyUntil.Load())))
+	return progress
+}
 
 // locked runs a change when all members are idle.
 func (n *faultyNode) locked(change func()) {

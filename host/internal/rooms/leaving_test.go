@@ -24,14 +24,15 @@ func (n *faultyNode) joinMany(count int) (members []*Membership) {
 
 // slowDown passes requests in turn at 20 kB/s, except those from the address stuck.
 func (n *faultyNode) slowDown(stuck string) {
-	var busyUntil time.Time
 	n.locked(func() {
 		n.uplink = func(out layer.Outgoing) time.Duration {
 			if out.From == stuck {
 				return time.Hour
 			}
-			delay := max(0, time.Until(busyUntil)) + time.Duration(len(out.Body))*time.Millisecond/20
-			busyUntil = time.Now().Add(delay)
+			delay := max(0, time.Until(*n.busyUntil.Load())) + time.Duration(len(out.Body))*time.Millisecond/20
+			if delay > 50*time.Millisecond {
+				n.busyUntil.Store(new(time.Now().Add(delay)))
+			}
 			return delay
 		}
 	})
@@ -68,7 +69,7 @@ func TestLeavingWaitsForALargeMessageBehindThatOfAnotherRoom(t *testing.T) {
 	})
 }
 
-func TestLeavingGivesUpOnceASlowLinkWouldHaveCarriedTheMessage(t *testing.T) {
+func TestLeavingGivesUpWhenNothingMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFaultyNode(t)
 		stuck := n.joinMany(2)[0]
@@ -76,7 +77,7 @@ func TestLeavingGivesUpOnceASlowLinkWouldHaveCarriedTheMessage(t *testing.T) {
 		testbed.Check(t, stuck.Publish(t.Context(), roomwire.Slot{}, message.Text, make([]byte, 400_000)))
 		began := time.Now()
 		err := stuck.Leave(t.Context())
-		const want = 25*time.Second + 10*time.Second // the upload at 16 kB/s, and the flush timeout
+		const want = 10 * time.Second // the flush timeout
 		if took := time.Since(began); err == nil || took != want {
 			t.Errorf("leaving has ended with %v after %v", err, took)
 		}

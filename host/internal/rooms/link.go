@@ -3,6 +3,7 @@ package rooms
 import (
 	"time"
 
+	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -21,6 +22,7 @@ const directPath = "direct"
 // acknowledged batch (go-back-N).
 type link struct {
 	log            *sendLog
+	flow           layer.Flow
 	id             string
 	sender, target uint64
 	greeted        bool
@@ -38,6 +40,7 @@ type link struct {
 	// replace answers.
 	oneWay     bool
 	hurried    bool // a packet is due, even if empty, so that the lazy packets are acknowledged
+	unsure     bool // a member has not taken a large packet; an empty one asks what it has, until it answers
 	attempt    int
 	paused     bool
 	retryDelay time.Duration
@@ -54,15 +57,17 @@ func (l *link) settled() uint64 {
 // next returns the next packet that the window allows, or nil. The first one may be empty, so that a direct
 // connection is set up before the first message.
 func (l *link) next(maxMessages int) *Transmission {
-	if l.paused || l.packets-l.lazyPackets >= maxPackets || l.bytes >= maxBytes {
+	if l.paused || l.packets-l.lazyPackets >= maxPackets || l.bytes >= maxBytes || l.unsure && l.packets > 0 {
 		return nil
 	}
-	due := !l.greeted || l.hurried
+	due := !l.greeted || l.hurried || l.unsure
 	if !due && l.cursor == l.log.last || l.oneWay && l.request != nil { // a one-way packet could overtake a request
 		return nil
 	}
 	packet := roomwire.Packet{Sender: l.sender, Target: l.target, After: l.sent}
-	packet.Batches, l.cursor = l.log.read(l.cursor, l.target, maxMessages)
+	if !l.unsure {
+		packet.Batches, l.cursor = l.log.read(l.cursor, l.target, maxMessages)
+	}
 	if len(packet.Batches) == 0 && !due {
 		return nil
 	}
@@ -135,10 +140,12 @@ func (t *Transmission) Taken(path string) roomwire.Answer {
 // link is paused, and the caller must call Resume after that delay.
 func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time.Duration) {
 	l := t.link
+	large := l.bytes > layer.SharedBytes && l.target != 0
 	t.count(-1)
 	if t.attempt != l.attempt {
 		return 0
 	}
+	l.unsure = !answered && (l.unsure || large)
 	if answered {
 		l.path = answer.Path
 	}
@@ -153,7 +160,7 @@ func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time
 		last = l.acknowledged
 	}
 	l.oneWay = answered && answer.OneWay && l.target != 0 && last >= t.sent
-	if last >= t.sent { // last is greater if the receiver got later batches by another route
+	if last >= t.sent && !l.unsure { // last is greater if the receiver got later batches by another route
 		l.acknowledged = max(l.acknowledged, last)
 		l.cursor = max(l.cursor, last)
 		l.sent = max(l.sent, last)

@@ -117,7 +117,7 @@ func (l *locator) arm() {
 	address := l.address
 	stay := l.stay
 	leave := l.leave
-	l.stopTimer = l.m.port.After(locateInterval, func() {
+	l.stopTimer = layer.SlidingTimer(l.m.port, locateInterval, func() {
 		l.mu.Lock()
 		silent := stay.Err() == nil && l.stopTimer != nil
 		if silent {

@@ -36,7 +36,6 @@ type Membership struct {
 	due          chan struct{} // holds a token while the publisher may have packets
 	hasLog       atomic.Bool   // the stored log is open or being opened
 	log          atomic.Pointer[stored.Log]
-	uploading    *atomic.Int64 // see stored.Room
 
 	monitor    layer.Monitor // guards the following, and the registration's state
 	state      *State
@@ -53,14 +52,14 @@ type Status struct {
 	IncompleteUntil time.Time
 }
 
-func newMembership(port layer.Port, uploading *atomic.Int64, name string, o Options) (*Membership, error) {
+func newMembership(port layer.Port, name string, o Options) (*Membership, error) {
 	self := port.Self()
 	endpoint, err := port.Open(self.Runtime + "/rooms/" + strings.ToLower(rand.Text()[:12]))
 	if err != nil {
 		return nil, err
 	}
 	member := Member{ID: endpoint.Address(), Address: self.Address, Runtime: self.Runtime, State: o.State}
-	m := &Membership{port: port, name: name, endpoint: endpoint, uploading: uploading, due: make(chan struct{}, 1)}
+	m := &Membership{port: port, name: name, endpoint: endpoint, due: make(chan struct{}, 1)}
 	if o.Secret != "" {
 		m.secret = roomwire.NewSecret(o.Secret, name)
 		if len(o.Secret) < roomwire.MinStrongSecret {
@@ -201,15 +200,9 @@ func (m *Membership) flush(ctx context.Context) error {
 		m.leaving = true
 		m.state.Publisher.Hurry()
 	})
-	// The log is flushed concurrently, because messages may be queued behind its upload, and the upload counts as
-	// progress only while the log is being flushed.
+	// The log is flushed concurrently, so that each stored batch counts as progress.
 	unstored := make(chan int, 1)
 	go func() { unstored <- m.flushLog(ctx) }()
-	var advanced atomic.Bool
-	advanced.Store(true)
-	watching, stopWatching := context.WithCancel(ctx)
-	defer stopWatching()
-	go packetSender{m}.watchUplink(watching, &advanced)
 	packetSender{m}.confirm(ctx)
 	m.monitor.Update(m.state.Publisher.Flush)
 	putToken(m.due)
@@ -218,7 +211,6 @@ func (m *Membership) flush(ctx context.Context) error {
 	m.monitor.Await(ctx, func() bool {
 		if now := m.state.Publisher.progress(); now > delivered {
 			delivered = now
-			advanced.Store(true)
 			m.port.Flushes().Progressed()
 		}
 		missing = missing[:0]
@@ -304,9 +296,9 @@ func blockedBySettings(e *layer.Error) bool {
 		e.Code == layer.Refused && e.Reason == ""
 }
 
-// request posts a request. wait returns the decoded answer, and converts a refusal into an error with its reason.
-func (m *Membership) request(ctx context.Context, out layer.Outgoing) (wait func() (roomwire.Answer, error)) {
-	response := m.port.Request(ctx, out)
+// decoded wraps the wait for a response. The result decodes the answer, and converts a refusal into an error with its
+// reason.
+func (m *Membership) decoded(response func() (*layer.Incoming, error)) (wait func() (roomwire.Answer, error)) {
 	return func() (answer roomwire.Answer, err error) {
 		in, err := response()
 		if err == nil {
@@ -323,10 +315,10 @@ func (m *Membership) request(ctx context.Context, out layer.Outgoing) (wait func
 // post posts a request to a room service.
 func (m *Membership) post(ctx context.Context, from, to string, q roomwire.Request) func() (roomwire.Answer, error) {
 	text, _ := roomwire.Marshal(q) // the state is valid JSON
-	return m.request(ctx, layer.Outgoing{
+	return m.decoded(m.port.Request(ctx, layer.Outgoing{
 		From: from, To: to, Body: text, JSON: true, RelayOnly: true, Deadline: requestTimeout,
 		Lazy: true, // the answer carries the acknowledgement
-	})
+	}))
 }
 
 // explain turns the failure of a request to one of the node's services into an error with the node's reason.

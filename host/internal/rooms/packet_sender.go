@@ -3,17 +3,15 @@ package rooms
 import (
 	"cmp"
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
-	"github.com/hyroute/hyroute/host/internal/rooms/stored"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
 const (
 	confirmTime = 250 * time.Millisecond // how long a leaving member waits for delayed acknowledgements
-	uplinkPoll  = time.Second
+	backlogTime = 2 * time.Second        // how long it waits for a sign that its uplink delays large batches
 )
 
 // A packetSender posts the packets of a membership's Publisher, and reports their outcomes to the Publisher.
@@ -38,15 +36,12 @@ func (s packetSender) run() {
 }
 
 func (s packetSender) send(t *Transmission, service string) {
-	// A packet that expires behind others on a slow link would be sent again from its start.
-	backlog := s.uploading.Add(int64(len(t.Packet)))
-	deadline := layer.DefaultTimeout + stored.UploadTime(backlog)
 	out := layer.Outgoing{
-		From: s.endpoint.Address(), To: cmp.Or(t.To, service), Body: t.Packet, Deadline: deadline,
+		From: s.endpoint.Address(), To: cmp.Or(t.To, service), Body: t.Packet, Deadline: layer.DefaultTimeout,
 		RelayOnly: t.To == "", Lazy: t.Lazy || t.To == "", // the node's answer carries the acknowledgement
 	}
 	if !t.OneWay {
-		wait := s.request(s.alive, out)
+		wait := s.decoded(t.link.flow.Request(s.alive, s.port, out))
 		go func() {
 			answer, err := wait()
 			s.finish(t, answer, err)
@@ -55,11 +50,10 @@ func (s packetSender) send(t *Transmission, service string) {
 	}
 	var answer roomwire.Answer
 	out.Control, out.Until, out.Took = roomwire.PacketCode, s.alive, func(path string) { answer = t.Taken(path) }
-	s.port.Send(out, func(err error) { s.finish(t, answer, err) })
+	t.link.flow.Send(s.port, out, func(err error) { s.finish(t, answer, err) })
 }
 
 func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error) {
-	s.uploading.Add(-int64(len(t.Packet)))
 	s.monitor.Lock()
 	delay := t.Finish(answer, err == nil)
 	// A failed one-way packet is resent as a request, whose error has the reason.
@@ -76,31 +70,20 @@ func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error)
 	putToken(s.due)
 }
 
-// watchUplink reports flush progress while the runtime's uploads may still be crossing a slow link, until ctx ends. It
-// renews its estimate only when advanced is set, so a retry buys no time.
-func (s packetSender) watchUplink(ctx context.Context, advanced *atomic.Bool) {
-	var uploadedBy time.Time
-	for {
-		layer.Sleep(ctx, s.port, uplinkPoll)
-		if ctx.Err() != nil || s.alive.Err() != nil {
-			return
-		}
-		now := s.port.Now()
-		renew := advanced.Swap(false)
-		if renew {
-			uploadedBy = now.Add(stored.UploadTime(s.uploading.Load()))
-		}
-		if s.port.Node().Connected && now.Add(uplinkPoll).Before(uploadedBy) {
-			s.port.Flushes().Progressed()
-		}
-	}
-}
-
-// confirm waits briefly for the acknowledgements that Publisher.Hurry has asked for.
+// confirm waits briefly for the acknowledgements that Publisher.Hurry has asked for. It also waits for batches that are
+// crossing a slow uplink, which they would otherwise cross again on their way to the node.
 func (s packetSender) confirm(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
+	publisher := &s.state.Publisher
+	moving := layer.TimeLeft(s.port, time.Time{}, 0) > 0
+	done, limit := publisher.Confirmed, confirmTime
+	s.monitor.Lock()
+	if publisher.Direct() && (moving || publisher.log.unreached > layer.SharedBytes) {
+		done = func() bool { return publisher.Flushed() || !publisher.Direct() }
+		limit = backlogTime
+	}
+	s.monitor.Unlock()
+	ctx, cancel := layer.WithSlidingTimeout(ctx, s.port, limit)
 	defer cancel()
-	defer s.port.After(confirmTime, cancel)()
 	putToken(s.due)
-	s.monitor.Await(ctx, func() bool { return s.state.Publisher.Confirmed() || s.alive.Err() != nil })
+	s.monitor.Await(ctx, func() bool { return done() || s.alive.Err() != nil })
 }

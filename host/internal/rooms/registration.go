@@ -16,7 +16,8 @@ const (
 	retryDelay     = 250 * time.Millisecond
 	requestTimeout = 10 * time.Second
 	// joinPatience is how long a join stays unanswered after a change that may have lost its answer.
-	joinPatience = time.Second
+	joinPatience   = time.Second
+	joinRoundTrips = 3 // a join may need a proof, and be directed to another service
 	// welcomePatience is how long a welcome may lag behind the answer to its join.
 	welcomePatience = syncInterval
 )
@@ -126,7 +127,7 @@ func (g *registration) join() error {
 	defer cancel()
 	unwatch := port.Watch(func(change layer.Change) {
 		if change != layer.Down {
-			port.After(joinPatience, cancel)
+			layer.SlidingTimer(port, joinPatience+joinRoundTrips*port.Progress().RoundTrip, cancel)
 		}
 	})
 	defer unwatch()
@@ -216,23 +217,20 @@ func (g *registration) poll() error {
 	})()
 	stopTimer := func() {}
 	defer func() { stopTimer() }()
-	syncIn := func(delay time.Duration) {
+	// The polls of many rooms would take much of a slow link, so they wait while that has a backlog.
+	signalIn := func(delay time.Duration, signal chan struct{}) {
 		stopTimer()
-		stopTimer = port.After(delay, func() { putToken(due) })
+		stopTimer = layer.SlidingTimer(port, delay, func() { putToken(signal) })
 	}
 	pollDue := make(chan struct{}, 1)
-	pollIn := func(delay time.Duration) {
-		stopTimer()
-		stopTimer = port.After(delay, func() { putToken(pollDue) })
-	}
-	pollIn(syncInterval)
+	signalIn(syncInterval, pollDue)
 	for stateChanged := g.stateChanged; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-pollDue:
 			if wait := g.untilPoll(); wait > 0 {
-				pollIn(wait)
+				signalIn(wait, pollDue)
 			} else {
 				putToken(due)
 			}
@@ -247,7 +245,7 @@ func (g *registration) poll() error {
 			if service != g.m.locator.home && !g.m.locator.movable() {
 				return nil
 			}
-			syncIn(syncInterval)
+			signalIn(syncInterval, due)
 			wait := g.postWithState(ctx, service, roomwire.Request{Do: roomwire.Sync})
 			go func() {
 				_, _, err := wait()
@@ -260,18 +258,19 @@ func (g *registration) poll() error {
 			e := layer.ErrorOf(err)
 			g.setAway(err != nil && e.Reason != "rate-limit")
 			switch {
-			case err == nil && g.m.locator.lacksFeed() && port.Now().Sub(joined) >= welcomePatience:
+			case err == nil && g.m.locator.lacksFeed() && layer.TimeLeft(port, joined, welcomePatience) <= 0:
 				g.leaveStaleMembership(ctx)
 				return nil
 			case err == nil:
 				stateChanged = g.stateChanged
-				pollIn(syncInterval)
+				signalIn(syncInterval, pollDue)
 			case e.Reason == roomwire.NotMember:
 				return nil
 			case g.isFinal(e):
 				return err
 			default:
-				syncIn(retryDelay)
+				stopTimer()
+				stopTimer = port.After(retryDelay, func() { putToken(due) })
 			}
 		}
 	}

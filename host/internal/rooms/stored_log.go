@@ -18,7 +18,7 @@ func OpenLog(ctx context.Context, m *Membership, o stored.Options) (*stored.Log,
 	}
 	l, err := stored.New(stored.Room{
 		Port: m.port, Name: m.name, Label: Label(m.name), ID: m.endpoint.Address(), Secret: m.secret, Alive: m.alive,
-		Usable: view.usable, Member: view.member, Recipients: view.recipients, Uploading: m.uploading,
+		Usable: view.usable, Member: view.member, Recipients: view.recipients,
 		Explain: func(failure error) error { return m.explain(failure, "stored rooms") },
 	}, o)
 	if err == nil {

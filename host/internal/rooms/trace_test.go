@@ -49,7 +49,7 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 			slot.To, err = m.Find(with.Text("to"))
 		}
 		if err == nil {
-			err = m.Publish(ctx, slot, message.Text, []byte(with.Text("text")))
+			err = m.Publish(ctx, slot, message.Text, []byte(strings.Repeat(with.Text("text"), max(with.Int("times"), 1))))
 		}
 	case "setState":
 		err = m.SetState(ctx, with.JSON("state"))

@@ -18,7 +18,9 @@ const (
 	// Pings, not this deadline, detect a lost peer.
 	dataQueueTime = 5 * time.Minute
 	// maxSilence is how long a sender may ignore a ping while another stream waits for its partial file.
-	maxSilence   = 3 * time.Second
+	maxSilence = 3 * time.Second
+	// minBody is the smallest size of data packets. Smaller ones would add much in headers and acknowledgements.
+	minBody      = 8 << 10
 	maxAbortText = 1000
 
 	interrupted layer.Code = "interrupted"
@@ -58,6 +60,7 @@ type link struct {
 	ended    atomic.Bool
 	known    atomic.Bool // the peer has been offered the stream, and had room for it
 	heard    atomic.Uint64
+	direct   atomic.Bool // the latest packet did not take the relay
 	drained  atomic.Bool // the receiver has read everything
 	inDoubt  atomic.Bool // the sender has sent everything, so the receiver may succeed even if this end fails
 }
@@ -76,9 +79,13 @@ func (l *link) send(packet Packet, left func(), settled func(error)) {
 	packet.ID = l.key.id
 	packet.FromReceiver = l.key.incoming()
 	m := layer.Outgoing{
-		From: l.local, To: l.remote, Body: packet.Header(), Tail: packet.Body, Control: Code, Left: left,
+		From: l.local, To: l.remote, Body: packet.Header(), Tail: packet.Body, Control: Code,
 		Lane: "hyroute.stream-control", Deadline: l.offer.timeout(), RelayOnly: l.offer.RelayOnly,
 	}
+	if left != nil {
+		m.Left = func(bool) { left() }
+	}
+	m.Took = func(path string) { l.direct.Store(path != "relay") }
 	if packet.Kind == KindData || packet.Kind == KindEnd || packet.Kind == KindHash {
 		m.Lane = "hyroute.stream"
 		m.Deadline += dataQueueTime
@@ -95,6 +102,14 @@ func (l *link) send(packet Packet, left func(), settled func(error)) {
 			settled(err)
 		}
 	})
+}
+
+// bodySize returns the size of a data packet. On a slow uplink it is small, so that both ends see progress.
+func (l *link) bodySize() int {
+	if l.direct.Load() {
+		return MaxBody
+	}
+	return min(max(l.owner.port.Progress().PacketSize(), minBody), MaxBody)
 }
 
 func (l *link) undelivered(err error) {
@@ -146,8 +161,10 @@ func (l *link) probe() bool {
 	}
 	// The pong may be queued behind data, so any packet extends the wait. Data alone proves nothing, because the peer
 	// may have died since sending it.
-	for heard := l.heard.Load(); layer.Sleep(waiting, l.owner.port, maxSilence); heard = l.heard.Load() {
-		if l.heard.Load() == heard {
+	for waiting.Err() == nil && l.owner.port.Context().Err() == nil {
+		heard := l.heard.Load()
+		layer.SlidingSleep(waiting, l.owner.port, maxSilence)
+		if waiting.Err() == nil && l.heard.Load() == heard {
 			l.fail("peer-lost", errors.New("it was silent when the file was offered again"))
 		}
 	}

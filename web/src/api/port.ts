@@ -164,9 +164,9 @@ export class RuntimePort implements Port {
   }
 
   request(message: Outgoing): Promise<Incoming> {
-    const { from, to, value, lazy, fixed, deadline = defaultDeadline } = message;
+    const { from, to, value, left, lazy, fixed, deadline = defaultDeadline } = message;
     const options = { ...optionsOf(message), total: fixed, timeout: fixed ? 0 : deadline };
-    return this.#options.sender.request(from, to, value, options, { lazy, sliding: !fixed });
+    return this.#options.sender.request(from, to, value, options, { left, lazy, sliding: !fixed });
   }
 
   send(message: Outgoing): Promise<Sent> {

@@ -151,6 +151,7 @@ export class Sender {
       sliding: reply?.sliding,
       run: currentRun(),
       lastRun,
+      sent: 0,
     };
   }
 

@@ -27,8 +27,8 @@ export interface Reply {
   readonly id?: number | undefined;
   readonly code?: number | undefined;
   readonly plain?: boolean;
-  /** Called whenever a part of the message is sent in a session. */
-  readonly left?: (() => void) | undefined;
+  /** Called whenever a part of the message is first sent in a session, with `whole` for the last one. */
+  readonly left?: ((whole: boolean) => void) | undefined;
   /** Nobody waits for the acknowledgement. */
   readonly lazy?: boolean | undefined;
   /** The deadline and the timeout count from the last progress of what the message waits behind. */

@@ -28,6 +28,8 @@ export interface Call extends Head {
   /** The number of the latest run at the time of the call. */
   readonly lastRun: number;
 
+  /** The bytes of which `left` has been told. */
+  sent: number;
   /** When the deadline passes. Set only if the core may get the message later than the call. */
   due?: number;
   /** Stops the timer that enforces the deadline until the core has the message. */

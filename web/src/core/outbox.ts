@@ -124,7 +124,10 @@ export class Outbox {
         memory = posted.content!;
         end += parts[i + 2]!;
         posted.path = path;
-        posted.call?.left?.();
+        const sent = end - posted.at;
+        if (!posted.call?.left || sent <= posted.call.sent) continue;
+        posted.call.sent = sent;
+        posted.call.left(sent === posted.size);
       }
       to.set(memory!.subarray(start, end), at);
       at += end - start;

@@ -62,8 +62,8 @@ export interface Outgoing {
   readonly deadline?: number | undefined;
   /** The request has an application's deadline, which covers the answer and does not slide. */
   readonly fixed?: boolean | undefined;
-  /** Called whenever a part of the message has left the session's queue. */
-  readonly left?: (() => void) | undefined;
+  /** Called whenever a part of the message has left the session's queue, with `whole` for the last one. */
+  readonly left?: ((whole: boolean) => void) | undefined;
   /** Nobody waits for its delivery, so the acknowledgement may ride on other traffic, and come 250 ms late. */
   readonly lazy?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;

@@ -8,47 +8,116 @@ const flushTime = 10_000;
 /** How long it waits for anything else, and for a node that is away. */
 export const closeTime = 1000;
 
-/** The time limits of the flushes in progress. */
-const flushes = new WeakMap<Port, Set<() => void>>();
+// How long a socket that moves a backlog may show no progress. host/internal/layer/sliding.go has the same.
+const backlogPause = 2000;
+// After so many failed uploads in a row, moving bytes are retries, which buy a flush no time.
+const maxFailedUploads = 3;
+
+/**
+ * What is left of a wait that began at `start`, and is for something that crosses the socket. The wait counts from when
+ * the socket last moved a backlog, and has two round trips added.
+ */
+export function timeLeft(port: Port, start: number, delay: number): number {
+  const { movedAt, roundTrip } = port.progress();
+  return Math.max(start + delay, movedAt + Math.max(delay, backlogPause)) + 2 * roundTrip - port.now();
+}
+
+/** Like `port.after`, but waits as `timeLeft` says. */
+export function slidingTimer(port: Port, delay: number, callback: () => void): () => void {
+  const start = port.now();
+  return afterTimeLeft(port, delay, () => timeLeft(port, start, delay), callback);
+}
+
+/** Calls back after a delay, or later, once `left` returns no more time. */
+function afterTimeLeft(port: Port, delay: number, left: () => number, callback: () => void): () => void {
+  let cancel = port.after(delay, check);
+  function check(): void {
+    const wait = left();
+    if (wait >= 1) cancel = port.after(wait, check);
+    else callback();
+  }
+  return () => cancel();
+}
 
 /** Resolves after a delay, or earlier when `until` settles or the runtime stops. */
 export function sleep(port: Port, delay: number, until?: Promise<unknown>): Promise<void> {
-  const limit = timeLimit(port, delay);
-  until?.then(limit.end, limit.end);
-  return limit.over;
+  return timeLimit(port, (end) => port.after(delay, end), until).over;
 }
 
-/** Starts a time limit, which is also over when the runtime stops or `end` is called. */
-function timeLimit(port: Port, delay: number): TimeLimit & { end(): void } {
+/** Like `sleep`, with a `slidingTimer`. */
+export function slidingSleep(port: Port, delay: number, until: Promise<unknown>): Promise<void> {
+  return timeLimit(port, (end) => slidingTimer(port, delay, end), until).over;
+}
+
+/** Starts a time limit, which is also over when the runtime stops, `until` settles or `end` is called. */
+function timeLimit(
+  port: Port,
+  schedule: (end: () => void) => () => void,
+  until?: Promise<unknown>,
+): { over: Promise<void>; end(): void } {
   const { promise: over, resolve } = deferred();
-  let cancel: (() => void) | undefined = port.after(delay, end);
+  const cancel = schedule(end);
   const unwatch = port.watch((change) => change === "stop" && end());
   function end(): void {
-    cancel?.();
-    cancel = undefined;
+    cancel();
     unwatch();
     resolve();
   }
-  function renew(): void {
-    cancel?.();
-    cancel &&= port.after(delay, end);
-  }
+  until?.then(end, end);
   if (port.stopped()) end();
-  return { over, renew, end };
+  return { over, end };
 }
 
-/**
- * Starts the time limit of a flush. The flushes of a runtime wait for one connection, so renewing one renews them all.
- */
-export function flushLimit(port: Port): TimeLimit & { end(): void } {
-  const { over, renew, end } = timeLimit(port, flushTime);
-  const all = flushes.get(port) ?? new Set();
-  flushes.set(port, all.add(renew));
-  void over.then(() => all.delete(renew));
-  function renewAll(): void {
-    if (all.has(renew)) for (const renewOne of all) renewOne();
+/** The progress of a runtime's flushes. They wait for one connection, so the progress of one counts for all. */
+class Flushes {
+  readonly #port: Port;
+  #progressedAt = -Infinity;
+  #failures = 0;
+
+  constructor(port: Port) {
+    this.#port = port;
   }
-  return { over, renew: renewAll, end };
+
+  /** A flush has delivered something. */
+  readonly progressed = (): void => {
+    this.#failures = 0;
+    this.moved();
+  };
+
+  /** A part of a slow upload has left. Unlike the socket's progress, this shows with any node. */
+  moved(): void {
+    if (this.#failures < maxFailedUploads) this.#progressedAt = this.#port.now();
+  }
+
+  failed(): void {
+    this.#failures++;
+  }
+
+  /** Begins a flush, for which earlier failures do not count. The result tells what is left of its time. */
+  begin(): () => number {
+    const port = this.#port;
+    const start = port.now();
+    this.#failures = 0;
+    return () => {
+      const since = Math.max(start, this.#progressedAt);
+      return this.#failures < maxFailedUploads ? timeLeft(port, since, flushTime) : since + flushTime - port.now();
+    };
+  }
+}
+
+const flushes = new WeakMap<Port, Flushes>();
+
+export function flushesOf(port: Port): Flushes {
+  const found = flushes.get(port) ?? new Flushes(port);
+  flushes.set(port, found);
+  return found;
+}
+
+/** Starts the time limit of a flush. */
+export function flushLimit(port: Port): TimeLimit & { end(): void } {
+  const all = flushesOf(port);
+  const limit = timeLimit(port, (end) => afterTimeLeft(port, flushTime, all.begin(), end));
+  return { ...limit, renew: all.progressed };
 }
 
 /** Bounds a call by a deadline and a signal. The error of a missed deadline says why the node is away, if it is. */
@@ -122,5 +191,5 @@ export async function closeLayers(port: Port, layers: Layer[]): Promise<void> {
   await Promise.allSettled(layers.map((layer) => layer.flush?.(limit)));
   limit.end();
   unwatch();
-  await sleep(port, closeTime, Promise.allSettled(layers.map((layer) => layer.leave())));
+  await slidingSleep(port, closeTime, Promise.allSettled(layers.map((layer) => layer.leave())));
 }

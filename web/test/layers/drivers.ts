@@ -27,7 +27,7 @@ export const queues: Driver = (port) => {
   return {
     layer,
     calls: {
-      send: ({ at, text }) => open(at).send(text),
+      send: ({ at, text, times = 1 }) => open(at).send(text.repeat(times)),
       consume: async ({ at, ...options }) => {
         consumer = await open(at).consume(handle, options);
       },
@@ -69,7 +69,7 @@ export const rooms: Driver = (port) => {
         room.on("close", ({ error }) => error && port.event("close", { code: error.code, reason: error.reason }));
       },
       listen: () => void room.on("message", receive),
-      broadcast: ({ text, latest }) => room.broadcast(text, { latest }),
+      broadcast: ({ text, times = 1, latest }) => room.broadcast(text.repeat(times), { latest }),
       send: ({ to, text }) => room.send(to, text),
       setState: ({ state }) => room.setState(state),
       remove: ({ member }) => room.remove(member),

@@ -30,6 +30,7 @@ export class FakePort implements Port {
   readonly state = { connected: true, renewable: false };
   revoked = false;
   hasRules = false;
+  link = { roundTrip: 0, movingUntil: -Infinity };
   readonly endpoints = new Map<string, Receiver | undefined>();
   readonly #record: (action: Action) => void;
   readonly #watchers = new Set<(change: Change) => void>();
@@ -52,7 +53,8 @@ export class FakePort implements Port {
   }
 
   progress(): Progress {
-    return { movedAt: -Infinity, roundTrip: 0, packetSize: 2048 };
+    const { roundTrip, movingUntil } = this.link;
+    return { movedAt: Math.min(movingUntil, this.#now), roundTrip, packetSize: 2048 };
   }
 
   hasRulesFor(): boolean {
@@ -84,7 +86,7 @@ export class FakePort implements Port {
   }
 
   send(message: Outgoing): Promise<unknown> {
-    return this.#post("send", message).then(message.left);
+    return this.#post("send", message).then(() => message.left?.(true));
   }
 
   async renewLogin(): Promise<boolean> {

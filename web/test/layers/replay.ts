@@ -61,6 +61,8 @@ class Replay {
     } else if ("revoked" in step) {
       port.revoked = true;
       port.tell("down");
+    } else if ("link" in step) {
+      port.link = { roundTrip: step.link.roundTrip ?? 0, movingUntil: port.now() + (step.link.backlog ?? 0) };
     } else if ("auto" in step) this.#rules.push(step);
     else if ("wait" in step) await port.advance(step.wait);
     else throw new Error("unknown step");

@@ -26,6 +26,7 @@ function slowDown(node: FaultyNode, stuck?: Room): string[] {
     if (fields.warning) warnings.push(fields.code);
     if (stuck && fields.from === stuck.self.id) return;
     busyUntil = Math.max(busyUntil, port.now()) + ((value as Uint8Array)?.length ?? 0) / bytesPerMs;
+    if (busyUntil > port.now() + 50) port.link.movingUntil = busyUntil;
     port.after(busyUntil - port.now(), arrive);
   };
   return warnings;
@@ -55,14 +56,14 @@ test("a room that leaves waits for a large message behind that of a room that st
   assert.deepEqual(warnings, []);
 });
 
-test("a room gives up on a large message once a slow link would have carried it", async () => {
+test("a room gives up on a large message when nothing moves", async () => {
   const node = new FaultyNode();
   const [stuck] = (await joinMany(node, 2)) as [Room, Room];
   const warnings = slowDown(node, stuck);
   void stuck.broadcast(large);
   void stuck.leave();
   await idle();
-  await node.port.advance(40_000);
+  await node.port.advance(10_000);
   assert.deepEqual(warnings, ["undelivered"]);
 });
 

@@ -14,6 +14,7 @@ async function joined(t) {
       return () => clearTimeout(timer);
     },
     self: () => ({ domain: "example.test" }),
+    progress: () => ({ movedAt: -Infinity, roundTrip: 0, packetSize: 2048 }),
     hasRulesFor: () => false,
     async request({ value }) {
       if (value.do === "sync") syncs.push(Date.now());

@@ -21,11 +21,13 @@ type action struct {
 // A Port is a layer.Port that records what its layer does. It belongs in a synctest bubble, whose clock it uses.
 type Port struct {
 	ctx     context.Context
-	flushes layer.Flushes
+	flushes *layer.Flushes
+	lanes   layer.Lanes
 
 	mu        sync.Mutex
 	node      layer.Node
 	hasRules  bool
+	link      link
 	actions   []*action
 	rules     []Fields // the auto steps so far
 	bindings  bindings
@@ -129,11 +131,11 @@ func (p *Port) Request(ctx context.Context, m layer.Outgoing) func() (*layer.Inc
 	}
 }
 
-// Send is like Request. Left is called when the message is settled.
+// Send is like Request. A message leaves when it is settled.
 func (p *Port) Send(m layer.Outgoing, done func(error)) {
 	p.post("send", m, func(_ *layer.Incoming, err error) {
 		if m.Left != nil && err == nil {
-			m.Left()
+			m.Left(true)
 		}
 		if m.Took != nil && err == nil {
 			m.Took("direct")
@@ -185,9 +187,29 @@ func (p *Port) HasRulesFor(string) (has bool) {
 func (p *Port) Feeds() layer.Feeds { return nil }
 
 // Flushes is as in a runtime.
-func (p *Port) Progress() pacing.Progress { return pacing.Unmeasured }
+func (p *Port) Flushes() *layer.Flushes { return p.flushes }
 
-func (p *Port) Flushes() *layer.Flushes { return &p.flushes }
+// Lanes is as in a runtime.
+func (p *Port) Lanes() *layer.Lanes { return &p.lanes }
+
+// A link is the socket as the step "link" describes it.
+type link struct {
+	roundTrip   time.Duration
+	movingUntil time.Time
+}
+
+// Progress follows the step "link".
+func (p *Port) Progress() pacing.Progress {
+	progress := pacing.Unmeasured
+	p.locked(func() {
+		progress.RoundTrip = p.link.roundTrip
+		progress.MovedAt = p.link.movingUntil
+	})
+	if now := p.Now(); now.Before(progress.MovedAt) {
+		progress.MovedAt = now
+	}
+	return progress
+}
 
 // Warn records a warning.
 func (p *Port) Warn(problem error) { p.record(&action{fields: Fields{"warning": problem.Error()}}) }

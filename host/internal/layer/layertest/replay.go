@@ -66,7 +66,7 @@ type replay struct {
 func newReplay(start func(*Port) (layer.Layer, Call)) *replay {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &replay{named: map[string]*action{}, port: &Port{
-		ctx: ctx, node: layer.Node{Connected: true}, bindings: bindings{},
+		ctx: ctx, node: layer.Node{Connected: true}, bindings: bindings{}, flushes: layer.NewFlushes(time.Now),
 		endpoints: map[string]*endpoint{}, watchers: map[*func(layer.Change)]bool{},
 	}}
 	r.layer, r.call = start(r.port)
@@ -118,6 +118,11 @@ func (r *replay) do(step Fields) error {
 	case step.has("revoked"):
 		p.locked(func() { p.node.Err = &layer.Error{Code: layer.Unauthorized} })
 		r.change(layer.Down)
+	case step.has("link"):
+		x := step.object("link")
+		roundTrip := time.Duration(x.Int("roundTrip")) * time.Millisecond
+		movingUntil := p.Now().Add(time.Duration(x.Int("backlog")) * time.Millisecond)
+		p.locked(func() { p.link = link{roundTrip, movingUntil} })
 	case step.has("auto"):
 		p.locked(func() { p.rules = append(p.rules, step) })
 	case step.has("wait"):

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -24,8 +23,6 @@ type Room struct {
 	ID     string // of this member
 	Secret *roomwire.Secret
 	Alive  context.Context // ends with the membership; its cause is a *layer.Error
-
-	Uploading *atomic.Int64 // the bytes in flight from all rooms and logs of the runtime, which share one uplink
 
 	Usable     func() error                           // why the membership accepts no more calls, or nil
 	Member     func(id string) (user string, ok bool) // ok means that the member is listed and may send

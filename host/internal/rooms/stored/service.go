@@ -13,15 +13,9 @@ import (
 const (
 	retryDelay     = 250 * time.Millisecond
 	requestTimeout = 30 * time.Second
-	readTimeout    = 2 * time.Minute // the node holds a read for 20 s, and its answer may be large
-	slowBytesPerMs = 16
-	uploadPoll     = time.Second
+	// The node holds a read for 20 s. One of 0.5.0 or earlier does not show the progress of a large answer well.
+	readTimeout = 2 * time.Minute
 )
-
-// UploadTime returns how long some bytes take on the slowest link that rooms wait for.
-func UploadTime(bytes int64) time.Duration {
-	return time.Duration(bytes/slowBytesPerMs) * time.Millisecond
-}
 
 // A service sends requests to the node's log service. All requests are idempotent, so it retries until it gets an
 // answer or a permanent error.
@@ -31,9 +25,7 @@ type service struct {
 	check    string
 	info     atomic.Pointer[roomwire.LogSummary] // nil until the first answer
 	version  atomic.Int64                        // of the node's log service
-	// uploadUntil estimates when the latest upload will finish on a slow link, behind the uploads of the runtime's
-	// other logs. The actual progress of an upload is not observable.
-	uploadUntil atomic.Pointer[time.Time]
+	writes   layer.Flow                          // carries all requests but reads
 
 	mu        sync.Mutex
 	current   context.Context // ends at the next call of repeat, or with the membership
@@ -67,18 +59,13 @@ func (s *service) ended(ctx context.Context) error {
 func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byte) (roomwire.LogAnswer, []byte, error) {
 	q.Room = s.room.Name
 	q.Check = s.check
-	backlog := s.room.Uploading.Add(int64(len(payload)))
-	defer s.room.Uploading.Add(-int64(len(payload)))
 	out := layer.Outgoing{
 		From: s.from, To: s.to, Body: roomwire.EncodeLogMessage(q, payload), RelayOnly: true, Lazy: true,
-		Deadline: requestTimeout + UploadTime(backlog),
+		Deadline: requestTimeout,
 	}
 	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch
 	if isRead {
 		out.Deadline = readTimeout
-	}
-	if q.Do == roomwire.LogAppend {
-		s.uploadUntil.Store(new(s.room.Port.Now().Add(out.Deadline - requestTimeout)))
 	}
 	var answer roomwire.LogAnswer
 	for maybe := false; ; maybe = true {
@@ -100,19 +87,6 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 	}
 }
 
-// watchUpload reports flush progress periodically while an upload may still be running, until stop is called.
-func (s *service) watchUpload(ctx context.Context) (stop func()) {
-	ctx, stop = context.WithCancel(ctx)
-	go func() {
-		for port := s.room.Port; ctx.Err() == nil && s.room.Alive.Err() == nil; layer.Sleep(ctx, port, uploadPoll) {
-			if until := s.uploadUntil.Load(); until != nil && port.Now().Before(*until) && port.Node().Connected {
-				port.Flushes().Progressed()
-			}
-		}
-	}()
-	return stop
-}
-
 // try sends the request once. It returns nil, nil if the caller should retry.
 func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*layer.Incoming, error) {
 	s.mu.Lock()
@@ -120,7 +94,7 @@ func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*la
 	s.mu.Unlock()
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	in, err := s.room.Port.Request(attempt, out)()
+	in, err := s.post(attempt, out, isRead)()
 	switch {
 	case err == nil:
 		return in, nil
@@ -134,6 +108,13 @@ func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*la
 	}
 	layer.Sleep(attempt, s.room.Port, retryDelay)
 	return nil, nil
+}
+
+func (s *service) post(ctx context.Context, out layer.Outgoing, isRead bool) (wait func() (*layer.Incoming, error)) {
+	if isRead {
+		return s.room.Port.Request(ctx, out)
+	}
+	return s.writes.Request(ctx, s.room.Port, out)
 }
 
 func isFinal(e *layer.Error, isRead bool) bool {

@@ -27,6 +27,7 @@ type sharing struct {
 }
 
 type link struct {
+	flow        layer.Flow
 	unconfirmed atomic.Int64
 	failed      atomic.Pointer[time.Time] // time of the last failure; usually the member has not opened the log
 }
@@ -56,7 +57,8 @@ func (s *sharing) send(b roomwire.LogBatch) {
 			continue
 		}
 		l.unconfirmed.Add(int64(len(body)))
-		port.Send(layer.Outgoing{From: s.room.ID, To: id + addressSuffix, Body: body, Lazy: true}, func(err error) {
+		out := layer.Outgoing{From: s.room.ID, To: id + addressSuffix, Body: body, Lazy: true}
+		l.flow.Send(port, out, func(err error) {
 			l.unconfirmed.Add(-int64(len(body)))
 			if err != nil {
 				l.failed.Store(new(port.Now()))

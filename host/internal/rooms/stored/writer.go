@@ -105,7 +105,6 @@ func (w *writer) send() {
 }
 
 func (w *writer) flush(ctx context.Context) (left int) {
-	defer w.service.watchUpload(ctx)()
 	var settled uint64
 	w.monitor.Await(ctx, func() bool {
 		if w.service.room.Alive.Err() != nil { // the pending entries fail, and left keeps its previous value

@@ -1,6 +1,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import { HyrouteError, rejection } from "../../base/errors.ts";
 import { defaultDeadline } from "../../base/options.ts";
+import { Flow } from "../flow.ts";
 import type { Endpoint, Incoming, Outgoing, Port } from "../port.ts";
 import { retry, sleep } from "../waiting.ts";
 import type { Page } from "./browse.ts";
@@ -32,8 +33,8 @@ export type Head = { do: string } & Record<string, unknown>;
 /** How a request is sent and repeated. */
 interface Attempts {
   readonly due: number;
-  /** The application has set `due`. Otherwise an attempt goes on for as long as it makes progress. */
-  readonly fixed?: boolean;
+  /** It is an application's send, which fails at `due`. Other attempts go on for as long as they make progress. */
+  readonly isSend?: boolean;
   readonly signal?: AbortSignal | undefined;
   encode(): Uint8Array;
   pause(): Promise<void>;
@@ -51,7 +52,9 @@ export class Requests {
   /** The notices that are under way. */
   readonly notices = new Set<Promise<unknown>>();
   readonly #port: Port;
-  readonly #replies: LostReplies;
+  readonly #requests: LostReplies;
+  // Sends may be large, so the other requests and the notices do not wait behind them.
+  readonly #sends: LostReplies;
   #endpoint: Endpoint | undefined;
   #addresses = 0;
   #answered = false;
@@ -59,7 +62,9 @@ export class Requests {
   constructor(port: Port) {
     this.#port = port;
     // An acknowledgement of nothing has no effect on any node.
-    this.#replies = new LostReplies(port, (deadline) => this.once({ do: "accept" }, deadline));
+    const probe = (): Outgoing => this.#message(line({ do: "accept" }));
+    this.#requests = new LostReplies(port, port, probe);
+    this.#sends = new LostReplies(port, new Flow(port), probe);
   }
 
   get service(): string {
@@ -72,8 +77,8 @@ export class Requests {
   }
 
   /** Sends a request, and does not repeat it. */
-  once(head: Head, deadline?: number): Promise<unknown> {
-    return this.#port.request(this.#message(line(head), deadline));
+  once(head: Head): Promise<unknown> {
+    return this.#port.request(this.#message(line(head)));
   }
 
   /** Sends a request about the destination `at`, and repeats it if the node has restarted. */
@@ -94,7 +99,7 @@ export class Requests {
   }
 
   /** Like `request`, with a body, a deadline and an order of its own. */
-  async repeat(at: string, head: Head, { due, fixed, signal, encode, pause }: Attempts): Promise<Answer> {
+  async repeat(at: string, head: Head, { due, isSend, signal, encode, pause }: Attempts): Promise<Answer> {
     let maybe = false;
     for (let retries = 0; ; retries++) {
       const deadline = due - this.#port.now();
@@ -102,9 +107,8 @@ export class Requests {
       const value = encode();
       try {
         if (this.ended) throw this.ended;
-        const reply = await this.#replies.watch(at, signal, (signal) =>
-          this.#port.request({ ...this.#message(value, deadline), fixed, signal }),
-        );
+        const message = { ...this.#message(value), deadline, fixed: isSend, signal };
+        const reply = await (isSend ? this.#sends : this.#requests).request(at, message);
         this.#answered = true;
         return reply.value;
       } catch (cause) {
@@ -152,8 +156,8 @@ export class Requests {
     });
   }
 
-  #message(value: Uint8Array, deadline?: number): Outgoing {
-    return { from: this.#from, to: this.service, value, relayOnly: true, deadline };
+  #message(value: Uint8Array): Outgoing {
+    return { from: this.#from, to: this.service, value, relayOnly: true };
   }
 
   // An address below the runtime URL proves to the node whose request this is.

@@ -1,11 +1,9 @@
 import { deferred } from "../../base/async.ts";
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Port, TimeLimit } from "../port.ts";
+import { flushesOf } from "../waiting.ts";
 import type { Publisher } from "./publisher.ts";
 import type { Registration } from "./registration.ts";
-import { Uplink } from "./uplink.ts";
-
-const transferPoll = 1000;
 
 /** What a membership knows of its log. */
 export interface LogPart {
@@ -14,7 +12,6 @@ export interface LogPart {
     flush(): Promise<void>;
     sendAll(): void;
   };
-  readonly service: { transferring(reads: boolean): boolean };
   /** The node had forgotten the member, and may have restarted. */
   rejoined(): void;
   stop(error: HyrouteError): void;
@@ -35,15 +32,10 @@ export class Departure {
   readonly #label: string;
   readonly #publisher: Publisher;
   readonly #registration: Registration;
-  // Of `leave` and of closing the runtime. Whichever ends first ends the flush.
-  readonly #limits: TimeLimit[] = [];
   readonly #gaveUp = deferred();
   #lost = true;
   #flushing: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
-  #stopWatching: (() => void) | undefined;
-  // When the runtime's uploads would have crossed a slow link. Only progress renews it, so a retry buys no time.
-  #uploadedBy: number | undefined;
 
   constructor(port: Port, label: string, publisher: Publisher, registration: Registration) {
     this.#port = port;
@@ -56,9 +48,8 @@ export class Departure {
     return [this.log, this.backgroundLog].filter((log) => log !== undefined);
   }
 
-  /** Delivers the messages, the state and the appends, and warns of what is left when the time is up. */
+  /** Delivers the messages, the state and the appends, and warns of what is left when any time limit is up. */
   flush(limit: TimeLimit): Promise<void> {
-    this.#limits.push(limit);
     void limit.over.then(() => this.giveUp());
     if (!this.#flushing) {
       // `beforeLeave` runs at once, and may call `leave`.
@@ -71,8 +62,7 @@ export class Departure {
 
   /** Something was delivered. */
   progressed(): void {
-    this.#uploadedBy = undefined;
-    this.#renewLimits();
+    if (this.#flushing) flushesOf(this.#port).progressed();
   }
 
   giveUp(): void {
@@ -92,7 +82,8 @@ export class Departure {
     this.log?.writer.sendAll();
     void this.#publisher.flush();
     // A member that may return resends what is unconfirmed, so the others must remember its position.
-    void this.#registration.leave(this.#publisher.pending > 0, cached ? undefined : this.#publisher.last);
+    const { pending, last, toNode } = this.#publisher;
+    void this.#registration.leave(pending > 0, cached ? undefined : last, toNode);
     if (cached) this.#publisher.suspend();
   }
 
@@ -106,9 +97,7 @@ export class Departure {
     const save = saving?.then(() => {
       unsaved = false;
     });
-    this.#watchTransfers();
     await Promise.race([Promise.allSettled([this.#send(), save]), this.#gaveUp.promise]);
-    this.#stopWatching?.();
     const { pending } = this.#publisher;
     const messages = this.#lost && (pending ? `its last ${pending} message(s)` : "its last messages");
     const missing = [messages, unsaved && "its state"].filter(Boolean).join(" and ");
@@ -117,21 +106,6 @@ export class Departure {
     const entries = this.log?.writer.pending;
     if (entries)
       this.#port.warn({ code: "undelivered", text: `${this.#label}: left before ${entries} append(s) were stored` });
-  }
-
-  // One request can take longer than the time limit. `beforeLeave` may wait for reads too.
-  #watchTransfers(): void {
-    this.#stopWatching = this.#port.after(transferPoll, () => {
-      const now = this.#port.now();
-      this.#uploadedBy ??= now + Uplink.of(this.#port).delay;
-      const uploading = this.#port.node().connected && now + transferPoll < this.#uploadedBy;
-      if (uploading || this.log?.service.transferring(this.finishing)) this.#renewLimits();
-      this.#watchTransfers();
-    });
-  }
-
-  #renewLimits(): void {
-    for (const limit of this.#limits) limit.renew();
   }
 
   async #send(): Promise<void> {

@@ -1,3 +1,4 @@
+import { sharedBytes } from "../flow.ts";
 import type { Port } from "../port.ts";
 import type { SendLog } from "./log.ts";
 import { type Answer, type Batch, encodePacket } from "./wire.ts";
@@ -40,6 +41,8 @@ export class Link {
   #request: Uint8Array | undefined;
   // The receiver has accepted a packet and offered this. The session's acknowledgements then replace the answers.
   #oneWay = false;
+  // A member has not taken a large packet. An empty one asks what it has, until it answers.
+  #unsure = false;
   #attempt = 0;
   // The log's last batch at the latest probe.
   #probed = 0;
@@ -102,8 +105,10 @@ export class Link {
 
   /** Sends what the window allows. A packet ends once it has `maxMessages`. */
   pump(maxMessages = Infinity): void {
+    if (this.#unsure && !this.#cancelPause && this.#packets === 0) this.#send([], this.#sent);
     while (
       !this.#cancelPause &&
+      !this.#unsure &&
       this.#cursor < this.#log.last &&
       this.#packets - this.#lazyPackets < maxPackets &&
       !(this.#oneWay && this.#request) && // a one-way packet could overtake it
@@ -141,12 +146,14 @@ export class Link {
     if (!oneWay) this.#request = packet;
     const finish = (answer?: Answer): void => {
       const last = answer?.last ?? this.acknowledged;
+      const large = this.#bytes > sharedBytes && this.#options.ends.target !== 0;
       count(-1);
       if (this.#request === packet) this.#request = undefined;
       if (attempt === this.#attempt) {
+        this.#unsure = !answer && (this.#unsure || large);
         this.path = answer?.path ?? this.path;
         this.#oneWay = !!answer?.oneWay && last >= sent;
-        if (last >= sent) this.#advance(Math.min(last, this.#log.last));
+        if (last >= sent && !this.#unsure) this.#advance(Math.min(last, this.#log.last));
         else this.#rewind(last);
       }
       this.#options.changed();

@@ -1,5 +1,6 @@
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Port } from "../port.ts";
+import { slidingTimer } from "../waiting.ts";
 
 // How long a node's service may be silent before the member asks whether it still has the room.
 const locateInterval = 1000;
@@ -78,7 +79,7 @@ export class Locator {
   }
 
   #arm(): void {
-    this.#cancelTimer = this.#port.after(locateInterval, () => {
+    this.#cancelTimer = slidingTimer(this.#port, locateInterval, () => {
       this.#arm();
       if (this.#port.node().connected) void this.#locate();
     });

@@ -1,7 +1,7 @@
 import { deferred } from "../../base/async.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { HyrouteError, type Warning } from "../../base/errors.ts";
-import { defaultDeadline } from "../../base/options.ts";
+import type { Flow } from "../flow.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
 import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
@@ -10,7 +10,6 @@ import { Publisher, type PublisherSettings } from "./publisher.ts";
 import { labelOf, Registration, roomError } from "./registration.ts";
 import { Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
-import { Uplink } from "./uplink.ts";
 import {
   type Answer,
   type Feed,
@@ -82,11 +81,8 @@ export class Membership {
       this.#complain({ code: "wrong-secret", text: `${labelOf(name)}: ${text}` }),
     );
     this.publisher = new Publisher(port, this.roster, settings, {
-      transmit: (to, packet) => this.#transmit(to, packet),
-      post: (to, value, small) =>
-        this.#upload(value, (deadline) =>
-          port.send({ from: id, to, value, deadline, control: packetCode, lazy: lazy && small }),
-        ),
+      transmit: (flow, to, packet) => this.#transmit(flow, to, packet),
+      post: (flow, to, value, small) => flow.send({ from: id, to, value, control: packetCode, lazy: lazy && small }),
       changed: () => this.changed(),
       progressed: () => this.departure.progressed(),
     });
@@ -166,19 +162,10 @@ export class Membership {
     this.events.emit("close", { error });
   }
 
-  // A packet that expires behind others on a slow link would be sent again from its start.
-  #upload<T>(packet: Uint8Array, send: (deadline: number) => Promise<T>): Promise<T> {
-    const uplink = Uplink.of(this.#port);
-    return uplink.carry(packet.length, () => send(defaultDeadline + uplink.delay));
-  }
-
-  async #transmit(to: string | undefined, packet: Uint8Array): Promise<Answer> {
-    const port = this.#port;
+  async #transmit(flow: Flow, to: string | undefined, packet: Uint8Array): Promise<Answer> {
     try {
       const message = { from: this.#endpoint.address, to: to ?? this.registration.locator.address, value: packet };
-      const { value, path } = await this.#upload(packet, (deadline) =>
-        port.request({ ...message, deadline, relayOnly: !to, lazy: !to }),
-      );
+      const { value, path } = await flow.request({ ...message, relayOnly: !to, lazy: !to });
       const last = Number.isSafeInteger(value?.last) ? Math.max(0, value.last) : 0;
       // Released members do not report the path.
       return { last, path: value?.path ?? path, oneWay: !!to && value?.oneWay === true };

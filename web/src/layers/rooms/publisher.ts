@@ -1,7 +1,8 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import type { HyrouteError } from "../../base/errors.ts";
+import { Flow, sharedBytes } from "../flow.ts";
 import type { Port } from "../port.ts";
-import { sleep } from "../waiting.ts";
+import { sleep, slidingSleep, timeLeft } from "../waiting.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { Link } from "./link.ts";
 import { SendLog } from "./log.ts";
@@ -19,6 +20,8 @@ const packetsPerSecond = 4;
 const yieldInterval = 1024;
 // How long a member that leaves waits for acknowledgements that were kept back.
 const confirmTime = 250;
+// How long it waits for a sign that its own uplink is what delays large batches.
+const backlogTime = 2000;
 const node = 0;
 const resolved = Promise.resolve();
 
@@ -30,9 +33,9 @@ export interface PublisherSettings {
 
 export interface PublisherHooks {
   /** Sends a packet to a member's ID, or to the node. */
-  transmit(id: string | undefined, packet: Uint8Array): Promise<Answer>;
+  transmit(flow: Flow, id: string | undefined, packet: Uint8Array): Promise<Answer>;
   /** Sends a packet one way to a member's ID. */
-  post(id: string, packet: Uint8Array, lazy: boolean): ReturnType<Port["send"]>;
+  post(flow: Flow, id: string, packet: Uint8Array, lazy: boolean): ReturnType<Port["send"]>;
   /** `direct` has changed, because the path of a link has. */
   changed(): void;
   /** A member or the node has acknowledged more. */
@@ -45,6 +48,8 @@ export interface PublisherHooks {
  */
 export class Publisher {
   direct = false;
+  /** Carries the packets for the node. */
+  readonly toNode: Flow;
   readonly #log: SendLog;
   readonly #checkpoints: Checkpoints;
   readonly #links = new Map<number, Link>();
@@ -61,7 +66,8 @@ export class Publisher {
   // Callers of `settled`, by the last batch that they wait for.
   readonly #settling = new Map<number, Deferred<void>>();
   #acknowledged = 0;
-  #confirmed: Deferred<void> | undefined;
+  // Ends the wait of `confirm` if that is over.
+  #checkConfirmed: (() => void) | undefined;
   // The node gets all batches, so that the member need not wait for the slowest recipient.
   #leaving = false;
   #suspended = false;
@@ -70,6 +76,7 @@ export class Publisher {
   constructor(port: Port, roster: Roster, settings: PublisherSettings, hooks: PublisherHooks) {
     this.#log = new SendLog(roster.sealer);
     this.#checkpoints = new Checkpoints(roster, this.#log);
+    this.toNode = new Flow(port);
     this.#port = port;
     this.#roster = roster;
     this.#settings = settings;
@@ -146,12 +153,13 @@ export class Publisher {
     for (const target of this.#links.keys()) if (!targets.delete(target)) this.#unlink(target);
     for (const target of targets) {
       const id = peers.get(target)?.member.id;
+      const flow = id ? new Flow(this.#port) : this.toNode;
       const link = new Link({
         port: this.#port,
         log: this.#log,
         ends: { sender, target },
-        transmit: (packet) => this.#hooks.transmit(id, packet),
-        post: (packet, lazy) => this.#hooks.post(id!, packet, lazy),
+        transmit: (packet) => this.#hooks.transmit(flow, id, packet),
+        post: (packet, lazy) => this.#hooks.post(flow, id!, packet, lazy),
         changed: this.#schedule,
       });
       this.#links.set(target, link);
@@ -185,12 +193,21 @@ export class Publisher {
     return done.promise;
   }
 
-  /** Asks for the acknowledgements that members keep back, so that `flush` shows the node nothing that has arrived. */
+  /**
+   * Asks for the acknowledgements that members keep back, so that `flush` shows the node nothing that has arrived. It
+   * also waits for batches that are crossing a slow uplink, which they would otherwise cross again.
+   */
   confirm(): Promise<void> | undefined {
-    if (!this.#unconfirmed) return undefined;
+    const [port, log] = [this.#port, this.#log];
+    const backlog = log.unreached > sharedBytes || timeLeft(port, -Infinity, 0) > 0;
+    const uploading = this.direct && !log.empty && backlog;
+    if (!uploading && !this.#unconfirmed) return undefined;
     for (const link of this.#links.values()) link.hurry();
-    this.#confirmed = deferred();
-    return this.#confirmed.promise.finally(this.#port.after(confirmTime, this.#confirmed.resolve));
+    const confirmed = deferred();
+    this.#checkConfirmed = () => {
+      if (log.empty || !(uploading ? this.direct : this.#unconfirmed)) confirmed.resolve();
+    };
+    return slidingSleep(port, uploading ? backlogTime : confirmTime, confirmed.promise);
   }
 
   /** Also sends the batches to the node, which delivers them before the leave event. Returns `settled`. */
@@ -225,7 +242,7 @@ export class Publisher {
     this.suspend();
     this.#log.drop(this.#log.last);
     this.#windowOpen?.reject(error);
-    this.#confirmed?.resolve();
+    this.#checkConfirmed?.();
     for (const done of this.#settling.values()) done.reject(error);
   }
 
@@ -273,7 +290,7 @@ export class Publisher {
       settled = Math.min(settled, link.settled);
     }
     if (this.direct && settled > log.dropped) log.drop(settled);
-    if (this.#confirmed && !this.#unconfirmed) this.#confirmed.resolve();
+    this.#checkConfirmed?.();
     const withNode = (this.#leaving && this.#links.get(node)?.settled) || 0;
     const delivered = log.empty ? log.last : Math.max(log.dropped, withNode);
     for (const [last, done] of this.#settling) {

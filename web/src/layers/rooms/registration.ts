@@ -1,7 +1,8 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
+import type { Flow } from "../flow.ts";
 import type { Change, Incoming, Port } from "../port.ts";
-import { isPassing, retry, withFreshLogin } from "../waiting.ts";
+import { isPassing, retry, slidingTimer, timeLeft, withFreshLogin } from "../waiting.ts";
 import { Locator } from "./locator.ts";
 import type { Roster } from "./roster.ts";
 import { version as protocolVersion } from "./wire.ts";
@@ -11,6 +12,8 @@ const retryDelay = 250;
 const requestDeadline = 10_000;
 // How long a join stays unanswered after a change that may have lost its answer.
 const joinPatience = 1000;
+// A join may need a proof, and be directed to another service.
+const joinRoundTrips = 3;
 // How long a welcome may lag behind the answer to its join.
 const welcomePatience = syncInterval;
 const removeDeadline = 30_000;
@@ -114,11 +117,15 @@ export class Registration {
     this.#removed = [...this.#removed, id].slice(-maxRemoved);
   }
 
-  /** Tells the node, if it can be reached. `lost` says that some messages could not be sent. */
-  async leave(lost: boolean, last?: number): Promise<void> {
+  /**
+   * Tells the node, if it can be reached. `lost` says that some messages could not be sent. The request follows the
+   * packets of `flow`.
+   */
+  async leave(lost: boolean, last?: number, flow?: Flow): Promise<void> {
     this.#halt();
     this.#setConnected(false);
-    if (this.#port.node().connected) await this.#request({ do: "leave", lost, last }).catch(() => undefined);
+    if (!this.#port.node().connected) return;
+    await this.#request({ do: "leave", lost, last }, undefined, undefined, flow).catch(() => undefined);
   }
 
   /** Joins again after `leave`. */
@@ -201,11 +208,11 @@ export class Registration {
     const { address, home, movable } = this.locator;
     if (address !== home && !movable) return this.#join();
     const withState = this.#unsaved.length > 0;
-    this.#syncIn(syncInterval);
+    this.#schedule(syncInterval, () => void this.#sync());
     try {
       await (withState ? this.#withState({ do: "sync" }, address) : this.#watched({ do: "sync" }, address));
       if (admission !== this.#admission) return;
-      const stale = this.locator.lacksFeed && this.#port.now() - admission.time >= welcomePatience;
+      const stale = this.locator.lacksFeed && timeLeft(this.#port, admission.time, welcomePatience) <= 0;
       if (stale) await this.#leaveStaleMembership();
       else this.#answered();
     } catch (cause) {
@@ -215,7 +222,7 @@ export class Registration {
       if (error.reason !== "rate-limit") this.#setConnected(false);
       if (error.reason === "not-member") void this.#join();
       else if (this.#isFinal(error)) this.#hooks.refused(error);
-      else this.#syncIn(retryDelay);
+      else this.#retrySync();
     }
   }
 
@@ -268,7 +275,8 @@ export class Registration {
     void this.#syncSoon();
     if (this.#admission || this.#stopped) return;
     const turn = this.#turn;
-    this.#port.after(joinPatience + retryDelay, () => {
+    const delay = joinPatience + retryDelay + joinRoundTrips * this.#port.progress().roundTrip;
+    slidingTimer(this.#port, delay, () => {
       if (turn === this.#turn && !this.#admission) void this.#join();
     });
   }
@@ -282,14 +290,17 @@ export class Registration {
     await this.#sync();
   }
 
-  #syncIn(delay: number): void {
-    this.#schedule(delay, () => void this.#sync());
-  }
-
-  #schedule(delay: number, action: () => void): void {
+  #retrySync(): void {
     if (!this.#admission) return;
     this.#cancelTimer?.();
-    this.#cancelTimer = this.#port.after(delay, action);
+    this.#cancelTimer = this.#port.after(retryDelay, () => void this.#sync());
+  }
+
+  // The polls of many rooms would take much of a slow link, so they wait while that has a backlog.
+  #schedule(delay: number, poll: () => void): void {
+    if (!this.#admission) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = slidingTimer(this.#port, delay, poll);
   }
 
   #setConnected(connected: boolean): void {
@@ -335,10 +346,10 @@ export class Registration {
     return answer;
   }
 
-  async #request(value: object, to = this.locator.address, from = this.#roster.self.id): Promise<Answer> {
+  async #request(value: object, to = this.locator.address, from = this.#roster.self.id, flow?: Flow): Promise<Answer> {
     try {
       const message = { from, to, value, relayOnly: true, deadline: requestDeadline, lazy: true };
-      return (await this.#port.request(message)).value ?? {};
+      return (await (flow ?? this.#port).request(message)).value ?? {};
     } catch (cause) {
       throw roomError(this.#room, cause as HyrouteError);
     }

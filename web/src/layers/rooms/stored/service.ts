@@ -1,17 +1,16 @@
 import type { Bytes } from "../../../base/bytes.ts";
 import { HyrouteError } from "../../../base/errors.ts";
+import { Flow } from "../../flow.ts";
 import type { Incoming, Port } from "../../port.ts";
 import { sleep } from "../../waiting.ts";
 import { roomError } from "../registration.ts";
-import { slowBytesPerMs, Uplink } from "../uplink.ts";
 import type { RoomLogInfo } from "./types.ts";
-import { type Answer, encodeRequest, maxEntry, readAnswer } from "./wire.ts";
+import { type Answer, encodeRequest, readAnswer } from "./wire.ts";
 
 const retryDelay = 250;
 const requestDeadline = 30_000;
-// The node holds a read for 20 s, and its answer may be large.
+// The node holds a read for 20 s. One of 0.5.0 or earlier does not show the progress of a large answer well.
 const readDeadline = 120_000;
-const largePayload = 64 << 10;
 const passingReasons = /^(?:unavailable|login-required|rate-limit|too-many-requests)$/;
 const finalCodes = /^(?:closed|refused|too-big|unsupported-payload)$/;
 const noPayload = new Uint8Array();
@@ -36,30 +35,15 @@ export class LogService {
   readonly #room: { room: string; check: string | undefined };
   readonly #interrupts = new Set<() => void>();
   readonly #progressed: () => void;
-  readonly #uplink: Uplink;
-  /** For each upload in flight, when it would have ended on a slow link. */
-  readonly #uploads = new Set<{ until: number }>();
-  /** When a transfer last began or ended. */
-  #transferredAt = -Infinity;
+  // Carries all requests but reads.
+  readonly #writes: Flow;
 
   constructor(port: Port, from: string, room: string, check: string | undefined, progressed: () => void) {
     this.#progressed = progressed;
     this.#port = port;
     this.#from = from;
     this.#room = { room, check };
-    this.#uplink = Uplink.of(port);
-  }
-
-  /**
-   * Whether an upload, or with `reads` also a download, may still be crossing a slow link. Nothing tells how far a
-   * single message has got.
-   */
-  transferring(reads: boolean): boolean {
-    const { snapshotBytes = 0, entryBytes = 0 } = (reads && this.info) || {};
-    let uploaded = this.#transferredAt;
-    for (const { until } of this.#uploads) uploaded = Math.max(uploaded, until);
-    const download = Math.min(snapshotBytes + entryBytes, maxEntry) / slowBytesPerMs;
-    return this.#port.node().connected && this.#port.now() < uploaded + download;
+    this.#writes = new Flow(port);
   }
 
   /** Repeats the requests in flight, which a node that has restarted would never answer. */
@@ -74,30 +58,22 @@ export class LogService {
 
   /** One try, posted at once. */
   post(request: Request, payload: Uint8Array): Promise<Incoming> {
-    const delay = Math.max(Math.floor(payload.length / slowBytesPerMs), this.#uplink.delay);
-    return this.#port.request({
+    return (isRead(request) ? this.#port : this.#writes).request({
       from: this.#from,
       to: `hyperty://${this.#port.self().domain}/destinations/room-logs`,
       value: encodeRequest({ ...request, ...this.#room }, payload),
       relayOnly: true,
       lazy: true, // only the answer counts
-      deadline: isRead(request) ? readDeadline : requestDeadline + delay,
+      deadline: isRead(request) ? readDeadline : requestDeadline,
     });
   }
 
   /** Once `wanted` returns false, the call fails instead of trying again. */
   async call(request: Request, payload: Uint8Array = noPayload, wanted = () => true): Promise<Answer> {
-    const transfers = payload.length > 0 || (isRead(request) && !request.wait);
-    if (transfers) this.#transferredAt = this.#port.now();
-    const upload = { until: this.#port.now() + this.#uplink.delay + payload.length / slowBytesPerMs };
-    if (payload.length > 0) this.#uploads.add(upload);
     try {
-      const answer = await this.#uplink.carry(payload.length, () => this.#repeat(request, payload, wanted));
-      if (transfers || answer.payload.length >= largePayload) this.#transferredAt = this.#port.now();
-      return answer;
+      return await this.#repeat(request, payload, wanted);
     } finally {
-      this.#uploads.delete(upload);
-      if (transfers) this.#progressed();
+      if (payload.length > 0 || (isRead(request) && !request.wait)) this.#progressed();
     }
   }
 

@@ -1,0 +1,226 @@
+package layer
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// web/src/layers/flow.ts has the same values.
+const (
+	// SharedBytes is what the slowest link moves in a second. No more than this waits in a default lane.
+	SharedBytes = 8 << 10
+	// smallBytes is the size up to which a message stays out of the other lanes, where it would wait longer.
+	smallBytes  = 1 << 10
+	uploadLanes = 8
+	// slowUpload is the age from which the parts of an upload show that the link has a backlog.
+	slowUpload = 250 * time.Millisecond
+)
+
+// Lanes counts what the flows of a runtime have in flight. The zero value is ready to use.
+type Lanes struct {
+	mu    sync.Mutex // also guards the flows; never held during a call of the port
+	loads map[string]*load
+}
+
+// A load is what is in flight to one peer.
+type load struct {
+	peer   string
+	unsent int                  // bytes in the default lane that have yet to leave
+	flows  [1 + uploadLanes]int // for each lane, the flows that use it; lane 0 is the default
+}
+
+// A Flow posts messages to one peer in order, and keeps large ones out of the default lane, where other rooms, logs and
+// queues would wait behind them. It takes another lane once its earlier messages have left, which costs no round trip,
+// and returns when all have settled. The zero value is ready to use.
+type Flow struct {
+	load     *load // nil while nothing is in flight
+	lane     int
+	inFlight int
+	unsent   int
+	held     []flowMessage // the first one waits for unsent to be 0, or is being posted
+	waiting  bool          // the former
+}
+
+type flowMessage struct {
+	Outgoing
+	post func(m Outgoing, settled func(error))
+}
+
+// Request is like Port.Request. The caller must call wait, and must not modify the body.
+func (f *Flow) Request(ctx context.Context, p Port, m Outgoing) (wait func() (*Incoming, error)) {
+	posted := make(chan func() (*Incoming, error), 1)
+	f.add(p, m, func(m Outgoing, settled func(error)) {
+		response := p.Request(ctx, m)
+		posted <- func() (*Incoming, error) {
+			in, err := response()
+			settled(err)
+			return in, err
+		}
+	})
+	return func() (*Incoming, error) {
+		if len(posted) > 0 {
+			return (<-posted)()
+		}
+		select {
+		case response := <-posted:
+			return response()
+		case <-ctx.Done():
+			go func() { _, _ = (<-posted)() }() // the flow must learn the outcome
+			return nil, WaitError(ctx, p)
+		}
+	}
+}
+
+// Send is like Port.Send, but must not be called on the loop. The body must not be modified before done is called.
+func (f *Flow) Send(p Port, m Outgoing, done func(error)) {
+	f.add(p, m, func(m Outgoing, settled func(error)) {
+		p.Send(m, func(err error) {
+			settled(err)
+			done(err)
+		})
+	})
+}
+
+func (f *Flow) add(p Port, m Outgoing, post func(Outgoing, func(error))) {
+	lanes := p.Lanes()
+	lanes.mu.Lock()
+	f.held = append(f.held, flowMessage{m, post})
+	first := len(f.held) == 1
+	lanes.mu.Unlock()
+	if first {
+		f.drain(p)
+	}
+}
+
+// drain posts the held messages, until one needs another lane while earlier ones have yet to leave.
+func (f *Flow) drain(p Port) {
+	lanes := p.Lanes()
+	lanes.mu.Lock()
+	defer lanes.mu.Unlock()
+	for len(f.held) > 0 {
+		m := f.held[0]
+		f.waiting = !f.chooseLane(lanes, &m.Outgoing)
+		if f.waiting {
+			return
+		}
+		settled := f.track(p, &m.Outgoing)
+		lanes.mu.Unlock()
+		m.post(m.Outgoing, settled)
+		lanes.mu.Lock()
+		f.held = slices.Delete(f.held, 0, 1)
+	}
+}
+
+// chooseLane reports whether the message can be posted now.
+func (f *Flow) chooseLane(lanes *Lanes, m *Outgoing) bool {
+	if f.load == nil {
+		f.load = lanes.enter(m.To)
+	}
+	size := len(m.Body)
+	fits := f.load.unsent+size <= SharedBytes || size <= smallBytes && f.unsent == 0
+	if f.lane == 0 && !fits {
+		if f.unsent > 0 {
+			return false
+		}
+		others := f.load.flows[1:]
+		f.lane = 1 + slices.Index(others, slices.Min(others))
+		f.load.flows[0]--
+		f.load.flows[f.lane]++
+	}
+	if f.lane > 0 {
+		m.Lane = "hyroute.upload-" + strconv.Itoa(f.lane)
+	}
+	return true
+}
+
+// track counts a message that is about to be posted. The caller must pass its outcome to settled.
+func (f *Flow) track(p Port, m *Outgoing) (settled func(error)) {
+	lanes := p.Lanes()
+	upload := m.RelayOnly && f.lane > 0
+	var slowAfter time.Time
+	if upload {
+		slowAfter = p.Now().Add(slowUpload)
+	}
+	unsent := 0
+	if f.lane == 0 {
+		unsent = len(m.Body)
+	}
+	f.inFlight++
+	f.unsent += unsent
+	f.load.unsent += unsent
+	left := func() {
+		if unsent == 0 {
+			return
+		}
+		f.unsent -= unsent
+		f.load.unsent -= unsent
+		unsent = 0
+		if f.waiting && f.unsent == 0 {
+			f.waiting = false
+			go f.drain(p) // this may be the loop, where no request can be posted
+		}
+	}
+	m.Left = func(whole bool) {
+		if whole {
+			lanes.mu.Lock()
+			defer lanes.mu.Unlock()
+			left()
+		} else if upload && p.Now().After(slowAfter) {
+			p.Flushes().moved()
+		}
+	}
+	return func(err error) {
+		lanes.mu.Lock()
+		defer lanes.mu.Unlock()
+		left()
+		f.inFlight--
+		if f.inFlight > 0 {
+			return
+		}
+		if err != nil && upload {
+			p.Flushes().failed()
+		}
+		lanes.exit(f.load, f.lane)
+		f.load = nil
+		f.lane = 0
+	}
+}
+
+// enter counts a flow in the default lane to the runtime or the service above an address.
+func (l *Lanes) enter(to string) *load {
+	peer := entityOf(to)
+	x := l.loads[peer]
+	if x == nil {
+		x = &load{peer: peer}
+		if l.loads == nil {
+			l.loads = map[string]*load{}
+		}
+		l.loads[peer] = x
+	}
+	x.flows[0]++
+	return x
+}
+
+func (l *Lanes) exit(x *load, lane int) {
+	x.flows[lane]--
+	if slices.Max(x.flows[:]) == 0 {
+		delete(l.loads, x.peer)
+	}
+}
+
+// entityOf cuts an address to scheme://domain/name.
+func entityOf(address string) string {
+	end := 0
+	for range 4 {
+		i := strings.IndexByte(address[end:], '/')
+		if i < 0 {
+			return address
+		}
+		end += i + 1
+	}
+	return address[:end-1]
+}

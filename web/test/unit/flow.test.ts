@@ -1,0 +1,85 @@
+// host/internal/layer/flow_test.go has the same cases.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { deferred } from "../../src/base/async.ts";
+import { Flow } from "../../src/layers/flow.ts";
+import type { Incoming, Outgoing } from "../../src/layers/port.ts";
+import { flushLimit } from "../../src/layers/waiting.ts";
+import { FakePort, idle } from "../layers/fake-port.ts";
+
+const [lane1, lane2] = ["hyroute.upload-1", "hyroute.upload-2"];
+
+/** Records what is sent. Its socket always moves a backlog. */
+class BusyPort extends FakePort {
+  readonly sent: (Outgoing & { resolve(): void; reject(error: Error): void })[] = [];
+
+  constructor() {
+    super(() => undefined);
+    this.link.movingUntil = Infinity;
+  }
+
+  get lanes(): string[] {
+    return this.sent.map(({ lane }) => lane ?? "");
+  }
+
+  override request(message: Outgoing): Promise<Incoming> {
+    const { promise, resolve, reject } = deferred<Incoming>();
+    this.sent.push({ ...message, resolve: () => resolve({} as Incoming), reject });
+    return promise;
+  }
+}
+
+function post(flow: Flow, size: number, options?: Partial<Outgoing>): void {
+  const message = { from: "", to: "hyperty://d/destinations/rooms", value: new Uint8Array(size), relayOnly: true };
+  flow.request({ ...message, ...options }).catch(() => undefined);
+}
+
+test("a flow changes its lane only behind what has left", async () => {
+  const port = new BusyPort();
+  const flow = new Flow(port);
+  for (const size of [10, 20_000, 10]) post(flow, size);
+  assert.deepEqual(port.lanes, [""]);
+  port.sent[0]!.left!(true);
+  assert.deepEqual(port.lanes, ["", lane1, lane1]);
+  for (const message of port.sent) message.resolve();
+  await idle();
+  post(flow, 10);
+  assert.deepEqual(port.lanes, ["", lane1, lane1, ""]);
+});
+
+test("flows share the default lane up to a limit", () => {
+  const port = new BusyPort();
+  for (const size of [4000, 4000, 4000, 4000, 500]) post(new Flow(port), size);
+  assert.deepEqual(port.lanes, ["", "", lane1, lane2, ""]);
+});
+
+test("a held request reaches the port at its deadline or signal, to fail there", async () => {
+  const port = new BusyPort();
+  const flow = new Flow(port);
+  const abort = new AbortController();
+  post(flow, 10);
+  post(flow, 20_000, { fixed: true, deadline: 1000 });
+  await port.advance(1000);
+  assert.equal(port.sent[1]?.deadline, 1);
+  post(flow, 20_000, { signal: abort.signal });
+  assert.equal(port.sent.length, 2);
+  abort.abort();
+  assert.equal(port.sent.length, 3);
+});
+
+test("retries buy a flush no time", async () => {
+  const port = new BusyPort();
+  let over = false;
+  void flushLimit(port).over.then(() => {
+    over = true;
+  });
+  for (let i = 0; i < 3; i++) {
+    post(new Flow(port), 20_000);
+    await port.advance(60_000);
+    assert.equal(over, false);
+    port.sent[i]!.reject(new Error("refused"));
+    await idle();
+  }
+  await port.advance(10_000);
+  assert.equal(over, true);
+});
