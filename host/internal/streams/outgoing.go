@@ -252,7 +252,7 @@ func (s *outgoing) creditAfter(offset int64) int64 {
 
 // write sends as much of piece as the credit allows, and returns that length; 0 if the stream has ended.
 func (s *outgoing) write(piece []byte) int {
-	piece = piece[:min(int64(len(piece)), s.creditAfter(s.sent.Load()))]
+	piece = piece[:min(int64(len(piece)), int64(s.link.bodySize()), s.creditAfter(s.sent.Load()))]
 	if len(piece) == 0 {
 		return 0
 	}

@@ -5,14 +5,16 @@ import { inCurrentZone } from "../../base/frameworks.ts";
 import { badOption } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
 import type { Port } from "../port.ts";
-import { sleep } from "../waiting.ts";
-import { controlCode, decodeAbort, encodePacket, Kind, type Offer, type Packet } from "./packet.ts";
+import { slidingSleep } from "../waiting.ts";
+import { controlCode, decodeAbort, encodePacket, Kind, maxBody, type Offer, type Packet } from "./packet.ts";
 import type { AcceptOptions } from "./types.ts";
 
 const pingInterval = 2000;
 // Data may queue for long on a slow path. It is the pings that detect a lost peer.
 const dataQueueTime = 300_000;
 const probeTime = 3000;
+// Smaller packets would add much in headers and acknowledgements.
+const minBody = 8 << 10;
 const maxAbortText = 1000;
 
 const failures = new Map<string, [Code, string]>([
@@ -55,6 +57,7 @@ export class Link {
   readonly #failure = new AbortController();
   readonly #released = deferred();
   #heard = 0;
+  #direct = false;
   #stopTimer: (() => void) | undefined;
   #progress: AcceptOptions["progress"];
   #forgetSignal: (() => void) | undefined;
@@ -74,6 +77,11 @@ export class Link {
   /** Resolves when the stream has ended and its last packet is settled. Until then, pings must be answered. */
   get released(): Promise<void> {
     return this.#released.promise;
+  }
+
+  /** The size of a data packet. On a slow uplink it is small, so that both ends see progress. */
+  get bodySize(): number {
+    return this.#direct ? maxBody : Math.min(Math.max(this.#port.progress().packetSize, minBody), maxBody);
   }
 
   /** Applies the application's options, which have passed `checkObservers`. */
@@ -105,7 +113,10 @@ export class Link {
     const { relayOnly } = offer;
     const packet = { from: local, to: remote, value, control: controlCode, lane, deadline, relayOnly, left };
     return this.#port.send(packet).then(
-      () => true,
+      (sent) => {
+        this.#direct = sent?.path !== "relay";
+        return true;
+      },
       (cause: HyrouteError) => {
         if (this.#port.now() > late) this.onUnreachable?.(cause);
         this.undelivered(cause);
@@ -142,7 +153,7 @@ export class Link {
   /** Ends the stream unless the peer answers soon. Resolves with whether the stream is still open. */
   async probe(): Promise<boolean> {
     const heard = this.#heard;
-    if (!this.ended) await sleep(this.#port, probeTime, Promise.race([this.ask(Kind.ping), this.released]));
+    if (!this.ended) await slidingSleep(this.#port, probeTime, Promise.race([this.ask(Kind.ping), this.released]));
     if (this.#heard === heard) this.abort("peer-lost", "it was silent, and the file was offered again");
     return !this.ended;
   }

@@ -7,7 +7,7 @@ import { blockHashes, blockSize } from "./block-hashes.ts";
 import { type Checksum, extend, noBytes, verify } from "./checksum.ts";
 import type { Limiter } from "./limiter.ts";
 import type { Link } from "./link.ts";
-import { Kind, maxBody, type Packet } from "./packet.ts";
+import { Kind, type Packet } from "./packet.ts";
 import { bytesOf, readAgain, type Source, skipTo } from "./source.ts";
 import type { StreamSent } from "./types.ts";
 
@@ -139,7 +139,7 @@ export class Outgoing {
     const link = this.#link;
     for (let at = 0; at < bytes.length; ) {
       while (this.#sent >= this.#limit) await this.#credit.promise;
-      let piece = bytes.subarray(at, at + Math.min(maxBody, this.#limit - this.#sent));
+      let piece = bytes.subarray(at, at + Math.min(link.bodySize, this.#limit - this.#sent));
       const end = this.#sent + piece.length;
       // Not even a receiver that only counts bytes may take a mix of versions for the whole.
       if (this.#checksum && end === link.route.offer.size) {
