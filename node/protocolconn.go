@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
 // A protocolConn adapts a WebSocket to a net.Conn, for protocols that were designed for TCP. It reads text and binary
@@ -43,6 +45,7 @@ func protocolOf(r *http.Request) string {
 // serveProtocol runs a handler from Config.Protocols on a socket, and returns when the socket has ended.
 func (t *socketTable) serveProtocol(socket *websocket.Conn, tcp *corkedConn, r *http.Request, protocol string) {
 	socket.SetReadLimit(-1) // the protocol's handler enforces its own limits
+	nonblocking.LimitUnsentOn(tcp.Conn)
 	incoming, in := net.Pipe()
 	binary := strings.HasPrefix(protocol, "mqtt") || protocol == "amqp"
 	s := &protocolConn{Conn: incoming, socket: socket, tcp: tcp, remote: remoteAddr(r.RemoteAddr), text: !binary}

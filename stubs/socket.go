@@ -10,6 +10,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -84,7 +85,7 @@ func dialOne(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
 }
 
 func systemDial(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := net.Dialer{Control: limitUnsent}
+	dialer := net.Dialer{Control: nonblocking.LimitUnsent}
 	return dialer.DialContext(ctx, network, address)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node/auth"
 )
@@ -64,6 +65,7 @@ func serveConn(ctx context.Context, conn net.Conn, serve func(net.Conn), await a
 	if ok {
 		raw = secure.NetConn()
 	}
+	nonblocking.LimitUnsentOn(raw)
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	if ok {

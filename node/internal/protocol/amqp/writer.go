@@ -3,6 +3,7 @@ package amqp
 import (
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
@@ -13,12 +14,17 @@ const (
 	lingerTimeout = 500 * time.Millisecond
 )
 
+// write gives each writeBatch its own timeout, so that a slow link is not taken for a dead one.
 func write(conn net.Conn, b []byte) error {
-	if err := conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return err
+	for part := range slices.Chunk(b, writeBatch) {
+		if err := conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+			return err
+		}
+		if _, err := conn.Write(part); err != nil {
+			return err
+		}
 	}
-	_, err := conn.Write(b)
-	return err
+	return nil
 }
 
 // writeLoop writes the batches that next returns, until it reports the last one. It sends an empty frame after a
