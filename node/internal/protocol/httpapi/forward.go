@@ -94,10 +94,12 @@ func (b *forwardedBody) Read(p []byte) (int, error) {
 
 // ServeHTTP serves the calls that other nodes have forwarded.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	r, endBody := slideBodyTimeout(w, r)
 	c := &call{request: r, remote: r.Header.Get(remoteHeader)}
 	result := c.findRoute()
 	if result == nil {
 		result = s.serve(c)
 	}
+	endBody()
 	result.write(w, c, s.options.Budget)
 }

@@ -17,7 +17,7 @@ const Prefix = "/api/v1/"
 // Protocol names the API in logs and metrics.
 const Protocol = "api"
 
-// BodyTimeout is how long a request may take to arrive.
+// BodyTimeout is how long a request may take to arrive. It restarts for each 16 KiB of the body.
 const BodyTimeout = 10 * time.Second
 
 //go:embed openapi.json
@@ -47,8 +47,11 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r.ContentLength != 0 {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(BodyTimeout))
 	}
+	r, endBody := slideBodyTimeout(w, r)
 	c := &call{request: r, remote: r.RemoteAddr}
-	f.answer(w.Header(), c).write(w, c, f.Budget)
+	result := f.answer(w.Header(), c)
+	endBody()
+	result.write(w, c, f.Budget)
 }
 
 func (f *Front) answer(header http.Header, c *call) *response {

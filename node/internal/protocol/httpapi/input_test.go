@@ -109,3 +109,26 @@ func TestABodyThatStopsIsRefusedAlsoInAnEmbeddersServer(t *testing.T) {
 		}
 	})
 }
+
+// A slowReader gives its bytes at 8 kB/s.
+type slowReader struct{ io.Reader }
+
+func (r slowReader) Read(b []byte) (int, error) {
+	time.Sleep(125 * time.Millisecond)
+	return r.Reader.Read(b[:min(len(b), 1000)])
+}
+
+func TestALargeBodyMayTakeAsLongAsItKeepsArriving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{})
+		const size = 400_000
+		for sent, status := range map[int]int{size: 200, size / 2: 408} {
+			conn := must(s.dial(s.context(), "tcp", s.Addr(server.HTTP).String()))
+			defer conn.Close()
+			fmt.Fprintf(conn, "POST /api/v1/queues/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", size)
+			must(io.Copy(conn, slowReader{strings.NewReader(strings.Repeat("x", sent))}))
+			request := s.request("POST queues/a", nil)
+			s.read(request, must(http.ReadResponse(bufio.NewReader(conn), request))).is(status)
+		}
+	})
+}

@@ -138,13 +138,14 @@ func (r *response) write(w http.ResponseWriter, c *call, memory *budget.Budget) 
 	if unread || len(r.body) > smallBody/2 { // net/http sets it for an unflushed response of up to 2 KiB
 		w.Header().Set("Content-Length", strconv.Itoa(len(r.body)))
 	}
+	w.WriteHeader(r.status)
 	if len(r.body) > largeAnswer {
 		memory.Charge(budget.Buffers, len(r.body))
 		defer memory.Release(budget.Buffers, len(r.body))
-		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
+		writeInSteps(w, r.body)
+	} else {
+		_, _ = w.Write(r.body) // an error means that the caller has left
 	}
-	w.WriteHeader(r.status)
-	_, _ = w.Write(r.body) // an error means that the caller has left
 	// Closing a socket with unread input resets it, and a caller that is still sending would lose the error.
 	if !unread {
 		return
