@@ -46,8 +46,8 @@ func (g *Gate) Admit(b *budget.Budget, m *Meter, f []byte) bool {
 		h.Tag = frame.Tag(h.Hello.Src, h.Hello.Dst)
 	}
 	if h.Tag != m.stream {
-		if payload == 0 {
-			return true // acknowledgements on the lanes that carry deliveries
+		if payload == 0 || wholeMessages(h.Chunks) {
+			return true // traffic on other lanes says nothing about the unfinished message
 		}
 		m.stream = h.Tag
 		m.next = h.First
@@ -72,6 +72,13 @@ func (g *Gate) Admit(b *budget.Budget, m *Meter, f []byte) bool {
 	}
 	m.next = end
 	return true
+}
+
+// wholeMessages reports whether chunks neither continue a message nor leave one unfinished.
+func wholeMessages(chunks []frame.Chunk) bool {
+	return !slices.ContainsFunc(chunks, func(c frame.Chunk) bool {
+		return !c.Flags.Control() && c.Flags&(frame.Begin|frame.End) != frame.Begin|frame.End
+	})
 }
 
 // await waits at most maxDelay for a sender's turn, and reports whether the sender may continue.

@@ -50,3 +50,20 @@ func TestLargeSendersTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+func TestASmallMessageOnAnotherLaneLeavesAnUploadCharged(t *testing.T) {
+	var gate Gate
+	var m Meter
+	b := budget.New(8 << 20)
+	for tag, flags := range []frame.ChunkFlags{frame.Begin, frame.Begin | frame.End} {
+		h := frame.Header{Tag: uint32(tag + 1), First: 1, Chunks: []frame.Chunk{{Flags: flags, Length: 100}}}
+		head, err := h.Append(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		gate.Admit(b, &m, append(head, make([]byte, 100)...))
+	}
+	if b.Used() != 100 {
+		t.Errorf("%d bytes are charged, want 100", b.Used())
+	}
+}
