@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/native"
@@ -58,14 +59,16 @@ type call struct {
 	sent *host.Sent
 }
 
-// post sends a request. Requests arrive in the order of the calls.
+// post sends a request. Requests arrive in the order of the calls. Their timeouts count from the last progress, or a
+// large message would never cross a slow link.
 func (p *peer) post(request *message.DestinationRequest, body []byte, within time.Duration) call {
 	head, err := json.Marshal(request)
 	if err != nil {
 		panic("federation: cannot encode a request: " + err.Error())
 	}
+	value := delivery.Options{Value: append(append(head, '\n'), body...), Sliding: true}
 	return call{p, request.Do, p.runtime.PostRequest(host.Draft{
-		From: p.client(), To: p.service(), Value: append(append(head, '\n'), body...),
+		From: p.client(), To: p.service(), Value: value,
 		Deadline: max(within, time.Millisecond), AnswerWithin: answerTimeout,
 	})}
 }
