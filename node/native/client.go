@@ -12,7 +12,7 @@ import (
 )
 
 // absenceGrace is the grace period after which a disconnected client loses its consumers and temporary addresses. Most
-// broken connections are restored well within it.
+// broken connections are restored well within it. On a long link it is stretched by the round trips of a reconnect.
 const absenceGrace = 5 * time.Second
 
 // maxSilence is the time without a request after which a client's queue consumers end. It covers a client that is
@@ -30,8 +30,8 @@ type client struct {
 	begun       int                 // number of consumers started so far
 	inLane      [lanes]atomic.Int64 // bytes in flight in each lane
 	temporaries []temporary
-	silence     *time.Timer // fires after maxSilence without a request
-	end         *time.Timer // fires when the client has been away for absenceGrace; nil while it is present
+	silence     *silenceTimer // fires after maxSilence without a request
+	end         *time.Timer   // fires when the client has been away for absenceGrace; nil while it is present
 }
 
 // currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.
@@ -66,7 +66,7 @@ func (s *Service) currentClient(runtime address.Address, runID string, login *au
 	s.leave(c)
 	c = &client{runtime: runtime, runID: runID, login: &currentLogin{}, consumers: map[string]*consumer{}}
 	c.login.Store(login)
-	c.silence = time.AfterFunc(maxSilence, func() { s.schedule(runtime, c.dropShared) })
+	c.silence = s.afterSilence(runtime, maxSilence, func() { s.schedule(runtime, c.dropShared) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.clients == nil {
@@ -86,7 +86,7 @@ func (s *Service) leave(c *client) {
 		delete(s.clients, c.runtime)
 	}
 	s.mu.Unlock()
-	c.silence.Stop()
+	c.silence.stop()
 	if c.end != nil {
 		c.end.Stop()
 		c.end = nil
@@ -113,7 +113,7 @@ func (s *Service) Present(runtime string, is bool) {
 			c.markPresent()
 		} else if c != nil && c.end == nil {
 			var end *time.Timer
-			end = time.AfterFunc(absenceGrace, func() {
+			end = time.AfterFunc(s.progress(url).Grace(absenceGrace), func() {
 				s.schedule(url, func() {
 					if c.end == end {
 						s.leave(c)
@@ -135,7 +135,7 @@ func (s *Service) schedule(runtime address.Address, task func()) {
 
 // markPresent records that the client is active, and resumes its consumers if it was away.
 func (c *client) markPresent() {
-	c.silence.Reset(maxSilence)
+	c.silence.reset(maxSilence)
 	if c.end == nil {
 		return
 	}

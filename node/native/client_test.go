@@ -9,8 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -109,6 +111,43 @@ func TestAwayForAMoment(t *testing.T) {
 		time.Sleep(absenceGrace)
 		expect(t, p.taken(), "other 2 again", "other 3 again")
 	})
+}
+
+// longLink is a runtime whose clients have a round trip of 1.5 s, and a backlog until the given time.
+type longLink struct {
+	post
+	movingUntil time.Time
+}
+
+func (l longLink) Progress(address.Address) pacing.Progress {
+	movedAt := time.Now().Add(min(0, time.Until(l.movingUntil)))
+	return pacing.Progress{RoundTrip: 1500 * time.Millisecond, MovedAt: movedAt}
+}
+
+func TestAConsumerOnASlowLinkKeepsItsMessages(t *testing.T) {
+	for name, c := range map[string]struct {
+		away bool
+		want time.Duration
+	}{
+		"through a reconnect": {true, absenceGrace/2 + 6*1500*time.Millisecond},
+		"behind a backlog":    {false, time.Hour + maxSilence},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, p := withPost(t)
+			s.Runtime = longLink{p, time.Now().Add(time.Hour)}
+			consume(t, s, me, "mine", "", "q", 1)
+			send(t, s, "q", "1")
+			expect(t, p.taken(), "mine 1")
+			s.Present(me, !c.away)
+			time.Sleep(c.want - time.Millisecond)
+			consume(t, s, other, "other", "", "q", 1)
+			if got := p.taken(); len(got) > 0 {
+				t.Errorf("%s: %q came early", name, got)
+			}
+			time.Sleep(time.Millisecond)
+			expect(t, p.taken(), "other 1 again")
+		})
+	}
 }
 
 // Another life of a program knows nothing of what the former one had, and must not settle it, nor get it for something

@@ -117,7 +117,7 @@ func (r *request) startConsumer(c *client, from destinations.Resolution) (cons *
 		return nil, err
 	}
 	if cons.pull != nil {
-		cons.pull.silence = time.AfterFunc(pullTimeout, func() { cons.Ended(nil) })
+		cons.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
 	}
 	if !cons.shared && from.Host == "" {
 		cons.addRetained(binding) // after Consume: a queue without a consumer keeps no QoS 0 message
@@ -195,7 +195,7 @@ func (cons *consumer) open(from destinations.Resolution, durable string, binding
 // stop ends the consumer and returns its messages to their queue.
 func (cons *consumer) stop() {
 	if cons.pull != nil {
-		cons.pull.silence.Stop()
+		cons.pull.silence.stop()
 	}
 	cons.source.Suspend()
 	cons.mu.Lock()

@@ -24,7 +24,7 @@ var errStaleEpoch = errors.New("the epoch is over: the node has restarted, or ha
 type pull struct {
 	consumer *consumer
 	through  uint64 // the highest delivery number allowed
-	silence  *time.Timer
+	silence  *silenceTimer
 }
 
 // flow serves a flow request.
@@ -45,7 +45,7 @@ func (r *request) flow() (answer message.DestinationAnswer, err error) {
 
 func (p *pull) apply(f *message.Flow) {
 	cons := p.consumer
-	p.silence.Reset(pullTimeout)
+	p.silence.reset(pullTimeout)
 	broker.Revoke(cons.source, math.MaxInt) // so that returned messages are redelivered in queue order
 	cons.mu.Lock()
 	for _, n := range f.Decline {

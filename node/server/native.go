@@ -7,10 +7,13 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/delivery"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/native"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -25,6 +28,7 @@ type nativeService struct {
 	runtime *host.Runtime
 	service *native.Service
 	rooms   *rooms.Service
+	node    *node.Node
 }
 
 // connectNative starts the node's own runtime and the room services, and returns when hyperty://<domain>/destinations
@@ -44,7 +48,7 @@ func connectNative(
 	if err != nil {
 		return nil, fmt.Errorf("start the queue service: %w", err)
 	}
-	n := &nativeService{runtime: r}
+	n := &nativeService{runtime: r, node: s.node}
 	o := roomOptions(s, grace)
 	o.OpensLog = logs.Opens
 	o.Cluster = s.rooms.partitions()
@@ -83,6 +87,11 @@ func (n *nativeService) close() {
 	n.runtime.Close()
 	n.service.Close()
 	n.rooms.Close()
+}
+
+// Progress lets the queue service fit its timeouts to a client's link.
+func (n *nativeService) Progress(client address.Address) pacing.Progress {
+	return n.node.Progress(client)
 }
 
 // Send implements native.Runtime.

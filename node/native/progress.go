@@ -1,0 +1,58 @@
+package native
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/pacing"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+// A measuringRuntime is a Runtime that knows how its clients' sockets move.
+type measuringRuntime interface {
+	Progress(client address.Address) pacing.Progress
+}
+
+func (s *Service) progress(client address.Address) pacing.Progress {
+	if r, ok := s.Runtime.(measuringRuntime); ok {
+		return r.Progress(client)
+	}
+	return pacing.Unmeasured
+}
+
+// A silenceTimer fires when a client has made no request for some time, and its socket has moved no backlog that a
+// request could wait behind.
+type silenceTimer struct {
+	mu      sync.Mutex
+	timer   *time.Timer
+	stopped bool
+}
+
+func (s *Service) afterSilence(client address.Address, length time.Duration, silent func()) *silenceTimer {
+	t := new(silenceTimer)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.timer = time.AfterFunc(length, func() {
+		if quiet := time.Since(s.progress(client).MovedAt); quiet < length {
+			t.reset(length - quiet)
+		} else {
+			silent()
+		}
+	})
+	return t
+}
+
+func (t *silenceTimer) reset(length time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.stopped {
+		t.timer.Reset(length)
+	}
+}
+
+func (t *silenceTimer) stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stopped = true
+	t.timer.Stop()
+}
