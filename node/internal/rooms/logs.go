@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -30,6 +31,7 @@ type logService struct {
 	store  *roomlog.Store
 	gate   *gate
 	budget *budget.Budget
+	feeds  *fanout.Hub // may be nil
 	ctx    context.Context
 
 	mu      sync.Mutex
@@ -40,7 +42,7 @@ type logService struct {
 // StartLogs serves a store on the node's own runtime, and runs the store's background work, until the runtime ends.
 func StartLogs(runtime *host.Runtime, store *roomlog.Store, o Options) error {
 	ctx, stop := context.WithCancel(context.Background())
-	s := &logService{store: store, gate: newGate(o), budget: o.Budget, ctx: ctx}
+	s := &logService{store: store, gate: newGate(o), budget: o.Budget, feeds: o.Feeds, ctx: ctx}
 	s.held = map[address.Address]int{}
 	s.waiting = map[string]chan struct{}{}
 	go func() {
@@ -133,6 +135,8 @@ func (s *logService) apply(c *logCall, user string, payload []byte) {
 		answer, err = s.store.Append(q, user, payload)
 	case roomwire.LogSnapshot:
 		answer, err = s.store.Snapshot(q, user, payload)
+		sender := c.runtime
+		s.store.WatchUpload(q, func() time.Time { return progressOf(s.feeds, sender).MovedAt })
 	case roomwire.LogDelete:
 		answer = s.store.Delete(q)
 	case roomwire.LogDeletePermanently:
@@ -242,7 +246,18 @@ func (c *logCall) reply(answer roomwire.LogAnswer, payload []byte, err error) *h
 		return refuse(c.message, logRefusal(err))
 	}
 	value := roomwire.EncodeLogMessage(answer, payload)
-	return c.message.Reply(delivery.Options{Value: value, Lazy: true, Sliding: true})
+	return c.message.Reply(delivery.Options{Value: value, Lazy: true, Sliding: true, Lane: laneOf(len(value))})
+}
+
+// laneOf keeps an answer from waiting behind much larger ones. Clients need no order among the answers.
+func laneOf(size int) string {
+	switch {
+	case size <= 4<<10:
+		return ""
+	case size <= 64<<10:
+		return "hyroute.log"
+	}
+	return "hyroute.log-bulk"
 }
 
 // logRefusal gives an error of the store its status and reason.

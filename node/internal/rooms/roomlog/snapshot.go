@@ -45,6 +45,26 @@ func (x *snapshot) drop(s *storage) {
 type upload struct {
 	snapshot
 	continued time.Time
+	movedAt   func() time.Time // see WatchUpload; may be nil
+}
+
+// stalled reports whether neither a part has arrived, nor the sender's socket has moved, for uploadTimeout.
+func (u *upload) stalled(now time.Time) bool {
+	return now.Sub(u.continued) > uploadTimeout && (u.movedAt == nil || now.Sub(u.movedAt()) > uploadTimeout)
+}
+
+// WatchUpload keeps a request's unfinished upload while its sender's socket moves a backlog, because one part can take
+// minutes on a slow link. movedAt returns when the socket last did.
+func (s *Store) WatchUpload(q *roomwire.LogRequest, movedAt func() time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at := s.index.find(q.Room)
+	if at == nil || at.log == nil {
+		return
+	}
+	if u := at.log.uploads[q.Snapshot]; u != nil {
+		u.movedAt = movedAt
+	}
 }
 
 func (u *upload) received() int { return min(len(u.parts)*roomwire.SnapshotPart, u.size) }

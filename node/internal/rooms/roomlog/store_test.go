@@ -90,6 +90,27 @@ func TestAbandonedUploadsExpire(t *testing.T) {
 	})
 }
 
+func TestAnUploadLastsWhileItsSendersSocketMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, nil, roomy)
+		go n.Run(t.Context())
+		check(t, n.append("r", 1, 1, "a"))
+		q := roomwire.LogRequest{Room: "r", LogPosition: n.read("r").end, Snapshot: 1}
+		_, err := n.sendPart(&q, strings.Repeat("x", roomwire.SnapshotPart+1))
+		check(t, err)
+		stops := time.Now().Add(3 * uploadTimeout)
+		n.WatchUpload(&q, func() time.Time { return time.Now().Add(min(0, time.Until(stops))) })
+		time.Sleep(4*uploadTimeout - cacheSweep)
+		if n.Stats().Bytes < roomwire.SnapshotPart {
+			t.Error("the upload was dropped")
+		}
+		time.Sleep(3 * cacheSweep)
+		if n.Stats().Bytes > 100 {
+			t.Errorf("%d bytes are left", n.Stats().Bytes)
+		}
+	})
+}
+
 func TestASnapshotFreesAFullQuota(t *testing.T) {
 	n := start(t, &journaltest.Log{}, always(destinations.RoomLog{MaxBytes: 1024}))
 	check(t, n.append("r", 1, 1, strings.Repeat("x", 900)))
