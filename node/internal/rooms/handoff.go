@@ -31,6 +31,8 @@ type roomHandoff struct {
 	Members    map[string]uint64 `json:"members"`             // numbers by ID, of members that can resume without a gap
 	Recovering bool              `json:"recovering,omitzero"` // unlisted members may return too
 	Closed     bool              `json:"closed,omitzero"`     // unlisted members have missed messages
+	// Slack is how much longer than usual the member with the longest link needs to return.
+	Slack time.Duration `json:"slack,omitzero"`
 }
 
 // afterRestart is the handoff to use when the previous service is gone and has left none.
@@ -179,10 +181,13 @@ func (r *room) handoff() roomHandoff {
 	h.Closed = before.Closed || missed || r.recovery.over()
 	if !missed && (h.Recovering || len(r.partition.expected(r.name)) > 0) {
 		maps.Copy(h.Members, before.Members) // these have not yet returned from the previous move
+		h.Slack = before.Slack
 	}
 	for _, m := range r.members {
 		if !m.feed.hasOrphans() {
 			h.Members[m.id] = m.number
+			grace := progressOf(r.service.options.Feeds, m.runtime).Grace(reconnectTime)
+			h.Slack = max(h.Slack, grace-reconnectTime)
 		}
 	}
 	return h

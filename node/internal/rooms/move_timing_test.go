@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 )
 
@@ -114,6 +115,30 @@ func TestMoveWaitsForMessagesThatNobodyWouldResend(t *testing.T) {
 			b.expect(want)
 		})
 	}
+}
+
+func TestAMemberOnALongLinkFollowsAMoveWithoutAGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtualCluster(t, 2)
+		near := c.connect(host.Options{})
+		room := c.roomAt(c.nodes[1], near)
+		router := testbed.StartRouterOn(t, c.network, c.url())
+		router.Up.SetShape(testbed.Shape{Delay: 750 * time.Millisecond})
+		router.Down.SetShape(testbed.Shape{Delay: 750 * time.Millisecond})
+		far := &client{Runtime: must(host.Connect(c.ctx, router.URL, host.Options{NoDirect: true, Dial: c.network.Dial}))}
+		far.site.Store(c.site)
+		defer far.Close()
+		a := near.enter(t, room, "a", host.JoinOptions{DirectLimit: new(0)})
+		b := far.enter(t, room, "b", host.JoinOptions{})
+		a.expect("join b")
+		time.Sleep(10 * time.Second)
+		c.stopSecondNode()
+		a.say("after")
+		b.expect("a: after")
+		time.Sleep(20 * time.Second)
+		b.say("here")
+		a.expect("b: here")
+	})
 }
 
 // afterMoveWithAFrozenMember runs a test as soon as a room has moved, which only one of its two members can follow.

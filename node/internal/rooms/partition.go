@@ -53,9 +53,14 @@ func (p *partition) count(m *member, change int) {
 // unknownWait returns how much longer members that the handoff does not list may return.
 func (p *partition) unknownWait() time.Duration { return max(p.before.Wait-time.Since(p.began), 0) }
 
+// returnTimeLeft returns how much longer the members that the handoff lists for a room may need to return.
+func (p *partition) returnTimeLeft(room string) time.Duration {
+	return reconnectTime + p.before.Rooms[room].Slack - time.Since(p.began)
+}
+
 // expected returns the numbers, by ID, of a room's members that have yet to return after a move.
 func (p *partition) expected(room string) map[string]uint64 {
-	if time.Since(p.began) >= reconnectTime {
+	if p.returnTimeLeft(room) <= 0 {
 		return nil
 	}
 	return p.before.Rooms[room].Members
@@ -64,7 +69,7 @@ func (p *partition) expected(room string) map[string]uint64 {
 // wait returns how much longer a room's member list may be incomplete because members are still returning.
 func (p *partition) wait(room string) time.Duration {
 	if len(p.expected(room)) > 0 {
-		return reconnectTime - time.Since(p.began)
+		return p.returnTimeLeft(room)
 	}
 	return p.unknownWait()
 }

@@ -89,7 +89,7 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 		return false
 	}
 	c.returned[q.Number] = q.Digest
-	wait := service.options.Grace
+	wait := service.options.Grace + c.room.partition.before.Rooms[c.room.name].Slack
 	if q.Away > longOutage.Milliseconds() && len(c.returned) == 1 {
 		wait = max(wait, longOutage)
 	}
