@@ -17,7 +17,8 @@ const modulePath = "github.com/hyroute/hyroute/"
 // A layer sees the port and wire formats. It may import neither host, and so the loop, nor another layer.
 func TestLayersImportOnlyThePortAndWireFormats(t *testing.T) {
 	allowed := []string{
-		"host/internal/layer", "internal/feedwire", "internal/roomwire", "runtime/address", "runtime/message",
+		"host/internal/layer", "internal/feedwire", "internal/pacing", "internal/roomwire", "runtime/address",
+		"runtime/message",
 	}
 	clock := regexp.MustCompile(`\btime\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
 	for _, name := range []string{"layer", "queues", "rooms", "rooms/stored", "streams"} {
