@@ -34,7 +34,11 @@ export function rejection(code: string, to: string, maybe: boolean, node?: boole
 
 /** @internal */
 export function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
+  try {
+    return String(cause instanceof Error ? cause.message : cause);
+  } catch {
+    return ""; // an application can throw anything, even a value that has no text
+  }
 }
 
 /** A problem that no caller is waiting to hear about. */

@@ -180,6 +180,17 @@ test("a bad source fails both ends", async (t) => {
   }
 });
 
+test("a source or a destination that throws a value without text fails both ends", async (t) => {
+  const [a, b] = await pair(t);
+  const fail = () => Promise.reject(Object.create(null));
+  const unread = await offer(a, b, new ReadableStream({ pull: fail }));
+  await assert.rejects(unread.stream.blob(), interrupted("source-failed"));
+  await assert.rejects(unread.sent, interrupted("source-failed"));
+  const unwritten = await offer(a, b, content);
+  await assert.rejects(unwritten.stream.pipeTo(new WritableStream({ write: fail })));
+  await assert.rejects(unwritten.sent, interrupted("cancelled"));
+});
+
 test("a destination that fails fails the sender", async (t) => {
   const [a, b] = await pair(t);
   for (const step of ["write", "close"]) {

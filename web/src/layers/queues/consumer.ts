@@ -192,11 +192,7 @@ export class QueueConsumer {
   }
 }
 
-/** What a dead letter says of the handler's failure. Anything can be thrown, even a value that has no text. */
+/** What a dead letter says of the handler's failure. */
 function reasonOf(cause: unknown): string | undefined {
-  try {
-    return [...messageOf(cause).slice(0, 2 * maxReason)].slice(0, maxReason).join("");
-  } catch {
-    return undefined;
-  }
+  return [...messageOf(cause).slice(0, 2 * maxReason)].slice(0, maxReason).join("") || undefined;
 }
