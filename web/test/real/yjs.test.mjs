@@ -328,6 +328,45 @@ test("unreadable messages are reported, and editing goes on", async (t) => {
   await reads(a, "fine");
 });
 
+const throwers = {
+  "an observer": (doc, fail) => doc.getText().observe(fail),
+  "a handler of beforeTransaction": (doc, fail) => doc.on("beforeTransaction", fail),
+  "a handler of update": (doc, fail) => doc.on("update", fail),
+  gcFilter: (doc, fail) => Object.assign(doc, { gcFilter: fail }),
+};
+for (const [name, install] of Object.entries(throwers)) {
+  test(`${name} that throws while the document loads is reported, and offline edits still leave`, async (t) => {
+    const a = await editor(t, name);
+    a.text.insert(0, "old agenda");
+    const doc = new Y.Doc();
+    t.after(() => doc.destroy());
+    Y.applyUpdate(doc, Y.encodeStateAsUpdate(a.doc));
+    a.text.delete(0, 4);
+    doc.getText().insert(10, " offline");
+    const failure = new Error("the view is not mounted yet");
+    const fail = t.mock.fn(() => true);
+    fail.mock.mockImplementationOnce(() => assert.fail(failure));
+    install(doc, fail);
+    const b = new HyrouteProvider(await node.join(t), name, doc);
+    const causes = [];
+    b.on("error", ({ cause }) => causes.push(cause));
+    await b.whenSynced;
+    doc.getText().insert(0, "the ");
+    await reads(a, "the agenda offline");
+    assert.deepEqual(causes, [failure]);
+  });
+}
+
+test("an awareness state that cannot be encoded is reported, and does not keep a document from loading", async (t) => {
+  const logged = t.mock.method(console, "error", () => undefined);
+  const a = provide(t, await node.join(t), "unencodable");
+  a.awareness.setLocalState({ toJSON: () => assert.fail("no JSON") });
+  a.text.insert(0, "text");
+  await a.whenSynced;
+  assert.equal((await editor(t, "unencodable")).text.toString(), "text");
+  assert.equal(logged.mock.calls[0].arguments[0].message, "no JSON");
+});
+
 test("providers wait for a node that is down, and end with their runtime", async (t) => {
   const port = await freePort();
   const runtimes = [await open(t, `localhost:${port}`), await open(t, `localhost:${port}`)];

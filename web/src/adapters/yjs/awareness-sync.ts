@@ -1,6 +1,7 @@
 import { type Awareness, encodeAwarenessUpdate } from "y-protocols/awareness";
 import type { Doc } from "yjs";
 import type { Member, Room } from "../../index.ts";
+import { attempt } from "./callbacks.ts";
 import { type Channel, concat, Kind, type Packet } from "./channel.ts";
 import { RemoteStates } from "./remote-states.ts";
 
@@ -60,9 +61,9 @@ export class AwarenessSync {
     if (!this.#holding) return;
     clearTimeout(this.#holding);
     this.#holding = undefined;
-    this.#lastBroadcast = this.#localState;
     // A latest value would need a batch of its own, beside that of the status.
-    this.#channel.send(Kind.awareness, this.#encode());
+    this.show(undefined);
+    this.#lastBroadcast = attempt(() => this.#localState);
   }
 
   stop(): void {
@@ -72,9 +73,11 @@ export class AwarenessSync {
     this.forget(() => true);
   }
 
-  /** Sends the local state to one member. */
-  show(member: Member): void {
-    this.#channel.send(Kind.awareness, this.#encode(), member);
+  /** Sends the local state to one member, or to all. */
+  show(member: Member | undefined): void {
+    // The state may have a cycle, or a `toJSON` that throws.
+    const update = attempt(() => this.#encode());
+    if (update) this.#channel.send(Kind.awareness, update, member);
   }
 
   /** Removes the states of the members whose IDs are `gone`. */

@@ -23,7 +23,8 @@ export interface ProviderEvents {
   saved: boolean;
   /**
    * The node refused or ended the membership, or refused to store changes. Or a message or the log is unreadable, a
-   * read-only member edited, or the provider left with changes that it could not deliver.
+   * message made an observer throw, a read-only member edited, or the provider left with changes that it could not
+   * deliver.
    */
   error: HyrouteError;
 }
@@ -77,10 +78,5 @@ export function tellDocument(doc: Doc, provider: unknown, synced: boolean): void
   syncedProviders.set(doc, providers);
   if (synced) providers.add(provider);
   else providers.delete(provider);
-  if (doc.isSynced === providers.size > 0) return;
-  try {
-    doc.emit("sync", [providers.size > 0, doc]);
-  } catch (cause) {
-    report(cause);
-  }
+  if (doc.isSynced !== providers.size > 0) doc.emit("sync", [providers.size > 0, doc]);
 }

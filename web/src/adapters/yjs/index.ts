@@ -11,6 +11,7 @@ import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
 import { badOption } from "../../base/options.ts";
 import type { Member, Room, Runtime } from "../../index.ts";
+import { isolateCallbacks } from "./callbacks.ts";
 import { Changes } from "./changes.ts";
 import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
 import { RemoteStates } from "./remote-states.ts";
@@ -104,6 +105,8 @@ export class HyrouteProvider {
     this.doc = doc;
     this.awareness = awareness ?? new Awareness(doc);
     this.#ownsAwareness = !awareness;
+    isolateCallbacks(doc);
+    isolateCallbacks(this.awareness);
     this.#name = `${name}.yjs`;
     this.#changes = new Changes(doc, this, (number) => this.#announceChanges(number));
     this.#unsaved = store ? new Unsaved(doc, this, this.#changes) : undefined;

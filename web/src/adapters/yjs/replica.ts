@@ -1,5 +1,6 @@
 import { applyUpdate, type Doc, type Transaction } from "yjs";
 import type { Room } from "../../index.ts";
+import { transactRemotely } from "./callbacks.ts";
 import { type Channel, Kind } from "./channel.ts";
 import { Summary } from "./summary.ts";
 
@@ -57,7 +58,7 @@ export class Replica {
   apply(update: Uint8Array, passOn: boolean): void {
     this.#passingOn = passOn;
     try {
-      applyUpdate(this.doc, update, this.#origin);
+      transactRemotely(this.doc, this.#origin, () => applyUpdate(this.doc, update));
     } finally {
       this.#passingOn = undefined;
     }

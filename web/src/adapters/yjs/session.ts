@@ -3,6 +3,7 @@ import type { Doc } from "yjs";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import type { Room, RoomMessage } from "../../index.ts";
 import { AwarenessSync } from "./awareness-sync.ts";
+import { collectExceptions } from "./callbacks.ts";
 import type { Changes } from "./changes.ts";
 import { Channel } from "./channel.ts";
 import { Delivery } from "./delivery.ts";
@@ -144,13 +145,14 @@ export class Session {
   }
 
   #receive(message: RoomMessage): void {
-    try {
+    const exceptions = collectExceptions(() => {
       const packet = this.#channel.receive(message);
       if (!packet) return;
       this.#awareness.receive(packet);
       this.#document.receive(packet);
-    } catch (cause) {
-      const text = `cannot apply a message from ${message.from} in the room ${this.room.name}: ${messageOf(cause)}`;
+    });
+    for (const cause of exceptions) {
+      const text = `applying a message from ${message.from} in the room ${this.room.name} threw: ${messageOf(cause)}`;
       this.#hooks.failed(new HyrouteError("unsupported-payload", text, { cause }));
     }
   }

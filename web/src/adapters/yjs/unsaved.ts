@@ -1,7 +1,7 @@
-import { type Doc, getState, type Transaction, transact } from "yjs";
+import { type Doc, getState, type Transaction } from "yjs";
 import { type Deferred, deferred } from "../../base/async.ts";
-import { report } from "../../base/report.ts";
 import type { RoomLogItem } from "../../index.ts";
+import { transactRemotely } from "./callbacks.ts";
 import type { Changes } from "./changes.ts";
 import {
   type Contents,
@@ -161,11 +161,7 @@ export class Unsaved {
         else if (hadPending && "value" in item) updates.push(item.value);
       }
     };
-    try {
-      transact(doc, applyAll, this.#origin, false);
-    } catch (cause) {
-      report(cause); // of the application's observers
-    }
+    transactRemotely(doc, this.#origin, applyAll);
     this.#fromLog = undefined;
     for (const update of updates) this.#add(contentsOfUpdate(update));
   }
