@@ -2,6 +2,7 @@ package apitest
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/hyroute/hyroute/internal/testbed/control"
 )
@@ -239,11 +240,13 @@ func (s *featureScenario) recoverStreams() {
 	}
 }
 
-// judgeOpenStream checks that a stream between two running participants failed only as an offer, and for a cause.
+// judgeOpenStream checks that a stream between two running participants failed only for a cause: as an offer, or
+// because its source or destination threw.
 func (s *featureScenario) judgeOpenStream(it *item) {
 	outcome := it.sender.Await(control.Settled, it.ID)
 	excused := (it.sender.disturbed || it.receiver.disturbed) && !it.receiver.has(control.Accepted, it.ID)
-	if outcome.Error != "" && !excused {
+	scripted := strings.Contains(outcome.Error, "cannot read its source") || strings.Contains(outcome.Error, "cannot store")
+	if outcome.Error != "" && !excused && !(scripted && strings.HasPrefix(it.ID, fragile)) {
 		s.t.fault(gaveUp, "%s failed: %s", it.ID, outcome.Error)
 	}
 }

@@ -16,6 +16,9 @@ import (
 
 const featureSteps = 8
 
+// fragile begins the name of a stream whose source and destination may throw, in JavaScript.
+const fragile = "fragile-"
+
 // participant is one run of a program that uses the features.
 type participant struct {
 	*testbed.Runtime
@@ -49,6 +52,8 @@ type featureScenario struct {
 	process  *testbed.Node // if this seed has its own
 	runNode  func(testing.TB) *testbed.Node
 	restarts int
+	throws   int  // see control.Options.ThrowSeed
+	calm     bool // the faults have stopped
 	all      []*participant
 	items    []*item
 	log      []string
@@ -60,6 +65,9 @@ func playFeatures(t reporter, sys system, runNode func(testing.TB) *testbed.Node
 	// Each step has its own numbers, so that leaving out others changes it little.
 	reseed := func(step int) { s.random = rand.New(rand.NewPCG(uint64(seed), uint64(step))) }
 	reseed(0)
+	if seed%2 == 1 && *releaseDir == "" {
+		s.throws = seed
+	}
 	steps := []func(){s.chat, s.chat, s.edit, s.edit, s.stream, s.leave, s.disconnect, s.replace, s.replace, s.pause}
 	if !s.oneIn(3) {
 		steps = append(steps, s.cut, s.cut)
@@ -83,6 +91,7 @@ func playFeatures(t reporter, sys system, runNode func(testing.TB) *testbed.Node
 		}
 	}
 	s.note("the faults stop")
+	s.calm = true
 	s.recover()
 	for _, p := range s.running() {
 		p.stayed = true
@@ -129,6 +138,7 @@ func (s *featureScenario) start(driver *testbed.Driver, badStart bool) *particip
 	s.all = append(s.all, p)
 	options := control.Options{URL: p.router.URL, Key: p.name, Token: tokenFor(p.name), DirectLimit: pick(s.random, 0, 16)}
 	options.Name = pick(s.random, "", p.name)
+	options.ThrowSeed = s.throws * len(s.all)
 	if *traceDir != "" {
 		options.Trace = filepath.Join(*traceDir, p.name)
 	}
@@ -191,6 +201,9 @@ func (s *featureScenario) close(p *participant) {
 
 func (s *featureScenario) add(p *participant, kind, to string, size int) *item {
 	id := fmt.Sprint(kind, len(s.items))
+	if kind == "stream" && s.throws > 0 && !s.calm {
+		id = fragile + id
+	}
 	call := control.Call{ID: id, Kind: kind, To: to, Body: id + ".", Repeat: size / (len(id) + 1)}
 	it := &item{Call: call, sender: p, membership: p.membership, restarts: s.restarts}
 	s.items = append(s.items, it)

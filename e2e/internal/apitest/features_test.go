@@ -29,7 +29,7 @@ const (
 )
 
 // TestFeatures uses rooms, streams and Yjs at random, while token requests and downloads of hyroute.wasm fail,
-// connections are cut, runtimes close and the node restarts.
+// callbacks throw, connections are cut, runtimes close and the node restarts.
 func TestFeatures(t *testing.T) {
 	build := chooseBuild(t)
 	if !build.HasRooms() {

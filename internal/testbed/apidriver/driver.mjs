@@ -5,8 +5,9 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { isScripted } from "../thrower.mjs";
 import { withFailingDownloads } from "./failing-downloads.mjs";
-import { checkTokenFaults, Features, failure } from "./features.mjs";
+import { checkFaults, Features, failure } from "./features.mjs";
 
 /** @typedef {Record<string, any>} Line A command, call, script or event. */
 
@@ -19,7 +20,7 @@ const runtimes = [];
 
 // The client logs what listeners throw. Only the errors that no test asked for are worth seeing.
 const logError = console.error;
-console.error = (...args) => args.join().includes("scripted failure") || logError(...args);
+console.error = (...args) => (!args.some(isScripted) && args.join().includes("scripted failure")) || logError(...args);
 
 /** @param {Line} call */
 function toValue({ form, body, repeat = 1 }) {
@@ -109,7 +110,7 @@ class Client {
         for (const open of this.#gates.values()) open();
         return this.#features?.end();
       case "leaks":
-        checkTokenFaults();
+        checkFaults();
         return leaks();
       default:
         return this.#features.execute(me, command);
@@ -120,7 +121,10 @@ class Client {
   async #connect(options) {
     const { url, name, key, trace: file, failedDownloads } = options;
     this.#features = new Features(options, (kind, event) => this.emit(kind, event));
-    const warning = ({ code, text }) => this.emit("warning", { code, body: text });
+    const warning = ({ code, text }) => {
+      this.emit("warning", { code, body: text });
+      this.#features.thrower.callback();
+    };
     const trace = file && ((line) => appendFileSync(file, `${line}\n`));
     const seed = key && new Uint8Array(createHash("sha256").update(key).digest());
     const { login } = this.#features;

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
+import { exceptions, ignoreScripted, isScripted, Thrower } from "../thrower.mjs";
 
 /** @typedef {Record<string, any>} Line A command, call or event. */
 /** @typedef {import("hyroute").Runtime} Runtime */
@@ -10,24 +11,31 @@ const dist = process.argv[2];
 const yjsFiles = [`${dist}/yjs.js`, `${dist}/../node_modules/yjs/dist/yjs.mjs`].filter(existsSync);
 const yjs = Object.assign({}, ...(await Promise.all(yjsFiles.map((file) => import(pathToFileURL(file))))));
 const tokenFaults = { planned: false, struck: false };
+let exceptionsPlanned = false;
 
 /** @param {any} error */
 export function failure(error) {
+  if (isScripted(error)) return { outcome: "rejected", error: "scripted failure" };
   return { outcome: "rejected", code: String(error.code), maybe: error.maybe, error: String(error) };
 }
 
-/** Throws if runtimes were to start with a failing token function, and none of these calls was made. */
-export function checkTokenFaults() {
+/** Throws if token functions or other callbacks were to fail, and none did. */
+export function checkFaults() {
+  if (exceptionsPlanned && exceptions.logged === 0) throw new Error("no exception of a callback was logged");
   if (tokenFaults.planned && !tokenFaults.struck) throw new Error("no token function that was to fail was called");
 }
 
 /** @param {import("hyroute").Room} room */
 const othersOf = (room) => room.others.map(({ id }) => id);
 
+/** Whether the source and the destination of a stream may throw. @param {string} name */
+const isFragile = (name) => name.startsWith("fragile-");
+
 /** The features of one runtime. */
 export class Features {
   /** Options for `connect`. */
   login = {};
+  thrower;
   #options;
   #emit;
   #failedTokens;
@@ -41,6 +49,8 @@ export class Features {
     this.#emit = emit;
     this.#failedTokens = options.failedTokens ?? 0;
     tokenFaults.planned ||= this.#failedTokens > 0;
+    this.thrower = new Thrower(options.throwSeed ?? 0, options.throwSeed ? 20 : 0);
+    exceptionsPlanned ||= !!options.throwSeed;
     if (!options.token) return;
     this.login.token = async () => {
       if (this.#failedTokens <= 0) return options.token;
@@ -63,7 +73,7 @@ export class Features {
       case "accept":
         return void me.on("stream", (stream) => this.#onStream(stream));
       case "edit":
-        return void (this.#doc ?? this.#createDocument()).getMap().set(name, "x".repeat(count));
+        return ignoreScripted(() => (this.#doc ?? this.#createDocument()).getMap().set(name, "x".repeat(count)));
       case "provide":
         return this.#provide(me, name, count > 0);
       case "disconnect": {
@@ -81,7 +91,7 @@ export class Features {
     const [room, text] = [this.#room, body.repeat(repeat)];
     this.#emit("posted", { id, members: kind === "room" ? othersOf(room) : undefined });
     try {
-      if (kind === "stream") await me.sendStream(to, Buffer.from(text), { name: id });
+      if (kind === "stream") await this.#sendStream(me, to, id, Buffer.from(text));
       else await (to ? room.send(to, text) : room.broadcast(text));
       this.#emit("settled", { id });
     } catch (error) {
@@ -102,6 +112,7 @@ export class Features {
     const to = room.self.id;
     const list = () => room.status !== "closed" && this.#emit("members", { to, members: othersOf(room) });
     this.#room = room;
+    this.thrower.watchRoom(room);
     list();
     room.on("change", list);
     room.on("join", ({ id }) => this.#emit("joined", { to, from: id }));
@@ -114,12 +125,26 @@ export class Features {
     return { to };
   }
 
+  /** @param {Runtime} me @param {string} to @param {string} name @param {Buffer} bytes */
+  #sendStream(me, to, name, bytes) {
+    const { callback } = this.thrower;
+    async function* read() {
+      yield bytes;
+      callback();
+    }
+    return me.sendStream(to, isFragile(name) ? read() : bytes, { name, progress: callback });
+  }
+
   /** @param {import("hyroute").IncomingStream} stream */
   async #onStream(stream) {
     const [id, hash] = [stream.name, createHash("sha256")];
     this.#emit("accepted", { id });
     try {
-      for await (const chunk of stream.accept()) hash.update(chunk);
+      const { callback } = this.thrower;
+      const options = { progress: callback };
+      const write = (chunk) => callback(hash.update(chunk));
+      if (isFragile(id)) await stream.pipeTo(new WritableStream({ write, close: callback }), options);
+      else for await (const chunk of stream.accept(options)) hash.update(chunk);
       this.#emit("stream-ended", { id, body: hash.digest("hex") });
     } catch (error) {
       this.#emit("stream-ended", { id, ...failure(error) });
@@ -128,6 +153,7 @@ export class Features {
 
   #createDocument() {
     this.#doc = new yjs.Doc();
+    this.thrower.watchDocument(this.#doc, [this.#doc.getMap()]);
     this.#doc.getMap().observe(({ keysChanged, target }) => {
       for (const id of keysChanged) this.#emit("edited", { id, count: target.get(id).length });
     });
@@ -150,12 +176,13 @@ export class Features {
       this.#emit("provider", { outcome: status, synced, unsynced, members });
     };
     this.#provider = provider;
+    this.thrower.watchProvider(provider);
     provider.awareness.on("change", report);
     provider.awareness.setLocalState({ name: this.#options.key });
     for (const event of ["status", "synced"]) provider.on(event, report);
     if ("unsyncedChanges" in provider) provider.on("unsyncedChanges", report);
-    provider.on("error", ({ code, reason, message }) =>
-      this.#emit("warning", { code: reason ?? code, type: "provider", body: message }),
-    );
+    provider.on("error", ({ code, reason, message, cause }) => {
+      if (!isScripted(cause)) this.#emit("warning", { code: reason ?? code, type: "provider", body: message });
+    });
   }
 }

@@ -29,6 +29,7 @@ type Options struct {
 	FailedTokens    int    `json:"failedTokens,omitempty"`    // its first calls that fail
 	FailedDownloads int    `json:"failedDownloads,omitempty"` // JavaScript: the first downloads of the module
 	DirectLimit     int    `json:"directLimit,omitempty"`     // in rooms
+	ThrowSeed       int    `json:"throwSeed,omitempty"`       // JavaScript: unless it is 0, callbacks throw now and then
 }
 
 // Call is one use of a sending API. The driver overwrites the value as soon as the API returns.

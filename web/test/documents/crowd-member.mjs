@@ -1,4 +1,5 @@
 import * as Y from "yjs";
+import { isScripted } from "../../../internal/testbed/thrower.mjs";
 import { deletes } from "./stored.mjs";
 import { Tap } from "./tap.mjs";
 
@@ -26,13 +27,18 @@ export class Member {
   /** @type {Y.Snapshot | undefined} */
   #snapshot;
 
-  /** @param {number} number @param {import("./crowd.mjs").Client} client @param {string} name @param {object} options @param {Uint8Array} [content] */
-  constructor(number, { version, runtime, reads }, name, options, content) {
+  /**
+   * @param {number} number @param {import("./crowd.mjs").Client} client @param {string} name @param {object} options
+   * @param {{ content?: Uint8Array, thrower?: import("../../../internal/testbed/thrower.mjs").Thrower }} application
+   */
+  constructor(number, { version, runtime, reads }, name, options, { content, thrower }) {
     Object.assign(this, { number, reads, stores: !!options.store, isReleased: version.name !== "current" });
     if (content) Y.applyUpdate(this.doc, content);
+    thrower?.watchDocument(this.doc, [this.doc.getText()]);
     this.tap = new Tap(runtime);
     this.provider = new version.Provider(this.tap, name, this.doc, options);
-    this.provider.on("error", (error) => this.errors.push(error.reason ?? error.message));
+    thrower?.watchProvider(this.provider);
+    this.provider.on("error", (error) => isScripted(error.cause) || this.errors.push(error.reason ?? error.message));
     this.provider.awareness.setLocalState({ number });
     this.doc.on("update", (update, origin) => {
       this.#snapshot = undefined;

@@ -2,6 +2,7 @@
 // a join or a leave must cost a current member only a little, however long the document's history is.
 import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
+import { ignoreScripted, Thrower } from "../../../internal/testbed/thrower.mjs";
 import { Member, original } from "./crowd-member.mjs";
 import { Breach, Dice } from "./seeded.mjs";
 import { contains } from "./stored.mjs";
@@ -34,6 +35,7 @@ export class Crowd {
     const dice = new Dice(`crowd ${seed}`);
     this.#dice = dice;
     this.seed = seed;
+    this.thrower = new Thrower(seed, seed % 2 === 0 ? 0 : 15);
     this.storeChance = dice.pick([0, 0, 50, 100, 100]);
     this.secret = dice.chance(15) ? `the secret of seed ${seed}` : undefined;
     const mixed = dice.chance(70);
@@ -97,7 +99,8 @@ export class Crowd {
     const store = client.version.name !== "0.2.0" && this.#dice.chance(this.storeChance);
     const options = { directLimit: this.#dice.pick([0, 16]), ...(store && { store }) };
     if (this.secret) options.secret = this.secret;
-    const member = new Member(this.#taps.length, client, `crowd.${this.seed}`, options, content);
+    const thrower = client.version.name === "current" ? this.thrower : undefined;
+    const member = new Member(this.#taps.length, client, `crowd.${this.seed}`, options, { content, thrower });
     this.#members.push(member);
     this.#taps.push(member.tap);
     this.trace.push(`open ${member.number} (${client.version.name}${client.reads ? ", reads" : ""}, store ${store})`);
@@ -109,8 +112,7 @@ export class Crowd {
     for (let i = 0; i < count && !member.reads; i++) {
       const text = member.doc.getText();
       const [place, erases] = [this.#dice.below(text.length), this.#dice.chance(50) && text.length > 0];
-      if (erases) text.delete(place, 1);
-      else text.insert(place, "word");
+      ignoreScripted(() => (erases ? text.delete(place, 1) : text.insert(place, "word")));
       this.trace.push(`${member.number} ${erases ? "erases" : "types"}`);
     }
   }

@@ -3,6 +3,7 @@
 //   SEEDS [FIRST_SEED]
 // A batch of seeds runs side by side. With less than a core, 100 of them miss the clients' deadlines; use 20.
 import { parseArgs } from "node:util";
+import { exceptions } from "../../../internal/testbed/thrower.mjs";
 import { runCrowds, runSeeds } from "./model.mjs";
 import { kills, stages } from "./site.mjs";
 import { loadRelease } from "./versions.mjs";
@@ -34,5 +35,7 @@ for (let done = 0; done < seeds; done += batch) {
   console.log(`${done + count} seeds, breaches: ${JSON.stringify(byRule)}`);
 }
 if (stages.length > 0) console.log(`kills while moving logs: ${JSON.stringify(kills)}`);
-const missed = seeds >= seedsForAllStages && Object.values(kills).includes(0);
+console.log(`exceptions of callbacks: ${JSON.stringify(exceptions)}`);
+const missedStage = seeds >= seedsForAllStages && Object.values(kills).includes(0);
+const missed = missedStage || (seeds > 1 && exceptions.logged === 0);
 process.exit(seeds > 0 && !missed && Object.keys(byRule).length === 0 ? 0 : 1);

@@ -1,5 +1,6 @@
 // One seed: a document, its members, their random steps, and the rules of docs/yjs.md#guarantees.
 import * as Y from "yjs";
+import { ignoreScripted, isScripted, Thrower } from "../../../internal/testbed/thrower.mjs";
 import { Breach, Dice } from "./seeded.mjs";
 import { limits } from "./site.mjs";
 import { contains, deletes, loadStored, merge } from "./stored.mjs";
@@ -27,7 +28,7 @@ class Member {
   /** @param {string} role @param {import("hyroute/yjs").HyrouteProvider} provider @param {import("hyroute").Runtime} runtime */
   constructor(role, provider, runtime) {
     Object.assign(this, { role, provider, runtime, doc: provider.doc });
-    provider.on("error", (error) => this.errors.push(error.reason ?? error.code));
+    provider.on("error", (error) => isScripted(error.cause) || this.errors.push(error.reason ?? error.code));
     provider.awareness.setLocalState(null);
     this.values = this.doc.getMap("values");
     this.text = this.doc.getText("text");
@@ -57,6 +58,7 @@ export class Story {
   constructor(seed, site, pool) {
     Object.assign(this, { seed, site, pool });
     this.#dice = new Dice(seed);
+    this.thrower = new Thrower(seed, seed % 2 === 0 ? 0 : 15);
     this.small = this.#dice.chance(50);
     this.name = `${this.small ? "small" : "large"}.${seed}`;
     this.secret = this.#dice.chance(12) ? `the secret of seed ${seed}` : undefined;
@@ -74,7 +76,7 @@ export class Story {
       if (other) await this.#close(other);
       this.#edit(one, () => one.values.set("picture", new Uint8Array(tooBig)));
       await one.provider.whenSaved.catch(() => undefined);
-      one.history.undo();
+      ignoreScripted(() => one.history.undo());
       await this.#save(one);
       await this.#close(one);
     });
@@ -123,7 +125,7 @@ export class Story {
       [42, ...format],
       [62, `set ${key}`, edit(() => values.set(key, new Uint8Array(valueSize)))],
       [67, "remove a value", edit(() => values.delete([...values.keys()].sort()[0] ?? key))],
-      [73, "undo", () => history.undo()],
+      [73, "undo", () => ignoreScripted(() => history.undo())],
       [86, "save", () => this.#save(member)],
       [94, "disconnect", () => provider.disconnect()],
       [100, ...close],
@@ -152,11 +154,16 @@ export class Story {
     if (role === "guest") this.guest ??= this.site.connect(`guest${this.seed}`);
     const shared = this.pool[role]?.[this.#dice.below(this.pool[role].length)];
     const runtime = shared ?? (await (role === "guest" ? this.guest : this.site.connect("owner")));
-    const { Provider } = this.site.versionOf(runtime);
+    const { Provider, name } = this.site.versionOf(runtime);
     const options = { store: true, secret: this.secret };
     if ("changeSecret" in Provider.prototype)
       options.initialContent = (doc) => doc.getArray("template").push([template]);
-    const member = new Member(role, new Provider(runtime, this.name, new Y.Doc({ gc: this.gc }), options), runtime);
+    const thrower = name === "current" ? this.thrower : undefined;
+    const doc = new Y.Doc({ gc: this.gc });
+    thrower?.watchDocument(doc, [doc.getMap("values"), doc.getText("text")]);
+    const provider = new Provider(runtime, this.name, doc, options);
+    thrower?.watchProvider(provider);
+    const member = new Member(role, provider, runtime);
     member.doc.on("update", (update, origin) => {
       if (origin === member.provider) return;
       Y.applyUpdate(this.#truth, update);
@@ -173,7 +180,7 @@ export class Story {
 
   /** @param {Member} member @param {() => unknown} change */
   #edit(member, change) {
-    member.doc.transact(change, member);
+    ignoreScripted(() => member.doc.transact(change, member));
   }
 
   #formatTogether() {

@@ -2,6 +2,7 @@
 // twice, nothing out of one sender's order, and no hole without a gap. From an honest node it gets all, and no gap.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { exceptions, Thrower } from "../../../internal/testbed/thrower.mjs";
 import type { RoomLog, RoomLogItem } from "../../src/layers/rooms/stored/types.ts";
 import type { Room } from "../../src/layers/rooms/types.ts";
 import { encodeEntry, FaultyNode, type FeedItem, type Page, Random } from "../layers/faulty-node.ts";
@@ -94,6 +95,9 @@ eachSeed("messages and states", async (random, honest) => {
   const listings = senders.map(({ self }) => node.members.get(self.id)!.listing);
   if (!honest) node.faults.set(id, feedFaults(random, listings, listing.number));
 
+  // A handler that throws must not disturb the room, or the other handlers.
+  const thrower = new Thrower(random.below(1000), random.pick([0, 30]));
+  for (const room of [receiver, ...senders]) thrower.watchRoom(room);
   const checks: (() => void)[] = [];
   const states = new Map<string, number>();
   receiver.on("message", ({ member, value }) => void checks.push(() => sequenceOf(member.id).receive(value)));
@@ -135,6 +139,7 @@ eachSeed("messages and states", async (random, honest) => {
     for (const check of checks.splice(0)) check();
   }
   if (honest) for (const sequence of sequences.values()) sequence.assertComplete();
+  assert.equal(exceptions.logged, exceptions.thrown);
 });
 
 function pageFaults(random: Random, { log }: FaultyNode): (page: Page) => Page {
