@@ -66,7 +66,8 @@ export class Replica {
 
   broadcast(update: Uint8Array): void {
     this.count++;
-    this.#channel.send(Kind.update, update, undefined, { count: this.count });
+    // A broadcast reaches only the members that are listed now. A later one sees the count, and asks for the update.
+    if (this.#room.others.length > 0) this.#channel.send(Kind.update, update, undefined, { count: this.count });
     this.#hooks.sent();
   }
 
