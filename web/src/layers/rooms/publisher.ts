@@ -65,6 +65,8 @@ export class Publisher {
   #windowOpen: Deferred<void> | undefined;
   // Callers of `settled`, by the last batch that they wait for.
   readonly #settling = new Map<number, Deferred<void>>();
+  // Callers of `uploaded`, with the last batch that they wait for.
+  readonly #uploading = new Map<() => void, number>();
   #acknowledged = 0;
   // Ends the wait of `confirm` if that is over.
   #checkConfirmed: (() => void) | undefined;
@@ -193,6 +195,12 @@ export class Publisher {
     return done.promise;
   }
 
+  /** Resolves when the node has the batches so far, or they no longer go through it. */
+  uploaded(): Promise<void> {
+    this.#schedule();
+    return new Promise((resolve) => this.#uploading.set(resolve, this.#log.last));
+  }
+
   /**
    * Asks for the acknowledgements that members keep back, so that `flush` shows the node nothing that has arrived. It
    * also waits for batches that are crossing a slow uplink, which they would otherwise cross again.
@@ -243,6 +251,7 @@ export class Publisher {
     this.#log.drop(this.#log.last);
     this.#windowOpen?.reject(error);
     this.#checkConfirmed?.();
+    this.#announceUploads();
     for (const done of this.#settling.values()) done.reject(error);
   }
 
@@ -262,6 +271,15 @@ export class Publisher {
     this.#hooks.changed();
   }
 
+  #announceUploads(): void {
+    const withNode = this.#links.get(node)?.settled ?? Infinity;
+    for (const [resolve, last] of this.#uploading) {
+      if (last > withNode) return;
+      this.#uploading.delete(resolve);
+      resolve();
+    }
+  }
+
   #unlink(target: number): void {
     this.#links.get(target)?.close();
     this.#links.delete(target);
@@ -276,6 +294,7 @@ export class Publisher {
   readonly #pump = (): void => {
     const log = this.#log;
     this.#scheduled = false;
+    this.#announceUploads();
     if (this.#suspended) return;
     this.#followPaths();
     let settled = log.last;

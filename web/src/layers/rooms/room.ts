@@ -169,6 +169,15 @@ class JoinedRoom implements Room {
     return settled;
   }
 
+  uploaded(): Promise<void> {
+    return this.#membership.publisher.uploaded();
+  }
+
+  progress(): ReturnType<Room["progress"]> {
+    const { movedAt, roundTrip, packetSize } = this.#port.progress();
+    return { idleFor: this.#port.now() - movedAt, roundTrip, packetSize };
+  }
+
   broadcast(value: unknown, options?: RoomSendOptions): Promise<void> {
     return this.#send(0, value, options);
   }

@@ -121,6 +121,10 @@ export interface Room<State = unknown, Value = Untyped> {
   beforeLeave: (() => Promise<void>) | undefined;
   /** Resolves when the messages so far are with their recipients or, on leaving, with the node. @internal */
   settled(): Promise<void>;
+  /** Resolves when the node has the messages so far, or they no longer go through it. @internal */
+  uploaded(): Promise<void>;
+  /** The socket's progress, as in `Port`. `idleFor` is the time since it last moved part of a backlog. @internal */
+  progress(): { readonly idleFor: number; readonly roundTrip: number; readonly packetSize: number };
   /**
    * Sends a value of at most 1 MiB to all of `others`. Resolves when it is queued and the fastest member is within 1
    * MiB of it, so awaiting it gives back-pressure but no receipt. It has no deadline.
