@@ -1,4 +1,5 @@
 import type { Member, Room, RoomMessage } from "../../index.ts";
+import { AnswerPace, maxPartSize, minPartSize } from "./answer-pace.ts";
 import { HeldPackets } from "./held-packets.ts";
 import { type Note, splitNote, withNote } from "./note.ts";
 
@@ -22,9 +23,15 @@ export interface Packet {
   readonly broadcast: boolean;
 }
 
+/** A part of a packet that is still incomplete. */
+export interface Part {
+  readonly kind: number;
+  readonly member: Member;
+  readonly first: boolean;
+}
+
 const firstPart = 1;
 const lastPart = 2;
-const partSize = 256 * 1024;
 // A read-only member sends nothing larger than a list of clients, and must not be able to fill the memory of others.
 const maxReadOnlyParts = 16;
 
@@ -36,6 +43,9 @@ export class Channel {
   readonly #sending = new Map<string | undefined, Promise<void>>();
   readonly #parts = new Map<string, { broadcast?: Uint8Array[]; single?: Uint8Array[] }>();
   readonly #held: HeldPackets;
+  // The answers that are being sent, by recipient.
+  readonly #answers = new Map<string | undefined, AnswerPace>();
+  #leaving = false;
   // Collects the packets during a call of `unhurried`.
   #collected: (() => void)[] | undefined;
   #unawaited = 0;
@@ -88,23 +98,33 @@ export class Channel {
     });
   }
 
-  /** Resolves when all packets so far have been handed to the room. */
-  async flush(): Promise<void> {
-    this.#held.release();
-    await Promise.all(this.#sending.values());
+  /** Sends no more of the answer that a member is getting, and tells whether there was one. */
+  stopAnswer({ id }: Member): boolean {
+    const pace = this.#answers.get(id);
+    if (!pace) return false;
+    pace.declined = true;
+    pace.end();
+    return true;
+  }
+
+  /** Hands all packets to the room, for a member that leaves. */
+  flush(): Promise<void> {
+    this.#leaving = true;
+    for (const pace of this.#answers.values()) pace.end();
+    return this.#handedOver();
   }
 
   /** Resolves with true when all packets so far have reached their recipients, or false if the room ends first. */
   async delivered(): Promise<boolean> {
-    await this.flush();
+    await this.#handedOver();
     return this.#room.settled().then(
       () => !this.#cutShort,
       () => false,
     );
   }
 
-  /** Returns the packet that this message completes. */
-  receive({ value, member, broadcast }: RoomMessage): Packet | undefined {
+  /** Returns the packet that this message completes, or else describes the part. */
+  receive({ value, member, broadcast }: RoomMessage): Packet | Part {
     if (!(value instanceof Uint8Array) || value.length < 2) throw new Error("it is not a Yjs provider's message");
     const [kind, flags, part] = [value[0]!, value[1]!, value.subarray(2)];
     if (flags === (firstPart | lastPart)) return readPacket(kind, part, member, broadcast);
@@ -117,16 +137,25 @@ export class Channel {
     // Without a first part, the packet began before a join or a gap. The comparison after those replaces it.
     const parts = pending[slot];
     parts?.push(part);
-    if (!parts || !(flags & lastPart)) return undefined;
+    if (!parts || !(flags & lastPart)) return { kind, member, first: flags === firstPart };
     pending[slot] = undefined;
     return readPacket(kind, concat(parts), member, broadcast);
   }
 
+  async #handedOver(): Promise<void> {
+    this.#held.release();
+    await Promise.all(this.#sending.values());
+  }
+
   #enqueue(kind: number, payload: Uint8Array, id: string | undefined): void {
     const earlier = this.#sending.get(id);
-    const write = (): Promise<void> => this.#write(kind, payload, id).catch(this.#fail);
+    const paced = kind === Kind.answer && payload.length > minPartSize;
+    const write = (): Promise<void> => {
+      const written = paced ? this.#writeAnswer(payload, id) : this.#write(kind, payload, id);
+      return written.catch(this.#fail);
+    };
     // Small packets are handed over at once, so that they are flushed even if the runtime is closed next.
-    if (!earlier && this.#unawaited + payload.length <= partSize) {
+    if (!earlier && !paced && this.#unawaited + payload.length <= maxPartSize) {
       this.#unawaited += payload.length;
       void write().then(() => {
         this.#unawaited -= payload.length;
@@ -140,11 +169,23 @@ export class Channel {
   }
 
   async #write(kind: number, payload: Uint8Array, to: string | undefined): Promise<void> {
-    for (let start = 0; start < payload.length; start += partSize) {
-      const end = start + partSize;
-      const flags = (start === 0 ? firstPart : 0) | (end >= payload.length ? lastPart : 0);
-      const message = concat([[kind, flags], payload.subarray(start, end)]);
-      await this.#writePart(message, to);
+    for (let start = 0; start < payload.length; start += maxPartSize)
+      await this.#writePart(encodePart(kind, payload, start, maxPartSize), to);
+  }
+
+  async #writeAnswer(payload: Uint8Array, to: string | undefined): Promise<void> {
+    const pace = new AnswerPace(this.#room);
+    if (this.#leaving) pace.end();
+    this.#answers.set(to, pace);
+    try {
+      for (let start = 0; start < payload.length && !pace.declined; ) {
+        const size = pace.partSizeAt(start);
+        await this.#writePart(encodePart(Kind.answer, payload, start, size), to);
+        start += size;
+        if (start < payload.length) await pace.sent(size);
+      }
+    } finally {
+      this.#answers.delete(to);
     }
   }
 
@@ -158,6 +199,12 @@ export class Channel {
       await this.#writePart(message, to);
     }
   }
+}
+
+function encodePart(kind: number, payload: Uint8Array, start: number, size: number): Uint8Array {
+  const end = start + size;
+  const flags = (start === 0 ? firstPart : 0) | (end >= payload.length ? lastPart : 0);
+  return concat([[kind, flags], payload.subarray(start, end)]);
 }
 
 function readPacket(kind: number, bytes: Uint8Array, member: Member, broadcast: boolean): Packet {

@@ -25,6 +25,8 @@ interface Open {
   readonly has?: Counts;
   /** Something has happened since that calls for another comparison. */
   again?: boolean;
+  /** The document comes from another member, so a large answer is `unwanted`, and `declined` once it begins. */
+  spare?: "unwanted" | "declined";
 }
 
 /**
@@ -65,6 +67,37 @@ export class Comparisons {
     const want = this.#replica.isEmpty ? "updates" : "digest";
     this.#open.set(peer, { awaits: want });
     this.request(peer, { want });
+  }
+
+  /** Notes that the document comes from this member, or has come, so that the others need not answer. */
+  prefer(source?: Peer): void {
+    for (const [peer, open] of this.#open) if (peer !== source) open.spare ??= "unwanted";
+  }
+
+  /** Whether a member's answer is awaited, and not merely a second copy. */
+  isWanted(peer: Peer): boolean {
+    return this.isOpen(peer) && !this.#open.get(peer)?.spare;
+  }
+
+  /** Tells a member to stop an unwanted answer. One that does not use notes would send yet another. */
+  decline(peer: Peer): void {
+    const open = this.#open.get(peer);
+    if (open?.spare !== "unwanted" || !peer.usesNotes) return;
+    open.spare = "declined";
+    this.request(peer, { want: "nothing" });
+  }
+
+  /** Takes any member's answer again, because the preferred one has stalled. */
+  preferNone(): void {
+    this.takeDeclined();
+    for (const open of this.#open.values()) open.spare = undefined;
+  }
+
+  /** Closes the comparisons whose answers were declined, and returns their members. */
+  takeDeclined(): Peer[] {
+    const declined = [...this.#open.keys()].filter((peer) => this.#open.get(peer)?.spare === "declined");
+    for (const peer of declined) this.cancel(peer);
+    return declined;
   }
 
   /** A member that does not use notes reads the request as a plain pull, so it needs the real state vector. */

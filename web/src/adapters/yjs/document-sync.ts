@@ -1,16 +1,17 @@
 import type { Doc } from "yjs";
 import type { LeaveReason, Member, Room } from "../../index.ts";
-import { type Channel, Kind, type Packet } from "./channel.ts";
+import { type Channel, Kind, type Packet, type Part } from "./channel.ts";
 import { Comparisons } from "./comparisons.ts";
 import { LogWatch } from "./log-watch.ts";
 import type { Note } from "./note.ts";
 import { keyOf, type Peer, Peers } from "./peers.ts";
 import { PlainSync } from "./plain-sync.ts";
 import { Replica, type ReplicaHooks } from "./replica.ts";
+import { StallTimer } from "./stall-timer.ts";
 import { decodeStatus, encodeStatus, type Status } from "./status.ts";
 import { blockedUpdates } from "./summary.ts";
 
-// How long a newcomer waits for its source before it asks one more member. The time doubles with each of them.
+// How long a newcomer waits for progress before it asks one more member. The time doubles with each of them.
 const firstAnswerTimeout = 3000;
 // As many as a room remembers.
 const maxLost = 4096;
@@ -22,6 +23,8 @@ export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "keptLocal"> {
   synced(): void;
   /** A member has, or was sent, everything that this one has not broadcast to it. */
   answered(member: Member): void;
+  /** A member has declined the rest of what it was being sent. */
+  unanswered(member: Member): void;
   /** Sends the awareness state to a member. */
   show(member: Member): void;
 }
@@ -57,7 +60,9 @@ export class DocumentSync {
   #stopped = false;
   // Whether the node had the document. Undefined until that is known.
   #stored: boolean | undefined;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  // One of these runs while this member loads: it waits for an answer, or for older members to return.
+  #answerTimer: StallTimer | undefined;
+  #returnTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(room: Room, channel: Channel, doc: Doc, origin: unknown, hooks: SyncHooks) {
     this.#room = room;
@@ -103,7 +108,7 @@ export class DocumentSync {
     this.#stopped = true;
     this.#replica.stop();
     this.#logWatch.stop();
-    clearTimeout(this.#timer);
+    this.#stopTimers();
   }
 
   joined(member: Member): void {
@@ -167,6 +172,21 @@ export class DocumentSync {
     else if (kind <= Kind.update) this.#receivePlain(peer, packet);
   }
 
+  receivePart({ kind, member, first }: Part): void {
+    if (member.readOnly) return;
+    const peer = this.#peers.of(member);
+    const beginsAnswer = first && kind === Kind.answer;
+    this.#logWatch.progressed();
+    if (this.#comparisons.isWanted(peer)) {
+      // The answer also waits behind that member's other packets.
+      this.#answerTimer?.progressed();
+      if (beginsAnswer && !this.#ready) this.#comparisons.prefer(peer);
+    } else if (beginsAnswer) {
+      this.#comparisons.decline(peer);
+      if (this.#ready) this.#compareWithDeclined();
+    }
+  }
+
   #receivePlain(peer: Peer, packet: Packet): void {
     peer.usesNotes ??= false;
     if (packet.kind === Kind.pull) this.#hooks.show(peer.member);
@@ -201,6 +221,7 @@ export class DocumentSync {
         this.#comparisons.receiveAnswer(peer, packet, note);
         break;
       case Kind.digest:
+        if (this.#comparisons.isWanted(peer)) this.#answerTimer?.progressed();
         if (this.#ready || this.#comparisons.isOpen(peer)) this.#comparisons.receiveDigest(peer, packet.payload, note);
         else this.#repairDue ??= [];
         break;
@@ -224,6 +245,10 @@ export class DocumentSync {
     } else if (note.want === "digest" || note.want === "updates") {
       if (this.#synced && this.#writes) this.#comparisons.respond(peer, note);
       else this.#deferred.set(peer, note);
+    } else if (note.want === "nothing") {
+      const stopped = this.#channel.stopAnswer(peer.member);
+      if (stopped) this.#hooks.unanswered(peer.member);
+      this.#review(peer);
     }
   }
 
@@ -257,6 +282,11 @@ export class DocumentSync {
   #compare(peer: Peer): void {
     this.#plain.pulled(peer);
     this.#comparisons.begin(peer);
+  }
+
+  /** They may have had more than the source. Now that the document is loaded, that costs only the difference. */
+  #compareWithDeclined(): void {
+    for (const peer of this.#comparisons.takeDeclined()) this.#compare(peer);
   }
 
   /** Does what is due between this member and another, once both are ready. */
@@ -296,34 +326,42 @@ export class DocumentSync {
     if (this.#ready || this.#stopped || this.#stored === undefined) return;
     const source = this.#peers.oldest ?? this.#peers.all.find(({ isReady }) => isReady);
     const asked = !!source && this.#comparisons.isOpen(source);
-    if (asked && this.#timer) return;
-    clearTimeout(this.#timer);
+    if (asked && this.#answerTimer) return;
+    this.#stopTimers();
     if (source) {
       if (!asked) this.#compare(source);
-      this.#timer = setTimeout(() => this.#askAnother(timeout), timeout);
+      this.#answerTimer = new StallTimer(this.#room, timeout, () => this.#askAnother(timeout));
       return;
     }
     // An older member may still be reconnecting to a restarted node.
     const wait = this.#stored ? 0 : this.#room.incompleteFor;
-    if (wait > 0) this.#timer = setTimeout(() => this.#askAnother(timeout), wait);
+    if (wait > 0) this.#returnTimer = setTimeout(() => this.#askAnother(timeout), wait);
     else this.#becomeReady(true);
   }
 
   #askAnother(timeout: number): void {
     const mayAnswer = (peer: Peer): boolean => peer.isReady || peer.isPlainWriter;
+    this.#comparisons.preferNone();
     const next = this.#peers.all.find((peer) => mayAnswer(peer) && !this.#comparisons.isOpen(peer));
-    this.#timer = undefined;
+    this.#stopTimers();
     if (next) this.#compare(next);
     this.#seekSource(next ? 2 * timeout : timeout);
     if (this.#stored) this.#setSynced();
+  }
+
+  #stopTimers(): void {
+    this.#answerTimer?.stop();
+    this.#answerTimer = undefined;
+    clearTimeout(this.#returnTimer);
   }
 
   /** With `unshared`, the document may have something that no other member was sent. */
   #becomeReady(unshared: boolean): void {
     const wasSynced = this.#synced;
     this.#ready = this.#synced = true;
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#stopTimers();
+    this.#comparisons.prefer();
+    this.#compareWithDeclined();
     if (!unshared) for (const peer of this.#peers.all) peer.mayDiffer = false;
     this.#announce(unshared);
     if (this.#repairDue) this.#repair();

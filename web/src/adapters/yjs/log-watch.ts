@@ -4,6 +4,7 @@ import type { HyrouteError } from "../../base/errors.ts";
 import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { type Contents, contentsOfDocument, contentsOfUpdate } from "./contents.ts";
 import { RangeSet } from "./ranges.ts";
+import { stallsAt } from "./stall-timer.ts";
 
 const tickTime = 1000;
 // The ages at which an item is looked for. Its broadcast may be on its way, and other members may read it much later.
@@ -29,6 +30,7 @@ export class LogWatch {
   #reading: AbortController | undefined;
   #awaited: Awaited[] = [];
   #timer: Timer | undefined;
+  #lastPart = -Infinity;
 
   /** `lacking` is called a few times for an item, until the document has it. */
   constructor(room: Room, doc: Doc, lacking: () => void) {
@@ -43,6 +45,11 @@ export class LogWatch {
     this.#reading = new AbortController();
     this.#read(this.#reading.signal);
     this.#schedule();
+  }
+
+  /** Notes that part of a member's packet has arrived, which may have the awaited items. */
+  progressed(): void {
+    this.#lastPart = performance.now();
   }
 
   stop(): void {
@@ -80,6 +87,11 @@ export class LogWatch {
 
   #tick(): void {
     this.#timer = undefined;
+    // Items do not age while their updates may be behind a backlog.
+    if (stallsAt(this.#room, this.#lastPart, tickTime) > performance.now()) {
+      this.#schedule();
+      return;
+    }
     for (const item of this.#awaited) item.age++;
     if (this.#awaited.some(isDue)) this.#forgetPresent();
     const lacks = this.#awaited.some(isDue);

@@ -10,7 +10,8 @@ export type Counts = Record<string, number>;
 export interface Note {
   /** The number of this update, or of the sender's latest one. In a receipt, of the recipient's. */
   readonly count?: number;
-  readonly want?: "status" | "digest" | "updates";
+  /** `nothing` declines the rest of an answer. */
+  readonly want?: "status" | "digest" | "updates" | "nothing";
   /** The parts of the digest that a request is about; all if it is missing. */
   readonly buckets?: number[];
   /** In a request, all that the sender has in those buckets. In an answer, the clients of which it may lack something. */

@@ -61,6 +61,7 @@ export class Session {
       show: (member) => this.#awareness.show(member),
       keptLocal: (transaction) => transaction.local && changes.counts(transaction) && hooks.editKeptLocal(),
       answered: (member) => this.#delivery.answered(member),
+      unanswered: (member) => this.#delivery.forget(member),
       sent: () => this.#delivery.watch(),
     });
     this.storage =
@@ -147,7 +148,7 @@ export class Session {
   #receive(message: RoomMessage): void {
     const exceptions = collectExceptions(() => {
       const packet = this.#channel.receive(message);
-      if (!packet) return;
+      if (!("payload" in packet)) return this.#document.receivePart(packet);
       this.#awareness.receive(packet);
       this.#document.receive(packet);
     });

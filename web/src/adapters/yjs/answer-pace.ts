@@ -1,0 +1,57 @@
+import { deferred } from "../../base/async.ts";
+import type { Room } from "../../index.ts";
+
+export const minPartSize = 2 << 10;
+export const maxPartSize = 256 << 10;
+// In milliseconds: what `packetSize` stands for, and how much of an answer may queue on the uplink.
+const packetTime = 250;
+const queueTime = 1000;
+
+/**
+ * Cuts one answer into parts that show its progress, and hands them over no faster than the uplink moves them. A room
+ * keeps the order of a member's messages, so its edits and its other answers would otherwise wait for the whole.
+ */
+export class AnswerPace {
+  /** The recipient needs no more of it. */
+  declined = false;
+  readonly #room: Room;
+  readonly #inFlight: { readonly size: number; readonly uploaded: Promise<void> }[] = [];
+  readonly #ended = deferred();
+  #bytes = 0;
+
+  constructor(room: Room) {
+    this.#room = room;
+  }
+
+  /** Parts double in size, because nothing tells how fast a data channel or the recipient's link is. */
+  partSizeAt(offset: number): number {
+    const limit = this.#measured ? 2 * this.#room.progress().packetSize : Infinity;
+    return Math.min(Math.max(offset, minPartSize), limit, maxPartSize);
+  }
+
+  /** Notes a part that the room has taken, and resolves when the next one may follow. */
+  async sent(size: number): Promise<void> {
+    this.#inFlight.push({ size, uploaded: this.#room.uploaded() });
+    this.#bytes += size;
+    while (this.#bytes > this.#window) {
+      const oldest = this.#inFlight.shift()!;
+      await Promise.race([oldest.uploaded, this.#ended.promise]);
+      this.#bytes -= oldest.size;
+    }
+  }
+
+  /** Holds back no more parts. */
+  end(): void {
+    this.#ended.resolve();
+  }
+
+  // The parts take the socket, and the node is new enough to measure that.
+  get #measured(): boolean {
+    return this.#room.fanout === "node" && this.#room.progress().roundTrip > 0;
+  }
+
+  get #window(): number {
+    const { packetSize, roundTrip } = this.#room.progress();
+    return this.#measured ? (packetSize * (queueTime + roundTrip)) / packetTime : Infinity;
+  }
+}
