@@ -15,8 +15,8 @@ const compactionOnLeaving = 5000;
 const roundsOnLeaving = 10;
 
 export interface WriterHooks {
-  /** Resolves when `done` is true, or when a new read has reached the log's end. `bytes` are on their way. */
-  readBack(done: () => boolean, bytes: number): Promise<void>;
+  /** Resolves when `done` is true, or when a new read has reached the log's end. */
+  readBack(done: () => boolean): Promise<void>;
   /** Resolves when a new read has reached the log's end. */
   catchUp(): Promise<void>;
   failed(error: HyrouteError): void;
@@ -200,7 +200,7 @@ export class LogWriter {
     }
     this.#wrote ||= upload.bytes > 0;
     const awaited = new Set(sent);
-    await this.#hooks.readBack(() => !unsaved.pending.some((one) => awaited.has(one)), upload.bytes);
+    await this.#hooks.readBack(() => !unsaved.pending.some((one) => awaited.has(one)));
     this.#compactor.watch();
   }
 

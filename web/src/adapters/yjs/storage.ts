@@ -5,11 +5,11 @@ import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { isEssential } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
 import { damaged } from "./snapshot.ts";
+import { StallTimer } from "./stall-timer.ts";
 import type { Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
 const readBackTime = 5000;
-const slowBytesPerMs = 16;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -91,7 +91,7 @@ export class Storage {
     this.#unsaved.reader = this;
     this.log = log;
     this.#writer = new LogWriter(this.#room, log, this.#unsaved, {
-      readBack: (done, bytes) => this.#readBack(done, bytes),
+      readBack: (done) => this.#readBack(done),
       catchUp: () => this.#catchUp(),
       failed: (error) => (finalReasons.test(error.reason ?? "") ? this.#fail(error) : this.#hooks.failed(error)),
     });
@@ -105,10 +105,10 @@ export class Storage {
     return done;
   }
 
-  async #readBack(done: () => boolean, bytes: number): Promise<void> {
-    const timer = setTimeout(() => this.refresh(), readBackTime + bytes / slowBytesPerMs);
+  async #readBack(done: () => boolean): Promise<void> {
+    const timer = new StallTimer(this.#room, readBackTime, () => this.refresh());
     await this.#readUntil(done);
-    clearTimeout(timer);
+    timer.stop();
   }
 
   /** Also ends when a read that begins after this call has reached the end. */
