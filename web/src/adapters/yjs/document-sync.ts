@@ -7,17 +7,15 @@ import type { Note } from "./note.ts";
 import { keyOf, type Peer, Peers } from "./peers.ts";
 import { PlainSync } from "./plain-sync.ts";
 import { Replica, type ReplicaHooks } from "./replica.ts";
-import { StallTimer } from "./stall-timer.ts";
+import { SourceSearch } from "./source-search.ts";
 import { decodeStatus, encodeStatus, type Status } from "./status.ts";
 import { blockedUpdates } from "./summary.ts";
 
-// How long a newcomer waits for progress before it asks one more member. The time doubles with each of them.
-const firstAnswerTimeout = 3000;
 // As many as a room remembers.
 const maxLost = 4096;
 const noPayload = new Uint8Array();
 
-export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "keptLocal"> {
+export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "saves" | "keptLocal"> {
   /** The provider has `store`. */
   readonly stores: boolean;
   synced(): void;
@@ -41,6 +39,7 @@ export class DocumentSync {
   readonly #peers: Peers;
   readonly #replica: Replica;
   readonly #comparisons: Comparisons;
+  readonly #search: SourceSearch;
   readonly #plain: PlainSync;
   readonly #logWatch: LogWatch;
   // The requests that came before this member could answer them.
@@ -60,9 +59,6 @@ export class DocumentSync {
   #stopped = false;
   // Whether the node had the document. Undefined until that is known.
   #stored: boolean | undefined;
-  // One of these runs while this member loads: it waits for an answer, or for older members to return.
-  #answerTimer: StallTimer | undefined;
-  #returnTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(room: Room, channel: Channel, doc: Doc, origin: unknown, hooks: SyncHooks) {
     this.#room = room;
@@ -83,12 +79,26 @@ export class DocumentSync {
       answered,
       completed: (peer, remainder) => this.#completed(peer, remainder),
     });
+    this.#search = new SourceSearch(room, this.#peers, this.#comparisons, {
+      isLoading: () => !this.#ready && !this.#stopped && this.#stored !== undefined,
+      isStored: () => !!this.#stored,
+      compare: (peer) => this.#compare(peer),
+      stalled: () => this.#stored && this.#setSynced(),
+      foundNobody: () => this.#becomeReady(true),
+    });
     this.#plain = new PlainSync(room, channel, doc, this.#peers, {
       isSynced: () => this.#synced,
       isReady: () => this.#ready,
       answered,
     });
     this.#logWatch = new LogWatch(room, doc, () => this.#plain.pullAll());
+  }
+
+  /** Whether another member stores any edit, or is the first to: its author, or an older member. */
+  get othersStore(): boolean {
+    if (this.#peers.first(({ sharesLog }) => sharesLog)) return true;
+    const writers = this.#peers.all.filter(({ writes }) => writes);
+    return writers.length > 0 && writers.every(({ sharesLog }) => sharesLog);
   }
 
   start(): void {
@@ -101,14 +111,14 @@ export class DocumentSync {
   /** Compares with the other members. A provider with storage has read the log, and tells whether it has `found` one. */
   load(found: boolean): void {
     this.#stored = found;
-    this.#seekSource();
+    this.#search.seek();
   }
 
   stop(): void {
     this.#stopped = true;
     this.#replica.stop();
     this.#logWatch.stop();
-    this.#stopTimers();
+    this.#search.stop();
   }
 
   joined(member: Member): void {
@@ -118,7 +128,7 @@ export class DocumentSync {
     this.#channel.unhurried(() => this.#greet(peer));
     if (returns) this.#comparisons.request(peer, { want: "status" });
     // After a restart of the node, it may be an older one.
-    this.#seekSource();
+    this.#search.seek();
   }
 
   left(member: Member, reason: LeaveReason): void {
@@ -159,7 +169,7 @@ export class DocumentSync {
       this.#retry(peer);
       this.#review(peer);
     }
-    this.#seekSource();
+    this.#search.seek();
   }
 
   receive(packet: Packet): void {
@@ -175,16 +185,17 @@ export class DocumentSync {
   receivePart({ kind, member, first }: Part): void {
     if (member.readOnly) return;
     const peer = this.#peers.of(member);
-    const beginsAnswer = first && kind === Kind.answer;
     this.#logWatch.progressed();
-    if (this.#comparisons.isWanted(peer)) {
-      // The answer also waits behind that member's other packets.
-      this.#answerTimer?.progressed();
-      if (beginsAnswer && !this.#ready) this.#comparisons.prefer(peer);
-    } else if (beginsAnswer) {
-      this.#comparisons.decline(peer);
-      if (this.#ready) this.#compareWithDeclined();
-    }
+    this.#search.progressed(peer);
+    if (!first || kind !== Kind.answer) return;
+    this.#comparisons.decline(peer);
+    if (this.#ready) this.#compareWithDeclined();
+    else if (this.#comparisons.isWanted(peer)) this.#comparisons.prefer(peer);
+  }
+
+  /** Tells the others not to wait for the entries that this member has promised. */
+  withdrawPromises(): void {
+    if (!this.#stopped) this.#sendStatus(undefined, { refused: true });
   }
 
   #receivePlain(peer: Peer, packet: Packet): void {
@@ -221,14 +232,14 @@ export class DocumentSync {
         this.#comparisons.receiveAnswer(peer, packet, note);
         break;
       case Kind.digest:
-        if (this.#comparisons.isWanted(peer)) this.#answerTimer?.progressed();
+        this.#search.progressed(peer);
         if (this.#ready || this.#comparisons.isOpen(peer)) this.#comparisons.receiveDigest(peer, packet.payload, note);
         else this.#repairDue ??= [];
         break;
       case Kind.status:
         peer.setStatus(decodeStatus(packet.payload), note.count ?? 0, packet.broadcast);
         this.#review(peer);
-        this.#seekSource();
+        this.#search.seek();
         this.#reviewLog();
         break;
       case Kind.receipt:
@@ -321,45 +332,11 @@ export class DocumentSync {
     for (const other of this.#peers.all) if (other === peer || other.awaitsReceipt) this.#review(other);
   }
 
-  /** Asks the oldest member for the document. That one has nobody to ask, unless a younger one has loaded first. */
-  #seekSource(timeout = firstAnswerTimeout): void {
-    if (this.#ready || this.#stopped || this.#stored === undefined) return;
-    const source = this.#peers.oldest ?? this.#peers.all.find(({ isReady }) => isReady);
-    const asked = !!source && this.#comparisons.isOpen(source);
-    if (asked && this.#answerTimer) return;
-    this.#stopTimers();
-    if (source) {
-      if (!asked) this.#compare(source);
-      this.#answerTimer = new StallTimer(this.#room, timeout, () => this.#askAnother(timeout));
-      return;
-    }
-    // An older member may still be reconnecting to a restarted node.
-    const wait = this.#stored ? 0 : this.#room.incompleteFor;
-    if (wait > 0) this.#returnTimer = setTimeout(() => this.#askAnother(timeout), wait);
-    else this.#becomeReady(true);
-  }
-
-  #askAnother(timeout: number): void {
-    const mayAnswer = (peer: Peer): boolean => peer.isReady || peer.isPlainWriter;
-    this.#comparisons.preferNone();
-    const next = this.#peers.all.find((peer) => mayAnswer(peer) && !this.#comparisons.isOpen(peer));
-    this.#stopTimers();
-    if (next) this.#compare(next);
-    this.#seekSource(next ? 2 * timeout : timeout);
-    if (this.#stored) this.#setSynced();
-  }
-
-  #stopTimers(): void {
-    this.#answerTimer?.stop();
-    this.#answerTimer = undefined;
-    clearTimeout(this.#returnTimer);
-  }
-
   /** With `unshared`, the document may have something that no other member was sent. */
   #becomeReady(unshared: boolean): void {
     const wasSynced = this.#synced;
     this.#ready = this.#synced = true;
-    this.#stopTimers();
+    this.#search.stop();
     this.#comparisons.prefer();
     this.#compareWithDeclined();
     if (!unshared) for (const peer of this.#peers.all) peer.mayDiffer = false;
@@ -404,7 +381,7 @@ export class DocumentSync {
 
   #setWrites(writes: boolean): void {
     this.#writes = writes;
-    if (!this.#ready) this.#seekSource();
+    if (!this.#ready) this.#search.seek();
     // Its later edits build on those that were not sent or not accepted.
     else if (writes) this.#announce(true);
     else this.#repair();
@@ -420,7 +397,7 @@ export class DocumentSync {
       this.#repairDue.push(keyOf(peer.member));
     }
     if (!this.#ready) {
-      this.#seekSource();
+      this.#search.seek();
       return;
     }
     // Members without notes ask the oldest one at once, which may be before that has the last updates.

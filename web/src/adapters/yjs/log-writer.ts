@@ -1,6 +1,7 @@
 import { type Timer, waitAtMost } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Member, Room, RoomLog } from "../../index.ts";
+import type { AwaitedEntries } from "./awaited-entries.ts";
 import { Compactor } from "./compactor.ts";
 import { isCounted, type Pending, type Unsaved } from "./unsaved.ts";
 import { lacksRoom, Upload } from "./upload.ts";
@@ -19,6 +20,8 @@ export interface WriterHooks {
   readBack(done: () => boolean): Promise<void>;
   /** Resolves when a new read has reached the log's end. */
   catchUp(): Promise<void>;
+  /** The node has refused an entry. */
+  refused(): void;
   failed(error: HyrouteError): void;
 }
 
@@ -43,6 +46,7 @@ export class LogWriter {
   readonly #room: Room;
   readonly #log: RoomLog;
   readonly #unsaved: Unsaved;
+  readonly #awaited: AwaitedEntries;
   readonly #hooks: WriterHooks;
   readonly #compactor: Compactor;
   /** The log has been read to its end, so it is known what it lacks. */
@@ -57,15 +61,21 @@ export class LogWriter {
   #leaving = false;
   #halted = false;
 
-  constructor(room: Room, log: RoomLog, unsaved: Unsaved, hooks: WriterHooks) {
+  constructor(room: Room, log: RoomLog, unsaved: Unsaved, awaited: AwaitedEntries, hooks: WriterHooks) {
     this.#room = room;
     this.#log = log;
     this.#unsaved = unsaved;
+    this.#awaited = awaited;
     this.#hooks = hooks;
     this.#stretch = randomStretch(room.members);
     this.#compactor = new Compactor(log, unsaved.doc, (error) => {
       if (!lacksRoom(error)) this.#report(error as HyrouteError);
     });
+  }
+
+  /** Whether nothing is known that would keep a new edit from being saved. */
+  get willSave(): boolean {
+    return !this.#refusal && !this.#halted;
   }
 
   /** The log has been read to its end. */
@@ -104,7 +114,7 @@ export class LogWriter {
     if (due >= this.#due) return;
     this.#cancel();
     this.#due = due;
-    this.#timer = setTimeout(() => this.#save(), Math.max(0, due - performance.now()));
+    this.#timer = setTimeout(() => this.#saveIfDue(), Math.max(0, due - performance.now()));
   }
 
   /** Saves the rest before this member leaves. It appends before its first `await`, since the page may be closing. */
@@ -141,7 +151,9 @@ export class LogWriter {
     const refusal = this.#refusal;
     if (refusal && (refusal.error || !own))
       return refusal.time + (deletedAt > refusal.time ? Math.min(refusal.pause, waitForAuthor) : refusal.pause);
-    const overdue = (refusal ? own! : pending[0]!).time + waitForAuthor * this.#stretch;
+    const wait = waitForAuthor * this.#stretch;
+    const oldest = refusal ? Infinity : this.#awaited.dueAt(pending[0]!, wait);
+    const overdue = Math.min(oldest, (own?.time ?? Infinity) + wait);
     const pause = Math.max(entryPause, pausePerMember * this.#room.members.length);
     return own ? Math.min(overdue, this.#lastEntry + pause * this.#stretch) : overdue;
   }
@@ -157,6 +169,15 @@ export class LogWriter {
     const latest = this.#unsaved.pending.filter(({ serial, edit }) => serial > sent && (edit || this.#loaded));
     await Promise.allSettled([latest.length > 0 && this.#upload().append(latest), this.#saving?.done]);
     if (this.#unsaved.pending.some(isDue)) await this.#hooks.catchUp();
+  }
+
+  // Progress of the socket, or a promise, may have put the time off.
+  #saveIfDue(): void {
+    const planned = this.#due;
+    this.#cancel();
+    if (this.#unsaved.pending.length === 0) return;
+    if (this.#nextDue() <= Math.max(planned, performance.now())) void this.#save();
+    else this.schedule();
   }
 
   #save(): Promise<void> {
@@ -176,7 +197,8 @@ export class LogWriter {
   async #store(): Promise<void> {
     const unsaved = this.#unsaved;
     const { serial } = unsaved;
-    let sent = [...unsaved.pending];
+    const hurried = unsaved.awaited || this.#leaving || !!this.#refusal;
+    let sent = hurried ? [...unsaved.pending] : this.#awaited.withoutDelayed();
     if (sent.length === 0 || this.#room.self.readOnly) return;
     const needed = unsaved.needed();
     const upload = this.#upload();
@@ -221,6 +243,7 @@ export class LogWriter {
   #backOff(error: HyrouteError | undefined): void {
     const pause = Math.min(2 * (this.#refusal?.pause ?? entryPause), longestRetry);
     this.#refusal = { error, pause, time: performance.now() };
+    this.#hooks.refused();
   }
 
   // The reader deals with a lost log, and the provider with a closed room.

@@ -19,6 +19,8 @@ export interface Note {
   readonly has?: Counts;
   /** Asks the recipient to broadcast what is new to it in this update. */
   readonly passOn?: boolean;
+  /** The sender stores this update itself, which may take long. */
+  readonly saves?: boolean;
   /** The keys of members that have left, and whose last updates the sender may lack. */
   readonly left?: string[];
 }

@@ -7,6 +7,8 @@ import { Summary } from "./summary.ts";
 export interface ReplicaHooks {
   /** A change was broadcast. */
   sent(): void;
+  /** Whether this member will store an update itself, and the others should wait for that. */
+  saves(update: Uint8Array): boolean;
   /** The copy of a read-only member has changed. */
   keptLocal(transaction: Transaction): void;
   /** Whether this member has to broadcast what it reads from the log. */
@@ -66,8 +68,9 @@ export class Replica {
 
   broadcast(update: Uint8Array): void {
     this.count++;
+    const note = { count: this.count, saves: this.#hooks.saves(update) };
     // A broadcast reaches only the members that are listed now. A later one sees the count, and asks for the update.
-    if (this.#room.others.length > 0) this.#channel.send(Kind.update, update, undefined, { count: this.count });
+    if (this.#room.others.length > 0) this.#channel.send(Kind.update, update, undefined, note);
     this.#hooks.sent();
   }
 

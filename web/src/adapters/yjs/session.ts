@@ -5,9 +5,10 @@ import type { Room, RoomMessage } from "../../index.ts";
 import { AwarenessSync } from "./awareness-sync.ts";
 import { collectExceptions } from "./callbacks.ts";
 import type { Changes } from "./changes.ts";
-import { Channel } from "./channel.ts";
+import { Channel, Kind, type Packet } from "./channel.ts";
 import { Delivery } from "./delivery.ts";
 import { DocumentSync } from "./document-sync.ts";
+import { decodeStatus } from "./status.ts";
 import { Storage, type StorageHooks } from "./storage.ts";
 import type { Unsaved } from "./unsaved.ts";
 
@@ -62,6 +63,7 @@ export class Session {
       keptLocal: (transaction) => transaction.local && changes.counts(transaction) && hooks.editKeptLocal(),
       answered: (member) => this.#delivery.answered(member),
       unanswered: (member) => this.#delivery.forget(member),
+      saves: (update) => !!this.storage?.promises(update),
       sent: () => this.#delivery.watch(),
     });
     this.storage =
@@ -69,6 +71,8 @@ export class Session {
       new Storage(room, unsaved, {
         initialContent: hooks.initialContent,
         loaded: (found) => this.#document.load(found),
+        othersStore: () => this.#document.othersStore,
+        withdrawPromises: () => this.#document.withdrawPromises(),
         failed: hooks.failed,
         unusable: hooks.closed,
       });
@@ -114,6 +118,7 @@ export class Session {
       }),
       room.on("state", (member) => {
         this.#document.changed(member);
+        if (member.readOnly) this.storage?.release(member);
         this.#delivery.watch();
       }),
       room.on("close", ({ error }) => this.#hooks.closed(error)),
@@ -122,12 +127,13 @@ export class Session {
       room.on("leave", (member) => {
         this.#delivery.forget(member);
         this.#document.left(member, member.reason);
-        if (member.reason !== "left") this.storage?.refresh();
+        if (member.reason === "left") this.storage?.release(member);
+        else this.storage?.missed();
         this.#awareness.forget((id) => id === member.id);
       }),
       room.on("gap", ({ member }) => {
         this.#document.missed(member);
-        this.storage?.refresh();
+        this.storage?.missed();
         // A gap can stand for leave events too.
         const present = new Set(room.others.map(({ id }) => id));
         this.#awareness.forget((id) => !present.has(id));
@@ -145,12 +151,20 @@ export class Session {
     this.#hooks.changed();
   }
 
+  #passToDocument(packet: Packet): void {
+    const { kind, member, note, payload } = packet;
+    const receive = (): void => this.#document.receive(packet);
+    if (kind === Kind.status && decodeStatus(payload).refused) this.storage?.release(member);
+    if (note?.saves && this.storage) this.storage.awaited.promise(member.id, receive);
+    else receive();
+  }
+
   #receive(message: RoomMessage): void {
     const exceptions = collectExceptions(() => {
       const packet = this.#channel.receive(message);
       if (!("payload" in packet)) return this.#document.receivePart(packet);
       this.#awareness.receive(packet);
-      this.#document.receive(packet);
+      this.#passToDocument(packet);
     });
     for (const cause of exceptions) {
       const text = `applying a message from ${message.from} in the room ${this.room.name} threw: ${messageOf(cause)}`;

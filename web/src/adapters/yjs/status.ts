@@ -9,10 +9,12 @@ export interface Status {
   readonly confirm: boolean;
   /** Stands for a receipt to every member. */
   readonly complete: boolean;
+  /** The node has refused the sender's entry, so nobody should wait for the updates that it `saves`. */
+  readonly refused: boolean;
 }
 
 // From the lowest bit up.
-const flags = ["ready", "stores", "confirm", "complete"] as const;
+const flags = ["ready", "stores", "confirm", "complete", "refused"] as const;
 
 export function encodeStatus(status: Partial<Status>): Uint8Array {
   return Uint8Array.of(flags.reduce((bits, flag, index) => (status[flag] ? bits | (1 << index) : bits), 0));
@@ -21,5 +23,5 @@ export function encodeStatus(status: Partial<Status>): Uint8Array {
 /** Ignores further bits and bytes, which a later version may use. */
 export function decodeStatus([bits = 0]: Uint8Array): Status {
   const has = (flag: keyof Status): boolean => (bits & (1 << flags.indexOf(flag))) !== 0;
-  return { ready: has("ready"), stores: has("stores"), confirm: has("confirm"), complete: has("complete") };
+  return Object.fromEntries(flags.map((flag) => [flag, has(flag)])) as Record<keyof Status, boolean>;
 }

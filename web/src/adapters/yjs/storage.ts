@@ -1,7 +1,8 @@
 import { type Doc, encodeStateAsUpdate } from "yjs";
 import { deferred, waitAtMost } from "../../base/async.ts";
 import type { HyrouteError } from "../../base/errors.ts";
-import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
+import type { Member, Room, RoomLog, RoomLogItem } from "../../index.ts";
+import { AwaitedEntries } from "./awaited-entries.ts";
 import { isEssential } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
 import { damaged } from "./snapshot.ts";
@@ -10,6 +11,8 @@ import type { Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
 const readBackTime = 5000;
+// An update of more packets takes over a second to upload, and its entry as long again.
+const quickPackets = 4;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -17,6 +20,10 @@ export interface StorageHooks {
   initialContent(): Promise<Doc> | undefined;
   /** The document has all that is stored. `found` is false if there is no log. It comes again after `refresh`. */
   loaded(found: boolean): void;
+  /** Whether another member would store any edit before this one has to. */
+  othersStore(): boolean;
+  /** The node has refused an entry, so the others must not wait for it. */
+  withdrawPromises(): void;
   failed(error: HyrouteError): void;
   /** The stored document cannot be loaded. */
   unusable(error: HyrouteError): void;
@@ -26,6 +33,7 @@ export interface StorageHooks {
 export class Storage {
   /** Undefined until it is open. */
   log: RoomLog | undefined;
+  readonly awaited: AwaitedEntries;
   readonly #room: Room;
   readonly #unsaved: Unsaved;
   readonly #hooks: StorageHooks;
@@ -39,6 +47,7 @@ export class Storage {
   #progress = deferred();
   #loading = true;
   #offeredContent = false;
+  #promised = false;
   #leaving = false;
   #halted = false;
 
@@ -46,6 +55,7 @@ export class Storage {
     this.#room = room;
     this.#unsaved = unsaved;
     this.#hooks = hooks;
+    this.awaited = new AwaitedEntries(room, unsaved, hooks.othersStore);
   }
 
   start(): void {
@@ -57,6 +67,27 @@ export class Storage {
     if (!this.#writer) return;
     this.#wanted = this.#begun + 1;
     if (this.#caughtUp === this.#begun) this.#read();
+  }
+
+  /** A member was lost, or messages were missed. */
+  missed(): void {
+    this.awaited.releaseAll();
+    this.refresh();
+    this.schedule();
+  }
+
+  /** A member no longer promises to store its updates. */
+  release({ id }: Member): void {
+    this.awaited.release(id);
+    this.schedule();
+  }
+
+  /** Whether to promise the others an update's entry. They could not tell a slow upload from a missing one. */
+  promises(update: Uint8Array): boolean {
+    const slow = update.length > quickPackets * this.#room.progress().packetSize;
+    const promises = slow && !!this.#writer?.willSave;
+    this.#promised ||= promises;
+    return promises;
   }
 
   /** There is more to save, somebody waits for it, or the member's `readOnly` has changed. */
@@ -90,13 +121,19 @@ export class Storage {
     this.#unsaved.reader?.halt();
     this.#unsaved.reader = this;
     this.log = log;
-    this.#writer = new LogWriter(this.#room, log, this.#unsaved, {
+    this.#writer = new LogWriter(this.#room, log, this.#unsaved, this.awaited, {
       readBack: (done) => this.#readBack(done),
       catchUp: () => this.#catchUp(),
+      refused: () => this.#withdrawPromises(),
       failed: (error) => (finalReasons.test(error.reason ?? "") ? this.#fail(error) : this.#hooks.failed(error)),
     });
     if (this.#leaving) this.#writer.stop();
     this.#read();
+  }
+
+  #withdrawPromises(): void {
+    if (this.#promised) this.#hooks.withdrawPromises();
+    this.#promised = false;
   }
 
   #catchUp(): Promise<void> {

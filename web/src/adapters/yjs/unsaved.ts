@@ -117,13 +117,14 @@ export class Unsaved {
     this.#announce();
   }
 
-  /** The changes of this copy, and those of others on which they build. */
-  needed(): Pending[] {
+  /** The changes of this copy and the `wanted` ones of others, with those on which they build. */
+  needed(wanted: (pending: Pending) => boolean = () => false): Pending[] {
     const clocks: Clocks = new Map();
     const needed: Pending[] = [];
     for (const pending of [...this.#pending].reverse()) {
       const { own, insertions, dependencies } = pending;
-      if (!own && !insertions.some(({ client, start }) => start < (clocks.get(client) ?? 0))) continue;
+      const isBasis = insertions.some(({ client, start }) => start < (clocks.get(client) ?? 0));
+      if (!own && !isBasis && !wanted(pending)) continue;
       needed.push(pending);
       for (const [client, clock] of dependencies) raise(clocks, client, clock);
     }
