@@ -153,7 +153,6 @@ export class Features {
 
   #createDocument() {
     this.#doc = new yjs.Doc();
-    this.thrower.watchDocument(this.#doc, [this.#doc.getMap()]);
     this.#doc.getMap().observe(({ keysChanged, target }) => {
       for (const id of keysChanged) this.#emit("edited", { id, count: target.get(id).length });
     });
@@ -167,6 +166,8 @@ export class Features {
   #provide(me, name, anew) {
     if (this.#provider && !anew) return this.#provider.connect();
     const doc = this.#doc ?? this.#createDocument();
+    // Without a provider, Yjs itself does not survive a handler that throws.
+    if (!this.#provider) this.thrower.watchDocument(doc, [doc.getMap()]);
     void this.#provider?.destroy();
     const provider = new yjs.HyrouteProvider(me, name, doc, { directLimit: this.#options.directLimit });
     const report = () => {
