@@ -1,6 +1,7 @@
 // The JavaScript counterpart of router.go.
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
+import { Link } from "./link.mjs";
 
 /** @type {string[]} */
 const missed = [];
@@ -13,9 +14,9 @@ process.on("exit", () => {
 
 /**
  * Forwards TCP to a loopback port until the test ends. `cut` ends the connections, and `forget` drops them as a NAT
- * does: neither end is told. While `up` is false it takes no new ones. `rate` limits downloads, in bytes a second.
+ * does: neither end is told. While `up` is false it takes no new ones. `uplink` and `downlink` can be slowed down.
  * A test that cuts or forgets, and never hits a connection, fails.
- * @param {import("node:test").TestContext} t
+ * @param {Pick<import("node:test").TestContext, "name" | "after">} t
  * @param {number | string} port
  */
 export async function startRouter(t, port) {
@@ -31,28 +32,23 @@ export async function startRouter(t, port) {
   const destroyAll = () => {
     for (const socket of sockets.splice(0)) socket.destroy();
   };
-  const server = createServer((client) => {
+  const server = createServer({ noDelay: true }, (client) => {
     if (!router.up) return client.destroy();
-    const [upstream, own] = [connect(Number(port), "127.0.0.1"), generation];
-    for (const [from, to] of [
-      [client, upstream],
-      [upstream, client],
+    const [upstream, own] = [connect(Number(port), "127.0.0.1").setNoDelay(), generation];
+    for (const [from, to, link] of [
+      [client, upstream, router.uplink],
+      [upstream, client, router.downlink],
     ]) {
       sockets.push(from.on("error", () => own === generation && to.destroy()));
-      from.on("end", () => own === generation && to.end());
-      from.on("data", (data) => {
-        if (own !== generation) return;
-        if (to === upstream || router.rate === Infinity) return void to.write(data);
-        from.pause();
-        setTimeout(() => to.write(data, () => from.resume()), (1000 * data.length) / router.rate);
-      });
+      link.carry(from, to, () => own === generation);
     }
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const router = {
     address: `127.0.0.1:${server.address().port}`,
     up: true,
-    rate: Infinity,
+    uplink: new Link(),
+    downlink: new Link(),
     forget() {
       countFault();
       generation++;

@@ -55,7 +55,7 @@ describe("the socket to the node", { concurrency: true, timeout: 60_000 }, () =>
     const changes = alice.register(`${bob.address}/changes`, ({ value }) => got.add(value.length));
     bob.on("message", () => {});
     await changes.ready;
-    router.rate = 100_000;
+    router.downlink.rate = 100_000;
     await bob.send(changes.address, "x".repeat(500_000));
     await alice.send(bob.address, "its acknowledgement comes behind the large message");
     assert.deepEqual(await got, [500_000]);
