@@ -335,17 +335,17 @@ events: build ## test that events are true and converge: SEEDS=2000 in virtual t
 
 # With RELEASE, the folder of a built release, the same test runs on that release's node and package. The copy lies as
 # deep as the original, so that it finds the launcher.
-documents: build ## model-based test of Yjs providers against a real node, SEEDS=2000 times
+documents: build ## model-based test of Yjs providers against a real node, SEEDS=2000 times; ONLY=storage, crowds or links
 ifdef RELEASE
 	rm -rf bin/test/documents && mkdir -p bin/test/documents/node_modules && cp web/test/documents/* bin/test/documents
 	echo '{}' >bin/test/documents/package.json
 	ln -s $(abspath $(RELEASE))/web bin/test/documents/node_modules/hyroute
 	ln -s $(abspath $(RELEASE))/web/node_modules/yjs bin/test/documents/node_modules/yjs
-	HYROUTE=$(abspath $(RELEASE))/bin/hyroute node bin/test/documents/run.mjs $(SEEDS)
+	HYROUTE=$(abspath $(RELEASE))/bin/hyroute node bin/test/documents/run.mjs $(SEEDS) $(ONLY:%=--only %)
 else
 	go test -c -o bin/crashing-node ./node/internal/tests/conservationtest
 	HYROUTE=$(abspath bin/crashing-node) CRASH_STAGES="$$(bin/crashing-node stages)" node web/test/documents/run.mjs $(SEEDS) \
-		$$(for v in $$(sed 1d compat/releases | cut -d' ' -f1); do echo "--release $$v=$$(compat/release $$v)"; done)
+		$(ONLY:%=--only %) $$(for v in $$(sed 1d compat/releases | cut -d' ' -f1); do echo "--release $$v=$$(compat/release $$v)"; done)
 endif
 
 secrets: web/node_modules/.package-lock.json ## test rooms with a secret against a faulty node, SEEDS=2000 times

@@ -1,13 +1,17 @@
 // Runs seeds side by side. They share a node, its faults and most runtimes, which is what makes them cheap.
+import { setTimeout as sleep } from "node:timers/promises";
 import { Crowd } from "./crowd.mjs";
 import { Breach } from "./seeded.mjs";
 import { Site } from "./site.mjs";
+import { SlowStory } from "./slow-story.mjs";
 import { Story } from "./story.mjs";
 import { current } from "./versions.mjs";
 
 const stepsPerAct = 4;
 // Longer than the grace period of a room.
 const outage = 5500;
+// Starting runtimes takes most of the CPU time of a seed with slow links, so these seeds start apart.
+const startInterval = 500;
 
 /** @typedef {{ seed: number, rule: string, text: string }} Finding */
 /** @typedef {{ rateLimit?: boolean, releases?: import("./versions.mjs").Version[] }} Options */
@@ -85,14 +89,40 @@ export async function runCrowds(first, count, { releases = [] } = {}) {
 }
 
 /**
+ * Tests that a slow link loses nothing and costs little more. The node needs real time, so `width` seeds run at once.
+ * @param {number} first @param {number} count
+ * @param {Options & { width: number, ended(finding?: Finding, overhead?: number): void }} options `ended` is called for
+ *   each seed, with its bytes relative to fast links if it has passed.
+ */
+export async function runLinks(first, count, { releases = [], width, ended }) {
+  const site = await Site.open();
+  let next = first;
+  const work = async (_, worker) => {
+    await sleep(worker * startInterval);
+    while (next < first + count) {
+      const story = new SlowStory(next++, site, releases);
+      const finding = await story.run().catch((error) => findingOf(story, error));
+      await story.close();
+      ended(finding, story.overhead);
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(width, count) }, work)).finally(() => site.close());
+}
+
+/** @type {(story: { seed: number, trace: string[] }, error: Error) => Finding} */
+function findingOf({ seed, trace }, error) {
+  const [rule, cause] = error instanceof Breach ? [error.rule, error.message] : ["other", error.stack];
+  return { seed, rule, text: `${cause}\n    after: ${trace.join("; ")}` };
+}
+
+/**
  * Starts an action for each seed. One that breaks a rule is noted, and takes no further part.
  * @type {<T extends Story | Crowd>(all: Set<T>, breaches: Finding[], action: (one: T) => Promise<void>) => Promise<void>[]}
  */
 function forEach(all, breaches, action) {
   return [...all].map((one) =>
     action(one).catch((error) => {
-      const [rule, cause] = error instanceof Breach ? [error.rule, error.message] : ["other", error.stack];
-      breaches.push({ seed: one.seed, rule, text: `${cause}\n    after: ${one.trace.join("; ")}` });
+      breaches.push(findingOf(one, error));
       all.delete(one);
       one.abandon();
     }),

@@ -1,10 +1,10 @@
 // The model test of documents.
-// Usage: node test/documents/run.mjs [--only storage|crowds] [--release VERSION=DIRECTORY]... [--batch N]
+// Usage: node test/documents/run.mjs [--only storage|crowds|links] [--release VERSION=DIRECTORY]... [--batch N]
 //   SEEDS [FIRST_SEED]
 // A batch of seeds runs side by side. With less than a core, 100 of them miss the clients' deadlines; use 20.
 import { parseArgs } from "node:util";
 import { exceptions } from "../../../internal/testbed/thrower.mjs";
-import { runCrowds, runSeeds } from "./model.mjs";
+import { runCrowds, runLinks, runSeeds } from "./model.mjs";
 import { kills, stages } from "./site.mjs";
 import { loadRelease } from "./versions.mjs";
 
@@ -21,21 +21,40 @@ const batch = Number(flags.batch);
 if (!Number.isInteger(batch) || batch < 1) throw new Error(`--batch must be a positive integer, got ${flags.batch}`);
 const releases = await Promise.all(flags.release.map(loadRelease));
 const parts = { storage: runSeeds, crowds: runCrowds };
-const runs = flags.only ? [parts[flags.only]] : Object.values(parts);
+if (flags.only && flags.only !== "links" && !parts[flags.only])
+  throw new Error(`--only must be storage, crowds or links, got ${flags.only}`);
+const runs = Object.keys(parts).flatMap((name) => ((flags.only ?? name) === name ? parts[name] : []));
 const byRule = {};
-for (let done = 0; done < seeds; done += batch) {
+
+/** @param {import("./model.mjs").Finding} finding */
+function show({ seed, rule, text }) {
+  byRule[rule] = (byRule[rule] ?? 0) + 1;
+  console.log(`seed ${seed} breaks the rule "${rule}": ${text}`);
+}
+
+for (let done = 0; done < seeds && runs.length > 0; done += batch) {
   const count = Math.min(batch, seeds - done);
   const rateLimit = done % (4 * batch) === 0;
   const breaches = [];
   for (const run of runs) breaches.push(...(await run(first + done, count, { rateLimit, releases })));
-  for (const { seed, rule, text } of breaches) {
-    byRule[rule] = (byRule[rule] ?? 0) + 1;
-    console.log(`seed ${seed} breaks the rule "${rule}": ${text}`);
-  }
+  for (const breach of breaches) show(breach);
   console.log(`${done + count} seeds, breaches: ${JSON.stringify(byRule)}`);
+}
+if ((flags.only ?? "links") === "links") {
+  let [done, worst] = [0, 0];
+  const ended = (breach, overhead = 0) => {
+    done++;
+    worst = Math.max(worst, overhead);
+    if (breach) show(breach);
+    if (done % batch !== 0 && done < seeds) return;
+    console.log(
+      `${done} seeds on slow links, bytes up to ${worst.toFixed(2)} times, breaches: ${JSON.stringify(byRule)}`,
+    );
+  };
+  await runLinks(first, seeds, { releases, width: batch, ended });
 }
 if (stages.length > 0) console.log(`kills while moving logs: ${JSON.stringify(kills)}`);
 console.log(`exceptions of callbacks: ${JSON.stringify(exceptions)}`);
-const missedStage = seeds >= seedsForAllStages && Object.values(kills).includes(0);
-const missed = missedStage || (seeds > 1 && exceptions.logged === 0);
+const missedStage = seeds >= seedsForAllStages && runs.includes(runSeeds) && Object.values(kills).includes(0);
+const missed = missedStage || (seeds > 1 && runs.length > 0 && exceptions.logged === 0);
 process.exit(seeds > 0 && !missed && Object.keys(byRule).length === 0 ? 0 : 1);

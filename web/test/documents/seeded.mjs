@@ -1,7 +1,11 @@
 import { createHash } from "node:crypto";
 
 export class Breach extends Error {
-  /** @param {"saved" | "fits" | "told" | "own" | "equal" | "join" | "leave" | "other"} rule @param {string} text */
+  /**
+   * @param {"saved" | "fits" | "told" | "own" | "equal" | "join" | "leave" | "removed" | "gap" | "socket" | "twice" |
+   *   "bytes" | "wait" | "other"} rule
+   * @param {string} text
+   */
   constructor(rule, text) {
     super(text);
     this.rule = rule;

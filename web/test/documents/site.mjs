@@ -1,11 +1,10 @@
 import { createHmac, randomUUID } from "node:crypto";
-import { once } from "node:events";
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { createConnection, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort, Node } from "../../../internal/testbed/launcher.mjs";
+import { startRouter } from "../../../internal/testbed/router.mjs";
 import { current } from "./versions.mjs";
 
 /** In bytes: of the logs of the rooms `small.*`, and the storage of each user but `owner`. */
@@ -18,6 +17,8 @@ export const stages = process.env.CRASH_STAGES?.split(" ") ?? [];
 /** How often a node was killed at each stage. @type {Record<string, number>} */
 export const kills = Object.fromEntries(stages.map((stage) => [stage, 0]));
 
+/** @typedef {Awaited<ReturnType<typeof startRouter>>} Router */
+
 export class Site {
   /** How often a backup was restored. */
   restores = 0;
@@ -26,13 +27,10 @@ export class Site {
   #port = 0;
   /** @type {Node} */
   #node;
-  /** @type {import("node:net").Server[]} */
-  #proxies = [];
+  /** Each router, with the function that stops it. @type {Map<Router, () => void>} */
+  #routers = new Map();
   /** @type {Map<import("hyroute").Runtime, import("./versions.mjs").Version>} */
   #runtimes = new Map();
-  /** The connections that have an `uplink`. @type {Set<import("node:net").Socket>} */
-  #throttled = new Set();
-  #cutOff = false;
 
   /** @param {{ messagesPerSecond?: number }} rate The limit of each connection. */
   static async open(rate = {}) {
@@ -104,25 +102,43 @@ export class Site {
     await this.start();
   }
 
+  /** Starts a router to the node. @param {{ uplink?: object, downlink?: object }} shapes Fields of its links. */
+  async route({ uplink, downlink }) {
+    const stops = [];
+    const router = await startRouter({ name: "the model of documents", after: (stop) => stops.push(stop) }, this.#port);
+    this.#routers.set(router, stops[0]);
+    Object.assign(router.uplink, uplink);
+    Object.assign(router.downlink, downlink);
+    return router;
+  }
+
   /**
    * @param {string} user A `viewer` may only observe.
-   * @param {{ uplink?: number, manage?: boolean, version?: import("./versions.mjs").Version }} options `uplink` is in
-   *   bytes per millisecond.
+   * @param {{ uplink?: number, router?: Router, manage?: boolean, encrypted?: boolean,
+   *   version?: import("./versions.mjs").Version }} options `uplink` makes a router, and is in bytes per millisecond.
    */
-  async connect(user, { uplink, manage = true, version = current } = {}) {
+  async connect(user, { uplink, router, manage = true, encrypted = false, version = current } = {}) {
     const right = user === "viewer" ? { observe: true } : { send: true, consume: true, manage };
     const claims = { sub: user, exp: Math.ceil(Date.now() / 1000) + 7200, rights: [{ pattern: "rooms.#", ...right }] };
     const parts = [{ alg: "HS256" }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
     const token = `${parts.join(".")}.${createHmac("sha256", this.#key).update(parts.join(".")).digest("base64url")}`;
-    const port = uplink ? await this.#throttle(uplink) : this.#port;
-    const runtime = await version.connect(`ws://127.0.0.1:${port}/ws`, {
+    if (uplink) router = await this.route({ uplink: { rate: 1000 * uplink } });
+    const runtime = await version.connect(`ws://${router?.address ?? `127.0.0.1:${this.#port}`}/ws`, {
       module: version.module,
       token,
-      encryption: "off",
+      encryption: encrypted ? undefined : "off",
       warning: () => undefined,
     });
     this.#runtimes.set(runtime, version);
     return runtime;
+  }
+
+  /** Closes a runtime before the site. @param {import("hyroute").Runtime} runtime @param {Router} router */
+  async disconnect(runtime, router) {
+    this.#runtimes.delete(runtime);
+    await runtime.close();
+    this.#routers.get(router)();
+    this.#routers.delete(router);
   }
 
   /** @param {import("hyroute").Runtime} runtime */
@@ -130,47 +146,20 @@ export class Site {
     return this.#runtimes.get(runtime);
   }
 
-  /** Keeps the runtimes that have an `uplink` away from the node for some milliseconds. @param {number} time */
+  /** Keeps the runtimes that have a router away from the node for some milliseconds. @param {number} time */
   async cutOff(time) {
-    this.#cutOff = true;
-    for (const client of this.#throttled) client.destroy();
+    for (const router of this.#routers.keys()) {
+      router.up = false;
+      router.cut();
+    }
     await sleep(time);
-    this.#cutOff = false;
+    for (const router of this.#routers.keys()) router.up = true;
   }
 
   async close() {
     await this.kill();
     await Promise.all([...this.#runtimes.keys()].map((runtime) => runtime.close()));
-    for (const proxy of this.#proxies) proxy.close();
+    for (const stop of this.#routers.values()) stop();
     rmSync(this.#folder, { recursive: true, maxRetries: 5 });
   }
-
-  /** @type {(bytesPerMs: number) => Promise<number>} */
-  #throttle(bytesPerMs) {
-    const proxy = createServer((client) => {
-      if (this.#cutOff) {
-        client.destroy();
-        return;
-      }
-      this.#throttled.add(client);
-      client.on("close", () => this.#throttled.delete(client));
-      const node = createConnection(this.#port, "127.0.0.1");
-      node.pipe(client);
-      client.on("data", (chunk) => {
-        node.write(chunk);
-        client.pause();
-        setTimeout(() => client.resume(), chunk.length / bytesPerMs);
-      });
-      client.on("error", () => undefined).on("close", () => node.destroy());
-      node.on("error", () => undefined).on("close", () => client.destroy());
-    });
-    this.#proxies.push(proxy);
-    return listen(proxy);
-  }
-}
-
-/** @type {(server: import("node:net").Server) => Promise<number>} */
-async function listen(server) {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return server.address().port;
 }

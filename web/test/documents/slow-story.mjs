@@ -1,0 +1,142 @@
+// One seed of the model of slow links. Its members take each step twice, at the same moment: behind drawn links, and in
+// a twin with fast ones, which shows what the story costs.
+import { setTimeout as sleep } from "node:timers/promises";
+import { Breach, Dice } from "./seeded.mjs";
+import { Team } from "./team.mjs";
+import { current } from "./versions.mjs";
+
+// In bytes a second, from 64 kbit/s; in milliseconds; and in bytes.
+const rates = [8000, 8000, 16_000, 50_000, 100_000];
+const roundTrips = [0, 100, 600, 1500];
+const buffers = [16 << 10, 64 << 10, 1 << 20];
+const maxOverhead = 1.2;
+const chatInterval = 2500;
+const hangTime = 240_000;
+
+/** @typedef {{ rate: number, delay: number, buffer: number }} Shape */
+/** @typedef {{ uplink?: Shape, downlink?: Shape, version: import("./versions.mjs").Version }} Client */
+
+export class SlowStory {
+  /** The steps so far. @type {string[]} */
+  trace = [];
+  /** The slow team, and its twin. @type {Team[]} */
+  #teams = [];
+  /** @type {Client[]} */
+  #clients;
+  #size;
+  #dice;
+
+  /** @param {number} seed @param {import("./site.mjs").Site} site @param {import("./versions.mjs").Version[]} releases */
+  constructor(seed, site, releases) {
+    const dice = new Dice(`links ${seed}`);
+    this.#dice = dice;
+    this.seed = seed;
+    const options = { store: dice.chance(50), directLimit: dice.pick([0, 0, 16]) };
+    const count = dice.pick([2, 3, 3]);
+    const surelySlow = dice.below(count);
+    this.#clients = Array.from({ length: count }, (_, i) => this.#drawClient(i === surelySlow || dice.chance(30)));
+    // A released provider takes slowness for failure when it loads or stores, so it only answers.
+    const [founder] = this.#clients;
+    const released = dice.chance(30) && !options.store && !founder.uplink && releases.at(-1);
+    if (released && released.name >= "0.5.0") founder.version = released;
+    // The slowest link needs longer for the document than any timer lasts.
+    const slowest = Math.min(...this.#clients.flatMap(({ uplink, downlink }) => [uplink, downlink].map(rateOf)));
+    this.#size = slowest * (7 + dice.below(4));
+    const encrypted = dice.chance(25);
+    const fast = this.#clients.map(({ version }) => ({ version }));
+    this.#teams = [this.#clients, fast].map(
+      (clients, i) => new Team(site, `links.${seed}.${i}`, clients, options, encrypted),
+    );
+    this.trace.push(
+      `${this.#size} bytes, ${JSON.stringify({ ...options, encrypted })}`,
+      ...this.#clients.map(describe),
+    );
+  }
+
+  async run() {
+    const [founder, ...others] = this.#clients.keys();
+    await this.#step("connect", (team) => team.connect());
+    await this.#step(`open ${founder}`, (team) => team.open([founder]));
+    await this.#transfer(`${founder} pastes`, (team) => team.paste(founder, this.#size));
+    // It uploads the edit for the log, and for nobody else.
+    const [{ members, options }] = this.#teams;
+    const copies = members[founder].router.uplink.bytes / this.#size;
+    if (this.#clients[founder].version === current && copies > Number(options.store) + 0.75)
+      throw new Breach("twice", `a lone member has uploaded ${copies.toFixed(1)} times its edit`);
+
+    const groups = this.#dice.chance(40) ? [others] : others.map((one) => [one]);
+    for (const group of groups) await this.#transfer(`open ${group}`, (team) => team.open(group));
+    const author = this.#dice.below(this.#clients.length);
+    await this.#transfer(`${author} pastes`, (team) => team.paste(author, this.#size));
+    // A copy that was sent in vain would come before these.
+    await this.#transfer("all type", (team) => team.typeEverywhere());
+    this.#checkBytes();
+    const [{ late }] = this.#teams;
+    if (late.excess > 0) throw new Breach("wait", late.text);
+  }
+
+  close() {
+    return Promise.all(this.#teams.map((team) => team.close()));
+  }
+
+  /** @param {boolean} slow @returns {Client} */
+  #drawClient(slow) {
+    if (!slow) return { version: current };
+    const dice = this.#dice;
+    const [delay, buffer] = [dice.pick(roundTrips) / 2, dice.pick(buffers)];
+    const [up, down] = [dice.pick(rates), dice.pick(rates)];
+    const [uplink, downlink] = dice.pick([
+      [up, Infinity],
+      [Infinity, down],
+      [up, down],
+    ]);
+    return { version: current, uplink: { rate: uplink, delay, buffer }, downlink: { rate: downlink, delay, buffer } };
+  }
+
+  /** A step during which the members chat in another room. @type {(name: string, action: (team: Team) => Promise<void>) => Promise<void>} */
+  async #transfer(name, action) {
+    const chat = setInterval(() => {
+      for (const team of this.#teams) team.chat();
+    }, chatInterval);
+    await this.#step(name, action).finally(() => clearInterval(chat));
+  }
+
+  /** @param {string} name @param {(team: Team) => Promise<void>} action */
+  async #step(name, action) {
+    const began = performance.now();
+    this.#teams[0].step = name;
+    const ended = new AbortController();
+    const hang = sleep(hangTime, undefined, { signal: ended.signal }).then(() => {
+      throw new Breach("other", "the step does not end");
+    });
+    const done = Promise.all(this.#teams.map(action));
+    await Promise.race([done, hang, ...this.#teams.map(({ breach }) => breach)]).finally(() => {
+      ended.abort();
+      this.trace.push(`${name} (${((performance.now() - began) / 1000).toFixed(1)} s)`);
+    });
+  }
+
+  #checkBytes() {
+    const [slow, fast] = this.#teams.map(({ members }) => members.map(({ router }) => router));
+    const counts = (routers) => routers.map(({ uplink, downlink }) => `${uplink.bytes}/${downlink.bytes}`).join(" ");
+    const text = `bytes up/down: ${counts(slow)}; on fast links: ${counts(fast)}`;
+    if (slow.some(({ downlink }, i) => downlink.bytes > fast[i].downlink.bytes * maxOverhead + this.#size / 2))
+      throw new Breach("twice", `a member has downloaded an edit once more; ${text}`);
+    const total = (routers) => routers.reduce((sum, { uplink, downlink }) => sum + uplink.bytes + downlink.bytes, 0);
+    const overhead = total(slow) / total(fast);
+    if (overhead > maxOverhead)
+      throw new Breach("bytes", `the story costs ${overhead.toFixed(2)} times as much; ${text}`);
+    this.overhead = overhead;
+  }
+}
+
+/** @param {Shape | undefined} shape */
+function rateOf(shape) {
+  return shape?.rate ?? Infinity;
+}
+
+/** @param {Client} client @param {number} index */
+function describe({ uplink, downlink, version }, index) {
+  if (!uplink) return `${index} is fast (${version.name})`;
+  return `${index} has ${uplink.rate}/${downlink.rate} B/s up/down, ${2 * uplink.delay} ms, buffer ${uplink.buffer}`;
+}

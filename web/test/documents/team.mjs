@@ -1,0 +1,140 @@
+// The members of one document, each behind its own router, and the rules that hold on any link that moves bytes.
+import { randomBytes } from "node:crypto";
+import * as Y from "yjs";
+import { until } from "../../../internal/testbed/until.mjs";
+import { Breach } from "./seeded.mjs";
+
+// A small message waits at most so many milliseconds, and two round trips, behind other traffic.
+const maxWait = 2000;
+const tickTime = 50;
+
+/** For how many milliseconds this process has been too busy for its timers. The product is not to blame for those. */
+let stalled = 0;
+let lastTick = performance.now();
+setInterval(() => {
+  const now = performance.now();
+  stalled += Math.max(0, now - lastTick - 2 * tickTime);
+  lastTick = now;
+}, tickTime).unref();
+
+export class Team {
+  /**
+   * @type {{ router: import("./site.mjs").Router, runtime: import("hyroute").Runtime,
+   *   chat: import("hyroute").Room, provider?: import("hyroute/yjs").HyrouteProvider }[]}
+   */
+  members = [];
+  step = "";
+  /** Rejects when a rule is broken. @type {Promise<never>} */
+  breach;
+  /** The longest wait beyond the limit. It does not end the story, so that it hides no other breach. */
+  late = { excess: 0, text: "" };
+  #fail;
+  #letters = 0;
+  #chats = 0;
+
+  /**
+   * @param {import("./site.mjs").Site} site @param {string} name @param {import("./slow-story.mjs").Client[]} clients
+   * @param {import("hyroute/yjs").ProviderOptions} options @param {boolean} encrypted
+   */
+  constructor(site, name, clients, options, encrypted) {
+    Object.assign(this, { site, name, clients, options, encrypted });
+    this.breach = new Promise((_, reject) => {
+      this.#fail = (rule, text) => reject(new Breach(rule, `${text}, in ${name}`));
+    });
+    this.breach.catch(() => undefined);
+  }
+
+  async connect() {
+    await Promise.all(this.clients.map((_, index) => this.#connect(index)));
+    const isComplete = (chat) => chat.members.length === this.clients.length;
+    await Promise.all(this.members.map(({ chat }) => until(chat, "change", () => isComplete(chat))));
+  }
+
+  /** Gives some members a provider, at the same moment. @param {number[]} indexes */
+  async open(indexes) {
+    for (const index of indexes) {
+      const member = this.members[index];
+      const join = async (...values) => this.#watch(index, await member.runtime.join(...values));
+      member.provider = new this.clients[index].version.Provider({ join }, this.name, new Y.Doc(), this.options);
+      member.provider.on("error", (error) => this.#fail("other", `${index} got ${error}`));
+    }
+    await Promise.all(indexes.map((index) => this.members[index].provider.whenSynced));
+    await this.#converge();
+  }
+
+  /** @param {number} index @param {number} size */
+  paste(index, size) {
+    this.#insert(index, randomBytes(size / 2).toString("hex"));
+    return this.#converge();
+  }
+
+  typeEverywhere() {
+    for (const index of this.members.keys()) this.#insert(index, ".");
+    return this.#converge();
+  }
+
+  /** The members take turns. */
+  chat() {
+    const from = this.#chats++ % this.members.length;
+    const sentAt = Math.round(performance.now() - stalled);
+    this.members[from].chat.broadcast({ from, sentAt }).catch(() => undefined); // its room reports why
+  }
+
+  async close() {
+    this.#fail = () => undefined;
+    for (const { router } of this.members.filter(Boolean)) {
+      for (const link of [router.uplink, router.downlink]) Object.assign(link, { rate: Infinity, delay: 0 });
+    }
+    const close = async ({ provider, runtime, router }) => {
+      provider?.doc.destroy();
+      await this.site.disconnect(runtime, router);
+    };
+    await Promise.all(this.members.filter(Boolean).map(close));
+  }
+
+  /** @param {number} index */
+  async #connect(index) {
+    const { uplink, downlink, version } = this.clients[index];
+    const router = await this.site.route({ uplink, downlink });
+    const runtime = await this.site.connect("owner", { router, version, encrypted: this.encrypted });
+    this.members[index] = { router, runtime };
+    await runtime.ready;
+    runtime.on("status", ({ kind, status, reason }) => {
+      if (kind === "node" && status !== "live") this.#fail("socket", `the socket of ${index} is ${status}: ${reason}`);
+    });
+    const chat = this.#watch(index, await runtime.join(`${this.name}.chat`, { directLimit: 0 }));
+    chat.on("message", ({ value }) => this.#checkWait(value, index));
+    this.members[index].chat = chat;
+  }
+
+  /** @param {number} index @param {import("hyroute").Room} room */
+  #watch(index, room) {
+    room.on("gap", () => this.#fail("gap", `${index} has a gap in ${room.name}`));
+    room.on("leave", ({ reason }) => this.#fail("removed", `${index} sees a member of ${room.name} leave: ${reason}`));
+    return room;
+  }
+
+  /** @param {{ from: number, sentAt: number }} message @param {number} to */
+  #checkWait({ from, sentAt }, to) {
+    const oneWay = (this.clients[from].uplink?.delay ?? 0) + (this.clients[to].downlink?.delay ?? 0);
+    const wait = Math.round(performance.now() - stalled - sentAt - oneWay);
+    const excess = wait - maxWait - 4 * oneWay;
+    if (excess <= this.late.excess) return;
+    this.late = { excess, text: `a small message from ${from} to ${to} has waited ${wait} ms, during "${this.step}"` };
+  }
+
+  /** @param {number} index @param {string} text */
+  #insert(index, text) {
+    this.members[index].provider.doc.getText().insert(0, text);
+    this.#letters += text.length;
+  }
+
+  /** `whenSaved` would save at once, and so hide when a provider saves by itself. */
+  async #converge() {
+    const providers = this.members.flatMap(({ provider }) => provider ?? []);
+    const hasAll = ({ doc }) => until(doc, "update", () => doc.getText().length === this.#letters);
+    await Promise.all(providers.map(hasAll));
+    if (!this.options.store && providers.length === 1) return;
+    await Promise.all(providers.map((one) => until(one, "unsyncedChanges", () => !one.hasUnsyncedChanges)));
+  }
+}
