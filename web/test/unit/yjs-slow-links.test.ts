@@ -1,0 +1,207 @@
+// The timers of Yjs providers, in virtual time: patient while something moves, and as quick as ever when nothing does.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import * as Y from "yjs";
+import { AwaitedEntries } from "../../src/adapters/yjs/awaited-entries.ts";
+import { Changes } from "../../src/adapters/yjs/changes.ts";
+import { Channel, Kind } from "../../src/adapters/yjs/channel.ts";
+import { DocumentSync } from "../../src/adapters/yjs/document-sync.ts";
+import { Unsaved } from "../../src/adapters/yjs/unsaved.ts";
+
+const size = 200_000;
+const tick = 50;
+const ignore = (): void => undefined;
+
+/** A member whose uplink moves `rate` bytes a millisecond, in the order of its messages. Its room is itself. */
+class Member {
+  readonly doc = new Y.Doc();
+  readonly self;
+  readonly members;
+  readonly status = "joined";
+  readonly incompleteFor = 0;
+  readonly sync: DocumentSync;
+  fanout = "node";
+  rate = Infinity;
+  movedAt = -Infinity;
+  synced = false;
+  /** The bytes of the answers that it was given. */
+  loaded = 0;
+  readonly #all: Member[];
+  readonly #channel: Channel;
+  readonly #queue: { left: number; arrive(): void }[] = [];
+
+  constructor(all: Member[]) {
+    this.#all = all;
+    this.self = { id: `member/${all.length}`, readOnly: false };
+    this.members = [...all.map(({ self }) => self), this.self];
+    this.#channel = new Channel(this, assert.fail);
+    const hooks = { show: ignore, sent: ignore, answered: ignore, unanswered: ignore, saves: () => false };
+    const synced = (): void => {
+      this.synced = true;
+    };
+    this.sync = new DocumentSync(this, this.#channel, this.doc, this, { ...hooks, synced, stores: false });
+    all.push(this);
+    for (const other of all.slice(0, -1)) {
+      other.members.push(this.self);
+      other.sync.joined(this.self);
+    }
+    this.sync.start();
+    this.sync.load(false);
+  }
+
+  get others() {
+    return this.members.filter((member) => member !== this.self);
+  }
+
+  on(): void {}
+
+  progress() {
+    const packetSize = Math.min(Math.max(250 * this.rate, 2048), 256 << 10);
+    return { idleFor: performance.now() - this.movedAt, roundTrip: 1, packetSize };
+  }
+
+  uploaded(): Promise<void> {
+    return new Promise((arrive) => this.#queue.push({ left: 0, arrive }));
+  }
+
+  async send(id: string, value: Uint8Array): Promise<void> {
+    this.#post(value, [id], false);
+  }
+
+  async broadcast(value: Uint8Array): Promise<void> {
+    const ids = this.others.map(({ id }) => id);
+    this.#post(value, ids, true);
+  }
+
+  /** Moves the bytes of one tick. */
+  transmit(): void {
+    for (let budget = tick * this.rate; budget > 0 && this.#queue.length > 0; ) {
+      const message = this.#queue[0]!;
+      const moved = Math.min(budget, message.left);
+      budget -= moved;
+      message.left -= moved;
+      if (message.left === 0) this.#queue.shift()!.arrive();
+    }
+  }
+
+  #post(value: Uint8Array, ids: string[], broadcast: boolean): void {
+    const recipients = this.#all.filter(({ self }) => ids.includes(self.id));
+    const arrive = (): void => {
+      for (const recipient of recipients) recipient.#receive(value, this, broadcast);
+    };
+    this.#queue.push({ left: value.length, arrive });
+  }
+
+  #receive(value: Uint8Array, from: Member, broadcast: boolean): void {
+    if (value[0] === Kind.answer) this.loaded += value.length;
+    const packet = this.#channel.receive({ value, member: from.self, broadcast });
+    if ("payload" in packet) this.sync.receive(packet);
+    else this.sync.receivePart(packet);
+  }
+}
+
+/** Two members that have a document. `run` lets time pass until a condition holds, and returns how long that took. */
+async function setUp(t: TestContext) {
+  let now = 0;
+  const all: Member[] = [];
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(performance, "now", () => now);
+  async function run(done: (elapsed: number) => boolean): Promise<number> {
+    const start = now;
+    while (!done(now - start)) {
+      assert.ok(now - start < 200_000, `this never holds: ${done}`);
+      now += tick;
+      t.mock.timers.tick(tick);
+      for (const member of all) member.transmit();
+      await new Promise(setImmediate);
+    }
+    return now - start;
+  }
+  const oldest = new Member(all);
+  oldest.doc.getText().insert(0, "x".repeat(size));
+  const second = new Member(all);
+  await run((elapsed) => elapsed > 2000);
+  assert.ok(second.synced);
+  return { oldest, second, run, join: () => new Member(all) };
+}
+
+for (const fanout of ["node", "direct"]) {
+  test(`fanout ${fanout}: a newcomer loads once from a member with an uplink of 64 kbit/s`, async (t) => {
+    const { oldest, run, join } = await setUp(t);
+    Object.assign(oldest, { rate: 8, fanout });
+    const newcomer = join();
+    assert.ok((await run(() => newcomer.synced)) > 20_000, "it did not wait for the slow member");
+    await run((elapsed) => elapsed > 30_000);
+    assert.ok(newcomer.loaded < 1.01 * size, `it has loaded ${newcomer.loaded} bytes`);
+  });
+}
+
+test("an answer holds up its sender's edits and other answers only briefly", async (t) => {
+  const { oldest, second, run, join } = await setUp(t);
+  oldest.rate = 8;
+  const newcomers = [join(), join()];
+  await run((elapsed) => elapsed > 5000);
+  oldest.doc.getText().insert(0, "!");
+  assert.ok((await run(() => second.doc.getText().length > size)) < 3500);
+  await run((elapsed) => elapsed > 60_000);
+  for (const { loaded, synced } of newcomers) assert.ok(synced && loaded < 1.01 * size, `${loaded} bytes`);
+});
+
+test("a newcomer waits while its own socket moves a backlog", async (t) => {
+  const { oldest, run, join } = await setUp(t);
+  oldest.rate = 0;
+  const newcomer = join();
+  await run((elapsed) => {
+    newcomer.movedAt = performance.now();
+    return elapsed > 20_000;
+  });
+  assert.equal(newcomer.loaded, 0);
+  assert.ok((await run(() => newcomer.synced)) < 3500);
+});
+
+for (const when of ["before", "during"]) {
+  test(`a member that freezes ${when} its answer is replaced after 3 s`, async (t) => {
+    const { oldest, run, join } = await setUp(t);
+    oldest.rate = when === "during" ? 1000 : 0;
+    const newcomer = join();
+    await run(() => when === "before" || newcomer.loaded > 0);
+    oldest.rate = 0;
+    const time = await run(() => newcomer.synced);
+    assert.ok(time >= 3000 && time < 3600, `it took ${time} ms`);
+  });
+}
+
+test("a newcomer that was wrong to ask another member declines the second answer, and misses nothing", async (t) => {
+  const { oldest, run, join } = await setUp(t);
+  oldest.rate = 8;
+  oldest.doc.getText().insert(0, "y".repeat(80_000));
+  const newcomer = join();
+  assert.ok((await run(() => newcomer.synced)) < 4000);
+  await run((elapsed) => elapsed > 60_000);
+  assert.equal(newcomer.doc.getText().length, size + 80_000);
+  assert.ok(newcomer.loaded < 1.1 * (size + 80_000), `it has loaded ${newcomer.loaded} bytes`);
+});
+
+test("another member's edit is left to its author while that has promised it, or a backlog moves", (t) => {
+  t.mock.method(performance, "now", () => 10_000);
+  const [doc, author] = [new Y.Doc(), new Y.Doc()];
+  const unsaved = new Unsaved(doc, "room", new Changes(doc, "room", ignore));
+  const progress = { idleFor: Infinity, roundTrip: 0, packetSize: 2048 };
+  const awaited = new AwaitedEntries({ progress: () => progress }, unsaved, () => true);
+  author.getText().insert(0, "theirs");
+  awaited.promise("author", () => Y.applyUpdate(doc, Y.encodeStateAsUpdate(author), "room"));
+  doc.getMap("other").set("mine", 1);
+  const [theirs, mine] = unsaved.pending;
+  assert.deepEqual([awaited.dueAt(theirs, 2000), awaited.withoutDelayed()], [Infinity, [mine]]);
+
+  awaited.release("author");
+  assert.deepEqual([awaited.dueAt(theirs, 2000), awaited.withoutDelayed()], [12_000, [mine, theirs]]);
+  t.mock.method(performance, "now", () => 20_000);
+  progress.idleFor = 100;
+  assert.deepEqual([awaited.dueAt(theirs, 2000), awaited.withoutDelayed()], [21_900, [mine]]);
+  // A saved edit must not depend on one that may die with its author.
+  doc.getText().insert(3, "!");
+  assert.ok(awaited.withoutDelayed().includes(theirs));
+  awaited.releaseAll();
+  assert.equal(awaited.dueAt(theirs, 2000), 12_000);
+});
