@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { after, describe, test } from "node:test";
 import { HyrouteProvider } from "hyroute/yjs";
 import * as Y from "yjs";
+import { until } from "../../../internal/testbed/until.mjs";
 import { runSeeds } from "../documents/model.mjs";
 import { limits, Site } from "../documents/site.mjs";
 import { loadStored } from "../documents/stored.mjs";
@@ -104,6 +105,30 @@ describe("stored documents", { concurrency: true }, () => {
     await compacting.destroy();
     await save(await open(t, me, "quota.note"), "x".repeat(30_000));
     assert.equal((await storedValue("quota", "theirs")).length, 30_000);
+  });
+
+  test("a member stores a large edit that its author had promised to store, and could not", async (t) => {
+    const author = await open(t, await site.connect("promiser"), "promised");
+    const other = await open(t, owner, "promised");
+    await until(author.awareness, "change", () => author.awareness.getStates().size === 2);
+    author.values.set("picture", bytes(2 * limits.quota));
+    assert.equal((await next(author, "error")).reason, "storage-limit");
+    await until(author, "saved", () => author.saved);
+    assert.deepEqual([(await storedValue("promised", "picture")).length, other.errors], [2 * limits.quota, []]);
+  });
+
+  test("a lone member uploads an edit once, and one that joins at that moment gets it", async (t) => {
+    const router = await site.route({});
+    const a = await open(t, await site.connect("owner", { router }), "lone");
+    await save(a, "x".repeat(200_000));
+    assert.ok(router.uplink.bytes < 260_000, `it has uploaded ${router.uplink.bytes} bytes`);
+    // The node lists the newcomer before this member hears of it.
+    router.downlink.delay = 500;
+    const joining = provide(t, colleague, "lone", { store: false });
+    const typing = setInterval(() => a.room.others.length === 0 && a.text.insert(0, "."), 20);
+    await joining.whenSynced.finally(() => clearInterval(typing));
+    assert.ok(a.text.length > 200_000);
+    assert.equal(joining.text.length, a.text.length);
   });
 
   test("nothing counts as saved on a damaged snapshot", async (t) => {
