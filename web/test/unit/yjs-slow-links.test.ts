@@ -192,16 +192,30 @@ test("another member's edit is left to its author while that has promised it, or
   awaited.promise("author", () => Y.applyUpdate(doc, Y.encodeStateAsUpdate(author), "room"));
   doc.getMap("other").set("mine", 1);
   const [theirs, mine] = unsaved.pending;
-  assert.deepEqual([awaited.dueAt(theirs, 2000), awaited.withoutDelayed()], [Infinity, [mine]]);
+  assert.deepEqual([awaited.dueAt(theirs, 12_000), awaited.dueAt(mine, 12_000)], [610_000, 12_000]);
+  assert.deepEqual(awaited.withoutDelayed(), [mine]);
 
   awaited.release("author");
-  assert.deepEqual([awaited.dueAt(theirs, 2000), awaited.withoutDelayed()], [12_000, [mine, theirs]]);
+  assert.deepEqual([awaited.dueAt(theirs, 12_000), awaited.withoutDelayed()], [12_000, [mine, theirs]]);
   t.mock.method(performance, "now", () => 20_000);
   progress.idleFor = 100;
-  assert.deepEqual([awaited.dueAt(theirs, 2000), awaited.withoutDelayed()], [21_900, [mine]]);
+  assert.deepEqual([awaited.dueAt(theirs, 12_000), awaited.withoutDelayed()], [21_900, [mine]]);
   // A saved edit must not depend on one that may die with its author.
   doc.getText().insert(3, "!");
   assert.ok(awaited.withoutDelayed().includes(theirs));
   awaited.releaseAll();
-  assert.equal(awaited.dueAt(theirs, 2000), 12_000);
+  assert.equal(awaited.dueAt(theirs, 12_000), 12_000);
+});
+
+test("an edit waits for a promised one on which it builds, and earlier edits do not", () => {
+  const [doc, author] = [new Y.Doc(), new Y.Doc()];
+  const unsaved = new Unsaved(doc, "room", new Changes(doc, "room", ignore));
+  const awaited = new AwaitedEntries({ progress: () => ({ idleFor: Infinity, roundTrip: 0 }) }, unsaved, () => true);
+  doc.getMap("other").set("mine", 1);
+  author.getText().insert(0, "theirs");
+  awaited.promise("author", () => Y.applyUpdate(doc, Y.encodeStateAsUpdate(author), "room"));
+  doc.getText().insert(3, "!");
+  const [earlier, theirs, later] = unsaved.pending;
+  assert.deepEqual([awaited.dueAt(earlier, 0), awaited.dueAt(later, 0)], [0, theirs.time + 600_000]);
+  assert.deepEqual(awaited.withoutDelayed(), [earlier]);
 });

@@ -4,6 +4,8 @@ import type { Pending, Unsaved } from "./unsaved.ts";
 
 // A backlog that has not moved for this long is over.
 const backlogPause = 1000;
+// Only against a faulty author. The room reports one that is gone.
+const longestPromise = 600_000;
 
 /**
  * Decides how long a member leaves the edits of others to them. Storing such an edit while its entry is in flight, from
@@ -25,7 +27,7 @@ export class AwaitedEntries {
     this.#othersStore = othersStore;
   }
 
-  /** Notes that a member will store what `apply` adds to the document, however long that takes. */
+  /** Notes that a member will store what `apply` adds to the document. */
   promise(memberId: string, apply: () => void): void {
     const { serial } = this.#unsaved;
     apply();
@@ -44,27 +46,38 @@ export class AwaitedEntries {
     this.#orphaned = this.#unsaved.serial;
   }
 
-  /** When to store an edit that would be due after `wait` ms on a fast link. Infinity while it is promised. */
-  dueAt(pending: Pending, wait: number): number {
-    if (pending.own || pending.serial <= this.#orphaned) return pending.time + wait;
-    // Later edits may build on a promised one.
-    if (pending.serial >= this.#firstPromised()) return Infinity;
-    return this.#othersStore() ? stallsAt(this.#room, pending.time, wait) : pending.time + wait;
+  /** When to store an edit that would be due at `due` on a fast link. */
+  dueAt(pending: Pending, due: number): number {
+    const promised = this.#firstPromised();
+    const follows = promised && pending.serial >= promised.serial;
+    if (follows && (!pending.own || this.#buildsOnPromised())) return Math.max(due, promised.time + longestPromise);
+    if (pending.own || pending.serial <= this.#orphaned || !this.#othersStore()) return due;
+    return stallsAt(this.#room, pending.time, due - pending.time);
   }
 
-  /** The edits to store along with this member's own: all, except those that a slow link may be holding up. */
+  /** The edits to store now: all, except those of others that a slow link may be holding up. */
   withoutDelayed(): Pending[] {
     const { idleFor, roundTrip } = this.#room.progress();
     const behindBacklog = idleFor < backlogPause + roundTrip && this.#othersStore();
-    const firstDelayed = behindBacklog ? this.#orphaned + 1 : this.#firstPromised();
-    return this.#unsaved.needed(({ serial }) => serial < firstDelayed);
+    const firstPromised = this.#firstPromised()?.serial ?? Infinity;
+    const othersEnd = behindBacklog ? Math.min(this.#orphaned + 1, firstPromised) : firstPromised;
+    // Earlier edits never wait, so two authors cannot wait for each other.
+    const ownEnd = this.#buildsOnPromised() ? firstPromised : Infinity;
+    return this.#unsaved.needed(({ own, serial }) => serial < (own ? ownEnd : othersEnd));
   }
 
-  #firstPromised(): number {
+  // An edit of this copy cannot count as saved before the promised one anyway.
+  #buildsOnPromised(): boolean {
+    return this.#promised.size > 0 && this.#unsaved.needed().some((pending) => this.#promised.has(pending));
+  }
+
+  /** Also forgets the promises that are kept or too old. */
+  #firstPromised(): Pending | undefined {
     for (const pending of this.#promised.keys()) {
-      if (this.#unsaved.pending.includes(pending)) return pending.serial;
+      const current = performance.now() < pending.time + longestPromise;
+      if (current && this.#unsaved.pending.includes(pending)) return pending;
       this.#promised.delete(pending);
     }
-    return Infinity;
+    return undefined;
   }
 }

@@ -152,10 +152,11 @@ export class LogWriter {
     if (refusal && (refusal.error || !own))
       return refusal.time + (deletedAt > refusal.time ? Math.min(refusal.pause, waitForAuthor) : refusal.pause);
     const wait = waitForAuthor * this.#stretch;
-    const oldest = refusal ? Infinity : this.#awaited.dueAt(pending[0]!, wait);
-    const overdue = Math.min(oldest, (own?.time ?? Infinity) + wait);
+    const overdue = refusal ? Infinity : this.#awaited.dueAt(pending[0]!, pending[0]!.time + wait);
+    if (!own) return overdue;
     const pause = Math.max(entryPause, pausePerMember * this.#room.members.length);
-    return own ? Math.min(overdue, this.#lastEntry + pause * this.#stretch) : overdue;
+    const ownDue = Math.min(own.time + wait, this.#lastEntry + pause * this.#stretch);
+    return Math.min(overdue, this.#awaited.dueAt(own, ownDue));
   }
 
   #cancel(): void {

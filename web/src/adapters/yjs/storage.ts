@@ -11,8 +11,8 @@ import type { Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
 const readBackTime = 5000;
-// An update of more packets takes over a second to upload, and its entry as long again.
-const quickPackets = 4;
+// In bytes. A smaller update costs little if another member stores it too.
+const largeUpdate = 8 << 10;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -82,10 +82,9 @@ export class Storage {
     this.schedule();
   }
 
-  /** Whether to promise the others an update's entry. They could not tell a slow upload from a missing one. */
+  /** Whether to promise the others an update's entry. They could not tell a slow entry from a missing one. */
   promises(update: Uint8Array): boolean {
-    const slow = update.length > quickPackets * this.#room.progress().packetSize;
-    const promises = slow && !!this.#writer?.willSave;
+    const promises = update.length > largeUpdate && !!this.#writer?.willSave;
     this.#promised ||= promises;
     return promises;
   }

@@ -117,14 +117,14 @@ export class Unsaved {
     this.#announce();
   }
 
-  /** The changes of this copy and the `wanted` ones of others, with those on which they build. */
-  needed(wanted: (pending: Pending) => boolean = () => false): Pending[] {
+  /** The `wanted` changes, by default those of this copy, and those on which they build. */
+  needed(wanted = ({ own }: Pending): boolean => own): Pending[] {
     const clocks: Clocks = new Map();
     const needed: Pending[] = [];
     for (const pending of [...this.#pending].reverse()) {
-      const { own, insertions, dependencies } = pending;
+      const { insertions, dependencies } = pending;
       const isBasis = insertions.some(({ client, start }) => start < (clocks.get(client) ?? 0));
-      if (!own && !isBasis && !wanted(pending)) continue;
+      if (!isBasis && !wanted(pending)) continue;
       needed.push(pending);
       for (const [client, clock] of dependencies) raise(clocks, client, clock);
     }
