@@ -98,11 +98,11 @@ export class Team {
     const router = await this.site.route({ uplink, downlink });
     const runtime = await this.site.connect("owner", { router, version, encrypted: this.encrypted });
     this.members[index] = { router, runtime };
-    await runtime.ready;
+    // It has no deadline, because many runtimes start together.
+    const chat = this.#watch(index, await runtime.join(`${this.name}.chat`, { directLimit: 0, persist: true }));
     runtime.on("status", ({ kind, status, reason }) => {
       if (kind === "node" && status !== "live") this.#fail("socket", `the socket of ${index} is ${status}: ${reason}`);
     });
-    const chat = this.#watch(index, await runtime.join(`${this.name}.chat`, { directLimit: 0 }));
     chat.on("message", ({ value }) => this.#checkWait(value, index));
     this.members[index].chat = chat;
   }
