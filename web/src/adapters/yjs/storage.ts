@@ -11,6 +11,8 @@ import type { Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
 const readBackTime = 5000;
+// On a long link, a large entry waits for its session's window to grow, while the socket shows no backlog.
+const readBackRoundTrips = 16;
 // In bytes. A smaller update costs little if another member stores it too.
 const largeUpdate = 8 << 10;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
@@ -142,7 +144,8 @@ export class Storage {
   }
 
   async #readBack(done: () => boolean): Promise<void> {
-    const timer = new StallTimer(this.#room, readBackTime, () => this.refresh());
+    const limit = readBackTime + readBackRoundTrips * this.#room.progress().roundTrip;
+    const timer = new StallTimer(this.#room, limit, () => this.refresh());
     await this.#readUntil(done);
     timer.stop();
   }
