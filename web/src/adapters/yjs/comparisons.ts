@@ -12,6 +12,8 @@ const emptyVector = Uint8Array.of(0);
 export interface ComparisonHooks {
   /** Applies a packet's update. */
   apply(packet: Packet): void;
+  /** Whether this member will see to it that an update is stored. */
+  saves(update: Uint8Array): boolean;
   /** A member was sent everything that it lacked. */
   answered(peer: Peer): void;
   /** The document has all that a member had. `remainder` is what that member lacks, if anything. */
@@ -120,7 +122,7 @@ export class Comparisons {
     const { update, clients } = this.#replica.summary.answer(request);
     const has = request.buckets ? undefined : this.#peers.counts(this.#replica.count);
     this.#sendBlocked(peer);
-    this.#channel.send(Kind.answer, update, peer.member, { clients, has });
+    this.#channel.send(Kind.answer, update, peer.member, { clients, has, saves: this.#hooks.saves(update) });
     this.#hooks.answered(peer);
   }
 

@@ -76,6 +76,7 @@ export class DocumentSync {
     const answered = ({ member }: Peer): void => hooks.answered(member);
     this.#comparisons = new Comparisons(room, channel, this.#replica, this.#peers, {
       apply: (packet) => this.#apply(packet),
+      saves: hooks.saves,
       answered,
       completed: (peer, remainder) => this.#completed(peer, remainder),
     });
