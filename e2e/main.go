@@ -230,7 +230,7 @@ func choose(s settings) ([]job, error) {
 		return nil, fmt.Errorf("no selected case has the pair %q", s.pairs)
 	}
 	if s.sample() {
-		chosen = overlapWaiting(chosen)
+		chosen = runBeside(overlapWaiting(chosen), "slow-link", "roam")
 	}
 	return chosen, nil
 }
@@ -257,6 +257,23 @@ func overlapWaiting(jobs []job) []job {
 		jobs, moved = slices.Delete(jobs, i, i+1), append(moved, j)
 	}
 	return slices.Insert(jobs, slices.IndexFunc(jobs, func(j job) bool { return j.name == "send-before-load" }), moved...)
+}
+
+// runBeside lets the cells of one matrix use the free slots of another, which mostly waits.
+func runBeside(jobs []job, guest, host string) []job {
+	var guests, others []job
+	for _, j := range jobs {
+		if j.name == guest {
+			guests = append(guests, j)
+		} else {
+			others = append(others, j)
+		}
+	}
+	first := slices.IndexFunc(others, func(j job) bool { return j.name == host })
+	for i := range guests {
+		guests[i].slots = others[first].slots
+	}
+	return slices.Insert(others, first, guests...)
 }
 
 // selects says whether -pair admits a pair.
