@@ -194,7 +194,7 @@ func (c *client) cut() {
 	c.router.Cut()
 }
 
-// connectedSince returns when the client was back after the story broke its socket. Before that it returns the zero time.
+// connectedSince returns when the client was back after the story broke its socket, or else the zero time.
 func (c *client) connectedSince() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -54,6 +54,9 @@ func play(t *testing.T, s story, atLeast time.Duration) (o outcome) {
 		start := time.Now()
 		r := &run{story: s, ctx: ctx, node: bubble.Start(t, server.Config{}), judge: newJudge(s)}
 		if r.setUp() {
+			if *timeline > 0 && atLeast == 0 {
+				go r.printTimeline(t)
+			}
 			r.perform()
 		}
 		time.Sleep(time.Until(start.Add(atLeast)))
