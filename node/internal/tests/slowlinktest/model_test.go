@@ -8,11 +8,14 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 var (
@@ -57,6 +60,12 @@ func testSeed(t *testing.T, seed uint64) map[rule]string {
 			t.Logf("run again with -first %d -seeds 1\n%v", seed, s)
 		}
 	}()
+	// Virtual time stands still while a goroutine waits for a mutex, so one that is held across a blocked write hangs.
+	hang := time.AfterFunc(timeouts.Long, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("seed %d hangs; look for a goroutine that waits for a mutex", seed))
+	})
+	defer hang.Stop()
 	slow := play(t, s, 0)
 	// Both runs last equally long, so that they have the same idle traffic.
 	fast := play(t, s.onFastLinks(), slow.took)
