@@ -40,6 +40,15 @@ var inputTypes = regexp.MustCompile(`Options$|^(Properties|Listener|Handler|Code
 // unions have fewer common keys when they get wider.
 var unions = []string{"Value", "ModuleSource", "Token", "StreamSource", "PropertyValue"}
 
+// typeArguments are for the types whose parameters have no default.
+var typeArguments = map[string]string{
+	"UseRoomOptions": "<{ n: 1 }>",
+	"UseRoomResult":  "<{ n: 1 }>",
+	"Address":        `<"a">`,
+	"MessageAt":      `<{ endpoints: { a: { message: 1; reply: 2 } } }, "a">`,
+	"ValidSchema":    "<{ queues: { a: 1 } }>",
+}
+
 const typeChecks = `declare function assignable<From extends To, To>(): void;
 // TypeScript compares the parameters of methods in both directions, so they get a check of their own.
 type Arguments<T, Keys> = { [K in Keys & keyof T]: T[K] extends (...args: infer A) => unknown ? A : 0 };
@@ -88,10 +97,7 @@ func entryChecks(index string) (checks string) {
 		if !slices.Contains(unions, name) {
 			rule += "assignable<keyof Old.T, keyof New.T>();\n"
 		}
-		if strings.HasPrefix(name, "UseRoom") { // their type parameter has no default
-			name += "<{ n: 1 }>"
-		}
-		checks += strings.ReplaceAll(rule, ".T", "."+name)
+		checks += strings.ReplaceAll(rule, ".T", "."+name+typeArguments[name])
 	}
 	return checks
 }
@@ -136,6 +142,11 @@ func testTypeScriptAPI(t *testing.T, release, current testbed.Build) {
 			`interface RuntimeEvents { stream: `+typeOf(`RuntimeEvents["stream"];`))
 	}
 	copyDeclarations(t, release, dir, strings.NewReplacer(edits...))
+	if release.Name >= fifth {
+		// tsc takes two copies of a conditional type for unrelated. TestProgramsWithSchema checks these types instead.
+		schema := fmt.Sprintf("export * from %q;", now+"/api/schema.ts")
+		check(t, os.WriteFile(filepath.Join(dir, release.Name, "api/schema.d.ts"), []byte(schema), 0o600))
+	}
 	check(t, os.Symlink(current.Path("web/node_modules"), filepath.Join(dir, "node_modules")))
 
 	checks := typeChecks
@@ -167,6 +178,13 @@ func testProgramWithoutSchema(t *testing.T, release, current testbed.Build) {
 		run(t, dir, current.Path("web/node_modules/.bin/tsc"), "--noEmit", "--strict", "--target", "esnext",
 			"--module", "preserve", "--skipLibCheck", "untyped.ts")
 	}
+}
+
+// TestProgramsWithSchema compiles the release's own type tests with this checkout.
+func TestProgramsWithSchema(t *testing.T) {
+	eachRelease(t, fifth, func(t *testing.T, release, current testbed.Build) {
+		run(t, current.Root, "node", "compat/schema.mjs", release.Root, t.TempDir())
+	})
 }
 
 func copyDeclarations(t *testing.T, build testbed.Build, dir string, edit *strings.Replacer) {

@@ -32,6 +32,7 @@ const (
 	second = "0.2.0"
 	third  = "0.3.0"
 	fourth = "0.4.0"
+	fifth  = "0.5.0"
 )
 
 func start(t *testing.T) {

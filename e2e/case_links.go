@@ -17,9 +17,9 @@ import (
 const (
 	maxRecovery = 15 * time.Second
 	// cutTime leaves room for two elections in NATS.
-	cutTime     = 20 * time.Second
-	natsServer  = "bin/nats-server"
-	lastRelease = "bin/release/9cddb86/bin/hyroute" // the last that knows nothing of broken links
+	cutTime       = 20 * time.Second
+	natsServer    = "bin/nats-server"
+	fourthRelease = "bin/release/9cddb86/bin/hyroute" // the last that knows nothing of broken links
 )
 
 // A linkCut is one run of the links case.
@@ -53,7 +53,7 @@ func init() {
 	external.Size, pinned.Size = 5, 5
 	add("five-external", linkCut{config: external, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
 	add("five-pinned", linkCut{config: pinned, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
-	mixed := [][cluster.MaxSize]string{{1: lastRelease}, {2: lastRelease}, {1: lastRelease, 2: lastRelease}}
+	mixed := [][cluster.MaxSize]string{{1: fourthRelease}, {2: fourthRelease}, {1: fourthRelease, 2: fourthRelease}}
 	for i, old := range mixed {
 		name := []string{"mixed-old-end", "mixed-old-middle", "mixed-two-old"}[i]
 		add(name, linkCut{config: cluster.Config{Releases: old}, drops: bothWays(0, 1)})
@@ -83,7 +83,7 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(c.config.Releases[:], lastRelease) {
+	if !slices.Contains(c.config.Releases[:], fourthRelease) {
 		i := slices.Index(machines, owner)
 		machines[0], machines[i] = owner, machines[0]
 	}
