@@ -65,11 +65,18 @@ func (n *nodeConn) connected(resumed bool) {
 		t.sessions.PostponeChecks(n.stub, t.numbers.Return)
 	}
 	n.unsubscribing.connected(resumed)
-	const batch = 1000 // keeps a request below the node's message size limit
-	for i := 0; !resumed && i < len(n.watched); i += batch {
-		n.subscribe(nil, append([]address.Address(nil), n.watched[i:min(i+batch, len(n.watched))]...)...)
-	}
+	n.renewWatches()
 	t.observer.nodeConnected(n, resumed)
+}
+
+// renewWatches subscribes to all watched addresses. A resumed connection needs that too, because the node lacks the
+// watches that began during the outage or were lost with the socket. It ignores those that it has.
+func (n *nodeConn) renewWatches() {
+	const batch = 1000 // keeps a request below the node's message size limit
+	for i := 0; i < len(n.watched); i += batch {
+		addresses := n.watched[i:min(i+batch, len(n.watched))]
+		n.subscribe(nil, append([]address.Address(nil), addresses...)...)
+	}
 }
 
 func (n *nodeConn) disconnected(ev *StubChanged) {
@@ -223,8 +230,7 @@ func (n *nodeConn) unsubscribe(a address.Address) { n.unsubscribing.add(n, a) }
 // withdrawUnsubscribe stops repeating the request for an address that is wanted again.
 func (n *nodeConn) withdrawUnsubscribe(a address.Address) { n.unsubscribing.withdraw(a) }
 
-// watch subscribes to an address until unwatch is called. The subscription is renewed after each reconnect that the
-// node does not report as resumed.
+// watch subscribes to an address until unwatch is called. The subscription is renewed after each reconnect.
 func (n *nodeConn) watch(j job, a address.Address) (id uint64) {
 	n.watched = append(n.watched, a)
 	return n.subscribe(j, a)
