@@ -62,6 +62,22 @@ const sweepEvery = 3600_000
 // position is kept for Numbers.Forget, because the peer may be offline with messages in its store.
 const shrinkAfter = 24 * 3600_000
 
+// longestGap is the most, in ms, that the time between two steps adds to the age of a session. A longer gap may be a
+// step of the wall clock, which hosts cannot tell from sleep. The peer then takes the session for fresh and sends
+// without a restart probe, so dropping the session would lose those messages.
+const longestGap = shrinkAfter / 2
+
+// discountGap applies longestGap before the clock advances to now.
+func (t *Table) discountGap(now uint64) {
+	if now <= t.now+longestGap {
+		return
+	}
+	excess := now - t.now - longestGap
+	for _, s := range t.sessions.Values() {
+		s.lastUse += excess
+	}
+}
+
 // sweep drops or shrinks the settled sessions that have long been unused. Their incomplete incoming messages are freed.
 func (t *Table) sweep() {
 	t.sweepDue = false

@@ -298,9 +298,11 @@ func TestForgottenSession(t *testing.T) {
 		p.both(1, 10)
 		p.until(p.now + 2000)
 		p.check(10)
-		p.now += DefaultNumbers().Forget + 10_000
 		s := p.sides[forgets]
-		s.Advance(p.now)
+		for end := p.now + DefaultNumbers().Forget + 10_000; p.now < end; {
+			p.now += longestGap
+			s.Advance(p.now)
+		}
 		p.run(forgets)
 		if s.sessions.Len() != 0 {
 			t.Fatalf("side %d remembers %d sessions that were idle for too long", forgets, s.sessions.Len())
@@ -309,6 +311,19 @@ func TestForgottenSession(t *testing.T) {
 		p.from(1, 11, relayStub)
 		p.until(p.now + 5000)
 		p.delivered(11)
+	}
+}
+
+// TestAStepOfTheClockDropsNoSession: only one side sees the time pass, so its peer sends without a restart probe.
+func TestAStepOfTheClockDropsNoSession(t *testing.T) {
+	p := newPair(t)
+	p.both(1, 10)
+	p.until(p.now + 2000)
+	s := p.sides[0]
+	s.Advance(p.now + 1000*DefaultNumbers().Forget)
+	s.Flush()
+	if s.sessions.Len() != 1 {
+		t.Error("the session was dropped")
 	}
 }
 

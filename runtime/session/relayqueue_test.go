@@ -79,7 +79,9 @@ func TestFanOutVisitsFewPeersInEachStep(t *testing.T) {
 
 func TestAForgottenPeerLeavesTheRelayQueue(t *testing.T) {
 	table := blockedFanOut()
-	table.Advance(2 * shrinkAfter)
+	for table.now < 2*shrinkAfter {
+		table.Advance(table.now + longestGap)
+	}
 	table.Flush()
 	table.touch(table.inOrder()[0])
 	table.sweep()

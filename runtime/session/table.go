@@ -132,6 +132,7 @@ func (t *Table) Advance(now uint64) {
 		}
 	}
 	late := t.wakeAsked != 0 && now > t.wakeAsked+t.numbers.LateWake
+	t.discountGap(now)
 	t.sweepDue = t.sweepDue || now/sweepEvery > t.now/sweepEvery
 	t.now = max(t.now, now)
 	if !late {

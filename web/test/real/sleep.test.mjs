@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import Ws from "ws";
+import { hyroute, Program } from "../../../internal/testbed/launcher.mjs";
 import { collect, sharedNode } from "./clients.mjs";
 
 const hour = 3_600_000;
@@ -67,4 +68,22 @@ test("setting the clock back does not extend a deadline", async (t) => {
   const sent = laptop.send(door.address, "stale", { deadline: 200 });
   shift -= 8 * hour;
   await assert.rejects(sent, { code: "no-message-node" });
+});
+
+test("requests get their replies after a step of the clock of any size", async (t) => {
+  // In a process of its own, whose clock does not move.
+  const echo = new Program([hyroute, "listen", "--node", node.url, "--name", "echo", "--echo"]);
+  t.after(() => echo.kill());
+  const me = await node.join(t);
+  const losses = [];
+  for (const name of ["gap", "reset"]) me.on(name, () => losses.push(name));
+  await echo.start();
+  const ask = async (value) => (await me.request("hyperty://localhost/echo", value)).value;
+  await ask(0);
+  for (const days of [200, -200, 2, -20_000, 20_000, 3_000_000, -3_000_000]) {
+    shift += days * 24 * hour;
+    await me.stats();
+    assert.equal(await ask(days), days);
+  }
+  assert.deepEqual(losses, []);
 });
