@@ -10,8 +10,9 @@ import (
 // time; if it fires too early, apply starts it again. The loop owns the clock.
 type coreClock struct {
 	time  *sleepClock
-	slept int64     // the total system sleep at the last call of woke
-	start time.Time // the time that corresponds to instant 1
+	slept int64          // the total system sleep at the last call of woke
+	start time.Time      // the time that corresponds to first
+	first engine.Instant // a stored core's instant can be beyond the 292 years that a time.Duration holds
 	timer *time.Timer
 	due   engine.Instant // when the core wants to be woken; 0: never
 	set   engine.Instant // the instant that the timer was started for; 0: it is not running
@@ -31,9 +32,10 @@ func newCoreClock(l *loop) *coreClock {
 	return c
 }
 
-// begin resets the clock for a new core, so that start is instant 1.
-func (c *coreClock) begin(start time.Time) {
+// begin resets the clock for a new core, so that start is the instant first.
+func (c *coreClock) begin(start time.Time, first engine.Instant) {
 	c.start = start
+	c.first = max(first, 1)
 	c.due = 0
 	c.set = 0
 	c.checked = 0
@@ -43,9 +45,9 @@ func (c *coreClock) advance(by time.Duration) { c.start = c.start.Add(-by) }
 
 func (c *coreClock) stop() { c.timer.Stop() }
 
-// now returns the core's time in milliseconds. It starts at 1, because the core uses 0 for "no time".
+// now returns the core's time in milliseconds. It is at least 1, because the core uses 0 for "no time".
 func (c *coreClock) now() engine.Instant {
-	return 1 + engine.Instant(max(c.time.now().Sub(c.start), 0)/time.Millisecond)
+	return c.first + engine.Instant(max(c.time.now().Sub(c.start), 0)/time.Millisecond)
 }
 
 // woke reports whether a system sleep has been detected since the previous call. Reading the clock detects it, so call
@@ -77,7 +79,8 @@ func (c *coreClock) wakeAt(at engine.Instant) {
 	c.due = at
 	if at != 0 && (c.set == 0 || at < c.set) {
 		c.set = at
-		c.timer.Reset(min(c.start.Add(milli(at-1)).Sub(c.time.now()), sleepPoll))
+		due := c.start.Add(milli(max(at, c.first) - c.first))
+		c.timer.Reset(min(due.Sub(c.time.now()), sleepPoll))
 	}
 }
 

@@ -234,7 +234,7 @@ func (l *loop) startCore(previous *previousRun) ([]engine.Effect, error) {
 		// The core's clock continues from the stored instant, plus the wall-clock time that has passed since. Nothing
 		// is added if the wall clock was set back.
 		at := previous.numbers.now + max(config.Wall, previous.numbers.wall) - previous.numbers.wall
-		l.clock.begin(now.Add(-milli(engine.Instant(max(at, 1) - 1))))
+		l.clock.begin(now, engine.Instant(at))
 		l.trace = newTrace(o.Trace, nil, nil)
 		l.tell(&engine.Restored{Wall: config.Wall, Seed: config.Seed, Domains: config.Domains, Direct: config.Direct})
 		err := l.persistence.restore(previous)
@@ -249,7 +249,7 @@ func (l *loop) startCore(previous *previousRun) ([]engine.Effect, error) {
 	}
 	l.core = m
 	l.trace = newTrace(o.Trace, &config, effects)
-	l.clock.begin(now)
+	l.clock.begin(now, 1)
 	if err := l.persistence.storeState(); err != nil {
 		return nil, errors.Join(&Error{Code: NotStored, Err: err}, m.Close())
 	}

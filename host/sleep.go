@@ -10,6 +10,9 @@ import (
 const (
 	// minSleep is the threshold for detecting system sleep: the wall clock gains more than this on the monotonic clock.
 	minSleep = time.Second
+	// maxSleep is the most that one jump counts. A clock that moves between 1970 and today a few times would otherwise
+	// overflow a time.Duration.
+	maxSleep = 365 * 24 * time.Hour
 	// sleepPoll is how often a long wait reads the clock, because timers do not advance during system sleep.
 	sleepPoll = 2 * time.Second
 )
@@ -26,7 +29,7 @@ type sleepClock struct {
 
 func newSleepClock(read func() time.Time) *sleepClock { return &sleepClock{read: read, origin: read()} }
 
-// now returns the current time plus all sleep so far. The result is not the time of day: compare it only with other
+// now returns the monotonic time plus all sleep so far. The result is not the time of day: compare it only with other
 // results of now.
 func (c *sleepClock) now() time.Time {
 	t := c.read()
@@ -34,11 +37,12 @@ func (c *sleepClock) now() time.Time {
 		c.mu.Lock()
 		t = c.read() // the first reading may be from before a sleep that another goroutine has counted
 		jump := c.jump(t)
-		c.slept.Add(int64(max(jump, 0)))
+		c.slept.Add(int64(min(max(jump, 0), maxSleep)))
 		c.lead.Add(int64(jump))
 		c.mu.Unlock()
 	}
-	return t.Add(time.Duration(c.slept.Load()))
+	// The wall reading of t has the jumps too, and Go compares that reading once a time is beyond the year 2157.
+	return c.origin.Add(t.Sub(c.origin) + time.Duration(c.slept.Load()))
 }
 
 // jump returns how far the wall clock has moved against the monotonic clock since lead was last updated. Round(0)

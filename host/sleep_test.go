@@ -83,6 +83,20 @@ func TestTheClockCountsSleepButNeverGoesBack(t *testing.T) {
 	}
 }
 
+func TestTheClockRunsOnAfterCenturiesOfJumps(t *testing.T) {
+	var laptop Laptop
+	clock := newSleepClock(laptop.Now)
+	start := clock.now()
+	for years := range time.Duration(50) {
+		for _, jump := range []time.Duration{100 * maxSleep, -100 * maxSleep} {
+			laptop.MoveWallClock(jump)
+			if got, want := clock.now().Sub(start).Round(time.Hour), (years+1)*maxSleep; got != want {
+				t.Fatalf("after a jump of %v, %v have passed, want %v", jump, got, want)
+			}
+		}
+	}
+}
+
 func TestADeadlineEndsWithSleep(t *testing.T) {
 	var laptop Laptop
 	ctx, cancel := newSleepClock(laptop.Now).withDeadline(t.Context(), time.Hour)

@@ -3,6 +3,8 @@ import { startTimer, type Timer } from "./async.ts";
 
 // If the wall clock gains more than this on the monotonic one between two readings, the system has slept.
 const minSleep = 1000;
+// The most that one jump counts. Saved sessions keep the sum, which must stay a safe integer.
+const maxSleep = 365 * 24 * 3_600_000;
 
 // Each sets its timer again. Not in workerd, which never sleeps, and where this would keep evicted objects in memory.
 const pending = "WebSocketPair" in globalThis ? undefined : new Set<() => void>();
@@ -18,7 +20,7 @@ export function now(): number {
   const jump = lead - wallLead;
   wallLead = lead;
   if (jump > minSleep) {
-    slept += jump;
+    slept += Math.min(jump, maxSleep);
     for (const restart of pending ?? []) restart();
   }
   return awake + slept;
