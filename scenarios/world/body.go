@@ -31,6 +31,7 @@ type body struct {
 	doom      *doomed // nil: it does not die in its next step
 	started   uint64  // ms of the world at which the machine's clock began
 	clock     uint64  // latest time told
+	stepAt    uint64  // time of the step whose effects are carried out; after a crash, that is in the past
 	stalled   bool
 	stalls    int // counts stalls
 	frozen    int // how many freezes last
@@ -257,6 +258,7 @@ func (b *body) step() {
 	b.inbox, b.seen = nil, nil
 	b.frames, b.inFrames = b.inFrames, map[uint64][]byte{}
 	now := engine.Instant(b.nowHere())
+	b.stepAt = uint64(now)
 	for _, p := range b.told {
 		p.due = now + engine.Instant(deadlineOf(p))
 	}

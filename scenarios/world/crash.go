@@ -166,6 +166,7 @@ func (b *body) comeBack(s stored, late uint64) {
 			b.w.fail("restore-is-equal", "%s: the journal fails: %v", b.name, err)
 			return
 		}
+		b.stepAt = uint64(x.now)
 		b.catchUp(effects)
 		if i == len(s.journal)-1 {
 			b.tellNotices(effects[len(effects)-s.notDone:])

@@ -69,7 +69,7 @@ func (b *body) settle(e *engine.Settle) {
 
 // expectAnswer plays the other side's answer: in time, late or never, and now and then a provisional one before it.
 func (b *body) expectAnswer(msg uint64, p *post) {
-	p.patience = b.clock + p.event.Answer
+	p.patience = b.stepAt + p.event.Answer
 	life, wait := b.life, uint64(b.chance.below(int(2*p.event.Answer)))
 	if b.chance.percent(20) {
 		return
@@ -101,8 +101,9 @@ func (b *body) giveUp(e *engine.GiveUpAnswer) {
 		b.w.fail("answer-once", "%s gives up the answer to message %d, which waits for none", b.name, e.Msg)
 		return
 	}
-	if b.clock < p.patience {
-		b.w.fail("answer-in-time", "%s gives up the answer to message %d at %d, and was to wait until %d", b.name, e.Msg, b.clock, p.patience)
+	if b.stepAt < p.patience {
+		b.w.fail("answer-in-time", "%s gives up the answer to message %d at %d, and was to wait until %d",
+			b.name, e.Msg, b.stepAt, p.patience)
 		return
 	}
 	p.gaveUp, p.answered = true, true
