@@ -32,6 +32,7 @@ type feed struct {
 	roster     []*member // members to introduce to this member before the queue is sent
 	queue      entryQueue
 	socket     socketPath
+	key        feedKey
 	index      uint64 // of the next packet
 	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
 	probing    bool   // a packet is due even if it is empty
@@ -134,7 +135,7 @@ func (f *feed) window() int { return roomWindow / len(f.member.room.members) }
 // waiting reports whether the feed has something to send.
 func (f *feed) waiting() bool {
 	queued := len(f.queue.entries) > 0 && !f.holding
-	return f.index == 0 || len(f.roster) > 0 || queued || f.reportDue || f.socket.hurried
+	return f.index == 0 || len(f.roster) > 0 || queued || f.reportDue || f.socket.hurried || f.key.due
 }
 
 // next returns the next packet, or nil if none is due. An error means that the memory budget is exhausted.
@@ -163,6 +164,9 @@ func (f *feed) next() (*packet, error) {
 			return nil, err
 		}
 		p.lazy = f.mayBeLazy(p, via)
+	}
+	if f.key.due && via != overSocket {
+		f.replaceKey(p)
 	}
 	f.index++
 	f.probing = false
@@ -193,7 +197,7 @@ func (f *feed) welcome() roomwire.Event {
 // mayBeLazy reports whether the member may delay its acknowledgement of a packet.
 func (f *feed) mayBeLazy(p *packet, via path) bool {
 	m := f.member
-	if f.index == 0 || m.absence != nil || slices.ContainsFunc(p.entries, (*entry).awaited) {
+	if f.index == 0 || f.key.due || m.absence != nil || slices.ContainsFunc(p.entries, (*entry).awaited) {
 		return false
 	}
 	if via == overBulkLane || f.connection.bytesInFlight+p.size > f.connection.window(via)/2 {

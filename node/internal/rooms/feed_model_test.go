@@ -42,6 +42,8 @@ type feedModel struct {
 	gauge            pacing.Gauge
 	session          []*packet
 	cipher           *feedwire.Cipher
+	feedNumber       uint64
+	replacedFeeds    []uint64        // the numbers that the feed had with its earlier keys
 	written          map[uint64]bool // the indexes of the packets for the socket
 
 	next       uint64 // the index that the client expects
@@ -61,6 +63,8 @@ func newFeedModel(t *testing.T) *feedModel {
 	m.receiver.feed.socket.open(&m.receiver.feed, feedwire.Encrypted)
 	m.cipher, err = feedwire.NewCipher(m.receiver.feed.socket.stream.Key)
 	testbed.Check(t, err)
+	m.feedNumber = m.receiver.feed.socket.stream.Number
+	m.receiver.listComplete = true
 	return m
 }
 
@@ -99,6 +103,10 @@ func (m *feedModel) apply(index uint64, records []roomwire.Record) bool {
 	}
 	m.next++
 	for _, record := range records {
+		if record.Event != nil {
+			m.takeKey(record.Event)
+			continue
+		}
 		m.received++
 		if record.Batch.Seq != m.received {
 			m.t.Fatalf("got the batch %d, want %d", record.Batch.Seq, m.received)
@@ -114,6 +122,9 @@ func (m *feedModel) readSocket() {
 	envelope := m.socket.envelopes[0]
 	m.socket.envelopes = m.socket.envelopes[1:]
 	header, data, err := m.cipher.Open(envelope)
+	if slices.Contains(m.replacedFeeds, header.Feed) {
+		return
+	}
 	testbed.Check(m.t, err)
 	if len(data) > maxSocketPacket {
 		m.t.Fatalf("a packet on the socket has %d bytes", len(data))
@@ -175,6 +186,8 @@ func (m *feedModel) step(random *rand.Rand) {
 		m.gauge.Store(pacing.Progress{Rate: rate, Budget: rate / 2})
 	case n < 950:
 		m.report()
+	case n < 953:
+		m.ageKey()
 	case n < 965:
 		feed.socket.review()
 	case n < 970:

@@ -46,7 +46,7 @@ func (f *feed) preferredPath() path {
 	switch {
 	case f.probing || f.index == 0:
 		return overSession
-	case f.socket.usable() && (first <= minLargeEntry || first <= f.largeEntry()):
+	case f.socket.usable() && !f.key.due && (first <= minLargeEntry || first <= f.largeEntry()):
 		return overSocket
 	case f.queue.bytes > max(f.connection.progress().Budget, minLargeEntry):
 		return overBulkLane

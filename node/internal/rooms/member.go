@@ -30,8 +30,9 @@ type member struct {
 	state    json.RawMessage
 	record   []byte // the encoded Present event that describes it to other members
 
-	feed feed
-	sent sentBatches
+	feed         feed
+	sent         sentBatches
+	listComplete bool // the Complete event is queued or sent
 
 	heard     time.Time
 	absence   *time.Timer // runs during the grace period

@@ -130,7 +130,7 @@ func (c *recovery) finish() {
 	c.room.service.recovered.add(c.key())
 	c.release()
 	for _, m := range c.room.members {
-		c.room.tell(m, roomwire.Event{Type: roomwire.Complete})
+		c.room.completeList(m)
 	}
 	c.room.deleteIfEmpty()
 }

@@ -51,6 +51,7 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	r.highest = max(r.highest, m.number)
 	m.describe(q.State)
 	m.feed = feed{member: m, connection: connection, roster: slices.Clone(r.members)}
+	m.feed.key.created = time.Now()
 	m.feed.socket.open(&m.feed, q.Socket)
 	index, _ := r.find(m.number)
 	r.members = slices.Insert(r.members, index, m)
@@ -58,7 +59,7 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 		r.recovery.replay(m)
 	}
 	if !r.recovery.active() {
-		r.tell(m, roomwire.Event{Type: roomwire.Complete})
+		r.completeList(m)
 	}
 	m.feed.schedule()
 
@@ -72,6 +73,15 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	complete := r.partition.arrived(r.name, m.id)
 	if complete && r.recovery.active() {
 		r.recovery.finish()
+	}
+}
+
+// completeList tells a member that it has the whole member list. It does so only once, although a room can begin to
+// recover hours after the join: see feed.hasSentList.
+func (r *room) completeList(m *member) {
+	if !m.listComplete {
+		m.listComplete = true
+		r.tell(m, roomwire.Event{Type: roomwire.Complete})
 	}
 }
 

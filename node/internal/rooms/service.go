@@ -334,6 +334,7 @@ func (s *Service) review() {
 	for _, m := range s.members {
 		m.sent.recent = 0
 		m.feed.socket.review()
+		m.feed.reviewKey()
 		if time.Since(m.heard) > probeAfter && len(m.feed.inFlight) == 0 { // a packet in flight serves as a probe
 			m.heard = time.Now()
 			m.feed.probe()
