@@ -40,6 +40,7 @@ type Membership struct {
 	monitor    layer.Monitor // guards the following, and the registration's state
 	state      *State
 	socketFeed *socketFeed // of the latest welcome; nil if that offered none
+	keyDeleted bool        // the key of that feed was too old
 	leaving    bool
 	complained time.Time
 }

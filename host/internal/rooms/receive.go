@@ -98,7 +98,7 @@ func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied boo
 	return applied
 }
 
-// replaceSocketFeed ends the previous membership's feed on the socket, and begins the one that a welcome offers.
+// replaceSocketFeed ends the previous feed on the socket, and begins the one that a welcome offers.
 func (m *Membership) replaceSocketFeed(epoch uint64, welcome *roomwire.Event) {
 	m.monitor.Lock()
 	defer m.monitor.Unlock()
@@ -106,4 +106,5 @@ func (m *Membership) replaceSocketFeed(epoch uint64, welcome *roomwire.Event) {
 		m.socketFeed.close()
 	}
 	m.socketFeed = openSocketFeed(m, epoch, welcome)
+	m.keyDeleted = false
 }

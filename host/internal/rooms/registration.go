@@ -372,9 +372,7 @@ func (g *registration) postWithState(
 		q.State = m.state.ListedState()
 	}
 	m.monitor.Unlock()
-	if feeds := m.port.Feeds(); feeds != nil {
-		q.Socket = feeds.Mode()
-	}
+	q.Socket = m.socketMode(&q)
 	finished := m.locator.watch(service)
 	response := m.post(ctx, m.endpoint.Address(), service, q)
 	return func() (roomwire.Answer, bool, error) {

@@ -14,8 +14,8 @@ import (
 // reportDelay is how long a member may wait before it reports a packet that is not prompt.
 const reportDelay = time.Second
 
-// A socketFeed receives the packets that the node writes straight to the socket during one membership, and reports the
-// member's position.
+// A socketFeed receives the packets that the node writes straight to the socket under one key, and reports the member's
+// position.
 type socketFeed struct {
 	m     *Membership
 	epoch uint64
@@ -48,6 +48,9 @@ func openSocketFeed(m *Membership, epoch uint64, welcome *roomwire.Event) *socke
 	open, cancel := context.WithCancel(m.alive)
 	f.close = cancel
 	context.AfterFunc(open, feeds.Listen(welcome.Feed, f.receive))
+	if len(key) > 0 {
+		f.limitKeyAge(open)
+	}
 	return f
 }
 

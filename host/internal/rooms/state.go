@@ -81,6 +81,7 @@ func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) bool {
 		switch e := record.Event; {
 		case e == nil:
 			s.Roster.receive(s.Roster.peers.get(record.Sender), record.Batch, "relay")
+		case e.Type == roomwire.Welcome && feed.Index > 0: // it only brings a new key
 		case e.Type == roomwire.Progress:
 			s.Publisher.log.reach(e.Reached)
 			s.Publisher.log.drop(e.Settled)

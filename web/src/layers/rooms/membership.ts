@@ -10,6 +10,7 @@ import { Publisher, type PublisherSettings } from "./publisher.ts";
 import { labelOf, Registration, roomError } from "./registration.ts";
 import { Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
+import { SocketFeed } from "./socket-feed.ts";
 import {
   type Answer,
   type Feed,
@@ -19,7 +20,6 @@ import {
   readPacket,
   readRecords,
   type Terms,
-  type WelcomeEvent,
 } from "./wire.ts";
 
 const complaintInterval = 10_000;
@@ -58,13 +58,13 @@ export class Membership {
   readonly #name: string;
   readonly #endpoint: Endpoint;
   readonly #unwatch: () => void;
+  readonly #socketFeed: SocketFeed;
   readonly #over = deferred<never>();
   #joined = false;
   /** The node has compared the secrets. */
   #vetted = false;
   #done = false;
   #nextFeed = 0;
-  #stopSocketFeed: (() => void) | undefined;
   #complained = -Infinity;
 
   constructor(port: Port, name: string, settings: Settings) {
@@ -89,6 +89,13 @@ export class Membership {
     this.registration = new Registration(port, name, this.roster, lazy, {
       changed: () => this.changed(),
       refused: (error) => this.stop(error),
+    });
+    this.#socketFeed = new SocketFeed(port, {
+      receive: this.#receiveFromSocket,
+      keyDeleted: () => {
+        this.registration.keyDeleted = true;
+        this.registration.notice("reset");
+      },
     });
     this.departure = new Departure(port, labelOf(name), this.publisher, this.registration);
     this.#unwatch = port.watch(this.#notice);
@@ -141,7 +148,7 @@ export class Membership {
     this.publisher.stop(error);
     for (const log of this.departure.openLogs) log.stop(error);
     this.#endpoint.close();
-    this.#stopSocketFeed?.();
+    this.#socketFeed.stop();
     this.#unwatch();
     this.stopped.resolve();
   }
@@ -211,12 +218,6 @@ export class Membership {
     else reply(200, { last, path, oneWay: true }, fromNode);
   };
 
-  /** Ends the previous membership's feed on the socket, and begins the one that a welcome offers. */
-  #replaceSocketFeed({ feed, key }: WelcomeEvent): void {
-    this.#stopSocketFeed?.();
-    this.#stopSocketFeed = feed ? this.#port.listenToFeed?.(feed, key, this.#receiveFromSocket) : undefined;
-  }
-
   readonly #receiveFromSocket = (index: number, bytes: Bytes): boolean => {
     const records = readRecords(bytes);
     if (!records || index !== this.#nextFeed) return false;
@@ -230,7 +231,7 @@ export class Membership {
     const { version } = this.roster;
     this.registration.epoch = feed.epoch;
     this.#nextFeed = feed.index + 1;
-    for (const record of feed.records) this.#apply(record);
+    for (const record of feed.records) this.#apply(record, feed.index);
     const changed = this.roster.version !== version || feed.records.some(({ type }) => type === "terms");
     if (!changed || !this.#joined || this.#done) return;
     this.publisher.reroute();
@@ -243,7 +244,7 @@ export class Membership {
     if (readOnly !== this.roster.self.readOnly) this.roster.updateSelf({ readOnly });
   }
 
-  #apply(record: FeedRecord): void {
+  #apply(record: FeedRecord, index: number): void {
     const { roster, publisher } = this;
     switch (record.type) {
       case "batch":
@@ -276,7 +277,9 @@ export class Membership {
         roster.removeUnconfirmed();
         break;
       case "welcome": {
-        this.#replaceSocketFeed(record);
+        this.#socketFeed.replace(record);
+        this.registration.keyDeleted = false;
+        if (index > 0) break; // it only brings a new key
         this.registration.lostFeed = false;
         const renumbered = roster.welcome(record.number, record.user);
         this.incompleteUntil = this.#port.now() + (record.wait ?? 0);

@@ -39,6 +39,8 @@ export class Registration {
   epoch = 0;
   /** The member has missed packets since its last welcome, and so must not resume. */
   lostFeed = false;
+  /** The key of the feed on the socket was too old. */
+  keyDeleted = false;
   readonly #port: Port;
   readonly #room: string;
   readonly #roster: Roster;
@@ -341,7 +343,9 @@ export class Registration {
   }
 
   #watched(value: object, to: string): Promise<Answer> {
-    const answer = this.#request({ ...value, socket: this.#port.feedMode?.() }, to);
+    // A join always asks for the socket, because its welcome has a key.
+    const socket = this.keyDeleted && this.#admission ? undefined : this.#port.feedMode?.();
+    const answer = this.#request({ ...value, socket }, to);
     this.locator.watch(to, answer);
     return answer;
   }
