@@ -107,7 +107,7 @@ func (p *pacer) start() { p.wantsMark = true }
 
 func (p *pacer) markDue() bool { return !p.disabled && (p.wantsMark || p.meter.MarkDue(p.now)) }
 
-// mark returns the payload of the next ping. It has eight bytes, unlike the pings of the WebSocket library.
+// mark returns the payload of the next ping.
 func (p *pacer) mark() []byte {
 	p.wantsMark = false
 	return binary.BigEndian.AppendUint64(nil, p.meter.Mark(time.Now()))
@@ -115,7 +115,7 @@ func (p *pacer) mark() []byte {
 
 // echoed handles the payload of a pong.
 func (p *pacer) echoed(payload []byte) {
-	if len(payload) != 8 || p.disabled {
+	if len(payload) != pacing.PingSize || p.disabled {
 		return
 	}
 	p.now = time.Now()

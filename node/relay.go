@@ -49,6 +49,8 @@ func (r *relay) envelope(b []byte) {
 		r.report(b)
 	case pacing.IsMark(b):
 		r.mark(b)
+	case len(b) > 0 && b[0] == pacing.EchoKind:
+		r.client.progress.pong(b[1:])
 	case err != nil:
 		r.badEnvelope(err.Error())
 	case e.Kind == frame.KindName:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
@@ -198,7 +199,7 @@ func (b *sendBuffer) write(o *outgoing, force bool) queueResult {
 }
 
 // markRoom is the size of a mark's record, for which each message leaves room.
-const markRoom = recordHead + 8
+const markRoom = recordHead + pacing.PingSize
 
 // appendMarks appends the pings that the pacer asks for. mu is held.
 func (b *sendBuffer) appendMarks() {

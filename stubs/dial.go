@@ -15,12 +15,15 @@ import (
 // DialFunc opens the TCP connection to a node. It has the signature of net.Dialer.DialContext.
 type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
+// A pingHandler is given the payload of each ping, and reports whether the WebSocket should answer it.
+type pingHandler = func(ctx context.Context, payload []byte) bool
+
 // upgrade opens a WebSocket to a node. dial makes the TCP connection, which may be to a proxy.
-func upgrade(ctx context.Context, node string, dial DialFunc) (*websocket.Conn, error) {
+func upgrade(ctx context.Context, node string, dial DialFunc, onPing pingHandler) (*websocket.Conn, error) {
 	proxy, err := proxyFor(node)
 	var conn *websocket.Conn
 	if err == nil {
-		conn, err = upgradeThrough(ctx, node, proxy, dial)
+		conn, err = upgradeThrough(ctx, node, proxy, dial, onPing)
 	}
 	switch {
 	case err == nil:
@@ -33,15 +36,17 @@ func upgrade(ctx context.Context, node string, dial DialFunc) (*websocket.Conn, 
 
 // upgradeThrough opens the WebSocket through proxy, or directly if proxy is nil. With an HTTP proxy it uses a CONNECT
 // tunnel even for ws: URLs, because most proxies remove the Upgrade header from a plain request.
-func upgradeThrough(ctx context.Context, node string, proxy *url.URL, dial DialFunc) (*websocket.Conn, error) {
+func upgradeThrough(
+	ctx context.Context, node string, proxy *url.URL, dial DialFunc, onPing pingHandler,
+) (*websocket.Conn, error) {
 	plain := &http.Transport{Proxy: http.ProxyURL(proxy), DialContext: dial}
 	if proxy == nil || proxy.Scheme != "http" && proxy.Scheme != "https" { // net/http speaks SOCKS
-		return requestUpgrade(ctx, node, plain)
+		return requestUpgrade(ctx, node, plain, onPing)
 	}
-	conn, err := requestUpgrade(ctx, node, &http.Transport{DialContext: tunnel(ctx, proxy, dial)})
+	conn, err := requestUpgrade(ctx, node, &http.Transport{DialContext: tunnel(ctx, proxy, dial)}, onPing)
 	if _, refused := errors.AsType[*tunnelRefusal](err); refused && !usesTLS(node) {
 		// Some proxies allow tunnels only to port 443, but do pass an upgrade.
-		conn, plainErr := requestUpgrade(ctx, node, plain)
+		conn, plainErr := requestUpgrade(ctx, node, plain, onPing)
 		if plainErr == nil {
 			return conn, nil
 		}
@@ -49,13 +54,15 @@ func upgradeThrough(ctx context.Context, node string, proxy *url.URL, dial DialF
 	return conn, err
 }
 
-func requestUpgrade(ctx context.Context, node string, transport *http.Transport) (*websocket.Conn, error) {
+func requestUpgrade(
+	ctx context.Context, node string, transport *http.Transport, onPing pingHandler,
+) (*websocket.Conn, error) {
 	defer transport.CloseIdleConnections()
 	client := &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	options := &websocket.DialOptions{HTTPClient: client, Subprotocols: []string{Subprotocol}}
+	options := &websocket.DialOptions{HTTPClient: client, Subprotocols: []string{Subprotocol}, OnPingReceived: onPing}
 	conn, response, err := websocket.Dial(ctx, node, options)
 	if err == nil {
 		return conn, nil

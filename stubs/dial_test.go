@@ -98,7 +98,7 @@ func TestPlainWebSocketThroughAProxy(t *testing.T) {
 	} {
 		proxy := startHTTP(t, test.proxy)
 		proxy.User = url.UserPassword("al", test.password)
-		conn, err := upgradeThrough(t.Context(), test.node, proxy, new(net.Dialer).DialContext)
+		conn, err := upgradeThrough(t.Context(), test.node, proxy, new(net.Dialer).DialContext, nil)
 		if err == nil {
 			conn.CloseNow()
 		}
@@ -116,7 +116,7 @@ func TestASilentProxyIsLeftWhenTheAttemptEnds(t *testing.T) {
 		<-r.Context().Done()
 		close(left)
 	})
-	_, err := upgradeThrough(ctx, "ws://node.test/ws", proxy, new(net.Dialer).DialContext)
+	_, err := upgradeThrough(ctx, "ws://node.test/ws", proxy, new(net.Dialer).DialContext, nil)
 	if !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}

@@ -220,6 +220,7 @@ func (l *link) reopened(body []byte, took time.Duration) error {
 func (l *link) live(resumed bool) {
 	if l.socket.marks {
 		l.queue.startMeter()
+		l.socket.echoes.Store(l.queue)
 	}
 	l.node.mu.Lock()
 	if l.node.closed {

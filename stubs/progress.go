@@ -1,7 +1,10 @@
 package stubs
 
 import (
+	"context"
 	"time"
+
+	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/internal/pacing"
 )
@@ -36,3 +39,14 @@ func (l *link) marked(envelope []byte) {
 }
 
 func (l *link) sawBacklog() { l.backlogAt.Store(new(time.Now())) }
+
+// pinged answers the node's marks through the send queue. A pong would make the reader wait for a write that a slow
+// uplink blocks, and the WebSocket closes itself if that takes 5 s.
+func (s *Socket) pinged(_ context.Context, payload []byte) (pong bool) {
+	q := s.echoes.Load()
+	if q == nil || len(payload) != pacing.PingSize {
+		return true
+	}
+	_ = q.put(websocket.MessageBinary, []byte{pacing.EchoKind}, payload) // a later echo also confirms this mark
+	return false
+}

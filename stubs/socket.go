@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -44,6 +45,8 @@ type Socket struct {
 	prekeys bool          // the node distributes prekeys
 	permits bool          // the node answers WatchPeer
 	marks   bool          // the node echoes marks, and answers while a long upload arrives
+
+	echoes atomic.Pointer[queue] // takes the answers to the node's marks; nil until the socket is live
 }
 
 // Dial connects to the node at a ws:// or wss:// URL and waits for its handshake, for at most 15 s per URL. node may be
@@ -67,7 +70,7 @@ func dialOne(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
 		}
 		s.wire = newWire(conn)
 		return s.wire, nil
-	})
+	}, s.pinged)
 	if err != nil {
 		return nil, err
 	}

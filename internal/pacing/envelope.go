@@ -9,6 +9,13 @@ import (
 // markKind is the first byte of a MARK envelope, in both directions.
 const markKind = 0x05
 
+// EchoKind is the first byte of an ECHO envelope, which a client may send in place of a pong with the same payload.
+const EchoKind = 0x06
+
+// PingSize is the size of the payload of the node's marks, which are pings. The WebSocket library's own pings have a
+// decimal counter, which stays shorter.
+const PingSize = 8
+
 // Backlog is the ID of the MARK with which the node says that it is moving a backlog to the client.
 const Backlog = 0
 
