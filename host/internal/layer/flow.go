@@ -11,10 +11,11 @@ import (
 
 // web/src/layers/flow.ts has the same values.
 const (
-	// SharedBytes is what the slowest link moves in a second. No more than this waits in a default lane.
+	// SharedBytes is what the slowest link moves in a second. No more than this waits in a default lane, and
+	// less on a slow uplink, where a session may get only one packet through in each round trip.
 	SharedBytes = 8 << 10
 	// smallBytes is the size up to which a message stays out of the other lanes, where it would wait longer.
-	smallBytes  = 1 << 10
+	smallBytes  = 400
 	uploadLanes = 8
 	// slowUpload is the age from which the parts of an upload show that the link has a backlog.
 	slowUpload = 250 * time.Millisecond
@@ -22,7 +23,7 @@ const (
 
 // Lanes counts what the flows of a runtime have in flight. The zero value is ready to use.
 type Lanes struct {
-	mu    sync.Mutex // also guards the flows; never held during a call of the port
+	mu    sync.Mutex // also guards the flows; never held while a message is posted
 	loads map[string]*load
 }
 
@@ -98,12 +99,13 @@ func (f *Flow) add(p Port, m Outgoing, post func(Outgoing, func(error))) {
 
 // drain posts the held messages, until one needs another lane while earlier ones have yet to leave.
 func (f *Flow) drain(p Port) {
+	limit := min(p.Progress().PacketSize()/2, SharedBytes)
 	lanes := p.Lanes()
 	lanes.mu.Lock()
 	defer lanes.mu.Unlock()
 	for len(f.held) > 0 {
 		m := f.held[0]
-		f.waiting = !f.chooseLane(lanes, &m.Outgoing)
+		f.waiting = !f.chooseLane(lanes, &m.Outgoing, limit)
 		if f.waiting {
 			return
 		}
@@ -115,13 +117,13 @@ func (f *Flow) drain(p Port) {
 	}
 }
 
-// chooseLane reports whether the message can be posted now.
-func (f *Flow) chooseLane(lanes *Lanes, m *Outgoing) bool {
+// chooseLane reports whether the message can be posted now. limit bounds the bytes that wait in the default lane.
+func (f *Flow) chooseLane(lanes *Lanes, m *Outgoing, limit int) bool {
 	if f.load == nil {
 		f.load = lanes.enter(m.To)
 	}
 	size := len(m.Body)
-	fits := f.load.unsent+size <= SharedBytes || size <= smallBytes && f.unsent == 0
+	fits := f.load.unsent+size <= limit || size <= smallBytes && f.unsent == 0
 	if f.lane == 0 && !fits {
 		if f.unsent > 0 {
 			return false

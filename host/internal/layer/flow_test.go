@@ -95,7 +95,7 @@ func TestAFlowChangesItsLaneOnlyBehindWhatHasLeft(t *testing.T) {
 func TestFlowsShareTheDefaultLaneUpToALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &busyPort{flushes: NewFlushes(time.Now)}
-		for _, size := range []int{4000, 4000, 4000, 4000, 500} {
+		for _, size := range []int{500, 500, 500, 500, 300} {
 			p.post(new(Flow), size)
 		}
 		p.expect(t, "", "", lane1, lane2, "")

@@ -3,10 +3,13 @@ import type { Outgoing, Port } from "./port.ts";
 import { flushesOf } from "./waiting.ts";
 
 // host/internal/layer/flow.go has the same values.
-/** What the slowest link moves in a second. No more than this waits in a default lane. */
+/**
+ * What the slowest link moves in a second. No more than this waits in a default lane, and less on a slow uplink, where a
+ * session may get only one packet through in each round trip.
+ */
 export const sharedBytes = 8 << 10;
 // Such a message stays out of the other lanes, where it would wait longer.
-const smallBytes = 1 << 10;
+const smallBytes = 400;
 const uploadLanes = 8;
 // From this age, the parts of an upload show that the link has a backlog.
 const slowUpload = 250;
@@ -81,7 +84,8 @@ export class Flow {
   #tryPost<T>(message: Outgoing, post: (message: Outgoing) => Promise<T>, force?: boolean): Promise<T> | undefined {
     const size = (message.value as Partial<Uint8Array>).length ?? 0;
     const load = this.#load ?? this.#enter(message.to);
-    const fits = load.unsent + size <= sharedBytes || (size <= smallBytes && this.#unsent === 0);
+    const limit = Math.min(this.#port.progress().packetSize / 2, sharedBytes);
+    const fits = load.unsent + size <= limit || (size <= smallBytes && this.#unsent === 0);
     if (this.#lane === 0 && !fits) {
       if (this.#unsent === 0) this.#move(load, load.flows.indexOf(Math.min(...load.flows.slice(1)), 1));
       else if (!force) return undefined;

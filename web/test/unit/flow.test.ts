@@ -49,7 +49,7 @@ test("a flow changes its lane only behind what has left", async () => {
 
 test("flows share the default lane up to a limit", () => {
   const port = new BusyPort();
-  for (const size of [4000, 4000, 4000, 4000, 500]) post(new Flow(port), size);
+  for (const size of [500, 500, 500, 500, 300]) post(new Flow(port), size);
   assert.deepEqual(port.lanes, ["", "", lane1, lane2, ""]);
 });
 
