@@ -157,6 +157,7 @@ func TestTricklingMemberIsRemoved(t *testing.T) {
 	const (
 		documentedBacklog = 32 << 20
 		messageSize       = 500_000
+		inFlight          = 8 * messageSize // a feed's packets in flight, and those that the sender has not yet handed over
 	)
 	for name, policy := range map[string]string{"feed on the socket": "", "feed in the session": allowAll} {
 		t.Run(name, func(t *testing.T) {
@@ -172,7 +173,7 @@ func TestTricklingMemberIsRemoved(t *testing.T) {
 				}()
 				sent := 0
 				for !removed.Load() {
-					if sent > documentedBacklog+4*messageSize {
+					if sent > documentedBacklog+inFlight {
 						t.Fatalf("the member is %d bytes behind, and still in the room", sent)
 					}
 					testbed.Check(t, p.room.Broadcast(t.Context(), filler[:messageSize]))
