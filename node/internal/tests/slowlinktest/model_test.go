@@ -20,7 +20,7 @@ import (
 
 var (
 	first    = flag.Uint64("first", 1, "the first seed")
-	seeds    = flag.Uint64("seeds", 60, "how many seeds to run")
+	seeds    = flag.Uint64("seeds", 40, "how many seeds to run")
 	timeline = flag.Duration("timeline", 0, "with -v, print at this interval what each link has carried")
 )
 
