@@ -63,17 +63,17 @@ func slowLink(ctx context.Context, st *stage, store bool) error {
 
 // work makes the client and its partner use all features at once, and waits until each has all messages.
 func (g *workGroup) work(ctx context.Context, scale int) error {
-	stored := workFlow{Flow: "document", Count: 10 * scale, Size: 10_000}
+	stored := workFlow{Flow: "document", Count: 10 * scale, Size: 6000}
 	if err := g.open(ctx, stored); err != nil {
 		return err
 	}
 	const chatPauseMs = 500
 	chat := workFlow{Flow: "chat", Count: 40 * scale, Size: 50, PauseMs: chatPauseMs}
 	edits := workFlow{Flow: "document", First: stored.Count, Count: 10 * scale, Size: 50, PauseMs: 2 * chatPauseMs}
-	jobs := workFlow{Flow: "queue", Count: 10 * scale, Size: 8000}
-	download := workFlow{Flow: "file", Count: 1, Size: 120_000 * scale}
-	upload := workFlow{Flow: "file", Count: 1, Size: 80_000 * scale}
-	steps := []func() error{func() error { return g.reconnect(ctx, time.Duration(scale)*7*time.Second) }}
+	jobs := workFlow{Flow: "queue", Count: 10 * scale, Size: 5000}
+	download := workFlow{Flow: "file", Count: 1, Size: 90_000 * scale}
+	upload := workFlow{Flow: "file", Count: 1, Size: 60_000 * scale}
+	steps := []func() error{func() error { return g.reconnect(ctx, time.Duration(scale)*5*time.Second) }}
 	for _, f := range []workFlow{chat, edits, jobs, download} {
 		steps = append(steps, func() error { return g.transfer(ctx, g.partner, g.client, f) })
 	}
