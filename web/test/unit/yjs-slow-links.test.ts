@@ -171,16 +171,18 @@ for (const when of ["before", "during"]) {
   });
 }
 
-test("a newcomer that was wrong to ask another member declines the second answer, and misses nothing", async (t) => {
-  const { oldest, run, join } = await setUp(t);
-  oldest.rate = 8;
-  oldest.doc.getText().insert(0, "y".repeat(80_000));
-  const newcomer = join();
-  assert.ok((await run(() => newcomer.synced)) < 4000);
-  await run((elapsed) => elapsed > 60_000);
-  assert.equal(newcomer.doc.getText().length, size + 80_000);
-  assert.ok(newcomer.loaded < 1.1 * (size + 80_000), `it has loaded ${newcomer.loaded} bytes`);
-});
+for (const fanout of ["node", "direct"]) {
+  test(`fanout ${fanout}: a newcomer that has asked another member in vain declines the second answer`, async (t) => {
+    const { oldest, run, join } = await setUp(t);
+    Object.assign(oldest, { rate: 8, fanout });
+    oldest.doc.getText().insert(0, "y".repeat(80_000));
+    const newcomer = join();
+    assert.ok((await run(() => newcomer.synced)) < 4000);
+    await run((elapsed) => elapsed > 60_000);
+    assert.equal(newcomer.doc.getText().length, size + 80_000);
+    assert.ok(newcomer.loaded < 1.1 * (size + 80_000), `it has loaded ${newcomer.loaded} bytes`);
+  });
+}
 
 test("another member's edit is left to its author while that has promised it, or a backlog moves", (t) => {
   t.mock.method(performance, "now", () => 10_000);

@@ -6,6 +6,8 @@ export const maxPartSize = 256 << 10;
 // In milliseconds: what `packetSize` stands for, and how much of an answer may queue on the uplink.
 const packetTime = 250;
 const queueTime = 1000;
+/** So many bytes of an answer go out before its recipient has confirmed that it wants the rest. */
+export const sampleSize = 8 << 10;
 
 /**
  * Cuts one answer into parts that show its progress, and hands them over no faster than the uplink moves them. A room
@@ -16,7 +18,9 @@ export class AnswerPace {
   declined = false;
   readonly #room: Room;
   readonly #inFlight: { readonly size: number; readonly uploaded: Promise<void> }[] = [];
+  readonly #confirmed = deferred();
   readonly #ended = deferred();
+  #sent = 0;
   #bytes = 0;
 
   constructor(room: Room) {
@@ -33,6 +37,8 @@ export class AnswerPace {
   async sent(size: number): Promise<void> {
     this.#inFlight.push({ size, uploaded: this.#room.uploaded() });
     this.#bytes += size;
+    this.#sent += size;
+    if (this.#sent >= sampleSize) await this.#confirmed.promise;
     while (this.#bytes > this.#window) {
       const oldest = this.#inFlight.shift()!;
       await Promise.race([oldest.uploaded, this.#ended.promise]);
@@ -40,8 +46,14 @@ export class AnswerPace {
     }
   }
 
+  /** The recipient wants the rest, or will not say. */
+  confirm(): void {
+    this.#confirmed.resolve();
+  }
+
   /** Holds back no more parts. */
   end(): void {
+    this.confirm();
     this.#ended.resolve();
   }
 

@@ -1,9 +1,7 @@
 import type { Room } from "../../index.ts";
-import { stallsAt } from "./stall-timer.ts";
+import { backlogPause, stallsAt } from "./stall-timer.ts";
 import type { Pending, Unsaved } from "./unsaved.ts";
 
-// A backlog that has not moved for this long is over.
-const backlogPause = 1000;
 // Only against a faulty author. The room reports one that is gone.
 const longestPromise = 600_000;
 

@@ -1,5 +1,5 @@
 import type { Member, Room, RoomMessage } from "../../index.ts";
-import { AnswerPace, maxPartSize, minPartSize } from "./answer-pace.ts";
+import { AnswerPace, maxPartSize, minPartSize, sampleSize } from "./answer-pace.ts";
 import { HeldPackets } from "./held-packets.ts";
 import { type Note, splitNote, withNote } from "./note.ts";
 
@@ -28,10 +28,13 @@ export interface Part {
   readonly kind: number;
   readonly member: Member;
   readonly first: boolean;
+  /** Its sender waits to hear whether the rest is wanted. */
+  readonly waits: boolean;
 }
 
 const firstPart = 1;
 const lastPart = 2;
+const waitingPart = 4;
 // A read-only member sends nothing larger than a list of clients, and must not be able to fill the memory of others.
 const maxReadOnlyParts = 16;
 
@@ -45,6 +48,8 @@ export class Channel {
   readonly #held: HeldPackets;
   // The answers that are being sent, by recipient.
   readonly #answers = new Map<string | undefined, AnswerPace>();
+  // The IDs of the members that confirm or decline an answer.
+  readonly #confirming = new Set<string | undefined>();
   #leaving = false;
   // Collects the packets during a call of `unhurried`.
   #collected: (() => void)[] | undefined;
@@ -62,8 +67,9 @@ export class Channel {
       if (room.status === "closed") this.#cutShort = true;
       else fail(error);
     };
-    room.on("leave", ({ id }) => this.#parts.delete(id));
-    room.on("gap", ({ member }) => (member ? this.#parts.delete(member.id) : this.#parts.clear()));
+    room.on("leave", ({ id }) => this.#forget(id));
+    room.on("gap", ({ member }) => (member ? this.#forget(member.id) : this.#forgetAll()));
+    room.on("close", () => this.#forgetAll());
   }
 
   /** Sends a packet to one member, or to all. */
@@ -96,6 +102,16 @@ export class Channel {
       failed();
       this.#fail(error);
     });
+  }
+
+  /** Notes that a member says whether it wants the rest of a large answer. */
+  expectConfirmations({ id }: Member): void {
+    this.#confirming.add(id);
+  }
+
+  /** Sends the rest of the answer that a member is getting. */
+  continueAnswer({ id }: Member): void {
+    this.#answers.get(id)?.confirm();
   }
 
   /** Sends no more of the answer that a member is getting, and tells whether there was one. */
@@ -137,9 +153,22 @@ export class Channel {
     // Without a first part, the packet began before a join or a gap. The comparison after those replaces it.
     const parts = pending[slot];
     parts?.push(part);
-    if (!parts || !(flags & lastPart)) return { kind, member, first: flags === firstPart };
+    if (!parts || !(flags & lastPart)) return describePart(kind, flags, member);
     pending[slot] = undefined;
     return readPacket(kind, concat(parts), member, broadcast);
+  }
+
+  // A part or a confirmation of this member may be missing.
+  #forget(id: string): void {
+    this.#parts.delete(id);
+    this.#confirming.delete(id);
+    this.#answers.get(id)?.confirm();
+  }
+
+  #forgetAll(): void {
+    this.#parts.clear();
+    this.#confirming.clear();
+    for (const pace of this.#answers.values()) pace.confirm();
   }
 
   async #handedOver(): Promise<void> {
@@ -175,12 +204,16 @@ export class Channel {
 
   async #writeAnswer(payload: Uint8Array, to: string | undefined): Promise<void> {
     const pace = new AnswerPace(this.#room);
+    const waits = this.#confirming.has(to) && payload.length > 2 * sampleSize;
+    if (!waits) pace.confirm();
     if (this.#leaving) pace.end();
     this.#answers.set(to, pace);
     try {
       for (let start = 0; start < payload.length && !pace.declined; ) {
         const size = pace.partSizeAt(start);
-        await this.#writePart(encodePart(Kind.answer, payload, start, size), to);
+        const part = encodePart(Kind.answer, payload, start, size);
+        if (waits && start === 0) part[1]! |= waitingPart;
+        await this.#writePart(part, to);
         start += size;
         if (start < payload.length) await pace.sent(size);
       }
@@ -205,6 +238,10 @@ function encodePart(kind: number, payload: Uint8Array, start: number, size: numb
   const end = start + size;
   const flags = (start === 0 ? firstPart : 0) | (end >= payload.length ? lastPart : 0);
   return concat([[kind, flags], payload.subarray(start, end)]);
+}
+
+function describePart(kind: number, flags: number, member: Member): Part {
+  return { kind, member, first: (flags & firstPart) !== 0, waits: (flags & waitingPart) !== 0 };
 }
 
 function readPacket(kind: number, bytes: Uint8Array, member: Member, broadcast: boolean): Packet {

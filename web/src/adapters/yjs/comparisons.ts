@@ -81,12 +81,11 @@ export class Comparisons {
     return this.isOpen(peer) && !this.#open.get(peer)?.spare;
   }
 
-  /** Tells a member to stop an unwanted answer. One that does not use notes would send yet another. */
-  decline(peer: Peer): void {
+  /** Tells a member whose answer has begun whether the rest is wanted. */
+  confirmOrDecline(peer: Peer): void {
     const open = this.#open.get(peer);
-    if (open?.spare !== "unwanted" || !peer.usesNotes) return;
-    open.spare = "declined";
-    this.request(peer, { want: "nothing" });
+    if (open?.spare) open.spare = "declined";
+    this.request(peer, { want: open?.spare ? "nothing" : "rest" });
   }
 
   /** Takes any member's answer again, because the preferred one has stalled. */
@@ -104,7 +103,8 @@ export class Comparisons {
 
   /** A member that does not use notes reads the request as a plain pull, so it needs the real state vector. */
   request({ member, usesNotes }: Peer, note: Note): void {
-    this.#channel.send(Kind.pull, usesNotes ? emptyVector : encodeStateVector(this.#replica.doc), member, note);
+    const vector = usesNotes ? emptyVector : encodeStateVector(this.#replica.doc);
+    this.#channel.send(Kind.pull, vector, member, { ...note, confirms: note.want === "updates" });
   }
 
   /** Sends the digest to one member, or to all. Those whose own digest differs ask for updates. */
@@ -122,6 +122,7 @@ export class Comparisons {
     const { update, clients } = this.#replica.summary.answer(request);
     const has = request.buckets ? undefined : this.#peers.counts(this.#replica.count);
     this.#sendBlocked(peer);
+    if (request.confirms) this.#channel.expectConfirmations(peer.member);
     this.#channel.send(Kind.answer, update, peer.member, { clients, has, saves: this.#hooks.saves(update) });
     this.#hooks.answered(peer);
   }

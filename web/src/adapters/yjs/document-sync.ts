@@ -183,13 +183,13 @@ export class DocumentSync {
     else if (kind <= Kind.update) this.#receivePlain(peer, packet);
   }
 
-  receivePart({ kind, member, first }: Part): void {
-    if (member.readOnly) return;
+  receivePart({ kind, member, first, waits }: Part): void {
     const peer = this.#peers.of(member);
+    if (waits) this.#comparisons.confirmOrDecline(peer);
+    if (member.readOnly) return;
     this.#logWatch.progressed();
     this.#search.progressed(peer);
     if (!first || kind !== Kind.answer) return;
-    this.#comparisons.decline(peer);
     if (this.#ready) this.#compareWithDeclined();
     else if (this.#comparisons.isWanted(peer)) this.#comparisons.prefer(peer);
   }
@@ -250,6 +250,8 @@ export class DocumentSync {
   }
 
   #receiveRequest(peer: Peer, note: Note): void {
+    // Any other request may stand for a confirmation that was lost.
+    if (note.want !== "nothing") this.#channel.continueAnswer(peer.member);
     if (note.want === "status") {
       this.#greet(peer);
       // It has missed messages, perhaps a request.

@@ -10,8 +10,10 @@ export type Counts = Record<string, number>;
 export interface Note {
   /** The number of this update, or of the sender's latest one. In a receipt, of the recipient's. */
   readonly count?: number;
-  /** `nothing` declines the rest of an answer. */
-  readonly want?: "status" | "digest" | "updates" | "nothing";
+  /** `rest` and `nothing` are about an answer that has begun. */
+  readonly want?: "status" | "digest" | "updates" | "rest" | "nothing";
+  /** The sender will say whether it wants the rest of a large answer. */
+  readonly confirms?: boolean;
   /** The parts of the digest that a request is about; all if it is missing. */
   readonly buckets?: number[];
   /** In a request, all that the sender has in those buckets. In an answer, the clients of which it may lack something. */

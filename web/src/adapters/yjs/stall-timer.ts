@@ -1,13 +1,17 @@
 import type { Timer } from "../../base/async.ts";
 import type { Room } from "../../index.ts";
 
+/** A backlog that has not moved for this long is over. */
+export const backlogPause = 2000;
+
 /**
  * When to stop waiting for something that has been due since `since` and should take at most `limit` ms. It may be
  * behind a backlog on the socket, so the time counts from when that last moved. Times are those of `performance.now`.
  */
 export function stallsAt(room: Room, since: number, limit: number): number {
   const { idleFor, roundTrip } = room.progress();
-  return Math.max(since, performance.now() - idleFor) + limit + 2 * roundTrip;
+  const movedAt = performance.now() - idleFor;
+  return Math.max(since + limit, movedAt + Math.max(limit, backlogPause)) + 2 * roundTrip;
 }
 
 /** Calls back when neither the awaited thing nor the socket's backlog has made progress for some time. */
