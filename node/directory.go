@@ -9,7 +9,6 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
@@ -275,37 +274,11 @@ func (d *directory) receiveNotice(peer *mesh.Peer, record []byte) {
 	}
 }
 
-// remoteGauge returns the gauge of a new socket at another node. Nodes up to 0.5.0 measure none.
-func remoteGauge(measured bool) *pacing.Gauge {
-	gauge := new(pacing.Gauge)
-	if !measured {
-		gauge.Store(pacing.Unlimited)
-	}
-	return gauge
-}
-
-// A progressRecord is the progress of one socket. It has durations, because the nodes' clocks may differ.
-type progressRecord struct {
-	Stamp            uint64
-	Still, RoundTrip time.Duration
-	Rate, Budget     int64
-}
-
-// shareProgress sends the measurements of a local socket to the other nodes.
-func (d *directory) shareProgress(stamp uint64, p pacing.Progress) {
-	still := min(time.Since(p.MovedAt), time.Hour)
-	fields := progressRecord{stamp, still, p.RoundTrip, int64(p.Rate), int64(p.Budget)}
-	record, _ := binary.Append(nil, binary.BigEndian, fields) // the type has a fixed size
-	d.node.mesh.Broadcast(mesh.SocketProgress, record)
-}
-
 func (d *directory) receiveProgress(peer *mesh.Peer, record []byte) {
-	var p progressRecord
-	_, err := binary.Decode(record, binary.BigEndian, &p)
+	stamp, progress, err := readProgress(record)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if r := d.routes[attachmentID{peer, p.Stamp}]; err == nil && r != nil {
-		movedAt := time.Now().Add(-p.Still)
-		r.gauge.Load().Store(pacing.Progress{MovedAt: movedAt, RoundTrip: p.RoundTrip, Rate: int(p.Rate), Budget: int(p.Budget)})
+	if r := d.routes[attachmentID{peer, stamp}]; err == nil && r != nil {
+		r.gauge.Load().Store(progress)
 	}
 }

@@ -21,6 +21,7 @@ type pacer struct {
 	heldFeeds int // how many feeds have packets in held
 	repeats   repeatFilter
 	now       time.Time // as of the latest call of admit or advance
+	overdraft int       // see maxOverdraft
 	disabled  bool
 
 	wantsMark   bool  // a mark is due whatever the meter says
@@ -48,13 +49,24 @@ func (p *pacer) advance() {
 }
 
 // admit reports whether a new message may go at once.
-func (p *pacer) admit() bool {
+func (p *pacer) admit(o *outgoing) bool {
 	if !p.active() {
 		return true
 	}
 	p.advance()
-	return !p.holding() && p.hasRoom()
+	if !p.holding() && p.hasRoom() {
+		return true
+	}
+	if p.held.Has(o.flow) || p.overdraft+len(o.data) > maxOverdraft {
+		return false
+	}
+	p.overdraft += len(o.data)
+	return true
 }
+
+// maxOverdraft is how many bytes of quiet flows may exceed the budget between two echoes. They would otherwise wait for
+// up to a round trip, and acknowledgements among them would slow the other direction.
+const maxOverdraft = 1 << 10
 
 // hold keeps a copy of a message.
 func (p *pacer) hold(o *outgoing) {
@@ -119,6 +131,7 @@ func (p *pacer) echoed(payload []byte) {
 		return
 	}
 	p.now = time.Now()
+	p.overdraft = 0
 	p.meter.Echoed(p.now, binary.BigEndian.Uint64(payload))
 	p.repeats.arrived(p.meter.Arrived())
 }

@@ -186,6 +186,6 @@ func (p *socketProgress) share() {
 	latest := p.gauge.Load()
 	if p.stamp != 0 && p.measured() && latest.DiffersFrom(p.shared) {
 		p.shared = latest
-		p.client.node.directory.shareProgress(p.stamp, latest)
+		shareProgress(p.client.node.mesh, p.stamp, latest)
 	}
 }

@@ -138,7 +138,7 @@ func (b *sendBuffer) add(o *outgoing, limit int) queueResult {
 	if result != taken {
 		return result
 	}
-	if b.pacer.admit() {
+	if b.pacer.admit(o) {
 		return b.write(o, b.essential)
 	}
 	if b.budget.Reserve(budget.Buffers, heldCost(o), int(b.size.Load())) != nil {

@@ -80,7 +80,7 @@ func TestFrameQueueFollowsItsReader(t *testing.T) {
 				capacity()
 			}
 			fast := capacity()
-			time.Sleep(time.Hour)
+			time.Sleep(time.Minute)
 			q.text([]byte("{}"))
 			q.readAll(1e9)
 			if idle := capacity(); first != 1 || fast != grown || idle != 1 {

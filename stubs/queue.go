@@ -145,6 +145,7 @@ func (q *queue) echoed(id uint64) {
 func (q *queue) progress() pacing.Progress {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.meter.Advance(time.Now())
 	return q.meter.Progress()
 }
 

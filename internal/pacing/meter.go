@@ -7,21 +7,24 @@ const (
 	// SlowestRate is the rate, in bytes per second, of the slowest link on which the guarantees hold.
 	SlowestRate = 8000
 	// FirstBudget is the budget of a link whose rate is unknown.
-	FirstBudget = 10 << 10
+	FirstBudget = 8 << 10
 	// MaxBudget equals the largest window of a session.
 	MaxBudget = 16 << 20
 
-	minBudget = 3 << 10
-	maxGrowth = 8 // one measurement justifies a budget of at most this many times its bytes
+	minBudget = 2 << 10 // beyond what the slowest link holds in a round trip
+	maxGrowth = 8       // one measurement justifies a budget of at most this many times its bytes
 
-	targetQueue = 400 * time.Millisecond // how long the bytes in flight may wait for a full link
+	targetQueue = 300 * time.Millisecond // how long the bytes in flight may wait for a full link
 	// shortQueue is the wait up to which the link counts as keeping up. Its budget then has room for spareTime more.
 	shortQueue = 50 * time.Millisecond
-	spareTime  = 1200 * time.Millisecond
+	spareTime  = 900 * time.Millisecond
+	// longestRoundTrip exceeds that of any link on which the guarantees hold. A longer delay is a queue or a pause.
+	longestRoundTrip = 2 * time.Second
 	// markInterval is the time between marks on a full link.
-	markInterval = 200 * time.Millisecond
-	// proofLifetime is how long a budget lasts without being used, because the link may have become slower.
-	proofLifetime = time.Minute
+	markInterval = 150 * time.Millisecond
+	// proofLifetime and two round trips are how long a budget lasts without being used, because the link may have become
+	// slower. TCP starts slowly again after such a pause too.
+	proofLifetime = time.Second
 	// A queue cannot be told from a round trip that has grown, except by letting it drain. That idles the link for one
 	// round trip, so the pauses between the drains double.
 	firstDrainPause = 2 * time.Second
@@ -37,10 +40,9 @@ const (
 type Meter struct {
 	progress Progress
 	enforced bool
-	provenAt time.Time // when a measurement last justified the budget
 	// drainTo, unless it is 0, is the offset that must arrive before a mark measures the round trip again.
 	drainTo    int64
-	drainAfter time.Time // a queue before this time causes no drain
+	drainedAt  time.Time // when the last drain began or ended
 	drainPause time.Duration
 
 	// Totals of bytes: sent, followed by a mark, and known to have arrived.
@@ -85,14 +87,13 @@ func (m *Meter) Advance(now time.Time) {
 		return
 	}
 	// Even the slowest link has moved these bytes by now, so light traffic needs no marks.
-	if now.Sub(m.since) >= time.Duration(m.inFlight())*(time.Second/SlowestRate) {
+	if now.Sub(m.since) >= transferTime(m.inFlight()) {
 		m.arrived = m.sent
 		m.marked = m.sent
 		m.since = now
 	}
-	if m.progress.Budget > FirstBudget && now.Sub(m.provenAt) > proofLifetime {
-		m.progress.Budget = FirstBudget
-		m.progress.Rate = SlowestRate
+	if now.After(m.progress.ValidUntil) {
+		m.progress.expire()
 	}
 }
 
@@ -179,7 +180,7 @@ func (m *Meter) Echoed(now time.Time, id uint64) bool {
 	if echoed.alone {
 		p.RoundTrip = took
 		m.drainPause = min(max(2*m.drainPause, firstDrainPause, 8*took), maxDrainPause)
-		m.drainAfter = now.Add(m.drainPause)
+		m.drainedAt = now
 	}
 	p.RoundTrip = min(p.RoundTrip, took)
 	queued := took - p.RoundTrip
@@ -201,28 +202,38 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 	if queued <= targetQueue/2 {
 		span += p.RoundTrip // doubles the budget in each round trip
 	}
-	if queued <= shortQueue {
+	if queued <= shortQueue && !m.busy(now) {
 		span += spareTime
 	}
 	fits := int(min(rate*span.Seconds(), maxGrowth*float64(echoed.ahead), MaxBudget))
 	proven := max(int(min(rate, float64(fits)/targetQueue.Seconds())), SlowestRate)
-	if fits >= p.Budget/2 {
-		m.provenAt = now
-	}
-	tooSlow := queued > targetQueue && fits < minBudget*3/4
-	drainDue := tooSlow || queued > shortQueue && now.After(m.drainAfter)
-	if drainDue && !m.draining() {
-		m.drainTo = m.sent
-		m.drainAfter = now.Add(m.drainPause)
+	if fits >= p.Budget/2 || queued > targetQueue {
+		p.ValidUntil = now.Add(proofLifetime + 2*p.RoundTrip)
 	}
 	if queued <= targetQueue {
-		p.Budget = max(p.Budget, fits)
-		p.Rate = max(p.Rate, proven)
-		return
+		fits = max(fits, p.Budget)
+		proven = max(proven, p.Rate)
 	}
-	p.Budget = max(fits, minBudget)
+	// Even on the slowest link, this part of the delay is not due to the bytes ahead.
+	foreign := p.RoundTrip + max(queued-transferTime(echoed.ahead), 0)
+	p.Budget = max(fits, minBudget+bytesIn(min(foreign, longestRoundTrip), SlowestRate))
 	p.Rate = proven
-	m.provenAt = now
+	m.considerDrain(now, queued, foreign)
 }
+
+// considerDrain begins a drain if a queue may be a longer round trip. It waits less if that is likely.
+func (m *Meter) considerDrain(now time.Time, queued, foreign time.Duration) {
+	pause := m.drainPause
+	if foreign > m.progress.RoundTrip+targetQueue {
+		pause = min(pause, 8*foreign)
+	}
+	if queued > shortQueue && now.Sub(m.drainedAt) > pause && !m.draining() {
+		m.drainTo = m.sent
+		m.drainedAt = now
+	}
+}
+
+// transferTime returns how long the slowest link takes for some bytes.
+func transferTime(bytes int) time.Duration { return time.Duration(bytes) * (time.Second / SlowestRate) }
 
 func bytesIn(d time.Duration, rate int) int { return int(float64(rate) * d.Seconds()) }

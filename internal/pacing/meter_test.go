@@ -136,7 +136,7 @@ func TestAnUnusedBudgetExpires(t *testing.T) {
 	}
 	grown := l.Progress().Budget
 	l.Advance(l.now.Add(2 * time.Minute))
-	if now := l.Progress().Budget; grown < 300_000 || now != FirstBudget {
+	if now := l.Progress().Budget; grown < 200_000 || now != FirstBudget {
 		t.Errorf("the budget was %d, and is %d", grown, now)
 	}
 }

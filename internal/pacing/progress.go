@@ -20,6 +20,13 @@ type Progress struct {
 	RoundTrip time.Duration // without queues
 	Rate      int           // bytes per second that the link is known to move
 	Budget    int           // bytes that may be in flight
+	// ValidUntil, unless it is zero, is when Rate and Budget fall back to those of Unmeasured if they are higher.
+	ValidUntil time.Time
+}
+
+func (p *Progress) expire() {
+	p.Rate = SlowestRate
+	p.Budget = min(p.Budget, FirstBudget)
 }
 
 var (
@@ -35,14 +42,19 @@ func (p Progress) PacketSize() int { return min(max(p.Rate/4, minPacketSize), ma
 // Grace returns how long to wait for a client to reconnect. It is base, unless the link is so long that reconnecting
 // takes more than half of that.
 func (p Progress) Grace(base time.Duration) time.Duration {
-	return max(base, base/2+reconnectTrips*p.RoundTrip)
+	return max(base, base/2+reconnectTrips*min(p.RoundTrip, longestRoundTrip))
 }
+
+// ShareInterval is the least step of MovedAt or ValidUntil that is passed on.
+const ShareInterval = 500 * time.Millisecond
 
 // DiffersFrom reports whether p has changed enough since old to be worth passing on.
 func (p Progress) DiffersFrom(old Progress) bool {
 	apart := func(a, b int) bool { return 2*a >= 3*b || 2*b >= 3*a }
-	return p.MovedAt.Sub(old.MovedAt) >= time.Second || (p.RoundTrip-old.RoundTrip).Abs() >= 100*time.Millisecond ||
-		apart(p.Budget, old.Budget) || apart(p.Rate, old.Rate)
+	moved := p.MovedAt.Sub(old.MovedAt) >= ShareInterval
+	renewed := p.Rate > SlowestRate && p.ValidUntil.Sub(old.ValidUntil) >= ShareInterval
+	longer := (p.RoundTrip - old.RoundTrip).Abs() >= 100*time.Millisecond
+	return moved || renewed || longer || apart(p.Budget, old.Budget) || apart(p.Rate, old.Rate)
 }
 
 // A Gauge publishes the Progress of one socket to other goroutines. A nil or zero Gauge reads as Unmeasured.
@@ -53,10 +65,15 @@ func (g *Gauge) Load() Progress {
 	if g == nil {
 		return Unmeasured
 	}
-	if p := g.latest.Load(); p != nil {
-		return *p
+	latest := g.latest.Load()
+	if latest == nil {
+		return Unmeasured
 	}
-	return Unmeasured
+	p := *latest
+	if p.Rate > SlowestRate && !p.ValidUntil.IsZero() && time.Until(p.ValidUntil) < 0 {
+		p.expire()
+	}
+	return p
 }
 
 // Store publishes p.

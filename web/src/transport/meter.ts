@@ -1,15 +1,16 @@
 // Measures the uplink of a socket (docs/internals/protocol.md, Slow links). internal/pacing/meter.go has the same values
 // and steps, with their reasons. Times are in ms, and rates in bytes per ms.
 const slowestRate = 8;
-const firstBudget = 10 << 10;
+const firstBudget = 8 << 10;
 const maxBudget = 16 << 20;
-const minBudget = 3 << 10;
+const minBudget = 2 << 10;
 const maxGrowth = 8;
-const targetQueue = 400;
+const targetQueue = 300;
 const shortQueue = 50;
-const spareTime = 1200;
-const markInterval = 200;
-const proofLifetime = 60_000;
+const spareTime = 900;
+const longestRoundTrip = 2000;
+const markInterval = 150;
+const proofLifetime = 1000;
 const firstDrainPause = 2000;
 const maxDrainPause = 60_000;
 const maxMarks = 64;
@@ -36,10 +37,10 @@ export class Meter {
   readonly #sendMark: (id: number) => void;
   #rate = slowestRate;
   #budget = firstBudget;
-  #provenAt = 0;
+  #validUntil = 0;
   // Unless it is 0, the offset that must arrive before a mark measures the round trip again.
   #drainTo = 0;
-  #drainAfter = 0;
+  #drainedAt = 0;
   #drainPause = 0;
   // Totals of bytes: sent, followed by a mark, and known to have arrived.
   #sent = 0;
@@ -69,10 +70,24 @@ export class Meter {
     this.#mark(now, true);
   }
 
+  /** Applies the time that has passed. */
+  advance(now: number): void {
+    if (this.#marks.length > 0) return;
+    if (now - this.#since >= this.#inFlight / slowestRate) {
+      this.#arrived = this.#sent;
+      this.#marked = this.#sent;
+      this.#since = now;
+    }
+    if (now > this.#validUntil) {
+      this.#budget = Math.min(this.#budget, firstBudget);
+      this.#rate = slowestRate;
+    }
+  }
+
   /** Counts a message that has been given to the socket. */
   sent(now: number, size: number): void {
     if (this.#lastMark === 0) return;
-    this.#advance(now);
+    this.advance(now);
     this.#sent += size;
     this.#sendDueMarks(now);
   }
@@ -86,7 +101,7 @@ export class Meter {
     if (mark.alone) {
       this.roundTrip = took;
       this.#drainPause = Math.min(Math.max(2 * this.#drainPause, firstDrainPause, 8 * took), maxDrainPause);
-      this.#drainAfter = now + this.#drainPause;
+      this.#drainedAt = now;
     }
     this.roundTrip = Math.min(this.roundTrip, took);
     const queued = took - this.roundTrip;
@@ -101,17 +116,8 @@ export class Meter {
     return this.#sent - this.#arrived;
   }
 
-  #advance(now: number): void {
-    if (this.#marks.length > 0) return;
-    if (now - this.#since >= this.#inFlight / slowestRate) {
-      this.#arrived = this.#sent;
-      this.#marked = this.#sent;
-      this.#since = now;
-    }
-    if (this.#budget > firstBudget && now - this.#provenAt > proofLifetime) {
-      this.#budget = firstBudget;
-      this.#rate = slowestRate;
-    }
+  #busy(now: number): boolean {
+    return now - this.movedAt < 2 * (this.roundTrip + targetQueue);
   }
 
   #sendDueMarks(now: number): void {
@@ -124,7 +130,7 @@ export class Meter {
 
   #markDue(now: number): boolean {
     if (this.#drainTo > 0) return this.#marked < this.#drainTo;
-    const busy = now - this.movedAt < 2 * (this.roundTrip + targetQueue);
+    const busy = this.#busy(now);
     const pause = 1000 * Math.min(this.#lastMark, 60);
     const doubtsRoundTrip = this.roundTrip > shortQueue && now - this.#markedAt > pause && !busy;
     if (this.#marks.length === 0 && (this.full || doubtsRoundTrip)) return true;
@@ -144,23 +150,19 @@ export class Meter {
     const rate = ahead / Math.max(now - since, 1);
     let span = this.roundTrip + targetQueue;
     if (queued <= targetQueue / 2) span += this.roundTrip;
-    if (queued <= shortQueue) span += spareTime;
+    if (queued <= shortQueue && !this.#busy(now)) span += spareTime;
     const fits = Math.min(rate * span, maxGrowth * ahead, maxBudget);
     const proven = Math.max(Math.min(rate, fits / targetQueue), slowestRate);
-    if (fits >= this.#budget / 2) this.#provenAt = now;
-    const tooSlow = queued > targetQueue && fits < minBudget * 0.75;
-    const drainDue = tooSlow || (queued > shortQueue && now > this.#drainAfter);
-    if (drainDue && this.#drainTo === 0) {
+    if (fits >= this.#budget / 2 || queued > targetQueue) this.#validUntil = now + proofLifetime + 2 * this.roundTrip;
+    const keeps = queued <= targetQueue;
+    const foreign = this.roundTrip + Math.max(queued - ahead / slowestRate, 0);
+    const least = minBudget + slowestRate * Math.min(foreign, longestRoundTrip);
+    this.#budget = Math.max(fits, least, keeps ? this.#budget : 0);
+    this.#rate = Math.max(proven, keeps ? this.#rate : 0);
+    const pause = Math.min(this.#drainPause, foreign > this.roundTrip + targetQueue ? 8 * foreign : Infinity);
+    if (queued > shortQueue && now - this.#drainedAt > pause && this.#drainTo === 0) {
       this.#drainTo = this.#sent;
-      this.#drainAfter = now + this.#drainPause;
+      this.#drainedAt = now;
     }
-    if (queued <= targetQueue) {
-      this.#budget = Math.max(this.#budget, fits);
-      this.#rate = Math.max(this.#rate, proven);
-      return;
-    }
-    this.#budget = Math.max(fits, minBudget);
-    this.#rate = proven;
-    this.#provenAt = now;
   }
 }

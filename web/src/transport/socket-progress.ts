@@ -28,6 +28,7 @@ export class SocketProgress {
   }
 
   get measurements(): Measurements {
+    this.meter.advance(performance.now());
     const { movedAt, roundTrip, packetSize } = this.meter;
     const still = performance.now() - Math.max(movedAt, this.#backlogUntil);
     return { movedAt: now() - Math.max(still, 0), roundTrip, packetSize };
