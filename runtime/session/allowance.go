@@ -39,7 +39,7 @@ func (a *allowance) spend(t *Table, n int) (last bool) {
 	if before >= limit || a.bytes < limit {
 		return false
 	}
-	a.perStep = min(limit+t.numbers.Frame/4, t.numbers.Turn)
+	a.perStep = min(limit+min(limit, t.numbers.Frame)/4, t.numbers.Turn)
 	a.bytes = max(a.bytes, a.perStep)
 	return true
 }
@@ -78,18 +78,24 @@ func (pt *path) frameSize(t *Table) int {
 	return min(n.frameFor(max(pt.allowance().limit(t), n.LeastFlight)), pt.flight.frameSize(t))
 }
 
-// frameSize returns the size limit of a frame that suits the in-flight limit.
+// frameTime is how long, in ms, a frame may occupy the link.
+const frameTime = 250
+
+// frameSize returns the size limit of a frame that suits the in-flight limit, and the rate that it implies.
 func (f *flight) frameSize(t *Table) int {
-	if f.slow(t) {
-		return t.numbers.frameFor(f.limitOrFirst(t))
+	n := &t.numbers
+	limit := f.limitOrFirst(t)
+	byRate := int(uint64(limit) * frameTime / (f.base + n.Standing))
+	if !f.slow(t) {
+		limit = max(f.currentLimit(t), n.LeastFlight)
 	}
-	return t.numbers.frameFor(max(f.currentLimit(t), t.numbers.LeastFlight))
+	return min(n.frameFor(limit), max(byRate, n.SlowFrame))
 }
 
 // frameFor returns half of a limit, within Numbers.Frame and Numbers.LargeFrame, or a quarter of a small limit.
 func (n *Numbers) frameFor(limit int) int {
 	if limit < n.LeastFlight {
-		return min(max(limit/4, n.SlowFlight/2), n.Frame)
+		return min(max(limit/4, n.SlowFrame), n.Frame)
 	}
 	return min(max(limit/2, n.Frame), n.LargeFrame)
 }

@@ -54,7 +54,10 @@ func TestCut(t *testing.T) {
 					m.ends[0].post(c.size, 600_000, "", 0)
 				}
 				m.arm(m.ends[0])
-				m.runUntil(m.now + 60_000)
+				for limit := m.now + 60_000; m.undelivered() > 0 && m.now < limit; {
+					m.runUntil(m.now + 100)
+				}
+				m.runUntil(m.now + 300) // for the acknowledgements; after a longer pause the path would start anew
 				m.check(t)
 			}
 			post()

@@ -15,6 +15,7 @@ type flight struct {
 	clearedBytes uint64 // how many of those bytes have arrived or were given up as lost
 	marks        []mark // oldest first
 	limit        int    // limit on sentBytes - clearedBytes; 0: Numbers.FirstFlight
+	fast         bool   // see probed
 	steady       bool   // slow start is over: the delay exceeded its target, or a queue overflowed
 	base         uint64 // base delay: the shortest recent round trip, in ms
 	baseAt       uint64 // when base was measured, or the limit halved for that
@@ -27,6 +28,8 @@ type flight struct {
 	stall     stall     // the last silence of the path, during which a host may have been paused
 	jitter    jitter
 	movedAt   uint64 // when an arrival last advanced clearedBytes
+	heardAt   uint64 // when a large frame last came on the path, before the current one
+	usedAt    uint64 // when a frame last arrived that had needed a good part of the limit
 	confirmed uint64 // clearedBytes, without the bytes given up as lost
 
 	ceiling      int // caps limit until ceilingUntil, after a queue on the path overflowed
@@ -100,11 +103,15 @@ func (f *flight) exempts(t *Table, s *Session) bool {
 	if !f.slow(t) || len(f.marks) == 0 && s.unseenCost == 0 {
 		return s.unseenCost < smallFlight
 	}
-	bytes := s.unseenCost + s.queueBytes
-	if s.part != nil {
-		bytes += s.part.Size - s.part.sent
+	return s.unseenCost < smallFlight && s.unnumbered() < smallFlight
+}
+
+// unnumbered returns the bytes that have no chunk yet.
+func (s *Session) unnumbered() int {
+	if s.part == nil {
+		return s.queueBytes
 	}
-	return bytes < smallFlight
+	return s.queueBytes + s.part.Size - s.part.sent
 }
 
 // slow reports whether the path has not shown that it moves Numbers.LeastFlight bytes soon.
@@ -247,79 +254,6 @@ func (f *flight) confirmByPing(t *Table, sentBytes, sent uint64) {
 	f.confirmBytes(t, sentBytes, sent)
 }
 
-// updateLimit updates the base delay and the limit from one sample: a frame was acknowledged after took ms, and was
-// sent with ahead bytes in flight. repair is the extra delay to allow for TCP retransmissions.
-func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
-	n := &t.numbers
-	switch {
-	case f.base == 0 || took < f.base || f.halved && ahead <= f.drainedFlight(t):
-		f.base = took
-		f.baseAt = t.now
-		f.halved = false
-	case t.now >= f.baseAt+n.Rebase && f.currentLimit(t) < n.MostFlight:
-		f.halved = true
-		f.baseAt = t.now
-	}
-	target := f.base + max(n.Standing, f.base/3) + repair // on a long link, Standing alone would allow too little growth
-	// At the rate of this sample, fits bytes would arrive within the target delay.
-	fits := int(uint64(ahead) * target / took)
-	// A small limit tolerates a longer queue, so that jitter and other senders' traffic do not starve it.
-	least := min(int(uint64(ahead)*(f.base+n.SlowStanding)/took), n.LeastFlight)
-	if took <= f.base+n.SlowStanding {
-		least = max(least, min(f.limitOrFirst(t), n.LeastFlight))
-	}
-	least = max(least, min(f.jitter.flight(t, f.base), n.LeastFlight))
-	if f.steady {
-		// One sample may at most double the bytes in flight. It overstates the rate if most of the bytes counted in
-		// ahead had already crossed the link when the frame was sent.
-		fits = min(fits, 2*ahead)
-	}
-	f.steady = f.steady || took > target
-	if took <= target {
-		fits = max(fits, f.limit)
-	}
-	if !f.steady {
-		fits = max(fits, 2*ahead)
-	}
-	if f.slow(t) && !f.steady {
-		fits = max(fits, slowStartGrowth*ahead)
-	}
-	// A few bytes that arrived at once do not show that many would.
-	proven := max(f.limitOrFirst(t), maxGrowth*ahead)
-	f.limit = max(min(max(fits, least), proven), n.SlowFlight)
-}
-
-// Factors of the bytes in flight. The first applies until a path has shown a queue or is no longer slow, and makes up
-// for the small first flight.
-const (
-	slowStartGrowth = 4
-	maxGrowth       = 8
-)
-
-// drainedFlight returns the most bytes in flight at which a frame measures the base delay, while the limit is halved.
-func (f *flight) drainedFlight(t *Table) int {
-	if f.slow(t) {
-		return f.limitOrFirst(t)/4 + f.frameSize(t)
-	}
-	return f.currentLimit(t) + f.frameSize(t)
-}
-
-// probed records that a large PING was answered after took ms. If it met no queue, the path is not slow.
-func (f *flight) probed(t *Table, took uint64) {
-	if f.limit == 0 && took <= f.base+t.numbers.SlowStanding {
-		f.limit = 3 * t.numbers.Probe
-	}
-}
-
-// restart forgets the measurements, because one end has a new socket, and may be on another network.
-func (f *flight) restart() {
-	f.markAllLost()
-	f.limit = 0
-	f.steady = false
-	f.halved = false
-	f.base = 0
-}
-
 func (f *flight) snapshot(c *snapshot.Codec) {
 	for _, v := range []*uint64{&f.sentBytes, &f.clearedBytes, &f.base, &f.baseAt} {
 		c.Uint64(v)
@@ -348,6 +282,9 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 		c.Bool(&f.trying)
 	}
 	if c.Since(15) {
+		c.Bool(&f.fast)
+		c.Uint64(&f.heardAt)
+		c.Uint64(&f.usedAt)
 		c.Uint64(&f.jitter.length)
 		c.Uint64(&f.jitter.until)
 	}

@@ -34,7 +34,7 @@ type Numbers struct {
 	Turn         int    // most bytes sent on one path in one step; a data channel starts with a quarter of this
 	FirstFlight  int    // initial limit on the bytes in flight on one path
 	LeastFlight  int    // lower bound of the limit on the bytes in flight, unless they would wait for SlowStanding
-	SlowFlight   int    // lower bound of that limit on any path
+	SlowFrame    int    // size limit of a frame on the slowest path, which may have one such frame in flight
 	SlowStanding uint64 // target queueing delay on a path whose limit is below LeastFlight
 	MostFlight   int    // upper bound of that limit before windows grow; below a node's queue size per peer
 	Standing     uint64 // target queueing delay on a path
@@ -72,8 +72,8 @@ func DefaultNumbers() Numbers {
 		Together: 10_000, Idle: 3000, Answer: 300, LateWake: 2000, LongAnswer: 100, Forget: 90 * 24 * 3600_000,
 		Probe: 16 << 10, Window: 1 << 20, Chunk: 16_000, Whole: 60_000, Frame: 16 << 10, LargeFrame: 60 << 10,
 		Turn:        128 << 10,
-		FirstFlight: 10 << 10, LeastFlight: 32 << 10, MostFlight: 768 << 10, Standing: 100, Rebase: 10_000,
-		SlowFlight: 3 << 10, SlowStanding: 500,
+		FirstFlight: 8 << 10, LeastFlight: 32 << 10, MostFlight: 768 << 10, Standing: 100, Rebase: 10_000,
+		SlowFrame: 1536, SlowStanding: 350,
 		Largest:    16 << 20,
 		QueueBytes: 4 << 20, QueueLength: 16_384, Flows: 64, Sessions: 10_000, Channels: 2,
 		PeerWindow: 16 << 20, RuntimeWindow: 64 << 20,

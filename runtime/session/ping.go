@@ -168,7 +168,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
 			pause = min(pause, t.numbers.AckDelay)
 		case s.rto != 0 && pt.unanswered < fastPings:
-			pause = min(pause, fastPing)
+			pause = min(pause, max(fastPing, pt.srtt/2))
 		}
 	}
 	due := pt.checkAt

@@ -5,8 +5,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// pump sends as much as the paths accept. The sessions take turns frame by frame, starting with the one served longest
-// ago. A session with little to send thus never waits for one with a backlog, whether they are lanes to one peer or
+// pump sends as much as the paths accept. The sessions take turns frame by frame, starting with those that have
+// little to send, and then with the one served longest ago. A session with little to send thus never waits for one with a backlog, whether they are lanes to one peer or
 // sessions with different peers behind one relay.
 func (t *Table) pump(peers []*peer) {
 	all := t.turnOrder[:0]
@@ -16,6 +16,9 @@ func (t *Table) pump(peers []*peer) {
 	t.turnOrder = all
 	order.Sort(len(all), func(i, j int) bool {
 		a, b := all[i], all[j]
+		if quiet := a.unnumbered() < smallFlight; quiet != (b.unnumbered() < smallFlight) {
+			return quiet
+		}
 		return a.served < b.served || a.served == b.served && a.id < b.id
 	}, func(i, j int) { all[i], all[j] = all[j], all[i] })
 	for len(all) > 0 {
@@ -39,7 +42,13 @@ func (s *Session) pump(t *Table) bool {
 	}
 	moved := false
 	for _, pt := range s.use {
+		if pt != nil && pt.relay != nil {
+			pt.flight.expire(t)
+		}
 		switch {
+		case pt != nil && pt.overdraws(t, s) && pt.admits(t, s):
+			pt.relay.overdraft += s.queueBytes + s.queue.len()*chunkCost
+			moved = s.sendChunks(t, pt) || moved
 		case pt == nil || !pt.ready(t) || !pt.admits(t, s) || s.bulk.holds(t, pt):
 		case pt.allowance().left(t):
 			moved = s.sendChunks(t, pt) || moved

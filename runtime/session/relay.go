@@ -12,6 +12,7 @@ type relay struct {
 	stub        uint64
 	live        bool
 	blocked     bool
+	overdraft   int                        // bytes that were sent since the relay was blocked
 	stepLimit   allowance                  // limits the bytes written in one step, to keep the socket's buffer short
 	grant       grant                      // limits the rate of bulk data that could use a data channel instead
 	waiting     relayQueue                 // peers that have more to send when the relay has room
@@ -74,7 +75,7 @@ func (t *Table) RelayOpened(stub uint64) {
 	r := t.relay(stub)
 	r.live = true
 	r.blocked = false
-	r.stepLimit.perStep = t.numbers.FirstFlight // the host can block the socket only between steps
+	r.stepLimit.perStep = t.numbers.FirstFlight / 2 // the host can block the socket only between steps
 	r.grant.rate = 0
 	oldOut := r.out
 	r.forgetHandles()
@@ -175,11 +176,26 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 		return
 	}
 	r.blocked = blocked
+	r.overdraft = 0
 	if blocked {
-		r.stepLimit.blocked(t, 2*t.numbers.SlowFlight)
+		r.stepLimit.blocked(t, 2*t.numbers.SlowFrame)
 	} else {
 		r.waiting.resume(t, r.stepLimit.limit(t))
 	}
+}
+
+// maxOverdraft is how many bytes of quiet sessions a blocked relay still takes. They would otherwise wait for up to a
+// round trip of the socket.
+const maxOverdraft = 1 << 10
+
+// overdraws reports whether a session's whole backlog may go although the relay is blocked.
+func (pt *path) overdraws(t *Table, s *Session) bool {
+	r := pt.relay
+	if r == nil || !r.live || !r.blocked || t.now < pt.pausedUntil || s.part != nil || s.queue.len() == 0 {
+		return false
+	}
+	bytes := s.queueBytes + s.queue.len()*chunkCost
+	return s.cursor(pt).at+1 >= s.next && r.overdraft+bytes <= maxOverdraft
 }
 
 // resumable reports whether peers are waiting for the relay and can continue in the next step.
@@ -262,6 +278,9 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Int(&r.stepLimit.bytes)
 	c.Int(&r.stepLimit.perStep)
 	c.Uint64(&r.lastDefined)
+	if c.Since(15) {
+		c.Int(&r.overdraft)
+	}
 	if c.Since(11) {
 		r.grant.snapshot(c)
 	}

@@ -36,10 +36,7 @@ func (q *relayQueue) resume(t *Table, step int) {
 		pt.queued = false
 		t.touch(pt.peer)
 		for _, s := range pt.peer.sessions {
-			bytes += s.queueBytes
-			if s.part != nil {
-				bytes += s.part.Size - s.part.sent
-			}
+			bytes += s.unnumbered()
 		}
 	}
 	clear(q.paths[:n])

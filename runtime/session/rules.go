@@ -61,6 +61,9 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 			s.finishLossCheck(t, pt, p)
 		}
 	}
+	if size > t.numbers.SlowFrame/2 {
+		pt.flight.heardAt = t.now
+	}
 	s.receiveHalf(t, pt, h, src, dst, number)
 	if h.Long && (dst != s.inc || have != s.inc) && s.long() {
 		s.helloDue = true // the peer does not know this runtime or its current stream

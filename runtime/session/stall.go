@@ -17,19 +17,29 @@ type stall struct {
 func (s *stall) arrived(t *Table, f *flight, sentBytes, sent uint64) {
 	n := &t.numbers
 	// Until the base delay is known, a link with a long delay looks like a stall.
-	if since := max(f.movedAt, sent+f.base); f.base > 0 && t.now > since+n.Standing {
+	since := max(f.movedAt, sent+f.base)
+	if f.slow(t) { // acknowledgements that wait behind the peer's frames are no stall
+		since = max(since, f.heardAt)
+	}
+	if f.base > 0 && t.now > since+n.Standing {
 		again := s.burst && since <= s.end+f.base+n.Standing
 		*s = stall{length: t.now - since, end: t.now, confirmed: f.confirmed, limit: f.limitOrFirst(t), again: again}
 	}
 	if !s.burst && t.now <= s.end+n.AckDelay {
 		size := n.frameFor(s.limit)
 		oneFrame := size + min(size, n.Frame)/2
-		s.burst = f.confirmed+sentBytes-f.clearedBytes-s.confirmed > uint64(oneFrame)
-		if s.burst {
+		bytes := f.confirmed + sentBytes - f.clearedBytes - s.confirmed
+		// A slow link's acknowledgements come together too, if they wait behind frames in the other direction.
+		slowLink := s.limit < n.LeastFlight && s.length < longStall && bytes < 9*slowestRate*s.length/8
+		s.burst = bytes > uint64(oneFrame) && !slowLink
+		if s.burst && s.length >= longStall {
 			f.jitter.add(t, s.length)
 		}
 	}
 }
+
+// longStall, in ms, is longer than an acknowledgement usually waits on a slow link.
+const longStall = 1000
 
 // delayed reports whether a frame sent at that time was delayed by a paused host.
 func (s *stall) delayed(sent uint64) bool { return s.burst && sent < s.end }
@@ -65,10 +75,11 @@ func (j *jitter) add(t *Table, length uint64) {
 	}
 }
 
-// flight returns the bytes that the slowest link moves in a round trip with such a stall, or 0 if there was none.
+// flight returns the bytes that the slowest link moves in a round trip with such a stall each way, or 0 if there
+// was none.
 func (j *jitter) flight(t *Table, base uint64) int {
 	if t.now >= j.until {
 		return 0
 	}
-	return int(slowestRate * (base + j.length))
+	return int(slowestRate * (base + 2*j.length))
 }

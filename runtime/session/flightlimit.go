@@ -1,0 +1,97 @@
+package session
+
+// updateLimit updates the base delay and the limit from one sample: a frame was acknowledged after took ms, and was
+// sent with ahead bytes in flight. repair is the extra delay to allow for TCP retransmissions.
+func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
+	n := &t.numbers
+	switch {
+	case f.base == 0 || took < f.base || f.halved && ahead <= f.drainedFlight(t):
+		f.base = took
+		f.baseAt = t.now
+		f.halved = false
+	case t.now >= f.baseAt+n.Rebase && f.currentLimit(t) < n.MostFlight:
+		f.halved = true
+		f.baseAt = t.now
+	}
+	target := f.base + max(n.Standing, f.base/3) + repair // on a long link, Standing alone would allow too little growth
+	// At the rate of this sample, fits bytes would arrive within the target delay.
+	fits := int(uint64(ahead) * target / took)
+	if f.steady {
+		// One sample may at most double the bytes in flight. It overstates the rate if most of the bytes counted in
+		// ahead had already crossed the link when the frame was sent.
+		fits = min(fits, 2*ahead)
+	}
+	f.steady = f.steady || took > f.base+n.Standing+repair
+	if took <= target {
+		fits = max(fits, f.limit)
+	}
+	if !f.steady {
+		fits = max(fits, 2*ahead)
+	}
+	if f.slow(t) && !f.steady {
+		fits = max(fits, slowStartGrowth*ahead)
+	}
+	// A few bytes that arrived at once do not show that many would.
+	proven := max(f.limitOrFirst(t), maxGrowth*ahead)
+	f.limit = max(min(max(fits, f.least(t, took, ahead)), proven), n.SlowFrame*3/4)
+	if ahead >= f.limit/(2*maxGrowth) {
+		f.usedAt = t.now
+	}
+}
+
+// least returns the lower bound of the limit after a sample. Below Numbers.LeastFlight a longer queue is tolerated, so
+// that jitter and other senders' traffic do not starve the path.
+func (f *flight) least(t *Table, took uint64, ahead int) int {
+	n := &t.numbers
+	if f.fast {
+		return n.LeastFlight
+	}
+	target := f.base + max(n.SlowStanding, f.base/3)
+	limit := min(f.limitOrFirst(t), n.LeastFlight)
+	// The first frames of a flight have little ahead of them, which is no reason to shrink it by more than the delay.
+	least := max(int(uint64(ahead)*target/took), int(uint64(limit)*min(target, took)/took))
+	return min(max(least, f.jitter.flight(t, f.base)), n.LeastFlight)
+}
+
+// expire lowers a limit that has not been needed for a while, because the link may have become slower. TCP starts
+// slowly again after such a pause too.
+func (f *flight) expire(t *Table) {
+	n := &t.numbers
+	if f.limit > n.FirstFlight && t.now > f.usedAt+n.MinRTO+2*f.base && f.inFlight() < n.FirstFlight {
+		f.limit = 0
+		f.steady = false
+	}
+}
+
+// Factors of the bytes in flight. The first applies until a path has shown a queue or is no longer slow, and makes up
+// for the small first flight.
+const (
+	slowStartGrowth = 4
+	maxGrowth       = 8
+)
+
+// drainedFlight returns the most bytes in flight at which a frame measures the base delay, while the limit is halved.
+func (f *flight) drainedFlight(t *Table) int {
+	if f.slow(t) {
+		return f.limitOrFirst(t)/4 + f.frameSize(t)
+	}
+	return f.currentLimit(t) + f.frameSize(t)
+}
+
+// probed records that a data channel answered a large PING after took ms. If that was soon, the channel's delays are
+// due to losses and pauses, and its limit never falls below Numbers.LeastFlight.
+func (f *flight) probed(t *Table, took uint64) {
+	f.fast = took <= f.base+t.numbers.Lease/2
+	if f.fast && f.limit == 0 {
+		f.limit = 3 * t.numbers.Probe
+	}
+}
+
+// restart forgets the measurements, because one end has a new socket, and may be on another network.
+func (f *flight) restart() {
+	f.markAllLost()
+	f.limit = 0
+	f.steady = false
+	f.halved = false
+	f.base = 0
+}
