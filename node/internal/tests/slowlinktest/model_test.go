@@ -24,7 +24,10 @@ var (
 	timeline = flag.Duration("timeline", 0, "with -v, print at this interval what each link has carried")
 )
 
-const maxByteRatio = 1.2
+const (
+	maxByteRatio     = 1.2
+	minSeedsForShare = 40
+)
 
 func TestSeeds(t *testing.T) {
 	count := *seeds
@@ -33,7 +36,12 @@ func TestSeeds(t *testing.T) {
 	}
 	var mu sync.Mutex
 	failed := map[rule][]uint64{}
+	var probes, lateProbes, lateSeeds int64
 	t.Cleanup(func() {
+		t.Logf("%d of %d probes were late, in %d of %d seeds", lateProbes, probes, lateSeeds, count)
+		if count >= minSeedsForShare && float64(lateProbes) > maxLateShare*float64(probes) {
+			t.Errorf("more than %v of the probes were late", maxLateShare)
+		}
 		for _, r := range slices.Sorted(maps.Keys(failed)) {
 			list := slices.Sorted(slices.Values(failed[r]))
 			t.Logf("%s broke in %d of %d seeds, first in %v", r, len(list), count, list[:min(len(list), 12)])
@@ -42,18 +50,22 @@ func TestSeeds(t *testing.T) {
 	for seed := *first; seed < *first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			broken := testSeed(t, seed)
+			o := testSeed(t, seed)
 			mu.Lock()
 			defer mu.Unlock()
-			for r := range broken {
+			probes += o.probes
+			lateProbes += o.lateProbes
+			lateSeeds += min(o.lateProbes, 1)
+			for r := range o.broken {
 				failed[r] = append(failed[r], seed)
 			}
 		})
 	}
 }
 
-// testSeed plays a story on its links and then on fast ones, and returns the rules that broke.
-func testSeed(t *testing.T, seed uint64) map[rule]string {
+// testSeed plays a story on its links and then on fast ones, and returns the first outcome, with the rules that broke
+// in both.
+func testSeed(t *testing.T, seed uint64) outcome {
 	s := drawStory(seed)
 	defer func() {
 		if t.Failed() {
@@ -79,7 +91,7 @@ func testSeed(t *testing.T, seed uint64) map[rule]string {
 	for _, r := range slices.Sorted(maps.Keys(broken)) {
 		t.Errorf("%s: %s", r, broken[r])
 	}
-	return broken
+	return slow
 }
 
 // compareBytes describes the first client whose link carried too much.

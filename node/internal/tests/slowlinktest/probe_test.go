@@ -21,6 +21,13 @@ type probe struct {
 // allowedWait is how long a small message may wait behind other traffic.
 func allowedWait(roundTrip time.Duration) time.Duration { return 2*time.Second + 2*roundTrip }
 
+// Senders must measure a link before they can fit it, so a probe can wait longer while several of them begin or adapt.
+// At most maxLateShare of all probes may do that, and none may wait more than maxLateness times allowedWait.
+const (
+	maxLateShare = 0.01
+	maxLateness  = 5
+)
+
 // sendProbes sends a probe of each kind, and waits until the node and the next client have them.
 func (c *client) sendProbes(warmup bool) {
 	r := c.run
@@ -73,8 +80,13 @@ func (c *client) checkWait(p probe, roundTrip time.Duration) {
 	}
 	unloaded := sender.up.Delay + sender.up.Duration(probeBytes) + c.down.Delay + c.down.Duration(probeBytes)
 	waited := time.Since(start) - unloaded
-	if limit := allowedWait(roundTrip); waited > limit {
-		c.run.judge.report(p.Rule, "a probe from client %d to client %d waited %v, want at most %v",
-			p.From, c.index, waited.Round(time.Millisecond), limit)
+	limit := allowedWait(roundTrip)
+	c.run.probes.Add(1)
+	if waited > limit {
+		c.run.lateProbes.Add(1)
+	}
+	if waited > maxLateness*limit {
+		c.run.judge.report(p.Rule, "a probe from client %d to client %d waited %v, want at most %d times %v",
+			p.From, c.index, waited.Round(time.Millisecond), maxLateness, limit)
 	}
 }

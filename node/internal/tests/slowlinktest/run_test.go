@@ -32,14 +32,19 @@ type outcome struct {
 	took     time.Duration // from the first connection to the end
 	wire     []traffic     // by client
 	inFlight int64         // bytes that had crossed the link unacknowledged when the story broke its socket
+
+	probes, lateProbes int64
 }
 
 // A run plays a story against a whole node, in virtual time.
 type run struct {
-	story     story
-	ctx       context.Context
-	node      *bubble.Node
-	judge     *judge
+	story story
+	ctx   context.Context
+	node  *bubble.Node
+	judge *judge
+
+	probes, lateProbes atomic.Int64 // those that have arrived, and those that waited longer than allowedWait
+
 	clients   []*client
 	calls     sync.WaitGroup
 	probesDue atomic.Int64 // probes that were sent and have not arrived
@@ -61,6 +66,7 @@ func play(t *testing.T, s story, atLeast time.Duration) (o outcome) {
 		}
 		time.Sleep(time.Until(start.Add(atLeast)))
 		o = outcome{broken: r.judge.verdict(), took: time.Since(start), inFlight: r.inFlight.Load()}
+		o.probes, o.lateProbes = r.probes.Load(), r.lateProbes.Load()
 		for _, c := range r.clients {
 			o.wire = append(o.wire, c.wireBytes())
 			c.router.Up.SetShape(testbed.Shape{})
