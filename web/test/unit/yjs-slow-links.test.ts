@@ -12,6 +12,11 @@ const size = 200_000;
 const tick = 50;
 const ignore = (): void => undefined;
 
+interface Message {
+  readonly size: number;
+  arrive(): void;
+}
+
 /** A member whose uplink moves `rate` bytes a millisecond, in the order of its messages. Its room is itself. */
 class Member {
   readonly doc = new Y.Doc();
@@ -28,7 +33,9 @@ class Member {
   loaded = 0;
   readonly #all: Member[];
   readonly #channel: Channel;
-  readonly #queue: { left: number; arrive(): void }[] = [];
+  readonly #queue: Message[] = [];
+  #packet: Message[] = [];
+  #moved = 0;
 
   constructor(all: Member[]) {
     this.#all = all;
@@ -61,7 +68,7 @@ class Member {
   }
 
   uploaded(): Promise<void> {
-    return new Promise((arrive) => this.#queue.push({ left: 0, arrive }));
+    return new Promise((arrive) => this.#queue.push({ size: 0, arrive }));
   }
 
   async send(id: string, value: Uint8Array): Promise<void> {
@@ -75,13 +82,12 @@ class Member {
 
   /** Moves the bytes of one tick. */
   transmit(): void {
-    for (let budget = tick * this.rate; budget > 0 && this.#queue.length > 0; ) {
-      const message = this.#queue[0]!;
-      const moved = Math.min(budget, message.left);
-      budget -= moved;
-      message.left -= moved;
-      if (message.left === 0) this.#queue.shift()!.arrive();
-    }
+    // All that waits shares the next packet.
+    if (this.#packet.length === 0) this.#packet = this.#queue.splice(0);
+    this.#moved += tick * this.rate;
+    if (this.#moved < this.#packet.reduce((sum, { size }) => sum + size, 0)) return;
+    this.#moved = 0;
+    for (const { arrive } of this.#packet.splice(0)) arrive();
   }
 
   #post(value: Uint8Array, ids: string[], broadcast: boolean): void {
@@ -89,7 +95,7 @@ class Member {
     const arrive = (): void => {
       for (const recipient of recipients) recipient.#receive(value, this, broadcast);
     };
-    this.#queue.push({ left: value.length, arrive });
+    this.#queue.push({ size: value.length, arrive });
   }
 
   #receive(value: Uint8Array, from: Member, broadcast: boolean): void {

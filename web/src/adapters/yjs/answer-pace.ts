@@ -17,14 +17,16 @@ export class AnswerPace {
   /** The recipient needs no more of it. */
   declined = false;
   readonly #room: Room;
+  readonly #to: string;
   readonly #inFlight: { readonly size: number; readonly uploaded: Promise<void> }[] = [];
   readonly #confirmed = deferred();
   readonly #ended = deferred();
   #sent = 0;
-  #bytes = 0;
+  #uploaded = 0;
 
-  constructor(room: Room) {
+  constructor(room: Room, to: string) {
     this.#room = room;
+    this.#to = to;
   }
 
   /** Parts double in size, because nothing tells how fast a data channel or the recipient's link is. */
@@ -35,14 +37,13 @@ export class AnswerPace {
 
   /** Notes a part that the room has taken, and resolves when the next one may follow. */
   async sent(size: number): Promise<void> {
-    this.#inFlight.push({ size, uploaded: this.#room.uploaded() });
-    this.#bytes += size;
+    this.#inFlight.push({ size, uploaded: this.#room.uploaded(this.#to) });
     this.#sent += size;
     if (this.#sent >= sampleSize) await this.#confirmed.promise;
-    while (this.#bytes > this.#window) {
+    while (this.#sent - this.#uploaded > this.#window) {
       const oldest = this.#inFlight.shift()!;
       await Promise.race([oldest.uploaded, this.#ended.promise]);
-      this.#bytes -= oldest.size;
+      this.#uploaded += oldest.size;
     }
   }
 
@@ -64,6 +65,8 @@ export class AnswerPace {
 
   get #window(): number {
     const { packetSize, roundTrip } = this.#room.progress();
-    return this.#measured ? (packetSize * (queueTime + roundTrip)) / packetTime : Infinity;
+    const limit = this.#measured ? (packetSize * (queueTime + roundTrip)) / packetTime : Infinity;
+    // Parts that wait in the room may share a packet, which shows no progress until all of it has arrived.
+    return Math.min(Math.max(this.#uploaded, sampleSize), limit);
   }
 }

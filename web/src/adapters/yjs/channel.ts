@@ -47,9 +47,9 @@ export class Channel {
   readonly #parts = new Map<string, { broadcast?: Uint8Array[]; single?: Uint8Array[] }>();
   readonly #held: HeldPackets;
   // The answers that are being sent, by recipient.
-  readonly #answers = new Map<string | undefined, AnswerPace>();
+  readonly #answers = new Map<string, AnswerPace>();
   // The IDs of the members that confirm or decline an answer.
-  readonly #confirming = new Set<string | undefined>();
+  readonly #confirming = new Set<string>();
   #leaving = false;
   // Collects the packets during a call of `unhurried`.
   #collected: (() => void)[] | undefined;
@@ -178,7 +178,7 @@ export class Channel {
 
   #enqueue(kind: number, payload: Uint8Array, id: string | undefined): void {
     const earlier = this.#sending.get(id);
-    const paced = kind === Kind.answer && payload.length > minPartSize;
+    const paced = id !== undefined && kind === Kind.answer && payload.length > minPartSize;
     const write = (): Promise<void> => {
       const written = paced ? this.#writeAnswer(payload, id) : this.#write(kind, payload, id);
       return written.catch(this.#fail);
@@ -202,8 +202,8 @@ export class Channel {
       await this.#writePart(encodePart(kind, payload, start, maxPartSize), to);
   }
 
-  async #writeAnswer(payload: Uint8Array, to: string | undefined): Promise<void> {
-    const pace = new AnswerPace(this.#room);
+  async #writeAnswer(payload: Uint8Array, to: string): Promise<void> {
+    const pace = new AnswerPace(this.#room, to);
     const waits = this.#confirming.has(to) && payload.length > 2 * sampleSize;
     if (!waits) pace.confirm();
     if (this.#leaving) pace.end();

@@ -65,8 +65,8 @@ export class Publisher {
   #windowOpen: Deferred<void> | undefined;
   // Callers of `settled`, by the last batch that they wait for.
   readonly #settling = new Map<number, Deferred<void>>();
-  // Callers of `uploaded`, with the last batch that they wait for.
-  readonly #uploading = new Map<() => void, number>();
+  // Callers of `uploaded`, with the recipient and the last batch that they wait for.
+  readonly #uploading = new Map<() => void, { to: number; last: number }>();
   #acknowledged = 0;
   // Ends the wait of `confirm` if that is over.
   #checkConfirmed: (() => void) | undefined;
@@ -195,10 +195,10 @@ export class Publisher {
     return done.promise;
   }
 
-  /** Resolves when the node has the batches so far, or they no longer go through it. */
-  uploaded(): Promise<void> {
+  /** Resolves when the batches so far have crossed the link that takes them to a member, or that link is gone. */
+  uploaded(to: number): Promise<void> {
     this.#schedule();
-    return new Promise((resolve) => this.#uploading.set(resolve, this.#log.last));
+    return new Promise((resolve) => this.#uploading.set(resolve, { to, last: this.#log.last }));
   }
 
   /**
@@ -272,9 +272,9 @@ export class Publisher {
   }
 
   #announceUploads(): void {
-    const withNode = this.#links.get(node)?.settled ?? Infinity;
-    for (const [resolve, last] of this.#uploading) {
-      if (last > withNode) return;
+    for (const [resolve, { to, last }] of this.#uploading) {
+      const link = this.#links.get(this.direct ? to : node);
+      if (link && link.settled < last) continue;
       this.#uploading.delete(resolve);
       resolve();
     }
@@ -294,7 +294,6 @@ export class Publisher {
   readonly #pump = (): void => {
     const log = this.#log;
     this.#scheduled = false;
-    this.#announceUploads();
     if (this.#suspended) return;
     this.#followPaths();
     let settled = log.last;
@@ -310,6 +309,7 @@ export class Publisher {
     }
     if (this.direct && settled > log.dropped) log.drop(settled);
     this.#checkConfirmed?.();
+    this.#announceUploads();
     const withNode = (this.#leaving && this.#links.get(node)?.settled) || 0;
     const delivered = log.empty ? log.last : Math.max(log.dropped, withNode);
     for (const [last, done] of this.#settling) {

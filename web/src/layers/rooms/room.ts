@@ -169,8 +169,9 @@ class JoinedRoom implements Room {
     return settled;
   }
 
-  uploaded(): Promise<void> {
-    return this.#membership.publisher.uploaded();
+  async uploaded(to: string): Promise<void> {
+    const peer = this.#membership.roster.find(to);
+    if (peer) await this.#membership.publisher.uploaded(peer.number);
   }
 
   progress(): ReturnType<Room["progress"]> {

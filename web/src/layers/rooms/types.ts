@@ -121,8 +121,8 @@ export interface Room<State = unknown, Value = Untyped> {
   beforeLeave: (() => Promise<void>) | undefined;
   /** Resolves when the messages so far are with their recipients or, on leaving, with the node. @internal */
   settled(): Promise<void>;
-  /** Resolves when the node has the messages so far, or they no longer go through it. @internal */
-  uploaded(): Promise<void>;
+  /** Resolves when the messages so far for a member's ID are with it, or with the node on their way. @internal */
+  uploaded(to: string): Promise<void>;
   /** The socket's progress, as in `Port`. `idleFor` is the time since it last moved part of a backlog. @internal */
   progress(): { readonly idleFor: number; readonly roundTrip: number; readonly packetSize: number };
   /**
