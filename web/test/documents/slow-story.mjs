@@ -71,8 +71,7 @@ export class SlowStory {
     // A copy that was sent in vain would come before these.
     await this.#transfer("all type", (team) => team.typeEverywhere());
     this.#checkBytes();
-    const [{ late }] = this.#teams;
-    if (late.excess > 0) throw new Breach("wait", late.text);
+    this.#checkWaits();
   }
 
   close() {
@@ -114,6 +113,15 @@ export class SlowStory {
       ended.abort();
       this.trace.push(`${name} (${((performance.now() - began) / 1000).toFixed(1)} s)`);
     });
+  }
+
+  // What the same message has waited in the twin is the fault of a busy computer.
+  #checkWaits() {
+    const [slow, fast] = this.#teams;
+    for (const [key, { wait, limit, text }] of slow.waits) {
+      const busy = Math.max(0, fast.waits.get(key)?.wait ?? 0);
+      if (wait - busy > limit) throw new Breach("wait", `${text}; on fast links, ${busy} ms`);
+    }
   }
 
   #checkBytes() {

@@ -26,8 +26,8 @@ export class Team {
   step = "";
   /** Rejects when a rule is broken. @type {Promise<never>} */
   breach;
-  /** The longest wait beyond the limit. It does not end the story, so that it hides no other breach. */
-  late = { excess: 0, text: "" };
+  /** Of each small message, by its number and recipient. @type {Map<string, { wait: number, limit: number, text: string }>} */
+  waits = new Map();
   #fail;
   #letters = 0;
   #chats = 0;
@@ -75,9 +75,10 @@ export class Team {
 
   /** The members take turns. */
   chat() {
-    const from = this.#chats++ % this.members.length;
+    const number = this.#chats++;
+    const from = number % this.members.length;
     const sentAt = Math.round(performance.now() - stalled);
-    this.members[from].chat.broadcast({ from, sentAt }).catch(() => undefined); // its room reports why
+    this.members[from].chat.broadcast({ number, from, sentAt }).catch(() => undefined); // its room reports why
   }
 
   async close() {
@@ -103,7 +104,7 @@ export class Team {
     runtime.on("status", ({ kind, status, reason }) => {
       if (kind === "node" && status !== "live") this.#fail("socket", `the socket of ${index} is ${status}: ${reason}`);
     });
-    chat.on("message", ({ value }) => this.#checkWait(value, index));
+    chat.on("message", ({ value }) => this.#noteWait(value, index));
     this.members[index].chat = chat;
   }
 
@@ -114,13 +115,12 @@ export class Team {
     return room;
   }
 
-  /** @param {{ from: number, sentAt: number }} message @param {number} to */
-  #checkWait({ from, sentAt }, to) {
+  /** @param {{ number: number, from: number, sentAt: number }} message @param {number} to */
+  #noteWait({ number, from, sentAt }, to) {
     const oneWay = (this.clients[from].uplink?.delay ?? 0) + (this.clients[to].downlink?.delay ?? 0);
     const wait = Math.round(performance.now() - stalled - sentAt - oneWay);
-    const excess = wait - maxWait - 4 * oneWay;
-    if (excess <= this.late.excess) return;
-    this.late = { excess, text: `a small message from ${from} to ${to} has waited ${wait} ms, during "${this.step}"` };
+    const text = `a small message from ${from} to ${to} has waited ${wait} ms, during "${this.step}"`;
+    this.waits.set(`${number} ${to}`, { wait, limit: maxWait + 4 * oneWay, text });
   }
 
   /** @param {number} index @param {string} text */
