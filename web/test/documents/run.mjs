@@ -1,7 +1,8 @@
 // The model test of documents.
 // Usage: node test/documents/run.mjs [--only storage|crowds|links] [--release VERSION=DIRECTORY]... [--batch N]
-//   SEEDS [FIRST_SEED]
+//   [--width N] SEEDS [FIRST_SEED]
 // A batch of seeds runs side by side. With less than a core, 100 of them miss the clients' deadlines; use 20.
+// Of the seeds with slow links, `width` run at once. Each takes about a minute, and 30 of them most of a core.
 import { parseArgs } from "node:util";
 import { exceptions } from "../../../internal/testbed/thrower.mjs";
 import { runCrowds, runLinks, runSeeds } from "./model.mjs";
@@ -14,11 +15,14 @@ const options = {
   only: { type: "string" },
   release: { type: "string", multiple: true, default: [] },
   batch: { type: "string", default: "100" },
+  width: { type: "string", default: "30" },
 };
 const { values: flags, positionals } = parseArgs({ options, allowPositionals: true });
 const [seeds, first = 1] = positionals.map(Number);
 const batch = Number(flags.batch);
 if (!Number.isInteger(batch) || batch < 1) throw new Error(`--batch must be a positive integer, got ${flags.batch}`);
+const width = Number(flags.width);
+if (!Number.isInteger(width) || width < 1) throw new Error(`--width must be a positive integer, got ${flags.width}`);
 const releases = await Promise.all(flags.release.map(loadRelease));
 const parts = { storage: runSeeds, crowds: runCrowds };
 if (flags.only && flags.only !== "links" && !parts[flags.only])
@@ -51,7 +55,7 @@ if ((flags.only ?? "links") === "links") {
       `${done} seeds on slow links, bytes up to ${worst.toFixed(2)} times, breaches: ${JSON.stringify(byRule)}`,
     );
   };
-  await runLinks(first, seeds, { releases, width: batch, ended });
+  await runLinks(first, seeds, { releases, width, ended });
 }
 if (stages.length > 0) console.log(`kills while moving logs: ${JSON.stringify(kills)}`);
 console.log(`exceptions of callbacks: ${JSON.stringify(exceptions)}`);
