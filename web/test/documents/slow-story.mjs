@@ -35,9 +35,11 @@ export class SlowStory {
     const count = dice.pick([2, 3, 3]);
     const surelySlow = dice.below(count);
     this.#clients = Array.from({ length: count }, (_, i) => this.#drawClient(i === surelySlow || dice.chance(30)));
-    // A released provider takes slowness for failure when it loads or stores, so it only answers.
+    // A released client takes slowness for failure when it loads, stores, or has a session with a slow member. So it
+    // only answers, through the node.
     const [founder] = this.#clients;
-    const released = dice.chance(30) && !options.store && !founder.uplink && releases.at(-1);
+    const onlyAnswers = !options.store && options.directLimit === 0 && !founder.uplink;
+    const released = dice.chance(30) && onlyAnswers && releases.at(-1);
     if (released && released.name >= "0.5.0") founder.version = released;
     // The slowest link needs longer for the document than any timer lasts.
     const slowest = Math.min(...this.#clients.flatMap(({ uplink, downlink }) => [uplink, downlink].map(rateOf)));
