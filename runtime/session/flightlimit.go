@@ -53,14 +53,20 @@ func (f *flight) least(t *Table, took uint64, ahead int) int {
 	return min(max(least, f.jitter.flight(t, f.base)), n.LeastFlight)
 }
 
-// expire lowers a limit that has not been needed for a while, because the link may have become slower. TCP starts
-// slowly again after such a pause too.
-func (f *flight) expire(t *Table) {
-	n := &t.numbers
-	if f.limit > n.FirstFlight && t.now > f.usedAt+n.MinRTO+2*f.base && f.inFlight() < n.FirstFlight {
-		f.limit = 0
-		f.steady = false
+// expireLimit lowers an in-flight limit that has not been needed for a while, because the link may have become slower.
+// TCP starts slowly again after such a pause too.
+func (pt *path) expireLimit(t *Table) {
+	f, n := &pt.flight, &t.numbers
+	if f.limit <= n.FirstFlight || t.now <= f.usedAt+n.MinRTO+2*f.base || f.inFlight() >= n.FirstFlight {
+		return
 	}
+	for _, s := range pt.peer.sessions {
+		if s.part != nil || s.unseenCost >= smallFlight {
+			return // a transfer was held up
+		}
+	}
+	f.limit = 0
+	f.steady = false
 }
 
 // Factors of the bytes in flight. The first applies until a path has shown a queue or is no longer slow, and makes up
@@ -81,7 +87,7 @@ func (f *flight) drainedFlight(t *Table) int {
 // probed records that a data channel answered a large PING after took ms. If that was soon, the channel's delays are
 // due to losses and pauses, and its limit never falls below Numbers.LeastFlight.
 func (f *flight) probed(t *Table, took uint64) {
-	f.fast = took <= f.base+t.numbers.Lease/2
+	f.fast = f.fast || took <= f.base+t.numbers.Lease/2
 	if f.fast && f.limit == 0 {
 		f.limit = 3 * t.numbers.Probe
 	}

@@ -30,7 +30,7 @@ type path struct {
 	smallOK         bool           // a small PING was answered
 	largeOK         bool           // a large PING was answered
 	largeTries      uint64         // large PINGs since one was answered in time
-	nextLarge       uint64         // earliest time of the next one, unless the path is in doubt
+	nextLarge       uint64         // earliest time of the next one, on a channel that has never answered one soon
 	streak          uint64         // PINGs answered in a row
 	leaseStart      uint64         // start of the lease: usually when the newest answered PING was sent
 	unanswered      int            // PINGs since the last answer

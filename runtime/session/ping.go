@@ -36,7 +36,7 @@ func (pt *path) ping(t *Table) {
 	}
 	begins := pt.state == unvalidated && !pt.measured && pt.unanswered == 0
 	large := pt.state != good && pt.smallOK && !pt.largeOK
-	if large && pt.state != inDoubt && t.now < pt.nextLarge {
+	if large && t.now < pt.nextLarge {
 		pt.skipPing(t)
 		return
 	}
@@ -73,7 +73,7 @@ func (pt *path) sendPing(t *Table, large bool) {
 	if large {
 		pad = t.numbers.Probe
 	}
-	if large && pt.state != inDoubt {
+	if large && pt.state != inDoubt && !pt.flight.fast {
 		pt.nextLarge = t.now + t.numbers.Ping<<min(2*pt.largeTries, 6)
 		pt.largeTries++
 	}
@@ -93,6 +93,9 @@ func (pt *path) timeByPing(t *Table) {
 		pt.sendTimingPing(t)
 	}
 }
+
+// isTimed reports whether the last unanswered PING times the bytes in flight.
+func (pt *path) isTimed() bool { return len(pt.pings) > 0 && pt.pings[len(pt.pings)-1].ahead > 0 }
 
 // sendTimingPing sends a PING whose answer times the bytes in flight.
 func (pt *path) sendTimingPing(t *Table) {
@@ -138,7 +141,7 @@ func (pt *path) pingRelay(t *Table) {
 	if due := pt.relayPingDue(t); due == 0 || due > t.now {
 		return
 	}
-	if len(pt.pings) == 0 && pt.flight.stuck(t) { // repeated chunks give no samples, so the limit could not grow
+	if pt.flight.stuck(t) && !pt.isTimed() { // repeated chunks give no samples, so the limit could not grow
 		pt.sendTimingPing(t)
 	} else {
 		pt.sendPing(t, false)
@@ -165,6 +168,8 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		}
 		wanted = true
 		switch {
+		case pt.unanswered == 0 && pt.flight.startIsFull(t):
+			pause = 0 // the answer is an acknowledgement without the usual delay
 		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
 			pause = min(pause, t.numbers.AckDelay)
 		case s.rto != 0 && pt.unanswered < fastPings:

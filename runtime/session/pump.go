@@ -43,7 +43,7 @@ func (s *Session) pump(t *Table) bool {
 	moved := false
 	for _, pt := range s.use {
 		if pt != nil && pt.relay != nil {
-			pt.flight.expire(t)
+			pt.expireLimit(t)
 		}
 		switch {
 		case pt != nil && pt.overdraws(t, s) && pt.admits(t, s):

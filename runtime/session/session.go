@@ -222,8 +222,8 @@ func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known b
 	return pt.stub, true, true
 }
 
-// checkRTO handles an expired retransmission timeout. It doubles the timeout, rewinds the data channel in use, checks
-// the relays in use for a loss, and puts the paths that are health-checked into doubt.
+// checkRTO handles an expired retransmission timeout. It doubles the timeout, and checks a lone relay for a loss. Other
+// paths are rewound, and put into doubt if they are health-checked.
 func (s *Session) checkRTO(t *Table) {
 	if s.rtoAt == 0 || t.now < s.rtoAt {
 		return
@@ -240,7 +240,7 @@ func (s *Session) checkRTO(t *Table) {
 		if pt == nil || pt.relay == nil && t.channels[pt.stub] != pt {
 			continue // no path, or a data channel that has closed since the paths were chosen
 		}
-		if pt.relay != nil {
+		if pt.relay != nil && s.use[1] == nil {
 			s.checkForLoss(t, pt)
 		} else {
 			s.rewind(pt)

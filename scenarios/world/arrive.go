@@ -148,7 +148,7 @@ func (b *body) mark(events []engine.Event) {
 	for _, e := range events {
 		switch e := e.(type) {
 		case *engine.StubBlocked:
-			b.marked[e.Stub] = true
+			b.marked[e.Stub] = 0
 		case *engine.StubWritable:
 			delete(b.marked, e.Stub)
 		case *engine.StubChanged:
