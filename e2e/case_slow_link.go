@@ -138,7 +138,8 @@ func (g *workGroup) record(from, to *side) {
 	}
 }
 
-// judgeChat checks how long the chat messages of one direction waited, beyond the line's delay.
+// judgeChat checks how long the chat messages of one direction waited, beyond the line's delay. A few may be late
+// while the senders measure the line.
 func (g *workGroup) judgeChat(from, to *side) error {
 	sentAt := map[int]time.Time{}
 	for _, e := range from.news.of("sent") {
@@ -147,6 +148,7 @@ func (g *workGroup) judgeChat(from, to *side) error {
 		}
 	}
 	var longest, arrival time.Duration
+	late := 0
 	for _, e := range to.news.of("received") {
 		if e.Text != "chat" {
 			continue
@@ -155,14 +157,19 @@ func (g *workGroup) judgeChat(from, to *side) error {
 		if start.Before(g.backAt) && e.at.After(g.backAt) {
 			start = g.backAt // a reconnect is no other traffic
 		}
-		if waited := e.at.Sub(start) - phoneLine.Delay; waited > longest {
+		waited := e.at.Sub(start) - phoneLine.Delay
+		if waited > allowedWait {
+			late++
+		}
+		if waited > longest {
 			longest = waited
 			arrival = e.at.Sub(g.stage.begun)
 		}
 	}
 	g.stage.seen[to.name+"ChatWaitMs"] = longest.Milliseconds()
-	if longest > allowedWait {
-		return fmt.Errorf("a chat message to %s waited %v until %v, want at most %v", to.name, longest, arrival, allowedWait)
+	if longest > 2*allowedWait || 10*late > len(sentAt) {
+		return fmt.Errorf("%d of %d chat messages to %s waited over %v, and one for %v until %v",
+			late, len(sentAt), to.name, allowedWait, longest, arrival)
 	}
 	return nil
 }

@@ -18,6 +18,10 @@ const (
 	// shortQueue is the wait up to which the link counts as keeping up. Its budget then has room for spareTime more.
 	shortQueue = 50 * time.Millisecond
 	spareTime  = 900 * time.Millisecond
+	// A small budget costs both ends CPU time for each packet, and a busy host would look ever slower. So what a link
+	// moves beyond SlowestRate may wait for efficientQueue, up to efficientBudget.
+	efficientQueue  = 800 * time.Millisecond
+	efficientBudget = 64 << 10
 	// longestRoundTrip exceeds that of any link on which the guarantees hold. A longer delay is a queue or a pause.
 	longestRoundTrip = 2 * time.Second
 	// markInterval is the time between marks on a full link.
@@ -205,7 +209,8 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 	if queued <= shortQueue && !m.busy(now) {
 		span += spareTime
 	}
-	fits := int(min(rate*span.Seconds(), maxGrowth*float64(echoed.ahead), MaxBudget))
+	efficient := min((rate-SlowestRate)*efficientQueue.Seconds(), efficientBudget)
+	fits := int(min(max(rate*span.Seconds(), efficient), maxGrowth*float64(echoed.ahead), MaxBudget))
 	proven := max(int(min(rate, float64(fits)/targetQueue.Seconds())), SlowestRate)
 	if fits >= p.Budget/2 || queued > targetQueue {
 		p.ValidUntil = now.Add(proofLifetime + 2*p.RoundTrip)

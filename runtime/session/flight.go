@@ -231,7 +231,9 @@ func (f *flight) confirmBytes(t *Table, sentBytes, sent uint64) {
 func (f *flight) stuck(t *Table) bool { return len(f.marks) == 0 && f.inFlight() >= f.currentLimit(t) }
 
 // startIsFull reports whether the small limit of a slow start is used up.
-func (f *flight) startIsFull(t *Table) bool { return !f.steady && f.slow(t) && f.inFlight() >= f.currentLimit(t) }
+func (f *flight) startIsFull(t *Table) bool {
+	return !f.steady && f.slow(t) && f.inFlight() >= f.currentLimit(t)
+}
 
 // upperLimit returns the highest value that limit may have: Numbers.MostFlight plus the growth of the peer's send
 // windows, or the ceiling if that is lower.

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	batchSize     = 56_000
+	// batchSize is small enough for the node to write a batch, which it cannot split, straight to any socket.
+	batchSize     = 6000
 	packetSize    = 200_000
 	batchOverhead = 256
 )

@@ -54,15 +54,20 @@ func (c *connection) progress() pacing.Progress {
 	return c.gauge.Load()
 }
 
-// window returns how many bytes the feeds may have in flight. It exceeds the socket's budget by enough to keep the
-// socket supplied.
-func (c *connection) window(via path) int {
+// window returns how many bytes the feeds may have in flight before f must wait. It exceeds the socket's budget by
+// enough to keep the socket supplied.
+func (c *connection) window(f *feed, via path) int {
 	p := c.progress()
 	window := min(p.Budget*3/2+p.PacketSize(), maxSharedWindow)
-	if via == overSocket && window < idleSocketWindow && !recently(p.MovedAt, busyTime) {
+	if via == overSocket && window < idleSocketWindow && (c.isAlone(f) || !recently(p.MovedAt, busyTime)) {
 		return idleSocketWindow
 	}
 	return window
+}
+
+// isAlone reports whether no other feed has packets in flight or waiting.
+func (c *connection) isAlone(f *feed) bool {
+	return c.bytesInFlight <= f.bytesInFlight && (len(c.waiting) == 0 || len(c.waiting) == 1 && f.awaitsWindow)
 }
 
 func recently(at time.Time, within time.Duration) bool {

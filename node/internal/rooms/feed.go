@@ -200,7 +200,7 @@ func (f *feed) mayBeLazy(p *packet, via path) bool {
 	if f.index == 0 || f.key.due || m.absence != nil || slices.ContainsFunc(p.entries, (*entry).awaited) {
 		return false
 	}
-	if via == overBulkLane || f.connection.bytesInFlight+p.size > f.connection.window(via)/2 {
+	if via == overBulkLane || f.connection.bytesInFlight+p.size > f.connection.window(f, via)/2 {
 		return false
 	}
 	bytes := f.bytesInFlight + p.size
@@ -238,7 +238,7 @@ func (f *feed) measure(via path) (listed, queued, size int) {
 	}
 	for ; queued < len(f.queue.entries) && size < limit; queued++ {
 		next := size + len(f.queue.entries[queued].record)
-		if via == overSocket && size > 0 && next > f.largeEntry() {
+		if via == overSocket && size > 0 && next > max(f.largeEntry(), limit) {
 			break
 		}
 		size = next

@@ -77,6 +77,9 @@ func (f *feed) choosePath() path {
 // packetLimit returns the size at which a packet is full.
 func (f *feed) packetLimit(via path) int {
 	p := f.connection.progress()
+	if via == overSocket && f.connection.isAlone(f) { // a packet costs about the same whatever it carries
+		return min(max(p.Budget, p.PacketSize()), minPacketSize)
+	}
 	if via == overSocket {
 		return min(p.PacketSize(), minPacketSize)
 	}
@@ -98,7 +101,7 @@ func (f *feed) windowOpen(via path) bool {
 		return false
 	}
 	small := len(f.roster) == 0 && f.bytesInFlight-f.lazyBytes+f.queue.bytes <= smallFeed
-	if small || via == overBulkLane || f.index == 0 || f.connection.bytesInFlight < f.connection.window(via) {
+	if small || via == overBulkLane || f.index == 0 || f.connection.bytesInFlight < f.connection.window(f, via) {
 		return true
 	}
 	f.connection.wait(f)

@@ -8,6 +8,8 @@ const maxGrowth = 8;
 const targetQueue = 300;
 const shortQueue = 50;
 const spareTime = 900;
+const efficientQueue = 800;
+const efficientBudget = 64 << 10;
 const longestRoundTrip = 2000;
 const markInterval = 150;
 const proofLifetime = 1000;
@@ -151,7 +153,8 @@ export class Meter {
     let span = this.roundTrip + targetQueue;
     if (queued <= targetQueue / 2) span += this.roundTrip;
     if (queued <= shortQueue && !this.#busy(now)) span += spareTime;
-    const fits = Math.min(rate * span, maxGrowth * ahead, maxBudget);
+    const efficient = Math.min((rate - slowestRate) * efficientQueue, efficientBudget);
+    const fits = Math.min(Math.max(rate * span, efficient), maxGrowth * ahead, maxBudget);
     const proven = Math.max(Math.min(rate, fits / targetQueue), slowestRate);
     if (fits >= this.#budget / 2 || queued > targetQueue) this.#validUntil = now + proofLifetime + 2 * this.roundTrip;
     const keeps = queued <= targetQueue;

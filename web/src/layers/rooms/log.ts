@@ -1,7 +1,8 @@
 import type { OwnBatch, Sealer } from "./secret.ts";
 import { type Batch, BodyWriter, isFor, maxBacklog } from "./wire.ts";
 
-const batchSize = 56_000;
+// The node cannot split a batch, and writes one of this size straight to the socket of any member.
+const batchSize = 6000;
 const packetSize = 200_000;
 const batchOverhead = 256;
 
