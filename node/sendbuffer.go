@@ -146,6 +146,7 @@ func (b *sendBuffer) add(o *outgoing, limit int) queueResult {
 	}
 	b.size.Add(int64(heldCost(o)))
 	b.pacer.hold(o)
+	b.appendMarks() // if the budget has just expired, no echo may be on its way
 	return taken
 }
 

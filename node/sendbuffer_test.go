@@ -186,3 +186,20 @@ func TestClosingWritesOrCountsTheHeldMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestABudgetThatExpiresBelowTheBytesInFlightAsksForAnEcho(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, from := newPacedBuffer(t, Limits{}), &route{}
+		for range 100 {
+			q.frame(from, "", make([]byte, 4000))
+		}
+		q.readAll(1e9)
+		q.frame(from, "", make([]byte, 30_000)) // too little of that budget to get a mark
+		q.readAll(1e9)
+		time.Sleep(1500 * time.Millisecond)
+		q.frame(from, "", make([]byte, 4000))
+		if messages := slices.Concat(q.read(1e9), q.read(1e9)); len(messages) != 1 {
+			t.Errorf("%d messages were written, want 1", len(messages))
+		}
+	})
+}

@@ -72,8 +72,13 @@ export class Meter {
     this.#mark(now, true);
   }
 
-  /** Applies the time that has passed. */
+  /** Applies the time that has passed. A budget that expires may leave the link full, which only an echo ends. */
   advance(now: number): void {
+    this.#applyTime(now);
+    if (this.#lastMark > 0 && this.full) this.#sendDueMarks(now);
+  }
+
+  #applyTime(now: number): void {
     if (this.#marks.length > 0) return;
     if (now - this.#since >= this.#inFlight / slowestRate) {
       this.#arrived = this.#sent;
@@ -89,7 +94,7 @@ export class Meter {
   /** Counts a message that has been given to the socket. */
   sent(now: number, size: number): void {
     if (this.#lastMark === 0) return;
-    this.advance(now);
+    this.#applyTime(now);
     this.#sent += size;
     this.#sendDueMarks(now);
   }
