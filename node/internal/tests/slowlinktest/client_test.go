@@ -83,6 +83,19 @@ func (c *client) join(name string, onMessage func([]byte)) *host.Room {
 	return room
 }
 
+// awaitMembers waits until the client lists all others, because a broadcast goes only to the members in its list.
+func (c *client) awaitMembers() {
+	for _, room := range append([]*host.Room{c.quiet}, c.rooms...) {
+		for len(room.Members()) < len(c.run.clients) {
+			going := c.run.sleep(10 * time.Millisecond)
+			if !going {
+				c.run.judge.report(ruleMember, "client %d never lists all members", c.index)
+				return
+			}
+		}
+	}
+}
+
 // subscribe opens the logs and queues that the client uses.
 func (c *client) subscribe() {
 	for i, f := range c.run.story.flows {

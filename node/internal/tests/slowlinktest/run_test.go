@@ -82,7 +82,8 @@ func (r *run) setUp() bool {
 		r.clients = append(r.clients, r.connect(i))
 	}
 	warmProbes := func(c *client) { c.sendProbes(true) }
-	for _, step := range []func(*client){(*client).joinRooms, (*client).subscribe, warmProbes} {
+	order := []func(*client){(*client).joinRooms, (*client).awaitMembers, (*client).subscribe, warmProbes}
+	for _, step := range order {
 		var steps sync.WaitGroup
 		for _, c := range r.clients {
 			steps.Go(func() { step(c) })
