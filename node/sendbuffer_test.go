@@ -201,5 +201,8 @@ func TestABudgetThatExpiresBelowTheBytesInFlightAsksForAnEcho(t *testing.T) {
 		if messages := slices.Concat(q.read(1e9), q.read(1e9)); len(messages) != 1 {
 			t.Errorf("%d messages were written, want 1", len(messages))
 		}
+		if still := time.Since(q.pacer.progress().MovedAt); still < time.Second {
+			t.Errorf("the old bytes counted as a backlog %v ago", still)
+		}
 	})
 }

@@ -55,6 +55,8 @@ type Meter struct {
 	marks                 []mark    // without an echo, oldest first
 	lastMark              uint64
 	markedAt              time.Time
+	// staleTo is the offset at which the budget last expired. Earlier bytes may fill the new one, but are no backlog.
+	staleTo int64
 }
 
 type mark struct {
@@ -97,6 +99,9 @@ func (m *Meter) Advance(now time.Time) {
 		m.since = now
 	}
 	if now.After(m.progress.ValidUntil) {
+		if m.progress.Budget > FirstBudget {
+			m.staleTo = m.sent
+		}
 		m.progress.expire()
 	}
 }
@@ -173,7 +178,7 @@ func (m *Meter) Echoed(now time.Time, id uint64) bool {
 	if len(m.marks) == 0 || id < m.marks[0].id || id > m.lastMark {
 		return false
 	}
-	wasFull := m.Full()
+	wasFull := m.Full() && (m.draining() || m.sent-m.staleTo >= int64(m.progress.Budget))
 	i := id - m.marks[0].id
 	echoed := m.marks[i]
 	m.marks = m.marks[i+1:]

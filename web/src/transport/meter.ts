@@ -49,6 +49,8 @@ export class Meter {
   #marked = 0;
   #arrived = 0;
   #since = 0;
+  // The offset at which the budget last expired. Earlier bytes may fill the new one, but are no backlog.
+  #staleTo = 0;
   readonly #marks: Mark[] = [];
   #lastMark = 0;
   #markedAt = 0;
@@ -86,6 +88,7 @@ export class Meter {
       this.#since = now;
     }
     if (now > this.#validUntil) {
+      if (this.#budget > firstBudget) this.#staleTo = this.#sent;
       this.#budget = Math.min(this.#budget, firstBudget);
       this.#rate = slowestRate;
     }
@@ -112,7 +115,8 @@ export class Meter {
     }
     this.roundTrip = Math.min(this.roundTrip, took);
     const queued = took - this.roundTrip;
-    if (this.full || queued > shortQueue) this.movedAt = now;
+    const wasFull = this.full && (this.#drainTo > 0 || this.#sent - this.#staleTo >= this.#budget);
+    if (wasFull || queued > shortQueue) this.movedAt = now;
     this.#arrived = mark.offset;
     this.#since = now;
     if (!mark.alone) this.#resize(now, mark, queued);
