@@ -217,7 +217,10 @@ func (m *feedModel) drain() {
 		m.readSession(false)
 		m.report()
 		m.receiver.feed.socket.review()
+		// The service's timers take its lock, so the model holds that whenever time does not pass.
+		m.service.mu.Unlock()
 		time.Sleep(reviewInterval)
+		m.service.mu.Lock()
 	}
 }
 
@@ -226,6 +229,8 @@ func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
 	for seed := range uint64(*feedSeeds) {
 		synctest.Test(t, func(t *testing.T) {
 			m := newFeedModel(t)
+			m.service.mu.Lock()
+			defer m.service.mu.Unlock()
 			random := rand.New(rand.NewPCG(seed, 0))
 			for range 2000 {
 				m.step(random)
