@@ -52,6 +52,7 @@ type Meter struct {
 	// Totals of bytes: sent, followed by a mark, and known to have arrived.
 	sent, marked, arrived int64
 	since                 time.Time // when the link began to carry the bytes now in flight
+	sendingSince          time.Time // when the sender began to send them
 	marks                 []mark    // without an echo, oldest first
 	lastMark              uint64
 	markedAt              time.Time
@@ -66,6 +67,8 @@ type mark struct {
 	since  time.Time // Meter.since
 	sentAt time.Time
 	alone  bool // it meets no queue
+	// sending is how long the sender took for the bytes ahead.
+	sending time.Duration
 }
 
 // NewMeter returns the meter of a new socket.
@@ -93,10 +96,11 @@ func (m *Meter) Advance(now time.Time) {
 		return
 	}
 	// Even the slowest link has moved these bytes by now, so light traffic needs no marks.
-	if now.Sub(m.since) >= transferTime(m.inFlight()) {
+	if now.Sub(m.since) >= TransferTime(m.inFlight()) {
 		m.arrived = m.sent
 		m.marked = m.sent
 		m.since = now
+		m.sendingSince = now
 	}
 	if now.After(m.progress.ValidUntil) {
 		if m.progress.Budget > FirstBudget {
@@ -118,7 +122,7 @@ func (m *Meter) Arrived() int64 { return m.arrived }
 // Unmarked reports whether a further mark would confirm more bytes than those in flight do.
 func (m *Meter) Unmarked() bool { return m.marked < m.sent && len(m.marks) < maxMarks }
 
-// Waited returns for how long the oldest mark has awaited its echo, counted from the previous echo. It is 0 without one.
+// Waited returns for how long the oldest mark, if any, has awaited its echo, counted from the previous echo.
 func (m *Meter) Waited(now time.Time) time.Duration {
 	if len(m.marks) == 0 {
 		return 0
@@ -165,8 +169,12 @@ func (m *Meter) Mark(now time.Time) (id uint64) {
 	drained := m.draining() && m.arrived >= m.drainTo
 	if drained {
 		m.drainTo = 0
+		m.sendingSince = now
 	}
-	m.marks = append(m.marks, mark{m.lastMark, m.sent, m.inFlight(), m.since, now, drained || m.lastMark == 1})
+	m.marks = append(m.marks, mark{
+		id: m.lastMark, offset: m.sent, ahead: m.inFlight(), since: m.since, sentAt: now,
+		alone: drained || m.lastMark == 1, sending: now.Sub(m.sendingSince),
+	})
 	m.marked = m.sent
 	m.markedAt = now
 	return m.lastMark
@@ -184,6 +192,10 @@ func (m *Meter) Echoed(now time.Time, id uint64) bool {
 	m.marks = m.marks[i+1:]
 	m.arrived = echoed.offset
 	m.since = now
+	m.sendingSince = echoed.sentAt
+	if m.inFlight() == 0 {
+		m.sendingSince = now
+	}
 	p := &m.progress
 	took := now.Sub(echoed.sentAt)
 	if echoed.alone {
@@ -207,6 +219,10 @@ func (m *Meter) Echoed(now time.Time, id uint64) bool {
 func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 	p := &m.progress
 	rate := float64(echoed.ahead) / max(now.Sub(echoed.since), time.Millisecond).Seconds()
+	// Echoes that wait behind traffic in the other direction come in bunches, so a higher rate than the known one counts
+	// only if the bytes also left that fast.
+	sendRate := float64(echoed.ahead) / max(echoed.sending, time.Millisecond).Seconds()
+	rate = min(rate, max(sendRate, float64(p.Rate)))
 	span := p.RoundTrip + targetQueue
 	if queued <= targetQueue/2 {
 		span += p.RoundTrip // doubles the budget in each round trip
@@ -225,7 +241,7 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 		proven = max(proven, p.Rate)
 	}
 	// Even on the slowest link, this part of the delay is not due to the bytes ahead.
-	foreign := p.RoundTrip + max(queued-transferTime(echoed.ahead), 0)
+	foreign := p.RoundTrip + max(queued-TransferTime(echoed.ahead), 0)
 	p.Budget = max(fits, minBudget+bytesIn(min(foreign, longestRoundTrip), SlowestRate))
 	p.Rate = proven
 	m.considerDrain(now, queued, foreign)
@@ -243,7 +259,7 @@ func (m *Meter) considerDrain(now time.Time, queued, foreign time.Duration) {
 	}
 }
 
-// transferTime returns how long the slowest link takes for some bytes.
-func transferTime(bytes int) time.Duration { return time.Duration(bytes) * (time.Second / SlowestRate) }
+// TransferTime returns how long the slowest link takes for some bytes.
+func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * (time.Second / SlowestRate) }
 
 func bytesIn(d time.Duration, rate int) int { return int(float64(rate) * d.Seconds()) }

@@ -102,6 +102,6 @@ func (c *connection) remove(p *packet) {
 
 // moving reports whether a report that is still missing may be waiting behind other packets.
 func (c *connection) moving() bool {
-	longestPacket := time.Duration(min(c.bytesInFlight, maxSocketPacket)) * time.Second / pacing.SlowestRate
+	longestPacket := pacing.TransferTime(min(c.bytesInFlight, maxSocketPacket))
 	return recently(c.progress().MovedAt, busyTime+longestPacket) || recently(c.reportedAt, busyTime+longestPacket)
 }

@@ -1,5 +1,5 @@
-// Measures the uplink of a socket (docs/internals/protocol.md, Slow links). internal/pacing/meter.go has the same values
-// and steps, with their reasons. Times are in ms, and rates in bytes per ms.
+// Measures the uplink of a socket (docs/internals/protocol.md, Slow links). internal/pacing/meter.go has the same
+// values and steps, with their reasons. Times are in ms, and rates in bytes per ms.
 const slowestRate = 8;
 const firstBudget = 8 << 10;
 const maxBudget = 16 << 20;
@@ -25,6 +25,8 @@ interface Mark {
   /** The bytes in flight before it, and since when the link has carried them. */
   readonly ahead: number;
   readonly since: number;
+  /** How long the sender took for those bytes. */
+  readonly sending: number;
   readonly sentAt: number;
   /** It meets no queue. */
   readonly alone: boolean;
@@ -49,6 +51,7 @@ export class Meter {
   #marked = 0;
   #arrived = 0;
   #since = 0;
+  #sendingSince = 0;
   // The offset at which the budget last expired. Earlier bytes may fill the new one, but are no backlog.
   #staleTo = 0;
   readonly #marks: Mark[] = [];
@@ -86,6 +89,7 @@ export class Meter {
       this.#arrived = this.#sent;
       this.#marked = this.#sent;
       this.#since = now;
+      this.#sendingSince = now;
     }
     if (now > this.#validUntil) {
       if (this.#budget > firstBudget) this.#staleTo = this.#sent;
@@ -119,6 +123,7 @@ export class Meter {
     if (wasFull || queued > shortQueue) this.movedAt = now;
     this.#arrived = mark.offset;
     this.#since = now;
+    this.#sendingSince = this.#inFlight > 0 ? mark.sentAt : now;
     if (!mark.alone) this.#resize(now, mark, queued);
     this.#sendDueMarks(now);
   }
@@ -134,6 +139,7 @@ export class Meter {
   #sendDueMarks(now: number): void {
     if (this.#drainTo > 0 && this.#arrived >= this.#drainTo) {
       this.#drainTo = 0;
+      this.#sendingSince = now;
       this.#mark(now, true);
     }
     if (this.#marks.length < maxMarks && this.#markDue(now)) this.#mark(now, false);
@@ -151,14 +157,17 @@ export class Meter {
 
   #mark(now: number, alone: boolean): void {
     const id = ++this.#lastMark;
-    this.#marks.push({ id, offset: this.#sent, ahead: this.#inFlight, since: this.#since, sentAt: now, alone });
+    const ahead = this.#inFlight;
+    const sending = now - this.#sendingSince;
+    this.#marks.push({ id, offset: this.#sent, ahead, since: this.#since, sending, sentAt: now, alone });
     this.#marked = this.#sent;
     this.#markedAt = now;
     this.#sendMark(id);
   }
 
-  #resize(now: number, { ahead, since }: Mark, queued: number): void {
-    const rate = ahead / Math.max(now - since, 1);
+  #resize(now: number, { ahead, since, sending }: Mark, queued: number): void {
+    const sendRate = ahead / Math.max(sending, 1);
+    const rate = Math.min(ahead / Math.max(now - since, 1), Math.max(sendRate, this.#rate));
     let span = this.roundTrip + targetQueue;
     if (queued <= targetQueue / 2) span += this.roundTrip;
     if (queued <= shortQueue && !this.#busy(now)) span += spareTime;
