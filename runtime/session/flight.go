@@ -211,7 +211,9 @@ func (f *flight) applyDelay(t *Table, m mark, relayed bool) int {
 		f.updateLimit(t, max(took-min(took, f.stall.length), f.base, 1), m.ahead, repair)
 		f.limit = min(f.limit, f.stall.maxLimit())
 	} else {
+		most := f.mostAfterSample(t)
 		f.updateLimit(t, took, m.ahead, repair)
+		f.limit = min(f.limit, most)
 	}
 	// Twice the product of bandwidth and delay keeps the link full, and lets the rate double each round trip.
 	return int(uint64(m.ahead) * (2*f.base + repair) / took)

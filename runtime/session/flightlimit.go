@@ -1,5 +1,7 @@
 package session
 
+import "math"
+
 // updateLimit updates the base delay and the limit from one sample: a frame was acknowledged after took ms, and was
 // sent with ahead bytes in flight. repair is the extra delay to allow for TCP retransmissions.
 func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
@@ -37,6 +39,15 @@ func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
 	if ahead >= f.limit/(2*maxGrowth) {
 		f.usedAt = t.now
 	}
+}
+
+// mostAfterSample returns how far one sample may raise the limit. On a slow link that is full both ways,
+// acknowledgements come in bunches and overstate the rate, and each frame too many delays all lanes.
+func (f *flight) mostAfterSample(t *Table) int {
+	if !f.steady || !f.slow(t) {
+		return math.MaxInt
+	}
+	return max(f.limitOrFirst(t)+t.numbers.SlowFrame/2, f.jitter.flight(t, f.base))
 }
 
 // least returns the lower bound of the limit after a sample. Below Numbers.LeastFlight a longer queue is tolerated, so
