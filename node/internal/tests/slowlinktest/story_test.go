@@ -224,12 +224,17 @@ func (s story) transferTime() (longest time.Duration) {
 	return longest
 }
 
-// onFastLinks returns the same story with unlimited links.
+// onFastLinks returns the same story with fast links. They have a rate, because only an unlimited link lets the timers
+// of all rooms fire in one instant, and their messages share one frame.
 func (s story) onFastLinks() story {
 	clients := s.clients
 	s.clients = nil
 	for _, p := range clients {
-		s.clients = append(s.clients, profile{policy: p.policy, copies: p.copies})
+		if p.up.Rate > 0 {
+			p.up = testbed.Shape{Rate: fastLink.Rate, Buffer: fastLink.Buffer}
+			p.down = p.up
+		}
+		s.clients = append(s.clients, p)
 	}
 	return s
 }
