@@ -178,9 +178,12 @@ func (p *pacer) takesLong(size int) bool {
 
 // announce returns the sizeNotice that must precede a message, or nil.
 func (p *pacer) announce(o *outgoing) []byte {
+	if !p.announces {
+		return nil
+	}
 	size := len(o.data)
 	large := p.takesLong(size) || o.kind == websocket.MessageText && size > announceAbove
-	if !p.announces || !large {
+	if !large {
 		return nil
 	}
 	return sizeNotice(announcedSize(size, p.progress().Rate))

@@ -29,8 +29,6 @@ const (
 	// uploadStep bytes.
 	uploadSilence = 300 * time.Millisecond
 	uploadStep    = 1 << 10
-	// longestMessage is the size of the largest message that comes without a sizeNotice.
-	longestMessage = 72 << 10
 )
 
 // A socketProgress learns how a client's socket moves in each direction, and tells the client and the node's services.
@@ -167,7 +165,8 @@ func (p *socketProgress) probed() { p.client.out.pace((*pacer).probed) }
 func (p *socketProgress) probeStatus() []byte {
 	var ahead int
 	p.client.out.pace(func(pacer *pacer) { ahead = pacer.aheadOfProbe() })
-	return fmt.Appendf(nil, `{"code":200,"next":%d}`, announcedSize(min(ahead, longestMessage), pacing.SlowestRate))
+	ahead = min(ahead, pacing.LongestMessage)
+	return fmt.Appendf(nil, `{"code":200,"next":%d}`, announcedSize(ahead, pacing.SlowestRate))
 }
 
 // attach starts to share the measurements with the cluster, which knows the socket by this stamp.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
 )
@@ -188,7 +189,7 @@ func (s *socket) writeMessage(kind websocket.MessageType, payload []byte) error 
 	switch {
 	case kind == messagePing || kind == messagePong:
 		return s.tcp.writeFrame(finalBit|byte(kind), payload)
-	case len(payload) > longestMessage && s.client.progress.measured():
+	case len(payload) > pacing.LongestMessage && s.client.progress.measured():
 		return s.tcp.writeFragments(byte(kind), payload)
 	case kind == websocket.MessageBinary:
 		held := s.tcp.holdBinary(payload)

@@ -16,6 +16,9 @@ const EchoKind = 0x06
 // decimal counter, which stays shorter.
 const PingSize = 8
 
+// LongestMessage is the size of the largest message that a paced socket carries in one piece. A session frame fits.
+const LongestMessage = 72 << 10
+
 // Backlog is the ID of the MARK with which the node says that it is moving a backlog to the client.
 const Backlog = 0
 

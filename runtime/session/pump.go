@@ -6,8 +6,8 @@ import (
 )
 
 // pump sends as much as the paths accept. The sessions take turns frame by frame, starting with those that have
-// little to send, and then with the one served longest ago. A session with little to send thus never waits for one with a backlog, whether they are lanes to one peer or
-// sessions with different peers behind one relay.
+// little to send, and then with the one served longest ago. A session with little to send thus never waits for one
+// with a backlog, whether they are lanes to one peer or sessions with different peers behind one relay.
 func (t *Table) pump(peers []*peer) {
 	all := t.turnOrder[:0]
 	for _, p := range peers {

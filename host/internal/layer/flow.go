@@ -105,7 +105,8 @@ func (f *Flow) drain(p Port) {
 	defer lanes.mu.Unlock()
 	for len(f.held) > 0 {
 		m := f.held[0]
-		f.waiting = !f.chooseLane(lanes, &m.Outgoing, limit)
+		assigned := f.assignLane(lanes, &m.Outgoing, limit)
+		f.waiting = !assigned
 		if f.waiting {
 			return
 		}
@@ -117,8 +118,9 @@ func (f *Flow) drain(p Port) {
 	}
 }
 
-// chooseLane reports whether the message can be posted now. limit bounds the bytes that wait in the default lane.
-func (f *Flow) chooseLane(lanes *Lanes, m *Outgoing, limit int) bool {
+// assignLane sets the message's lane, and moves the flow to another one if need be. It reports false if the message
+// must first wait for earlier ones to leave. limit bounds the bytes that wait in the default lane.
+func (f *Flow) assignLane(lanes *Lanes, m *Outgoing, limit int) bool {
 	if f.load == nil {
 		f.load = lanes.enter(m.To)
 	}

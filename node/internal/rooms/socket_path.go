@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/fanout"
 )
 
 const (
-	// maxSocketPacket is about the size of a session frame. Larger entries go through the session on any link.
-	maxSocketPacket = 72 << 10
+	// maxSocketPacket is the size above which an entry goes through the session on any link.
+	maxSocketPacket = pacing.LongestMessage
 	// Limits on the packets and bytes in flight, beyond which the member is asked to report at once.
 	maxLazySocketPackets = 64
 	maxLazySocketBytes   = 32 << 10

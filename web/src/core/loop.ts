@@ -279,7 +279,9 @@ export class Loop {
   #checkSocket(now: number): void {
     const movedAt = this.#hooks.movedAt?.() ?? -Infinity;
     this.#checked = now;
-    if (movedAt > this.#movedAt) this.#queue.add({ verb: "socket-moved", ago: Math.max(0, Math.round(clock.now() - movedAt)) });
+    if (movedAt > this.#movedAt) {
+      this.#queue.add({ verb: "socket-moved", ago: Math.max(0, Math.round(clock.now() - movedAt)) });
+    }
     this.#movedAt = movedAt;
   }
 

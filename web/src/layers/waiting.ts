@@ -1,5 +1,6 @@
 // Waiting, retrying and closing, on top of a port's clock. Layer traces run this code too.
 import { aborted, deferred, onAbort } from "../base/async.ts";
+import { backlogPause } from "../base/backlog.ts";
 import { type HyrouteError, rejection } from "../base/errors.ts";
 import type { Layer, Port, TimeLimit } from "./port.ts";
 
@@ -8,8 +9,6 @@ const flushTime = 10_000;
 /** How long it waits for anything else, and for a node that is away. */
 export const closeTime = 1000;
 
-// How long a socket that moves a backlog may show no progress. host/internal/layer/sliding.go has the same.
-const backlogPause = 2000;
 // After so many failed uploads in a row, moving bytes are retries, which buy a flush no time.
 const maxFailedUploads = 3;
 

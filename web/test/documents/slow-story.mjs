@@ -94,7 +94,10 @@ export class SlowStory {
     return { version: current, uplink: { rate: uplink, delay, buffer }, downlink: { rate: downlink, delay, buffer } };
   }
 
-  /** A step during which the members chat in another room. @type {(name: string, action: (team: Team) => Promise<void>) => Promise<void>} */
+  /**
+   * A step during which the members chat in another room.
+   * @type {(name: string, action: (team: Team) => Promise<void>) => Promise<void>}
+   */
   async #transfer(name, action) {
     const chat = setInterval(() => {
       for (const team of this.#teams) team.chat();

@@ -26,7 +26,10 @@ export class Team {
   step = "";
   /** Rejects when a rule is broken. @type {Promise<never>} */
   breach;
-  /** Of each small message, by its number and recipient. @type {Map<string, { wait: number, limit: number, text: string }>} */
+  /**
+   * Of each small message, by its number and recipient.
+   * @type {Map<string, { wait: number, limit: number, text: string }>}
+   */
   waits = new Map();
   #fail;
   #letters = 0;

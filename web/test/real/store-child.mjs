@@ -9,7 +9,8 @@ const { url, directory, to, dieAt, releasedCore } = JSON.parse(process.argv[2]);
 
 /**
  * The core of version 0.1.0. It does not know the last key of today's `open` line, which is therefore cut off. It
- * passes for ABI version 9, which only adds users, lazy and sliding messages and parallel connections. This test has none.
+ * passes for ABI version 9, which only adds users, lazy and sliding messages and parallel connections. This test
+ * has none.
  */
 function loadReleasedCore() {
   const { instantiate } = WebAssembly;

@@ -1,5 +1,6 @@
+import { backlogPause } from "../../base/backlog.ts";
 import type { Room } from "../../index.ts";
-import { backlogPause, stallsAt } from "./stall-timer.ts";
+import { stallsAt } from "./stall-timer.ts";
 import type { Pending, Unsaved } from "./unsaved.ts";
 
 // Only against a faulty author. The room reports one that is gone.

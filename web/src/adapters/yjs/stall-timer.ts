@@ -1,8 +1,6 @@
 import type { Timer } from "../../base/async.ts";
+import { backlogPause } from "../../base/backlog.ts";
 import type { Room } from "../../index.ts";
-
-/** A backlog that has not moved for this long is over. */
-export const backlogPause = 2000;
 
 /**
  * When to stop waiting for something that has been due since `since` and should take at most `limit` ms. It may be

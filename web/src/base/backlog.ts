@@ -1,0 +1,5 @@
+/**
+ * How long, in ms, a socket that moves a backlog may show no progress. host/internal/layer/sliding.go has the same
+ * value.
+ */
+export const backlogPause = 2000;
