@@ -20,6 +20,10 @@ const (
 	// smallFeed is how many bytes a feed may have outstanding regardless of the window that it shares, so that a quiet
 	// room never waits for the busy ones.
 	smallFeed = 2 << 10
+	// tinyFeed is how many bytes a feed may add to a crowded session, where they wait less than on the bulk lane.
+	tinyFeed = 600
+	// minCrowd is what the slowest link moves in half a second.
+	minCrowd = 4 << 10
 	// minLargeEntry is what the slowest link moves in under a second.
 	minLargeEntry = 6 << 10
 )
@@ -48,11 +52,22 @@ func (f *feed) preferredPath() path {
 		return overSession
 	case f.socket.usable() && !f.key.due && (first <= minLargeEntry || first <= f.largeEntry()):
 		return overSocket
-	case f.queue.bytes > max(f.connection.progress().Budget, minLargeEntry):
+	case f.queue.bytes > max(f.connection.progress().Budget, minLargeEntry) || f.crowdsSession():
 		return overBulkLane
 	}
 	return overSession
 }
+
+// crowdsSession reports whether the feed's backlog, with those of other feeds, would delay the service's answers. A
+// lone feed does not change its path for that after a lazy packet, whose acknowledgement comes late.
+func (f *feed) crowdsSession() bool {
+	if f.queue.bytes <= tinyFeed || f.lastIsLazy() && f.connection.isAlone(f) {
+		return false
+	}
+	return f.connection.bytesInFlight+f.queue.bytes > max(f.connection.progress().Rate/2, minCrowd)
+}
+
+func (f *feed) lastIsLazy() bool { return len(f.inFlight) > 0 && f.inFlight[len(f.inFlight)-1].lazy }
 
 // choosePath returns the path for the next packet. To change paths, the feed waits until the packets in flight have
 // arrived, because repeating them would add to the traffic.
@@ -61,7 +76,7 @@ func (f *feed) choosePath() path {
 	switch {
 	case len(f.inFlight) == 0 || preferred == f.path:
 		return preferred
-	case f.path == overSocket && f.inFlight[len(f.inFlight)-1].lazy:
+	case f.path == overSocket && f.lastIsLazy():
 		f.socket.hurried = true // an empty packet asks for the report
 		return overSocket
 	case f.path == overSocket || preferred == overBulkLane:
