@@ -56,6 +56,7 @@ type Meter struct {
 	marks                 []mark    // without an echo, oldest first
 	lastMark              uint64
 	markedAt              time.Time
+	queuedAt              time.Time // when an echo last showed a queue
 	// staleTo is the offset at which the budget last expired. Earlier bytes may fill the new one, but are no backlog.
 	staleTo int64
 }
@@ -152,8 +153,11 @@ func (m *Meter) MarkDue(now time.Time) bool {
 }
 
 // busy reports whether the socket is moving a backlog.
-func (m *Meter) busy(now time.Time) bool {
-	return now.Sub(m.progress.MovedAt) < 2*(m.progress.RoundTrip+targetQueue)
+func (m *Meter) busy(now time.Time) bool { return m.recent(now, m.progress.MovedAt) }
+
+// recent reports whether at is within the last two flights.
+func (m *Meter) recent(now, at time.Time) bool {
+	return now.Sub(at) < 2*(m.progress.RoundTrip+targetQueue)
 }
 
 // doubtsRoundTrip reports whether a long round trip should be timed again, because a busy host may have delayed the
@@ -205,6 +209,9 @@ func (m *Meter) Echoed(now time.Time, id uint64) bool {
 	}
 	p.RoundTrip = min(p.RoundTrip, took)
 	queued := took - p.RoundTrip
+	if queued > shortQueue {
+		m.queuedAt = now
+	}
 	if wasFull || queued > shortQueue {
 		p.MovedAt = now
 	}
@@ -227,7 +234,7 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 	if queued <= targetQueue/2 {
 		span += p.RoundTrip // doubles the budget in each round trip
 	}
-	if queued <= shortQueue && !m.busy(now) {
+	if !m.recent(now, m.queuedAt) {
 		span += spareTime
 	}
 	efficient := min((rate-SlowestRate)*efficientQueue.Seconds(), efficientBudget)

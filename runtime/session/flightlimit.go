@@ -30,7 +30,7 @@ func (f *flight) updateLimit(t *Table, took uint64, ahead int, repair uint64) {
 	if !f.steady {
 		fits = max(fits, 2*ahead)
 	}
-	if f.slow(t) && !f.steady {
+	if !f.steady && !f.fast && ahead < smallStartFlight {
 		fits = max(fits, slowStartGrowth*ahead)
 	}
 	// A few bytes that arrived at once do not show that many would.
@@ -80,11 +80,12 @@ func (pt *path) expireLimit(t *Table) {
 	f.steady = false
 }
 
-// Factors of the bytes in flight. The first applies until a path has shown a queue or is no longer slow, and makes up
-// for the small first flight.
+// Factors of the bytes in flight. The first applies until a path has shown a queue or has smallStartFlight bytes in
+// flight, and makes up for the small first flight.
 const (
-	slowStartGrowth = 4
-	maxGrowth       = 8
+	slowStartGrowth  = 4
+	maxGrowth        = 8
+	smallStartFlight = 160 << 10
 )
 
 // drainedFlight returns the most bytes in flight at which a frame measures the base delay, while the limit is halved.

@@ -57,6 +57,7 @@ export class Meter {
   readonly #marks: Mark[] = [];
   #lastMark = 0;
   #markedAt = 0;
+  #queuedAt = -Infinity;
 
   constructor(sendMark: (id: number) => void) {
     this.#sendMark = sendMark;
@@ -120,6 +121,7 @@ export class Meter {
     this.roundTrip = Math.min(this.roundTrip, took);
     const queued = took - this.roundTrip;
     const wasFull = this.full && (this.#drainTo > 0 || this.#sent - this.#staleTo >= this.#budget);
+    if (queued > shortQueue) this.#queuedAt = now;
     if (wasFull || queued > shortQueue) this.movedAt = now;
     this.#arrived = mark.offset;
     this.#since = now;
@@ -132,8 +134,8 @@ export class Meter {
     return this.#sent - this.#arrived;
   }
 
-  #busy(now: number): boolean {
-    return now - this.movedAt < 2 * (this.roundTrip + targetQueue);
+  #recent(now: number, at: number): boolean {
+    return now - at < 2 * (this.roundTrip + targetQueue);
   }
 
   #sendDueMarks(now: number): void {
@@ -147,7 +149,7 @@ export class Meter {
 
   #markDue(now: number): boolean {
     if (this.#drainTo > 0) return this.#marked < this.#drainTo;
-    const busy = this.#busy(now);
+    const busy = this.#recent(now, this.movedAt);
     const pause = 1000 * Math.min(this.#lastMark, 60);
     const doubtsRoundTrip = this.roundTrip > shortQueue && now - this.#markedAt > pause && !busy;
     if (this.#marks.length === 0 && (this.full || doubtsRoundTrip)) return true;
@@ -170,7 +172,7 @@ export class Meter {
     const rate = Math.min(ahead / Math.max(now - since, 1), Math.max(sendRate, this.#rate));
     let span = this.roundTrip + targetQueue;
     if (queued <= targetQueue / 2) span += this.roundTrip;
-    if (queued <= shortQueue && !this.#busy(now)) span += spareTime;
+    if (!this.#recent(now, this.#queuedAt)) span += spareTime;
     const efficient = Math.min((rate - slowestRate) * efficientQueue, efficientBudget);
     const fits = Math.min(Math.max(rate * span, efficient), maxGrowth * ahead, maxBudget);
     const proven = Math.max(Math.min(rate, fits / targetQueue), slowestRate);
