@@ -61,7 +61,11 @@ func (f *flight) least(t *Table, took uint64, ahead int) int {
 	limit := min(f.limitOrFirst(t), n.LeastFlight)
 	// The first frames of a flight have little ahead of them, which is no reason to shrink it by more than the delay.
 	least := max(int(uint64(ahead)*target/took), int(uint64(limit)*min(target, took)/took))
-	return min(max(least, f.jitter.flight(t, f.base)), n.LeastFlight)
+	if f.jitter.explains(f.base, took) {
+		// The limit rises in steps, because acknowledgements that wait behind the peer's upload look like jitter too.
+		least = max(least, min(f.jitter.flight(t, f.base), f.limitOrFirst(t)+n.SlowFrame))
+	}
+	return min(least, n.LeastFlight)
 }
 
 // expireLimit lowers an in-flight limit that has not been needed for a while, because the link may have become slower.

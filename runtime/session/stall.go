@@ -75,6 +75,9 @@ func (j *jitter) add(t *Table, length uint64) {
 	}
 }
 
+// explains reports whether such a stall each way accounts for a round trip of took ms. A longer one met a queue.
+func (j *jitter) explains(base, took uint64) bool { return took <= base+2*j.length }
+
 // flight returns the bytes that the slowest link moves in a round trip with such a stall each way, or 0 if there
 // was none.
 func (j *jitter) flight(t *Table, base uint64) int {
