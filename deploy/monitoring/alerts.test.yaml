@@ -160,6 +160,37 @@ tests:
               summary: a no longer checks its files for damage
               description: Its disk may hang, or its clock is wrong.
 
+  - name: a journal stalls, unlike one that is slow or waits for an election
+    interval: 15s
+    input_series:
+      - {series: 'hyroute_journal_stalled_seconds{job="hyroute", instance="a"}', values: 0+15x8}
+      - {series: 'hyroute_journal_stalled_seconds{job="hyroute", instance="b"}', values: 3x8}
+      - {series: 'hyroute_journal_stalled_seconds{job="hyroute", instance="c"}', values: 0 0 0 12 27 0x3}
+    alert_rule_test:
+      - {alertname: HyrouteJournalStalled, eval_time: 30s}
+      - alertname: HyrouteJournalStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a cannot write its journal, so it confirms no sends
+              description: A disk hangs or fails, or NATS does not answer. See "A failing disk" in docs/durability.md.
+
+  - name: one sync fails
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_storage_write_failures_total{job="hyroute", instance="a"}', values: 0 0 1x70}
+      - {series: 'hyroute_storage_write_failures_total{job="hyroute", instance="b"}', values: 0x72}
+    alert_rule_test:
+      - alertname: HyrouteWriteFailed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: a failed to write or sync a file in the last hour
+              description: Its log gives the cause. See "A failing disk" in docs/durability.md.
+      - {alertname: HyrouteWriteFailed, eval_time: 65m}
+
   - name: a disk stays full
     interval: 1m
     input_series:

@@ -77,6 +77,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} no longer checks its files for damage"
           description: Its disk may hang, or its clock is wrong.
+      - alert: HyrouteJournalStalled
+        expr: hyroute_journal_stalled_seconds > 10
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its journal, so it confirms no sends"
+          description: A disk hangs or fails, or NATS does not answer. See "A failing disk" in docs/durability.md.
+      - alert: HyrouteWriteFailed
+        expr: increase(hyroute_storage_write_failures_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} failed to write or sync a file in the last hour"
+          description: Its log gives the cause. See "A failing disk" in docs/durability.md.
       - alert: HyrouteDiskFull
         expr: hyroute_disk_full == 1
         for: 1m

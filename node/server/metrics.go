@@ -2,6 +2,7 @@ package server
 
 import (
 	"maps"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -13,7 +14,12 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-const namespace = "hyroute"
+const (
+	namespace = "hyroute"
+	// stallLimit is how long a write to the journal may take before the metrics call the queues unavailable. The node
+	// itself keeps waiting, because the disk may only be slow.
+	stallLimit = 30 * time.Second
+)
 
 // A collector reads the counters of the node and the broker at each scrape. Only collectQueues puts client-chosen names
 // in labels, so clients cannot create time series unless Config.QueueMetrics is set.
@@ -44,6 +50,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 
 	var b broker.Stats
 	var stored journal.Stats
+	var stalled time.Duration
 	var room rooms.Stats
 	var logs roomlog.Stats
 	var moves roomlog.Counters
@@ -54,6 +61,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		logs = q.logs.Stats()
 		if q.journal != nil {
 			stored = q.journal.Stats()
+			stalled = q.journal.Stalled()
 			moves = q.logs.Counters()
 		}
 	}
@@ -65,7 +73,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		gauge("queue_metrics_omitted", "Queues and subscriptions beyond the limit of --queue-metrics.", int64(omitted))
 	}
 	gauge("queue_owner", "1 if this node runs the queues, topics and logs.", oneIf(q != nil))
-	gauge("queues_available", "1 if this node, or one that it can reach, runs them.", oneIf(c.owner.available()))
+	gauge("queues_available", "1 if this node, or one that it can reach, runs them.",
+		oneIf(c.owner.available() && stalled < stallLimit))
 	gauge("ready", "1 while /readyz succeeds.", oneIf(c.Ready() == nil))
 	if c.storage != nil {
 		c.storage.format.collect(out)
@@ -73,6 +82,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		gauge("journal_live_bytes", "The part of the journal that is still needed.", stored.LiveBytes)
 		counter("journal_records_total", "Synced writes to the journal.", stored.Records)
 		counter("journal_compactions_total", "Compactions of the journal.", stored.Compactions)
+		gauge("journal_stalled_seconds", "How long the current write to the journal has been waiting.",
+			int64(stalled.Seconds()))
 		gauge("room_logs_offloaded", "Logs that have left the journal.", int64(logs.Offloaded))
 		gauge("room_log_offloaded_bytes", "Their size on the disk.", int64(logs.BlobBytes))
 		gauge("storage_reclaimable_bytes", "Disk space that deleted logs still take.", int64(logs.Reclaimable))
@@ -91,6 +102,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		gauge("storage_copy_complete", "1 unless this node's copy is known to lack data.",
 			oneIf(c.storage.copyIsComplete() && logs.MissingParts == 0))
 		if c.storage.embedded != nil {
+			counter("storage_write_failures_total", "Times that a failed write or sync stopped the storage.",
+				c.storage.embedded.Failures())
 			counter("storage_repairs_total", "Files repaired, and copies fetched again.", files.Repairs)
 			gauge("storage_last_check_timestamp_seconds", "When the check for damage last advanced.",
 				files.LastCheck.Unix())

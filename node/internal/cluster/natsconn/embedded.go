@@ -128,6 +128,9 @@ func (e Embedded) newServer() (*Server, error) {
 }
 
 func (s *Server) start() error {
+	if err := s.storeUnsynced(); err != nil {
+		return err
+	}
 	next, err := server.NewServer(s.options.Clone())
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ var (
 type serverLog struct {
 	logger    *slog.Logger
 	failure   atomic.Pointer[error]
+	outage    outage
 	wrongKeys rate.Sometimes
 	sameNames rate.Sometimes
 }
@@ -67,4 +68,7 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	}
 }
 
-func (l *serverLog) fail(text string) { l.failure.CompareAndSwap(nil, new(errors.New(text))) }
+func (l *serverLog) fail(text string) {
+	l.outage.begin()
+	l.failure.CompareAndSwap(nil, new(errors.New(text)))
+}

@@ -2,15 +2,38 @@ package natsconn
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
 )
 
 const (
 	recoveryInterval = 2 * time.Second
 	probeSize        = 1 << 20
+	// syncDelay is how long after a write a member may learn that its sync has failed. It covers NATS's interval
+	// between syncs, and the time for which a disk is retried.
+	syncDelay = 2 * time.Minute
 )
+
+// An outage lasts from a failed write until the unsynced data is stored again.
+type outage struct {
+	began atomic.Pointer[time.Time] // nil between outages
+	count atomic.Uint64
+}
+
+func (o *outage) begin() {
+	first := o.began.CompareAndSwap(nil, new(time.Now()))
+	if first {
+		o.count.Add(1)
+	}
+}
+
+func (o *outage) end() { o.began.Store(nil) }
 
 // restartAfterFailures replaces the server once its folder can be written again. After one failed write, as on a full
 // disk, JetStream refuses all others. Connections follow the new server by themselves.
@@ -58,11 +81,35 @@ func (s *Server) restart(whileStopped func() error) error {
 	return err
 }
 
+// storeUnsynced makes sure that all which the stopped server will read is on the disk. A single server syncs each
+// record before it writes the next. A member does so only for its Raft logs, so any recent file may be affected.
+func (s *Server) storeUnsynced() error {
+	var since time.Time
+	if began := s.log.outage.began.Load(); began != nil && s.files.member {
+		since = began.Add(-syncDelay)
+	}
+	if err := rewriteUnsynced(filepath.Join(s.options.StoreDir, server.JetStreamStoreDir), since); err != nil {
+		return fmt.Errorf("the disk does not store data: %w", err)
+	}
+	s.log.outage.end()
+	return nil
+}
+
 // Failed says whether the server stores nothing because a write has failed.
-func (s *Server) Failed() bool { return s.log.failure.Load() != nil }
+func (s *Server) Failed() bool {
+	return s.log.failure.Load() != nil || s.log.outage.began.Load() != nil
+}
+
+// Failures returns how often a failed write has stopped the server's storage.
+func (s *Server) Failures() uint64 { return s.log.outage.count.Load() }
 
 func writable(dir string) bool {
 	probe := filepath.Join(dir, "hyroute.probe")
 	defer os.Remove(probe)
-	return os.WriteFile(probe, make([]byte, probeSize), 0o600) == nil
+	file, err := os.OpenFile(probe, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return false
+	}
+	_, err = file.Write(make([]byte, probeSize))
+	return errors.Join(err, file.Sync(), file.Close()) == nil
 }

@@ -115,6 +115,9 @@ func (s *Store) Err() error { return s.journal.Err() }
 // Stats returns the journal's totals.
 func (s *Store) Stats() journal.Stats { return s.journal.Stats() }
 
+// Stalled returns for how long the journal's current write has been waiting.
+func (s *Store) Stalled() time.Duration { return s.journal.Stalled() }
+
 // Close stores the pending changes, unless the Store has stopped, and then calls Abort.
 func (s *Store) Close() error {
 	defer s.Abort()

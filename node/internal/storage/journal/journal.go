@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"time"
 )
 
 var (
@@ -55,6 +56,8 @@ type Journal struct {
 	sealing   bool   // the writer is waiting for the open groups to end
 	sealed    uint64 // how many records were passed to the writer
 	awaited   bool   // a caller waits for the next record, so it is sealed even if it stays empty
+
+	busySince time.Time // when the writer sealed the record that it works on; zero while it waits for the next
 }
 
 // Open replays a log and starts writing to it. ctx bounds only the replay. The log may exceed twice the size of the
@@ -259,6 +262,7 @@ type sealedRecord struct {
 func (j *Journal) seal(buffer []byte) (s sealedRecord, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.busySince = time.Time{}
 	for j.ctx.Err() == nil {
 		j.sealing = j.sealing || j.dirty() || j.compactor.refused || j.compactor.due(&j.table)
 		if j.sealing && j.groups == 0 {
@@ -270,6 +274,7 @@ func (j *Journal) seal(buffer []byte) (s sealedRecord, err error) {
 			s.oldest = j.table.oldest
 			s.data = j.table.seal(buffer)
 			j.sealed++
+			j.busySince = time.Now()
 			j.sealing = false
 			j.awaited = false
 			j.claims.promised = 0
@@ -306,6 +311,16 @@ func (j *Journal) Err() error {
 		return nil
 	}
 	return context.Cause(j.ctx)
+}
+
+// Stalled returns for how long the writer has been waiting for the Log, or 0 if it has nothing to write.
+func (j *Journal) Stalled() time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.busySince.IsZero() {
+		return 0
+	}
+	return time.Since(j.busySince)
 }
 
 // Stats are a journal's totals, for monitoring.
