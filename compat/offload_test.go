@@ -157,7 +157,9 @@ func testLogsInAMixedCluster(t *testing.T, release, current testbed.Build) {
 	useLogs(t, nodes[old].Node, 0, true)
 	if i := owner(old); release.Name < fourth && i != old { // the release may have won an election meanwhile
 		nodes[i].awaitMetric(t, "room_log_offload_failures_total")
-		if nodes[i].shows("room_logs_offloaded") || !strings.Contains(nodes[i].Output(), "upgrade them") {
+		advised := func() bool { return strings.Contains(nodes[i].Output(), "upgrade them") }
+		check(t, nodes[i].Await(t.Context(), "the advice to upgrade", advised))
+		if nodes[i].shows("room_logs_offloaded") {
 			t.Fatalf("the owner does not wait for the release:\n%s", nodes[i].Output())
 		}
 	}

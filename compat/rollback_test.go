@@ -135,9 +135,7 @@ func (n meteredNode) awaitFormat(t *testing.T, format int, oldest string) {
 		return strings.Contains(string(text), want)
 	}))
 	line := fmt.Sprintf("format=%d oldest_release=%s", format, oldest)
-	if !strings.Contains(n.Output(), line) {
-		t.Errorf("the log lacks %q:\n%s", line, n.Output())
-	}
+	check(t, n.Await(t.Context(), line, func() bool { return strings.Contains(n.Output(), line) }))
 }
 
 // TestRollback rolls a cluster back after it has offloaded logs. A release that reads them takes over, one node at a

@@ -71,6 +71,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 		return usageError{fmt.Errorf("%w\nSee: %s --help", err, c.CommandPath())}
 	})
 	err := root.ExecuteContext(ctx)
+	defer flushOutput(root, exitFlushLimit)
 	var usage usageError
 	switch {
 	case err == nil:
@@ -78,10 +79,10 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 	case errors.Is(err, errInterrupted):
 		return exitInterrupted
 	case errors.As(err, &usage):
-		fmt.Fprintln(problems, "hyroute:", err)
+		fmt.Fprintln(root.ErrOrStderr(), "hyroute:", err)
 		return exitUsage
 	}
-	fmt.Fprintln(problems, "hyroute:", explain(err))
+	fmt.Fprintln(root.ErrOrStderr(), "hyroute:", explain(err))
 	return exitFailed
 }
 

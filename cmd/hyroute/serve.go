@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -38,6 +37,9 @@ func serveCommand() *cobra.Command {
 			if err := checkStorageFlags(c.Flags()); err != nil {
 				return err
 			}
+			if !o.check {
+				o.DroppedLogLines = bufferOutput(c.Root())
+			}
 			config, err := o.config(c.ErrOrStderr())
 			if err != nil {
 				return err
@@ -45,7 +47,7 @@ func serveCommand() *cobra.Command {
 			if o.check {
 				return checkNode(config, c.OutOrStdout())
 			}
-			return runNode(c.Context(), config, c.OutOrStdout())
+			return runNode(c, config)
 		},
 	}
 	o.flags(c)
@@ -64,7 +66,8 @@ func checkNode(config server.Config, out io.Writer) error {
 	return err
 }
 
-func runNode(ctx context.Context, config server.Config, out io.Writer) error {
+func runNode(c *cobra.Command, config server.Config) error {
+	ctx := c.Context()
 	reload, stop := reloadSignals() // before the node starts, because an unhandled SIGHUP would kill it
 	defer stop()
 	s, err := server.StartContext(ctx, config)
@@ -79,7 +82,9 @@ func runNode(ctx context.Context, config server.Config, out io.Writer) error {
 		config.Logger.Warn("queues and topics are in memory only, and a restart loses them; add --data DIR to keep them")
 	}
 	go s.Services().Budget.LimitHeap(ctx)
-	fmt.Fprintln(out, strings.Join(startupLines(s, config), "\n"))
+	flushOutput(c, startFlushLimit) // the warnings come before the start-up lines, and later log lines after them
+	fmt.Fprintln(c.OutOrStdout(), strings.Join(startupLines(s, config), "\n"))
+	flushOutput(c, startFlushLimit)
 	for {
 		select {
 		case <-ctx.Done():

@@ -80,6 +80,12 @@ func (n *testNode) reload(yaml string) error {
 	return n.Reload()
 }
 
+// awaitLog waits for a line that another goroutine writes.
+func (n *testNode) awaitLog(text string) {
+	n.t.Helper()
+	eventually(n.t, "the log has "+text, func() bool { return strings.Contains(n.log.String(), text) })
+}
+
 // get returns the status and the body.
 func (n *testNode) get(listener, path string) string {
 	response := must(http.Get("http://" + n.Addr(listener).String() + path))

@@ -41,7 +41,7 @@ func TestBadTokensAreRefusedOnEveryProtocol(t *testing.T) {
 			want := map[string]string{"native": cause, "stomp": cause, "amqp": cause, "mqtt3": "20 0004", "mqtt5": "20 0086"}
 			contains(t, c.answer, want[strings.TrimSuffix(protocol, "/ws")])
 		}
-		contains(t, n.log.String(), cause)
+		n.awaitLog(cause)
 		if strings.Contains(n.log.String(), text) {
 			t.Error("a token is in the log")
 		}
@@ -135,7 +135,7 @@ func TestFailedLoginsAreThrottled(t *testing.T) {
 	contains(t, n.login("stomp", "alice", "right").answer, "limits.failedLogins")
 	contains(t, n.login("stomp", "bob", "right").answer, "CONNECTED")
 	contains(t, n.login("stomp", "alice", token("alice", nil)).answer, "CONNECTED")
-	contains(t, n.log.String(), `msg="login failed" protocol=stomp remote=127.0.0.1:`)
+	n.awaitLog(`msg="login failed" protocol=stomp remote=127.0.0.1:`)
 }
 
 func TestReceiversSeeTheVerifiedUser(t *testing.T) {

@@ -48,6 +48,12 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	counter("slow_clients_total", "Native clients closed because they did not read.", n.SlowClients)
 	gauge("registry_entries", "Registered names, including offline ones.", n.Entries)
 
+	lostLines := c.observer.lines.Dropped()
+	if c.config.DroppedLogLines != nil {
+		lostLines += c.config.DroppedLogLines()
+	}
+	counter("log_lines_dropped_total", "Log lines lost because their reader stalled or had gone.", lostLines)
+
 	var b broker.Stats
 	var stored journal.Stats
 	var stalled time.Duration

@@ -54,7 +54,7 @@ func TestClientsOfAnotherNodeReachTheOwner(t *testing.T) {
 		contains(t, other.get(Metrics, "/metrics"), "\nhyroute_"+want)
 	}
 	stranger := other.login("stomp", "bob", "wrong")
-	contains(t, owner.log.String(), "remote="+stranger.conn.LocalAddr().String())
+	owner.awaitLog("remote=" + stranger.conn.LocalAddr().String())
 	contains(t, fmt.Sprint(other.reload(withTokens+"names: {separator: /}")), "CONFIG_SYNTAX_CHANGED")
 
 	client := must(host.Connect(t.Context(), other.URL(),

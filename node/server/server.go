@@ -38,6 +38,7 @@ type Server struct {
 	workers   *workers.Dialer
 	pipe      *pipeListener
 	registry  *prometheus.Registry
+	observer  *observer
 	handler   http.Handler
 	listeners listeners
 	http      []*http.Server
@@ -241,4 +242,5 @@ func (s *Server) release() {
 	if s.storage != nil {
 		s.storage.close()
 	}
+	s.observer.flush()
 }

@@ -45,6 +45,7 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{config: c, registry: prometheus.NewRegistry(), pipe: newPipeListener()}
+	s.observer = newObserver(s.registry, c.Logger)
 	network := memnet.FromContext(ctx)
 	s.listeners.network = network
 	s.pipe.network = network
@@ -171,7 +172,7 @@ func (s *Server) createServices(ctx context.Context, settings *settings) (err er
 		return err
 	}
 	s.services.Auth = auth.New(settings.rules, auth.Options{
-		Internal: own, ReservedNames: []string{native.Name}, Observer: newObserver(s.registry, logger),
+		Internal: own, ReservedNames: []string{native.Name}, Observer: s.observer,
 		TrustedProxies: s.config.TrustedProxies, InternalRooms: s.services.rooms.runtime(), PermitSecret: s.key.Seed(),
 	})
 	s.services.Auth.RefreshKeys(ctx)
