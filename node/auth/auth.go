@@ -46,7 +46,7 @@ type Authenticator struct {
 	delegates sync.Map // maps a delegate's address.Address to the *Login whose credentials it uses
 
 	mu          sync.Mutex
-	draining    bool
+	refusal     error // why nobody is admitted, or nil
 	connections int
 	logins      map[*Login]struct{}
 	runtimes    map[address.Address]*Login
@@ -79,6 +79,13 @@ func New(rules *Rules, o Options) *Authenticator {
 func ForResolver(r *destinations.Resolver) *Authenticator {
 	a := New(nil, Options{})
 	a.resolver = r
+	return a
+}
+
+// Refusing returns an Authenticator that refuses every login with the cause.
+func Refusing(cause *LimitError) *Authenticator {
+	a := New(nil, Options{})
+	a.refusal = cause
 	return a
 }
 
@@ -205,8 +212,8 @@ func (a *Authenticator) failed(c Client, cause error) error {
 
 // admit applies the connection limits. mu is held.
 func (a *Authenticator) admit(l *Login, g *grant) error {
-	if a.draining {
-		return ErrDraining
+	if a.refusal != nil {
+		return a.refusal
 	}
 	key := accountKey{user: g.user.ID()}
 	if g.user == nil {
@@ -421,7 +428,7 @@ func (a *Authenticator) review() {
 func (a *Authenticator) Drain() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.draining = true
+	a.refusal = ErrDraining
 	for l := range a.logins {
 		l.end(ErrDraining)
 	}

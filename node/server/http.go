@@ -26,6 +26,7 @@ func newHTTPServer(handler http.Handler, limit int, await awaitLogin, logger *sl
 		IdleTimeout:    2 * time.Minute,
 		MaxHeaderBytes: 64 << 10,
 		ErrorLog:       slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		ConnContext:    withSurplusCause,
 		ConnState: func(conn net.Conn, state http.ConnState) {
 			switch state {
 			case http.StateNew:

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/hyroute/hyroute/internal/memnet"
+	"github.com/hyroute/hyroute/internal/openfiles"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/turn"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -47,6 +48,7 @@ func (l *listeners) openTCP(acceptors []Acceptor, secure *tls.Config) error {
 		if err != nil {
 			return &ListenError{p.Name, p.Listen, err}
 		}
+		listener = &reservingListener{Listener: listener, limit: openfiles.Current}
 		if secure != nil {
 			listener = tls.NewListener(listener, secure)
 		}

@@ -77,10 +77,14 @@ func newAMQP(s Services) func(net.Conn) {
 	}).Serve
 }
 
-func newMQTT(s Services) func(net.Conn) {
-	server := &mqtt.Server{
+func mqttServer(s Services) *mqtt.Server {
+	return &mqtt.Server{
 		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Drops: s.Drops, Logger: s.Logger,
 	}
+}
+
+func newMQTT(s Services) func(net.Conn) {
+	server := mqttServer(s)
 	server.Restore()
 	s.native.Sessions = server
 	return server.Serve

@@ -61,7 +61,7 @@ func (s *Server) tlsConfig() *tls.Config {
 }
 
 func (s *Server) serveHTTP(l net.Listener, handler http.Handler, limit int, await awaitLogin) {
-	server := newHTTPServer(handler, limit, await, s.config.Logger)
+	server := newHTTPServer(refuseSurplusRequests(s.observer, handler), limit, await, s.config.Logger)
 	s.http = append(s.http, server)
 	s.group.Go(func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

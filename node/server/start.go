@@ -65,6 +65,7 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 	for _, warning := range c.warnings(settings) {
 		c.Logger.Warn(warning)
 	}
+	warnOfOpenFileLimit(c.Logger, settings.rules.Limits().Connections)
 	return s, nil
 }
 
@@ -298,7 +299,7 @@ func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int
 	gate.open(s.services.Auth, map[string]http.Handler{HTTP: s.handler, Metrics: withHealth(s.Ready, metrics)})
 	for name, l := range s.listeners.tcp {
 		if name != HTTP && name != Metrics {
-			serve := func(conn net.Conn) { s.owner.serve(ctx, name, conn) }
+			serve := func(conn net.Conn) { s.serveTCP(ctx, name, conn) }
 			await := awaiting(s.services.Auth, name)
 			logger := s.config.Logger.With("protocol", name)
 			s.group.Go(func() { accept(ctx, l, serve, limit, await, logger) })
@@ -307,6 +308,14 @@ func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int
 	if socket := s.listeners.stun; socket != nil {
 		s.group.Go(func() { turn.ServeSTUN(socket) })
 	}
+}
+
+func (s *Server) serveTCP(ctx context.Context, protocol string, conn net.Conn) {
+	if cause := surplusCause(conn); cause != nil {
+		s.refuseSurplusClient(protocol, conn, cause)
+		return
+	}
+	s.owner.serve(ctx, protocol, conn)
 }
 
 func refreshKeys(ctx context.Context, a *auth.Authenticator) {

@@ -9,10 +9,14 @@ import (
 	"sync"
 
 	"github.com/pion/turn/v5"
+
+	"github.com/hyroute/hyroute/internal/openfiles"
 )
 
 // portAttempts is how many ports are tried for one allocation.
 const portAttempts = 256
+
+var errOpenFileLimit = errors.New("turn: the remaining file descriptors are reserved for storage")
 
 // relays opens the sockets of relayed addresses. It is a turn.RelayAddressGenerator.
 type relays struct {
@@ -53,6 +57,9 @@ func (r *relays) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketCo
 		if failed == nil {
 			return socket, at, nil
 		}
+		if errors.Is(failed, errOpenFileLimit) {
+			return nil, nil, failed
+		}
 		err = failed
 	}
 	return nil, nil, fmt.Errorf("turn: no free port in %d-%d: %w", r.ports.First, r.ports.Last, err)
@@ -62,6 +69,10 @@ func (r *relays) open(network string, port uint16) (net.PacketConn, net.Addr, er
 	socket, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.local(), port)))
 	if err != nil {
 		return nil, nil, err
+	}
+	if openfiles.Current().InReserve(socket) {
+		socket.Close()
+		return nil, nil, errOpenFileLimit
 	}
 	r.hairpin.add(port)
 	return &relay{
