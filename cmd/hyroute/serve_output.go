@@ -29,9 +29,10 @@ func bufferOutput(root *cobra.Command) (dropped func() uint64) {
 
 // flushOutput waits for the lines that bufferOutput holds back, if it is in use.
 func flushOutput(c *cobra.Command, limit time.Duration) {
+	deadline := time.Now().Add(limit)
 	for _, w := range []io.Writer{c.OutOrStdout(), c.ErrOrStderr()} {
 		if buffered, ok := w.(*logbuffer.Writer); ok {
-			buffered.Flush(limit)
+			buffered.Flush(time.Until(deadline))
 		}
 	}
 }
