@@ -3,9 +3,11 @@ package broker
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
-// lastArrival is the highest Message.Arrival that this process has assigned.
+// lastArrival is the latest Message.Arrival that this process has assigned.
 var lastArrival atomic.Int64
 
 // Arrival returns when the broker accepted the message, in Unix nanoseconds. The value is unique among the sends of one
@@ -22,6 +24,7 @@ func stampArrival(m *Message) *Message {
 	}
 	again := *m
 	again.arrival = at
+	again.Expires = wallclock.Current(m.Expires)
 	return &again
 }
 
@@ -33,11 +36,17 @@ func stampAll(messages []*Message) []*Message {
 	return all
 }
 
-// nextArrival returns the current time, or a later one if that is needed to exceed all earlier results.
+// nextArrival returns the current time, or a later one if that is needed to exceed the last result. It follows a
+// clock that was set back, because CorrectExpiry needs the arrival and the expiry from the same clock.
 func nextArrival() int64 {
-	for now := time.Now().UnixNano(); ; {
+	for {
 		last := lastArrival.Load()
-		if next := max(now, last+1); lastArrival.CompareAndSwap(last, next) {
+		next := time.Now().UnixNano()
+		if last-next < int64(wallclock.MinStep) {
+			next = max(next, last+1)
+		}
+		swapped := lastArrival.CompareAndSwap(last, next)
+		if swapped {
 			return next
 		}
 	}

@@ -4,11 +4,20 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 // sweepEvery is the minimum interval between the expiry sweeps that a full queue or a full disk triggers. A sweep
 // visits every waiting message.
 const sweepEvery = time.Second
+
+// ClockOf returns the clock that tells the age of what b's node has stored. It may be nil.
+func ClockOf(b Broker) *wallclock.Clock {
+	if m := memoryOf(b); m != nil {
+		return m.resources().clock
+	}
+	return nil
+}
 
 // expiry drops a queue's expired messages.
 type expiry struct {
@@ -46,7 +55,7 @@ func (e *expiry) sweep(now time.Time) (dropped int) {
 
 // sweepPage drops the expired descriptors of a placeholder, and returns how many.
 func (e *expiry) sweepPage(placeholder *Delivery, now time.Time) (dropped int) {
-	if p := placeholder.page; p.expires == 0 || p.expires > now.UnixMilli() {
+	if p := placeholder.page; p.expires == 0 || p.expires > wallclock.SteadyMilli(now) {
 		return 0
 	}
 	for placeholder.page.count > 0 {

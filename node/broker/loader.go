@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 const (
@@ -218,11 +219,12 @@ func (c charge) take(res *resources) {
 // lock.
 type pageReader struct {
 	journal *journal.Journal
+	clock   *wallclock.Clock
 	reads   chan struct{} // a semaphore with one element for each read in progress
 }
 
-func newPageReader(j *journal.Journal) pageReader {
-	return pageReader{j, make(chan struct{}, maxReads)}
+func newPageReader(j *journal.Journal, clock *wallclock.Clock) pageReader {
+	return pageReader{j, clock, make(chan struct{}, maxReads)}
 }
 
 // read returns the messages with these journal IDs, omitting those deleted meanwhile. An error means that the journal
@@ -232,7 +234,7 @@ func (r *pageReader) read(ids []uint64) (map[uint64]*Message, error) {
 	defer func() { <-r.reads }()
 	messages := make(map[uint64]*Message, len(ids))
 	err := r.journal.Read(slices.Sorted(slices.Values(ids)), func(item journal.Item) {
-		if m, err := decodeMessage(item); err != nil {
+		if m, err := decodeMessage(item, r.clock); err != nil {
 			r.journal.Fail(err)
 		} else {
 			m.Bulk = len(ids) > 1
@@ -245,13 +247,14 @@ func (r *pageReader) read(ids []uint64) (map[uint64]*Message, error) {
 	return messages, inDoubt(err)
 }
 
-func decodeMessage(item journal.Item) (*Message, error) {
+func decodeMessage(item journal.Item, clock *wallclock.Clock) (*Message, error) {
 	m := &Message{}
 	fields := item.Fields()
 	(Encoded{m}).Decode(fields)
 	if fields.Err() != nil {
 		return nil, fmt.Errorf("%w (message %d)", fields.Err(), item.ID)
 	}
+	(Encoded{m}).CorrectExpiry(clock)
 	return m, nil
 }
 

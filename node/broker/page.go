@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 const (
@@ -23,11 +24,12 @@ const (
 type descriptor struct {
 	class
 	storedDelivery
-	number, since      uint64
-	attempt, priority  int
-	size, quotaSize    int
-	expires, deliverAt int64 // Unix milliseconds; 0 for none
-	again, retained    bool
+	number, since     uint64
+	attempt, priority int
+	size, quotaSize   int
+	expires           int64 // see wallclock.SteadyMilli; 0 for none
+	deliverAt         int64 // Unix milliseconds; 0 for none
+	again, retained   bool
 }
 
 // A class holds the pointer fields of a descriptor. Most descriptors of a page share one class.
@@ -49,7 +51,7 @@ func descriptorOf(d *Delivery) descriptor {
 		desc.quotaSize = m.quotaSize()
 	}
 	if !m.Expires.IsZero() {
-		desc.expires = max(m.Expires.UnixMilli(), 1)
+		desc.expires = max(wallclock.SteadyMilli(m.Expires), 1)
 	}
 	if d.since == 0 {
 		desc.deliverAt = m.DeliverAt
@@ -58,7 +60,7 @@ func descriptorOf(d *Delivery) descriptor {
 }
 
 func (desc *descriptor) expired(now time.Time) bool {
-	return desc.expires != 0 && desc.expires <= now.UnixMilli()
+	return desc.expires != 0 && desc.expires <= wallclock.SteadyMilli(now)
 }
 
 // A row is a descriptor as an array of integers. The fields that change most often come first, so that the bit mask of

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
+	"github.com/hyroute/hyroute/node/internal/wallclock/wallclocktest"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -292,4 +294,27 @@ func TestReclaimFindsMessagesOnDisk(t *testing.T) {
 	for i, d := range w.has {
 		f.isNumber(d, 50*i+49)
 	}
+}
+
+func TestAStepOfTheClockExpiresNoStoredMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 200 // several budgets, so most are read back from the disk
+		log, to := &journaltest.Log{}, queueAt("commands")
+		smallFixture(t, log).sendRange(to, 0, count, 20_000, func(m *Message) { m.Expires = time.Now().Add(time.Hour) })
+		time.Sleep(time.Minute)
+		clock, step := wallclocktest.New()
+		step(365 * 24 * time.Hour)
+		f := fixture{&Memory{Budget: budget.New(smallBudget), Drops: drops.New(nil), Clock: clock}, t}
+		f.must(f.Restore(log.Crash().Open(t)))
+		q, err := f.Queue(to)
+		f.must(err)
+		time.Sleep(58 * time.Minute)
+		f.drain(q, 0, count/2)
+		time.Sleep(time.Minute)
+		f.take(q, 1, ConsumerOptions{})
+		synctest.Wait()
+		if expired := f.Drops.Counts()[drops.Expired]; expired != count/2 {
+			t.Errorf("%d messages expired after their hour, want %d", expired, count/2)
+		}
+	})
 }

@@ -241,7 +241,8 @@ func (r *restorer) resume() {
 	}
 	for _, s := range r.sessions {
 		var delayed *will
-		if w := r.wills[s.name]; min(w.delay(), time.Duration(s.expiry)*time.Second) > time.Since(s.disconnected) {
+		away := broker.ClockOf(r.server.Broker).Since(s.disconnected)
+		if w := r.wills[s.name]; min(w.delay(), time.Duration(s.expiry)*time.Second) > away {
 			delayed = w
 			delete(r.wills, s.name)
 		}

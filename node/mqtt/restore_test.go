@@ -13,6 +13,8 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
+	"github.com/hyroute/hyroute/node/internal/wallclock/wallclocktest"
 )
 
 type durableNode struct {
@@ -20,6 +22,7 @@ type durableNode struct {
 	t      *testing.T
 	log    *journaltest.Log
 	server *Server
+	clock  *wallclock.Clock
 }
 
 func withDurableNode(t *testing.T, test func(*testing.T, *durableNode)) {
@@ -31,7 +34,7 @@ func withDurableNode(t *testing.T, test func(*testing.T, *durableNode)) {
 }
 
 func (n *durableNode) start(log *journaltest.Log) {
-	n.Node, n.log = protocoltest.New(n.t, ""), log
+	n.Node, n.log = protocoltest.NewWithClock(n.t, "", n.clock), log
 	n.t.Cleanup(synctest.Wait) // for the sessions to be unloaded
 	n.Restore(log)
 	n.server = &Server{Broker: n.Broker, Resolver: n.Resolver, Auth: n.Auth, Budget: n.Budget, Drops: n.Drops}
@@ -211,5 +214,23 @@ func TestPersistentSessionsWarnOnceAndOnlyInMemory(t *testing.T) {
 		n.join("a", false)
 		n.join("b", false)
 		warnings(1)
+	})
+}
+
+func TestAStepOfTheClockEndsNoStoredSession(t *testing.T) {
+	withDurableNode(t, func(t *testing.T, n *durableNode) {
+		n.join("returns", false).conn.Close()
+		n.join("stays away", false).conn.Close()
+		time.Sleep(30 * time.Second)
+		broker.JournalOf(n.Broker).Close()
+		clock, step := wallclocktest.New()
+		step(365 * 24 * time.Hour)
+		n.clock = clock
+		n.start(n.log.Crash())
+		n.crash()
+		time.Sleep(29 * time.Second)
+		n.join("returns", true)
+		time.Sleep(2 * time.Second)
+		n.join("stays away", false)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/node/mqtt"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/node/stomp"
@@ -41,6 +42,7 @@ type Services struct {
 	native  *native.Service // nil until it is created
 	node    *node.Node      // nil until it is created
 	logouts *logouts.Table
+	clock   *wallclock.Clock
 	events  *eventSources   // nil if the node publishes no events
 	rooms   *nodeRooms      // nil on a single node
 	network *memnet.Network // nil, except in tests

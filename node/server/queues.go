@@ -55,7 +55,7 @@ type queues struct {
 
 // newQueues creates an empty broker. Nothing runs until start.
 func newQueues(domain string, settings *settings, shared Services) (_ *queues, err error) {
-	memory := &broker.Memory{Budget: shared.Budget, Drops: shared.Drops}
+	memory := &broker.Memory{Budget: shared.Budget, Drops: shared.Drops, Clock: shared.clock}
 	if memory.Syntax, err = settings.Syntax(); err != nil {
 		return nil, err
 	}

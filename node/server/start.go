@@ -169,6 +169,7 @@ func (s *Server) createServices(ctx context.Context, settings *settings) (err er
 	}
 	logger := s.config.Logger
 	s.services = Services{Budget: budget.New(int64(settings.Limits.Memory)), Drops: drops.New(logger), Logger: logger}
+	s.watchClock(ctx)
 	if s.services.rooms, err = newNodeRooms(&s.config, settings); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/oversize"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -229,7 +230,7 @@ func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byt
 		}
 	}
 	if !m.Expires.IsZero() {
-		b = appendHeader(b, v, "expires", strconv.FormatInt(m.Expires.UnixMilli(), 10))
+		b = appendHeader(b, v, "expires", strconv.FormatInt(wallclock.Current(m.Expires).UnixMilli(), 10))
 	}
 	if m.User != "" {
 		b = appendHeader(b, v, destinations.UserHeader, m.User)

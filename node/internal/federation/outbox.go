@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -18,7 +19,7 @@ func (fw *forward) AppendTo(b []byte) []byte {
 }
 
 // recoverForwards returns the messages that were waiting for peers when the node stopped, by host and in order.
-func recoverForwards(j *journal.Journal) map[string][]*forward {
+func recoverForwards(j *journal.Journal, clock *wallclock.Clock) map[string][]*forward {
 	byHost := map[string][]*forward{}
 	for _, e := range j.Recovered(journal.Forward) {
 		d := e.Fields()
@@ -30,6 +31,7 @@ func recoverForwards(j *journal.Journal) map[string][]*forward {
 			j.Fail(fmt.Errorf("restore messages for peer nodes: %w", d.Err()))
 			return nil
 		}
+		m.CorrectExpiry(clock)
 		fw := newForward(id, to, m.Message)
 		fw.entry = e
 		byHost[to.Host] = append(byHost[to.Host], fw)

@@ -6,15 +6,17 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
+	"github.com/hyroute/hyroute/node/internal/wallclock/wallclocktest"
 )
 
 func openKeys(t *testing.T, log *journaltest.Log) *keyTable {
-	keys, err := newKeyTable(journaltest.Admission(log.Open(t)), budget.New(1<<30))
+	keys, err := newKeyTable(journaltest.Admission(log.Open(t)), budget.New(1<<30), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,4 +121,25 @@ func TestAKeyThatWasStoredWithItsQuotesIsFound(t *testing.T) {
 	if c.request.Header.Set(keyHeader, `"k"`); keys.outcomes[keys.identify("", c)] == nil {
 		t.Error("a repeat after an upgrade would take effect again")
 	}
+}
+
+func TestAStepOfTheClockForgetsNoKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, calls := &journaltest.Log{}, 0
+		callOnce(t, openKeys(t, log), "key", func() { calls++ })
+		clock, step := wallclocktest.New()
+		step(2 * keyLifetime)
+		keys, err := newKeyTable(journaltest.Admission(log.Crash().Open(t)), budget.New(1<<30), clock)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []int{1, 2} {
+			time.Sleep(keyLifetime * 2 / 3)
+			keys.sweep(time.Now())
+			callOnce(t, keys, "key", func() { calls++ })
+			if calls != want {
+				t.Errorf("%d calls were performed, want %d", calls, want)
+			}
+		}
+	})
 }

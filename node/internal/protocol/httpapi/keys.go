@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 const (
@@ -83,7 +84,7 @@ type keyTable struct {
 	finished shares
 }
 
-func newKeyTable(a *journal.Admission, memory *budget.Budget) (*keyTable, error) {
+func newKeyTable(a *journal.Admission, memory *budget.Budget, clock *wallclock.Clock) (*keyTable, error) {
 	j := a.Journal()
 	t := &keyTable{admission: a, journal: j, memory: memory, outcomes: map[hash]*outcome{}}
 	for _, e := range j.Recovered(journal.APICall) {
@@ -92,6 +93,7 @@ func newKeyTable(a *journal.Admission, memory *budget.Budget) (*keyTable, error)
 			t.close()
 			return nil, fmt.Errorf("%w: an %s: %v", journal.ErrDamaged, keyHeader, err)
 		}
+		o.expires = clock.Deadline(o.expires, o.expires.Add(-keyLifetime))
 		t.outcomes[o.id] = o
 		t.keep(o)
 	}

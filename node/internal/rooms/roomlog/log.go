@@ -148,7 +148,7 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	l.add(added)
 	l.writers.prune(s)
 	l.recent.add(s, added, b.Body)
-	l.retain(r, l.written)
+	l.retain(r)
 	s.report(l.room, false)
 	return nil
 }
@@ -188,8 +188,8 @@ func (l *log) add(b batch) {
 }
 
 // retain trims the log, and reports false if it has expired as a whole.
-func (l *log) retain(r destinations.RoomLog, now time.Time) bool {
-	expired := func(t time.Time) bool { return tooOld(r, t, now) }
+func (l *log) retain(r destinations.RoomLog) bool {
+	expired := func(t time.Time) bool { return l.storage.tooOld(r, t, 0) }
 	if !l.trimmable(r) {
 		return l.tombstone || !expired(l.written)
 	}
@@ -207,7 +207,7 @@ func (l *log) retain(r destinations.RoomLog, now time.Time) bool {
 			l.save()
 		}
 	}
-	return len(l.batches) > 0 || !expired(l.written.Add(emptyLifetime))
+	return len(l.batches) > 0 || !l.storage.tooOld(r, l.written, emptyLifetime)
 }
 
 // cut drops the entries up to an index. The caller must have opened a journal group.

@@ -10,8 +10,9 @@ import (
 
 const retentionSweep = time.Minute // each use of a log also applies its retention
 
-func tooOld(r destinations.RoomLog, t, now time.Time) bool {
-	return r.MaxAge > 0 && now.Sub(t) >= r.MaxAge
+// tooOld reports whether t is more than the log's maxAge and a further extra time ago.
+func (s *storage) tooOld(r destinations.RoomLog, t time.Time, extra time.Duration) bool {
+	return r.MaxAge > 0 && s.clock.Since(t)-extra >= r.MaxAge
 }
 
 // retain applies the retention to a room's log, as far as that is possible without reading the disk. at is nil if the
@@ -23,9 +24,9 @@ func (s *Store) retain(room string) (at *slot, trim bool) {
 	switch {
 	case at == nil || r.MaxAge == 0 && !r.Trim:
 	case at.log != nil:
-		expired = !at.log.retain(r, time.Now())
+		expired = !at.log.retain(r)
 	default:
-		expired, trim = readSummary(at.summary.Fields()).due(r, time.Now())
+		expired, trim = readSummary(at.summary.Fields()).due(&s.storage, r)
 	}
 	if expired {
 		s.remove(at)

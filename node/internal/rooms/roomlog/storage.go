@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 const (
@@ -34,6 +35,7 @@ type storage struct {
 	journal   *journal.Journal // nil in memory
 	budget    *budget.Budget
 	admission *journal.Admission
+	clock     *wallclock.Clock
 	memory    int                             // charged to the budget
 	changed   func(room string, deleted bool) // may be nil
 	swept     time.Time

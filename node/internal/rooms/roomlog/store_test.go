@@ -17,6 +17,7 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
+	"github.com/hyroute/hyroute/node/internal/wallclock/wallclocktest"
 )
 
 var roomy = always(destinations.RoomLog{MaxBytes: 64 << 20})
@@ -167,6 +168,30 @@ func TestAge(t *testing.T) {
 		n.has("chat", " 0 []")
 		n.checkEmpty()
 	})
+}
+
+func TestAStepOfTheClockAgesNoLog(t *testing.T) {
+	for _, trim := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			retention := destinations.RoomLog{MaxBytes: 1 << 20, MaxAge: time.Hour, Trim: trim}
+			n := start(t, &journaltest.Log{}, always(retention))
+			check(t, n.append("room", 1, 1, "entry"))
+			clock, step := wallclocktest.New()
+			step(365 * 24 * time.Hour)
+			n = n.restart()
+			n.storage.clock = clock
+			offloaded := summarize(n.index.find("room").log, location{})
+			time.Sleep(59 * time.Minute)
+			n.has("room", " 0 [entry]")
+			if expired, trimmed := offloaded.due(&n.storage, retention); expired || trimmed {
+				t.Errorf("trim %t: it would be due if it were offloaded", trim)
+			}
+			time.Sleep(time.Minute)
+			if entries := n.read("room").entries; len(entries) > 0 {
+				t.Errorf("trim %t: %v are left after the hour", trim, entries)
+			}
+		})
+	}
 }
 
 func TestABackupInvalidatesLaterPositions(t *testing.T) {

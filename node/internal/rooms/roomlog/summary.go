@@ -78,14 +78,14 @@ func (x summary) count(s *storage, sign int) {
 }
 
 // due reports what log.retain would do.
-func (x summary) due(r destinations.RoomLog, now time.Time) (expired, trimmed bool) {
+func (x summary) due(s *storage, r destinations.RoomLog) (expired, trimmed bool) {
 	switch {
 	case !r.Trim || x.whole || x.SnapshotBytes > 0:
-		return !x.tombstone && tooOld(r, x.Written, now), false
+		return !x.tombstone && s.tooOld(r, x.Written, 0), false
 	case x.Entries == 0:
-		return tooOld(r, x.Written.Add(emptyLifetime), now), false
+		return s.tooOld(r, x.Written, emptyLifetime), false
 	}
-	return false, x.EntryBytes > r.MaxBytes || tooOld(r, x.oldest, now)
+	return false, x.EntryBytes > r.MaxBytes || s.tooOld(r, x.oldest, 0)
 }
 
 // encodeHeader describes a log without its data.

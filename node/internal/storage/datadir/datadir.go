@@ -22,6 +22,7 @@ const (
 	manifestFile = "hyroute.json"
 	keyFile      = "hyroute.key"
 	keyIDFile    = "hyroute.key.id"
+	clockFile    = "hyroute.clock"
 	jetStreamDir = "jetstream"
 )
 
@@ -213,6 +214,14 @@ func (f *Folder) CheckKey() error {
 	return fmt.Errorf("%s is damaged or was replaced: its ID is not the one in %s, so peer nodes will not know this "+
 		"node. Restore both files from a backup, or delete %[2]s to accept the key", filepath.Join(f.Path, keyFile),
 		path)
+}
+
+// ReadClock implements wallclock.File.
+func (f *Folder) ReadClock() ([]byte, error) { return os.ReadFile(filepath.Join(f.Path, clockFile)) }
+
+// WriteClock implements wallclock.File.
+func (f *Folder) WriteClock(content []byte) error {
+	return writeAtomically(filepath.Join(f.Path, clockFile), content)
 }
 
 // Close unlocks the folder.

@@ -18,6 +18,7 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 const (
@@ -39,10 +40,13 @@ type Node struct {
 
 // New returns a Node with a configuration that has no auth section of its own. When the test ends, it checks that the
 // connections gave their buffers back.
-func New(t *testing.T, config string) *Node {
+func New(t *testing.T, config string) *Node { return NewWithClock(t, config, nil) }
+
+// NewWithClock is New for a node that notices steps of the system clock.
+func NewWithClock(t *testing.T, config string, clock *wallclock.Clock) *Node {
 	n := &Node{t: t, Auth: auth.New(nil, auth.Options{}), Budget: budget.New(1)}
 	n.Drops = drops.New(slog.New(slog.DiscardHandler))
-	n.Broker = &broker.Memory{Budget: n.Budget, Drops: n.Drops}
+	n.Broker = &broker.Memory{Budget: n.Budget, Drops: n.Drops, Clock: clock}
 	var err error
 	n.Resolver, err = destinations.New(domain, destinations.Config{}, n.Broker)
 	testbed.Check(n.t, err)

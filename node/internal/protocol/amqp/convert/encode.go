@@ -8,6 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -53,7 +54,7 @@ func appendProperties(b []byte, m *broker.Message, form address.Form) []byte {
 		p.UserID = []byte(m.User)
 	}
 	if !m.Expires.IsZero() {
-		p.ExpiryTime = m.Expires.UnixMilli()
+		p.ExpiryTime = wallclock.Current(m.Expires).UnixMilli()
 	}
 	return codec.Append(b, &p)
 }
