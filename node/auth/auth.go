@@ -68,7 +68,7 @@ func New(rules *Rules, o Options) *Authenticator {
 	}
 	a.pending = pendingTable{auth: a, sources: map[string]*pendingSource{}, remotes: map[string][]*PendingSocket{}}
 	a.logouts.auth = a
-	a.logouts.times = map[string]time.Time{}
+	a.logouts.times = map[string]logout{}
 	rules.logouts = &a.logouts
 	a.rules.Store(rules)
 	return a

@@ -3,12 +3,13 @@ package auth
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 var (
@@ -36,13 +37,31 @@ const undatedTokens = "\x00iat"
 // isMarker reports whether a name in Logouts stands for forgotten logouts, and not for a user.
 func isMarker(name string) bool { return name == ForgottenLogouts || name == undatedTokens }
 
+// maxAhead is how far a logout may be dated in the future, and still be taken at its date. It exceeds the skew of the
+// token issuer and that of the cluster's nodes together.
+const maxAhead = 30 * time.Second
+
+type logout struct {
+	at      time.Time // by the clock of the node that made it
+	learned time.Time // when this node heard of it, with a monotonic reading
+}
+
+// effective returns the time that decides which tokens are refused. A logout cannot have happened after this node heard
+// of it, so a much later date comes from a wrong clock. The date is kept, because the wrong clock may be this node's.
+func (l logout) effective() time.Time {
+	if learned := wallclock.Current(l.learned).Round(0); l.at.Sub(learned) > maxAhead {
+		return learned
+	}
+	return l.at
+}
+
 // Logouts holds the time of each user's last logout, and refuses tokens issued before it. It keeps the times only in
 // memory, and is safe for concurrent use.
 type Logouts struct {
 	auth *Authenticator
 
 	mu    sync.RWMutex // taken after Authenticator.mu
-	times map[string]time.Time
+	times map[string]logout
 }
 
 // Logouts returns the users who were logged out.
@@ -72,20 +91,29 @@ func (ls *Logouts) Next(user string) time.Time {
 // Add applies a logout, unless a later one is known, and reports whether the user had none. It ends the user's logins
 // with ErrRevoked: those with an earlier token, and those without a token that began before ValidFrom.
 func (ls *Logouts) Add(user string, at time.Time) (first bool) {
+	return ls.add(user, logout{at, time.Now()})
+}
+
+// Restore is Add for a stored logout. Its call has waited for the next second, so this second's tokens are later.
+func (ls *Logouts) Restore(user string, at time.Time) (first bool) {
+	return ls.add(user, logout{at, time.Now().Add(-time.Second)})
+}
+
+func (ls *Logouts) add(user string, added logout) (first bool) {
 	a := ls.auth
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	last := ls.At(user)
-	if !at.After(last) {
+	if !added.at.After(last) {
 		return false
 	}
 	ls.mu.Lock()
-	ls.times[user] = at
+	ls.times[user] = added
 	ls.mu.Unlock()
 	a.version.Add(1) // a login that is being checked starts again
 	for _, l := range a.loginsOf(user) {
 		if token := l.grant.Load().proof.token; token != "" && ls.refuses(user, issueTime(token)) ||
-			token == "" && l.began.Before(ValidFrom(at)) {
+			token == "" && l.began.Before(ValidFrom(added.at)) {
 			l.end(ErrRevoked)
 		}
 	}
@@ -96,14 +124,28 @@ func (ls *Logouts) Add(user string, at time.Time) (first bool) {
 func (ls *Logouts) At(user string) time.Time {
 	ls.mu.RLock()
 	defer ls.mu.RUnlock()
-	return ls.times[user]
+	return ls.times[user].at
+}
+
+// ValidFrom returns the earliest iat that is accepted for a user, or the zero time if the user was not logged out.
+func (ls *Logouts) ValidFrom(user string) time.Time {
+	ls.mu.RLock()
+	defer ls.mu.RUnlock()
+	if l, found := ls.times[user]; found {
+		return ValidFrom(l.effective())
+	}
+	return time.Time{}
 }
 
 // All returns a copy of the logout times by user, including the markers.
 func (ls *Logouts) All() map[string]time.Time {
 	ls.mu.RLock()
 	defer ls.mu.RUnlock()
-	return maps.Clone(ls.times)
+	all := make(map[string]time.Time, len(ls.times))
+	for user, l := range ls.times {
+		all[user] = l.at
+	}
+	return all
 }
 
 // Expire deletes the logouts whose tokens auth.jwt.maxAge refuses anyway, except the latest 4,096, and returns their
@@ -115,19 +157,19 @@ func (ls *Logouts) Expire(now time.Time) (users []string) {
 	}
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	for user, at := range ls.times {
-		if !isMarker(user) && now.Sub(ValidFrom(at)) > config.MaxAge+clockSkew {
+	for user, l := range ls.times {
+		if !isMarker(user) && now.Sub(ValidFrom(l.at)) > config.MaxAge+clockSkew {
 			users = append(users, user)
 		}
 	}
 	if len(users) <= keptLogouts {
 		return nil
 	}
-	slices.SortFunc(users, func(a, b string) int { return ls.times[a].Compare(ls.times[b]) })
+	slices.SortFunc(users, func(a, b string) int { return ls.times[a].at.Compare(ls.times[b].at) })
 	users = users[:len(users)-keptLogouts]
 	latest := ls.times[users[len(users)-1]]
 	for _, marker := range []string{ForgottenLogouts, undatedTokens} {
-		if latest.After(ls.times[marker]) {
+		if latest.at.After(ls.times[marker].at) {
 			ls.times[marker] = latest
 		}
 	}
@@ -154,8 +196,8 @@ func (ls *Logouts) check(user string, issued *jwt.NumericDate) error {
 
 // refuses reports whether a token may be older than its user's logout.
 func (ls *Logouts) refuses(user string, issued *jwt.NumericDate) bool {
-	at := ls.At(user)
-	return !at.IsZero() && (!validIssueTime(issued) || issued.Before(ValidFrom(at)))
+	from := ls.ValidFrom(user)
+	return !from.IsZero() && (!validIssueTime(issued) || issued.Before(from))
 }
 
 // expired reports whether a token is older than a logout that Expire has deleted. A marker time in the future is

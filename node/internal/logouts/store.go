@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
@@ -40,7 +39,7 @@ func Open(t *Table, admission *journal.Admission) (*Store, error) {
 			return nil, fmt.Errorf("%w: a logout: %v", journal.ErrDamaged, d.Err())
 		}
 		s.stored[user] = record{e, at}
-		t.add(user, at)
+		t.restore(user, at)
 	}
 	for user, at := range t.known.All() { // includes logouts that an earlier owner could not store
 		t.share(user, at)
@@ -73,7 +72,7 @@ func (s *Store) LogOut(user string) error {
 	if err == nil {
 		err = s.admission.Journal().Sync()
 	}
-	time.Sleep(min(time.Until(auth.ValidFrom(at)), maxWait))
+	time.Sleep(min(time.Until(t.known.ValidFrom(user)), maxWait))
 	return err
 }
 

@@ -170,6 +170,25 @@ func TestAForgottenLogoutFromAWrongClockLocksNobodyOut(t *testing.T) {
 	})
 }
 
+func TestALogoutFromAFastClockRefusesOnlyEarlierTokens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, first := &journaltest.Log{}, newToken()
+		n := start(t, log, 0)
+		n.table.add("ann", time.Now().Add(time.Hour))
+		time.Sleep(time.Second)
+		second := newToken()
+		if n.admits(first) || !n.admits(second) {
+			t.Error("the earlier token works, or the later one does not")
+		}
+		must(0, n.LogOut("ann"))
+		for _, n := range []node{n, start(t, log.Crash(), 0)} {
+			if n.admits(first) || n.admits(second) || !n.admits(newToken()) {
+				t.Error("after another logout, an earlier token works, or a new one does not")
+			}
+		}
+	})
+}
+
 func TestOnAFullDiskALogoutHoldsAndIsStoredLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, old := &journaltest.Log{}, newToken()

@@ -63,8 +63,11 @@ func cost(user string) int { return logoutCost + 4*len(user) }
 // isMarker reports whether a name stands for forgotten logouts, and not for a user.
 func isMarker(name string) bool { return strings.HasPrefix(name, auth.ForgottenLogouts) }
 
-func (t *Table) add(user string, at time.Time) {
-	first := t.known.Add(user, at)
+func (t *Table) add(user string, at time.Time) { t.charge(user, t.known.Add(user, at)) }
+
+func (t *Table) restore(user string, at time.Time) { t.charge(user, t.known.Restore(user, at)) }
+
+func (t *Table) charge(user string, first bool) {
 	if first && !isMarker(user) {
 		t.memory.Charge(budget.API, cost(user))
 	}
