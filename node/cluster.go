@@ -57,6 +57,19 @@ func (n *Node) assigned(a address.Address) bool {
 	return !n.clustered() || !n.cutOff() && n.mesh.Assignee(a.String()) == nil
 }
 
+// clockTrusted reports whether this node may expire names by its clock.
+func (n *Node) clockTrusted() bool { return !n.clustered() || n.mesh.ClockTrusted() }
+
+// registryTime returns the time by which names are dated and looked up. A node whose clock is wrong uses the others'
+// time until it has sent its clients away.
+func (n *Node) registryTime() time.Time {
+	now := n.config.Clock.Now()
+	if n.clustered() {
+		return now.Add(-n.mesh.ClockError())
+	}
+	return now
+}
+
 // silence returns how long a client should wait for any message before it considers this node dead. It exceeds the mesh
 // timeout, so the other nodes have reached the same conclusion by then.
 func (n *Node) silence() time.Duration { return n.mesh.Timeout() * 5 / 4 }

@@ -59,11 +59,11 @@ func New(c Config) (*Node, error) {
 	n.allocations, n.wakeups = newAllocationTable(n.mesh), newWakeups(n)
 	n.registry = registry.New(registry.Config{
 		Domain: c.Domain, Engine: c.Engine, LocalBus: local, Auth: c.Auth, Budget: c.Budget, Logger: c.Logger,
-		Now: c.Clock.Now, After: n.tasks.after, AbsentAfter: c.Limits.AbsentAfter, KeepEntry: c.Limits.KeepEntry,
+		Now: n.registryTime, After: n.tasks.after, AbsentAfter: c.Limits.AbsentAfter, KeepEntry: c.Limits.KeepEntry,
 		Entries: c.Limits.Entries, AllEntries: c.Limits.AllEntries,
 		EntrySize: c.Limits.EntrySize, AnswerSize: c.Limits.Queue,
 		Connected: n.routes.connected, ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,
-		AllocatedTo: n.allocations.holder, CutOff: n.cutOff, Assigned: n.assigned,
+		AllocatedTo: n.allocations.holder, CutOff: n.cutOff, Assigned: n.assigned, ClockTrusted: n.clockTrusted,
 	})
 	var err error
 	n.feeds, err = fanout.New(feedDirectory{n}, n.mesh)

@@ -90,7 +90,23 @@ tests:
           - exp_labels: {severity: warning, job: hyroute, instance: a}
             exp_annotations:
               summary: a sends its clients to the other members
-              description: It is cut off, or stands aside for a broken link. It returns by itself with the link.
+              description: It is cut off, or stands aside for a broken link or a wrong clock. See its /readyz.
+
+  - name: a clock stays wrong
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_cluster_clock_skew_seconds{job="hyroute", instance="a"}', values: 0 -7200x10}
+      - {series: 'hyroute_cluster_clock_skew_seconds{job="hyroute", instance="b"}', values: 0 7200 0x10}
+      - {series: 'hyroute_cluster_clock_skew_seconds{job="hyroute", instance="c"}', values: 2x11}
+    alert_rule_test:
+      - {alertname: HyrouteClockSkew, eval_time: 1m}
+      - alertname: HyrouteClockSkew
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a}
+            exp_annotations:
+              summary: The clock of a differs from the other members' by 7200 s
+              description: Check NTP on all members. A member stands aside if it is over 10 s from both others.
 
   - name: a copy stays incomplete
     interval: 1m

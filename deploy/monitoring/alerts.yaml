@@ -44,7 +44,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} sends its clients to the other members"
-          description: It is cut off, or stands aside for a broken link. It returns by itself with the link.
+          description: It is cut off, or stands aside for a broken link or a wrong clock. See its /readyz.
+      - alert: HyrouteClockSkew
+        expr: abs(hyroute_cluster_clock_skew_seconds) > 5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of {{ $labels.instance }} differs from the other members' by {{ $value }} s
+          description: Check NTP on all members. A member stands aside if it is over 10 s from both others.
 
   - name: hyroute-storage
     rules:

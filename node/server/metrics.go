@@ -120,6 +120,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		gauge("cluster_in_service", "1 unless this node sends its clients to the others.",
 			oneIf(c.member.Ready() == nil))
 		gauge("cluster_unreachable_members", "Nodes of the cluster that this one cannot reach.", int64(c.unreachable()))
+		skew := describe("cluster_clock_skew_seconds", "How far this node's clock is ahead of the median of the nodes.")
+		out <- prometheus.MustNewConstMetric(skew, prometheus.GaugeValue, c.member.Mesh().ClockSkew().Seconds())
 		gauge("forwarded_connections", "Connections passed to the queue owner.", c.owner.gateway.forwarded.Load())
 	}
 	if c.config.Cluster != nil {

@@ -235,11 +235,14 @@ func (s *Server) startNode(ctx context.Context, config node.Config) (err error) 
 
 func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	timeout := s.config.clusterTimeout()
-	s.member, err = cluster.Join(ctx, cluster.Config{
+	config := cluster.Config{
 		Conn: s.storage.relay, Entries: entries, Timeout: timeout, Logger: s.config.Logger,
 		Reroutes: s.storage.rerouter != nil,
-	})
-	if err != nil {
+	}
+	if s.config.Cluster != nil {
+		config.Size = clusterSize
+	}
+	if s.member, err = cluster.Join(ctx, config); err != nil {
 		return err
 	}
 	s.storage.formats, err = announceFormat(s.storage.relay, s.member.Mesh(), &s.storage.format,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 // The default and the lower bound of Config.Timeout.
@@ -34,8 +35,10 @@ type Config struct {
 	Entries int            // the maximum number of registry entries
 	Timeout time.Duration  // how long a node may be silent before it counts as gone
 	Logger  *slog.Logger
-	// Reroutes is mesh.Config.Reroutes.
+	// Reroutes, Size and Clock are those of mesh.Config.
 	Reroutes bool
+	Size     int
+	Clock    wallclock.Source
 }
 
 // A Member is one node's part of a cluster. It implements node.Cluster.
@@ -61,6 +64,7 @@ func Join(ctx context.Context, c Config) (*Member, error) {
 	}
 	m := &Member{mesh: mesh.New(mesh.Config{
 		Transport: transport{c.Conn}, Timeout: c.Timeout, Logger: logger, Confirm: b.confirm, Reroutes: c.Reroutes,
+		Size: c.Size, Clock: c.Clock,
 	})}
 	f := &follower{bucket: b, replica: newReplica(), mesh: m.mesh, logger: logger}
 	if err := f.load(ctx); err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // expiryRetry is the delay before an overdue entry is checked again in a cluster, because another node is assigned to
-// expire it or because the write failed.
+// expire it, this node's clock is in doubt, or the write failed.
 const expiryRetry = 5 * time.Second
 
 // expiry checks each entry at its deadline. It keeps the deadlines in a heap, with one timer for the earliest.
@@ -79,7 +79,11 @@ func (ex *expiry) schedule() {
 		ex.timer()
 	}
 	ex.at = ex.queue[0].at
-	ex.timer = ex.registry.After(ex.at.Sub(ex.registry.Now()), ex.run)
+	wait := ex.at.Sub(ex.registry.Now())
+	if ex.registry.LocalBus != nil { // a cluster's deadlines follow the system clock, which may be corrected meanwhile
+		wait = min(wait, expiryRetry)
+	}
+	ex.timer = ex.registry.After(wait, ex.run)
 }
 
 func (ex *expiry) run() {
@@ -95,7 +99,7 @@ func (ex *expiry) run() {
 	ex.schedule()
 	ex.mu.Unlock()
 	for _, url := range urls {
-		ex.registry.expire(url, now)
+		ex.registry.expire(url)
 	}
 }
 
@@ -110,11 +114,12 @@ func (ex *expiry) stop() {
 
 // expire marks an expired entry as disconnected, or removes it if it is disconnected already or memory is short. An
 // entry that is not due yet is scheduled for another check.
-func (r *Registry) expire(url address.Address, now time.Time) {
+func (r *Registry) expire(url address.Address) {
 	if r.LocalBus != nil {
-		defer r.watchAgain(url, now)
+		defer r.watchAgain(url)
 	}
-	if !r.Assigned(url) {
+	now := r.Now()
+	if !r.Assigned(url) || !r.ClockTrusted() {
 		return
 	}
 	err := r.change(url, 0, func(current *engine.Entry) (*engine.Entry, error) {
@@ -131,7 +136,8 @@ func (r *Registry) expire(url address.Address, now time.Time) {
 	r.logFailed(url, err)
 }
 
-func (r *Registry) watchAgain(url address.Address, now time.Time) {
+func (r *Registry) watchAgain(url address.Address) {
+	now := r.Now()
 	if e, err := r.Engine.Read(url); err != nil {
 		return
 	} else if due := r.due(&e); due.After(now) {

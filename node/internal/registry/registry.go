@@ -39,6 +39,7 @@ type Config struct {
 	AllocatedTo   func(entity address.Address) (runtime address.Address) // the runtime that has reserved the address
 	CutOff        func() bool                                            // this node has lost contact with its cluster
 	Assigned      func(address.Address) bool                             // the address's entries are this node's to expire
+	ClockTrusted  func() bool                                            // Now agrees with the other nodes' clocks
 }
 
 // A Registry records which runtime owns each name. Its methods are safe for concurrent use.

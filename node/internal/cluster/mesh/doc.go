@@ -4,7 +4,7 @@
 //
 // A Mesh has a Peer for each stream. Tables replicate each node's keys and values, and Calls are requests with replies.
 // The quorum type decides whether the node is cut off, and the service type whether it must go out of service in a
-// partial partition.
+// partial partition. The clocks type finds out whether the node's clock is wrong.
 //
 // Mesh.mu is held while a packet or a tick is handled, so record handlers run one at a time and must not block. One
 // goroutine sends beacons, one runs the ticks, and each Peer has one that sends its packets. Each sendBuffer and each

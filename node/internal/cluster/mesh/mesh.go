@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 // A Kind selects the handler of a record. Nodes skip kinds that they do not know.
@@ -40,6 +42,8 @@ const (
 	FeedReport
 	FeedRefusal
 	SocketProgress
+	clockRequest
+	clockAnswer
 )
 
 const (
@@ -57,7 +61,7 @@ type Transport interface {
 	MaxPacket() int
 }
 
-// Config describes one node of a mesh. All fields but Reroutes are required.
+// Config describes one node of a mesh. The fields up to Confirm are required.
 type Config struct {
 	Transport Transport
 	Timeout   time.Duration // how long a peer may be silent before it counts as gone
@@ -67,6 +71,8 @@ type Config struct {
 	// Reroutes says that the Transport may find a way around a broken link. The node then waits longer before it goes
 	// out of service.
 	Reroutes bool
+	Size     int              // how many nodes the cluster has; 0 if that is not fixed
+	Clock    wallclock.Source // nil means wallclock.System
 }
 
 // A Mesh is one node's view of the others. Handlers run one at a time and must not block.
@@ -79,6 +85,7 @@ type Mesh struct {
 	quorum   quorum
 	links    links
 	service  service
+	clocks   clocks
 	live     atomic.Pointer[[]*Peer]
 
 	sent, resent atomic.Uint64
@@ -96,6 +103,9 @@ type Mesh struct {
 
 // New returns a Mesh. Add handlers and tables, then call Start.
 func New(c Config) *Mesh {
+	if c.Clock == nil {
+		c.Clock = wallclock.System
+	}
 	m := &Mesh{config: c, id: rand.Uint64(), tick: min(c.Timeout/8, maxTick), peers: map[uint64]*Peer{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.quorum.mesh = m
@@ -104,7 +114,11 @@ func New(c Config) *Mesh {
 	m.service.mesh = m
 	m.service.standing = waiting
 	m.service.view.Store(&View{Nodes: []uint64{m.id}})
+	m.clocks.mesh = m
+	m.clocks.verdict.Store(&clockVerdict{pending: true})
 	m.live.Store(&[]*Peer{})
+	m.Handle(clockRequest, m.clocks.answer)
+	m.Handle(clockAnswer, m.clocks.measure)
 	m.Handle(linkReport, m.links.receive)
 	m.Handle(tablesSent, func(from *Peer, _ []byte) { from.synced.Store(true) })
 	return m
@@ -139,6 +153,7 @@ func (m *Mesh) Start() error {
 	for m.pause() && m.Stats().Nodes <= len(m.Peers()) {
 	}
 	m.mu.Lock()
+	m.clocks.tick()
 	m.service.tick() // decide on service before the first client connects
 	m.mu.Unlock()
 	m.Sync()
@@ -314,6 +329,7 @@ func (m *Mesh) admit(p *Peer) {
 	m.live.Store(new(append(slices.Clone(m.Peers()), p)))
 	m.quorum.size = max(m.quorum.size, len(m.Peers())+1)
 	m.links.greet(p)
+	m.clocks.ask(p) // before tablesSent, by which the peer knows whether this node compares clocks
 	for _, t := range m.tables {
 		t.sendAll(p)
 	}
@@ -354,6 +370,7 @@ func (m *Mesh) check() {
 		}
 	}
 	m.quorum.tick(limit, stalled)
+	m.clocks.tick()
 	m.service.tick()
 }
 

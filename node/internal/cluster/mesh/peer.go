@@ -25,6 +25,7 @@ type Peer struct {
 	answered bool
 	silent   int    // ticks since its last packet
 	partial  []byte // the start of a record
+	clock    peerClock
 }
 
 func newPeer(m *Mesh, id, epoch uint64) *Peer {

@@ -19,7 +19,7 @@ const (
 )
 
 // ErrAside means that this node is out of service and leaves the clients to the other nodes, because it does not reach
-// all of them.
+// all of them or its clock is wrong.
 var ErrAside = errors.New("this node stands aside")
 
 var (
@@ -89,9 +89,13 @@ func (s *service) tick() {
 	m.links.announce(s.standing, s.owner.Load())
 	g := m.links.graph()
 	tolerance, problem := s.findProblem(g)
-	if s.standing == serving && s.cutOff == 0 {
+	switch wrongClock := m.clocks.problem(); {
+	case wrongClock != nil:
+		s.standing = unfit
+		s.leaveService(wrongClock)
+	case s.standing == serving && s.cutOff == 0:
 		s.stay(problem, tolerance)
-	} else {
+	default:
 		s.enter(problem)
 	}
 	m.links.announce(s.standing, s.owner.Load())
@@ -196,7 +200,9 @@ func (s *service) publish(g graph) {
 		Missing: g.missing(m.links.own), Unfit: s.aside.Load() != nil || s.cutOff > ownerGrace*m.limit(),
 		RecentGoodbye: s.recentShutdown > 0, RecentLoss: s.recentLoss > 0, OutranksLost: s.outranksLost,
 	}
-	v.Eligible = !v.Unfit && s.problemTicks == 0
+	clock := m.clocks.verdict.Load()
+	v.Unfit = v.Unfit || clock.wrong
+	v.Eligible = !v.Unfit && s.problemTicks == 0 && !clock.pending
 	for id, r := range g {
 		v.Nodes = append(v.Nodes, id)
 		v.Unreported = v.Unreported || r.standing == unreported
