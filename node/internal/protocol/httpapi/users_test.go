@@ -103,7 +103,8 @@ func TestAClientThatDoesNotAnswerIsUnconfirmed(t *testing.T) {
 		s.device(host.Options{Name: "ann"}, got)
 		s.admin().call("POST users/ann/send", "1").is(200, `"received":1`) // and the listener blocks
 		s.admin().call("POST users/ann/send", "2").is(200, `"received":0,"unconfirmed":1`).after(10 * time.Second)
-		go func() { _, _ = <-got, <-got }()
+		<-got // before the device closes, or its listener may never get the second message
+		<-got
 	})
 }
 
