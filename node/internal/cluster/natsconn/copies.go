@@ -175,3 +175,23 @@ func mayFetchAgain(id string, reports map[string]copyReport) bool {
 	}
 	return len(reports) == clusterSize-1 && whole > 0
 }
+
+// allDamaged reports whether both other members say that their copies are damaged.
+func allDamaged(reports map[string]copyReport) bool {
+	return bothOthers(reports, func(report copyReport) bool { return report.Damaged })
+}
+
+// allWhole reports whether both other members say that their copies are current and undamaged.
+func allWhole(reports map[string]copyReport) bool {
+	return bothOthers(reports, func(report copyReport) bool { return report.Current && !report.Damaged })
+}
+
+func bothOthers(reports map[string]copyReport, test func(copyReport) bool) bool {
+	count := 0
+	for _, report := range reports {
+		if test(report) {
+			count++
+		}
+	}
+	return count == clusterSize-1
+}

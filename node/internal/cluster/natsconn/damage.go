@@ -1,9 +1,11 @@
 package natsconn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,8 +14,13 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
-// fileCheckPause is the time between two background checks of all files.
-const fileCheckPause = 10 * time.Second
+const (
+	// fileCheckPause is the time between two background checks of all files.
+	fileCheckPause = 10 * time.Second
+	// A server that is about to start tries readAttempts times to read its files.
+	readAttempts = 10
+	readPause    = 200 * time.Millisecond
+)
 
 // A FileCheck finds damage in an embedded server's files, and deals with it (docs/internals/damage.md). A single node
 // removes the bad records. A member only records the damage, and its Replicas then have the whole copy replaced.
@@ -21,12 +28,14 @@ type FileCheck struct {
 	folder    natsfiles.Folder
 	guard     natsfiles.Guard
 	member    bool
+	disabled  bool // the server's version is unknown, so no file can be judged
 	freeBytes func() int64
 	logger    *slog.Logger
 	restart   func(whileStopped func() error) error // restarts the server
 
-	handling  sync.Mutex                       // held while a running server's damage is dealt with
-	found     atomic.Pointer[natsfiles.Damage] // damage in a file that is still in use
+	handling  sync.Mutex             // held while a running server's damage is dealt with
+	found     atomic.Pointer[string] // damage in a file that is still in use, or that has left a member's copy incomplete
+	chosen    atomic.Bool            // an operator has made this copy the source, and the others do not have it yet
 	repairs   atomic.Uint64
 	lastCheck atomic.Int64 // Unix seconds
 }
@@ -47,21 +56,64 @@ func (c *FileCheck) Stats() FileStats {
 	return stats
 }
 
-// checkStopped returns the damage of a server that does not run.
-func (c *FileCheck) checkStopped() []natsfiles.Damage {
-	found := c.folder.CheckStopped()
+// checkStopped returns the damage of a server that does not run. NATS must not start after an error, because it would
+// ignore or cut off what it cannot read.
+func (c *FileCheck) checkStopped() ([]natsfiles.Damage, error) {
+	if c.disabled {
+		return nil, nil
+	}
+	found, err := c.folder.CheckStopped()
+	for attempt := 1; err != nil && attempt < readAttempts; attempt++ {
+		time.Sleep(readPause)
+		found, err = c.folder.CheckStopped()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the data folder: %w", err)
+	}
 	c.lastCheck.Store(time.Now().Unix())
-	return found
+	return found, nil
 }
 
-// repair makes the files safe for NATS to open.
+// losses returns the damage whose repair can lose confirmed data.
+func losses(found []natsfiles.Damage) []natsfiles.Damage {
+	return slices.DeleteFunc(slices.Clone(found), func(d natsfiles.Damage) bool { return d.Recoverable })
+}
+
+// repair makes the files safe for NATS to open. A member that loses records by this must later fetch its copy again.
 func (c *FileCheck) repair(found []natsfiles.Damage) error {
-	remedy := natsfiles.KeepIntact
-	if c.member {
-		remedy = natsfiles.CutOff
+	if !c.member {
+		return c.repairFiles(found)
 	}
+	if lost := losses(found); len(lost) > 0 {
+		if err := c.folder.MarkIncomplete(lost[0].String()); err != nil {
+			return fmt.Errorf("record that %s is damaged: %w", lost[0].File, err)
+		}
+	}
+	cause, err := c.folder.Incomplete()
+	if err != nil {
+		return err
+	}
+	if cause != "" {
+		c.found.Store(&cause)
+	}
+	return c.repairFiles(found)
+}
+
+// keepCopy repairs a member's files, and makes them count as whole.
+func (c *FileCheck) keepCopy(found []natsfiles.Damage) error {
+	c.logger.Warn("this member keeps its copy without the damaged records, and the others fetch it",
+		"file", c.folder.ChoicePath())
+	if err := c.repair(found); err != nil {
+		return err
+	}
+	c.found.Store(nil)
+	c.chosen.Store(true)
+	return c.folder.TakeChoice()
+}
+
+func (c *FileCheck) repairFiles(found []natsfiles.Damage) error {
 	for _, d := range found {
-		kept, err := c.folder.Repair(d, remedy)
+		kept, err := c.folder.Repair(d)
 		if err != nil {
 			const format = "%s is damaged, and cannot be repaired: %w; make room on the disk, or restore a backup " +
 				"(docs/durability.md#damaged-data)"
@@ -99,22 +151,35 @@ func (c *FileCheck) copyIsWhole() {
 	}
 }
 
-// run checks the files of the running server until ctx ends.
+// run checks the files of the running server until ctx ends. A file that cannot be read is tried again in the next
+// pass. Until then lastCheck stands still, so that an alert fires if the error lasts.
 func (c *FileCheck) run(ctx context.Context) {
+	if c.disabled {
+		return
+	}
+	var unreadable error
 	for sleep.For(ctx, fileCheckPause) == nil {
-		c.folder.CheckRunning(ctx, func(d *natsfiles.Damage) {
+		allRead := unreadable == nil
+		unreadable = nil
+		c.folder.CheckRunning(ctx, func(d *natsfiles.Damage, err error) {
+			unreadable = cmp.Or(unreadable, err)
 			if d != nil {
 				c.handle(*d)
 			}
-			c.lastCheck.Store(time.Now().Unix())
+			if allRead && unreadable == nil {
+				c.lastCheck.Store(time.Now().Unix())
+			}
 		})
+		if unreadable != nil {
+			c.logger.Warn("cannot check a stored file; trying again", "error", unreadable)
+		}
 	}
 }
 
 // BeforeRead checks and repairs the files with these messages of a stream, before a single node's NATS reads them. It
 // does nothing on a cluster member, because the other members still have what NATS truncates.
 func (c *FileCheck) BeforeRead(stream string, first, last uint64) {
-	if c.member {
+	if c.member || c.disabled {
 		return
 	}
 	d := c.guard.Check(stream, first, last)
@@ -130,7 +195,7 @@ func (c *FileCheck) handle(d natsfiles.Damage) {
 	if !d.Remains() {
 		return
 	}
-	earlier := c.found.Swap(&d)
+	earlier := c.found.Swap(new(d.String()))
 	if c.member {
 		if earlier == nil {
 			c.logger.Error("a stored file is damaged", "file", d.File, "cause", d.Cause)
@@ -147,11 +212,11 @@ func (c *FileCheck) handle(d natsfiles.Damage) {
 
 // err returns why a member's files make its copy unfit, or nil.
 func (c *FileCheck) err() error {
-	d := c.found.Load()
-	if d == nil {
+	damage := c.found.Load()
+	if damage == nil {
 		return nil
 	}
-	return damagedFile(*d)
+	return damagedFile(*damage)
 }
 
-func damagedFile(d natsfiles.Damage) error { return fmt.Errorf("a stored file is damaged: %v", d) }
+func damagedFile(damage string) error { return fmt.Errorf("a stored file is damaged: %s", damage) }

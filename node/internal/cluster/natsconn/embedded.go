@@ -34,6 +34,8 @@ type Embedded struct {
 	Logger          *slog.Logger // nil: no log
 	// FreeBytes measures the disk. If it is nil, a member keeps no damaged copy while it fetches a new one.
 	FreeBytes func() int64
+
+	version string // replaces that of nats-server in tests
 }
 
 // A Server is a running embedded server.
@@ -53,28 +55,23 @@ type Server struct {
 // Start returns when the server has read its files. A cluster may not have a leader yet: see Retry.
 func (e Embedded) Start() (*Server, error) {
 	files := e.newFileCheck()
-	return e.start(files, files.checkStopped())
-}
-
-// StartMember is Start for a member that has passed Admit. If its files are damaged, it waits until the other members
-// can replace them.
-func (e Embedded) StartMember(ctx context.Context) (*Server, error) {
-	files := e.newFileCheck()
-	found := files.checkStopped()
-	if len(found) == 0 {
-		return e.start(files, nil)
-	}
-	available, err := e.awaitSources(ctx, found)
+	found, err := files.checkStopped()
 	if err != nil {
 		return nil, err
 	}
-	if !available {
-		return e.start(files, found)
-	}
-	if err := files.discardCopy(damagedFile(found[0])); err != nil {
+	if err := files.repair(found); err != nil {
 		return nil, err
 	}
-	return e.start(files, nil)
+	return e.start(files)
+}
+
+// StartMember is Start for a member that has passed Admit. If its files have lost data, it waits for the other members.
+func (e Embedded) StartMember(ctx context.Context) (*Server, error) {
+	files := e.newFileCheck()
+	if err := e.prepareCopy(ctx, files); err != nil {
+		return nil, err
+	}
+	return e.start(files)
 }
 
 func (e Embedded) logger() *slog.Logger { return cmp.Or(e.Logger, slog.New(slog.DiscardHandler)) }
@@ -83,23 +80,26 @@ func (e Embedded) newFileCheck() *FileCheck {
 	folder := natsfiles.Folder(e.Dir)
 	files := &FileCheck{folder: folder, member: e.Cluster != nil, freeBytes: e.FreeBytes, logger: e.logger()}
 	files.guard.Folder = folder
+	version := cmp.Or(e.version, server.VERSION)
+	files.disabled = !natsfiles.KnowsVersion(version)
+	if files.disabled {
+		files.logger.Warn("the files of this nats-server release are not checked for damage; build with the release in "+
+			"hyroute's go.mod", "version", version)
+	}
 	if files.freeBytes == nil {
 		files.freeBytes = func() int64 { return 0 }
 	}
 	return files
 }
 
-// start repairs the damage that was found, and starts the server.
-func (e Embedded) start(files *FileCheck, found []natsfiles.Damage) (*Server, error) {
+// start starts the server on files that are safe to open.
+func (e Embedded) start(files *FileCheck) (*Server, error) {
 	s, err := e.newServer()
 	if err != nil {
 		return nil, err
 	}
 	s.files = files
 	files.restart = s.restart
-	if err := files.repair(found); err != nil {
-		return nil, err
-	}
 	if err := s.start(); err != nil {
 		return nil, err
 	}
@@ -107,6 +107,9 @@ func (e Embedded) start(files *FileCheck, found []natsfiles.Damage) (*Server, er
 	s.stop = stop
 	s.recovery.Go(func() { s.restartAfterFailures(ctx) })
 	s.recovery.Go(func() { files.run(ctx) })
+	if files.err() != nil {
+		s.recovery.Go(func() { s.leadNothingWhileDamaged(ctx) })
+	}
 	return s, nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
 const (
@@ -69,8 +71,12 @@ func (s *Server) restart(whileStopped func() error) error {
 	s.shutdown()
 	s.log.failure.Store(nil)
 	err := whileStopped()
+	var found []natsfiles.Damage
 	if err == nil {
-		err = s.files.repair(s.files.checkStopped())
+		found, err = s.files.checkStopped()
+	}
+	if err == nil {
+		err = s.files.repair(found)
 	}
 	if err == nil {
 		err = s.start()

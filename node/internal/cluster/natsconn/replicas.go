@@ -102,6 +102,10 @@ func (r *Replicas) replaceCopy(damage error, others map[string]copyReport) {
 	if !mayFetchAgain(r.Server.peerID(), others) {
 		r.Server.StepDown()
 		r.waiting.Do(func() {
+			if allDamaged(others) {
+				r.Server.files.reportAllDamaged(damage)
+				return
+			}
 			r.Conn.Logger.Error("this member will fetch its copy again when both others are up to date and run 0.5.0 "+
 				"or later (docs/cluster.md#a-damaged-member)", "cause", damage)
 		})
@@ -147,7 +151,12 @@ func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[st
 	if r.counts == nil {
 		r.counts = countChecks{}
 	}
-	r.counts.observe(counts(local), others)
+	if allWhole(others) {
+		r.Server.files.chosen.Store(false)
+	}
+	if !r.Server.files.chosen.Load() { // a chosen copy may lack messages that the damaged ones have
+		r.counts.observe(counts(local), others)
+	}
 	status.following = status.Total > 0 && len(behind) == 0
 	status.Damage = cmp.Or(r.Server.files.err(), r.counts.err())
 	switch {

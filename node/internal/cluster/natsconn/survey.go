@@ -143,6 +143,16 @@ func (s *survey) allServing() bool {
 	return serving >= clusterSize-1
 }
 
+// anyStoring says whether another member runs JetStream with its streams.
+func (s *survey) anyStoring() bool {
+	for _, r := range s.complete() {
+		if r.jetStream.Streams > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func hasLeaders(js *server.JSInfo) bool {
 	for _, account := range js.AccountDetails {
 		for _, stream := range account.Streams {

@@ -2,6 +2,7 @@ package natsfiles
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
@@ -55,8 +56,12 @@ type blockParser struct {
 
 // A parsedBlock says which parts of a block file hold no intact record.
 type parsedBlock struct {
-	bad   []span
-	first uint64 // the sequence of the first intact message; 0 without one
+	bad []span
+	// These are sequences, and 0 if there is no such intact record.
+	first     uint64 // of the first message
+	highest   uint64 // of all records, including those that stand for a deleted message
+	beforeBad uint64 // the highest before the first bad span
+	afterBad  uint64 // of the first message after that span
 }
 
 func (p blockParser) parse() (block parsedBlock) {
@@ -67,12 +72,24 @@ func (p blockParser) parse() (block parsedBlock) {
 			at = next
 			continue
 		}
-		if block.first == 0 && p.sequence(at)&markerFlags == 0 {
-			block.first = p.sequence(at)
-		}
+		block.add(p.sequence(at))
 		at += p.length(at)
 	}
 	return block
+}
+
+func (b *parsedBlock) add(sequence uint64) {
+	b.highest = max(b.highest, sequence&^markerFlags)
+	if len(b.bad) == 0 {
+		b.beforeBad = b.highest
+	}
+	if sequence&markerFlags != 0 {
+		return
+	}
+	b.first = cmp.Or(b.first, sequence)
+	if len(b.bad) > 0 {
+		b.afterBad = cmp.Or(b.afterBad, sequence)
+	}
 }
 
 func (p blockParser) length(at int) int {

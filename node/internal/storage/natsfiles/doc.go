@@ -5,5 +5,5 @@
 // had been deleted. This package therefore reads the files itself, before NATS does and while NATS runs.
 //
 // Folder checks and repairs a data folder, and Guard checks single files just before NATS reads them. The package
-// starts no goroutines. The caller must stop NATS before a repair.
+// starts no goroutines. The caller must stop NATS before a repair, and use neither unless KnowsVersion is true.
 package natsfiles

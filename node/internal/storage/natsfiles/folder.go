@@ -2,11 +2,8 @@ package natsfiles
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,103 +25,133 @@ const (
 // A Folder is the path of a data folder.
 type Folder string
 
-// Damage is a file with bad content.
+// Damage is a file whose bytes were read, in a known format, and are wrong. A file that cannot be read is an error.
 type Damage struct {
 	File  string
 	Cause string
-	// Unfinished means that only the last write to the file is incomplete.
+	// Unfinished means that the file only lacks writes that were not synced, as after a power cut. The disk is healthy.
 	Unfinished bool
-	// AfterCrash means that a power failure can cause this damage on a healthy member, which repairs it from its Raft
-	// log.
-	AfterCrash bool
+	// Recoverable means that Repair loses nothing that was confirmed. It is true for all that is Unfinished.
+	Recoverable bool
 
 	store store
-	block int   // the number of a block file, or 0
-	err   error // why the file could not be read
+	block int // the number of a block file, or 0
 }
 
 func (d Damage) String() string { return d.File + ": " + d.Cause }
 
-// Remains reports whether the file still has this damage.
+// InRaftLog reports whether the file holds what a member has acknowledged to the others.
+func (d Damage) InRaftLog() bool { return d.store.raft }
+
+// Remains reports whether the file can be read, and still has this damage.
 func (d Damage) Remains() bool {
 	if d.block == 0 {
-		return len(d.store.checkSmallFiles()) > 0
+		found, _ := d.store.checkSmallFiles() // finds nothing after an error
+		return len(found) > 0
 	}
 	now, _ := d.store.checkBlock(d.block, false)
-	return now != nil && now.Cause == d.Cause
-}
-
-// unreadable returns the Damage for a read error. It returns nil if NATS has removed the file or permission is denied.
-func (s store) unreadable(path string, block int, err error) *Damage {
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-		return nil
-	}
-	return &Damage{File: path, Cause: "it cannot be read", store: s, block: block, err: err}
-}
-
-func appendDamage(found []Damage, d *Damage) []Damage {
-	if d == nil {
-		return found
-	}
-	return append(found, *d)
+	return now.damage != nil && now.damage.Cause == d.Cause
 }
 
 func (f Folder) stream(name string) store {
 	return store{dir: filepath.Join(string(f), streamsDir, name)}
 }
 
-func (f Folder) stores() (all []store) {
+func (f Folder) stores() (all []store, err error) {
 	for _, parent := range []string{streamsDir, raftDir} {
 		dir := filepath.Join(string(f), parent)
-		for _, name := range namesIn(dir) {
+		names, err := namesIn(dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
 			if !strings.HasPrefix(name, ".") { // NATS is deleting those
 				all = append(all, store{filepath.Join(dir, name), parent == raftDir})
 			}
 		}
 	}
-	return all
+	return all, nil
 }
 
 // BlocksOf returns the directory that holds a stream's messages, and whether it has any files of them.
 func (f Folder) BlocksOf(stream string) (dir string, exist bool) {
 	s := f.stream(stream)
-	return filepath.Join(s.dir, blocksDir), len(s.blocks()) > 0
+	blocks, err := s.blocks()
+	return filepath.Join(s.dir, blocksDir), len(blocks) > 0 || err != nil
 }
 
 // CheckStopped returns the damage in a folder whose server does not run. It leaves the older files of a large stream
-// to CheckRunning, unless NATS would read them at its start.
-func (f Folder) CheckStopped() (found []Damage) {
-	for _, s := range f.stores() {
-		found = append(found, s.checkSmallFiles()...)
-		blocks := s.blocks()
-		if len(blocks) > startBlocks && !s.raft && s.indexIsCurrent(blocks) {
-			blocks = blocks[len(blocks)-startBlocks:]
+// to CheckRunning, unless NATS would read them at its start. It fails if a file cannot be read.
+func (f Folder) CheckStopped() (found []Damage, err error) {
+	stores, err := f.stores()
+	if err != nil {
+		return nil, err
+	}
+	snapshots, err := snapshotSequences(stores)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range stores {
+		small, err := s.checkSmallFiles()
+		if err != nil {
+			return nil, err
 		}
-		for i, number := range blocks {
-			d, _ := s.checkBlock(number, i == len(blocks)-1)
-			found = appendDamage(found, d)
+		found = append(found, small...)
+		files, err := s.checkStoppedBlocks()
+		if err != nil {
+			return nil, err
+		}
+		if snapshot, replicated := snapshots[s.name()]; replicated {
+			judgeReplica(files, snapshot)
+		}
+		for _, file := range files {
+			if file.damage != nil {
+				found = append(found, *file.damage)
+			}
 		}
 	}
-	return found
+	return found, nil
 }
 
-// CheckRunning slowly reads all files of a running server. It calls visit after each, with its damage or nil, and
-// returns at the end or when ctx ends.
-func (f Folder) CheckRunning(ctx context.Context, visit func(*Damage)) {
-	for _, s := range f.stores() {
-		d := confirmed(func() *Damage { return first(s.checkSmallFiles()) })
-		if d != nil && !s.beingCreated() {
-			visit(d)
+func (s store) checkStoppedBlocks() (files []checkedFile, err error) {
+	blocks, err := s.blocks()
+	if len(blocks) > startBlocks && !s.raft && s.indexIsCurrent(blocks) {
+		blocks = blocks[len(blocks)-startBlocks:]
+	}
+	for i, number := range blocks {
+		file, err := s.checkBlock(number, i == len(blocks)-1)
+		if err != nil {
+			return nil, err
 		}
-		blocks := s.blocks()
+		files = append(files, file)
+	}
+	return files, err
+}
+
+// CheckRunning slowly reads all files of a running server. It calls visit after each, with its damage or the reason why
+// it cannot be read, if any. It returns at the end or when ctx ends.
+func (f Folder) CheckRunning(ctx context.Context, visit func(*Damage, error)) {
+	stores, err := f.stores()
+	if err != nil {
+		visit(nil, err)
+	}
+	for _, s := range stores {
+		visit(confirmed(func() (*Damage, error) {
+			found, err := s.checkSmallFiles()
+			return first(found), err
+		}))
+		blocks, err := s.blocks()
+		if err != nil {
+			visit(nil, err)
+		}
 		for i, number := range blocks {
 			last := i == len(blocks)-1
 			size := sizeOf(s.blockPath(number))
 			if !last {
 				dropFromCache(s.blockPath(number))
 			}
-			d, _ := s.checkRunningBlock(number, last)
-			visit(d)
+			d, _, err := s.checkRunningBlock(number, last)
+			visit(d, err)
 			if sleep.For(ctx, time.Duration(size)*time.Second/checkRate) != nil {
 				return
 			}
@@ -132,37 +159,30 @@ func (f Folder) CheckRunning(ctx context.Context, visit func(*Damage)) {
 	}
 }
 
-// beingCreated reports whether a stream's directory has no message yet, or no longer exists.
-func (s store) beingCreated() bool {
-	return !s.raft && !slices.ContainsFunc(s.blocks(), func(number int) bool { return sizeOf(s.blockPath(number)) > 0 })
-}
-
 // checkRunningBlock is checkBlock for a file that NATS may be writing.
-func (s store) checkRunningBlock(number int, last bool) (d *Damage, firstSequence uint64) {
-	d = confirmed(func() *Damage {
-		d, firstSequence = s.checkBlock(number, last)
-		if d != nil && d.Unfinished {
-			return nil
-		}
-		return d
+func (s store) checkRunningBlock(number int, last bool) (d *Damage, firstSequence uint64, err error) {
+	d, err = confirmed(func() (*Damage, error) {
+		file, err := s.checkBlock(number, last)
+		firstSequence = file.first
+		return file.damage, err
 	})
-	return d, firstSequence
+	return d, firstSequence, err
 }
 
-// confirmed returns damage that a check finds three times in the same place.
-func confirmed(check func() *Damage) *Damage {
-	d := check()
+// confirmed returns damage that a check finds three times in the same place, and that is no write in progress.
+func confirmed(check func() (*Damage, error)) (*Damage, error) {
+	d, err := check()
 	for range 2 {
-		if d == nil {
-			return nil
+		if d == nil || d.Unfinished {
+			return nil, err
 		}
 		time.Sleep(recheckPause)
-		again := check()
+		again, err := check()
 		if again == nil || again.String() != d.String() {
-			return nil
+			return nil, err
 		}
 	}
-	return d
+	return d, nil
 }
 
 func first(found []Damage) *Damage {

@@ -65,7 +65,11 @@ func (s *guardedStream) list() {
 	if time.Since(s.listed) < guardInterval {
 		return
 	}
-	s.blocks = s.store.blocks()
+	blocks, err := s.store.blocks()
+	if err != nil {
+		return // the next call tries again
+	}
+	s.blocks = blocks
 	s.listed = time.Now()
 	maps.DeleteFunc(s.checked, func(number int, _ checkedBlock) bool {
 		_, exists := slices.BinarySearch(s.blocks, number)
@@ -92,7 +96,10 @@ func (s *guardedStream) checkUnlessRecent(i int) checkedBlock {
 	if block := s.checked[number]; time.Since(block.at) < guardInterval {
 		return block
 	}
-	d, first := s.store.checkRunningBlock(number, i == len(s.blocks)-1)
+	d, first, err := s.store.checkRunningBlock(number, i == len(s.blocks)-1)
+	if err != nil {
+		return s.checked[number] // the next call tries again
+	}
 	if d != nil {
 		s.damage = d
 		return checkedBlock{first: first}

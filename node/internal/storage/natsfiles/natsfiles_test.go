@@ -2,12 +2,15 @@ package natsfiles_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -59,17 +62,30 @@ func newFolder(t *testing.T) (folder natsfiles.Folder, block string, content []b
 	return natsfiles.Folder(dir), block, content
 }
 
+func check(t *testing.T, folder natsfiles.Folder) []natsfiles.Damage {
+	t.Helper()
+	found, err := folder.CheckStopped()
+	testbed.Check(t, err)
+	return found
+}
+
+func TestTheServerVersionIsVerified(t *testing.T) {
+	if !natsfiles.KnowsVersion(server.VERSION) {
+		t.Fatalf("nats-server %s is not verified; see \"Upgrading nats-server\" in CONTRIBUTING.md", server.VERSION)
+	}
+}
+
 // This test also fails if a new version of NATS changes the format of its files.
 func TestEveryChangedBitIsFound(t *testing.T) {
 	folder, block, content := newFolder(t)
-	if found := folder.CheckStopped(); len(found) > 0 {
+	if found := check(t, folder); len(found) > 0 {
 		t.Fatal(found)
 	}
 	for bit := range 8 * len(content) {
 		changed := bytes.Clone(content)
 		changed[bit/8] ^= 1 << (bit % 8)
 		testbed.Check(t, os.WriteFile(block, changed, 0o600))
-		if found := folder.CheckStopped(); len(found) != 1 || found[0].File != block {
+		if found := check(t, folder); len(found) != 1 || found[0].File != block {
 			t.Fatalf("bit %d of byte %d: %v", bit%8, bit/8, found)
 		}
 	}
@@ -104,12 +120,12 @@ func TestARepairCostsOneMessageAndKeepsTheFile(t *testing.T) {
 	}
 }
 
-func TestAnUnfinishedWriteIsNoAlarm(t *testing.T) {
-	folder, block, content := newFolder(t)
-	testbed.Check(t, os.WriteFile(block, append(content, content[:30]...), 0o600))
-	folder.CheckRunning(t.Context(), func(d *natsfiles.Damage) {
-		if d != nil {
-			t.Error(d)
+// expectNoAlarm checks a folder as that of a running server, and then starts a server on it.
+func expectNoAlarm(t *testing.T, folder natsfiles.Folder) {
+	t.Helper()
+	folder.CheckRunning(t.Context(), func(d *natsfiles.Damage, err error) {
+		if d != nil || err != nil {
+			t.Error(d, err)
 		}
 	})
 	withStream(t, string(folder), func(_ jetstream.JetStream, stream jetstream.Stream) {
@@ -119,5 +135,90 @@ func TestAnUnfinishedWriteIsNoAlarm(t *testing.T) {
 	})
 	if kept := folder.Kept(); len(kept) > 0 {
 		t.Errorf("%v count as damage", kept)
+	}
+}
+
+func TestAnUnfinishedWriteIsNoAlarm(t *testing.T) {
+	for name, tail := range map[string]func([]byte) []byte{
+		"short": func(content []byte) []byte { return content[:30] },
+		"zeros": func([]byte) []byte { return make([]byte, 600) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			folder, block, content := newFolder(t)
+			testbed.Check(t, os.WriteFile(block, append(content, tail(content)...), 0o600))
+			expectNoAlarm(t, folder)
+		})
+	}
+}
+
+// nats-server 2.15.4 writes meta.inf.new, then meta.sum, and then renames the first.
+func TestStagedSettingsAreNoAlarm(t *testing.T) {
+	for name, checksumWritten := range map[string]bool{"before the checksum": false, "after it": true} {
+		t.Run(name, func(t *testing.T) {
+			folder, block, _ := newFolder(t)
+			path := filepath.Join(block, "..", "..", "meta.inf")
+			matching, err := os.ReadFile(path)
+			testbed.Check(t, err)
+			current, staged := matching, []byte("{}")
+			if checksumWritten {
+				current, staged = staged, current
+			}
+			testbed.Check(t, os.WriteFile(path, current, 0o600))
+			testbed.Check(t, os.WriteFile(path+".new", staged, 0o600))
+			expectNoAlarm(t, folder)
+			if now, _ := os.ReadFile(path); !bytes.Equal(now, matching) {
+				t.Errorf("the settings are %s", now)
+			}
+		})
+	}
+}
+
+func TestAFileThatCannotBeOpenedIsNoDamage(t *testing.T) {
+	for _, name := range []string{"msgs/1.blk", "msgs", "meta.inf", "meta.sum", ".."} {
+		t.Run(name, func(t *testing.T) {
+			folder, block, _ := newFolder(t)
+			path := filepath.Join(block, "..", "..", name)
+			away := filepath.Join(string(folder), "away")
+			testbed.Check(t, os.Rename(path, away))
+			testbed.Check(t, os.Symlink(path, path)) // not even root can open a link to itself
+			if found, err := folder.CheckStopped(); len(found) > 0 || !errors.Is(err, syscall.ELOOP) {
+				t.Errorf("stopped: %v, %v", found, err)
+			}
+			var failure error
+			folder.CheckRunning(t.Context(), func(d *natsfiles.Damage, err error) {
+				failure = errors.Join(failure, err)
+				if d != nil {
+					t.Error(d)
+				}
+			})
+			if !errors.Is(failure, syscall.ELOOP) {
+				t.Errorf("running: %v", failure)
+			}
+			guard := natsfiles.Guard{Folder: folder}
+			if d := guard.Check(streamName, 1, count); d != nil {
+				t.Error(d)
+			}
+			testbed.Check(t, os.Remove(path))
+			testbed.Check(t, os.Rename(away, path))
+			expectNoAlarm(t, folder)
+		})
+	}
+}
+
+func TestAnUnknownFormatIsNoDamage(t *testing.T) {
+	for name, encrypted := range map[string]bool{"compressed": false, "encrypted": true} {
+		t.Run(name, func(t *testing.T) {
+			folder, block, content := newFolder(t)
+			slices.Reverse(content)
+			if encrypted {
+				testbed.Check(t, os.WriteFile(filepath.Join(block, "..", "..", "meta.key"), []byte("key"), 0o600))
+			} else {
+				content = append((&server.CompressionInfo{Algorithm: server.S2Compression}).MarshalMetadata(), content...)
+			}
+			testbed.Check(t, os.WriteFile(block, content, 0o600))
+			if found := check(t, folder); len(found) > 0 {
+				t.Error(found)
+			}
+		})
 	}
 }

@@ -19,22 +19,13 @@ const (
 	timeLayout       = "20060102T150405.000Z"
 )
 
-// A Remedy says which records of a damaged block file remain.
-type Remedy bool
-
-const (
-	// KeepIntact keeps all intact records.
-	KeepIntact Remedy = true
-	// CutOff keeps the records before the damage. A member's Raft log refills only the end of a stream, and not a gap.
-	CutOff Remedy = false
-)
-
 // KeptDir returns the directory of the damaged files that were set aside.
 func (f Folder) KeptDir() string { return filepath.Join(string(f), keptDir) }
 
 // Kept returns the paths of what was set aside, without the files that only had an unfinished write.
 func (f Folder) Kept() (paths []string) {
-	for _, name := range namesIn(f.KeptDir()) {
+	names, _ := namesIn(f.KeptDir()) // only reports use the result
+	for _, name := range names {
 		if !strings.HasSuffix(name, unfinishedSuffix) {
 			paths = append(paths, filepath.Join(f.KeptDir(), name))
 		}
@@ -53,10 +44,7 @@ func (f Folder) newKeptPath(words ...string) (string, error) {
 
 // Repair makes a damaged file safe for NATS to open, which must not be running. It first keeps the file as it was
 // found, and returns that copy's path. After a crash it can be repeated.
-func (f Folder) Repair(d Damage, remedy Remedy) (kept string, err error) {
-	if d.err != nil {
-		return "", d.err
-	}
+func (f Folder) Repair(d Damage) (kept string, err error) {
 	name := filepath.Base(d.File)
 	if d.Unfinished {
 		name += unfinishedSuffix
@@ -65,10 +53,22 @@ func (f Folder) Repair(d Damage, remedy Remedy) (kept string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if d.block == 0 {
-		return kept, setFileAside(d.File, kept)
+	if d.block > 0 {
+		return kept, rewriteBlock(d, kept)
 	}
-	return kept, rewriteBlock(d, remedy, kept)
+	if err := setFileAside(d.File, kept); err != nil {
+		return "", err
+	}
+	return kept, d.store.useStagedSettings()
+}
+
+// useStagedSettings finishes a change of the settings whose checksum is written. Releases before 2.15.4 would not.
+func (s store) useStagedSettings() error {
+	staged, err := s.readSettings(stagedSettingsFile)
+	if staged == nil {
+		return err
+	}
+	return fsync.Rename(filepath.Join(s.dir, stagedSettingsFile), filepath.Join(s.dir, settingsFile))
 }
 
 // setFileAside moves a damaged file to the path kept. It is for files that are recreated when they are missing.
@@ -80,7 +80,8 @@ func setFileAside(path, kept string) error {
 	return err
 }
 
-func rewriteBlock(d Damage, remedy Remedy, kept string) error {
+// rewriteBlock keeps all intact records of a stream, and those before the damage of a Raft log, which can have no gap.
+func rewriteBlock(d Damage, kept string) error {
 	parser, err := d.store.readBlock(d.block)
 	if err != nil {
 		return err
@@ -90,7 +91,7 @@ func rewriteBlock(d Damage, remedy Remedy, kept string) error {
 	for _, bad := range parser.parse().bad {
 		remaining = append(remaining, parser.content[next:bad.start]...)
 		next = bad.end
-		if remedy == CutOff {
+		if d.store.raft {
 			next = len(parser.content)
 			break
 		}
@@ -100,7 +101,7 @@ func rewriteBlock(d Damage, remedy Remedy, kept string) error {
 		return err
 	}
 	// The index counts the removed records. Without it, NATS reads the blocks again.
-	if err := os.Remove(d.store.indexPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := unlessMissing(os.Remove(d.store.indexPath())); err != nil {
 		return err
 	}
 	return writeSynced(d.File, remaining)
@@ -108,7 +109,7 @@ func rewriteBlock(d Damage, remedy Remedy, kept string) error {
 
 // writeSynced replaces a file atomically.
 func writeSynced(path string, content []byte) error {
-	temporary := path + ".tmp" // NATS ignores this ending
+	temporary := path + temporarySuffix
 	defer os.Remove(temporary)
 	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -134,9 +135,10 @@ func (f Folder) SetAllAside(free int64) error {
 		if err == nil {
 			err = fsync.Rename(path, filepath.Join(kept, account))
 		}
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
+		err = unlessMissing(err)
+	}
+	if err == nil {
+		err = unlessMissing(os.Remove(f.incompletePath()))
 	}
 	if err != nil {
 		return fmt.Errorf("set the damaged copy aside: %w", err)

@@ -15,9 +15,13 @@ import (
 const (
 	settingsFile    = "meta.inf"
 	settingsSumFile = "meta.sum"
-	blocksDir       = "msgs"
-	indexFile       = "index.db"
-	snapshotsDir    = "snapshots"
+	// stagedSettingsFile is where nats-server 2.15.4 keeps new settings until it has written their checksum.
+	stagedSettingsFile = "meta.inf.new"
+	keyFile            = "meta.key"
+	temporarySuffix    = ".tmp" // NATS ignores files with this ending
+	blocksDir          = "msgs"
+	indexFile          = "index.db"
+	snapshotsDir       = "snapshots"
 )
 
 // A store is the directory of a stream, or of a Raft log.
@@ -35,8 +39,9 @@ func (s store) blockPath(number int) string {
 func (s store) indexPath() string { return filepath.Join(s.dir, blocksDir, indexFile) }
 
 // blocks returns the numbers of the block files, in ascending order.
-func (s store) blocks() (numbers []int) {
-	for _, name := range namesIn(filepath.Join(s.dir, blocksDir)) {
+func (s store) blocks() (numbers []int, err error) {
+	names, err := namesIn(filepath.Join(s.dir, blocksDir))
+	for _, name := range names {
 		digits, isBlock := strings.CutSuffix(name, ".blk")
 		number, err := strconv.Atoi(digits)
 		if isBlock && err == nil {
@@ -44,82 +49,134 @@ func (s store) blocks() (numbers []int) {
 		}
 	}
 	slices.Sort(numbers)
-	return numbers
+	return numbers, err
+}
+
+// snapshots returns the paths of a Raft log's snapshots.
+func (s store) snapshots() (paths []string, err error) {
+	names, err := namesIn(filepath.Join(s.dir, snapshotsDir))
+	for _, name := range names {
+		if strings.HasPrefix(name, "snap.") && !strings.HasSuffix(name, temporarySuffix) {
+			paths = append(paths, filepath.Join(s.dir, snapshotsDir, name))
+		}
+	}
+	return paths, err
+}
+
+type settings struct {
+	Subjects []string
+	Metadata map[string]string
+}
+
+// readSettings returns nil if the file is missing or does not match the checksum.
+func (s store) readSettings(file string) (*settings, error) {
+	text, err := os.ReadFile(filepath.Join(s.dir, file))
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	sum, err := os.ReadFile(filepath.Join(s.dir, settingsSumFile))
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	checksum := newChecksum(s.name())
+	checksum.Write(text)
+	if hex.EncodeToString(checksum.Sum(nil)) != string(sum) {
+		return nil, nil
+	}
+	var read settings
+	_ = json.Unmarshal(text, &read) // settings in an unknown format are intact, and say nothing
+	return &read, nil
 }
 
 // subject returns the subject that all messages have, or nil if there are several or the settings are damaged.
-func (s store) subject() *string {
+func (s store) subject() (*string, error) {
 	if s.raft {
-		return new("")
+		return new(""), nil
 	}
-	var settings struct{ Subjects []string }
-	text, intact := s.readSettings()
-	if !intact || json.Unmarshal(text, &settings) != nil || len(settings.Subjects) != 1 {
-		return nil
+	settings, err := s.readSettings(settingsFile)
+	if settings == nil || len(settings.Subjects) != 1 || strings.ContainsAny(settings.Subjects[0], "*>") {
+		return nil, err
 	}
-	if strings.ContainsAny(settings.Subjects[0], "*>") {
-		return nil
-	}
-	return &settings.Subjects[0]
-}
-
-func (s store) readSettings() (text []byte, intact bool) {
-	text, _ = os.ReadFile(filepath.Join(s.dir, settingsFile)) // a file that cannot be read fails the comparison
-	sum, _ := os.ReadFile(filepath.Join(s.dir, settingsSumFile))
-	checksum := newChecksum(s.name())
-	checksum.Write(text)
-	return text, hex.EncodeToString(checksum.Sum(nil)) == string(sum)
+	return &settings.Subjects[0], nil
 }
 
 func (s store) readBlock(number int) (blockParser, error) {
+	subject, err := s.subject()
+	if err != nil {
+		return blockParser{}, err
+	}
 	content, err := os.ReadFile(s.blockPath(number))
 	checksum := newChecksum(fmt.Sprintf("%s-%d", s.name(), number))
-	return blockParser{content, checksum, s.subject()}, err
+	return blockParser{content, checksum, subject}, err
 }
 
-// checkBlock returns the damage of a block file or nil, and the sequence of its first message.
-func (s store) checkBlock(number int, last bool) (*Damage, uint64) {
-	path := s.blockPath(number)
+// A checkedFile is the result of checkBlock.
+type checkedFile struct {
+	parsedBlock
+	damage *Damage // nil if there is none
+	torn   bool    // a power cut can have left all its bad spans
+}
+
+// checkBlock checks a block file as one whose every write was synced. A missing file has no damage, since NATS removes
+// files while it runs. Nor has a file in an unknown format.
+func (s store) checkBlock(number int, last bool) (checkedFile, error) {
 	parser, err := s.readBlock(number)
-	if err != nil {
-		return s.unreadable(path, number, err), 0
+	if err != nil || compressed(parser.content) || s.encrypted() {
+		return checkedFile{}, unlessMissing(err)
 	}
-	block := parser.parse()
-	if len(block.bad) == 0 {
-		return nil, block.first
+	file := checkedFile{parsedBlock: parser.parse()}
+	if len(file.bad) == 0 {
+		return file, nil
 	}
-	bad := block.bad[0]
-	d := &Damage{File: path, Cause: fmt.Sprintf("no intact record from byte %d to %d", bad.start, bad.end)}
-	d.store = s
-	d.block = number
-	d.Unfinished = last && bad.end == len(parser.content) && parser.unfinished(bad.start)
-	// A member syncs its Raft logs at once, but the last file of a stream only now and then.
-	d.AfterCrash = d.Unfinished || last && !s.raft
-	return d, block.first
+	bad := file.bad[0]
+	unfinished := last && parser.lastWriteTorn(bad)
+	file.torn = !slices.ContainsFunc(file.bad, func(bad span) bool { return !parser.torn(bad) })
+	file.damage = &Damage{
+		File: s.blockPath(number), Cause: fmt.Sprintf("no intact record from byte %d to %d", bad.start, bad.end),
+		Unfinished: unfinished, Recoverable: unfinished, store: s, block: number,
+	}
+	return file, nil
 }
 
 // checkSmallFiles checks a stream's settings, or the snapshots of a Raft log.
-func (s store) checkSmallFiles() (found []Damage) {
-	if !s.raft {
-		if _, intact := s.readSettings(); intact {
-			return nil
-		}
-		path := filepath.Join(s.dir, settingsFile)
-		return []Damage{{File: path, Cause: "it does not match " + settingsSumFile, AfterCrash: true, store: s}}
+func (s store) checkSmallFiles() ([]Damage, error) {
+	switch {
+	case s.encrypted():
+		return nil, nil
+	case s.raft:
+		return s.checkSnapshots()
+	default:
+		return s.checkSettings()
 	}
-	for _, name := range namesIn(filepath.Join(s.dir, snapshotsDir)) {
-		if !strings.HasPrefix(name, "snap.") || strings.HasSuffix(name, ".tmp") {
-			continue
-		}
-		path := filepath.Join(s.dir, snapshotsDir, name)
+}
+
+func (s store) checkSettings() ([]Damage, error) {
+	current, err := s.readSettings(settingsFile)
+	if current != nil || err != nil {
+		return nil, err
+	}
+	interrupted, err := s.settingsInterrupted()
+	if err != nil {
+		return nil, err
+	}
+	return []Damage{{
+		File: filepath.Join(s.dir, settingsFile), Cause: "it does not match " + settingsSumFile,
+		Unfinished: interrupted, Recoverable: true, store: s,
+	}}, nil
+}
+
+func (s store) checkSnapshots() (found []Damage, err error) {
+	paths, err := s.snapshots()
+	for _, path := range paths {
 		content, err := os.ReadFile(path)
-		if err != nil {
-			found = appendDamage(found, s.unreadable(path, 0, err))
-		} else if !endsWithChecksum(content, s.name()) {
+		if unlessMissing(err) != nil {
+			return nil, err
+		}
+		if err == nil && !endsWithChecksum(content, s.name()) {
 			found = append(found, Damage{File: path, Cause: "its checksum is wrong", store: s})
 		}
 	}
-	return found
+	return found, err
 }
 
 // indexIsCurrent reports whether NATS will start from the store's index, and so will not read the block files.
@@ -133,11 +190,11 @@ func (s store) indexIsCurrent(blocks []int) bool {
 	return err == nil && bytes.HasSuffix(last, lastChecksum)
 }
 
-// namesIn lists a directory. It ignores errors, since NATS removes directories while it runs.
-func namesIn(dir string) (names []string) {
-	entries, _ := os.ReadDir(dir)
+// namesIn lists a directory. A missing one is empty, since NATS removes directories while it runs.
+func namesIn(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
 		names = append(names, entry.Name())
 	}
-	return names
+	return names, unlessMissing(err)
 }

@@ -62,7 +62,13 @@ func newNode(t *testing.T, flags ...string) *node {
 	return n
 }
 
-func newCluster(t *testing.T) (members []*node) {
+func newCluster(t *testing.T) []*node {
+	members := newMembers(t)
+	startAll(members...)
+	return members
+}
+
+func newMembers(t *testing.T) (members []*node) {
 	routes := ports.Reserve(t, 3)
 	for i, route := range routes {
 		n := newNode(t, "--cluster", strings.Join(routes, ","), "--cluster-listen", route,
@@ -70,7 +76,6 @@ func newCluster(t *testing.T) (members []*node) {
 		n.Env = []string{"HYROUTE_CLUSTER_SECRET=" + strings.Repeat("0123456789abcdef", 4)}
 		members = append(members, n)
 	}
-	startAll(members...)
 	return members
 }
 

@@ -172,7 +172,8 @@ func (w *workload) readQueue(n *node) (bodies []string, err error) {
 	testbed.Check(n.t, conn.SetDeadline(time.Now().Add(client.Timeout)))
 	fmt.Fprint(conn, "CONNECT\naccept-version:1.2\nhost:localhost\n\n\x00",
 		"SUBSCRIBE\nid:1\ndestination:/queue/orders\nbrowser:true\n\n\x00")
-	for in := bufio.NewReader(conn); !slices.Contains(bodies, w.queued[len(w.queued)-1]); {
+	end := w.queued[len(w.queued)-1]
+	for in := bufio.NewReader(conn); len(bodies) == 0 || bodies[len(bodies)-1] != end; {
 		frame, err := in.ReadString(0)
 		if err != nil {
 			return nil, err

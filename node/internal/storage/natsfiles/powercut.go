@@ -1,0 +1,138 @@
+package natsfiles
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// sectorSize is the smallest unit that a disk writes. A sector that a power cut left unwritten reads as zeros.
+const sectorSize = 512
+
+// torn reports whether a power cut can have left a bad span: it shortens files and leaves zeros, but changes no bits.
+func (p blockParser) torn(bad span) bool {
+	if bad.end == len(p.content) && p.unfinished(bad.start) {
+		return true
+	}
+	for sector := bad.start / sectorSize * sectorSize; sector < bad.end; sector += sectorSize {
+		part := p.content[max(sector, bad.start):min(sector+sectorSize, bad.end)]
+		if len(part) >= checksumSize && !slices.ContainsFunc(part, func(b byte) bool { return b != 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
+// lastWriteTorn reports whether a bad span is torn, and has only the file's last record.
+func (p blockParser) lastWriteTorn(bad span) bool {
+	if bad.end < len(p.content) || !p.torn(bad) {
+		return false
+	}
+	return p.unfinished(bad.start) || p.length(bad.start) == 0 || p.length(bad.start) == bad.end-bad.start
+}
+
+// judgeReplica sets Unfinished and Recoverable for the damage of a member's stream. NATS syncs such a stream only
+// before a Raft snapshot, so a power cut can tear any number of its files. At the next start, NATS drops the messages
+// after the snapshot's sequence, and takes them from the Raft log again.
+func judgeReplica(blocks []checkedFile, snapshot uint64) {
+	highest := uint64(0)
+	for i, block := range blocks {
+		if d := block.damage; d != nil {
+			next := firstOf(block.afterBad, blocks[i+1:])
+			synced := next > 0 && next <= snapshot
+			d.Unfinished = block.torn && !synced
+			d.Recoverable = d.Unfinished || max(highest, block.beforeBad) >= snapshot
+		}
+		highest = max(highest, block.highest)
+	}
+}
+
+// firstOf returns the sequence if it is not 0, or else that of the first message in the blocks.
+func firstOf(sequence uint64, blocks []checkedFile) uint64 {
+	for i := 0; sequence == 0 && i < len(blocks); i++ {
+		sequence = blocks[i].first
+	}
+	return sequence
+}
+
+// snapshotSequence returns the last sequence of a stream in the newest snapshot of its Raft log, or 0 without a
+// snapshot. known is false if a snapshot is damaged or has an unknown format.
+func (s store) snapshotSequence() (last uint64, known bool, err error) {
+	paths, err := s.snapshots()
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return 0, false, err
+		}
+		sequence, ok := parseSnapshot(content)
+		if !ok || !endsWithChecksum(content, s.name()) {
+			return 0, false, nil
+		}
+		last = max(last, sequence)
+	}
+	return last, err == nil, err
+}
+
+// A snapshot is: term (8 bytes), index (8), length of the peers (4), the peers, and the stream's state. That has a magic
+// byte, a version, and as varints the number of messages, their bytes, the first and the last sequence.
+func parseSnapshot(content []byte) (last uint64, ok bool) {
+	const prefix, magic = 20, 42
+	if len(content) < prefix {
+		return 0, false
+	}
+	start := min(prefix+uint64(littleEndian.Uint32(content[16:])), uint64(len(content)))
+	state := content[start:]
+	if len(state) < 2 || state[0] != magic || state[1] != 1 && state[1] != 2 {
+		return 0, false
+	}
+	state = state[2:]
+	for range 4 {
+		var size int
+		last, size = binary.Uvarint(state)
+		if size <= 0 {
+			return 0, false
+		}
+		state = state[size:]
+	}
+	return last, true
+}
+
+// snapshotSequences returns snapshotSequence for each stream that has a Raft log, where it is known.
+func snapshotSequences(stores []store) (map[string]uint64, error) {
+	sequences := map[string]uint64{}
+	for _, s := range stores {
+		if !s.raft {
+			continue
+		}
+		settings, err := s.readSettings(settingsFile)
+		if err != nil {
+			return nil, err
+		}
+		if settings == nil || settings.Metadata["type"] != "stream" {
+			continue
+		}
+		last, known, err := s.snapshotSequence()
+		if err != nil {
+			return nil, err
+		}
+		if known {
+			sequences[settings.Metadata["stream"]] = last
+		}
+	}
+	return sequences, nil
+}
+
+// settingsInterrupted reports whether NATS was stopped while it wrote a stream's settings, which takes several files.
+func (s store) settingsInterrupted() (bool, error) {
+	for _, name := range []string{settingsSumFile + temporarySuffix, settingsFile + temporarySuffix, stagedSettingsFile} {
+		_, err := os.Stat(filepath.Join(s.dir, name))
+		if !errors.Is(err, fs.ErrNotExist) {
+			return err == nil, err
+		}
+	}
+	blocks, err := s.blocks()
+	return !slices.ContainsFunc(blocks, func(number int) bool { return sizeOf(s.blockPath(number)) > 0 }), err
+}
