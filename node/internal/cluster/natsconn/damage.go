@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,8 @@ const (
 	// A server that is about to start tries readAttempts times to read its files.
 	readAttempts = 10
 	readPause    = 200 * time.Millisecond
+	// startDescriptors must be free before NATS starts, because it resets a Raft log that it cannot open.
+	startDescriptors = 32
 )
 
 // A FileCheck finds damage in an embedded server's files, and deals with it (docs/internals/damage.md). A single node
@@ -59,19 +62,46 @@ func (c *FileCheck) Stats() FileStats {
 // checkStopped returns the damage of a server that does not run. NATS must not start after an error, because it would
 // ignore or cut off what it cannot read.
 func (c *FileCheck) checkStopped() ([]natsfiles.Damage, error) {
-	if c.disabled {
-		return nil, nil
-	}
-	found, err := c.folder.CheckStopped()
+	found, err := c.readFiles()
 	for attempt := 1; err != nil && attempt < readAttempts; attempt++ {
 		time.Sleep(readPause)
-		found, err = c.folder.CheckStopped()
+		found, err = c.readFiles()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the data folder: %w", err)
 	}
-	c.lastCheck.Store(time.Now().Unix())
 	return found, nil
+}
+
+func (c *FileCheck) readFiles() ([]natsfiles.Damage, error) {
+	if err := canOpen(startDescriptors); err != nil || c.disabled {
+		return nil, err
+	}
+	found, err := c.folder.CheckStopped()
+	if err == nil {
+		c.lastCheck.Store(time.Now().Unix())
+	}
+	return found, err
+}
+
+// canOpen returns an error unless the process can open that many more files.
+func canOpen(count int) error {
+	for range count {
+		file, err := os.Open(os.DevNull)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+	}
+	return nil
+}
+
+func (c *FileCheck) checkAndRepair() error {
+	found, err := c.checkStopped()
+	if err != nil {
+		return err
+	}
+	return c.repair(found)
 }
 
 // losses returns the damage whose repair can lose confirmed data.

@@ -55,11 +55,7 @@ type Server struct {
 // Start returns when the server has read its files. A cluster may not have a leader yet: see Retry.
 func (e Embedded) Start() (*Server, error) {
 	files := e.newFileCheck()
-	found, err := files.checkStopped()
-	if err != nil {
-		return nil, err
-	}
-	if err := files.repair(found); err != nil {
+	if err := files.checkAndRepair(); err != nil {
 		return nil, err
 	}
 	return e.start(files)

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
-
-	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
 const (
@@ -71,12 +69,8 @@ func (s *Server) restart(whileStopped func() error) error {
 	s.shutdown()
 	s.log.failure.Store(nil)
 	err := whileStopped()
-	var found []natsfiles.Damage
 	if err == nil {
-		found, err = s.files.checkStopped()
-	}
-	if err == nil {
-		err = s.files.repair(found)
+		err = s.files.checkAndRepair()
 	}
 	if err == nil {
 		err = s.start()

@@ -111,6 +111,8 @@ func TestTornFilesOnAllMembersAreNoDamage(t *testing.T) {
 		})
 		testbed.Check(t, os.WriteFile(filepath.Join(filepath.Dir(last), "99.blk"), nil, 0o600))
 	}
+	settings := filepath.Join(members[0].blockFiles("*_journal")[0], "..", "..", "meta.inf")
+	testbed.Check(t, os.Rename(settings, settings+".new"))
 	restartInTime(members...)
 	w.expectQueue(members[1])
 	w.expectLogs(members[2], w.rooms())
@@ -127,6 +129,27 @@ func TestTornFilesOnAllMembersAreNoDamage(t *testing.T) {
 func skipUnlessSweeping(t *testing.T) {
 	if *seeds == 0 {
 		t.Skip("make damage runs this")
+	}
+}
+
+// The cluster has the settings of streams elsewhere too.
+func TestDamagedSettingsOnAllMembersCostNothing(t *testing.T) {
+	skipUnlessSweeping(t)
+	t.Parallel()
+	members := newCluster(t)
+	w := fill(members...)
+	stopAll(false, members...)
+	for _, n := range members {
+		for _, stream := range []string{"*_journal", "*_logs"} {
+			settings := filepath.Join(n.blockFiles(stream)[0], "..", "..", "meta.inf")
+			changeFile(t, settings, func(content []byte) []byte { return content[1:] })
+		}
+	}
+	restartInTime(members...)
+	w.expectQueue(members[0])
+	w.expectLogs(members[1], w.rooms())
+	for _, n := range members {
+		expectWholeCopy(n, w)
 	}
 }
 
