@@ -39,7 +39,7 @@ func (f Folder) Chosen() (bool, error) {
 	return err == nil, unlessMissing(err)
 }
 
-// TakeChoice makes a repaired copy count as whole. It removes the operator's file, which must not apply to later damage.
+// TakeChoice makes a repaired copy count as whole. It removes the operator's file, which applies only once.
 func (f Folder) TakeChoice() error {
 	if err := unlessMissing(os.Remove(f.incompletePath())); err != nil {
 		return err

@@ -76,8 +76,8 @@ func (s store) snapshotSequence() (last uint64, known bool, err error) {
 	return last, err == nil, err
 }
 
-// A snapshot is: term (8 bytes), index (8), length of the peers (4), the peers, and the stream's state. That has a magic
-// byte, a version, and as varints the number of messages, their bytes, the first and the last sequence.
+// A snapshot is: term (8 bytes), index (8), length of the peers (4), the peers, and the stream's state. That has a
+// magic byte, a version, and as varints the number of messages, their bytes, the first and the last sequence.
 func parseSnapshot(content []byte) (last uint64, ok bool) {
 	const prefix, magic = 20, 42
 	if len(content) < prefix {
