@@ -70,7 +70,7 @@ export class DocumentSync {
       passesOnLog: () => this.#isFirstWithLog && this.#someLackLog,
       keptLog: () => {
         // What it loads at first is part of the comparison with its source.
-        this.#keepsLog ||= this.#stored !== undefined && !this.#isFirstWithLog;
+        this.#keepsLog ||= this.#stored !== undefined && (!this.#isFirstWithLog || this.#someOweStatus);
       },
     });
     const answered = ({ member }: Peer): void => hooks.answered(member);
@@ -439,8 +439,11 @@ export class DocumentSync {
   // The member that had the task may have left before it read as far as this one.
   #takeOverLog(): void {
     if (!this.#keepsLog || !this.#isFirstWithLog) return;
+    if (!this.#someLackLog) {
+      this.#keepsLog = this.#someOweStatus;
+      return;
+    }
     this.#keepsLog = false;
-    if (!this.#someLackLog) return;
     if (!this.#peers.oldest) this.#exchangeWithPlain();
     this.#repair();
   }
@@ -457,6 +460,11 @@ export class DocumentSync {
   }
 
   get #someLackLog(): boolean {
-    return this.#peers.all.some(({ status }) => !status?.stores);
+    return this.#peers.all.some(({ status, owesStatus }) => !status?.stores && !owesStatus);
+  }
+
+  // A status can take seconds on a slow link. To pass the log on meanwhile would send every member a second copy.
+  get #someOweStatus(): boolean {
+    return this.#peers.all.some(({ owesStatus }) => owesStatus);
   }
 }

@@ -54,6 +54,11 @@ export class Peer {
     return this.isReady && !!this.status?.stores;
   }
 
+  /** Whether it has yet to show if it follows the log. Read-only members, and those without notes, send no status. */
+  get owesStatus(): boolean {
+    return this.writes && !this.status && this.usesNotes !== false;
+  }
+
   setStatus(status: Status, count: number, broadcast: boolean): void {
     // A member greets only those that are new to it. If it is not new to the room itself, the two have been apart.
     this.mayDiffer ||= !broadcast && status.ready && (this.joinedLater || !!this.status);
