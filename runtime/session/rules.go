@@ -109,7 +109,9 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 		if have != s.inc {
 			seen = s.base // the peer goes back to done when it follows the new incarnation
 		}
-		if moved {
+		// A peer whose first answer confirms chunks takes the rest of that flight too, so it needs no second copy.
+		accepts := s.rinc == 0 && seen > s.base
+		if moved && !accepts {
 			s.moveSeen(t, seen)
 			for i := range s.cursors {
 				s.rewind(s.cursors[i].path)

@@ -11,37 +11,69 @@ import (
 	"github.com/hyroute/hyroute/node/server"
 )
 
-// The small first flight must not cost a fast link that is long.
-func TestTransferOnALongFastLinkStartsQuickly(t *testing.T) {
-	const (
-		roundTrip = 300 * time.Millisecond
-		piece     = 48_000
-		pieces    = 60
-		limit     = 6.5 // round trips
-	)
+const longRoundTrip = 300 * time.Millisecond
+
+// onLongLink runs a test for each direction of a link that is long and fast.
+func onLongLink(t *testing.T, test func(t *testing.T, sender, receiver *host.Runtime)) {
 	for _, direction := range []string{"upload", "download"} {
 		t.Run(direction, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				node := bubble.Start(t, server.Config{})
 				router := node.StartRouter()
-				link := testbed.Shape{Rate: 125_000_000, Delay: roundTrip / 2, Buffer: 16_000_000}
+				link := testbed.Shape{Rate: 125_000_000, Delay: longRoundTrip / 2, Buffer: 16_000_000}
 				router.Up.SetShape(link)
 				router.Down.SetShape(link)
 				options := host.Options{Listener: func(*host.Message) {}}
-				sender, receiver := node.ConnectThrough(router, options), node.Connect(options)
+				sender := node.ConnectThrough(router, options)
+				receiver := node.Connect(options)
 				if direction == "download" {
 					sender, receiver = receiver, sender
 				}
 				testbed.Check(t, sender.Send(t.Context(), receiver.Address(), "hello"))
-				start := time.Now()
-				for range pieces - 1 {
-					sender.Post(host.Draft{To: receiver.Address(), Value: filler[:piece]})
-				}
-				testbed.Check(t, sender.Send(t.Context(), receiver.Address(), filler[:piece]))
-				if trips := float64(time.Since(start)) / float64(roundTrip); trips > limit {
-					t.Errorf("the transfer took %.1f round trips, want at most %v", trips, limit)
-				}
+				test(t, sender, receiver)
 			})
 		})
 	}
+}
+
+// transfer sends about 3 MB on a lane, and waits until they have arrived.
+func transfer(t *testing.T, sender, receiver *host.Runtime, lane string) {
+	draft := host.Draft{To: receiver.Address(), Lane: lane, Value: filler[:48_000]}
+	for range 59 {
+		sender.Post(draft)
+	}
+	_, err := sender.Post(draft).Wait(t.Context())
+	testbed.Check(t, err)
+}
+
+// The small first flight must not cost a fast link much time.
+func TestTransferOnALongFastLinkStartsQuickly(t *testing.T) {
+	const maxRoundTrips = 6.5
+	onLongLink(t, func(t *testing.T, sender, receiver *host.Runtime) {
+		start := time.Now()
+		transfer(t, sender, receiver, "")
+		if trips := float64(time.Since(start)) / float64(longRoundTrip); trips > maxRoundTrips {
+			t.Errorf("the transfer took %.1f round trips, want at most %v", trips, maxRoundTrips)
+		}
+	})
+}
+
+// A new lane shares its path's limit, so its first flight can be large.
+func TestFirstFlightOfANewLaneIsSentOnce(t *testing.T) {
+	onLongLink(t, func(t *testing.T, sender, receiver *host.Runtime) {
+		resent := func() (chunks uint64) {
+			stats, err := sender.Stats(t.Context())
+			testbed.Check(t, err)
+			for _, session := range stats.Sessions {
+				chunks += session.Resent
+			}
+			return chunks
+		}
+		transfer(t, sender, receiver, "")
+		before := resent()
+		transfer(t, sender, receiver, "new")
+		if chunks := resent() - before; chunks > 0 {
+			t.Errorf("%d chunks were sent again", chunks)
+		}
+	})
 }
