@@ -84,14 +84,16 @@ func (c *FileCheck) readFiles() ([]natsfiles.Damage, error) {
 	return found, err
 }
 
-// canOpen returns an error unless the process can open that many more files.
+// canOpen returns an error unless the process can open that many more files. It opens pipes, because a container
+// may have no file that is sure to exist, not even /dev/null.
 func canOpen(count int) error {
-	for range count {
-		file, err := os.Open(os.DevNull)
+	for range count / 2 {
+		reader, writer, err := os.Pipe()
 		if err != nil {
 			return err
 		}
-		defer file.Close()
+		defer reader.Close()
+		defer writer.Close()
 	}
 	return nil
 }
