@@ -61,19 +61,11 @@ func TestTransferOnALongFastLinkStartsQuickly(t *testing.T) {
 // A new lane shares its path's limit, so its first flight can be large.
 func TestFirstFlightOfANewLaneIsSentOnce(t *testing.T) {
 	onLongLink(t, func(t *testing.T, sender, receiver *host.Runtime) {
-		resent := func() (chunks uint64) {
-			stats, err := sender.Stats(t.Context())
-			testbed.Check(t, err)
-			for _, session := range stats.Sessions {
-				chunks += session.Resent
-			}
-			return chunks
-		}
 		transfer(t, sender, receiver, "")
-		before := resent()
+		before, _ := duplicates(t.Context(), sender)
 		transfer(t, sender, receiver, "new")
-		if chunks := resent() - before; chunks > 0 {
-			t.Errorf("%d chunks were sent again", chunks)
+		if after, _ := duplicates(t.Context(), sender); after > before {
+			t.Errorf("%d chunks were sent again", after-before)
 		}
 	})
 }

@@ -1,10 +1,13 @@
 package slowlinktest
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/host"
 )
 
 // printTimeline logs the bytes on each client's link in each interval, and the chunks that its sessions have sent again
@@ -16,7 +19,7 @@ func (r *run) printTimeline(t *testing.T) {
 		var line strings.Builder
 		for i, c := range r.clients {
 			now := c.wireBytes()
-			resent, repeated := c.duplicates()
+			resent, repeated := duplicates(r.ctx, c.Runtime)
 			fmt.Fprintf(&line, " | up %7d down %7d resent %3d twice %3d",
 				now.up-last[i].up, now.down-last[i].down, resent, repeated)
 			last[i] = now
@@ -28,8 +31,8 @@ func (r *run) printTimeline(t *testing.T) {
 	}
 }
 
-func (c *client) duplicates() (resent, repeated uint64) {
-	stats, _ := c.Stats(c.run.ctx) // fails only when the run is over
+func duplicates(ctx context.Context, r *host.Runtime) (resent, repeated uint64) {
+	stats, _ := r.Stats(ctx) // fails only when the run is over
 	for _, session := range stats.Sessions {
 		resent += session.Resent
 		repeated += session.Repeated
