@@ -59,7 +59,11 @@ func (c *connection) progress() pacing.Progress {
 func (c *connection) window(f *feed, via path) int {
 	p := c.progress()
 	window := min(p.Budget*3/2+p.PacketSize(), maxSharedWindow)
-	if via == overSocket && window < idleSocketWindow && (c.isAlone(f) || !recently(p.MovedAt, busyTime)) {
+	if via != overSocket || window >= idleSocketWindow {
+		return window
+	}
+	// A feed with nothing in flight must not wait for what another one sent while it was alone.
+	if f.bytesInFlight == 0 || c.isAlone(f) || !recently(p.MovedAt, busyTime) {
 		return idleSocketWindow
 	}
 	return window

@@ -108,14 +108,16 @@ func (f *feed) packetLimit(via path) int {
 // windowOpen reports whether another packet may be sent on a path. If only the shared window is full, the feed is
 // scheduled again when that has room.
 func (f *feed) windowOpen(via path) bool {
+	small := len(f.roster) == 0 && f.bytesInFlight-f.lazyBytes+f.queue.bytes <= smallFeed
 	few := len(f.inFlight)-f.lazyInFlight < maxInFlight
-	if via == overSocket && !few { // packets on the socket are smaller, so full ones are limited only by their bytes
-		few = f.queue.bytes >= f.packetLimit(via)
+	if via == overSocket && !few {
+		// Packets on the socket are smaller, so full ones are limited only by their bytes. So are those of a quiet feed,
+		// whose reports come late because of the busy ones.
+		few = f.queue.bytes >= f.packetLimit(via) || small && !f.connection.isAlone(f)
 	}
 	if !few || f.bytesInFlight >= f.window() {
 		return false
 	}
-	small := len(f.roster) == 0 && f.bytesInFlight-f.lazyBytes+f.queue.bytes <= smallFeed
 	if small || via == overBulkLane || f.index == 0 || f.connection.bytesInFlight < f.connection.window(f, via) {
 		return true
 	}
