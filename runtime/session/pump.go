@@ -5,6 +5,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
+// quietBacklog is the backlog, in bytes, below which a session has little to send. It exceeds what rooms and queues let
+// wait in a default lane, which must pass their upload lanes.
+const quietBacklog = 12 << 10
+
 // pump sends as much as the paths accept. The sessions take turns frame by frame, starting with those that have
 // little to send, and then with the one served longest ago. A session with little to send thus never waits for one
 // with a backlog, whether they are lanes to one peer or sessions with different peers behind one relay.
@@ -16,7 +20,7 @@ func (t *Table) pump(peers []*peer) {
 	t.turnOrder = all
 	order.Sort(len(all), func(i, j int) bool {
 		a, b := all[i], all[j]
-		if quiet := a.unnumbered() < smallFlight; quiet != (b.unnumbered() < smallFlight) {
+		if quiet := a.unnumbered() < quietBacklog; quiet != (b.unnumbered() < quietBacklog) {
 			return quiet
 		}
 		return a.served < b.served || a.served == b.served && a.id < b.id
