@@ -46,3 +46,33 @@ func TestASmallItemPassesOtherFlowsBacklogs(t *testing.T) {
 		t.Errorf("got %q, and %d items are left", got, q.Len())
 	}
 }
+
+func TestAnUrgentItemWaitsForLittleButItsOwnFlowAndStarvesNoOther(t *testing.T) {
+	var q Queue[string, string]
+	for range 100 {
+		q.Push("first", 2000, "first")
+		q.Push("second", 2000, "second")
+	}
+	for range 40 {
+		q.Push("mixed", 2000, "mixed")
+	}
+	q.Push("mixed", 100, "urgent")
+	q.Hurry("mixed")
+	for range 100 {
+		q.Push("mixed", 2000, "mixed")
+	}
+	ahead := map[string]int{}
+	for it := q.Pop(); it != "urgent"; it = q.Pop() {
+		ahead[it]++
+	}
+	if ahead["mixed"] != 40 || ahead["first"] != 5 || ahead["second"] != 5 {
+		t.Errorf("these items went before the urgent one: %v", ahead)
+	}
+	after := map[string]int{}
+	for range 30 {
+		after[q.Pop()]++
+	}
+	if after["mixed"] != 10 {
+		t.Errorf("these items went after the urgent one: %v", after)
+	}
+}
