@@ -119,7 +119,9 @@ func (f forwarder) receiveFrame(peer *mesh.Peer, record []byte) {
 			return
 		}
 	}
-	f.node.counters.refusedFrames.Add(1)
+	if isRefusal(reason) {
+		f.node.counters.refusedFrames.Add(1)
+	}
 	peer.Send(mesh.Notice, record[8:stampsSize], record[:8], []byte{reason}, payload[:min(len(payload), frame.NoticeHead)])
 }
 

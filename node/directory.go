@@ -269,7 +269,7 @@ func (d *directory) receiveNotice(peer *mesh.Peer, record []byte) {
 	defer d.mu.Unlock()
 	if about, to := d.ends(peer, record); about != nil && len(record) > stampsSize {
 		if handle, ok := about.named[to]; ok {
-			to.out.notice(about, handle, record[stampsSize], record[stampsSize+1:])
+			to.notice(about, handle, record[stampsSize], record[stampsSize+1:])
 		}
 	}
 }

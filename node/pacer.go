@@ -82,6 +82,22 @@ func (p *pacer) hold(o *outgoing) {
 		cost *= p.heldFeeds // all feeds together get the share of one peer, whose lanes have one as well
 	}
 	p.held.Push(o.flow, cost, held)
+	if held.span != nil && len(o.data) <= maxSmallFrame {
+		p.held.Hurry(o.flow)
+	}
+}
+
+// maxSmallFrame is the size up to which a frame with chunks counts as a small message that somebody waits for.
+const maxSmallFrame = 600
+
+// minSurplus is the least backlog of a sender that counts as too long. Two small frames keep a slow link busy.
+const minSurplus = 2 << 10
+
+// isSurplus reports whether a frame would wait long behind the same sender's frames. Those keep their order, so all
+// lanes of that sender wait, and it must be told to send less.
+func (p *pacer) isSurplus(o *outgoing) bool {
+	large := o.isFrame && len(o.data) > maxSmallFrame
+	return large && p.meter.Congested(p.now) && p.held.Backlog(o.flow) > max(p.meter.Progress().Rate/4, minSurplus)
 }
 
 // next removes and returns the held message whose turn it is.

@@ -66,6 +66,9 @@ func (p *socketProgress) enable(sizeNotices, marks bool) {
 	}
 }
 
+// knowsPacing reports whether the client understands what the node says about slow links.
+func (p *socketProgress) knowsPacing() bool { return p.marks.Load() || p.client.internal.Load() }
+
 // Gauge returns the gauge that shows the socket's measurements.
 func (p *socketProgress) Gauge() *pacing.Gauge { return &p.gauge }
 

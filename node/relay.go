@@ -118,8 +118,10 @@ func (r *relay) forward(handle uint64, f []byte) {
 	counters := &r.client.node.counters
 	reason := r.send(r.names[handle], f)
 	if reason != 0 {
+		r.client.notice(r.names[handle], handle, reason, f)
+	}
+	if isRefusal(reason) {
 		counters.refusedFrames.Add(1)
-		r.client.out.notice(r.names[handle], handle, reason, f)
 		return
 	}
 	counters.frames.Add(1)
@@ -185,10 +187,22 @@ func noticeFor(result queueResult) (reason byte) {
 	switch result {
 	case taken:
 		return 0
+	case surplus:
+		return frame.NoticeQueued
 	case ended:
 		return frame.NoticeNoRuntime
 	}
 	return frame.NoticeFull
+}
+
+// isRefusal reports whether the reason for a NOTICE, or 0, means that the frame was dropped.
+func isRefusal(reason byte) bool { return reason != 0 && reason != frame.NoticeQueued }
+
+// notice sends the client a NOTICE about its frame f. A client without marks would take any NOTICE for a refusal.
+func (c *client) notice(about *route, handle uint64, reason byte, f []byte) {
+	if isRefusal(reason) || c.progress.knowsPacing() {
+		c.out.notice(about, handle, reason, f)
+	}
 }
 
 // badEnvelope responds to an invalid binary message, and closes the socket after Limits.Errors of them.

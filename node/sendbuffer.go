@@ -38,6 +38,7 @@ type queueResult uint8
 
 const (
 	taken      queueResult = iota // the message was queued
+	surplus                       // the frame was queued, but its sender should send less
 	full                          // the buffer is at its size limit
 	overBudget                    // the memory budget refused
 	ended                         // the buffer accepts no more messages
@@ -145,9 +146,12 @@ func (b *sendBuffer) add(o *outgoing, limit int) queueResult {
 		return overBudget
 	}
 	b.size.Add(int64(heldCost(o)))
+	if b.pacer.isSurplus(o) {
+		result = surplus
+	}
 	b.pacer.hold(o)
 	b.appendMarks() // if the budget has just expired, no echo may be on its way
-	return taken
+	return result
 }
 
 // checkLimit returns taken if the buffer has room for a message. The limit does not apply to an empty buffer. mu is

@@ -112,6 +112,27 @@ func TestOnASlowLinkASmallMessagePassesOtherSendersButNotItsOwn(t *testing.T) {
 	})
 }
 
+func TestASenderIsToldOfFramesThatWaitForASlowLink(t *testing.T) {
+	for rate, want := range map[int]int{pacing.SlowestRate: 8, 1e9: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			q, other, from := newPacedBuffer(t, Limits{}), &route{}, &route{}
+			for range 400 {
+				q.frame(other, "", make([]byte, 2000))
+			}
+			q.read(rate)
+			told := 0
+			for range 10 {
+				if q.frame(from, "", make([]byte, 2000)) == surplus {
+					told++
+				}
+			}
+			if messages := q.readAll(rate); told != want || len(messages) < 400 {
+				t.Errorf("at %d B/s, %d frames were surplus, want %d; %d were written", rate, told, want, len(messages))
+			}
+		})
+	}
+}
+
 func TestManyFeedsGetTheShareOfOnePeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, peer := newPacedBuffer(t, Limits{}), &route{}

@@ -86,6 +86,9 @@ func (m *Meter) Enforced() bool { return m.enforced }
 
 func (m *Meter) draining() bool { return m.drainTo != 0 }
 
+// Congested reports whether bytes have lately waited for the link itself, and not just for the budget to grow.
+func (m *Meter) Congested(now time.Time) bool { return m.recent(now, m.queuedAt) && !m.draining() }
+
 func (m *Meter) inFlight() int { return int(m.sent - m.arrived) }
 
 // Full reports whether the sender must wait for an echo. Otherwise it may send one message of any size.

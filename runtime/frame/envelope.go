@@ -21,6 +21,8 @@ const (
 	NoticeNotEncrypted = 6 // encryption is required, but is not possible for this peer
 	NoticeResend       = 7 // frames were lost because a key was missing; later ones will pass
 	NoticeEncrypted    = 8 // frames to the peer are encrypted from now on; never from a node
+
+	NoticeQueued = 9 // the frame will be forwarded, but waits behind earlier ones for the peer's link
 )
 
 // MaxHandle is the highest handle that a NAME envelope may define.

@@ -50,6 +50,17 @@ func (f *flight) mostAfterSample(t *Table) int {
 	return max(f.limitOrFirst(t)+t.numbers.SlowFrame/2, f.jitter.flight(t, f.base))
 }
 
+// queued lowers the limit by one frame, which the node has reported as surplus. Unlike a delay, that report cannot be
+// due to jitter, a pause or a longer round trip.
+func (f *flight) queued(t *Table) {
+	n := &t.numbers
+	f.limit = max(min(f.limitOrFirst(t), f.inFlight())-f.frameSize(t), n.SlowFrame*3/4)
+	f.steady = true
+	f.jitter = jitter{}
+	f.ceiling = f.limit
+	f.ceilingUntil = t.now + f.base + n.SlowStanding
+}
+
 // least returns the lower bound of the limit after a sample. Below Numbers.LeastFlight a longer queue is tolerated, so
 // that jitter and other senders' traffic do not starve the path.
 func (f *flight) least(t *Table, took uint64, ahead int) int {

@@ -239,6 +239,10 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		if pt := p.findRelay(stub); pt != nil {
 			pt.encrypted = true
 		}
+	case frame.NoticeQueued:
+		if pt := p.findRelay(stub); pt != nil {
+			pt.flight.queued(t)
+		}
 	case frame.NoticeNoRuntime, frame.NoticeFull:
 		pt := p.findRelay(stub)
 		if pt == nil {

@@ -3,6 +3,8 @@ package session
 import (
 	"fmt"
 	"testing"
+
+	"github.com/hyroute/hyroute/runtime/frame"
 )
 
 // onSlowRelay sends two files and a chat over a relay with a rate in bytes per ms. It returns the bytes that the
@@ -60,5 +62,55 @@ func TestChunksThatARelayLosesSilentlyAreSentAgain(t *testing.T) {
 	m.settledAll(t)
 	if took := m.latencies("files")[0]; dropped != 3 || took > 2000 {
 		t.Errorf("%d frames were dropped, and the message took %d ms", dropped, took)
+	}
+}
+
+// The node holds the frames for a slow receiver, and says so. Each of these notices must cost the sender a frame in
+// flight, and no retransmission.
+func TestFramesThatWaitAtTheNodeShrinkTheFlight(t *testing.T) {
+	m := newTimed()
+	m.chat(0, 1000, m.now)
+	m.runUntil(5000)
+	sender := m.ends[0]
+	most := 0
+	m.links[0].passes = func(to, size int) bool {
+		if to == 0 || size < 600 {
+			return true
+		}
+		m.after(1, func() {
+			sender.table.Advance(m.now)
+			sender.table.Notice(modelRelay, 1, frame.NoticeQueued)
+			most = max(most, sender.table.addressee(modelRelay, 1).findRelay(modelRelay).flight.inFlight())
+			sender.run()
+			m.arm(sender)
+		})
+		return true
+	}
+	sender.post(300_000, 600_000, "files", 0)
+	m.arm(sender)
+	m.runUntil(m.now + 600_000)
+	m.settledAll(t)
+	if most == 0 || most > 2*DefaultNumbers().FirstFlight || m.resent() > 0 {
+		t.Errorf("%d bytes were in flight, and %d chunks were sent again", most, m.resent())
+	}
+}
+
+func TestALaneWithAFewKilobytesPassesTheBusyOnes(t *testing.T) {
+	m := newTimed()
+	m.links[0].line = &timedLine{rate: slowestRate}
+	m.chat(0, 1000, m.now)
+	m.runUntil(5000)
+	sender := m.ends[0]
+	for lane := range 8 {
+		sender.post(40_000, 600_000, fmt.Sprint("upload ", lane), 0)
+	}
+	m.arm(sender)
+	m.runUntil(m.now + 10_000)
+	sender.post(8000, 600_000, "few", 0)
+	m.arm(sender)
+	m.runUntil(m.now + 600_000)
+	m.settledAll(t)
+	if took := m.latencies("few")[0]; took > 3000 {
+		t.Errorf("8 kB took %d ms", took)
 	}
 }
