@@ -44,7 +44,7 @@ func Optimize(wasm []byte) (optimized []byte, worse error) {
 		return wasm, err
 	}
 	// strip.Start replaces the compiler's start-up code, so it must follow the steps that expect compiler output.
-	for _, better := range []func([]byte) ([]byte, error){strip.Lines, quicken.Code, strip.Start, strip.Names} {
+	for _, better := range []func([]byte) ([]byte, error){strip.Lines, quicken.Code, strip.Start} {
 		if changed, err := better(wasm); err != nil {
 			worse = errors.Join(worse, err)
 		} else {

@@ -63,9 +63,6 @@ func start(file []byte) ([]byte, error) {
 		return nil, err
 	}
 	c.bodies[entry-uint64(c.imports)] = slices.Concat([]byte{1, 2, api.ValueTypeI32}, lookup, reseed, []byte{format.OpEnd})
-	if err := m.dropUnused(c, t); err != nil {
-		return nil, err
-	}
 	m.section(format.CodeSection).Body = c.code()
 	out := m.bytes()
 	return out, run(out, func(api.Module) error { return nil })

@@ -117,15 +117,6 @@ func TestWhatItComputesStaysTheSame(t *testing.T) {
 	if !strings.Contains(after, "main.fall(") {
 		t.Error("the traceback does not name the function")
 	}
-	nameless, err := strip.Names(started)
-	if err != nil {
-		t.Fatal(err)
-	}
-	end := run(t, nameless)
-	said, _, _ := strings.Cut(after, "goroutine ")
-	if !strings.HasPrefix(end, said) || !strings.Contains(end, "main.fall(") || strings.Contains(end, "runtime.panic") {
-		t.Errorf("without names of Go's own functions it gives\n%s\nwant\n%s", end, after)
-	}
 }
 
 // link compiles a program for WASI.
@@ -271,6 +262,13 @@ func smallModule(version string) []byte {
 	body = append(body, table...)
 	out := binary.AppendUvarint([]byte("\x00asm\x01\x00\x00\x00\x0b"), uint64(len(body)))
 	return append(append(out, body...), producers(version)...)
+}
+
+func TestNamesChangesNothing(t *testing.T) {
+	out, err := strip.Names(smallModule("go1.26.0"))
+	if err != nil || !bytes.Equal(out, smallModule("go1.26.0")) {
+		t.Errorf("got %x, %v", out, err)
+	}
 }
 
 func TestLinesOfASmallModuleGo(t *testing.T) {

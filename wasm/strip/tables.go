@@ -1,7 +1,7 @@
 // Package strip makes a linked Go module smaller and quicker to start. Lines removes the tables of source files and
-// lines, Names removes the standard library's names, and Start runs the start-up of Go's runtime at build time.
+// lines, and Start runs the start-up of Go's runtime at build time.
 //
-// Only tracebacks need the line tables, which are 12% of hyroute.wasm after brotli compression. No linker flag omits
+// Only tracebacks need the line tables, which are 16% of hyroute.wasm after brotli compression. No linker flag omits
 // them: -s and -w drop only symbols and DWARF. A traceback still has function names and offsets, which a build with the
 // tables can turn into lines.
 //
