@@ -37,7 +37,7 @@ func stampAll(messages []*Message) []*Message {
 }
 
 // nextArrival returns the current time, or a later one if that is needed to exceed the last result. It follows a
-// clock that was set back, because CorrectExpiry needs the arrival and the expiry from the same clock.
+// clock that was set back, because Clock.Expiry needs the arrival and the expiry from the same clock.
 func nextArrival() int64 {
 	for {
 		last := lastArrival.Load()

@@ -150,7 +150,7 @@ func complete(j *journal.Journal, err error, done func(error)) {
 // has clients, and after Configure, whose settings replace the stored ones. Package server does this for a node.
 func (b *Memory) Restore(j *journal.Journal) error {
 	ts := b.tables()
-	ts.reader = newPageReader(j, b.Clock)
+	ts.reader = newPageReader(j, ts.admission.Clock)
 	ts.admission.Attach(j)
 	r := restorer{tables: ts, disk: &b.disk, journal: j}
 	if err := r.run(); err != nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
-	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 // Encoded converts a message to and from its form in the journal (docs/internals/data-format.md).
@@ -100,16 +99,6 @@ func (enc Encoded) Decode(d *journal.Decoder) {
 	readEnvelope(d, m)
 	if d.More() {
 		m.restoreArrival(d.Int())
-	}
-}
-
-// CorrectExpiry postpones the expiry of a decoded message by the time that the clock has skipped since it arrived.
-func (enc Encoded) CorrectExpiry(clock *wallclock.Clock) {
-	m := enc.Message
-	if m.arrival == 0 {
-		m.Expires = clock.UndatedDeadline(m.Expires)
-	} else {
-		m.Expires = clock.Deadline(m.Expires, time.Unix(0, m.arrival))
 	}
 }
 

@@ -11,14 +11,6 @@ import (
 // visits every waiting message.
 const sweepEvery = time.Second
 
-// ClockOf returns the clock that tells the age of what b's node has stored. It may be nil.
-func ClockOf(b Broker) *wallclock.Clock {
-	if m := memoryOf(b); m != nil {
-		return m.resources().clock
-	}
-	return nil
-}
-
 // expiry drops a queue's expired messages.
 type expiry struct {
 	q        *queue

@@ -254,7 +254,7 @@ func decodeMessage(item journal.Item, clock *wallclock.Clock) (*Message, error) 
 	if fields.Err() != nil {
 		return nil, fmt.Errorf("%w (message %d)", fields.Err(), item.ID)
 	}
-	(Encoded{m}).CorrectExpiry(clock)
+	m.Expires = clock.Expiry(m.Expires, m.arrival)
 	return m, nil
 }
 

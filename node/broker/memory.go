@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
-	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -16,10 +15,9 @@ import (
 // process exits; Restore makes it durable. The zero value is ready to use. The exported fields must not change once it
 // is in use.
 type Memory struct {
-	Syntax address.Syntax   // the syntax of names and patterns; zero means address.DefaultSyntax
-	Budget *budget.Budget   // limits the broker's total memory; nil means no overall limit
-	Drops  *drops.Counter   // counts every dropped message; may be nil
-	Clock  *wallclock.Clock // corrects stored times for steps of the system clock; may be nil
+	Syntax address.Syntax // the syntax of names and patterns; zero means address.DefaultSyntax
+	Budget *budget.Budget // limits the broker's total memory; nil means no overall limit
+	Drops  *drops.Counter // counts every dropped message; may be nil
 
 	setUp      sync.Once // initializes shared and contents, because Memory has no constructor
 	shared     resources // use Memory.resources
@@ -34,7 +32,6 @@ func (b *Memory) tables() *tables {
 		b.shared.syntax = cmp.Or(b.Syntax, address.DefaultSyntax)
 		b.shared.budget = b.Budget
 		b.shared.drops = b.Drops
-		b.shared.clock = b.Clock
 		b.shared.admission.Budget = b.Budget
 		b.contents.resources = &b.shared
 	})

@@ -304,7 +304,8 @@ func TestAStepOfTheClockExpiresNoStoredMessage(t *testing.T) {
 		time.Sleep(time.Minute)
 		clock, step := wallclocktest.New()
 		step(365 * 24 * time.Hour)
-		f := fixture{&Memory{Budget: budget.New(smallBudget), Drops: drops.New(nil), Clock: clock}, t}
+		f := fixture{&Memory{Budget: budget.New(smallBudget), Drops: drops.New(nil)}, t}
+		AdmissionOf(f.Memory).Clock = clock
 		f.must(f.Restore(log.Crash().Open(t)))
 		q, err := f.Queue(to)
 		f.must(err)

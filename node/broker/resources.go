@@ -6,7 +6,6 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
-	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -14,9 +13,8 @@ import (
 // and need no lock: the fields that are not safe for concurrent use are set before the broker has clients.
 type resources struct {
 	syntax    address.Syntax
-	budget    *budget.Budget   // nil means no overall limit
-	drops     *drops.Counter   // may be nil
-	clock     *wallclock.Clock // may be nil
+	budget    *budget.Budget // nil means no overall limit
+	drops     *drops.Counter // may be nil
 	admission journal.Admission
 	notice    atomic.Pointer[func(*Message) *Message] // see SetNotice
 

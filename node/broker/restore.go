@@ -221,7 +221,7 @@ func (r *restorer) resolve(all []referrer) (err error) {
 			return
 		}
 		var m *Message
-		m, err = decodeMessage(item, r.tables.clock)
+		m, err = decodeMessage(item, r.tables.admission.Clock)
 		body := newSharedBody()
 		body.content = item.Ref
 		r.journal.Retain(item.Ref)

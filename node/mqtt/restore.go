@@ -241,7 +241,7 @@ func (r *restorer) resume() {
 	}
 	for _, s := range r.sessions {
 		var delayed *will
-		away := broker.ClockOf(r.server.Broker).Since(s.disconnected)
+		away := broker.AdmissionOf(r.server.Broker).Clock.Since(s.disconnected)
 		if w := r.wills[s.name]; min(w.delay(), time.Duration(s.expiry)*time.Second) > away {
 			delayed = w
 			delete(r.wills, s.name)

@@ -182,7 +182,7 @@ func (s *session) suspend(c *connection) {
 // after its delay or when the session ends, whichever comes first.
 func (s *session) keepOffline(w *will, disconnected time.Time) {
 	s.record.session(s.name, s.expiry, disconnected)
-	away := max(broker.ClockOf(s.server.Broker).Since(disconnected), 0)
+	away := max(broker.AdmissionOf(s.server.Broker).Clock.Since(disconnected), 0)
 	expiry := time.Duration(s.expiry)*time.Second - away
 	delay := w.delay() - away
 	s.mu.Lock()

@@ -13,7 +13,7 @@ func TestASingleNodeRecordsItsClockAndSurvivesADamagedRecord(t *testing.T) {
 	const ignored = "ignoring the record of clock steps"
 	dir := t.TempDir()
 	n := start(t, "", withData(dir))
-	if broker.ClockOf(n.owner.current.Load().broker) == nil {
+	if broker.AdmissionOf(n.owner.current.Load().broker).Clock == nil {
 		t.Error("the broker has no clock")
 	}
 	n.Close()

@@ -55,10 +55,11 @@ type queues struct {
 
 // newQueues creates an empty broker. Nothing runs until start.
 func newQueues(domain string, settings *settings, shared Services) (_ *queues, err error) {
-	memory := &broker.Memory{Budget: shared.Budget, Drops: shared.Drops, Clock: shared.clock}
+	memory := &broker.Memory{Budget: shared.Budget, Drops: shared.Drops}
 	if memory.Syntax, err = settings.Syntax(); err != nil {
 		return nil, err
 	}
+	broker.AdmissionOf(memory).Clock = shared.clock
 	q := &queues{services: shared, broker: &federation.Broker{Memory: memory}, protocols: map[string]func(net.Conn){}}
 	q.ctx, q.stop = context.WithCancel(context.Background())
 	q.services.Broker = q.broker

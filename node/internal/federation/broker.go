@@ -25,7 +25,7 @@ type Broker struct {
 func (b *Broker) Connect(r *host.Runtime, peers map[string]destinations.Peer) {
 	runID := rand.Text()
 	j := broker.JournalOf(b)
-	recovered := recoverForwards(j, b.Clock)
+	recovered := recoverForwards(j, broker.AdmissionOf(b).Clock)
 	for name, config := range peers {
 		p := &peer{runtime: r, domain: config.Domain, runID: runID, budget: b.Budget}
 		p.forwarder = newForwarder(p)

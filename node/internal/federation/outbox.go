@@ -31,7 +31,7 @@ func recoverForwards(j *journal.Journal, clock *wallclock.Clock) map[string][]*f
 			j.Fail(fmt.Errorf("restore messages for peer nodes: %w", d.Err()))
 			return nil
 		}
-		m.CorrectExpiry(clock)
+		m.Message.Expires = clock.Expiry(m.Message.Expires, m.Message.Arrival())
 		fw := newForward(id, to, m.Message)
 		fw.entry = e
 		byHost[to.Host] = append(byHost[to.Host], fw)

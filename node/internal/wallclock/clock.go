@@ -64,6 +64,14 @@ func (c *Clock) Since(t time.Time) time.Duration {
 	return now.Sub(t.Add(skipped))
 }
 
+// Expiry corrects the expiry of a stored message. arrival is in Unix nanoseconds, or 0 if it was not stored.
+func (c *Clock) Expiry(expires time.Time, arrival int64) time.Time {
+	if arrival == 0 {
+		return c.UndatedDeadline(expires)
+	}
+	return c.Deadline(expires, time.Unix(0, arrival))
+}
+
 // Deadline corrects a stored deadline that was set at the given time. Later steps do not affect the result.
 func (c *Clock) Deadline(deadline, set time.Time) time.Time {
 	if c == nil || deadline.IsZero() {

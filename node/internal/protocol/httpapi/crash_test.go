@@ -16,7 +16,7 @@ import (
 )
 
 func openKeys(t *testing.T, log *journaltest.Log) *keyTable {
-	keys, err := newKeyTable(journaltest.Admission(log.Open(t)), budget.New(1<<30), nil)
+	keys, err := newKeyTable(journaltest.Admission(log.Open(t)), budget.New(1<<30))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,9 @@ func TestAStepOfTheClockForgetsNoKey(t *testing.T) {
 		callOnce(t, openKeys(t, log), "key", func() { calls++ })
 		clock, step := wallclocktest.New()
 		step(2 * keyLifetime)
-		keys, err := newKeyTable(journaltest.Admission(log.Crash().Open(t)), budget.New(1<<30), clock)
+		admission := journaltest.Admission(log.Crash().Open(t))
+		admission.Clock = clock
+		keys, err := newKeyTable(admission, budget.New(1<<30))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
-	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 const (
@@ -84,7 +83,7 @@ type keyTable struct {
 	finished shares
 }
 
-func newKeyTable(a *journal.Admission, memory *budget.Budget, clock *wallclock.Clock) (*keyTable, error) {
+func newKeyTable(a *journal.Admission, memory *budget.Budget) (*keyTable, error) {
 	j := a.Journal()
 	t := &keyTable{admission: a, journal: j, memory: memory, outcomes: map[hash]*outcome{}}
 	for _, e := range j.Recovered(journal.APICall) {
@@ -93,7 +92,7 @@ func newKeyTable(a *journal.Admission, memory *budget.Budget, clock *wallclock.C
 			t.close()
 			return nil, fmt.Errorf("%w: an %s: %v", journal.ErrDamaged, keyHeader, err)
 		}
-		o.expires = clock.Deadline(o.expires, o.expires.Add(-keyLifetime))
+		o.expires = a.Clock.Deadline(o.expires, o.expires.Add(-keyLifetime))
 		t.outcomes[o.id] = o
 		t.keep(o)
 	}

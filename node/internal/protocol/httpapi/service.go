@@ -44,7 +44,7 @@ type Service struct {
 
 // New returns a Service that serves until ctx ends. The caller must then call Run.
 func New(ctx context.Context, o Options) (*Service, error) {
-	keys, err := newKeyTable(broker.AdmissionOf(o.Queues.Broker), o.Budget, broker.ClockOf(o.Queues.Broker))
+	keys, err := newKeyTable(broker.AdmissionOf(o.Queues.Broker), o.Budget)
 	return &Service{options: o, ctx: ctx, callers: newCallerTable(o), keys: keys}, err
 }
 

@@ -72,7 +72,7 @@ func New(o Options) *Store {
 	s := &Store{retention: o.Retention, active: map[*log]bool{}, waits: waits{}, sweepNow: make(chan struct{}, 1)}
 	s.storage = storage{
 		budget: o.Budget, admission: broker.AdmissionOf(o.Broker), reads: make(chan struct{}, maxLoads),
-		policy: DefaultPolicy, term: randomID(), loaded: map[*log]bool{}, clock: broker.ClockOf(o.Broker),
+		policy: DefaultPolicy, term: randomID(), loaded: map[*log]bool{}, clock: broker.AdmissionOf(o.Broker).Clock,
 	}
 	s.loader = loader{store: s, reads: make(chan struct{}, maxBlobReads)}
 	s.offloader = offloader{store: s, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}

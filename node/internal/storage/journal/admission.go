@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
 // These errors and budget.ErrExceeded are the reasons for which an Admission refuses a request. Every refusal matches
@@ -44,6 +45,9 @@ type Request struct {
 type Admission struct {
 	Budget *budget.Budget // may be nil; must not change once it is in use
 	Quotas Quotas
+	// Clock tells the age of stored times, for all parts of the node that store through this Admission. It may be nil,
+	// and must not change once it is in use.
+	Clock *wallclock.Clock
 
 	journal *Journal // nil on an in-memory node
 }
