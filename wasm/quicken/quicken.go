@@ -7,21 +7,18 @@
 package quicken
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 
 	"github.com/hyroute/hyroute/wasm/format"
+	"github.com/hyroute/hyroute/wasm/internal/gorelease"
 )
-
-// compiler is the Go release whose output this package understands. A module does not record where a goroutine may
-// resume, so the package infers that from this compiler's instruction patterns.
-const compiler = "go1.26"
 
 var errModule = errors.New("not a module")
 
-// Code returns module with faster code. It fails if anything differs from what Go 1.26 emits.
+// Code returns module with faster code. A module does not record where a goroutine may resume, so Code infers that from
+// the compiler's instruction patterns. It fails if anything differs from what Go 1.26 and 1.27 emit.
 func Code(module []byte) ([]byte, error) {
 	out, err := rewrite(module)
 	if err != nil {
@@ -35,12 +32,12 @@ func rewrite(module []byte) ([]byte, error) {
 	if !ok {
 		return nil, errModule
 	}
-	known := false
+	if err := gorelease.Check(sections); err != nil {
+		return nil, err
+	}
 	var types, functions []byte
 	for i, s := range sections {
 		switch s.ID {
-		case format.CustomSection:
-			known = known || bytes.HasPrefix(s.Body, []byte("\x09producers")) && bytes.Contains(s.Body, []byte(compiler))
 		case format.TypeSection:
 			types = s.Body
 		case format.FunctionSection:
@@ -54,9 +51,6 @@ func rewrite(module []byte) ([]byte, error) {
 				return nil, err
 			}
 		}
-	}
-	if !known {
-		return nil, errors.New("it was not made by Go 1.26")
 	}
 	return format.Join(sections), nil
 }

@@ -68,7 +68,11 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 		{"nothing", "", "quicken: not a module"},
 		{"text", "hello, world", "quicken: not a module"},
 		{"a section that is cut off", head + "\x0a\x05\x00", "quicken: not a module"},
-		{"another compiler", head, "quicken: it was not made by Go 1.26"},
+		{"another compiler", head, "quicken: the module does not say which Go version built it"},
+		{
+			"a later Go", head + "\x00\x10\x09producersgo1.28",
+			"quicken: the module was built by go1.28, and only go1.26 and go1.27 modules can be optimized",
+		},
 		{"a function of no type", head + types + "\x03\x02\x01\x01" + "\x0a\x06\x01\x04\x00\x41\x00\x0b" + made, "quicken: not a module"},
 		{"fewer functions than there are", head + types + one + "\x0a\x01\x00" + made, "quicken: not a module"},
 		{"an instruction of vectors", head + types + one + "\x0a\x06\x01\x04\x00\xfd\x0c\x0b" + made, "quicken: function 0: an instruction that Go's compiler does not use"},

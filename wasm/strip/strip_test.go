@@ -209,8 +209,8 @@ func TestWhatIsNoModuleIsRefused(t *testing.T) {
 		{"more segments than there are", data("\x02\x00\x41\x00\x0b\x01x"), "strip: not a module, or one with passive data"},
 		{"a segment below 0", data("\x01\x00\x41\x7f\x0b\x01x"), "strip: not a module, or one with passive data"},
 		{"a segment far out", data("\x01\x00\x41\xff\xff\xff\xff\x07\x0b\x01x"), "strip: not a module, or one with passive data"},
-		{"other data", data("\x01\x00\x41\x08\x0b\x01x"), "strip: no table of functions, or not one of Go 1.26"},
-		{"a table without functions", data("\x01\x00\x41\x00\x0b" + string(rune(len(table))) + table), "strip: no table of functions, or not one of Go 1.26"},
+		{"other data", data("\x01\x00\x41\x08\x0b\x01x"), "strip: no table of functions, or not one of a known layout"},
+		{"a table without functions", data("\x01\x00\x41\x00\x0b" + string(rune(len(table))) + table), "strip: no table of functions, or not one of a known layout"},
 	}
 	for _, test := range tests {
 		if out, err := strip.Lines([]byte(test.module)); out != nil || err == nil || err.Error() != test.want {

@@ -15,7 +15,7 @@ import (
 )
 
 // Lines returns module without its line tables. The module's results stay the same. Its tables must have the layout of
-// Go 1.26: Lines checks every function's entry, and otherwise returns an error that says what differs.
+// Go 1.26 and 1.27: Lines checks every function's entry, and otherwise returns an error that says what differs.
 func Lines(module []byte) ([]byte, error) {
 	m, t, err := open(module)
 	if err != nil {
@@ -85,7 +85,7 @@ func find(image []byte) (*table, error) {
 		}
 	}
 	if found == nil {
-		return nil, errors.New("no table of functions, or not one of Go 1.26")
+		return nil, errors.New("no table of functions, or not one of a known layout")
 	}
 	return found, nil
 }

@@ -17,8 +17,8 @@ func producers(version string) []byte {
 func TestOtherGoVersionsAreRefused(t *testing.T) {
 	steps := map[string]func([]byte) ([]byte, error){"Lines": strip.Lines, "Start": strip.Start, "Names": strip.Names}
 	for version, want := range map[string]string{
-		"go1.27.0":  "built by go1.27,",
-		"go1.27rc1": "built by go1.27,",
+		"go1.28.0":  "built by go1.28,",
+		"go1.28rc1": "built by go1.28,",
 		"go1.25.3":  "built by go1.25,",
 		"go1.260":   "built by go1.260,",
 		"":          "does not say which Go version",

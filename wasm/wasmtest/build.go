@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hyroute/hyroute/wasm/internal/gorelease"
 	"github.com/hyroute/hyroute/wasm/module"
 )
 
@@ -37,7 +38,7 @@ func Module(t testing.TB, tags ...string) []byte {
 // SkipUnlessOptimized skips a test of the optimization steps under a Go release whose modules they leave unprocessed.
 func SkipUnlessOptimized(t testing.TB) {
 	t.Helper()
-	if !strings.HasPrefix(runtime.Version(), "go1.26") {
+	if !gorelease.Verified(runtime.Version()) {
 		t.Skipf("modules built by %s are not optimized", runtime.Version())
 	}
 }
