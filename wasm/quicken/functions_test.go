@@ -14,8 +14,8 @@ import (
 var names = map[string][]byte{
 	"unreachable": {format.OpUnreachable}, "nop": {format.OpNop}, "block": {format.OpBlock, format.NoValue}, "loop": {format.OpLoop, format.NoValue}, "if": {format.OpIf, format.NoValue}, "end": {format.OpEnd},
 	"br": {format.OpBr}, "br_if": {format.OpBrIf}, "br_table": {format.OpBrTable}, "return": {format.OpReturn}, "call": {format.OpCall}, "call_indirect": {format.OpCallIndirect},
-	"get": {format.OpLocalGet}, "set": {format.OpLocalSet}, "tee": {format.OpLocalTee}, "global.get": {format.OpGlobalGet}, "global.set": {format.OpGlobalSet}, "const": {format.OpI32Const}, "zero": {format.OpI64Const, 0},
-	"eqz": {format.OpI32Eqz}, "add": {format.OpI32Add}, "load": {format.OpI64Load, 0}, "store": {format.OpI64Store, 0}, "copy": {format.OpPrefix, format.MemoryCopy, 0, 0}, "fill": {format.OpPrefix, format.MemoryFill, 0},
+	"get": {format.OpLocalGet}, "set": {format.OpLocalSet}, "tee": {format.OpLocalTee}, "global.get": {format.OpGlobalGet}, "global.set": {format.OpGlobalSet}, "const": {format.OpI32Const},
+	"eqz": {format.OpI32Eqz}, "add": {format.OpI32Add},
 }
 
 // assemble makes a function of a parameter and three locals. Numbers are below 64.
@@ -38,7 +38,7 @@ func assemble(t *testing.T, text string) *function {
 		}
 		body = append(body, b...)
 	}
-	f, err := readFunction(body, 1)
+	f, err := readFunction(body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,31 +122,6 @@ func TestFunctions(t *testing.T) {
 			"a call by a pointer keeps it where jumps are noted",
 			`block block get 0 br_table 0 end get 3 set 0 const 0 get 0 call_indirect 0 0 return unreachable end const 1 end`,
 			`block get 3 set 0 const 0 get 0 call_indirect 0 0 return unreachable end const 1 end`,
-		},
-		{
-			"a small copy is made in place, its last word first",
-			`get 2 get 3 const 20 copy end`,
-			`get 2 get 3 set 5 set 4 get 4 get 5 load 12 store 12 get 4 get 5 load 8 store 8 get 4 get 5 load 0 store 0 end`,
-		},
-		{
-			"so is small space cleared",
-			`get 2 const 0 const 16 fill end`,
-			`get 2 set 4 get 4 zero store 8 get 4 zero store 0 end`,
-		},
-		{
-			"other bytes than zeros, and sizes that are not known, are left to the engine",
-			`get 2 const 1 const 16 fill get 2 get 3 get 1 copy end`,
-			`get 2 const 1 const 16 fill get 2 get 3 get 1 copy end`,
-		},
-		{
-			"a return takes the stack pointer back in one go",
-			`get 1 const 24 add tee 1 global.set 0 get 1 const 8 add tee 1 global.set 0 const 0 return end`,
-			`get 1 const 32 add global.set 0 const 0 return end`,
-		},
-		{
-			"before anything but a return it stays as it is",
-			`get 1 const 24 add tee 1 global.set 0 get 1 set 2 const 0 return end`,
-			`get 1 const 24 add tee 1 global.set 0 get 1 set 2 const 0 return end`,
 		},
 	}
 	for _, test := range tests {

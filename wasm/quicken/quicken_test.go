@@ -73,8 +73,7 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 			"a later Go", head + "\x00\x10\x09producersgo1.28",
 			"quicken: the module was built by go1.28, and only go1.26 and go1.27 modules can be optimized",
 		},
-		{"a function of no type", head + types + "\x03\x02\x01\x01" + "\x0a\x06\x01\x04\x00\x41\x00\x0b" + made, "quicken: not a module"},
-		{"fewer functions than there are", head + types + one + "\x0a\x01\x00" + made, "quicken: not a module"},
+		{"fewer bodies than the section announces", head + types + one + "\x0a\x01\x01" + made, "quicken: not a module"},
 		{"an instruction of vectors", head + types + one + "\x0a\x06\x01\x04\x00\xfd\x0c\x0b" + made, "quicken: function 0: an instruction that Go's compiler does not use"},
 		{"an instruction that is cut off", head + types + one + "\x0a\x04\x01\x02\x00\x41" + made, "quicken: function 0: it is cut off"},
 	}
