@@ -37,10 +37,11 @@ func serveCommand() *cobra.Command {
 			if err := checkStorageFlags(c.Flags()); err != nil {
 				return err
 			}
+			log := c.ErrOrStderr()
 			if !o.check {
-				o.DroppedLogLines = bufferOutput(c.Root())
+				o.logBuffer = bufferOutput(c.Root())
 			}
-			config, err := o.config(c.ErrOrStderr())
+			config, err := o.config(log)
 			if err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyroute/hyroute/internal/logbuffer"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/server"
 	"github.com/hyroute/hyroute/web"
@@ -31,6 +32,7 @@ type serveOptions struct {
 	ice, proxies             []string
 	web, logFormat, logLevel string
 	noWeb, verbose, check    bool
+	logBuffer                *logbuffer.Buffer // nil: the log is written directly
 }
 
 func (o *serveOptions) flags(c *cobra.Command) {
@@ -155,6 +157,9 @@ func (o *serveOptions) openLog(w io.Writer) error {
 		o.Logger = slog.New(slog.NewJSONHandler(w, options))
 	default:
 		return fmt.Errorf("--log-format must be text or json, got %q", o.logFormat)
+	}
+	if o.logBuffer != nil {
+		o.Logger = o.logBuffer.Logger(o.Logger)
 	}
 	return nil
 }

@@ -18,13 +18,13 @@ const (
 )
 
 // bufferOutput keeps a stalled or closed reader of the standard output or error from blocking or ending the process.
-// It returns the function that counts the dropped lines.
-func bufferOutput(root *cobra.Command) (dropped func() uint64) {
+// It returns the buffer of standard error, which the log shares so that all lines keep their order.
+func bufferOutput(root *cobra.Command) *logbuffer.Buffer {
 	signal.Ignore(syscall.SIGPIPE) // otherwise Go exits when a write to either fails with EPIPE
 	log := &logbuffer.Writer{Out: root.ErrOrStderr()}
 	root.SetErr(log)
 	root.SetOut(&logbuffer.Writer{Out: root.OutOrStdout()})
-	return log.Dropped
+	return &log.Buffer
 }
 
 // flushOutput waits for the lines that bufferOutput holds back, if it is in use.

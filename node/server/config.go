@@ -55,10 +55,7 @@ type Config struct {
 	DrainDelay     time.Duration    // how long Close keeps serving after /readyz begins to fail
 	QueueMetrics   string           // pattern of the queues and topics that get metrics of their own; empty: none
 	Acceptors      []Acceptor       // additional protocols
-	Logger         *slog.Logger     // nil: no log. Its handler should not block
-
-	// DroppedLogLines, if set, returns how many lines Logger has lost. The metrics report it.
-	DroppedLogLines func() uint64
+	Logger         *slog.Logger     // nil: no log. The node does not wait for it (docs/monitoring.md)
 }
 
 func (c *Config) fill() error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/hyroute/hyroute/internal/logbuffer"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/node/internal/federation"
@@ -34,7 +35,19 @@ type fields = map[string]any
 type testNode struct {
 	*Server
 	t   *testing.T
-	log testbed.Buffer
+	log nodeLog
+}
+
+// A nodeLog collects a node's log.
+type nodeLog struct {
+	waiting logbuffer.Buffer
+	written testbed.Buffer
+}
+
+// String returns every line that the node has logged so far.
+func (l *nodeLog) String() string {
+	l.waiting.Flush(time.Minute)
+	return l.written.String()
 }
 
 func must[T any](value T, err error) T { return testclient.Must(value, err) }
@@ -61,7 +74,7 @@ func start(t *testing.T, yaml string, changes ...func(*Config)) *testNode {
 	n := &testNode{t: t}
 	c := Config{
 		Listen: anyPort, STOMP: anyPort, MQTT: anyPort, AMQP: anyPort, Metrics: anyPort, ConfigFile: configFile(t, yaml),
-		Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
+		Logger: n.log.waiting.Logger(slog.New(slog.NewTextHandler(&n.log.written, nil))),
 	}
 	for _, change := range changes {
 		change(&c)

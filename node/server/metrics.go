@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hyroute/hyroute/internal/logbuffer"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
@@ -48,10 +49,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	counter("slow_clients_total", "Native clients closed because they did not read.", n.SlowClients)
 	gauge("registry_entries", "Registered names, including offline ones.", n.Entries)
 
-	lostLines := c.observer.lines.Dropped()
-	if c.config.DroppedLogLines != nil {
-		lostLines += c.config.DroppedLogLines()
-	}
+	lostLines := logbuffer.Of(c.config.Logger).Dropped()
 	counter("log_lines_dropped_total", "Log lines lost because their reader stalled or had gone.", lostLines)
 
 	var b broker.Stats

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"log/slog"
 	"sync"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"golang.org/x/time/rate"
 
-	"github.com/hyroute/hyroute/internal/logbuffer"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 )
@@ -18,16 +16,12 @@ import (
 const (
 	logInterval = 10 * time.Second
 	loginLines  = 50 // per interval; enough for tools such as fail2ban to see each offender
-
-	lineSize   = 1 << 10 // an estimate, for the log buffer
-	flushLimit = time.Second
 )
 
 // An observer turns the authenticator's events into metrics and a rate-limited log. The authenticator holds locks
-// that logins need, so another goroutine writes the lines.
+// that logins need, so the logger must not block.
 type observer struct {
 	logger                *slog.Logger
-	lines                 logbuffer.Buffer
 	connections           *prometheus.GaugeVec
 	failed, ended, limits *prometheus.CounterVec
 
@@ -80,21 +74,8 @@ func (o *observer) warn(kind string, lines int, text string, attributes ...any) 
 		attributes = append(attributes, "suppressed", k.suppressed)
 		k.suppressed = 0
 	}
-	record := slog.NewRecord(time.Now(), slog.LevelWarn, text, 0)
-	record.Add(attributes...)
-	o.lines.Add(lineSize, func() error { return o.write(record) })
+	o.logger.Warn(text, attributes...)
 }
-
-func (o *observer) write(record slog.Record) error {
-	ctx := context.Background()
-	if !o.logger.Enabled(ctx, record.Level) {
-		return nil
-	}
-	return o.logger.Handler().Handle(ctx, record)
-}
-
-// flush waits briefly for the lines that are not written yet.
-func (o *observer) flush() { o.lines.Flush(flushLimit) }
 
 func clientFields(c auth.Client, more ...any) []any {
 	return append([]any{"protocol", c.Protocol, "remote", c.Remote, "user", c.User}, more...)

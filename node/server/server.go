@@ -217,6 +217,7 @@ func (s *Server) Close() {
 		}
 		s.release()
 		s.services.Drops.Flush()
+		flushLog(s.config.Logger)
 	})
 }
 
@@ -242,5 +243,4 @@ func (s *Server) release() {
 	if s.storage != nil {
 		s.storage.close()
 	}
-	s.observer.flush()
 }

@@ -40,6 +40,8 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 	if err := c.fill(); err != nil {
 		return nil, err
 	}
+	c.Logger = bufferLog(c.Logger)
+	defer flushLog(c.Logger)
 	settings, err := loadSettings(&c)
 	if err != nil {
 		return nil, err
