@@ -3,7 +3,9 @@
 // events, reading effects, keeping the journal), payload and sockets are not. In time of the processor, so that a busy machine changes
 // little; what the compiler and the collector take in other threads counts.
 //
-//   node bench/door.mjs [messages [together]]
+//   [MODULES="a.wasm b.wasm"] node bench/door.mjs [messages [together]]
+//
+// Several modules take turns in short rounds, and each is compared with the first by the median ratio of the rounds.
 import { readFileSync } from "node:fs";
 import { register } from "node:module";
 
@@ -14,7 +16,9 @@ const { Packer, unpack } = await import("../web/src/core/packed.ts");
 
 const messages = Number(process.argv[2] ?? 300_000);
 const sizes = process.argv[3] ? [Number(process.argv[3])] : [1, 8, 64];
-const module = await WebAssembly.compile(readFileSync(new URL("../bin/hyroute.wasm", import.meta.url)));
+const files = process.env.MODULES?.trim().split(/\s+/) ?? [new URL("../bin/hyroute.wasm", import.meta.url)];
+const modules = await Promise.all(files.map((file) => WebAssembly.compile(readFileSync(file))));
+const rounds = 51;
 const nothing = () => undefined;
 
 // One machine, and a body that moves no bytes.
@@ -32,7 +36,7 @@ class Side {
     this.address = `hyperty://a.example/${id}`;
   }
 
-  async open(other, seed) {
+  async open(module, other, seed) {
     this.other = other;
     this.performer = {
       transmit: (stub, handle, pad, head, parts) => {
@@ -80,10 +84,11 @@ class Side {
   }
 }
 
-for (const together of sizes) {
+/** @type {(module: WebAssembly.Module, together: number) => Promise<(count: number) => Record<string, number>>} */
+async function connect(module, together) {
   const [a, b] = [new Side("a".repeat(32)), new Side("b".repeat(32))];
-  await a.open(b, "0000000000000001");
-  await b.open(a, "0000000000000002");
+  await a.open(module, b, "0000000000000001");
+  await b.open(module, a, "0000000000000002");
   let now = 1;
   const rest = () => {
     for (let moved = true; moved; ) {
@@ -104,15 +109,28 @@ for (const together of sizes) {
     if (a.settled !== count) throw new Error(`${a.settled} of ${count} messages were delivered`);
   };
   rest();
-  const count = Math.ceil((messages * Math.min(together, 8)) / 8); // a lone message takes as long as six in company
-  run(count); // for the compiler, which looks at code again and again until it ran often
-  const before = process.cpuUsage();
-  run(count);
-  const { user, system } = process.cpuUsage(before);
-  const each = (n) => (n / count).toFixed(3);
-  const us = user + system;
-  console.log(
-    `${String(together).padStart(2)} together: ${each(us / 2)} us a message and end, ${each(us)} us both, ${each(a.steps + b.steps)} steps, ${each(a.frames + b.frames)} frames`,
-  );
+  return (count) => {
+    const before = process.cpuUsage();
+    run(count);
+    const { user, system } = process.cpuUsage(before);
+    return { us: user + system, steps: a.steps + b.steps, frames: a.frames + b.frames };
+  };
+}
+
+for (const together of sizes) {
+  const runs = await Promise.all(modules.map((module) => connect(module, together)));
+  const total = Math.ceil((messages * Math.min(together, 8)) / 8); // a lone message takes as long as six in company
+  for (const run of runs) run(total); // for the compiler, which looks at code again and again until it ran often
+  const count = Math.ceil(total / rounds / together) * together;
+  const results = Array.from({ length: rounds }, () => runs.map((run) => run(count)));
+  for (const [i, file] of files.entries()) {
+    const sum = (name) => results.reduce((sum, round) => sum + round[i][name], 0);
+    const each = (n) => (n / count / rounds).toFixed(3);
+    const ratios = results.map((round) => round[i].us / round[0].us).sort((x, y) => x - y);
+    const compared = files.length > 1 ? `, ratio ${ratios[rounds >> 1].toFixed(3)}: ${file}` : "";
+    const times = `${each(sum("us") / 2)} us a message and end, ${each(sum("us"))} us both`;
+    const counts = `${each(sum("steps"))} steps, ${each(sum("frames"))} frames`;
+    console.log(`${String(together).padStart(2)} together: ${times}, ${counts}${compared}`);
+  }
 }
 process.exit(0);

@@ -1,5 +1,6 @@
 // Prints the download sizes of the built web package, and exits with 1 if one is over its budget.
 // With --baseline it also builds an empty Go module the same way, to show how much of the module is Go's runtime.
+// Given files, it prints their sizes instead.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +12,8 @@ import { brotliCompressSync, constants } from "node:zlib";
 const scriptBudget = 105_000;
 const moduleBudget = 620_000;
 
-const { values: flags } = parseArgs({ options: { baseline: { type: "boolean" } } });
+const options = { baseline: { type: "boolean" } };
+const { values: flags, positionals: files } = parseArgs({ options, allowPositionals: true });
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const dist = join(root, "web/dist");
 
@@ -28,21 +30,31 @@ function report(name, budget) {
   row(name, raw, brotli, budget ? `budget ${budget}${over ? ": TOO LARGE" : ""}` : "");
 }
 
+/** @type {(label: string, file: string) => void} */
+function reportFile(label, file) {
+  const bytes = readFileSync(file);
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 11, [constants.BROTLI_PARAM_LGWIN]: 24 };
+  row(label, bytes.length, brotliCompressSync(bytes, { params }).length);
+}
+
 function reportBaseline() {
   const folder = mkdtempSync(join(tmpdir(), "hyroute-size-"));
   try {
     const file = join(folder, "empty.wasm");
     execFileSync("go", ["run", "./wasm/build", "-program", "./wasm/size/empty", file], { cwd: root, stdio: "inherit" });
-    const bytes = readFileSync(file);
-    const params = { [constants.BROTLI_PARAM_QUALITY]: 11, [constants.BROTLI_PARAM_LGWIN]: 24 };
-    row("empty Go module, optimized alike", bytes.length, brotliCompressSync(bytes, { params }).length);
+    reportFile("empty Go module, optimized alike", file);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
+function reportPackage() {
+  report("hyroute.wasm", moduleBudget);
+  if (flags.baseline) reportBaseline();
+  report("hyroute.js", scriptBudget);
+  for (const name of readdirSync(dist)) if (/^(?!page-|hyroute\.js).*\.js$/.test(name)) report(name);
+}
+
 row("", "bytes", "brotli");
-report("hyroute.wasm", moduleBudget);
-if (flags.baseline) reportBaseline();
-report("hyroute.js", scriptBudget);
-for (const name of readdirSync(dist)) if (/^(?!page-|hyroute\.js).*\.js$/.test(name)) report(name);
+for (const file of files) reportFile(file, file);
+if (files.length === 0) reportPackage();
