@@ -296,6 +296,43 @@ slow-links: SEEDS = 1000
 slow-links: ## model-based test that a slow link loses nothing, SEEDS=1000 times in virtual time
 	go test -count=1 -timeout 60m ./node/internal/tests/slowlinktest -seeds $(SEEDS)
 
+.PHONY: newest newest-tests audit audit-go audit-npm wasm-compare
+
+# The upgrade happens in a copy of go.mod, so the checkout stays as it is.
+newest: NEWEST_GO = $(shell go list -m -f '{{.Version}}' go@latest)
+newest: NEWEST_NATS = latest
+newest: CUTS = 6
+newest: ## run the tests of storage and of the module's tools with the newest Go and nats-server (NEWEST_GO, NEWEST_NATS)
+	@mkdir -p bin/newest && cp go.mod go.sum bin/newest
+	@$(MAKE) newest-tests CUTS=$(CUTS) NEWEST_NATS=$(NEWEST_NATS) GOTOOLCHAIN=go$(NEWEST_GO) \
+	  GOFLAGS='$(GOFLAGS) -modfile=$(CURDIR)/bin/newest/go.mod'
+
+newest-tests:
+	go get github.com/nats-io/nats-server/v2@$(NEWEST_NATS)
+	go build -o bin/newest/hyroute ./cmd/hyroute
+	@go version -m bin/newest/hyroute | grep -E ': go|nats-server'
+	status=0; \
+	go test -count=1 -timeout 30m ./node/internal/storage/... ./node/internal/cluster/natsconn/... ./wasm/... || status=1; \
+	go test -count=1 -timeout 60m -parallel 2 ./node/internal/tests/damagetest \
+	  -hyroute "$(CURDIR)/bin/newest/hyroute" -cuts $(CUTS) || status=1; \
+	exit $$status
+
+audit: ## look for known vulnerabilities in the Go and npm dependencies
+	@$(MAKE) --keep-going audit-go audit-npm
+
+audit-go:
+	go run golang.org/x/vuln/cmd/govulncheck@latest ./...
+
+# Only web/ is shipped or builds what is shipped. The other lock files belong to tests, benchmarks and the site.
+audit-npm:
+	cd web && npm audit
+
+wasm-compare: OTHER_GO = 1.27.3
+wasm-compare: bin/hyroute.wasm web/node_modules/.package-lock.json ## compare the module's size and CPU time with those under OTHER_GO=1.27.3
+	GOTOOLCHAIN=go$(OTHER_GO) go run ./wasm/build bin/hyroute-go$(OTHER_GO).wasm
+	@node wasm/size/size.mjs bin/hyroute.wasm bin/hyroute-go$(OTHER_GO).wasm
+	@MODULES='bin/hyroute.wasm bin/hyroute-go$(OTHER_GO).wasm' node bench/door.mjs
+
 bin/nats-server: go.mod
 	go build -o $@ github.com/nats-io/nats-server/v2
 

@@ -26,9 +26,25 @@ jobs:
           - e2e
           - links
           - damage
+          - audit
     uses: ./.github/workflows/run.yml
     with:
       command: make ${{ matrix.target }}
+      minutes: 350
+
+  # Without the tools that make file systems, the power cuts would skip themselves.
+  storage:
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - power
+          - syscalls
+          - newest
+    uses: ./.github/workflows/run.yml
+    with:
+      command: .ci/needs filesystems && make ${{ matrix.target }}
       minutes: 350
 
   kubernetes:

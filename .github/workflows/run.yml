@@ -16,6 +16,8 @@ jobs:
     timeout-minutes: ${{ inputs.minutes }}
     container:
       image: golang:1.26-bookworm
+      env:
+        GOTOOLCHAIN: auto # follows go.mod if that asks for a later Go than the image has
       # The end-to-end tests make network namespaces and mount file systems.
       options: --privileged --init --shm-size 2g
     steps:
