@@ -33,7 +33,7 @@ test("go install gives a node that says it has no demo page", async (t) => {
   await prints(/demo page/i);
 });
 
-for (const [name, env] of Object.entries({ "the installed Go": {}, "Go 1.27": { GOTOOLCHAIN: "go1.27.0" } })) {
+for (const [name, env] of Object.entries({ "the installed Go": {}, "Go 1.27": { GOTOOLCHAIN: "go1.27.3" } })) {
   test(`make dist with ${name}`, slow, async (t) => {
     await run(repository, ["make", "clean"]);
     await run(repository, ["make", "dist"], env);
