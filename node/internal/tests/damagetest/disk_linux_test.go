@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +16,7 @@ import (
 type disk struct {
 	t          *testing.T
 	image, dir string
+	fileSystem string
 	mounted    bool
 }
 
@@ -23,7 +25,7 @@ func newDisk(t *testing.T, fileSystem, dir string) *disk {
 	if os.Geteuid() != 0 {
 		t.Skip("power cuts need root, to mount loop images")
 	}
-	d := &disk{t: t, image: dir + ".img", dir: dir}
+	d := &disk{t: t, fileSystem: fileSystem, image: dir + ".img", dir: dir}
 	testbed.Check(t, os.WriteFile(d.image, nil, 0o600))
 	testbed.Check(t, os.Truncate(d.image, 3<<30))
 	for _, args := range [][]string{{"mkfs." + fileSystem, "-q", d.image}, {"mount", "-o", "loop", d.image, dir}} {
@@ -58,11 +60,26 @@ func (d *disk) cutPower() {
 	}
 }
 
+// remount uses a new loop device. A mount namespace that another process has made meanwhile keeps the stopped file
+// system alive, and `mount -o loop` would return that one, on which every call fails with EIO.
 func (d *disk) remount() {
 	eventually(d.t, "the image is unmounted", func() bool { return unix.Unmount(d.dir, 0) == nil })
 	d.mounted = false
-	if output, err := exec.Command("mount", "-o", "loop", d.image, d.dir).CombinedOutput(); err != nil {
-		d.t.Fatalf("mount: %v %s", err, output)
+	device := d.run("losetup", "--find", "--show", d.image)
+	defer d.run("losetup", "--detach", device) // takes effect at the unmount
+	options := "defaults"
+	if d.fileSystem == "xfs" {
+		options = "nouuid" // the stopped file system may still hold the UUID
 	}
+	d.run("mount", "-o", options, device, d.dir)
 	d.mounted = true
+}
+
+// run returns the output of a command that must succeed.
+func (d *disk) run(name string, args ...string) string {
+	output, err := exec.Command(name, args...).CombinedOutput()
+	if err != nil {
+		d.t.Fatalf("%s: %v %s", name, err, output)
+	}
+	return strings.TrimSpace(string(output))
 }
