@@ -44,7 +44,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage power needs clean
+.PHONY: help build run cluster editor test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -280,7 +280,11 @@ e2e: ## test real browsers under network faults; CASE=name picks one, SHORT=1 sh
 
 damage: SEEDS = 500
 damage: build ## damage a file of a cluster's member, and of a single node, SEEDS=500 times each
-	go test -count=1 -timeout 120m -parallel 6 -v ./node/internal/tests/damagetest -seeds $(SEEDS)
+	go test -count=1 -timeout 120m -parallel 6 -v -skip SystemCalls ./node/internal/tests/damagetest -seeds $(SEEDS)
+
+syscalls: SEEDS = 190
+syscalls: bin/hyroute ## fail or hang a system call of a single node, and of a cluster's member, SEEDS=190 times each
+	go test -count=1 -timeout 120m -parallel 4 -v -run SystemCalls ./node/internal/tests/damagetest -seeds $(SEEDS)
 
 power: CUTS = 200
 power: bin/hyroute ## cut the power of a single node CUTS=200 times, and of a cluster half as often; needs root
