@@ -6,12 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/fsync"
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
 // parallelSyncs lets a slow disk combine the syncs of several files, and needs few descriptors.
@@ -45,7 +44,7 @@ func (u *unsynced) add(dir string, since time.Time) error {
 		return err
 	}
 	u.dirs = append(u.dirs, dir)
-	last := lastBlock(entries)
+	last := natsfiles.LastBlock(entries)
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name())
 		switch {
@@ -59,20 +58,6 @@ func (u *unsynced) add(dir string, since time.Time) error {
 		}
 	}
 	return nil
-}
-
-// lastBlock returns the name of the block file to which NATS appends, or "".
-func lastBlock(entries []fs.DirEntry) (name string) {
-	highest := -1
-	for _, entry := range entries {
-		digits, isBlock := strings.CutSuffix(entry.Name(), ".blk")
-		number, err := strconv.Atoi(digits)
-		if isBlock && err == nil && number > highest {
-			highest = number
-			name = entry.Name()
-		}
-	}
-	return name
 }
 
 func changedSince(entry fs.DirEntry, since time.Time) bool {

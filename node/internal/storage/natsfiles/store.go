@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,13 +39,30 @@ func (s store) blockPath(number int) string {
 
 func (s store) indexPath() string { return filepath.Join(s.dir, blocksDir, indexFile) }
 
+func blockNumber(name string) (number int, isBlock bool) {
+	digits, hasSuffix := strings.CutSuffix(name, ".blk")
+	number, err := strconv.Atoi(digits)
+	return number, hasSuffix && err == nil
+}
+
+// LastBlock returns the name of the block file to which NATS appends, or "" if a directory has none.
+func LastBlock(entries []fs.DirEntry) (name string) {
+	highest := -1
+	for _, entry := range entries {
+		number, isBlock := blockNumber(entry.Name())
+		if isBlock && number > highest {
+			highest = number
+			name = entry.Name()
+		}
+	}
+	return name
+}
+
 // blocks returns the numbers of the block files, in ascending order.
 func (s store) blocks() (numbers []int, err error) {
 	names, err := namesIn(filepath.Join(s.dir, blocksDir))
 	for _, name := range names {
-		digits, isBlock := strings.CutSuffix(name, ".blk")
-		number, err := strconv.Atoi(digits)
-		if isBlock && err == nil {
+		if number, isBlock := blockNumber(name); isBlock {
 			numbers = append(numbers, number)
 		}
 	}
