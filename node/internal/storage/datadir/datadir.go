@@ -172,19 +172,7 @@ func (f *Folder) create() error {
 	if err != nil {
 		return err
 	}
-	return writeAtomically(filepath.Join(f.Path, manifestFile), append(text, '\n'))
-}
-
-func writeAtomically(path string, content []byte) error {
-	file, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(content)
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	return fsync.Rename(file.Name(), path)
+	return fsync.WriteFile(filepath.Join(f.Path, manifestFile), append(text, '\n'))
 }
 
 // ReplaceKey gives a single node another key.
@@ -205,7 +193,7 @@ func (f *Folder) CheckKey() error {
 	path := filepath.Join(f.Path, keyIDFile)
 	recorded, err := os.ReadFile(path)
 	if err != nil {
-		_ = writeAtomically(path, []byte(f.Key.ID())) // on a full disk, a later start writes it
+		_ = fsync.WriteFile(path, []byte(f.Key.ID())) // on a full disk, a later start writes it
 		return nil
 	}
 	if string(recorded) == f.Key.ID() {
@@ -221,7 +209,7 @@ func (f *Folder) ReadClock() ([]byte, error) { return os.ReadFile(filepath.Join(
 
 // WriteClock implements wallclock.File.
 func (f *Folder) WriteClock(content []byte) error {
-	return writeAtomically(filepath.Join(f.Path, clockFile), content)
+	return fsync.WriteFile(filepath.Join(f.Path, clockFile), content)
 }
 
 // Close unlocks the folder.

@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/hyroute/hyroute/internal/fsync"
 )
 
 const (
@@ -21,7 +23,7 @@ func (f Folder) MarkIncomplete(cause string) error {
 	if err := os.MkdirAll(f.KeptDir(), 0o700); err != nil {
 		return err
 	}
-	return writeSynced(f.incompletePath(), []byte(cause))
+	return fsync.WriteFile(f.incompletePath(), []byte(cause))
 }
 
 // Incomplete returns the cause that MarkIncomplete has recorded, or "".

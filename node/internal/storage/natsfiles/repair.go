@@ -75,7 +75,7 @@ func (s store) useStagedSettings() error {
 func setFileAside(path, kept string) error {
 	err := fsync.Rename(path, kept)
 	if errors.Is(err, fs.ErrNotExist) {
-		return writeSynced(kept, nil) // an empty file records the loss
+		return fsync.WriteFile(kept, nil) // an empty file records the loss
 	}
 	return err
 }
@@ -97,29 +97,14 @@ func rewriteBlock(d Damage, kept string) error {
 		}
 	}
 	remaining = append(remaining, parser.content[next:]...)
-	if err := writeSynced(kept, parser.content); err != nil {
+	if err := fsync.WriteFile(kept, parser.content); err != nil {
 		return err
 	}
 	// The index counts the removed records. Without it, NATS reads the blocks again.
 	if err := unlessMissing(os.Remove(d.store.indexPath())); err != nil {
 		return err
 	}
-	return writeSynced(d.File, remaining)
-}
-
-// writeSynced replaces a file atomically.
-func writeSynced(path string, content []byte) error {
-	temporary := path + temporarySuffix
-	defer os.Remove(temporary)
-	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(content)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	return fsync.Rename(temporary, path)
+	return fsync.WriteFile(d.File, remaining)
 }
 
 // SetAllAside empties a member's storage, so that NATS copies everything from the other members. The old files are
