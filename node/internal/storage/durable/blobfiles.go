@@ -9,14 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 
-	"github.com/nats-io/nats-server/v2/server"
-
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
 // A record in a file of NATS begins with its length and its sequence, both little-endian and with flags.
@@ -30,7 +26,9 @@ const (
 // BlobFiles reads the files in which an embedded server keeps the stream of blobs. It implements blob.Files for a
 // single node, and is safe for concurrent use.
 type BlobFiles struct {
-	dir     string
+	folder  natsfiles.Folder
+	stream  string
+	dir     string // of the block files
 	subject string
 
 	mu      sync.Mutex
@@ -39,8 +37,9 @@ type BlobFiles struct {
 
 // NewBlobFiles returns the BlobFiles of the data folder o.Dir, which must be set.
 func NewBlobFiles(o Options) *BlobFiles {
-	streams := filepath.Join(o.Dir, server.JetStreamStoreDir, server.DEFAULT_GLOBAL_ACCOUNT, "streams")
-	return &BlobFiles{dir: filepath.Join(streams, o.BlobStream, "msgs"), subject: o.BlobSubject}
+	folder := natsfiles.Folder(o.Dir)
+	dir, _ := folder.BlocksOf(o.BlobStream)
+	return &BlobFiles{folder: folder, stream: o.BlobStream, dir: dir, subject: o.BlobSubject}
 }
 
 // Overhead implements blob.Files.
@@ -51,7 +50,7 @@ func (b *BlobFiles) Replicated() bool { return false }
 
 // Size implements blob.Files.
 func (b *BlobFiles) Size(context.Context) (total int64, err error) {
-	infos, err := b.stat()
+	infos, err := b.folder.StatBlocks(b.stream)
 	for _, info := range infos {
 		total += info.Size()
 	}
@@ -62,7 +61,7 @@ func (b *BlobFiles) Size(context.Context) (total int64, err error) {
 func (b *BlobFiles) List(ctx context.Context) (files []blob.File, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	infos, err := b.stat()
+	infos, err := b.folder.StatBlocks(b.stream)
 	if err != nil {
 		return nil, err
 	}
@@ -82,50 +81,15 @@ func (b *BlobFiles) List(ctx context.Context) (files []blob.File, err error) {
 	return files, nil
 }
 
-// stat returns the files in their order. NATS may remove any of them at any time.
-func (b *BlobFiles) stat() (infos []fs.FileInfo, err error) {
-	entries, err := os.ReadDir(b.dir)
-	if err != nil {
-		return nil, unlessMissing(err)
-	}
-	for _, entry := range entries {
-		if fileNumber(entry.Name()) == 0 {
-			continue
-		}
-		info, err := entry.Info()
-		if err == nil {
-			infos = append(infos, info)
-		} else if unlessMissing(err) != nil {
-			return nil, err
-		}
-	}
-	slices.SortFunc(infos, func(a, b fs.FileInfo) int { return cmp.Compare(fileNumber(a.Name()), fileNumber(b.Name())) })
-	return infos, nil
-}
-
-// fileNumber returns 0 for a file that holds no messages.
-func fileNumber(name string) uint64 {
-	digits, ok := strings.CutSuffix(name, ".blk")
-	number, err := strconv.ParseUint(digits, 10, 64)
-	if !ok || err != nil {
-		return 0
-	}
-	return number
-}
-
-func unlessMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 // scanFile describes a block file. It reads only the record headers, up to the first unfinished or damaged record. A
 // wrong result could waste writes but never loses data, because it only decides which parts move.
 func scanFile(path string) (f blob.File, err error) {
 	file, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
 	if err != nil {
-		return f, unlessMissing(err)
+		return f, err
 	}
 	defer file.Close()
 	info, err := file.Stat()

@@ -2,6 +2,7 @@ package natsfiles
 
 import (
 	"context"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -78,6 +79,24 @@ func (f Folder) BlocksOf(stream string) (dir string, exist bool) {
 	s := f.stream(stream)
 	blocks, err := s.blocks()
 	return filepath.Join(s.dir, blocksDir), len(blocks) > 0 || err != nil
+}
+
+// StatBlocks describes the block files of a stream, in their order. NATS may remove any of them at any time.
+func (f Folder) StatBlocks(stream string) (infos []fs.FileInfo, err error) {
+	s := f.stream(stream)
+	blocks, err := s.blocks()
+	if err != nil {
+		return nil, err
+	}
+	for _, number := range blocks {
+		info, err := os.Stat(s.blockPath(number))
+		if err == nil {
+			infos = append(infos, info)
+		} else if unlessMissing(err) != nil {
+			return nil, err
+		}
+	}
+	return infos, nil
 }
 
 // CheckStopped returns the damage in a folder whose server does not run. It leaves the older files of a large stream
