@@ -3,6 +3,7 @@ package damagetest
 import (
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -79,7 +80,12 @@ func (s *powerSite) cutUnderLoad(seed int) {
 	s.t.Logf("ready after %v, with %d messages and %d logs", took, len(s.confirmed.queued), len(s.confirmed.logs))
 }
 
+// cut signals the nodes first, because a machine without power says nothing more. While ext4 shuts down, fsync can
+// report success for data that it drops.
 func (s *powerSite) cut(victims []*node) {
+	for _, n := range victims {
+		testbed.Check(s.t, n.Signal(os.Kill))
+	}
 	for _, n := range victims {
 		s.disks[n].cutPower()
 	}
