@@ -30,15 +30,15 @@ func (f callFault) effect() string {
 
 func (f callFault) String() string { return f.call + " " + f.effect() }
 
-// callFaults lists every fault. The order is mixed, so that a few seeds in a row differ in all respects.
-func callFaults() (all []callFault) {
+// faultOf returns every fault in turn. A series of seeds has one kind of call, so that the others run at full speed.
+func faultOf(seed int) callFault {
+	var all []callFault
 	for _, call := range systemCalls {
 		for _, errno := range []unix.Errno{unix.EIO, unix.ENOSPC, unix.EMFILE, unix.EROFS, 0} {
 			all = append(all, callFault{call.name, errno, false}, callFault{call.name, errno, true})
 		}
 	}
-	newRandom(0).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	return all
+	return all[(seed-1)%len(all)]
 }
 
 // A point is where a node makes a kind of call.

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -57,7 +58,7 @@ func TestSystemCallsOfAMember(t *testing.T) {
 func sweepCalls(t *testing.T, short int, newNodes func(*testing.T) []*node) {
 	t.Parallel()
 	eachSeries(t, short, func(t *testing.T, first, end int, outcomes *tally) {
-		s := newCallSite(t, newNodes(t))
+		s := newCallSite(t, newNodes(t), []string{faultOf(first).call, faultOf(end - 1).call})
 		for seed := first; seed < end; seed++ {
 			s.runSeed(seed, outcomes)
 		}
@@ -72,11 +73,13 @@ type callSite struct {
 }
 
 // newCallSite starts the nodes, and takes the victim through every stage to learn its points.
-func newCallSite(t *testing.T, nodes []*node) *callSite {
+func newCallSite(t *testing.T, nodes []*node, calls []string) *callSite {
 	s := &callSite{site: newSite(t, nodes), victim: nodes[0]}
 	s.injector.counts = map[point]int{}
-	intercept(t, s.victim, s.injector.decide)
-	startAll(nodes...)
+	intercept(t, s.victim, calls, s.injector.decide)
+	if len(nodes) > 1 {
+		startAll(nodes...)
+	}
 	for _, at := range []stage{creating, running, stopping, recovering} {
 		s.pass(at, nil, newRandom(0))
 	}
@@ -85,8 +88,7 @@ func newCallSite(t *testing.T, nodes []*node) *callSite {
 
 func (s *callSite) runSeed(seed int, outcomes *tally) {
 	random := newRandom(seed)
-	all := callFaults()
-	fault := all[seed%len(all)]
+	fault := faultOf(seed)
 	counts := s.injector.pointsOf(fault.call)
 	if len(counts) == 0 {
 		outcomes.add("not called: "+fault.call, 1)
@@ -188,15 +190,10 @@ func (s *callSite) keepRunning(hit *strike) {
 		}
 		return
 	}
-	s.awaitCall("pwrite", "_logs/msgs/N.blk")
-	s.awaitCall("unlink", "_journal/msgs/N.blk")
-}
-
-func (s *callSite) awaitCall(call, fileSuffix string) {
-	eventually(s.t, "the node calls "+call+" on "+fileSuffix, func() bool {
-		return slices.ContainsFunc(slices.Collect(maps.Keys(s.injector.pointsOf(call))), func(p point) bool {
-			return p.stage == running && strings.HasSuffix(p.file, fileSuffix)
-		})
+	eventually(s.t, "a log is offloaded", func() bool { return len(s.victim.storedEntries("*_logs")) > 0 })
+	eventually(s.t, "the journal is compacted", func() bool {
+		blocks := s.victim.blockFiles("*_journal")
+		return len(blocks) > 0 && filepath.Base(blocks[0]) != "1.blk"
 	})
 }
 

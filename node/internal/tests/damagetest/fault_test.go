@@ -39,6 +39,7 @@ var faults = []struct {
 var (
 	raftGroup = regexp.MustCompile(`S-R3F-\w+`)
 	number    = regexp.MustCompile(`\d+`)
+	keyDraft  = regexp.MustCompile(`^\.hyroute\.key\.\w+`)
 	bucket    = regexp.MustCompile(`KV_\w+`)
 )
 
@@ -46,6 +47,7 @@ var (
 func kindOf(path string) string {
 	path = raftGroup.ReplaceAllString(filepath.ToSlash(path), "STREAM")
 	path = bucket.ReplaceAllString(path, "BUCKET")
+	path = keyDraft.ReplaceAllString(path, "KEY-DRAFT")
 	return number.ReplaceAllString(path, "N")
 }
 

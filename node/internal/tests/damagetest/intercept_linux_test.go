@@ -38,6 +38,7 @@ const (
 )
 
 var systemCalls = []systemCall{
+	{"fsync", unix.SYS_FSYNC, byDescriptor},
 	{"open", unix.SYS_OPENAT, byDirectoryAndPath},
 	{"close", unix.SYS_CLOSE, byDescriptor},
 	{"read", unix.SYS_READ, byDescriptor},
@@ -45,7 +46,6 @@ var systemCalls = []systemCall{
 	{"write", unix.SYS_WRITE, byDescriptor},
 	{"pwrite", unix.SYS_PWRITE64, byDescriptor},
 	{"lseek", unix.SYS_LSEEK, byDescriptor},
-	{"fsync", unix.SYS_FSYNC, byDescriptor},
 	{"ftruncate", unix.SYS_FTRUNCATE, byDescriptor},
 	{"rename", unix.SYS_RENAMEAT, byDirectoryAndPath},
 	{"link", unix.SYS_LINKAT, byDirectoryAndPath},
@@ -64,10 +64,10 @@ const interceptArgument = "-intercept"
 
 // The filter is installed in init, which runs on the main thread: only that one ends with its parent.
 func init() {
-	if len(os.Args) < 3 || os.Args[1] != interceptArgument {
+	if len(os.Args) < 4 || os.Args[1] != interceptArgument {
 		return
 	}
-	if err := runFiltered(os.Args[2], os.Args[3:]); err != nil {
+	if err := runFiltered(os.Args[2], strings.Split(os.Args[3], ","), os.Args[4:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -75,12 +75,12 @@ func init() {
 }
 
 // runFiltered sends the listener of a new filter to the socket, and executes the command, if there is one.
-func runFiltered(socket string, command []string) error {
+func runFiltered(socket string, names, command []string) error {
 	sender, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
-	listener, err := installFilter()
+	listener, err := installFilter(names)
 	if err != nil {
 		return fmt.Errorf("seccomp: %w", err)
 	}
@@ -91,12 +91,14 @@ func runFiltered(socket string, command []string) error {
 	return unix.Exec(command[0], command, os.Environ())
 }
 
-// installFilter makes each of this thread's systemCalls wait for an answer through the returned descriptor. As with a
-// real disk, only a fatal signal ends the wait.
-func installFilter() (listener int, err error) {
+// installFilter makes this thread's calls with those names wait for an answer through the returned descriptor. As with
+// a real disk, only a fatal signal ends the wait.
+func installFilter(names []string) (listener int, err error) {
+	unnamed := func(c systemCall) bool { return !slices.Contains(names, c.name) }
+	calls := slices.DeleteFunc(slices.Clone(systemCalls), unnamed)
 	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}} // the call's number
-	for i, call := range systemCalls {
-		toLast := uint8(len(systemCalls) - i)
+	for i, call := range calls {
+		toLast := uint8(len(calls) - i)
 		filter = append(filter, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ, K: call.number, Jt: toLast})
 	}
 	filter = append(filter,
@@ -143,8 +145,8 @@ type interceptor struct {
 	decide decider
 }
 
-// intercept lets decide answer the calls of the node's later runs. It skips the test if this machine cannot.
-func intercept(t *testing.T, n *node, decide decider) {
+// intercept lets decide answer the named calls in the node's later runs. It skips the test if this machine cannot.
+func intercept(t *testing.T, n *node, names []string, decide decider) {
 	dir, err := os.MkdirTemp("", "calls") // the path of a socket must be short
 	testbed.Check(t, err)
 	socket := filepath.Join(dir, "socket")
@@ -165,10 +167,11 @@ func intercept(t *testing.T, n *node, decide decider) {
 	})
 	self, err := os.Executable()
 	testbed.Check(t, err)
-	if output, err := exec.Command(self, interceptArgument, socket).CombinedOutput(); err != nil {
+	args := []string{self, interceptArgument, socket, strings.Join(names, ",")}
+	if output, err := exec.Command(self, args[1:]...).CombinedOutput(); err != nil {
 		t.Skipf("the sweep of system calls needs seccomp notifications, as in Linux 5.19: %v %s", err, output)
 	}
-	n.Args = append([]string{self, interceptArgument, socket}, n.Args...)
+	n.Args = append(args, n.Args...)
 }
 
 // accept serves the listener of each process, until conn is closed.
