@@ -105,10 +105,16 @@ func (f *Folder) load(want Manifest, admit func(*Folder) error) (err error) {
 	// A restore or a volume mount may have widened the key's permissions. Load checks them.
 	_ = os.Chmod(key, 0o600)
 	f.Key, err = identity.Load(key)
-	if err != nil && !errors.Is(err, fs.ErrPermission) {
+	if err != nil && !unreadable(err) {
 		return damaged(err)
 	}
 	return err
+}
+
+// unreadable reports whether the system has refused to open or read a file that may be intact.
+func unreadable(err error) bool {
+	_, refused := errors.AsType[*fs.PathError](err)
+	return refused && !errors.Is(err, fs.ErrNotExist)
 }
 
 // Inspect returns a folder's manifest if it suits the node, and the zero value if the folder holds no data. It takes
@@ -192,6 +198,9 @@ func (f *Folder) ReplaceKey(key *identity.Key) error {
 func (f *Folder) CheckKey() error {
 	path := filepath.Join(f.Path, keyIDFile)
 	recorded, err := os.ReadFile(path)
+	if unreadable(err) {
+		return fmt.Errorf("cannot check the node's key: %w", err)
+	}
 	if err != nil {
 		_ = fsync.WriteFile(path, []byte(f.Key.ID())) // on a full disk, a later start writes it
 		return nil

@@ -60,6 +60,10 @@ type strike struct {
 	hits         int
 }
 
+func newStrike(fault callFault, file string, skip int) *strike {
+	return &strike{callFault: fault, file: file, skip: skip, began: make(chan struct{}), ended: make(chan struct{})}
+}
+
 func (s *strike) String() string {
 	return fmt.Sprintf("%v, first on %s, hit %d calls", s.callFault, s.path, s.hits)
 }

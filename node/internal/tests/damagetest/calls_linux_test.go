@@ -96,8 +96,7 @@ func (s *callSite) runSeed(seed int, outcomes *tally) {
 	}
 	for draw := range maxDraws {
 		p := drawPoint(counts, random)
-		hit := &strike{callFault: fault, file: p.file, began: make(chan struct{}), ended: make(chan struct{})}
-		hit.skip = random.IntN(counts[p]) >> draw
+		hit := newStrike(fault, p.file, random.IntN(counts[p])>>draw)
 		if fault.lasting || fault.errno == 0 {
 			hit.duration = time.Second + time.Duration(random.Int64N(int64(4*time.Second)))
 		}
