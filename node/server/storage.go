@@ -191,6 +191,7 @@ func (s *storage) journalOptions() durable.Options {
 	}
 	if s.embedded != nil {
 		o.BeforeRead = s.embedded.Files().BeforeRead
+		o.ReadError = s.embedded.ReadError
 	}
 	return o
 }

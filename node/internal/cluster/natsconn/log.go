@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/time/rate"
 )
@@ -19,7 +20,9 @@ var (
 	routineWarning = regexp.MustCompile(
 		`Waiting for routing|Stream state outdated|prior state|contact with a meta leader|Metalayer blocking snapshot|` +
 			`Plaintext passwords`)
-	wrongKey = regexp.MustCompile(`(\S+) - rid:\d+ - TLS route handshake error: .*(bad|verify) certificate`)
+	// readFailure matches the log line of a file that cannot be read, whose messages NATS then reports as missing.
+	readFailure = regexp.MustCompile(`loadBlock error: ((open|read) .*)`)
+	wrongKey    = regexp.MustCompile(`(\S+) - rid:\d+ - TLS route handshake error: .*(bad|verify) certificate`)
 )
 
 // A serverLog passes the embedded server's log on, and keeps the error that stopped the server or its storage.
@@ -27,8 +30,14 @@ type serverLog struct {
 	logger    *slog.Logger
 	failure   atomic.Pointer[error]
 	outage    outage
+	unread    atomic.Pointer[failedRead] // the latest
 	wrongKeys rate.Sometimes
 	sameNames rate.Sometimes
+}
+
+type failedRead struct {
+	at  time.Time
+	err error
 }
 
 func line(format string, v []any) string { return "NATS: " + fmt.Sprintf(format, v...) }
@@ -39,7 +48,11 @@ func (l *serverLog) Noticef(format string, v ...any) { l.logger.Debug(line(forma
 func (l *serverLog) Fatalf(format string, v ...any)  { l.fail(line(format, v)) }
 
 func (l *serverLog) Warnf(format string, v ...any) {
-	if text := line(format, v); routineWarning.MatchString(text) {
+	text := line(format, v)
+	if match := readFailure.FindStringSubmatch(text); match != nil {
+		l.unread.Store(&failedRead{time.Now(), errors.New(match[1])})
+	}
+	if routineWarning.MatchString(text) {
 		l.logger.Debug(text)
 	} else {
 		l.logger.Warn(text)

@@ -100,6 +100,15 @@ func (s *Server) Failed() bool {
 	return s.log.failure.Load() != nil || s.log.outage.began.Load() != nil
 }
 
+// ReadError returns the last error that the server has met in reading messages since that time, or nil.
+func (s *Server) ReadError(since time.Time) error {
+	last := s.log.unread.Load()
+	if last == nil || last.at.Before(since) {
+		return nil
+	}
+	return last.err
+}
+
 // Failures returns how often a failed write has stopped the server's storage.
 func (s *Server) Failures() uint64 { return s.log.outage.count.Load() }
 

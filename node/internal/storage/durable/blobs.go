@@ -28,7 +28,7 @@ type blobStream struct {
 func ReadBlobs(js jetstream.JetStream, o Options) blob.Stream { return newBlobStream(js, o, nil) }
 
 func newBlobStream(js jetstream.JetStream, o Options, space *space) *blobStream {
-	return &blobStream{stream{js: js, name: o.BlobStream, beforeRead: o.BeforeRead}, o.BlobSubject, o.Replicas, space}
+	return &blobStream{newStream(js, o.BlobStream, o), o.BlobSubject, o.Replicas, space}
 }
 
 func (b *blobStream) String() string { return "the stream " + b.stream.name }

@@ -47,7 +47,7 @@ var ErrUnfinishedImport = errors.New("an import has not finished; run hyroute im
 // newLog opens the watermark, but not yet the stream. The caller must close the watermark.
 func newLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog, error) {
 	l := &fencedLog{
-		stream: stream{js: js, name: o.Stream, beforeRead: o.BeforeRead}, space: newSpace(js, o), logger: o.Logger,
+		stream: newStream(js, o.Stream, o), space: newSpace(js, o), logger: o.Logger,
 		replicated: o.Replicas > 1, owner: rand.Uint64(), format: 1, onFormat: o.OnFormat,
 	}
 	var err error

@@ -42,6 +42,8 @@ type Options struct {
 	OnFormat func(format int)
 	// BeforeRead, if set, is called before NATS is asked to read or delete those messages of a stream.
 	BeforeRead func(stream string, first, last uint64)
+	// ReadError, if set, returns why NATS could not read a file since that time. It calls such messages missing.
+	ReadError func(since time.Time) error
 	// UseBlobs, if set, gets the BlobStream before Restore is called.
 	UseBlobs func(blob.Stream)
 	// Restore, if set, claims the entries that do not belong to the broker. It runs before the broker deletes the

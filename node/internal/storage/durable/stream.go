@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -28,6 +29,11 @@ type stream struct {
 	name       string
 	handle     jetstream.Stream
 	beforeRead func(stream string, first, last uint64) // may be nil
+	readError  func(since time.Time) error             // may be nil
+}
+
+func newStream(js jetstream.JetStream, name string, o Options) stream {
+	return stream{js: js, name: name, beforeRead: o.BeforeRead, readError: o.ReadError}
 }
 
 // willRead announces a request for which NATS reads the files of those messages.
@@ -90,11 +96,17 @@ func (s *stream) get(ctx context.Context, sequence uint64) (chunk, error) {
 
 func (s *stream) getMessage(ctx context.Context, sequence uint64) ([]byte, error) {
 	s.willRead(sequence, sequence)
+	asked := time.Now()
 	data, err := s.ask(ctx, "STREAM.MSG.GET.", fmt.Appendf(nil, `{"seq":%d}`, sequence))
-	if hasCode(err, jetstream.JSErrCodeMessageNotFound) {
-		err = fmt.Errorf("%w: record %d is missing or unreadable", ErrDamaged, sequence)
+	if !hasCode(err, jetstream.JSErrCodeMessageNotFound) {
+		return data, err
 	}
-	return data, err
+	if s.readError != nil {
+		if err := s.readError(asked); err != nil {
+			return nil, fmt.Errorf("read record %d: %w", sequence, err)
+		}
+	}
+	return nil, fmt.Errorf("%w: record %d is missing or unreadable", ErrDamaged, sequence)
 }
 
 // ask makes a request of JetStream's API about the stream, and returns the message in the answer, if any.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -63,6 +64,9 @@ func (s *Server) Start() {
 	}
 	s.running = running
 }
+
+// ReadError is that of the running server.
+func (s *Server) ReadError(since time.Time) error { return s.running.ReadError(since) }
 
 // Stop stops the server.
 func (s *Server) Stop() { s.running.Close() }
