@@ -96,7 +96,7 @@ func (e Embedded) start(files *FileCheck) (*Server, error) {
 	}
 	s.files = files
 	files.restart = s.restart
-	if err := s.start(); err != nil {
+	if err := s.startWhole(); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())

@@ -20,9 +20,11 @@ var (
 	routineWarning = regexp.MustCompile(
 		`Waiting for routing|Stream state outdated|prior state|contact with a meta leader|Metalayer blocking snapshot|` +
 			`Plaintext passwords`)
-	// readFailure matches the log line of a file that cannot be read, whose messages NATS then reports as missing.
-	readFailure = regexp.MustCompile(`loadBlock error: ((open|read) .*)`)
-	wrongKey    = regexp.MustCompile(`(\S+) - rid:\d+ - TLS route handshake error: .*(bad|verify) certificate`)
+	// readFailure matches the log lines of a failed system call, after which NATS reports messages or a stream as
+	// missing.
+	readFailure = regexp.MustCompile(
+		`(?:loadBlock error|Error reading|Error recreating stream).*?\b((?:open|read|stat|mkdir|close) .*: .*)`)
+	wrongKey = regexp.MustCompile(`(\S+) - rid:\d+ - TLS route handshake error: .*(bad|verify) certificate`)
 )
 
 // A serverLog passes the embedded server's log on, and keeps the error that stopped the server or its storage.

@@ -1,8 +1,8 @@
 package natsconn
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,8 +48,8 @@ func (s *Server) restartAfterFailures(ctx context.Context) {
 		if cause == nil {
 			continue
 		}
-		written := writable(s.options.StoreDir)
-		if written {
+		problem := probeDisk(s.options.StoreDir)
+		if problem == nil {
 			s.log.logger.Warn("restarting storage after a failed write", "cause", *cause)
 			if err := s.restart(func() error { return nil }); err != nil {
 				s.log.logger.Error("storage did not restart", "error", err)
@@ -73,7 +73,7 @@ func (s *Server) restart(whileStopped func() error) error {
 		err = s.files.checkAndRepair()
 	}
 	if err == nil {
-		err = s.start()
+		err = s.startWhole()
 	}
 	if err != nil {
 		s.log.fail(err.Error())
@@ -100,7 +100,7 @@ func (s *Server) Failed() bool {
 	return s.log.failure.Load() != nil || s.log.outage.began.Load() != nil
 }
 
-// ReadError returns the last error that the server has met in reading messages since that time, or nil.
+// ReadError returns the last error that the server has met in reading its files since that time, or nil.
 func (s *Server) ReadError(since time.Time) error {
 	last := s.log.unread.Load()
 	if last == nil || last.at.Before(since) {
@@ -112,13 +112,18 @@ func (s *Server) ReadError(since time.Time) error {
 // Failures returns how often a failed write has stopped the server's storage.
 func (s *Server) Failures() uint64 { return s.log.outage.count.Load() }
 
-func writable(dir string) bool {
+// probeDisk returns an error unless a file can be stored in dir, and found there.
+func probeDisk(dir string) error {
 	probe := filepath.Join(dir, "hyroute.probe")
 	defer os.Remove(probe)
 	file, err := os.OpenFile(probe, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return false
+		return err
 	}
 	_, err = file.Write(make([]byte, probeSize))
-	return errors.Join(err, file.Sync(), file.Close()) == nil
+	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	_, err = os.Stat(probe)
+	return err
 }

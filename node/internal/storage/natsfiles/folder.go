@@ -74,6 +74,21 @@ func (f Folder) stores() (all []store, err error) {
 	return all, nil
 }
 
+// CountStreams returns how many streams have intact settings. NATS should open all of them.
+func (f Folder) CountStreams() (count int, err error) {
+	stores, err := f.stores()
+	for _, s := range stores {
+		settings, err := s.readSettings(settingsFile)
+		if err != nil {
+			return 0, err
+		}
+		if settings != nil && !s.raft {
+			count++
+		}
+	}
+	return count, err
+}
+
 // BlocksOf returns the directory that holds a stream's messages, and whether it has any files of them.
 func (f Folder) BlocksOf(stream string) (dir string, exist bool) {
 	s := f.stream(stream)

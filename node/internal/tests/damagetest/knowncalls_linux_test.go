@@ -12,10 +12,13 @@ import (
 // These faults at the start after a kill have each made a node lose data, or take a healthy file for damaged.
 func TestSystemCallsAtKnownPoints(t *testing.T) {
 	t.Parallel()
-	s := newCallSite(t, []*node{newNode(t)}, []string{"open", "read", "fstat", "getdents"})
+	const journal = "jetstream/$G/streams/hyroute_localhost_journal/"
+	s := newCallSite(t, []*node{newNode(t)}, []string{"open", "read", "stat"})
 	random := newRandom(0)
 	for _, hit := range []*strike{
 		newStrike(callFault{"read", unix.EIO, false}, "hyroute.key", 0),
+		newStrike(callFault{"open", unix.EMFILE, true}, journal+"_test_N", 0), // NATS skips the stream
+		newStrike(callFault{"stat", unix.EIO, true}, "jetstream", 0),          // NATS omits the cause
 	} {
 		if hit.lasting {
 			hit.duration = time.Second
