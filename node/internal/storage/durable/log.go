@@ -72,7 +72,11 @@ func openLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog
 		return nil, err
 	}
 	known := l.last
-	if err := l.takeOver(ctx, o.Replicas); err != nil {
+	err = l.retry(ctx, func(ctx context.Context) error { return recreateStreams(ctx, js, o) })
+	if err == nil {
+		err = l.takeOver(ctx, o.Replicas)
+	}
+	if err != nil {
 		l.watermark.close()
 		return nil, err
 	}

@@ -26,11 +26,11 @@ func recreateStreams(ctx context.Context, js jetstream.JetStream, o Options) err
 			continue
 		}
 		_, err := js.Stream(ctx, name)
-		if !errors.Is(err, jetstream.ErrStreamNotFound) {
-			continue
+		if errors.Is(err, jetstream.ErrStreamNotFound) {
+			err = create()
 		}
-		if err := create(); err != nil {
-			return fmt.Errorf("%w: NATS cannot open %s: %v", ErrDamaged, dir, err)
+		if err != nil {
+			return fmt.Errorf("NATS cannot open %s: %w", dir, err)
 		}
 	}
 	return nil

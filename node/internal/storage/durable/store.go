@@ -72,9 +72,6 @@ func Open(ctx context.Context, js jetstream.JetStream, memory *broker.Memory, o 
 }
 
 func (s *Store) open(ctx context.Context, js jetstream.JetStream, o Options) (err error) {
-	if err := recreateStreams(ctx, js, o); err != nil {
-		return err
-	}
 	if s.log, err = openLog(ctx, js, o); err != nil {
 		return err
 	}
