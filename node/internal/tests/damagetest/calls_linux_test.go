@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -30,6 +31,8 @@ const (
 	keptLogs = 40
 	// runningTime is how long a strike waits for its point in a running node.
 	runningTime = 4 * time.Second
+	// firstReadsTime is how long a recovery lasts after /readyz, since NATS loads files when they are first read.
+	firstReadsTime = time.Second
 	// maxDraws bounds the points that a seed tries. A node does not reach each point in each run.
 	maxDraws = 20
 )
@@ -136,6 +139,8 @@ func (s *callSite) pass(at stage, hit *strike, random *rand.Rand) (outcome strin
 	}
 	stopLoad := s.startLoad(s.nodes[random.IntN(len(s.nodes))], loadRest)
 	defer stopLoad()
+	stopReads := s.startReads()
+	defer stopReads()
 	if at == stopping || at == recovering {
 		pause(random, time.Second)
 	}
@@ -144,8 +149,11 @@ func (s *callSite) pass(at stage, hit *strike, random *rand.Rand) (outcome strin
 	}
 	s.injector.set(at, hit)
 	switch at {
-	case creating, recovering:
+	case creating:
 		s.launchVictim(hit)
+	case recovering:
+		s.launchVictim(hit)
+		awaitStrike(hit, firstReadsTime)
 	case running:
 		s.keepRunning(hit)
 	case stopping:
@@ -179,14 +187,50 @@ func (s *callSite) launchVictim(hit *strike) {
 	}
 }
 
+// awaitStrike returns when a strike has begun, or after the limit. The strike may be nil.
+func awaitStrike(hit *strike, limit time.Duration) {
+	var began <-chan struct{}
+	if hit != nil {
+		began = hit.began
+	}
+	select {
+	case <-began:
+	case <-time.After(limit):
+	}
+}
+
+// startReads reads the confirmed logs through the victim. A fault may delay a read, but no log may count as damaged.
+func (s *callSite) startReads() (stop func()) {
+	rooms := s.confirmedRooms()
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var group sync.WaitGroup
+	group.Go(func() {
+		for i := 0; len(rooms) > 0 && ctx.Err() == nil; i++ {
+			room := rooms[i%len(rooms)]
+			if _, body := request(ctx, s.victim, "GET", "logs/"+room, ""); strings.Contains(body, "log-damaged") {
+				s.t.Errorf("%s is reported as damaged", room)
+				return
+			}
+			time.Sleep(loadRest)
+		}
+	})
+	return func() {
+		cancel()
+		group.Wait()
+	}
+}
+
+func (s *callSite) confirmedRooms() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.confirmed.rooms()
+}
+
 // keepRunning returns when the node is hit, or the strike has waited in vain. Without a strike, it returns when the
 // node has offloaded a log and compacted its journal.
 func (s *callSite) keepRunning(hit *strike) {
 	if hit != nil {
-		select {
-		case <-hit.began:
-		case <-time.After(runningTime):
-		}
+		awaitStrike(hit, runningTime)
 		return
 	}
 	eventually(s.t, "a log is offloaded", func() bool { return len(s.victim.storedEntries("*_logs")) > 0 })

@@ -76,18 +76,24 @@ func (s *site) startLoad(n *node, rest time.Duration) (stop func()) {
 
 // post reports whether the node has confirmed a request. Unlike call, it tries once.
 func post(ctx context.Context, n *node, path, text string) bool {
-	request, err := http.NewRequestWithContext(ctx, "POST", "http://"+n.http+"/api/v1/"+path, strings.NewReader(text))
+	status, _ := request(ctx, n, "POST", path, text)
+	return status == http.StatusOK
+}
+
+// request returns status 0 if there was no answer.
+func request(ctx context.Context, n *node, method, path, text string) (status int, body string) {
+	sent, err := http.NewRequestWithContext(ctx, method, "http://"+n.http+"/api/v1/"+path, strings.NewReader(text))
 	if err != nil {
-		return false
+		return 0, ""
 	}
-	request.Header.Set("Content-Type", "text/plain")
-	response, err := client.Do(request)
+	sent.Header.Set("Content-Type", "text/plain")
+	response, err := client.Do(sent)
 	if err != nil {
-		return false
+		return 0, ""
 	}
 	defer response.Body.Close()
-	_, _ = io.Copy(io.Discard, response.Body) // so that the connection is used again
-	return response.StatusCode == http.StatusOK
+	content, _ := io.ReadAll(response.Body) // the status alone is a confirmation
+	return response.StatusCode, string(content)
 }
 
 // consume discards a queue's messages until ctx or the connection ends.
