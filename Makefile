@@ -148,7 +148,7 @@ test-all: test ## run all tests
 test-rest: build needs
 	@$(MAKE) -j3 timed-test-web timed-test-simulations timed-test-setup
 	@$(MAKE) timed-monitoring timed-scenarios
-	@$(MAKE) -j2 timed-edge timed-compat
+	@$(MAKE) -j3 timed-edge timed-compat timed-power CUTS=8
 	@$(MAKE) -j2 timed-race timed-interop timed-package MODE=durable SHORT=1
 	@$(MAKE) timed-e2e SHORT=1
 
@@ -288,6 +288,7 @@ syscalls: bin/hyroute ## fail or hang a system call of a single node, and of a c
 
 power: CUTS = 200
 power: bin/hyroute ## cut the power of a single node CUTS=200 times, and of a cluster half as often; needs root
+	@.ci/needs filesystems || true # the test then says what it skips
 	go test -count=1 -timeout 120m -parallel 2 -v -run PowerCuts ./node/internal/tests/damagetest -cuts $(CUTS)
 
 links: SEEDS = 500

@@ -24,7 +24,7 @@ jobs:
           - test
           - needs test-web
           - test-simulations monitoring scenarios
-          - edge compat
+          - edge compat power CUTS=8
           - needs race SHORT=1
           - interop package MODE=durable SHORT=1
           - e2e SHORT=1
