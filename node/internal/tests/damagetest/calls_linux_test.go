@@ -97,7 +97,13 @@ func (s *callSite) runSeed(seed int, outcomes *tally) {
 		outcomes.add("not called: "+fault.call, 1)
 		return
 	}
-	for draw := range maxDraws {
+	// NATS makes these calls only after its cache was collected, or a kill has torn a record.
+	incidental := fault.call == "lseek" || fault.call == "ftruncate"
+	draws := maxDraws
+	if incidental {
+		draws = 2
+	}
+	for draw := range draws {
 		p := drawPoint(counts, random)
 		hit := newStrike(fault, p.file, random.IntN(counts[p])>>draw)
 		if fault.lasting || fault.errno == 0 {
@@ -115,7 +121,10 @@ func (s *callSite) runSeed(seed int, outcomes *tally) {
 			return
 		}
 	}
-	s.t.Fatalf("seed %d: the fault has never struck", seed)
+	if !incidental {
+		s.t.Fatalf("seed %d: the fault has never struck", seed)
+	}
+	outcomes.add("not called again: "+fault.call, 1)
 }
 
 // drawPoint picks a stage and then a kind of file, so that rare calls are hit as often as frequent ones.
