@@ -110,7 +110,7 @@ func (e Embedded) start(files *FileCheck) (*Server, error) {
 }
 
 func (e Embedded) newServer() (*Server, error) {
-	s := &Server{log: &serverLog{logger: e.logger()}}
+	s := &Server{log: &serverLog{logger: e.logger(), member: e.Cluster != nil}}
 	s.log.wrongKeys.Interval = reportInterval
 	s.log.sameNames.Interval = reportInterval
 	s.options = &server.Options{

@@ -20,6 +20,9 @@ var (
 	routineWarning = regexp.MustCompile(
 		`Waiting for routing|Stream state outdated|prior state|contact with a meta leader|Metalayer blocking snapshot|` +
 			`Plaintext passwords`)
+	// replicaFailure matches the log lines of a replica whose files NATS could not open. It never tries again.
+	replicaFailure = regexp.MustCompile(
+		`(Stream create failed|Error creating filestore).*(storage directory|jetstream[/\\])`)
 	// readFailure matches the log lines of a failed system call, after which NATS reports messages or a stream as
 	// missing.
 	readFailure = regexp.MustCompile(
@@ -30,6 +33,7 @@ var (
 // A serverLog passes the embedded server's log on, and keeps the error that stopped the server or its storage.
 type serverLog struct {
 	logger    *slog.Logger
+	member    bool
 	failure   atomic.Pointer[error]
 	outage    outage
 	unread    atomic.Pointer[failedRead] // the latest
@@ -54,6 +58,7 @@ func (l *serverLog) Warnf(format string, v ...any) {
 	if match := readFailure.FindStringSubmatch(text); match != nil {
 		l.unread.Store(&failedRead{time.Now(), errors.New(match[1])})
 	}
+	l.noteReplicaFailure(text)
 	if routineWarning.MatchString(text) {
 		l.logger.Debug(text)
 	} else {
@@ -78,7 +83,15 @@ func (l *serverLog) Errorf(format string, v ...any) {
 		return
 	}
 	l.logger.Error(text)
+	l.noteReplicaFailure(text)
 	if storageFailure.MatchString(text) {
+		l.fail(text)
+	}
+}
+
+// noteReplicaFailure has a member restarted. A single server gives the error to the client, which asks again.
+func (l *serverLog) noteReplicaFailure(text string) {
+	if l.member && replicaFailure.MatchString(text) {
 		l.fail(text)
 	}
 }

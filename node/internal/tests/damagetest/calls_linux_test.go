@@ -52,10 +52,14 @@ func TestSystemCallsOfASingleNode(t *testing.T) {
 }
 
 func TestSystemCallsOfAMember(t *testing.T) {
+	skipUnlessSweepingCalls(t)
+	sweepCalls(t, 0, newMembers)
+}
+
+func skipUnlessSweepingCalls(t *testing.T) {
 	if *seeds == 0 {
 		t.Skip("make syscalls runs this")
 	}
-	sweepCalls(t, 0, newMembers)
 }
 
 func sweepCalls(t *testing.T, short int, newNodes func(*testing.T) []*node) {
