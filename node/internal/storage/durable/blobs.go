@@ -49,7 +49,10 @@ func (b *blobStream) Create(ctx context.Context) error {
 		config.Duplicates = 100 * time.Millisecond
 		_, err = natsconn.CreateStream(ctx, b.stream.js, config, natsconn.BlobShare)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return b.stream.storeSettings(ctx)
 }
 
 func (b *blobStream) State(ctx context.Context) (blob.State, error) {

@@ -114,6 +114,9 @@ func (l *fencedLog) takeOver(ctx context.Context, replicas int) error {
 	if err := l.retry(ctx, func(ctx context.Context) error { return l.stream.open(ctx, replicas, l.last) }); err != nil {
 		return err
 	}
+	if err := l.retry(ctx, l.stream.storeSettings); err != nil {
+		return err
+	}
 	for {
 		if err := l.retry(ctx, l.findEnd); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
 // codeSequenceInFlight is JetStream's error code for an expected sequence that conflicts with a write in flight.
@@ -28,12 +29,17 @@ type stream struct {
 	js         jetstream.JetStream
 	name       string
 	handle     jetstream.Stream
+	folder     natsfiles.Folder                        // of a single node; otherwise empty
 	beforeRead func(stream string, first, last uint64) // may be nil
 	readError  func(since time.Time) error             // may be nil
 }
 
 func newStream(js jetstream.JetStream, name string, o Options) stream {
-	return stream{js: js, name: name, beforeRead: o.BeforeRead, readError: o.ReadError}
+	s := stream{js: js, name: name, beforeRead: o.BeforeRead, readError: o.ReadError}
+	if o.Replicas <= 1 {
+		s.folder = natsfiles.Folder(o.Dir)
+	}
+	return s
 }
 
 // willRead announces a request for which NATS reads the files of those messages.
@@ -58,6 +64,24 @@ func (s *stream) createJournal(ctx context.Context, replicas int) (err error) {
 	config := s.config(replicas)
 	config.DenyDelete = true
 	s.handle, err = natsconn.CreateStream(ctx, s.js, config, natsconn.JournalShare)
+	return err
+}
+
+// storeSettings has NATS write the settings of a single node's stream if they are missing. NATS leaves them out without
+// an error if one call of stat fails while it creates the stream.
+func (s *stream) storeSettings(ctx context.Context) error {
+	if s.folder == "" {
+		return nil
+	}
+	stored, err := s.folder.HasSettings(s.name)
+	if stored || err != nil {
+		return err
+	}
+	current, err := s.js.Stream(ctx, s.name)
+	if err != nil {
+		return err
+	}
+	_, err = s.js.UpdateStream(ctx, current.CachedInfo().Config)
 	return err
 }
 

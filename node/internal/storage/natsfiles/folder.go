@@ -89,6 +89,12 @@ func (f Folder) CountStreams() (count int, err error) {
 	return count, err
 }
 
+// HasSettings reports whether a stream's settings are on the disk, and intact.
+func (f Folder) HasSettings(stream string) (bool, error) {
+	settings, err := f.stream(stream).readSettings(settingsFile)
+	return settings != nil, err
+}
+
 // BlocksOf returns the directory that holds a stream's messages, and whether it has any files of them.
 func (f Folder) BlocksOf(stream string) (dir string, exist bool) {
 	s := f.stream(stream)

@@ -15,6 +15,7 @@ const journalDir = "jetstream/$G/streams/hyroute_localhost_journal/"
 func TestSystemCallsAtKnownPoints(t *testing.T) {
 	t.Parallel()
 	s := newCallSite(t, []*node{newNode(t)}, []string{"open", "read", "stat"})
+	s.strikeAt(creating, callFault{"stat", unix.EIO, false}, journalDir+"meta.inf") // shows at the next start
 	s.strikeAt(recovering, callFault{"read", unix.EIO, false}, "hyroute.key")
 	s.strikeAt(recovering, callFault{"open", unix.EMFILE, true}, journalDir+"_test_N")   // NATS skips the stream
 	s.strikeAt(recovering, callFault{"stat", unix.EIO, true}, "jetstream")               // NATS omits the cause
