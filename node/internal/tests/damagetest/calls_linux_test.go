@@ -118,9 +118,9 @@ func (s *callSite) runSeed(seed int, outcomes *tally) {
 		if closed(hit.began) {
 			s.t.Logf("seed %d: %v; %s", seed, hit, outcome)
 			s.expectNoHarm(random)
-			for _, name := range []string{"call: " + fault.call, "fault: " + fault.effect(), "struck " + string(p.stage)} {
-				outcomes.add(name, 1)
-			}
+			outcomes.add("call: "+fault.call, 1)
+			outcomes.add("fault: "+fault.effect(), 1)
+			outcomes.add("struck "+string(p.stage), 1)
 			outcomes.add("the node "+outcome, 1)
 			return
 		}
