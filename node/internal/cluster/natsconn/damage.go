@@ -146,6 +146,9 @@ func (c *FileCheck) keepCopy(found []natsfiles.Damage) error {
 func (c *FileCheck) repairFiles(found []natsfiles.Damage) error {
 	for _, d := range found {
 		kept, err := c.folder.Repair(d)
+		if err != nil && d.Unfinished {
+			return fmt.Errorf("remove an unfinished write from %s: %w", d.File, err)
+		}
 		if err != nil {
 			const format = "%s is damaged, and cannot be repaired: %w; make room on the disk, or restore a backup " +
 				"(docs/durability.md#damaged-data)"
