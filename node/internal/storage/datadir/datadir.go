@@ -70,7 +70,7 @@ func damagedFor(want Manifest, cause error) error {
 // Open locks a folder, and initializes it for this domain and member if it holds no data. For a member, Open first
 // calls admit, which may refuse; a new folder then stays free for another name.
 func Open(path string, want Manifest, admit func(*Folder) error) (_ *Folder, err error) {
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := makeFolder(path); err != nil {
 		return nil, err
 	}
 	f := &Folder{Path: path}
@@ -84,6 +84,15 @@ func Open(path string, want Manifest, admit func(*Folder) error) (_ *Folder, err
 		return nil, err
 	}
 	return f, nil
+}
+
+// makeFolder is os.MkdirAll, which says "file exists" about a folder that it cannot look up.
+func makeFolder(path string) error {
+	err := os.MkdirAll(path, 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		_, err = os.Stat(path)
+	}
+	return err
 }
 
 func (f *Folder) load(want Manifest, admit func(*Folder) error) (err error) {

@@ -17,8 +17,9 @@ func TestSystemCallsAtKnownPoints(t *testing.T) {
 	s := newCallSite(t, []*node{newNode(t)}, []string{"open", "read", "stat"})
 	s.strikeAt(creating, callFault{"stat", unix.EIO, false}, journalDir+"meta.inf") // shows at the next start
 	s.strikeAt(recovering, callFault{"read", unix.EIO, false}, "hyroute.key")
-	s.strikeAt(recovering, callFault{"open", unix.EMFILE, true}, journalDir+"_test_N")   // NATS skips the stream
-	s.strikeAt(recovering, callFault{"stat", unix.EIO, true}, "jetstream")               // NATS omits the cause
+	s.strikeAt(recovering, callFault{"open", unix.EMFILE, true}, journalDir+"_test_N") // NATS skips the stream
+	s.strikeAt(recovering, callFault{"stat", unix.EIO, true}, "jetstream")             // NATS omits the cause
+	s.strikeAt(recovering, callFault{"stat", unix.EROFS, true}, ".")
 	s.strikeAt(creating, callFault{"open", unix.EROFS, true}, journalDir+"meta.inf.tmp") // the settings stay missing
 }
 
