@@ -260,6 +260,9 @@ test("frames that are being encrypted block the socket, and leave at once when t
   const before = a.frames.length;
   const numbers = Array.from({ length: 20 }, () => a.send(60_000));
   assert.deepEqual([a.blocked, a.frames.length], [true, before]);
+  // A page counts as unloading only briefly, and a busy machine may need longer for these frames.
+  const hiddenAt = performance.now();
+  t.mock.method(performance, "now", () => hiddenAt);
   a.relay.hide();
   numbers.push(a.send());
   assert.deepEqual([a.blocked, a.frames.length], [false, before + 21]);
