@@ -38,19 +38,29 @@ func delivery(sizes []int) error {
 }
 
 func compareDeliveries(size int) error {
-	hyroute, err := gatherHyroute(size)
+	hyroute, err := gatherHyroute(*hyroutePath, size)
 	if err != nil {
 		return err
 	}
 	defer hyroute.close()
-	names := []string{"hyroute", "Centrifugo"}
+	names := []string{"hyroute"}
 	crowds := []*crowd{hyroute.crowd}
+	if *otherBuild != "" {
+		other, err := gatherHyroute(*otherBuild, size)
+		if err != nil {
+			return err
+		}
+		defer other.close()
+		names = append(names, *otherBuild)
+		crowds = append(crowds, other.crowd)
+	}
 	if *centrifugoPath != "" {
 		centrifugo, err := gatherCentrifugo(size)
 		if err != nil {
 			return err
 		}
 		defer centrifugo.close()
+		names = append(names, "Centrifugo")
 		crowds = append(crowds, centrifugo)
 	}
 	for _, p := range paces {

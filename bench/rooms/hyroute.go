@@ -19,8 +19,8 @@ type hyrouteCrowd struct {
 }
 
 // gatherHyroute starts a node, and lets all members connect and join at once.
-func gatherHyroute(size int) (*hyrouteCrowd, error) {
-	node, err := servers.Hyroute(*hyroutePath, "")
+func gatherHyroute(binary string, size int) (*hyrouteCrowd, error) {
+	node, err := servers.Hyroute(binary, "")
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ func joining(sizes []int) error {
 	cpu := make([][]float64, len(sizes))
 	for round := range *rounds {
 		for _, i := range inTurns(round, len(sizes)) {
-			c, err := gatherHyroute(sizes[i])
+			c, err := gatherHyroute(*hyroutePath, sizes[i])
 			if err != nil {
 				return fmt.Errorf("%d members: %w", sizes[i], err)
 			}
@@ -48,7 +48,7 @@ func kill(sizes []int) error {
 }
 
 func measureKill(size int) (time.Duration, error) {
-	c, err := gatherHyroute(size)
+	c, err := gatherHyroute(*hyroutePath, size)
 	if err != nil {
 		return 0, err
 	}

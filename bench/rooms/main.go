@@ -20,6 +20,7 @@ import (
 
 var (
 	hyroutePath    = flag.String("hyroute", "../bin/hyroute", "the hyroute `binary` to measure")
+	otherBuild     = flag.String("against", "", "a second hyroute `binary`, with which the part delivery compares")
 	centrifugoPath = flag.String("centrifugo", "", "the Centrifugo `binary`; without it, that server is left out")
 	partNames      = flag.String("parts", "joining,delivery,kill", "comma-separated `parts` to run")
 	memberCounts   = flag.String("members", "250,1000", "comma-separated room `sizes`")
