@@ -1,6 +1,7 @@
 // Measures the uplink of a socket (docs/internals/protocol.md, Slow links). internal/pacing/meter.go has the same
 // values and steps, with their reasons. Times are in ms, and rates in bytes per ms.
-const slowestRate = 8;
+import { slowestRate } from "../base/backlog.ts";
+
 const firstBudget = 8 << 10;
 const maxBudget = 16 << 20;
 const minBudget = 2 << 10;

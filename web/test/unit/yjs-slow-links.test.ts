@@ -6,6 +6,7 @@ import { AwaitedEntries } from "../../src/adapters/yjs/awaited-entries.ts";
 import { Changes } from "../../src/adapters/yjs/changes.ts";
 import { Channel, Kind } from "../../src/adapters/yjs/channel.ts";
 import { DocumentSync } from "../../src/adapters/yjs/document-sync.ts";
+import { Storage } from "../../src/adapters/yjs/storage.ts";
 import { Unsaved } from "../../src/adapters/yjs/unsaved.ts";
 
 const size = 200_000;
@@ -226,4 +227,49 @@ test("an edit waits for a promised one on which it builds, and earlier edits do 
   const [earlier, theirs, later] = unsaved.pending;
   assert.deepEqual([awaited.dueAt(earlier, 0), awaited.dueAt(later, 0)], [0, theirs.time + 600_000]);
   assert.deepEqual(awaited.withoutDelayed(), [earlier]);
+});
+
+/** Returns after how many ms a member reads again, if its entry of this size is stored but never comes back. */
+async function timeUntilSecondRead(t: TestContext, size: number): Promise<number> {
+  let now = 0;
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(performance, "now", () => now);
+  let reads = 0;
+  const log = {
+    info: { id: 1, entries: 0, entryBytes: 0, snapshotBytes: 0 },
+    uncheckedSnapshot: 0,
+    async appendWith(entry: Uint8Array) {
+      this.info.entryBytes += entry.length;
+    },
+    async *read() {
+      reads++;
+      yield { type: "current", position: "1.0" };
+      await new Promise(ignore);
+    },
+  };
+  const self = { readOnly: false };
+  const progress = () => ({ idleFor: Infinity, roundTrip: 0 });
+  const room = { self, members: [self], progress, openLog: async () => log };
+  const doc = new Y.Doc();
+  const unsaved = new Unsaved(doc, "room", new Changes(doc, "room", ignore));
+  const storage = new Storage(room, unsaved, { loaded: ignore, othersStore: () => false, unusable: assert.fail });
+  storage.start();
+  doc.getText().insert(0, "x".repeat(size));
+  while (reads < 2 && now < 600_000) {
+    await new Promise(setImmediate);
+    now += tick;
+    t.mock.timers.tick(tick);
+  }
+  storage.halt();
+  return now;
+}
+
+test("a small entry that does not come back is read again soon", async (t) => {
+  const took = await timeUntilSecondRead(t, 10);
+  assert.ok(took >= 5000 && took < 8000, `${took} ms`);
+});
+
+test("a large entry is not read again while the slowest link would still be moving it", async (t) => {
+  const took = await timeUntilSecondRead(t, size);
+  assert.ok(took >= size / 8 && took < size / 8 + 8000, `${took} ms`);
 });

@@ -1,5 +1,6 @@
 import { type Doc, encodeStateAsUpdate } from "yjs";
 import { deferred, waitAtMost } from "../../base/async.ts";
+import { slowestRate } from "../../base/backlog.ts";
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Member, Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { AwaitedEntries } from "./awaited-entries.ts";
@@ -11,7 +12,8 @@ import type { Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
 const readBackTime = 5000;
-// On a long link, a large entry waits for its session's window to grow, while the socket shows no backlog.
+// On a long link, entries wait for their session's window to grow, while the socket shows no backlog. They get so many
+// round trips, and the time that the slowest link would need for them.
 const readBackRoundTrips = 16;
 // In bytes. A smaller update costs little if another member stores it too.
 const largeUpdate = 8 << 10;
@@ -47,6 +49,8 @@ export class Storage {
   #caughtUp = 0;
   #wanted = 0;
   #progress = deferred();
+  // The size of the log's entries when the last one was read.
+  #readBytes = 0;
   #loading = true;
   #offeredContent = false;
   #promised = false;
@@ -144,7 +148,8 @@ export class Storage {
   }
 
   async #readBack(done: () => boolean): Promise<void> {
-    const limit = readBackTime + readBackRoundTrips * this.#room.progress().roundTrip;
+    const unread = Math.max(0, this.log!.info.entryBytes - this.#readBytes);
+    const limit = readBackTime + readBackRoundTrips * this.#room.progress().roundTrip + unread / slowestRate;
     const timer = new StallTimer(this.#room, limit, () => this.refresh());
     await this.#readUntil(done);
     timer.stop();
@@ -200,6 +205,7 @@ export class Storage {
       current ||= item.type === "current";
       if (!current) continue;
       if (this.#hasSkippedSnapshot()) return this.#readAnew();
+      this.#readBytes = this.log!.info.entryBytes;
       this.#apply(items.splice(0));
       if (signal.aborted) return;
       if (item.type !== "current") this.#writer!.sawEntry();
