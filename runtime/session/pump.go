@@ -71,11 +71,19 @@ func (s *Session) hasChunkReady(t *Table) bool {
 	return len(s.controls) > 0 || s.reportsDue(t) || s.nextQueued(t) >= 0
 }
 
+// hasUnnumbered reports whether anything waits for a chunk, even if a window holds it back.
+func (s *Session) hasUnnumbered(t *Table) bool {
+	return s.part != nil || s.queue.len() > 0 || len(s.controls) > 0 || s.reportsDue(t)
+}
+
 // sendChunks sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was
 // a chunk to send.
 func (s *Session) sendChunks(t *Table, pt *path) bool {
 	cur := s.cursor(pt)
 	first := max(cur.at, s.seen) + 1
+	if first >= s.next && !s.hasUnnumbered(t) { // most calls end here, so they prepare no frame
+		return false
+	}
 	var h frame.Header
 	s.header(&h)
 	h.First = first
