@@ -5,9 +5,19 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// quietBacklog is the backlog, in bytes, below which a session has little to send. It exceeds what rooms and queues let
-// wait in a default lane, which must pass their upload lanes.
-const quietBacklog = 12 << 10
+// shortBacklog, in bytes, exceeds what rooms and queues let wait in a default lane, which must pass their upload lanes.
+const shortBacklog = 12 << 10
+
+// rank is lower for a session with less to send.
+func (s *Session) rank() int {
+	switch backlog := s.unnumbered(); {
+	case backlog < smallFlight:
+		return 0
+	case backlog < shortBacklog:
+		return 1
+	}
+	return 2
+}
 
 // pump sends as much as the paths accept. The sessions take turns frame by frame, starting with those that have
 // little to send, and then with the one served longest ago. A session with little to send thus never waits for one
@@ -20,8 +30,8 @@ func (t *Table) pump(peers []*peer) {
 	t.turnOrder = all
 	order.Sort(len(all), func(i, j int) bool {
 		a, b := all[i], all[j]
-		if quiet := a.unnumbered() < quietBacklog; quiet != (b.unnumbered() < quietBacklog) {
-			return quiet
+		if a.rank() != b.rank() {
+			return a.rank() < b.rank()
 		}
 		return a.served < b.served || a.served == b.served && a.id < b.id
 	}, func(i, j int) { all[i], all[j] = all[j], all[i] })
