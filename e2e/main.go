@@ -82,6 +82,9 @@ func run(s settings) int {
 	return 0
 }
 
+// errSeeAbove stands for the error of a case that ran in another process, which has printed it.
+var errSeeAbove = errors.New("see above")
+
 // runInside runs the cases that were asked for, and says whether all were ok.
 func runInside(ctx context.Context, s settings) (bool, error) {
 	chosen, err := choose(s)
@@ -102,7 +105,7 @@ func runInside(ctx context.Context, s settings) (bool, error) {
 			return false, err
 		}
 	}
-	all := true
+	var failures []string
 	lines := json.NewEncoder(os.Stdout)
 	for j := range inTurn(ctx, network, chosen) {
 		l, err := j.line, j.err
@@ -112,12 +115,19 @@ func runInside(ctx context.Context, s settings) (bool, error) {
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "e2e: %s %s: %v\n", l.Case, l.Pair, err)
 		}
-		all = all && l.OK
+		if !l.OK {
+			failures = append(failures, fmt.Sprintf("%s %s: %.500v", l.Case, l.Pair, cmp.Or(err, errSeeAbove)))
+		}
 		if err := lines.Encode(l); err != nil {
 			return false, err
 		}
 	}
-	return all, nil
+	if len(chosen) > 1 { // the end of a long log is all that some readers get
+		for _, failure := range failures {
+			fmt.Fprintln(os.Stderr, "e2e: FAILED", failure)
+		}
+	}
+	return len(failures) == 0, nil
 }
 
 // job produces one line of output.
