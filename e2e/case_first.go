@@ -16,8 +16,8 @@ import (
 
 const (
 	// firstOneWay is how far the ends of firstMessage are from the node. It is long, so that the case counts round trips
-	// and not the tenth of a second in which new pages start their cores and agree on keys.
-	firstOneWay = 250 * time.Millisecond
+	// and not the tenths of a second in which new pages on a slow machine start their cores and agree on keys.
+	firstOneWay = 600 * time.Millisecond
 	// inRoundTrips is how soon after the sender's WebSocket is open the message must arrive. One round trip fetches the
 	// receiver's prekey, and one carries the message.
 	inRoundTrips = 2.5

@@ -76,6 +76,11 @@ func (st *stage) goneAndBack(ctx context.Context, how way) error {
 	if err := st.connect(ctx); err != nil {
 		return err
 	}
+	// A page that stands still with each record can miss its first dial, and the stream would end before the next.
+	if err := st.untilDirect(ctx); err != nil {
+		return err
+	}
+	p.First = st.first
 	page := st.a.end.(*browser)
 	toA, toB := p, p
 	toA.To, toB.To = st.a.address, st.b.address
@@ -115,7 +120,7 @@ func (st *stage) goneAndBack(ctx context.Context, how way) error {
 			}
 			// What it did in its last moments is known by now.
 			toB.First = st.a.witness.posted()
-			toB.Count -= toB.First
+			toB.Count -= toB.First - p.First
 			if err := how.enter(ctx, page); err != nil {
 				return fmt.Errorf("a comes back: %w", err)
 			}
