@@ -173,6 +173,15 @@ func TestStagedSettingsAreNoAlarm(t *testing.T) {
 	}
 }
 
+// NATS writes neither file if one call of stat fails while it creates a stream, and then stores messages as usual.
+func TestSettingsThatWereNeverWrittenAreNoAlarm(t *testing.T) {
+	folder, block, _ := newFolder(t)
+	for _, name := range []string{"meta.inf", "meta.sum"} {
+		testbed.Check(t, os.Remove(filepath.Join(block, "..", "..", name)))
+	}
+	expectNoAlarm(t, folder)
+}
+
 func TestAFileThatCannotBeOpenedIsNoDamage(t *testing.T) {
 	for _, name := range []string{"msgs/1.blk", "msgs", "meta.inf", "meta.sum", ".."} {
 		t.Run(name, func(t *testing.T) {

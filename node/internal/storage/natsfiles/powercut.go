@@ -125,14 +125,31 @@ func snapshotSequences(stores []store) (map[string]uint64, error) {
 	return sequences, nil
 }
 
-// settingsInterrupted reports whether NATS was stopped while it wrote a stream's settings, which takes several files.
+// settingsInterrupted reports whether NATS has not finished writing a stream's settings, which takes several files. It
+// writes none of them if one call of stat fails.
 func (s store) settingsInterrupted() (bool, error) {
-	for _, name := range []string{settingsSumFile + temporarySuffix, settingsFile + temporarySuffix, stagedSettingsFile} {
+	writing, err := s.hasAny(settingsSumFile+temporarySuffix, settingsFile+temporarySuffix, stagedSettingsFile)
+	if writing || err != nil {
+		return writing, err
+	}
+	begun, err := s.hasAny(settingsFile, settingsSumFile)
+	if err != nil {
+		return false, err
+	}
+	if !begun {
+		return true, nil
+	}
+	blocks, err := s.blocks()
+	return !slices.ContainsFunc(blocks, func(number int) bool { return sizeOf(s.blockPath(number)) > 0 }), err
+}
+
+// hasAny reports whether one of the files exists.
+func (s store) hasAny(names ...string) (bool, error) {
+	for _, name := range names {
 		_, err := os.Stat(filepath.Join(s.dir, name))
 		if !errors.Is(err, fs.ErrNotExist) {
 			return err == nil, err
 		}
 	}
-	blocks, err := s.blocks()
-	return !slices.ContainsFunc(blocks, func(number int) bool { return sizeOf(s.blockPath(number)) > 0 }), err
+	return false, nil
 }
