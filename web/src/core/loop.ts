@@ -14,10 +14,10 @@ const settled = Promise.resolve();
 /** Returns a `clock-set` event whenever the core needs one. */
 type Clock = () => Event | undefined;
 
-/** What a loop does for its owner. */
 // The timeouts that count from the progress of the socket are far longer.
 const socketCheckInterval = 250;
 
+/** What a loop does for its owner. */
 export interface LoopHooks {
   /** Do what the machine asks: lines at its start, from then on packed, by `names`. `batch` has the payloads of this step's frames until it returns. */
   perform(effects: string | Bytes, names: string[], batch: Batch): void;
