@@ -147,8 +147,8 @@ test-all: test ## run all tests
 # .github/workflows/ci.yml lists the same parts.
 test-rest: build needs
 	@$(MAKE) -j3 timed-test-web timed-test-simulations timed-test-setup
-	@$(MAKE) timed-monitoring timed-scenarios
-	@$(MAKE) -j3 timed-edge timed-compat timed-power CUTS=8
+	@$(MAKE) timed-monitoring timed-scenarios timed-edge
+	@$(MAKE) -j2 timed-compat timed-power CUTS=8
 	@$(MAKE) -j2 timed-race timed-interop timed-package MODE=durable SHORT=1
 	@$(MAKE) timed-e2e SHORT=1
 
