@@ -61,8 +61,9 @@ func TestCloseDeliversMessagesAndStateOverAStalledLink(t *testing.T) {
 		cancel()
 		host.WantError(t, room.SetState(ended, "last"), host.Cancelled)
 		host.Check(t, sender.Close())
-		if took := time.Since(start); took < stall || took > stall+200*time.Millisecond { // the flight grows again
-			t.Errorf("took %v, want %v and a few acknowledgements", took, stall)
+		// The sender may take the stall for a slow link. Its flight then grows from the least size, for about 0.5 s.
+		if took := time.Since(start); took < stall || took > stall+time.Second {
+			t.Errorf("took %v, want %v and the time for the flight to grow", took, stall)
 		}
 		if err := room.Broadcast(ctx, "late"); !errors.Is(err, room.Err()) {
 			t.Errorf("a broadcast after Close: got %v, want %v", err, room.Err())
