@@ -1,0 +1,214 @@
+// The round trips from `connect` until the first use, with the WebSocket upgrade as the first.
+import assert from "node:assert/strict";
+import { createHmac, randomUUID } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect, load } from "hyroute";
+import { HyrouteProvider } from "hyroute/yjs";
+import * as Y from "yjs";
+import { freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
+import { assertRoundTrips } from "./flights.mjs";
+
+const module = await load();
+const signingKey = randomUUID();
+const folder = mkdtempSync(join(tmpdir(), "hyroute-opening-"));
+const config = join(folder, "node.yaml");
+writeFileSync(config, JSON.stringify({ auth: { jwt: { secret: signingKey } } }));
+after(() => rmSync(folder, { recursive: true }));
+
+function token() {
+  const rights = [{ pattern: "#", send: true, consume: true, createAddress: true }];
+  const parts = [{ alg: "HS256" }, { sub: "ann", exp: Math.ceil(Date.now() / 1000) + 3600, rights }];
+  const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${createHmac("sha256", signingKey).update(signed).digest("base64url")}`;
+}
+
+/** The names, clients and documents of one attempt at a row. */
+class Scene {
+  name = randomUUID();
+  #attempt;
+  #setup;
+
+  /** @param {import("./flights.mjs").Attempt} attempt @param {Setup} setup @param {import("hyroute").Runtime} near */
+  constructor(attempt, setup, near) {
+    this.#attempt = attempt;
+    this.#setup = setup;
+    this.near = near;
+    this.count = attempt.count;
+  }
+
+  /** Connects through the proxy. */
+  async far() {
+    const me = await connect(this.#attempt.url, { module, direct: false, ...this.#setup.options });
+    this.#attempt.after(() => me.close());
+    return me;
+  }
+
+  /** @param {import("hyroute").Runtime} me */
+  join(me) {
+    return me.join(this.name, { secret: this.#setup.secret });
+  }
+
+  /** @param {import("hyroute").Runtime} me */
+  open(me, store = true, name = this.name) {
+    const provider = new HyrouteProvider(me, name, new Y.Doc(), { store, secret: this.#setup.secret });
+    this.#attempt.after(provider.destroy);
+    return provider;
+  }
+
+  /** Has the client beside the node write the document. */
+  async write(store = true, name = this.name) {
+    const provider = this.open(this.near, store, name);
+    await provider.whenSynced;
+    provider.doc.getText().insert(0, "hello");
+    if (store) await provider.whenSaved;
+    return provider;
+  }
+
+  /** @param {import("hyroute").Runtime} me */
+  async sync(me, store = true, name = this.name) {
+    const provider = this.open(me, store, name);
+    await provider.whenSynced;
+    assert.equal(provider.doc.getText().toString(), "hello");
+  }
+}
+
+/** Each row has its limits in the order of `setups`. @type {[string, number[], (s: Scene) => Promise<void>][]} */
+const rows = [
+  ["login", [2, 3, 3], (s) => s.count(async () => (await s.far()).ready)],
+  ["send to a queue", [3, 4, 4], (s) => s.count(async () => (await s.far()).queue(s.name).send(1))],
+  ["first message of a queue", [3, 5, 4], consumeOne],
+  ["subscribe to a topic", [3, 5, 4], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
+  ["join an empty room", [4, 5, 7], (s) => s.count(async () => s.join(await s.far()))],
+  ["join a room with a member", [5, 6, 8], joinMember],
+  ["join, and read the log", [7, 8, 10], readLog],
+  ["stored document, nobody there", [6, 7, 9], syncAlone],
+  ["a further document", [3, 3, 5], syncFurther],
+  ["stored document with a member: text shown", [7, 8, 10], showText],
+  ["stored document with a member: synced", [8, 9, 11], (s) => syncWithMember(s, true)],
+  ["document without store: synced", [6, 7, 9], (s) => syncWithMember(s, false)],
+];
+
+/** @param {Scene} s */
+async function consumeOne(s) {
+  await s.near.queue(s.name).send("job");
+  await s.count(async () => {
+    const me = await s.far();
+    await new Promise((resolve, reject) => me.queue(s.name).consume(resolve).catch(reject));
+  });
+}
+
+/** @param {Scene} s */
+async function joinMember(s) {
+  await s.join(s.near);
+  await s.count(async () => assert.equal((await s.join(await s.far())).others.length, 1));
+}
+
+/** @param {Scene} s */
+async function readLog(s) {
+  await (await (await s.join(s.near)).openLog({ live: false })).append("first");
+  await s.count(async () => {
+    const log = await (await s.join(await s.far())).openLog();
+    const types = [];
+    for await (const { type } of log.read({ follow: false })) types.push(type);
+    assert.deepEqual(types, ["entry", "current"]);
+  });
+}
+
+/** @param {Scene} s */
+async function syncAlone(s) {
+  await (await s.write()).destroy();
+  await s.count(async () => s.sync(await s.far()));
+}
+
+/** @param {Scene} s */
+async function syncFurther(s) {
+  const further = `${s.name}-too`;
+  await (await s.write()).destroy();
+  await (await s.write(true, further)).destroy();
+  const me = await s.far();
+  await s.sync(me);
+  await s.count(() => s.sync(me, true, further));
+}
+
+/** @param {Scene} s */
+async function showText(s) {
+  await s.write();
+  await s.count(async () => {
+    const { doc } = s.open(await s.far());
+    await new Promise((resolve) => doc.once("update", resolve));
+    assert.equal(doc.getText().toString(), "hello");
+  });
+}
+
+/** @param {Scene} s @param {boolean} store */
+async function syncWithMember(s, store) {
+  await s.write(store);
+  await s.count(async () => s.sync(await s.far(), store));
+}
+
+/** @param {string[]} flags */
+function createNode(flags) {
+  return new Node(["--no-web", "--listen", "127.0.0.1:0", ...flags]);
+}
+
+/** @param {string[]} flags */
+async function startSingle(flags) {
+  return [await createNode(flags).start()];
+}
+
+/** Whether a node is ready, and has its third of the partitions. @param {string} metrics */
+async function servesRooms(metrics) {
+  const ready = await fetch(`http://${metrics}/readyz`);
+  const gauges = await fetch(`http://${metrics}/metrics`);
+  return ready.ok && /^hyroute_room_partitions 2\d/m.test(await gauges.text());
+}
+
+async function startCluster() {
+  const routes = [await freeAddress(), await freeAddress(), await freeAddress()];
+  const metrics = [await freeAddress(), await freeAddress(), await freeAddress()];
+  const nodes = routes.map((route, i) => {
+    const cluster = ["--cluster", routes.join(), "--cluster-listen", route, "--cluster-secret", signingKey];
+    return createNode([...cluster, "--config", config, "--metrics", metrics[i], "--data", join(folder, `${i}`)]);
+  });
+  await Promise.all(nodes.map((node) => node.start()));
+  for (const address of metrics) {
+    while (!(await servesRooms(address))) await sleep(20);
+  }
+  return nodes;
+}
+
+/** @typedef {{ name: string, start(): Promise<Node[]>, options?: object, secret?: string }} Setup */
+/** @type {Setup[]} */
+const setups = [
+  { name: "anonymous", start: () => startSingle([]) },
+  {
+    name: "with a token function and a secret",
+    start: () => startSingle(["--config", config]),
+    options: { token, encryption: "require" },
+    secret: randomUUID(),
+  },
+  { name: "in a cluster", start: startCluster, options: { token: token() }, secret: randomUUID() },
+];
+
+for (const [column, setup] of setups.entries()) {
+  describe(setup.name, () => {
+    let nodes;
+    let near;
+    before(async () => {
+      nodes = await setup.start();
+      near = await connect(nodes[0].url, { module, direct: false, ...setup.options });
+    });
+    after(async () => {
+      await near.close();
+      await Promise.all(nodes.map((node) => node.kill()));
+    });
+    for (const [name, limits, row] of rows) {
+      test(`${name}: ${limits[column]}`, () =>
+        assertRoundTrips(nodes.at(-1).url, limits[column], (attempt) => row(new Scene(attempt, setup, near))));
+    }
+  });
+}
