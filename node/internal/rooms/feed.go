@@ -39,6 +39,7 @@ type feed struct {
 	holding    bool   // the queue has only changes of the member list, which wait for their batch
 	scheduled  bool
 	reportDue  bool   // the progress report must be sent even if there is no other record
+	ready      *entry // the Ready event, while it is queued
 	notice     []byte // the unsent last record, which tells a former member why its membership ended
 
 	inFlight      []*packet
@@ -273,6 +274,9 @@ func (f *feed) fill(p *packet, via path) error {
 	for _, e := range p.entries {
 		p.records = append(p.records, e.record)
 		p.confirm = p.confirm || e.freed != nil // the entry announces a join
+		if e == f.ready {
+			f.ready = nil
+		}
 	}
 	return nil
 }

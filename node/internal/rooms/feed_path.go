@@ -85,6 +85,8 @@ func (f *feed) choosePath() path {
 		return f.path
 	case f.queue.bytes > maxSocketPacket && len(f.roster) == 0: // waiting for the socket would cost throughput
 		return f.path
+	case f.ready != nil && len(f.roster) == 0: // waiting for the socket would cost the join a round trip
+		return f.path
 	}
 	return noPath
 }

@@ -66,7 +66,7 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	// A broadcast goes only to the members that its sender knows, so the new member is told Ready once the others have
 	// acknowledged its announcement, or after announceTimeout.
 	announcement := r.newEntry(m.introduction(), len(r.members))
-	announcement.freed = sync.OnceFunc(func() { r.tell(m, roomwire.Event{Type: roomwire.Ready}) })
+	announcement.freed = sync.OnceFunc(func() { r.tellReady(m) })
 	r.service.after(announceTimeout, announcement.freed)
 	r.announceChange(announcement, m)
 
@@ -74,6 +74,14 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	if complete && r.recovery.active() {
 		r.recovery.finish()
 	}
+}
+
+// tellReady ends a member's wait for its join.
+func (r *room) tellReady(m *member) {
+	e := r.newEntry(roomwire.Event{Type: roomwire.Ready}.Record(), 1)
+	m.feed.ready = e
+	m.feed.push(e)
+	e.release()
 }
 
 // completeList tells a member that it has the whole member list. It does so only once, although a room can begin to

@@ -83,13 +83,13 @@ const rows = [
   ["first message of a queue", [3, 5, 4], consumeOne],
   ["subscribe to a topic", [3, 5, 4], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
   ["join an empty room", [4, 5, 7], (s) => s.count(async () => s.join(await s.far()))],
-  ["join a room with a member", [5, 6, 8], joinMember],
-  ["join, and read the log", [7, 8, 10], readLog],
+  ["join a room with a member", [4, 5, 7], joinMember],
+  ["join, and read the log", [6, 7, 9], readLog],
   ["stored document, nobody there", [6, 7, 9], syncAlone],
   ["a further document", [3, 3, 5], syncFurther],
-  ["stored document with a member: text shown", [7, 8, 10], showText],
-  ["stored document with a member: synced", [8, 9, 11], (s) => syncWithMember(s, true)],
-  ["document without store: synced", [6, 7, 9], (s) => syncWithMember(s, false)],
+  ["stored document with a member: text shown", [6, 7, 9], showText],
+  ["stored document with a member: synced", [7, 8, 10], (s) => syncWithMember(s, true)],
+  ["document without store: synced", [5, 6, 8], (s) => syncWithMember(s, false)],
 ];
 
 /** @param {Scene} s */

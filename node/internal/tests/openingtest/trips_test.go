@@ -33,16 +33,16 @@ var uses = []use{
 		testbed.Check(s.t, err)
 	}},
 	{"join an empty room", [3]float64{4, 5, 5}, func(s *site, far *host.Runtime) { s.join(far, "empty", "") }},
-	{"join a room with a member", [3]float64{5, 6, 6}, func(s *site, far *host.Runtime) {
+	{"join a room with a member", [3]float64{4, 5, 5}, func(s *site, far *host.Runtime) {
 		joinMember(s, far, "chat", "")
 	}},
-	{"join with a secret", [3]float64{5, 6, 6}, func(s *site, far *host.Runtime) {
+	{"join with a secret", [3]float64{4, 5, 5}, func(s *site, far *host.Runtime) {
 		joinMember(s, far, "private", roomSecret)
 	}},
-	{"join and read the log", [3]float64{7, 8, 8}, func(s *site, far *host.Runtime) {
+	{"join and read the log", [3]float64{6, 7, 7}, func(s *site, far *host.Runtime) {
 		read(s, far, "chat", "", "entry", "current")
 	}},
-	{"join and read a snapshot and an entry", [3]float64{8, 9, 9}, func(s *site, far *host.Runtime) {
+	{"join and read a snapshot and an entry", [3]float64{7, 8, 8}, func(s *site, far *host.Runtime) {
 		read(s, far, "private", roomSecret, "snapshot", "entry", "current")
 	}},
 }
