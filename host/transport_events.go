@@ -98,6 +98,10 @@ func (t *transports) handle(in stubInput) {
 		t.loop.deliveries.receivePlain(in.stub, e.Envelope)
 	case stubs.LoggedIn:
 		t.loop.deliveries.loggedIn(e.User)
+	case stubs.OpenSent:
+		t.loop.tell(&engine.OpenSent{Stub: in.stub})
+	case stubs.OpenRefused:
+		t.loop.tell(&engine.OpenRefused{Stub: in.stub})
 	case stubs.Opened:
 		t.loop.runtime.setLink(t.nodes[in.stub].domain, linkState{open: true})
 		t.useICEServers(in.stub, e.ICEServers)

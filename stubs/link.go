@@ -35,7 +35,8 @@ const (
 	probeID  = 0
 )
 
-// link is one connection of a Node. Only the goroutine in run uses opened, over, users and senders.
+// link is one connection of a Node. Only the goroutine in run uses opened, wasCurrent, over, users and
+// senders.
 type link struct {
 	node   *Node
 	socket *Socket
@@ -46,7 +47,9 @@ type link struct {
 	over   *Changed      // set when the node refuses the login; ends the read loop
 	ended  chan struct{} // closed when run returns
 
-	backlogAt atomic.Pointer[time.Time] // when the node last moved a backlog to this client
+	wasCurrent bool                      // the link has been Node.link
+	isLive     atomic.Bool               // Live was reported
+	backlogAt  atomic.Pointer[time.Time] // when the node last moved a backlog to this client
 
 	watchdog *watchdog
 	wentLive chan struct{} // starts the watchdog
@@ -159,8 +162,8 @@ func (l *link) watch() (stop func() *SilenceError) {
 }
 
 // open sends the open message. Without a login token the link is live at once, because the node processes later
-// messages in order after the open. With a token the link is live only once the node has accepted it, so that a stale
-// token loses no message.
+// messages in order after the open. With a token it takes only frames and requests until the node has accepted it.
+// Those are repeated, so a stale token loses no message.
 func (l *link) open() error {
 	runtime := l.node.config.Runtime.String()
 	e := message.Envelope{ID: openID, Type: message.Open, From: runtime, To: "mn:/session", Body: l.proof}
@@ -170,6 +173,11 @@ func (l *link) open() error {
 	if l.loginToken == "" {
 		l.watchdog.expectAnswer()
 		l.live(false)
+		return nil
+	}
+	current := l.makeCurrent()
+	if current {
+		l.node.emit(OpenSent{})
 	}
 	return nil
 }
@@ -222,17 +230,31 @@ func (l *link) live(resumed bool) {
 		l.queue.startMeter()
 		l.socket.echoes.Store(l.queue)
 	}
-	l.node.mu.Lock()
-	if l.node.closed {
-		l.node.mu.Unlock()
-		l.socket.Close()
+	l.isLive.Store(true)
+	current := l.makeCurrent()
+	if !current {
 		return
 	}
-	l.node.link = l
-	l.node.mu.Unlock()
 	l.opening.Stop()
 	signal(l.wentLive)
 	l.node.emit(Changed{Status: Live, Resumed: resumed})
+}
+
+// makeCurrent makes l the Node's current link, and reports false if the Node is closed. It then closes the socket,
+// unless the link is already saying goodbye.
+func (l *link) makeCurrent() bool {
+	n := l.node
+	n.mu.Lock()
+	closed := n.closed
+	if !closed {
+		n.link = l
+		l.wasCurrent = true
+	}
+	n.mu.Unlock()
+	if !l.wasCurrent {
+		l.socket.Close()
+	}
+	return !closed
 }
 
 // readBuffers holds *[]byte. A link borrows one for each message, so that an idle link keeps none.
@@ -301,6 +323,7 @@ func (l *link) openAnswered(body []byte) {
 		l.granted(body)
 		return
 	}
+	l.node.emit(OpenRefused{})
 	l.refused(body)
 }
 

@@ -71,7 +71,7 @@ type Node struct {
 	failed  bool    // the last attempt ended with Failed
 	first   *Socket // socket for the next attempt, from NewNode or the watchdog
 	token   string  // runtime token from the last open, needed for a re-open
-	link    *link   // nil unless live
+	link    *link   // nil unless it takes frames
 }
 
 // NewNode returns a Node that is not yet connected. If first is not nil, it must be a socket to the same node. The Node
@@ -112,7 +112,7 @@ func (n *Node) reconnect() {
 // Probe tests the connection at once. Call it when the network may have changed. A dead connection is reported as
 // Changed.
 func (n *Node) Probe() {
-	if l := n.current(); l != nil {
+	if l := n.current(); l != nil && l.isLive.Load() {
 		l.watchdog.suspect()
 	}
 }
@@ -122,7 +122,7 @@ func (n *Node) Probe() {
 func (n *Node) networkChanged() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.link != nil {
+	if n.link != nil && n.link.isLive.Load() {
 		n.link.watchdog.suspect()
 	} else if !n.failed {
 		n.reconnect()
@@ -292,6 +292,9 @@ func (n *Node) Send(e message.Envelope) error {
 	if len(text) > MaxMessage {
 		return fmt.Errorf("%w: the message has %d bytes; the limit is %d", ErrTooBig, len(text), MaxMessage)
 	}
+	if !n.Live() {
+		return ErrNotLive
+	}
 	return n.put(websocket.MessageText, text)
 }
 
@@ -305,7 +308,10 @@ func (n *Node) put(kind websocket.MessageType, pieces ...[]byte) error {
 }
 
 // Live reports whether the Node is connected.
-func (n *Node) Live() bool { return n.current() != nil }
+func (n *Node) Live() bool {
+	l := n.current()
+	return l != nil && l.isLive.Load()
+}
 
 func (n *Node) current() *link {
 	n.mu.Lock()

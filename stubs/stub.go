@@ -136,6 +136,14 @@ type Notified struct {
 // Received is an incoming JSON message that the stub does not handle itself.
 type Received struct{ Envelope message.Envelope }
 
+// OpenSent reports that an open message with a login token is sent. Frames and requests may follow it at once. The stub
+// is Live, and takes other JSON messages, only when the node has accepted the token.
+type OpenSent struct{}
+
+// OpenRefused reports that the node has refused the open message, and discarded all that followed it. Changed comes
+// next.
+type OpenRefused struct{}
+
 // Opened reports that the node accepted an open message, and lists the ICE servers in its response.
 type Opened struct{ ICEServers []ICEServer }
 
@@ -170,20 +178,22 @@ type ICEServer struct {
 	Credential string
 }
 
-func (Changed) event()    {}
-func (Frame) event()      {}
-func (FeedPacket) event() {}
-func (Blocked) event()    {}
-func (Writable) event()   {}
-func (Parallel) event()   {}
-func (Named) event()      {}
-func (Noticed) event()    {}
-func (Answered) event()   {}
-func (Notified) event()   {}
-func (Received) event()   {}
-func (Opened) event()     {}
-func (Granted) event()    {}
-func (Renewed) event()    {}
-func (Complained) event() {}
-func (LoggedIn) event()   {}
-func (Revoked) event()    {}
+func (Changed) event()     {}
+func (Frame) event()       {}
+func (FeedPacket) event()  {}
+func (Blocked) event()     {}
+func (Writable) event()    {}
+func (Parallel) event()    {}
+func (Named) event()       {}
+func (Noticed) event()     {}
+func (Answered) event()    {}
+func (Notified) event()    {}
+func (Received) event()    {}
+func (OpenSent) event()    {}
+func (OpenRefused) event() {}
+func (Opened) event()      {}
+func (Granted) event()     {}
+func (Renewed) event()     {}
+func (Complained) event()  {}
+func (LoggedIn) event()    {}
+func (Revoked) event()     {}

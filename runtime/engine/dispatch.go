@@ -40,6 +40,10 @@ func (e *Engine) handle(ev Event) {
 		if !e.nodes.stubChanged(ev) {
 			e.peers.stubChanged(ev)
 		}
+	case *OpenSent:
+		e.nodes.openSent(ev.Stub)
+	case *OpenRefused:
+		e.nodes.openRefused(ev.Stub)
 	case *StubBlocked:
 		e.sessions.Blocked(ev.Stub, true)
 	case *StubWritable:
@@ -139,6 +143,9 @@ func (e *Engine) presenceChanged(a *session.Presence) {
 func (e *Engine) nodeConnected(n *nodeConn, resumed bool) {
 	e.registrar.nodeConnected(n, resumed)
 	e.lookups.nodeConnected(n)
+}
+
+func (e *Engine) nodeAdmitted(n *nodeConn) {
 	n.flush()
 	e.peers.nodeConnected(n)
 }

@@ -111,6 +111,14 @@ type StubParallel struct {
 	Trying   bool // more connections may yet raise the rate of the current transfer
 }
 
+// OpenSent reports that a node stub has sent an open with a login token. Frames and jobs may follow it. Plain messages
+// wait until the stub is live, because nobody would repeat them after a refusal.
+type OpenSent struct{ Stub uint64 }
+
+// OpenRefused reports that a node has refused the open of the stub's current socket, and so has discarded all that
+// followed it. A StubChanged comes next.
+type OpenRefused struct{ Stub uint64 }
+
 // SocketMoved reports that the socket to the runtime's own node has moved part of a backlog. Sliding deadlines, and the
 // timeouts of requests to a node, count from then.
 type SocketMoved struct {
@@ -218,6 +226,8 @@ func (*StubChanged) event()          {}
 func (*StubBlocked) event()          {}
 func (*StubWritable) event()         {}
 func (*StubParallel) event()         {}
+func (*OpenSent) event()             {}
+func (*OpenRefused) event()          {}
 func (*SocketMoved) event()          {}
 func (*RelayGranted) event()         {}
 func (*RegistryAnswered) event()     {}

@@ -23,6 +23,7 @@ type nodeConn struct {
 	stub      uint64
 	domain    string
 	live      bool
+	loggingIn bool   // live only for frames and jobs, because the node may yet refuse the token
 	failed    string // error code once the connection has failed for good, otherwise empty
 	tries     uint64 // reconnect attempts, for the backoff
 	liveSince uint64
@@ -36,6 +37,7 @@ type nodeConn struct {
 
 func (n *nodeConn) stubID() uint64            { return n.stub }
 func (n *nodeConn) isLive() bool              { return n.live }
+func (n *nodeConn) isAdmitted() bool          { return n.live && !n.loggingIn }
 func (n *nodeConn) failure() string           { return n.failed }
 func (n *nodeConn) serves(domain string) bool { return n.domain == domain }
 
@@ -51,6 +53,15 @@ func (n *nodeConn) deploy() {
 	n.lostAt = t.now
 	t.resolver.SetNode(n.domain, n.stub)
 	t.emit(&DeployNodeStub{Stub: n.stub, Domain: n.domain})
+}
+
+// admitted handles a stub that has become live. Its socket is new, unless the stub has reported OpenSent.
+func (n *nodeConn) admitted(resumed bool) {
+	if !n.loggingIn {
+		n.connected(resumed)
+	}
+	n.loggingIn = false
+	n.table.observer.nodeAdmitted(n)
 }
 
 func (n *nodeConn) connected(resumed bool) {
@@ -81,10 +92,10 @@ func (n *nodeConn) renewWatches() {
 
 func (n *nodeConn) disconnected(ev *StubChanged) {
 	t := n.table
-	if n.live && t.now >= n.liveSince+t.numbers.Settled {
+	if n.isAdmitted() && t.now >= n.liveSince+t.numbers.Settled {
 		n.tries = 0
 	}
-	fellSilent := n.live && ev.Reason == "timed-out"
+	fellSilent := n.isAdmitted() && ev.Reason == "timed-out"
 	n.socketLost()
 	switch {
 	case ev.Status == StatusFailed:
@@ -108,10 +119,11 @@ func (n *nodeConn) disconnected(ev *StubChanged) {
 
 func (n *nodeConn) socketLost() {
 	t := n.table
-	if n.live {
-		n.live = false
+	if n.isAdmitted() {
 		n.lostAt = t.now
 	}
+	n.live = false
+	n.loggingIn = false
 	if n.probeJob != 0 {
 		n.endProbe()
 	}
@@ -165,7 +177,7 @@ func (n *nodeConn) endProbe() {
 func (n *nodeConn) forward(m *message) {
 	t := n.table
 	switch {
-	case n.live:
+	case n.isAdmitted():
 		f := t.forwards.Lend()
 		if f == nil {
 			f = t.forwards.Add(new(Forward))

@@ -20,9 +20,11 @@ type nodeTable struct {
 
 // nodeObserver is told when a node connection changes state.
 type nodeObserver interface {
-	// nodeConnected must call n.flush after it has sent the registrations. resumed is true if the node has kept this
-	// runtime's subscriptions.
+	// nodeConnected means that n takes frames and jobs. resumed is true if the node has kept this runtime's
+	// subscriptions.
 	nodeConnected(n *nodeConn, resumed bool)
+	// nodeAdmitted follows once n takes plain messages and signals too. It must call n.flush.
+	nodeAdmitted(n *nodeConn)
 	// nodeSocketLost means that open requests to n will not be answered.
 	nodeSocketLost(n *nodeConn)
 	// nodeFailed means that n will not reconnect, so the messages that wait for n must be rejected.
@@ -76,11 +78,25 @@ func (t *nodeTable) stubChanged(ev *StubChanged) bool {
 	case n == nil:
 		return false
 	case ev.Status == StatusLive:
-		n.connected(ev.Resumed)
+		n.admitted(ev.Resumed)
 	case ev.Status == StatusDisconnected || ev.Status == StatusFailed:
 		n.disconnected(ev)
 	}
 	return true
+}
+
+func (t *nodeTable) openSent(stub uint64) {
+	if n := t.byStub(stub); n != nil {
+		n.connected(false)
+		n.loggingIn = true
+	}
+}
+
+func (t *nodeTable) openRefused(stub uint64) {
+	if n := t.byStub(stub); n != nil && n.live {
+		n.socketLost()
+		t.sessions.RelayRefused(stub)
+	}
 }
 
 func (t *nodeTable) networkChanged() {
@@ -123,6 +139,9 @@ func (t *nodeTable) snapshot(c *snapshot.Codec) {
 		}
 		if c.Since(14) {
 			n.unsubscribing.snapshot(c, n)
+		}
+		if c.Since(15) {
+			c.Bool(&n.loggingIn)
 		}
 		if !c.Reading() {
 			return

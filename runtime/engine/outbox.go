@@ -177,6 +177,8 @@ func (o *outbox) sessionSettled(a *session.Settled) {
 		o.router.follow(m)
 	case session.Unsent:
 		o.router.follow(m)
+	case session.Discarded:
+		o.router.routeAnew(m)
 	case session.Legacy:
 		o.router.fallBackToPlain(m)
 	case session.Expired, session.ExpiredNoNode, session.ExpiredNoRuntime:

@@ -66,7 +66,7 @@ func (p *peerConn) connect() {
 		t.nodes.superseded(p.peer.Domain()) {
 		return
 	}
-	p.awaitsNode = !t.nodes.open(p.peer.Domain()).isLive()
+	p.awaitsNode = !t.nodes.open(p.peer.Domain()).isAdmitted()
 	if p.awaitsNode {
 		return
 	}

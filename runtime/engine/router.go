@@ -116,6 +116,14 @@ func (rt *router) follow(m *message) {
 	rt.flights.remove(m)
 }
 
+// routeAnew routes a message again that a node has discarded. It forgets the recipient's owner, so that the message
+// waits for the node, or fails with it, like one that has never left.
+func (rt *router) routeAnew(m *message) {
+	m.detach()
+	rt.resolver.Forget(m.to.Entity())
+	m.resume()
+}
+
 // fallBackToPlain resends a message as JSON to a peer that does not support sessions.
 func (rt *router) fallBackToPlain(m *message) {
 	entity := m.to.Entity()

@@ -81,6 +81,7 @@ const (
 	PeerForbidden
 	Legacy // the peer does not support sessions; the owner should send a plain message
 	NotEncrypted
+	Discarded // the node refused the login that the message followed; the owner should route it again
 )
 
 // Refusal codes, as REFUSE chunks carry them.

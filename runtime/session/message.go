@@ -183,7 +183,7 @@ func (s *Session) erase(m *message) {
 // abandon settles all posted messages with outcome o, drops them, and starts a new stream.
 func (s *Session) abandon(t *Table, o Outcome) {
 	duplicate := o == Superseded // the duplicate may have restored these queued messages, and may deliver them
-	returned := o == Legacy || (o == PeerForbidden || o == NotEncrypted) && s.probe.frames == 0
+	returned := o == Legacy || o == Discarded || (o == PeerForbidden || o == NotEncrypted) && s.probe.frames == 0
 	for _, m := range s.outstanding.list() {
 		m.leave(t, o, !returned)
 	}

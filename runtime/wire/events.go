@@ -32,6 +32,10 @@ func (f *fields) event(e engine.Event) {
 		f.line("stub-writable", "stub", &e.Stub)
 	case *engine.StubParallel:
 		f.line("stub-parallel", "stub parallel trying", &e.Stub, &e.Parallel, &e.Trying)
+	case *engine.OpenSent:
+		f.line("open-sent", "stub", &e.Stub)
+	case *engine.OpenRefused:
+		f.line("open-refused", "stub", &e.Stub)
 	case *engine.SocketMoved:
 		f.line("socket-moved", "ago", &e.Ago)
 	case *engine.RelayGranted:
@@ -106,6 +110,10 @@ func newEvent(verb []byte) engine.Event {
 		return new(engine.StubWritable)
 	case "stub-parallel":
 		return new(engine.StubParallel)
+	case "open-sent":
+		return new(engine.OpenSent)
+	case "open-refused":
+		return new(engine.OpenRefused)
 	case "socket-moved":
 		return new(engine.SocketMoved)
 	case "relay-granted":

@@ -18,7 +18,7 @@ func allEvents() []engine.Event {
 	return []engine.Event{
 		&engine.EndpointRegistered{}, &engine.EndpointUnregistered{}, &engine.MessagePosted{}, &engine.AnswerReceived{},
 		&engine.FrameReceived{}, &engine.HandleNamed{}, &engine.NoticeReceived{}, &engine.JSONReceived{},
-		&engine.RelayGranted{}, &engine.SocketMoved{}, &engine.StubParallel{},
+		&engine.RelayGranted{}, &engine.SocketMoved{}, &engine.StubParallel{}, &engine.OpenSent{}, &engine.OpenRefused{},
 		&engine.StubChanged{}, &engine.StubBlocked{}, &engine.StubWritable{}, &engine.RegistryAnswered{},
 		&engine.RegistrationNotified{}, &engine.SignalReceived{}, &engine.PeerListed{}, &engine.NetworkChanged{}, &engine.StatsAsked{}, &engine.PolicyGiven{}, &engine.ApplicationAnswered{}, &engine.ClockSet{}, &engine.DeliveryTaken{},
 		&engine.DeliveryRefused{}, &engine.ExplanationAsked{}, &engine.Restored{}, &engine.Closing{}, &engine.TimePassed{},

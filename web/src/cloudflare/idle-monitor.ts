@@ -11,7 +11,14 @@ const firstRecovery = 2000;
 // How often a hibernating object retries messages with distant deadlines.
 const retryInterval = 60_000;
 // What retrying alone produces.
-const retryEvents = new Set(["time-passed", "notice-received", "stub-changed", "registry-answered"]);
+const retryEvents = new Set([
+  "time-passed",
+  "notice-received",
+  "stub-changed",
+  "open-sent",
+  "open-refused",
+  "registry-answered",
+]);
 
 /** Any timer prevents hibernation. This stops the core's timer when the runtime is idle, and sets an alarm instead. */
 export class IdleMonitor {

@@ -9,9 +9,11 @@ import { EncryptedRelay } from "./encryption/encrypted-relay.ts";
 import { FrameBuffers, type OutgoingFrame } from "./frame-buffers.ts";
 import { Login, type TokenSource } from "./login.ts";
 import { watchNetworkChanges } from "./network-changes.ts";
+import { type Link, takesFrames } from "./node-link.ts";
 import { type Entry, readAllowance, readEntry, readNotification } from "./node-messages.ts";
+import { type Answered, Questions } from "./node-questions.ts";
 import type { Opening } from "./opening.ts";
-import { Relay, type RelaySocket } from "./relay.ts";
+import { Relay } from "./relay.ts";
 import { SocketMonitor } from "./socket-monitor.ts";
 import { displayUrl, isDomain } from "./url.ts";
 
@@ -20,15 +22,12 @@ const attemptTime = 15_000;
 const handshakeTime = 1_000; // where another node may answer
 const openingTicks = 5;
 const goodbye = 1_000;
-const maxQuestions = 4096;
 // On each socket: the re-open, the open, and from then on the questions of jobs.
 const probeId = 0;
 const reopenId = 1;
 const openId = 2;
 const firstId = 3;
 const pinMismatch = 421;
-
-type Answered = (answer: Json) => void;
 
 /** What a node stub starts from. */
 export interface NodeStubOptions {
@@ -52,25 +51,6 @@ export interface NodeStubOptions {
   /** The node names servers that help to set up peer connections: when it takes an open, and before their credentials run out. */
   opened(iceServers: unknown[]): void;
   warn(warning: Warning): void;
-}
-
-interface Link extends RelaySocket {
-  prekeys: boolean;
-  permits?: boolean;
-  /** When the attempt is given up. */
-  deadline: number;
-  opening: Opening | undefined;
-  nonce: string;
-  state: "connecting" | "re-opening" | "live";
-  nextId: number;
-  questions: Map<number, { job: number; read: string | undefined; answered: Answered | undefined }>;
-  token?: string | undefined;
-  refreshId?: number;
-  reopenedAt?: number;
-  untried: number; // URLs left in this attempt
-  openingTimer?: ReturnType<typeof setInterval>;
-  silentTicks: number;
-  socketError?: string | undefined;
 }
 
 /**
@@ -157,7 +137,7 @@ export class NodeStub {
       nonce: "",
       state: "connecting",
       nextId: firstId,
-      questions: new Map(),
+      questions: new Questions(),
       untried,
       silentTicks: 0,
     };
@@ -204,21 +184,16 @@ export class NodeStub {
 
   /** As sendJson, for a message that is text already. */
   sendText(text: string): boolean {
-    if (!this.#writable) return false;
-    this.monitor.watchdog.sentText(text.length);
-    this.relay!.write(text);
-    return true;
+    return this.#link?.state === "live" && this.#write(text);
   }
 
   /** Asks on behalf of a job. The answer is reported as registry-answered; if the connection ends first, there is none. */
   ask(job: number, type: string, to: string, body: Record<string, unknown>, answered?: Answered): void {
     const link = this.#link;
-    if (link?.state !== "live") return;
+    if (!takesFrames(link)) return;
     const id = link.nextId++;
-    link.questions.set(id, { job, read: type === "read" ? (body["resource"] as string) : undefined, answered });
-    // The machine gives up on a job by itself and says nothing of it here, so the oldest makes room.
-    if (link.questions.size > maxQuestions) link.questions.delete(link.questions.keys().next().value!);
-    this.sendJson({ id, type, from: this.#asker, to, body });
+    link.questions.add(id, { job, read: type === "read" ? (body["resource"] as string) : undefined, answered });
+    this.#write(JSON.stringify({ id, type, from: this.#asker, to, body }));
   }
 
   /** Asks the node's Domain Registry. */
@@ -243,7 +218,7 @@ export class NodeStub {
     this.#unwatchNetwork?.();
     this.monitor.close();
     this.relay?.close?.();
-    if (link?.state !== "live") {
+    if (!takesFrames(link)) {
       this.#drop();
       return;
     }
@@ -251,13 +226,20 @@ export class NodeStub {
     link.socket.onmessage = null;
     // Frames that wait for a key go first. The node must be told in any case, or it keeps the names reserved.
     if (this.relay!.settled) await waitAtMost(goodbye, this.relay!.settled());
-    this.sendJson({ id: link.nextId, type: "close", from: this.#runtime, to: "mn:/session" });
+    this.#write(JSON.stringify({ id: link.nextId, type: "close", from: this.#runtime, to: "mn:/session" }));
     await waitAtMost(goodbye, closed);
     this.#drop();
   }
 
   get #writable(): boolean {
-    return this.#link?.state === "live" && this.#link.socket.readyState === 1;
+    return takesFrames(this.#link) && this.#link.socket.readyState === 1;
+  }
+
+  #write(text: string): boolean {
+    if (!this.#writable) return false;
+    this.monitor.watchdog.sentText(text.length);
+    this.relay!.write(text);
+    return true;
   }
 
   get #asker(): string {
@@ -406,11 +388,16 @@ export class NodeStub {
     link.out.send(JSON.stringify({ id: reopenId, type: "re-open", from: `${this.#runtime}/${this.#token}`, to: "mn:/session", body }));
   }
 
-  // Live at once: all that follows on this socket is taken in order behind the open. With a token it waits for the
-  // answer, because the node discards what follows a refused login.
+  // Live at once: all that follows on this socket is taken in order behind the open. With a token, only frames and
+  // questions follow before the answer: the node discards what follows a refused login, and those are repeated.
   #open(link: Link, body: Record<string, unknown>): void {
     link.out.send(JSON.stringify({ id: openId, type: "open", from: this.#runtime, to: "mn:/session", body }));
-    if (link.token) return;
+    if (link.token) {
+      link.state = "logging-in";
+      this.relay!.attach(link);
+      this.#options.push((stub) => ({ verb: "open-sent", stub }));
+      return;
+    }
     this.#live(link, false);
     this.monitor.watchdog.sentText(0);
   }
@@ -426,8 +413,9 @@ export class NodeStub {
 
   #live(link: Link, resumed: boolean): void {
     clearInterval(link.openingTimer);
+    const attached = link.state === "logging-in";
     link.state = "live";
-    this.relay!.attach(link);
+    if (!attached) this.relay!.attach(link);
     if (!link.socket.supervised) this.monitor.start(link.nonce, this.#silence);
     this.#changed("live", "", resumed);
   }
@@ -452,6 +440,7 @@ export class NodeStub {
 
   #refused(link: Link, json: Json): void {
     const { error, status, reason } = openRefusal(this.#shownUrl, json, this.login.renewable);
+    if (takesFrames(link)) this.#options.push((stub) => ({ verb: "open-refused", stub }));
     this.#options.warn({ code: "open-refused", text: error.message });
     this.#over(link, status, reason, error);
   }
@@ -479,9 +468,8 @@ export class NodeStub {
   }
 
   #answered(link: Link, json: Json): void {
-    const question = link.questions.get(json.id);
-    if (!question) return; // of a job that was given up
-    link.questions.delete(json.id);
+    const question = link.questions.take(json.id);
+    if (!question) return;
     question.answered?.(json);
     const { job, read } = question;
     let entry: Entry = read ? readEntry(json) : { code: answerCode(json) };

@@ -51,7 +51,7 @@ func newSite(t *testing.T, login bool) *site {
 }
 
 func tokenOf(t *testing.T, user string) string {
-	rights := map[string]any{"pattern": "#", "send": true, "consume": true, "createAddress": true}
+	rights := map[string]any{"pattern": "#", "send": true, "consume": true, "browse": true, "createAddress": true}
 	claims := jwt.MapClaims{"sub": user, "exp": time.Now().Add(time.Hour).Unix(), "rights": []any{rights}}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(signingKey))
 	testbed.Check(t, err)
