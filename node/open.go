@@ -46,6 +46,7 @@ func (sc *sessionControl) handshake() {
 	body = append(body, `,"prekeys":true,"permits":true`...)
 	if !c.socket.inProcess() {
 		body = append(body, `,"marks":true`...)
+		body = appendServiceEntry(c.node, body)
 	}
 	if c.node.clustered() && !c.socket.inProcess() { // an in-process client cannot move to another node
 		body = strconv.AppendInt(append(body, `,"silence":`...), c.node.silence().Milliseconds(), 10)

@@ -37,6 +37,15 @@ type route struct {
 // connected reports whether the runtime has a socket to any node.
 func (r *route) connected() bool { return r.client.Load() != nil || r.remote.Load().connected() }
 
+// isInternal reports whether the runtime is a node's own, here or at another node.
+func (r *route) isInternal() bool {
+	if c := r.client.Load(); c != nil {
+		return c.internal.Load()
+	}
+	remote := r.remote.Load()
+	return remote != nil && remote.Internal
+}
+
 // ownPrekey returns the prekey that the runtime last gave to this node.
 func (r *route) ownPrekey() string {
 	if prekey := r.localPrekey.Load(); prekey != nil {

@@ -87,18 +87,23 @@ func (l *link) answers(e message.Envelope) bool {
 		return false
 	}
 	q, ok := l.asked.take(e.ID)
-	if !ok {
-		return true
+	if ok {
+		l.answer(q, e.Body)
 	}
+	return true
+}
+
+// answer emits the node's answer to a request.
+func (l *link) answer(q question, body []byte) {
 	answer := Answered{Job: q.job}
-	code, desc := answerCode(e.Body)
+	code, desc := answerCode(body)
 	answer.Code = code
 	if !q.read && code != 200 && desc != noCode {
-		answer.Reason = refusalReason(e.Body)
+		answer.Reason = refusalReason(body)
 		answer.Text = desc
 	}
 	if q.read && answer.Code == 200 {
-		prekey := readEntry(e.Body, &answer)
+		prekey := readEntry(body, &answer)
 		mayOwn := l.node.config.MayOwn
 		if answer.Code == 200 && mayOwn != nil && !mayOwn(answer.Runtime, q.resource) {
 			answer = Answered{Job: q.job, Code: codePinMismatch}
@@ -107,7 +112,6 @@ func (l *link) answers(e message.Envelope) bool {
 		}
 	}
 	l.node.emit(answer)
-	return true
 }
 
 // entry is the registry's record for an address.
@@ -164,9 +168,16 @@ func readEntry(body []byte, answer *Answered) (prekey *string) {
 // The methods below send the core's requests. Each response arrives as an Answered event with the same job. If the
 // connection ends first, no event arrives.
 
-// Query asks registry for the entry of resource.
+// Query asks registry for the entry of resource, unless the node's handshake has the answer.
 func (n *Node) Query(job uint64, registry, resource address.Address) error {
 	q := question{job: job, read: true, resource: resource}
+	if l := n.current(); l != nil {
+		body := l.socket.entries.take(resource)
+		if body != nil {
+			go l.answer(q, body) // the sink may be waiting for the caller
+			return nil
+		}
+	}
 	return n.ask(q, message.Read, registry.String(), resourceBody{Resource: resource.String()})
 }
 

@@ -45,6 +45,7 @@ type Socket struct {
 	prekeys bool          // the node distributes prekeys
 	permits bool          // the node answers WatchPeer
 	marks   bool          // the node echoes marks, and answers while a long upload arrives
+	entries handshakeEntries
 
 	echoes atomic.Pointer[queue] // takes the answers to the node's marks; nil until the socket is live
 }
@@ -110,6 +111,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 		Prekeys       bool
 		Permits       bool
 		Marks         bool
+		Entries       json.RawMessage
 	}
 	if m.Type != message.Handshake || json.Unmarshal(m.Body, &body) != nil {
 		return fmt.Errorf("the first message is %q, not a handshake", m.Type)
@@ -122,6 +124,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 	s.prekeys = body.Prekeys
 	s.permits = body.Permits
 	s.marks = body.Marks
+	s.entries.set(body.Entries)
 	s.silence = time.Duration(body.Silence) * time.Millisecond
 	return nil
 }

@@ -1,6 +1,8 @@
-import type { Json } from "../base/json.ts";
+import { isObject, type Json } from "../base/json.ts";
 
 const maxQuestions = 4096;
+// How long a handshake's entries are used. An outdated prekey would cost a repeat of the first frames.
+const entryLifetime = 60_000;
 
 export type Answered = (answer: Json) => void;
 
@@ -15,6 +17,21 @@ export interface Question {
 /** The questions that wait for an answer on one socket, by message ID. */
 export class Questions {
   readonly #open = new Map<number, Question>();
+  #entries = new Map<string | undefined, unknown>();
+  #entriesExpire = 0;
+
+  /** Takes the answers to lookups that the node has given in its handshake. */
+  setEntries(entries: unknown): void {
+    this.#entries = new Map(isObject(entries) ? Object.entries(entries) : []);
+    this.#entriesExpire = Date.now() + entryLifetime;
+  }
+
+  /** The body of such an answer. It counts once, because the core asks again only if it doubts the answer. */
+  takeEntry(address: string | undefined): Json["body"] {
+    const body = this.#entries.get(address);
+    this.#entries.delete(address);
+    return isObject(body) && Date.now() < this.#entriesExpire ? body : undefined;
+  }
 
   add(id: number, question: Question): void {
     this.#open.set(id, question);

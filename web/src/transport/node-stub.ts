@@ -192,8 +192,11 @@ export class NodeStub {
     const link = this.#link;
     if (!takesFrames(link)) return;
     const id = link.nextId++;
-    link.questions.add(id, { job, read: type === "read" ? (body["resource"] as string) : undefined, answered });
-    this.#write(JSON.stringify({ id, type, from: this.#asker, to, body }));
+    const read = type === "read" ? (body["resource"] as string) : undefined;
+    link.questions.add(id, { job, read, answered });
+    const known = link.questions.takeEntry(read);
+    if (known) this.#answered(link, { id, type: "response", from: to, to: this.#asker, body: known });
+    else this.#write(JSON.stringify({ id, type, from: this.#asker, to, body }));
   }
 
   /** Asks the node's Domain Registry. */
@@ -336,7 +339,7 @@ export class NodeStub {
   }
 
   #handshake(link: Link, json: Json): void {
-    const { nonce, domain, silence, prekeys, permits, marks } = json.body ?? {};
+    const { nonce, domain, silence, prekeys, permits, marks, entries } = json.body ?? {};
     if (json.type !== "handshake" || typeof nonce !== "string" || !/^[A-Za-z0-9_-]{22,128}$/.test(nonce) || !isDomain(domain)) {
       this.#complain("the first message is not a handshake");
       return this.#over(link, "failed", "unsupported-node");
@@ -344,6 +347,7 @@ export class NodeStub {
     link.nonce = nonce;
     link.prekeys = prekeys === true;
     link.permits = permits === true;
+    link.questions.setEntries(entries);
     this.monitor.progress.marks = marks === true && !link.socket.supervised;
     this.#silence = Number(silence) || 0;
     this.#limitOpening(link);

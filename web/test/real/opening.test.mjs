@@ -79,17 +79,17 @@ class Scene {
 /** Each row has its limits in the order of `setups`. @type {[string, number[], (s: Scene) => Promise<void>][]} */
 const rows = [
   ["login", [2, 2, 2], (s) => s.count(async () => (await s.far()).ready)],
-  ["send to a queue", [3, 3, 3], (s) => s.count(async () => (await s.far()).queue(s.name).send(1))],
-  ["first message of a queue", [3, 4, 3], consumeOne],
-  ["subscribe to a topic", [3, 4, 3], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
-  ["join an empty room", [4, 4, 6], (s) => s.count(async () => s.join(await s.far()))],
-  ["join a room with a member", [4, 4, 6], joinMember],
-  ["join, and read the log", [6, 6, 8], readLog],
-  ["stored document, nobody there", [6, 6, 8], syncAlone],
+  ["send to a queue", [2, 2, 2], (s) => s.count(async () => (await s.far()).queue(s.name).send(1))],
+  ["first message of a queue", [2, 3, 2], consumeOne],
+  ["subscribe to a topic", [2, 3, 2], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
+  ["join an empty room", [3, 3, 5], (s) => s.count(async () => s.join(await s.far()))],
+  ["join a room with a member", [3, 3, 5], joinMember],
+  ["join, and read the log", [5, 5, 7], readLog],
+  ["stored document, nobody there", [5, 5, 7], syncAlone],
   ["a further document", [3, 3, 5], syncFurther],
-  ["stored document with a member: text shown", [6, 6, 8], showText],
-  ["stored document with a member: synced", [7, 7, 9], (s) => syncWithMember(s, true)],
-  ["document without store: synced", [5, 5, 7], (s) => syncWithMember(s, false)],
+  ["stored document with a member: text shown", [5, 5, 7], showText],
+  ["stored document with a member: synced", [6, 6, 8], (s) => syncWithMember(s, true)],
+  ["document without store: synced", [4, 4, 6], (s) => syncWithMember(s, false)],
 ];
 
 /** @param {Scene} s */

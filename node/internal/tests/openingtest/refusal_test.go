@@ -141,3 +141,24 @@ func TestFailedCallsDoNotFollowALaterLogin(t *testing.T) {
 		}
 	})
 }
+
+func TestPinsApplyToTheHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, false)
+		furnish(s)
+		route, err := s.near.Explain(t.Context(), "hyperty://localhost/destinations")
+		testbed.Check(t, err)
+		send := func(pin string) error {
+			far := s.connectFar(host.Options{Pins: map[string]string{"destinations": pin}})
+			return far.Queue("jobs").Send(t.Context(), "pinned")
+		}
+		checkTrips(t, countTrips(func() { testbed.Check(t, send(route.Peer)) }), 2)
+		err = send(s.near.URL())
+		if !errors.Is(err, &host.Error{Code: host.PinMismatch}) {
+			t.Errorf("with another pin: got %v", err)
+		}
+		if jobs := s.waiting("jobs"); jobs != 2 {
+			t.Errorf("the queue has %d jobs, want 2", jobs)
+		}
+	})
+}

@@ -1,0 +1,31 @@
+package node
+
+import (
+	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+// servicesName is the name below which the node's own runtime serves queues, topics, rooms and logs.
+const servicesName = "destinations"
+
+// appendServiceEntry appends the handshake's member that answers a client's first lookup of the node's services. The
+// handshake precedes the login, so it shows no entry of any other runtime than the node's own.
+func appendServiceEntry(n *Node, body []byte) []byte {
+	name, err := address.Parse("hyperty://" + n.config.Domain + "/" + servicesName)
+	if err != nil {
+		return body
+	}
+	owner, _ := n.registry.Registered(name)
+	r, _, _ := n.routes.locate(owner)
+	if r == nil || !r.isInternal() {
+		return body
+	}
+	prekey, connected := r.prekey()
+	if !connected {
+		return body
+	}
+	body = message.AppendString(append(body, `,"entries":{`...), name.String())
+	body = message.AppendString(append(body, `:{"code":200,"value":{"sessions":1,"runtime":`...), owner.String())
+	body = message.AppendString(append(body, `},"prekey":`...), prekey)
+	return append(body, "}}"...)
+}
