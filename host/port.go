@@ -26,6 +26,7 @@ type port struct {
 	lanes    layer.Lanes
 	feeds    feedTable
 
+	opening      atomic.Bool // see layer.Node
 	addressRules atomic.Bool // see hasAddressRules
 }
 
@@ -50,7 +51,9 @@ func (p *port) Feeds() layer.Feeds { return &p.feeds }
 
 func (p *port) Node() layer.Node {
 	link := p.runtime.links.get(p.runtime.Domain())
-	return layer.Node{Connected: link.open, Renewable: p.runtime.options.TokenFunc != nil, Err: link.err}
+	return layer.Node{
+		Connected: link.open, Opening: p.opening.Load(), Renewable: p.runtime.options.TokenFunc != nil, Err: link.err,
+	}
 }
 
 func (p *port) Progress() pacing.Progress {

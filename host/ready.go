@@ -86,6 +86,9 @@ func linkLost(url string, c stubs.Changed) linkState {
 func (r *Runtime) setLink(domain string, state linkState) {
 	was := r.links.get(domain).open
 	r.links.set(domain, state)
+	if domain == r.domain && (state.open || state.err != nil) {
+		r.layers.port.opening.Store(false)
+	}
 	switch {
 	case domain != r.domain || state.open == was:
 	case state.open:

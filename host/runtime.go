@@ -160,6 +160,7 @@ func findDomain(
 // the store holds a previous run.
 func (r *Runtime) begin(socket *stubs.Socket, storage *persistence, previous *previousRun, guessed bool) error {
 	r.loop = newLoop(r, socket, storage, guessed)
+	r.layers.port.opening.Store(socket != nil && !guessed)
 	if err := r.loop.setDomain(r.domain); err != nil {
 		return err
 	}

@@ -95,6 +95,11 @@ func (m *message) reject(reason string, maybe bool) {
 	m.outbox.settle(m, Settle{Outcome: "rejected", Reason: reason, Maybe: maybe || m.inDoubt})
 }
 
+func (m *message) awaitsLookup() bool {
+	_, waits := m.holder.(*lookup)
+	return waits
+}
+
 // reachedListener reports whether a local listener has seen the message without acknowledging it.
 func (m *message) reachedListener() bool { return m.delivery != 0 || m.redeliver }
 

@@ -134,6 +134,8 @@ func (o *outbox) answerReceived(ev *AnswerReceived) {
 	m := o.messages.Get(ev.Msg)
 	switch {
 	case m == nil || m.late:
+	case !ev.More && m.sliding != 0 && m.awaitsLookup(): // its layer has given up, so it must not leave later
+		m.reject("expired", false)
 	case !m.settled: // the response timer starts only when the message is settled
 		m.answered = m.answered || !ev.More
 	case ev.More:

@@ -90,6 +90,9 @@ type Self struct {
 // Node is the state of the connection to the runtime's own node.
 type Node struct {
 	Connected bool
+	// Opening means that the node has greeted the runtime's first connection, and has yet to answer its login. Self is
+	// final, and requests follow the login in the same flight.
+	Opening   bool
 	Renewable bool  // a refused login can be replaced
 	Err       error // why it is not connected, if that is known
 }

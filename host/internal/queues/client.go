@@ -60,6 +60,27 @@ func (cl *Client) awaitLogin(ctx context.Context) error {
 	return nil
 }
 
+// withLogin makes a request once awaitLogin allows it. During the first login the request leaves at once, and is
+// withdrawn if the node keeps refusing the tokens.
+func (cl *Client) withLogin(ctx context.Context, request func(context.Context) error) error {
+	if !cl.port.Node().Opening {
+		if err := cl.awaitLogin(ctx); err != nil {
+			return err
+		}
+		return request(ctx)
+	}
+	attempt, withdraw := context.WithCancel(ctx)
+	defer withdraw()
+	done := make(chan error, 1)
+	go func() { done <- request(attempt) }()
+	if err := cl.awaitLogin(ctx); err != nil {
+		withdraw()
+		<-done
+		return err
+	}
+	return <-done
+}
+
 // Send enqueues a message. It sets request.ID to a random value, so that the node can deduplicate retries.
 func (cl *Client) Send(ctx context.Context, request *message.DestinationRequest, body []byte) error {
 	request.ID = rand.Text()
@@ -159,7 +180,7 @@ func (cl *Client) Flush(ctx context.Context) error {
 
 // Leave asks the node to release this runtime's consumers and temporary queues immediately.
 func (cl *Client) Leave(ctx context.Context) {
-	if !cl.holds.Load() || !cl.port.Node().Connected {
+	if node := cl.port.Node(); !cl.holds.Load() || !node.Connected && !node.Opening {
 		return
 	}
 	if _, err := cl.endpoint(); err == nil {

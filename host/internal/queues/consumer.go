@@ -58,8 +58,10 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 	if o.Credit == 0 && o.Concurrency > defaultCredit {
 		o.Credit = o.Concurrency
 	}
-	if err := cl.awaitLogin(ctx); err != nil {
-		return nil, err
+	if !cl.port.Node().Opening { // otherwise the runtime's address is already final
+		if err := cl.awaitLogin(ctx); err != nil {
+			return nil, err
+		}
 	}
 	from, err := cl.endpoint()
 	if err != nil {
@@ -78,7 +80,10 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 	c.lease = newLease(cl.port, func(ctx context.Context) (message.DestinationAnswer, error) {
 		return c.attach(ctx, at, o)
 	})
-	if err := layer.WithFreshLogin(ctx, cl.port, func() error { return c.lease.renew(ctx) }); err != nil {
+	err = cl.withLogin(ctx, func(ctx context.Context) error {
+		return layer.WithFreshLogin(ctx, cl.port, func() error { return c.lease.renew(ctx) })
+	})
+	if err != nil {
 		if layer.ErrorOf(err).Maybe {
 			cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil),
 				func(error) {})

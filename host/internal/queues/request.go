@@ -36,6 +36,10 @@ var newerOperations = map[string]string{
 	"browse":                "browsing",
 }
 
+// untilWithdrawn is the sliding deadline of a request that its context bounds. The core withdraws no request that has
+// a fixed one.
+const untilWithdrawn = 24 * time.Hour
+
 // Ask makes a request, and repeats it if the node has restarted.
 func (cl *Client) Ask(
 	ctx context.Context, request *message.DestinationRequest, body []byte,
@@ -56,6 +60,9 @@ func (cl *Client) Ask(
 	ctx, cancel := cl.withDeadline(ctx, request) // one deadline for all tries
 	defer cancel()
 	m := cl.outgoing(request, body)
+	if _, bounded := ctx.Deadline(); bounded && !isSend(request) && cl.port.Node().Opening {
+		m.Deadline = untilWithdrawn
+	}
 	maybe := false
 	err := layer.Retry(ctx, cl.port, func() error {
 		reply, err := cl.try(ctx, m, request.At)
@@ -77,10 +84,14 @@ func (cl *Client) withDeadline(
 	ctx context.Context, request *message.DestinationRequest,
 ) (context.Context, context.CancelFunc) {
 	_, bounded := ctx.Deadline()
-	if bounded || request.Do == "send" || request.Do == message.SendExtended {
+	if bounded || isSend(request) {
 		return cl.port.WithDeadline(ctx)
 	}
 	return layer.WithSlidingTimeout(ctx, cl.port, layer.DefaultTimeout)
+}
+
+func isSend(request *message.DestinationRequest) bool {
+	return request.Do == "send" || request.Do == message.SendExtended
 }
 
 // pause returns the delay before retrying after an error that may be due to a restart or failover of the node. It

@@ -40,8 +40,11 @@ type Options struct {
 func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership, error) {
 	ctx, cancel := c.port.WithDeadline(ctx)
 	defer cancel()
-	if err := c.port.Ready(ctx); err != nil { // the runtime's address is final only then
-		return nil, err
+	followsLogin := c.port.Node().Opening
+	if !followsLogin {
+		if err := c.port.Ready(ctx); err != nil { // the runtime's address is final only then
+			return nil, err
+		}
 	}
 	m, err := newMembership(c.port, name, o)
 	if err != nil {
@@ -60,7 +63,13 @@ func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership,
 		defer c.mu.Unlock()
 		delete(c.memberships, m.endpoint.Address())
 	}()
-	if err := m.awaitJoin(ctx); err != nil {
+	if followsLogin { // a refusal of the login or the name explains more than the join's own failure
+		err = c.port.Ready(ctx)
+	}
+	if err == nil {
+		err = m.awaitJoin(ctx)
+	}
+	if err != nil {
 		go m.Leave(context.Background())
 		return nil, err
 	}

@@ -125,8 +125,11 @@ func (g *registration) join() error {
 	port := g.m.port
 	ctx, cancel := context.WithCancel(g.ctx)
 	defer cancel()
+	followsLogin := port.Node().Opening
 	unwatch := port.Watch(func(change layer.Change) {
-		if change != layer.Down {
+		if change == layer.Up && followsLogin { // the join is on this connection
+			followsLogin = false
+		} else if change != layer.Down {
 			layer.SlidingTimer(port, joinPatience+joinRoundTrips*port.Progress().RoundTrip, cancel)
 		}
 	})
@@ -355,7 +358,7 @@ func (g *registration) leave(ctx context.Context) {
 	m.monitor.Lock()
 	lost := !m.state.Publisher.Flushed()
 	m.monitor.Unlock()
-	if m.port.Node().Connected {
+	if node := m.port.Node(); node.Connected || node.Opening {
 		_ = g.request(ctx, roomwire.Request{Do: roomwire.Leave, Lost: lost})
 	}
 }

@@ -80,7 +80,8 @@ export class RuntimePort implements Port {
     const { readiness, home, login } = this.#options;
     const state = readiness.nodeOf(home.url);
     const error = typeof state === "object" ? state : undefined;
-    return { connected: state === true, renewable: login().renewable, error };
+    const opening = state === false && home.confirmed;
+    return { connected: state === true, opening, renewable: login().renewable, error };
   }
 
   progress(): Progress {

@@ -21,6 +21,11 @@ export interface Self {
 export interface NodeState {
   /** The node has accepted the runtime. */
   readonly connected: boolean;
+  /**
+   * The node has greeted the runtime's first connection, and has yet to answer its login. `Self` is final, and requests
+   * follow the login in the same flight.
+   */
+  readonly opening?: boolean;
   /** A refused login can be replaced. */
   readonly renewable: boolean;
   /** Why the last attempt or connection failed. */

@@ -80,16 +80,16 @@ class Scene {
 const rows = [
   ["login", [2, 2, 2], (s) => s.count(async () => (await s.far()).ready)],
   ["send to a queue", [2, 2, 2], (s) => s.count(async () => (await s.far()).queue(s.name).send(1))],
-  ["first message of a queue", [2, 3, 2], consumeOne],
-  ["subscribe to a topic", [2, 3, 2], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
-  ["join an empty room", [3, 3, 5], (s) => s.count(async () => s.join(await s.far()))],
-  ["join a room with a member", [3, 3, 5], joinMember],
-  ["join, and read the log", [5, 5, 7], readLog],
-  ["stored document, nobody there", [5, 5, 7], syncAlone],
+  ["first message of a queue", [2, 2, 2], consumeOne],
+  ["subscribe to a topic", [2, 2, 2], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
+  ["join an empty room", [2, 2, 4], (s) => s.count(async () => s.join(await s.far()))],
+  ["join a room with a member", [2, 2, 4], joinMember],
+  ["join, and read the log", [4, 4, 6], readLog],
+  ["stored document, nobody there", [4, 4, 6], syncAlone],
   ["a further document", [3, 3, 5], syncFurther],
-  ["stored document with a member: text shown", [5, 5, 7], showText],
-  ["stored document with a member: synced", [6, 6, 8], (s) => syncWithMember(s, true)],
-  ["document without store: synced", [4, 4, 6], (s) => syncWithMember(s, false)],
+  ["stored document with a member: text shown", [4, 4, 6], showText],
+  ["stored document with a member: synced", [5, 5, 7], (s) => syncWithMember(s, true)],
+  ["document without store: synced", [3, 3, 5], (s) => syncWithMember(s, false)],
 ];
 
 /** @param {Scene} s */
@@ -212,3 +212,27 @@ for (const [column, setup] of setups.entries()) {
     }
   });
 }
+
+test("calls that a refused login has failed do not follow a later one", async (t) => {
+  const [node] = await startSingle(["--config", config]);
+  const near = await connect(node.url, { module, direct: false, token });
+  const watched = await near.join("watched");
+  const joined = [];
+  watched.on("join", ({ state }) => joined.push(state));
+  await near.queue("jobs").send("job");
+  let calls = 0;
+  const far = await connect(node.url, { module, direct: false, token: () => (++calls <= 2 ? "not.a.token" : token()) });
+  t.after(() => Promise.all([near.close(), far.close()]).then(() => node.kill()));
+  const loggedIn = new Promise((resolve) => far.on("status", ({ status }) => status === "live" && resolve()));
+  await Promise.all([
+    assert.rejects(far.join("watched", { state: "refused" }), { code: "unauthorized" }),
+    assert.rejects(far.queue("jobs").consume(assert.fail), { code: "unauthorized" }),
+  ]);
+  await loggedIn;
+  const listed = new Promise((resolve) => watched.on("join", resolve));
+  await far.join("watched", { state: "accepted" });
+  await listed;
+  assert.deepEqual(joined, ["accepted"]);
+  const job = await new Promise((resolve, reject) => near.queue("jobs").consume(resolve).catch(reject));
+  assert.equal(job.redelivered, false);
+});

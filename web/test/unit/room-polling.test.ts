@@ -15,6 +15,7 @@ async function joined(t) {
     },
     self: () => ({ domain: "example.test" }),
     progress: () => ({ movedAt: -Infinity, roundTrip: 0, packetSize: 2048 }),
+    node: () => ({ connected: true, renewable: false }),
     hasRulesFor: () => false,
     async request({ value }) {
       if (value.do === "sync") syncs.push(Date.now());

@@ -116,7 +116,9 @@ func TestFailedCallsDoNotFollowALaterLogin(t *testing.T) {
 		far := s.connectFar(host.Options{TokenFunc: badTokens(t, 2)})
 		consumed := make(chan error)
 		go func() {
-			_, err := far.Queue("jobs").Consume(t.Context(), func(*host.Delivered) error { return nil })
+			ctx, cancel := context.WithTimeout(t.Context(), aftermath)
+			defer cancel()
+			_, err := far.Queue("jobs").Consume(ctx, func(*host.Delivered) error { return nil })
 			consumed <- err
 		}()
 		_, err := far.Join(t.Context(), "watched", host.JoinOptions{})
@@ -159,6 +161,23 @@ func TestPinsApplyToTheHandshake(t *testing.T) {
 		}
 		if jobs := s.waiting("jobs"); jobs != 2 {
 			t.Errorf("the queue has %d jobs, want 2", jobs)
+		}
+	})
+}
+
+func TestAJoinThatIsCancelledDuringTheLoginLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, true)
+		room := s.join(s.near, "watched", "")
+		far := s.connectFar(host.Options{Token: tokenOf(t, "far")})
+		ctx, cancel := context.WithTimeout(t.Context(), roundTrip/4)
+		defer cancel()
+		if _, err := far.Join(ctx, "watched", host.JoinOptions{}); err == nil {
+			t.Fatal("the join has succeeded before the login")
+		}
+		time.Sleep(roundTrip * 3 / 4)
+		if others := room.Others(); len(others) > 0 {
+			t.Errorf("the room still lists %v", others)
 		}
 	})
 }

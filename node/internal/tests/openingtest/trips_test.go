@@ -27,22 +27,22 @@ var uses = []use{
 	{"send to a queue", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
 		testbed.Check(s.t, far.Queue("other").Send(s.t.Context(), 1))
 	}},
-	{"first message of a queue", [3]float64{2, 2, 3}, consumeOne},
-	{"subscribe to a topic", [3]float64{2, 2, 3}, func(s *site, far *host.Runtime) {
+	{"first message of a queue", [3]float64{2, 2, 2}, consumeOne},
+	{"subscribe to a topic", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
 		_, err := far.Topic("news").Subscribe(s.t.Context(), func(*host.Delivered) error { return nil })
 		testbed.Check(s.t, err)
 	}},
-	{"join an empty room", [3]float64{3, 3, 3}, func(s *site, far *host.Runtime) { s.join(far, "empty", "") }},
-	{"join a room with a member", [3]float64{3, 3, 3}, func(s *site, far *host.Runtime) {
+	{"join an empty room", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) { s.join(far, "empty", "") }},
+	{"join a room with a member", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
 		joinMember(s, far, "chat", "")
 	}},
-	{"join with a secret", [3]float64{3, 3, 3}, func(s *site, far *host.Runtime) {
+	{"join with a secret", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
 		joinMember(s, far, "private", roomSecret)
 	}},
-	{"join and read the log", [3]float64{5, 5, 5}, func(s *site, far *host.Runtime) {
+	{"join and read the log", [3]float64{4, 4, 4}, func(s *site, far *host.Runtime) {
 		read(s, far, "chat", "", "entry", "current")
 	}},
-	{"join and read a snapshot and an entry", [3]float64{6, 6, 6}, func(s *site, far *host.Runtime) {
+	{"join and read a snapshot and an entry", [3]float64{5, 5, 5}, func(s *site, far *host.Runtime) {
 		read(s, far, "private", roomSecret, "snapshot", "entry", "current")
 	}},
 }

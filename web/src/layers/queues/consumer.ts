@@ -44,6 +44,7 @@ export class QueueConsumer {
   readonly #handling = new Set<number>();
   readonly #atMostOneLeft = deferred();
   readonly #idle = deferred();
+  readonly #withdrawal = new AbortController();
   #workers = 0;
   #cancelRenewal: (() => void) | undefined;
   #lastRefusal = "";
@@ -61,8 +62,8 @@ export class QueueConsumer {
     this.#concurrency = concurrencyOf(options) ?? 1;
     this.#leased = !!durable || /^(?:temp-)?queue:|::/.test(at);
     const credit = options.credit ?? Math.min(Math.max(this.#concurrency, defaultCredit), maxCredit);
-    this.#lease = new Lease(port, () =>
-      requests.request(at, {
+    this.#lease = new Lease(port, () => {
+      const head = {
         do: selector ? "consume2" : "consume",
         at,
         to,
@@ -72,15 +73,18 @@ export class QueueConsumer {
         concurrency: Math.min(this.#concurrency, maxCredit),
         priority,
         selector,
-      }),
-    );
+      };
+      return requests.request(at, head, this.#withdrawal.signal);
+    });
     this.#endpoint = port.open(to, (message) => this.#receive(message));
   }
 
-  async start(): Promise<void> {
+  /** `login` is set if the request follows a login that may fail. It is then withdrawn. */
+  async start(login: Promise<void> | undefined): Promise<void> {
     try {
-      await withFreshLogin(this.#port, () => this.#lease.renew());
+      await Promise.all([login, withFreshLogin(this.#port, () => this.#lease.renew())]);
     } catch (error) {
+      this.#withdrawal.abort();
       this.#release();
       throw error;
     }

@@ -108,13 +108,14 @@ export class DestinationService implements Layer {
     if (typeof handler !== "function") throw badOption(`${at}: handler`, "a function", handler);
     const port = this.#port;
     // The request names the consumer's address, which depends on the node's domain.
-    if (!port.self().final || this.#loggingIn) await this.#ready(at);
+    const waits = !port.self().final || this.#loggingIn;
+    if (waits && !port.node().opening) await this.#ready(at);
     if (this.#closed) throw this.#closed;
     this.#holdsResources = true;
     const consumer = new QueueConsumer(port, this.#requests, at, handler, options);
     this.#consumers.add(consumer);
     void consumer.released.promise.then(() => this.#consumers.delete(consumer));
-    await consumer.start();
+    await consumer.start(this.#loggingIn && port.node().opening ? this.#ready(at) : undefined);
     return { close: (how) => consumer.close(how?.forget) };
   }
 
@@ -152,7 +153,8 @@ export class DestinationService implements Layer {
 
   /** Releases consumers and temporary queues on the node. */
   leave(): Promise<unknown> | undefined {
-    if (!this.#holdsResources || !this.#port.node().connected) return undefined;
+    const { connected, opening } = this.#port.node();
+    if (!this.#holdsResources || (!connected && !opening)) return undefined;
     return this.#requests.once({ do: "leave", life: this.#port.self().run });
   }
 

@@ -82,9 +82,9 @@ export class Requests {
   }
 
   /** Sends a request about the destination `at`, and repeats it if the node has restarted. */
-  request(at: string, head: Head): Promise<Answer> {
+  request(at: string, head: Head, signal?: AbortSignal): Promise<Answer> {
     const due = this.#port.now() + defaultDeadline;
-    return this.repeat(at, head, { due, encode: () => line(head), pause: () => sleep(this.#port, retryDelay) });
+    return this.repeat(at, head, { due, signal, encode: () => line(head), pause: () => sleep(this.#port, retryDelay) });
   }
 
   /** Repeats a notice until the node has it: the node holds an unacknowledged message while this runtime lives. */

@@ -60,6 +60,12 @@ export class Departure {
     return this.#flushing;
   }
 
+  /** The join has failed, so the application has handed over nothing that a flush could lose. */
+  skipFlush(): void {
+    this.#lost = false;
+    this.#flushing ??= Promise.resolve();
+  }
+
   /** Something was delivered. */
   progressed(): void {
     if (this.#flushing) flushesOf(this.#port).progressed();

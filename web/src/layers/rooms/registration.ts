@@ -53,6 +53,9 @@ export class Registration {
   #lastSocketPacket = -Infinity;
   // The member has left, for good or while its page is cached.
   #stopped = false;
+  // Withdraws a join that followed the login, and would otherwise follow a later one.
+  #firstJoin: AbortController | undefined;
+  #loggedIn: boolean;
   #syncPending = false;
   #watchingLogin = false;
   // Counts the joins and leaves, so that a join that was overtaken by one does nothing.
@@ -74,6 +77,8 @@ export class Registration {
     this.#roster = roster;
     this.#lazy = lazy;
     this.#hooks = hooks;
+    this.#loggedIn = !port.node().opening;
+    this.#firstJoin = this.#loggedIn ? undefined : new AbortController();
     void this.#join();
   }
 
@@ -84,7 +89,9 @@ export class Registration {
 
   /** Follows the connection. `reset` counts too, because on a cluster the service can move while that stays up. */
   notice(change: Change): void {
-    if (change === "up" || change === "reset") this.#checkService();
+    // The first join is on the connection that comes up first.
+    if (change === "up" && !this.#loggedIn && this.epoch === 0) this.#loggedIn = true;
+    else if (change === "up" || change === "reset") this.#checkService();
     else if (change === "down" && this.#admission) this.#setConnected(false);
     if (change === "down" && !this.#watchingLogin) void this.#watchLogin();
   }
@@ -126,7 +133,8 @@ export class Registration {
   async leave(lost: boolean, last?: number, flow?: Flow): Promise<void> {
     this.#halt();
     this.#setConnected(false);
-    if (!this.#port.node().connected) return;
+    const { connected, opening } = this.#port.node();
+    if (!connected && !opening) return;
     await this.#request({ do: "leave", lost, last }, undefined, undefined, flow).catch(() => undefined);
   }
 
@@ -145,6 +153,8 @@ export class Registration {
   #halt(): void {
     this.#stopped = true;
     this.#turn++;
+    this.#firstJoin?.abort();
+    this.#firstJoin = undefined;
     this.#admission = undefined;
     this.#cancelTimer?.();
     this.locator.reset();
@@ -352,7 +362,8 @@ export class Registration {
 
   async #request(value: object, to = this.locator.address, from = this.#roster.self.id, flow?: Flow): Promise<Answer> {
     try {
-      const message = { from, to, value, relayOnly: true, deadline: requestDeadline, lazy: true };
+      const signal = this.epoch === 0 ? this.#firstJoin?.signal : undefined;
+      const message = { from, to, value, relayOnly: true, deadline: requestDeadline, lazy: true, signal };
       return (await (flow ?? this.#port).request(message)).value ?? {};
     } catch (cause) {
       throw roomError(this.#room, cause as HyrouteError);

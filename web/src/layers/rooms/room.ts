@@ -93,16 +93,21 @@ export class Rooms implements Layer {
 
   async #enter(name: string, settings: Settings, ended: Promise<never>): Promise<Room> {
     const port = this.#port;
-    // The runtime's address is final only once it is ready.
-    await Promise.race([ended, port.ready(true)]);
+    const ready = Promise.race([ended, port.ready(true)]);
+    // Except during the first login, the runtime's address is final only once it is ready.
+    if (port.node().opening) ready.catch(() => undefined);
+    else await ready;
     if (this.#ended) throw this.#ended;
     const membership = new Membership(port, name, settings);
     const { id } = membership.roster.self;
     this.#memberships.set(id, membership);
     void membership.stopped.promise.then(() => this.#memberships.delete(id));
     try {
+      // A refusal of the login or the name explains more than the join's own failure.
+      await ready;
       await Promise.race([ended, membership.ready.promise]);
     } catch (error) {
+      membership.departure.skipFlush();
       void membership.leave();
       throw error;
     }
