@@ -85,10 +85,10 @@ const rows = [
   ["join an empty room", [2, 2, 4], (s) => s.count(async () => s.join(await s.far()))],
   ["join a room with a member", [2, 2, 4], joinMember],
   ["join, and read the log", [4, 4, 6], readLog],
-  ["stored document, nobody there", [4, 4, 6], syncAlone],
-  ["a further document", [3, 3, 5], syncFurther],
-  ["stored document with a member: text shown", [4, 4, 6], showText],
-  ["stored document with a member: synced", [5, 5, 7], (s) => syncWithMember(s, true)],
+  ["stored document, nobody there", [2, 2, 4], syncAlone],
+  ["a further document", [1, 1, 3], syncFurther],
+  ["stored document with a member: text shown", [2, 2, 4], showText],
+  ["stored document with a member: synced", [3, 3, 5], (s) => syncWithMember(s, true)],
   ["document without store: synced", [3, 3, 5], (s) => syncWithMember(s, false)],
 ];
 

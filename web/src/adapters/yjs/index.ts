@@ -115,7 +115,10 @@ export class HyrouteProvider {
     this.#initialContent = initialContent;
     // Without storage, only the members' acknowledgements tell that a change has arrived.
     const settings = { directLimit, persist: true, prompt: !store, greets: true };
-    this.#join = (signal) => runtime.join(this.#name, { ...settings, signal, secret: this.#secret });
+    this.#join = (signal) => {
+      const reads = this.#unsaved && { after: this.#unsaved.position };
+      return runtime.join(this.#name, { ...settings, signal, secret: this.#secret, reads });
+    };
     doc.on("destroy", this.destroy);
     doc.on("beforeTransaction", this.#finishDisconnecting);
     if (connect) this.connect();

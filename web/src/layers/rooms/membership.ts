@@ -64,6 +64,7 @@ export class Membership {
   /** The node has compared the secrets. */
   #vetted = false;
   #done = false;
+  #ownerChanged = false;
   #nextFeed = 0;
   #complained = -Infinity;
 
@@ -99,6 +100,11 @@ export class Membership {
     });
     this.departure = new Departure(port, labelOf(name), this.publisher, this.registration);
     this.#unwatch = port.watch(this.#notice);
+  }
+
+  /** The first attempt to join has succeeded, and no service has restarted since. */
+  get isUndisturbed(): boolean {
+    return this.registration.isFirstAttempt && !this.#ownerChanged;
   }
 
   changed(): void {
@@ -271,6 +277,7 @@ export class Membership {
         this.registration.notice("reset");
         break;
       case "owner":
+        this.#ownerChanged = true;
         for (const log of this.departure.openLogs) log.rejoined();
         break;
       case "complete":

@@ -101,6 +101,10 @@ export class Registration {
     this.#lastSocketPacket = this.#port.now();
   }
 
+  get isFirstAttempt(): boolean {
+    return this.#turn === 1;
+  }
+
   get connected(): boolean {
     return this.#awaySince === undefined;
   }

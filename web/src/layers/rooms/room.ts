@@ -10,6 +10,7 @@ import { checkName, copyState, directLimitOf, keyOf, secretOf } from "./argument
 import { Membership, type Settings } from "./membership.ts";
 import { labelOf } from "./registration.ts";
 import { Secret } from "./secret.ts";
+import { FirstRead } from "./stored/first-read.ts";
 import { openLog } from "./stored/room-log.ts";
 import type { RoomLog, RoomLogOptions } from "./stored/types.ts";
 import type { JoinOptions, Member, Room, RoomEvents, RoomSendOptions } from "./types.ts";
@@ -28,6 +29,7 @@ const joinOptions: (keyof JoinOptions)[] = [
   "persist",
   "prompt",
   "greets",
+  "reads",
 ];
 const eventNames: (keyof RoomEvents)[] = ["message", "join", "leave", "state", "gap", "change", "close"];
 
@@ -58,10 +60,16 @@ export class Rooms implements Layer {
       limitOrName.test(reason) || (code === "unauthorized" && port.node().renewable);
     const keys = secret ? this.#deriveKeys(name, secret) : undefined;
     const settings = { state, directLimit, greets, lazy: !prompt, secret: keys };
+    let { reads } = options;
+    const enter = (ended: Promise<never>): Promise<Room> => {
+      const entered = this.#enter(name, settings, reads, ended);
+      reads = undefined; // a join that keeps failing must not download the log each time
+      return entered;
+    };
     return within(port, { label: labelOf(name), deadline, signal }, (ended) =>
       retry(
         port,
-        () => this.#enter(name, settings, ended),
+        () => enter(ended),
         (error) => (persist && mayPass(error) ? persistDelay : undefined),
       ),
     );
@@ -91,7 +99,7 @@ export class Rooms implements Layer {
     return new Secret(secret, name);
   }
 
-  async #enter(name: string, settings: Settings, ended: Promise<never>): Promise<Room> {
+  async #enter(name: string, settings: Settings, reads: JoinOptions["reads"], ended: Promise<never>): Promise<Room> {
     const port = this.#port;
     const ready = Promise.race([ended, port.ready(true)]);
     // Except during the first login, the runtime's address is final only once it is ready.
@@ -99,6 +107,7 @@ export class Rooms implements Layer {
     else await ready;
     if (this.#ended) throw this.#ended;
     const membership = new Membership(port, name, settings);
+    const firstRead = reads && new FirstRead(port, name, membership, reads.after);
     const { id } = membership.roster.self;
     this.#memberships.set(id, membership);
     void membership.stopped.promise.then(() => this.#memberships.delete(id));
@@ -115,7 +124,7 @@ export class Rooms implements Layer {
     membership.roster.announcing = true;
     // The caller adds its handlers first.
     port.after(0, () => membership.events.start());
-    return new JoinedRoom(port, name, membership);
+    return new JoinedRoom(port, name, membership, firstRead);
   }
 }
 
@@ -125,13 +134,15 @@ class JoinedRoom implements Room {
   sendsWhileReadOnly = false;
   readonly #port: Port;
   readonly #membership: Membership;
+  readonly #firstRead: FirstRead | undefined;
   #encoding = 0;
 
-  constructor(port: Port, name: string, membership: Membership) {
+  constructor(port: Port, name: string, membership: Membership, firstRead: FirstRead | undefined) {
     markRaw(this);
     this.#port = port;
     this.name = name;
     this.#membership = membership;
+    this.#firstRead = firstRead;
   }
 
   get self(): Member {
@@ -219,7 +230,7 @@ class JoinedRoom implements Room {
   }
 
   async openLog(options: RoomLogOptions = {}): Promise<RoomLog> {
-    return openLog(this.#port, this.name, this.#membership, options);
+    return openLog(this.#port, this.name, this.#membership, options, this.#firstRead);
   }
 
   on<Name extends keyof RoomEvents>(name: Name, handler: (event: RoomEvents[Name]) => unknown): () => void {

@@ -42,6 +42,8 @@ export interface JoinOptions<State = unknown> {
   prompt?: boolean;
   /** The caller sends to each member that it meets, so the room needs no empty packet to connect them. @internal */
   greets?: boolean;
+  /** The caller opens the log at once, without `live`, and reads it after this position. @internal */
+  reads?: { after: string | undefined } | undefined;
 }
 
 /** A member of a room. A change of state makes a new object, so compare members by `id`. */

@@ -7,7 +7,7 @@ import type { Port } from "../../port.ts";
 import { decode } from "../event-queue.ts";
 import { Cursor } from "./cursor.ts";
 import { Freshness } from "./freshness.ts";
-import type { LogService } from "./service.ts";
+import { type LogService, type ReadAhead, type ReadRequest, readRequest } from "./service.ts";
 import { sizeOf } from "./sharing.ts";
 import type { RoomLogItem } from "./types.ts";
 import { type Answer, type Batch, type Envelopes, readBatches } from "./wire.ts";
@@ -48,12 +48,20 @@ export class LogReader {
   #ended = false;
   #fetching = false;
   #fetched: (() => Answer) | undefined;
+  #ahead: ReadAhead | undefined;
   #endPause: (() => void) | undefined;
   #changed = false;
   #resume: (() => void) | undefined;
 
-  constructor(context: ReaderContext, cursor: Cursor, follow: boolean, signal: AbortSignal | undefined) {
+  constructor(
+    context: ReaderContext,
+    cursor: Cursor,
+    follow: boolean,
+    signal: AbortSignal | undefined,
+    ahead?: ReadAhead,
+  ) {
     this.#context = context;
+    this.#ahead = ahead;
     this.#cursor = cursor;
     this.#freshness = new Freshness(context.envelopes, cursor);
     this.#follow = follow;
@@ -124,12 +132,11 @@ export class LogReader {
   /** The payload of a snapshot's answer is all of it. */
   async #request(): Promise<Answer> {
     const { service, live } = this.#context;
-    const { run, index, hasMarks } = this.#cursor;
-    const marks = live && this.#follow && !hasMarks;
+    const marks = live && this.#follow && !this.#cursor.hasMarks;
+    const read = readRequest(this.#cursor, marks, this.#current && !marks);
     const wanted = (): boolean => !this.#ended;
     for (;;) {
-      const read = { do: "read", run, index, marks, wait: this.#current && !marks } as const;
-      const answer = await service.call(read, undefined, wanted);
+      const answer = this.#takeAhead(read) ?? (await service.call(read, undefined, wanted));
       const { snapshot, info, payload } = answer;
       if (!snapshot) return answer;
       const parts = [payload];
@@ -141,6 +148,12 @@ export class LogReader {
         if ((error as HyrouteError).reason !== "snapshot-replaced") throw error;
       }
     }
+  }
+
+  #takeAhead({ run, index, marks }: ReadRequest): Answer | undefined {
+    const { request, answer } = this.#ahead ?? {};
+    this.#ahead = undefined;
+    return request?.run === run && request.index === index && request.marks === marks ? answer : undefined;
   }
 
   *#readAnswer({ run = 0, index = 0, end = 0, snapshot, marks = [], payload }: Answer): Generator<RoomLogItem> {

@@ -11,8 +11,9 @@ import type { Membership } from "../membership.ts";
 import { labelOf } from "../registration.ts";
 import { Secret } from "../secret.ts";
 import { Cursor } from "./cursor.ts";
+import type { FirstRead } from "./first-read.ts";
 import { type EarlyBatch, LogReader, type ReaderContext } from "./reader.ts";
-import { LogService } from "./service.ts";
+import { LogService, type ReadAhead } from "./service.ts";
 import { addressSuffix, Sharing } from "./sharing.ts";
 import type {
   AppendTerms,
@@ -23,14 +24,20 @@ import type {
   RoomLogReadOptions,
   SnapshotTerms,
 } from "./types.ts";
-import { type Batch, Envelopes, maxEntry, randomId, readBatches, snapshotPart } from "./wire.ts";
+import { type Answer, type Batch, Envelopes, maxEntry, randomId, readBatches, snapshotPart } from "./wire.ts";
 import { Writer } from "./writer.ts";
 
 // No member sends entries to this address.
 const backgroundSuffix = "-reader";
 
 /** Implements `Room.openLog`. */
-export async function openLog(port: Port, name: string, membership: Membership, o: RoomLogOptions): Promise<RoomLog> {
+export async function openLog(
+  port: Port,
+  name: string,
+  membership: Membership,
+  o: RoomLogOptions,
+  first?: FirstRead,
+): Promise<RoomLog> {
   checkOptions("log option", o, ["live", "trim", "background"], ["deadline", "signal"]);
   const label = labelOf(name);
   const deadline = duration("deadline", o.deadline) ?? defaultDeadline;
@@ -42,7 +49,7 @@ export async function openLog(port: Port, name: string, membership: Membership, 
   departure[slot] = parts;
   try {
     const { info } = await within(port, { label, deadline, signal: o.signal }, (ended) =>
-      Promise.race([ended, parts.service.call({ do: "info" })]),
+      Promise.race([ended, parts.open(o.background ? undefined : first)]),
     );
     const text = `${label}: the node keeps the log only in memory; start it with --data to store it`;
     if (!info.durable && !o.background) port.warn({ code: "log-in-memory", text });
@@ -64,6 +71,8 @@ class LogParts implements LogPart, ReaderContext {
   readonly writer: Writer;
   readonly ownWriter: number;
   readonly readers = new Set<LogReader>();
+  /** For the first reader. */
+  ahead: ReadAhead | undefined;
   readonly #membership: Membership;
   readonly #endpoint: Endpoint;
   readonly #sharing: Sharing;
@@ -83,6 +92,15 @@ class LogParts implements LogPart, ReaderContext {
     this.envelopes = new Envelopes(secret);
     this.writer = new Writer(this.service, this.envelopes, !trim, (batch) => this.#share(batch));
     this.ownWriter = this.writer.id;
+  }
+
+  /** Resolves with the node's first answer. */
+  async open(first: FirstRead | undefined): Promise<Answer> {
+    const posted = first?.take();
+    const answer = posted && (await this.service.adopt(posted));
+    if (!first || !answer) return this.service.call({ do: "info" });
+    this.ahead = { request: first.request, answer };
+    return answer;
   }
 
   rejoined(): void {
@@ -177,7 +195,9 @@ class OpenLog implements RoomLog {
     checkOptions("read option", options, ["follow"], ["after", "signal"]);
     const { after, follow = true, signal } = options;
     const cursor = after === undefined ? new Cursor() : cursorAt("after", after);
-    return new LogReader(this.#parts, cursor, follow, signal).items();
+    const { ahead } = this.#parts;
+    this.#parts.ahead = undefined;
+    return new LogReader(this.#parts, cursor, follow, signal, ahead).items();
   }
 
   snapshot(position: string, value: unknown): Promise<boolean> {

@@ -20,6 +20,27 @@ export interface Request {
   readonly [field: string]: unknown;
 }
 
+export interface ReadRequest extends Request {
+  readonly do: "read";
+  readonly run: number;
+  readonly index: number;
+  readonly marks: boolean;
+}
+
+/** An answer that has come before its reader asks. */
+export interface ReadAhead {
+  readonly request: ReadRequest;
+  readonly answer: Answer;
+}
+
+export function readRequest(
+  { run, index }: { run: number; index: number },
+  marks: boolean,
+  wait: boolean,
+): ReadRequest {
+  return { do: "read", run, index, marks, wait };
+}
+
 /** Makes requests to the node's log service. All of them can be repeated, so it tries until it has an answer. */
 export class LogService {
   /** Undefined until the first answer. */
@@ -57,7 +78,7 @@ export class LogService {
   }
 
   /** One try, posted at once. */
-  post(request: Request, payload: Uint8Array): Promise<Incoming> {
+  post(request: Request, payload: Uint8Array, signal?: AbortSignal): Promise<Incoming> {
     return (isRead(request) ? this.#port : this.#writes).request({
       from: this.#from,
       to: `hyperty://${this.#port.self().domain}/destinations/room-logs`,
@@ -65,7 +86,14 @@ export class LogService {
       relayOnly: true,
       lazy: true, // only the answer counts
       deadline: isRead(request) ? readDeadline : requestDeadline,
+      signal,
     });
+  }
+
+  /** Waits for the reply to a request that another service has posted. Undefined if that has failed or may be lost. */
+  async adopt(posted: Promise<Incoming | undefined>): Promise<Answer | undefined> {
+    const reply = await this.#unlessInterrupted(posted);
+    return reply && this.#read(reply);
   }
 
   /** Once `wanted` returns false, the call fails instead of trying again. */
@@ -83,12 +111,7 @@ export class LogService {
       if (!wanted()) throw new HyrouteError("aborted", "nobody waits for the answer");
       try {
         const reply = await this.#unlessInterrupted(this.post(request, payload));
-        if (!reply) continue;
-        const answer = readAnswer(reply.value as Bytes);
-        this.info = answer.info;
-        this.version = answer.version ?? 0;
-        this.unchecked = answer.unchecked ?? 0;
-        return answer;
+        if (reply) return this.#read(reply);
       } catch (cause) {
         const error = this.#finalError(request, cause);
         // A repeated write is recognised after these checks, but before all others.
@@ -96,6 +119,14 @@ export class LogService {
         await this.#unlessInterrupted(sleep(this.#port, retryDelay));
       }
     }
+  }
+
+  #read(reply: Incoming): Answer {
+    const answer = readAnswer(reply.value as Bytes);
+    this.info = answer.info;
+    this.version = answer.version ?? 0;
+    this.unchecked = answer.unchecked ?? 0;
+    return answer;
   }
 
   #unlessInterrupted<T>(promise: Promise<T>): Promise<T | undefined> {
