@@ -62,6 +62,8 @@ type LogRequest struct {
 	LogPosition      // read, snapshot
 	Wait        bool `json:"wait,omitempty"`  // read: wait a while if nothing follows the position
 	Marks       bool `json:"marks,omitempty"` // read: wants LogAnswer.Marks
+	// Tail lets the answer to a read have the batches after a snapshot behind it, if the snapshot has only one part.
+	Tail bool `json:"tail,omitempty"`
 
 	Snapshot uint64 `json:"snapshot,omitempty"` // snapshot, fetch: the random ID that its writer chose
 	Size     int    `json:"size,omitempty"`     // of the whole snapshot
@@ -91,7 +93,7 @@ type LogSummary struct {
 }
 
 // A LogAnswer is the response to a LogRequest. The answer to a read is followed by batches, or by the first part of a
-// snapshot.
+// snapshot, or with LogRequest.Tail by both.
 type LogAnswer struct {
 	Info    LogSummary `json:"info"`
 	Version int        `json:"version,omitempty"`

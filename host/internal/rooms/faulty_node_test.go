@@ -342,6 +342,7 @@ func (l *memoryLog) answer(
 		a.Run, a.Index, a.End, a.Marks = run, uint64(p.index), uint64(max(len(l.entries), p.index+len(p.entries))), p.marks
 		if p.snapshot.data != nil {
 			a.Snapshot, a.Index = 1, uint64(p.snapshot.index)
+			a.Info.SnapshotBytes = len(p.snapshot.data)
 			return a, p.snapshot.data
 		}
 		for _, b := range p.entries {

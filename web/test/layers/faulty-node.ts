@@ -176,6 +176,7 @@ export class MemoryLog {
     const run = this.#runs.length - 1;
     if (q.do === "read") {
       const { index, entries, marks, snapshot } = change(this.#page(q.index ?? 0));
+      info.snapshotBytes = snapshot?.data.length ?? 0;
       const head = { info, run, index, end: Math.max(this.entries.length, index + entries.length), marks };
       if (snapshot) return encodeRequest({ ...head, snapshot: 1, index: snapshot.index }, snapshot.data);
       return encodeRequest(head, concat(entries.map(encodeEntry)));

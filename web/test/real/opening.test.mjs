@@ -84,7 +84,7 @@ const rows = [
   ["subscribe to a topic", [2, 2, 2], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
   ["join an empty room", [2, 2, 4], (s) => s.count(async () => s.join(await s.far()))],
   ["join a room with a member", [2, 2, 4], joinMember],
-  ["join, and read the log", [4, 4, 6], readLog],
+  ["join, and read a snapshot and an entry", [4, 4, 6], readLog],
   ["stored document, nobody there", [2, 2, 4], syncAlone],
   ["a further document", [1, 1, 3], syncFurther],
   ["stored document with a member: text shown", [2, 2, 4], showText],
@@ -109,12 +109,17 @@ async function joinMember(s) {
 
 /** @param {Scene} s */
 async function readLog(s) {
-  await (await (await s.join(s.near)).openLog({ live: false })).append("first");
+  const written = await (await s.join(s.near)).openLog({ live: false });
+  await written.append("first");
+  let position;
+  for await (const item of written.read({ follow: false })) position = item.position;
+  await written.snapshot(position, "summary");
+  await written.append("second");
   await s.count(async () => {
     const log = await (await s.join(await s.far())).openLog();
     const types = [];
     for await (const { type } of log.read({ follow: false })) types.push(type);
-    assert.deepEqual(types, ["entry", "current"]);
+    assert.deepEqual(types, ["snapshot", "entry", "current"]);
   });
 }
 

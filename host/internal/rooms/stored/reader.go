@@ -43,6 +43,18 @@ type page struct {
 	roomwire.LogAnswer
 	payload []byte
 	err     error
+	tail    *page // the entries that came behind a snapshot
+}
+
+// splitTail moves the entries behind a snapshot into a page of their own.
+func (p *page) splitTail() {
+	size := p.Info.SnapshotBytes
+	if p.Snapshot == 0 || size < 0 || len(p.payload) <= size {
+		return
+	}
+	p.tail = &page{LogAnswer: p.LogAnswer, payload: p.payload[size:]}
+	p.tail.Snapshot = 0
+	p.payload = p.payload[:size:size]
 }
 
 // A reader merges the entries that the node has stored with the early entries that come directly from members.
@@ -84,8 +96,8 @@ func (r *reader) run(ctx context.Context) error {
 	r.fresh = newFreshness(r.log.envelopes, &r.cursor)
 	pages := make(chan page, 1)
 	for pause := time.Duration(0); ; {
-		marks := r.log.live && r.follow && !r.cursor.hasMarks()
-		q := roomwire.LogRequest{Do: roomwire.LogRead, LogPosition: r.cursor.LogPosition, Marks: marks}
+		marks := r.wantsMarks()
+		q := roomwire.LogRequest{Do: roomwire.LogRead, LogPosition: r.cursor.LogPosition, Marks: marks, Tail: true}
 		q.Wait = r.current && !marks
 		pausing, endPause := context.WithCancel(ctx)
 		go func(pause time.Duration) {
@@ -100,6 +112,10 @@ func (r *reader) run(ctx context.Context) error {
 			return p.err
 		}
 		known, err := r.readPage(&p, marks)
+		// The tail is the answer to the next read, unless the snapshot has changed what that asks for.
+		if p.tail != nil && !r.stopped && p.tail.LogPosition == r.cursor.LogPosition && marks == r.wantsMarks() {
+			known, err = r.readPage(p.tail, marks)
+		}
 		if err != nil || r.stopped || r.current && !r.follow {
 			return err
 		}
@@ -109,6 +125,8 @@ func (r *reader) run(ctx context.Context) error {
 		}
 	}
 }
+
+func (r *reader) wantsMarks() bool { return r.log.live && r.follow && !r.cursor.hasMarks() }
 
 // await yields early entries until the next page arrives or yield returns false. A page also arrives, with an error,
 // when the context or the membership ends.
@@ -137,7 +155,11 @@ func (r *reader) fetch(ctx context.Context, q roomwire.LogRequest) (p page) {
 			_, part, p.err = r.log.service.call(ctx, fetch, nil)
 			p.payload = append(p.payload, part...)
 		}
-		if p.err == nil || layer.ErrorOf(p.err).Reason != roomwire.ReasonReplaced {
+		if p.err == nil {
+			p.splitTail()
+			return p
+		}
+		if layer.ErrorOf(p.err).Reason != roomwire.ReasonReplaced {
 			return p
 		}
 	}

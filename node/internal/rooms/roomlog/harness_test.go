@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -150,17 +151,25 @@ type view struct {
 	end      roomwire.LogPosition
 }
 
+// reads makes most reads, but not all, ask for the entries behind a snapshot.
+var reads atomic.Int64
+
 func (n *node) tryRead(room string, from roomwire.LogPosition) (v view, err error) {
 	unlimited := func(int) error { return nil }
 	for v.start, v.end = from.Index, from; ; {
-		a, payload, err := n.Read(&roomwire.LogRequest{Do: roomwire.LogRead, Room: room, LogPosition: v.end}, unlimited)
+		read := roomwire.LogRequest{Do: roomwire.LogRead, Room: room, LogPosition: v.end, Tail: reads.Add(1)%3 != 0}
+		a, payload, err := n.Read(&read, unlimited)
 		if err != nil {
 			return v, err
 		}
 		if a.Index > v.end.Index {
 			v.start = a.Index
 		}
-		if v.end = a.LogPosition; a.Snapshot != 0 {
+		v.end = a.LogPosition
+		if size := a.Info.SnapshotBytes; a.Snapshot != 0 && read.Tail && len(payload) > size {
+			v.snapshot = string(payload[:size])
+			payload = payload[size:]
+		} else if a.Snapshot != 0 {
 			for v.snapshot = string(payload); len(v.snapshot) < a.Info.SnapshotBytes; v.snapshot += string(payload) {
 				q := roomwire.LogRequest{Do: roomwire.LogFetch, Room: room, Snapshot: a.Snapshot, Offset: len(v.snapshot)}
 				_, payload, err = n.Read(&q, unlimited)

@@ -72,6 +72,7 @@ func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
 func (p *page) read(l *log, q *roomwire.LogRequest) {
 	a := &p.answer
 	from := l.batches
+	size := 0
 	a.Run, a.Index, a.End = l.runs[len(l.runs)-1].id, max(q.Index, l.start), l.end
 	if l.recent.follow(q.Index) && (q.Run != 0 || l.start == 0) { // a new reader should get the snapshot
 		a.Index = q.Index
@@ -79,11 +80,14 @@ func (p *page) read(l *log, q *roomwire.LogRequest) {
 	} else if q.Index < l.snapshot.index {
 		a.Snapshot = l.snapshot.id
 		p.part = new(l.snapshot.parts[0])
-		return
+		size = p.part.size
+		if !q.Tail || len(l.snapshot.parts) > 1 {
+			return
+		}
 	}
 	from = from[sort.Search(len(from), func(i int) bool { return from[i].end() > a.Index }):]
 	n := 0
-	for size := 0; n < len(from) && size < pageBytes && size+from[n].size <= roomwire.MaxLogBatch; n++ {
+	for ; n < len(from) && size < pageBytes && size+from[n].size <= roomwire.MaxLogBatch; n++ {
 		size += from[n].charge() + len(from[n].user)
 	}
 	p.batches = slices.Clone(from[:n])
@@ -94,7 +98,8 @@ func (p *page) read(l *log, q *roomwire.LogRequest) {
 
 func (p *page) blocks() (blocks []*block, size int) {
 	if p.part != nil {
-		return []*block{p.part}, p.part.size
+		blocks = []*block{p.part}
+		size = p.part.size
 	}
 	for i := range p.batches {
 		b := &p.batches[i].block
@@ -105,10 +110,13 @@ func (p *page) blocks() (blocks []*block, size int) {
 }
 
 func (p *page) payload(size int) []byte {
-	if p.part != nil {
+	if p.part != nil && len(p.batches) == 0 {
 		return p.part.data
 	}
 	out := make([]byte, 0, size)
+	if p.part != nil {
+		out = append(out, p.part.data...)
+	}
 	for _, b := range p.batches {
 		whole := roomwire.LogBatch{Writer: b.writer, First: b.first, User: b.user, Body: b.data}
 		rest := whole.Skip(max(p.answer.Index, b.start) - b.start)

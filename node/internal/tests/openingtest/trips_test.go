@@ -42,7 +42,7 @@ var uses = []use{
 	{"join and read the log", [3]float64{4, 4, 4}, func(s *site, far *host.Runtime) {
 		read(s, far, "chat", "", "entry", "current")
 	}},
-	{"join and read a snapshot and an entry", [3]float64{5, 5, 5}, func(s *site, far *host.Runtime) {
+	{"join and read a snapshot and an entry", [3]float64{4, 4, 4}, func(s *site, far *host.Runtime) {
 		read(s, far, "private", roomSecret, "snapshot", "entry", "current")
 	}},
 }

@@ -139,6 +139,7 @@ export class LogReader {
       const answer = this.#takeAhead(read) ?? (await service.call(read, undefined, wanted));
       const { snapshot, info, payload } = answer;
       if (!snapshot) return answer;
+      if (payload.length > info.snapshotBytes) return this.#splitTail(answer, marks);
       const parts = [payload];
       try {
         for (let offset = payload.length; offset < info.snapshotBytes; offset += parts.at(-1)!.length)
@@ -148,6 +149,14 @@ export class LogReader {
         if ((error as HyrouteError).reason !== "snapshot-replaced") throw error;
       }
     }
+  }
+
+  /** Returns the snapshot, and keeps the entries behind it as the answer to the next read. */
+  #splitTail(answer: Answer, marks: boolean): Answer {
+    const { run = 0, index = 0, info, payload } = answer;
+    const tail = { ...answer, snapshot: 0, payload: payload.subarray(info.snapshotBytes) };
+    this.#ahead = { request: readRequest({ run, index }, marks, false), answer: tail };
+    return { ...answer, payload: payload.subarray(0, info.snapshotBytes) };
   }
 
   #takeAhead({ run, index, marks }: ReadRequest): Answer | undefined {

@@ -38,7 +38,7 @@ export function readRequest(
   marks: boolean,
   wait: boolean,
 ): ReadRequest {
-  return { do: "read", run, index, marks, wait };
+  return { do: "read", run, index, marks, wait, tail: true };
 }
 
 /** Makes requests to the node's log service. All of them can be repeated, so it tries until it has an answer. */
