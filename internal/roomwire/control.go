@@ -73,6 +73,7 @@ type Request struct {
 	Last    uint64          `json:"last,omitempty"`    // Leave: Lost is ignored if the node has this batch
 	Lazy    bool            `json:"lazy,omitempty"`    // Join: the node may delay Progress events
 	Movable bool            `json:"movable,omitempty"` // Join: the member follows Answer.Service and the Moved event
+	Forward bool            `json:"forward,omitempty"` // Join: the member understands Answer.Joined
 	Socket  string          `json:"socket,omitempty"`  // Join, Sync: how the member takes its feed on the socket
 
 	// In a rejoin, the following fields describe the member's previous membership.
@@ -90,6 +91,7 @@ type Answer struct {
 	OneWay  bool   `json:"oneWay,omitempty"` // the member accepts one-way packets, and refuses unusable ones
 	Proof   string `json:"proof,omitempty"`
 	Service string `json:"service,omitempty"` // the service that hosts the room, if not the answering one
+	Joined  bool   `json:"joined,omitempty"`  // that service has already admitted the member
 	Reason  string `json:"reason,omitempty"`
 	Text    string `json:"text,omitempty"`
 }

@@ -19,6 +19,9 @@ const locateInterval = time.Second
 type locator struct {
 	m    *Membership
 	home string
+	// directed is closed once a join has been answered. Until then a welcome may come from a service that the member
+	// has not yet been told of.
+	directed chan struct{}
 
 	mu        sync.Mutex
 	address   string
@@ -31,6 +34,7 @@ type locator struct {
 func newLocator(m *Membership) *locator {
 	l := &locator{m: m, home: "hyperty://" + m.port.Self().Domain + "/" + roomwire.Service}
 	l.address = l.home
+	l.directed = make(chan struct{})
 	l.stay, l.leave = context.WithCancel(m.alive)
 	return l
 }
@@ -50,6 +54,27 @@ func (l *locator) mayFollow(address string) bool {
 	id, ownDomain := strings.CutPrefix(address, "runtime://"+l.m.port.Self().Domain+"/")
 	id, isService := strings.CutSuffix(id, roomwire.NodeServicePath)
 	return ownDomain && isService && !strings.Contains(id, "/") && l.movable()
+}
+
+func (l *locator) isDirected() bool {
+	select {
+	case <-l.directed:
+		return true
+	default:
+		return false
+	}
+}
+
+// awaitDirection holds up a packet from a node's service until the member knows whether that service has its room, or
+// stops joining.
+func (l *locator) awaitDirection(sender string) {
+	if l.isDirected() || !l.mayFollow(sender) {
+		return
+	}
+	select {
+	case <-l.directed:
+	case <-l.m.registration.ctx.Done():
+	}
 }
 
 // knows reports whether a sender is one of the services that may send a feed.
@@ -89,6 +114,9 @@ func (l *locator) moveTo(address string) {
 		l.leave()
 		l.address = address
 		l.stay, l.leave = context.WithCancel(l.m.alive)
+	}
+	if !l.isDirected() {
+		close(l.directed)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 // receive is the endpoint's listener. It handles a feed from a room service, or a packet from a member.
 func (m *Membership) receive(in *layer.Incoming) {
 	var last uint64
+	m.locator.awaitDirection(in.From)
 	fromNode := m.locator.knows(in.From)
 	accepted := fromNode
 	if fromNode {

@@ -145,6 +145,7 @@ func (g *registration) requestJoin(ctx context.Context) error {
 	m, self := g.m, g.m.port.Self()
 	q := roomwire.Request{Do: roomwire.Join, Room: m.name, Run: self.Run, Address: self.Address, Version: roomwire.Version}
 	q.Check, q.Movable, q.Lazy = m.secret.Check(), m.locator.movable(), true
+	q.Forward = q.Movable && !m.locator.isDirected()
 	home := m.locator.home
 	if q.Address != roomwire.DefaultAddress(self.Runtime) {
 		answer, err := m.post(ctx, q.Address, home, roomwire.Request{Do: roomwire.Prove, ID: m.endpoint.Address()})()
@@ -166,6 +167,9 @@ func (g *registration) requestJoin(ctx context.Context) error {
 		return err
 	case answer.Service == "":
 		m.locator.moveTo(home)
+		return nil
+	case answer.Joined && m.locator.mayFollow(answer.Service):
+		m.locator.moveTo(answer.Service)
 		return nil
 	case m.locator.mayFollow(answer.Service):
 		m.locator.moveTo(answer.Service)
@@ -381,7 +385,7 @@ func (g *registration) postWithState(
 	return func() (roomwire.Answer, bool, error) {
 		answer, err := response()
 		finished(err)
-		if !isNew || answer.Service != "" || err != nil && !isInvalid(layer.ErrorOf(err)) {
+		if !isNew || answer.Service != "" && !answer.Joined || err != nil && !isInvalid(layer.ErrorOf(err)) {
 			return answer, false, err
 		}
 		m.monitor.Update(func() {

@@ -135,8 +135,11 @@ func (s apiCalls) pause(ctx context.Context) bool {
 }
 
 func (s apiCalls) execute(ctx context.Context, q *call) (r result, err error) {
-	if q.Do == doList {
+	switch q.Do {
+	case doList:
 		return s.listOwn(q.Room)
+	case doJoin:
+		return r, s.joinForwarded(q)
 	}
 	reached := make(chan bool, 1)
 	err = auth.ErrDraining

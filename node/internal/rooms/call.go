@@ -16,6 +16,8 @@ const (
 	doBroadcast = "broadcast"
 	doHasSecret = "has-secret"
 	doList      = "list"
+
+	doJoin = "join"
 )
 
 var errNoReply = &refusal{503, "unavailable", "the room's node has not answered"}
@@ -37,6 +39,10 @@ type call struct {
 	Member string `json:"member,omitzero"` // the member to remove, or the API client's own ID
 	User   string `json:"user,omitzero"`
 	Body   []byte `json:"body,omitzero"`
+
+	// For doJoin, Member is the sender and Body its request. These fields are those of the redirect.
+	Service string `json:"service,omitzero"`
+	Ticket  string `json:"ticket,omitzero"`
 }
 
 // A result answers a call.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
@@ -32,7 +33,8 @@ type coordinator struct {
 	cluster  *Cluster
 	service  *Service // at the well-known address; it has the partitions with immovable members
 	id, term string
-	home     *place // the place of that service
+	home     *place       // the place of that service
+	forwards atomic.Int64 // joins that wait for another service
 
 	// Only the goroutine of run uses these fields.
 	nodes    []*place

@@ -181,40 +181,48 @@ func (s *Service) handle(m *host.Message) {
 	if !m.WantsReply() {
 		return
 	}
+	var q *roomwire.Request // nil for a packet
+	var err error
+	if !m.IsBytes() {
+		q, err = readRequest(m)
+	}
+	if err != nil {
+		refuse(m, err)
+		return
+	}
 	answer := roomwire.Answer{}
-	err := auth.ErrDraining
+	err = auth.ErrDraining
 	var stays bool // the sender is still a member, so its next frame can acknowledge the reply
 	s.feeder.serve(func() {
-		if m.IsBytes() {
+		if q == nil {
 			answer.Last, err = s.publish(m.From, m.Bytes())
 		} else {
-			answer, err = s.serve(m)
+			answer, err = s.serve(m.From, q)
 		}
 		stays = s.members[m.From] != nil
 	})
-	if err != nil {
+	switch {
+	case err != nil:
 		refuse(m, err)
-	} else {
+	case answer.Service != "" && q.Do == roomwire.Join && q.Forward:
+		s.coordinator.forwardJoin(m, q.Room, answer)
+	default:
 		m.Reply(delivery.Options{Value: answer, Lazy: stays, Sliding: true})
 	}
 }
 
-func (s *Service) serve(request *host.Message) (answer roomwire.Answer, err error) {
-	q, err := readRequest(request)
-	if err != nil {
-		return answer, err
-	}
-	switch m := s.members[request.From]; {
+func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answer, err error) {
+	switch m := s.members[from]; {
 	case q.Do == roomwire.Prove:
-		answer.Proof = s.gate.proof(request.From, q.ID)
+		answer.Proof = s.gate.proof(from, q.ID)
 	case q.Do == roomwire.Locate && s.coordinator != nil:
 		answer.Service, err = s.coordinator.locate(q.Room)
 	case q.Do == roomwire.Locate: // the room is here
 	case q.Do == roomwire.Join && m == nil:
-		answer, err = joiner{s}.join(request.From, q)
+		answer, err = joiner{s}.join(from, q)
 	case q.Do == roomwire.Join && m.wasWelcomedElsewhere(q):
 		s.remove(m, roomwire.ReasonLost)
-		answer, err = joiner{s}.join(request.From, q)
+		answer, err = joiner{s}.join(from, q)
 	case m == nil:
 		err = errNotMember
 	case q.Do == roomwire.Remove:

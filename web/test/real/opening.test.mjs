@@ -82,14 +82,14 @@ const rows = [
   ["send to a queue", [2, 2, 2], (s) => s.count(async () => (await s.far()).queue(s.name).send(1))],
   ["first message of a queue", [2, 2, 2], consumeOne],
   ["subscribe to a topic", [2, 2, 2], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
-  ["join an empty room", [2, 2, 4], (s) => s.count(async () => s.join(await s.far()))],
-  ["join a room with a member", [2, 2, 4], joinMember],
-  ["join, and read a snapshot and an entry", [4, 4, 6], readLog],
-  ["stored document, nobody there", [2, 2, 4], syncAlone],
-  ["a further document", [1, 1, 3], syncFurther],
-  ["stored document with a member: text shown", [2, 2, 4], showText],
-  ["stored document with a member: synced", [3, 3, 5], (s) => syncWithMember(s, true)],
-  ["document without store: synced", [3, 3, 5], (s) => syncWithMember(s, false)],
+  ["join an empty room", [2, 2, 2], (s) => s.count(async () => s.join(await s.far()))],
+  ["join a room with a member", [2, 2, 2], joinMember],
+  ["join, and read a snapshot and an entry", [4, 4, 4], readLog],
+  ["stored document, nobody there", [2, 2, 2], syncAlone],
+  ["a further document", [1, 1, 1], syncFurther],
+  ["stored document with a member: text shown", [2, 2, 2], showText],
+  ["stored document with a member: synced", [3, 3, 3], (s) => syncWithMember(s, true)],
+  ["document without store: synced", [3, 3, 3], (s) => syncWithMember(s, false)],
 ];
 
 /** @param {Scene} s */

@@ -4,6 +4,8 @@ import { slidingTimer } from "../waiting.ts";
 
 // How long a node's service may be silent before the member asks whether it still has the room.
 const locateInterval = 1000;
+// More packets than a service sends before the first is acknowledged.
+const maxHeld = 64;
 
 export interface LocatorHooks {
   /** Asks the well-known service where the room is. */
@@ -20,6 +22,8 @@ export class Locator {
   readonly #hooks: LocatorHooks;
   // The service that sent the latest welcome.
   #feedFrom: string | undefined;
+  // What has come from the nodes' services before a join was answered. Undefined afterwards.
+  #held: (() => void)[] | undefined = [];
   // Counts the resets, so that answers from before one are ignored.
   #stay = 0;
   // Set while the service owes an answer.
@@ -41,6 +45,25 @@ export class Locator {
   mayFollow(address: unknown): address is string {
     const domain = typeof address === "string" && /^runtime:\/\/([^/]+)\/[^/]+\/room-service$/.exec(address)?.[1];
     return domain === this.#port.self().domain && this.movable;
+  }
+
+  /** Whether a welcome may come from a service that this member has not yet been told of. */
+  get awaitsDirection(): boolean {
+    return !!this.#held && this.movable;
+  }
+
+  /** Keeps a packet until it is known whether its sender has the room. False if it can be handled now. */
+  hold(sender: string, handle: () => void): boolean {
+    if (!this.#held || this.#held.length >= maxHeld || !this.mayFollow(sender)) return false;
+    this.#held.push(handle);
+    return true;
+  }
+
+  /** A join was answered, or the member has stopped joining. */
+  release(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const handle of held) handle();
   }
 
   /** Whether the latest welcome came from another service than the current one. */

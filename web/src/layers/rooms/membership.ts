@@ -207,9 +207,12 @@ export class Membership {
     } else this.ready.resolve();
   }
 
-  readonly #receive: Receiver = ({ from, value, path }, reply) => {
-    let last: number | undefined = 0;
+  readonly #receive: Receiver = (message, reply) => {
+    const { from, value, path } = message;
     const { locator } = this.registration;
+    const held = locator.hold(from, () => this.#receive(message, reply));
+    if (held) return;
+    let last: number | undefined = 0;
     const fromNode = locator.knows(from);
     if (fromNode) {
       const feed = readFeed(value);

@@ -23,6 +23,8 @@ interface Answer {
   readonly proof?: string;
   /** The service that has the room, unless it is the one that answers. */
   readonly service?: string;
+  /** That service has already admitted the member. */
+  readonly joined?: boolean;
 }
 
 export interface RegistrationHooks {
@@ -162,6 +164,7 @@ export class Registration {
     this.#admission = undefined;
     this.#cancelTimer?.();
     this.locator.reset();
+    this.locator.release();
   }
 
   async #join(): Promise<void> {
@@ -203,15 +206,17 @@ export class Registration {
       address,
       check: this.#roster.secret?.check,
       movable: locator.movable,
+      forward: locator.awaitsDirection,
       lazy: this.#lazy,
       ...previous,
     };
-    const { service, proof: ticket } = await this.#withState({ ...request, proof }, locator.home);
+    const { service, joined, proof: ticket } = await this.#withState({ ...request, proof }, locator.home);
     if (turn !== this.#turn) return;
     const moved = (): HyrouteError => new HyrouteError("refused", "the room has moved", { reason: "not-member" });
     if (service && !locator.mayFollow(service)) throw moved();
     locator.address = service || locator.home;
-    if (!service) return;
+    locator.release();
+    if (!service || joined || turn !== this.#turn) return;
     await this.#withState({ ...request, proof: ticket }, service).catch((error: HyrouteError) => {
       throw error.reason === "unsupported" ? moved() : error;
     });
@@ -333,7 +338,7 @@ export class Registration {
     const listed = this.#roster.sealer?.state(address, state ?? null) ?? state ?? null;
     try {
       const answer = await this.#watched({ ...request, state: listed }, to);
-      if (answer.service) return answer;
+      if (answer.service && !answer.joined) return answer;
       this.#acceptedState = state;
       this.#settleState(sent);
       return answer;
