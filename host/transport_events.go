@@ -99,7 +99,7 @@ func (t *transports) handle(in stubInput) {
 	case stubs.LoggedIn:
 		t.loop.deliveries.loggedIn(e.User)
 	case stubs.OpenSent:
-		t.loop.tell(&engine.OpenSent{Stub: in.stub})
+		t.loop.tell(&engine.OpenSent{Stub: in.stub, Resuming: e.Resuming})
 	case stubs.OpenRefused:
 		t.loop.tell(&engine.OpenRefused{Stub: in.stub})
 	case stubs.Opened:

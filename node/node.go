@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
@@ -23,6 +24,7 @@ type Node struct {
 	config   Config
 	counters counters
 	tasks    *tasks
+	runID    string // tells a returning client whether this is the process that has its session
 
 	static    *staticFiles
 	catalogue catalogue
@@ -49,7 +51,7 @@ func New(c Config) (*Node, error) {
 	if err := c.fill(); err != nil {
 		return nil, err
 	}
-	n := &Node{config: c, tasks: newTasks(c.Clock), static: newStaticFiles(c.Web, c.Policy)}
+	n := &Node{config: c, tasks: newTasks(c.Clock), static: newStaticFiles(c.Web, c.Policy), runID: identity.Nonce()}
 	var local engine.Bus
 	if c.Cluster != nil {
 		n.mesh, local = c.Cluster.Mesh(), c.Cluster.Local()

@@ -46,6 +46,7 @@ func (sc *sessionControl) handshake() {
 	body = append(body, `,"prekeys":true,"permits":true`...)
 	if !c.socket.inProcess() {
 		body = append(body, `,"marks":true`...)
+		body = message.AppendString(append(body, `,"run":`...), c.node.runID)
 		body = appendServiceEntry(c.node, body)
 	}
 	if c.node.clustered() && !c.socket.inProcess() { // an in-process client cannot move to another node
@@ -116,6 +117,7 @@ type openBody struct {
 	Announce  bool   `json:"announce"`
 	Marks     bool   `json:"marks"`
 	Prekey    string `json:"prekey"`
+	OrOpen    bool   `json:"orOpen"` // a re-open counts as an open if its session is gone
 }
 
 // open handles an open or re-open. If it returns nil, a response has been queued; otherwise the caller sends the error.
@@ -177,7 +179,8 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	request := &openRequest{c, replyFields(e), runtime, login, body.Prekey, signed}
 	if e.Type == message.ReOpen {
 		refused = c.node.routes.reopen(request, token)
-	} else {
+	}
+	if e.Type == message.Open || refused != nil && body.OrOpen {
 		refused = c.node.routes.open(request)
 	}
 	if refused != nil {

@@ -104,7 +104,7 @@ func (l *link) ofNode(e message.Envelope) {
 	if e.Type != message.Response {
 		return
 	}
-	if e.From == "mn:/session" && e.ID == openID && !l.opened {
+	if e.From == "mn:/session" && (e.ID == openID || e.ID == reopenID) && !l.opened {
 		l.openAnswered(e.Body)
 		return
 	}

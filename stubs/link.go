@@ -35,8 +35,8 @@ const (
 	probeID  = 0
 )
 
-// link is one connection of a Node. Only the goroutine in run uses opened, wasCurrent, over, users and
-// senders.
+// link is one connection of a Node. Only the goroutine in run uses opened, wasCurrent, reopenedAt, over, users
+// and senders.
 type link struct {
 	node   *Node
 	socket *Socket
@@ -48,6 +48,7 @@ type link struct {
 	ended  chan struct{} // closed when run returns
 
 	wasCurrent bool                      // the link has been Node.link
+	reopenedAt time.Time                 // when the re-open was sent; zero if the link uses open
 	isLive     atomic.Bool               // Live was reported
 	backlogAt  atomic.Pointer[time.Time] // when the node last moved a backlog to this client
 
@@ -99,11 +100,12 @@ func (l *link) run(ctx context.Context) Changed {
 	stopWatching := l.watch()
 	l.node.mu.Lock()
 	token := l.node.token
+	sameRun := l.node.tokenRun == l.socket.run
 	l.node.mu.Unlock()
 	if token == "" {
 		err = l.open()
 	} else {
-		err = l.reopen(token)
+		err = l.reopen(token, sameRun)
 	}
 	if err == nil {
 		err = l.read()
@@ -175,22 +177,39 @@ func (l *link) open() error {
 		l.live(false)
 		return nil
 	}
-	current := l.makeCurrent()
-	if current {
-		l.node.emit(OpenSent{})
-	}
+	l.openSent(false)
 	return nil
 }
 
-// reopen sends the re-open message and waits for the response. Nothing else may be sent meanwhile: after a refused
-// re-open, the node would drop such a message and close the socket.
-func (l *link) reopen(token string) error {
+// openSent lets frames and requests follow a login that the node has yet to accept.
+func (l *link) openSent(resuming bool) {
+	l.startMeter()
+	current := l.makeCurrent()
+	if current {
+		l.node.emit(OpenSent{Resuming: resuming})
+	}
+}
+
+// reopen sends the re-open message. A node that names its run opens a new session if the old one is gone, so frames and
+// requests may follow at once.
+func (l *link) reopen(token string, sameRun bool) error {
 	from := l.node.config.Runtime.String() + "/" + token
 	e := message.Envelope{ID: reopenID, Type: message.ReOpen, From: from, To: "mn:/session", Body: l.proof}
 	if err := l.queue.put(websocket.MessageText, e.Append(nil)); err != nil {
 		return err
 	}
-	for sent := time.Now(); ; {
+	l.reopenedAt = time.Now()
+	if l.socket.run == "" {
+		return l.awaitReopened()
+	}
+	l.openSent(sameRun)
+	return nil
+}
+
+// awaitReopened waits for the response of a node up to 0.5.0. Nothing else may be sent meanwhile: after a refused
+// re-open, that node would drop such a message and close the socket.
+func (l *link) awaitReopened() error {
+	for {
 		kind, text, err := l.socket.conn.Read(context.Background())
 		if err != nil {
 			return err
@@ -199,37 +218,48 @@ func (l *link) reopen(token string) error {
 			continue
 		}
 		if e, err := message.Parse(text); err == nil && e.Type == message.Response && e.ID == reopenID {
-			return l.reopened(e.Body, time.Since(sent))
+			return l.reopenAnswered(e.Body)
 		}
 	}
 }
 
-// reopened handles the response to a re-open. If the node cannot resume the session, reopened falls back to open.
-func (l *link) reopened(body []byte, took time.Duration) error {
-	if refusalReason(body) != "" { // an open would be refused for the same reason
+// reopenAnswered handles such a response. If the node cannot resume the session, it falls back to open.
+func (l *link) reopenAnswered(body []byte) error {
+	switch code, _ := answerCode(body); {
+	case refusalReason(body) != "": // an open would be refused for the same reason
 		l.refused(body)
-		return nil
-	}
-	if code, _ := answerCode(body); code != 200 {
+	case code == 200:
+		l.resumed(body)
+	default:
 		l.node.mu.Lock()
 		l.node.token = ""
 		l.node.mu.Unlock()
-		l.watchdog.reopenRefused(took)
+		l.watchdog.reopenRefused(time.Since(l.reopenedAt))
+		l.reopenedAt = time.Time{}
 		return l.open()
 	}
+	return nil
+}
+
+// resumed handles a re-open whose session the node has kept.
+func (l *link) resumed(body []byte) {
 	l.opened = true
 	l.loggedIn(body)
 	l.live(true)
 	l.renewed(body)
-	return nil
+}
+
+// startMeter starts measuring the uplink, if the node takes part and that has not begun.
+func (l *link) startMeter() {
+	if l.socket.marks && l.socket.echoes.Load() == nil {
+		l.queue.startMeter()
+		l.socket.echoes.Store(l.queue)
+	}
 }
 
 // live makes l the Node's current link and reports Live, unless the Node is closed.
 func (l *link) live(resumed bool) {
-	if l.socket.marks {
-		l.queue.startMeter()
-		l.socket.echoes.Store(l.queue)
-	}
+	l.startMeter()
 	l.isLive.Store(true)
 	current := l.makeCurrent()
 	if !current {
@@ -301,30 +331,38 @@ func readAll(r io.Reader, b []byte) ([]byte, error) {
 	}
 }
 
-// openAnswered handles the response to the open message.
+// openAnswered handles the response to an open or re-open that other messages have followed.
 func (l *link) openAnswered(body []byte) {
-	if code, _ := answerCode(body); code == 200 {
-		l.opened = true
-		var taken struct {
-			RuntimeToken string `json:"runtimeToken"`
-		}
-		if json.Unmarshal(body, &taken) != nil {
-			taken.RuntimeToken = ""
-		}
-		servers, _ := readServers(body)
-		l.node.mu.Lock()
-		l.node.token = taken.RuntimeToken
-		l.node.mu.Unlock()
-		l.loggedIn(body)
-		if l.loginToken != "" {
-			l.live(false)
-		}
-		l.node.emit(Opened{ICEServers: servers})
-		l.granted(body)
+	if code, _ := answerCode(body); code != 200 {
+		l.node.emit(OpenRefused{})
+		l.refused(body)
 		return
 	}
-	l.node.emit(OpenRefused{})
-	l.refused(body)
+	var taken struct {
+		RuntimeToken string `json:"runtimeToken"`
+	}
+	if json.Unmarshal(body, &taken) != nil {
+		taken.RuntimeToken = ""
+	}
+	if !l.reopenedAt.IsZero() {
+		if taken.RuntimeToken == "" {
+			l.resumed(body)
+			return
+		}
+		l.watchdog.reopenRefused(time.Since(l.reopenedAt))
+	}
+	l.opened = true
+	servers, _ := readServers(body)
+	l.node.mu.Lock()
+	l.node.token = taken.RuntimeToken
+	l.node.tokenRun = l.socket.run
+	l.node.mu.Unlock()
+	l.loggedIn(body)
+	if !l.isLive.Load() {
+		l.live(false)
+	}
+	l.node.emit(Opened{ICEServers: servers})
+	l.granted(body)
 }
 
 // loggedIn handles the login part of an accepted open or re-open.

@@ -61,17 +61,18 @@ type Node struct {
 	tokenIgnored bool          // it has been reported that the node ignores the login token
 	probeDelay   time.Duration // the slowest recent answer to a probe
 
-	mu      sync.Mutex
-	running sync.WaitGroup
-	closed  bool
-	told    bool    // Created has been reported
-	busy    bool    // an attempt or a connection is in progress
-	again   bool    // start another attempt as soon as the current one ends
-	drop    func()  // cancels the current attempt or connection
-	failed  bool    // the last attempt ended with Failed
-	first   *Socket // socket for the next attempt, from NewNode or the watchdog
-	token   string  // runtime token from the last open, needed for a re-open
-	link    *link   // nil unless it takes frames
+	mu       sync.Mutex
+	running  sync.WaitGroup
+	closed   bool
+	told     bool    // Created has been reported
+	busy     bool    // an attempt or a connection is in progress
+	again    bool    // start another attempt as soon as the current one ends
+	drop     func()  // cancels the current attempt or connection
+	failed   bool    // the last attempt ended with Failed
+	first    *Socket // socket for the next attempt, from NewNode or the watchdog
+	token    string  // runtime token from the last open, needed for a re-open
+	tokenRun string  // the run of the node that gave the token
+	link     *link   // nil unless it takes frames
 }
 
 // NewNode returns a Node that is not yet connected. If first is not nil, it must be a socket to the same node. The Node
@@ -341,5 +342,6 @@ func (n *Node) proof(s *Socket, token, prekey string) ([]byte, error) {
 		Heartbeat bool   `json:"heartbeat,omitempty"`
 		Prekey    string `json:"prekey,omitempty"`
 		Marks     bool   `json:"marks,omitempty"`
-	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey, s.marks})
+		OrOpen    bool   `json:"orOpen,omitempty"`
+	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey, s.marks, s.run != ""})
 }

@@ -45,6 +45,7 @@ type Socket struct {
 	prekeys bool          // the node distributes prekeys
 	permits bool          // the node answers WatchPeer
 	marks   bool          // the node echoes marks, and answers while a long upload arrives
+	run     string        // identifies the node's process; empty up to 0.5.0
 	entries handshakeEntries
 
 	echoes atomic.Pointer[queue] // takes the answers to the node's marks; nil until the socket is live
@@ -107,6 +108,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 	}
 	var body struct {
 		Nonce, Domain string
+		Run           string
 		Silence       uint32
 		Prekeys       bool
 		Permits       bool
@@ -124,6 +126,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 	s.prekeys = body.Prekeys
 	s.permits = body.Permits
 	s.marks = body.Marks
+	s.run = body.Run
 	s.entries.set(body.Entries)
 	s.silence = time.Duration(body.Silence) * time.Millisecond
 	return nil

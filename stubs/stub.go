@@ -136,9 +136,11 @@ type Notified struct {
 // Received is an incoming JSON message that the stub does not handle itself.
 type Received struct{ Envelope message.Envelope }
 
-// OpenSent reports that an open message with a login token is sent. Frames and requests may follow it at once. The stub
-// is Live, and takes other JSON messages, only when the node has accepted the token.
-type OpenSent struct{}
+// OpenSent reports that a re-open, or an open with a login token, is sent. Frames and requests may follow it at once.
+// The stub is Live, and takes other JSON messages, only when the node has accepted the login.
+type OpenSent struct {
+	Resuming bool // the node has not restarted, so it may have kept the subscriptions
+}
 
 // OpenRefused reports that the node has refused the open message, and discarded all that followed it. Changed comes
 // next.

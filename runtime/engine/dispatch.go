@@ -41,7 +41,7 @@ func (e *Engine) handle(ev Event) {
 			e.peers.stubChanged(ev)
 		}
 	case *OpenSent:
-		e.nodes.openSent(ev.Stub)
+		e.nodes.openSent(ev)
 	case *OpenRefused:
 		e.nodes.openRefused(ev.Stub)
 	case *StubBlocked:

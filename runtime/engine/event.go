@@ -111,9 +111,12 @@ type StubParallel struct {
 	Trying   bool // more connections may yet raise the rate of the current transfer
 }
 
-// OpenSent reports that a node stub has sent an open with a login token. Frames and jobs may follow it. Plain messages
-// wait until the stub is live, because nobody would repeat them after a refusal.
-type OpenSent struct{ Stub uint64 }
+// OpenSent reports that a node stub has sent a re-open, or an open with a login token. Frames and jobs may follow it.
+// Plain messages wait until the stub is live, because nobody would repeat them after a refusal.
+type OpenSent struct {
+	Stub     uint64
+	Resuming bool // the node may have kept this runtime's subscriptions; StubChanged.Resumed then says whether it has
+}
 
 // OpenRefused reports that a node has refused the open of the stub's current socket, and so has discarded all that
 // followed it. A StubChanged comes next.

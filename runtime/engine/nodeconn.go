@@ -23,7 +23,8 @@ type nodeConn struct {
 	stub      uint64
 	domain    string
 	live      bool
-	loggingIn bool   // live only for frames and jobs, because the node may yet refuse the token
+	loggingIn bool   // live only for frames and jobs, because the node may yet refuse the login
+	resuming  bool   // while logging in: the node was expected to have kept the subscriptions
 	failed    string // error code once the connection has failed for good, otherwise empty
 	tries     uint64 // reconnect attempts, for the backoff
 	liveSince uint64
@@ -59,6 +60,9 @@ func (n *nodeConn) deploy() {
 func (n *nodeConn) admitted(resumed bool) {
 	if !n.loggingIn {
 		n.connected(resumed)
+	} else if n.resuming && !resumed {
+		n.table.observer.nodeSocketLost(n) // the requests so far have assumed too much
+		n.restoreRequests(false)
 	}
 	n.loggingIn = false
 	n.table.observer.nodeAdmitted(n)
@@ -75,9 +79,14 @@ func (n *nodeConn) connected(resumed bool) {
 	if !resumed {
 		t.sessions.PostponeChecks(n.stub, t.numbers.Return)
 	}
+	n.restoreRequests(resumed)
+}
+
+// restoreRequests sends the registrations, subscriptions and lookups that the node may lack.
+func (n *nodeConn) restoreRequests(resumed bool) {
 	n.unsubscribing.connected(resumed)
 	n.renewWatches()
-	t.observer.nodeConnected(n, resumed)
+	n.table.observer.nodeConnected(n, resumed)
 }
 
 // renewWatches subscribes to all watched addresses. A resumed connection needs that too, because the node lacks the

@@ -85,10 +85,11 @@ func (t *nodeTable) stubChanged(ev *StubChanged) bool {
 	return true
 }
 
-func (t *nodeTable) openSent(stub uint64) {
-	if n := t.byStub(stub); n != nil {
-		n.connected(false)
+func (t *nodeTable) openSent(ev *OpenSent) {
+	if n := t.byStub(ev.Stub); n != nil {
+		n.connected(ev.Resuming)
 		n.loggingIn = true
+		n.resuming = ev.Resuming
 	}
 }
 
@@ -142,6 +143,7 @@ func (t *nodeTable) snapshot(c *snapshot.Codec) {
 		}
 		if c.Since(15) {
 			c.Bool(&n.loggingIn)
+			c.Bool(&n.resuming)
 		}
 		if !c.Reading() {
 			return

@@ -33,7 +33,7 @@ func (f *fields) event(e engine.Event) {
 	case *engine.StubParallel:
 		f.line("stub-parallel", "stub parallel trying", &e.Stub, &e.Parallel, &e.Trying)
 	case *engine.OpenSent:
-		f.line("open-sent", "stub", &e.Stub)
+		f.line("open-sent", "stub resuming", &e.Stub, &e.Resuming)
 	case *engine.OpenRefused:
 		f.line("open-refused", "stub", &e.Stub)
 	case *engine.SocketMoved:

@@ -56,9 +56,14 @@ func (b *body) open(s *stub, n *node) {
 	s.socket = k
 	known := s.token
 	s.token = true
+	// Frames follow some logins at once. The body cannot tell a session that has expired from one that the node has.
+	pipelined := (b.index+s.dials)%3 != 0
+	if pipelined {
+		k.token = known && (n.remembers[b.url.String()] || s.dials%2 == 0)
+	}
 	k.up.send(200, func() {
 		resumed := n.up && n.attach(k)
-		if known {
+		if known || pipelined {
 			k.down.send(200, func() {
 				if s.socket == k {
 					b.tellStub(s, engine.StatusLive, resumed, "")
@@ -73,7 +78,11 @@ func (b *body) open(s *stub, n *node) {
 			})
 		}
 	})
-	if !known {
+	switch {
+	case s.closed || s.failed || !b.alive:
+	case pipelined:
+		b.tell(&engine.OpenSent{Stub: s.id, Resuming: k.token})
+	case !known:
 		b.tellStub(s, engine.StatusLive, false, "")
 	}
 }

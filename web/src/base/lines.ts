@@ -34,7 +34,8 @@ export type Event =
   | { verb: "notice-received"; stub: number; handle: number; reason: number; head: Uint8Array }
   | { verb: "json-received"; json: number; stub: number; from: string; to: string; user?: string | undefined }
   | { verb: "stub-changed"; stub: number; status: Status; resumed?: boolean; reason?: string }
-  | { verb: "stub-blocked" | "stub-writable" | "open-sent" | "open-refused"; stub: number }
+  | { verb: "open-sent"; stub: number; resuming: boolean }
+  | { verb: "stub-blocked" | "stub-writable" | "open-refused"; stub: number }
   | { verb: "stub-parallel"; stub: number; parallel: boolean; trying: boolean }
   | { verb: "socket-moved"; ago: number }
   | { verb: "relay-granted"; stub: number; rate: number }

@@ -10,12 +10,14 @@ export interface Link extends RelaySocket {
   deadline: number;
   opening: Opening | undefined;
   nonce: string;
+  /** Identifies the node's process. Nodes up to 0.5.0 have none. */
+  run?: unknown;
   state: "connecting" | "re-opening" | "logging-in" | "live";
   nextId: number;
   questions: Questions;
   token?: string | undefined;
   refreshId?: number;
-  reopenedAt?: number;
+  reopenedAt?: number | undefined;
   untried: number; // URLs left in this attempt
   openingTimer?: ReturnType<typeof setInterval>;
   silentTicks: number;

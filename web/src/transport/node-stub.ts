@@ -84,6 +84,7 @@ export class NodeStub {
     },
   });
   #token = "";
+  #run: unknown; // of the node that gave the token
   #runtime = "";
   #domain = "";
   #shaken!: (domain: string) => void;
@@ -321,7 +322,8 @@ export class NodeStub {
     if (typeof json === "string") return this.#complain(json);
     if (link.nonce === "") return this.#handshake(link, json);
     if (json.from === "mn:/session" && json.id === reopenId && link.state === "re-opening") return this.#reopened(link, json);
-    if (json.from === "mn:/session" && json.id === openId && json.type === "response") return this.#opened(link, json);
+    const awaitedId = link.reopenedAt === undefined ? openId : reopenId;
+    if (json.from === "mn:/session" && json.id === awaitedId && json.type === "response") return this.#opened(link, json);
     if (json.from === "mn:/session" && json.type === "update") return this.#updated(json);
     if (json.from === "mn:/session" && json.id === probeId && json.body?.["peer"]) return this.relay?.receiveKeys(json);
     if (json.from === "mn:/session" && json.id === probeId) return; // older nodes answer 400, which proves as much
@@ -339,12 +341,13 @@ export class NodeStub {
   }
 
   #handshake(link: Link, json: Json): void {
-    const { nonce, domain, silence, prekeys, permits, marks, entries } = json.body ?? {};
+    const { nonce, domain, silence, prekeys, permits, marks, entries, run } = json.body ?? {};
     if (json.type !== "handshake" || typeof nonce !== "string" || !/^[A-Za-z0-9_-]{22,128}$/.test(nonce) || !isDomain(domain)) {
       this.#complain("the first message is not a handshake");
       return this.#over(link, "failed", "unsupported-node");
     }
     link.nonce = nonce;
+    link.run = run;
     link.prekeys = prekeys === true;
     link.permits = permits === true;
     link.questions.setEntries(entries);
@@ -387,23 +390,36 @@ export class NodeStub {
     const body = { key: identity.key, signature, nonce, token, heartbeat: !!this.#silence, announce: true, marks, prekey };
     if (this.#silence) this.#limitOpening(link, this.#silence);
     if (this.#token === "") return this.#open(link, body);
-    link.state = "re-opening";
+    this.#reopen(link, body);
+  }
+
+  // A node that names its run opens a new session if the old one is gone. An older one would drop what follows.
+  #reopen(link: Link, proof: Record<string, unknown>): void {
+    const body = { ...proof, orOpen: !!link.run };
     link.reopenedAt = performance.now();
     link.out.send(JSON.stringify({ id: reopenId, type: "re-open", from: `${this.#runtime}/${this.#token}`, to: "mn:/session", body }));
+    if (link.run) this.#openSent(link, link.run === this.#run);
+    else link.state = "re-opening";
   }
 
   // Live at once: all that follows on this socket is taken in order behind the open. With a token, only frames and
   // questions follow before the answer: the node discards what follows a refused login, and those are repeated.
   #open(link: Link, body: Record<string, unknown>): void {
     link.out.send(JSON.stringify({ id: openId, type: "open", from: this.#runtime, to: "mn:/session", body }));
-    if (link.token) {
-      link.state = "logging-in";
-      this.relay!.attach(link);
-      this.#options.push((stub) => ({ verb: "open-sent", stub }));
-      return;
-    }
+    if (link.token) return this.#openSent(link, false);
     this.#live(link, false);
     this.monitor.watchdog.sentText(0);
+  }
+
+  #openSent(link: Link, resuming: boolean): void {
+    link.state = "logging-in";
+    this.#attach(link);
+    this.#options.push((stub) => ({ verb: "open-sent", stub, resuming }));
+  }
+
+  #attach(link: Link): void {
+    this.relay!.attach(link);
+    this.monitor.startMeter();
   }
 
   #reopened(link: Link, json: Json): void {
@@ -411,6 +427,7 @@ export class NodeStub {
     if (json.body?.["error"]) return this.#refused(link, json);
     this.#token = "";
     this.monitor.watchdog.reopenRefused(performance.now() - link.reopenedAt!);
+    link.reopenedAt = undefined;
     link.state = "connecting";
     void this.#prove(link, link.opening!, link.opening!.domain);
   }
@@ -419,7 +436,7 @@ export class NodeStub {
     clearInterval(link.openingTimer);
     const attached = link.state === "logging-in";
     link.state = "live";
-    if (!attached) this.relay!.attach(link);
+    if (!attached) this.#attach(link);
     if (!link.socket.supervised) this.monitor.start(link.nonce, this.#silence);
     this.#changed("live", "", resumed);
   }
@@ -427,7 +444,12 @@ export class NodeStub {
   #opened(link: Link, json: Json): void {
     if (answerCode(json) !== 200) return this.#refused(link, json);
     const { runtimeToken } = json.body ?? {};
+    if (link.reopenedAt !== undefined) {
+      if (!runtimeToken) return this.#admitted(link, json, true);
+      this.monitor.watchdog.reopenRefused(performance.now() - link.reopenedAt);
+    }
     this.#token = typeof runtimeToken === "string" ? runtimeToken : "";
+    this.#run = link.run;
     this.#admitted(link, json, false);
   }
 

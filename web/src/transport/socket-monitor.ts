@@ -43,12 +43,16 @@ export class SocketMonitor {
     return undefined;
   }
 
+  /** The socket takes frames. */
+  startMeter(): void {
+    const { marks, meter } = this.progress;
+    if (marks) meter.start(performance.now());
+  }
+
   /** The socket is live. `silence` is the limit of a node that sends heartbeats, or 0. */
   start(nonce: string, silence: number): void {
-    const { marks, meter } = this.progress;
     this.#nonce = nonce;
-    this.watchdog.start(silence, marks);
-    if (marks) meter.start(performance.now());
+    this.watchdog.start(silence, this.progress.marks);
   }
 
   close(): void {
