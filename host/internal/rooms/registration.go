@@ -147,13 +147,6 @@ func (g *registration) requestJoin(ctx context.Context) error {
 	q.Check, q.Movable, q.Lazy = m.secret.Check(), m.locator.movable(), true
 	q.Forward = q.Movable && !m.locator.isDirected()
 	home := m.locator.home
-	if q.Address != roomwire.DefaultAddress(self.Runtime) {
-		answer, err := m.post(ctx, q.Address, home, roomwire.Request{Do: roomwire.Prove, ID: m.endpoint.Address()})()
-		if err != nil {
-			return err
-		}
-		q.Proof = answer.Proof
-	}
 	if since := g.awaySince.Load(); since != nil {
 		q.Away = m.port.Now().Sub(*since).Milliseconds()
 	}
@@ -161,7 +154,7 @@ func (g *registration) requestJoin(ctx context.Context) error {
 	q.Number, q.Epoch, q.Digest = m.state.Previous()
 	q.Removed = g.removed
 	m.monitor.Unlock()
-	answer, err := g.joinAt(ctx, home, q)
+	answer, err := g.joinAtHome(ctx, q)
 	switch {
 	case err != nil:
 		return err
@@ -182,6 +175,26 @@ func (g *registration) requestJoin(ctx context.Context) error {
 		}
 	}
 	return m.failure(layer.Refused, roomwire.NotMember, "the room has moved")
+}
+
+// joinAtHome joins at the well-known service. A member that shows a name proves it first, but does not wait for the
+// proof, because the service keeps that for the join. A service up to 0.5.0 does not, and refuses the first join.
+func (g *registration) joinAtHome(ctx context.Context, q roomwire.Request) (roomwire.Answer, error) {
+	m, home := g.m, g.m.locator.home
+	if q.Address == roomwire.DefaultAddress(m.port.Self().Runtime) {
+		return g.joinAt(ctx, home, q)
+	}
+	proved := m.post(ctx, q.Address, home, roomwire.Request{Do: roomwire.Prove, ID: m.endpoint.Address()})
+	answer, err := g.joinAt(ctx, home, q)
+	if err == nil || layer.ErrorOf(err).Reason != roomwire.NotMember {
+		return answer, err
+	}
+	proof, err := proved()
+	if err != nil {
+		return proof, err
+	}
+	q.Proof = proof.Proof
+	return g.joinAt(ctx, home, q)
 }
 
 func (g *registration) joinAt(ctx context.Context, service string, q roomwire.Request) (roomwire.Answer, error) {

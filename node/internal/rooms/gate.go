@@ -25,9 +25,19 @@ type gate struct {
 	auth     *auth.Authenticator
 	resolver *destinations.Resolver
 	secret   []byte
+	proofs   proofTable
 }
 
-func newGate(o Options) *gate { return &gate{o.Auth, o.Resolver, []byte(rand.Text())} }
+func newGate(o Options) *gate {
+	return &gate{auth: o.Auth, resolver: o.Resolver, secret: []byte(rand.Text())}
+}
+
+// prove returns the proof for a member, and keeps it for a join that was sent without waiting for it.
+func (g *gate) prove(owner, id string) string {
+	proof := g.proof(owner, id)
+	g.proofs.add(proof)
+	return proof
+}
 
 // proof returns an HMAC which certifies that the owner of an address lets the member with this ID use it. It is needed
 // because sessions verify only one sender address per message, and a join must come from the member's ID.
@@ -46,8 +56,12 @@ func (g *gate) sign(format string, args ...any) string {
 }
 
 func (g *gate) checkProof(id string, runtime address.Address, q *roomwire.Request) error {
-	if q.Address != roomwire.DefaultAddress(runtime.String()) &&
-		!hmac.Equal([]byte(q.Proof), []byte(g.proof(q.Address, id))) {
+	if q.Address == roomwire.DefaultAddress(runtime.String()) {
+		return nil
+	}
+	proof := g.proof(q.Address, id)
+	wasKept := g.proofs.use(proof)
+	if !wasKept && !hmac.Equal([]byte(q.Proof), []byte(proof)) {
 		return errNoProof
 	}
 	return nil

@@ -184,6 +184,7 @@ func (s *Service) handle(m *host.Message) {
 	var q *roomwire.Request // nil for a packet
 	var err error
 	if !m.IsBytes() {
+		s.gate.proofs.refuseHeld(m.From) // a later request, such as a leave, must not overtake a join
 		q, err = readRequest(m)
 	}
 	if err != nil {
@@ -202,6 +203,8 @@ func (s *Service) handle(m *host.Message) {
 		stays = s.members[m.From] != nil
 	})
 	switch {
+	case err == errNoProof && q.Proof == "" && !s.needsTicket:
+		s.gate.proofs.hold(m, q.Address)
 	case err != nil:
 		refuse(m, err)
 	case answer.Service != "" && q.Do == roomwire.Join && q.Forward:
@@ -209,12 +212,18 @@ func (s *Service) handle(m *host.Message) {
 	default:
 		m.Reply(delivery.Options{Value: answer, Lazy: stays, Sliding: true})
 	}
+	if err == nil && q != nil && q.Do == roomwire.Prove {
+		join := s.gate.proofs.release(q.ID, m.From)
+		if join != nil {
+			s.handle(join)
+		}
+	}
 }
 
 func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answer, err error) {
 	switch m := s.members[from]; {
 	case q.Do == roomwire.Prove:
-		answer.Proof = s.gate.proof(from, q.ID)
+		answer.Proof = s.gate.prove(from, q.ID)
 	case q.Do == roomwire.Locate && s.coordinator != nil:
 		answer.Service, err = s.coordinator.locate(q.Room)
 	case q.Do == roomwire.Locate: // the room is here

@@ -191,10 +191,7 @@ export class Registration {
   async #requestJoin(turn: number): Promise<void> {
     if (turn !== this.#turn) return;
     const { locator } = this;
-    const { id, address, runtime } = this.#roster.self;
-    const named = address !== runtime.replace("runtime", "hyperty");
-    const proof = named ? (await this.#request({ do: "prove", id }, locator.home, address)).proof : undefined;
-    if (turn !== this.#turn) return;
+    const { address } = this.#roster.self;
     const away = this.#awaySince === undefined ? 0 : Math.round(this.#port.now() - this.#awaySince);
     const { number, peers } = this.#roster;
     const digest = [number, ...peers.keys()].reduce((sum, member) => (sum + member) % 2 ** 32, 0);
@@ -210,7 +207,7 @@ export class Registration {
       lazy: this.#lazy,
       ...previous,
     };
-    const { service, joined, proof: ticket } = await this.#withState({ ...request, proof }, locator.home);
+    const { service, joined, proof: ticket } = await this.#joinAtHome(request, turn);
     if (turn !== this.#turn) return;
     const moved = (): HyrouteError => new HyrouteError("refused", "the room has moved", { reason: "not-member" });
     if (service && !locator.mayFollow(service)) throw moved();
@@ -220,6 +217,24 @@ export class Registration {
     await this.#withState({ ...request, proof: ticket }, service).catch((error: HyrouteError) => {
       throw error.reason === "unsupported" ? moved() : error;
     });
+  }
+
+  // A member that shows a name proves it first, but does not wait for the proof, because the service keeps that for the
+  // join. A service up to 0.5.0 does not, and refuses the first join.
+  async #joinAtHome(request: object, turn: number): Promise<Answer> {
+    const { home } = this.locator;
+    const { id, address, runtime } = this.#roster.self;
+    const named = address !== runtime.replace("runtime", "hyperty");
+    const proved = named ? this.#request({ do: "prove", id }, home, address) : undefined;
+    proved?.catch(() => undefined);
+    try {
+      return await this.#withState(request, home);
+    } catch (error) {
+      if (!proved || (error as HyrouteError).reason !== "not-member") throw error;
+      const { proof } = await proved;
+      if (turn !== this.#turn) throw error;
+      return this.#withState({ ...request, proof }, home);
+    }
   }
 
   // Requests may overlap: one that a dying node took must not delay the next.
