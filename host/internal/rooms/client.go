@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/host/internal/rooms/stored"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -56,6 +57,9 @@ func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership,
 		m.end(&layer.Error{Code: layer.Closed, To: Label(name)})
 	}
 	c.mu.Unlock()
+	if followsLogin {
+		m.firstInfo.Store(stored.AskInfo(storedRoom(m)))
+	}
 	go m.registration.run()
 	go func() {
 		packetSender{m}.run()
@@ -72,6 +76,9 @@ func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership,
 	if err != nil {
 		go m.Leave(context.Background())
 		return nil, err
+	}
+	if first := m.firstInfo.Load(); first != nil {
+		first.Joined()
 	}
 	return m, nil
 }

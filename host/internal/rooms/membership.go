@@ -36,6 +36,7 @@ type Membership struct {
 	due          chan struct{} // holds a token while the publisher may have packets
 	hasLog       atomic.Bool   // the stored log is open or being opened
 	log          atomic.Pointer[stored.Log]
+	firstInfo    atomic.Pointer[stored.FirstInfo] // for the first OpenLog, if the join followed the login
 
 	monitor    layer.Monitor // guards the following, and the registration's state
 	state      *State

@@ -9,21 +9,17 @@ import (
 
 // OpenLog opens the log of a membership's room.
 func OpenLog(ctx context.Context, m *Membership, o stored.Options) (*stored.Log, error) {
-	view := logView{m}
-	if err := view.usable(); err != nil {
+	room := storedRoom(m)
+	if err := room.Usable(); err != nil {
 		return nil, err
 	}
 	if m.hasLog.Swap(true) {
 		return nil, m.failure(layer.BadOption, "", "its log is already open; use that RoomLog")
 	}
-	l, err := stored.New(stored.Room{
-		Port: m.port, Name: m.name, Label: Label(m.name), ID: m.endpoint.Address(), Secret: m.secret, Alive: m.alive,
-		Usable: view.usable, Member: view.member, Recipients: view.recipients,
-		Explain: func(failure error) error { return m.explain(failure, "stored rooms") },
-	}, o)
+	l, err := stored.New(room, o)
 	if err == nil {
 		m.log.Store(l)
-		err = l.Open(ctx)
+		err = l.Open(ctx, m.firstInfo.Swap(nil))
 	}
 	if err != nil {
 		m.log.Store(nil)
@@ -31,6 +27,15 @@ func OpenLog(ctx context.Context, m *Membership, o stored.Options) (*stored.Log,
 		return nil, err
 	}
 	return l, nil
+}
+
+func storedRoom(m *Membership) stored.Room {
+	view := logView{m}
+	return stored.Room{
+		Port: m.port, Name: m.name, Label: Label(m.name), ID: m.endpoint.Address(), Secret: m.secret, Alive: m.alive,
+		Usable: view.usable, Member: view.member, Recipients: view.recipients,
+		Explain: func(failure error) error { return m.explain(failure, "stored rooms") },
+	}
 }
 
 // A logView gives a stored.Log access to the state of its membership. Each method locks Membership.monitor.

@@ -82,14 +82,19 @@ func New(room Room, o Options) (*Log, error) {
 // randomID returns a random ID for a writer or a snapshot.
 func randomID() uint64 { return 1<<48 + rand.Uint64N(1<<48) }
 
-// Open waits for the node's first answer. After an error the log is unusable.
-func (l *Log) Open(ctx context.Context) error {
+// Open waits for the node's first answer. first may be nil. After an error the log is unusable.
+func (l *Log) Open(ctx context.Context, first *FirstInfo) error {
 	ctx, cancel := l.room.Port.WithDeadline(ctx)
 	defer cancel()
-	answer, _, err := l.service.call(ctx, roomwire.LogRequest{Do: roomwire.LogInfo}, nil)
+	var err error
+	if first != nil && first.isCurrent() {
+		err = first.await(ctx, l.service)
+	} else {
+		err = l.service.askInfo(ctx)
+	}
 	if err != nil {
 		l.stop()
-	} else if !answer.Info.Durable {
+	} else if !l.Info().Durable {
 		l.room.Port.Warn(l.failure(layer.Refused, "log-in-memory",
 			"the node keeps the log only in memory; start it with --data to store it"))
 	}

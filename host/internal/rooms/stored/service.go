@@ -56,13 +56,17 @@ func (s *service) ended(ctx context.Context) error {
 	return nil
 }
 
-func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byte) (roomwire.LogAnswer, []byte, error) {
+func (s *service) outgoing(q roomwire.LogRequest, payload []byte) layer.Outgoing {
 	q.Room = s.room.Name
 	q.Check = s.check
-	out := layer.Outgoing{
+	return layer.Outgoing{
 		From: s.from, To: s.to, Body: roomwire.EncodeLogMessage(q, payload), RelayOnly: true, Lazy: true,
 		Deadline: requestTimeout,
 	}
+}
+
+func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byte) (roomwire.LogAnswer, []byte, error) {
+	out := s.outgoing(q, payload)
 	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch
 	if isRead {
 		out.Deadline = readTimeout
@@ -80,11 +84,21 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 			if payload, err = roomwire.ReadLogMessage(in.Body, &answer); err != nil {
 				return answer, nil, &layer.Error{Code: layer.UnsupportedPayload, To: s.room.Label, Maybe: true, Err: err}
 			}
-			s.version.Store(int64(answer.Version))
-			s.info.Store(new(answer.Info))
+			s.note(answer)
 			return answer, payload, nil
 		}
 	}
+}
+
+func (s *service) askInfo(ctx context.Context) error {
+	_, _, err := s.call(ctx, roomwire.LogRequest{Do: roomwire.LogInfo}, nil)
+	return err
+}
+
+// note records what each answer says of the log and the service.
+func (s *service) note(answer roomwire.LogAnswer) {
+	s.version.Store(int64(answer.Version))
+	s.info.Store(new(answer.Info))
 }
 
 // try sends the request once. It returns nil, nil if the caller should retry.

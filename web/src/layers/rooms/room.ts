@@ -103,11 +103,12 @@ export class Rooms implements Layer {
     const port = this.#port;
     const ready = Promise.race([ended, port.ready(true)]);
     // Except during the first login, the runtime's address is final only once it is ready.
-    if (port.node().opening) ready.catch(() => undefined);
+    const { opening } = port.node();
+    if (opening) ready.catch(() => undefined);
     else await ready;
     if (this.#ended) throw this.#ended;
     const membership = new Membership(port, name, settings);
-    const firstRead = reads && new FirstRead(port, name, membership, reads.after);
+    const firstRead = reads || opening ? new FirstRead(port, name, membership, reads) : undefined;
     const { id } = membership.roster.self;
     this.#memberships.set(id, membership);
     void membership.stopped.promise.then(() => this.#memberships.delete(id));
@@ -123,7 +124,10 @@ export class Rooms implements Layer {
     // Only from here, so that no member is both in the first list and in a join event.
     membership.roster.announcing = true;
     // The caller adds its handlers first.
-    port.after(0, () => membership.events.start());
+    port.after(0, () => {
+      firstRead?.expire();
+      membership.events.start();
+    });
     return new JoinedRoom(port, name, membership, firstRead);
   }
 }

@@ -99,7 +99,7 @@ class LogParts implements LogPart, ReaderContext {
     const posted = first?.take();
     const answer = posted && (await this.service.adopt(posted));
     if (!first || !answer) return this.service.call({ do: "info" });
-    this.ahead = { request: first.request, answer };
+    this.ahead = first.request && { request: first.request, answer };
     return answer;
   }
 
