@@ -75,6 +75,17 @@ class FlightProxy {
     void this.#alternate(new URL("/healthz", nodeUrl.replace("ws", "http")));
   }
 
+  /** Breaks the connections while the effect of a call is on its way. @param {() => void} call */
+  async cut(call) {
+    await awaitIdleLoop(3 * this.#pause);
+    for (const socket of this.#sockets) socket.pause();
+    call();
+    await awaitIdleLoop(this.#pause);
+    for (const socket of this.#sockets.splice(0)) socket.destroy();
+    this.#up.held.length = 0;
+    this.#down.held.length = 0;
+  }
+
   /** Lets the remaining bytes pass quickly. */
   hurry() {
     this.#pause = 1;
@@ -108,6 +119,7 @@ class FlightProxy {
  * @typedef {object} Attempt
  * @property {string} url Leads to the node through the proxy.
  * @property {(work: () => Promise<unknown>) => Promise<void>} count Counts the round trips of some work.
+ * @property {(call: () => void) => Promise<void>} cut See `FlightProxy.cut`. A count starts again after it.
  * @property {(cleanUp: () => unknown) => void} after
  */
 
@@ -121,13 +133,17 @@ export async function assertRoundTrips(nodeUrl, limit, attempt) {
     const proxy = new FlightProxy(pause);
     const cleanUps = [];
     const count = async (work) => {
-      const before = proxy.flights;
+      proxy.flights = 0;
       await work();
-      counts.push(proxy.flights - before);
+      counts.push(proxy.flights);
+    };
+    const cut = async (call) => {
+      await proxy.cut(call);
+      proxy.flights = 0;
     };
     await proxy.start(nodeUrl);
     try {
-      await attempt({ url: proxy.url, count, after: (cleanUp) => cleanUps.unshift(cleanUp) });
+      await attempt({ url: proxy.url, count, cut, after: (cleanUp) => cleanUps.unshift(cleanUp) });
     } finally {
       proxy.hurry();
       for (const cleanUp of cleanUps) await cleanUp();

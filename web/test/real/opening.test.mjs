@@ -21,7 +21,7 @@ after(() => rmSync(folder, { recursive: true }));
 
 function token() {
   const rights = [{ pattern: "#", send: true, consume: true, createAddress: true }];
-  const parts = [{ alg: "HS256" }, { sub: "ann", exp: Math.ceil(Date.now() / 1000) + 3600, rights }];
+  const parts = [{ alg: "HS256" }, { sub: "ann", exp: Math.ceil(Date.now() / 1000) + 3600, rights, names: ["*"] }];
   const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
   return `${signed}.${createHmac("sha256", signingKey).update(signed).digest("base64url")}`;
 }
@@ -38,11 +38,13 @@ class Scene {
     this.#setup = setup;
     this.near = near;
     this.count = attempt.count;
+    this.cut = attempt.cut;
   }
 
   /** Connects through the proxy. */
   async far() {
-    const me = await connect(this.#attempt.url, { module, direct: false, ...this.#setup.options });
+    const name = this.#setup.named ? randomUUID() : undefined;
+    const me = await connect(this.#attempt.url, { module, direct: false, name, ...this.#setup.options });
     this.#attempt.after(() => me.close());
     return me;
   }
@@ -76,20 +78,22 @@ class Scene {
   }
 }
 
-/** Each row has its limits in the order of `setups`. @type {[string, number[], (s: Scene) => Promise<void>][]} */
+/** @type {[name: string, limit: number, run: (s: Scene) => Promise<void>][]} */
 const rows = [
-  ["login", [2, 2, 2], (s) => s.count(async () => (await s.far()).ready)],
-  ["send to a queue", [2, 2, 2], (s) => s.count(async () => (await s.far()).queue(s.name).send(1))],
-  ["first message of a queue", [2, 2, 2], consumeOne],
-  ["subscribe to a topic", [2, 2, 2], (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
-  ["join an empty room", [2, 2, 2], (s) => s.count(async () => s.join(await s.far()))],
-  ["join a room with a member", [2, 2, 2], joinMember],
-  ["join, and read a snapshot and an entry", [4, 4, 4], readLog],
-  ["stored document, nobody there", [2, 2, 2], syncAlone],
-  ["a further document", [1, 1, 1], syncFurther],
-  ["stored document with a member: text shown", [2, 2, 2], showText],
-  ["stored document with a member: synced", [3, 3, 3], (s) => syncWithMember(s, true)],
-  ["document without store: synced", [3, 3, 3], (s) => syncWithMember(s, false)],
+  ["login", 2, (s) => s.count(async () => (await s.far()).ready)],
+  ["send to a queue", 2, (s) => s.count(async () => (await s.far()).queue(s.name).send(1))],
+  ["first message of a queue", 2, consumeOne],
+  ["subscribe to a topic", 2, (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
+  ["join an empty room", 2, (s) => s.count(async () => s.join(await s.far()))],
+  ["join a room with a member", 2, joinMember],
+  ["join, and read a snapshot and an entry", 3, readLog],
+  ["stored document, nobody there", 2, syncAlone],
+  ["a further document", 1, syncFurther],
+  ["stored document with a member: text shown", 2, showText],
+  ["stored document with a member: synced", 3, (s) => syncWithMember(s, true)],
+  ["document without store: synced", 3, (s) => syncWithMember(s, false)],
+  ["a send that a cut has lost is confirmed", 2, (s) => resume(s, true)],
+  ["a message arrives after a reconnect", 2, (s) => resume(s, false)],
 ];
 
 /** @param {Scene} s */
@@ -155,6 +159,25 @@ async function syncWithMember(s, store) {
   await s.count(async () => s.sync(await s.far(), store));
 }
 
+/** @param {Scene} s @param {boolean} outbound */
+async function resume(s, outbound) {
+  const far = await s.far();
+  const [from, to] = outbound ? [far, s.near] : [s.near, far];
+  let arrived;
+  const { address } = to.register(`${to.url}/${s.name}`, () => arrived?.());
+  await from.send(address, "before");
+  await s.count(async () => {
+    const arrival = new Promise((resolve) => {
+      arrived = resolve;
+    });
+    let sent;
+    await s.cut(() => {
+      sent = from.send(address, "after");
+    });
+    await (outbound ? sent : arrival);
+  });
+}
+
 /** @param {string[]} flags */
 function createNode(flags) {
   return new Node(["--no-web", "--listen", "127.0.0.1:0", ...flags]);
@@ -186,12 +209,13 @@ async function startCluster() {
   return nodes;
 }
 
-/** @typedef {{ name: string, start(): Promise<Node[]>, options?: object, secret?: string }} Setup */
+/** @typedef {{ name: string, start(): Promise<Node[]>, options?: object, secret?: string, named?: true }} Setup */
 /** @type {Setup[]} */
 const setups = [
   { name: "anonymous", start: () => startSingle([]) },
   {
-    name: "with a token function and a secret",
+    name: "with a name, a token function and a secret",
+    named: true,
     start: () => startSingle(["--config", config]),
     options: { token, encryption: "require" },
     secret: randomUUID(),
@@ -199,7 +223,7 @@ const setups = [
   { name: "in a cluster", start: startCluster, options: { token: token() }, secret: randomUUID() },
 ];
 
-for (const [column, setup] of setups.entries()) {
+for (const setup of setups) {
   describe(setup.name, () => {
     let nodes;
     let near;
@@ -211,9 +235,9 @@ for (const [column, setup] of setups.entries()) {
       await near.close();
       await Promise.all(nodes.map((node) => node.kill()));
     });
-    for (const [name, limits, row] of rows) {
-      test(`${name}: ${limits[column]}`, () =>
-        assertRoundTrips(nodes.at(-1).url, limits[column], (attempt) => row(new Scene(attempt, setup, near))));
+    for (const [name, limit, row] of rows) {
+      test(`${name}: ${limit}`, () =>
+        assertRoundTrips(nodes.at(-1).url, limit, (attempt) => row(new Scene(attempt, setup, near))));
     }
   });
 }

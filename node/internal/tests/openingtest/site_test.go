@@ -1,4 +1,4 @@
-// Package openingtest counts, in virtual time, the round trips that a new connection needs until its first use.
+// Package openingtest counts the round trips that a new connection needs until its first use.
 package openingtest
 
 import (
@@ -25,7 +25,7 @@ const (
 // A site is a node with one client beside it, and a long link for another.
 type site struct {
 	t      *testing.T
-	node   *bubble.Node
+	node   *bubble.Node // nil in a cluster
 	near   *host.Runtime
 	router *testbed.Router
 }
@@ -43,11 +43,15 @@ func newSite(t *testing.T, login bool) *site {
 	s := &site{t: t, node: bubble.Start(t, config)}
 	s.near = s.node.Connect(near)
 	s.router = s.node.StartRouter()
-	link := testbed.Shape{Rate: 125_000_000, Delay: roundTrip / 2, Buffer: 16_000_000}
-	s.router.Up.SetShape(link)
-	s.router.Down.SetShape(link)
+	s.setRoundTrip(roundTrip)
 	time.Sleep(recovery)
 	return s
+}
+
+func (s *site) setRoundTrip(delay time.Duration) {
+	link := testbed.Shape{Rate: 125_000_000, Delay: delay / 2, Buffer: 16_000_000}
+	s.router.Up.SetShape(link)
+	s.router.Down.SetShape(link)
 }
 
 func tokenOf(t *testing.T, user string) string {
@@ -61,7 +65,9 @@ func tokenOf(t *testing.T, user string) string {
 // connectFar starts a runtime behind the long link, and does not wait for its login.
 func (s *site) connectFar(o host.Options) *host.Runtime {
 	o.NoDirect = true
-	o.Dial = s.node.Network.Dial
+	if s.node != nil {
+		o.Dial = s.node.Network.Dial
+	}
 	far, err := host.Connect(s.t.Context(), s.router.URL, o)
 	testbed.Check(s.t, err)
 	s.t.Cleanup(func() { far.Close() })

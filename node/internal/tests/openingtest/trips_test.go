@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,41 +17,41 @@ const roomSecret = "a secret of more than 16 bytes"
 
 // A use is the first thing that a client does with a new connection.
 type use struct {
-	name string
-	// trips counts from the WebSocket upgrade: without a token, with one, and with a token function.
-	trips [3]float64
+	name  string
+	trips float64 // with the WebSocket upgrade as the first
 	run   func(s *site, far *host.Runtime)
 }
 
 var uses = []use{
-	{"login", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) { testbed.Check(s.t, far.Ready(s.t.Context())) }},
-	{"send to a queue", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
+	{"login", 2, func(s *site, far *host.Runtime) { testbed.Check(s.t, far.Ready(s.t.Context())) }},
+	{"send to a queue", 2, func(s *site, far *host.Runtime) {
 		testbed.Check(s.t, far.Queue("other").Send(s.t.Context(), 1))
 	}},
-	{"first message of a queue", [3]float64{2, 2, 2}, consumeOne},
-	{"subscribe to a topic", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
+	{"first message of a queue", 2, consumeOne},
+	{"subscribe to a topic", 2, func(s *site, far *host.Runtime) {
 		_, err := far.Topic("news").Subscribe(s.t.Context(), func(*host.Delivered) error { return nil })
 		testbed.Check(s.t, err)
 	}},
-	{"join an empty room", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) { s.join(far, "empty", "") }},
-	{"join a room with a member", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
+	{"join an empty room", 2, func(s *site, far *host.Runtime) { s.join(far, "empty", "") }},
+	{"join a room with a member", 2, func(s *site, far *host.Runtime) {
 		joinMember(s, far, "chat", "")
 	}},
-	{"join with a secret", [3]float64{2, 2, 2}, func(s *site, far *host.Runtime) {
+	{"join with a secret", 2, func(s *site, far *host.Runtime) {
 		joinMember(s, far, "private", roomSecret)
 	}},
-	{"join and read the log", [3]float64{4, 4, 4}, func(s *site, far *host.Runtime) {
+	{"join and read the log", 3, func(s *site, far *host.Runtime) {
 		read(s, far, "chat", "", "entry", "current")
 	}},
-	{"join and read a snapshot and an entry", [3]float64{4, 4, 4}, func(s *site, far *host.Runtime) {
+	{"join and read a snapshot and an entry", 3, func(s *site, far *host.Runtime) {
 		read(s, far, "private", roomSecret, "snapshot", "entry", "current")
 	}},
 }
 
 func consumeOne(s *site, far *host.Runtime) {
 	handled := make(chan struct{})
+	signal := sync.OnceFunc(func() { close(handled) })
 	_, err := far.Queue("jobs").Consume(s.t.Context(), func(*host.Delivered) error {
-		close(handled)
+		signal()
 		return nil
 	})
 	testbed.Check(s.t, err)
@@ -97,12 +98,13 @@ func checkTrips(t *testing.T, got, want float64) {
 	}
 }
 
-var logins = [3]struct {
+var logins = []struct {
 	name    string
 	options func(t *testing.T) host.Options
 }{
 	{"anonymous", func(*testing.T) host.Options { return host.Options{} }},
 	{"token", func(t *testing.T) host.Options { return host.Options{Token: tokenOf(t, "far")} }},
+	{"name", func(t *testing.T) host.Options { return host.Options{Token: tokenOf(t, "far"), Name: "far"} }},
 	{"token function", func(t *testing.T) host.Options {
 		token := func(context.Context) (string, error) { return tokenOf(t, "far"), nil }
 		return host.Options{TokenFunc: token, Encryption: host.EncryptionRequire}
@@ -110,37 +112,73 @@ var logins = [3]struct {
 }
 
 func TestRoundTripsUntilFirstUse(t *testing.T) {
-	for i, login := range logins {
+	for _, login := range logins {
 		for _, u := range uses {
 			t.Run(login.name+"/"+u.name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := newSite(t, login.name != "anonymous")
 					furnish(s)
 					trips := countTrips(func() { u.run(s, s.connectFar(login.options(t))) })
-					checkTrips(t, trips, u.trips[i])
+					checkTrips(t, trips, u.trips)
 				})
 			})
 		}
 	}
 }
 
+// A resumption is a message that waits for a reconnect.
+type resumption struct {
+	name     string
+	outbound bool // from the runtime that reconnects
+	inFlight bool // sent before the cut
+	trips    float64
+}
+
+var resumptions = []resumption{
+	{"outbound, lost in the cut", true, true, 1.5},
+	{"inbound, lost in the cut", false, true, 2},
+	{"inbound, new", false, false, 2},
+	{"outbound, new", true, false, 2.5}, // it leaves after 2, when the restart probe is answered
+}
+
 func TestRoundTripsUntilMessagesFlowAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, false)
-		far := s.connectFar(host.Options{})
-		arrived := make(chan struct{}, 1)
-		s.near.Listen(func(*host.Message) { arrived <- struct{}{} })
-		testbed.Check(t, far.Send(t.Context(), s.near.Address(), "before"))
-		<-arrived
-		time.Sleep(time.Second)
-		s.router.Cut()
-		for s.router.Connections() < 2 { // the pause before a reconnect is random
-			time.Sleep(time.Millisecond)
+	for _, login := range logins {
+		for _, r := range resumptions {
+			t.Run(login.name+"/"+r.name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := newSite(t, login.name != "anonymous")
+					checkTrips(t, r.count(s, s.connectFar(login.options(t))), r.trips)
+				})
+			})
 		}
-		trips := countTrips(func() {
-			far.Post(host.Draft{To: s.near.Address(), Value: "after"})
-			<-arrived
-		})
-		checkTrips(t, trips, 3.5)
+	}
+}
+
+func (r resumption) count(s *site, far *host.Runtime) float64 {
+	from, to := s.near, far
+	if r.outbound {
+		from, to = far, s.near
+	}
+	arrived := make(chan struct{}, 1)
+	to.Listen(func(*host.Message) { arrived <- struct{}{} })
+	testbed.Check(s.t, far.Ready(s.t.Context()))
+	testbed.Check(s.t, from.Send(s.t.Context(), to.Address(), "before"))
+	<-arrived
+	time.Sleep(2 * time.Second)
+	draft := host.Draft{To: to.Address(), Value: "after"}
+	if r.inFlight {
+		s.router.Forget()
+		from.Post(draft)
+		time.Sleep(roundTrip)
+	}
+	s.router.Cut()
+	for s.router.Connections() < 2 { // the pause before a reconnect is random
+		time.Sleep(time.Millisecond)
+	}
+	return countTrips(func() {
+		if !r.inFlight {
+			from.Post(draft)
+		}
+		<-arrived
 	})
 }

@@ -1,0 +1,83 @@
+package openingtest
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
+	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/server"
+)
+
+func startCluster(t *testing.T) []*server.Server {
+	members := ports.Reserve(t, 3)
+	nodes := make([]*server.Server, len(members))
+	failures := make([]error, len(members))
+	var group sync.WaitGroup
+	for i, member := range members {
+		config := server.Config{
+			Listen: "127.0.0.1:0", DataDir: t.TempDir(), ClusterTimeout: timeouts.Long,
+			Cluster:  &server.Cluster{Members: members, Listen: member, Secret: signingKey},
+			Settings: &destinations.Config{Auth: destinations.Auth{JWT: &destinations.JWT{Secret: signingKey}}},
+		}
+		group.Go(func() { nodes[i], failures[i] = server.Start(config) })
+	}
+	group.Wait()
+	t.Cleanup(func() {
+		for _, node := range nodes {
+			if node != nil {
+				group.Go(node.Close)
+			}
+		}
+		group.Wait()
+	})
+	for _, err := range failures {
+		testbed.Check(t, err)
+	}
+	return nodes
+}
+
+// A cluster needs real time. A busy machine can only raise a count, so a use that takes too long is tried again on a
+// longer link. One that needs a further round trip fails on all of them.
+func TestRoundTripsInACluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for elections")
+	}
+	nodes := startCluster(t)
+	near, err := host.Connect(t.Context(), nodes[0].URL(), host.Options{Token: tokenOf(t, "near"), NoDirect: true})
+	testbed.Check(t, err)
+	t.Cleanup(func() { near.Close() })
+	s := &site{t: t, near: near, router: testbed.StartRouter(t, nodes[2].URL())}
+	furnish(s)
+	for _, u := range uses {
+		var counts []string
+		passed := false
+		for delay := roundTrip / 2; delay <= 8*roundTrip && !passed; delay *= 2 {
+			trips := s.countInRealTime(u, delay)
+			counts = append(counts, fmt.Sprintf("%.1f", trips))
+			passed = trips < u.trips+0.8
+		}
+		t.Logf("%s: %v", u.name, counts)
+		if !passed {
+			t.Errorf("%s needs more than %v round trips", u.name, u.trips)
+		}
+	}
+}
+
+// countInRealTime counts the round trips of a use, on a link whose round trip is delay.
+func (s *site) countInRealTime(u use, delay time.Duration) float64 {
+	testbed.Check(s.t, s.near.Queue("jobs").Send(s.t.Context(), "job"))
+	s.setRoundTrip(delay)
+	start := time.Now()
+	far := s.connectFar(host.Options{Token: tokenOf(s.t, "far")})
+	u.run(s, far)
+	trips := float64(time.Since(start))/float64(delay) - 1
+	s.setRoundTrip(0)
+	testbed.Check(s.t, far.Close())
+	return trips
+}
