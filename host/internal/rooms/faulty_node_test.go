@@ -17,7 +17,10 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-const serviceAddress = "hyperty://example.com/" + roomwire.Service
+const (
+	serviceAddress = "hyperty://example.com/" + roomwire.Service
+	loginTime      = 100 * time.Millisecond
+)
 
 // A faultyNode is the port of real members, with a node's room and log services behind it. It has no secret, but can
 // repeat, drop, reorder and relabel what the members gave it. web/test/layers/faulty-node.ts is the same.
@@ -28,6 +31,8 @@ type faultyNode struct {
 	flushes    *layer.Flushes
 	lanes      layer.Lanes
 	busyUntil  atomic.Pointer[time.Time]          // when the uplink has moved its backlog
+	opening    atomic.Bool                        // joins follow a login
+	refused    atomic.Bool                        // that login is refused, but the node serves what followed it
 	uplink     func(layer.Outgoing) time.Duration // how long a request takes to arrive; may be nil
 
 	mu        sync.Mutex
@@ -71,11 +76,12 @@ func (n *faultyNode) locked(change func()) {
 	change()
 }
 
+var joinOptions = Options{Secret: "a secret that only these tests use", State: json.RawMessage("0")}
+
 func (n *faultyNode) join() *Membership {
 	joined := make(chan *Membership)
 	go func() {
-		options := Options{Secret: "a secret that only these tests use", State: json.RawMessage("0")}
-		m, err := n.client.Join(n.t.Context(), "r", options)
+		m, err := n.client.Join(n.t.Context(), "r", joinOptions)
 		if err != nil {
 			n.t.Error(err)
 		}
@@ -222,8 +228,22 @@ func (n *faultyNode) publish(sender *listed, body []byte) (last uint64) {
 func (*faultyNode) Self() layer.Self {
 	return layer.Self{Runtime: "runtime://example.com/me", Address: "hyperty://example.com/me", Domain: "example.com"}
 }
-func (*faultyNode) Node() layer.Node                       { return layer.Node{Connected: true} }
-func (*faultyNode) Ready(context.Context) error            { return nil }
+
+func (n *faultyNode) Node() layer.Node {
+	opening := n.opening.Load()
+	return layer.Node{Connected: !opening, Opening: opening}
+}
+
+func (n *faultyNode) Ready(context.Context) error {
+	if n.opening.Load() {
+		time.Sleep(loginTime)
+	}
+	if n.refused.Load() {
+		return &layer.Error{Code: layer.Unauthorized}
+	}
+	return nil
+}
+
 func (*faultyNode) Watch(func(layer.Change)) (stop func()) { return func() {} }
 func (*faultyNode) Now() time.Time                         { return time.Now() }
 func (*faultyNode) HasRulesFor(string) bool                { return false }
@@ -286,7 +306,7 @@ type memoryLog struct {
 	reads      []func(change func(page) page) // that the test answers
 	holdsReads bool
 	full       bool
-	released   bool // like a node of 0.3.0, it tells no position after an append
+	released   bool // like a node of 0.3.0, it tells no position after an append, and knows no tail
 }
 
 // cut keeps only so many entries, as a restored backup does. With none, it is another log.
@@ -338,12 +358,16 @@ func (l *memoryLog) answer(
 			a.Run, a.Index = run, uint64(len(l.entries))
 		}
 	case roomwire.LogRead:
-		p := change(l.page(int(q.Index)))
+		tail := q.Tail && !l.released
+		p := change(l.page(int(q.Index), tail))
 		a.Run, a.Index, a.End, a.Marks = run, uint64(p.index), uint64(max(len(l.entries), p.index+len(p.entries))), p.marks
 		if p.snapshot.data != nil {
 			a.Snapshot, a.Index = 1, uint64(p.snapshot.index)
 			a.Info.SnapshotBytes = len(p.snapshot.data)
-			return a, p.snapshot.data
+			body = slices.Clone(p.snapshot.data)
+			if !tail {
+				return a, body
+			}
 		}
 		for _, b := range p.entries {
 			body = b.Append(body)
@@ -352,13 +376,17 @@ func (l *memoryLog) answer(
 	return a, body
 }
 
-func (l *memoryLog) page(index int) page {
+func (l *memoryLog) page(asked int, tail bool) page {
+	index := asked
+	if tail {
+		index = max(asked, l.snapshot.index)
+	}
 	p := page{index: index, entries: l.entries[min(index, len(l.entries)):min(index+4, len(l.entries))]}
 	for _, b := range l.entries {
 		p.marks = slices.DeleteFunc(p.marks, func(mark [2]uint64) bool { return mark[0] == b.Writer })
 		p.marks = append(p.marks, [2]uint64{b.Writer, b.First})
 	}
-	if index < l.snapshot.index {
+	if asked < l.snapshot.index {
 		p.snapshot = l.snapshot
 	}
 	return p

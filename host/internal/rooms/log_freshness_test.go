@@ -31,8 +31,10 @@ func (v logValue) encode() stored.Value {
 // A logRun is what several members append, and what one of them has read of it.
 type logRun struct {
 	run
+	member    *Membership // of the reader
 	reader    *stored.Log
 	writers   []*stored.Log
+	sender    string // the member ID of a writer
 	sequences [writerCount]sequence
 	appended  []logValue // the entries of the log
 
@@ -60,6 +62,29 @@ func (l *logRun) restart(resume bool) {
 			l.t.Error(err)
 		}
 	}()
+}
+
+// reopen has the reader come back on a new connection, where the request that opens the log follows the login.
+func (l *logRun) reopen() {
+	l.stop()
+	l.must(l.member.Leave(l.t.Context()))
+	l.opening.Store(true)
+	if l.random.IntN(3) == 0 {
+		l.refused.Store(true)
+		_, err := l.client.Join(l.t.Context(), "r", joinOptions)
+		l.refused.Store(false)
+		if err == nil || layer.ErrorOf(err).Code != layer.Unauthorized {
+			l.t.Fatalf("a join behind a refused login has ended with %v", err)
+		}
+		time.Sleep(loginTime)
+		l.locked(func() { l.members = l.members[:writerCount] })
+	}
+	l.member = l.join()
+	l.opening.Store(false)
+	var err error
+	l.reader, err = OpenLog(l.t.Context(), l.member, stored.Options{})
+	l.must(err)
+	l.restart(true)
 }
 
 func (l *logRun) checkItems() {
@@ -171,7 +196,9 @@ func (l *logRun) faults(p page) page {
 }
 
 func (l *logRun) act(step int) {
-	switch action := l.random.IntN(40); {
+	switch action := l.random.IntN(42); {
+	case action >= 40:
+		l.reopen()
 	case action < 20:
 		l.write(action < 3, func() { l.append(l.random.IntN(writerCount), action < 3) })
 	case action < 24:
@@ -189,7 +216,7 @@ func (l *logRun) act(step int) {
 		if !l.honest {
 			early = pick(l.run, l.log.seenEntries...)
 		}
-		l.deliver(l.members[1].listing.ID, l.members[0].listing.ID+"-log", early.Append(nil))
+		l.deliver(l.sender, l.member.endpoint.Address()+"-log", early.Append(nil))
 	}
 	l.checkItems()
 }
@@ -197,13 +224,16 @@ func (l *logRun) act(step int) {
 func TestFaultyNodeWithTheLog(t *testing.T) {
 	eachSeed(t, func(r run) {
 		r.log.released = r.random.IntN(3) == 0
+		var members []*Membership
 		var logs []*stored.Log
-		for range 1 + writerCount {
-			log, err := OpenLog(r.t.Context(), r.join(), stored.Options{})
+		for i := range 1 + writerCount {
+			members = append(members, r.join())
+			log, err := OpenLog(r.t.Context(), members[i], stored.Options{})
 			r.must(err)
 			logs = append(logs, log)
 		}
-		l := &logRun{run: r, reader: logs[0], writers: logs[1:], stop: func() {}}
+		l := &logRun{run: r, member: members[0], reader: logs[0], writers: logs[1:], stop: func() {}}
+		l.sender = members[1].endpoint.Address()
 		l.restart(false)
 		for step := 1; step <= steps; step++ {
 			l.act(step)

@@ -40,6 +40,8 @@ type Login struct {
 	ID      string // the client ID, and the name of a durable subscription
 	Key     *identity.Key
 	Durable bool
+	// FirstToken, if set, is what a native client tries before Token.
+	FirstToken string
 
 	Receive func(*Delivery)
 	Manual  bool // deliveries wait for Settle; otherwise they are acknowledged

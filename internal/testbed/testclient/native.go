@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -30,6 +31,16 @@ func ConnectNative(l Login) *NativeClient {
 	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
 	options := host.Options{Domain: cmp.Or(l.Domain, "localhost"), NoDirect: true, Token: l.Token, Key: l.Key}
+	if l.FirstToken != "" {
+		var tried atomic.Bool
+		options.Token = ""
+		options.TokenFunc = func(context.Context) (string, error) {
+			if tried.Swap(true) {
+				return l.Token, nil
+			}
+			return l.FirstToken, nil
+		}
+	}
 	c := &NativeClient{login: l, runtime: Must(host.Connect(ctx, l.Node.URL(), options)), life: rand.Text()}
 	c.listen()
 	return c
@@ -86,6 +97,20 @@ func (c *NativeClient) Ask(request Fields, body string) (a message.DestinationAn
 		return a, fmt.Errorf("%s: %s", a.Error, a.Text)
 	}
 	return a, nil
+}
+
+// Try sends requests without waiting for the login or for each other, and returns how each has ended.
+func (c *NativeClient) Try(body string, requests ...Fields) (failures []error) {
+	var sent []*host.Sent
+	for _, request := range requests {
+		request["to"] = c.address
+		sent = append(sent, c.post(request, body))
+	}
+	for _, s := range sent {
+		_, err := s.Response(context.Background())
+		failures = append(failures, err)
+	}
+	return failures
 }
 
 // Send implements Client.

@@ -115,17 +115,21 @@ export class Site {
   /**
    * @param {string} user A `viewer` may only observe.
    * @param {{ uplink?: number, router?: Router, manage?: boolean, encrypted?: boolean,
-   *   version?: import("./versions.mjs").Version }} options `uplink` makes a router, and is in bytes per millisecond.
+   *   version?: import("./versions.mjs").Version, refusals?: number }} options `uplink` makes a router, and is in bytes
+   *   per millisecond. The first `refusals` tokens are forged.
    */
-  async connect(user, { uplink, router, manage = true, encrypted = false, version = current } = {}) {
+  async connect(user, { uplink, router, manage = true, encrypted = false, version = current, refusals = 0 } = {}) {
     const right = user === "viewer" ? { observe: true } : { send: true, consume: true, manage };
     const claims = { sub: user, exp: Math.ceil(Date.now() / 1000) + 7200, rights: [{ pattern: "rooms.#", ...right }] };
     const parts = [{ alg: "HS256" }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"));
     const token = `${parts.join(".")}.${createHmac("sha256", this.#key).update(parts.join(".")).digest("base64url")}`;
+    const forged = `${parts.join(".")}.${createHmac("sha256", "forged").update(parts.join(".")).digest("base64url")}`;
+    let calls = 0;
+    const nextToken = () => (++calls <= refusals ? forged : token);
     if (uplink) router = await this.route({ uplink: { rate: 1000 * uplink } });
     const runtime = await version.connect(`ws://${router?.address ?? `127.0.0.1:${this.#port}`}/ws`, {
       module: version.module,
-      token,
+      token: refusals > 0 ? nextToken : token,
       encryption: encrypted ? undefined : "off",
       warning: () => undefined,
     });

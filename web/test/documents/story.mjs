@@ -65,6 +65,7 @@ export class Story {
     this.gc = !this.#dice.chance(25);
     this.roles = ["owner", "owner", "slow", "viewer", ...(this.#dice.chance(30) ? ["guest", "guest", "guest"] : [])];
     if (this.#dice.chance(10)) this.roles.push("closing", "closing");
+    if (this.#dice.chance(15)) this.roles.push("stale", "intruder");
   }
 
   async begin() {
@@ -151,9 +152,12 @@ export class Story {
 
   /** @param {string} role */
   async #open(role) {
+    if (role === "intruder") return this.#intrude();
     if (role === "guest") this.guest ??= this.site.connect(`guest${this.seed}`);
     const shared = this.pool[role]?.[this.#dice.below(this.pool[role].length)];
-    const runtime = shared ?? (await (role === "guest" ? this.guest : this.site.connect("owner")));
+    // On a new connection, the join and the first read follow the login in one flight.
+    const refusals = role === "stale" ? 1 : 0;
+    const runtime = shared ?? (await (role === "guest" ? this.guest : this.site.connect("owner", { refusals })));
     const { Provider, name } = this.site.versionOf(runtime);
     const options = { store: true, secret: this.secret };
     if ("changeSecret" in Provider.prototype)
@@ -176,6 +180,21 @@ export class Story {
     await member.provider.whenSynced;
     if (options.initialContent && member.doc.getArray("template").length !== 1)
       throw new Breach("other", `the starting content is there ${member.doc.getArray("template").length} times`);
+  }
+
+  /** Opens the document, with an edit, behind logins that the node refuses. */
+  async #intrude() {
+    const runtime = await this.site.connect("owner", { refusals: Infinity });
+    const doc = new Y.Doc();
+    doc.getMap("intruder").set("was here", true);
+    const { Provider } = this.site.versionOf(runtime);
+    const provider = new Provider(runtime, this.name, doc, { store: true, secret: this.secret });
+    provider.on("error", () => undefined);
+    await new Promise((resolve) => runtime.on("status", ({ reason }) => reason === "unauthorized" && resolve()));
+    const hasData = provider.synced || doc.store.clients.size > 1;
+    doc.destroy();
+    await runtime.close();
+    if (hasData) throw new Breach("other", "a refused login has shown the document");
   }
 
   /** @param {Member} member @param {() => unknown} change */
@@ -217,6 +236,7 @@ export class Story {
     if (role === "closing") await member.runtime.close();
     await provider.destroy();
     this.#checkErrors(member);
+    if (role === "stale") await member.runtime.close();
     if (role === "viewer") return;
     if (!provider.saved && !errors.includes("undelivered", member.errorsBeforeEdit))
       throw new Breach("told", `the provider has dropped ${provider.unsyncedChanges} changes without an error`);
@@ -242,6 +262,7 @@ export class Story {
 
   /** @param {Member} member @param {Y.Doc} stored */
   #checkSaved(member, stored) {
+    if (stored.getMap("intruder").size > 0) throw new Breach("other", "an edit behind a refused login is stored");
     if (!contains(stored, member.edits)) throw new Breach("saved", "it is saved, but a newcomer lacks edits");
     if (!deletes(this.#truth, Y.createDeleteSetFromStructStore(stored.store)))
       throw new Breach("saved", "a newcomer lacks content that nobody has deleted");

@@ -4,12 +4,13 @@ import { type Bytes, concat, fromUtf8, hex, utf8 } from "../../src/base/bytes.ts
 import { varint } from "../../src/base/frame.ts";
 import { Rooms } from "../../src/layers/rooms/room.ts";
 import { encodeBatch, encodeRequest, sized } from "../../src/layers/rooms/stored/wire.ts";
-import type { Room } from "../../src/layers/rooms/types.ts";
+import type { JoinOptions, Room } from "../../src/layers/rooms/types.ts";
 import { type Batch, encodePacket, isFor, Reader, readPacket } from "../../src/layers/rooms/wire.ts";
 import { type Action, FakePort, idle } from "./fake-port.ts";
 import type { Fields } from "./patterns.ts";
 
 const service = "hyperty://example.com/destinations/rooms";
+const joinOptions = { secret: "a secret that only these tests use", directLimit: 0, state: 0 };
 
 /** A seeded generator. */
 export class Random {
@@ -51,15 +52,37 @@ export class FaultyNode {
   readonly #rooms = new Rooms(this.port);
   #highest = 0;
 
-  async join(): Promise<Room> {
+  async join(options?: JoinOptions): Promise<Room> {
     let room: Room | undefined;
-    const joined = this.#rooms.join("r", { secret: "a secret that only these tests use", directLimit: 0, state: 0 });
+    const joined = this.#rooms.join("r", { ...joinOptions, ...options });
     void joined.then((value) => {
       room = value;
     });
     while (!room) await this.settle();
     await this.port.advance(0);
     return room;
+  }
+
+  /** Joins in the same flight as a login. */
+  async joinBehindLogin(options: JoinOptions): Promise<Room> {
+    Object.assign(this.port.state, { connected: false, opening: true });
+    const joined = this.join(options);
+    await idle();
+    this.port.state.opening = false;
+    this.port.tell("up");
+    return joined;
+  }
+
+  /** Serves the first flight of a join, and yet refuses the login. Resolves with the join's error. */
+  async joinBehindRefusal(options: JoinOptions): Promise<unknown> {
+    const { port } = this;
+    Object.assign(port.state, { connected: false, opening: true });
+    port.revoked = true;
+    const failure = this.#rooms.join("r", { ...joinOptions, ...options }).catch((error) => error);
+    await this.settle();
+    Object.assign(port.state, { connected: true, opening: false });
+    port.revoked = false;
+    return failure;
   }
 
   /** Delivers all feeds. */
@@ -143,7 +166,7 @@ export class MemoryLog {
   readonly reads: ((change: (page: Page) => Page) => void)[] = [];
   holdsReads = false;
   full = false;
-  /** Like a node of 0.3.0, it tells no position after an append. */
+  /** Like a node of 0.3.0, it tells no position after an append, and knows no `tail`. */
   released = false;
   // The index at which each run ended.
   readonly #runs = [0, Infinity];
@@ -175,11 +198,14 @@ export class MemoryLog {
     const info = { id: this.id, durable: true, maxBytes: 1 << 20, snapshotBytes: 0 };
     const run = this.#runs.length - 1;
     if (q.do === "read") {
-      const { index, entries, marks, snapshot } = change(this.#page(q.index ?? 0));
+      const tail = q.tail && !this.released;
+      const { index, entries, marks, snapshot } = change(this.#page(q.index ?? 0, tail));
       info.snapshotBytes = snapshot?.data.length ?? 0;
       const head = { info, run, index, end: Math.max(this.entries.length, index + entries.length), marks };
-      if (snapshot) return encodeRequest({ ...head, snapshot: 1, index: snapshot.index }, snapshot.data);
-      return encodeRequest(head, concat(entries.map(encodeEntry)));
+      const batches = entries.map(encodeEntry);
+      if (!snapshot) return encodeRequest(head, concat(batches));
+      const parts = [snapshot.data, ...(tail ? batches : [])];
+      return encodeRequest({ ...head, snapshot: 1, index: snapshot.index }, concat(parts));
     }
     if (q.do === "snapshot") {
       this.snapshot = { index: q.index, data: payload };
@@ -193,9 +219,10 @@ export class MemoryLog {
     return encodeRequest({ info, offset: q.size, ...position }, new Uint8Array());
   }
 
-  #page(index: number): Page {
+  #page(asked: number, tail: boolean): Page {
     const marks = [...new Map(this.entries.map(({ writer, first }) => [writer, first]))];
-    const snapshot = index < (this.snapshot?.index ?? 0) ? this.snapshot : undefined;
+    const snapshot = asked < (this.snapshot?.index ?? 0) ? this.snapshot : undefined;
+    const index = snapshot && tail ? snapshot.index : asked;
     return { index, entries: this.entries.slice(index, index + 4), marks, snapshot };
   }
 }

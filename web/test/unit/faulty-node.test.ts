@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exceptions, Thrower } from "../../../internal/testbed/thrower.mjs";
+import type { HyrouteError } from "../../src/base/errors.ts";
 import type { RoomLog, RoomLogItem } from "../../src/layers/rooms/stored/types.ts";
 import type { Room } from "../../src/layers/rooms/types.ts";
 import { encodeEntry, FaultyNode, type FeedItem, type Page, Random } from "../layers/faulty-node.ts";
@@ -159,7 +160,7 @@ function pageFaults(random: Random, { log }: FaultyNode): (page: Page) => Page {
 
 /** Follows a log, and checks each item. An entry is a writer's index and a number, a snapshot the last of each. */
 class Follower {
-  readonly #log: RoomLog;
+  #log: RoomLog;
   readonly #sequences: Sequence[];
   readonly #honest: boolean;
   #stored = [0, 0, 0];
@@ -183,6 +184,13 @@ class Follower {
     this.#follow(this.#reading.signal).catch((error) => {
       this.#failure ??= error;
     });
+  }
+
+  /** Resumes in another membership's log. `open` gets the position to read from. */
+  async move(open: (after: string | undefined) => Promise<RoomLog>): Promise<void> {
+    this.#reading.abort();
+    this.#log = await open(this.#position);
+    this.restart(true);
   }
 
   check(): void {
@@ -259,8 +267,21 @@ eachSeed("the log", async (random, honest) => {
     await node.port.advance(500);
     follower.check();
   };
+  // The reader comes back on a new connection, and its first read follows the login.
+  const reopen = async (after: string | undefined): Promise<RoomLog> => {
+    await Promise.all([rooms[0]!.leave(), answerReads()]);
+    const options = random.below(4) > 0 ? { reads: { after } } : {};
+    if (random.below(3) === 0) {
+      const failure = await node.joinBehindRefusal(options);
+      assert.equal((failure as HyrouteError).code, "unauthorized");
+      assert.equal(node.members.size, writers.length);
+    }
+    rooms[0] = await node.joinBehindLogin(options);
+    const [opened] = await Promise.all([rooms[0].openLog({ live: !options.reads }), answerReads()]);
+    return opened;
+  };
   for (let step = 1; step <= steps; step++) {
-    const action = random.below(40);
+    const action = random.below(42);
     log.full = action < 3;
     if (action < 20) await append(random.below(3));
     else if (action < 24) follower.restart(action > 20);
@@ -272,7 +293,8 @@ eachSeed("the log", async (random, honest) => {
     } else if (action < 32 && log.entries.length > 0) {
       const early = honest ? log.entries.at(-1)! : random.pick(log.seen.entries);
       node.deliver(rooms[1]!.self.id, `${rooms[0]!.self.id}-log`, encodeEntry(early));
-    } else await answerReads();
+    } else if (action >= 40) await follower.move(reopen);
+    else await answerReads();
     await node.settle();
   }
   for (let i = 0; i <= log.entries.length / 4 + 2; i++) await answerReads();

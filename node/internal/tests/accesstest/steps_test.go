@@ -23,7 +23,7 @@ type durable struct {
 
 func (r *run) step() {
 	u, protocol := pick(r.generator, r.users...), pick(r.generator, testclient.Protocols...)
-	switch n := r.IntN(112); {
+	switch n := r.IntN(116); {
 	case n < 4:
 		r.send(r.root, testclient.HTTP)
 	case n < 23:
@@ -50,6 +50,10 @@ func (r *run) step() {
 		r.leaveWill(u)
 	case n < 102:
 		r.leaveWill(r.users[0])
+	case n >= 115:
+		r.sendBehindStaleToken(u)
+	case n >= 112:
+		r.tryWithoutLogin()
 	case n < 105 && len(r.wills) > 0:
 		r.publishWill(pick(r.generator, r.wills...))
 	case len(r.consumers) > 0:
