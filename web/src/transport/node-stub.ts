@@ -1,7 +1,7 @@
 import { waitAtMost } from "../base/async.ts";
 import { type Bytes, viewOf } from "../base/bytes.ts";
 import { HyrouteError, messageOf, type Warning } from "../base/errors.ts";
-import { answerCode, answerText, readJson, readUser, type Json } from "../base/json.ts";
+import { answerCode, answerText, readJson, type Json } from "../base/json.ts";
 import type { Event, Status } from "../base/lines.ts";
 import { Outflow } from "./outflow.ts";
 import { type Acceptance, closeReason, connectionError, openRefusal } from "./connection-errors.ts";
@@ -10,8 +10,9 @@ import { FrameBuffers, type OutgoingFrame } from "./frame-buffers.ts";
 import { Login, type TokenSource } from "./login.ts";
 import { watchNetworkChanges } from "./network-changes.ts";
 import { type Link, takesFrames } from "./node-link.ts";
-import { type Entry, readAllowance, readEntry, readNotification } from "./node-messages.ts";
+import { type Entry, readEntry, readNotification } from "./node-messages.ts";
 import { type Answered, Questions } from "./node-questions.ts";
+import { applyAllowance, applyIceServers, applyPeerUpdate } from "./node-updates.ts";
 import type { Opening } from "./opening.ts";
 import { Relay } from "./relay.ts";
 import { SocketMonitor } from "./socket-monitor.ts";
@@ -454,14 +455,14 @@ export class NodeStub {
   }
 
   #admitted(link: Link, json: Json, resumed: boolean): void {
-    this.#named(json);
+    applyIceServers(json, this.#options);
     this.login.opened(json, (token) => {
       link.refreshId = link.nextId++;
       this.sendJson({ id: link.refreshId, type: "update", from: this.#runtime, to: "mn:/session", body: { token } });
     });
     this.#accept(true);
     if (link.state !== "live") this.#live(link, resumed);
-    this.#granted(json);
+    applyAllowance(json, this.#options);
   }
 
   #refused(link: Link, json: Json): void {
@@ -472,25 +473,11 @@ export class NodeStub {
   }
 
   #updated(json: Json): void {
-    this.#named(json);
-    this.#granted(json);
-    const { handle, peer, user, revoked, permitted } = json.body ?? {};
+    applyIceServers(json, this.#options);
+    applyAllowance(json, this.#options);
     this.monitor.announced(json);
-    if (!peer) this.#timeouts = 0;
-    if (permitted) this.#options.permitted?.(json.body!);
-    if (typeof peer !== "string") return;
-    if (revoked) this.#options.revoked?.(peer);
-    else if (this.#options.home) this.relay?.identify(handle as number, peer, readUser(user));
-  }
-
-  #named(json: Json): void {
-    const list = json.body?.["iceServers"];
-    if (Array.isArray(list)) this.#options.opened(list);
-  }
-
-  #granted(json: Json): void {
-    const rate = readAllowance(json);
-    if (rate !== undefined) this.#options.push((stub) => ({ verb: "relay-granted", stub, rate }));
+    if (!json.body?.["peer"]) this.#timeouts = 0;
+    applyPeerUpdate(json, this.#options, this.relay);
   }
 
   #answered(link: Link, json: Json): void {
