@@ -86,6 +86,12 @@ export class Editor {
     return { length: text.length, stateBytes: encodeStateAsUpdate(this.#doc).length };
   }
 
+  /** @param {string} text */
+  async paste(text) {
+    this.#doc.getText().insert(0, text);
+    await this.#session.saved();
+  }
+
   direct() {
     return this.#connection.direct();
   }

@@ -18,21 +18,22 @@ import { serve } from "../../web/test/real/serve.mjs";
 const local = (path) => fileURLToPath(new URL(path, import.meta.url));
 const msPerTick = 10;
 
-/** @param {string} dist @param {import("esbuild").BuildOptions} options */
-function bundle(dist, options) {
+/** @param {string} dist @param {string} script @param {import("esbuild").BuildOptions} options */
+export function bundle(dist, script, options) {
   const alias = {
     "hyroute/yjs": join(dist, "yjs.js"),
     yjs: local("node_modules/yjs/dist/yjs.mjs"),
     "y-protocols/awareness": local("node_modules/y-protocols/awareness.js"),
     ...options.alias,
   };
-  const entryPoints = [local("editor.js")];
+  const entryPoints = [local(script)];
   return build({ entryPoints, bundle: true, format: "esm", logLevel: "error", ...options, alias });
 }
 
 /** Serves the editor as an application would: as one script and the module, both cached. @param {string} dist */
 async function serveEditor(dist) {
-  const { outputFiles } = await bundle(dist, { alias: { hyroute: join(dist, "hyroute.js") }, write: false });
+  const alias = { hyroute: join(dist, "hyroute.js") };
+  const { outputFiles } = await bundle(dist, "editor.js", { alias, write: false });
   const headers = { "cache-control": "max-age=3600" };
   const script = 'import { Editor } from "./editor.js"; globalThis.editor = new Editor();';
   return serve({
@@ -80,7 +81,7 @@ export async function inTabs(dist) {
 /** Node.js has no WebRTC, so the server makes all copies. @type {(dist: string, folder: string) => Promise<Editors>} */
 export async function inThisProcess(dist, folder) {
   const [client, outfile] = [join(dist, "hyroute-node.js"), join(folder, "editor.mjs")];
-  await bundle(dist, { alias: { hyroute: client }, external: [client], platform: "node", outfile });
+  await bundle(dist, "editor.js", { alias: { hyroute: client }, external: [client], platform: "node", outfile });
   globalThis.WebSocket ??= WebSocket; // for Hocuspocus on Node.js 20
   const { Editor } = await import(pathToFileURL(outfile));
   return {

@@ -11,6 +11,8 @@ import { setTimeout as sleep } from "node:timers/promises";
  * @property {boolean} [separate] whether each member has a document of its own
  */
 
+const aftermath = 50; // ms
+
 /** Waits, for at most 5 s, until the browser has started or has closed the earlier tabs. @param {() => number} cpu */
 async function untilIdle(cpu) {
   for (let i = 0; i < 10; i++) {
@@ -25,17 +27,39 @@ async function untilIdle(cpu) {
  * @param {import("./editors.mjs").Editors} host @param {Group} group
  * @returns {Promise<{ editors: Editor[], opening: number }>}
  */
-export async function openAll(host, { subject, server, members, separate }) {
+export async function openAll(host, group) {
   await untilIdle(await host.clock());
+  const began = performance.now();
+  const editors = await openInOrder(host, group);
+  return { editors, opening: performance.now() - began };
+}
+
+/** @param {import("./editors.mjs").Editors} host @param {Group} group @returns {Promise<Editor[]>} */
+async function openInOrder(host, { subject, server, members, separate }) {
   const shared = randomUUID();
   const editors = [];
-  const began = performance.now();
   while (editors.length < members) {
     const editor = await host.create();
     await editor.call("open", { subject, url: server.url, name: separate ? randomUUID() : shared, timed: true });
     editors.push(editor);
   }
-  return { editors, opening: performance.now() - began };
+  return editors;
+}
+
+/**
+ * Returns the CPU time, in ms, that one member takes to connect and open an empty document. It is the mean of several,
+ * and includes their garbage collection, the other threads, and what follows just after the sync.
+ * @param {import("./editors.mjs").Editors} host @param {Group} group
+ */
+export async function measureOpeningCpu(host, group) {
+  const cpu = await host.clock();
+  await untilIdle(cpu);
+  const before = cpu();
+  const editors = await openInOrder(host, { ...group, separate: true });
+  await sleep(aftermath);
+  const spent = cpu() - before;
+  await closeAll(editors);
+  return spent / group.members;
 }
 
 /** @param {Editor[]} editors */

@@ -1,8 +1,10 @@
 // Compares a stored Yjs document on hyroute and on Hocuspocus with SQLite, in turns, both with default settings.
 //
-//   node bench/yjs/run.mjs [--parts document,opening,start,editors,copies] [--subjects hocuspocus,hyroute] ...
+//   node bench/yjs/run.mjs [--parts document,visits,cpu,opening,start,editors,copies] [--subjects NAMES] ...
 //
 // document  writes a document of --edits edits in a tab, and opens it --opens times
+// visits    a tab opens a document over a long link, on a first and a repeated visit, --visits times each
+// cpu       the CPU time of a client in this process for connecting and opening an empty document
 // opening   --members clients in this process open one document, and as many separate ones
 // start     --editors tabs open one document, and type for ten seconds
 // editors   --editors tabs type for --warm seconds, and then for --seconds, which are reported
@@ -10,8 +12,9 @@
 //           --rooms gives members:writers. With more writers the clients fall behind, and a server that sends in
 //           batches would seem cheaper.
 //
-// All parts but the first report the samples of --runs runs together.
-// The subject hyroute-relay has `directLimit: 0`. --dist is another build's web/dist, and $HYROUTE its command.
+// All parts but the first two report the samples of --runs runs together.
+// The subjects are hocuspocus and hyroute. A third, hyroute-relay, has `directLimit: 0` and no page for `visits`.
+// --dist is another build's web/dist, and $HYROUTE its command.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,20 +24,22 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { median } from "../median.mjs";
 import { inTabs, inThisProcess } from "./editors.mjs";
-import { measureOpening } from "./opening.mjs";
+import { measureOpening, measureOpeningCpu } from "./opening.mjs";
 import { mean, quantile, report } from "./report.mjs";
 import { startHocuspocus, startHyroute } from "./servers.mjs";
 import { editsPerSecond, measureTyping, warmUpServer } from "./typing.mjs";
+import { linkShape, startVisitor, textLength } from "./visits.mjs";
 
 /** @typedef {import("./typing.mjs").Second} Second */
 /** @typedef {Awaited<ReturnType<typeof measureTyping>>} Typing */
 
 const defaults = {
-  parts: "document,opening,start,editors,copies",
+  parts: "document,visits,cpu,opening,start,editors,copies",
   subjects: "hocuspocus,hyroute",
   dist: fileURLToPath(new URL("../../web/dist", import.meta.url)),
   edits: 100_000,
   opens: 9,
+  visits: 7,
   members: 100,
   editors: 10,
   rooms: "10:10,100:3",
@@ -45,8 +50,8 @@ const defaults = {
 const options = Object.entries(defaults).map(([name, value]) => [name, { type: "string", default: `${value}` }]);
 const { values } = parseArgs({ options: Object.fromEntries(options) });
 const [dist, subjects] = [resolve(values.dist), values.subjects.split(",")];
-const numeric = ["edits", "opens", "members", "editors", "runs", "warm", "seconds"];
-const [edits, opens, members, editors, runs, warm, seconds] = numeric.map((name) => count(name, values[name]));
+const numeric = ["edits", "opens", "visits", "members", "editors", "runs", "warm", "seconds"];
+const [edits, opens, visits, members, editors, runs, warm, seconds] = numeric.map((name) => count(name, values[name]));
 const rooms = values.rooms.split(",").map((room) => room.split(":").map((text) => count("rooms", text)));
 const editsPerSample = 2500;
 const firstSeconds = 10;
@@ -81,10 +86,10 @@ async function inTurns(round, measure) {
   return results;
 }
 
-/** @type {<T>(measure: (subject: string) => Promise<T>) => Promise<Map<string, T[]>>} */
-async function inRuns(measure) {
+/** @type {<T>(measure: (subject: string) => Promise<T>, times?: number) => Promise<Map<string, T[]>>} */
+async function inRuns(measure, times = runs) {
   const results = new Map(subjects.map((subject) => [subject, []]));
-  for (let run = 0; run < runs; run++) {
+  for (let run = 0; run < times; run++) {
     for (const [subject, result] of await inTurns(run, measure)) results.get(subject).push(result);
   }
   return results;
@@ -141,6 +146,38 @@ async function compareDocuments(tabs) {
     "open when connected, ms": (samples) => median(samples.map(({ loading }) => loading)),
     "connect and open in a new page, ms": (samples) => median(samples.map(({ total }) => total)),
   });
+}
+
+async function compareVisits() {
+  assert.ok(!subjects.includes("hyroute-relay"), "the part visits has no page for hyroute-relay");
+  const authors = await inThisProcess(dist, folder);
+  const visitor = await startVisitor(dist, mkdtempSync(join(folder, "profile-")));
+  const measure = (subject) => visitor.measure(authors, subject, servers[subject].url);
+  try {
+    await inTurns(0, measure); // lets the browser finish its own start
+    const results = await inRuns(measure, visits);
+    const link = `${linkShape.roundTrip} ms and ${linkShape.megabits} Mbit/s`;
+    console.log(`A tab opens a document of ${textLength} letters with one other member, at ${link}`);
+    for (const kind of ["repeated", "first"]) {
+      const at = (moment) => (samples) => median(samples.map((sample) => sample[kind][moment]));
+      report(results, {
+        [`${kind} visit: the script runs, median ms`]: at("script"),
+        [`${kind} visit: the text is shown`]: at("shown"),
+        [`${kind} visit: synced`]: at("synced"),
+      });
+    }
+  } finally {
+    await visitor.close();
+  }
+}
+
+async function compareCpu() {
+  const clients = await inThisProcess(dist, folder);
+  const measure = (subject) => measureOpeningCpu(clients, { subject, server: servers[subject], members });
+  await inTurns(0, measure); // compiles the code
+  const results = await inRuns(measure);
+  console.log(`A client in Node.js connects and opens an empty document, ${members} times in each run`);
+  report(results, { "the client's CPU, median ms": median });
 }
 
 async function compareOpenings() {
@@ -208,6 +245,8 @@ async function compareCopies() {
 
 const parts = {
   document: () => withBrowser(compareDocuments),
+  visits: compareVisits,
+  cpu: compareCpu,
   opening: compareOpenings,
   start: () => withBrowser(compareStarts),
   editors: () => withBrowser(compareEditors),

@@ -12,10 +12,19 @@ function executable() {
 
 /** Starts Chromium with a profile of its own, and with `more` arguments, `without` some of those that Playwright gives. */
 export function browser(more = [], without = []) {
-  return chromium.launch({
+  return chromium.launch(launchOptions(more, without));
+}
+
+/** Starts Chromium with its profile in `folder`. Unlike the private contexts of `browser`, it caches on disk. */
+export function browserWithProfile(folder) {
+  return chromium.launchPersistentContext(folder, launchOptions([], []));
+}
+
+function launchOptions(more, without) {
+  return {
     executablePath: process.env["CHROMIUM"] || executable(),
     chromiumSandbox: process.getuid?.() !== 0,
     ignoreDefaultArgs: without,
     args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", ...more],
-  });
+  };
 }

@@ -1,0 +1,88 @@
+// Visits a page that shows a stored document, over a long link: first with empty caches, and then once more.
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { brotliCompressSync } from "node:zlib";
+import { browserWithProfile } from "../../web/test/real/chromium.mjs";
+import { serve } from "../../web/test/real/serve.mjs";
+import { DistantLink } from "./distant.mjs";
+import { bundle } from "./editors.mjs";
+
+/** @typedef {{ script: number, shown: number, synced: number }} Visit in milliseconds since the navigation */
+/** @typedef {{ first: Visit, repeated: Visit }} Visits */
+
+export const linkShape = { roundTrip: 100, megabits: 10 };
+const text = Array.from({ length: 1800 }, (_, i) => `word${i * 7919}`).join(" ");
+export const textLength = text.length;
+// For a tab's process to start, and for the last visitor's departure to reach the server.
+const rest = 500;
+const visitLimit = 30_000;
+
+// hyroute's page follows "Starting faster" in docs/install.md.
+const preload = '<link rel="preload" href="/hyroute.wasm" as="fetch" type="application/wasm" crossorigin>';
+const hints = { hocuspocus: "", hyroute: preload };
+
+/** Serves both pages alike: the HTML is not cached, and all else is cached and in brotli. @param {string} dist */
+async function servePages(dist) {
+  const headers = { "content-encoding": "br", "cache-control": "max-age=3600, immutable" };
+  const module = readFileSync(join(dist, "hyroute.wasm.br"));
+  const files = { "/hyroute.wasm": { type: "application/wasm", body: module, headers } };
+  for (const [subject, hint] of Object.entries(hints)) {
+    const alias = { hyroute: join(dist, "hyroute.js") };
+    const { outputFiles } = await bundle(dist, `pages/${subject}.js`, { alias, minify: true, write: false });
+    const body = brotliCompressSync(outputFiles[0].contents);
+    files[`/${subject}.js`] = { type: "text/javascript", body, headers };
+    const html = `<link rel="icon" href="data:,"><script type="module" src="/${subject}.js"></script>${hint}`;
+    files[`/${subject}`] = { type: "text/html", body: `<!doctype html>${html}` };
+  }
+  return serve(files);
+}
+
+/** @param {import("playwright-core").BrowserContext} browser @param {string} url @returns {Promise<Visit>} */
+async function visit(browser, url) {
+  const page = await browser.newPage();
+  page.on("pageerror", console.error);
+  await page.addInitScript("globalThis.times = new Promise((resolve) => (globalThis.visited = resolve))");
+  await sleep(rest);
+  await page.goto(url, { waitUntil: "commit" });
+  const times = await page.waitForFunction("times", null, { timeout: visitLimit });
+  const result = await times.jsonValue();
+  await page.goto("about:blank");
+  await page.close();
+  return result;
+}
+
+/**
+ * Starts a browser with a profile on disk, because a private window keeps no compiled code.
+ * @param {string} dist @param {string} profile a new folder
+ */
+export async function startVisitor(dist, profile) {
+  const [site, browser] = await Promise.all([servePages(dist), browserWithProfile(profile)]);
+  return {
+    /**
+     * Both visits to a new document, whose author stays in it, beside the server.
+     * @param {import("./editors.mjs").Editors} authors @param {string} subject @param {string} server its URL
+     * @returns {Promise<Visits>}
+     */
+    async measure(authors, subject, server) {
+      const name = randomUUID();
+      const author = await authors.create();
+      await author.call("open", { subject, url: server, name });
+      await author.call("paste", text);
+      const link = new DistantLink(linkShape);
+      try {
+        // The new port makes a new origin, for which the browser has nothing cached or stored.
+        const url = await link.to(`${site.url}${subject}`);
+        const parameters = new URLSearchParams({ url: await link.to(server), name, length: text.length });
+        const first = await visit(browser, `${url}#${parameters}`);
+        const repeated = await visit(browser, `${url}#${parameters}`);
+        return { first, repeated };
+      } finally {
+        link.close();
+        await author.close();
+      }
+    },
+    close: () => browser.close().then(site.close),
+  };
+}
