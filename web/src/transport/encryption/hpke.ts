@@ -10,6 +10,7 @@ const nativeAttempts = 3;
 type Suite = CipherSuite<never>;
 const native = new CipherSuite(KEM_DHKEM_X25519_HKDF_SHA256, KDF_HKDF_SHA256, AEAD_EXPORT_ONLY) as unknown as Suite;
 let fallback: Suite | undefined;
+let nativeWorks = false;
 
 /** Returns the AES key of an encapsulation. */
 export type Decapsulate = (enc: Bytes, info: Bytes) => Promise<Bytes>;
@@ -40,9 +41,11 @@ export function decapsulate(suite: Suite, pair: KeyPair<never>, enc: Bytes, info
 
 /** Downloads the script suite if this browser needs it. WebCrypto is withheld from insecure origins. */
 export async function prepareSuite(): Promise<void> {
+  if (nativeWorks) return;
   try {
     // Node.js 20 refuses the ArrayBuffers of another realm, which is where jsdom tests run.
     await Promise.all([crypto.subtle.digest("SHA-256", new ArrayBuffer(0)), generatePair(false)]);
+    nativeWorks = !fallback;
   } catch {
     fallback = (await loadFallbackCiphers()).x25519 as Suite;
   }
