@@ -32,29 +32,35 @@ export async function claimKey(warn: (warning: Warning) => void, lost: () => voi
     else if (globalThis.isSecureContext) notKept("key-not-kept", "IndexedDB is unavailable or blocked");
     return temporary();
   }
+  const taking = takeSlot(locks, lost);
+  // The database opens while the lock is awaited: each takes a new page many milliseconds.
+  const loading = withDatabase(async (database) => loadKey(database, (await taking).slot));
+  loading.catch(() => undefined); // reported below
   let taken: Slot;
   try {
-    taken = await takeSlot(locks, lost);
+    taken = await taking;
   } catch (cause) {
     notKept("no-web-locks", "the browser denied access to Web Locks", cause);
     return temporary();
   }
-  const { slot, lease } = taken;
+  const { lease } = taken;
   try {
-    const key = await withDatabase(async (database) => {
-      const [kept] = await database.read(["keys"], (keys) => [keys.get(slot)]);
-      const key = await keyOf(kept as KeyPair | undefined);
-      // Awaited, or a page that reloads right after its first connect would lose the address it has just given out.
-      if (!kept) await database.write("keys", (keys) => keys.add(key.pair, slot));
-      return key;
-    });
-    return { ...key, lease, stable: true };
+    return { ...(await loading), lease, stable: true };
   } catch (cause) {
     lease.release();
     if (cause instanceof HyrouteError) throw cause;
     notKept("key-not-kept", `the key could not be read from or written to IndexedDB (${messageOf(cause)})`, cause);
     return temporary();
   }
+}
+
+/** Reads the key of a slot whose lock this page holds, or makes and stores one. */
+async function loadKey(database: Database, slot: number): Promise<Key> {
+  const [kept] = await database.read(["keys"], (keys) => [keys.get(slot)]);
+  const key = await keyOf(kept as KeyPair | undefined);
+  // Awaited, or a page that reloads right after its first connect would lose the address it has just given out.
+  if (!kept) await database.write("keys", (keys) => keys.add(key.pair, slot));
+  return key;
 }
 
 // A stored seed stays in use when the browser gains Ed25519, so that the address does not change.

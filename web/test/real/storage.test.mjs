@@ -101,6 +101,27 @@ for (const [cleanup, more] of remounts) {
   });
 }
 
+test("the database of keys opens before the lock of a key is granted", async (t) => {
+  const page = await open(t);
+  await page.evaluate(() => {
+    const [openDatabase, request] = [indexedDB.open.bind(indexedDB), navigator.locks.request.bind(navigator.locks)];
+    const opening = Promise.withResolvers();
+    indexedDB.open = (...parameters) => {
+      opening.resolve();
+      return openDatabase(...parameters);
+    };
+    navigator.locks.request = (...parameters) => opening.promise.then(() => request(...parameters));
+  });
+  // A node's handshake would open the same database, for its domain.
+  const warnings = await page.evaluate(async () => {
+    const codes = [];
+    const options = { domain: "localhost", warning: ({ code }) => codes.push(code) };
+    await hyroute.connect(`ws://${location.host}/no-node`, options);
+    return codes;
+  });
+  assert.deepEqual(warnings, []);
+});
+
 test("a second runtime in a page gets its own key, which the tab uses after a reload", async (t) => {
   const page = await open(t);
   const [first, second] = [await connect(page), await connect(page)];
