@@ -5,7 +5,7 @@ import type { Untyped } from "./base/message.ts";
 import { badOption } from "./base/options.ts";
 import type { CompiledModule, ModuleSource } from "./core/module.ts";
 import { beside, prepare } from "./core/module-loader.ts";
-import { rehearse } from "./core/rehearsal.ts";
+import { warmUp } from "./core/rehearsal.ts";
 import type { Runtime } from "./runtime.ts";
 import { start } from "./startup.ts";
 import { StoredSession } from "./stored-session.ts";
@@ -42,5 +42,5 @@ export async function connect<App extends ValidSchema<App> = Untyped, Own extend
 export function load(module: ModuleSource = beside()): Promise<CompiledModule> {
   prepareWebRtc();
   // Without it a first message takes longer.
-  return prepare(module, (code) => rehearse(code).catch(() => undefined));
+  return prepare(module, (code) => warmUp(code, true));
 }

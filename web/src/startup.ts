@@ -10,6 +10,7 @@ import { Home } from "./core/home.ts";
 import { Machine } from "./core/machine.ts";
 import { type CompiledModule, checkAllowed, Door } from "./core/module.ts";
 import { instantiate, isOwnPromise } from "./core/module-loader.ts";
+import { warmUp } from "./core/rehearsal.ts";
 import { lines } from "./core/trace.ts";
 import { encodeOpen } from "./core/wire.ts";
 import { Runtime } from "./runtime.ts";
@@ -17,6 +18,7 @@ import { believe, claimKey, recallDomain } from "./storage/keystore.ts";
 import { LastAct } from "./storage/last-act.ts";
 import type { SavedSession } from "./storage/saved-session.ts";
 import { FirstStub } from "./transport/carriers.ts";
+import { isPage } from "./transport/encryption/encryptor.ts";
 import { prepareSuite } from "./transport/encryption/hpke.ts";
 import { tokenSource } from "./transport/login.ts";
 import type { Opening } from "./transport/opening.ts";
@@ -75,6 +77,7 @@ class Startup {
   readonly #first: FirstStub;
   #client: Client | undefined;
   #failed = false;
+  #awaitsHandshake = true;
   // Set once a core has started.
   #module: CompiledModule | undefined;
 
@@ -96,8 +99,7 @@ class Startup {
   async run(session?: Session): Promise<Runtime> {
     const { seed, keep, policy, name, module } = this.#options;
     const instance = instantiate(module, (late) => !this.#failed && !this.#client?.ended && (!late || this.#offline));
-    const warmUp = this.#options.direct === false ? undefined : setTimeout(prepareWebRtc, slowModule);
-    instance.catch(ignore).then(() => clearTimeout(warmUp));
+    this.#useIdleTime(instance);
     const lost = (): unknown =>
       this.#client?.stop(new HyrouteError("superseded", "another page took this runtime's key"));
     const key = Identity.load(seed, () => claimKey(this.#warn, lost));
@@ -138,6 +140,13 @@ class Startup {
     }
   }
 
+  /** While a page waits for the module or for the node, it does work that would otherwise delay its first messages. */
+  #useIdleTime(instance: Promise<Door>): void {
+    const timer = this.#options.direct === false ? undefined : setTimeout(prepareWebRtc, slowModule);
+    instance.catch(ignore).then(() => clearTimeout(timer));
+    if (isPage) instance.then((door) => warmUp(door.module, this.#awaitsHandshake), ignore);
+  }
+
   // While the node cannot be reached either, it is the network that fails.
   get #offline(): boolean {
     const { acceptance } = this.#first.stub;
@@ -162,6 +171,7 @@ class Startup {
     const url = this.#url;
     const wanted = this.#options.domain;
     const announced = await this.#first.stub.handshake.catch(ignore);
+    this.#awaitsHandshake = false;
     const domain = announced ? believe(announced, url, wanted) : wanted;
     if (domain) return { domain, certain: true };
     return {

@@ -7,6 +7,13 @@ const apart = 5; // ms from step to step: as long as an acknowledgement waits fo
 const until = 40;
 const wall = 1_700_000_000_000;
 const nothing = () => undefined;
+const used = new WeakSet<WebAssembly.Module>();
+
+/** Notes that a module is about to be used. Before its first use, rehearses if the caller has time for that. */
+export function warmUp(module: WebAssembly.Module, hasTime: boolean): void {
+  if (hasTime && !used.has(module)) rehearse(module).catch(nothing);
+  used.add(module);
+}
 
 /**
  * Has the engine compile what a first message takes there and back: two machines that nobody else hears of send each other one. An engine
