@@ -2,7 +2,7 @@ import { waitAtMost } from "../base/async.ts";
 import { type Bytes, viewOf } from "../base/bytes.ts";
 import { HyrouteError, messageOf, type Warning } from "../base/errors.ts";
 import { answerCode, answerText, readJson, type Json } from "../base/json.ts";
-import type { Event, Status } from "../base/lines.ts";
+import type { Status } from "../base/lines.ts";
 import { Outflow } from "./outflow.ts";
 import { type Acceptance, closeReason, connectionError, openRefusal } from "./connection-errors.ts";
 import { EncryptedRelay } from "./encryption/encrypted-relay.ts";
@@ -12,7 +12,7 @@ import { watchNetworkChanges } from "./network-changes.ts";
 import { type Link, takesFrames } from "./node-link.ts";
 import { type Entry, readEntry, readNotification } from "./node-messages.ts";
 import { type Answered, Questions } from "./node-questions.ts";
-import { applyAllowance, applyIceServers, applyPeerUpdate } from "./node-updates.ts";
+import { applyAllowance, applyIceServers, applyPeerUpdate, type UpdateHooks } from "./node-updates.ts";
 import type { Opening } from "./opening.ts";
 import { Relay } from "./relay.ts";
 import { SocketMonitor } from "./socket-monitor.ts";
@@ -31,26 +31,16 @@ const firstId = 3;
 const pinMismatch = 421;
 
 /** What a node stub starts from. */
-export interface NodeStubOptions {
+export interface NodeStubOptions extends UpdateHooks {
   /** One URL, or those of a cluster joined by spaces. */
   url: string;
   WebSocket: typeof WebSocket;
   opening: Promise<Opening>;
-  /** This is the runtime's own node, the only one trusted to name a sender's user. */
-  home?: boolean;
   token?: TokenSource | undefined;
   /** The node accepted the runtime, or the connection failed. */
   accepted(state: Acceptance): void;
-  /** A peer's login ended or changed. */
-  revoked?(peer: string): void;
-  /** The node confirms that a direct peer may send. */
-  permitted?(body: Record<string, unknown>): void;
-  /** Something for the machine, once there is one. */
-  push(make: (stub: number) => Event, payload?: Bytes): void;
   /** A JSON message that answers no question of this stub. */
   received(json: Json, stub: NodeStub): void;
-  /** The node names servers that help to set up peer connections: when it takes an open, and before their credentials run out. */
-  opened(iceServers: unknown[]): void;
   warn(warning: Warning): void;
 }
 
