@@ -92,6 +92,10 @@ type LogSummary struct {
 	MaxBytes      int    `json:"maxBytes"`
 }
 
+// LogLane carries the answers of medium size, and the reads that do not wait. Such a read shows the service's session
+// that its client has restarted. The answer would otherwise wait a round trip for the restart probe.
+const LogLane = "hyroute.log"
+
 // A LogAnswer is the response to a LogRequest. The answer to a read is followed by batches, or by the first part of a
 // snapshot, or with LogRequest.Tail by both.
 type LogAnswer struct {

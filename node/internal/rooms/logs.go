@@ -255,7 +255,7 @@ func laneOf(size int) string {
 	case size <= 4<<10:
 		return ""
 	case size <= 64<<10:
-		return "hyroute.log"
+		return roomwire.LogLane
 	}
 	return "hyroute.log-bulk"
 }

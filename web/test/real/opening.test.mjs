@@ -1,6 +1,6 @@
 // The round trips from `connect` until the first use, with the WebSocket upgrade as the first.
 import assert from "node:assert/strict";
-import { createHmac, randomUUID } from "node:crypto";
+import { createHmac, randomBytes, randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,6 +13,8 @@ import { freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
 import { assertRoundTrips } from "./flights.mjs";
 
 const module = await load();
+// Too large for the default lane, and small enough for a first flight.
+const text = "hello".repeat(1000);
 const signingKey = randomUUID();
 const folder = mkdtempSync(join(tmpdir(), "hyroute-opening-"));
 const config = join(folder, "node.yaml");
@@ -31,9 +33,14 @@ class Scene {
   name = randomUUID();
   #attempt;
   #setup;
+  #seed;
 
-  /** @param {import("./flights.mjs").Attempt} attempt @param {Setup} setup @param {import("hyroute").Runtime} near */
-  constructor(attempt, setup, near) {
+  /**
+   * @param {import("./flights.mjs").Attempt} attempt @param {Setup} setup @param {import("hyroute").Runtime} near
+   * @param {Uint8Array | undefined} seed Of the distant client's key.
+   */
+  constructor(attempt, setup, near, seed) {
+    this.#seed = seed;
     this.#attempt = attempt;
     this.#setup = setup;
     this.near = near;
@@ -44,7 +51,8 @@ class Scene {
   /** Connects through the proxy. */
   async far() {
     const name = this.#setup.named ? randomUUID() : undefined;
-    const me = await connect(this.#attempt.url, { module, direct: false, name, ...this.#setup.options });
+    const options = { module, direct: false, name, seed: this.#seed };
+    const me = await connect(this.#attempt.url, { ...options, ...this.#setup.options });
     this.#attempt.after(() => me.close());
     return me;
   }
@@ -65,7 +73,7 @@ class Scene {
   async write(store = true, name = this.name) {
     const provider = this.open(this.near, store, name);
     await provider.whenSynced;
-    provider.doc.getText().insert(0, "hello");
+    provider.doc.getText().insert(0, text);
     if (store) await provider.whenSaved;
     return provider;
   }
@@ -74,7 +82,7 @@ class Scene {
   async sync(me, store = true, name = this.name) {
     const provider = this.open(me, store, name);
     await provider.whenSynced;
-    assert.equal(provider.doc.getText().toString(), "hello");
+    assert.equal(provider.doc.getText().toString(), text);
   }
 }
 
@@ -117,7 +125,7 @@ async function readLog(s) {
   await written.append("first");
   let position;
   for await (const item of written.read({ follow: false })) position = item.position;
-  await written.snapshot(position, "summary");
+  await written.snapshot(position, text);
   await written.append("second");
   await s.count(async () => {
     const log = await (await s.join(await s.far())).openLog();
@@ -149,7 +157,7 @@ async function showText(s) {
   await s.count(async () => {
     const { doc } = s.open(await s.far());
     await new Promise((resolve) => doc.once("update", resolve));
-    assert.equal(doc.getText().toString(), "hello");
+    assert.equal(doc.getText().toString(), text);
   });
 }
 
@@ -209,10 +217,13 @@ async function startCluster() {
   return nodes;
 }
 
-/** @typedef {{ name: string, start(): Promise<Node[]>, options?: object, secret?: string, named?: true }} Setup */
+/**
+ * @typedef {{ name: string, start(): Promise<Node[]>, options?: object, secret?: string, named?: true,
+ *   returns?: true }} Setup
+ */
 /** @type {Setup[]} */
 const setups = [
-  { name: "anonymous", start: () => startSingle([]) },
+  { name: "anonymous, on a first and a second visit", start: () => startSingle([]), returns: true },
   {
     name: "with a name, a token function and a secret",
     named: true,
@@ -236,8 +247,14 @@ for (const setup of setups) {
       await Promise.all(nodes.map((node) => node.kill()));
     });
     for (const [name, limit, row] of rows) {
-      test(`${name}: ${limit}`, () =>
-        assertRoundTrips(nodes.at(-1).url, limit, (attempt) => row(new Scene(attempt, setup, near))));
+      test(`${name}: ${limit}`, async () => {
+        const seed = setup.returns && randomBytes(32);
+        const visit = (most) =>
+          assertRoundTrips(nodes.at(-1).url, most, (attempt) => row(new Scene(attempt, setup, near, seed)));
+        await visit(limit);
+        // Deliveries have a lane of their own, on which the node first probes a runtime that has restarted.
+        if (setup.returns) await visit(row === consumeOne ? limit + 1 : limit);
+      });
     }
   });
 }

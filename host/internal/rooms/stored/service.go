@@ -71,6 +71,9 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 	if isRead {
 		out.Deadline = readTimeout
 	}
+	if q.Do == roomwire.LogRead && !q.Wait {
+		out.Lane = roomwire.LogLane
+	}
 	var answer roomwire.LogAnswer
 	for maybe := false; ; maybe = true {
 		if err := s.ended(ctx); err != nil {

@@ -15,6 +15,10 @@ const passingReasons = /^(?:unavailable|login-required|rate-limit|too-many-reque
 const finalCodes = /^(?:closed|refused|too-big|unsupported-payload)$/;
 const noPayload = new Uint8Array();
 
+// The lane of the service's answers of medium size. A read on it shows the service's session that this runtime has
+// restarted. The answer would otherwise wait a round trip for the restart probe.
+const answerLane = "hyroute.log";
+
 export interface Request {
   readonly do: "info" | "append" | "read" | "fetch" | "snapshot" | "delete" | "delete-permanently";
   readonly [field: string]: unknown;
@@ -85,6 +89,7 @@ export class LogService {
       value: encodeRequest({ ...request, ...this.#room }, payload),
       relayOnly: true,
       lazy: true, // only the answer counts
+      lane: request.do === "read" && !request.wait ? answerLane : undefined,
       deadline: isRead(request) ? readDeadline : requestDeadline,
       signal,
     });
