@@ -40,7 +40,7 @@ func (o *turnOptions) config() (*turn.Config, error) {
 	c := &turn.Config{Listen: o.listen, Private: o.private}
 	if o.ip != "" {
 		ip, err := netip.ParseAddr(o.ip)
-		if err != nil || ip.IsUnspecified() || ip.IsMulticast() {
+		if err != nil || ip.Unmap().IsUnspecified() || ip.IsMulticast() {
 			return nil, fmt.Errorf("--turn-ip %s: expected an IP address that clients can reach, such as 203.0.113.7",
 				o.ip)
 		}

@@ -30,34 +30,38 @@ func isPrivate(ip netip.Addr) bool {
 	return !ip.IsGlobalUnicast() || ip.IsPrivate() || slices.ContainsFunc(reserved, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// destinations decides where relayed packets may be sent.
+// destinations decides where relayed packets may be sent, apart from the allocations of this server, which hairpin
+// serves.
 type destinations struct {
-	own     map[netip.Addr]bool // this host's public addresses, and the advertised one
-	ports   PortRange           // the ports of relayed addresses on this host
-	private bool
+	advertised netip.Addr // may belong to a NAT that forwards its ports to this host
+	host       hostAddresses
+	private    bool
 }
 
-// permit is a turn.PermissionHandler. It is called for each peer and sees only the IP address, so packet checks the
-// port.
+func newDestinations(advertised netip.Addr, private bool) *destinations {
+	return &destinations{advertised: advertised, host: hostAddresses{list: net.InterfaceAddrs}, private: private}
+}
+
+// permit is a turn.PermissionHandler. A permission covers all ports of an address, and two runtimes that both use this
+// server need one for the advertised address. Each packet is therefore checked again.
 func (d *destinations) permit(_ net.Addr, peer net.IP) bool {
 	ip, ok := netip.AddrFromSlice(peer)
-	return ok && d.address(ip.Unmap())
+	return ok && (ip.Unmap() == d.advertised || d.address(ip.Unmap()))
 }
 
 func (d *destinations) address(ip netip.Addr) bool {
 	one := ip.IsGlobalUnicast() || ip.IsLoopback() || ip.IsLinkLocalUnicast() // neither multicast nor unspecified
-	return d.own[ip] || d.private && one || !isPrivate(ip)
+	return d.private && one || !isPrivate(ip)
 }
 
-// packet reports whether a packet may be sent to an address and port. Unless private is set, only relayed addresses may
-// be reached on this host, which two runtimes need if both use this server. Other services on the host may rely on a
-// firewall that the relay would bypass.
-func (d *destinations) packet(to netip.AddrPort) bool {
-	ip := to.Addr().Unmap()
-	if d.own[ip] && !d.private {
-		return to.Port() >= d.ports.First && to.Port() <= d.ports.Last
+// packet reports whether a packet that is for no allocation may be sent to an address. Unless private is set, it must
+// leave this host, whose other programs may rely on a firewall that the relay would bypass.
+func (d *destinations) packet(to netip.Addr) bool {
+	ip := to.Unmap()
+	if !d.address(ip) {
+		return false
 	}
-	return d.address(ip)
+	return d.private || ip != d.advertised && !d.host.contains(ip)
 }
 
 // ErrNoAddress is returned by PublicIP and Start if no network interface has an address that clients could reach.
@@ -85,19 +89,4 @@ func PublicIP() (netip.Addr, error) {
 		return best, ErrNoAddress
 	}
 	return best, nil
-}
-
-// ownAddresses returns this host's public addresses, and ip, which is the address advertised to clients.
-func ownAddresses(ip netip.Addr) map[netip.Addr]bool {
-	own := map[netip.Addr]bool{ip: true}
-	all, err := net.InterfaceAddrs()
-	if err != nil {
-		return own
-	}
-	for _, a := range all {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil && !isPrivate(prefix.Addr().Unmap()) {
-			own[prefix.Addr().Unmap()] = true
-		}
-	}
-	return own
 }

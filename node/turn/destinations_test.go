@@ -8,8 +8,9 @@ import (
 
 func TestDestinations(t *testing.T) {
 	own := netip.MustParseAddr("198.41.0.4")
-	d := &destinations{own: map[netip.Addr]bool{own: true}, ports: PortRange{50000, 50009}}
-	private := &destinations{own: d.own, ports: d.ports, private: true}
+	d := newDestinations(own, false)
+	d.host.list = interfaces("198.41.1.7/24", "2606:4700:1::7/64", "198.41.2.0/31")
+	private := newDestinations(own, true)
 	for _, test := range []struct {
 		to         string
 		ok, inside bool // by default, and with Private
@@ -47,16 +48,20 @@ func TestDestinations(t *testing.T) {
 	if d.permit(nil, nil) {
 		t.Error("no address is permitted")
 	}
-	for port, want := range map[uint16]bool{53: false, 49999: false, 50000: true, 50009: true, 50010: false} {
-		if got := d.packet(netip.AddrPortFrom(own, port)); got != want {
-			t.Errorf("port %d of the server: %t", port, got)
+	for to, want := range map[string]bool{
+		"198.41.0.4": false, "::ffff:198.41.0.4": false, // advertised
+		"198.41.1.7": false, "::ffff:198.41.1.7": false, "2606:4700:1::7": false, "198.41.2.0": false, // interfaces
+		"198.41.1.255": false, "198.41.1.0": false, "2606:4700:1::": false, // their broadcast and anycast addresses
+		"198.41.1.8": true, "2606:4700:1::8": true, "198.41.2.1": true, // their neighbours, such as other members
+		"10.0.0.1": false, "::ffff:8.8.8.8": true,
+	} {
+		ip := netip.MustParseAddr(to)
+		if got := d.packet(ip); got != want {
+			t.Errorf("a packet to %s: %t", to, got)
 		}
-	}
-	if !private.packet(netip.AddrPortFrom(own, 53)) {
-		t.Error("port 53 of the server, private: refused")
-	}
-	if d.packet(netip.MustParseAddrPort("10.0.0.1:50000")) || !d.packet(netip.MustParseAddrPort("[::ffff:8.8.8.8]:53")) {
-		t.Error("packets do not go where their permissions do")
+		if !private.packet(ip) {
+			t.Errorf("a packet to %s, private: refused", to)
+		}
 	}
 }
 

@@ -3,8 +3,8 @@
 // reachable from the internet.
 //
 // [Start] returns a [Server], which also answers STUN. [ServeSTUN] answers STUN without relaying. The goroutines of
-// pion/turn read the sockets and call into this package concurrently. The allocation counts (quota) and the table of
-// open relay ports (hairpin) each have their own lock.
+// pion/turn read the sockets and call into this package concurrently. The allocation counts (quota), the table of
+// open relay ports (hairpin) and the list of the host's addresses each have their own lock.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package turn

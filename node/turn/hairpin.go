@@ -41,18 +41,19 @@ func (h *hairpin) remove(port uint16) {
 	delete(h.ports, port)
 }
 
-// write sends a packet. A packet for another allocation of this server goes to the local address.
-func (h *hairpin) write(socket *net.UDPConn, packet []byte, to netip.AddrPort) (int, error) {
-	ip := to.Addr().Unmap()
-	if ip == h.public {
-		// The lock is held during the write, so that no other local program can take over the port and get the packet.
-		h.mu.RLock()
-		defer h.mu.RUnlock()
-		if h.ports[to.Port()] {
-			ip = h.local
-		}
+// deliver sends a packet to the local address if it is for an open allocation of this server, and reports whether it is.
+func (h *hairpin) deliver(socket *net.UDPConn, packet []byte, to netip.AddrPort) (isAllocation bool, err error) {
+	if to.Addr().Unmap() != h.public {
+		return false, nil
 	}
-	return socket.WriteToUDPAddrPort(packet, netip.AddrPortFrom(ip, to.Port()))
+	// The lock is held during the write, so that no other local program can take over the port and get the packet.
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if !h.ports[to.Port()] {
+		return false, nil
+	}
+	_, err = socket.WriteToUDPAddrPort(packet, netip.AddrPortFrom(h.local, to.Port()))
+	return true, err
 }
 
 // source returns a packet's source address as the client must see it: the public address if an allocation of this

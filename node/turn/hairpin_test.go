@@ -46,10 +46,16 @@ func TestAllocationsMeetBehindANATWithoutHairpin(t *testing.T) {
 	expectPacket(t, a, "reply", b.LocalAddr())
 }
 
-// The range of ports is shared with other local programs. They are neither reached nor taken for an allocation.
+// A program that takes the port of an ended allocation is neither reached nor taken for an allocation.
 func TestHairpinIsOnlyForOpenAllocations(t *testing.T) {
+	for _, advertised := range []netip.Addr{behindNAT, loopback} {
+		checkEndedAllocation(t, advertised)
+	}
+}
+
+func checkEndedAllocation(t *testing.T, advertised netip.Addr) {
 	ports := PortRange{49152, 65535}
-	r := newRelays(behindNAT, loopback, ports, &destinations{own: map[netip.Addr]bool{behindNAT: true}, ports: ports})
+	r := newRelays(advertised, loopback, ports, newDestinations(advertised, false))
 	open := func() (net.PacketConn, net.Addr) {
 		for port := ports.First; port < ports.Last; port++ {
 			if socket, at, err := r.open("udp4", port); err == nil {

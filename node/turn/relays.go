@@ -116,10 +116,18 @@ type relay struct {
 // WriteTo sends a packet. It silently drops a packet to a forbidden destination.
 func (r *relay) WriteTo(packet []byte, to net.Addr) (int, error) {
 	u, ok := to.(*net.UDPAddr)
-	if !ok || !r.allowed.packet(u.AddrPort()) {
+	if !ok {
 		return len(packet), nil
 	}
-	return r.hairpin.write(r.UDPConn, packet, u.AddrPort())
+	at := netip.AddrPortFrom(u.AddrPort().Addr().Unmap(), u.AddrPort().Port())
+	isAllocation, err := r.hairpin.deliver(r.UDPConn, packet, at)
+	if err != nil {
+		return 0, err
+	}
+	if isAllocation || !r.allowed.packet(at.Addr()) {
+		return len(packet), nil
+	}
+	return r.WriteToUDPAddrPort(packet, at)
 }
 
 // ReadFrom reads a packet. For a packet from another allocation it returns that allocation's relayed address, which is

@@ -85,7 +85,7 @@ func Start(c Config) (*Server, error) {
 		limits:  c.Limits,
 		quota:   newQuota(c.Limits),
 	}
-	allowed := &destinations{own: ownAddresses(c.IP), ports: c.Ports, private: c.Private}
+	allowed := newDestinations(c.IP, c.Private)
 	s.server, err = turn.NewServer(turn.ServerConfig{
 		Realm:        c.Realm,
 		AuthHandler:  s.authenticate,
@@ -115,6 +115,7 @@ func (c *Config) fill() error {
 	if c.Realm == "" {
 		return errors.New("turn: the realm is empty")
 	}
+	c.IP = c.IP.Unmap().WithZone("") // as in the addresses that clients send to
 	if c.IP.IsValid() && (c.IP.IsUnspecified() || c.IP.IsMulticast()) {
 		return fmt.Errorf("turn: clients cannot reach the address %s", c.IP)
 	}
