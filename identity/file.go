@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"github.com/hyroute/hyroute/internal/textfile"
+	"github.com/hyroute/hyroute/internal/pemfile"
 )
 
 const (
@@ -42,9 +42,9 @@ func Load(path string) (*Key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("identity: load a key: %w", err)
 	}
-	key, err := decodePEM(textfile.Decode(text))
+	key, err := firstKey(pemfile.Parse(path, text))
 	if err != nil {
-		return nil, fmt.Errorf("identity: %s: %w", path, err)
+		return nil, fmt.Errorf("identity: %w", err)
 	}
 	return key, nil
 }
@@ -113,21 +113,16 @@ func (k *Key) encodePEM() ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), nil
 }
 
-func decodePEM(text []byte) (*Key, error) {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil, errors.New("no PEM block")
-	}
-	if block.Type != blockType {
-		return nil, fmt.Errorf("PEM block is %q, not %q", block.Type, blockType)
-	}
-	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+// firstKey returns the key in the first readable block.
+func firstKey(f *pemfile.File) (*Key, error) {
+	f.Blocks = f.Blocks[:min(1, len(f.Blocks))]
+	keys, err := f.PrivateKeys()
 	if err != nil {
-		return nil, fmt.Errorf("read PKCS#8: %w", err)
+		return nil, err
 	}
-	private, ok := parsed.(ed25519.PrivateKey)
+	private, ok := keys[0].(ed25519.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("holds a %T, not an Ed25519 key", parsed)
+		return nil, fmt.Errorf("%s: holds a %T, not an Ed25519 key", f.Blocks[0].Place, keys[0])
 	}
 	return fromPrivate(private), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/stubs"
 )
@@ -26,9 +28,11 @@ type connection struct {
 	store, policy, encryption              string
 	relayOnly, loopback, syncStore         bool
 	nodes, pins                            map[string]string
+	stderr                                 func() io.Writer
 }
 
 func (conn *connection) flags(c *cobra.Command, name string) {
+	conn.stderr = c.ErrOrStderr
 	conn.login.flags(c)
 	f := c.Flags()
 	f.StringVar(&conn.node, "node", defaultNode,
@@ -68,6 +72,9 @@ func (conn *connection) connect(
 	if conn.key != "" {
 		if options.Key, err = identity.LoadOrNew(conn.key); err != nil {
 			return nil, nil, err
+		}
+		for _, warning := range pemfile.SingleKeyWarnings(conn.key) {
+			fmt.Fprintln(conn.stderr(), "hyroute: warning:", warning)
 		}
 	}
 	if conn.policy != "" {

@@ -1,21 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
 	"github.com/spf13/cobra"
 
+	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/roomwire"
-	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -28,6 +25,7 @@ type tokenOptions struct {
 	send, consume, browse, manage    []string
 	rooms, observeRooms, manageRooms []string
 	claims                           []string
+	warnings                         []string
 }
 
 func tokenCommand() *cobra.Command {
@@ -41,7 +39,10 @@ func tokenCommand() *cobra.Command {
 			"  hyroute token --key private.pem --user shop --send 'orders.#' --consume 'orders.#' --ttl 24h",
 		Args: argumentCount(0, 0, "no arguments; name the user with --user"),
 		RunE: func(c *cobra.Command, _ []string) error {
-			token, err := o.sign(c.ErrOrStderr())
+			token, err := o.sign()
+			for _, warning := range o.warnings {
+				fmt.Fprintln(c.ErrOrStderr(), "hyroute: warning:", warning)
+			}
 			if err == nil {
 				_, err = fmt.Fprintln(c.OutOrStdout(), token)
 			}
@@ -70,7 +71,7 @@ func tokenCommand() *cobra.Command {
 	return c
 }
 
-func (o *tokenOptions) sign(warnings io.Writer) (string, error) {
+func (o *tokenOptions) sign() (string, error) {
 	if o.User == "" {
 		return "", usageError{errors.New("--user is required\nSee: hyroute token --help")}
 	}
@@ -114,7 +115,7 @@ func (o *tokenOptions) sign(warnings io.Writer) (string, error) {
 	}
 	for _, right := range o.Rights {
 		if warning := destinations.UserPatternWarning(right.Pattern, syntax); warning != "" {
-			fmt.Fprintln(warnings, "hyroute: warning:", warning)
+			o.warnings = append(o.warnings, warning)
 		}
 	}
 	return o.Sign(key)
@@ -174,20 +175,14 @@ func (o *tokenOptions) signingKey(secret string) (any, error) {
 	if o.key == "" {
 		return []byte(secret), nil
 	}
-	text, err := textfile.Read(o.key)
+	file, err := pemfile.Read(o.key)
 	if err != nil {
 		return nil, err
 	}
-	// `openssl ecparam -genkey` writes a block of parameters before the key.
-	text = text[max(0, bytes.LastIndex(text, []byte("-----BEGIN"))):]
-	if key, err := jwt.ParseRSAPrivateKeyFromPEM(text); err == nil {
-		return key, nil
+	keys, err := file.PrivateKeys()
+	if err != nil {
+		return nil, err
 	}
-	if key, err := jwt.ParseECPrivateKeyFromPEM(text); err == nil {
-		return key, nil
-	}
-	if key, err := jwt.ParseEdPrivateKeyFromPEM(text); err == nil {
-		return key, nil
-	}
-	return nil, fmt.Errorf("%s: expected an unencrypted private RSA, ECDSA or Ed25519 key in PEM format", o.key)
+	o.warnings = append(o.warnings, file.Faults...)
+	return keys[len(keys)-1], nil
 }

@@ -292,3 +292,29 @@ tests:
             exp_annotations:
               summary: The nodes of hyroute run different releases
               description: Finish the upgrade or the rollback. Features that raise the stored format wait until then.
+
+  - name: one certificate enters its last week and is renewed, while another expires
+    interval: 1m
+    input_series:
+      - series: 'hyroute_certificate_expiry_timestamp_seconds{job="hyroute", instance="a", use="tls"}'
+        values: 605400x39 7776000x20 # 7 days and 10 minutes, then 90 days
+      - series: 'hyroute_certificate_expiry_timestamp_seconds{job="hyroute", instance="b", use="nats"}'
+        values: 600x60
+    alert_rule_test:
+      - {alertname: HyrouteCertificateExpiring, eval_time: 24m}
+      - alertname: HyrouteCertificateExpiring
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a, use: tls}
+            exp_annotations:
+              summary: The tls certificate of a expires in less than 7 days
+              description: Renew it. If the files are new, the node's log says why it keeps the old certificate.
+      - {alertname: HyrouteCertificateExpiring, eval_time: 41m}
+      - {alertname: HyrouteCertificateExpired, eval_time: 9m}
+      - alertname: HyrouteCertificateExpired
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hyroute, instance: b, use: nats}
+            exp_annotations:
+              summary: The nats certificate of b has expired
+              description: New connections fail. Renew it, or remove an expired intermediate from its chain.

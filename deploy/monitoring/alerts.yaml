@@ -52,6 +52,19 @@ groups:
         annotations:
           summary: The clock of {{ $labels.instance }} differs from the other members' by {{ $value }} s
           description: Check NTP on all members. A member stands aside if it is over 10 s from both others.
+      - alert: HyrouteCertificateExpiring
+        expr: 0 < hyroute_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.use }} certificate of {{ $labels.instance }} expires in less than 7 days
+          description: Renew it. If the files are new, the node's log says why it keeps the old certificate.
+      - alert: HyrouteCertificateExpired
+        expr: hyroute_certificate_expiry_timestamp_seconds <= time()
+        labels: {severity: critical}
+        annotations:
+          summary: The {{ $labels.use }} certificate of {{ $labels.instance }} has expired
+          description: New connections fail. Renew it, or remove an expired intermediate from its chain.
 
   - name: hyroute-storage
     rules:

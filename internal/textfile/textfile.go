@@ -3,7 +3,6 @@ package textfile
 import (
 	"bufio"
 	"bytes"
-	"crypto/tls"
 	"encoding/binary"
 	"io"
 	"os"
@@ -68,17 +67,4 @@ func FirstLine(r io.Reader) (string, error) {
 	}
 	line, _, _ := bytes.Cut(Decode(data), []byte("\n"))
 	return string(line), nil
-}
-
-// KeyPair reads a certificate chain and its private key from PEM files.
-func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := Read(certFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := Read(keyFile)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(cert, key)
 }

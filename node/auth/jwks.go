@@ -6,14 +6,15 @@ import (
 	"encoding/asn1"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/textfile"
 )
 
@@ -26,8 +27,12 @@ func parseJWKS(document []byte, allowSecrets bool) ([]key, error) {
 		return nil, fmt.Errorf("expected a JSON Web Key Set, got invalid JSON: %w", err)
 	}
 	if json.Unmarshal(set.find("keys"), &entries) != nil {
-		if keys := parseCertificateMap(set); keys != nil {
+		keys, faults := parseCertificateMap(set)
+		if keys != nil {
 			return keys, nil
+		}
+		if faults != nil {
+			return nil, errors.New(strings.Join(faults, "; "))
 		}
 		if uri := set.text("jwks_uri"); uri != "" {
 			return nil, fmt.Errorf("this is an OpenID configuration; use its jwks_uri, %s", uri)
@@ -50,16 +55,32 @@ func parseJWKS(document []byte, allowSecrets bool) ([]key, error) {
 }
 
 // parseCertificateMap reads PEM certificates by key id, which is how Firebase documents its keys.
-func parseCertificateMap(set object) (keys []key) {
-	for id := range set {
-		if block, _ := pem.Decode([]byte(set.text(id))); block != nil {
-			value, _ := parsePublicKey(block.Bytes)
-			if algorithms, err := algorithmsOf(value); err == nil {
-				keys = append(keys, key{id, algorithms, value})
-			}
+func parseCertificateMap(set object) (keys []key, faults []string) {
+	for _, id := range slices.Sorted(maps.Keys(set)) {
+		f := pemfile.Parse(fmt.Sprintf("key %.80q", id), []byte(set.text(id)))
+		faults = append(faults, f.Faults...)
+		if len(f.Blocks) == 0 {
+			continue
 		}
+		value, _ := parsePublicKey(f.Blocks[0].Bytes) // algorithmsOf refuses the result of an error
+		algorithms, err := algorithmsOf(value)
+		if err != nil {
+			faults = append(faults, fmt.Sprintf("%s: a damaged or %v", f.Blocks[0].Place, err))
+			continue
+		}
+		keys = append(keys, key{id, algorithms, value})
 	}
-	return keys
+	return keys, faults
+}
+
+// certificateMapFaults names the entries that parseCertificateMap skips in a document.
+func certificateMapFaults(document []byte) []string {
+	var set object
+	if json.Unmarshal(textfile.Decode(document), &set) != nil {
+		return nil
+	}
+	_, faults := parseCertificateMap(set)
+	return faults
 }
 
 func parseJWK(entry json.RawMessage, allowSecrets bool) (key, error) {

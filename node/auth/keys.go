@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/textfile"
+	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
@@ -49,6 +48,7 @@ func (k key) fingerprint() string {
 // A keySet holds the keys that verify tokens.
 type keySet struct {
 	fixed  []key
+	faults []string              // the broken blocks of the PEM file
 	source string                // file or URL of a JWKS, or empty
 	loaded atomic.Pointer[[]key] // from source; nil until it has been read once
 
@@ -112,25 +112,38 @@ func (s *keySet) addPEM(file string) error {
 	if strings.Contains(file, "-----BEGIN") {
 		return errors.New("expected the name of a PEM file, got the key itself")
 	}
-	text, err := textfile.Read(file)
+	f, err := pemfile.Read(file)
 	if err != nil {
 		return err
 	}
-	block, rest := pem.Decode(text)
-	if block == nil {
-		return fmt.Errorf("%s is not a PEM file", file)
+	if len(f.Blocks) == 0 {
+		return f.Lacks("a public key or a certificate")
 	}
-	for ; block != nil; block, rest = pem.Decode(rest) {
+	for _, block := range f.Blocks {
 		value, err := parsePublicKey(block.Bytes)
 		if err != nil {
 			const text = "%s: expected a valid PUBLIC KEY or CERTIFICATE, found %s; see `openssl pkey -pubout`"
-			return fmt.Errorf(text, file, block.Type)
+			return fmt.Errorf(text, block.Place, block.Type)
 		}
 		if err := s.add(value); err != nil {
-			return fmt.Errorf("%s: %w", file, err)
+			return fmt.Errorf("%s: %w", block.Place, err)
 		}
 	}
+	s.faults = f.Faults
 	return nil
+}
+
+// warnings names the broken PEM blocks in the key files.
+func (s *keySet) warnings() (all []string) {
+	for _, fault := range s.faults {
+		all = append(all, "auth.jwt.publicKey: "+fault)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, fault := range certificateMapFaults(s.document) {
+		all = append(all, "auth.jwt.jwks: "+s.source+": "+fault)
+	}
+	return all
 }
 
 // signer returns the fingerprint of the key that signed a token, or "" if no trusted key did. The token of a permit has

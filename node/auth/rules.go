@@ -93,6 +93,14 @@ func NewRules(domain string, c destinations.Config) (*Rules, error) {
 // Limits returns the limits section, with the defaults of the limits that this package enforces.
 func (r *Rules) Limits() destinations.Limits { return r.limits }
 
+// Warnings lists the parts of the key files that NewRules could not read. Each starts with the setting's key.
+func (r *Rules) Warnings() []string {
+	if r.verifier == nil {
+		return nil
+	}
+	return r.verifier.keys.warnings()
+}
+
 func withDefaults(l destinations.Limits) destinations.Limits {
 	l.Connections = cmp.Or(l.Connections, defaultConnections)
 	l.FailedLogins = cmp.Or(l.FailedLogins, defaultFailedLogins)

@@ -13,10 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 	"github.com/hyroute/hyroute/node/turn"
 )
 
@@ -156,6 +158,7 @@ func (c *Config) fileWarnings(s *settings) (all []string) {
 			all = append(all, cmp.Or(c.ConfigFile, "settings")+": "+warning)
 		}
 	}
+	all = append(all, c.pemWarnings(s)...)
 	if s.Limits.Disk != 0 && c.DataDir == "" && c.NATS == nil {
 		all = append(all, cmp.Or(c.ConfigFile, "settings")+": limits.disk has no effect without --data or --nats")
 	}
@@ -163,6 +166,21 @@ func (c *Config) fileWarnings(s *settings) (all []string) {
 		all = append(all, fmt.Sprintf("%s: limits.memory is %d MiB, but this container or computer has only %d MiB, so the "+
 			"node may be killed before it refuses a message; set at most half of that, or leave it out",
 			cmp.Or(c.ConfigFile, "settings"), s.Limits.Memory>>20, available>>20))
+	}
+	return all
+}
+
+// pemWarnings names the broken blocks and expired certificates in the files that the node uses.
+func (c *Config) pemWarnings(s *settings) []string {
+	all := s.rules.Warnings()
+	if s.certificate != nil {
+		all = append(all, s.certificate.inUse().Warnings(time.Now())...)
+	}
+	if c.NATS != nil {
+		all = append(all, natsconn.External(*c.NATS).Warnings()...)
+	}
+	for _, warning := range pemfile.SingleKeyWarnings(s.Node.Key) {
+		all = append(all, "node.key: "+warning)
 	}
 	return all
 }

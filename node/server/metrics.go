@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hyroute/hyroute/internal/logbuffer"
+	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
@@ -51,6 +52,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 
 	lostLines := logbuffer.Of(c.config.Logger).Dropped()
 	counter("log_lines_dropped_total", "Log lines lost because their reader stalled or had gone.", lostLines)
+
+	c.collectCertificates(out)
 
 	var b broker.Stats
 	var stored journal.Stats
@@ -159,6 +162,22 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	used := describe("memory_used_bytes", "Use of the memory budget.", "kind")
 	for _, kind := range budget.Kinds() {
 		out <- prometheus.MustNewConstMetric(used, prometheus.GaugeValue, float64(memory.UsedBy(kind)), kind.String())
+	}
+}
+
+func (c collector) collectCertificates(out chan<- prometheus.Metric) {
+	expiry := prometheus.NewDesc(namespace+"_certificate_expiry_timestamp_seconds",
+		"The earliest expiry in the certificate chain.", []string{"use"}, nil)
+	report := func(use string, pair *pemfile.KeyPair) {
+		out <- prometheus.MustNewConstMetric(expiry, prometheus.GaugeValue, float64(pair.Expiry().Unix()), use)
+	}
+	if listeners := c.settings.Load().certificate; listeners != nil {
+		report("tls", listeners.get())
+	}
+	if n := c.config.NATS; n != nil && n.Cert != "" {
+		if pair, err := pemfile.ReadKeyPair(n.Cert, n.Key); err == nil { // each connection reads these files too
+			report("nats", pair)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -112,7 +113,8 @@ func TestAlertsAndDashboardUseRealMetrics(t *testing.T) {
 		return
 	}
 	nodes[0].enqueue("a") // connections have no series before the first
-	known := nodes[0].labelsByMetric()
+	known := start(t, "", func(c *Config) { c.TLS = newCertificateFiles(t, firstLeaf).TLS }).labelsByMetric()
+	maps.Copy(known, nodes[0].labelsByMetric())
 
 	for file, queries := range map[string][]query{"alerts.yaml": alertQueries(t), "dashboard.json": dashboardQueries(t)} {
 		if len(queries) == 0 {

@@ -56,7 +56,7 @@ func (s *Server) tlsConfig() *tls.Config {
 		return nil
 	}
 	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		return s.settings.Load().certificate.get(), nil
+		return &s.settings.Load().certificate.get().TLS, nil
 	}}
 }
 
@@ -165,6 +165,9 @@ func (s *Server) Reload() error {
 	}
 	if err != nil {
 		return next.locate(s.config.ConfigFile, err)
+	}
+	if next.certificate != nil {
+		next.certificate.takeOver(s.settings.Load().certificate)
 	}
 	s.settings.Store(next)
 	for _, warning := range s.config.fileWarnings(next) {

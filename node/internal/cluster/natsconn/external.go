@@ -3,8 +3,6 @@ package natsconn
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,10 +33,10 @@ func (e External) options() (options []nats.Option) {
 	var certificate nats.TLSCertHandler
 	var roots nats.RootCAsHandler
 	if e.Cert != "" {
-		certificate = func() (tls.Certificate, error) { return clientCertificate(e.Cert, e.Key) }
+		certificate = e.clientCertificate
 	}
 	if e.CA != "" {
-		roots = func() (*x509.CertPool, error) { return rootCAs(e.CA) }
+		roots = e.rootCAs
 	}
 	if certificate != nil || roots != nil {
 		options = append(options, nats.ClientTLSConfig(certificate, roots))

@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/textfile"
 )
 
@@ -49,22 +51,29 @@ func (f credentialsFile) read() (*nats.Options, error) {
 	return o, nats.UserCredentialBytes(text)(o)
 }
 
-func clientCertificate(certFile, keyFile string) (tls.Certificate, error) {
-	pair, err := textfile.KeyPair(certFile, keyFile)
+func (e External) clientCertificate() (tls.Certificate, error) {
+	pair, err := pemfile.ReadKeyPair(e.Cert, e.Key)
 	if err != nil {
-		err = fmt.Errorf("load the NATS client certificate %s with key %s: %w", certFile, keyFile, err)
+		return tls.Certificate{}, fmt.Errorf("load the NATS client certificate: %w", err)
 	}
-	return pair, err
+	return pair.TLS, nil
 }
 
-func rootCAs(file string) (*x509.CertPool, error) {
-	text, err := textfile.Read(file)
+func (e External) rootCAs() (*x509.CertPool, error) {
+	roots, _, err := pemfile.ReadRoots(e.CA, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("load the NATS CA: %w", err)
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("load the NATS CA: %s holds no PEM certificate", file)
+	return roots, nil
+}
+
+// Warnings lists the broken blocks and expired certificates in files that CheckFiles accepts.
+func (e External) Warnings() (all []string) {
+	if e.CA != "" {
+		_, all, _ = pemfile.ReadRoots(e.CA, time.Now())
 	}
-	return pool, nil
+	if pair, err := pemfile.ReadKeyPair(e.Cert, e.Key); err == nil {
+		all = append(all, pair.Warnings(time.Now())...)
+	}
+	return all
 }
