@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyroute/hyroute/internal/mistakes"
 	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
@@ -118,7 +119,25 @@ func (o *tokenOptions) sign() (string, error) {
 			o.warnings = append(o.warnings, warning)
 		}
 	}
+	o.warnOfLists()
 	return o.Sign(key)
+}
+
+// warnOfLists warns of repeatable flags whose value seems to be a list.
+func (o *tokenOptions) warnOfLists() {
+	for _, value := range slices.Concat(o.send, o.consume, o.browse, o.manage, o.rooms, o.observeRooms, o.manageRooms) {
+		o.warnOfList(value)
+	}
+	for _, claim := range o.claims {
+		_, value, _ := strings.Cut(claim, "=")
+		o.warnOfList(value)
+	}
+}
+
+func (o *tokenOptions) warnOfList(value string) {
+	if warning := mistakes.InPhrase(value); warning != "" {
+		o.warnings = append(o.warnings, fmt.Sprintf("%q %s; repeat a flag for each item", value, warning))
+	}
 }
 
 func (o *tokenOptions) checkRights(rights []destinations.Right, syntax address.Syntax) error {

@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/testcerts"
 )
 
 func TestTokenFlags(t *testing.T) {
@@ -29,6 +31,17 @@ func TestTokenFlags(t *testing.T) {
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", flags, got, want)
+		}
+	}
+}
+
+func TestTokenWarnsOfListsAndBrokenBlocks(t *testing.T) {
+	signer := testcerts.Issue("signer", nil, testcerts.Far)
+	key := tempFile(t, "key.pem", "  "+signer.Private+signer.Public[:50])
+	code, _, problems := once("", "token", "--key", key, "--user", "alice", "--send", "a,b", "--claim", "groups=c,d")
+	for _, want := range []string{"key.pem: line 4: the PUBLIC KEY block", `"a,b" is one item`, `"c,d" is one item`} {
+		if code != 0 || !strings.Contains(problems, want) {
+			t.Errorf("got %d and %s, want %s", code, problems, want)
 		}
 	}
 }

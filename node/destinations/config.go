@@ -154,7 +154,9 @@ func ReadConfig(r io.Reader) (c Config, err error) {
 func (c *Config) Line(path string) int { return c.file.Lines[path] }
 
 // Warnings lists what ReadConfig accepted but may be a mistake, such as a blank limit.
-func (c *Config) Warnings() []string { return slices.Concat(c.file.Warnings, c.patternWarnings()) }
+func (c *Config) Warnings() []string {
+	return slices.Concat(c.file.Warnings, c.patternWarnings(), c.secretWarnings())
+}
 
 // locate adds the line of the value at a path, such as users[0], to a *ConfigError.
 func (c *Config) locate(err error, path string, args ...any) error {

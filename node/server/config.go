@@ -122,7 +122,7 @@ func Check(c Config) (warnings []string, err error) {
 }
 
 func (c *Config) warnings(s *settings) (all []string) {
-	all = c.fileWarnings(s)
+	all = slices.Concat(c.fileWarnings(s), c.flagMistakes())
 	listeners := []string{c.Listen, c.STOMP, c.MQTT, c.AMQP}
 	for _, a := range c.Acceptors {
 		listeners = append(listeners, a.Listen)

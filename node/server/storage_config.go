@@ -108,12 +108,16 @@ func hasFixedPort(address string) bool {
 	return err == nil && port > 0 && !strings.ContainsAny(host, " /@")
 }
 
+func parseNATSURL(text string) (*url.URL, error) {
+	if !strings.Contains(text, "://") {
+		text = "nats://" + text
+	}
+	return url.Parse(text)
+}
+
 func (n *NATS) check() error {
 	for i, text := range n.URLs {
-		if !strings.Contains(text, "://") {
-			text = "nats://" + text
-		}
-		u, err := url.Parse(text) // err is not reported, because it would show the password
+		u, err := parseNATSURL(text) // err is not reported, because it would show the password
 		if err != nil || u.Hostname() == "" || !slices.Contains([]string{"nats", "tls", "ws", "wss"}, u.Scheme) {
 			return fmt.Errorf("--nats: URL %d is not nats://host:port or tls://host:port; percent-encode any password",
 				i+1)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/mistakes"
 )
 
 // A Report holds the line numbers and warnings that Decode collects.
@@ -50,16 +52,19 @@ func (f field) fail(v *value, format string, args ...any) error {
 	return errorAt(v.line, "%s: %s", f.path, fmt.Sprintf(format, args...))
 }
 
+func (f field) warn(v *value, format string, args ...any) {
+	f.report.Warnings = append(f.report.Warnings, f.fail(v, format, args...).Error())
+}
+
 func (f field) decode(v *value, to reflect.Value) error {
 	f.report.Lines[f.path] = v.line
 	if v.kind == null {
 		switch empty := f.tag.Get("empty"); {
 		case f.required, strings.HasPrefix(empty, "refuse"):
 			return f.fail(v, "the value is missing; give one or remove the key (%s)", quoteHint)
-		case empty == "warn", to.Kind() == reflect.Pointer, to.CanInt(), to.CanFloat():
+		case empty == "warn", to.Kind() == reflect.Pointer, to.Kind() == reflect.Bool, to.CanInt(), to.CanFloat():
 			// Warn, because the default may be more permissive than the value that the author meant to write.
-			f.report.Warnings = append(f.report.Warnings,
-				f.fail(v, "the value is blank, so the default applies").Error())
+			f.warn(v, "the value is blank, so the default applies")
 		}
 		return nil
 	}
@@ -158,6 +163,9 @@ func (f field) decodeList(v *value, to reflect.Value) error {
 	items := v.items
 	if v.kind == scalar && v.text != "" && !strings.ContainsAny(v.text, ",; \n") {
 		items = []*value{v}
+		if v.style == unmarked && v.text[0] == '-' {
+			f.warn(v, `the "-" is part of the value; put a space after it to start a list item`)
+		}
 	} else if v.kind != list {
 		return f.fail(v, `expected a list ([a, b], or one "- " line per item), got %s`, v.kind)
 	}
@@ -168,8 +176,24 @@ func (f field) decodeList(v *value, to reflect.Value) error {
 		if err := at.decode(item, to.Index(i)); err != nil {
 			return err
 		}
+		at.checkItem(item)
 	}
 	return nil
+}
+
+// checkItem warns of a list item that seems to be several. It is not split, because a name may hold any character.
+func (f field) checkItem(item *value) {
+	if item.kind != scalar || item.style == tagged {
+		return
+	}
+	warning := mistakes.InItem(item.text)
+	if item.style == quoted {
+		warning = mistakes.InPhrase(item.text)
+	}
+	if warning != "" {
+		f.warn(item, "the value %s; give each item its own entry or ${VARIABLE}, or put !!str before a value that is "+
+			"meant as it is", warning)
+	}
 }
 
 func (f field) decodeScalar(text string, to reflect.Value) error {

@@ -8,14 +8,16 @@ import (
 )
 
 type sample struct {
-	Count  int           `yaml:"count"`
-	Size   int           `yaml:"size" unit:"bytes"`
-	Delay  int           `yaml:"delay" unit:"ms"`
-	Time   time.Duration `yaml:"time"`
-	Open   *bool         `yaml:"open"`
-	Name   string        `yaml:"name" shorthand:"true"`
-	Names  []string      `yaml:"names"`
-	Nested []sample      `yaml:"nested" empty:"refuse-all"`
+	Count  int                 `yaml:"count"`
+	Size   int                 `yaml:"size" unit:"bytes"`
+	Delay  int                 `yaml:"delay" unit:"ms"`
+	Time   time.Duration       `yaml:"time"`
+	Open   *bool               `yaml:"open"`
+	Name   string              `yaml:"name" shorthand:"true"`
+	Names  []string            `yaml:"names"`
+	When   map[string][]string `yaml:"when"`
+	Trim   bool                `yaml:"trim"`
+	Nested []sample            `yaml:"nested" empty:"refuse-all"`
 }
 
 var accepted = map[string]sample{
@@ -45,6 +47,10 @@ var accepted = map[string]sample{
 	"names: a":                               {Names: []string{"a"}},
 	"name: $2a$10$abc # ${UNSET_}":           {Name: "$2a$10$abc"},
 	"{name: ${TRICKY}, count: ${UNSET_:-3}}": {Name: "a, open: yes #\n${X}", Count: 3},
+	"{names: [a:b, c::d], count:1}":          {Names: []string{"a:b", "c::d"}, Count: 1},
+	"{when: {a:b: c:d, e:f:g: [h]}}":         {When: map[string][]string{"a:b": {"c:d"}, "e:f:g": {"h"}}},
+	"{when: {https://a.example/b:c: d}}":     {When: map[string][]string{"https://a.example/b:c": {"d"}}},
+	"name: '[c:d] e:f: g' # h:i: [j:k":       {Name: "[c:d] e:f: g"},
 	"name: $${TRICKY}":                       {Name: "${TRICKY}"},
 	"nested:\n- &a {count: 1, name: a}\n- {name: b, <<: *a}\n- c": {
 		Nested: []sample{{Count: 1, Name: "a"}, {Count: 1, Name: "b"}, {Name: "c"}},
@@ -103,13 +109,34 @@ func TestRefusalsNameLineAndCause(t *testing.T) {
 
 func TestBlankOptionalValuesCauseWarnings(t *testing.T) {
 	var got sample
-	report, err := Decode([]byte("count:\nname:\nopen: ~\nsize: 1"), &got)
+	report, err := Decode([]byte("count:\nname:\nopen: ~\nsize: 1\ntrim:"), &got)
 	want := []string{
 		"line 1: count: the value is blank, so the default applies",
 		"line 3: open: the value is blank, so the default applies",
+		"line 5: trim: the value is blank, so the default applies",
 	}
 	if err != nil || !reflect.DeepEqual(got, sample{Size: 1}) || !reflect.DeepEqual(report.Warnings, want) {
 		t.Errorf("got %+v, %q, %v", got, report.Warnings, err)
+	}
+}
+
+func TestItemsThatSeemToBeSeveralCauseWarnings(t *testing.T) {
+	t.Setenv("TWO", "a b")
+	for text, want := range map[string]string{
+		`names: [x, "a,b"]`:       "line 1: names[1]: the value is one item, although it holds ','",
+		"names:\n- a b":           "line 2: names[0]: the value is one item, although it holds a space",
+		`names: ["${TWO}"]`:       "a space",
+		"nested: [a;b]":           "nested[0]",
+		"names:\n  -a":            "put a space after it",
+		`names: ["a b", "c:d e"]`: "",
+		`names: [!!str "a, b"]`:   "",
+		"names:\n- !!str ${TWO}":  "",
+	} {
+		report, err := Decode([]byte(text), &sample{})
+		got := strings.Join(report.Warnings, "\n")
+		if err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -90,22 +91,51 @@ var (
 	placeholder = regexp.MustCompile(`\x{e000}\d+_`)
 )
 
-func (v *variables) mask(text string) string {
-	return reference.ReplaceAllStringFunc(text, func(found string) string {
-		*v = append(*v, found)
-		return fmt.Sprintf("\ue000%d_", len(*v)-1)
+func (v *variables) mask(text string) string { return reference.ReplaceAllStringFunc(text, v.add) }
+
+// add returns a new placeholder for a reference, or for other text that expand restores unchanged.
+func (v *variables) add(text string) string {
+	*v = append(*v, text)
+	return fmt.Sprintf("\ue000%d_", len(*v)-1)
+}
+
+var (
+	keyOrList  = regexp.MustCompile(`[^\s,\[\]{}"']+:(\s|$)|\[[^\[\]{}]*\]`)
+	innerColon = regexp.MustCompile(`:+[^\s:]`)
+)
+
+// maskColons hides the colons within keys and list items, as in {cognito:groups: [read:jobs]}. Inside braces the parser
+// would end a key at each of them, although YAML does so only before a space. {key:value} keeps its meaning.
+func (v *variables) maskColons(text string) string {
+	return keyOrList.ReplaceAllStringFunc(text, func(found string) string {
+		return innerColon.ReplaceAllStringFunc(found, func(colons string) string {
+			next := strings.TrimLeft(colons, ":")
+			return v.add(strings.TrimSuffix(colons, next)) + next
+		})
 	})
+}
+
+// occurIn reports whether masked text refers to a variable.
+func (v variables) occurIn(text string) bool {
+	return slices.ContainsFunc(placeholder.FindAllString(text, -1), func(found string) bool {
+		return strings.HasPrefix(v.original(found), "${")
+	})
+}
+
+// original returns the text that a placeholder stands for. An escape in the file can imitate one, which stays as it is.
+func (v variables) original(found string) string {
+	i, err := strconv.Atoi(strings.Trim(found, "\ue000_"))
+	if err != nil || i >= len(v) {
+		return found
+	}
+	return v[i]
 }
 
 func (v variables) expand(text string) (expanded string, err error) {
 	expanded = placeholder.ReplaceAllStringFunc(text, func(found string) string {
-		i, problem := strconv.Atoi(strings.Trim(found, "\ue000_"))
-		if problem != nil || i >= len(v) {
-			return found
-		}
-		inner, ok := strings.CutPrefix(v[i], "${")
+		inner, ok := strings.CutPrefix(v.original(found), "${")
 		if !ok {
-			return strings.TrimPrefix(v[i], "$")
+			return strings.TrimPrefix(v.original(found), "$")
 		}
 		name, fallback, optional := strings.Cut(strings.TrimSuffix(inner, "}"), ":-")
 		switch value := os.Getenv(name); {

@@ -18,11 +18,21 @@ const (
 	mapping kind = `"key: value" pairs`
 )
 
+// style says how far a scalar's author has shown that its text is meant as it is.
+type style int
+
+const (
+	unmarked style = iota
+	quoted         // in quotes, and without variables
+	tagged         // after !!str
+)
+
 // value is a YAML node with aliases, merges and variables resolved. A scalar keeps the text that was typed.
 type value struct {
 	kind    kind
 	line    int
 	text    string
+	style   style
 	items   []*value
 	entries []entry
 }
@@ -40,7 +50,7 @@ type treeBuilder struct {
 
 func readTree(data []byte) (*value, error) {
 	b := treeBuilder{anchors: map[string]value{}}
-	root, err := parse(b.variables.mask(normalize(data)))
+	root, err := parse(b.variables.maskColons(b.variables.mask(normalize(data))))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +81,11 @@ func (b *treeBuilder) build(node ast.Node) (*value, error) {
 		if tag := n.Start.Value; !strings.HasPrefix(tag, "!!") || tag == "!!binary" {
 			return nil, errorAt(line, "the YAML tag %.60q is not supported; quote a value that starts with !", tag)
 		}
-		return b.build(n.Value)
+		v, err := b.build(n.Value)
+		if err == nil && n.Start.Value == "!!str" {
+			v.style = tagged
+		}
+		return v, err
 	case *ast.MappingKeyNode:
 		return b.build(n.Value)
 	case *ast.MappingNode:
@@ -102,7 +116,11 @@ func (b *treeBuilder) build(node ast.Node) (*value, error) {
 		}
 		return b.scalar(line, strings.TrimSpace(t.Value))
 	}
-	return b.scalar(line, t.Value)
+	v, err := b.scalar(line, t.Value)
+	if err == nil && t.Indicator == token.QuotedScalarIndicator && !b.variables.occurIn(t.Value) {
+		v.style = quoted
+	}
+	return v, err
 }
 
 func (b *treeBuilder) scalar(line int, text string) (*value, error) {

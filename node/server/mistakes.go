@@ -1,0 +1,47 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hyroute/hyroute/internal/mistakes"
+)
+
+// flagMistakes lists the flags whose lists or secrets are valid, but probably not what was meant.
+func (c *Config) flagMistakes() (all []string) {
+	add := func(subject, warning string) {
+		if warning != "" {
+			all = append(all, subject+" "+warning)
+		}
+	}
+	for _, origin := range c.Origins {
+		add(fmt.Sprintf("--origins: %q", origin), mistakes.InItem(origin))
+	}
+	for i, server := range c.ICEServers {
+		add(fmt.Sprintf("--ice: the URL of server %d", i+1), mistakes.InItem(strings.Join(server.URLs, "")))
+		add(fmt.Sprintf("--ice: the secret of server %d", i+1), mistakes.InSecret(server.Credential))
+	}
+	if c.Cluster != nil {
+		add("--cluster-secret", mistakes.InSecret(c.Cluster.Secret))
+	}
+	if c.NATS != nil {
+		for i, text := range c.NATS.URLs {
+			host, secret := hostAndSecret(text)
+			add(fmt.Sprintf("--nats: URL %d", i+1), mistakes.InItem(host))
+			add(fmt.Sprintf("--nats: the password or token in URL %d", i+1), mistakes.InSecret(secret))
+		}
+	}
+	return all
+}
+
+// hostAndSecret returns the host of a NATS URL, and its password or token.
+func hostAndSecret(text string) (host, secret string) {
+	u, err := parseNATSURL(text)
+	if err != nil {
+		return "", ""
+	}
+	if password, ok := u.User.Password(); ok {
+		return u.Host, password
+	}
+	return u.Host, u.User.Username()
+}
