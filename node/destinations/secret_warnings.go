@@ -30,7 +30,7 @@ func (c *Config) warnOfSecret(path, secret string) []string {
 	if warning == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s %s; to take it from the environment, write ${NAME}", c.place(path), warning)}
+	return []string{fmt.Sprintf("%s %s; give the secret, or ${NAME} for one in the environment", c.place(path), warning)}
 }
 
 // wholeHash is stricter than package bcrypt, which accepts a hash that lacks a character and then matches no passcode.

@@ -165,6 +165,7 @@ func TestMountedInAnotherHTTPServer(t *testing.T) {
 func TestCheckRefusesFaultySettings(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"auth:\n  jwt:\n    secret: short":          "line 3: auth.jwt.secret: the secret has 5 bytes",
+		"auth: {jwt: {secret: $SECRET}}":            "It looks like a variable",
 		"auth: {jwt: {audience: a}}":                "set secret, publicKey or jwks",
 		"auth: {jwt: {publicKey: node.yaml}}":       "not a PEM file",
 		"auth: {jwt: {jwks: node.yaml}}":            "JSON Web Key Set",

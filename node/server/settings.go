@@ -39,7 +39,7 @@ func loadSettings(c *Config) (*settings, error) {
 		}
 	}
 	if err := s.validate(c); err != nil {
-		return nil, s.locate(c.ConfigFile, err)
+		return nil, s.locate(c.ConfigFile, s.explain(err))
 	}
 	if _, err := os.Stat(s.Node.Key); s.Node.Key != "" && c.clustered() && err != nil {
 		return nil, s.locate(c.ConfigFile,
@@ -80,6 +80,18 @@ func (s *settings) read(file string) error {
 		}
 	}
 	return nil
+}
+
+// explain adds the warning about the key with which an error begins, if there is one. It tells why a secret such as
+// $NAME is too short.
+func (s *settings) explain(err error) error {
+	key, _, _ := strings.Cut(err.Error(), ": ")
+	for _, warning := range s.Warnings() {
+		if _, cause, found := strings.Cut(warning, key+" "); found {
+			return fmt.Errorf("%w. It %s", err, cause)
+		}
+	}
+	return err
 }
 
 // locate prefixes an error with the file name, and with the line number if the error begins with a configuration key.
