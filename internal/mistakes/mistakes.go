@@ -26,7 +26,7 @@ var (
 	enclosed          = regexp.MustCompile(`^(".*"|'.*'|\[[^:]*\])$`)
 )
 
-// InSecret says why a secret seems to be a reference to the real one, which others could guess. Otherwise it returns "".
+// InSecret says why a secret seems to be a reference to the real one, which others could guess, or returns "".
 func InSecret(secret string) string {
 	switch secret = strings.TrimSpace(secret); {
 	case variable.MatchString(secret):

@@ -30,7 +30,7 @@ func TestReferencesToASecret(t *testing.T) {
 
 func TestRandomSecretsCauseNoWarning(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{})
-	secrets := []string{"correct horse battery staple and more", "a-secret-of-thirty-two-bytes-or-more", "p$ss/W0rd%x{y}"}
+	secrets := []string{"correct horse battery staple", "a-secret-of-thirty-two-bytes-or-more", "p$ss/W0rd%x{y}"}
 	for i := range 1000 {
 		key := make([]byte, 32+i%3*8)
 		random.Read(key)

@@ -66,7 +66,8 @@ func (f *File) checkSignatures(chain []certificate) {
 			return bytes.Equal(issuer.RawSubject, c.RawIssuer)
 		})
 		needsIssuer := len(chain) > 1 && (i == 0 || issuerNamed)
-		if needsIssuer && !slices.ContainsFunc(chain, func(issuer certificate) bool { return issuer.mayHaveSigned(c) }) {
+		signed := func(issuer certificate) bool { return issuer.mayHaveSigned(c) }
+		if needsIssuer && !slices.ContainsFunc(chain, signed) {
 			f.addFault(c.place, "no certificate in the file has signed this one; it or its issuer %q is damaged "+
 				"or missing", c.Issuer)
 		}

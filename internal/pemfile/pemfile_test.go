@@ -63,18 +63,19 @@ func TestKeyPairNamesWhatIsWrong(t *testing.T) {
 	ec, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	sec1, _ := x509.MarshalECPrivateKey(ec)
 	ecKey := string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: sec1}))
+	encrypted := strings.ReplaceAll(middle.Public, "PUBLIC", "ENCRYPTED PRIVATE")
 	second := fmt.Sprintf("cert: line %d: ", strings.Count(leaf.Cert, "\n")+1)
 	for _, c := range []struct{ cert, key, want string }{
 		{leaf.Cert + root.Cert + middle.Cert, leaf.Private, "warnings []"},
 		{leaf.Private + leaf.Cert, leaf.Cert + ecKey + leaf.Private, "warnings []"},
-		{leaf.Cert + old.Cert, leaf.Private, "warnings [" + second + "the certificate expired at 1970-01-02T00:00:00Z]"},
+		{leaf.Cert + old.Cert, leaf.Private, "warnings [" + second + "the certificate expired at 1970-01-02"},
 		{leaf.Cert + root.Cert, leaf.Private, "warnings [cert: line 1: no certificate in the file has signed"},
 		{leaf.Cert + string(pem.EncodeToMemory(altered)) + root.Cert, leaf.Private, "warnings [" + second + "no cert"},
 		{leaf.Cert + strings.ReplaceAll(middle.Cert, " CERT", " TRUSTED CERT"), leaf.Private, "warnings [" + second},
 		{middle.Cert + leaf.Cert, leaf.Private, "cert: line 1: the first certificate does not match the key in key"},
 		{leaf.Cert, ecKey, "cert: line 1: the first certificate does not match"},
 		{leaf.Private, leaf.Cert, "cert: expected a certificate, found PRIVATE KEY"},
-		{leaf.Cert, strings.ReplaceAll(middle.Public, "PUBLIC", "ENCRYPTED PRIVATE"), "key: line 1: the key is encrypted"},
+		{leaf.Cert, encrypted, "key: line 1: the key is encrypted"},
 		{leaf.Cert, "", "key is not a PEM file"},
 	} {
 		write(t, "cert", c.cert)

@@ -30,7 +30,7 @@ func (c *Config) warnOfSecret(path, secret string) []string {
 	if warning == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s %s; give the secret, or ${NAME} for one in the environment", c.place(path), warning)}
+	return []string{c.place(path) + " " + warning + "; give the secret, or ${NAME} for one in the environment"}
 }
 
 // wholeHash is stricter than package bcrypt, which accepts a hash that lacks a character and then matches no passcode.

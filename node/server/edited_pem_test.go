@@ -116,6 +116,7 @@ func pemSettings(t *testing.T, file string) map[string]pemSetting {
 		}
 		return all
 	}
+	withPublicKey := configFile(t, "auth: {jwt: {publicKey: '"+file+"'}}")
 	publicKeys := []string{firstLeaf.Public, renewedLeaf.Public, intermediate.Cert}
 	return map[string]pemSetting{
 		"tls.cert":     {chain, Config{TLS: destinations.TLS{Cert: file, Key: clean.Key}}, served},
@@ -124,7 +125,7 @@ func pemSettings(t *testing.T, file string) map[string]pemSetting {
 		"nats-ca":      {chain, external(NATS{CA: file}), roots},
 		"nats-cert":    {chain, external(NATS{Cert: file, Key: clean.Key}), client(file, clean.Key)},
 		"nats-key":     {key, external(NATS{Cert: clean.Cert, Key: file}), client(clean.Cert, file)},
-		"publicKey":    {publicKeys, Config{ConfigFile: configFile(t, "auth: {jwt: {publicKey: '"+file+"'}}")}, admitted},
+		"publicKey":    {publicKeys, Config{ConfigFile: withPublicKey}, admitted},
 		"node.key": {key, Config{ConfigFile: configFile(t, "node: {key: '"+file+"'}")},
 			func(*settings) any { return must(identity.Load(file)).ID() }},
 	}

@@ -41,7 +41,7 @@ func (h *hairpin) remove(port uint16) {
 	delete(h.ports, port)
 }
 
-// deliver sends a packet to the local address if it is for an open allocation of this server, and reports whether it is.
+// deliver sends a packet to the local address if it is for an open allocation, and reports whether it is.
 func (h *hairpin) deliver(socket *net.UDPConn, packet []byte, to netip.AddrPort) (isAllocation bool, err error) {
 	if to.Addr().Unmap() != h.public {
 		return false, nil

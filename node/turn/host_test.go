@@ -92,13 +92,14 @@ func (c *rawClient) request(method stun.Method, attributes ...stun.Setter) *stun
 	return response
 }
 
-// relay sends a packet by a Send indication and another through a channel, and returns when the server has handled both.
+// relay sends a packet by a Send indication and another through a channel, and waits until both are handled.
 func (c *rawClient) relay(text string, to netip.AddrPort) {
 	peer := peerAddress(to)
 	c.request(stun.MethodCreatePermission, peer)
 	data := stun.RawAttribute{Type: stun.AttrData, Value: []byte(text)}
 	c.write(stun.NewType(stun.MethodSend, stun.ClassIndication), peer, data)
-	c.request(stun.MethodChannelBind, stun.RawAttribute{Type: stun.AttrChannelNumber, Value: []byte{0x40, 0, 0, 0}}, peer)
+	channel := stun.RawAttribute{Type: stun.AttrChannelNumber, Value: []byte{0x40, 0, 0, 0}}
+	c.request(stun.MethodChannelBind, channel, peer)
 	_, err := c.socket.Write(append([]byte{0x40, 0, 0, byte(len(text))}, text...))
 	testbed.Check(c.t, err)
 	c.request(stun.MethodRefresh) // the server handles the messages of one socket in order

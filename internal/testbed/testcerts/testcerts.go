@@ -33,9 +33,10 @@ func Issue(name string, issuer *Certificate, expiry time.Time) *Certificate {
 	if issuer == nil {
 		issuer = c
 	}
-	c.Cert = encoder("CERTIFICATE")(x509.CreateCertificate(nil, c.template, issuer.template, c.Key.Public(), issuer.Key))
+	public := c.Key.Public()
+	c.Cert = encoder("CERTIFICATE")(x509.CreateCertificate(nil, c.template, issuer.template, public, issuer.Key))
 	c.Private = encoder("PRIVATE KEY")(x509.MarshalPKCS8PrivateKey(c.Key))
-	c.Public = encoder("PUBLIC KEY")(x509.MarshalPKIXPublicKey(c.Key.Public()))
+	c.Public = encoder("PUBLIC KEY")(x509.MarshalPKIXPublicKey(public))
 	return c
 }
 
