@@ -107,12 +107,17 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 // suspectStateLoss is called when one session finds that the peer has restarted and may have lost its state. The other
 // sessions switch to long frames and start a restart probe. The peer might not recognize their short frames, and its
 // answer would not identify the session.
-func (p *peer) suspectStateLoss(forgotten *Session) {
+//
+// If that session had already suspected the restart, so had the others. Those that have been answered since then need
+// no second probe, which would delay them each time the new run first uses a lane.
+func (p *peer) suspectStateLoss(forgotten *Session, wasSuspected bool) {
 	for _, s := range p.sessions {
 		if s != forgotten && s.pinc != 0 {
 			s.forceLong = true
 			s.helloDue = s.helloDue || s.unseen()
-			s.suspectRestart()
+			if !wasSuspected {
+				s.suspectRestart()
+			}
 		}
 	}
 }

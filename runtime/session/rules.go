@@ -28,6 +28,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		s.scheduleHello()
 		return
 	}
+	wasSuspected := s.probe.pending
 	s.probe.confirm()
 	selective := h.Hello.Features&frame.FeatureTaken != 0
 	upgraded := selective && !s.acks.enabled && s.pinc != 0
@@ -40,7 +41,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		s.pinc = src
 		s.knows = false
 		if isNew && bound {
-			s.peer.suspectStateLoss(s)
+			s.peer.suspectStateLoss(s, wasSuspected)
 		}
 	}
 	if h.Long {

@@ -94,7 +94,8 @@ const rows = [
   ["subscribe to a topic", 2, (s) => s.count(async () => (await s.far()).topic(s.name).subscribe(() => {}))],
   ["join an empty room", 2, (s) => s.count(async () => s.join(await s.far()))],
   ["join a room with a member", 2, joinMember],
-  ["join, and read a snapshot and an entry", 3, readLog],
+  ["join, and read a snapshot and an entry", 3, (s) => readLog(s, text)],
+  ["join, and read a small log", 3, (s) => readLog(s, "summary")],
   ["stored document, nobody there", 2, syncAlone],
   ["a further document", 1, syncFurther],
   ["stored document with a member: text shown", 2, showText],
@@ -119,13 +120,13 @@ async function joinMember(s) {
   await s.count(async () => assert.equal((await s.join(await s.far())).others.length, 1));
 }
 
-/** @param {Scene} s */
-async function readLog(s) {
+/** @param {Scene} s @param {string} snapshot */
+async function readLog(s, snapshot) {
   const written = await (await s.join(s.near)).openLog({ live: false });
   await written.append("first");
   let position;
   for await (const item of written.read({ follow: false })) position = item.position;
-  await written.snapshot(position, text);
+  await written.snapshot(position, snapshot);
   await written.append("second");
   await s.count(async () => {
     const log = await (await s.join(await s.far())).openLog();
