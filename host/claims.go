@@ -28,7 +28,18 @@ type registryRequest struct {
 // A claim is one registration and the endpoints that depend on it.
 type claim struct {
 	answer    stubs.Answered // the node's latest answer; its Code is 0 before the first
+	refusals  int            // how often in a row the node has answered that the name is taken
 	endpoints map[*Endpoint]bool
+}
+
+// record notes the node's answer.
+func (cl *claim) record(a stubs.Answered) {
+	cl.answer = a
+	if refusal := registrationError("", a); refusal != nil && refusal.Code == NameTaken {
+		cl.refusals++
+	} else {
+		cl.refusals = 0
+	}
 }
 
 func newClaims(own address.Address) *claims {
@@ -91,11 +102,17 @@ func (c *claims) answered(a stubs.Answered) (ours []address.Address) {
 		if request.refresh && (a.Code != 200 || cl.answer.Code == 200) {
 			continue
 		}
-		cl.answer = a
+		cl.record(a)
 		for e := range cl.endpoints {
 			e.setRegistration(registrationError(e.Address(), a))
 		}
 		ours = append(ours, known)
 	}
 	return ours
+}
+
+// beganToWait reports whether the latest answer was the second refusal of a taken name. A program that checks Ready has
+// dealt with the first, so this one is waiting for the name.
+func (c *claims) beganToWait(known address.Address) bool {
+	return c.known[known].refusals == 2
 }

@@ -221,6 +221,10 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 func (t *transports) answered(a stubs.Answered) {
 	for _, known := range t.loop.claims.answered(a) {
 		t.loop.runtime.watchers.notify(Registered{Address: known.String(), Code: a.Code})
+		if t.loop.claims.beganToWait(known) {
+			t.loop.runtime.watchers.warnVisibly("waiting for the name " + known.String() +
+				": it is in use by another runtime, or by one that exited without Close in the last 10 s")
+		}
 	}
 	t.loop.tell(&engine.RegistryAnswered{Job: a.Job, Code: a.Code, Runtime: a.Runtime, Sessions: a.Sessions})
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"iter"
+	"log/slog"
 	"sync"
 )
 
@@ -117,6 +118,17 @@ func (w *watchers) warnOnce(key, text string) {
 	_, again := w.warned.LoadOrStore(key, true)
 	if !again {
 		w.notify(Problem{Text: text})
+	}
+}
+
+// warnVisibly reports a Problem, and logs it if the program has never read the events.
+func (w *watchers) warnVisibly(text string) {
+	w.notify(Problem{Text: text})
+	w.mu.Lock()
+	unread := w.first != nil
+	w.mu.Unlock()
+	if unread {
+		go slog.Warn("hyroute: " + text) // a blocked log must not stop the loop
 	}
 }
 

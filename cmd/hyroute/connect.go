@@ -158,11 +158,11 @@ func (w *nodeWatch) event(n host.NodeChanged) {
 	}
 }
 
-// problem reports problems with the login token, the store or encryption. It ignores other problems, because they
-// concern single frames and sessions recover from them.
+// problem reports problems with the login token, the store, encryption or the name. It ignores other problems, because
+// they concern single frames and sessions recover from them.
 func (w *nodeWatch) problem(p host.Problem) {
 	if strings.Contains(p.Text, "login token") || strings.HasPrefix(p.Text, "store ") ||
-		strings.Contains(p.Text, "encryption") {
+		strings.Contains(p.Text, "encryption") || strings.HasPrefix(p.Text, "waiting for the name ") {
 		w.report("%s", p.Text)
 	}
 }

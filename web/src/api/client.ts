@@ -85,7 +85,10 @@ export class Client {
     this.options = options;
     this.loop = loop;
     this.queries = new Queries(push);
-    this.readiness = new Readiness(home, options.readyTimeout, () => loop.flush(), warn);
+    // A program that does not await `ready` would otherwise wait for its name in silence.
+    const warnOfRefusal = (warning: Warning): void =>
+      warning.code === "name-taken" ? options.emitter.warnVisibly(warning) : warn(warning);
+    this.readiness = new Readiness(home, options.readyTimeout, () => loop.flush(), warnOfRefusal);
     this.#outbox = new Outbox(loop, home, (to) => this.readiness.nodeOf(to), act?.former);
     this.sender = new Sender(this.#outbox, home, (posted) => this.#stalls.posted(posted), warn);
     this.#stalls = new StallMonitor(this.#outbox, this.sender, warn);

@@ -31,6 +31,13 @@ export class Emitter {
     this.#nodes.clear();
   }
 
+  /** Emits a warning, and prints it if it has no handler. */
+  warnVisibly(warning: RuntimeEvents["warning"]): void {
+    const handled = [...this.listeners].some(([name]) => name === "warning");
+    if (handled) this.emit("warning", warning);
+    else console.warn(`hyroute: ${warning.text}`);
+  }
+
   emit<Name extends keyof RuntimeEvents>(name: Name, event: RuntimeEvents[Name]): void {
     const { domain } = event as { domain?: string };
     if (domain) this.#nodes.set(domain, event as RuntimeStatus);

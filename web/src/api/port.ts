@@ -205,11 +205,9 @@ export class RuntimePort implements Port {
   }
 
   warn(warning: Warning): void {
-    const { emitter } = this.#options;
-    emitter.emit("warning", warning);
     // Lost data must not go unseen.
-    if (warning.code === "undelivered" && ![...emitter.listeners].some(([name]) => name === "warning"))
-      console.warn(`hyroute: ${warning.text}`);
+    if (warning.code === "undelivered") this.#options.emitter.warnVisibly(warning);
+    else this.#options.emitter.emit("warning", warning);
   }
 
   /** Passes a change to the watchers. */

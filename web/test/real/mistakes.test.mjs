@@ -49,3 +49,16 @@ test("errors name the remedy", async (t) => {
   await assert.rejects(me.send("queue:///jobs", 1), { code: "bad-address", message: /queue\(\)/ });
   await assert.rejects(node.join(t, { name: "taken" }), { code: "name-taken", message: /without close/ });
 });
+
+test("a runtime that waits for its name says why, on the console unless it has a handler", async (t) => {
+  const printed = t.mock.method(console, "warn", () => {});
+  await node.join(t, { name: "restarted" });
+  const codes = [];
+  const warning = ({ code }) => codes.push(code);
+  for (const options of [{}, { warning }]) {
+    await assert.rejects(node.join(t, { name: "restarted", ...options }), { code: "name-taken" });
+  }
+  assert.deepEqual(codes, ["name-taken"]);
+  assert.equal(printed.mock.callCount(), 1);
+  assert.match(printed.mock.calls[0].arguments[0], /restarted: the name is in use .* in the last 10 s/);
+});
