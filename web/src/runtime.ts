@@ -16,8 +16,8 @@ import type { RuntimeEvents } from "./api/events.ts";
 import type { Listener } from "./api/inbox.ts";
 import type { Restored } from "./storage/saved-session.ts";
 import type { Untyped } from "./base/message.ts";
-import type { AddressIn, AddressOf, EndpointName, MessageAt, NameIn, ProgressFrom } from "./api/schema.ts";
-import type { RegisteredAs, ResponseFrom, RoomState, RoomValue, ValueIn, ValueTo } from "./api/schema.ts";
+import type { AddressIn, AddressOf, EndpointName, IfMatching, MessageAt, NameIn, ProgressFrom } from "./api/schema.ts";
+import type { RegisteredAs, ResponseFrom, RoomState, RoomValue, TopicsMatching, ValueIn, ValueTo } from "./api/schema.ts";
 import type { Policy } from "./base/policy.ts";
 import { explain, type Explanation, givePolicy } from "./core/questions.ts";
 import { localClock } from "./core/rules.ts";
@@ -140,8 +140,13 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     return this.#destinations.get("queue", name) as BrowsableQueue<Untyped>;
   }
 
+  /** A topic or pattern that matches declared ones. It has the values of all of them. */
+  topic<Name extends string>(
+    name: Name & IfMatching<App, Name>,
+  ): Topic<ValueIn<App, "topics", TopicsMatching<App, Name>>>;
   /** A topic on the node. */
-  topic<Name extends NameIn<App, "topics">>(name: Name): Topic<ValueIn<App, "topics", Name>> {
+  topic<Name extends NameIn<App, "topics">>(name: Name): Topic<ValueIn<App, "topics", Name>>;
+  topic(name: string): Topic<Untyped> {
     return this.#destinations.get("topic", name) as Topic<Untyped>;
   }
 

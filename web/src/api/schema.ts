@@ -67,7 +67,7 @@ export interface Schema {
 export interface RoomSchema {
   /** The value of `broadcast`, `send` and the `message` event. */
   message?: unknown;
-  /** The state of each member. Include `undefined` if a member may join without one. */
+  /** The state of each member. `join` does not demand it, so include `undefined` unless every join passes one. */
   state?: unknown;
 }
 
@@ -117,6 +117,49 @@ export type NameIn<App, Section extends keyof Schema> =
 export type ValueIn<App, Section extends keyof Schema, Name> =
   TableOf<App, Section> extends undefined ? unknown : TableOf<App, Section>[Name & keyof TableOf<App, Section>];
 
+/** Whether two topic names or patterns have a topic in common. A plain `string` stands for any further words. */
+type Overlap<A extends string, B extends string> = string extends A | B
+  ? true
+  : [Extract<Head<A> | Head<B>, "#" | ">">] extends [never]
+    ? SameWord<Head<A>, Head<B>> extends true
+      ? A extends `${string}.${infer RestOfA}`
+        ? B extends `${string}.${infer RestOfB}`
+          ? Overlap<RestOfA, RestOfB>
+          : MatchesNoWords<RestOfA>
+        : B extends `${string}.${infer RestOfB}`
+          ? MatchesNoWords<RestOfB>
+          : true
+      : false
+    : true;
+
+type Head<Name extends string> = Name extends `${infer Word}.${string}` ? Word : Name;
+
+type SameWord<A, B> = "*" extends A | B ? true : A extends B ? true : B extends A ? true : false;
+
+type MatchesNoWords<Pattern> = Pattern extends "#" | ">" ? true : false;
+
+/** The declared topics and patterns that have a topic in common with a name or pattern. */
+export type TopicsMatching<App, Name extends string, Declared = NameIn<App, "topics">> = Declared extends string
+  ? Overlap<Name, Declared> extends true
+    ? Declared
+    : never
+  : never;
+
+/** `never`, unless a topic name or pattern is not declared itself, but matches what is. */
+export type IfMatching<App, Name extends string> = [Name] extends [NameIn<App, "topics">]
+  ? never
+  : string extends Name
+    ? never
+    : true extends MatchesNothing<App, Name>
+      ? never
+      : unknown;
+
+type MatchesNothing<App, Name> = Name extends string
+  ? [TopicsMatching<App, Name>] extends [never]
+    ? true
+    : false
+  : never;
+
 /** The state of a room's members, or `Otherwise` if the schema does not declare it. */
 export type RoomState<App, Name, Otherwise = unknown> = FieldOf<ValueIn<App, "rooms", Name>, "state", Otherwise>;
 
@@ -126,8 +169,12 @@ export type RoomValue<App, Name> = FieldOf<ValueIn<App, "rooms", Name>, "message
 /** The address of the endpoint with this name, in any domain. */
 export type Address<Name extends string> = Name extends `${string}://${string}` ? Name : `hyperty://${string}/${Name}`;
 
+/** The names that a key such as `files/*` covers. */
+type Below<Key> = Key extends `${infer Parent}/*` ? `${Parent}/${string}` : never;
+
 /** The addresses that the schema allows a message to be sent to. */
-export type AddressIn<App> = "*" extends NameIn<App, "endpoints"> ? string : Address<NameIn<App, "endpoints">>;
+export type AddressIn<App> =
+  "*" extends NameIn<App, "endpoints"> ? string : Address<NameIn<App, "endpoints"> | Below<NameIn<App, "endpoints">>>;
 
 /** The names and addresses that the schema allows to be registered. */
 export type EndpointName<App> = AddressIn<App> | NameIn<App, "endpoints">;
@@ -145,7 +192,28 @@ type EndpointOf<App, To> =
     ? unknown
     : KeyOf<App, To> extends NameIn<App, "endpoints">
       ? ValueIn<App, "endpoints", KeyOf<App, To>>
-      : unknown;
+      : [CoverOf<App, To>] extends [never]
+        ? unknown
+        : CoverOf<App, To>;
+
+/** The entry such as `files/*` that covers an address without an entry of its own, or `never`. */
+type CoverOf<App, To> = [Below<NameIn<App, "endpoints">>] extends [never]
+  ? never
+  : unknown extends To
+    ? never
+    : NameOf<To> extends NameIn<App, "endpoints">
+      ? never
+      : ValueIn<App, "endpoints", CoveringKey<NameIn<App, "endpoints">, NameOf<To>>>;
+
+/** The longest of the keys that covers a name. */
+type CoveringKey<Keys, Name, Parent extends string = "", Found = never> = Name extends `${infer Word}/${infer Rest}`
+  ? CoveringKey<Keys, Rest, `${Parent}${Word}/`, `${Parent}${Word}/*` extends Keys ? `${Parent}${Word}/*` : Found>
+  : Found;
+
+/** The response from an address. Programs rely on `"*"` also where a key such as `files/*` covers it, so both apply. */
+type Received<App, To, Field extends string> = [CoverOf<App, To>] extends [never]
+  ? FieldOf<EndpointOf<App, To>, Field, Untyped>
+  : FieldOf<EndpointOf<App, To>, Field, Untyped> & FieldOf<CoverOf<App, To>, Field, unknown>;
 
 /** The `address` of an endpoint. It keeps a declared name, so that messages to that address are checked. */
 export type AddressOf<App, Name> =
@@ -156,13 +224,13 @@ export type AddressOf<App, Name> =
       : Address<KeyOf<App, Name> & string>;
 
 /** The value that may be sent to a name or address. */
-export type ValueTo<App, To> = FieldOf<EndpointOf<App, To>, "message", unknown>;
+export type ValueTo<App, To> = FieldOf<EndpointOf<App, To> | CoverOf<App, To>, "message", unknown>;
 
 /** The value of the provisional responses from a name or address. */
-export type ProgressFrom<App, To> = FieldOf<EndpointOf<App, To>, "progress", Untyped>;
+export type ProgressFrom<App, To> = Received<App, To, "progress">;
 
 /** The response to a request to a name or address. */
-export type ResponseFrom<App, To> = Message<FieldOf<EndpointOf<App, To>, "reply", Untyped>>;
+export type ResponseFrom<App, To> = Message<Received<App, To, "reply">>;
 
 /** A message that the endpoint with this name or address receives. */
 export type MessageAt<App, Name> = Message<

@@ -3,7 +3,7 @@ import { fingerprint, readId } from "./fingerprint.ts";
 import { toRaw } from "./frameworks.ts";
 import type { Source } from "./held.ts";
 import type { Path } from "./lines.ts";
-import type { ReplyValue } from "./reply-value.ts";
+import type { Omissible, ReplyValue } from "./reply-value.ts";
 
 /** What no schema declares. It is assignable both ways, so typed and untyped code can be mixed. */
 export type Untyped = any;
@@ -121,7 +121,7 @@ export class Message<T = any, Response = any, Progress = any> {
    * reject. If this message is not a request, the reply is an ordinary message to its sender.
    */
   reply<Status extends number = number>(
-    value: ReplyValue<Response, Progress, Status>,
+    value: ReplyValue<Response, Progress, Status> | Omissible<Response>,
     { code = 200 as Status }: { code?: Status } = {},
   ): Promise<Sent> {
     const message = toRaw(this);

@@ -6,3 +6,6 @@ export type ReplyValue<Reply, Progress, Status extends number> = [unknown, unkno
     : `${Status}` extends `${4 | 5}${string}`
       ? unknown
       : Reply;
+
+/** Lets a call leave out the value of a reply that may be undefined. A parameter that accepts `void` is optional. */
+export type Omissible<Reply> = undefined extends Reply ? ReturnType<() => void> : never;
