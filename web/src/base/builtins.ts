@@ -27,7 +27,13 @@ export interface FileHandle {
   close(): Promise<void>;
 }
 
+interface Require {
+  (name: string): unknown;
+  cache: Record<string, { exports: unknown }>;
+}
+
 interface Builtins {
+  buffer: { Buffer: { from(text: string, encoding: "base64"): Uint8Array } };
   fs: {
     constants: Record<"O_CREAT" | "O_NOFOLLOW" | "O_NONBLOCK" | "O_RDWR", number>;
     promises: {
@@ -40,7 +46,7 @@ interface Builtins {
       statfs(path: string): Promise<{ bavail: number; blocks: number; bsize: number }>;
       unlink(path: string): Promise<void>;
     };
-    existsSync(path: string): boolean;
+    existsSync(path: string | URL): boolean;
     mkdirSync(path: string, options: { recursive: true; mode: number }): void;
     realpathSync(path: string): string;
     fstatSync(file: number): Stats;
@@ -57,7 +63,7 @@ interface Builtins {
   };
   crypto: { createPrivateKey(pem: Uint8Array): { export(options: { format: "jwk" }): { crv?: string; d: string } } };
   diagnostics_channel: Record<"subscribe" | "unsubscribe", (name: string, handler: (message: unknown) => void) => void>;
-  module: { createRequire(from: string): (name: string) => unknown };
+  module: { createRequire(from: string): Require };
   net: {
     connect(options: { host: string; port: number; signal: AbortSignal }): Socket;
     createServer(connected: (socket: { destroy(): void }) => void): Server;
@@ -70,7 +76,7 @@ interface Builtins {
   os: { platform(): string };
   path: Record<"basename" | "dirname" | "resolve", (path: string) => string>;
   tls: { connect(options: { socket: Socket; host: string; servername: string }): Socket };
-  zlib: { crc32(data: Uint8Array): number };
+  zlib: { brotliDecompressSync(data: Uint8Array): Uint8Array<ArrayBuffer>; crc32(data: Uint8Array): number };
 }
 
 export function builtin<Name extends keyof Builtins>(name: Name): Builtins[Name] {

@@ -2,8 +2,7 @@
 import { applyUpdate, Doc, encodeStateAsUpdate } from "yjs";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Runtime } from "../../index.ts";
-import { transactRemotely } from "../yjs/callbacks.ts";
-import { HyrouteProvider } from "../yjs/index.ts";
+import { _applyRemotely, HyrouteProvider } from "../yjs/index.ts";
 
 /** Where a document is stored. */
 export interface Place {
@@ -31,7 +30,7 @@ export function resumeSaving({ runtime, name, secret }: Place, doc: Doc): void {
   for (const one of left) {
     const { place, original } = one;
     if (place.name !== name || (original !== doc && (place.runtime !== runtime || place.secret !== secret))) continue;
-    if (original !== doc) transactRemotely(doc, null, () => applyUpdate(doc, encodeStateAsUpdate(one.doc)));
+    if (original !== doc) _applyRemotely(doc, null, encodeStateAsUpdate(one.doc));
     one.end();
   }
 }

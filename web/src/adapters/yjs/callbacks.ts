@@ -1,7 +1,8 @@
 // Keeps an exception in the application's code from interrupting Yjs or a provider.
 import type { Awareness } from "y-protocols/awareness";
-import { type Doc, type Transaction, transact } from "yjs";
+import type { Doc, Transaction } from "yjs";
 import { report } from "../../base/report.ts";
+import { applyUpdate, libraryOf } from "./library.ts";
 
 const isolated = new WeakSet<Doc | Awareness>();
 let reportException = report;
@@ -32,8 +33,13 @@ export function transactRemotely(doc: Doc, origin: unknown, apply: (transaction:
       failures.push(cause);
     }
   };
-  attempt(() => transact(doc, applyOrFail, origin, false));
+  attempt(() => libraryOf(doc).transact(doc, applyOrFail, origin, false));
   if (failures.length > 0) throw failures[0];
+}
+
+/** Applies an update in a remote transaction. */
+export function applyRemotely(doc: Doc, origin: unknown, update: Uint8Array): void {
+  transactRemotely(doc, origin, () => applyUpdate(doc, update));
 }
 
 /** Runs `action`. Returns its exception and those of the callbacks that it has caused, instead of reporting them. */

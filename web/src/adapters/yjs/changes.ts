@@ -1,4 +1,5 @@
-import { ContentFormat, type Doc, Item, iterateDeletedStructs, type Transaction } from "yjs";
+import { type Doc, iterateDeletedStructs, type Transaction } from "yjs";
+import { contentKinds, isItem } from "./library.ts";
 
 /**
  * Counts the changes to a document that no other member is known to have, or with storage, that the node is not known
@@ -74,7 +75,7 @@ function isCleanUp(transaction: Transaction): boolean {
   if (origin !== null || !doc._transactionCleanups.some((cause) => cause._needFormattingCleanup)) return false;
   let onlyFormatting = [...afterState].every(([client, clock]) => beforeState.get(client) === clock);
   iterateDeletedStructs(transaction, deleteSet, (item) => {
-    onlyFormatting &&= item instanceof Item && item.content instanceof ContentFormat;
+    onlyFormatting &&= isItem(item) && item.content.getRef() === contentKinds.format;
   });
   return onlyFormatting;
 }

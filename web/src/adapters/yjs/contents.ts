@@ -5,10 +5,10 @@ import {
   decodeUpdate,
   findIndexSS,
   getState,
-  Item,
   Skip,
   type Transaction,
 } from "yjs";
+import { isItem } from "./library.ts";
 import { type Clocks, type Range, raise } from "./ranges.ts";
 
 export interface Contents {
@@ -49,8 +49,8 @@ export function dependenciesOf({ store }: Doc, insertions: Range[]): Clocks {
     raise(needed, client, start);
     const structs = store.clients.get(client)!;
     for (let i = findIndexSS(structs, start); i < structs.length && structs[i]!.id.clock < end; i++) {
-      const item = structs[i];
-      if (!(item instanceof Item)) continue;
+      const item = structs[i]!;
+      if (!isItem(item)) continue;
       const parent = item.parent && "_item" in item.parent ? item.parent._item?.id : undefined;
       for (const id of [item.origin, item.rightOrigin, parent]) if (id) raise(needed, id.client, id.clock + 1);
     }

@@ -5,7 +5,7 @@
  */
 
 import { Awareness } from "y-protocols/awareness";
-import { Doc } from "yjs";
+import type { Doc } from "yjs";
 import { deferred } from "../../base/async.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
@@ -14,6 +14,7 @@ import type { Member, Room, Runtime } from "../../index.ts";
 import { isolateCallbacks } from "./callbacks.ts";
 import { Changes } from "./changes.ts";
 import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
+import { libraryOf, onUnmergeable } from "./library.ts";
 import { RemoteStates } from "./remote-states.ts";
 import { changeSecret } from "./secret-change.ts";
 import { Session } from "./session.ts";
@@ -36,6 +37,8 @@ export interface ProviderOptions {
   store?: boolean;
 }
 
+/** For hyroute/yjs/react. @internal */
+export { applyRemotely as _applyRemotely } from "./callbacks.ts";
 export type { ProviderEvents, ProviderStatus };
 
 /**
@@ -121,6 +124,10 @@ export class HyrouteProvider {
     };
     doc.on("destroy", this.destroy);
     doc.on("beforeTransaction", this.#finishDisconnecting);
+    onUnmergeable(doc, (error) => {
+      if (!this.#destroyed) this.#end(error);
+      void this.destroy();
+    });
     if (connect) this.connect();
   }
 
@@ -306,7 +313,8 @@ export class HyrouteProvider {
   }
 
   async #makeInitialContent(): Promise<Doc> {
-    const doc = new Doc();
+    // The application fills it with types from its own copy of Yjs.
+    const doc = new (libraryOf(this.doc).Doc)();
     try {
       await this.#initialContent!(doc);
       return doc;

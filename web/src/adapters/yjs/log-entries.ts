@@ -1,7 +1,8 @@
 // Entries and snapshots of a stored document are Yjs updates in format 1.
-import { applyUpdate, ContentDeleted, ContentString, type Doc, findIndexSS, type GC, Item, UpdateEncoderV1 } from "yjs";
+import { ContentDeleted, type Doc, findIndexSS, type GC, type Item, UpdateEncoderV1 } from "yjs";
 import { messageOf } from "../../base/errors.ts";
 import type { RoomLogItem } from "../../index.ts";
+import { applyUpdate, contentKinds, isItem } from "./library.ts";
 import { type Clocks, type Range, RangeSet } from "./ranges.ts";
 
 const entrySize = 1024 * 1024;
@@ -113,7 +114,7 @@ function runsOf(doc: Doc, ranges: Range[], history: History): Run[] {
 
 /** Whether a struct is deleted and still has its content. */
 function isRetained(struct: Item | GC): struct is Item {
-  return struct instanceof Item && struct.deleted && !(struct.content instanceof ContentDeleted);
+  return isItem(struct) && struct.deleted && struct.content.getRef() !== contentKinds.deleted;
 }
 
 function withContent(item: Item, content: Item["content"]): Item {
@@ -127,7 +128,7 @@ function endAt(run: Run, end: number): Run | undefined {
   if (end >= structs.at(-1)!.id.clock + structs.at(-1)!.length) return run;
   const front = structs.slice(0, findIndexSS(structs, end - 1) + 1);
   const last = front.at(-1)!;
-  if (last instanceof Item && end < last.id.clock + last.length) {
+  if (isItem(last) && end < last.id.clock + last.length) {
     const content = last.content.copy();
     content.splice(end - last.id.clock);
     front[front.length - 1] = withContent(last, content);
@@ -147,10 +148,10 @@ function halve(runs: Run[]): [Run[], Run[]] | undefined {
 // Yjs merges consecutive letters, or elements of an array, into one struct.
 function middleOf(clock: number, struct: Item | GC): number | undefined {
   const start = clock - struct.id.clock;
-  if (!(struct instanceof Item) || struct.length - start < 2) return undefined;
+  if (!isItem(struct) || struct.length - start < 2) return undefined;
   const { content } = struct;
   const length = Math.floor((start + struct.length) / 2);
-  const splitsPair = content instanceof ContentString && /[\uDC00-\uDFFF]/.test(content.str[length]!);
+  const splitsPair = "str" in content && /[\uDC00-\uDFFF]/.test((content.str as string)[length]!);
   return struct.id.clock + length + (splitsPair ? 1 : 0);
 }
 

@@ -1,6 +1,6 @@
-import { applyUpdate, type Doc, type Transaction } from "yjs";
+import type { Doc, Transaction } from "yjs";
 import type { Room } from "../../index.ts";
-import { transactRemotely } from "./callbacks.ts";
+import { applyRemotely } from "./callbacks.ts";
 import { type Channel, Kind } from "./channel.ts";
 import { Summary } from "./summary.ts";
 
@@ -60,7 +60,7 @@ export class Replica {
   apply(update: Uint8Array, passOn: boolean): void {
     this.#passingOn = passOn;
     try {
-      transactRemotely(this.doc, this.#origin, () => applyUpdate(this.doc, update));
+      applyRemotely(this.doc, this.#origin, update);
     } finally {
       this.#passingOn = undefined;
     }
