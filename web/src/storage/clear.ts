@@ -1,4 +1,5 @@
 import { HyrouteError, messageOf } from "../base/errors.ts";
+import { inContentScript } from "./content-script.ts";
 import { removeKeys } from "./keystore.ts";
 import { removePrivateFiles } from "./private-files.ts";
 import { removeBackups } from "./state-backup.ts";
@@ -10,7 +11,7 @@ import { removeStates } from "./state-store.ts";
  * something may be left.
  */
 export async function clearStorage(): Promise<void> {
-  if (!("indexedDB" in globalThis)) return;
+  if (!("indexedDB" in globalThis) || inContentScript) return;
   const results = await Promise.allSettled([removeKeys(), removeStates(), removePrivateFiles()]);
   const failure = results.find((result) => result.status === "rejected");
   removeBackups(!failure);

@@ -1,5 +1,6 @@
 // Every call to IndexedDB is made here, with a deadline: a browser may never answer.
 import { byStorageDeadline } from "../base/deadline.ts";
+import { inContentScript, sharedWithSite } from "./content-script.ts";
 
 /** An open IndexedDB database. Its calls reject if they fail or take too long. */
 export class Database {
@@ -19,6 +20,7 @@ export class Database {
 
   /** Opens a database, and creates it with these stores if it does not exist. */
   static async open(name: string, stores: string[]): Promise<Database> {
+    if (inContentScript) throw new Error(sharedWithSite);
     const request = indexedDB.open(name, 1);
     request.onupgradeneeded = () => {
       for (const store of stores) request.result.createObjectStore(store);

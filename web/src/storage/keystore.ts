@@ -4,6 +4,7 @@ import { type Claim, fingerprint } from "../base/identity.ts";
 import type { KeyPair, Scheme } from "../base/keys.ts";
 import { makeKey, webCrypto } from "../base/scheme.ts";
 import { KeyLease } from "../base/key-lease.ts";
+import { inContentScript, sharedWithSite } from "./content-script.ts";
 import { Database } from "./database.ts";
 import { takeSlot, type Slot } from "./key-slots.ts";
 
@@ -23,6 +24,10 @@ export async function claimKey(warn: (warning: Warning) => void, lost: () => voi
     warn({ code, text: `${why}: this page gets a new address and a new session on each load`, cause });
   const temporary = async (): Promise<Claim> => ({ ...(await keyOf()), lease: new KeyLease(), stable: false });
 
+  if (inContentScript) {
+    notKept("key-not-kept", sharedWithSite);
+    return temporary();
+  }
   const locks = globalThis.navigator?.locks;
   const hasDatabase = "indexedDB" in globalThis;
   if (!locks || !hasDatabase) {

@@ -6,6 +6,7 @@ import type { Loop } from "../core/loop.ts";
 import { Machine } from "../core/machine.ts";
 import { Refused, type Door } from "../core/module.ts";
 import type { Outbox } from "../core/outbox.ts";
+import { inContentScript, sharedWithSite } from "./content-script.ts";
 import { type Former, minRunDistance, type Restored, restorePosted, resumedTrace } from "./saved-session.ts";
 import { StateStore } from "./state-store.ts";
 import { type Mark, markStale } from "./state-backup.ts";
@@ -67,6 +68,10 @@ export class LastAct {
       throw new HyrouteError("bad-option", "keep needs IndexedDB and Web Locks, which exist only in browsers, on HTTPS or localhost");
     }
     if (!stable) return undefined;
+    if (inContentScript) {
+      warn({ code: "session-not-kept", text: `keep is off, because ${sharedWithSite}` });
+      return undefined;
+    }
     let self: LastAct | undefined;
     let lost = false;
     const take = (options: LockOptions) =>

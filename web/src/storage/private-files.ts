@@ -3,6 +3,7 @@ import { readBlob } from "../base/bytes.ts";
 import { byStorageDeadline } from "../base/deadline.ts";
 import { acquire } from "../base/lock.ts";
 import { type PartialFile, type PartialFiles, partialFileLifetime } from "../base/partial-file.ts";
+import { inContentScript } from "./content-script.ts";
 import { SegmentFile } from "./segment-file.ts";
 
 const rootName = "hyroute-files-1";
@@ -139,6 +140,7 @@ export async function removePrivateFiles(): Promise<void> {
 }
 
 async function originDirectory(): Promise<FileSystemDirectoryHandle | undefined> {
+  if (inContentScript) return undefined;
   try {
     return await byStorageDeadline("The private file system", navigator.storage.getDirectory());
   } catch {
