@@ -11,7 +11,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { createRequire } from "node:module";
+import { createRequire, isBuiltin } from "node:module";
 import { basename, dirname, extname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
@@ -22,6 +22,8 @@ const web = fileURLToPath(new URL(".", import.meta.url));
 const dist = join(web, "dist");
 const module = join(web, "../bin/hyroute.wasm");
 const manifest = JSON.parse(readFileSync(join(web, "package.json"), "utf8"));
+// The dependencies use these only if they are installed.
+const optionalPackages = ["bufferutil", "utf-8-validate", "supports-color"];
 
 /** @type {import("esbuild").BuildOptions} */
 const common = {
@@ -63,6 +65,14 @@ const scripts = {
   "yjs-react": "adapters/yjs-react/index.ts",
 };
 
+/** The scripts for React Native. They have the same names in a folder of their own, so they import each other. */
+const reactNativeScripts = {
+  hyroute: "react-native.ts",
+  react: scripts.react,
+  yjs: scripts.yjs,
+  "yjs-react": scripts["yjs-react"],
+};
+
 /**
  * Has a script import from the others what must exist only once. Helpers without state are copied instead.
  * @param {string} name
@@ -71,6 +81,7 @@ const scripts = {
 function importOthers(name) {
   const main = name === "react-node" ? "./hyroute-node.js" : "./hyroute.js";
   const others = Object.fromEntries(Object.entries(scripts).map(([script, source]) => [source, `./${script}.js`]));
+  others["node/copies.js"] = "./server/copies.js";
   Object.assign(others, { "index.ts": main }, name !== "hyroute" && { "base/hyroute-error.ts": main });
   const renamed = `export { _StoredSession as StoredSession } from "${main}";`;
   return {
@@ -93,15 +104,64 @@ function importOthers(name) {
 async function buildLibrary() {
   const external = [...Object.keys(manifest.peerDependencies), "cloudflare:*", "*.wasm"];
   await build({ ...common, entryPoints: ["src/storage/stay.ts"], format: "iife" });
-  const builds = Object.entries(scripts).map(([out, source]) => {
-    const entryPoints = [{ in: `src/${source}`, out }];
-    return build({ ...common, external, entryPoints, metafile: true, plugins: [importOthers(out)] });
-  });
+  const folders = { dist: scripts, "dist/react-native": reactNativeScripts };
+  const builds = Object.entries(folders).flatMap(([outdir, sources]) =>
+    Object.entries(sources).map(([out, source]) => {
+      const entryPoints = [{ in: `src/${source}`, out }];
+      return build({ ...common, outdir, external, entryPoints, metafile: true, plugins: [importOthers(out)] });
+    }),
+  );
   return (await Promise.all(builds)).flatMap(({ metafile }) => Object.keys(metafile.inputs));
+}
+
+/**
+ * Writes the script that src/node/copies.d.ts describes. It imports nothing, so that every bundler accepts it.
+ * @returns {Promise<string[]>} the bundled source files
+ */
+async function buildCopies() {
+  const loaders = Object.keys(manifest.dependencies).map((name) => `"${name}": () => require("${name}")`);
+  const contents = `
+    export const packageCopies = { ${loaders.join(", ")} };
+    export const moduleCopy = () => "${readFileSync(join(dist, "hyroute.wasm.br"), "base64")}";`;
+  /** @type {import("esbuild").Plugin} */
+  const importNothing = {
+    name: "import-nothing",
+    setup(build) {
+      build.onResolve({ filter: /^[^.]/ }, ({ path }) =>
+        isBuiltin(path) || optionalPackages.includes(path) ? { path, namespace: "outside" } : undefined,
+      );
+      build.onLoad({ filter: /./, namespace: "outside" }, ({ path }) => ({
+        contents: isBuiltin(path)
+          ? `module.exports = process.getBuiltinModule("${path}");`
+          : `throw new Error("${path} is left out");`,
+      }));
+    },
+  };
+  const { metafile } = await build({
+    ...common,
+    platform: "node",
+    stdin: { contents, resolveDir: web },
+    outdir: undefined,
+    outfile: "dist/server/copies.js",
+    metafile: true,
+    plugins: [importNothing],
+  });
+  return Object.keys(metafile.inputs);
 }
 
 /** Bundles the package once more, as the CommonJS set-up file for Jest. */
 async function buildForJest() {
+  /**
+   * Jest runs the installed package, which needs no copies.
+   * @type {import("esbuild").Plugin}
+   */
+  const withoutCopies = {
+    name: "without-copies",
+    setup(build) {
+      build.onResolve({ filter: /\/copies\.js$/ }, ({ path }) => ({ path, namespace: "none" }));
+      build.onLoad({ filter: /./, namespace: "none" }, () => ({ contents: "module.exports = {};" }));
+    },
+  };
   await build({
     ...common,
     entryPoints: ["src/node/jest.cjs"],
@@ -110,6 +170,7 @@ async function buildForJest() {
     external: [...Object.keys(manifest.peerDependencies), "@jest/globals", "node:*"],
     banner: { js: '"use strict";const moduleUrl = require("node:url").pathToFileURL(__filename).href;' },
     define: { "import.meta.url": "moduleUrl" },
+    plugins: [withoutCopies],
   });
 }
 
@@ -147,7 +208,7 @@ async function buildPage() {
 function writeLicenses(library) {
   const folders = library.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
   const notices = [...new Set(folders)].sort().map((folder) => {
-    const file = readdirSync(join(web, folder)).find((name) => name.startsWith("LICENSE"));
+    const file = readdirSync(join(web, folder)).find((name) => /^licen[cs]e/i.test(name));
     return `${folder.split("node_modules/").at(-1)}\n\n${readFileSync(join(web, folder, file), "utf8")}`;
   });
   writeFileSync(join(dist, "THIRD-PARTY-LICENSES"), notices.join("\n\n"));
@@ -204,8 +265,9 @@ rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 const library = await buildLibrary();
 await Promise.all([buildForJest(), buildPage()]);
-writeLicenses(library);
 copyFileSync(module, join(dist, "hyroute.wasm"));
 buildTypes();
 writeManual();
 compress();
+const copied = await buildCopies();
+writeLicenses([...library, ...copied]);

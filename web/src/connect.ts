@@ -4,7 +4,7 @@ import type { NameIn, ValidSchema } from "./api/schema.ts";
 import type { Untyped } from "./base/message.ts";
 import { badOption } from "./base/options.ts";
 import type { CompiledModule, ModuleSource } from "./core/module.ts";
-import { beside, prepare } from "./core/module-loader.ts";
+import { prepare } from "./core/module-loader.ts";
 import { warmUp } from "./core/rehearsal.ts";
 import type { Runtime } from "./runtime.ts";
 import { start } from "./startup.ts";
@@ -39,7 +39,7 @@ export async function connect<App extends ValidSchema<App> = Untyped, Own extend
  * Loads what `connect` will need, for a page that connects later than it starts: `const module = load()` first, and then
  * `connect(url, { module })`. The same may serve several. Rejects with `module` or `no-webassembly`.
  */
-export function load(module: ModuleSource = beside()): Promise<CompiledModule> {
+export function load(module?: ModuleSource): Promise<CompiledModule> {
   prepareWebRtc();
   // Without it a first message takes longer.
   return prepare(module, (code) => warmUp(code, true));

@@ -2,7 +2,8 @@
 export type Bytes = Uint8Array<ArrayBuffer>;
 
 const encoder = new TextEncoder();
-const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+// Made on first use, because React Native loads this file and has no TextDecoder.
+let strict: TextDecoder | undefined;
 
 /** A plain view of the same memory. The `slice` of a Node.js Buffer would not copy. */
 export function viewOf(data: ArrayBuffer | Bytes): Bytes {
@@ -26,6 +27,7 @@ export function utf8(text: string): Bytes {
 
 /** Reads UTF-8; undefined if it is none. */
 export function fromUtf8(bytes: Uint8Array): string | undefined {
+  strict ??= new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   try {
     return strict.decode(bytes);
   } catch {

@@ -13,11 +13,21 @@ const preparing = new WeakSet<object>();
 // The module beside the script, once it has worked. To compile it again would take half the time of a `connect`.
 let defaultModule: WebAssembly.Module | undefined;
 
-/** Where hyroute.wasm is by default. @internal */
-export const beside = (): URL => new URL("./hyroute.wasm", import.meta.url);
+/** Where hyroute.wasm is by default. Throws `module` in a bundle that is no ES module, and so has no URL. @internal */
+export function beside(): URL {
+  try {
+    return new URL("./hyroute.wasm", import.meta.url);
+  } catch (cause) {
+    const advice = "Bundle it as an ES module, or give the file with connect(url, { module })";
+    throw new HyrouteError("module", `cannot load hyroute.wasm: this script has no URL. ${advice}`, { cause });
+  }
+}
 
 /** Compiles the module and starts on an instance, for a later `instantiate`. @internal */
-export function prepare(source: ModuleSource, then: (code: WebAssembly.Module) => void): Promise<WebAssembly.Module> {
+export function prepare(
+  source: ModuleSource | undefined,
+  then: (code: WebAssembly.Module) => void,
+): Promise<WebAssembly.Module> {
   const result = fetchModule(source, (late) => !late).then((code) => {
     const prepared = Door.make(code);
     prepared.catch(() => undefined); // connect hears of it
@@ -36,7 +46,7 @@ export function isOwnPromise(source: ModuleSource | undefined): boolean {
 
 /** Makes an instance. A failed download is repeated while `again` says so; `late` is true after 8 s or more. @internal */
 export async function instantiate(source: ModuleSource | undefined, again: (late: boolean) => boolean): Promise<Door> {
-  const code = await fetchModule(source ?? defaultModule ?? beside(), again);
+  const code = await fetchModule(source ?? defaultModule, again);
   const prepared = spare.get(code);
   spare.delete(code);
   const door = await (prepared ?? Door.make(code));
@@ -44,7 +54,11 @@ export async function instantiate(source: ModuleSource | undefined, again: (late
   return door;
 }
 
-async function fetchModule(source: ModuleSource, again: (late: boolean) => boolean): Promise<WebAssembly.Module> {
+async function fetchModule(
+  given: ModuleSource | undefined,
+  again: (late: boolean) => boolean,
+): Promise<WebAssembly.Module> {
+  const source = given ?? beside();
   const isUrl = typeof source === "string" || source instanceof URL;
   const start = performance.now();
   // To `fetch`, a Content-Security-Policy looks like a network failure. Only this event tells them apart.

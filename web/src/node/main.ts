@@ -1,10 +1,16 @@
-// What "hyroute" is under the `node` condition: the same client, with a WebSocket that knows proxies.
-import { type ConnectOptions, connect as connectWith, type Runtime } from "../index.ts";
+// What "hyroute" is under the `node` condition: the same client, with a WebSocket that knows proxies, and in need of no
+// file that a server build may leave behind.
+import { type ConnectOptions, connect as connectWith, load as loadFrom, type Runtime } from "../index.ts";
 import { nodeWebSocket } from "../transport/node-websocket.ts";
+import { loadPackage, moduleIfMissing } from "./resources.ts";
 
 export * from "../index.ts";
 
 export function connect(url: Parameters<typeof connectWith>[0], options: ConnectOptions = {}): Promise<Runtime> {
-  if (typeof options !== "object" || options?.WebSocket) return connectWith(url, options);
-  return connectWith(url, { ...options, WebSocket: nodeWebSocket() });
+  if (typeof options !== "object") return connectWith(url, options);
+  const WebSocket = options?.WebSocket || nodeWebSocket(loadPackage);
+  const module = options?.module ?? moduleIfMissing();
+  return connectWith(url, { ...options, WebSocket, module });
 }
+
+export const load: typeof loadFrom = (module) => loadFrom(module ?? moduleIfMissing());

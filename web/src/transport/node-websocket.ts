@@ -32,11 +32,11 @@ interface Route {
 
 const warned = new Set<string>();
 
-// Not an import, so that bundlers never try to resolve these packages for a page.
-const loadPackage = (name: string): unknown => builtin("module").createRequire(import.meta.url)(name);
+/** Returns the exports of an npm package, or throws. */
+type LoadPackage = (name: "ws" | "socks" | "https-proxy-agent") => unknown;
 
 /** Prefers the global WebSocket, which cannot be given a proxy. Undefined if there is none to be had. */
-export function nodeWebSocket(): typeof WebSocket | undefined {
+export function nodeWebSocket(loadPackage: LoadPackage): typeof WebSocket | undefined {
   const { process } = globalThis as { process?: { env: Environment; getBuiltinModule?: unknown } };
   const env = process?.env ?? {};
   const Global = globalThis.WebSocket as typeof WebSocket | undefined;
@@ -45,9 +45,9 @@ export function nodeWebSocket(): typeof WebSocket | undefined {
   if (Global && (replacedByProgram || !process?.getBuiltinModule)) return Global;
   if (Global && !namesAProxy(env)) return extendGlobal(Global, env);
   try {
-    return extendWs(loadPackage("ws") as WsClass, env);
+    return extendWs(loadPackage("ws") as WsClass, env, loadPackage);
   } catch {
-    return Global && extendGlobal(Global, env); // a bundled program without node_modules
+    return Global && extendGlobal(Global, env);
   }
 }
 
@@ -59,7 +59,7 @@ function withoutProxy(reason: string): Route {
   return { note: `; ${text}` };
 }
 
-function findRoute(url: URL, env: Environment, signal: AbortSignal): Route {
+function findRoute(url: URL, env: Environment, signal: AbortSignal, loadPackage: LoadPackage): Route {
   const setting = proxyFor(url, env);
   if (!setting) return { note: "" };
   const proxy = URL.canParse(setting) ? new URL(setting) : undefined;
@@ -77,12 +77,12 @@ function findRoute(url: URL, env: Environment, signal: AbortSignal): Route {
   }
 }
 
-function extendWs(Ws: WsClass, env: Environment): typeof WebSocket {
+function extendWs(Ws: WsClass, env: Environment, loadPackage: LoadPackage): typeof WebSocket {
   return class extends Ws {
     constructor(location: string, protocol: string) {
       const url = new URL(location);
       const tunnel = new AbortController();
-      const { note, ...options } = findRoute(url, env, tunnel.signal);
+      const { note, ...options } = findRoute(url, env, tunnel.signal, loadPackage);
       super(url, protocol, options);
       let refusal: string | undefined;
       this.on("unexpected-response", (_, { statusCode, statusMessage, headers }) => {

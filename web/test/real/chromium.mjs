@@ -20,6 +20,12 @@ export function browserWithProfile(folder) {
   return chromium.launchPersistentContext(folder, launchOptions([], []));
 }
 
+/** Starts Chromium with an unpacked extension, whose content scripts run only in a stored profile. */
+export function browserWithExtension(extension, profile) {
+  const options = launchOptions([`--load-extension=${extension}`], ["--disable-extensions"]);
+  return chromium.launchPersistentContext(profile, options);
+}
+
 function launchOptions(more, without) {
   return {
     executablePath: process.env["CHROMIUM"] || executable(),
