@@ -1,25 +1,35 @@
 // docs/frameworks.md, with the tarball: Vue, Angular, workers, an extension and test runners.
 import assert from "node:assert/strict";
-import { cpSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { extname, join } from "node:path";
 import { after, describe, test } from "node:test";
-import { browser } from "../../web/test/real/chromium.mjs";
+import { browser, browserWithExtension } from "../../web/test/real/chromium.mjs";
 import { collect, open } from "../../web/test/real/clients.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { esbuild, site } from "./site.mjs";
-import { folder, install, pack, root, run, workspace } from "./workspace.mjs";
+import {
+  folder,
+  install,
+  installLocked,
+  pack,
+  recipe,
+  root,
+  run,
+  slow,
+  start,
+  workspace,
+  writeFiles,
+} from "./workspace.mjs";
 
 const source = join(root, "e2e/package/frameworks");
 const manual = readFileSync(join(root, "docs/frameworks.md"), "utf8");
 const types = { ".html": "text/html", ".js": "text/javascript", ".wasm": "application/wasm" };
 
 // The frameworks are installed once, and found in the parent of each project.
-const modified = (path) => statSync(join(source, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-const stale = modified("node_modules/.package-lock.json") < modified("package-lock.json");
 const [withTarball] = await Promise.all([
   pack().then((tarball) => install("installed", tarball)),
-  stale && run(source, ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"]),
+  installLocked(source),
 ]);
 symlinkSync(join(source, "node_modules"), join(workspace, "node_modules"));
 
@@ -29,9 +39,9 @@ const node = await startNode(await freePort());
 after(() => Promise.all([chromium.close(), node.stop()]));
 
 /** Makes a project of a folder here, with hyroute installed. */
-function project(name) {
+function project(name, template = name) {
   const path = folder(name);
-  cpSync(join(source, name), path, { recursive: true });
+  cpSync(join(source, template), path, { recursive: true });
   cpSync(join(withTarball, "node_modules"), join(path, "node_modules"), { recursive: true });
   writeFileSync(join(path, "package.json"), JSON.stringify({ private: true, type: "module" }));
   return path;
@@ -130,6 +140,68 @@ describe("frameworks", { concurrency: 2, timeout: 600_000 }, () => {
     const extended = await browser([`--load-extension=${extension}`], ["--disable-extensions"]);
     t.after(() => extended.close());
     assert.deepEqual((await reports).sort(), kinds.map((kind) => `${kind} got a reply`).sort());
+  });
+
+  test("the Vue recipe closes a runtime that was still connecting", async (t) => {
+    const path = project("leaving", "vue");
+    const main = `import { connect as connectNow } from "hyroute";
+      import { createApp, onMounted, onUnmounted, reactive, ref } from "vue";
+      const connect = (url) => (globalThis.connecting = connectNow(url));
+      const app = createApp({ setup() { ${recipe("## Vue", node.url)} return () => null; } });
+      app.mount(document.body);
+      app.unmount();`;
+    writeFiles(path, { "leave.js": main });
+    const page = await visit(t, await site(t, await esbuild(path, "leave.js")));
+    const send = () => globalThis.connecting.then((me) => me.queue("probe").send(1)).catch(({ code }) => code);
+    assert.equal(await page.evaluate(send), "closed");
+  });
+
+  test("a named runtime outlasts hot reloads of its module", slow, async (t) => {
+    const path = project("hot-reload", "vue");
+    const runtime = (version) => `${recipe("## Hot reload", node.url)}export const version = ${version};`;
+    const main = `import { me, version } from "./runtime.js";
+      import.meta.hot.accept();
+      const outcome = await me.ready.then(() => "ready", ({ code }) => code);
+      document.body.append(Object.assign(document.createElement("p"), { textContent: version + " " + outcome }));`;
+    const html = '<body><script type="module" src="main.js"></script>';
+    writeFiles(path, { "index.html": html, "main.js": main, "runtime.js": runtime(1) });
+    const prints = start(t, path, [tool("vite"), "--host", "127.0.0.1", "--port", await freePort()]);
+    const page = await visit(t, (await prints(/Local:\s+(\S+)\s/))[1]);
+    for (const version of [1, 2, 3]) {
+      if (version > 1) writeFiles(path, { "runtime.js": runtime(version) });
+      await page
+        .locator("p", { hasText: String(version) })
+        .first()
+        .waitFor();
+    }
+    assert.deepEqual(new Set(await page.locator("p").allTextContents()), new Set(["1 ready", "2 ready", "3 ready"]));
+  });
+
+  test("a content script leaves the site's storage alone, and an extension's page keeps its key", async (t) => {
+    const path = project("content-script");
+    const extension = await esbuild(path, "content.js", ["--format=iife", `--define:NODE_URL="${node.url}"`]);
+    for (const name of ["manifest.json", "page.html"]) cpSync(join(path, name), join(extension, name));
+    writeFiles(extension, { "background.js": "" });
+    const context = await browserWithExtension(extension, folder("profile"));
+    t.after(() => context.close());
+    const page = await context.newPage();
+    page.setDefaultTimeout(90_000);
+    const load = async (url) => {
+      await page.goto(url);
+      return JSON.parse(await page.locator("body[data-result]").getAttribute("data-result"));
+    };
+    // The background script shows that the extension has loaded.
+    if (context.serviceWorkers().length === 0) await context.waitForEvent("serviceworker", { timeout: 90_000 });
+
+    const url = await site(t, folder("empty site"));
+    const [first, second] = [await load(url), await load(url)];
+    assert.notEqual(first.address, second.address);
+    assert.deepEqual(first.warnings, ["key-not-kept", "session-not-kept"]);
+    const stored = async () => [await indexedDB.databases(), localStorage.length, sessionStorage.length];
+    assert.deepEqual(await page.evaluate(stored), [[], 0, 0]);
+
+    const [own, again] = [await load(first.page), await load(first.page)];
+    assert.deepEqual([own.address, own.warnings], [again.address, []]);
   });
 
   test("Vitest and Jest, with jsdom", async () => {

@@ -1,8 +1,18 @@
 // A temporary folder outside the checkout, and the programs that the tests run in it.
 import { execFile } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Program } from "../../internal/testbed/launcher.mjs";
@@ -32,8 +42,8 @@ export async function run(cwd, [program, ...args], env = {}) {
 }
 
 /** Starts a program that runs until the test ends. The result waits for a pattern in its output, after any `input`. */
-export function start(t, cwd, command) {
-  const program = new Program(command, { cwd, env: environment, waitTimeout: 90_000 });
+export function start(t, cwd, command, env = {}) {
+  const program = new Program(command, { cwd, env: { ...environment, ...env }, waitTimeout: 90_000 });
   program.start();
   t.after(() => program.stop());
   return function prints(pattern, input) {
@@ -60,6 +70,39 @@ export async function install(name, ...args) {
   writeFileSync(join(project, "package.json"), JSON.stringify({ name: "app", private: true, type: "module" }));
   await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...args]);
   return project;
+}
+
+/**
+ * Installs what the lock file of a folder lists, unless that is done.
+ * @param {string} path
+ */
+export async function installLocked(path) {
+  const modified = (name) => statSync(join(path, name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  if (modified("node_modules/.package-lock.json") >= modified("package-lock.json")) return;
+  await run(path, ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"]);
+}
+
+/**
+ * The first code block after a text in docs/frameworks.md. It connects to `url`, as `name` if it has no options.
+ * @type {(text: string, url: string, name?: string) => string}
+ */
+export function recipe(text, url, name) {
+  const manual = readFileSync(join(root, "docs/frameworks.md"), "utf8");
+  const blocks = [...manual.matchAll(/^```js\n(.*?)^```/gms)];
+  const [, code] = blocks.find((block) => block.index + block[0].length > manual.indexOf(text));
+  const named = name ? code.replace('connect("/ws")', `connect("/ws", { name: "${name}" })`) : code;
+  return named.replace(/"\/ws"|"localhost:8080"/, JSON.stringify(url));
+}
+
+/**
+ * Writes files, by their paths in a folder.
+ * @type {(path: string, files: Record<string, string>) => void}
+ */
+export function writeFiles(path, files) {
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(path, name)), { recursive: true });
+    writeFileSync(join(path, name), content);
+  }
 }
 
 /** Copies the sources, uncommitted changes included, into a new git repository in which nothing is built. */

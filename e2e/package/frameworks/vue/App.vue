@@ -8,14 +8,16 @@ const room = ref();
 const messages = reactive([]);
 const lines = reactive([]);
 
+let connecting;
 onMounted(async () => {
-  me.value = await connect(new URLSearchParams(location.search).get("node"), { name: "vue" });
+  connecting = connect(new URLSearchParams(location.search).get("node"), { name: "vue" });
+  me.value = await connecting;
   me.value.on("message", (message) => void messages.push(message));
   me.value.on("stream", async (stream) => lines.push(`stream: ${await (await stream.blob()).text()}`));
   await me.value.ready;
   lines.push("ready");
 });
-onUnmounted(() => me.value?.close());
+onUnmounted(() => connecting?.then((runtime) => runtime.close()));
 
 async function open(message) {
   lines.push(`file: ${await message.value.text()}`);
