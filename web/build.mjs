@@ -104,13 +104,14 @@ function importOthers(name) {
 async function buildLibrary() {
   const external = [...Object.keys(manifest.peerDependencies), "cloudflare:*", "*.wasm"];
   await build({ ...common, entryPoints: ["src/storage/stay.ts"], format: "iife" });
-  const folders = { dist: scripts, "dist/react-native": reactNativeScripts };
-  const builds = Object.entries(folders).flatMap(([outdir, sources]) =>
+  const buildEach = (sources, options) =>
     Object.entries(sources).map(([out, source]) => {
       const entryPoints = [{ in: `src/${source}`, out }];
-      return build({ ...common, outdir, external, entryPoints, metafile: true, plugins: [importOthers(out)] });
-    }),
-  );
+      return build({ ...common, ...options, external, entryPoints, metafile: true, plugins: [importOthers(out)] });
+    });
+  // React Native's Babel preset lacks some of the newer class syntax.
+  const forReactNative = { outdir: "dist/react-native", target: "es2020" };
+  const builds = [...buildEach(scripts, {}), ...buildEach(reactNativeScripts, forReactNative)];
   return (await Promise.all(builds)).flatMap(({ metafile }) => Object.keys(metafile.inputs));
 }
 

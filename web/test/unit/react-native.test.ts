@@ -18,6 +18,7 @@ async function importNatively(name: string): Promise<Record<string, CallableFunc
     external: ["react", "yjs", "y-protocols"],
     logOverride: { "empty-import-meta": "error" },
   });
+  assert.doesNotMatch(outputFiles[0]!.text, /\bstatic \{|\bimport\(/, "Babel or Hermes refuses this syntax");
   const module = { exports: {} };
   // Hermes has a TextEncoder, but no TextDecoder.
   runInNewContext(outputFiles[0]!.text, { module, require: () => ({}), TextEncoder });
