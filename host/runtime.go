@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/firstdial"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -138,7 +139,9 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 func findDomain(
 	ctx context.Context, u *url.URL, urls string, o *Options,
 ) (socket *stubs.Socket, domain string, dialErr, err error) {
-	socket, err = stubs.Dial(ctx, urls, o.Dial)
+	attempt, cancel := firstdial.Context(ctx)
+	defer cancel()
+	socket, err = stubs.Dial(attempt, urls, o.Dial)
 	switch {
 	case err == nil:
 		if err := o.checkDomain(socket.Domain(), u); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/firstdial"
 	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/stubs"
@@ -110,6 +111,24 @@ func (conn *connection) connect(
 		return nil, nil, err
 	}
 	return r, closeTrace, nil
+}
+
+// minFirstDial is how long a command with a very short timeout waits for its node's first answer.
+const minFirstDial = 500 * time.Millisecond
+
+// connectWithin is connect for a command with a timeout. It waits for a silent node for half of the timeout, and then
+// returns a runtime that keeps dialling. left is the timeout less that wait. It stays positive, so that the runtime can
+// report why the node is unreachable.
+func (conn *connection) connectWithin(
+	ctx context.Context, timeout time.Duration, listener host.Listener,
+) (r *host.Runtime, closeTrace func() error, left time.Duration, err error) {
+	limit := max(timeout/2, minFirstDial)
+	start := time.Now()
+	r, closeTrace, err = conn.connect(firstdial.WithLimit(ctx, limit), listener)
+	if time.Since(start) < limit {
+		return r, closeTrace, timeout, err
+	}
+	return r, closeTrace, timeout - timeout/2, err
 }
 
 // A nodeWatch tells the user when the connection to the node is lost and restored, to explain why a command is waiting.

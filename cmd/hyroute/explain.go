@@ -62,15 +62,15 @@ func (call *explainCall) run(ctx context.Context, to string, out io.Writer) erro
 		}
 	}
 	conn := connection{node: call.node, domain: call.domain, login: call.login}
-	r, _, err := conn.connect(ctx, nil)
+	r, _, left, err := conn.connectWithin(ctx, call.timeout, nil)
 	if err != nil {
 		return err
 	}
-	within, stop := context.WithTimeout(ctx, call.timeout)
+	within, stop := context.WithTimeout(ctx, left)
 	defer stop()
 	// Resolving an address needs the node, so wait for the connection, but for only half of the timeout. If the node
 	// stays unreachable, the explanation says so.
-	soon, enough := context.WithTimeout(within, call.timeout/2)
+	soon, enough := context.WithTimeout(within, left/2)
 	defer enough()
 	notReady := r.Ready(soon)
 	if errors.Is(notReady, &host.Error{Code: host.Unauthorized}) {

@@ -39,7 +39,7 @@ type queueService struct {
 func (conn *connection) administer(
 	ctx context.Context, task func(queueService) (message.DestinationAnswer, error),
 ) (answer message.DestinationAnswer, err error) {
-	r, closeTrace, err := conn.connect(ctx, nil)
+	r, closeTrace, _, err := conn.connectWithin(ctx, answerTimeout, nil)
 	if err != nil {
 		return answer, err
 	}

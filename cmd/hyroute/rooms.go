@@ -51,7 +51,7 @@ func deleteLogCommand() *cobra.Command {
 				operation = roomwire.LogAllowReuse
 				done = "The room %s can have a log again\n"
 			}
-			r, closeTrace, err := conn.connect(c.Context(), nil)
+			r, closeTrace, _, err := conn.connectWithin(c.Context(), answerTimeout, nil)
 			if err != nil {
 				return err
 			}

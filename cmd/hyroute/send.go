@@ -34,6 +34,7 @@ type sender struct {
 	count         int
 	rate          float64
 	timeout       time.Duration
+	timeLeft      time.Duration // for a single message: timeout, less the wait for a silent node
 	command       *cobra.Command
 	bar           progressBar // also serialises the output of problem
 }
@@ -141,10 +142,11 @@ func (s *sender) run(ctx context.Context, args []string) error {
 	if scheme, _, _ := strings.Cut(strings.ToLower(args[0]), ":///"); scheme == "queue" || scheme == "topic" {
 		return &host.Error{Code: host.UnsupportedAddress, To: args[0]}
 	}
-	r, closeTrace, err := s.connect(ctx, answerClock)
+	r, closeTrace, left, err := s.connectWithin(ctx, s.timeout, answerClock)
 	if err != nil {
 		return err
 	}
+	s.timeLeft = left
 	var running sync.WaitGroup
 	waiting, done := context.WithCancel(ctx)
 	running.Go(func() { s.reportUnregistered(waiting, r, args[0]) })
@@ -225,7 +227,7 @@ type outcome struct {
 }
 
 func (s *sender) send(ctx context.Context, r *host.Runtime, to string, value any) error {
-	receipt, err := r.Post(host.Draft{To: to, Value: value, Lane: s.lane, Deadline: s.timeout}).Wait(ctx)
+	receipt, err := r.Post(host.Draft{To: to, Value: value, Lane: s.lane, Deadline: s.timeLeft}).Wait(ctx)
 	o := s.outcomeOf(to, receipt, err)
 	if s.json {
 		return errors.Join(s.line(o), err)
@@ -257,10 +259,10 @@ func (s *sender) ask(ctx context.Context, r *host.Runtime, to string, value any)
 	start := time.Now()
 	// AnswerWithin starts only when the request is transmitted, so it could add to Deadline. The context limits the
 	// total.
-	ctx, cancel := context.WithTimeout(ctx, s.timeout+timeoutSlack)
+	ctx, cancel := context.WithTimeout(ctx, s.timeLeft+timeoutSlack)
 	defer cancel()
 	answer, err := r.Ask(ctx, host.Draft{
-		To: to, Value: value, Lane: s.lane, Deadline: s.timeout, AnswerWithin: s.timeout,
+		To: to, Value: value, Lane: s.lane, Deadline: s.timeLeft, AnswerWithin: s.timeLeft,
 	})
 	if ctx.Err() != nil && errors.Is(err, context.DeadlineExceeded) {
 		err = &host.Error{Code: host.NoAnswer, To: to, Maybe: true}
