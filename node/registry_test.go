@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -283,4 +286,27 @@ func TestAddressNamedAfterAnotherRuntime(t *testing.T) {
 	if got := mallory.next(); got["from"] != own {
 		t.Errorf("got %v", got)
 	}
+}
+
+// In a cluster, the name of the queue service stays registered to the node's previous key.
+func TestTheNodesRuntimeTakesOverANameOnceItsHolderIsGone(t *testing.T) {
+	key, err := identity.New()
+	check(t, err)
+	own, err := key.RuntimeURL(domain)
+	check(t, err)
+	rules, err := auth.NewRules(domain, destinations.Config{})
+	check(t, err)
+	w := newWorld(t, func(c *Config) { c.Auth = auth.New(rules, auth.Options{Internal: own}) })
+	create := func(u *user) string {
+		return `{"id":1,"type":"create","from":"` + u.url + `","to":"domain://registry.` + domain +
+			`","body":{"value":{"url":"hyperty://` + domain + `/service","runtime":"` + u.url + `"}}}`
+	}
+	previous, stranger, next := w.enter(), w.enter(), w.dial(true)
+	next.open(key)
+	previous.expect(200, create(previous))
+	next.expect(403, create(next))
+	previous.drop()
+	w.until("the holder is away", func() bool { return w.away(previous.url) })
+	stranger.expect(403, create(stranger))
+	next.expect(200, create(next))
 }

@@ -43,9 +43,14 @@ func (r *Registry) mayLabel(login *auth.Login, user string) *refusal.Error {
 }
 
 // abandonedBy returns the runtime that holds the name entity for the same user but has lost its socket, or zero. This
-// lets a page that reloads with a new key take over its name immediately.
-func (r *Registry) abandonedBy(entity address.Address, user string) address.Address {
-	if holder, _ := r.Registered(entity); user != "" && r.Abandoned(holder, user) {
+// lets a page that reloads with a new key take over its name immediately, and likewise a queue owner after the node's
+// key has changed.
+func (r *Registry) abandonedBy(entity address.Address, login *auth.Login) address.Address {
+	holder, _ := r.Registered(entity)
+	if login.Internal() && !r.Connected(holder) {
+		return holder
+	}
+	if user := login.User().ID(); user != "" && r.Abandoned(holder, user) {
 		return holder
 	}
 	return address.Address{}

@@ -154,7 +154,7 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 	if err := cmp.Or(r.mayOwn(runtime, login, v.url), r.mayLabel(login, v.user)); err != nil {
 		return err
 	}
-	abandoned := r.abandonedBy(v.url, login.User().ID())
+	abandoned := r.abandonedBy(v.url, login)
 	mine, failed := engine.Count(r.Engine, runtime)
 	if failed != nil {
 		return refusal.EngineFailed(failed)
