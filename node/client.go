@@ -90,6 +90,8 @@ func (c *client) serve() {
 	c.socket.end(err)
 	c.relay.release()
 	c.requests.wait()
+	c.router.wait()
+	c.control.wait()
 	c.node.sockets.remove(c)
 	c.node.config.Logger.Debug("socket ended", "runtime", c.url(), "error", err)
 }

@@ -24,6 +24,8 @@ type sessionControl struct {
 	nonce  string // the challenge that an open must sign
 	remote string // the client's network address
 
+	refreshes backlog // a token with an unknown key waits for the issuer's key set
+
 	// verified caches the last valid proof, to save a signature check after a restart of the node: every re-open is
 	// then refused, and the open that follows carries the same proof.
 	verified *verifiedProof // nil once a session is open
@@ -311,13 +313,20 @@ func (sc *sessionControl) refresh(e *message.Envelope) *refusal.Error {
 	if login == nil {
 		return refusal.New(403, "from: no runtime is open on this socket")
 	}
-	if err := login.Refresh(body.Token); err != nil {
-		return loginRefusal(err)
-	}
-	c.node.routes.announceLogin(c.session.Load().route)
-	c.answer(e, append(sc.appendLogin([]byte(`{"code":200`)), '}'))
+	request := replyFields(e)
+	sc.refreshes.add(len(body.Token), func() {
+		if err := login.Refresh(body.Token); err != nil {
+			c.answerStatus(&request, loginRefusal(err))
+			return
+		}
+		c.node.routes.announceLogin(c.session.Load().route)
+		c.answer(&request, append(sc.appendLogin([]byte(`{"code":200`)), '}'))
+	})
 	return nil
 }
+
+// wait blocks until all token refreshes have been answered.
+func (sc *sessionControl) wait() { sc.refreshes.wait() }
 
 // countPendingLogin counts the socket against the limit on pending logins for its network address, until the client
 // logs in or done is called.

@@ -26,6 +26,13 @@ func newRequests(c *client) requests { return requests{client: c} }
 // wait blocks until all requests in the backlog have been answered.
 func (r *requests) wait() { r.backlog.wait() }
 
+// pending reports whether a request in the backlog has not been answered.
+func (r *requests) pending() bool { return r.backlog.busy() }
+
+// afterPending runs a job after the requests in the backlog, and before later ones. It does not wait, so the caller
+// must limit the number of such jobs.
+func (r *requests) afterPending(job func()) { r.backlog.push(0, job) }
+
 // handle dispatches a message to a service of the node. If it returns an error, the caller sends the response.
 func (r *requests) handle(e *message.Envelope, to address.Address) *refusal.Error {
 	r.pace()
@@ -212,9 +219,9 @@ const (
 	requestOverhead = 256                    // bytes counted for each request in addition to its body
 )
 
-// A backlog runs, in order, one client's requests that wait for JetStream or for other nodes. The socket's reader
-// normally waits for each request. If a request is slow, as during a leader election, the reader continues, so that
-// frames and lookups are not delayed.
+// A backlog runs, in order, one client's requests that wait for JetStream, other nodes or a token's issuer. The socket's
+// reader normally waits for each request. If a request is slow, as during a leader election, the reader continues, so
+// that frames and lookups are not delayed.
 type backlog struct {
 	mu    sync.Mutex
 	jobs  []func()
@@ -225,17 +232,7 @@ type backlog struct {
 // add queues a job. If the backlog was empty, add waits up to maxReaderWait for the job. Above maxBacklog it waits for
 // all jobs, which applies backpressure to the client.
 func (b *backlog) add(size int, job func()) {
-	b.mu.Lock()
-	b.jobs = append(b.jobs, job)
-	b.bytes += requestOverhead + size
-	first := b.empty == nil
-	full := b.bytes > maxBacklog
-	if first {
-		b.empty = make(chan struct{})
-		go b.run()
-	}
-	empty := b.empty
-	b.mu.Unlock()
+	empty, first, full := b.push(requestOverhead+size, job)
 	if full {
 		<-empty
 	} else if first {
@@ -244,6 +241,26 @@ func (b *backlog) add(size int, job func()) {
 		case <-time.After(maxReaderWait):
 		}
 	}
+}
+
+// push queues a job without waiting. It reports whether the backlog was empty, and whether it is full.
+func (b *backlog) push(size int, job func()) (empty <-chan struct{}, first, full bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.jobs = append(b.jobs, job)
+	b.bytes += size
+	first = b.empty == nil
+	if first {
+		b.empty = make(chan struct{})
+		go b.run()
+	}
+	return b.empty, first, b.bytes > maxBacklog
+}
+
+func (b *backlog) busy() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.empty != nil
 }
 
 func (b *backlog) run() {

@@ -3,6 +3,7 @@ package node
 import (
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/refusal"
@@ -10,13 +11,20 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A router routes the JSON messages of one client. Only the socket's reader goroutine uses it.
+// A router routes the JSON messages of one client. It runs on the socket's reader goroutine, except for the messages
+// that it holds.
 type router struct {
 	client *client
+	held   heldMessages
 	texts  int // messages read, up to setupMessages
 }
 
-func newRouter(c *client) router { return router{client: c} }
+func newRouter(c *client) router {
+	return router{client: c, held: newHeldMessages(c.node.config.Budget)}
+}
+
+// wait blocks until all held messages have been routed.
+func (r *router) wait() { r.held.wait() }
 
 // handle processes a text message and returns when it is done. The first setupMessages messages run on a temporary
 // goroutine, because signature checks and JSON decoding grow the stack, and an idle socket's reader would keep it.
@@ -59,31 +67,71 @@ func (r *router) text(b []byte) {
 		return
 	}
 	forbidden := s.maySend(c.login.Load(), from)
-	if forbidden != nil && c.node.clustered() {
-		c.requests.wait() // the sender's registration may still be pending
+	if forbidden != nil && c.node.clustered() { // the sender's registration may still be pending
+		if to.Class() != address.Backend && c.requests.pending() {
+			r.holdUnconfirmed(&e, from, to, len(b))
+			return
+		}
+		c.requests.wait() // a request to the node keeps its place among the others
 		forbidden = s.maySend(c.login.Load(), from)
 	}
-	if forbidden != nil {
+	switch {
+	case forbidden != nil:
 		c.answer(&e, forbidden.Body(""))
-		return
+	case r.held.has(to) || to.Class() == address.Entity && c.node.wakeups.absent(to.Entity()):
+		r.hold(&e, to, len(b))
+	default:
+		r.dispatch(&e, to, len(b), time.Time{})
 	}
-	var refused *refusal.Error
+}
+
+// hold routes a message on another goroutine, where it can wait for its receiver to wake.
+func (r *router) hold(e *message.Envelope, to address.Address, size int) {
+	deadline := time.Now().Add(wakeTimeout)
+	refused := r.held.add(*e, to, size, func(e *message.Envelope) { r.dispatch(e, to, size, deadline) })
+	r.report(e, to, refused)
+}
+
+// holdUnconfirmed is hold for a message whose sender is checked again once the client's requests have been answered.
+func (r *router) holdUnconfirmed(e *message.Envelope, from, to address.Address, size int) {
+	c := r.client
+	s := c.session.Load()
+	verdict := make(chan *refusal.Error, 1)
+	refused := r.held.add(*e, to, size, func(e *message.Envelope) {
+		if forbidden := <-verdict; forbidden != nil {
+			c.answer(e, forbidden.Body(""))
+			return
+		}
+		r.dispatch(e, to, size, time.Now().Add(wakeTimeout))
+	})
+	if refused == nil {
+		c.requests.afterPending(func() { verdict <- s.maySend(c.login.Load(), from) })
+	}
+	r.report(e, to, refused)
+}
+
+// dispatch passes a message to a service of the node or to its receiver, for which it may wait until wakeDeadline.
+func (r *router) dispatch(e *message.Envelope, to address.Address, size int, wakeDeadline time.Time) {
 	if to.Class() == address.Backend {
-		refused = c.requests.handle(&e, to)
+		r.report(e, to, r.client.requests.handle(e, to))
 	} else {
-		refused = r.routeMessage(&e, to, len(b))
+		r.report(e, to, r.routeMessage(e, to, size, wakeDeadline))
 	}
+}
+
+// report tells the client that its message was refused, unless refused is nil.
+func (r *router) report(e *message.Envelope, to address.Address, refused *refusal.Error) {
 	switch {
 	case refused == nil:
 	case e.Type == message.Response: // responses are never answered
-		c.node.config.Drops.Add(drops.Refused, to.String(), 1)
+		r.client.node.config.Drops.Add(drops.Refused, to.String(), 1)
 	default:
-		c.answerStatus(&e, refused)
+		r.client.answerStatus(e, refused)
 	}
 }
 
 // routeMessage forwards a client's message. The message is re-encoded, so the receiver can trust its user field.
-func (r *router) routeMessage(e *message.Envelope, to address.Address, size int) *refusal.Error {
+func (r *router) routeMessage(e *message.Envelope, to address.Address, size int, wakeDeadline time.Time) *refusal.Error {
 	c := r.client
 	if err := c.login.Load().Allow(size); err != nil {
 		return refusal.OverLimit(429, err)
@@ -96,8 +144,8 @@ func (r *router) routeMessage(e *message.Envelope, to address.Address, size int)
 	}
 	if to.Class() == address.Entity {
 		waking := c.node.wakeups.start(to.Entity())
-		if waking {
-			c.node.wakeups.awaitRegistration(to.Entity())
+		if waking && time.Now().Before(wakeDeadline) {
+			c.node.wakeups.awaitRegistration(to.Entity(), wakeDeadline)
 		}
 	}
 	reached, failed := r.deliver(to, b)

@@ -62,14 +62,22 @@ func (w *wakeups) wakeable(entity address.Address) bool {
 		entity == entity.Entity() && c.Waker.Serves(entity.ID())
 }
 
+// absent reports whether the Waker serves an entity that is not registered.
+func (w *wakeups) absent(entity address.Address) bool {
+	if !w.wakeable(entity) {
+		return false
+	}
+	owner, _ := w.node.registry.Registered(entity)
+	return owner.IsZero()
+}
+
 // start wakes an entity if the Waker serves it, and reports whether the caller has to wait for its registration.
 func (w *wakeups) start(entity address.Address) bool {
 	if !w.wakeable(entity) {
 		return false
 	}
 	w.wake(entity.ID())
-	owner, _ := w.node.registry.Registered(entity)
-	return owner.IsZero()
+	return w.absent(entity)
 }
 
 // A registrationSignal is an engine.Receiver that signals the arrival of a message and discards the content.
@@ -83,15 +91,15 @@ func (s registrationSignal) Receive([]byte) bool {
 	return true
 }
 
-// awaitRegistration waits up to wakeTimeout for an entity to have a live registry entry, and reports whether it has.
-func (w *wakeups) awaitRegistration(entity address.Address) bool {
+// awaitRegistration waits until a deadline for an entity to have a live registry entry, and reports whether it has.
+func (w *wakeups) awaitRegistration(entity address.Address, deadline time.Time) bool {
 	changed := make(registrationSignal, 1)
 	topic := entity.Join("registration")
 	if w.node.config.Engine.Subscribe(topic, changed) != nil {
 		return false
 	}
 	defer w.node.config.Engine.Unsubscribe(topic, changed)
-	timeout := time.After(wakeTimeout)
+	timeout := time.After(time.Until(deadline))
 	for {
 		if owner, _ := w.node.registry.Registered(entity); !owner.IsZero() {
 			return true
@@ -134,7 +142,7 @@ func (w *wakeups) hold(entity address.Address, done func(registered bool)) bool 
 	w.held.Add(1)
 	w.node.tasks.start(func() {
 		defer w.held.Add(-1)
-		done(w.awaitRegistration(entity))
+		done(w.awaitRegistration(entity, time.Now().Add(wakeTimeout)))
 	})
 	return true
 }

@@ -20,10 +20,10 @@ import (
 
 // handshake reads the CONNECT and answers it.
 func (c *connection) handshake() error {
-	in := c.reader.next()
-	defer in.charge.Release()
-	p := in.packet
-	err := in.err
+	in := c.input.Next()
+	defer in.Charge.Release()
+	p := in.Value.packet
+	err := in.Err
 	if p.FixedHeader.Type != packets.Connect {
 		return cmp.Or(err, error(packets.ErrProtocolViolationRequireFirstConnect))
 	}
@@ -64,6 +64,7 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 	c.noReasonStrings = p.Properties.RequestProblemInfoFlag && p.Properties.RequestProblemInfo == 0
 	c.keepAlive = time.Duration(p.Connect.Keepalive) * time.Second
 	c.source.Admit(c.login, c.keepAlive*3/2) // [MQTT-3.1.2-22]
+	c.input.StallInterval = c.keepAlive / 2
 	c.reader.version = c.version
 	c.reader.limit = c.server.packetLimit()
 	if answer.SessionPresent, err = c.server.attach(c, p); errors.Is(err, broker.ErrFull) {

@@ -23,11 +23,12 @@ import (
 
 // connection is the state of one client connection. The goroutine that runs Server.Serve reads and handles its packets.
 type connection struct {
-	forwards inbound.Pipeline
+	forwards forwards
 	server   *Server
 	remote   string
 	source   *inbound.Reader
 	reader   packetReader
+	input    inbound.Input[incoming]
 	writer   *writer.Writer[outgoing]
 	account  *budget.Account // input buffers and topic aliases
 	gone     chan struct{}   // closed once leave has finished
@@ -55,11 +56,17 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	c := &connection{
 		server: s, remote: conn.RemoteAddr().String(), source: inbound.NewReader(conn), version: 4,
 		account: s.Budget.Account(budget.Buffers), gone: make(chan struct{}),
-		publisher: publisher{server: s, pipelined: true},
 	}
+	c.forwards.connection = c
+	c.publisher = publisher{server: s, await: c.input.Await}
 	c.reader = packetReader{
 		in: bufio.NewReaderSize(c.source, 16<<10), account: c.account, version: 4,
 		limit: min(s.packetLimit(), maxConnectSize),
+	}
+	c.input = inbound.Input[incoming]{
+		Account: c.account, Read: c.reader.read, Overtake: c.overtake,
+		Size:    func(in incoming) int { return decodedSize(in.packet) },
+		Stalled: c.answerPing, // a PINGREQ may be stuck behind more input than can be held
 	}
 	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
 	if broker.JournalOf(s.Broker) != nil {
@@ -74,13 +81,14 @@ func (c *connection) serve() error {
 		return err
 	}
 	for {
-		in := c.reader.next()
-		err := in.err
+		in := c.input.Next()
+		err := in.Err
 		if err == nil {
-			err = c.handle(in)
+			err = c.handle(in.Value)
 		}
+		in.Charge.Release()
 		if err != nil {
-			err = cmp.Or(c.forwards.Wait(), err)
+			err = cmp.Or(c.forwards.finish(), err)
 			c.sendDisconnect(err)
 			return err
 		}
@@ -106,7 +114,6 @@ func (c *connection) sendDisconnect(err error) {
 }
 
 func (c *connection) handle(in incoming) error {
-	defer in.charge.Release()
 	if err := c.source.Denied(); err != nil {
 		return err
 	}
@@ -127,7 +134,7 @@ func (c *connection) handle(in incoming) error {
 	case packets.Unsubscribe:
 		return c.unsubscribe(p)
 	case packets.Pingreq:
-		c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Pingresp}})
+		c.answerPing()
 	case packets.Disconnect:
 		if p.Properties.SessionExpiryIntervalFlag {
 			if c.session.expiry == 0 && p.Properties.SessionExpiryInterval > 0 {
@@ -142,6 +149,30 @@ func (c *connection) handle(in incoming) error {
 		return errDisconnected
 	}
 	return nil
+}
+
+// overtake handles pings [MQTT-3.12.4-1] and acknowledgements that are behind a waiting packet.
+func (c *connection) overtake(in incoming) (handled bool, err error) {
+	switch in.packet.FixedHeader.Type {
+	case packets.Pingreq, packets.Puback, packets.Pubrec, packets.Pubcomp:
+		err = c.handle(in)
+		c.writer.Wait()
+		return true, err
+	}
+	return false, nil
+}
+
+func (c *connection) answerPing() {
+	c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Pingresp}})
+}
+
+// awaitPeer calls work, which waits for the peer node host. Without a host, work does not wait.
+func (c *connection) awaitPeer(host string, work func()) {
+	if host == "" {
+		work()
+		return
+	}
+	c.input.Await(work)
 }
 
 // leave cleans up after the connection has ended. It hands the will to the session, which then expires or waits for a

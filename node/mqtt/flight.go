@@ -160,9 +160,12 @@ func (s *session) replenish(f *flight) {
 	}
 	last := sub.held == 0
 	s.mu.Unlock()
-	if !leaving {
+	switch {
+	case !leaving:
 		f.consumer.Grant(1)
-	} else if last {
+	case last && sub.to.Host != "":
+		go f.consumer.Close() // it waits for the peer node
+	case last:
 		f.consumer.Close()
 	}
 }

@@ -47,7 +47,7 @@ func (c *connection) publish(p *packets.Packet, refused error) error {
 		return err
 	}
 	if p.FixedHeader.Qos == 2 {
-		if err := c.forwards.Wait(); err != nil {
+		if err := c.forwards.wait(); err != nil {
 			return err
 		}
 		return c.publishOnce(p, refused)
@@ -58,18 +58,13 @@ func (c *connection) publish(p *packets.Packet, refused error) error {
 	if refused == errForward {
 		return nil
 	}
-	if err := c.forwards.Wait(); err != nil { // acknowledgements keep their order [MQTT-4.6.0-2]
+	if refused == nil && c.forwards.busy() {
+		return c.forwards.acknowledgeInOrder(p)
+	}
+	if err := c.forwards.wait(); err != nil { // acknowledgements keep their order [MQTT-4.6.0-2]
 		return err
 	}
 	return c.answerPublish(p, packets.Puback, refused)
-}
-
-// forward sends a message to a peer node, and acknowledges it when the peer has answered.
-func (c *connection) forward(p *packets.Packet, m *broker.Message) error {
-	kept := &packets.Packet{FixedHeader: p.FixedHeader, PacketID: p.PacketID, TopicName: strings.Clone(p.TopicName)}
-	return c.forwards.Send(c.server.Broker, c.source, m, func(refused error) error {
-		return c.answerPublish(kept, packets.Puback, refused)
-	})
 }
 
 // publishOnce handles a QoS 2 PUBLISH. A duplicate is acknowledged without being delivered again.
@@ -193,40 +188,20 @@ func (c *connection) deliver(p *packets.Packet) error {
 		return err
 	}
 	if err = c.publisher.send(p.TopicName, m, c.login.User()); err == errForward {
-		return cmp.Or(c.forward(p, m), errForward)
+		return cmp.Or(c.forwards.send(p, m), errForward)
 	}
-	if err == nil || c.version == 5 || m.QoS == 0 || broker.Room(err) == nil {
+	if err == nil || c.version == 5 || m.QoS == 0 || m.To.Host != "" || broker.Room(err) == nil {
 		return err
 	}
-	return c.awaitRoom(func() error {
+	retry := func() error {
 		if err := c.source.Denied(); err != nil {
 			return err
 		}
 		return c.publisher.send(p.TopicName, m, c.login.User())
-	})
-}
-
-// awaitRoom retries a send while its queue is full. Meanwhile it answers pings [MQTT-3.12.4-1] and handles
-// acknowledgements.
-func (c *connection) awaitRoom(send func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.KeepOpen, send) }()
-	for {
-		var pingDue <-chan time.Time
-		ahead := c.reader.ahead()
-		if ahead == nil && c.keepAlive > 0 {
-			pingDue = time.After(c.keepAlive / 2) // a PINGREQ may be stuck behind more input than can be held
-		}
-		select {
-		case err := <-done:
-			return err
-		case in := <-ahead:
-			c.reader.sort(in, c.handle)
-			c.writer.Wait()
-		case <-pingDue:
-			c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Pingresp}})
-		}
 	}
+	patience := cmp.Or(c.server.Patience, 10*time.Second)
+	c.input.Await(func() { err = broker.Patiently(patience, c.source.KeepOpen, retry) })
+	return err
 }
 
 // released handles PUBREL, by which the client confirms that it will not send the message again.

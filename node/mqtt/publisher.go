@@ -18,10 +18,10 @@ const maxTopicCache = 1 << 20 // bytes
 
 // publisher sends one client's messages to the broker, and caches what its topics resolve to.
 type publisher struct {
-	server    *Server
-	pipelined bool // send may return errForward
-	topics    map[string]topic
-	bytes     int // reserved for topics
+	server *Server
+	await  func(func()) // runs a wait for a peer node; nil without a connection. If set, send may return errForward
+	topics map[string]topic
+	bytes  int // reserved for topics
 	// The cache is valid only for this resolver version and this user.
 	version uint64
 	user    *destinations.User
@@ -47,14 +47,24 @@ func (p *publisher) send(name string, m *broker.Message, user *destinations.User
 		m.To = t.to
 		m.Mandatory = t.adopted
 		m.User = user.ID()
-		if t.to.Host != "" && p.pipelined && m.QoS < 2 {
+		switch {
+		case t.to.Host == "" || p.await == nil:
+			err = p.stage(m)
+		case m.QoS < 2:
 			return errForward
+		default:
+			err = p.stageAtPeer(m)
 		}
-		if err = p.stage(m); !errors.Is(err, broker.ErrNoAddress) || retried {
+		if !errors.Is(err, broker.ErrNoAddress) || retried {
 			return err
 		}
 		p.clear() // the address was deleted after it was resolved
 	}
+}
+
+func (p *publisher) stageAtPeer(m *broker.Message) (err error) {
+	p.await(func() { err = p.stage(m) })
+	return err
 }
 
 // stage sends a message to the broker without waiting for the disk. The connection's writer waits for the disk before

@@ -11,82 +11,18 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/inbound"
 )
 
-const maxReadAhead = 4 << 20 // bytes of decoded packets behind a blocked PUBLISH
-
-// incoming is the result of reading one packet.
+// incoming is a packet from a client.
 type incoming struct {
-	packet  *packets.Packet // may be partly decoded if err is set
-	err     error
-	refused error // the budget had no room for the payload of this PUBLISH, which was skipped
-	charge  inbound.Charge
-	queued  int // bytes reserved while it is postponed
+	packet  *packets.Packet // may be partly decoded after an error
+	refused error           // the budget had no room for the payload of this PUBLISH, which was skipped
 }
 
-// packetReader reads a client's packets. While a PUBLISH is blocked it can read ahead, so that pings and
-// acknowledgements behind it are still handled.
+// packetReader reads a client's packets.
 type packetReader struct {
 	in      *bufio.Reader
 	account *budget.Account
 	version byte
 	limit   int // maximum packet size, in bytes
-
-	reading   chan incoming // a read in progress; nil: none
-	postponed []incoming
-	bytes     int  // memory reserved for postponed
-	paused    bool // no reading ahead until postponed is empty
-}
-
-// next returns the next packet in order. The caller releases its charge.
-func (r *packetReader) next() (in incoming) {
-	switch {
-	case len(r.postponed) > 0:
-		in = r.postponed[0]
-		r.postponed[0] = incoming{}
-		r.bytes -= in.queued
-		r.account.Release(in.queued)
-		r.postponed = r.postponed[1:]
-		if len(r.postponed) == 0 {
-			r.postponed = nil
-			r.paused = false
-		}
-		return in
-	case r.reading != nil:
-		in = <-r.reading
-		r.reading = nil
-		return in
-	}
-	return r.read()
-}
-
-// ahead returns a channel for the next unread packet, or nil if no more packets can be buffered. The caller must pass
-// the packet to sort.
-func (r *packetReader) ahead() <-chan incoming {
-	if r.reading == nil && !r.paused && r.bytes < maxReadAhead {
-		result := make(chan incoming, 1)
-		r.reading = result
-		go func() { result <- r.read() }()
-	}
-	return r.reading
-}
-
-// sort handles a packet from ahead if it may overtake a PUBLISH. It postpones other packets, and errors.
-func (r *packetReader) sort(in incoming, handle func(incoming) error) {
-	r.reading = nil
-	if in.err == nil {
-		switch in.packet.FixedHeader.Type {
-		case packets.Pingreq, packets.Puback, packets.Pubrec, packets.Pubcomp:
-			in.err = handle(in)
-			if in.err == nil {
-				return
-			}
-		}
-	}
-	r.paused = in.err != nil || r.account.Reserve(decodedSize(in.packet)) != nil
-	if !r.paused {
-		in.queued = decodedSize(in.packet)
-		r.bytes += in.queued
-	}
-	r.postponed = append(r.postponed, in)
 }
 
 // decodedSize estimates the memory of a decoded packet.
@@ -95,22 +31,23 @@ func decodedSize(p *packets.Packet) int {
 	return 1024 + p.FixedHeader.Remaining + 32*properties + 80*len(p.Filters)
 }
 
-func (r *packetReader) read() incoming {
-	in := incoming{packet: &packets.Packet{ProtocolVersion: r.version}, charge: inbound.Charge{Account: r.account}}
-	header := &in.packet.FixedHeader
-	in.err = r.readHeader(header)
-	if in.err != nil {
+func (r *packetReader) read() inbound.Item[incoming] {
+	p := &packets.Packet{ProtocolVersion: r.version}
+	in := inbound.Item[incoming]{Value: incoming{packet: p}, Charge: inbound.Charge{Account: r.account}}
+	header := &p.FixedHeader
+	in.Err = r.readHeader(header)
+	if in.Err != nil {
 		return in
 	}
-	body, err := in.charge.ReadFull(r.in, header.Remaining)
+	body, err := in.Charge.ReadFull(r.in, header.Remaining)
 	switch {
 	case err == nil:
-		in.err = decode(in.packet, body)
-	case !errors.Is(err, budget.ErrExceeded) || header.Type != packets.Publish || decode(in.packet, body) != nil:
-		in.err = err
+		in.Err = decode(p, body)
+	case !errors.Is(err, budget.ErrExceeded) || header.Type != packets.Publish || decode(p, body) != nil:
+		in.Err = err
 	default:
-		in.refused = err
-		_, in.err = r.in.Discard(header.Remaining - len(body))
+		in.Value.refused = err
+		_, in.Err = r.in.Discard(header.Remaining - len(body))
 	}
 	return in
 }

@@ -72,8 +72,9 @@ func (sub *subscription) open(c *connection) error {
 	}
 	consumer := broker.Consumer(nil)
 	err := broker.ErrNoAddress
+	consume := func() { consumer, err = sub.queue.Consume(sub, options) }
 	if sub.queue != nil { // a restored subscription has not looked its queue up
-		consumer, err = sub.queue.Consume(sub, options)
+		c.awaitPeer(sub.to.Host, consume)
 	}
 	if errors.Is(err, broker.ErrNoAddress) && sub.shared == (broker.ID{}) {
 		r, problem := c.resolve(sub.options.Load().Filter)
@@ -86,7 +87,7 @@ func (sub *subscription) open(c *connection) error {
 		if sub.queue, err = c.server.Broker.Queue(r.Destination); err != nil {
 			return err
 		}
-		consumer, err = sub.queue.Consume(sub, options)
+		c.awaitPeer(sub.to.Host, consume)
 	}
 	if err != nil {
 		return err
@@ -159,17 +160,13 @@ func (sub *subscription) unbind() {
 	}
 }
 
-// remove ends the subscription to a filter, and reports whether there was one. The caller holds s.filtersMu.
-func (s *session) remove(filter string) bool {
+// remove ends the subscription to a filter, which must exist. The caller holds s.filtersMu.
+func (s *session) remove(filter string) {
 	sub := s.filters[filter]
-	if sub == nil {
-		return false
-	}
 	delete(s.filters, filter)
 	s.record.journal.Delete(sub.entry)
 	sub.leave()
 	sub.uncount()
-	return true
 }
 
 // count charges the subscription to the login's limits and to the memory budget. uncount reverses it.
@@ -281,7 +278,7 @@ func (c *connection) addSubscription(f packets.Subscription, selector *broker.Se
 	s.record.filter(ticket, sub, before)
 	s.filters[f.Filter] = sub
 	if before != nil {
-		before.leave()
+		c.awaitPeer(before.to.Host, before.leave)
 	}
 	switch {
 	case sub.consumer != nil:
@@ -366,7 +363,9 @@ func (c *connection) unsubscribe(p *packets.Packet) error {
 	codes := make([]byte, len(p.Filters))
 	c.session.filtersMu.Lock()
 	for i, f := range p.Filters {
-		if !c.session.remove(f.Filter) {
+		if sub := c.session.filters[f.Filter]; sub != nil {
+			c.awaitPeer(sub.to.Host, func() { c.session.remove(f.Filter) })
+		} else {
 			codes[i] = packets.CodeNoSubscriptionExisted.Code
 		}
 	}

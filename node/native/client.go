@@ -21,7 +21,7 @@ const absenceGrace = 5 * time.Second
 const maxSilence = 5 * time.Minute
 
 // client is the state of a runtime that has consumers or temporary addresses. Except for its atomic fields, it is
-// changed only in the client's task queue (see taskQueues).
+// changed only in the client's task queue (see Service.tasks).
 type client struct {
 	runtime     address.Address
 	runID       string // identifies the run of the program; a new run inherits nothing from this one
@@ -130,7 +130,7 @@ func (s *Service) Present(runtime string, is bool) {
 
 // schedule appends task to a client's task queue. It does not wait, and the queue's size limit does not apply.
 func (s *Service) schedule(runtime address.Address, task func()) {
-	s.tasks.add(runtime.String(), 0, task)
+	s.tasks.Add(runtime.String(), 0, task)
 }
 
 // markPresent records that the client is active, and resumes its consumers if it was away.

@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/serial"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -53,7 +54,7 @@ type Service struct {
 	admin         broker.Admin             // the Broker; nil if it is not one
 	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
 
-	tasks   taskQueues
+	tasks   serial.Queues // one for each client, and one more for each peer node that it uses
 	sends   deduplicator
 	ids     *requestIDs // nil on a node without a journal
 	start   sync.Once   // sets ids and the Broker's other interfaces
@@ -185,18 +186,24 @@ func (r *request) releases() bool {
 	return r.Do == "accept" || r.Do == "return" || r.Do == "close" || r.Do == "leave" || r.Do == "flow"
 }
 
+// maxQueuedBytes is how many bytes of requests may wait in one task queue. Further requests are refused.
+const maxQueuedBytes = 64 << 20
+
+// requestOverhead estimates the memory of a request in addition to its bytes.
+const requestOverhead = 1 << 10
+
 // enqueue runs task at the end of a task queue, and charges the request to the budget while it waits.
 func (r *request) enqueue(queueName string, task func()) error {
 	s := r.service
 	size := requestOverhead + r.size
 	held := 0 // a client's own backlog of sends must not keep it from consuming or purging
 	if r.Do == "send" {
-		held = s.tasks.size(queueName)
+		held = s.tasks.Waiting(queueName)
 	}
 	if err := s.Budget.Reserve(budget.Buffers, size, held); err != nil {
 		return err
 	}
-	added := s.tasks.add(queueName, size, func() {
+	added := s.tasks.AddWithin(maxQueuedBytes, queueName, size, func() {
 		s.Budget.Release(budget.Buffers, size)
 		task()
 	})

@@ -27,6 +27,7 @@ type connection struct {
 	source  *inbound.Reader
 	account *budget.Account
 	reader  *Reader
+	input   inbound.Input[*Frame]
 	writer  *writer.Writer[outgoing]
 	version Version // 0 until CONNECT has succeeded
 	login   *auth.Login
@@ -34,7 +35,8 @@ type connection struct {
 	session string
 	beats   *time.Ticker
 
-	forwards inbound.Pipeline
+	forwards     inbound.Pipeline
+	acknowledges bool // the client has subscribed in a mode that needs ACKs
 
 	subscriptionsMu sync.Mutex               // held to change subscriptions, and by other goroutines to read them
 	subscriptions   map[string]*subscription // keyed by the id that the client chose

@@ -80,6 +80,7 @@ func (s *Server) Serve(conn net.Conn) {
 	}
 	c.reader = NewReader(c.source, s.limits())
 	c.reader.charge.Account = c.account
+	c.input = inbound.Input[*Frame]{Account: c.account, Read: c.read, Size: frameSize, Overtake: c.overtake}
 	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
 	if broker.JournalOf(s.Broker) != nil {
 		c.writer.Gate(c.awaitStored)
@@ -106,10 +107,12 @@ func faultf(message, why string, more ...any) error {
 // serve reads and handles frames until the connection ends. It returns nil after DISCONNECT.
 func (c *connection) serve() error {
 	for {
-		f, err := c.reader.Read()
+		in := c.input.Next()
+		f, err := in.Value, in.Err
 		if err == nil {
-			err = c.handle(f)
+			err = c.handleReadingAhead(f)
 		}
+		in.Charge.Release()
 		if errors.Is(err, errDisconnected) {
 			return nil
 		}

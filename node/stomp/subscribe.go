@@ -105,6 +105,7 @@ func (c *connection) subscribe(f *Frame) error {
 		return err
 	}
 	s.consumer = consumer
+	c.acknowledges = c.acknowledges || req.ack != ackAuto
 	consumer.Grant(req.credit)
 	return nil
 }

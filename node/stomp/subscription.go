@@ -57,6 +57,7 @@ type subscription struct {
 type unsettled struct {
 	number   uint64
 	delivery *broker.Delivery
+	credit   int // what settling it grants to the consumer: 1, or 0 after creditEarly
 }
 
 // Deliver implements broker.Receiver.
@@ -65,7 +66,7 @@ func (s *subscription) Deliver(d *broker.Delivery) {
 	s.number++
 	n := s.number
 	if s.ack != ackAuto && s.use == destinations.Consume {
-		s.pending = append(s.pending, unsettled{n, d})
+		s.pending = append(s.pending, unsettled{n, d, 1})
 	}
 	s.mu.Unlock()
 	s.connection.writer.Put(outgoing{delivery: d, subscription: s, number: n})
@@ -112,11 +113,12 @@ func (c *connection) acknowledge(f *Frame) error {
 		return nil
 	}
 	if s := c.bySerial[a.subscription]; s != nil && s.consumer != nil {
-		done := s.take(a)
-		for _, u := range done {
+		credit := 0
+		for _, u := range s.take(a) {
 			u.delivery.Giver.Settle(u.delivery, a.outcome)
+			credit += u.credit
 		}
-		s.consumer.Grant(len(done))
+		s.consumer.Grant(credit)
 	}
 	return nil
 }
@@ -168,10 +170,32 @@ func (s *subscription) take(a acknowledgement) []unsettled {
 	return done
 }
 
+// creditEarly grants the credit that an ACK of the delivery n will free, and leaves the deliveries unsettled.
+func (s *subscription) creditEarly(n uint64) {
+	s.mu.Lock()
+	credit := 0
+	i, more := s.find(n)
+	for more && s.pending[i].credit > 0 {
+		s.pending[i].credit = 0
+		credit++
+		i--
+		more = i >= 0 && s.ack == ackCumulative
+	}
+	s.mu.Unlock()
+	if credit > 0 {
+		s.consumer.Grant(credit)
+	}
+}
+
+// find returns the index of the delivery n in s.pending. The caller holds s.mu.
+func (s *subscription) find(n uint64) (int, bool) {
+	return slices.BinarySearchFunc(s.pending, n, func(u unsettled, n uint64) int { return cmp.Compare(u.number, n) })
+}
+
 func (s *subscription) remove(n uint64, withEarlier bool) []unsettled {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i, ok := slices.BinarySearchFunc(s.pending, n, func(u unsettled, n uint64) int { return cmp.Compare(u.number, n) })
+	i, ok := s.find(n)
 	if !ok {
 		return nil
 	}

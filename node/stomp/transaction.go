@@ -96,7 +96,7 @@ func (c *connection) commit(t *transaction) error {
 		if s := c.bySerial[a.subscription]; s != nil {
 			for _, u := range s.take(a) {
 				settlements = append(settlements, broker.Settlement{Delivery: u.delivery, Outcome: a.outcome})
-				credit[s]++
+				credit[s] += u.credit
 			}
 		}
 	}

@@ -38,6 +38,7 @@ type connection struct {
 	input   input
 	account *budget.Account
 	mailbox mailbox
+	peers   peerTasks
 
 	// Set while the connection opens.
 	login     *auth.Login
@@ -68,6 +69,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	c.written.L = &c.mu
 	c.mailbox.wakeup = make(chan struct{}, 1)
 	c.transactions.connection = c
+	c.peers.connection = c
 	c.input = input{limit: loginFrameSize, charge: inbound.Charge{Account: c.account}}
 	c.input.buffer = bufio.NewReaderSize(readerFunc(c.read), readBuffer)
 	return c
@@ -184,6 +186,7 @@ func (c *connection) run() (err error) {
 	endSessions(c.sessions, err == nil)
 	c.server.containers.release(c.container)
 	c.finishBlocked()
+	c.peers.finish()
 	c.addresses.close()
 	c.login.Close()
 	return err
@@ -200,6 +203,7 @@ func (c *connection) finishBlocked() {
 }
 
 func (c *connection) handle(f *frame) error {
+	c.peers.awaitRoom()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.output.size() > outputLimit && !c.ended {

@@ -55,17 +55,6 @@ func attachConsumer(base *link, a *codec.Attach) error {
 	if err != nil {
 		return err
 	}
-	c.mu.Unlock() // deliveries and heartbeats go on while a peer node answers
-	consumer, err := l.source.consume(l)
-	c.mu.Lock()
-	if err != nil {
-		return err
-	}
-	l.role = l
-	l.consumer = consumer
-	if err := cmp.Or(l.endedEarly, l.source.guard.Check()); err != nil {
-		return err
-	}
 	l.presettled = a.SenderSettleMode == codec.Some(codec.SendSettled) ||
 		l.source.options.Browse && a.SenderSettleMode != codec.Some(codec.SendUnsettled)
 	answer := answerTo(a)
@@ -74,9 +63,26 @@ func attachConsumer(base *link, a *codec.Attach) error {
 	if a.Desired.Has("SHARED-SUBS") {
 		answer.Offered = codec.NewSymbols("SHARED-SUBS")
 	}
+	if l.source.from.Host != "" {
+		return attachAtPeer(l, answer)
+	}
+	c.mu.Unlock() // deliveries and heartbeats go on while the broker is busy
+	consumer, err := l.source.consume(l)
+	c.mu.Lock()
+	if err != nil {
+		return err
+	}
+	l.role = l
+	l.consumer = consumer
+	if err := l.check(); err != nil {
+		return err
+	}
 	l.session.send(answer)
 	return nil
 }
+
+// check returns an error if the consumer ended, or lost its permission, while it was being started.
+func (l *consumerLink) check() error { return cmp.Or(l.endedEarly, l.source.guard.Check()) }
 
 // Deliver implements broker.Receiver.
 func (l *consumerLink) Deliver(d *broker.Delivery) {
@@ -116,10 +122,14 @@ func (l *consumerLink) schedule() {
 	}
 }
 
+var errTransactionalAcquisition = errorf(codec.NotImplemented,
+	"transactional acquisition is not supported; acknowledge in the transaction")
+
+func asksForTransaction(f codec.Flow) bool { return !f.Properties.Get("txn-id").IsNull() }
+
 func (l *consumerLink) flow(f codec.Flow) {
-	if !f.Properties.Get("txn-id").IsNull() {
-		l.fail(errorf(codec.NotImplemented,
-			"transactional acquisition is not supported; acknowledge in the transaction"))
+	if asksForTransaction(f) {
+		l.fail(errTransactionalAcquisition)
 		return
 	}
 	if f.LinkCredit.Set {
@@ -229,7 +239,15 @@ func (l *consumerLink) stop(orderly bool) {
 
 // closeIfDone returns a detached link's messages to their queue, once no transaction can still acknowledge them.
 func (l *consumerLink) closeIfDone() {
-	if l.role == nil && l.uncommitted == 0 {
-		l.consumer.Close()
+	if l.role != nil || l.uncommitted > 0 {
+		return
 	}
+	host := l.source.from.Host
+	if host == "" {
+		l.consumer.Close()
+		return
+	}
+	l.consumer.Suspend()
+	peers := &l.connection.peers
+	peers.add([]string{host}, l.cost, func(error) { peers.unlocked(l.consumer.Close) })
 }

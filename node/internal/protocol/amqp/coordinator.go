@@ -44,7 +44,9 @@ func coordinate(l *producerLink, r receipt, body codec.Value) error {
 	delete(all.open, t.id)
 	t.discharged = true
 	t.aborted = d.Fail
-	l.operations.add(operation{try: t.commit, done: func(err error) { l.answer(r, nil, t.finish(err)) }})
+	l.operations.add(operation{
+		hosts: t.awaitedHosts(), try: t.commit, done: func(err error) { l.answer(r, nil, t.finish(err)) },
+	})
 	return nil
 }
 

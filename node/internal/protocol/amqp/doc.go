@@ -6,5 +6,5 @@
 //
 // Each connection has a reading and a writing goroutine. They share connection.mu for all protocol state, and neither
 // holds it during network I/O. The broker and timers reach a connection only through its mailbox, whose events the
-// writing goroutine handles with connection.mu held.
+// writing goroutine handles with connection.mu held. Neither waits for a peer node: such calls run as peerTasks.
 package amqp

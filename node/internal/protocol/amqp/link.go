@@ -17,10 +17,11 @@ type link struct {
 	handle        uint32
 	role          role // nil once the node has refused or detached it
 	credit, count uint32
+	cost          int // bytes charged while it is attached
 	cleanups      []func()
 }
 
-// A role is a *producerLink or a *consumerLink.
+// A role is a *producerLink, a *consumerLink or a *pendingConsumer.
 type role interface {
 	flow(f codec.Flow)
 	stop(orderly bool)
@@ -41,21 +42,21 @@ func attachLink(s *session, f *frame) error {
 	if err := s.connection.account.Reserve(handleCost); err != nil {
 		return sessionError{err}
 	}
-	l := &link{session: s, handle: a.Handle}
+	l := &link{session: s, handle: a.Handle, cost: linkCost + 2*f.Body.Size()}
 	s.links[l.handle] = l
-	if err := l.open(&a, linkCost+2*f.Body.Size()); err != nil {
+	if err := l.open(&a); err != nil {
 		s.send(answerTo(&a)) // without a terminus, which tells the client that a detach follows
 		l.fail(err)
 	}
 	return nil
 }
 
-func (l *link) open(a *codec.Attach, cost int) error {
+func (l *link) open(a *codec.Attach) error {
 	account := l.session.connection.account
-	if err := account.Reserve(cost); err != nil {
+	if err := account.Reserve(l.cost); err != nil {
 		return err
 	}
-	l.onStop(func() { account.Release(cost) })
+	l.onStop(func() { account.Release(l.cost) })
 	switch {
 	case a.Unsettled.Len() > 0 || a.IncompleteUnsettled:
 		return errResumption

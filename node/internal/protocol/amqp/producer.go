@@ -242,9 +242,17 @@ func (l *producerLink) forward(r receipt, s send) error {
 	if err := c.account.Reserve(cost); err != nil {
 		return err
 	}
-	broker.Commit(c.server.Broker, broker.Batch{Sends: []*broker.Message{s.message}}, func(err error) {
+	done := func(err error) {
 		c.account.Release(cost)
 		c.mailbox.post(func() { l.answer(r, nil, err) })
+	}
+	batch := broker.Batch{Sends: []*broker.Message{s.message}}
+	c.peers.add([]string{s.message.To.Host}, cost, func(refused error) {
+		if refused != nil {
+			done(refused)
+			return
+		}
+		c.peers.unlocked(func() { broker.Commit(c.server.Broker, batch, done) }) // waits while the backlog is full
 	})
 	return nil
 }

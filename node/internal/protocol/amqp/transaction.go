@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/drops"
@@ -25,6 +26,7 @@ type transaction struct {
 
 	sends            []send
 	acknowledgements []acknowledgement // the broker has charged for these deliveries
+	hosts            []string          // the peer nodes that sends go to
 	size             int
 	failure          error // if set, the transaction can only roll back
 	discharged       bool
@@ -60,6 +62,9 @@ func (t *transaction) addSend(s send) error {
 	if err := c.account.Reserve(cost); err != nil {
 		return err
 	}
+	if host := s.message.To.Host; host != "" && !slices.Contains(t.hosts, host) {
+		t.hosts = append(t.hosts, host)
+	}
 	t.sends = append(t.sends, s)
 	t.size += cost
 	c.transactions.size += cost
@@ -69,6 +74,14 @@ func (t *transaction) addSend(s send) error {
 func (t *transaction) addAcknowledgement(a acknowledgement) {
 	a.link.uncommitted++
 	t.acknowledgements = append(t.acknowledgements, a)
+}
+
+// awaitedHosts returns the peer nodes that the discharge waits for. A rollback waits for none.
+func (t *transaction) awaitedHosts() []string {
+	if t.aborted || t.failure != nil {
+		return nil
+	}
+	return t.hosts
 }
 
 // commit makes one attempt to commit. It commits nothing if the transaction is aborted or has failed.
@@ -95,10 +108,20 @@ func (t *transaction) commitBatch(resolveAgain bool) error {
 	for _, a := range t.acknowledgements {
 		batch.Settlements = append(batch.Settlements, a.outcome.settlement(a.delivery))
 	}
-	err := broker.CommitWait(c.server.Broker, batch)
+	err := t.submit(batch)
 	if gone := len(t.sends) - len(batch.Sends); err == nil && gone > 0 {
 		c.server.Drops.Add(drops.Deleted, "a temporary destination", gone)
 	}
+	return err
+}
+
+// submit passes the batch to the broker. With hosts, it runs as a peer task.
+func (t *transaction) submit(batch broker.Batch) (err error) {
+	c := t.connection
+	if len(t.hosts) == 0 {
+		return broker.CommitWait(c.server.Broker, batch)
+	}
+	c.peers.unlocked(func() { err = broker.CommitWait(c.server.Broker, batch) })
 	return err
 }
 

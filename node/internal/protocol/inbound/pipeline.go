@@ -30,21 +30,40 @@ type pipelinedSend struct {
 // called in the order of the sends, and must not block. If one returns an error, source is stopped with that error, and
 // nothing more is sent or confirmed.
 func (p *Pipeline) Send(b broker.Broker, source *Reader, m *broker.Message, confirm func(result error) error) error {
+	s, err := p.add(confirm)
+	if err == nil {
+		broker.Commit(b, broker.Batch{Sends: []*broker.Message{m}}, func(result error) { p.complete(source, s, result) })
+	}
+	return err
+}
+
+// Confirm is Send for a message that is already delivered, and whose confirmation must not overtake earlier ones.
+func (p *Pipeline) Confirm(source *Reader, confirm func(result error) error) error {
+	s, err := p.add(confirm)
+	if err == nil {
+		p.complete(source, s, nil)
+	}
+	return err
+}
+
+// Busy reports whether a message awaits confirmation.
+func (p *Pipeline) Busy() bool { return len(p.window) > 0 }
+
+func (p *Pipeline) add(confirm func(error) error) (*pipelinedSend, error) {
 	if p.window == nil {
 		p.window = make(chan struct{}, pipelineWindow)
 	}
 	p.window <- struct{}{}
-	s := &pipelinedSend{confirm: confirm}
 	p.mu.Lock()
-	if err := p.failure; err != nil {
-		p.mu.Unlock()
-		return err
+	defer p.mu.Unlock()
+	if p.failure != nil {
+		<-p.window
+		return nil, p.failure
 	}
+	s := &pipelinedSend{confirm: confirm}
 	p.sends = append(p.sends, s)
 	p.pending.Add(1)
-	p.mu.Unlock()
-	broker.Commit(b, broker.Batch{Sends: []*broker.Message{m}}, func(result error) { p.complete(source, s, result) })
-	return nil
+	return s, nil
 }
 
 func (p *Pipeline) complete(source *Reader, s *pipelinedSend, result error) {
