@@ -24,6 +24,8 @@ func (o *storageOptions) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Members, "cluster", nil, "cluster `addresses` of all three members: a:6222,b:6222,c:6222")
 	f.StringVar(&c.Listen, "cluster-listen", "", "TCP `address` for the other members, such as :6222")
 	f.StringVar(&c.Secret, "cluster-secret", "", "random `text` that the members share; prefer HYROUTE_CLUSTER_SECRET")
+	f.StringVar(&c.OldSecret, "cluster-old-secret", "",
+		"the previous secret's `text`, while members change to a new one; prefer HYROUTE_CLUSTER_OLD_SECRET")
 	f.StringVar(&c.Name, "cluster-member", "", "this member's unique `name` (default: host name and cluster address)")
 	f.DurationVar(&o.timeout, "cluster-timeout", 0, "`time` until a silent node counts as failed (default 2s)")
 	f.StringSliceVar(&n.URLs, "nats", nil, "`URLs` of existing NATS servers to store and cluster on, instead of --data")

@@ -34,7 +34,7 @@ func tokenCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "token",
 		Short: "Create a login token",
-		Long: "Print a signed JWT that logs a user in to a node. It is signed with the secret in the node's\n" +
+		Long: "Print a signed JWT that logs a user in to a node. It is signed with the first secret in the node's\n" +
 			"configuration, or with --key. Use it as the token of a client, or as the STOMP, MQTT or AMQP password.",
 		Example: "  hyroute token --config node.yaml --user alice\n" +
 			"  hyroute token --key private.pem --user shop --send 'orders.#' --consume 'orders.#' --ttl 24h",

@@ -53,9 +53,15 @@ spec:
             - name: HYROUTE_CLUSTER_SECRET
               valueFrom:
                 secretKeyRef: {name: hyroute, key: CLUSTER_SECRET}
+            - name: HYROUTE_CLUSTER_OLD_SECRET
+              valueFrom:
+                secretKeyRef: {name: hyroute, key: CLUSTER_OLD_SECRET, optional: true}
             - name: JWT_SECRET
               valueFrom:
                 secretKeyRef: {name: hyroute, key: JWT_SECRET}
+            - name: JWT_OLD_SECRET
+              valueFrom:
+                secretKeyRef: {name: hyroute, key: JWT_OLD_SECRET, optional: true}
           ports:
             - {name: https, containerPort: 8080}
             - {name: stun, containerPort: 3478, protocol: UDP}

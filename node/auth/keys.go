@@ -65,9 +65,9 @@ func newKeySet(c destinations.JWT) (*keySet, error) {
 		return nil, errors.New("auth.jwt: set secret, publicKey or jwks")
 	}
 	s := &keySet{source: c.JWKS}
-	if c.Secret != "" {
-		if err := s.add([]byte(c.Secret)); err != nil {
-			return nil, fmt.Errorf("auth.jwt.secret: %w", err)
+	for i, secret := range c.Secrets() {
+		if err := s.add([]byte(secret)); err != nil {
+			return nil, fmt.Errorf("%s: %w", c.SecretKey(i), err)
 		}
 	}
 	if c.PublicKey != "" {

@@ -32,7 +32,7 @@ func (l *Login) Permit() string {
 		return *cached
 	}
 	unsigned := g.proof.token[:strings.LastIndexByte(g.proof.token, '.')+1]
-	permit := l.auth.permitKey().seal(l.runtime, g.signer+" "+unsigned)
+	permit := l.auth.permitKey(g.signer).seal(l.runtime, g.signer+" "+unsigned)
 	g.permit.Store(&permit)
 	return permit
 }
@@ -43,7 +43,7 @@ func (l *Login) Permit() string {
 func (a *Authenticator) Restore(url address.Address, permit string) (*Login, error) {
 	p := proof{runtime: url.ID()}
 	if permit != "" {
-		text, err := a.permitKey().open(url, permit)
+		text, err := a.openPermit(url, permit)
 		if err != nil {
 			return nil, err
 		}
@@ -78,12 +78,39 @@ func (l *Login) Denied() bool {
 // A permitKey encrypts permits.
 type permitKey []byte
 
-// permitKey prefers auth.jwt.secret, which survives a restart even on a node that stores nothing.
-func (a *Authenticator) permitKey() permitKey {
-	if config := a.rules.Load().auth.JWT; config != nil && config.Secret != "" {
-		return permitKey(config.Secret)
+// permitKeys returns the keys that open permits. It prefers auth.jwt.secret, which survives a restart even on a node
+// that stores nothing.
+func (a *Authenticator) permitKeys() (keys []permitKey) {
+	if config := a.rules.Load().auth.JWT; config != nil {
+		for _, secret := range config.Secrets() {
+			keys = append(keys, permitKey(secret))
+		}
 	}
-	return a.options.PermitSecret
+	if keys == nil {
+		return []permitKey{a.options.PermitSecret}
+	}
+	return keys
+}
+
+// permitKey returns the key that seals the permit of a token. If one of several secrets signed the token, that is the
+// key, so the permit stays readable for as long as the token is trusted.
+func (a *Authenticator) permitKey(signer string) permitKey {
+	keys := a.permitKeys()
+	for _, k := range keys {
+		if (key{value: []byte(k)}).fingerprint() == signer {
+			return k
+		}
+	}
+	return keys[0]
+}
+
+func (a *Authenticator) openPermit(runtime address.Address, permit string) (string, error) {
+	for _, k := range a.permitKeys() {
+		if text, err := k.open(runtime, permit); err == nil {
+			return text, nil
+		}
+	}
+	return "", errUnreadablePermit
 }
 
 // derive computes an HMAC-SHA256. The input contains a space, so the result is never the signature of a token.

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,8 +30,28 @@ func TestPermitHoldsOnlyWhileItsSigningKeyIsTrusted(t *testing.T) {
 		t.Errorf("at another node: %v", err)
 	}
 
-	_, token, _ := strings.Cut(must(restarted.permitKey().open(runtime, permit)), " ")
+	_, token, _ := strings.Cut(must(restarted.openPermit(runtime, permit)), " ")
 	if _, err := restarted.Open(runtime, token, "192.0.2.1:1"); !errors.Is(err, ErrDenied) {
 		t.Errorf("a login with the content of a permit: %v", err)
+	}
+}
+
+func TestPermitHoldsWhileItsSecretIsListed(t *testing.T) {
+	old, renewed := strings.Repeat("o", 32), strings.Repeat("n", 32)
+	runtime := address.MustParse("runtime://example.org/peer")
+	start := func(secrets []string) *Authenticator {
+		more := secrets[1:]
+		return New(rulesFor(destinations.JWT{Secret: secrets[0], MoreSecrets: &more}, destinations.Limits{}), Options{})
+	}
+	lists := [][]string{{old}, {old, renewed}, {renewed, old}, {renewed}}
+	for _, issuer := range lists {
+		for _, signer := range issuer {
+			permit := must(start(issuer).Open(runtime, signedWith("HS256", []byte(signer)), "192.0.2.1:1")).Permit()
+			for _, reader := range lists {
+				if _, err := start(reader).Restore(runtime, permit); (err == nil) != slices.Contains(reader, signer) {
+					t.Errorf("a token of %.1s, from a node with %.1s, at a node with %.1s: %v", signer, issuer, reader, err)
+				}
+			}
+		}
 	}
 }

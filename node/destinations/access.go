@@ -1,6 +1,9 @@
 package destinations
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Auth is the auth section of the configuration: who may connect (docs/access.md). Package auth enforces it.
 type Auth struct {
@@ -42,15 +45,38 @@ func (a Auth) Restricted() bool { return a.JWT != nil || !a.AllowsAnonymous() }
 
 // JWT says which login tokens are accepted. At least one of Secret, PublicKey and JWKS must be set.
 type JWT struct {
-	Secret    string `yaml:"secret"`    // for HS256, HS384 or HS512, at least 32 bytes
-	PublicKey string `yaml:"publicKey"` // PEM file with public keys or certificates
-	JWKS      string `yaml:"jwks"`      // file or URL of a JSON Web Key Set
-	Audience  string `yaml:"audience"`  // required aud, or without one client_id; default: none, or the domain
-	Issuer    string `yaml:"issuer"`    // required iss; default: any
-	Algorithm string `yaml:"algorithm"` // required alg; default: the key's own, or else any for its type
+	Secret    string `yaml:"secret" list:"MoreSecrets"` // for HS256, HS384 or HS512, at least 32 bytes
+	PublicKey string `yaml:"publicKey"`                 // PEM file with public keys or certificates
+	JWKS      string `yaml:"jwks"`                      // file or URL of a JSON Web Key Set
+	Audience  string `yaml:"audience"`                  // required aud, or without one client_id; default: none, or the domain
+	Issuer    string `yaml:"issuer"`                    // required iss; default: any
+	Algorithm string `yaml:"algorithm"`                 // required alg; default: the key's own, or else any for its type
 	Claims    Claims `yaml:"claims"`
 
 	MaxAge time.Duration `yaml:"maxAge"` // a token expires this long after its iat at the latest; default: only at exp
+
+	// MoreSecrets are accepted beside Secret. If the file gives secret as a list, they are the items after the first.
+	// The field is a pointer so that JWT stays comparable.
+	MoreSecrets *[]string `yaml:"-"`
+}
+
+// Secrets returns Secret and MoreSecrets, or nil if Secret is empty.
+func (j JWT) Secrets() []string {
+	switch {
+	case j.Secret == "":
+		return nil
+	case j.MoreSecrets == nil:
+		return []string{j.Secret}
+	}
+	return append([]string{j.Secret}, *j.MoreSecrets...)
+}
+
+// SecretKey returns the configuration key of the secret at a place in the list.
+func (j JWT) SecretKey(place int) string {
+	if j.MoreSecrets == nil {
+		return "auth.jwt.secret"
+	}
+	return fmt.Sprintf("auth.jwt.secret[%d]", place)
 }
 
 // Claims names the claims that describe a user. Rights and Names may be "off".

@@ -134,8 +134,13 @@ func (c *Config) warnings(s *settings) (all []string) {
 	if exposed && s.certificate == nil && (len(s.Users) > 0 || s.Auth.JWT != nil) {
 		all = append(all, "passcodes and tokens travel unencrypted unless a proxy adds TLS; see --tls-cert")
 	}
-	if jwt := s.Auth.JWT; jwt != nil && strings.Trim(jwt.Secret, "\ufeff \t\r\n") != jwt.Secret {
-		all = append(all, "auth.jwt.secret has a byte order mark or white space at one end, which is part of the secret")
+	if jwt := s.Auth.JWT; jwt != nil {
+		for i, secret := range jwt.Secrets() {
+			if strings.Trim(secret, "\ufeff \t\r\n") != secret {
+				const text = " has a byte order mark or white space at one end, which is part of the secret"
+				all = append(all, jwt.SecretKey(i)+text)
+			}
+		}
 	}
 	if c.Cluster != nil && !c.Cluster.listensOnListedPort() {
 		all = append(all, "no address in --cluster has the port of --cluster-listen, so members may not reach this one")

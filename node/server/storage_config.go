@@ -30,6 +30,10 @@ type Cluster struct {
 	Listen  string   // this member's address for the others
 	Secret  string   // at least 32 random characters, the same on all members; authenticates and encrypts their traffic
 	Name    string   // unique, and fixed at the first start; default: the host name and Listen
+
+	// OldSecret is the previous Secret, while the members change to a new one. Two members can connect if they have
+	// either of their secrets in common.
+	OldSecret string
 }
 
 // NATS names existing NATS servers with JetStream. All nodes that use them for one domain form a cluster.
@@ -60,6 +64,8 @@ func (c *Config) checkStorage() error {
 		return errors.New("--nats stores everything on those servers; it cannot be combined with --data or --cluster")
 	case c.NATS != nil:
 		return c.NATS.check()
+	case c.Cluster != nil && len(c.Cluster.Members) == 0 && c.Cluster.OldSecret != "":
+		return errors.New("--cluster-old-secret (or HYROUTE_CLUSTER_OLD_SECRET) needs --cluster")
 	case c.Cluster != nil && len(c.Cluster.Members) == 0:
 		return errors.New("--cluster-listen, --cluster-member and --cluster-secret (or their HYROUTE_ variables) " +
 			"need --cluster")
@@ -88,6 +94,9 @@ func (c *Cluster) check() error {
 		return fmt.Errorf("--cluster-listen must be this member's address, such as :6222; got %q", c.Listen)
 	case len(c.Secret) < minSecret:
 		return fmt.Errorf("--cluster-secret needs at least %d characters; create one with `openssl rand -hex 32`",
+			minSecret)
+	case c.OldSecret != "" && len(c.OldSecret) < minSecret:
+		return fmt.Errorf("--cluster-old-secret must be the previous --cluster-secret, which has at least %d characters",
 			minSecret)
 	case notInMemberName.MatchString(c.Name):
 		return fmt.Errorf("--cluster-member may hold letters, digits, - and _; got %q", c.Name)

@@ -124,10 +124,28 @@ func (f field) decodeStruct(v *value, to reflect.Value) error {
 		if i < 0 {
 			return f.fail(e.value, "unknown key %.60q; %s", e.key, suggest(e.key, keys))
 		}
-		if err := f.child(e.key, fields[i].Tag).decode(e.value, to.FieldByIndex(fields[i].Index)); err != nil {
+		if err := f.child(e.key, fields[i].Tag).decodeMember(e.value, to, fields[i]); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// decodeMember decodes one field of a struct. A string with the tag list:"Name" also takes a list: it gets the first
+// item, and the field Name, a *[]string, gets the others.
+func (f field) decodeMember(v *value, parent reflect.Value, member reflect.StructField) error {
+	to := parent.FieldByIndex(member.Index)
+	others := member.Tag.Get("list")
+	if others == "" || v.kind != list {
+		return f.decode(v, to)
+	}
+	var items []string
+	if err := f.decode(v, reflect.ValueOf(&items).Elem()); err != nil || len(items) == 0 {
+		return err
+	}
+	to.SetString(items[0])
+	rest := items[1:]
+	parent.FieldByName(others).Set(reflect.ValueOf(&rest))
 	return nil
 }
 

@@ -24,7 +24,7 @@ func TestTheClusterPortSpeaksTLS13WithTheSecret(t *testing.T) {
 		if err := conn.SetDeadline(time.Now().Add(timeouts.Long)); err != nil {
 			t.Fatal(err)
 		}
-		config := must(mutualTLS(secret, "a"))
+		config := must(mutualTLS(secret, "", "a"))
 		config.MinVersion, config.MaxVersion = version, version
 		return tls.Client(conn, config).Handshake()
 	}

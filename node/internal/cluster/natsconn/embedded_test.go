@@ -50,10 +50,10 @@ func TestMembersClientPortNeedsTheToken(t *testing.T) {
 }
 
 func TestRoutesNeedTheSameSecretAndDomain(t *testing.T) {
-	listener := must(tls.Listen("tcp", "127.0.0.1:0", must(mutualTLS("right", "a"))))
+	listener := must(tls.Listen("tcp", "127.0.0.1:0", must(mutualTLS("right", "", "a"))))
 	defer listener.Close()
 	for given, want := range map[[2]string]bool{{"right", "a"}: true, {"wrong", "a"}: false, {"right", "b"}: false} {
-		config := must(mutualTLS(given[0], given[1]))
+		config := must(mutualTLS(given[0], "", given[1]))
 		config.InsecureSkipVerify = true // so that the listener decides
 		client := tls.Client(must(net.Dial("tcp", listener.Addr().String())), config)
 		go client.Handshake()

@@ -74,7 +74,8 @@ func (l *serverLog) Errorf(format string, v ...any) {
 	}
 	if match := wrongKey.FindStringSubmatch(text); match != nil {
 		l.wrongKeys.Do(func() {
-			l.logger.Error("another member has a different --cluster-secret or --domain", "address", match[1])
+			l.logger.Error("another member has a different --cluster-secret or --domain", "address", match[1],
+				"hint", "while the secret changes, give the previous one as --cluster-old-secret")
 		})
 		return
 	}
