@@ -33,7 +33,8 @@ func (u *user) sendNumber(to string, n int, padding string) {
 }
 
 func (u *user) registerSleeper() {
-	const format = `{"id":1,"type":"create","from":%q,"to":"domain://registry.%s","body":{"value":{"url":%q,"runtime":%[1]q}}}`
+	const format = `{"id":1,"type":"create","from":%q,"to":"domain://registry.%s",` +
+		`"body":{"value":{"url":%q,"runtime":%[1]q}}}`
 	u.send(fmt.Sprintf(format, u.url, domain, sleeper))
 }
 

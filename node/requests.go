@@ -219,9 +219,9 @@ const (
 	requestOverhead = 256                    // bytes counted for each request in addition to its body
 )
 
-// A backlog runs, in order, one client's requests that wait for JetStream, other nodes or a token's issuer. The socket's
-// reader normally waits for each request. If a request is slow, as during a leader election, the reader continues, so
-// that frames and lookups are not delayed.
+// A backlog runs, in order, one client's requests that wait for JetStream, other nodes or a token's issuer. The
+// socket's reader normally waits for each request. If a request is slow, as during a leader election, the reader
+// continues, so that frames and lookups are not delayed.
 type backlog struct {
 	mu    sync.Mutex
 	jobs  []func()

@@ -131,7 +131,9 @@ func (r *router) report(e *message.Envelope, to address.Address, refused *refusa
 }
 
 // routeMessage forwards a client's message. The message is re-encoded, so the receiver can trust its user field.
-func (r *router) routeMessage(e *message.Envelope, to address.Address, size int, wakeDeadline time.Time) *refusal.Error {
+func (r *router) routeMessage(
+	e *message.Envelope, to address.Address, size int, wakeDeadline time.Time,
+) *refusal.Error {
 	c := r.client
 	if err := c.login.Load().Allow(size); err != nil {
 		return refusal.OverLimit(429, err)

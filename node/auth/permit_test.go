@@ -49,7 +49,7 @@ func TestPermitHoldsWhileItsSecretIsListed(t *testing.T) {
 			permit := must(start(issuer).Open(runtime, signedWith("HS256", []byte(signer)), "192.0.2.1:1")).Permit()
 			for _, reader := range lists {
 				if _, err := start(reader).Restore(runtime, permit); (err == nil) != slices.Contains(reader, signer) {
-					t.Errorf("a token of %.1s, from a node with %.1s, at a node with %.1s: %v", signer, issuer, reader, err)
+					t.Errorf("signed with %.1s, issued by %.1s, read by %.1s: %v", signer, issuer, reader, err)
 				}
 			}
 		}

@@ -45,12 +45,13 @@ func (a Auth) Restricted() bool { return a.JWT != nil || !a.AllowsAnonymous() }
 
 // JWT says which login tokens are accepted. At least one of Secret, PublicKey and JWKS must be set.
 type JWT struct {
-	Secret    string `yaml:"secret" list:"MoreSecrets"` // for HS256, HS384 or HS512, at least 32 bytes
-	PublicKey string `yaml:"publicKey"`                 // PEM file with public keys or certificates
-	JWKS      string `yaml:"jwks"`                      // file or URL of a JSON Web Key Set
-	Audience  string `yaml:"audience"`                  // required aud, or without one client_id; default: none, or the domain
-	Issuer    string `yaml:"issuer"`                    // required iss; default: any
-	Algorithm string `yaml:"algorithm"`                 // required alg; default: the key's own, or else any for its type
+	Secret string `yaml:"secret" list:"MoreSecrets"` // for HS256, HS384 or HS512, at least 32 bytes
+
+	PublicKey string `yaml:"publicKey"` // PEM file with public keys or certificates
+	JWKS      string `yaml:"jwks"`      // file or URL of a JSON Web Key Set
+	Audience  string `yaml:"audience"`  // required aud, or without one client_id; default: none, or the domain
+	Issuer    string `yaml:"issuer"`    // required iss; default: any
+	Algorithm string `yaml:"algorithm"` // required alg; default: the key's own, or else any for its type
 	Claims    Claims `yaml:"claims"`
 
 	MaxAge time.Duration `yaml:"maxAge"` // a token expires this long after its iat at the latest; default: only at exp

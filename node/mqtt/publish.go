@@ -190,7 +190,7 @@ func (c *connection) deliver(p *packets.Packet) error {
 	if err = c.publisher.send(p.TopicName, m, c.login.User()); err == errForward {
 		return cmp.Or(c.forwards.send(p, m), errForward)
 	}
-	if err == nil || c.version == 5 || m.QoS == 0 || m.To.Host != "" || broker.Room(err) == nil {
+	if err == nil || c.version == 5 || m.QoS == 0 || broker.Room(err) == nil {
 		return err
 	}
 	retry := func() error {

@@ -2,7 +2,10 @@ package server
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -144,6 +147,27 @@ func TestTokenSecretChangesUnderLoad(t *testing.T) {
 			c.conn.Close()
 		}
 	}
+}
+
+func TestRefreshAtAHangingIssuerDoesNotStopTheSocket(t *testing.T) {
+	var hanging atomic.Bool
+	answer := make(chan struct{})
+	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if hanging.Load() {
+			<-answer
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer issuer.Close()
+	n := start(t, "auth: {jwt: {secret: "+secret+", jwks: '"+issuer.URL+"'}}")
+	s := n.open(token("alice", nil))
+	hanging.Store(true)
+	unknownKey := ed25519.NewKeyFromSeed([]byte(newSecret[:ed25519.SeedSize]))
+	next := must(jwt.NewWithClaims(jwt.SigningMethodEdDSA, claimsOf("alice", nil)).SignedString(unknownKey))
+	s.send(fields{"type": "update", "from": s.url, "to": "mn:/session", "body": fields{"token": next}})
+	contains(t, s.register("alice"), ok)
+	close(answer)
+	contains(t, s.next(), `"code":503`)
 }
 
 func TestBadListOfSecretsIsRefusedByPlace(t *testing.T) {

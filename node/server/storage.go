@@ -92,8 +92,8 @@ func (s *storage) embed(ctx context.Context) (err error) {
 	server.FreeBytes = func() int64 { return durable.FreeBytes(c.DataDir) }
 	if c.Cluster != nil {
 		server.Cluster = &natsconn.Cluster{
-			Listen: c.Cluster.Listen, Members: c.Cluster.Members, Secret: c.Cluster.Secret, OldSecret: c.Cluster.OldSecret,
-			Domain: c.Domain, Timeout: c.clusterTimeout(),
+			Listen: c.Cluster.Listen, Members: c.Cluster.Members, Secret: c.Cluster.Secret,
+			OldSecret: c.Cluster.OldSecret, Domain: c.Domain, Timeout: c.clusterTimeout(),
 		}
 	}
 	var refusal error

@@ -18,7 +18,8 @@ func TestMembersConnectExactlyIfTheyShareASecret(t *testing.T) {
 	}
 	for _, dialler := range members {
 		for _, listener := range members {
-			want := slices.ContainsFunc(dialler[:], func(s string) bool { return s != "" && slices.Contains(listener[:], s) })
+			shared := func(s string) bool { return s != "" && slices.Contains(listener[:], s) }
+			want := slices.ContainsFunc(dialler[:], shared)
 			accepting := must(mutualTLS(listener[0], listener[1], "domain"))
 			dialling := must(mutualTLS(dialler[0], dialler[1], "domain"))
 			if got := connects(port, accepting, dialling); got != want {

@@ -36,7 +36,8 @@ func (c *client) expectService() {
 func (c *client) startAttach(from string) uint32 {
 	handle := c.handles
 	c.handles++
-	c.send(&codec.Attach{Name: "far", Handle: handle, Receiver: true, Source: codec.Encode(&codec.Source{Address: from})})
+	source := codec.Encode(&codec.Source{Address: from})
+	c.send(&codec.Attach{Name: "far", Handle: handle, Receiver: true, Source: source})
 	return handle
 }
 

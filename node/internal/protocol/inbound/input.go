@@ -37,8 +37,9 @@ type Input[T any] struct {
 	Stalled       func()
 	StallInterval time.Duration
 
-	timer *time.Timer   // starts readAhead
-	stop  chan struct{} // ends readAhead
+	awaiting bool
+	timer    *time.Timer   // starts readAhead
+	stop     chan struct{} // ends readAhead
 
 	reading   chan Item[T] // a read in progress; nil: none
 	postponed []Item[T]
@@ -68,15 +69,21 @@ func (in *Input[T]) Next() (item Item[T]) {
 	return in.Read()
 }
 
-// Await calls work, and reads ahead if it takes long. work must not use the Input.
+// Await calls work, and reads ahead if it takes long. work may call Await, but not Next.
 func (in *Input[T]) Await(work func()) {
+	if in.awaiting {
+		work()
+		return
+	}
 	if in.timer == nil {
 		in.stop = make(chan struct{})
 		in.timer = time.AfterFunc(readAheadAfter, in.readAhead)
 	} else {
 		in.timer.Reset(readAheadAfter)
 	}
+	in.awaiting = true
 	work()
+	in.awaiting = false
 	started := !in.timer.Stop()
 	if started {
 		in.stop <- struct{}{}

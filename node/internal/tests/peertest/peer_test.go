@@ -4,6 +4,7 @@ package peertest
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -111,17 +112,17 @@ func TestSTOMPReadsAheadOnlySoFar(t *testing.T) {
 	withNode(t, func(n *node) {
 		const count = 200
 		c := n.stomp()
-		testbed.Check(t, c.Ask("SUBSCRIBE\nid:1\ndestination:/queue/empty\nack:client", nil))
+		testbed.Check(n.t, c.Ask("SUBSCRIBE\nid:1\ndestination:/queue/empty\nack:client", nil))
 		frame := "SEND\ndestination:" + hangingQueue + "\n\n" + strings.Repeat("x", 64<<10) + "\x00"
 		go c.Write(bytes.Repeat([]byte(frame), count))
 		time.Sleep(time.Second)
 		if held := n.Budget.UsedBy(budget.Buffers); held < 1<<20 || held > 8<<20 {
-			t.Errorf("the connection holds %d bytes", held)
+			n.t.Errorf("the connection holds %d bytes", held)
 		}
 		n.peer.Answer(nil)
 		time.Sleep(time.Second)
 		if got := n.waiting("far"); got != count {
-			t.Errorf("%d of %d messages arrived", got, count)
+			n.t.Errorf("%d of %d messages arrived", got, count)
 		}
 	})
 }
@@ -153,12 +154,39 @@ func TestMQTTPingsAndDeliveriesGoOn(t *testing.T) {
 					c.Put(puback, afterTopic[:2])
 				}
 				n.expectWaitingCall()
-				testbed.Check(t, c.Flush())
+				testbed.Check(n.t, c.Flush())
 				n.peer.Answer(nil)
 				testclient.Must(c.Expect(request.answer))
 			})
 		})
 	}
+}
+
+func TestMQTTLocalMessagesPassAForwardAndTheirPUBACKsDoNot(t *testing.T) {
+	withNode(t, func(n *node) {
+		const puback, local = 0x40, 3
+		n.peer.HasRoom = true
+		c := n.mqtt()
+		c.Publish(hangingQueue, nil, 1<<1)
+		for range local {
+			c.Publish("queue:///near", nil, 1<<1)
+			c.Publish("queue:///near", nil, 0)
+		}
+		testbed.Check(n.t, c.Flush())
+		synctest.Wait()
+		n.expectWaitingCall()
+		if got := n.waiting("near"); got != backlog+2*local {
+			n.t.Errorf("%d local messages arrived, want %d", got-backlog, 2*local)
+		}
+		n.peer.Answer(nil)
+		var ids []byte
+		for range 1 + local {
+			ids = append(ids, testclient.Must(c.Expect(puback))[1])
+		}
+		if !slices.IsSorted(ids) {
+			n.t.Errorf("the PUBACKs came in the order %v", ids)
+		}
+	})
 }
 
 func (n *node) waiting(queue string) int {

@@ -16,6 +16,8 @@ const WithPeers = "peers: {hangs.example: {}, well.example: {}}\n"
 type HangingPeer struct {
 	*broker.Memory
 	Calls atomic.Int64 // that have reached the peer that hangs
+	// HasRoom makes Commit return at once, as while the backlog for a peer has room. Sends then keep no order.
+	HasRoom bool
 
 	once     sync.Once
 	answered chan struct{}
@@ -56,6 +58,14 @@ func (p *HangingPeer) local(d address.Destination) address.Destination {
 
 // Commit implements broker.Async.
 func (p *HangingPeer) Commit(batch broker.Batch, done func(error)) {
+	if p.HasRoom && len(batch.Sends) == 1 && batch.Sends[0].To.Host != "" {
+		go p.commit(batch, done)
+		return
+	}
+	p.commit(batch, done)
+}
+
+func (p *HangingPeer) commit(batch broker.Batch, done func(error)) {
 	sends := batch.Sends
 	batch.Sends = nil
 	for _, m := range sends {
