@@ -11,7 +11,9 @@ import (
 // secretWarnings lists the secrets and passcode hashes that are valid, but probably not the ones that were meant.
 func (c *Config) secretWarnings() (all []string) {
 	if c.Auth.JWT != nil {
-		all = append(all, c.warnOfSecret("auth.jwt.secret", c.Auth.JWT.Secret)...)
+		for i, secret := range c.Auth.JWT.Secrets() {
+			all = append(all, c.warnOfSecret(c.Auth.JWT.SecretKey(i), secret)...)
+		}
 	}
 	for i, w := range c.Workers {
 		all = append(all, c.warnOfSecret(fmt.Sprintf("workers[%d].secret", i), w.Secret)...)

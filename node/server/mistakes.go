@@ -23,6 +23,7 @@ func (c *Config) flagMistakes() (all []string) {
 	}
 	if c.Cluster != nil {
 		add("--cluster-secret", mistakes.InSecret(c.Cluster.Secret))
+		add("--cluster-old-secret", mistakes.InSecret(c.Cluster.OldSecret))
 	}
 	if c.NATS != nil {
 		for i, text := range c.NATS.URLs {

@@ -114,12 +114,16 @@ func TestEverySecretWarnsOfAReference(t *testing.T) {
 		"line 1: auth.jwt.secret looks like the path": inFile("auth: {jwt: {secret: " + path + "}}"),
 		"line 1: auth.jwt.secret looks like a variable": inFile(
 			"auth: {jwt: {secret: $THE_SECRET_THAT_SIGNS_ALL_OUR_TOKENS}}"),
-		"line 4: workers[0].secret looks": inFile(workerAtURL + "  names: [a]\n  secret: " + path),
+		"line 1: auth.jwt.secret[1] looks like the path": inFile("auth: {jwt: {secret: [" + secret + ", " + path + "]}}"),
+		"line 4: workers[0].secret looks":                inFile(workerAtURL + "  names: [a]\n  secret: " + path),
 		"line 1: webhooks[0].secret looks": inFile(
 			"webhooks: [{name: a, from: 'queue:///a', url: 'https://a.example', secret: " + path + "}]"),
 		"line 3: users[0].passcode is a cut": inFile(strings.Replace(userAnn, hash, hash[:59], 1)),
 		"--cluster-secret looks": {
 			DataDir: t.TempDir(), Cluster: &Cluster{Members: members, Listen: members[0], Secret: path},
+		},
+		"--cluster-old-secret looks": {
+			DataDir: t.TempDir(), Cluster: &Cluster{Members: members, Listen: members[0], Secret: secret, OldSecret: path},
 		},
 		"--ice: the secret of server 1 looks": {
 			ICEServers: []node.ICEServer{{URLs: []string{"turn:127.0.0.1:1"}, Credential: "$TURN"}},
