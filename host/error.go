@@ -49,7 +49,7 @@ var codeDescriptions = map[Code]string{
 	NotFound:           "the address is not registered",
 	NotBound:           "the sender's address is not registered to this runtime",
 	Refused:            "refused by a policy or by the node's messaging rules",
-	NoMessageNode:      "cannot reach the Message Node",
+	NoMessageNode:      "cannot reach the node",
 	NoSuchRuntime:      "the receiving runtime is not connected",
 	NoAnswer:           "no reply arrived in time",
 	Expired:            "the deadline passed",

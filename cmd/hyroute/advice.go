@@ -10,7 +10,7 @@ import (
 
 // advice maps an error code to a hint that tells the user how to fix the problem.
 var advice = map[host.Code]string{
-	host.NoMessageNode:      "Start a Message Node with `hyroute serve`, or give its URL with --node.",
+	host.NoMessageNode:      "Start a node with `hyroute serve`, or give its URL with --node.",
 	host.NotFound:           "Check the address and that the receiver is running. `hyroute listen` prints its address.",
 	host.NoListener:         "The receiving program is running but does not listen at this address.",
 	host.NoSuchRuntime:      "The receiving program has exited or lost its connection, or the runtime:// address is wrong.",

@@ -37,9 +37,9 @@ func (conn *connection) flags(c *cobra.Command, name string) {
 	conn.login.flags(c)
 	f := c.Flags()
 	f.StringVar(&conn.node, "node", defaultNode,
-		"WebSocket `URL` of the Message Node; for a cluster, several separated by commas")
+		"WebSocket `URL` of the node; for a cluster, several separated by commas")
 	f.StringVar(&conn.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
-	f.StringToStringVar(&conn.nodes, "nodes", nil, "other domains to allow, as `domain=URL` of their Message Node")
+	f.StringToStringVar(&conn.nodes, "nodes", nil, "other domains to allow, as `domain=URL` of their node")
 	f.Lookup("nodes").DefValue = "" // otherwise the help shows [] as the default
 	f.StringVar(&conn.name, name, "", "`name` of this program: the last part of its address (default: the key's fingerprint)")
 	f.StringVar(&conn.key, "key", "", "key `file`, created if missing; the same key gives the same address (default: a new key)")
@@ -161,13 +161,13 @@ func (w *nodeWatch) event(n host.NodeChanged) {
 			if silence, ok := errors.AsType[*stubs.SilenceError](n.Err); ok {
 				w.lost = silence.Since
 			}
-			w.report("the Message Node at %s is unavailable; retrying (%s)", w.url, disconnectReason(n))
+			w.report("the node at %s is unavailable; retrying (%s)", w.url, disconnectReason(n))
 		}
 	case "failed":
-		w.report("the Message Node at %s: %s", w.url, disconnectReason(n))
+		w.report("the node at %s: %s", w.url, disconnectReason(n))
 	case "live":
 		away := time.Since(w.lost).Round(time.Second / 10)
-		report := func() { w.report("the Message Node is back after %s", away) }
+		report := func() { w.report("the node is back after %s", away) }
 		if w.refused && !w.lost.IsZero() {
 			w.reconnected = time.AfterFunc(refusalWait, report)
 		} else if !w.lost.IsZero() {

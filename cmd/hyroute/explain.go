@@ -38,7 +38,7 @@ func explainCommand() *cobra.Command {
 	}
 	call.login.flags(c)
 	f := c.Flags()
-	f.StringVar(&call.node, "node", defaultNode, "WebSocket `URL` of the Message Node")
+	f.StringVar(&call.node, "node", defaultNode, "WebSocket `URL` of the node")
 	f.StringVar(&call.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
 	f.StringVar(&call.key, "key", "", "key `file` of the running program to ask (default: the route of a new client)")
 	f.BoolVar(&call.connect, "connect", false, "try a direct connection first; this adds up to 20s")
@@ -132,7 +132,7 @@ func tryDirect(ctx context.Context, r *host.Runtime, to, peer string) (host.Expl
 var routeTexts = map[string]string{
 	"local":       "to a listener of the same program",
 	"session":     "in a session with ",
-	"node":        "as JSON, by the Message Node",
+	"node":        "as JSON, by the node",
 	"lookup":      "receiver unknown",
 	"application": "undecided: the policy asks the application",
 	"none":        "no route",
