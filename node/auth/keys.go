@@ -116,21 +116,25 @@ func (s *keySet) addPEM(file string) error {
 	if err != nil {
 		return err
 	}
-	if len(f.Blocks) == 0 {
-		return f.Lacks("a public key or a certificate")
-	}
+	before := len(s.fixed)
 	for _, block := range f.Blocks {
-		value, err := parsePublicKey(block.Bytes)
-		if err != nil {
-			const text = "%s: expected a valid PUBLIC KEY or CERTIFICATE, found %s; see `openssl pkey -pubout`"
-			return fmt.Errorf(text, block.Place, block.Type)
+		if err := s.addBlock(block); err != nil {
+			f.Faults = append(f.Faults, fmt.Sprintf("%s: %v", block.Place, err))
 		}
-		if err := s.add(value); err != nil {
-			return fmt.Errorf("%s: %w", block.Place, err)
-		}
+	}
+	if len(s.fixed) == before {
+		return f.Lacks("a public key or a certificate")
 	}
 	s.faults = f.Faults
 	return nil
+}
+
+func (s *keySet) addBlock(block pemfile.Block) error {
+	value, err := parsePublicKey(block.Bytes)
+	if err != nil {
+		return fmt.Errorf("expected a valid PUBLIC KEY or CERTIFICATE, found %s; see `openssl pkey -pubout`", block.Type)
+	}
+	return s.add(value)
 }
 
 // warnings names the broken PEM blocks in the key files.
