@@ -18,12 +18,14 @@ type handshakeEntries struct {
 	received time.Time
 }
 
-// set reads the handshake's member. A malformed one counts as empty, because the node can still be asked.
-func (e *handshakeEntries) set(member json.RawMessage) {
-	e.received = time.Now()
+// newHandshakeEntries reads the handshake's member. A malformed one counts as empty, because the node can still be
+// asked.
+func newHandshakeEntries(member json.RawMessage) *handshakeEntries {
+	e := &handshakeEntries{received: time.Now()}
 	if json.Unmarshal(member, &e.answers) != nil {
 		e.answers = nil
 	}
+	return e
 }
 
 // take returns the body of the answer for a name, or nil. It does so once, because the core asks again only if it

@@ -41,12 +41,12 @@ type Socket struct {
 	nonce   string
 	domain  string
 	url     string
-	silence time.Duration // heartbeat timeout of a cluster's node; 0 for a single node
-	prekeys bool          // the node distributes prekeys
-	permits bool          // the node answers WatchPeer
-	marks   bool          // the node echoes marks, and answers while a long upload arrives
-	run     string        // identifies the node's process; empty up to 0.5.0
-	entries handshakeEntries
+	silence time.Duration     // heartbeat timeout of a cluster's node; 0 for a single node
+	prekeys bool              // the node distributes prekeys
+	permits bool              // the node answers WatchPeer
+	marks   bool              // the node echoes marks, and answers while a long upload arrives
+	run     string            // identifies the node's process; empty up to 0.5.0
+	entries *handshakeEntries // a pointer, so that Socket stays comparable
 
 	echoes atomic.Pointer[queue] // takes the answers to the node's marks; nil until the socket is live
 }
@@ -127,7 +127,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 	s.permits = body.Permits
 	s.marks = body.Marks
 	s.run = body.Run
-	s.entries.set(body.Entries)
+	s.entries = newHandshakeEntries(body.Entries)
 	s.silence = time.Duration(body.Silence) * time.Millisecond
 	return nil
 }
