@@ -13,8 +13,10 @@ import (
 
 const (
 	announceTimeout = 500 * time.Millisecond // how long a join waits for the others to learn of it
-	maxUnreached    = 4 << 20                // bytes of one sender that no member has yet
-	minEvictedLag   = 1 << 20                // when memory is short
+	// minAnnounceWait is the least of that time that the service waits, because a busy client overstates its round trip.
+	minAnnounceWait = 200 * time.Millisecond
+	maxUnreached    = 4 << 20 // bytes of one sender that no member has yet
+	minEvictedLag   = 1 << 20 // when memory is short
 )
 
 // A room puts events and batches into the queues of its members.
@@ -64,10 +66,11 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	m.feed.schedule()
 
 	// A broadcast goes only to the members that its sender knows, so the new member is told Ready once the others have
-	// acknowledged its announcement, or after announceTimeout.
+	// acknowledged its announcement, or after announceTimeout. Ready's own way to the member counts towards that.
 	announcement := r.newEntry(m.introduction(), len(r.members))
 	announcement.freed = sync.OnceFunc(func() { r.tellReady(m) })
-	r.service.after(announceTimeout, announcement.freed)
+	oneWay := progressOf(r.service.options.Feeds, m.runtime).RoundTrip / 2
+	r.service.after(max(announceTimeout-oneWay, minAnnounceWait), announcement.freed)
 	r.announceChange(announcement, m)
 
 	complete := r.partition.arrived(r.name, m.id)

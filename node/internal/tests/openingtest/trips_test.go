@@ -126,6 +126,22 @@ func TestRoundTripsUntilFirstUse(t *testing.T) {
 	}
 }
 
+// The join waits for a distant member for at most 500 ms, in which the newcomer is told that it is ready.
+func TestRoundTripsBesideADistantMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const long = 2 * roundTrip
+		s := newSite(t, false)
+		s.setRoundTrip(long)
+		first := s.join(s.connectFar(host.Options{}), "chat", "")
+		start := time.Now()
+		joinMember(s, s.connectFar(host.Options{}), "chat", "")
+		const want = 5*long/2 + 500*time.Millisecond // TCP, the upgrade, and the way of the join
+		if took := time.Since(start); (took - want).Abs() > long/10 || len(first.Others()) != 1 {
+			t.Errorf("the join took %v, want %v; the other member lists %v", took, want, first.Others())
+		}
+	})
+}
+
 // A resumption is a message that waits for a reconnect.
 type resumption struct {
 	name     string
