@@ -65,6 +65,7 @@ func (n *nodeConn) admitted(resumed bool) {
 		n.restoreRequests(false)
 	}
 	n.loggingIn = false
+	n.table.sessions.LoggingIn(n.stub, false)
 	n.table.observer.nodeAdmitted(n)
 }
 

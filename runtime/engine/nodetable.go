@@ -90,6 +90,7 @@ func (t *nodeTable) openSent(ev *OpenSent) {
 		n.connected(ev.Resuming)
 		n.loggingIn = true
 		n.resuming = ev.Resuming
+		t.sessions.LoggingIn(n.stub, true)
 	}
 }
 

@@ -89,6 +89,9 @@ func (f *flight) inFlight() int { return int(f.sentBytes - f.clearedBytes) }
 
 // admits reports whether the in-flight limit allows one more frame of session s on this path.
 func (pt *path) admits(t *Table, s *Session) bool {
+	if pt.relay != nil && pt.relay.loggingIn && s.unseenCost+s.unnumbered() >= smallFlight {
+		return false
+	}
 	most := pt.flight.currentLimit(t)
 	if pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
 		most = t.numbers.Frame // the relay carries the data too; keep the queue short for the PING

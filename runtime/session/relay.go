@@ -12,6 +12,7 @@ type relay struct {
 	stub        uint64
 	live        bool
 	blocked     bool
+	loggingIn   bool                       // see Table.LoggingIn
 	overdraft   int                        // bytes that were sent since the relay was blocked
 	stepLimit   allowance                  // limits the bytes written in one step, to keep the socket's buffer short
 	grant       grant                      // limits the rate of bulk data that could use a data channel instead
@@ -75,6 +76,7 @@ func (t *Table) RelayOpened(stub uint64) {
 	r := t.relay(stub)
 	r.live = true
 	r.blocked = false
+	r.loggingIn = false
 	r.stepLimit.perStep = t.numbers.FirstFlight / 2 // the host can block the socket only between steps
 	r.grant.rate = 0
 	oldOut := r.out
@@ -114,6 +116,15 @@ func (t *Table) PostponeChecks(stub, wait uint64) {
 		if pt := p.findRelay(stub); pt.checkAt != 0 {
 			pt.checkAt = t.now + wait
 		}
+	}
+}
+
+// LoggingIn reports whether the stub's login awaits its answer. Meanwhile only sessions with little to send use the
+// relay. A transfer would fill a slow link ahead of the PINGs whose answers release all other messages.
+func (t *Table) LoggingIn(stub uint64, waiting bool) {
+	t.relay(stub).loggingIn = waiting
+	for _, p := range t.behind(stub) {
+		t.touch(p)
 	}
 }
 
@@ -284,6 +295,7 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.lastDefined)
 	if c.Since(15) {
 		c.Int(&r.overdraft)
+		c.Bool(&r.loggingIn)
 	}
 	if c.Since(11) {
 		r.grant.snapshot(c)
