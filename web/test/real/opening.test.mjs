@@ -13,8 +13,8 @@ import { freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
 import { assertRoundTrips } from "./flights.mjs";
 
 const module = await load();
-// Too large for the default lane, and small enough for a first flight.
-const text = "hello".repeat(1000);
+// Too large for the default lane, and small enough for a first flight beside the login and the room.
+const text = "hello".repeat(820);
 const signingKey = randomUUID();
 const folder = mkdtempSync(join(tmpdir(), "hyroute-opening-"));
 const config = join(folder, "node.yaml");
