@@ -136,7 +136,7 @@ func TestRoundTripsBesideADistantMember(t *testing.T) {
 		start := time.Now()
 		joinMember(s, s.connectFar(host.Options{}), "chat", "")
 		const want = 5*long/2 + 500*time.Millisecond // TCP, the upgrade, and the way of the join
-		if took := time.Since(start); (took - want).Abs() > long/10 || len(first.Others()) != 1 {
+		if took := time.Since(start); (took-want).Abs() > long/10 || len(first.Others()) != 1 {
 			t.Errorf("the join took %v, want %v; the other member lists %v", took, want, first.Others())
 		}
 	})
