@@ -24,7 +24,7 @@ type connection struct {
 	runtime address.Address
 	gauge   *pacing.Gauge
 
-	bytesInFlight int // without those on the bulk lane, which delay no other packet
+	bytesInFlight int // without those on the extra lanes
 	waiting       []*feed
 	reportedAt    time.Time // when any of the feeds last had a report
 }
@@ -87,13 +87,13 @@ func (c *connection) wait(f *feed) {
 }
 
 func (c *connection) add(p *packet) {
-	if p.path != overBulkLane {
+	if !p.path.isExtraLane() {
 		c.bytesInFlight += p.size
 	}
 }
 
 func (c *connection) remove(p *packet) {
-	if p.path != overBulkLane {
+	if !p.path.isExtraLane() {
 		c.bytesInFlight -= p.size
 	}
 	waiting := c.waiting

@@ -201,7 +201,7 @@ func (f *feed) mayBeLazy(p *packet, via path) bool {
 	if f.index == 0 || f.key.due || m.absence != nil || slices.ContainsFunc(p.entries, (*entry).awaited) {
 		return false
 	}
-	if via == overBulkLane || f.connection.bytesInFlight+p.size > f.connection.window(f, via)/2 {
+	if via.isExtraLane() || f.connection.bytesInFlight+p.size > f.connection.window(f, via)/2 {
 		return false
 	}
 	bytes := f.bytesInFlight + p.size
@@ -224,8 +224,8 @@ func (f *feed) addInFlight(p *packet) {
 // last returns the feed's final packet, which carries the notice.
 func (f *feed) last() *packet {
 	p := &packet{member: f.member, index: f.index, path: overSession, records: [][]byte{f.notice}}
-	if f.path == overBulkLane { // it must not pass the packets in flight
-		p.path = overBulkLane
+	if f.path.isExtraLane() { // it must not pass the packets in flight
+		p.path = f.path
 	}
 	f.notice = nil
 	return p
@@ -239,7 +239,7 @@ func (f *feed) measure(via path) (listed, queued, size int) {
 	}
 	for ; queued < len(f.queue.entries) && size < limit; queued++ {
 		next := size + len(f.queue.entries[queued].record)
-		if via == overSocket && size > 0 && next > max(f.largeEntry(), limit) {
+		if via != overBulkLane && size > 0 && next > max(f.largeEntry(), limit) {
 			break
 		}
 		size = next

@@ -52,7 +52,7 @@ func TestANewKeyTakesTheSessionAndRepeatsNothing(t *testing.T) {
 			}
 			m.readSocket()
 			for len(m.session) > 0 {
-				m.readSession(false)
+				m.readSession(overSession)
 			}
 		}
 		if m.received != 20 || len(m.replacedFeeds) != 1 || inSession != 1 {

@@ -149,9 +149,9 @@ func (m *feedModel) report() {
 	}
 }
 
-// readSession takes the oldest packet of the bulk lane, or of the other one. Lanes pass each other.
-func (m *feedModel) readSession(bulk bool) {
-	i := slices.IndexFunc(m.session, func(p *packet) bool { return (p.path == overBulkLane) == bulk })
+// readSession takes the oldest packet of one lane. Lanes pass each other.
+func (m *feedModel) readSession(lane path) {
+	i := slices.IndexFunc(m.session, func(p *packet) bool { return p.path == lane })
 	if i < 0 {
 		return
 	}
@@ -180,7 +180,7 @@ func (m *feedModel) step(random *rand.Rand) {
 	case n < 750:
 		m.readSocket()
 	case n < 925:
-		m.readSession(n%2 == 0)
+		m.readSession(overSession + path(n%3))
 	case n < 930:
 		rate := pacing.SlowestRate << random.IntN(10)
 		m.gauge.Store(pacing.Progress{Rate: rate, Budget: rate / 2})
@@ -213,8 +213,9 @@ func (m *feedModel) drain() {
 	for i := 0; i < 10_000 && (!m.receiver.feed.idle() || len(m.session) > 0); i++ {
 		m.round()
 		m.readSocket()
-		m.readSession(true)
-		m.readSession(false)
+		m.readSession(overBulkLane)
+		m.readSession(overMediumLane)
+		m.readSession(overSession)
 		m.report()
 		m.receiver.feed.socket.review()
 		// The service's timers take its lock, so the model holds that whenever time does not pass.

@@ -4,23 +4,26 @@ package rooms
 // flight on the same one.
 type path int
 
+// A session keeps its order, so packets are sorted into three, and none waits behind much larger ones. The constants
+// rise with the size.
 const (
-	noPath path = iota // the packet must wait
-	overSession
-	// overBulkLane is a second session. The first one has the service's answers and other feeds' small packets, which
-	// must not wait for a packet that takes long.
-	overBulkLane
+	noPath         path = iota // the packet must wait
+	overSession                // the default lane, which also has the service's answers
+	overMediumLane             // backlogs within the socket's budget, and the repeats of a socket's packets
+	overBulkLane               // larger entries and backlogs
 	overSocket
 )
 
-// bulkLane is the name of that session's lane.
-const bulkLane = "hyroute.feed"
+const (
+	mediumLane = "hyroute.feed-medium"
+	bulkLane   = "hyroute.feed"
+)
 
 const (
 	// smallFeed is how many bytes a feed may have outstanding regardless of the window that it shares, so that a quiet
 	// room never waits for the busy ones.
 	smallFeed = 2 << 10
-	// tinyFeed is how many bytes a feed may add to a crowded session, where they wait less than on the bulk lane.
+	// tinyFeed is how many bytes a feed may add to a crowded session, where they wait less than on another lane.
 	tinyFeed = 600
 	// minCrowd is what the slowest link moves in half a second.
 	minCrowd = 4 << 10
@@ -29,11 +32,17 @@ const (
 )
 
 func (p path) lane() string {
-	if p == overBulkLane {
+	switch p {
+	case overMediumLane:
+		return mediumLane
+	case overBulkLane:
 		return bulkLane
 	}
 	return ""
 }
+
+// isExtraLane reports whether the path is a session in which packets delay neither answers nor small packets.
+func (p path) isExtraLane() bool { return p == overMediumLane || p == overBulkLane }
 
 // largeEntry returns the size above which an entry is not written to the socket. A session splits it, so that other
 // traffic can pass, and a page sees progress.
@@ -52,8 +61,10 @@ func (f *feed) preferredPath() path {
 		return overSession
 	case f.socket.usable() && !f.key.due && (first <= minLargeEntry || first <= f.largeEntry()):
 		return overSocket
-	case f.queue.bytes > max(f.connection.progress().Budget, minLargeEntry) || f.crowdsSession():
+	case f.queue.bytes > max(f.connection.progress().Budget, minLargeEntry):
 		return overBulkLane
+	case f.crowdsSession():
+		return overMediumLane
 	}
 	return overSession
 }
@@ -79,16 +90,27 @@ func (f *feed) choosePath() path {
 	case f.path == overSocket && f.lastIsLazy():
 		f.socket.hurried = true // an empty packet asks for the report
 		return overSocket
-	case f.path == overSocket || preferred == overBulkLane:
+	case f.path == overSocket:
 		return noPath
-	case preferred == overSession:
+	case preferred < f.path: // a lane for larger packets takes smaller ones too
 		return f.path
-	case f.queue.bytes > maxSocketPacket && len(f.roster) == 0: // waiting for the socket would cost throughput
-		return f.path
-	case f.ready != nil && len(f.roster) == 0: // waiting for the socket would cost the join a round trip
+	case preferred == overSocket && f.staysInSession():
 		return f.path
 	}
 	return noPath
+}
+
+// staysInSession reports whether a feed that could return to the socket should not wait for that.
+func (f *feed) staysInSession() bool {
+	switch {
+	case len(f.roster) > 0:
+		return false
+	case f.ready != nil: // the wait would cost the join a round trip
+		return true
+	case f.path != overBulkLane && f.crowdsSession(): // small packets would wait behind the backlog
+		return false
+	}
+	return f.queue.bytes > maxSocketPacket // the wait would cost throughput
 }
 
 // packetLimit returns the size at which a packet is full.
@@ -120,7 +142,7 @@ func (f *feed) windowOpen(via path) bool {
 	if !few || f.bytesInFlight >= f.window() {
 		return false
 	}
-	if small || via == overBulkLane || f.index == 0 || f.connection.bytesInFlight < f.connection.window(f, via) {
+	if small || via.isExtraLane() || f.index == 0 || f.connection.bytesInFlight < f.connection.window(f, via) {
 		return true
 	}
 	f.connection.wait(f)

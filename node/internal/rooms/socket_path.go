@@ -87,7 +87,7 @@ func (s *socketPath) fallBack() {
 	f := s.feed
 	f.path = overSession
 	if f.bytesInFlight > smallFeed {
-		f.path = overBulkLane
+		f.path = overMediumLane
 	}
 	s.repeats = append(s.repeats, f.inFlight...)
 	for _, p := range f.inFlight {

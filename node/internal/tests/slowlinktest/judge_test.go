@@ -56,6 +56,8 @@ type judge struct {
 	next    map[receiver]int // the index that is due; a receiver that has all is deleted
 	broken  map[rule]string  // the first violation of each rule
 	stopped bool
+	// lateness is the longest wait of a probe, as a multiple of allowedWait.
+	lateness float64
 }
 
 func newJudge(s story) *judge {
@@ -75,6 +77,18 @@ func (j *judge) begin() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.start = time.Now()
+}
+
+func (j *judge) noteLateness(lateness float64) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.lateness = max(j.lateness, lateness)
+}
+
+func (j *judge) worstLateness() float64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.lateness
 }
 
 func (j *judge) report(r rule, format string, arguments ...any) {

@@ -37,8 +37,11 @@ func TestSeeds(t *testing.T) {
 	var mu sync.Mutex
 	failed := map[rule][]uint64{}
 	var probes, lateProbes, lateSeeds int64
+	var worst outcome
+	var worstSeed uint64
 	t.Cleanup(func() {
 		t.Logf("%d of %d probes were late, in %d of %d seeds", lateProbes, probes, lateSeeds, count)
+		t.Logf("the longest wait was %.1f times the limit, in seed %d", worst.lateness, worstSeed)
 		if count >= minSeedsForShare && float64(lateProbes) > maxLateShare*float64(probes) {
 			t.Errorf("more than %v of the probes were late", maxLateShare)
 		}
@@ -56,6 +59,10 @@ func TestSeeds(t *testing.T) {
 			probes += o.probes
 			lateProbes += o.lateProbes
 			lateSeeds += min(o.lateProbes, 1)
+			if o.lateness > worst.lateness {
+				worst = o
+				worstSeed = seed
+			}
 			for r := range o.broken {
 				failed[r] = append(failed[r], seed)
 			}

@@ -82,6 +82,7 @@ func (c *client) checkWait(p probe, roundTrip time.Duration) {
 	waited := time.Since(start) - unloaded
 	limit := allowedWait(roundTrip)
 	c.run.probes.Add(1)
+	c.run.judge.noteLateness(float64(waited) / float64(limit))
 	if waited > limit {
 		c.run.lateProbes.Add(1)
 	}

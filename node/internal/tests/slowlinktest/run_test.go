@@ -34,6 +34,7 @@ type outcome struct {
 	inFlight int64         // bytes that had crossed the link unacknowledged when the story broke its socket
 
 	probes, lateProbes int64
+	lateness           float64 // the longest wait of a probe, as a multiple of allowedWait
 }
 
 // A run plays a story against a whole node, in virtual time.
@@ -67,6 +68,7 @@ func play(t *testing.T, s story, atLeast time.Duration) (o outcome) {
 		time.Sleep(time.Until(start.Add(atLeast)))
 		o = outcome{broken: r.judge.verdict(), took: time.Since(start), inFlight: r.inFlight.Load()}
 		o.probes, o.lateProbes = r.probes.Load(), r.lateProbes.Load()
+		o.lateness = r.judge.worstLateness()
 		for _, c := range r.clients {
 			o.wire = append(o.wire, c.wireBytes())
 			c.router.Up.SetShape(testbed.Shape{})
