@@ -26,6 +26,8 @@ var flags = []string{
 	"--headless=new", "--no-sandbox", "--disable-gpu", "--disable-quic", "--mute-audio", "--password-store=basic",
 	"--no-first-run", "--no-default-browser-check", "--disable-default-apps", "--disable-extensions", "--disable-sync",
 	"--disable-background-networking", "--disable-component-update", "--disable-dev-shm-usage",
+	// The address bar's pop-ups would be loaded for every window, which costs a second of processor time.
+	"--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
 }
 
 // Find is where Chromium is: $CHROMIUM, or one of the names it goes by. The error says in one line what to install.

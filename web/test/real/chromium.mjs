@@ -3,6 +3,26 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { chromium } from "playwright-core";
 
+// Chromium loads the address bar's pop-ups for every window, which costs a second of processor time for each context.
+const addressBar = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup"];
+// Chromium reads only the last --disable-features, so ours must repeat what Playwright turns off on Linux.
+const offInPlaywright = [
+  "AimEnabled",
+  "AvoidCorsURLLoaderRestartOnRedirect",
+  "AvoidUnnecessaryBeforeUnloadCheckSync",
+  "DestroyProfileOnBrowserClose",
+  "HttpsFirstBalancedModeAutoEnable",
+  "HttpsUpgrades",
+  "LensOverlay",
+  "MediaRouter",
+  "NetworkTimeServiceQuerying",
+  "OptimizationHints",
+  "PaintHolding",
+  "PreconnectToSearch",
+  "ThirdPartyStoragePartitioning",
+];
+const disableFeatures = `--disable-features=${[...addressBar, ...offInPlaywright].join(",")}`;
+
 function executable() {
   const folders = process.env["PATH"].split(delimiter);
   const found = ["chromium", "chromium-browser", "google-chrome"].flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
@@ -31,6 +51,6 @@ function launchOptions(more, without) {
     executablePath: process.env["CHROMIUM"] || executable(),
     chromiumSandbox: process.getuid?.() !== 0,
     ignoreDefaultArgs: without,
-    args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", ...more],
+    args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", disableFeatures, ...more],
   };
 }
