@@ -34,9 +34,10 @@ portable := $(patsubst %,./%/...,cmd host identity internal node p2p runtime stu
 # The core, its simulator and the module tools run on one goroutine, so the race detector has nothing to find there.
 concurrent := $(patsubst %,./%/...,cmd e2e host identity internal node p2p stubs)
 # These are slow under the race detector. The tests of the server and the client run most of the same code.
-slow_under_race := /(e2e/.*|host/machine|node/broker|storage/durable|conservationtest|damagetest|relaycrypt|roomlog)$$
-# So are the tests that move bulk data or walk through a model.
+slow_under_race := /(cmd/.*|e2e/.*|internal/tests/.*|host/machine|node/broker|durable|natsfiles|relaycrypt|roomlog)$$
+# So are the tests that move bulk data, and those that walk through a model or through hours of virtual time.
 bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
+long_tests := ^Test(LogModel|MovesLoseNothing|KilledInMidTraffic|ValuesArrive|AFeedGetsANewKeyEach|AMemberWithAnOldKey)
 # Seeded runs in virtual time, which only compute.
 simulations := ./scenarios/world ./runtime/session
 # A static binary with the demo page inside.
@@ -144,20 +145,22 @@ test-all: test ## run all tests
 	@$(MAKE) test-rest
 
 # Work without time limits fills the gaps of the browser tests. The end-to-end cases run last and alone.
-# .github/workflows/ci.yml lists the same parts.
-test-rest: build needs
-	@$(MAKE) -j3 timed-test-web timed-test-simulations timed-test-setup
-	@$(MAKE) timed-monitoring timed-scenarios timed-edge
-	@$(MAKE) -j2 timed-compat timed-power CUTS=8
+# .github/workflows/ci.yml lists the same parts, and long.yml runs what SHORT=1 leaves out.
+# workerd is installed first, because two parts that run side by side need it.
+test-rest: build needs e2e/workerd/node_modules/.package-lock.json
+	@$(MAKE) -j3 timed-test-web timed-test-simulations timed-test-setup SHORT=1
+	@$(MAKE) -j2 timed-edge timed-monitoring timed-scenarios
+	@$(MAKE) -j2 timed-compat timed-power CUTS=8 SHORT=1
 	@$(MAKE) -j2 timed-race timed-interop timed-package MODE=durable SHORT=1
 	@$(MAKE) timed-e2e SHORT=1
 
 test-web:
 	cd web && npm run --silent test:real
 
-# `make sim` runs more seeds.
+# `make sim` runs more seeds. With SHORT=1, the search through all small worlds tries one fault in each, not two.
 test-simulations:
-	nice -n 19 go test -vet=off -timeout 30m ./scenarios/world -seeds 400
+	nice -n 19 go test -vet=off -timeout 30m -skip '^TestSmallWorlds$$' ./scenarios/world -seeds 400
+	nice -n 19 go test -vet=off -timeout 30m -run '^TestSmallWorlds$$' $(if $(SHORT),-short) ./scenarios/world
 	nice -n 19 go test -vet=off -timeout 30m ./runtime/session -walks 400
 	cd bench && nice -n 19 go test -vet=off ./...
 
@@ -197,7 +200,7 @@ check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy web/node_modules/.packa
 
 race: build ## run the short Go tests with the race detector; SHORT=1 leaves out the slowest
 	@.ci/needs compiler
-	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m $(if $(SHORT),-skip '$(bulk_tests)') \
+	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m $(if $(SHORT),-skip '$(bulk_tests)|$(long_tests)') \
 	  $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
 
 $(STATICCHECK):
@@ -364,7 +367,7 @@ interop/node_modules/.package-lock.json: interop/package-lock.json
 	@touch $@
 
 compat: build needs e2e/workerd/node_modules/.package-lock.json ## check APIs, behaviour, the wire protocol and stored state against every release
-	compat/run
+	compat/run $(if $(SHORT),-short)
 
 package: build needs ## install the packages outside the checkout and exchange messages from each install
 	e2e/package/run

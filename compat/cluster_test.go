@@ -13,7 +13,7 @@ import (
 
 // TestCluster upgrades three nodes one at a time. Mixed versions must relay to each other, and the registry and the
 // journal that the release wrote must outlive it.
-func TestCluster(t *testing.T) { eachRelease(t, second, testCluster) }
+func TestCluster(t *testing.T) { sampleReleases(t, second, testCluster) }
 
 func testCluster(t *testing.T, release, current testbed.Build) {
 	members, dir := ports.Reserve(t, 3), t.TempDir()

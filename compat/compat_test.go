@@ -43,14 +43,33 @@ func start(t *testing.T) {
 	t.Parallel()
 }
 
+// releaseTest checks this checkout against one release.
+type releaseTest func(t *testing.T, release, current testbed.Build)
+
 // eachRelease runs a test for the release named since, and for every later one.
-func eachRelease(t *testing.T, since string, test func(t *testing.T, release, current testbed.Build)) {
+func eachRelease(t *testing.T, since string, test releaseTest) {
 	start(t)
 	for _, release := range releases[slices.IndexFunc(releases, func(b testbed.Build) bool { return b.Name == since }):] {
 		t.Run(release.Name, func(t *testing.T) {
 			t.Parallel()
 			test(t, release, testbed.Current())
 		})
+	}
+}
+
+// sampleReleases is eachRelease for a slow test. A short run takes only the release named since and the latest.
+func sampleReleases(t *testing.T, since string, test releaseTest) {
+	eachRelease(t, since, shortRunWith(test, since))
+}
+
+// shortRunWith limits a test in a short run to the latest release and the named ones.
+func shortRunWith(test releaseTest, names ...string) releaseTest {
+	return func(t *testing.T, release, current testbed.Build) {
+		latest := releases[len(releases)-1]
+		if testing.Short() && release.Name != latest.Name && !slices.Contains(names, release.Name) {
+			t.Skip("runs without -short")
+		}
+		test(t, release, current)
 	}
 }
 

@@ -125,7 +125,7 @@ func TestOffloadedLogsOfARelease(t *testing.T) {
 }
 
 // TestLogsInAMixedCluster keeps them in the journal until all members can offload. Then the owner loses its disk.
-func TestLogsInAMixedCluster(t *testing.T) { eachRelease(t, third, testLogsInAMixedCluster) }
+func TestLogsInAMixedCluster(t *testing.T) { sampleReleases(t, third, testLogsInAMixedCluster) }
 
 func testLogsInAMixedCluster(t *testing.T, release, current testbed.Build) {
 	members, dir, nodes := ports.Reserve(t, 3), t.TempDir(), make([]meteredNode, 3)

@@ -140,7 +140,7 @@ func (n meteredNode) awaitFormat(t *testing.T, format int, oldest string) {
 
 // TestRollback rolls a cluster back after it has offloaded logs. A release that reads them takes over, one node at a
 // time. Any other is refused by the first node, whether or not that one owned the queues.
-func TestRollback(t *testing.T) { eachRelease(t, third, testRollback) }
+func TestRollback(t *testing.T) { sampleReleases(t, third, testRollback) }
 
 func testRollback(t *testing.T, release, current testbed.Build) {
 	const config = "limits: {memory: 4MiB}"
@@ -170,7 +170,7 @@ func testRollback(t *testing.T, release, current testbed.Build) {
 }
 
 // TestRollbackOnExternalNATS lets the release come back while it reads the data. Then events raise the format.
-func TestRollbackOnExternalNATS(t *testing.T) { eachRelease(t, third, testRollbackOnExternalNATS) }
+func TestRollbackOnExternalNATS(t *testing.T) { sampleReleases(t, third, testRollbackOnExternalNATS) }
 
 func testRollbackOnExternalNATS(t *testing.T, release, current testbed.Build) {
 	c := externalCluster(t)

@@ -12,7 +12,7 @@ import (
 const jwtConfig = "auth: {jwt: {secret: a secret that only these tests use}}\n"
 
 // TestRooms mixes versions in rooms and streams, on both nodes, with tokens that the release signed.
-func TestRooms(t *testing.T) { eachRelease(t, second, testRooms) }
+func TestRooms(t *testing.T) { sampleReleases(t, second, testRooms) }
 
 func testRooms(t *testing.T, release, current testbed.Build) {
 	config := filepath.Join(t.TempDir(), "node.yaml")
@@ -30,7 +30,7 @@ func testRooms(t *testing.T, release, current testbed.Build) {
 
 // TestSecretRooms mixes versions in a room with a secret and in its log, on both nodes.
 func TestSecretRooms(t *testing.T) {
-	eachRelease(t, "0.3.0", func(t *testing.T, release, current testbed.Build) {
+	sampleReleases(t, "0.3.0", func(t *testing.T, release, current testbed.Build) {
 		config := filepath.Join(t.TempDir(), "node.yaml")
 		check(t, os.WriteFile(config, []byte("roomLogs: [{match: '#', maxBytes: 64KiB}]\n"), 0o600))
 		for _, build := range []testbed.Build{release, current} {
@@ -42,7 +42,7 @@ func TestSecretRooms(t *testing.T) {
 
 // TestRoomRights has released members meet read-only and removed ones.
 func TestRoomRights(t *testing.T) {
-	eachRelease(t, second, func(t *testing.T, release, current testbed.Build) {
+	sampleReleases(t, second, func(t *testing.T, release, current testbed.Build) {
 		run(t, current.Root, "node", "compat/room-rights.mjs", release.Root, release.Name)
 	})
 }

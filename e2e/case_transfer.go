@@ -21,7 +21,8 @@ func init() {
 	standaloneCases = append(standaloneCases,
 		standaloneCase{"transfer", "chromium-chromium", toPage(transferTo)},
 		standaloneCase{"transfer", "chromium-command", toCommand(transferTo)},
-		standaloneCase{"transfer", "chromium-chromium-distant", toPage(transferWithKills)},
+		standaloneCase{"transfer", "chromium-chromium-distant", toPage(transferWithKills)})
+	furtherCases = append(furtherCases,
 		standaloneCase{"transfer", "chromium-command-distant", toCommand(transferWithKills)})
 }
 

@@ -34,9 +34,9 @@ var (
 var every = []pair{chromes, mixed, natives, foxChrome, foxes, foxNative}
 
 var cases = []testCase{
-	{"main-job", every, []pair{chromes, natives}, mainJob}, // `make test` runs foxChrome
+	{"main-job", every, []pair{chromes}, mainJob}, // `make test` runs foxChrome
 	{"close", every, []pair{mixed}, closedConnection},
-	{"first-message", []pair{chromes, natives}, []pair{chromes, natives}, firstMessage},
+	{"first-message", []pair{chromes, natives}, []pair{chromes}, firstMessage},
 	{"send-before-load", []pair{chromes}, []pair{chromes}, sendBeforeLoad},
 	{"page-closed", []pair{chromes, foxChrome, foxes}, []pair{foxChrome}, pageClosed},
 	{"page-left", []pair{chromes, foxChrome, foxes}, []pair{chromes}, pageLeft},

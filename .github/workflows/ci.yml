@@ -23,8 +23,8 @@ jobs:
           - check
           - test
           - needs test-web
-          - test-simulations monitoring scenarios
-          - edge compat power CUTS=8
+          - test-simulations monitoring scenarios SHORT=1
+          - edge compat power CUTS=8 SHORT=1
           - needs race SHORT=1
           - interop package MODE=durable SHORT=1
           - e2e SHORT=1

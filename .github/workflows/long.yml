@@ -17,11 +17,14 @@ jobs:
         target:
           - fuzz FUZZTIME=2m
           - sim api access
+          - build test-simulations
+          - compat
           - conservation documents secrets
           - events slow-links
           - pages soak
           - openapi package race release
           - interop MODE=memory
+          - interop MODE=durable
           - interop MODE=clustered
           - e2e
           - links

@@ -80,7 +80,7 @@ async function visit(t, url) {
 }
 
 describe("frameworks", { concurrency: 2, timeout: 600_000 }, () => {
-  test("a Vue page and an Angular page talk, go direct, and outlast a deployment", async (t) => {
+  test("a Vue page and an Angular page talk, go direct, and outlast a deployment", slow, async (t) => {
     const projects = [project("vue"), project("angular")];
     const [asset] = /\{ "glob".*\}/.exec(manual);
     assert.ok(readFileSync(join(projects[1], "angular.json"), "utf8").includes(asset));

@@ -19,7 +19,7 @@ async function exchangeThrough(t, hyroute, project) {
   return { prints, address };
 }
 
-test("npm install from a git URL", async (t) => {
+test("npm install from a git URL", slow, async (t) => {
   const project = await install("from git", "--omit=dev", `git+${pathToFileURL(repository)}`);
   const files = (project) => readdirSync(join(project, "node_modules/hyroute/dist"), { recursive: true }).sort();
   assert.deepEqual(files(project), files(fromTarball));

@@ -16,8 +16,11 @@ const commands = {
 
 /** @typedef {{capability?: string, dynamic?: boolean, mode?: "copy" | "move"}} Terminus */
 
+// javax is an older release of the same client as jakarta. A short run tests it only with Joram's suite.
+const usualNames = Object.keys(commands).filter((name) => name !== "javax" || !process.env.SHORT);
+
 /** The clients to test. CLIENTS=rhea,proton selects some. */
-export const clientNames = process.env.CLIENTS?.split(",") ?? Object.keys(commands);
+export const clientNames = process.env.CLIENTS?.split(",") ?? usualNames;
 
 /** @param {string} name */
 export const isJms = (name) => name === "jakarta" || name === "javax";

@@ -9,6 +9,7 @@ import { freeAddress, java, run, start, startAmqpNode } from "./programs.mjs";
 const scenarios = "Messages Queues Acknowledgements Transactions Subscriptions Selectors Connections Differences".split(
   " ",
 );
+const slow = { skip: process.env.SHORT ? "SHORT is set" : false };
 
 /**
  * Runs JUnit tests, and returns how many passed. Any failure throws.
@@ -41,12 +42,12 @@ describe("JMS", { concurrency: true }, () => {
   });
 
   for (const api of ["jakarta", "javax"]) {
-    it(`${api}.jms scenarios on hyroute`, async (t) => {
+    it(`${api}.jms scenarios on hyroute`, api === "javax" ? slow : {}, async (t) => {
       await junit(t, java(api, await urlOfNewNode(t), "Runner", "Settings", ...scenarios));
     });
   }
 
-  it("jakarta.jms scenarios on Artemis", async (t) => {
+  it("jakarta.jms scenarios on Artemis", slow, async (t) => {
     const at = await freeAddress();
     const cwd = mkdtempSync(join(tmpdir(), "hyroute-artemis-"));
     const artemis = start(java("artemis", "Artemis", at), { cwd });
