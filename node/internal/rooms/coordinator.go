@@ -41,6 +41,7 @@ type coordinator struct {
 	held     [Partitions]time.Time // when each partition last had, or was recalled for, an immovable member
 	lastMove time.Time
 	lastLoss time.Time // when a node with partitions, or contact with the cluster, was last lost
+	links    linkWait
 
 	mu       sync.Mutex
 	places   [Partitions]*place // nil while no service has the partition
@@ -129,6 +130,8 @@ func (c *coordinator) run(ctx context.Context) {
 // survey updates c.nodes from the nodes' statuses. supported is false if some node's version has no partitions. ready
 // is false while a node may still serve partitions that appear unassigned.
 func (c *coordinator) survey(ctx context.Context) (supported, ready bool) {
+	// The view is read first, so that the statuses include a node whose link it shows as mended.
+	linksSettled := c.links.settled(c.cluster.mesh.View(), c.cluster.mesh.Timeout())
 	statuses, supported, pending := c.cluster.statuses()
 	c.nodes = slices.DeleteFunc(c.nodes, func(n *place) bool {
 		gone := statuses[n.peer].Service == ""
@@ -158,6 +161,9 @@ func (c *coordinator) survey(ctx context.Context) (supported, ready bool) {
 			n.known = c.takeOver(ctx, n) == nil
 		}
 		ready = ready && (n.known || time.Since(n.seen) > 2*c.cluster.mesh.Timeout())
+	}
+	if !linksSettled && c.partitionsAt(nil) != 0 {
+		return supported, false
 	}
 	return supported, ready
 }

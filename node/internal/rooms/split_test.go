@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// splitRoom has the others lose contact with the second node, so that the owner assigns that node's rooms again. The
-// two members follow, and the second node still lists them.
+// splitRoom has all others lose contact with the second node, so that the owner takes it for dead and assigns its rooms
+// again. The two members follow, and the second node still lists them.
 func (c *virtualCluster) splitRoom() {
 	owner, other, third := c.nodes[0], c.nodes[1], c.nodes[2]
 	other.link.cut.Store(true)

@@ -39,6 +39,7 @@ type virtualCluster struct {
 	holder    atomic.Pointer[lease.Holder]
 	ownerKey  *identity.Key
 	terms     int
+	reroutes  bool           // mesh.Config.Reroutes
 	nodes     []*virtualNode // those that run; the first is the queue owner
 }
 
@@ -54,8 +55,11 @@ type virtualNode struct {
 	wellKnown    *rooms.Service
 }
 
-func startVirtualCluster(t *testing.T, nodes int) *virtualCluster {
+func startVirtualCluster(t *testing.T, nodes int, prepare ...func(*virtualCluster)) *virtualCluster {
 	c := &virtualCluster{site: newBubbleSite(t), ownerKey: must(identity.New())}
+	for _, change := range prepare {
+		change(c)
+	}
 	c.holder.Store(&lease.Holder{})
 	relay := must(node.New(node.Config{Domain: "localhost"}))
 	server := &http.Server{Handler: relay}
@@ -94,7 +98,7 @@ func (c *virtualCluster) add() *virtualNode {
 	n := &virtualNode{runtime: c.startRuntime(host.Options{})}
 	n.link.meshTransport = &c.transport
 	n.mesh = mesh.New(mesh.Config{
-		Transport: &n.link, Timeout: meshTimeout, Logger: quiet,
+		Transport: &n.link, Timeout: meshTimeout, Logger: quiet, Reroutes: c.reroutes,
 		Confirm: func(context.Context) error { return nil },
 	})
 	n.cluster = rooms.NewCluster(n.mesh, c, quiet)
@@ -109,6 +113,7 @@ func (c *virtualCluster) elect() {
 	c.terms++
 	c.holder.Store(&lease.Holder{Term: fmt.Sprint("term ", c.terms), Serving: true})
 	n := c.nodes[0]
+	n.mesh.SetOwner(true)
 	o := c.options
 	o.Cluster = n.cluster
 	n.ownerRuntime = c.startRuntime(host.Options{Name: "destinations", Key: c.ownerKey})
@@ -171,30 +176,13 @@ type meshTransport struct {
 }
 
 type meshSubscriber struct {
+	link    *meshLink
 	mu      sync.Mutex
 	handle  func([]byte)
 	packets [][]byte // in flight
 }
 
 func (*meshTransport) MaxPacket() int { return 64 << 10 }
-
-func (m *meshTransport) Subscribe(subject string, handle func([]byte)) (stop func() error, err error) {
-	s := &meshSubscriber{handle: handle}
-	m.subscribers.Store(s, subject)
-	return func() error {
-		m.subscribers.Delete(s)
-		return nil
-	}, nil
-}
-
-func (m *meshTransport) Publish(subject string, packet []byte) error {
-	for s, subscribed := range m.subscribers.Range {
-		if subscribed == subject {
-			s.(*meshSubscriber).send(slices.Clone(packet))
-		}
-	}
-	return nil
-}
 
 // send queues the packet, because timers of the same instant run in any order.
 func (s *meshSubscriber) send(packet []byte) {
@@ -214,20 +202,29 @@ func (s *meshSubscriber) deliverFirst() {
 // A meshLink is one node's connection to the meshTransport.
 type meshLink struct {
 	*meshTransport
-	cut atomic.Bool
+	cut     atomic.Bool              // the node reaches nothing
+	dropsTo atomic.Pointer[meshLink] // the node that gets none of this one's packets
 }
 
 func (l *meshLink) Subscribe(subject string, handle func([]byte)) (stop func() error, err error) {
-	return l.meshTransport.Subscribe(subject, func(packet []byte) {
-		if !l.cut.Load() {
-			handle(packet)
-		}
-	})
+	s := &meshSubscriber{link: l, handle: handle}
+	l.subscribers.Store(s, subject)
+	return func() error {
+		l.subscribers.Delete(s)
+		return nil
+	}, nil
 }
 
 func (l *meshLink) Publish(subject string, packet []byte) error {
-	if l.cut.Load() {
-		return nil
+	for key, subscribed := range l.subscribers.Range {
+		s := key.(*meshSubscriber)
+		if subscribed == subject && l.reaches(s.link) {
+			s.send(slices.Clone(packet))
+		}
 	}
-	return l.meshTransport.Publish(subject, packet)
+	return nil
+}
+
+func (l *meshLink) reaches(to *meshLink) bool {
+	return !l.cut.Load() && !to.cut.Load() && l.dropsTo.Load() != to
 }

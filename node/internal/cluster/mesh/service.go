@@ -32,6 +32,9 @@ type View struct {
 	Nodes      []uint64 // this node, and those that it reaches directly or through others
 	Missing    int      // the number of Nodes to which this node has no link
 	Unreported bool     // some Nodes do not report their links, and forward no reports
+	// Undecided says that a node which this one reaches only through others still reports that it is in service. That
+	// ends when one of the two stands aside, the link returns, or the others lose that node too.
+	Undecided bool
 	// Eligible says that the node is in service or may soon be, so that it may take the queues.
 	Eligible bool
 	// Unfit says that the node must give the queues up.
@@ -64,6 +67,7 @@ type service struct {
 	cutOff                     int
 	recentShutdown, recentLoss int // time until the last shutdown, or timeout, of a peer is no longer recent
 	outranksLost               bool
+	shutDown                   uint64 // the last peer that shut down gracefully; reports may still list it
 }
 
 // left records that an admitted peer is gone. graceful says that the peer shut down gracefully.
@@ -71,6 +75,7 @@ func (s *service) left(p *Peer, graceful bool) {
 	s.outranksLost = !graceful && s.mesh.links.outranks(p.id)
 	if graceful {
 		s.recentShutdown = recently * s.mesh.limit()
+		s.shutDown = p.id
 	} else {
 		s.recentLoss = recently * s.mesh.limit()
 		s.held = 0 // the peer may report the loss only later
@@ -206,6 +211,8 @@ func (s *service) publish(g graph) {
 	for id, r := range g {
 		v.Nodes = append(v.Nodes, id)
 		v.Unreported = v.Unreported || r.standing == unreported
+		indirect := id != m.id && id != s.shutDown && !m.links.own.lists(id)
+		v.Undecided = v.Undecided || indirect && r.standing <= serving
 	}
 	s.view.Store(&v)
 }

@@ -257,3 +257,34 @@ func TestNodeStandsAsideForAHiddenOne(t *testing.T) {
 		a.expect(t, "nodes=3 ready=true sheds=1")
 	})
 }
+
+func TestViewIsUndecidedUntilOneEndStandsAside(t *testing.T) {
+	threeNodes(t, func(t *testing.T, a, b, c *testNode) {
+		a.SetOwner(true)
+		time.Sleep(timeout)
+		a.network.setBoth(a, b, false)
+		for !b.Aside() {
+			time.Sleep(time.Millisecond)
+			synctest.Wait()
+			if lost := len(a.Peers()) == 1; a.View().Undecided != lost && !b.Aside() {
+				t.Fatalf("the owner has %d peers, and sees %+v", len(a.Peers()), a.View())
+			}
+		}
+		time.Sleep(2 * maxTick)
+		if a.View().Undecided || c.View().Undecided {
+			t.Errorf("the nodes in service see %+v and %+v", a.View(), c.View())
+		}
+	})
+}
+
+func TestShutdownLeavesNothingUndecided(t *testing.T) {
+	threeNodes(t, func(t *testing.T, a, b, c *testNode) {
+		time.Sleep(timeout)
+		a.network.setLink(b, c, false) // c misses the goodbye, and goes on listing b
+		b.Close()
+		time.Sleep(2 * maxTick)
+		if view := a.View(); view.Undecided || len(view.Nodes) != 3 {
+			t.Errorf("got %+v, want a decided view that still has the node", view)
+		}
+	})
+}
