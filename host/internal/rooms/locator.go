@@ -87,9 +87,11 @@ func (l *locator) knows(sender string) bool {
 // acceptFeed reports whether a packet from a known service counts, and records the sender of a welcome. A feed counts
 // until the next welcome, because the member may yet return to its service.
 func (l *locator) acceptFeed(sender string, index uint64) bool {
-	current, _ := l.current()
-	if index == 0 && sender == l.home && sender != current { // the welcome has overtaken the answer to the join
-		l.moveTo(sender)
+	if index == 0 && sender == l.home {
+		current, _ := l.current()
+		if current != l.home { // the welcome has overtaken the answer to the join
+			l.moveTo(l.home)
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
