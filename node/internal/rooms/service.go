@@ -221,16 +221,18 @@ func (s *Service) handle(m *host.Message) {
 }
 
 func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answer, err error) {
-	switch m := s.members[from]; {
+	m := s.members[from]
+	if q.Do == roomwire.Join && m != nil && m.wasWelcomedElsewhere(q) {
+		s.remove(m, roomwire.ReasonLost)
+		m = nil
+	}
+	switch {
 	case q.Do == roomwire.Prove:
 		answer.Proof = s.gate.prove(from, q.ID)
 	case q.Do == roomwire.Locate && s.coordinator != nil:
 		answer.Service, err = s.coordinator.locate(q.Room)
 	case q.Do == roomwire.Locate: // the room is here
 	case q.Do == roomwire.Join && m == nil:
-		answer, err = joiner{s}.join(from, q)
-	case q.Do == roomwire.Join && m.wasWelcomedElsewhere(q):
-		s.remove(m, roomwire.ReasonLost)
 		answer, err = joiner{s}.join(from, q)
 	case m == nil:
 		err = errNotMember
