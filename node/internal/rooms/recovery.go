@@ -36,16 +36,11 @@ type recovery struct {
 func (c *recovery) active() bool { return c.timer != nil }
 
 // over reports whether the room has already finished a recovery in its partition's current epoch.
-func (c *recovery) over() bool { return c.room.service.recovered.has(c.key()) }
+func (c *recovery) over() bool { return c.room.service.recovered.has(c.key(c.room.name)) }
 
-func (c *recovery) key() textHash {
-	return hashOf(fmt.Sprint(c.room.partition.epoch, " ", c.room.name))
-}
-
-// lostKey identifies a member in Service.lost. Such a member has missed messages, even if it returns with the epoch of
-// a service that had the room at the same time.
-func (c *recovery) lostKey(id string) textHash {
-	return hashOf(fmt.Sprint(c.room.partition.epoch, " ", id))
+// key identifies a room's name or a member's ID within the current epoch of the room's partition.
+func (c *recovery) key(name string) textHash {
+	return hashOf(fmt.Sprint(c.room.partition.epoch, " ", name))
 }
 
 // makeSpace reports whether the room can accept another batch. When the buffer is full and the digests show that all
@@ -77,7 +72,10 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 	switch {
 	case q.Number == 0, q.Number > uint64(now.Add(maxClockSkew).UnixMicro()), inUse, returned:
 		return false
-	case !c.room.partition.mayResume(id, q), service.lost.has(c.lostKey(id)):
+	case !c.room.partition.mayResume(id, q):
+		return false
+	case service.lost.has(c.key(id)):
+		// It has missed messages, even if it returns with the epoch of a service that had the room at the same time.
 		return false
 	case c.started.IsZero() && c.over():
 		return false
@@ -127,7 +125,7 @@ func (c *recovery) expire() {
 
 func (c *recovery) finish() {
 	// The room may be empty and forgotten when a late member returns, which must still learn that it missed messages.
-	c.room.service.recovered.add(c.key())
+	c.room.service.recovered.add(c.key(c.room.name))
 	c.release()
 	for _, m := range c.room.members {
 		c.room.completeList(m)

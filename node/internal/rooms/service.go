@@ -73,7 +73,7 @@ type Service struct {
 	byRuntime  map[string][]*member // by runtime URL
 	removals   removals
 	recovered  recentSet // the rooms whose recovery has ended
-	lost       recentSet // the members that were removed without leaving; see lostKey
+	lost       recentSet // the members that were removed without leaving, by recovery.key
 }
 
 // Start serves rooms on the node's own runtime until Close is called or the runtime ends.
@@ -322,7 +322,7 @@ func (s *Service) remove(m *member, reason string) {
 		return
 	}
 	if reason != roomwire.ReasonLeft {
-		s.lost.add(m.room.recovery.lostKey(m.id))
+		s.lost.add(m.room.recovery.key(m.id))
 	}
 	s.forget(m)
 	m.room.remove(m, reason)
