@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
@@ -175,49 +174,6 @@ func (s *Service) locked(action func()) {
 
 func (s *Service) after(delay time.Duration, action func()) *time.Timer {
 	return time.AfterFunc(delay, func() { s.locked(action) })
-}
-
-func (s *Service) handle(m *host.Message) {
-	if !m.WantsReply() {
-		return
-	}
-	var q *roomwire.Request // nil for a packet
-	var err error
-	if !m.IsBytes() {
-		s.gate.proofs.refuseHeld(m.From) // a later request, such as a leave, must not overtake a join
-		q, err = readRequest(m)
-	}
-	if err != nil {
-		refuse(m, err)
-		return
-	}
-	answer := roomwire.Answer{}
-	err = auth.ErrDraining
-	var stays bool // the sender is still a member, so its next frame can acknowledge the reply
-	s.feeder.serve(func() {
-		if q == nil {
-			answer.Last, err = s.publish(m.From, m.Bytes())
-		} else {
-			answer, err = s.serve(m.From, q)
-		}
-		stays = s.members[m.From] != nil
-	})
-	switch {
-	case err == errNoProof && q.Proof == "" && !s.needsTicket:
-		s.gate.proofs.hold(m, q.Address)
-	case err != nil:
-		refuse(m, err)
-	case answer.Service != "" && q.Do == roomwire.Join && q.Forward:
-		s.coordinator.forwardJoin(m, q.Room, answer)
-	default:
-		m.Reply(delivery.Options{Value: answer, Lazy: stays, Sliding: true})
-	}
-	if err == nil && q != nil && q.Do == roomwire.Prove {
-		join := s.gate.proofs.release(q.ID, m.From)
-		if join != nil {
-			s.handle(join)
-		}
-	}
 }
 
 func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answer, err error) {
