@@ -81,10 +81,7 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 
 // tellReady ends a member's wait for its join.
 func (r *room) tellReady(m *member) {
-	e := r.newEntry(roomwire.Event{Type: roomwire.Ready}.Record(), 1)
-	m.feed.ready = e
-	m.feed.push(e)
-	e.release()
+	m.feed.ready = r.tell(m, roomwire.Event{Type: roomwire.Ready})
 }
 
 // completeList tells a member that it has the whole member list. It does so only once, although a room can begin to
@@ -260,8 +257,10 @@ func (r *room) announce(e *entry, except *member) {
 	e.release()
 }
 
-func (r *room) tell(m *member, event roomwire.Event) {
+// tell queues an event for one member, and returns its entry, to which only the member's feed holds a reference.
+func (r *room) tell(m *member, event roomwire.Event) *entry {
 	e := r.newEntry(event.Record(), 1)
 	m.feed.push(e)
 	e.release()
+	return e
 }
