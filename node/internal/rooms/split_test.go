@@ -21,8 +21,7 @@ func (c *virtualCluster) splitRoom() {
 // endSplit makes the second node the owner, as happens when the first one stands aside.
 func (c *virtualCluster) endSplit() {
 	owner, other := c.nodes[0], c.nodes[1]
-	owner.close()
-	c.nodes = c.nodes[1:]
+	c.removeNode(owner)
 	other.link.cut.Store(false)
 	other.runtime.moveTo(c.site)
 	other.runtime.NetworkChanged()

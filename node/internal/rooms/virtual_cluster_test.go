@@ -123,11 +123,16 @@ func (c *virtualCluster) elect() {
 // stopNode shuts a node down gracefully.
 func (c *virtualCluster) stopNode(n *virtualNode) {
 	n.cluster.Leave()
-	n.close()
-	c.nodes = slices.DeleteFunc(c.nodes, func(other *virtualNode) bool { return other == n })
+	c.removeNode(n)
 	if n.wellKnown != nil {
 		c.elect()
 	}
+}
+
+// removeNode closes a node without moving its rooms first.
+func (c *virtualCluster) removeNode(n *virtualNode) {
+	n.close()
+	c.nodes = slices.DeleteFunc(c.nodes, func(other *virtualNode) bool { return other == n })
 }
 
 // close cuts the runtimes off before it closes them, because a server closes its relay first.
