@@ -161,16 +161,20 @@ export class Registration {
     this.#turn++;
     this.#firstJoin?.abort();
     this.#firstJoin = undefined;
-    this.#admission = undefined;
-    this.#cancelTimer?.();
+    this.#endAdmission();
     this.locator.reset();
     this.locator.release();
   }
 
+  /** Stops the timer, and makes the answers to earlier syncs count for nothing. */
+  #endAdmission(): void {
+    this.#admission = undefined;
+    this.#cancelTimer?.();
+  }
+
   async #join(): Promise<void> {
     const turn = ++this.#turn;
-    this.#cancelTimer?.();
-    this.#admission = undefined;
+    this.#endAdmission();
     this.locator.reset();
     try {
       await withFreshLogin(this.#port, () => this.#requestJoin(turn));
@@ -269,8 +273,7 @@ export class Registration {
   async #leaveStaleMembership(): Promise<void> {
     const turn = this.#turn;
     this.lostFeed = true;
-    this.#admission = undefined;
-    this.#cancelTimer?.();
+    this.#endAdmission();
     await this.#request({ do: "leave", lost: true }).catch(() => undefined);
     if (turn === this.#turn) await this.#join();
   }
