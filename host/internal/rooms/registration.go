@@ -15,11 +15,11 @@ const (
 	syncInterval   = 3 * time.Second
 	retryDelay     = 250 * time.Millisecond
 	requestTimeout = 10 * time.Second
-	// joinPatience is how long a join stays unanswered after a change that may have lost its answer.
-	joinPatience   = time.Second
-	joinRoundTrips = 3 // a join may need a proof, and be directed to another service
-	// welcomePatience is how long a welcome may lag behind the answer to its join.
-	welcomePatience = syncInterval
+	// lostJoinTimeout is how long a join stays unanswered after a change that may have lost its answer.
+	lostJoinTimeout = time.Second
+	joinRoundTrips  = 3 // a join may need a proof, and be directed to another service
+	// welcomeTimeout is how long a welcome may lag behind the answer to its join.
+	welcomeTimeout = syncInterval
 )
 
 // A registration keeps a member and its state known to the node: it joins, polls, and joins again if the node has
@@ -130,7 +130,7 @@ func (g *registration) join() error {
 		if change == layer.Up && followsLogin { // the join is on this connection
 			followsLogin = false
 		} else if change != layer.Down {
-			layer.SlidingTimer(port, joinPatience+joinRoundTrips*port.Progress().RoundTrip, cancel)
+			layer.SlidingTimer(port, lostJoinTimeout+joinRoundTrips*port.Progress().RoundTrip, cancel)
 		}
 	})
 	defer unwatch()
@@ -278,7 +278,7 @@ func (g *registration) poll() error {
 			e := layer.ErrorOf(err)
 			g.setAway(err != nil && e.Reason != "rate-limit")
 			switch {
-			case err == nil && g.m.locator.lacksFeed() && layer.TimeLeft(port, joined, welcomePatience) <= 0:
+			case err == nil && g.m.locator.lacksFeed() && layer.TimeLeft(port, joined, welcomeTimeout) <= 0:
 				g.leaveStaleMembership(ctx)
 				return nil
 			case err == nil:

@@ -12,7 +12,7 @@ const (
 	maxUnusedProofs = 4096
 	maxHeldJoins    = 1024
 	maxHeldBytes    = 4 << 10 // of one join
-	proofPatience   = time.Second
+	proofTimeout    = time.Second
 )
 
 // A proofTable matches the proof of an address with the join that was sent behind it. Either can arrive first, because
@@ -58,7 +58,7 @@ func (t *proofTable) hold(m *host.Message, address string) {
 	if t.held == nil {
 		t.held = map[string]*heldJoin{}
 	}
-	t.held[m.From] = &heldJoin{m, address, time.AfterFunc(proofPatience, func() { t.refuseHeld(m.From) })}
+	t.held[m.From] = &heldJoin{m, address, time.AfterFunc(proofTimeout, func() { t.refuseHeld(m.From) })}
 }
 
 // release returns the join of the member that waits for the proof of this address, or nil.

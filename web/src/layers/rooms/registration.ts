@@ -11,11 +11,11 @@ const syncInterval = 3000;
 const retryDelay = 250;
 const requestDeadline = 10_000;
 // How long a join stays unanswered after a change that may have lost its answer.
-const joinPatience = 1000;
+const lostJoinTimeout = 1000;
 // A join may need a proof, and be directed to another service.
 const joinRoundTrips = 3;
 // How long a welcome may lag behind the answer to its join.
-const welcomePatience = syncInterval;
+const welcomeTimeout = syncInterval;
 const removeDeadline = 30_000;
 const maxRemoved = 32;
 
@@ -252,7 +252,7 @@ export class Registration {
     try {
       await (withState ? this.#withState({ do: "sync" }, address) : this.#watched({ do: "sync" }, address));
       if (admission !== this.#admission) return;
-      const stale = this.locator.lacksFeed && timeLeft(this.#port, admission.time, welcomePatience) <= 0;
+      const stale = this.locator.lacksFeed && timeLeft(this.#port, admission.time, welcomeTimeout) <= 0;
       if (stale) await this.#leaveStaleMembership();
       else this.#answered();
     } catch (cause) {
@@ -314,7 +314,7 @@ export class Registration {
     void this.#syncSoon();
     if (this.#admission || this.#stopped) return;
     const turn = this.#turn;
-    const delay = joinPatience + retryDelay + joinRoundTrips * this.#port.progress().roundTrip;
+    const delay = lostJoinTimeout + retryDelay + joinRoundTrips * this.#port.progress().roundTrip;
     slidingTimer(this.#port, delay, () => {
       if (turn === this.#turn && !this.#admission) void this.#join();
     });
