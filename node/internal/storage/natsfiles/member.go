@@ -36,10 +36,7 @@ func (f Folder) Incomplete() (cause string, err error) {
 func (f Folder) ChoicePath() string { return filepath.Join(string(f), choiceFile) }
 
 // Chosen reports whether the file at ChoicePath exists.
-func (f Folder) Chosen() (bool, error) {
-	_, err := os.Stat(f.ChoicePath())
-	return err == nil, unlessMissing(err)
-}
+func (f Folder) Chosen() (bool, error) { return exists(f.ChoicePath()) }
 
 // TakeChoice makes a repaired copy count as whole. It removes the operator's file, which applies only once.
 func (f Folder) TakeChoice() error {
@@ -47,6 +44,12 @@ func (f Folder) TakeChoice() error {
 		return err
 	}
 	return os.Remove(f.ChoicePath())
+}
+
+// exists reports whether a file exists. It fails if the file system cannot tell.
+func exists(path string) (bool, error) {
+	_, err := os.Stat(path)
+	return err == nil, unlessMissing(err)
 }
 
 func unlessMissing(err error) error {

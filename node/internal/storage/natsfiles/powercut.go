@@ -2,8 +2,6 @@ package natsfiles
 
 import (
 	"encoding/binary"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -146,9 +144,9 @@ func (s store) settingsInterrupted() (bool, error) {
 // hasAny reports whether one of the files exists.
 func (s store) hasAny(names ...string) (bool, error) {
 	for _, name := range names {
-		_, err := os.Stat(filepath.Join(s.dir, name))
-		if !errors.Is(err, fs.ErrNotExist) {
-			return err == nil, err
+		found, err := exists(filepath.Join(s.dir, name))
+		if found || err != nil {
+			return found, err
 		}
 	}
 	return false, nil
