@@ -102,7 +102,7 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	clients.Log.TakeGaps()
 	t.note("%s owns the queues; cutting %v at %s", owner.Name, c.drops, time.Now().Format(time.StampMilli))
 	if err := c.survive(ctx, t, machines, clients); err != nil {
-		return err
+		return errors.Join(err, rooms.Faults())
 	}
 	if !t.settings.short {
 		err = errors.Join(judgeRecovery(t, clients.Log), rejoin(ctx, t, machines, clients))

@@ -128,6 +128,13 @@ func (r *Rooms) fail(err error) {
 	r.faults = append(r.faults, err)
 }
 
+// Faults returns the faults so far. A sender stops at its first error, so they may explain a stalled flow.
+func (r *Rooms) Faults() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return errors.Join(r.faults...)
+}
+
 // Finish stops sending, and requires each confirmed entry in the log once. It returns their number.
 func (r *Rooms) Finish(ctx context.Context) (int, error) {
 	r.stop()
