@@ -122,7 +122,7 @@ func (r *run) perform() {
 		close(returned)
 	}()
 	// The limit only ends a story that is stuck. It leaves time for copies, idle traffic and one job in each round trip.
-	limit, cancel := context.WithTimeout(r.ctx, 5*time.Minute+6*r.story.transferTime())
+	limit, cancel := context.WithTimeout(r.ctx, r.story.lastStart()+5*time.Minute+6*r.story.transferTime())
 	defer cancel()
 	select {
 	case <-r.judge.complete:

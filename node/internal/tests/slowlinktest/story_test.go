@@ -224,6 +224,17 @@ func (s story) transferTime() (longest time.Duration) {
 	return longest
 }
 
+// lastStart returns when the last probe or the reconnect is due. These times suit the slow links, also on fast ones.
+func (s story) lastStart() (last time.Duration) {
+	for _, at := range s.probes {
+		last = max(last, at)
+	}
+	if s.reconnect != nil {
+		last = max(last, s.reconnect.at)
+	}
+	return last
+}
+
 // onFastLinks returns the same story with fast links. They have a rate, because only an unlimited link lets the timers
 // of all rooms fire in one instant, and their messages share one frame.
 func (s story) onFastLinks() story {
