@@ -105,13 +105,13 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 	case mine && isNew && s.acks.forgotten(h, s.rinc): // S3, for selective acknowledgements
 		s.reset(t, 0, "peer-lost-state")
 	case mine: // S4
+		// A peer whose first answer confirms chunks takes the rest of that flight too, so it needs no second copy.
+		accepts := s.rinc == 0 && have == s.inc && h.Seen > s.base
 		s.release(t, h.Done)
 		seen := h.Seen
 		if have != s.inc {
 			seen = s.base // the peer goes back to done when it follows the new incarnation
 		}
-		// A peer whose first answer confirms chunks takes the rest of that flight too, so it needs no second copy.
-		accepts := s.rinc == 0 && seen > s.base
 		if moved && !accepts {
 			s.moveSeen(t, seen)
 			for i := range s.cursors {

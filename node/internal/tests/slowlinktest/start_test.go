@@ -69,3 +69,21 @@ func TestFirstFlightOfANewLaneIsSentOnce(t *testing.T) {
 		}
 	})
 }
+
+// On a slow link the first answer comes before the second chunk has arrived, and settles all that it confirms.
+func TestFirstFlightOnASlowLinkIsSentOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := bubble.Start(t, server.Config{})
+		router := node.StartRouter()
+		router.Down.SetShape(testbed.Shape{Rate: slowestRate, Delay: longRoundTrip / 2, Buffer: 1_000_000})
+		options := host.Options{Listener: func(*host.Message) {}}
+		receiver := node.ConnectThrough(router, options)
+		sender := node.Connect(options)
+		testbed.Check(t, sender.Send(t.Context(), receiver.Address(), "hello"))
+		_, err := sender.Post(host.Draft{To: receiver.Address(), Lane: "new", Value: filler[:20_000]}).Wait(t.Context())
+		testbed.Check(t, err)
+		if resent, _ := duplicates(t.Context(), sender); resent > 0 {
+			t.Errorf("%d chunks were sent again", resent)
+		}
+	})
+}
