@@ -64,6 +64,7 @@ func play(t *testing.T, s story, atLeast time.Duration) (o outcome) {
 				go r.printTimeline(t)
 			}
 			r.perform()
+			r.checkDuplicates()
 		}
 		time.Sleep(time.Until(start.Add(atLeast)))
 		o = outcome{broken: r.judge.verdict(), took: time.Since(start), inFlight: r.inFlight.Load()}
@@ -137,6 +138,19 @@ func (r *run) perform() {
 	time.Sleep(aftermath)
 	if due := r.probesDue.Load(); due != 0 {
 		r.judge.report(ruleDelivery, "%d more probes were sent than have arrived", due)
+	}
+}
+
+// checkDuplicates counts from the first connection, so it includes the set-up.
+func (r *run) checkDuplicates() {
+	if r.story.reconnect != nil {
+		return
+	}
+	for _, c := range r.clients {
+		resent, repeated := duplicates(r.ctx, c.Runtime)
+		if resent+repeated > 0 {
+			r.judge.report(ruleOnce, "client %d sent %d chunks again, and got %d twice", c.index, resent, repeated)
+		}
 	}
 }
 
