@@ -20,6 +20,8 @@ type RoomLog struct {
 	MaxBytes int           `yaml:"maxBytes" unit:"bytes"` // default: 64 MiB
 	MaxAge   time.Duration `yaml:"maxAge"`                // default: none
 	Trim     bool          `yaml:"trim"`                  // drop the oldest entries to stay within both limits
+	// AppendOnly reserves snapshots, and appends that turn trimming off, for users with the permission manage.
+	AppendOnly bool `yaml:"appendOnly"`
 }
 
 func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {

@@ -60,6 +60,11 @@ func (l *APILogs) admitAppend(ctx context.Context, login *auth.Login, q *roomwir
 	if err := admitAPICall(login, q.Room, size, l.rooms.mayBroadcast); err != nil {
 		return err
 	}
+	if q.Whole {
+		if err := l.rooms.gate.mayReshape(login, q.Room); err != nil {
+			return err
+		}
+	}
 	if log, err := l.store.Info(q); err != nil || log.Info.ID != 0 {
 		return apiLogError(err)
 	}

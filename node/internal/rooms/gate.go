@@ -174,6 +174,17 @@ func (g *gate) mayRemove(login *auth.Login, room string) error {
 	return nil
 }
 
+// mayReshape returns an error unless the login may make a snapshot of the room's log, or turn its trimming off.
+func (g *gate) mayReshape(login *auth.Login, room string) error {
+	user := login.User()
+	topic := g.topic(room)
+	if g.resolver.RoomLog(room).AppendOnly && !g.permits(user, destinations.Manage, topic) {
+		return forbidden("the log is append-only: user %q needs the permission manage on the topic %s to make a "+
+			"snapshot or to turn trimming off", user.ID(), g.pattern(topic))
+	}
+	return nil
+}
+
 // review returns a member's current terms, or reports that its permission is revoked. A missing or expired login
 // normally does not revoke it: the client is disconnected then, and has the grace period to log in again.
 func (g *gate) review(m *member) (terms roomwire.Terms, revoked bool) {

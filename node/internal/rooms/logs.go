@@ -193,6 +193,11 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	case !writes:
 		return "", &refusal{403, "read-only", fmt.Sprintf("user %q may only observe this room", user)}
 	}
+	if c.Do == roomwire.LogSnapshot || c.Whole {
+		if err := s.gate.mayReshape(login, c.Room); err != nil {
+			return "", err
+		}
+	}
 	return user, login.Allow(bytes)
 }
 
