@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/events"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
+	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
 // eventSources is the part of event publishing that runs on every node, not only on the queue owner. A nil
@@ -56,7 +57,7 @@ func (e *eventSources) newPublisher(
 		Config: e.config, Broker: s.Broker, Syntax: s.Resolver.Syntax(), Members: e.members, Logger: s.Logger,
 	}
 	if storage != nil {
-		o.Allowed = storage.formats.eventsGate()
+		o.Allowed = storage.formats.gate(journal.Event)
 	}
 	if e.config.Publishes("user.online") {
 		o.Users = events.Users{Presence: s.Auth.Presence()}

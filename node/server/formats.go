@@ -54,25 +54,26 @@ func announceFormat(conn *natsconn.Conn, m *mesh.Mesh, stored *storedFormat, emb
 	return &formats{conn, m, stored, embedded}, err
 }
 
-// allRead returns an error unless all nodes can read this release's journal format. f is nil on a single node.
+// allRead returns an error unless all nodes can read offloaded logs. f is nil on a single node.
 func (f *formats) allRead(ctx context.Context) error {
 	if f == nil {
 		return nil
 	}
+	format := int(journal.OffloadedLog.Format())
 	if err := f.mesh.Ready(); err != nil {
 		return err
 	}
 	peers := f.mesh.Peers()
 	if f.embedded && len(peers)+1 < clusterSize {
-		return fmt.Errorf("a member is away, and may not read journal format %d", journal.Format)
+		return fmt.Errorf("a member is away, and may not read journal format %d", format)
 	}
-	return f.peersRead(ctx, peers, journal.Format)
+	return f.peersRead(ctx, peers, format)
 }
 
-// eventsGate returns a function that checks whether the other nodes can read stored events, or nil if no check is
+// gate returns a function that checks whether the other nodes can read entries of a kind, or nil if no check is
 // needed. Unlike allRead, the check ignores absent members.
-func (f *formats) eventsGate() func(context.Context) error {
-	format := int(journal.Event.Format())
+func (f *formats) gate(kind journal.Kind) func(context.Context) error {
+	format := int(kind.Format())
 	if f == nil || f.stored.get() >= format {
 		return nil
 	}

@@ -12,6 +12,9 @@ type Files interface {
 	Size(ctx context.Context) (int64, error)
 	// List returns the files of the copy that Size has last measured, in their order.
 	List(ctx context.Context) ([]File, error)
+	// ListCopies returns the files of each copy that is up to date, by a name that stays the same, and how many copies
+	// there should be.
+	ListCopies(ctx context.Context) (copies map[string][]File, total int, err error)
 	// Overhead returns the bytes that a file has for each message, beside the message.
 	Overhead() int
 	// Replicated reports whether there are other copies, whose files may begin at other messages.

@@ -65,6 +65,7 @@ func (p *Packer) moveSome(ctx context.Context, b *Batch, parts []part) (failure 
 			r := refs.Get(c.owner)
 			switch {
 			case r.ID != c.blob: // the blob was discarded meanwhile
+			case r.parts[c.index] != c.sequence: // another Packer has moved the part
 			case errors.Is(c.err, journal.ErrDamaged):
 				p.damaged[c.sequence] = true
 			case c.err != nil:

@@ -49,6 +49,12 @@ func ReadRef(d *journal.Decoder) Ref {
 // OnePart reports whether reading all of the blob costs no more than reading any of it.
 func (r Ref) OnePart() bool { return len(r.parts) == 1 }
 
+// PartAt returns the range of the part that holds an offset. Reading less of a part costs as much as reading all of it.
+func (r Ref) PartAt(offset int) (start, size int) {
+	part := offset / r.partSize
+	return part * r.partSize, r.sizeOf(part)
+}
+
 // Equal reports whether two Refs are of the same blob, and no part has moved between them.
 func (r Ref) Equal(other Ref) bool { return r.ID == other.ID && slices.Equal(r.parts, other.parts) }
 

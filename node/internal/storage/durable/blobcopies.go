@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -26,24 +27,29 @@ type BlobCopies struct {
 	Member  string
 	Members int
 
-	largest string // the member with the largest copy at the last call of Size
+	current atomic.Pointer[func() bool] // as passed to Serve
+	largest string                      // the member with the largest copy at the last call of Size
 }
 
-// A filesQuestion asks all other members for the size of their files, or one for the list.
+// A filesQuestion asks all other members for the size of their files, or one or all for the list.
 type filesQuestion struct {
 	From   string `json:"from"`
 	ListOf string `json:"listOf,omitempty"`
+	// ListAll asks each member whose copy is up to date for its list.
+	ListAll bool `json:"listAll,omitempty"`
 }
 
 type filesAnswer struct {
 	Member string      `json:"member"`
 	Size   int64       `json:"size"`
 	Files  []blob.File `json:"files,omitempty"`
+	Listed bool        `json:"listed,omitempty"` // Files is the list, also if it is empty
 }
 
 // Serve answers the other members until the connection closes. While current returns false, the member reports no size,
 // because packing would not shrink a copy that is out of date.
 func (c *BlobCopies) Serve(current func() bool) error {
+	c.current.Store(&current)
 	_, err := c.Conn.Subscribe(c.Subject, func(m *nats.Msg) {
 		var q filesQuestion
 		if json.Unmarshal(m.Data, &q) != nil || q.From == c.Member || q.ListOf != "" && q.ListOf != c.Member {
@@ -58,7 +64,8 @@ func (c *BlobCopies) Serve(current func() bool) error {
 
 func (c *BlobCopies) answer(q filesQuestion, current bool) (_ []byte, err error) {
 	a := filesAnswer{Member: c.Member}
-	if q.ListOf != "" {
+	if q.ListOf != "" || q.ListAll && current {
+		a.Listed = true
 		a.Files, err = c.BlobFiles.List(context.Background())
 	} else if current {
 		a.Size, err = c.BlobFiles.Size(context.Background())
@@ -102,6 +109,24 @@ func (c *BlobCopies) List(ctx context.Context) ([]blob.File, error) {
 		return nil, fmt.Errorf("the member %s has not listed the files of its closed logs", c.largest)
 	}
 	return answers[0].Files, nil
+}
+
+// ListCopies implements blob.Files.
+func (c *BlobCopies) ListCopies(ctx context.Context) (copies map[string][]blob.File, total int, err error) {
+	answers, err := c.ask(ctx, filesQuestion{From: c.Member, ListAll: true}, c.Members-1, listWait)
+	if err != nil {
+		return nil, 0, err
+	}
+	copies = map[string][]blob.File{}
+	for _, a := range answers {
+		if a.Listed {
+			copies[a.Member] = a.Files
+		}
+	}
+	if current := c.current.Load(); current != nil && (*current)() {
+		copies[c.Member], err = c.BlobFiles.List(ctx)
+	}
+	return copies, c.Members, err
 }
 
 // ask returns the answers that come in time, at most count.

@@ -81,6 +81,12 @@ func (b *BlobFiles) List(ctx context.Context) (files []blob.File, err error) {
 	return files, nil
 }
 
+// ListCopies implements blob.Files.
+func (b *BlobFiles) ListCopies(ctx context.Context) (copies map[string][]blob.File, total int, err error) {
+	files, err := b.List(ctx)
+	return map[string][]blob.File{"": files}, 1, err
+}
+
 // scanFile describes a block file. It reads only the record headers, up to the first unfinished or damaged record. A
 // wrong result could waste writes but never loses data, because it only decides which parts move.
 func scanFile(path string) (f blob.File, err error) {

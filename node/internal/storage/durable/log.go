@@ -3,6 +3,7 @@ package durable
 import (
 	"cmp"
 	"context"
+	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -279,6 +280,19 @@ func (l *fencedLog) Trim(ctx context.Context) error {
 	defer cancel()
 	defer l.space.refresh(ctx)
 	return l.stream.handle.Purge(ctx, jetstream.WithPurgeSequence(l.keep))
+}
+
+// Pad implements journal.Log. The padding fills a file of the stream and, since it cannot be compressed, one of a
+// replica's Raft log. It is written as takeovers, whose payload a replay ignores.
+func (l *fencedLog) Pad(ctx context.Context) error {
+	padding := make([]byte, l.stream.maxPayload())
+	cryptorand.Read(padding)
+	for left := journal.PadSize; left > 0; left -= len(padding) {
+		if err := l.write(ctx, takeover, l.keep, padding); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Space implements journal.Log.

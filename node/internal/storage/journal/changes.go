@@ -8,10 +8,10 @@ func VisitChanges(position uint64, record []byte, visit func(id uint64, kind Kin
 }
 
 // Format is the highest format of records that this version reads.
-const Format = 3
+const Format = 4
 
 // firstReleases has the release that introduced each format.
-var firstReleases = [Format]string{"0.2.0", "0.3.0", "0.4.0"}
+var firstReleases = [Format]string{"0.2.0", "0.3.0", "0.4.0", "0.6.0"}
 
 // OldestRelease returns the oldest release that opens a journal of a format, or "newer" if this version does not.
 func OldestRelease(format int) string {
@@ -33,6 +33,8 @@ func FormatOf(record []byte) (format byte) {
 // Format returns the lowest format that has the kind.
 func (k Kind) Format() byte {
 	switch {
+	case k >= Erasures:
+		return 4
 	case k >= OffloadedLog:
 		return 3
 	case k >= APICall:

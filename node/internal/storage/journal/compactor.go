@@ -21,6 +21,8 @@ type compactor struct {
 	refused bool // a write found no room, and there may be garbage to free
 	running bool
 	runs    uint64
+	// scrubbed is the offset before which all segments must move, whatever their share of garbage.
+	scrubbed int64
 
 	// Used only by the writer.
 	read              map[*segment][]change // the changes of loaded segments that have yet to be moved
@@ -95,7 +97,12 @@ func (c *compactor) pinned(t *table) bool {
 }
 
 func (c *compactor) due(t *table) bool {
-	return c.movable(t) && (c.wasteful(t, t.oldest, 0) || c.pinned(t))
+	return c.movable(t) && (c.mustMove(t, t.oldest, 0) || c.pinned(t))
+}
+
+// mustMove reports whether a scrub or the garbage calls for moving a segment. more is as for wasteful.
+func (c *compactor) mustMove(t *table, s *segment, more int64) bool {
+	return s.offset < c.scrubbed || c.wasteful(t, s, more)
 }
 
 // movable reports whether the oldest segment may be written again. A segment is freed only after all of it has moved,
@@ -132,7 +139,7 @@ func (c *compactor) plan(t *table) (segments []*segment) {
 	left := int64(c.stepSize(t))
 	record := int64(len(t.pending)) + recordOverhead
 	for s := t.oldest; s != t.current && left > 0; s = s.next {
-		if s != t.oldest && !c.wasteful(t, s, record) {
+		if s != t.oldest && !c.mustMove(t, s, record) {
 			break
 		}
 		left -= s.live
@@ -180,7 +187,7 @@ func (c *compactor) step(t *table) error {
 		// Compaction creates garbage too, which must not keep it running forever. The test therefore includes the
 		// pending record, and is repeated for each segment: garbage left in one segment is no reason to move the next.
 		s := t.oldest
-		if !c.wasteful(t, s, int64(len(t.pending))+recordOverhead) && !c.pinned(t) {
+		if !c.mustMove(t, s, int64(len(t.pending))+recordOverhead) && !c.pinned(t) {
 			break
 		}
 		if changes, ok := c.read[s]; !ok && s.paged > 0 {

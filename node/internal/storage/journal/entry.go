@@ -30,6 +30,7 @@ const (
 	BlobGarbage
 	Event
 	Logout
+	Erasures // the first of format 4
 	kinds
 )
 

@@ -31,6 +31,9 @@ type Log interface {
 	Append(ctx context.Context, record []byte, keep uint64) (position uint64, err error)
 	// Trim frees the space of obsolete records.
 	Trim(ctx context.Context) error
+	// Pad makes later records go to other files than the earlier ones, so that a Trim can remove all of those from the
+	// disk. It writes PadSize bytes. An error stops the journal.
+	Pad(ctx context.Context) error
 	// Space returns the free bytes, and how many of them new messages must leave for acknowledgements and compaction.
 	Space() (free, reserve int64)
 }
@@ -51,6 +54,7 @@ type Journal struct {
 	table     table
 	compactor compactor
 	claims    claims
+	scrub     *scrub // nil unless Scrub is running
 	recovered map[Kind][]*Entry
 	groups    int    // open groups, which the end of a record must not split
 	sealing   bool   // the writer is waiting for the open groups to end
@@ -243,6 +247,9 @@ func (j *Journal) write() error {
 		}
 		j.progress.advance()
 		j.compactor.trim(j.ctx, s.urgent)
+		if err := j.advanceScrub(s.scrub); err != nil {
+			return err
+		}
 		buffer = s.data[:0]
 		if cap(buffer) > maxPending/4 {
 			buffer = nil
@@ -255,6 +262,7 @@ type sealedRecord struct {
 	data            []byte
 	segment, oldest *segment // oldest is the first that is still needed afterwards
 	urgent          bool     // disk space is short
+	scrub           *scrub   // set if this is the last record before the padding of a scrub
 }
 
 // seal waits until a record is due and no group is open, runs one compaction step, and returns the finished record. The
@@ -273,6 +281,7 @@ func (j *Journal) seal(buffer []byte) (s sealedRecord, err error) {
 			s.segment = j.table.current
 			s.oldest = j.table.oldest
 			s.data = j.table.seal(buffer)
+			s.scrub = j.beginScrub()
 			j.sealed++
 			j.busySince = time.Now()
 			j.sealing = false

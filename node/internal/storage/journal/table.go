@@ -152,12 +152,21 @@ func (t *table) seal(buffer []byte) (data []byte) {
 
 func (t *table) startAfter(data []byte) {
 	t.end += int64(len(data)) + recordOverhead
-	if full := t.current; t.end-full.offset >= t.segmentSize {
-		t.current = &segment{offset: t.end, previous: full}
-		full.next = t.current
-		heap.Push(&t.closed, full)
-		t.count(full, 0, 0)
+	if t.end-t.current.offset >= t.segmentSize {
+		t.closeSegment()
 	}
+}
+
+// closeSegment makes the next record begin a segment. No changes may be pending.
+func (t *table) closeSegment() {
+	full := t.current
+	if full.offset == t.end {
+		return
+	}
+	t.current = &segment{offset: t.end, previous: full}
+	full.next = t.current
+	heap.Push(&t.closed, full)
+	t.count(full, 0, 0)
 }
 
 // stored notes the position of a segment's latest record.

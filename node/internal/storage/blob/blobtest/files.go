@@ -1,9 +1,11 @@
 package blobtest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
@@ -13,6 +15,7 @@ import (
 type record struct {
 	sequence, marks uint64
 	size            int64
+	message         []byte
 }
 
 type file struct {
@@ -100,19 +103,46 @@ func (f Files) Size(ctx context.Context) (size int64, err error) {
 
 // List implements blob.Files.
 func (f Files) List(ctx context.Context) (files []blob.File, err error) {
+	err = f.do(ctx, "files", func() { files = f.largest().describe() })
+	return files, err
+}
+
+// ListCopies implements blob.Files.
+func (f Files) ListCopies(ctx context.Context) (copies map[string][]blob.File, total int, err error) {
+	copies = map[string][]blob.File{}
 	err = f.do(ctx, "files", func() {
-		for _, stored := range f.largest() {
-			described := blob.File{Size: stored.size}
-			for _, r := range stored.records {
-				if r.sequence != 0 {
-					described.First, described.Last = cmp.Or(described.First, r.sequence), r.sequence
-					described.MessageBytes += r.size
-				}
-			}
-			files = append(files, described)
+		f.largest()
+		for n := range f.Copies {
+			copies[strconv.Itoa(n)] = f.layouts[n].describe()
 		}
 	})
-	return files, err
+	return copies, f.Copies, err
+}
+
+// Contains reports whether a file of any copy has these bytes, in a deleted message or another.
+func (f Files) Contains(data []byte) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, stored := range slices.Concat(f.layouts[:]...) {
+		if slices.ContainsFunc(stored.records, func(r record) bool { return bytes.Contains(r.message, data) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func (l layout) describe() (files []blob.File) {
+	for _, stored := range l {
+		described := blob.File{Size: stored.size}
+		for _, r := range stored.records {
+			if r.sequence != 0 {
+				described.First, described.Last = cmp.Or(described.First, r.sequence), r.sequence
+				described.MessageBytes += r.size
+			}
+		}
+		files = append(files, described)
+	}
+	return files
 }
 
 // Bytes returns the size of the largest copy.
@@ -153,7 +183,8 @@ func (s *Stream) largest() layout {
 
 func (s *Stream) addToFiles(sequence uint64, message []byte) {
 	for n := range s.Copies {
-		s.layouts[n] = s.layouts[n].add(record{sequence: sequence, size: int64(len(message) + Files{s}.Overhead())})
+		size := int64(len(message) + Files{s}.Overhead())
+		s.layouts[n] = s.layouts[n].add(record{sequence: sequence, size: size, message: s.messages[sequence]})
 	}
 }
 

@@ -31,6 +31,8 @@ type Log struct {
 	mu      sync.Mutex
 	records []record      // also the obsolete ones, for CrashAt
 	trimmed uint64        // the first position that can still be read
+	padded  uint64        // the first position after the last padding
+	removed uint64        // the first position that is still on the disk
 	paused  chan struct{} // closed to resume
 }
 
@@ -71,7 +73,7 @@ func (l *Log) Crash() *Log { return l.CrashAt(l.Len()) }
 func (l *Log) CrashAt(n int) *Log {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &Log{Slack: l.Slack, records: slices.Clone(l.records[:n])}
+	return &Log{Slack: l.Slack, records: slices.Clone(l.records[:n]), removed: min(l.removed, uint64(n))}
 }
 
 // Pause holds writes back.
@@ -153,7 +155,26 @@ func (l *Log) Trim(context.Context) error {
 	if len(l.records) > 0 {
 		l.trimmed = l.records[len(l.records)-1].keep
 	}
+	if l.trimmed >= l.padded {
+		l.removed = max(l.removed, l.padded)
+	}
 	return nil
+}
+
+// Pad implements journal.Log.
+func (l *Log) Pad(context.Context) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.padded = uint64(len(l.records) + 1)
+	return nil
+}
+
+// Contains reports whether the disk has these bytes. As in the worst case with NATS, trimmed records stay there until a
+// trim has passed a padding.
+func (l *Log) Contains(data []byte) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.records[max(l.removed, 1)-1:], func(r record) bool { return bytes.Contains(r.data, data) })
 }
 
 // Space implements journal.Log.
