@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"iter"
+	"time"
 
 	"github.com/hyroute/hyroute/host/internal/rooms"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
@@ -18,12 +19,20 @@ type RoomLogOptions struct {
 	NoLive bool
 	// NoTrim makes this member's appends mark the log as one that retention must never trim.
 	NoTrim bool
+	// Last makes the opening bring so many of the last entries. A Read with the same Last that follows at once then
+	// needs no round trip.
+	Last int
 }
 
 // RoomLogReadOptions configure a call of RoomLog.Read.
 type RoomLogReadOptions struct {
 	After    string // read after the item with this Position; empty reads from the start
 	NoFollow bool   // the reader ends after the item LogCurrent
+	// Last starts the reader so many entries before the end. If the log has fewer, it reads from the start.
+	Last int
+	// Before makes the reader yield the Last entries before an item, and then end without LogCurrent. Pass the first
+	// item of the previous read, until a read yields nothing.
+	Before *RoomLogItem
 }
 
 // RoomLogInfo is the state of a log.
@@ -45,6 +54,7 @@ const (
 	LogSnapshot RoomLogItemType = stored.Snapshot // replaces all earlier items
 	LogGap      RoomLogItemType = stored.Gap      // retention has removed entries here, or an item is unreadable
 	LogCurrent  RoomLogItemType = stored.Current  // yielded once, after all items stored before the read began
+	LogErased   RoomLogItemType = stored.Erased   // the earlier entry with this ID was erased
 )
 
 // A RoomLogItem is one result of RoomLog.Read. Only entries and snapshots have a value.
@@ -52,13 +62,19 @@ type RoomLogItem struct {
 	Type     RoomLogItemType
 	Position string // covers this item and all earlier ones; resume with RoomLogReadOptions.After
 
+	// ID identifies an entry, or the entry that was erased. A gap has it if the node says that the entry was erased,
+	// but no holder of the room's secret has proven that.
+	ID string
+
 	// These fields describe an entry.
-	User   string // verified by the node; empty if anonymous
-	Own    bool   // the entry was appended through this RoomLog
-	Stored bool   // false if the entry came directly from its writer, so the node may still refuse it
+	Time   time.Time // when the node stored it; zero unless Stored, and from a node up to 0.5.0
+	User   string    // verified by the node; empty if anonymous
+	Own    bool      // the entry was appended through this RoomLog
+	Stored bool      // false if the entry came directly from its writer, so the node may still refuse it
 	Path   Path
 
-	value stored.Value
+	value    stored.Value
+	boundary *stored.Boundary
 }
 
 // Bytes is like Message.Bytes. The result must not be modified.
@@ -110,7 +126,26 @@ func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 			return err
 		}
 	}
-	return l.room.publicError(l.log.Append(ctx, encoded...))
+	_, err = l.log.Append(ctx, encoded...)
+	return l.room.publicError(err)
+}
+
+// AppendEntry is Append for one value, and returns the entry's ID.
+func (l *RoomLog) AppendEntry(ctx context.Context, value any) (id string, err error) {
+	encoded, err := l.encode(value)
+	if err != nil {
+		return "", err
+	}
+	id, err = l.log.Append(ctx, encoded)
+	return id, l.room.publicError(err)
+}
+
+// Erase removes an entry from the log, and makes readers yield LogErased. The caller must be the entry's verified user,
+// or have the permission "manage". Erase reports false if the log does not have the entry, and true if it was erased
+// before. A log with a snapshot refuses with the reason "not-erasable".
+func (l *RoomLog) Erase(ctx context.Context, id string) (bool, error) {
+	erased, err := l.log.Erase(ctx, id)
+	return erased, l.room.publicError(err)
 }
 
 // Read yields each entry once, and each writer's entries in order, until ctx ends or the member leaves. With NoFollow,
@@ -118,9 +153,17 @@ func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 // which the position belongs was deleted or lost.
 func (l *RoomLog) Read(ctx context.Context, o RoomLogReadOptions) iter.Seq2[*RoomLogItem, error] {
 	return func(yield func(*RoomLogItem, error) bool) {
-		err := l.log.Read(ctx, o.After, !o.NoFollow, func(i *stored.Item) bool {
-			item := RoomLogItem{RoomLogItemType(i.Type), i.Position, i.User, i.Own, i.Stored, Path(i.Path), i.Value}
-			return yield(&item, nil)
+		options := stored.ReadOptions{After: o.After, Follow: !o.NoFollow, Last: o.Last}
+		if b := o.Before; b != nil {
+			options.Before = &stored.Item{
+				Type: string(b.Type), Position: b.Position, Stored: b.Stored, Boundary: b.boundary,
+			}
+		}
+		err := l.log.Read(ctx, options, func(i *stored.Item) bool {
+			return yield(&RoomLogItem{
+				Type: RoomLogItemType(i.Type), Position: i.Position, ID: i.ID, Time: i.Time, User: i.User, Own: i.Own,
+				Stored: i.Stored, Path: Path(i.Path), value: i.Value, boundary: i.Boundary,
+			}, nil)
 		})
 		if err != nil {
 			yield(nil, l.room.publicError(err))

@@ -119,6 +119,34 @@ func TestDeleteLog(t *testing.T) {
 	check(t, log.Append(n.ctx, "four"))
 }
 
+func TestReadLogAndErase(t *testing.T) {
+	n := startQueueNode(t, "")
+	room, err := n.Join(n.ctx, "chat", host.JoinOptions{Secret: "only the members know this"})
+	check(t, err)
+	log, err := room.OpenLog(n.ctx, host.RoomLogOptions{})
+	check(t, err)
+	check(t, log.Append(n.ctx, []byte{1}, map[string]int{"n": 2}))
+	id, err := log.AppendEntry(n.ctx, "three\u009b")
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(n.dir, "secret"), []byte("only the members know this\n"), 0o600))
+	read := "rooms read-log chat --secret-file " + filepath.Join(n.dir, "secret")
+	n.expect("admin", "rooms read-log chat", 1, "secret")
+	n.expect("admin", read+" --before 1.1", 2, "needs --last")
+	n.expect("admin", read, 0, `"user":"admin","bytes":"AQ=="`)
+	n.expect("admin", read+" --last 1", 0, `{"type":"entry","id":"`+id+`","time":"`)
+	_, last := n.run("admin", read+" --last 1")
+	_, position, _ := strings.Cut(strings.TrimSuffix(last, "\"}\n"), `"position":"`)
+	n.expect("admin", read+" --last 1 --before "+position, 0, `"value":{"n":2}`)
+
+	n.expect("janitor", "rooms erase chat", 2, "either")
+	n.expect("janitor", "rooms erase chat 12", 2, "not the ID")
+	n.expect("sender", "rooms erase chat "+id, 1, "permission")
+	n.expect("janitor", "rooms erase chat 1-1", 1, "has no entry 1-1")
+	n.expect("janitor", "rooms erase chat "+id, 0, "Entries erased from chat: 1")
+	n.expect("janitor", "rooms erase chat --user admin", 0, "Entries erased from chat: 2")
+	n.expect("admin", read, 0, `{"type":"gap","id":"`+id+`"`)
+}
+
 func TestQueuesEscapesClientText(t *testing.T) {
 	n := startQueueNode(t, "")
 	options := host.ConsumeOptions{Durable: "a\x1b[31m\n9\t9"}

@@ -17,10 +17,10 @@ func roomsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rooms",
 		Short: "Manage the logs of rooms",
-		Args:  argumentCount(0, 0, "the command delete-log"),
+		Args:  argumentCount(0, 0, "the command read-log, erase or delete-log"),
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(deleteLogCommand())
+	c.AddCommand(readLogCommand(), eraseCommand(), deleteLogCommand())
 	return c
 }
 
@@ -71,33 +71,10 @@ func deleteLogCommand() *cobra.Command {
 	return c
 }
 
-// deleteLog sends an operation to the room log service. It does not join the room, so it needs neither the permission
-// to join nor the room's secret. It never retries, because a second request could delete a log that was started
-// meanwhile.
 func deleteLog(ctx context.Context, r *host.Runtime, operation, room string) error {
-	endpoint, err := r.Register(r.URL()+"/admin", func(*host.Message) {})
-	if err != nil {
-		return err
-	}
-	reply, err := r.Ask(ctx, host.Draft{
-		From: endpoint.Address(), To: "hyperty://" + r.Domain() + "/" + roomwire.LogService, RelayOnly: true,
-		Value:    roomwire.EncodeLogMessage(roomwire.LogRequest{Do: operation, Room: room}, nil),
-		Deadline: answerTimeout, AnswerWithin: changeTimeout,
-	})
-	var refusal roomwire.Answer
-	switch failure, ok := errors.AsType[*host.Error](err); {
-	case ok && failure.Code == host.NoListener:
-		return errors.New("the node is too old for stored rooms; upgrade it")
-	case ok && failure.Answer != nil && failure.Answer.JSON(&refusal) == nil:
-		if operation != roomwire.LogDelete && strings.HasPrefix(refusal.Text, "unknown operation") {
-			return errors.New("the node is too old for permanent deletion; upgrade it")
-		}
-		return fmt.Errorf("cannot delete the log: %s", terminal.Line(refusal.Text))
-	case err != nil:
-		return err
-	}
-	var answer roomwire.LogAnswer
-	switch _, err = roomwire.ReadLogMessage(reply.Bytes(), &answer); {
+	q := roomwire.LogRequest{Do: operation, Room: room}
+	answer, err := askLogService(ctx, r, q, "delete the log", "permanent deletion")
+	switch {
 	case err != nil || answer.Deleted:
 	case operation == roomwire.LogDelete:
 		err = fmt.Errorf("the room %q has no log", room)
@@ -105,4 +82,34 @@ func deleteLog(ctx context.Context, r *host.Runtime, operation, room string) err
 		err = fmt.Errorf("the log of the room %q was not deleted permanently", room)
 	}
 	return err
+}
+
+// askLogService sends a request to the room log service. It does not join the room, so it needs neither the permission
+// to join nor the room's secret. It never retries, because a second request could delete a log that was started
+// meanwhile. Errors name the action, or the feature that an earlier node lacks.
+func askLogService(
+	ctx context.Context, r *host.Runtime, q roomwire.LogRequest, action, feature string,
+) (answer roomwire.LogAnswer, err error) {
+	endpoint, err := r.Register(r.URL()+"/admin", func(*host.Message) {})
+	if err != nil {
+		return answer, err
+	}
+	reply, err := r.Ask(ctx, host.Draft{
+		From: endpoint.Address(), To: "hyperty://" + r.Domain() + "/" + roomwire.LogService, RelayOnly: true,
+		Value: roomwire.EncodeLogMessage(q, nil), Deadline: answerTimeout, AnswerWithin: changeTimeout,
+	})
+	var refusal roomwire.Answer
+	switch failure, ok := errors.AsType[*host.Error](err); {
+	case ok && failure.Code == host.NoListener:
+		return answer, errors.New("the node is too old for stored rooms; upgrade it")
+	case ok && failure.Answer != nil && failure.Answer.JSON(&refusal) == nil:
+		if strings.HasPrefix(refusal.Text, "unknown operation") {
+			return answer, fmt.Errorf("the node is too old for %s; upgrade it", feature)
+		}
+		return answer, fmt.Errorf("cannot %s: %s", action, terminal.Line(refusal.Text))
+	case err != nil:
+		return answer, err
+	}
+	_, err = roomwire.ReadLogMessage(reply.Bytes(), &answer)
+	return answer, err
 }

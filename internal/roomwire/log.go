@@ -27,11 +27,19 @@ const (
 
 	LogDeletePermanently = "delete-permanently"
 	LogAllowReuse        = "allow-reuse"
+
+	LogFind  = "find"
+	LogErase = "erase"
 )
 
-// LogVersion is the protocol version in each LogAnswer. Nodes of version 0.3.0 send none. They do not support
-// LogDeletePermanently or LogAllowReuse, and they ignore the fields of LogRequest from Create on.
-const LogVersion = 2
+// Versions of the protocol. Each LogAnswer has the node's; nodes of release 0.3.0 send none.
+const (
+	// LogVersionTerms adds LogDeletePermanently, LogAllowReuse, and the fields of LogRequest from Create on.
+	LogVersionTerms = 2
+	// LogVersionHistory adds LogFind, LogErase, reads from the end, and LogRecords.
+	LogVersionHistory = 3
+	LogVersion        = LogVersionHistory
+)
 
 // Reasons for which the node refuses a LogRequest.
 const (
@@ -40,6 +48,8 @@ const (
 	ReasonLogExists  = "log-exists"
 	ReasonLogFull    = "log-full"
 	ReasonReplaced   = "snapshot-replaced" // a fetch asks for a snapshot that is gone; the reader starts again
+
+	ReasonNotErasable = "not-erasable"
 )
 
 // A LogPosition is the place after a number of entries. The zero value is the start of any log.
@@ -55,15 +65,23 @@ type LogRequest struct {
 	Check string `json:"check,omitempty"` // Secret.Check of the room's secret
 	ID    uint64 `json:"id,omitempty"`    // delete: only this log, so that a retry cannot delete a newer one
 
-	Writer uint64 `json:"writer,omitempty"` // append
+	Writer uint64 `json:"writer,omitempty"` // append, find, erase
 	First  uint64 `json:"first,omitempty"`  // the writer's number for the first entry
 	Whole  bool   `json:"whole,omitempty"`  // the log must never be trimmed
+	User   string `json:"user,omitempty"`   // erase: all entries of this user, in place of Writer and First
 
 	LogPosition      // read, snapshot
 	Wait        bool `json:"wait,omitempty"`  // read: wait a while if nothing follows the position
 	Marks       bool `json:"marks,omitempty"` // read: wants LogAnswer.Marks
 	// Tail lets the answer to a read have the batches after a snapshot behind it, if the snapshot has only one part.
 	Tail bool `json:"tail,omitempty"`
+
+	Version int `json:"version,omitempty"` // read: from LogVersionHistory, the answer has LogRecords
+	// Last makes a read return so many entries up to the position, or up to the log's end if the position is zero.
+	Last  int    `json:"last,omitempty"`
+	Until uint64 `json:"until,omitempty"` // read: treat this index as the log's end
+	// Sender is the address that the request came from. The node sets it.
+	Sender string `json:"-"`
 
 	Snapshot uint64 `json:"snapshot,omitempty"` // snapshot, fetch: the random ID that its writer chose
 	Size     int    `json:"size,omitempty"`     // of the whole snapshot
@@ -108,10 +126,13 @@ type LogAnswer struct {
 	End         uint64      `json:"end,omitempty"`      // the index of the log's last entry
 	Snapshot    uint64      `json:"snapshot,omitempty"` // the ID of the snapshot that follows, if any
 	Marks       [][2]uint64 `json:"marks,omitempty"`    // each recent writer and its last number, if End is reached
+	Partial     bool        `json:"partial,omitempty"`  // LogRequest.Last has left out what precedes Index
 
 	Offset   int  `json:"offset,omitempty"`   // snapshot: the offset to send next, or the size when done
 	Replaced bool `json:"replaced,omitempty"` // the log now starts with this snapshot
 	Deleted  bool `json:"deleted,omitempty"`  // delete: there was such a log
+	// Erased counts the entries of a user that were erased. For one entry, it is 1 also if that was erased before.
+	Erased int `json:"erased,omitempty"`
 }
 
 // EncodeLogMessage joins a request or answer and its payload.
@@ -151,6 +172,12 @@ func (b LogBatch) Skip(n uint64) LogBatch {
 	return b
 }
 
+// Take returns the first n entries of the batch, which must have at least so many.
+func (b LogBatch) Take(n uint64) LogBatch {
+	b.Body = b.Body[:len(b.Body)-len(b.Skip(n).Body)]
+	return b
+}
+
 // Count returns the number of entries, or an error if the batch is malformed or empty.
 func (b *LogBatch) Count() (n uint64, err error) {
 	r := reader{rest: b.Body}
@@ -169,13 +196,17 @@ func IsLogNumber(n uint64) bool { return n > 0 && n < 1e15 }
 // ReadLogBatches decodes batches, whose bodies share memory with data.
 func ReadLogBatches(data []byte) (batches []LogBatch, err error) {
 	for r := (reader{rest: data}); len(r.rest) > 0; {
-		b := LogBatch{Writer: r.number(), First: r.number(), User: string(r.bytes(r.number())), Body: r.bytes(r.number())}
+		b := r.logBatch()
 		if _, err := b.Count(); err != nil {
 			return nil, err
 		}
 		batches = append(batches, b)
 	}
 	return batches, nil
+}
+
+func (r *reader) logBatch() LogBatch {
+	return LogBatch{Writer: r.number(), First: r.number(), User: string(r.bytes(r.number())), Body: r.bytes(r.number())}
 }
 
 // AppendSized adds a length and the bytes, as for an entry in the body of a batch.

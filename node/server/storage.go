@@ -19,6 +19,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/datadir"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
+	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
 // minPayload is the smallest NATS max_payload that fits a registry entry of the default size. All other data is split
@@ -170,6 +171,7 @@ func (s *storage) key(ctx context.Context) (*identity.Key, error) {
 func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *roomlog.Store) (*durable.Store, error) {
 	o := s.journalOptions()
 	o.Restore = logs.Restore
+	logs.GuardErasure(s.formats.gate(journal.Erasures), o.Logger)
 	o.OnFormat = s.format.raise
 	o.UseBlobs = func(stream blob.Stream) {
 		logs.OffloadTo(roomlog.Offloading{

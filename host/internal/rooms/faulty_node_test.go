@@ -304,6 +304,7 @@ type memoryLog struct {
 	seenSnapshots []snapshot
 
 	reads      []func(change func(page) page) // that the test answers
+	history    *historyLog                    // if set, it answers all but appends
 	holdsReads bool
 	full       bool
 	released   bool // like a node of 0.3.0, it tells no position after an append, and knows no tail
@@ -348,6 +349,14 @@ func (l *memoryLog) answer(
 ) (a roomwire.LogAnswer, body []byte) {
 	a.Info, a.Offset = roomwire.LogSummary{ID: l.id, Durable: true, MaxBytes: 1 << 20}, q.Size
 	run := uint64(len(l.runs) - 1)
+	if l.history != nil {
+		a.Version = roomwire.LogVersionHistory
+		if q.Do != roomwire.LogAppend {
+			a.Run = run
+			body = l.history.answer(l.entries, q, payload, &a)
+			return a, body
+		}
+	}
 	switch q.Do {
 	case roomwire.LogSnapshot:
 		l.snapshot = snapshot{int(q.Index), payload}

@@ -58,7 +58,8 @@ func (l *logRun) restart(resume bool) {
 	l.items, l.stop = items, stop
 	l.locked(func() { l.log.holdsReads = true })
 	go func() {
-		if err := l.reader.Read(ctx, after, true, func(item *stored.Item) bool { items <- item; return true }); err != nil {
+		options := stored.ReadOptions{After: after, Follow: true}
+		if err := l.reader.Read(ctx, options, func(item *stored.Item) bool { items <- item; return true }); err != nil {
 			l.t.Error(err)
 		}
 	}()
@@ -131,7 +132,7 @@ func (l *logRun) write(full bool, calls func()) {
 
 func (l *logRun) append(writer int, full bool) {
 	v := logValue{Writer: writer, Value: l.sequences[writer].add(!full)}
-	if err := l.writers[writer].Append(l.t.Context(), v.encode()); !full {
+	if _, err := l.writers[writer].Append(l.t.Context(), v.encode()); !full {
 		l.must(err)
 		l.appended = append(l.appended, v)
 	} else if layer.ErrorOf(err).Reason != roomwire.ReasonLogFull {
@@ -141,7 +142,7 @@ func (l *logRun) append(writer int, full bool) {
 
 func (l *logRun) writeSnapshot(id int) {
 	state, position := logValue{ID: id}, ""
-	l.must(l.writers[0].Read(l.t.Context(), "", false, func(item *stored.Item) bool {
+	l.must(l.writers[0].Read(l.t.Context(), stored.ReadOptions{}, func(item *stored.Item) bool {
 		if v := l.decode(item); item.Type == stored.Snapshot {
 			state.Lasts = v.Lasts
 		} else if item.Type == stored.Entry {

@@ -84,9 +84,11 @@ func (a *application) callLog(ctx context.Context, name string, with layertest.F
 		for _, s := range with["texts"].([]any) {
 			values = append(values, text(strings.Repeat(s.(string), max(with.Int("times"), 1))))
 		}
-		return nil, log.Append(ctx, values...)
+		_, err := log.Append(ctx, values...)
+		return nil, err
 	case "read":
-		return nil, log.Read(ctx, with.Text("after"), with["follow"] != false, func(i *stored.Item) bool {
+		o := stored.ReadOptions{After: with.Text("after"), Follow: with["follow"] != false}
+		return nil, log.Read(ctx, o, func(i *stored.Item) bool {
 			a.port.Event("item", layertest.Fields{
 				"type": i.Type, "position": i.Position, "value": string(i.Body),
 				"user": i.User, "own": i.Own, "stored": i.Stored, "path": i.Path,

@@ -333,7 +333,7 @@ func (r *run) setDisk(full, hanging bool) {
 
 func (r *run) appendTo(room string) {
 	entry := roomwire.AppendSized(nil, []byte("entry"))
-	_, err := r.owner.logs.AppendUnnumbered(roomwire.LogRequest{Room: room}, "", entry)
+	_, _, err := r.owner.logs.AppendUnnumbered(roomwire.LogRequest{Room: room}, "", entry)
 	r.logf("the log of %s gets an entry (error: %v)", room, err)
 }
 

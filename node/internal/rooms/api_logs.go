@@ -39,19 +39,26 @@ func (l *APILogs) List(login *auth.Login, f Filter, after string) iter.Seq[rooml
 	})
 }
 
-// Append adds one entry. wait blocks until the entry is stored, and returns its position. If whole is set, the log is
-// never trimmed afterwards.
+// An Appended says where an API client's entry is.
+type Appended struct {
+	ID       string `json:"id"`
+	Position string `json:"position"`
+}
+
+// Append adds one entry. wait blocks until the entry is stored. If whole is set, the log is never trimmed afterwards.
 func (l *APILogs) Append(
 	ctx context.Context, login *auth.Login, name string, form message.Form, value []byte, whole bool,
-) (wait func() (position string, err error)) {
+) (wait func() (Appended, error)) {
 	q := roomwire.LogRequest{Room: name, Whole: whole}
 	if err := l.admitAppend(ctx, login, &q, len(value)); err != nil {
-		return func() (string, error) { return "", err }
+		return func() (Appended, error) { return Appended{}, err }
 	}
 	entry := roomwire.AppendSized(nil, append([]byte{byte(form)}, value...))
-	answer, err := l.store.AppendUnnumbered(q, login.User().ID(), entry)
+	answer, id, err := l.store.AppendUnnumbered(q, login.User().ID(), entry)
 	stored := l.confirm(err)
-	return func() (string, error) { return roomwire.FormatPosition(answer.LogPosition, nil), <-stored }
+	return func() (Appended, error) {
+		return Appended{id, roomwire.FormatPosition(answer.LogPosition, nil)}, <-stored
+	}
 }
 
 // admitAppend checks that an API client may append. If the room has no log yet, it also checks that no member uses a
@@ -89,19 +96,57 @@ func (l *APILogs) Delete(login *auth.Login, name string, permanent bool) (delete
 	return answer.Deleted, <-l.confirm(err)
 }
 
-// Read returns up to limit items after a position; an empty position means the start. Before it loads data, it calls
-// reserve with the size in bytes.
-func (l *APILogs) Read(login *auth.Login, name, after string, limit int, reserve func(int) error) (*LogPage, error) {
+// Erase erases the entry with an ID or, if that is empty, all entries of a user. It returns the number of entries.
+func (l *APILogs) Erase(ctx context.Context, login *auth.Login, name, id, user string) (erased int, err error) {
+	gate := l.rooms.gate
+	may := gate.mayErase
+	if id == "" {
+		may = gate.mayRemove
+	}
+	if err := admitAPICall(login, name, 0, may); err != nil {
+		return 0, err
+	}
+	q := roomwire.LogRequest{Do: roomwire.LogErase, Room: name, User: user}
+	if id != "" {
+		var valid bool
+		if q.Writer, q.First, valid = roomwire.ParseEntryID(id); !valid {
+			return 0, &refusal{400, "bad-request", fmt.Sprintf("id must be the ID of an entry, got %.60q", id)}
+		}
+	}
+	by := roomlog.Eraser{User: login.User().ID(), Manages: gate.mayRemove(login, name) == nil}
+	answer, err := erase(ctx, l.store, &q, by, nil)
+	return answer.Erased, <-l.confirm(err)
+}
+
+// A LogRange selects the items of a page.
+type LogRange struct {
+	After  string // a position; empty for the start
+	Limit  int    // the most items after it
+	Last   int    // if positive, the page has so many entries from the end instead
+	Before string // with Last: the position of the item at which the log counts as ended
+}
+
+// Read returns a page of a log. Before it loads data, it calls reserve with the size in bytes.
+func (l *APILogs) Read(login *auth.Login, name string, within LogRange, reserve func(int) error) (*LogPage, error) {
 	if err := admitAPICall(login, name, 0, l.rooms.gate.mayRead); err != nil {
 		return nil, err
 	}
-	r := pageReader{store: l.store, room: name, reserve: reserve, limit: limit}
-	valid := true
-	if after != "" {
-		valid = r.moveTo(after)
+	r := pageReader{store: l.store, room: name, reserve: reserve, limit: within.Limit, last: within.Last}
+	for option, position := range map[string]string{"after": within.After, "before": within.Before} {
+		if position == "" {
+			continue
+		}
+		if valid := r.moveTo(position); !valid {
+			text := fmt.Sprintf("%s must be the position of an item, got %.60q", option, position)
+			return nil, &refusal{400, "bad-request", text}
+		}
 	}
-	if !valid {
-		return nil, &refusal{400, "bad-request", fmt.Sprintf("after must be the position of an item, got %.60q", after)}
+	if within.Before != "" && r.at.Index == 0 {
+		return &LogPage{Position: r.position()}, nil
+	}
+	if within.Before != "" {
+		r.at.Index--
+		r.ahead = nil
 	}
 	page, err := r.read()
 	if err = <-l.confirm(err); errors.Is(err, ErrInDoubt) { // a read has changed nothing

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"errors"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
@@ -15,11 +16,15 @@ const (
 	LogEntry    = "entry"
 	LogSnapshot = "snapshot"
 	LogGap      = "gap"
+	LogErased   = "erased"
 )
 
-// A LogItem is an entry, a snapshot or a gap. Value comes from a client, and has not been validated against Form.
+// A LogItem is an entry, a snapshot, a gap or the notice of an erasure. Value comes from a client, and has not been
+// validated against Form.
 type LogItem struct {
 	Type, Position, User string
+	ID                   string    // of an entry, or of the entry that was erased
+	Time                 time.Time // of an entry
 	Form                 message.Form
 	Value                []byte
 }
@@ -37,12 +42,16 @@ type pageReader struct {
 	room    string
 	reserve func(bytes int) error
 	limit   int
+	last    int    // if positive, the reader returns so many entries up to at, or up to the end, whatever their size
+	until   uint64 // with last: the index at which the page ends, from the first answer
+	begun   bool
 
 	at roomwire.LogPosition
 	// by writer: the last entry that the reader got, from a snapshot or a member, ahead of the log
-	ahead map[uint64]uint64
-	items []LogItem
-	bytes int
+	ahead    map[uint64]uint64
+	snapshot bool // the page has one, which may contain entries that were erased later
+	items    []LogItem
+	bytes    int
 }
 
 func (r *pageReader) moveTo(position string) (ok bool) {
@@ -57,12 +66,37 @@ func (r *pageReader) moveTo(position string) (ok bool) {
 
 func (r *pageReader) position() string { return roomwire.FormatPosition(r.at, r.ahead) }
 
-func (r *pageReader) full() bool { return len(r.items) >= r.limit || r.bytes >= logPageBytes }
+func (r *pageReader) full() bool {
+	return r.last == 0 && (len(r.items) >= r.limit || r.bytes >= logPageBytes)
+}
+
+func (r *pageReader) request() roomwire.LogRequest {
+	q := roomwire.LogRequest{
+		Do: roomwire.LogRead, Room: r.room, LogPosition: r.at, Version: roomwire.LogVersion, Until: r.until,
+	}
+	if !r.begun {
+		q.Last = r.last
+	}
+	return q
+}
+
+// begin takes the range of the last entries from the first answer.
+func (r *pageReader) begin(answer roomwire.LogAnswer) {
+	r.begun = true
+	r.until = answer.End
+	r.at = roomwire.LogPosition{}
+	if answer.Partial {
+		r.at = answer.LogPosition
+	}
+}
 
 func (r *pageReader) read() (*LogPage, error) {
 	for {
-		q := roomwire.LogRequest{Do: roomwire.LogRead, Room: r.room, LogPosition: r.at}
+		q := r.request()
 		answer, payload, err := r.store.Read(&q, r.reserve)
+		if err == nil && q.Last > 0 {
+			r.begin(answer)
+		}
 		if err == nil && answer.Snapshot != 0 {
 			err = r.readSnapshot(answer, payload)
 		} else if err == nil {
@@ -98,41 +132,57 @@ func (r *pageReader) readSnapshot(answer roomwire.LogAnswer, first []byte) error
 		content = nil
 	}
 	r.at = answer.LogPosition
-	r.add(LogSnapshot, "", content)
+	r.snapshot = true
+	r.add(LogItem{Type: LogSnapshot}, content)
 	return nil
 }
 
 func (r *pageReader) readBatches(answer roomwire.LogAnswer, payload []byte) error {
-	batches, err := roomwire.ReadLogBatches(payload)
+	records, err := roomwire.ReadLogRecords(payload, answer.Version)
 	trimmed := answer.Index > r.at.Index
 	r.at = answer.LogPosition
 	if trimmed {
-		r.add(LogGap, "", nil)
+		r.add(LogItem{}, nil)
 	}
-	for _, b := range batches {
-		for ; len(b.Body) > 0 && !r.full(); b = b.Skip(1) {
-			known := b.First <= r.ahead[b.Writer]
+	for _, x := range records {
+		if !r.full() {
+			r.at.Index += x.Skipped
+		}
+		for ; len(x.Body) > 0 && !r.full(); x.LogBatch = x.Skip(1) {
 			r.at.Index++
-			if r.ahead[b.Writer] <= b.First {
-				delete(r.ahead, b.Writer)
-			}
-			if content, _, _ := roomwire.CutSized(b.Body); !known {
-				r.add(LogEntry, b.User, content)
-			}
+			r.readFirst(&x)
 		}
 	}
 	return err
 }
 
+// readFirst adds the item, if any, for the first index of a record.
+func (r *pageReader) readFirst(x *roomwire.LogRecord) {
+	id := roomwire.FormatEntryID(x.Writer, x.First)
+	if x.Kind == roomwire.RecordNotices {
+		if r.last == 0 || r.snapshot {
+			r.items = append(r.items, LogItem{Type: LogErased, Position: r.position(), ID: id})
+		}
+		return
+	}
+	known := x.First <= r.ahead[x.Writer]
+	if r.ahead[x.Writer] <= x.First {
+		delete(r.ahead, x.Writer)
+	}
+	if content, _, _ := roomwire.CutSized(x.Body); !known && x.Kind == roomwire.RecordEntries {
+		r.add(LogItem{Type: LogEntry, User: x.User, ID: id, Time: x.Time}, content)
+	}
+}
+
 // add appends an item. content is a form byte followed by the value; empty content makes the item a gap.
-func (r *pageReader) add(kind, user string, content []byte) {
-	item := LogItem{Type: LogGap, Position: r.position()}
+func (r *pageReader) add(item LogItem, content []byte) {
 	if len(content) > 0 {
-		item.Type = kind
-		item.User = user
 		item.Form = message.Form(content[0])
 		item.Value = content[1:]
+	} else {
+		item = LogItem{Type: LogGap}
 	}
+	item.Position = r.position()
 	r.items = append(r.items, item)
 	r.bytes += len(content) + len(item.Position)
 }

@@ -174,6 +174,14 @@ func (g *gate) mayRemove(login *auth.Login, room string) error {
 	return nil
 }
 
+// mayErase returns an error unless the login may erase some entries of the room's log: its own, or with manage all.
+func (g *gate) mayErase(login *auth.Login, room string) error {
+	if g.mayRemove(login, room) == nil {
+		return nil
+	}
+	return g.mayRead(login, room)
+}
+
 // mayReshape returns an error unless the login may make a snapshot of the room's log, or turn its trimming off.
 func (g *gate) mayReshape(login *auth.Login, room string) error {
 	user := login.User()

@@ -59,6 +59,7 @@ type logCall struct {
 	roomwire.LogRequest
 	message *host.Message
 	runtime address.Address
+	manages bool // of an erasure: the sender has the permission manage
 }
 
 func (s *logService) handle(m *host.Message) {
@@ -75,12 +76,14 @@ func (s *logService) handle(m *host.Message) {
 		return
 	}
 	switch c.Do {
-	case roomwire.LogRead, roomwire.LogFetch:
+	case roomwire.LogRead, roomwire.LogFetch, roomwire.LogFind:
 		if err = s.reserve(c.runtime, readCost); err == nil {
 			go s.read(c)
 		}
 	case roomwire.LogInfo, roomwire.LogAppend, roomwire.LogSnapshot:
 		err = s.inOrder(c, s.store.MayWait(c.Room), func() { s.apply(c, user, payload) })
+	case roomwire.LogErase:
+		err = s.inOrder(c, true, func() { s.apply(c, user, payload) })
 	default:
 		err = s.inOrder(c, false, func() { s.apply(c, user, payload) })
 	}
@@ -124,7 +127,7 @@ func (s *logService) inOrder(c *logCall, mayWait bool, run func()) error {
 	return nil
 }
 
-// apply serves any request but a read or fetch.
+// apply serves any request but a read, fetch or find.
 func (s *logService) apply(c *logCall, user string, payload []byte) {
 	var answer roomwire.LogAnswer
 	var err error
@@ -137,6 +140,8 @@ func (s *logService) apply(c *logCall, user string, payload []byte) {
 		answer, err = s.store.Snapshot(q, user, payload)
 		sender := c.runtime
 		s.store.WatchUpload(q, func() time.Time { return progressOf(s.feeds, sender).MovedAt })
+	case roomwire.LogErase:
+		answer, err = erase(s.ctx, s.store, q, roomlog.Eraser{User: user, Manages: c.manages}, payload)
 	case roomwire.LogDelete:
 		answer = s.store.Delete(q)
 	case roomwire.LogDeletePermanently:
@@ -144,8 +149,8 @@ func (s *logService) apply(c *logCall, user string, payload []byte) {
 	case roomwire.LogAllowReuse:
 		answer = s.store.AllowReuse(q.Room)
 	default:
-		err = fmt.Errorf("unknown operation %.40q: do must be info, append, read, fetch, snapshot, delete, "+
-			"delete-permanently or allow-reuse", q.Do)
+		err = fmt.Errorf("unknown operation %.40q: do must be info, append, read, fetch, find, snapshot, erase, "+
+			"delete, delete-permanently or allow-reuse", q.Do)
 	}
 	s.store.AfterSync(func(failure error) { c.reply(answer, nil, errors.Join(failure, err)) })
 }
@@ -155,6 +160,7 @@ func readLogCall(m *host.Message) (c *logCall, payload []byte, err error) {
 	if payload, err = roomwire.ReadLogMessage(m.Bytes(), &c.LogRequest); err != nil {
 		return nil, nil, fmt.Errorf("invalid request about a log: %w", err)
 	}
+	c.Sender = m.From
 	sender, err := address.Parse(m.From)
 	c.runtime = sender.Entity()
 	if err != nil || !c.runtime.IsRuntime() {
@@ -169,8 +175,8 @@ func readLogCall(m *host.Message) (c *logCall, payload []byte, err error) {
 	return c, payload, nil
 }
 
-// admit checks the caller's permission, and returns its user ID. An append or a snapshot part counts as one message
-// against the rate limit.
+// admit checks the caller's permission, and returns its user ID. An append, a snapshot part, a find or an erasure
+// counts as one message against the rate limit.
 func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	login, err := s.gate.auth.Runtime(c.runtime)
 	if err != nil {
@@ -179,6 +185,13 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	user = login.User().ID()
 	if c.Do == roomwire.LogDelete || c.Do == roomwire.LogDeletePermanently || c.Do == roomwire.LogAllowReuse {
 		return user, s.gate.mayRemove(login, c.Room)
+	}
+	if c.Do == roomwire.LogErase || c.Do == roomwire.LogFind {
+		c.manages = s.gate.mayRemove(login, c.Room) == nil
+		if err := s.gate.mayErase(login, c.Room); err != nil {
+			return "", err
+		}
+		return user, login.Allow(bytes)
 	}
 	if c.NewCheck != nil { // changing the secret locks the other members out
 		if err := s.gate.mayRemove(login, c.Room); err != nil {
@@ -201,7 +214,7 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	return user, login.Allow(bytes)
 }
 
-// read answers a read or fetch. Its memory stays reserved until the reply is acknowledged or fails.
+// read answers a read, fetch or find. Its memory stays reserved until the reply is acknowledged or fails.
 func (s *logService) read(c *logCall) {
 	held := readCost
 	defer func() { s.release(c.runtime, held) }()
@@ -217,13 +230,32 @@ func (s *logService) read(c *logCall) {
 		}
 		return err
 	})
-	_, refusal := s.admit(c, 0)
-	if refusal != nil { // the permission may have ended during the wait
+	if refusal := s.mayStillRead(c); refusal != nil {
 		err = refusal
 	}
 	stored := make(chan error, 1)
 	s.store.AfterSync(func(failure error) { stored <- failure })
 	<-c.reply(answer, payload, errors.Join(<-stored, err)).Done()
+}
+
+// mayStillRead checks a reader's permission again, since it may have ended during a wait.
+func (s *logService) mayStillRead(c *logCall) error {
+	login, err := s.gate.auth.Runtime(c.runtime)
+	if err != nil {
+		return err
+	}
+	return s.gate.mayRead(login, c.Room)
+}
+
+// erase refuses a Yjs document also before its first snapshot, because its later updates depend on each earlier one.
+func erase(
+	ctx context.Context, store *roomlog.Store, q *roomwire.LogRequest, by roomlog.Eraser, proof []byte,
+) (roomwire.LogAnswer, error) {
+	if IsDocument(q.Room) {
+		return roomwire.LogAnswer{}, &refusal{409, roomwire.ReasonNotErasable,
+			"the log is a Yjs document, whose updates depend on each other; edit the document, or delete it"}
+	}
+	return store.Erase(ctx, q, by, proof)
 }
 
 func (s *logService) reserve(runtime address.Address, bytes int) error {
@@ -290,5 +322,8 @@ var logRefusals = map[error]refusal{
 	roomlog.ErrUnavailable: {status: 503, reason: "unavailable"},
 	roomlog.ErrFreeing:     {status: 503, reason: "unavailable"},
 	roomlog.ErrDamaged:     {status: 500, reason: "log-damaged"},
+	roomlog.ErrNotErasable: {status: 409, reason: roomwire.ReasonNotErasable},
+	roomlog.ErrNotAuthor:   {status: 403, reason: roomwire.ReasonForbidden},
+	roomlog.ErrOldNodes:    {status: 409, reason: "unsupported"},
 	roomlog.ErrBusy:        {status: 503, reason: "too-many-requests"},
 }

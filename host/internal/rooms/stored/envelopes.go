@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 
@@ -44,6 +45,26 @@ func (e envelopes) skippedBefore(writer, number uint64, entry, content []byte) u
 }
 
 func entryContext(writer, number uint64) string { return fmt.Sprintf("entry %d %d", writer, number) }
+
+// proveErasure returns what takes an entry's place when a member erases it. skipped is what the entry declared in
+// vouchForHole.
+func (e envelopes) proveErasure(writer, number, skipped uint64) []byte {
+	return e.secret.Seal(erasureContext(writer, number), binary.BigEndian.AppendUint32(nil, uint32(skipped)))
+}
+
+// openProof undoes proveErasure. Without a secret, an erasure needs no proof.
+func (e envelopes) openProof(writer, number uint64, proof []byte) (skipped uint64, ok bool) {
+	if e.secret == nil {
+		return 0, true
+	}
+	plain, ok := e.secret.Open(erasureContext(writer, number), proof)
+	if !ok || len(plain) != 4 {
+		return 0, false
+	}
+	return uint64(binary.BigEndian.Uint32(plain)), true
+}
+
+func erasureContext(writer, number uint64) string { return fmt.Sprintf("erased %d %d", writer, number) }
 
 // sealSnapshot encodes a snapshot, and encrypts it if the room has a secret. The included position tells readers which
 // later entries the snapshot already contains.

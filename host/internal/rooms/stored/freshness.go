@@ -57,15 +57,22 @@ func newFreshness(e envelopes, c *cursor) freshness {
 // open decrypts an entry. ok is false if the entry is unreadable, a duplicate or out of order. missed reports that
 // earlier entries of the writer are missing.
 func (f *freshness) open(writer, number uint64, entry []byte) (content []byte, missed, ok bool) {
-	m, known := f.marks[writer%markKeys]
-	if content, ok = f.envelopes.openEntry(writer, number, entry); !ok || number <= m.last {
+	if content, ok = f.envelopes.openEntry(writer, number, entry); !ok || !f.isNew(writer, number) {
 		return nil, false, false
 	}
-	hole := number - 1 - m.last
-	exact := m.exact || !known && f.complete
-	missed = hole > 0 && exact && writer >= firstChainedWriter &&
-		hole > f.envelopes.skippedBefore(writer, number, entry, content)
-	return content, missed, true
+	hole := f.holeBefore(writer, number)
+	return content, hole > 0 && hole > f.envelopes.skippedBefore(writer, number, entry, content), true
+}
+
+func (f *freshness) isNew(writer, number uint64) bool { return number > f.marks[writer%markKeys].last }
+
+// holeBefore returns how many numbers a new entry must vouch for.
+func (f *freshness) holeBefore(writer, number uint64) uint64 {
+	m, known := f.marks[writer%markKeys]
+	if exact := m.exact || !known && f.complete; !exact || writer < firstChainedWriter {
+		return 0
+	}
+	return number - 1 - m.last
 }
 
 // take records that an entry is passed to the application.

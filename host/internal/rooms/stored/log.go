@@ -31,7 +31,18 @@ type Room struct {
 }
 
 // Options are those of host.RoomLogOptions.
-type Options struct{ NoLive, NoTrim bool }
+type Options struct {
+	NoLive, NoTrim bool
+	Last           int
+}
+
+// ReadOptions are those of host.RoomLogReadOptions.
+type ReadOptions struct {
+	After  string
+	Follow bool
+	Last   int
+	Before *Item
+}
 
 // A Value is an encoded value of the application.
 type Value struct {
@@ -50,6 +61,8 @@ type Log struct {
 	envelopes envelopes
 	writer    *writer
 	sharing   sharing
+	last      int // as in Options
+	opening   opening
 
 	mu      sync.Mutex
 	readers map[*reader]bool
@@ -57,11 +70,16 @@ type Log struct {
 
 // New returns a log that has not contacted the node yet. Call Open before any other use.
 func New(room Room, o Options) (*Log, error) {
+	if o.Last < 0 {
+		return nil, &layer.Error{Code: layer.BadOption, To: room.Label, Err: errors.New("the option Last must not be negative")}
+	}
 	endpoint, err := room.Port.Open(room.ID + addressSuffix)
 	if err != nil {
 		return nil, err
 	}
 	l := &Log{live: !o.NoLive, envelopes: envelopes{room.Secret}, readers: map[*reader]bool{}}
+	l.last = o.Last
+	l.opening.now = room.Port.Now
 	alive, cancel := context.WithCancel(room.Alive)
 	stopClosing := context.AfterFunc(alive, endpoint.Close)
 	l.room, l.stop = room, func() {
@@ -87,9 +105,12 @@ func (l *Log) Open(ctx context.Context, first *FirstInfo) error {
 	ctx, cancel := l.room.Port.WithDeadline(ctx)
 	defer cancel()
 	var err error
-	if first != nil && first.isCurrent() {
+	switch {
+	case l.last > 0:
+		err = l.openWithLast(ctx)
+	case first != nil && first.isCurrent():
 		err = first.await(ctx, l.service)
-	} else {
+	default:
 		err = l.service.askInfo(ctx)
 	}
 	if err != nil {
@@ -97,6 +118,16 @@ func (l *Log) Open(ctx context.Context, first *FirstInfo) error {
 	} else if !l.Info().Durable {
 		l.room.Port.Warn(l.failure(layer.Refused, "log-in-memory",
 			"the node keeps the log only in memory; start it with --data to store it"))
+	}
+	return err
+}
+
+func (l *Log) openWithLast(ctx context.Context) error {
+	q := readRequest(roomwire.LogPosition{}, l.live)
+	q.Last = l.last
+	answer, payload, err := l.service.call(ctx, q, nil)
+	if err == nil {
+		l.opening.keep(q, &page{LogAnswer: answer, payload: payload})
 	}
 	return err
 }
@@ -113,8 +144,28 @@ func (l *Log) Rejoined() { l.service.repeat() }
 // Flush waits for the pending entries, and returns how many are left when ctx or the membership ends.
 func (l *Log) Flush(ctx context.Context) (left int) { return l.writer.flush(ctx) }
 
-// Append adds entries, and waits until the node has stored or refused all of them.
-func (l *Log) Append(ctx context.Context, values ...Value) error {
+// Append adds entries, and waits until the node has stored or refused all of them. It returns the ID of the
+// first, unless none was queued.
+func (l *Log) Append(ctx context.Context, values ...Value) (id string, err error) {
+	if err := l.admit(ctx, values); err != nil || len(values) == 0 {
+		return "", err
+	}
+	l.opening.drop()
+	c := l.writer.add(values)
+	if c == nil {
+		return "", l.failure(layer.TooMany, "", "32 MiB of entries are pending")
+	}
+	id = roomwire.FormatEntryID(l.writer.id, c.first)
+	select {
+	case <-c.done:
+		return id, c.err
+	case <-ctx.Done():
+		return id, inDoubt(l.service.ended(ctx), true)
+	}
+}
+
+// admit returns why values cannot be appended.
+func (l *Log) admit(ctx context.Context, values []Value) error {
 	if err := l.room.Usable(); err != nil || len(values) == 0 {
 		return err
 	}
@@ -131,28 +182,52 @@ func (l *Log) Append(ctx context.Context, values ...Value) error {
 		ended.Maybe = false
 		return ended
 	}
-	c := l.writer.add(values)
-	if c == nil {
-		return l.failure(layer.TooMany, "", "32 MiB of entries are pending")
-	}
-	select {
-	case <-c.done:
-		return c.err
-	case <-ctx.Done():
-		return inDoubt(l.service.ended(ctx), true)
-	}
+	return nil
 }
 
-// Read passes the items after a position to yield, until yield returns false. Without follow, Read returns once it has
-// caught up with the log. With follow, it waits for new items, and returns nil when ctx ends or the member leaves.
-func (l *Log) Read(ctx context.Context, after string, follow bool, yield func(*Item) bool) error {
-	r := &reader{log: l, follow: follow, yield: yield, arrived: make(chan struct{}, 1)}
-	if after != "" {
-		var ok bool
-		if r.cursor, ok = parseCursor(after); !ok {
-			return l.badPosition(after)
-		}
+// newReader checks the options of a read.
+func (l *Log) newReader(o ReadOptions) (*reader, error) {
+	r := &reader{log: l, follow: o.Follow && o.Before == nil, window: &window{}, arrived: make(chan struct{}, 1)}
+	if o.Last < 0 || o.Last > 0 && o.After != "" || o.Last == 0 && o.Before != nil {
+		return nil, l.failure(layer.BadOption, "", "Last must be positive, excludes After, and is needed with Before")
 	}
+	if o.After != "" {
+		var ok bool
+		if r.cursor, ok = parseCursor(o.After); !ok {
+			return nil, l.badPosition(o.After)
+		}
+		r.hasEarlier = true
+	}
+	if o.Last == 0 {
+		return r, nil
+	}
+	var before *Boundary
+	if o.Before != nil {
+		b, ok := boundaryOf(o.Before)
+		if !ok {
+			return nil, l.badPosition(o.Before.Position)
+		}
+		before = &b
+	}
+	r.window = newWindow(o.Last, before, l.envelopes.secret != nil)
+	return r, l.needsHistory("reading the last entries")
+}
+
+func (l *Log) needsHistory(feature string) error {
+	if l.service.version.Load() < roomwire.LogVersionHistory {
+		return l.failure(layer.Refused, "unsupported", "the node is too old for "+feature+"; upgrade it")
+	}
+	return nil
+}
+
+// Read passes items to yield, until yield returns false. Without Follow, Read returns once it has caught up with the
+// log. With Follow, it waits for new items, and returns nil when ctx ends or the member leaves.
+func (l *Log) Read(ctx context.Context, o ReadOptions, yield func(*Item) bool) error {
+	r, err := l.newReader(o)
+	if err != nil || r.window.backwards && r.window.until.Index == 0 {
+		return err
+	}
+	r.yield = yield
 	l.mu.Lock()
 	l.readers[r] = true
 	l.mu.Unlock()
@@ -161,8 +236,8 @@ func (l *Log) Read(ctx context.Context, after string, follow bool, yield func(*I
 		defer l.mu.Unlock()
 		delete(l.readers, r)
 	}()
-	err := r.run(ctx)
-	if follow && (ctx.Err() != nil || layer.ErrorOf(err).Code == layer.Closed) {
+	err = r.run(ctx)
+	if r.follow && (ctx.Err() != nil || layer.ErrorOf(err).Code == layer.Closed) {
 		return nil
 	}
 	return err
@@ -177,6 +252,7 @@ func (l *Log) Snapshot(ctx context.Context, position string, v Value) (bool, err
 	if err := l.room.Usable(); err != nil {
 		return false, err
 	}
+	l.opening.drop()
 	data := l.envelopes.sealSnapshot(c.Index, position, v.content())
 	q := roomwire.LogRequest{Do: roomwire.LogSnapshot, LogPosition: c.LogPosition, Snapshot: randomID(), Size: len(data)}
 	for {
@@ -197,6 +273,7 @@ func (l *Log) Delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	l.opening.drop()
 	// The ID keeps a retry from deleting a log that was created in the meantime. No log has the ID 1, so that value
 	// deletes nothing.
 	q := roomwire.LogRequest{Do: roomwire.LogDelete, ID: max(answer.Info.ID, 1)}
@@ -211,9 +288,10 @@ func (l *Log) DeletePermanently(ctx context.Context) error {
 	if err := l.room.Usable(); err != nil {
 		return err
 	}
-	if l.service.version.Load() < roomwire.LogVersion {
+	if l.service.version.Load() < roomwire.LogVersionTerms {
 		return l.failure(layer.Refused, "unsupported", "the node is too old for permanent deletion; upgrade it")
 	}
+	l.opening.drop()
 	return layer.WithFreshLogin(ctx, l.room.Port, func() error {
 		_, _, err := l.service.call(ctx, roomwire.LogRequest{Do: roomwire.LogDeletePermanently}, nil)
 		return err

@@ -22,6 +22,7 @@ const (
 	Snapshot = "snapshot"
 	Gap      = "gap"
 	Current  = "current"
+	Erased   = "erased"
 )
 
 // An Item has the fields of host.RoomLogItem.
@@ -29,6 +30,9 @@ type Item struct {
 	Type, Position string
 	User, Path     string
 	Own, Stored    bool
+	ID             string
+	Time           time.Time
+	Boundary       *Boundary // nil if boundaryOf can do without
 	Value
 }
 
@@ -59,14 +63,18 @@ func (p *page) splitTail() {
 
 // A reader merges the entries that the node has stored with the early entries that come directly from members.
 type reader struct {
-	log     *Log
-	follow  bool
-	yield   func(*Item) bool
-	cursor  cursor
-	fresh   freshness
-	goal    *uint64 // the index at which the reader has caught up; nil before the first answer
-	current bool
-	stopped bool // yield has returned false
+	log    *Log
+	follow bool
+	yield  func(*Item) bool
+	cursor cursor
+	fresh  freshness
+	window *window // its size is 0 unless the reader begins with the last entries
+	// hasEarlier means that the application has entries, or a snapshot, from before what the reader yields itself.
+	hasEarlier bool
+	emitted    bool
+	goal       *uint64 // the index at which the reader has caught up; nil before the first answer
+	current    bool
+	stopped    bool // yield has returned false
 
 	mu         sync.Mutex
 	early      []earlyBatch
@@ -97,8 +105,7 @@ func (r *reader) run(ctx context.Context) error {
 	pages := make(chan page, 1)
 	for pause := time.Duration(0); ; {
 		marks := r.wantsMarks()
-		q := roomwire.LogRequest{Do: roomwire.LogRead, LogPosition: r.cursor.LogPosition, Marks: marks, Tail: true}
-		q.Wait = r.current && !marks
+		q := r.request(marks)
 		pausing, endPause := context.WithCancel(ctx)
 		go func(pause time.Duration) {
 			if pause > 0 {
@@ -126,6 +133,24 @@ func (r *reader) run(ctx context.Context) error {
 	}
 }
 
+func readRequest(at roomwire.LogPosition, marks bool) roomwire.LogRequest {
+	return roomwire.LogRequest{
+		Do: roomwire.LogRead, LogPosition: at, Marks: marks, Tail: true, Version: roomwire.LogVersion,
+	}
+}
+
+func (r *reader) request(marks bool) roomwire.LogRequest {
+	q := readRequest(r.cursor.LogPosition, marks)
+	q.Wait = r.current && !marks
+	if r.goal == nil && r.window.size > 0 {
+		q.Last = r.window.size
+		q.LogPosition = r.window.until
+	} else if r.window.backwards {
+		q.Until = *r.goal
+	}
+	return q
+}
+
 func (r *reader) wantsMarks() bool { return r.log.live && r.follow && !r.cursor.hasMarks() }
 
 // await yields early entries until the next page arrives or yield returns false. A page also arrives, with an error,
@@ -148,7 +173,11 @@ func (r *reader) await(pages <-chan page, endPause func()) page {
 
 func (r *reader) fetch(ctx context.Context, q roomwire.LogRequest) (p page) {
 	for {
-		p.LogAnswer, p.payload, p.err = r.log.service.call(ctx, q, nil)
+		if opening := r.log.opening.take(q); opening != nil {
+			p = *opening
+		} else {
+			p.LogAnswer, p.payload, p.err = r.log.service.call(ctx, q, nil)
+		}
 		for p.err == nil && p.Snapshot != 0 && len(p.payload) < p.Info.SnapshotBytes {
 			var part []byte
 			fetch := roomwire.LogRequest{Do: roomwire.LogFetch, Snapshot: p.Snapshot, Offset: len(p.payload)}
@@ -168,18 +197,41 @@ func (r *reader) fetch(ctx context.Context, q roomwire.LogRequest) (p page) {
 // readPage yields the items of a page. known reports that the page had entries, and all of them had arrived early.
 func (r *reader) readPage(p *page, marks bool) (known bool, err error) {
 	if r.goal == nil {
-		r.goal = &p.End
+		r.begin(p)
 	}
 	if p.Snapshot != 0 {
 		r.readSnapshot(p)
-	} else if known, err = r.readBatches(p); marks && r.cursor.Index == p.End {
+	} else if known, err = r.readRecords(p); marks && r.cursor.Index == p.End {
 		r.cursor.setMarks(p.Marks)
 	}
 	if err == nil && !r.current && r.cursor.Index >= *r.goal {
-		r.current = true
-		r.emit(&Item{Type: Current})
+		r.catchUp()
 	}
 	return known, err
+}
+
+// begin takes from the first page where the reader starts and ends.
+func (r *reader) begin(p *page) {
+	r.goal = &p.End
+	if r.window.size > 0 && p.Partial && p.Index > 0 {
+		r.window.partial = true
+		r.cursor.skipTo(p.Index)
+		r.fresh.skipped()
+	}
+}
+
+func (r *reader) catchUp() {
+	r.current = true
+	if r.window.lacksEntries() {
+		gap := &Item{Type: Gap, Boundary: &Boundary{}}
+		if r.emitted {
+			gap.Boundary.position = r.cursor.LogPosition
+		}
+		r.emit(gap)
+	}
+	if !r.window.backwards {
+		r.emit(&Item{Type: Current})
+	}
 }
 
 func (r *reader) readSnapshot(p *page) {
@@ -193,45 +245,9 @@ func (r *reader) readSnapshot(p *page) {
 	}
 	r.cursor.Run = p.Run
 	r.cursor.skipTo(p.Index)
-	r.emitValue(&Item{Type: Snapshot}, content, ok)
-}
-
-func (r *reader) readBatches(p *page) (known bool, err error) {
-	batches, err := roomwire.ReadLogBatches(p.payload)
-	if err != nil {
-		return false, r.log.failure(layer.UnsupportedPayload, "", err.Error())
-	}
-	r.cursor.Run = p.Run
-	if p.Index > r.cursor.Index {
-		r.cursor.skipTo(p.Index)
-		r.fresh.skipped()
-		r.emit(&Item{Type: Gap})
-	}
-	known = len(batches) > 0
-	for _, b := range batches {
-		for ; len(b.Body) > 0 && !r.stopped; b = b.Skip(1) {
-			if r.cursor.cameEarly(b.Writer, b.First) {
-				r.cursor.takeStored(b.Writer, b.First)
-			} else {
-				r.readStored(&b)
-				known = false
-			}
-		}
-	}
-	return known, nil
-}
-
-// readStored yields the first entry of a batch from the log.
-func (r *reader) readStored(b *roomwire.LogBatch) {
-	content, missed, ok := r.openFirst(b)
-	if missed {
-		r.emit(&Item{Type: Gap})
-	}
-	r.cursor.takeStored(b.Writer, b.First)
-	if ok {
-		r.fresh.take(b.Writer, b.First, true)
-	}
-	r.emitValue(r.entry(b, "relay", true), content, ok)
+	r.hasEarlier = true
+	r.window.cut = true
+	r.emitValue(&Item{Type: Snapshot, Boundary: &Boundary{}}, content, ok)
 }
 
 // readEarly yields the early entries that are next in their writer's sequence. It reports false if some must wait for
@@ -272,12 +288,14 @@ func (r *reader) readEarly() bool {
 }
 
 func (r *reader) openFirst(b *roomwire.LogBatch) (content []byte, missed, ok bool) {
-	entry, _, _ := roomwire.CutSized(b.Body)
-	return r.fresh.open(b.Writer, b.First, entry)
+	return r.fresh.open(b.Writer, b.First, firstOf(b))
 }
 
 func (r *reader) entry(b *roomwire.LogBatch, path string, stored bool) *Item {
-	return &Item{Type: Entry, User: b.User, Path: path, Own: b.Writer == r.log.writer.id, Stored: stored}
+	return &Item{
+		Type: Entry, ID: roomwire.FormatEntryID(b.Writer, b.First), User: b.User, Path: path,
+		Own: b.Writer == r.log.writer.id, Stored: stored,
+	}
 }
 
 func (r *reader) emitValue(item *Item, content []byte, opened bool) {
@@ -286,14 +304,21 @@ func (r *reader) emitValue(item *Item, content []byte, opened bool) {
 	} else {
 		r.log.room.Port.Warn(r.log.failure(layer.UnsupportedPayload, "",
 			"cannot read an item of the log: it is malformed or out of order, or has another secret"))
-		item = &Item{Type: Gap}
+		item = &Item{Type: Gap, Boundary: item.Boundary}
 	}
 	r.emit(item)
 }
 
 func (r *reader) emit(item *Item) {
-	if !r.stopped {
-		item.Position = r.fresh.position(&r.cursor)
-		r.stopped = !r.yield(item)
+	if r.stopped {
+		return
 	}
+	item.Position = r.fresh.position(&r.cursor)
+	if !r.emitted && r.window.firsts != nil {
+		b, _ := boundaryOf(item)
+		b.firsts = r.window.firsts
+		item.Boundary = &b
+	}
+	r.emitted = true
+	r.stopped = !r.yield(item)
 }

@@ -67,7 +67,7 @@ func (s *service) outgoing(q roomwire.LogRequest, payload []byte) layer.Outgoing
 
 func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byte) (roomwire.LogAnswer, []byte, error) {
 	out := s.outgoing(q, payload)
-	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch
+	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch || q.Do == roomwire.LogFind
 	if isRead {
 		out.Deadline = readTimeout
 	}

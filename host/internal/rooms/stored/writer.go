@@ -17,9 +17,10 @@ const (
 
 // An appendCall is one call of Append.
 type appendCall struct {
-	left int   // entries that are neither stored nor refused
-	err  error // the first error
-	done chan struct{}
+	first uint64 // the number of its first entry
+	left  int    // entries that are neither stored nor refused
+	err   error  // the first error
+	done  chan struct{}
 }
 
 type pendingEntry struct {
@@ -60,7 +61,8 @@ func (w *writer) add(values []Value) *appendCall {
 		go w.send()
 	}
 	c := &appendCall{left: len(values), done: make(chan struct{})}
-	b := roomwire.LogBatch{Writer: w.id, First: w.first + uint64(len(w.queue))}
+	c.first = w.first + uint64(len(w.queue))
+	b := roomwire.LogBatch{Writer: w.id, First: c.first}
 	for i, v := range values {
 		data := roomwire.AppendSized(nil, w.envelopes.sealEntry(w.id, b.First+uint64(i), v.content()))
 		w.queue = append(w.queue, pendingEntry{data, c})
@@ -102,6 +104,11 @@ func (w *writer) send() {
 			more = len(w.queue) > 0
 		})
 	}
+}
+
+// awaitSettled returns when the entry with this number is not pending, or when ctx ends.
+func (w *writer) awaitSettled(ctx context.Context, number uint64) {
+	w.monitor.Await(ctx, func() bool { return w.first > number || len(w.queue) == 0 })
 }
 
 func (w *writer) flush(ctx context.Context) (left int) {

@@ -128,7 +128,7 @@ func (c *call) setOption(name, text string) (err error) {
 	case "priority":
 		n, err = integer(text, 0, 9)
 		m.MessagePriority = new(int(n))
-	case "limit":
+	case "limit", "last":
 		n, err = integer(text, 1, maxLimit)
 		c.limit = int(n)
 	case "retain", "trim", "permanent":

@@ -53,10 +53,17 @@ func (s *Service) appendToLog(c *call) pending {
 	ctx, cancel := context.WithTimeout(s.ctx, c.timeout)
 	defer cancel()
 	wait := s.options.Logs.Append(ctx, c.caller.login, c.name, c.value.form, c.value.body, whole)
-	return func() *response {
-		position, err := wait()
-		return roomResponse(map[string]string{"position": position}, err)
+	return func() *response { return roomResponse(wait()) }
+}
+
+func (s *Service) eraseEntries(c *call) *response {
+	id := c.query.Get("id")
+	user := c.query.Get("user")
+	if len(c.query) != 1 || id+user == "" {
+		return failure(400, "bad-option", "bad-request", "give either id or user, and not empty")
 	}
+	erased, err := s.options.Logs.Erase(s.ctx, c.caller.login, c.name, id, user)
+	return roomResponse(map[string]int{"erased": erased}, err)
 }
 
 func (s *Service) deleteLog(c *call) *response {
@@ -66,13 +73,22 @@ func (s *Service) deleteLog(c *call) *response {
 
 func (s *Service) readLog(c *call) *response {
 	reserve := func(size int) error { return c.reserve(s.options.Budget, size) }
-	page, err := s.options.Logs.Read(c.caller.login, c.name, c.query.Get("after"), c.limit, reserve)
+	within := rooms.LogRange{After: c.query.Get("after"), Limit: c.limit, Before: c.query.Get("before")}
+	switch {
+	case c.query.Has("last") && (c.query.Has("after") || c.query.Has("limit")):
+		return failure(400, "bad-option", "bad-request", "last excludes after and limit")
+	case c.query.Has("last"):
+		within.Last = c.limit
+	case c.query.Has("before"):
+		return failure(400, "bad-option", "bad-request", "before needs last, the number of entries")
+	}
+	page, err := s.options.Logs.Read(c.caller.login, c.name, within, reserve)
 	if err != nil {
 		return roomResponse(nil, err)
 	}
 	size := 0
 	for _, item := range page.Items {
-		size += len(item.Value)/3*4 + len(item.Position) + len(item.User) + 64
+		size += len(item.Value)/3*4 + len(item.Position) + len(item.User) + 128
 	}
 	if err := reserve(size); err != nil {
 		return admissionFailure(err)
@@ -99,6 +115,15 @@ func appendItem(b []byte, item rooms.LogItem) []byte {
 		return append(b, `,"type":"gap"}`...)
 	}
 	b = message.AppendString(append(b, `,"type":`...), item.Type)
+	if item.ID != "" {
+		b = message.AppendString(append(b, `,"id":`...), item.ID)
+	}
+	if item.Type == rooms.LogErased {
+		return append(b, '}')
+	}
+	if !item.Time.IsZero() {
+		b = message.AppendString(append(b, `,"time":`...), item.Time.UTC().Format(time.RFC3339Nano))
+	}
 	if item.User != "" {
 		b = message.AppendString(append(b, `,"user":`...), item.User)
 	}

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/node/budget"
@@ -207,4 +209,45 @@ func TestListingsHaveWhatMatchesAndTheCallerMaySee(t *testing.T) {
 		equal(t, strings.Contains(observer.call("GET "+what+"?limit=2", "").body, "next"), false)
 		s.call("GET "+what+"?match=a*", "").is(400, "whole word")
 	}
+}
+
+func TestLastEntriesAndErasure(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{Settings: withLogins()})
+	type item struct{ Type, Position, ID, Time, Text string }
+	read := func(query string) (items []item, shown string) {
+		items = decode[struct{ Items []item }](s.call("GET logs/chat?"+query, "")).Items
+		for _, i := range items {
+			shown += cmp.Or(i.Text, "-"+i.Type)
+		}
+		return items, shown
+	}
+	var posted []item
+	for _, text := range []string{"a", "b", "c", "d", "e"} {
+		posted = append(posted, decode[item](s.call("POST logs/chat", text)))
+	}
+	equal(t, s.call("DELETE log-entries/chat?id="+posted[3].ID, "").is(200).body, `{"erased":1}`+"\n")
+	last, shown := read("last=2")
+	equal(t, shown, "ce")
+	equal(t, last[0].ID, posted[2].ID)
+	must(time.Parse(time.RFC3339, last[0].Time))
+	older, shown := read("last=3&before=" + last[0].Position)
+	equal(t, shown, "ab")
+	_, shown = read("last=3&before=" + older[0].Position)
+	equal(t, shown, "")
+	told, shown := read("after=" + posted[2].Position)
+	equal(t, shown, "e-erased")
+	equal(t, told[1].ID, posted[3].ID)
+
+	for _, query := range []string{"last=0", "last=1&limit=1", "last=1&after=", "before=1.1", "last=1&before=x"} {
+		s.call("GET logs/chat?"+query, "").is(400)
+	}
+	for _, query := range []string{"", "id=", "user=", "id=1", "id=1-1&user=ann"} {
+		s.call("DELETE log-entries/chat?"+query, "").is(400)
+	}
+	equal(t, s.call("DELETE log-entries/chat?user=nobody", "").is(200).body, `{"erased":0}`+"\n")
+	user := decode[struct{ Items []logItem }](s.call("GET logs/chat", "")).Items[0].User
+	equal(t, s.call("DELETE log-entries/chat?user="+user, "").is(200).body, `{"erased":4}`+"\n")
+	_, shown = read("last=9")
+	equal(t, shown, "")
 }

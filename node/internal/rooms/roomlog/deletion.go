@@ -58,6 +58,7 @@ func (s *Store) remove(at *slot) {
 			s.storage.report(room, true)
 		}
 	}
+	s.outlines.drop(room)
 	s.index.remove(room)
 	s.waits.wake(room)
 }

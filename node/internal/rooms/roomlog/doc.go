@@ -5,6 +5,10 @@
 // The offloader moves closed logs, which are those that have been unused for some time, from the journal into blobs,
 // and leaves only a summary in the journal. The loader reads such a log back into memory, and copies it into the
 // journal before a change.
+// A large closed log is read through its outline instead, without being loaded.
+//
+// An erased entry keeps its index, and a notice at the log's end tells readers of it. The scrubbers then remove its
+// bytes from the disk.
 //
 // Changes take effect in memory first. A caller must wait for AfterSync before it tells a client of a result.
 //

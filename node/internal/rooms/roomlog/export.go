@@ -13,6 +13,7 @@ import (
 // archive is self-contained. Pass all records to Scan, then all to Filter, and then call Finish.
 type Exporter struct {
 	summaries map[uint64][]byte // by journal entry ID
+	blocks    map[uint64]bool   // the IDs of the blocks that were not deleted
 	lastID    uint64
 	format    byte
 }
@@ -25,10 +26,15 @@ func aboutBlobs(kind journal.Kind) bool {
 func (x *Exporter) Scan(record []byte) error {
 	if x.summaries == nil {
 		x.summaries = map[uint64][]byte{}
+		x.blocks = map[uint64]bool{}
 	}
 	_, err := journal.Filter(record, func(id uint64, kind journal.Kind, data []byte) bool {
 		x.lastID = max(x.lastID, id)
 		delete(x.summaries, id)
+		delete(x.blocks, id)
+		if kind == journal.RoomBlock {
+			x.blocks[id] = true
+		}
 		if kind == journal.OffloadedLog {
 			x.summaries[id] = slices.Clone(data)
 		} else if !aboutBlobs(kind) {
@@ -42,11 +48,14 @@ func (x *Exporter) Scan(record []byte) error {
 // Format returns the format of the resulting records.
 func (x *Exporter) Format() int { return int(max(x.format, journal.RoomLog.Format())) }
 
-// Filter passes a record to visit without the entries about blobs, and without blocks left by an interrupted copy of an
-// offloaded log.
+// Filter passes a record to visit without the entries about blobs, without blocks left by an interrupted copy of an
+// offloaded log, and without deleted blocks, which may hold erased entries.
 func (x *Exporter) Filter(record []byte, visit func(record []byte) error) error {
-	kept, err := journal.Filter(record, func(_ uint64, kind journal.Kind, data []byte) bool {
-		return !aboutBlobs(kind) && (kind != journal.RoomBlock || x.summaries[journal.NewDecoder(data).Uint()] == nil)
+	kept, err := journal.Filter(record, func(id uint64, kind journal.Kind, data []byte) bool {
+		if kind == journal.RoomBlock {
+			return x.blocks[id] && x.summaries[journal.NewDecoder(data).Uint()] == nil
+		}
+		return !aboutBlobs(kind)
 	})
 	if err != nil || len(kept) == 0 {
 		return err

@@ -76,24 +76,45 @@ func encodePart(log uint64, user string) journal.Encoder {
 	return journal.Encoder{}.Uint(log).Strings(user).Uint(0)
 }
 
-func encodeBatch(log uint64, b *batch, user string) journal.Encoder {
-	e := journal.Encoder{}.Uint(log).Strings(user).Uint(b.count)
+func encodeBatch(log uint64, b *batch) journal.Encoder {
+	e := journal.Encoder{}.Uint(log).Strings(b.user).Uint(b.count)
 	return e.Uint(b.start).Uint(b.writer).Uint(b.first).Time(b.time)
 }
 
-// A blockValue is a RoomBlock entry to encode: the fields from encodePart or encodeBatch, the data, and for a batch its
-// forOthers.
+// A blockValue is a RoomBlock entry to encode: the fields from encodePart or encodeBatch, the data, and the optional
+// fields of a batch.
 type blockValue struct {
 	fields, data []byte
 	forOthers    int
+	notices      bool
+	erased       bitmap
+}
+
+// value returns the RoomBlock entry of a batch that has this data.
+func (b *batch) value(log uint64, data []byte) blockValue {
+	return blockValue{encodeBatch(log, b), data, b.forOthers, b.notices, b.erased}
 }
 
 func (v blockValue) AppendTo(b []byte) []byte {
 	e := journal.Encoder(append(b, v.fields...)).Bytes(v.data)
-	if v.forOthers > 0 {
+	erasure := v.notices || v.erased != ""
+	if v.forOthers > 0 || erasure {
 		e = e.Uint(uint64(v.forOthers))
 	}
+	if erasure {
+		e = encodeErasure(e, v.notices, v.erased)
+	}
 	return e
+}
+
+// encodeErasure adds the fields of format 4 to a batch.
+func encodeErasure(e journal.Encoder, notices bool, erased bitmap) journal.Encoder {
+	return e.Flags(notices).Strings(string(erased))
+}
+
+func (b *batch) readErasure(d *journal.Decoder) {
+	d.Flags(&b.notices)
+	b.erased = bitmap(d.Bytes())
 }
 
 // A storedBlock is a decoded RoomBlock entry: a batch or, if count is 0, a part of a snapshot.
@@ -113,6 +134,9 @@ func readBlock(d *journal.Decoder) (b storedBlock) {
 	b.size = len(b.data)
 	if d.More() {
 		b.forOthers = int(d.Uint())
+	}
+	if d.More() {
+		b.readErasure(d)
 	}
 	d.Require(b.size > 0)
 	return b
@@ -231,5 +255,6 @@ func (l *log) restoreBatches(batches []batch) bool {
 		}
 	}
 	l.writers.prune(l.storage)
+	l.inBlobs = l.end
 	return complete && l.end >= l.start
 }

@@ -1,6 +1,7 @@
 package roomlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -29,6 +30,7 @@ type node struct {
 	journal *journal.Journal
 	stream  *blobtest.Stream // nil if it does not offload
 	stop    func()           // ends Run
+	secret  string           // the check value in its requests
 }
 
 // tryStart calls prepare before the Store is restored.
@@ -85,7 +87,7 @@ func exported(t *testing.T, disk *journaltest.Log, stream blob.Stream) *journalt
 	var x Exporter
 	target := &journaltest.Log{}
 	store := func(record []byte) error {
-		if format := journal.FormatOf(record); format > 2 || x.Format() != 2 {
+		if format := journal.FormatOf(record); int(format) > x.Format() || x.Format() != 2 && x.Format() != 4 {
 			t.Errorf("a record of format %d is in an archive of format %d", format, x.Format())
 		}
 		_, err := target.Append(t.Context(), record, 1)
@@ -124,7 +126,12 @@ func fails(t *testing.T, err, want error) {
 }
 
 func (n *node) append(room string, writer, first uint64, entries ...string) error {
-	_, err := n.Append(&roomwire.LogRequest{Room: room, Writer: writer, First: first}, "alice", body(entries))
+	return n.appendAs("alice", room, writer, first, entries...)
+}
+
+func (n *node) appendAs(user, room string, writer, first uint64, entries ...string) error {
+	q := roomwire.LogRequest{Room: room, Check: n.secret, Writer: writer, First: first}
+	_, err := n.Append(&q, user, body(entries))
 	return err
 }
 
@@ -138,6 +145,7 @@ func body(entries []string) (body []byte) {
 // sendPart sends the part of a snapshot at the request's offset, and moves that on.
 func (n *node) sendPart(q *roomwire.LogRequest, data string) (replaced bool, err error) {
 	q.Size = len(data)
+	q.Check = cmp.Or(q.Check, n.secret)
 	a, err := n.Snapshot(q, "alice", []byte(data[q.Offset:min(q.Offset+roomwire.SnapshotPart, q.Size)]))
 	q.Offset = a.Offset
 	return a.Replaced, err
@@ -146,48 +154,88 @@ func (n *node) sendPart(q *roomwire.LogRequest, data string) (replaced bool, err
 // A view is all that follows a position.
 type view struct {
 	snapshot string
-	start    uint64 // the index before the entries
-	entries  []string
+	start    uint64   // the index before the entries
+	entries  []string // also "erased" and its proof, "notice" and its ID, and "skipped"
+	ids      []string // of each, if it has one
+	times    []time.Time
+	partial  bool
 	end      roomwire.LogPosition
 }
 
 // reads makes most reads, but not all, ask for the entries behind a snapshot.
 var reads atomic.Int64
 
+func unlimited(int) error { return nil }
+
 func (n *node) tryRead(room string, from roomwire.LogPosition) (v view, err error) {
-	unlimited := func(int) error { return nil }
-	for v.start, v.end = from.Index, from; ; {
-		read := roomwire.LogRequest{Do: roomwire.LogRead, Room: room, LogPosition: v.end, Tail: reads.Add(1)%3 != 0}
+	return n.tryReadLast(room, from, 0)
+}
+
+// tryReadLast reads what follows a position, or with a positive count the last entries up to it.
+func (n *node) tryReadLast(room string, at roomwire.LogPosition, last int) (v view, err error) {
+	read := roomwire.LogRequest{Do: roomwire.LogRead, Room: room, Check: n.secret, Version: roomwire.LogVersion, Last: last}
+	if last == 0 {
+		v.start = at.Index
+	}
+	for v.end = at; ; {
+		read.LogPosition = v.end
+		read.Tail = reads.Add(1)%3 != 0
 		a, payload, err := n.Read(&read, unlimited)
 		if err != nil {
 			return v, err
 		}
-		if a.Index > v.end.Index {
+		if a.Index > v.end.Index || read.Last > 0 {
 			v.start = a.Index
+		}
+		if read.Last > 0 {
+			v.partial = a.Partial
+			read.Last = 0
+			read.Until = a.End
 		}
 		v.end = a.LogPosition
 		if size := a.Info.SnapshotBytes; a.Snapshot != 0 && read.Tail && len(payload) > size {
 			v.snapshot = string(payload[:size])
 			payload = payload[size:]
 		} else if a.Snapshot != 0 {
-			for v.snapshot = string(payload); len(v.snapshot) < a.Info.SnapshotBytes; v.snapshot += string(payload) {
-				q := roomwire.LogRequest{Do: roomwire.LogFetch, Room: room, Snapshot: a.Snapshot, Offset: len(v.snapshot)}
-				_, payload, err = n.Read(&q, unlimited)
-				check(n.t, err)
-			}
-			continue
+			v.snapshot = n.fetchRest(room, a, payload)
+			payload = nil
 		}
-		batches, err := roomwire.ReadLogBatches(payload)
+		records, err := roomwire.ReadLogRecords(payload, a.Version)
 		check(n.t, err)
-		for _, b := range batches {
-			for ; len(b.Body) > 0; b = b.Skip(1) {
-				entry, _, _ := roomwire.CutSized(b.Body)
-				v.entries, v.end.Index = append(v.entries, string(entry)), v.end.Index+1
-			}
+		for _, x := range records {
+			v.add(x)
 		}
-		if v.end.Index == a.End {
+		if v.end.Index >= a.End {
 			return v, nil
 		}
+	}
+}
+
+func (n *node) fetchRest(room string, a roomwire.LogAnswer, snapshot []byte) string {
+	for len(snapshot) < a.Info.SnapshotBytes {
+		q := roomwire.LogRequest{Do: roomwire.LogFetch, Room: room, Check: n.secret, Snapshot: a.Snapshot}
+		q.Offset = len(snapshot)
+		_, part, err := n.Read(&q, unlimited)
+		check(n.t, err)
+		snapshot = append(snapshot[:len(snapshot):len(snapshot)], part...)
+	}
+	return string(snapshot)
+}
+
+func (v *view) add(x roomwire.LogRecord) {
+	add := func(entry, id string) {
+		v.entries = append(v.entries, entry)
+		v.ids = append(v.ids, id)
+		v.times = append(v.times, x.Time)
+		v.end.Index++
+	}
+	for range x.Skipped {
+		add("skipped", "")
+	}
+	for ; len(x.Body) > 0; x.LogBatch = x.Skip(1) {
+		content, _, _ := roomwire.CutSized(x.Body)
+		prefix := [...]string{roomwire.RecordErased: "erased", roomwire.RecordNotices: "notice"}[x.Kind]
+		add(prefix+string(content), roomwire.FormatEntryID(x.Writer, x.First))
 	}
 }
 
@@ -206,6 +254,9 @@ func (n *node) checkEmpty(rooms ...string) {
 	}
 	var empty Stats
 	leftover := int64(16) // the broker's syntax stays
+	if n.storage.erasures.happened.Load() {
+		leftover += 10
+	}
 	if n.stream != nil {
 		n.stream.SetFault(nil)
 		time.Sleep(3 * time.Minute)
@@ -219,7 +270,7 @@ func (n *node) checkEmpty(rooms ...string) {
 		n.t.Errorf("without logs: %d bytes in the journal, %d of summaries", s.journalBytes, s.summaryMemory)
 	}
 	broker.LimitStorage(n.broker, func(string) int { return 1 })
-	if err := broker.CheckStorage(n.broker, "alice", 1); err != nil || n.Stats() != empty || n.budget.Used() != 0 {
+	if err := errors.Join(broker.CheckStorage(n.broker, "alice", 1), broker.CheckStorage(n.broker, "bob", 1)); err != nil || n.Stats() != empty || n.budget.Used() != 0 {
 		n.t.Errorf("without logs: %+v, %d bytes of memory, quota %v", n.Stats(), n.budget.Used(), err)
 	}
 	if n.journal != nil && n.journal.Stats().LiveBytes > leftover {

@@ -76,5 +76,8 @@ func (s *Store) describe(room string) (Description, bool) {
 }
 
 func (l *log) describe() Description {
-	return Description{l.room, l.id, int(l.end - l.start), l.entryBytes, l.snapshot.size, l.written, l.check != ""}
+	if l.excerptOf != nil {
+		return *l.excerptOf
+	}
+	return Description{l.room, l.id, int(l.entries()), l.entryBytes, l.snapshot.size, l.written, l.check != ""}
 }

@@ -63,7 +63,7 @@ func TestChangesAreReported(t *testing.T) {
 func TestUnnumberedAppendsShareAWriter(t *testing.T) {
 	n := start(t, nil, always(destinations.RoomLog{MaxBytes: 1 << 20}))
 	for _, entries := range [][]string{{"a", "b"}, {"c"}} {
-		_, err := n.AppendUnnumbered(roomwire.LogRequest{Room: "r"}, "alice", body(entries))
+		_, _, err := n.AppendUnnumbered(roomwire.LogRequest{Room: "r"}, "alice", body(entries))
 		check(t, err)
 	}
 	if got := n.read("r").entries; !slices.Equal(got, []string{"a", "b", "c"}) || len(n.log("r").writers) != 1 {

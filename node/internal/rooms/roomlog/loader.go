@@ -33,8 +33,7 @@ func (x *loader) load(room string) (*log, error) {
 			return at.log, nil
 		}
 		wanted := readSummary(at.summary.Fields())
-		size := 0
-		size = wanted.headerSize
+		size := wanted.headerSize
 		if wanted.blob.OnePart() {
 			size = wanted.blob.Size
 		}
@@ -70,6 +69,7 @@ func (x *loader) install(at *slot, data []byte) error {
 			b.data = bytes.Clone(data[b.offset:][:b.size])
 		}
 	}
+	x.store.outlines.drop(at.room)
 	at.chargeSummary(s, -1)
 	l.entry = at.summary
 	at.log = l
@@ -84,6 +84,7 @@ func (x *loader) install(at *slot, data []byte) error {
 
 // unloadIdle frees the memory of the offloaded logs that have been unused for at least idle. It does not wait.
 func (x *loader) unloadIdle(idle time.Duration) {
+	x.store.outlines.dropIdle(idle)
 	for l := range x.store.storage.loaded {
 		if time.Since(l.used) >= idle {
 			x.unload(l)
@@ -124,12 +125,24 @@ func (x *loader) read(room string, from blob.Ref, offset, size int) ([]byte, err
 	return data, err
 }
 
+// A rangeReader returns a range of a blob. It must be called without the lock.
+type rangeReader func(offset, size int) ([]byte, error)
+
+// readerOf returns the rangeReader of a log's present blob. It is nil for a log in the journal.
+func (x *loader) readerOf(l *log) rangeReader {
+	if l == nil || l.offloaded == nil {
+		return nil
+	}
+	from := l.offloaded.blob
+	return func(offset, size int) ([]byte, error) { return x.read(l.room, from, offset, size) }
+}
+
 // fill reads the data into blocks, which must be copies of a log's blocks in log order. It must be called without the
 // lock, and reports false if the log has changed meanwhile.
-func (x *loader) fill(room string, from blob.Ref, blocks []*block) (complete bool, err error) {
+func (x *loader) fill(read rangeReader, blocks []*block) (complete bool, err error) {
 	if wanted := inBlob(blocks); len(wanted) > 0 {
 		first, last := wanted[0], wanted[len(wanted)-1]
-		data, err := x.read(room, from, first.offset, last.offset+last.size-first.offset)
+		data, err := read(first.offset, last.offset+last.size-first.offset)
 		if errors.Is(err, blob.ErrDiscarded) {
 			return false, nil
 		} else if err != nil {
@@ -195,15 +208,15 @@ func (x *loader) copyBlocks(need *notCopied) error {
 	for step := 0; l.lacks(need.after); step++ {
 		var some []*block
 		size := 0
-		from := l.offloaded.blob
+		read := x.readerOf(l)
 		for b := range l.blocks(need.after) {
 			if b.ref.ID == 0 && size < copyBytes {
 				some = append(some, new(*b))
-				size += b.charge()
+				size += b.footprint()
 			}
 		}
 		s.mu.Unlock()
-		complete, err := x.fill(l.room, from, some)
+		complete, err := x.fill(read, some)
 		if err == nil && step > 0 { // otherwise a large log would pile up in the journal's memory
 			err = s.storage.journal.Sync()
 		}

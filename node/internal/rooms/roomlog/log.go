@@ -19,19 +19,6 @@ const (
 	emptyLifetime = 30 * 24 * time.Hour
 )
 
-// A batch holds the entries that one append added.
-type batch struct {
-	block
-	start, count  uint64 // the batch has the indexes start+1 to start+count
-	writer, first uint64
-	time          time.Time
-	forOthers     int // the bytes of its charge that its user stores on behalf of others
-}
-
-func (b *batch) byQuota() charges { return split(b.user, b.charge(), b.forOthers) }
-
-func (b *batch) end() uint64 { return b.start + b.count }
-
 // A run is the sequence of appends between two starts of the node. After a backup is restored, new entries reuse
 // indexes, but in another run, so a position with a run ID is unambiguous.
 type run struct {
@@ -56,6 +43,7 @@ type log struct {
 	start, end uint64
 	batches    []batch // the first one may begin before start
 	entryBytes int
+	hidden     uint64 // the erased entries and the notices in batches
 	writers    writers
 	unnumbered uint64 // the writer ID that AppendUnnumbered uses
 
@@ -63,10 +51,12 @@ type log struct {
 	uploads map[uint64]*upload
 
 	offloaded *offloaded    // nil for a log in the journal
+	excerptOf *Description  // set if this is a passing copy of an offloaded log, with only some of its batches
 	place     *list.Element // in storage.inJournal
 	used      time.Time
-	version   int  // rises with each use or change; the offloader detects both by it
-	returned  bool // the log has come back to the journal after being offloaded
+	version   int    // rises with each use or change; the offloader detects both by it
+	inBlobs   uint64 // no blob, not even a discarded one, has an entry above this index
+	returned  bool   // the log has come back to the journal after being offloaded
 }
 
 // newLog returns an empty log that is neither stored nor indexed yet.
@@ -98,15 +88,30 @@ func (l *log) count(sign int) {
 	l.storage.chargeMemory(sign * logCost)
 }
 
-// has reports whether p is a position in this log's history, so that the entries up to p are those that the client has
-// read.
-func (l *log) has(p roomwire.LogPosition) bool {
+// locate returns the index of a position. It reports whether the position is in this log's history, so that the entries
+// up to it are those that the client has read. The position may be shifted (see shift.go).
+func (l *log) locate(p roomwire.LogPosition) (index uint64, ok bool) {
+	if p == (roomwire.LogPosition{}) {
+		return 0, true
+	}
+	found := -1
 	for i, r := range slices.Backward(l.runs) {
+		if r.id <= p.Run && (found < 0 || r.id > l.runs[found].id) {
+			found = i
+		}
 		if r.id == p.Run {
-			return p.Index <= r.end || i == len(l.runs)-1 && p.Index <= l.end
+			break
 		}
 	}
-	return false
+	if found < 0 {
+		return 0, false
+	}
+	r := l.runs[found]
+	index = p.Index + p.Run - r.id
+	if index < p.Index || p.Run != r.id && !l.storage.erasures.happened.Load() {
+		return 0, false
+	}
+	return index, index <= r.end || found == len(l.runs)-1 && index <= l.end
 }
 
 // trimmable reports whether retention may drop the log's oldest entries. It must not if later entries may depend on
@@ -137,20 +142,26 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	if l.lacks(0) { // checked last, so that a refused append copies nothing
 		return &notCopied{log: l}
 	}
-	l.written = time.Now()
-	if !l.running || whole && !l.whole || l.offloaded != nil {
-		l.whole = l.whole || whole
-		l.beginRun()
-		l.save()
-	}
+	l.beginWrite(whole)
 	added := batch{start: l.end, count: count, writer: b.Writer, first: b.First, time: l.written, forOthers: forOthers}
-	added.block = s.add(ticket, blockValue{encodeBatch(l.entry.ID(), &added, b.User), b.Body, forOthers}, b.User)
+	added.user = b.User
+	added.block = s.add(ticket, added.value(l.entry.ID(), b.Body), b.User)
 	l.add(added)
 	l.writers.prune(s)
 	l.recent.add(s, added, b.Body)
 	l.retain(r)
 	s.report(l.room, false)
 	return nil
+}
+
+// beginWrite prepares the log for further batches. All its blocks must be in the journal, and a group must be open.
+func (l *log) beginWrite(whole bool) {
+	l.written = time.Now()
+	if !l.running || whole && !l.whole || l.offloaded != nil {
+		l.whole = l.whole || whole
+		l.beginRun()
+		l.save()
+	}
 }
 
 // nextUnnumbered returns the writer ID and entry number for AppendUnnumbered. If the log has forgotten that writer, it
@@ -182,9 +193,28 @@ func (l *log) beginRun() {
 }
 
 func (l *log) add(b batch) {
-	l.batches, l.end, l.entryBytes = append(l.batches, b), b.end(), l.entryBytes+b.charge()
-	l.storage.charge(b.byQuota(), 1)
-	l.writers.note(l.storage, b.writer, b.first+b.count-1, b.end())
+	l.batches = append(l.batches, b)
+	l.end = b.end()
+	l.countBatch(&b, 1)
+	if !b.notices {
+		l.writers.note(l.storage, b.writer, b.first+b.count-1, b.end())
+	}
+}
+
+// countBatch adds a batch to the log's totals and the quotas, or with a sign of -1 subtracts it.
+func (l *log) countBatch(b *batch, sign int) {
+	l.entryBytes += sign * b.charge()
+	l.hidden += uint64(sign) * b.hidden()
+	l.storage.charge(b.byQuota(), sign)
+}
+
+// entries returns how many entries there are to read after the snapshot.
+func (l *log) entries() uint64 {
+	if len(l.batches) == 0 {
+		return 0
+	}
+	first := &l.batches[0]
+	return l.end - first.start - l.hidden - first.visible(first.start, l.start)
 }
 
 // retain trims the log, and reports false if it has expired as a whole.
@@ -216,8 +246,7 @@ func (l *log) cut(index uint64) {
 		b := &l.batches[0]
 		l.writers.keep(l, b)
 		l.storage.drop(&b.block)
-		l.storage.charge(b.byQuota(), -1)
-		l.entryBytes -= b.charge()
+		l.countBatch(b, -1)
 		*b = batch{}
 	}
 	if len(l.batches) == 0 {

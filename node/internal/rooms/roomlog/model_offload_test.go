@@ -17,13 +17,16 @@ import (
 const modelIdle = time.Second
 
 func (m *model) start(t *testing.T, disk *journaltest.Log, stream *blobtest.Stream) {
+	defer func() { m.node.secret = m.check }()
 	if stream == nil {
 		m.node = start(t, disk, modelRetention).run()
 		return
 	}
 	m.stages.moments = nil
 	m.node = start(t, disk, modelRetention, func(n *node) {
-		offloadTo(stream, Policy{Idle: modelIdle, Observe: func(stage Stage) { m.stages.note(n, stage) }})(n)
+		policy := Policy{Idle: modelIdle, Section: 3, ScrubDelay: 5 * modelIdle}
+		policy.Observe = func(stage Stage) { m.stages.note(n, stage) }
+		offloadTo(stream, policy)(n)
 		if stream.Copies > 0 {
 			n.offloader.Files = wastefulFiles{blobtest.Files{Stream: stream}}
 		}

@@ -32,7 +32,7 @@ func modelRetention(room string) destinations.RoomLog {
 
 // A modelLog is all that was ever appended to a log. It is never changed, but replaced.
 type modelLog struct {
-	entries       []string
+	entries       []modelEntry
 	last          [3]uint64 // of each writer
 	snapshot      string
 	snapshotIndex uint64
@@ -50,7 +50,7 @@ type moment struct {
 type bookmark struct {
 	room     string
 	position roomwire.LogPosition
-	entries  []string
+	entries  []modelEntry
 	mayBeOld bool // the log was deleted or rolled back since
 }
 
@@ -64,6 +64,8 @@ type model struct {
 	overQuota bool
 	seen      map[string]int
 	stages    stageRecorder
+	check     string // of the logs' secret
+	released  map[string]*releasedReader
 }
 
 // TestModel checks that a log has exactly what it accepted, whatever is repeated, refused, replaced or interrupted.
@@ -73,6 +75,10 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &model{random: rand.New(rand.NewPCG(seed, 1)), seen: seen}
+				m.released = map[string]*releasedReader{}
+				if seed%3 == 1 {
+					m.check = "secret"
+				}
 				var disk *journaltest.Log
 				var stream *blobtest.Stream
 				if seed%5 > 0 {
@@ -90,12 +96,14 @@ func TestModel(t *testing.T) {
 					m.step()
 				}
 				m.limit(false, false)
+				m.checkScrubbed()
 				m.checkEmpty(modelRooms...)
 			})
 		})
 	}
 	outcomes := []string{"repeat", "full", "disk", "quota", "replaced", "late", "lost", "gap", "kill"}
-	outcomes = append(outcomes, "export", "fault")
+	outcomes = append(outcomes, "export", "fault", "erased", "erased a user", "not erasable", "not the author")
+	outcomes = append(outcomes, "last", "older", "outline", "released skips", "released gap", "scrubbed")
 	for _, stage := range append(slices.Clone(Stages), StagePacking, StagePacked) {
 		outcomes = append(outcomes, "kill at "+string(stage))
 	}
@@ -129,12 +137,18 @@ func (m *model) set(room string, l modelLog) {
 
 func (m *model) text(size int) string {
 	m.made++
-	return fmt.Sprint(m.made, strings.Repeat("x", m.random.IntN(size)))
+	return fmt.Sprint("<", m.made, ">", strings.Repeat("x", m.random.IntN(size)))
 }
 
 func (m *model) step() {
 	room := modelRooms[m.random.IntN(2)]
-	switch n := m.random.IntN(100); {
+	switch n := m.random.IntN(125); {
+	case n >= 118:
+		m.readAsReleased(room)
+	case n >= 109:
+		m.readBackwards(room)
+	case n >= 100:
+		m.eraseSome(room)
 	case n < 55:
 		m.appendSome(room)
 	case n < 67:
@@ -168,6 +182,7 @@ func (m *model) step() {
 }
 
 func (m *model) outdate() {
+	clear(m.released)
 	for i := range m.bookmarks {
 		m.bookmarks[i].mayBeOld = true
 	}
@@ -198,7 +213,7 @@ func (m *model) refused(err error, full bool) bool {
 }
 
 func (m *model) size(room string) int {
-	a, err := m.Info(&roomwire.LogRequest{Room: room})
+	a, err := m.Info(&roomwire.LogRequest{Room: room, Check: m.check})
 	check(m.t, err)
 	return a.Info.EntryBytes + a.Info.SnapshotBytes
 }
@@ -214,13 +229,18 @@ func (m *model) appendSome(room string) {
 	added := entries[repeated:]
 	trims := room == "chat" && l.snapshot == ""
 	full := len(added) > 0 && !trims && m.size(room)+len(body(added))+blockOverhead > modelLimit
-	err := m.append(room, uint64(writer)+1, l.last[writer]+1-repeated, entries...)
+	err := m.appendAs(userOf(uint64(writer)+1), room, uint64(writer)+1, l.last[writer]+1-repeated, entries...)
 	if len(added) == 0 {
 		m.seen["repeat"]++
 		check(m.t, err)
 	}
 	if !m.refused(err, full) {
-		l.entries, l.last[writer] = slices.Concat(l.entries, added), l.last[writer]+uint64(len(added))
+		l.entries = slices.Clone(l.entries)
+		for _, text := range added {
+			l.last[writer]++
+			l.entries = append(l.entries, modelEntry{text: text, writer: uint64(writer) + 1, number: l.last[writer]})
+			l.entries[len(l.entries)-1].time = time.Now()
+		}
 		m.set(room, l)
 	}
 	if m.size(room) > modelLimit {
@@ -230,7 +250,8 @@ func (m *model) appendSome(room string) {
 
 func (m *model) has(b bookmark) bool {
 	all := m.logs()[b.room].entries
-	return len(all) >= len(b.entries) && slices.Equal(all[:len(b.entries)], b.entries)
+	same := func(a, b modelEntry) bool { return a.text == b.text && a.id() == b.id() }
+	return len(all) >= len(b.entries) && slices.EqualFunc(all[:len(b.entries)], b.entries, same)
 }
 
 // lost reports whether err says that a bookmark's log is gone, which it must say if that is so.
@@ -255,13 +276,12 @@ func (m *model) readOn(b bookmark) {
 	case v.snapshot != "" && (v.snapshot != l.snapshot || v.start != l.snapshotIndex):
 		m.t.Fatalf("got the snapshot %.9s at %d, want %.9s at %d", v.snapshot, v.start, l.snapshot, l.snapshotIndex)
 	case v.snapshot == "" && v.start > b.position.Index:
-		if m.seen["gap"]++; b.room != "chat" || l.snapshot != "" || m.size(b.room) < modelLimit-400 {
+		m.seen["gap"]++
+		if b.room != "chat" || l.snapshot != "" || m.size(b.room)+l.erasedBytes() < modelLimit-400 {
 			m.t.Fatalf("%s has lost its entries up to %d", b.room, v.start)
 		}
 	}
-	if v.start > uint64(len(l.entries)) || !slices.Equal(v.entries, l.entries[v.start:]) {
-		m.t.Fatalf("%s has %.4q after %d, and all are %.4q", b.room, v.entries, v.start, l.entries)
-	}
+	m.compare(v, l, uint64(len(l.entries)), false)
 	m.bookmarks = append(m.bookmarks, bookmark{room: b.room, position: v.end, entries: l.entries})
 }
 
@@ -308,5 +328,8 @@ func (m *model) kill(earliest int) {
 	}
 	m.start(m.t, disk, stream)
 	m.overQuota = false
+	for _, r := range m.released {
+		r.goal = nil
+	}
 	synctest.Wait()
 }

@@ -49,6 +49,7 @@ type move struct {
 	log     *log
 	version int
 	header  []byte
+	outline int      // its offset in header, or 0
 	blocks  []*block // copies, for use without the lock
 	blob    blob.Ref
 	err     error
@@ -118,7 +119,9 @@ func (o *offloader) pick() (moves []*move, pause time.Duration) {
 		if size > batchBytes && len(moves) > 0 {
 			break
 		}
-		m := &move{log: l, version: l.version, header: encodeHeader(l)}
+		m := &move{log: l, version: l.version}
+		m.header, m.outline = encodeHeader(l)
+		l.inBlobs = l.end
 		for b := range l.blocks(0) {
 			m.blocks = append(m.blocks, new(*b))
 		}
@@ -229,7 +232,7 @@ func (o *offloader) commit(batch *blob.Batch, moves []*move) (count int, failure
 			failure = cmp.Or(failure, m.err)
 		default:
 			delete(s.active, l)
-			s.index.find(l.room).unload(&s.storage, l.offload(location{m.blob, len(m.header)}))
+			s.index.find(l.room).unload(&s.storage, l.offload(location{m.blob, len(m.header), m.outline}))
 			kept = append(kept, m.blob)
 		}
 	}

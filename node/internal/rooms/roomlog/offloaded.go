@@ -60,14 +60,14 @@ func (l *log) values(id uint64) iter.Seq2[*block, func(data []byte) blockValue] 
 	return func(yield func(*block, func([]byte) blockValue) bool) {
 		for i := range l.snapshot.parts {
 			b := &l.snapshot.parts[i]
-			if !yield(b, func(data []byte) blockValue { return blockValue{encodePart(id, b.user), data, 0} }) {
+			value := func(data []byte) blockValue { return blockValue{fields: encodePart(id, b.user), data: data} }
+			if !yield(b, value) {
 				return
 			}
 		}
 		for i := range l.batches {
 			b := &l.batches[i]
-			value := func(data []byte) blockValue { return blockValue{encodeBatch(id, b, b.user), data, b.forOthers} }
-			if !yield(&b.block, value) {
+			if !yield(&b.block, func(data []byte) blockValue { return b.value(id, data) }) {
 				return
 			}
 		}

@@ -1,7 +1,6 @@
 package roomlog
 
 import (
-	"context"
 	"iter"
 
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
@@ -11,15 +10,14 @@ import (
 // blobOwners lets a blob.Packer move the blobs of offloaded logs. An owner's name is the name of its room.
 type blobOwners struct{ store *Store }
 
-// pack compacts the stream's files to free the space of deleted logs, until ctx ends.
-func (s *Store) pack(ctx context.Context) {
+// packer returns what compacts the stream's files to free the space of deleted logs.
+func (s *Store) packer() blob.Packer {
 	policy := s.storage.policy
-	packer := blob.Packer{
+	return blob.Packer{
 		Store: s.storage.blobs, Files: s.offloader.Files, Owners: blobOwners{s}, Turn: s.offloader.turn,
 		Copied: func() { policy.observe(StagePacking) },
 		Moved:  func() { policy.observe(StagePacked) },
 	}
-	packer.Run(ctx)
 }
 
 func (o blobOwners) Blobs() iter.Seq2[string, blob.Ref] {

@@ -9,11 +9,15 @@ type Policy struct {
 	// one is offloaded, unless memory is short. Until then the journal keeps its earlier format. Above Threshold, logs
 	// are offloaded before Idle has passed.
 	Threshold int
-	Observe   func(Stage) // may be nil
+	// Section is the number of batches that are read together from the header of an offloaded log. Default: 256.
+	Section int
+	// ScrubDelay is how long after an erasure the removal of its bytes from the disk begins, at the earliest.
+	ScrubDelay time.Duration
+	Observe    func(Stage) // may be nil
 }
 
 // DefaultPolicy is the Policy of each new Store. Only tests change it, to kill a node at each Stage.
-var DefaultPolicy = Policy{Idle: 10 * time.Minute, Threshold: 64 << 20}
+var DefaultPolicy = Policy{Idle: 10 * time.Minute, Threshold: 64 << 20, ScrubDelay: 30 * time.Second}
 
 // A Stage is a step in offloading a log or bringing it back.
 type Stage string

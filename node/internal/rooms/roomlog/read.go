@@ -3,26 +3,31 @@ package roomlog
 import (
 	"context"
 	"errors"
-	"slices"
-	"sort"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
-	"github.com/hyroute/hyroute/node/internal/storage/blob"
 )
 
 const pageBytes = 1 << 20 // a page ends with the batch that reaches this size
 
-// A page is the answer to a read or fetch, with copies of its blocks, whose data may still be on the disk.
+// A page is the answer to a read, fetch or find, with copies of its blocks, whose data may still be on the disk.
 type page struct {
-	answer  roomwire.LogAnswer
-	batches []batch
-	part    *block
-	blob    blob.Ref // of an offloaded log
+	answer roomwire.LogAnswer
+	part   *block
+	blob   rangeReader // of an offloaded log
+
+	batches      []batch
+	after, until uint64 // the payload has the indexes of batches between these, the first excluded
+	records      bool   // the reader takes LogRecords
+	// skipErased and skipNotices leave out what a reader needs not if it has no earlier entries.
+	skipErased, skipNotices bool
 }
 
-// Read serves a read or a fetch. It may wait for the disk. Before it does, it calls reserve with the size of the
+// Read serves a read, fetch or find. It may wait for the disk. Before it does, it calls reserve with the size of the
 // payload, and it calls reserve again if the log changes meanwhile.
 func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roomwire.LogAnswer, []byte, error) {
+	if q.Last < 0 || q.Last > 0 && q.Version < roomwire.LogVersionHistory {
+		return roomwire.LogAnswer{}, nil, errors.New("last must be positive, and needs version 3")
+	}
 	for {
 		p, err := s.page(q)
 		if err != nil {
@@ -32,7 +37,7 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 		if err := reserve(size); err != nil {
 			return roomwire.LogAnswer{}, nil, err
 		}
-		if complete, err := s.loader.fill(q.Room, p.blob, blocks); err != nil {
+		if complete, err := s.loader.fill(p.blob, blocks); err != nil {
 			return roomwire.LogAnswer{}, nil, err
 		} else if complete {
 			return p.answer, p.payload(size), nil
@@ -43,19 +48,41 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 func (s *Store) page(q *roomwire.LogRequest) (*page, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, err := s.open(q)
-	p := &page{answer: s.answer(l, q.Room)}
-	if l != nil && l.offloaded != nil {
-		p.blob = l.offloaded.blob
-	}
+	l, blob, err := s.view(q)
+	p := &page{answer: s.answer(l, q.Room), blob: blob, records: q.Version >= roomwire.LogVersionHistory}
 	switch {
 	case err != nil:
 	case q.Do == roomwire.LogFetch:
 		err = p.fetch(l, q)
-	case l != nil:
-		p.read(l, q)
+	case l == nil:
+	case q.Do == roomwire.LogFind:
+		p.find(l, q)
+	case q.Last > 0:
+		p.readLast(l, q)
+	default:
+		index, _ := l.locate(q.LogPosition)
+		p.read(l, q, index, q.Run == 0)
+		s.catchUps.shift(p, l, q, index-q.Index)
 	}
 	return p, err
+}
+
+// view is open for a request that changes nothing. The result may be an excerpt, and comes with the reader of its blob.
+func (s *Store) view(q *roomwire.LogRequest) (l *log, blob rangeReader, err error) {
+	if q.Do != roomwire.LogFind && (q.Do != roomwire.LogRead || q.Version >= roomwire.LogVersionHistory) {
+		l, blob, err = s.outlines.excerpt(q)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if l == nil {
+		l, err = s.open(q)
+		return l, s.loader.readerOf(l), err
+	}
+	if err := s.admit(l, q); err != nil {
+		return nil, nil, err
+	}
+	return l, blob, nil
 }
 
 func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
@@ -69,67 +96,93 @@ func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
 	return nil
 }
 
-func (p *page) read(l *log, q *roomwire.LogRequest) {
-	a := &p.answer
-	from := l.batches
-	size := 0
-	a.Run, a.Index, a.End = l.runs[len(l.runs)-1].id, max(q.Index, l.start), l.end
-	if l.recent.follow(q.Index) && (q.Run != 0 || l.start == 0) { // a new reader should get the snapshot
-		a.Index = q.Index
-		from = l.recent.batches
-	} else if q.Index < l.snapshot.index {
-		a.Snapshot = l.snapshot.id
-		p.part = new(l.snapshot.parts[0])
-		size = p.part.size
-		if !q.Tail || len(l.snapshot.parts) > 1 {
+// find selects the entry with the request's writer and number, if the log has it.
+func (p *page) find(l *log, q *roomwire.LogRequest) {
+	p.records = true
+	for i := range l.batches {
+		if offset, ok := l.batches[i].offsetOf(q.Writer, q.First); ok {
+			p.batches = []batch{l.batches[i]}
+			p.after = l.batches[i].start + offset
+			p.until = p.after + 1
 			return
 		}
 	}
-	from = from[sort.Search(len(from), func(i int) bool { return from[i].end() > a.Index }):]
-	n := 0
-	for ; n < len(from) && size < pageBytes && size+from[n].size <= roomwire.MaxLogBatch; n++ {
-		size += from[n].charge() + len(from[n].user)
-	}
-	p.batches = slices.Clone(from[:n])
-	if q.Marks && n == len(from) {
-		a.Marks = l.writers.marks()
-	}
 }
 
-func (p *page) blocks() (blocks []*block, size int) {
-	if p.part != nil {
-		blocks = []*block{p.part}
+// boundOf returns the index at which a read ends. index is that of the request's position.
+func (l *log) boundOf(q *roomwire.LogRequest, index uint64) uint64 {
+	switch {
+	case q.Last > 0 && q.Run != 0:
+		return index
+	case q.Last == 0 && q.Until > 0:
+		return min(q.Until+index-q.Index, l.end)
+	}
+	return l.end
+}
+
+// readLast selects the first page of a log's last entries. If the log has fewer, it reads from the start.
+func (p *page) readLast(l *log, q *roomwire.LogRequest) {
+	a := &p.answer
+	index, _ := l.locate(q.LogPosition)
+	until := l.boundOf(q, index)
+	if until < l.start {
+		a.Run = l.runs[len(l.runs)-1].id
+		a.Index = until
+		a.End = until
+		a.Partial = true
+		return
+	}
+	from, missing := countBack(l.batches, l.start, until, uint64(q.Last))
+	a.Partial = missing == 0 && from > 0
+	if !a.Partial {
+		from = 0
+	}
+	p.read(l, q, from, !a.Partial)
+	p.skipErased = l.check == "" // with a secret, the reader checks that no number is missing
+	p.skipNotices = a.Snapshot == 0
+}
+
+// read selects what follows an index. A fresh reader has nothing of the log yet.
+func (p *page) read(l *log, q *roomwire.LogRequest, index uint64, fresh bool) {
+	a := &p.answer
+	from := l.batches
+	size := 0
+	position, _ := l.locate(q.LogPosition)
+	a.Run = l.runs[len(l.runs)-1].id
+	a.Index = max(index, l.start)
+	a.End = l.boundOf(q, position)
+	if l.recent.follow(index) && (!fresh || l.start == 0) { // a new reader should get the snapshot
+		a.Index = index
+		from = l.recent.batches
+	} else if index < l.snapshot.index {
+		a.Snapshot = l.snapshot.id
+		p.part = new(l.snapshot.parts[0])
 		size = p.part.size
 	}
-	for i := range p.batches {
-		b := &p.batches[i].block
-		blocks = append(blocks, b)
-		size += b.charge() + len(b.user)
+	p.after = a.Index
+	p.until = a.Index
+	if p.part != nil && (!q.Tail || len(l.snapshot.parts) > 1) {
+		return
 	}
-	return blocks, size
-}
-
-func (p *page) payload(size int) []byte {
-	if p.part != nil && len(p.batches) == 0 {
-		return p.part.data
+	for _, b := range following(from, a.Index) {
+		if p.until >= a.End || size >= pageBytes || size+b.size > roomwire.MaxLogBatch {
+			break
+		}
+		size += b.footprint() + len(b.user)
+		p.batches = append(p.batches, b)
+		p.until = min(b.end(), a.End)
 	}
-	out := make([]byte, 0, size)
-	if p.part != nil {
-		out = append(out, p.part.data...)
+	if q.Marks && p.until == l.end {
+		a.Marks = l.writers.marks(q.Last > 0, a.Index)
 	}
-	for _, b := range p.batches {
-		whole := roomwire.LogBatch{Writer: b.writer, First: b.first, User: b.user, Body: b.data}
-		rest := whole.Skip(max(p.answer.Index, b.start) - b.start)
-		out = rest.Append(out)
-	}
-	return out
 }
 
 // Await returns when a read would find something after its position or fail, or when ctx ends.
 func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l, err := s.open(q); err != nil || l != nil && l.end > q.Index {
+	l, _, err := s.view(&roomwire.LogRequest{Room: q.Room, Check: q.Check, LogPosition: q.LogPosition})
+	if err != nil || l != nil && l.continuesAfter(q.LogPosition) {
 		return
 	}
 	w := s.waits.join(q.Room)
@@ -140,6 +193,11 @@ func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
 	}
 	s.mu.Lock()
 	s.waits.leave(q.Room, w)
+}
+
+func (l *log) continuesAfter(p roomwire.LogPosition) bool {
+	index, _ := l.locate(p)
+	return l.end > index
 }
 
 // waits holds the readers that wait for a change, by room. The room need not have a log yet.

@@ -15,6 +15,16 @@ func (s *storage) tooOld(r destinations.RoomLog, t time.Time, extra time.Duratio
 	return r.MaxAge > 0 && s.clock.Since(t)-extra >= r.MaxAge
 }
 
+// fits reports whether an offloaded log need not be trimmed for its size.
+func (x summary) fits(r destinations.RoomLog) bool {
+	return !r.Trim || x.whole || x.SnapshotBytes > 0 || x.EntryBytes <= r.MaxBytes
+}
+
+// hasExpired reports whether the first of the log's batches must be trimmed for its age.
+func (l *log) hasExpired(r destinations.RoomLog) bool {
+	return l.trimmable(r) && len(l.batches) > 0 && l.storage.tooOld(r, l.batches[0].time, 0)
+}
+
 // retain applies the retention to a room's log, as far as that is possible without reading the disk. at is nil if the
 // room has no log afterwards. trim reports that an offloaded log must be loaded to be trimmed.
 func (s *Store) retain(room string) (at *slot, trim bool) {

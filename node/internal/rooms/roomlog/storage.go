@@ -21,14 +21,25 @@ const (
 // A block is the body of a batch or a part of a snapshot. On a durable node its data is in the journal or in the blob
 // of an offloaded log. The data is also in memory only if that blob is small.
 type block struct {
-	ref    journal.Ref
-	data   []byte
-	size   int // of the data
-	offset int // in the blob of an offloaded log
-	user   string
+	ref     journal.Ref
+	data    []byte
+	size    int // of the data
+	offset  int // in the blob of an offloaded log
+	user    string
+	notices bool // it is the body of a batch of notices
 }
 
-func (b *block) charge() int { return b.size + blockOverhead }
+// footprint is about what the block takes in the journal or in an answer.
+func (b *block) footprint() int { return b.size + blockOverhead }
+
+// charge is what the block adds to its log's size and its user's quota. Notices are free, so that erasing never needs
+// room. Their number is bounded all the same, because each erased entry keeps a part of its charge.
+func (b *block) charge() int {
+	if b.notices {
+		return 0
+	}
+	return b.footprint()
+}
 
 // storage keeps blocks, and counts them against the memory budget. The Store's lock guards it.
 type storage struct {
@@ -39,6 +50,7 @@ type storage struct {
 	memory    int                             // charged to the budget
 	changed   func(room string, deleted bool) // may be nil
 	swept     time.Time
+	erasures  erasures
 	reads     chan struct{} // limits concurrent disk reads, each of which loads a whole segment
 
 	blobs         *blob.Store // nil if logs are not offloaded
@@ -90,7 +102,7 @@ func (s *storage) begin(size, held int, more charges, frees bool) (journal.Ticke
 
 // add stores a block. Call it between begin and the release of the journal.
 func (s *storage) add(ticket journal.Ticket, v blockValue, user string) block {
-	b := block{size: len(v.data), user: user}
+	b := block{size: len(v.data), user: user, notices: v.notices}
 	if s.journal == nil {
 		b.data = bytes.Clone(v.data)
 	} else {

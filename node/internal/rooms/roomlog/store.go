@@ -1,13 +1,12 @@
 package roomlog
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/broker"
@@ -16,8 +15,6 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
-
-const cacheSweep = time.Second
 
 // Errors of a Store. It also returns those of the budget, the storage quota and the journal.
 var (
@@ -32,6 +29,9 @@ var (
 	ErrFreeing     = errors.New("the node is short of memory, and is moving closed logs to its disk")
 	ErrDamaged     = journal.ErrDamaged
 	ErrBusy        = errors.New("too many snapshots of this log are being sent")
+	ErrNotErasable = errors.New("the log has a snapshot, which may contain any entry; replace that, or delete the log")
+	ErrNotAuthor   = errors.New("only an entry's verified user may erase it without the permission manage")
+	ErrOldNodes    = errors.New("erasing needs a newer release on every node")
 )
 
 // Options configure a Store. Retention is required.
@@ -56,13 +56,15 @@ type Counters struct{ Offloads, Loads, Returns, Failures uint64 }
 type Store struct {
 	retention func(room string) destinations.RoomLog
 
-	mu      sync.Mutex // held whenever the Store has a journal group open, so its holder may wait in Begin
-	storage storage
-	index   index
-	active  map[*log]bool // the logs with recent batches or uploads
-	waits   waits
+	mu       sync.Mutex // held whenever the Store has a journal group open, so its holder may wait in Begin
+	storage  storage
+	index    index
+	active   map[*log]bool // the logs with recent batches or uploads
+	waits    waits
+	catchUps catchUps
 
 	loader    loader
+	outlines  outlines
 	offloader offloader
 	sweepNow  chan struct{}
 }
@@ -74,6 +76,10 @@ func New(o Options) *Store {
 		budget: o.Budget, admission: broker.AdmissionOf(o.Broker), reads: make(chan struct{}, maxLoads),
 		policy: DefaultPolicy, term: randomID(), loaded: map[*log]bool{}, clock: broker.AdmissionOf(o.Broker).Clock,
 	}
+	s.storage.erasures.logger = slog.New(slog.DiscardHandler)
+	s.storage.erasures.wake = [places]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}
+	s.catchUps = catchUps{}
+	s.outlines = outlines{store: s, byRoom: map[string]*outline{}}
 	s.loader = loader{store: s, reads: make(chan struct{}, maxBlobReads)}
 	s.offloader = offloader{store: s, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	return s
@@ -88,41 +94,6 @@ func (s *Store) OnChange(changed func(room string, deleted bool)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.storage.changed = changed
-}
-
-// Run applies the retention, offloads logs and empties caches until ctx ends.
-func (s *Store) Run(ctx context.Context) {
-	var tasks sync.WaitGroup
-	defer tasks.Wait()
-	tasks.Go(func() { s.sweep(ctx) })
-	policy := s.storage.policy
-	if blobs := s.storage.blobs; blobs != nil {
-		ctx, stop := context.WithCancel(ctx)
-		defer stop()
-		defer context.AfterFunc(s.storage.journal.Context(), stop)()
-		tasks.Go(func() { s.offloader.run(ctx) })
-		if s.offloader.Files != nil {
-			tasks.Go(func() { s.pack(ctx) })
-		}
-		tasks.Go(func() {
-			blobs.Collect(ctx, func() { policy.observe(StageDiscarded) }, func() { policy.observe(StageDeleting) })
-		})
-	}
-	for caches := time.Tick(cacheSweep); ; {
-		select {
-		case now := <-caches:
-			s.mu.Lock()
-			for l := range s.active {
-				if !l.expireCaches(now) {
-					delete(s.active, l)
-				}
-			}
-			s.loader.unloadIdle(min(loadedTime, policy.Idle))
-			s.mu.Unlock()
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // Unload releases the memory of a Store that is no longer used. Stored data is kept.
@@ -180,7 +151,7 @@ func (s *Store) MayWait(room string) bool {
 func (s *Store) Info(q *roomwire.LogRequest) (roomwire.LogAnswer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, err := s.open(q)
+	l, _, err := s.view(q)
 	return s.answer(l, q.Room), err
 }
 
@@ -199,16 +170,20 @@ func (s *Store) Opens(room, check string) bool {
 // Append adds the entries of a batch, skipping those that the log already has from the same writer. On an error it adds
 // none.
 func (s *Store) Append(q *roomwire.LogRequest, user string, body []byte) (roomwire.LogAnswer, error) {
-	return s.append(q, roomwire.LogBatch{Writer: q.Writer, First: q.First, User: user, Body: body}, true)
+	return s.append(q, &roomwire.LogBatch{Writer: q.Writer, First: q.First, User: user, Body: body}, true)
 }
 
 // AppendUnnumbered is Append for a caller that never repeats a request. Such callers share one writer ID, so that they
-// do not evict other writers from the log's table of writers.
-func (s *Store) AppendUnnumbered(q roomwire.LogRequest, user string, body []byte) (roomwire.LogAnswer, error) {
-	return s.append(&q, roomwire.LogBatch{Writer: 1, First: 1, User: user, Body: body}, false)
+// do not evict other writers from the log's table of writers. id is that of the first entry.
+func (s *Store) AppendUnnumbered(
+	q roomwire.LogRequest, user string, body []byte,
+) (answer roomwire.LogAnswer, id string, err error) {
+	b := roomwire.LogBatch{Writer: 1, First: 1, User: user, Body: body}
+	answer, err = s.append(&q, &b, false)
+	return answer, roomwire.FormatEntryID(b.Writer, b.First), err
 }
 
-func (s *Store) append(q *roomwire.LogRequest, b roomwire.LogBatch, numbered bool) (roomwire.LogAnswer, error) {
+func (s *Store) append(q *roomwire.LogRequest, b *roomwire.LogBatch, numbered bool) (roomwire.LogAnswer, error) {
 	count, err := b.Count()
 	if err != nil || len(b.Body) > roomwire.MaxLogBatch {
 		return roomwire.LogAnswer{}, errors.New("an append needs writer, first, and whole entries of at most 8 MiB together")
@@ -225,7 +200,7 @@ func (s *Store) append(q *roomwire.LogRequest, b roomwire.LogBatch, numbered boo
 		if !numbered {
 			b.Writer, b.First = l.nextUnnumbered()
 		}
-		return l.append(b, count, q, s.retention(q.Room))
+		return l.append(*b, count, q, s.retention(q.Room))
 	})
 	if err != nil {
 		return roomwire.LogAnswer{}, s.makeRoom(err)
@@ -283,10 +258,15 @@ func (s *Store) Snapshot(q *roomwire.LogRequest, user string, part []byte) (room
 		if l, err = s.loader.load(q.Room); err != nil || l != nil && l.snapshot.id == q.Snapshot {
 			return err // a repeated request, whose position and secret may be outdated
 		}
-		if l, err = s.open(q); l != nil && l.wants(q) {
+		if l, err = s.open(q); l == nil {
+			return err
+		}
+		unshifted := *q
+		unshifted.Index, _ = l.locate(q.LogPosition)
+		if l.wants(&unshifted) {
 			s.active[l] = true
-			next, err = l.upload(q, user, part, s.retention(q.Room))
-		} else if l != nil {
+			next, err = l.upload(&unshifted, user, part, s.retention(q.Room))
+		} else {
 			l.dropUploads(func(u *upload) bool { return u.id == q.Snapshot })
 		}
 		return err
@@ -313,23 +293,34 @@ func (s *Store) open(q *roomwire.LogRequest) (*log, error) {
 		}
 		at, _ = s.retain(q.Room)
 	}
-	if err := s.storage.journal.Err(); err != nil {
-		return nil, err
-	}
 	var l *log
 	if at != nil {
 		l = at.log
 		l.use()
 	}
-	switch {
-	case l != nil && l.tombstone:
-		return nil, ErrDeleted
-	case q.LogPosition != roomwire.LogPosition{} && (l == nil || !l.has(q.LogPosition)):
-		return nil, ErrLost
-	case l != nil && l.check != q.Check:
-		return nil, ErrWrongSecret
+	if err := s.admit(l, q); err != nil {
+		return nil, err
 	}
 	return l, nil
+}
+
+// admit returns why a request cannot use a log, which is nil if the room has none.
+func (s *Store) admit(l *log, q *roomwire.LogRequest) error {
+	known := q.LogPosition == roomwire.LogPosition{}
+	if l != nil {
+		_, known = l.locate(q.LogPosition)
+	}
+	switch err := s.storage.journal.Err(); {
+	case err != nil:
+		return err
+	case l != nil && l.tombstone:
+		return ErrDeleted
+	case !known:
+		return ErrLost
+	case l != nil && l.check != q.Check:
+		return ErrWrongSecret
+	}
+	return nil
 }
 
 // log returns a room's log if it is in memory, and nil otherwise.
@@ -370,6 +361,9 @@ func (s *Store) restore() (err error) {
 		if s.storage.blobs, err = blob.Open(o.Stream, s.storage.admission, o.Logger); err != nil {
 			return err
 		}
+	}
+	if err := s.storage.erasures.restore(s.storage.journal); err != nil {
+		return err
 	}
 	offloaded, err := restoreSummaries(&s.storage, &s.index)
 	if err != nil {

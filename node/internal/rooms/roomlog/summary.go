@@ -30,6 +30,7 @@ type summary struct {
 type location struct {
 	blob       blob.Ref
 	headerSize int
+	outline    int // the offset of the outline in the header; 0 if the header has none
 }
 
 func summarize(l *log, at location) summary {
@@ -51,7 +52,11 @@ func (x summary) encode() journal.Encoder {
 	e := journal.Encoder{}.Strings(x.Room, x.check).Uint(x.ID).Flags(x.whole, x.tombstone)
 	e = e.Time(x.Written).Time(x.oldest).Uint(x.start)
 	e = e.Uint(uint64(x.Entries)).Uint(uint64(x.EntryBytes)).Uint(uint64(x.SnapshotBytes))
-	return x.blob.Encode(x.byQuota.encode(e).Uint(uint64(x.headerSize)))
+	e = x.blob.Encode(x.byQuota.encode(e).Uint(uint64(x.headerSize)))
+	if x.outline > 0 {
+		e = e.Uint(uint64(x.outline))
+	}
+	return e
 }
 
 func readSummary(d *journal.Decoder) (x summary) {
@@ -63,6 +68,9 @@ func readSummary(d *journal.Decoder) (x summary) {
 	x.Entries, x.EntryBytes, x.SnapshotBytes = int(d.Uint()), int(d.Uint()), int(d.Uint())
 	x.byQuota, x.headerSize = readCharges(d), int(d.Uint())
 	x.blob = blob.ReadRef(d)
+	if d.More() {
+		x.outline = int(d.Uint())
+	}
 	return x
 }
 
@@ -82,73 +90,8 @@ func (x summary) due(s *storage, r destinations.RoomLog) (expired, trimmed bool)
 	switch {
 	case !r.Trim || x.whole || x.SnapshotBytes > 0:
 		return !x.tombstone && s.tooOld(r, x.Written, 0), false
-	case x.Entries == 0:
+	case x.oldest.IsZero():
 		return s.tooOld(r, x.Written, emptyLifetime), false
 	}
 	return false, x.EntryBytes > r.MaxBytes || s.tooOld(r, x.oldest, 0)
-}
-
-// encodeHeader describes a log without its data.
-func encodeHeader(l *log) journal.Encoder {
-	term := uint64(0)
-	first := l.end
-	if l.running {
-		term = l.storage.term
-	}
-	if len(l.batches) > 0 {
-		first = l.batches[0].start
-	}
-	e := journal.Encoder{}.Bytes(encodeLog(l)).Uint(term)
-	for _, part := range l.snapshot.parts {
-		e = e.Strings(part.user).Uint(uint64(part.size))
-	}
-	e = e.Uint(first).Uint(uint64(len(l.batches)))
-	for _, b := range l.batches {
-		e = e.Strings(b.user).Uint(uint64(b.size)).Uint(b.count).Uint(b.writer).Uint(b.first).Time(b.time)
-		e = e.Uint(uint64(b.forOthers))
-	}
-	e = e.Uint(uint64(len(l.writers)))
-	for id, w := range l.writers {
-		e = e.Uint(id).Uint(w.last).Uint(w.index)
-	}
-	return e
-}
-
-// readHeader decodes an offloaded log from its summary and its blob's header. It charges nothing to the budget.
-func readHeader(s *storage, x summary, header []byte) (*log, error) {
-	d := journal.NewDecoder(header)
-	fields := journal.NewDecoder(d.Bytes())
-	l := readLog(s, fields)
-	offset := x.headerSize
-	user := ""
-	next := func() block {
-		if name := d.Bytes(); string(name) != user { // most batches can share the string
-			user = string(name)
-		}
-		b := block{user: user, size: int(d.Uint()), offset: offset}
-		offset += b.size
-		return b
-	}
-	term := d.Uint()
-	l.running = term != 0 && term == s.term
-	l.start = x.start
-	l.offloaded = &offloaded{location: x.location}
-	for i := range l.snapshot.parts {
-		l.snapshot.parts[i] = next()
-		l.snapshot.size += l.snapshot.parts[i].size
-	}
-	l.end = d.Uint()
-	for range d.Count() {
-		b := batch{block: next(), start: l.end, count: d.Uint(), writer: d.Uint(), first: d.Uint(), time: d.Time()}
-		b.forOthers, l.end = int(d.Uint()), b.end()
-		if l.end > l.start {
-			l.batches, l.entryBytes = append(l.batches, b), l.entryBytes+b.charge()
-		}
-	}
-	for range d.Count() {
-		id := d.Uint()
-		l.writers[id] = &writer{last: d.Uint(), index: d.Uint()}
-	}
-	d.Require(fields.Err() == nil && l.id == x.ID && offset == x.blob.Size && l.entryBytes == x.EntryBytes)
-	return l, d.Err()
 }

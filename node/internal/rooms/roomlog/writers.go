@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	minWriters = 1024 // how many of its latest writers a log remembers
-	writerCost = 192
+	minWriters    = 1024 // how many of its latest writers a log remembers
+	writerCost    = 192
+	markedEntries = 32
 )
 
 // A writer records the last entry that a log has from one client, so that a repeated append is stored only once.
@@ -75,9 +76,13 @@ func (all writers) forget(s *storage, id uint64) {
 	delete(all, id)
 }
 
-func (all writers) marks() (marks [][2]uint64) {
+// marks returns each writer's last number. With recent, it leaves out the writers that had stopped well before an index,
+// whose marks would outweigh a read of a few entries. Their next entries then reach that reader through the node.
+func (all writers) marks(recent bool, index uint64) (marks [][2]uint64) {
 	for id, w := range all {
-		marks = append(marks, [2]uint64{id, w.last})
+		if !recent || w.index+markedEntries > index {
+			marks = append(marks, [2]uint64{id, w.last})
+		}
 	}
 	return marks
 }

@@ -1,0 +1,114 @@
+package roomlog
+
+import (
+	"maps"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// Readers up to release 0.5.0 count the entries that they get, and take any jump of the index for a gap. To let them
+// skip erased entries and notices, the node shifts their positions: it lowers the index by the number skipped so far,
+// and adds that number to the run, which those readers take from each answer. A page therefore ends before the next
+// skip. In a log with a secret the index is authenticated, so those readers get unreadable entries instead.
+
+const (
+	maxCatchUps = 4096
+	catchUpTime = 5 * time.Minute
+)
+
+// A catchUp is the state of an earlier release's reader that needs several pages to reach the log's end.
+type catchUp struct {
+	next roomwire.LogPosition // of its next request
+	// goal is the end that its first answer named. The reader keeps asking until it is there, also if entries were
+	// erased meanwhile.
+	goal uint64
+	// end is the shifted end for a log that ends at logEnd. Keeping it saves counting the entries for each page.
+	end, logEnd uint64
+	asked       time.Time
+}
+
+// catchUps holds the readers that are catching up, by sender and room. The Store's lock guards it.
+type catchUps map[[2]string]catchUp
+
+func (all catchUps) expire(now time.Time) {
+	maps.DeleteFunc(all, func(_ [2]string, c catchUp) bool { return now.Sub(c.asked) > catchUpTime })
+}
+
+// shift fits a page to its reader, whose position was shifted by so many indexes.
+func (all catchUps) shift(p *page, l *log, q *roomwire.LogRequest, by uint64) {
+	if p.records || l.check != "" {
+		p.shiftBy(by)
+		return
+	}
+	a := &p.answer
+	p.shiftBy(by + p.dropHidden())
+	key := [2]string{q.Sender, q.Room}
+	c, continues := all[key]
+	continues = continues && c.next == q.LogPosition && a.Index == q.Index
+	if !continues || c.logEnd != l.end {
+		c.end = a.Index + l.visibleAfter(p.after)
+		c.logEnd = l.end
+	}
+	if !continues {
+		c.goal = c.end
+	}
+	if a.Index == c.end && c.end < c.goal { // a gap takes the place of what was erased after the reader began
+		a.Run = l.runs[len(l.runs)-1].id + l.end - c.goal
+		a.Index = c.goal
+		c.end = c.goal
+	}
+	a.End = c.end
+	c.next = roomwire.LogPosition{Run: a.Run, Index: a.Index + p.until - p.after}
+	c.asked = time.Now()
+	a.Marks = nil
+	if q.Marks && c.next.Index == a.End {
+		a.Marks = l.writers.marks(false, 0)
+	}
+	delete(all, key)
+	if c.next.Index < c.goal && !q.Wait && len(all) < maxCatchUps {
+		all[key] = c
+	}
+}
+
+func (p *page) shiftBy(n uint64) {
+	a := &p.answer
+	a.Run += n
+	a.Index = p.after - n
+	a.End -= n
+}
+
+// dropHidden narrows the page to its first run of entries, and returns how many indexes precede that.
+func (p *page) dropHidden() (leading uint64) {
+	first := p.after
+	for p.after < p.until && p.hides(p.after) {
+		p.after++
+	}
+	p.batches = following(p.batches, p.after)
+	p.until = p.after
+	n := 0
+	for ; n < len(p.batches) && p.until >= p.batches[n].start && !p.hides(p.until); n++ {
+		b := &p.batches[n]
+		p.until += b.runLength(p.until-b.start, b.count)
+	}
+	p.batches = p.batches[:n]
+	return p.after - first
+}
+
+// hides reports whether the page has no entry to read just after an index.
+func (p *page) hides(index uint64) bool {
+	b := &following(p.batches, index)[0]
+	return b.hides(index - b.start)
+}
+
+// visibleAfter returns the number of entries to read after an index.
+func (l *log) visibleAfter(index uint64) uint64 {
+	if l.hidden == 0 {
+		return l.end - index
+	}
+	n := l.start - min(index, l.start) // only the cache still has these, and it has no erased entries
+	for _, b := range following(l.batches, index) {
+		n += b.visible(max(index, l.start), l.end)
+	}
+	return n
+}

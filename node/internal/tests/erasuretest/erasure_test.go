@@ -1,0 +1,263 @@
+// Package erasuretest searches the data folders of real nodes for the bytes of erased log entries.
+package erasuretest
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"flag"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/logclient"
+	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
+	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
+	"github.com/hyroute/hyroute/node/server"
+)
+
+const (
+	statedTime = 5 * time.Minute // docs/stored-rooms.md#erasing
+	neighbours = 8
+	scrubbed   = "erased log entries are removed"
+)
+
+var long = flag.Bool("long", false, "use the product's delays, and search the folders of running nodes under load")
+
+var check = testbed.Check
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	roomlog.DefaultPolicy.Idle = 200 * time.Millisecond
+	roomlog.DefaultPolicy.Threshold = 0
+	if !*long {
+		roomlog.DefaultPolicy.ScrubDelay = time.Second
+	}
+	os.Exit(m.Run())
+}
+
+// A site is a single node or a cluster.
+type site struct {
+	t      *testing.T
+	dirs   []string
+	routes []string
+	nodes  []*server.Server
+	log    testbed.Buffer
+}
+
+func newSite(t *testing.T, size int) *site {
+	s := &site{t: t, nodes: make([]*server.Server, size)}
+	for range size {
+		s.dirs = append(s.dirs, t.TempDir())
+	}
+	if size > 1 {
+		s.routes = ports.Reserve(t, size)
+	}
+	t.Cleanup(s.stopAll)
+	return s
+}
+
+// startAll starts the nodes that do not run.
+func (s *site) startAll() {
+	var starts sync.WaitGroup
+	for i, node := range s.nodes {
+		if node == nil {
+			starts.Go(func() { s.start(i) })
+		}
+	}
+	starts.Wait()
+	if s.t.Failed() {
+		s.t.FailNow()
+	}
+}
+
+func (s *site) start(i int) {
+	c := server.Config{Listen: "127.0.0.1:0", DataDir: s.dirs[i], Logger: slog.New(slog.NewTextHandler(&s.log, nil))}
+	if s.routes != nil {
+		c.Cluster = &server.Cluster{Members: s.routes, Listen: s.routes[i], Secret: "a-secret-of-thirty-two-bytes-or-more"}
+		c.ClusterTimeout = timeouts.Short
+	}
+	node, err := server.Start(c)
+	if err != nil {
+		s.t.Error(err)
+	}
+	s.nodes[i] = node
+}
+
+func (s *site) stop(i int) {
+	if s.nodes[i] != nil {
+		s.nodes[i].Close()
+		s.nodes[i] = nil
+	}
+}
+
+func (s *site) stopAll() {
+	var stops sync.WaitGroup
+	for i := range s.nodes {
+		stops.Go(func() { s.stop(i) })
+	}
+	stops.Wait()
+}
+
+func (s *site) owner() (owner int) {
+	testbed.Eventually(s.t, "a node owns the logs", func() bool {
+		owner = slices.IndexFunc(s.nodes, func(n *server.Server) bool { return n != nil && n.Services().Broker != nil })
+		return owner >= 0
+	})
+	return owner
+}
+
+func (s *site) connect() logclient.Client {
+	c, err := logclient.Connect(s.t.Context(), s.nodes[s.owner()].URL())
+	check(s.t, err)
+	s.t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// search returns the files that have the text.
+func (s *site) search(text string) (files []string) {
+	for _, dir := range s.dirs {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // NATS may delete any file meanwhile
+			if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(text)) {
+				files = append(files, path)
+			}
+			return nil
+		})
+	}
+	return files
+}
+
+// awaitIn waits until a stream has the text in so many files.
+func (s *site) awaitIn(stream, text string, count int) {
+	testbed.Eventually(s.t, fmt.Sprint(stream, " has the entry in ", count, " files"), func() bool {
+		found := slices.DeleteFunc(s.search(text), func(path string) bool { return !strings.Contains(path, stream) })
+		return len(found) >= count
+	})
+}
+
+func (s *site) append(c logclient.Client, room string, number int, entry string) {
+	_, err := c.Append(s.t.Context(), room, number, entry)
+	check(s.t, err)
+}
+
+// fill leaves the text in the journal, in a discarded blob and in the present one, among the blobs of other logs.
+func (s *site) fill(c logclient.Client, text string) {
+	for i := range neighbours {
+		s.append(c, fmt.Sprint("other.", i), 1, strings.Repeat(fmt.Sprint(i), 20_000))
+	}
+	s.append(c, "chat", 1, "before")
+	s.append(c, "chat", 2, text)
+	s.awaitIn("_journal", text, len(s.dirs))
+	s.awaitIn("_logs", text, len(s.dirs))
+	after := rand.Text()
+	s.append(c, "chat", 3, after)
+	s.awaitIn("_logs", after, len(s.dirs))
+}
+
+func (s *site) erase(c logclient.Client) {
+	q := roomwire.LogRequest{Do: roomwire.LogErase, Room: "chat", Writer: logclient.Writer, First: 2}
+	answer, _, err := c.Ask(s.t.Context(), q, nil)
+	if err != nil || answer.Erased != 1 {
+		s.t.Fatalf("erased %d: %v", answer.Erased, err)
+	}
+}
+
+// awaitRemoval returns when the bytes must be gone. The short form does not wait for the members' next Raft snapshots,
+// which takes minutes. It stops the members, and they then make one.
+func (s *site) awaitRemoval(text string) {
+	if *long {
+		s.keepBusy(text)
+		return
+	}
+	testbed.Eventually(s.t, "the owner has finished", func() bool { return strings.Contains(s.log.String(), scrubbed) })
+	if len(s.dirs) > 1 {
+		testbed.Eventually(s.t, "each member has purged its streams", func() bool {
+			return !slices.ContainsFunc(s.search(text), func(path string) bool { return !strings.Contains(path, "$SYS") })
+		})
+		s.stopAll()
+	}
+}
+
+// keepBusy appends to another log until the text is gone or its time is over.
+func (s *site) keepBusy(text string) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(s.t.Context(), statedTime)
+	defer cancel()
+	c := s.connect()
+	for number := 1; ctx.Err() == nil && (number%50 != 0 || len(s.search(text)) > 0); number++ {
+		s.append(c, "busy", number, "line")
+		time.Sleep(20 * time.Millisecond)
+	}
+	s.t.Log("searched after", time.Since(began).Round(time.Second))
+}
+
+func (s *site) checkOthersAreWhole() {
+	s.startAll()
+	c := s.connect()
+	for i := range neighbours {
+		got, err := c.Read(s.t.Context(), fmt.Sprint("other.", i))
+		if err != nil || len(got) != 1 || got[0] != strings.Repeat(fmt.Sprint(i), 20_000) {
+			s.t.Errorf("log %d has %.9q: %v", i, got, err)
+		}
+	}
+	if got, err := c.Read(s.t.Context(), "chat"); err != nil || len(got) != 2 || got[0] != "before" {
+		s.t.Errorf("the chat has %q: %v", got, err)
+	}
+}
+
+func TestErasedBytesLeaveTheFolders(t *testing.T) {
+	for name, c := range map[string]struct {
+		size int
+		// erase returns with all nodes running.
+		erase func(*site, logclient.Client)
+	}{
+		"single":                  {1, (*site).erase},
+		"single with a restart":   {1, eraseAndRestart},
+		"cluster":                 {3, (*site).erase},
+		"cluster with one absent": {3, eraseWithoutOneMember},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if c.size > 1 && testing.Short() || name == "cluster with one absent" && !*long {
+				t.Skip("waits for elections, or for the member's return")
+			}
+			t.Parallel()
+			s := newSite(t, c.size)
+			s.startAll()
+			client := s.connect()
+			text := rand.Text() // no compression can hide it
+			s.fill(client, text)
+			c.erase(s, client)
+			s.awaitRemoval(text)
+			if files := s.search(text); len(files) > 0 {
+				t.Fatalf("the erased entry is in %q\n%s", files, s.log.String())
+			}
+			s.checkOthersAreWhole()
+		})
+	}
+}
+
+func eraseAndRestart(s *site, c logclient.Client) {
+	s.erase(c)
+	s.stopAll()
+	s.startAll()
+}
+
+// eraseWithoutOneMember brings the member back after the others have scrubbed their files.
+func eraseWithoutOneMember(s *site, c logclient.Client) {
+	s.stop((s.owner() + 1) % len(s.nodes))
+	s.erase(c)
+	for !strings.Contains(s.log.String(), "members are away") {
+		time.Sleep(time.Second)
+	}
+	s.startAll()
+}
