@@ -4,7 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
 )
@@ -36,6 +38,18 @@ func TestSecretRooms(t *testing.T) {
 		for _, build := range []testbed.Build{release, current} {
 			n := build.StartNode(t, "--config", config)
 			run(t, current.Root, "node", "compat/secret-rooms.mjs", release.Path("web/dist"), n.URL())
+		}
+	})
+}
+
+// TestHistory pages and erases in logs that a release has stored, beside that release's reader.
+func TestHistory(t *testing.T) {
+	eachRelease(t, "0.3.0", func(t *testing.T, release, current testbed.Build) {
+		dir := t.TempDir()
+		for i, build := range []testbed.Build{release, current} {
+			n := build.StartNode(t, "--data", dir, "--room-grace", "500ms")
+			run(t, current.Root, "node", "compat/history.mjs", release.Path("web/dist"), n.URL(), []string{"write", "check"}[i])
+			check(t, n.Stop(syscall.SIGTERM, time.Minute))
 		}
 	})
 }

@@ -35,7 +35,7 @@ export type { ListenOptions, RequestOptions, SendOptions, Sent } from "./base/op
 export type { Store } from "./storage/store.ts";
 export type { AcceptOptions, IncomingStream, StreamOptions, StreamProgress, StreamSent, StreamSource, StreamTarget } from "./layers/streams/types.ts";
 export type { JoinOptions, LeaveReason, Member, Room, RoomEvents, RoomMessage, RoomSendOptions } from "./layers/rooms/types.ts";
-export type { RoomLog, RoomLogInfo, RoomLogItem, RoomLogOptions, RoomLogReadOptions } from "./layers/rooms/stored/types.ts";
+export type { RoomLog, RoomLogEntry, RoomLogInfo, RoomLogItem, RoomLogOptions, RoomLogReadOptions } from "./layers/rooms/stored/types.ts";
 export type { DirectFailure } from "./transport/direct-failure.ts";
 export type { Encryption } from "./transport/privacy.ts";
 export type { Token } from "./transport/login.ts";

@@ -17,7 +17,8 @@ import type { Listener } from "./api/inbox.ts";
 import type { Restored } from "./storage/saved-session.ts";
 import type { Untyped } from "./base/message.ts";
 import type { AddressIn, AddressOf, EndpointName, IfMatching, MessageAt, NameIn, ProgressFrom } from "./api/schema.ts";
-import type { RegisteredAs, ResponseFrom, RoomState, RoomValue, TopicsMatching, ValueIn, ValueTo } from "./api/schema.ts";
+import type { RegisteredAs, ResponseFrom, RoomEntry, RoomState, RoomValue } from "./api/schema.ts";
+import type { TopicsMatching, ValueIn, ValueTo } from "./api/schema.ts";
 import type { Policy } from "./base/policy.ts";
 import { explain, type Explanation, givePolicy } from "./core/questions.ts";
 import { localClock } from "./core/rules.ts";
@@ -129,7 +130,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   async join<State = unknown, Name extends NameIn<App, "rooms"> = NameIn<App, "rooms">>(
     name: Name,
     options?: JoinOptions<RoomState<App, Name, State>>,
-  ): Promise<Room<RoomState<App, Name, State>, RoomValue<App, Name>>> {
+  ): Promise<Room<RoomState<App, Name, State>, RoomValue<App, Name>, RoomEntry<App, Name>>> {
     const client = this.#client;
     client.watchPage();
     return client.layers.rooms().join(name, options) as Promise<Room<Untyped>>;

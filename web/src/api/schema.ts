@@ -69,6 +69,8 @@ export interface RoomSchema {
   message?: unknown;
   /** The state of each member. `join` does not demand it, so include `undefined` unless every join passes one. */
   state?: unknown;
+  /** The value of each entry in the room's log. */
+  entry?: unknown;
 }
 
 /** What an endpoint receives and answers. A field that is left out stays untyped. */
@@ -165,6 +167,9 @@ export type RoomState<App, Name, Otherwise = unknown> = FieldOf<ValueIn<App, "ro
 
 /** The value of a room's messages. */
 export type RoomValue<App, Name> = FieldOf<ValueIn<App, "rooms", Name>, "message", Untyped>;
+
+/** The value of the entries in a room's log. */
+export type RoomEntry<App, Name> = FieldOf<ValueIn<App, "rooms", Name>, "entry", Untyped>;
 
 /** The address of the endpoint with this name, in any domain. */
 export type Address<Name extends string> = Name extends `${string}://${string}` ? Name : `hyperty://${string}/${Name}`;

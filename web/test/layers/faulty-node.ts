@@ -141,6 +141,8 @@ export interface StoredEntry {
   writer: number;
   first: number;
   entry: Bytes;
+  /** `entry` is the proof of its erasure. */
+  erased?: boolean;
 }
 
 export interface StoredSnapshot {
@@ -164,6 +166,8 @@ export class MemoryLog {
   readonly seen = { entries: [] as StoredEntry[], snapshots: [] as StoredSnapshot[] };
   /** Reads that follow the log, and that the test answers. */
   readonly reads: ((change: (page: Page) => Page) => void)[] = [];
+  /** If set, the log serves finds, erasures and reads from the end, with the entries that this returns. */
+  history: ((entries: StoredEntry[]) => StoredEntry[]) | undefined;
   holdsReads = false;
   full = false;
   /** Like a node of 0.3.0, it tells no position after an append, and knows no `tail`. */
@@ -197,6 +201,12 @@ export class MemoryLog {
   #answer(q: Fields, payload: Bytes, change: (page: Page) => Page): Bytes {
     const info = { id: this.id, durable: true, maxBytes: 1 << 20, snapshotBytes: 0 };
     const run = this.#runs.length - 1;
+    const version = this.history && 3;
+    if (this.history && q.do !== "append") {
+      const { records, ...head } = this.#answerFromHistory(q, payload, this.history([...this.entries]));
+      const encoded = records.flatMap((record) => [numbers(Number(!!record.erased), 0), encodeEntry(record)]);
+      return encodeRequest({ info, run, version, ...head }, concat(encoded));
+    }
     if (q.do === "read") {
       const tail = q.tail && !this.released;
       const { index, entries, marks, snapshot } = change(this.#page(q.index ?? 0, tail));
@@ -216,7 +226,17 @@ export class MemoryLog {
       for (const list of [this.entries, this.seen.entries]) list.push(entry);
     }
     const position = q.do === "append" && !this.released && { run, index: this.entries.length };
-    return encodeRequest({ info, offset: q.size, ...position }, new Uint8Array());
+    return encodeRequest({ info, version, offset: q.size, ...position }, new Uint8Array());
+  }
+
+  #answerFromHistory(q: Fields, payload: Bytes, all: StoredEntry[]): Fields & { records: StoredEntry[] } {
+    const named = all.filter(({ writer, first }) => writer === q.writer && first === q.first);
+    if (q.do === "erase") Object.assign(named[0]!, { entry: payload, erased: true });
+    if (q.do !== "read") return { records: q.do === "find" ? named : [], erased: 1 };
+    const end = q.run ? q.index : all.length;
+    let index = end;
+    for (let wanted = q.last; index > 0 && wanted > 0; index--) if (!all[index - 1]!.erased) wanted--;
+    return { records: all.slice(index, end), index, end, partial: index > 0 };
   }
 
   #page(asked: number, tail: boolean): Page {

@@ -96,6 +96,7 @@ const rows = [
   ["join a room with a member", 2, joinMember],
   ["join, and read a snapshot and an entry", 3, (s) => readLog(s, text)],
   ["join, and read a small log", 3, (s) => readLog(s, "summary")],
+  ["the last entries, after a later join", 1, readLast],
   ["stored document, nobody there", 2, syncAlone],
   ["a further document", 1, syncFurther],
   ["stored document with a member: text shown", 2, showText],
@@ -133,6 +134,19 @@ async function readLog(s, snapshot) {
     const types = [];
     for await (const { type } of log.read({ follow: false })) types.push(type);
     assert.deepEqual(types, ["snapshot", "entry", "current"]);
+  });
+}
+
+/** @param {Scene} s */
+async function readLast(s) {
+  const written = await (await s.join(s.near)).openLog({ live: false });
+  await Promise.all(["first", "second"].map((line) => written.append(line)));
+  const room = await s.join(await s.far());
+  await s.count(async () => {
+    const log = await room.openLog({ last: 1 });
+    const seen = [];
+    for await (const { type, value } of log.read({ last: 1, follow: false })) seen.push(value ?? type);
+    assert.deepEqual(seen, ["second", "current"]);
   });
 }
 

@@ -5,4 +5,5 @@
  */
 export { useRoomEvent, useRuntimeEvent } from "./use-event.ts";
 export { type UseRoomOptions, type UseRoomResult, useRoom } from "./use-room.ts";
+export { type UseRoomLogOptions, type UseRoomLogResult, useRoomLog } from "./use-room-log.ts";
 export { type UseRuntimeOptions, type UseRuntimeResult, useRuntime } from "./use-runtime.ts";

@@ -1,5 +1,5 @@
 import { useCallback, useEffect, useRef, useState, useSyncExternalStore } from "react";
-import type { NameIn, RoomState, RoomValue } from "../../api/schema.ts";
+import type { NameIn, RoomEntry, RoomState, RoomValue } from "../../api/schema.ts";
 import type { Untyped } from "../../base/message.ts";
 import { badOption } from "../../base/options.ts";
 import type { HyrouteError, JoinOptions, Member, Room, Runtime } from "../../index.ts";
@@ -11,9 +11,9 @@ import { useResource } from "./use-resource.ts";
 export type UseRoomOptions<State> = Omit<JoinOptions<State>, "signal">;
 
 /** The result of `useRoom`. */
-export interface UseRoomResult<State, Value = Untyped> {
+export interface UseRoomResult<State, Value = Untyped, Entry = Untyped> {
   /** Undefined until the room is joined. */
-  readonly room: Room<State, Value> | undefined;
+  readonly room: Room<State, Value, Entry> | undefined;
   /** All members, including this one. */
   readonly members: readonly Member<State>[];
   /** `members` without this one. */
@@ -52,7 +52,7 @@ export function useRoom<State = unknown, App = Untyped, Name extends NameIn<App,
   runtime: Runtime<App> | null | undefined,
   name: Name | null | undefined,
   options?: UseRoomOptions<RoomState<App, Name, State>>,
-): UseRoomResult<RoomState<App, Name, State>, RoomValue<App, Name>>;
+): UseRoomResult<RoomState<App, Name, State>, RoomValue<App, Name>, RoomEntry<App, Name>>;
 export function useRoom<State>(
   runtime: Runtime | null | undefined,
   name: string | null | undefined,

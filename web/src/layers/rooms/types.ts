@@ -102,7 +102,7 @@ export interface RoomSendOptions {
 }
 
 /** A membership in a room. Each sender's messages reach each member once and in order, or the member gets `gap`. */
-export interface Room<State = unknown, Value = Untyped> {
+export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   /** The name that was passed to `join`. */
   readonly name: string;
   /** This member. */
@@ -197,7 +197,7 @@ export interface Room<State = unknown, Value = Untyped> {
    * }
    * ```
    */
-  openLog(options?: RoomLogOptions): Promise<RoomLog>;
+  openLog(options?: RoomLogOptions): Promise<RoomLog<Entry>>;
   /**
    * Adds an event handler and returns a function that removes it.
    *

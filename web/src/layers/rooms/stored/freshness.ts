@@ -49,11 +49,20 @@ export class Freshness {
 
   /** Undefined if the entry is unreadable, repeated or overtaken. `missed` says that its predecessor is missing. */
   open(writer: number, number: number, entry: Bytes): { content: Bytes; missed: boolean } | undefined {
-    const { last = 0, exact = this.#complete } = this.#marks.get(writer % keys) ?? {};
-    const content = number > last ? this.#envelopes.openEntry(writer, number, entry) : undefined;
+    const content = this.isNew(writer, number) ? this.#envelopes.openEntry(writer, number, entry) : undefined;
     if (!content) return undefined;
-    const hole = exact && writer >= firstChainedWriter ? number - 1 - last : 0;
+    const hole = this.holeBefore(writer, number);
     return { content, missed: hole > 0 && hole > this.#envelopes.skippedBefore(writer, number, entry, content) };
+  }
+
+  isNew(writer: number, number: number): boolean {
+    return number > (this.#marks.get(writer % keys)?.last ?? 0);
+  }
+
+  /** How many numbers a new entry must vouch for. */
+  holeBefore(writer: number, number: number): number {
+    const { last = 0, exact = this.#complete } = this.#marks.get(writer % keys) ?? {};
+    return exact && writer >= firstChainedWriter ? number - 1 - last : 0;
   }
 
   /** Notes that the application gets an entry. */

@@ -9,8 +9,9 @@ import { Cursor } from "./cursor.ts";
 import { Freshness } from "./freshness.ts";
 import { type LogService, type ReadAhead, type ReadRequest, readRequest } from "./service.ts";
 import { sizeOf } from "./sharing.ts";
-import type { RoomLogItem } from "./types.ts";
-import { type Answer, type Batch, type Envelopes, readBatches } from "./wire.ts";
+import type { RoomLogEntry, RoomLogItem } from "./types.ts";
+import { type Boundary, boundaries, boundaryOf, logStart, type Window } from "./window.ts";
+import { type Answer, type Batch, type Envelopes, entryId, kinds, type LogRecord, readRecords } from "./wire.ts";
 
 // Between reads, while the members' own entries come first anyway.
 const idlePause = 500;
@@ -33,13 +34,28 @@ export interface EarlyBatch extends Batch {
   readonly path: Path;
 }
 
+type Arrival = Pick<RoomLogEntry, "stored" | "path" | "time">;
+
+/** What one call of `read` asks for. */
+export interface ReadPlan {
+  /** Undefined without the option `after`. */
+  readonly after: Cursor | undefined;
+  readonly window: Window;
+  readonly follow: boolean;
+  readonly signal: AbortSignal | undefined;
+}
+
 /** Merges what the node has stored with what comes straight from the members. */
 export class LogReader {
   readonly #context: ReaderContext;
   readonly #follow: boolean;
   readonly #signal: AbortSignal | undefined;
   readonly #freshness: Freshness;
+  readonly #window: Window;
   #cursor: Cursor;
+  // The application has entries, or a snapshot, from before what the reader yields itself.
+  #hasEarlier: boolean;
+  #emitted = false;
   #early: EarlyBatch[] = [];
   #earlyBytes = 0;
   // The index at which the reader is current. Undefined before the first answer.
@@ -53,17 +69,13 @@ export class LogReader {
   #changed = false;
   #resume: (() => void) | undefined;
 
-  constructor(
-    context: ReaderContext,
-    cursor: Cursor,
-    follow: boolean,
-    signal: AbortSignal | undefined,
-    ahead?: ReadAhead,
-  ) {
+  constructor(context: ReaderContext, { after, window, follow, signal }: ReadPlan, ahead?: ReadAhead) {
     this.#context = context;
     this.#ahead = ahead;
-    this.#cursor = cursor;
-    this.#freshness = new Freshness(context.envelopes, cursor);
+    this.#cursor = after ?? new Cursor();
+    this.#hasEarlier = !!after;
+    this.#window = window;
+    this.#freshness = new Freshness(context.envelopes, this.#cursor);
     this.#follow = follow;
     this.#signal = signal;
   }
@@ -83,6 +95,7 @@ export class LogReader {
   };
 
   async *items(): AsyncGenerator<RoomLogItem> {
+    if (this.#window.until?.index === 0) return;
     const forget = this.#signal && onAbort(this.#signal, this.wake);
     this.#context.readers.add(this);
     try {
@@ -92,6 +105,7 @@ export class LogReader {
         const fetched = this.#fetched;
         for (const item of fetched ? this.#readAnswer(fetched()) : this.#readEarly()) {
           if (!this.#proceeds()) return;
+          this.#noteEmitted(item);
           yield item;
         }
         if (this.#current && !this.#follow) return;
@@ -106,6 +120,13 @@ export class LogReader {
       this.#context.readers.delete(this);
       forget?.();
     }
+  }
+
+  /** The first item leads to the page before, whose reader continues the checks of this one. */
+  #noteEmitted(item: RoomLogItem): void {
+    const { firsts } = this.#window;
+    if (firsts && !this.#emitted) boundaries.set(item, { ...boundaryOf(item)!, firsts });
+    this.#emitted = true;
   }
 
   /** A reader that has an end must not seem to have reached it. */
@@ -133,7 +154,7 @@ export class LogReader {
   async #request(): Promise<Answer> {
     const { service, live } = this.#context;
     const marks = live && this.#follow && !this.#cursor.hasMarks;
-    const read = readRequest(this.#cursor, marks, this.#current && !marks);
+    const read = this.#nextRequest(marks);
     const wanted = (): boolean => !this.#ended;
     for (;;) {
       const answer = this.#takeAhead(read) ?? (await service.call(read, undefined, wanted));
@@ -151,6 +172,12 @@ export class LogReader {
     }
   }
 
+  #nextRequest(marks: boolean): ReadRequest {
+    const { size, until } = this.#window;
+    if (size > 0 && this.#goal === undefined) return { ...readRequest(until ?? logStart, marks, false), last: size };
+    return { ...readRequest(this.#cursor, marks, this.#current && !marks), until: until && this.#goal };
+  }
+
   /** Returns the snapshot, and keeps the entries behind it as the answer to the next read. */
   #splitTail(answer: Answer, marks: boolean): Answer {
     const { run = 0, index = 0, info, payload } = answer;
@@ -159,59 +186,126 @@ export class LogReader {
     return { ...answer, payload: payload.subarray(0, info.snapshotBytes) };
   }
 
-  #takeAhead({ run, index, marks }: ReadRequest): Answer | undefined {
+  #takeAhead({ run, index, marks, last }: ReadRequest): Answer | undefined {
     const { request, answer } = this.#ahead ?? {};
     this.#ahead = undefined;
-    return request?.run === run && request.index === index && request.marks === marks ? answer : undefined;
+    const isSame = request?.run === run && request.index === index && request.last === last;
+    return isSame && (request.marks || !marks) ? answer : undefined;
   }
 
-  *#readAnswer({ run = 0, index = 0, end = 0, snapshot, marks = [], payload }: Answer): Generator<RoomLogItem> {
-    const { envelopes, live, port } = this.#context;
-    this.#goal ??= end;
+  *#readAnswer(answer: Answer): Generator<RoomLogItem> {
+    const { end = 0, marks = [] } = answer;
+    const { live, port } = this.#context;
+    if (this.#goal === undefined) this.#begin(answer);
     let known = false;
-    if (snapshot) {
-      const opened = envelopes.openSnapshot(index, payload);
-      const cursor = Cursor.parse(opened?.position);
-      const usable = cursor && this.#freshness.restart(this.#cursor, cursor);
-      if (usable) this.#cursor = cursor;
-      else this.#freshness.skipped();
-      this.#cursor.run = run;
-      this.#cursor.skipTo(usable ? index : Math.max(index, this.#cursor.index));
-      yield this.#decode(usable ? opened!.content : undefined, { type: "snapshot" });
-    } else {
-      const cursor = this.#cursor;
-      const wantsMarks = live && !cursor.hasMarks;
-      cursor.run = run;
-      if (index > cursor.index) {
-        cursor.skipTo(index);
-        this.#freshness.skipped();
-        yield { type: "gap", position: this.#position };
-      }
-      known = payload.length > 0;
-      for (const batch of readBatches(payload))
-        for (const [i, entry] of batch.entries.entries()) {
-          const early = cursor.cameEarly(batch.writer, batch.first + i);
-          known &&= early;
-          if (early) cursor.takeStored(batch.writer, batch.first + i);
-          else yield* this.#readStored(batch, batch.first + i, entry);
-        }
-      if (wantsMarks && cursor.index === end) cursor.setMarks(marks);
+    if (answer.snapshot) yield this.#readSnapshot(answer);
+    else {
+      const wantsMarks = live && !this.#cursor.hasMarks;
+      known = yield* this.#readRecords(answer);
+      if (wantsMarks && this.#cursor.index === end) this.#cursor.setMarks(marks);
     }
-    if (!this.#current && this.#cursor.index >= this.#goal) {
+    if (!this.#current && this.#cursor.index >= this.#goal!) {
       this.#current = true;
-      yield { type: "current", position: this.#position };
+      if (this.#window.lacksEntries) yield this.#gap(this.#emitted ? this.#cursor : logStart);
+      if (!this.#window.until) yield { type: "current", position: this.#position };
     }
     this.#fetching = false;
     this.#fetched = undefined;
     if (known && this.#cursor.index === end) this.#endPause = port.after(idlePause, () => this.#stopPause());
   }
 
-  *#readStored(batch: Batch, number: number, entry: Bytes): Generator<RoomLogItem> {
-    const { content, missed } = this.#freshness.open(batch.writer, number, entry) ?? {};
-    if (missed) yield { type: "gap", position: this.#position };
-    this.#cursor.takeStored(batch.writer, number);
-    if (content) this.#freshness.take(batch.writer, number, true);
-    yield this.#entry(batch, content, true, "relay");
+  /** Takes from the first answer where the reader starts and ends. */
+  #begin({ index = 0, end = 0, partial }: Answer): void {
+    this.#goal = end;
+    if (this.#window.size === 0 || !partial || index === 0) return;
+    this.#window.partial = true;
+    this.#cursor.skipTo(index);
+    this.#freshness.skipped();
+  }
+
+  #readSnapshot({ run = 0, index = 0, payload }: Answer): RoomLogItem {
+    const opened = this.#context.envelopes.openSnapshot(index, payload);
+    const cursor = Cursor.parse(opened?.position);
+    const usable = cursor && this.#freshness.restart(this.#cursor, cursor);
+    if (usable) this.#cursor = cursor;
+    else this.#freshness.skipped();
+    this.#cursor.run = run;
+    this.#cursor.skipTo(usable ? index : Math.max(index, this.#cursor.index));
+    this.#hasEarlier = true;
+    this.#window.cut = true;
+    const item = this.#decode(usable ? opened!.content : undefined, { type: "snapshot" });
+    boundaries.set(item, logStart);
+    return item;
+  }
+
+  /** Returns whether the answer had entries, and all of them had come early. */
+  *#readRecords(answer: Answer): Generator<RoomLogItem, boolean> {
+    const { run = 0, index = 0 } = answer;
+    const cursor = this.#cursor;
+    cursor.run = run;
+    if (index > cursor.index) {
+      cursor.skipTo(index);
+      this.#freshness.skipped();
+      this.#window.cut = true;
+      yield this.#gap(logStart);
+    }
+    let known = answer.payload.length > 0;
+    for (const record of readRecords(answer)) {
+      const { kind, writer, first } = record;
+      cursor.index += record.skipped;
+      if (kind === kinds.entries) this.#window.count += record.entries.length;
+      for (const [i, entry] of record.entries.entries()) {
+        const early = kind !== kinds.notices && cursor.cameEarly(writer, first + i);
+        known &&= early;
+        if (early) cursor.takeStored(writer, first + i);
+        else if (kind === kinds.entries) yield* this.#readStored(record, first + i, entry);
+        else if (kind === kinds.erased) yield* this.#readErased(writer, first + i, entry);
+        else yield* this.#readNotice(writer, first + i, entry);
+      }
+    }
+    return known;
+  }
+
+  *#readStored(record: LogRecord, number: number, entry: Bytes): Generator<RoomLogItem> {
+    const { writer } = record;
+    const opened = this.#window.admits(writer, number) ? this.#freshness.open(writer, number, entry) : undefined;
+    const { content, missed } = opened ?? {};
+    if (missed) yield this.#gap(this.#cursor);
+    this.#cursor.takeStored(writer, number);
+    if (content)
+      this.#take(writer, number, () => this.#context.envelopes.skippedBefore(writer, number, entry, content));
+    yield this.#entry(record, number, content, { stored: true, path: "relay", time: record.time });
+  }
+
+  /** Passes over an erased entry. With a secret, it yields a gap unless a member has proven the erasure. */
+  *#readErased(writer: number, number: number, proof: Bytes): Generator<RoomLogItem> {
+    const skipped = this.#context.envelopes.openProof(writer, number, proof);
+    const isNew = this.#freshness.isNew(writer, number) && this.#window.admits(writer, number);
+    // Without a proof, the one gap stands for all that may be missing here.
+    const hole = skipped ?? number;
+    if (isNew && this.#freshness.holeBefore(writer, number) > hole) yield this.#gap(this.#cursor);
+    this.#cursor.takeStored(writer, number);
+    if (isNew) this.#take(writer, number, () => hole);
+    if (skipped === undefined) yield { type: "gap", id: entryId(writer, number), position: this.#position };
+  }
+
+  *#readNotice(writer: number, number: number, proof: Bytes): Generator<RoomLogItem> {
+    this.#cursor.index++;
+    if (!this.#hasEarlier && this.#cursor.index <= this.#goal!) return; // erased before this reader could get it
+    const proven = this.#context.envelopes.openProof(writer, number, proof) !== undefined;
+    yield { type: proven ? "erased" : "gap", id: entryId(writer, number), position: this.#position };
+  }
+
+  #take(writer: number, number: number, skipped: () => number): void {
+    this.#freshness.take(writer, number, true);
+    if (!this.#current) this.#window.take(writer, number, skipped);
+  }
+
+  /** A gap that has no index of its own. */
+  #gap({ run, index }: Boundary): RoomLogItem {
+    const item = { type: "gap", position: this.#position } as const;
+    boundaries.set(item, { run, index });
+    return item;
   }
 
   *#readEarly(): Generator<RoomLogItem> {
@@ -229,7 +323,7 @@ export class LogReader {
         if (!content || missed) break;
         cursor.takeEarly(writer, number);
         this.#freshness.take(writer, number, false);
-        yield this.#entry(batch, content, false, batch.path);
+        yield this.#entry(batch, number, content, { stored: false, path: batch.path, time: undefined });
       }
     }
     if (kept.length === 0) return;
@@ -248,8 +342,10 @@ export class LogReader {
     this.wake();
   }
 
-  #entry({ writer, user }: Batch, content: Bytes | undefined, stored: boolean, path: Path): RoomLogItem {
-    return this.#decode(content, { type: "entry", user, own: writer === this.#context.ownWriter, stored, path });
+  #entry({ writer, user }: Batch, number: number, content: Bytes | undefined, arrival: Arrival): RoomLogItem {
+    const { stored, path, time } = arrival;
+    const own = writer === this.#context.ownWriter;
+    return this.#decode(content, { type: "entry", id: entryId(writer, number), user, time, own, stored, path });
   }
 
   #decode(content: Bytes | undefined, fields: object): RoomLogItem {

@@ -11,9 +11,10 @@ import type { Membership } from "../membership.ts";
 import { labelOf } from "../registration.ts";
 import { Secret } from "../secret.ts";
 import { Cursor } from "./cursor.ts";
+import { erase } from "./erase.ts";
 import type { FirstRead } from "./first-read.ts";
 import { type EarlyBatch, LogReader, type ReaderContext } from "./reader.ts";
-import { LogService, type ReadAhead } from "./service.ts";
+import { LogService, type ReadAhead, readRequest } from "./service.ts";
 import { addressSuffix, Sharing } from "./sharing.ts";
 import type {
   AppendTerms,
@@ -24,11 +25,14 @@ import type {
   RoomLogReadOptions,
   SnapshotTerms,
 } from "./types.ts";
-import { type Answer, type Batch, Envelopes, maxEntry, randomId, readBatches, snapshotPart } from "./wire.ts";
+import { boundaryOf, logStart, Window } from "./window.ts";
+import { type Answer, type Batch, Envelopes, historyVersion, maxEntry, parseEntryId, randomId, readBatches, snapshotPart, termsVersion } from "./wire.ts";
 import { Writer } from "./writer.ts";
 
 // No member sends entries to this address.
 const backgroundSuffix = "-reader";
+// For so many milliseconds, the last entries that came with the opening may stand in for a read.
+const openingLifetime = 1000;
 
 /** Implements `Room.openLog`. */
 export async function openLog(
@@ -38,7 +42,8 @@ export async function openLog(
   o: RoomLogOptions,
   first?: FirstRead,
 ): Promise<RoomLog> {
-  checkOptions("log option", o, ["live", "trim", "background"], ["deadline", "signal"]);
+  checkOptions("log option", o, ["live", "trim", "background"], ["last", "deadline", "signal"]);
+  checkLast(o.last);
   const label = labelOf(name);
   const deadline = duration("deadline", o.deadline) ?? defaultDeadline;
   const { departure } = membership;
@@ -49,7 +54,7 @@ export async function openLog(
   departure[slot] = parts;
   try {
     const { info } = await within(port, { label, deadline, signal: o.signal }, (ended) =>
-      Promise.race([ended, parts.open(o.background ? undefined : first)]),
+      Promise.race([ended, o.last ? parts.openWithLast(o.last) : parts.open(o.background ? undefined : first)]),
     );
     const text = `${label}: the node keeps the log only in memory; start it with --data to store it`;
     if (!info.durable && !o.background) port.warn({ code: "log-in-memory", text });
@@ -71,11 +76,11 @@ class LogParts implements LogPart, ReaderContext {
   readonly writer: Writer;
   readonly ownWriter: number;
   readonly readers = new Set<LogReader>();
-  /** For the first reader. */
-  ahead: ReadAhead | undefined;
   readonly #membership: Membership;
   readonly #endpoint: Endpoint;
   readonly #sharing: Sharing;
+  #ahead: ReadAhead | undefined;
+  #aheadUntil = Infinity;
 
   constructor(port: Port, name: string, membership: Membership, options: RoomLogOptions) {
     const { live = true, trim = true, background } = options;
@@ -99,8 +104,24 @@ class LogParts implements LogPart, ReaderContext {
     const posted = first?.take();
     const answer = posted && (await this.service.adopt(posted));
     if (!first || !answer) return this.service.call({ do: "info" });
-    this.ahead = first.request && { request: first.request, answer };
+    this.#ahead = first.request && { request: first.request, answer };
     return answer;
+  }
+
+  /** Opens the log with a read of its last entries, which a reader may take over for a short time. */
+  async openWithLast(last: number): Promise<Answer> {
+    const request = { ...readRequest(logStart, this.live, false), last };
+    const answer = await this.service.call(request);
+    this.#ahead = { request, answer };
+    this.#aheadUntil = this.port.now() + openingLifetime;
+    return answer;
+  }
+
+  /** Returns the answer that has opened the log, once. A change of the log calls this too, so that reads show it. */
+  takeAhead(): ReadAhead | undefined {
+    const ahead = this.#ahead;
+    this.#ahead = undefined;
+    return this.port.now() <= this.#aheadUntil ? ahead : undefined;
   }
 
   rejoined(): void {
@@ -151,7 +172,7 @@ class OpenLog implements RoomLog {
   }
 
   get extended(): boolean {
-    return this.#parts.service.version >= 2;
+    return this.#parts.service.version >= termsVersion;
   }
 
   get uncheckedSnapshot(): number {
@@ -166,20 +187,20 @@ class OpenLog implements RoomLog {
     return this.#parts.writer.pending;
   }
 
-  append(value: unknown): Promise<void> {
+  append(value: unknown): Promise<string> {
     return this.appendWith(value);
   }
 
   // Not async: appends that are pending when the room ends must not become unhandled rejections.
-  appendWith(value: unknown, terms?: AppendTerms): Promise<void> {
+  appendWith(value: unknown, terms?: AppendTerms): Promise<string> {
     const { writer, label } = this.#parts;
     const checked = (content: Bytes): Bytes => {
       if (content.length - 1 <= maxEntry) return content;
       throw new HyrouteError("too-big", `${label}: the entry has ${content.length - 1} bytes; the limit is 8 MiB`);
     };
     try {
-      this.#checkOpen();
-      if (terms?.create) this.#checkExtended("initial content");
+      this.#beginChange();
+      if (terms?.create) this.#checkVersion(termsVersion, "initial content");
       if (this.#membership.roster.self.readOnly)
         throw new HyrouteError("refused", `${label}: this member is read-only`, { reason: "read-only" });
       if (writer.full)
@@ -192,12 +213,31 @@ class OpenLog implements RoomLog {
   }
 
   read(options: RoomLogReadOptions = {}): AsyncIterable<RoomLogItem> {
-    checkOptions("read option", options, ["follow"], ["after", "signal"]);
-    const { after, follow = true, signal } = options;
-    const cursor = after === undefined ? new Cursor() : cursorAt("after", after);
-    const { ahead } = this.#parts;
-    this.#parts.ahead = undefined;
-    return new LogReader(this.#parts, cursor, follow, signal, ahead).items();
+    checkOptions("read option", options, ["follow"], ["after", "last", "before", "signal"]);
+    const { after, last, before, follow = true, signal } = options;
+    checkLast(last);
+    if (last && after !== undefined) throw badOption("after", "left out with last", after);
+    if (!last && before !== undefined) throw badOption("last", "given with before", last);
+    if (last) this.#checkVersion(historyVersion, "reading the last entries");
+    const until = before === undefined ? undefined : boundaryOf(before);
+    if (before !== undefined && !until) throw badOption("before", "an item that read() has yielded", before);
+    const plan = {
+      after: after === undefined ? undefined : cursorAt("after", after),
+      window: new Window(last ?? 0, until, this.#parts.envelopes.sealed),
+      follow: follow && !until,
+      signal,
+    };
+    return new LogReader(this.#parts, plan, this.#parts.takeAhead()).items();
+  }
+
+  async erase(id: string): Promise<boolean> {
+    const target = parseEntryId(id);
+    if (!target) throw badOption("id", "the ID of an entry", id);
+    this.#beginChange();
+    this.#checkVersion(historyVersion, "erasing");
+    const { writer } = this.#parts;
+    if (target.writer === writer.id) await writer.flush();
+    return erase(this.#parts, target);
   }
 
   snapshot(position: string, value: unknown): Promise<boolean> {
@@ -207,8 +247,8 @@ class OpenLog implements RoomLog {
   async snapshotWith(position: string, value: unknown, { secret, ...terms }: SnapshotTerms): Promise<boolean> {
     const { service, port } = this.#parts;
     const { run, index } = cursorAt("position", position);
-    this.#checkOpen();
-    if (terms.rewrite) this.#checkExtended("a change of the secret");
+    this.#beginChange();
+    if (terms.rewrite) this.#checkVersion(termsVersion, "a change of the secret");
     const keys = secret ? new Secret(secret, this.#name) : undefined;
     const [envelopes, newCheck] =
       secret === undefined ? [this.#parts.envelopes] : [new Envelopes(keys), keys?.check ?? ""];
@@ -235,9 +275,9 @@ class OpenLog implements RoomLog {
   async delete(options: { permanent?: boolean } = {}): Promise<void> {
     const { service, port } = this.#parts;
     checkOptions("delete option", options, ["permanent"], []);
-    this.#checkOpen();
+    this.#beginChange();
     if (options.permanent) {
-      this.#checkExtended("permanent deletion");
+      this.#checkVersion(termsVersion, "permanent deletion");
       await withFreshLogin(port, () => service.call({ do: "delete-permanently" }));
       return;
     }
@@ -246,14 +286,16 @@ class OpenLog implements RoomLog {
     await withFreshLogin(port, () => service.call({ do: "delete", id }));
   }
 
-  #checkExtended(feature: string): void {
+  #checkVersion(version: number, feature: string): void {
     const text = `${this.#parts.label}: the node is too old for ${feature}; upgrade it`;
-    if (!this.extended) throw new HyrouteError("refused", text, { reason: "unsupported" });
+    if (this.#parts.service.version < version) throw new HyrouteError("refused", text, { reason: "unsupported" });
   }
 
-  #checkOpen(): void {
+  /** Throws if the membership has ended. */
+  #beginChange(): void {
     const { ended, departure } = this.#membership;
     if (ended && !departure.finishing) throw ended;
+    this.#parts.takeAhead();
   }
 }
 
@@ -268,6 +310,11 @@ function cursorAt(name: string, position: string): Cursor {
   const cursor = Cursor.parse(position);
   if (!cursor) throw badOption(name, "the position of an item that read() has yielded", position);
   return cursor;
+}
+
+function checkLast(last: number | undefined): void {
+  if (last !== undefined && !(Number.isSafeInteger(last) && last > 0))
+    throw badOption("last", "a whole number from 1", last);
 }
 
 function checkOptions(kind: string, options: object, flags: string[], others: string[]): void {

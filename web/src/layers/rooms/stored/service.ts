@@ -5,7 +5,7 @@ import type { Incoming, Port } from "../../port.ts";
 import { sleep } from "../../waiting.ts";
 import { roomError } from "../registration.ts";
 import type { RoomLogInfo } from "./types.ts";
-import { type Answer, encodeRequest, readAnswer } from "./wire.ts";
+import { type Answer, encodeRequest, historyVersion, readAnswer } from "./wire.ts";
 
 const retryDelay = 250;
 const requestDeadline = 30_000;
@@ -20,7 +20,7 @@ const noPayload = new Uint8Array();
 const answerLane = "hyroute.log";
 
 export interface Request {
-  readonly do: "info" | "append" | "read" | "fetch" | "snapshot" | "delete" | "delete-permanently";
+  readonly do: "info" | "append" | "read" | "fetch" | "find" | "snapshot" | "erase" | "delete" | "delete-permanently";
   readonly [field: string]: unknown;
 }
 
@@ -29,6 +29,7 @@ export interface ReadRequest extends Request {
   readonly run: number;
   readonly index: number;
   readonly marks: boolean;
+  readonly last?: number | undefined;
 }
 
 /** An answer that has come before its reader asks. */
@@ -42,7 +43,7 @@ export function readRequest(
   marks: boolean,
   wait: boolean,
 ): ReadRequest {
-  return { do: "read", run, index, marks, wait, tail: true };
+  return { do: "read", run, index, marks, wait, tail: true, version: historyVersion };
 }
 
 /** Makes requests to the node's log service. All of them can be repeated, so it tries until it has an answer. */
@@ -155,7 +156,7 @@ export class LogService {
 }
 
 function isRead(request: Request): boolean {
-  return request.do === "read" || request.do === "fetch";
+  return request.do === "read" || request.do === "fetch" || request.do === "find";
 }
 
 function inDoubt({ code, message, reason, cause }: HyrouteError): HyrouteError {

@@ -1,6 +1,6 @@
 // The log of a room (docs/stored-rooms.md). The first `openLog` loads this folder; room-log.ts connects its parts.
 import type { Path } from "../../../base/lines.ts";
-import type { Message } from "../../../base/message.ts";
+import type { Message, Untyped } from "../../../base/message.ts";
 
 /** Options of `openLog`. */
 export interface RoomLogOptions {
@@ -11,6 +11,8 @@ export interface RoomLogOptions {
   live?: boolean;
   /** With false, this member's appends mark the log as one that retention must never trim. */
   trim?: boolean;
+  /** Brings so many of the last entries along, so that a `read` with the same `last` right away needs no round trip. */
+  last?: number;
   /** Opens it only to read, beside the application's own log, and without the warning `log-in-memory`. @internal */
   background?: boolean;
   /** Milliseconds within which the node must answer. Default 30,000. */
@@ -23,6 +25,13 @@ export interface RoomLogOptions {
 export interface RoomLogReadOptions {
   /** The `position` of an item. By default the reader begins at the start. */
   after?: string | undefined;
+  /** Begins so many entries before the end. If the log has fewer, the reader begins at the start. */
+  last?: number | undefined;
+  /**
+   * With `last`: yields the entries before this item, and then ends without `current`. Pass the first item of the
+   * previous read, as it was yielded, until a read yields nothing.
+   */
+  before?: RoomLogItem | undefined;
   /** With false, the reader ends after the item `current`. By default it goes on with new entries. */
   follow?: boolean;
   /** Ends the reader. */
@@ -45,20 +54,36 @@ export interface RoomLogInfo {
   readonly maxBytes: number;
 }
 
+/** A value that a member or a backend has appended. */
+export interface RoomLogEntry<Entry = Untyped> extends Pick<Message<Entry>, "value" | "user"> {
+  /** Tells it from the other kinds of item. */
+  readonly type: "entry";
+  /** Stands for this item and all before it. */
+  readonly position: string;
+  /** What `append` has returned. It is the same for every reader. */
+  readonly id: string;
+  /** When the node stored it, in milliseconds since 1970. Undefined if it is not `stored`. */
+  readonly time: number | undefined;
+  /** It was appended through this `RoomLog`. */
+  readonly own: boolean;
+  /** False if it came straight from its writer, so that the node may still refuse it. */
+  readonly stored: boolean;
+  /** How it arrived. */
+  readonly path: Path;
+}
+
 /** What a reader gets. `position` stands for this item and all before it; keep it to continue from there. */
-export type RoomLogItem = { readonly position: string } & (
-  | ({
-      readonly type: "entry";
-      /** It was appended through this `RoomLog`. */
-      readonly own: boolean;
-      /** False if it came straight from its writer, so that the node may still refuse it. */
-      readonly stored: boolean;
-      readonly path: Path;
-    } & Pick<Message, "value" | "user">)
+export type RoomLogItem<Entry = Untyped> = { readonly position: string } & (
+  | RoomLogEntry<Entry>
   /** Replaces all earlier items. */
   | ({ readonly type: "snapshot" } & Pick<Message, "value">)
-  /** Retention has removed entries here, or an entry or snapshot is unreadable. */
-  | { readonly type: "gap" }
+  /** The earlier entry with this ID was erased. */
+  | { readonly type: "erased"; readonly id: string; readonly value?: undefined }
+  /**
+   * Retention has removed entries here, or an entry or snapshot is unreadable. It has an `id` if the node says that
+   * this entry was erased, but no holder of the room's secret has proven that.
+   */
+  | { readonly type: "gap"; readonly id?: string }
   /** The reader has all that was stored when it began. Comes once. */
   | { readonly type: "current" }
 );
@@ -80,22 +105,31 @@ export interface SnapshotTerms {
 }
 
 /** The entries that the node keeps for a room. */
-export interface RoomLog {
+export interface RoomLog<Entry = Untyped> {
   /** As of the node's latest answer. */
   readonly info: RoomLogInfo;
   /** How many appends have not settled. */
   readonly pending: number;
   /**
-   * Adds a value of at most 8 MiB. Resolves when it is stored, however long the node is away. It counts once.
+   * Adds a value of at most 8 MiB. Resolves with the entry's ID when it is stored, however long the node is away.
+   * It counts once.
    *
    * @throws `too-big` for the value, `too-many` if 32 MiB are pending, and `refused` with a reason such as `log-full`.
    */
-  append(value: unknown): Promise<void>;
+  append(value: Entry): Promise<string>;
   /**
    * Yields each entry once, in the order of its writer. Throws `refused` with the reason `log-lost` if the log that it
    * has read from was deleted or lost.
    */
-  read(options?: RoomLogReadOptions): AsyncIterable<RoomLogItem>;
+  read(options?: RoomLogReadOptions): AsyncIterable<RoomLogItem<Entry>>;
+  /**
+   * Removes an entry from the log, and makes readers yield `erased`. The caller must be the entry's verified user, or
+   * have the permission `manage`. Resolves with false if the log does not have the entry, and with true if it was
+   * erased before.
+   *
+   * @throws `refused` with the reason `forbidden`, or `not-erasable` if the log has a snapshot.
+   */
+  erase(id: string): Promise<boolean>;
   /**
    * Replaces all items up to a position by one value. Resolves with false, and changes nothing, if the log already
    * starts there or later.
@@ -111,7 +145,7 @@ export interface RoomLog {
   /** The ID of the log's snapshot if that was sent without `checked`, and otherwise 0. @internal */
   readonly uncheckedSnapshot: number;
   /** @internal */
-  appendWith(value: unknown, terms: AppendTerms): Promise<void>;
+  appendWith(value: unknown, terms: AppendTerms): Promise<string>;
   /** @internal */
   snapshotWith(position: string, value: unknown, terms: SnapshotTerms): Promise<boolean>;
 }

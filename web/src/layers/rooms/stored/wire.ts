@@ -7,6 +7,12 @@ import type { RoomLogInfo } from "./types.ts";
 
 export const maxEntry = 8 << 20;
 export const snapshotPart = 1 << 20;
+/** The protocol version that has the terms of appends and snapshots, and permanent deletion. */
+export const termsVersion = 2;
+/** The protocol version that has records, reads from the end, and erasure. */
+export const historyVersion = 3;
+/** What the indexes of a record stand for. The content of an erased entry or a notice is the erasure's proof. */
+export const kinds = { entries: 0, erased: 1, notices: 2, skip: 3 } as const;
 
 /** The node leaves out fields that are 0. */
 export interface Answer {
@@ -20,6 +26,8 @@ export interface Answer {
   readonly marks?: [writer: number, last: number][];
   readonly offset?: number;
   readonly replaced?: boolean;
+  readonly partial?: boolean;
+  readonly erased?: number;
   readonly payload: Bytes;
 }
 
@@ -30,6 +38,26 @@ export interface Batch {
   readonly first: number;
   readonly user: string | undefined;
   readonly entries: readonly Bytes[];
+}
+
+/** Consecutive indexes of a log, in the answer to a read. */
+export interface LogRecord extends Batch {
+  readonly kind: number;
+  /** When the node stored the batch, if it says so. */
+  readonly time: number | undefined;
+  /** The number of indexes of a skip, which has no entries. */
+  readonly skipped: number;
+}
+
+/** Both numbers are known before the entry is stored, and never change. */
+export function entryId(writer: number, number: number): string {
+  return `${writer}-${number}`;
+}
+
+/** Undefined if the text is not the ID of an entry. */
+export function parseEntryId(id: unknown): { writer: number; first: number } | undefined {
+  const match = typeof id === "string" ? /^([1-9]\d{0,14})-([1-9]\d{0,14})$/.exec(id) : null;
+  return match ? { writer: Number(match[1]), first: Number(match[2]) } : undefined;
 }
 
 /** Identifies a writer or a snapshot. */
@@ -60,15 +88,32 @@ export function encodeBatch({ writer, first, entries }: Batch): Bytes {
 /** Throws if the batches are malformed. */
 export function readBatches(bytes: Bytes): Batch[] {
   const batches: Batch[] = [];
-  for (const reader = new Reader(bytes); reader.more; ) {
-    const [writer, first, user] = [reader.number(), reader.number(), reader.text() || undefined];
-    const entries: Bytes[] = [];
-    for (const body = new Reader(reader.bytes(reader.number())); body.more; ) entries.push(body.bytes(body.number()));
-    if (Math.min(writer, first) < 1 || Math.max(writer, first + entries.length) >= 1e15)
-      throw new RangeError("a number is out of range"); // a position has room for 15 digits
-    batches.push({ writer, first, user, entries });
-  }
+  for (const reader = new Reader(bytes); reader.more; ) batches.push(readBatch(reader));
   return batches;
+}
+
+function readBatch(reader: Reader): Batch {
+  const [writer, first, user] = [reader.number(), reader.number(), reader.text() || undefined];
+  const entries: Bytes[] = [];
+  for (const body = new Reader(reader.bytes(reader.number())); body.more; ) entries.push(body.bytes(body.number()));
+  if (Math.min(writer, first) < 1 || Math.max(writer, first + entries.length) >= 1e15)
+    throw new RangeError("a number is out of range"); // a position has room for 15 digits
+  return { writer, first, user, entries };
+}
+
+const noBatch: Batch = { writer: 0, first: 0, user: undefined, entries: [] };
+
+/** Throws if the records are malformed. A node of an earlier version sends plain batches. */
+export function readRecords({ payload, version = 0 }: Answer): LogRecord[] {
+  const records: LogRecord[] = [];
+  for (const reader = new Reader(payload); reader.more; ) {
+    const [kind, number] = version < historyVersion ? [kinds.entries, 0] : [reader.number(), reader.number()];
+    if (kind > kinds.skip || number >= 1e15) throw new RangeError("a record is of an unknown kind, or out of range");
+    const isSkip = kind === kinds.skip;
+    const { writer, first, user, entries } = isSkip ? noBatch : readBatch(reader);
+    records.push({ writer, first, user, entries, kind, time: number || undefined, skipped: isSkip ? number : 0 });
+  }
+  return records;
 }
 
 /** Makes and opens what the node stores. With a secret, the node can neither read it nor give it another number. */
@@ -102,6 +147,20 @@ export class Envelopes {
   /** What `vouchForHole` has said in an entry that was opened. */
   skippedBefore(writer: number, number: number, entry: Bytes, content: Bytes): number {
     return this.#secret?.numberOf(`entry ${writer} ${number}`, entry, content) ?? 0;
+  }
+
+  /** What takes an entry's place when a member erases it. `skipped` is the hole that the entry vouched for. */
+  proveErasure(writer: number, number: number, skipped: number): Bytes {
+    const plain = new Uint8Array(4);
+    new DataView(plain.buffer).setUint32(0, skipped);
+    return this.#secret!.seal(`erased ${writer} ${number}`, plain);
+  }
+
+  /** Returns `skipped`, or undefined if no member has made the proof. Without a secret, an erasure needs none. */
+  openProof(writer: number, number: number, proof: Bytes): number | undefined {
+    if (!this.#secret) return 0;
+    const plain = this.#secret.open(`erased ${writer} ${number}`, proof);
+    return plain?.length === 4 ? new DataView(plain.buffer).getUint32(plain.byteOffset) : undefined;
   }
 
   /** The position tells readers which later entries the snapshot already contains. */

@@ -2,7 +2,7 @@ import type { Bytes } from "../../../base/bytes.ts";
 import { AppendChain, type AppendRequest } from "./append-chain.ts";
 import type { LogService } from "./service.ts";
 import type { AppendTerms } from "./types.ts";
-import { type Batch, type Envelopes, maxEntry } from "./wire.ts";
+import { type Batch, type Envelopes, entryId, maxEntry } from "./wire.ts";
 
 const maxPending = 32 << 20;
 const entryOverhead = 128;
@@ -12,8 +12,8 @@ interface Append {
   /** Undefined while the value is encoded, and sealed once it has a number. */
   bytes: Bytes | undefined;
   terms: AppendTerms | undefined;
-  stored: Promise<void>;
-  resolve(): void;
+  stored: Promise<string>;
+  resolve(id: string): void;
   reject(error: unknown): void;
 }
 
@@ -49,8 +49,8 @@ export class Writer {
     return this.#bytes + this.pending * entryOverhead > maxPending;
   }
 
-  /** `content` is a form and the value. */
-  add(content: Bytes | Promise<Bytes>, terms?: AppendTerms): Promise<void> {
+  /** `content` is a form and the value. Resolves with the entry's ID. */
+  add(content: Bytes | Promise<Bytes>, terms?: AppendTerms): Promise<string> {
     const append = { terms } as Append;
     append.stored = new Promise((resolve, reject) => Object.assign(append, { resolve, reject }));
     const encoded = (bytes: Bytes): void => {
@@ -112,11 +112,11 @@ export class Writer {
       await this.#chain.append(this.#request(), entries).catch((error) => {
         failure = error;
       });
-      this.#first += entries.length;
       for (const { bytes, resolve, reject } of this.#numbered.splice(0, entries.length)) {
         this.#bytes -= bytes!.length;
         if (failure) reject(failure);
-        else resolve();
+        else resolve(entryId(this.id, this.#first));
+        this.#first++;
       }
     }
     this.#sending = false;

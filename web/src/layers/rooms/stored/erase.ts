@@ -1,0 +1,29 @@
+import type { Bytes } from "../../../base/bytes.ts";
+import { withFreshLogin } from "../../waiting.ts";
+import type { ReaderContext } from "./reader.ts";
+import { readRecords } from "./wire.ts";
+
+interface Target {
+  readonly writer: number;
+  readonly first: number;
+}
+
+/** Resolves with false if the log does not have the entry. */
+export async function erase(context: ReaderContext, target: Target): Promise<boolean> {
+  const { port, service, envelopes } = context;
+  const proof = envelopes.sealed ? await prove(context, target) : new Uint8Array();
+  if (!proof) return false;
+  const { erased } = await withFreshLogin(port, () => service.call({ do: "erase", ...target }, proof));
+  return !!erased;
+}
+
+/** Fetches the entry, because the proof must vouch for the same hole. Undefined if the log does not have it. */
+async function prove({ service, envelopes }: ReaderContext, target: Target): Promise<Bytes | undefined> {
+  const { writer, first } = target;
+  const answer = await service.call({ do: "find", ...target });
+  const entry = readRecords(answer)[0]?.entries[0];
+  // With a snapshot, the node gives the reason for its refusal.
+  if (!entry) return answer.info.snapshotBytes > 0 ? new Uint8Array() : undefined;
+  const content = envelopes.openEntry(writer, first, entry);
+  return envelopes.proveErasure(writer, first, content ? envelopes.skippedBefore(writer, first, entry, content) : 0);
+}
