@@ -44,7 +44,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
+.PHONY: help build run cluster editor chat test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -78,6 +78,10 @@ cluster: build ## run three nodes as one domain on ports 8081 to 8083, with thei
 editor: build ## run examples/editor on http://localhost:5173
 	cd examples/editor && rm -rf node_modules/hyroute && npm install --no-audit --no-fund
 	cd examples/editor && HYROUTE="$(CURDIR)/bin/hyroute" npm start
+
+chat: build ## run examples/chat on http://localhost:5173
+	cd examples/chat && rm -rf node_modules/hyroute && npm install --no-audit --no-fund
+	cd examples/chat && HYROUTE="$(CURDIR)/bin/hyroute" npm start
 
 dist: bin/hyroute.wasm web/dist/.built ## build one binary with the demo page inside, and the npm tarball
 	@mkdir -p dist && rm -f dist/hyroute-*.tgz

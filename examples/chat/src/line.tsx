@@ -1,0 +1,68 @@
+import { useState } from "react";
+import { Avatar } from "./avatar";
+import type { Line } from "./lines";
+
+interface Props {
+  line: Line;
+  previous: Line | undefined;
+  edit: ((text: string) => unknown) | undefined;
+  remove: (() => unknown) | undefined;
+}
+
+const groupTime = 5 * 60_000;
+const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
+const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+const focus = (input: HTMLInputElement | null): void => input?.focus();
+
+export function LineView({ line, previous, edit, remove }: Props) {
+  const [editing, setEditing] = useState(false);
+  const beginsGroup = previous?.user !== line.user || line.time - previous.time > groupTime;
+  const date = new Date(line.time);
+  const isToday = date.toDateString() === new Date().toDateString();
+
+  function save(form: FormData): void {
+    const text = String(form.get("text")).trim();
+    if (text && text !== line.text) edit?.(text);
+    setEditing(false);
+  }
+
+  return (
+    <li className={beginsGroup ? "first" : ""}>
+      {beginsGroup && <Avatar user={line.user} />}
+      {beginsGroup && (
+        <p className="author">
+          <b>{line.user}</b> <time dateTime={date.toISOString()}>{(isToday ? clock : calendar).format(date)}</time>
+        </p>
+      )}
+      {editing ? (
+        <form action={save}>
+          <input
+            name="text"
+            aria-label="New text"
+            defaultValue={line.text}
+            maxLength={2000}
+            ref={focus}
+            onKeyDown={({ key }) => key === "Escape" && setEditing(false)}
+          />
+          <button type="submit">Save</button>
+        </form>
+      ) : (
+        <p>
+          <span className="text">{line.text}</span> {line.edits.length > 0 && <small>(edited)</small>}
+        </p>
+      )}
+      {!editing && remove && (
+        <span className="actions">
+          {edit && (
+            <button type="button" onClick={() => setEditing(true)}>
+              Edit
+            </button>
+          )}
+          <button type="button" onClick={remove}>
+            Delete
+          </button>
+        </span>
+      )}
+    </li>
+  );
+}

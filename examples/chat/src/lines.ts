@@ -1,0 +1,33 @@
+import type { RoomLogEntry, Schema } from "hyroute";
+
+/** A new line, or with `edits` a new text for the line with that ID. */
+export interface Entry {
+  text: string;
+  edits?: string;
+}
+
+export interface App extends Schema {
+  rooms: { [name: `chat.${string}`]: { entry: Entry; state: { typing: boolean } | undefined } };
+}
+
+export interface Line {
+  id: string;
+  user: string;
+  time: number;
+  text: string;
+  /** The IDs of its edits. */
+  edits: string[];
+}
+
+/** Applies each edit to its line. A modified client can store anything, so only `id`, `user` and `time` are trusted. */
+export function linesOf(entries: readonly RoomLogEntry<Entry>[]): Line[] {
+  const lines = new Map<string, Line>();
+  for (const { id, user, time = 0, value } of entries) {
+    if (!user || typeof value?.text !== "string") continue;
+    const { text, edits } = value;
+    const edited = edits === undefined ? undefined : lines.get(edits);
+    if (edited?.user === user) lines.set(edited.id, { ...edited, text, edits: [...edited.edits, id] });
+    else if (edits === undefined && !lines.has(id)) lines.set(id, { id, user, time, text, edits: [] });
+  }
+  return [...lines.values()];
+}
