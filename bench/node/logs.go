@@ -24,8 +24,10 @@ type logNode struct {
 	metrics string
 }
 
-func startLogNode() (*logNode, error) {
-	program, err := filepath.Abs(*binary)
+func startLogNode() (*logNode, error) { return startLogNodeOf(*binary) }
+
+func startLogNodeOf(binary string) (*logNode, error) {
+	program, err := filepath.Abs(binary)
 	if err != nil {
 		return nil, err
 	}
@@ -45,12 +47,17 @@ func startLogNode() (*logNode, error) {
 
 // restart stops the node cleanly, and starts it with a memory budget, or for 0 with the default settings.
 func (n *logNode) restart(memory int) error {
+	if memory > 0 {
+		return n.restartWith(fmt.Sprintf("limits: {memory: %d}", memory))
+	}
+	return n.restartWith("{}")
+}
+
+func (n *logNode) restartWith(config string) error {
 	if err := n.Stop(syscall.SIGTERM, time.Minute); err != nil {
 		return err
 	}
-	if n.Files = map[string]string{"node.yaml": "{}"}; memory > 0 {
-		n.Files["node.yaml"] = fmt.Sprintf("limits: {memory: %d}", memory)
-	}
+	n.Files = map[string]string{"node.yaml": config}
 	return n.Start()
 }
 

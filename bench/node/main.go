@@ -3,6 +3,7 @@
 //
 //	go run ./node [-parts wildcards,idle,restart,memory,cluster] [-scale 0.1]
 //	go run ./node -parts logs,log-restart,log-opening
+//	go run ./node -parts log-history,log-appending -centrifugo BINARY -earlier BINARY
 package main
 
 import (
@@ -26,6 +27,7 @@ var (
 var parts = map[string]func() error{
 	"wildcards": wildcards, "idle": idle, "restart": restart, "memory": memory, "cluster": cluster,
 	"logs": manyLogs, "log-restart": logRestart, "log-opening": logOpening,
+	"log-history": logHistory, "log-appending": logAppending,
 }
 
 func main() {
