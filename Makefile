@@ -305,7 +305,7 @@ slow-links: SEEDS = 1000
 slow-links: ## model-based test that a slow link loses nothing, SEEDS=1000 times in virtual time
 	go test -count=1 -timeout 60m ./node/internal/tests/slowlinktest -seeds $(SEEDS)
 
-.PHONY: newest newest-tests audit audit-go audit-npm wasm-compare
+.PHONY: erasure newest newest-tests audit audit-go audit-npm wasm-compare
 
 # The upgrade happens in a copy of go.mod, so the checkout stays as it is.
 newest: NEWEST_GO = $(shell go list -m -f '{{.Version}}' go@latest)
@@ -378,6 +378,10 @@ access: ## model-based test of permissions: SEEDS=2000 on one node, a tenth on a
 
 conservation: ## model-based test that a durable node accounts for every confirmed message, SEEDS=2000 times
 	go test -count=1 -timeout 60m -parallel 4 -v ./node/internal/tests/conservationtest -seeds $(SEEDS) -outage 1m
+
+erasure: ## the logs' model with SEEDS=2000, and a search of data folders for erased entries, which takes minutes
+	go test -count=1 -timeout 60m ./node/internal/rooms/roomlog -run '^TestModel$$' -seeds $(SEEDS)
+	go test -count=1 -timeout 20m -parallel 4 -v ./node/internal/tests/erasuretest -long
 
 events: build ## test that events are true and converge: SEEDS=2000 in virtual time, then real nodes that are killed
 	go test -count=1 -timeout 60m -v ./node/internal/events -seeds $(SEEDS)
