@@ -116,7 +116,7 @@ func TestTypeScriptAPI(t *testing.T) { eachRelease(t, first, testTypeScriptAPI) 
 
 func testTypeScriptAPI(t *testing.T, release, current testbed.Build) {
 	dir := t.TempDir()
-	// Private members make classes nominal, and new events, codes, attributes, reasons and causes are allowed.
+	// Private members make classes nominal. New events, codes, attributes, reasons, causes and items are allowed.
 	copyDeclarations(t, current, dir, strings.NewReplacer("#private;", ""))
 	now := filepath.ToSlash(filepath.Join(dir, current.Name))
 	typeOf := func(name string) string { return fmt.Sprintf("import(%q).%s", now+"/index.ts", name) }
@@ -126,6 +126,7 @@ func testTypeScriptAPI(t *testing.T, release, current testbed.Build) {
 		`type LeaveReason = `, `type LeaveReason = ` + typeOf("LeaveReason | "),
 		`readonly code: "`, `readonly code: ` + typeOf(`Warning["code"] | "`),
 		`readonly cause: "refused"`, `readonly cause: "large-packets" | "refused"`,
+		`readonly type: "current";`, `readonly type: "current" | "erased";`,
 		// Adapters get their runtimes and rooms from the current package.
 		`"../runtime.ts"`, `"` + now + `/runtime.ts"`, `"../../runtime.ts"`, `"` + now + `/runtime.ts"`,
 		`"../../index.ts"`, `"` + now + `/index.ts"`}

@@ -48,7 +48,8 @@ func TestHistory(t *testing.T) {
 		dir := t.TempDir()
 		for i, build := range []testbed.Build{release, current} {
 			n := build.StartNode(t, "--data", dir, "--room-grace", "500ms")
-			run(t, current.Root, "node", "compat/history.mjs", release.Path("web/dist"), n.URL(), []string{"write", "check"}[i])
+			step := []string{"write", "check"}[i]
+			run(t, current.Root, "node", "compat/history.mjs", release.Path("web/dist"), n.URL(), step)
 			check(t, n.Stop(syscall.SIGTERM, time.Minute))
 		}
 	})

@@ -24,6 +24,7 @@ jobs:
           - interop MODE=memory
           - interop MODE=clustered
           - e2e
+          - erasure
           - links
           - damage
           - audit

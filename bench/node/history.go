@@ -145,9 +145,10 @@ func centrifugoHistory() error {
 	}
 	var times []float64
 	var reply []byte
+	history := fmt.Sprintf(`"history":{"channel":"chat","limit":%d,"reverse":true}`, lastLines)
 	for range historyReads {
 		began := time.Now()
-		reply, err = askCentrifugo(conn, fmt.Sprintf(`"history":{"channel":"chat","limit":%d,"reverse":true}`, lastLines))
+		reply, err = askCentrifugo(conn, history)
 		times = append(times, time.Since(began).Seconds()*1000)
 		if err = cmp.Or(err, checkLines(reply)); err != nil {
 			return err

@@ -39,8 +39,7 @@ func (h *historyLog) answer(
 		h.proofs[roomwire.FormatEntryID(q.Writer, q.First)] = payload
 		a.Erased = 1
 	case roomwire.LogFind:
-		i := slices.IndexFunc(records, func(x roomwire.LogRecord) bool { return x.Writer == q.Writer && x.First == q.First })
-		body = records[i].Append(nil)
+		body = records[indexOf(records, roomwire.FormatEntryID(q.Writer, q.First))].Append(nil)
 	case roomwire.LogRead:
 		a.End = uint64(len(records))
 		if q.Run != 0 {
@@ -76,9 +75,8 @@ func TestFaultyNodeWithPagesAndErasures(t *testing.T) {
 		if !r.honest {
 			fault := r.random.IntN(5)
 			at := r.random.IntN(len(want) - writerCount)
-			r.locked(func() {
-				history.change = func(all []roomwire.LogRecord) []roomwire.LogRecord { return spoil(all, want[at], fault) }
-			})
+			change := func(all []roomwire.LogRecord) []roomwire.LogRecord { return spoil(all, want[at], fault) }
+			r.locked(func() { history.change = change })
 		}
 		got, gaps := pageBack(r, logs[0])
 		unique := len(slices.Compact(slices.Sorted(slices.Values(got)))) == len(got)
@@ -112,8 +110,14 @@ func fillAndErase(r run, logs []*stored.Log) (ids []string) {
 	return ids
 }
 
+func indexOf(records []roomwire.LogRecord, id string) int {
+	return slices.IndexFunc(records, func(x roomwire.LogRecord) bool {
+		return roomwire.FormatEntryID(x.Writer, x.First) == id
+	})
+}
+
 func spoil(records []roomwire.LogRecord, id string, fault int) []roomwire.LogRecord {
-	at := slices.IndexFunc(records, func(x roomwire.LogRecord) bool { return roomwire.FormatEntryID(x.Writer, x.First) == id })
+	at := indexOf(records, id)
 	x := &records[at]
 	other := slices.IndexFunc(records, func(x roomwire.LogRecord) bool { return x.Kind == roomwire.RecordErased })
 	switch {

@@ -71,7 +71,8 @@ type Log struct {
 // New returns a log that has not contacted the node yet. Call Open before any other use.
 func New(room Room, o Options) (*Log, error) {
 	if o.Last < 0 {
-		return nil, &layer.Error{Code: layer.BadOption, To: room.Label, Err: errors.New("the option Last must not be negative")}
+		err := fmt.Errorf("the option Last must not be negative, got %d", o.Last)
+		return nil, &layer.Error{Code: layer.BadOption, To: room.Label, Err: err}
 	}
 	endpoint, err := room.Port.Open(room.ID + addressSuffix)
 	if err != nil {

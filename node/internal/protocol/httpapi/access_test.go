@@ -20,7 +20,7 @@ import (
 var allCalls = []string{
 	"POST send/alice", "POST request/alice", "POST queues/a", "POST topics/a",
 	"POST rooms/a/broadcast", "GET rooms/a/members", "DELETE rooms/a/members/x",
-	"GET rooms", "GET logs", "GET logs/a", "POST logs/a", "DELETE logs/a",
+	"GET rooms", "GET logs", "GET logs/a", "POST logs/a", "DELETE logs/a", "DELETE log-entries/a?user=u",
 	"GET users", "POST users/a/send", "POST users/a/logout",
 }
 
@@ -96,6 +96,8 @@ func TestRoomPermissionsAreThoseOfMembers(t *testing.T) {
 		u.call("DELETE rooms/a/members/x", "").is(map[bool]int{true: 404, false: 403}[right.Manage])
 		u.call("GET logs/a", "").is(status[err == nil])
 		u.call("POST logs/a", "").is(status[err == nil && !room.Self().ReadOnly])
+		u.call("DELETE log-entries/a?id=1-1", "").is(status[err == nil || right.Manage])
+		u.call("DELETE log-entries/a?user=u", "").is(status[right.Manage])
 		u.call("DELETE logs/a", "").is(status[right.Manage])
 		u.call("GET rooms/b/members", "").is(403)
 		client.Close()

@@ -173,7 +173,8 @@ func (n *node) tryRead(room string, from roomwire.LogPosition) (v view, err erro
 
 // tryReadLast reads what follows a position, or with a positive count the last entries up to it.
 func (n *node) tryReadLast(room string, at roomwire.LogPosition, last int) (v view, err error) {
-	read := roomwire.LogRequest{Do: roomwire.LogRead, Room: room, Check: n.secret, Version: roomwire.LogVersion, Last: last}
+	read := roomwire.LogRequest{Do: roomwire.LogRead, Room: room, Check: n.secret, Version: roomwire.LogVersion}
+	read.Last = last
 	if last == 0 {
 		v.start = at.Index
 	}
@@ -270,7 +271,8 @@ func (n *node) checkEmpty(rooms ...string) {
 		n.t.Errorf("without logs: %d bytes in the journal, %d of summaries", s.journalBytes, s.summaryMemory)
 	}
 	broker.LimitStorage(n.broker, func(string) int { return 1 })
-	if err := errors.Join(broker.CheckStorage(n.broker, "alice", 1), broker.CheckStorage(n.broker, "bob", 1)); err != nil || n.Stats() != empty || n.budget.Used() != 0 {
+	err := errors.Join(broker.CheckStorage(n.broker, "alice", 1), broker.CheckStorage(n.broker, "bob", 1))
+	if err != nil || n.Stats() != empty || n.budget.Used() != 0 {
 		n.t.Errorf("without logs: %+v, %d bytes of memory, quota %v", n.Stats(), n.budget.Used(), err)
 	}
 	if n.journal != nil && n.journal.Stats().LiveBytes > leftover {

@@ -59,8 +59,9 @@ func (m *model) compare(v view, l modelLog, end uint64, maySkip bool) {
 		if v.entries[i] == "skipped" && maySkip && (e.notice && v.snapshot == "" || e.erased && m.check == "") {
 			continue
 		}
-		if v.entries[i] != e.shown() || v.ids[i] != e.id() || !e.notice && e.time.Sub(v.times[i]).Abs() > time.Millisecond {
-			m.t.Fatalf("at %d: got %q with the ID %s at %v, want %+v", int(v.start)+i+1, v.entries[i], v.ids[i], v.times[i], e)
+		wrongTime := !e.notice && e.time.Sub(v.times[i]).Abs() > time.Millisecond
+		if v.entries[i] != e.shown() || v.ids[i] != e.id() || wrongTime {
+			m.t.Fatalf("got %q with the ID %s at %v, want %+v", v.entries[i], v.ids[i], v.times[i], e)
 		}
 	}
 }

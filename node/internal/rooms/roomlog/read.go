@@ -18,7 +18,7 @@ type page struct {
 	batches      []batch
 	after, until uint64 // the payload has the indexes of batches between these, the first excluded
 	records      bool   // the reader takes LogRecords
-	// skipErased and skipNotices leave out what a reader needs not if it has no earlier entries.
+	// skipErased and skipNotices leave out what matters only to a reader with earlier entries.
 	skipErased, skipNotices bool
 }
 

@@ -76,8 +76,8 @@ func (all writers) forget(s *storage, id uint64) {
 	delete(all, id)
 }
 
-// marks returns each writer's last number. With recent, it leaves out the writers that had stopped well before an index,
-// whose marks would outweigh a read of a few entries. Their next entries then reach that reader through the node.
+// marks returns each writer's last number. With recent, it leaves out the writers that had stopped well before an
+// index, whose marks would outweigh a read of a few entries. Their next entries reach that reader through the node.
 func (all writers) marks(recent bool, index uint64) (marks [][2]uint64) {
 	for id, w := range all {
 		if !recent || w.index+markedEntries > index {

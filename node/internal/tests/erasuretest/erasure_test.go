@@ -29,6 +29,7 @@ import (
 const (
 	statedTime = 5 * time.Minute // docs/stored-rooms.md#erasing
 	neighbours = 8
+	secret     = "a-secret-of-thirty-two-bytes-or-more"
 	scrubbed   = "erased log entries are removed"
 )
 
@@ -84,7 +85,7 @@ func (s *site) startAll() {
 func (s *site) start(i int) {
 	c := server.Config{Listen: "127.0.0.1:0", DataDir: s.dirs[i], Logger: slog.New(slog.NewTextHandler(&s.log, nil))}
 	if s.routes != nil {
-		c.Cluster = &server.Cluster{Members: s.routes, Listen: s.routes[i], Secret: "a-secret-of-thirty-two-bytes-or-more"}
+		c.Cluster = &server.Cluster{Members: s.routes, Listen: s.routes[i], Secret: secret}
 		c.ClusterTimeout = timeouts.Short
 	}
 	node, err := server.Start(c)
@@ -127,7 +128,8 @@ func (s *site) connect() logclient.Client {
 // search returns the files that have the text.
 func (s *site) search(text string) (files []string) {
 	for _, dir := range s.dirs {
-		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // NATS may delete any file meanwhile
+		// NATS may delete any file meanwhile.
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 			if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(text)) {
 				files = append(files, path)
 			}
@@ -182,7 +184,8 @@ func (s *site) awaitRemoval(text string) {
 	testbed.Eventually(s.t, "the owner has finished", func() bool { return strings.Contains(s.log.String(), scrubbed) })
 	if len(s.dirs) > 1 {
 		testbed.Eventually(s.t, "each member has purged its streams", func() bool {
-			return !slices.ContainsFunc(s.search(text), func(path string) bool { return !strings.Contains(path, "$SYS") })
+			inStream := func(path string) bool { return !strings.Contains(path, "$SYS") }
+			return !slices.ContainsFunc(s.search(text), inStream)
 		})
 		s.stopAll()
 	}

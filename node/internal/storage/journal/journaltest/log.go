@@ -174,7 +174,8 @@ func (l *Log) Pad(context.Context) error {
 func (l *Log) Contains(data []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.records[max(l.removed, 1)-1:], func(r record) bool { return bytes.Contains(r.data, data) })
+	onDisk := l.records[max(l.removed, 1)-1:]
+	return slices.ContainsFunc(onDisk, func(r record) bool { return bytes.Contains(r.data, data) })
 }
 
 // Space implements journal.Log.

@@ -187,8 +187,8 @@ class OpenLog implements RoomLog {
     return this.#parts.writer.pending;
   }
 
-  append(value: unknown): Promise<string> {
-    return this.appendWith(value);
+  append<Id>(value: unknown): Promise<Id> {
+    return this.appendWith(value) as Promise<Id>;
   }
 
   // Not async: appends that are pending when the room ends must not become unhandled rejections.

@@ -104,6 +104,9 @@ export interface SnapshotTerms {
   readonly secret?: string | null;
 }
 
+/** Lets a caller keep the result of `append` as a `Promise<void>`. */
+type Ignored = Awaited<Promise<void>>;
+
 /** The entries that the node keeps for a room. */
 export interface RoomLog<Entry = Untyped> {
   /** As of the node's latest answer. */
@@ -116,7 +119,7 @@ export interface RoomLog<Entry = Untyped> {
    *
    * @throws `too-big` for the value, `too-many` if 32 MiB are pending, and `refused` with a reason such as `log-full`.
    */
-  append(value: Entry): Promise<string>;
+  append<Id extends string | Ignored = string>(value: Entry): Promise<Id>;
   /**
    * Yields each entry once, in the order of its writer. Throws `refused` with the reason `log-lost` if the log that it
    * has read from was deleted or lost.
