@@ -12,12 +12,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-const (
-	// scrubRate spaces the scrubs of a large journal, each of which writes all of it again: the delay grows by a second
-	// for so many live bytes.
-	scrubRate  = 1 << 20
-	scrubRetry = time.Minute
-)
+// scrubRate spaces the scrubs of a large journal, each of which writes all of it again: the delay grows by a second for
+// so many live bytes.
+const scrubRate = 1 << 20
 
 // The places that may still hold the bytes of erased entries.
 const (
@@ -126,6 +123,7 @@ func (c scrubber) run(ctx context.Context) {
 	x := &c.store.storage.erasures
 	var scrub func(context.Context) error
 	var covered uint64
+	backoff := time.Second
 	for c.await(ctx) && sleep.For(ctx, c.delay()) == nil {
 		if noted := c.noted(); scrub == nil || noted != covered {
 			scrub = c.begin()
@@ -135,9 +133,11 @@ func (c scrubber) run(ctx context.Context) {
 		if err == nil {
 			c.finish(covered)
 			scrub = nil
+			backoff = time.Second
 		} else if ctx.Err() == nil {
 			x.logger.Warn("erased log entries are still on the disk; will try again", "cause", err)
-			sleep.For(ctx, scrubRetry)
+			sleep.For(ctx, backoff)
+			backoff = min(2*backoff, maxBackoff)
 		}
 	}
 }

@@ -64,7 +64,12 @@ func newSite(t *testing.T, size int) *site {
 	if size > 1 {
 		s.routes = ports.Reserve(t, size)
 	}
-	t.Cleanup(s.stopAll)
+	t.Cleanup(func() {
+		s.stopAll()
+		if t.Failed() || testing.Verbose() {
+			t.Log(s.log.String())
+		}
+	})
 	return s
 }
 
@@ -242,7 +247,7 @@ func TestErasedBytesLeaveTheFolders(t *testing.T) {
 			c.erase(s, client)
 			s.awaitRemoval(text)
 			if files := s.search(text); len(files) > 0 {
-				t.Fatalf("the erased entry is in %q\n%s", files, s.log.String())
+				t.Fatalf("the erased entry is in %q", files)
 			}
 			s.checkOthersAreWhole()
 		})

@@ -26,7 +26,18 @@ import type {
   SnapshotTerms,
 } from "./types.ts";
 import { boundaryOf, logStart, Window } from "./window.ts";
-import { type Answer, type Batch, Envelopes, historyVersion, maxEntry, parseEntryId, randomId, readBatches, snapshotPart, termsVersion } from "./wire.ts";
+import {
+  type Answer,
+  type Batch,
+  Envelopes,
+  historyVersion,
+  maxEntry,
+  parseEntryId,
+  randomId,
+  readBatches,
+  snapshotPart,
+  termsVersion,
+} from "./wire.ts";
 import { Writer } from "./writer.ts";
 
 // No member sends entries to this address.
