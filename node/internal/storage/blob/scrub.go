@@ -72,12 +72,10 @@ type remains struct {
 func (s *Scrub) survey(ctx context.Context) (left remains, err error) {
 	p := &s.packer
 	// The Batch waits for one in progress, which may be writing old data, and lists as garbage what others have left.
-	var copies map[string][]File
-	var total int
-	err = p.inBatch(ctx, func(*Batch) (err error) {
-		copies, total, err = p.Files.ListCopies(ctx)
-		return err
-	})
+	if err := p.inBatch(ctx, func(*Batch) error { return nil }); err != nil {
+		return left, err
+	}
+	copies, total, err := p.Files.ListCopies(ctx)
 	if err != nil {
 		return left, err
 	}

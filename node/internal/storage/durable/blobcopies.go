@@ -15,6 +15,8 @@ import (
 const (
 	sizeWait = 500 * time.Millisecond // a member that takes longer is left out of that measurement
 	listWait = 30 * time.Second
+
+	presenceWait = 2 * time.Second // a member that takes longer is scrubbed in a later round
 )
 
 // BlobCopies implements blob.Files for a member of an embedded cluster. The copies differ, because NATS writes their
@@ -113,7 +115,12 @@ func (c *BlobCopies) List(ctx context.Context) ([]blob.File, error) {
 
 // ListCopies implements blob.Files.
 func (c *BlobCopies) ListCopies(ctx context.Context) (copies map[string][]blob.File, total int, err error) {
-	answers, err := c.ask(ctx, filesQuestion{From: c.Member, ListAll: true}, c.Members-1, listWait)
+	// Listing may take long, so a quick question first shows whose answers are worth waiting for.
+	present, err := c.ask(ctx, filesQuestion{From: c.Member}, c.Members-1, presenceWait)
+	if err != nil {
+		return nil, 0, err
+	}
+	answers, err := c.ask(ctx, filesQuestion{From: c.Member, ListAll: true}, len(present), listWait)
 	if err != nil {
 		return nil, 0, err
 	}

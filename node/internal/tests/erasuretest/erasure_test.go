@@ -264,8 +264,8 @@ func eraseAndRestart(s *site, c logclient.Client) {
 func eraseWithoutOneMember(s *site, c logclient.Client) {
 	s.stop((s.owner() + 1) % len(s.nodes))
 	s.erase(c)
-	for !strings.Contains(s.log.String(), "members are away") {
-		time.Sleep(time.Second)
-	}
+	testbed.Eventually(s.t, "the owner waits for the member", func() bool {
+		return strings.Contains(s.log.String(), "members are away")
+	})
 	s.startAll()
 }
