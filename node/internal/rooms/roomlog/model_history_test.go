@@ -104,7 +104,8 @@ func (m *model) readBackwards(room string) {
 	}
 }
 
-func (m *model) eraseSome(room string) {
+// eraseSome tries to erase one of so many last entries, or all of its user.
+func (m *model) eraseSome(room string, among int) {
 	l := m.logs()[room]
 	if len(l.entries) == 0 {
 		return
@@ -115,7 +116,7 @@ func (m *model) eraseSome(room string) {
 		time.Sleep(3 * modelIdle)
 		m.record(m.logs())
 	}
-	target := l.entries[len(l.entries)-1-m.random.IntN(min(len(l.entries), 80))]
+	target := l.entries[len(l.entries)-1-m.random.IntN(min(len(l.entries), among))]
 	q := roomwire.LogRequest{Room: room, Writer: target.writer, First: target.number}
 	by := Eraser{User: userOf(m.random.Uint64N(2)), Manages: m.random.IntN(3) == 0}
 	proof := ""
@@ -189,12 +190,20 @@ func (m *model) checkScrubbed() {
 // A releasedReader reads as the clients up to 0.5.0 do. It counts the entries that it gets, takes the run from each
 // answer, and asks without a pause until it has reached the first answer's end.
 type releasedReader struct {
-	position   roomwire.LogPosition
-	goal       *uint64
-	began      int // the log's length at the first answer
-	wasCurrent int // its length when the reader last began without having left a read unfinished
-	unfinished bool
-	next       int // it has, or was told that it lacks, the model's entries before this one
+	position roomwire.LogPosition
+	goal     *uint64
+	began    int // the log's length at the first answer
+	next     int // it has, or was told that it lacks, the model's entries before this one
+	repeats  int // requests in a row that have brought it no further
+
+	// The node cannot tell a reader that resumes at the end of a page from one that reads on. Both are catching up.
+	catchingUp bool
+	from       int // next, when it began to catch up
+	erased     int // how many of the entries from there were erased then
+}
+
+func countErased(entries []modelEntry) int {
+	return len(slices.DeleteFunc(slices.Clone(entries), func(e modelEntry) bool { return !e.erased }))
 }
 
 func (m *model) readAsReleased(room string) {
@@ -202,9 +211,24 @@ func (m *model) readAsReleased(room string) {
 		m.released[room] = &releasedReader{}
 	}
 	r := m.released[room]
-	start := m.startOf(room)
-	for range 1 + m.random.IntN(8) {
+	m.readReleasedPage(room, r, m.startOf(room))
+	pages := m.random.IntN(8)
+	if r.catchingUp && m.random.IntN(2) == 0 {
+		m.eraseAhead(room)
+		pages = 100
+	}
+	for start := m.startOf(room); r.catchingUp && (pages > 0 || r.repeats > 0); pages-- {
 		m.readReleasedPage(room, r, start)
+	}
+}
+
+// eraseAhead erases what a reader may still be waiting for. A restart then makes the node forget that reader.
+func (m *model) eraseAhead(room string) {
+	m.record(m.logs())
+	m.eraseSome(room, 4)
+	m.record(m.logs())
+	if m.disk != nil && m.random.IntN(2) == 0 {
+		m.kill(m.confirmed)
 	}
 }
 
@@ -217,9 +241,10 @@ func (m *model) readReleasedPage(room string, r *releasedReader, start uint64) {
 		r.goal = &a.End
 		r.began = len(l.entries)
 	}
-	if !r.unfinished {
-		r.unfinished = true
-		r.wasCurrent = len(l.entries)
+	if !r.catchingUp {
+		r.catchingUp = true
+		r.from = r.next
+		r.erased = countErased(l.entries[r.from:])
 	}
 	r.position.Run = a.Run
 	switch jumps := a.Index > q.Index; {
@@ -227,8 +252,8 @@ func (m *model) readReleasedPage(room string, r *releasedReader, start uint64) {
 		m.t.Fatalf("the index goes back from %d to %d", q.Index, a.Index)
 	case jumps && uint64(r.next) < start:
 		r.next = int(start)
-	case jumps && !slices.ContainsFunc(l.entries[r.wasCurrent:], modelEntry.hidden):
-		m.t.Fatalf("a gap at %d, though nothing was trimmed, or erased since the reader began", r.next)
+	case jumps && countErased(l.entries[r.from:]) == r.erased:
+		m.t.Fatalf("a gap at %d, though nothing was trimmed, or erased ahead of the reader since it began", r.next)
 	case jumps:
 		m.seen["released gap"]++
 	}
@@ -238,21 +263,30 @@ func (m *model) readReleasedPage(room string, r *releasedReader, start uint64) {
 	}
 	batches, err := roomwire.ReadLogBatches(payload)
 	check(m.t, err)
-	for _, b := range batches {
+	for i, b := range batches {
 		for ; len(b.Body) > 0; b = b.Skip(1) {
 			m.takeAsReleased(r, l, b)
 			if m.random.IntN(40) == 0 { // the application stops here, and resumes later
 				r.goal = nil
+				r.repeats = 0
+				r.catchingUp = i == len(batches)-1 && len(b.Skip(1).Body) == 0
 				return
 			}
 		}
 	}
-	if r.position.Index < *r.goal && r.position == q.LogPosition {
+	r.repeats++
+	if r.position.Index >= *r.goal || r.position.Index > q.Index {
+		r.repeats = 0
+	}
+	if r.repeats == maxRepeats-1 {
+		m.seen["released repeats"]++
+	}
+	if r.repeats > maxRepeats {
 		m.t.Fatalf("the reader is stuck at %v, before %d", r.position, *r.goal)
 	}
 	if r.position.Index >= *r.goal {
 		r.goal = nil
-		r.unfinished = false
+		r.catchingUp = false
 		if r.began == len(l.entries) && countVisible(l.entries[r.next:]) > 0 {
 			m.t.Fatalf("the reader is current at %d of %d", r.next, len(l.entries))
 		}

@@ -104,6 +104,7 @@ func TestModel(t *testing.T) {
 	outcomes := []string{"repeat", "full", "disk", "quota", "replaced", "late", "lost", "gap", "kill"}
 	outcomes = append(outcomes, "export", "fault", "erased", "erased a user", "not erasable", "not the author")
 	outcomes = append(outcomes, "last", "older", "outline", "released skips", "released gap", "scrubbed")
+	outcomes = append(outcomes, "released repeats")
 	for _, stage := range append(slices.Clone(Stages), StagePacking, StagePacked) {
 		outcomes = append(outcomes, "kill at "+string(stage))
 	}
@@ -148,7 +149,7 @@ func (m *model) step() {
 	case n >= 109:
 		m.readBackwards(room)
 	case n >= 100:
-		m.eraseSome(room)
+		m.eraseSome(room, 80)
 	case n < 55:
 		m.appendSome(room)
 	case n < 67:
@@ -328,8 +329,5 @@ func (m *model) kill(earliest int) {
 	}
 	m.start(m.t, disk, stream)
 	m.overQuota = false
-	for _, r := range m.released {
-		r.goal = nil
-	}
 	synctest.Wait()
 }

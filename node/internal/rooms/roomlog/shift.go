@@ -15,6 +15,10 @@ import (
 const (
 	maxCatchUps = 4096
 	catchUpTime = 5 * time.Minute
+	// A reader that asks for the log's end so often in a row, each time within repeatTime, is short of a goal that the
+	// node has forgotten, as it does at a restart.
+	maxRepeats = 16
+	repeatTime = 2 * time.Second
 )
 
 // A catchUp is the state of an earlier release's reader that needs several pages to reach the log's end.
@@ -23,9 +27,11 @@ type catchUp struct {
 	// goal is the end that its first answer named. The reader keeps asking until it is there, also if entries were
 	// erased meanwhile.
 	goal uint64
-	// end is the shifted end for a log that ends at logEnd. Keeping it saves counting the entries for each page.
-	end, logEnd uint64
-	asked       time.Time
+	// end is the shifted end for a log that ends at logEnd, after so many erasures in the Store. Keeping it saves
+	// counting the entries for each page.
+	end, logEnd, erasures uint64
+	repeats               int
+	asked                 time.Time
 }
 
 // catchUps holds the readers that are catching up, by sender and room. The Store's lock guards it.
@@ -45,13 +51,19 @@ func (all catchUps) shift(p *page, l *log, q *roomwire.LogRequest, by uint64) {
 	p.shiftBy(by + p.dropHidden())
 	key := [2]string{q.Sender, q.Room}
 	c, continues := all[key]
-	continues = continues && c.next == q.LogPosition && a.Index == q.Index
-	if !continues || c.logEnd != l.end {
-		c.end = a.Index + l.visibleAfter(p.after)
-		c.logEnd = l.end
+	if continues && c.next == q.LogPosition && a.Index == q.Index {
+		c.resume(p, l)
+	} else {
+		c = catchUp{}
+		c.count(p, l)
 	}
-	if !continues {
+	if c.next.Index >= c.goal {
 		c.goal = c.end
+	}
+	c.noteRepeat(!q.Wait && q.Index == c.end && c.end < l.end)
+	if c.repeats >= maxRepeats {
+		c.goal = l.end // no goal is higher
+		c.repeats = 0
 	}
 	if a.Index == c.end && c.end < c.goal { // a gap takes the place of what was erased after the reader began
 		a.Run = l.runs[len(l.runs)-1].id + l.end - c.goal
@@ -66,8 +78,37 @@ func (all catchUps) shift(p *page, l *log, q *roomwire.LogRequest, by uint64) {
 		a.Marks = l.writers.marks(false, 0)
 	}
 	delete(all, key)
-	if c.next.Index < c.goal && !q.Wait && len(all) < maxCatchUps {
+	if (c.next.Index < c.goal || c.repeats > 0) && !q.Wait && len(all) < maxCatchUps {
 		all[key] = c
+	}
+}
+
+// count finds the shifted end for the reader of a page.
+func (c *catchUp) count(p *page, l *log) {
+	c.end = p.answer.Index + l.visibleAfter(p.after)
+	c.logEnd = l.end
+	c.erasures = l.storage.erasures.noted[inJournal]
+}
+
+// resume updates the shifted end. It counts again only if the log has changed, and something was erased.
+func (c *catchUp) resume(p *page, l *log) {
+	if c.logEnd != l.end && c.erasures != l.storage.erasures.noted[inJournal] {
+		c.count(p, l)
+		return
+	}
+	c.end += l.end - c.logEnd
+	c.logEnd = l.end
+}
+
+// noteRepeat counts the requests in a row that find nothing at a shifted end.
+func (c *catchUp) noteRepeat(atEnd bool) {
+	switch {
+	case !atEnd:
+		c.repeats = 0
+	case time.Since(c.asked) > repeatTime:
+		c.repeats = 1
+	default:
+		c.repeats++
 	}
 }
 
