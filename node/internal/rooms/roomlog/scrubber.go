@@ -71,7 +71,7 @@ func (x *erasures) restore(j *journal.Journal) error {
 func (x *erasures) note(s *storage, blobs bool) {
 	x.happened.Store(true)
 	x.notePlace(inJournal)
-	if blobs && s.blobs != nil && s.blobs.Started() {
+	if blobs && s.blobs != nil { // also before the stream has started: the first blob may be on its way
 		x.notePlace(inBlobs)
 	}
 	x.save(s)
