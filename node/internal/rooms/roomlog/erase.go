@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
@@ -67,7 +68,6 @@ type erasure struct {
 type plan struct {
 	batches []batch
 	blob    rangeReader
-	last    bool // no further batches are concerned
 }
 
 func (e *erasure) step(ctx context.Context) error {
@@ -120,47 +120,53 @@ func (e *erasure) plan() (p plan, err error) {
 	s := e.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, err := e.open()
+	l, found, err := s.search(e.search())
 	if l == nil || e.logID != 0 && l.id != e.logID {
 		return p, err
 	}
 	e.logID = l.id
 	p.blob = s.loader.readerOf(l)
 	if e.request.User == "" {
-		return p, e.planEntry(l, &p)
+		err = e.planEntry(found, &p)
+	} else {
+		planUser(found, &p)
 	}
-	size := 0
-	for _, b := range following(l.batches, e.after) {
-		if len(p.batches) == stepBatches || size >= copyBytes {
-			return p, nil
-		}
-		if b.user == e.request.User {
-			p.batches = append(p.batches, b)
-			size += b.footprint()
-		}
-	}
-	p.last = true
-	return p, nil
+	return p, err
 }
 
-// planEntry looks at every batch, because a writer that the log has forgotten can be imitated. Its ID is then in the
-// log twice, and readers would take the erasure of the imitation for that of the original.
-func (e *erasure) planEntry(l *log, p *plan) error {
-	p.last = true
-	for i := range l.batches {
-		b := &l.batches[i]
-		offset, found := b.offsetOf(e.request.Writer, e.request.First)
+// search looks at every batch for one entry too, because a writer that the log has forgotten can be imitated. Its ID is
+// then in the log twice, and readers would take the erasure of the imitation for that of the original.
+func (e *erasure) search() search {
+	user := e.request.User
+	if user == "" {
+		return search{open: e.open, matches: hasEntry(&e.request), limit: math.MaxInt}
+	}
+	ofUser := func(b *batch) bool { return b.user == user }
+	return search{open: e.open, matches: ofUser, after: e.after, limit: stepBatches}
+}
+
+func (e *erasure) planEntry(found []batch, p *plan) error {
+	for _, b := range found {
+		offset, _ := b.offsetOf(e.request.Writer, e.request.First)
 		switch {
-		case !found:
 		case b.erased.has(offset):
 			e.erased = 1
 		case !e.by.Manages && (b.user == "" || b.user != e.by.User):
 			return ErrNotAuthor
 		default:
-			p.batches = append(p.batches, *b)
+			p.batches = append(p.batches, b)
 		}
 	}
 	return nil
+}
+
+// planUser takes about copyBytes of a user's batches.
+func planUser(found []batch, p *plan) {
+	size := 0
+	for i := 0; i < len(found) && size < copyBytes; i++ {
+		p.batches = append(p.batches, found[i])
+		size += found[i].footprint()
+	}
 }
 
 // commit changes the planned batches. It does nothing if one has changed since, and the next step then plans again.
@@ -204,6 +210,6 @@ func (e *erasure) commit(p plan) error {
 	e.store.waits.wake(l.room)
 	e.answer = e.store.answer(l, l.room)
 	e.after = p.batches[len(p.batches)-1].end()
-	e.done = p.last
+	e.done = e.request.User == "" // a user's erasure ends when a step finds nothing
 	return nil
 }

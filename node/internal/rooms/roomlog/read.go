@@ -48,6 +48,9 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 func (s *Store) page(q *roomwire.LogRequest) (*page, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if q.Do == roomwire.LogFind {
+		return s.find(q)
+	}
 	l, blob, err := s.view(q)
 	p := &page{answer: s.answer(l, q.Room), blob: blob, records: q.Version >= roomwire.LogVersionHistory}
 	switch {
@@ -55,8 +58,6 @@ func (s *Store) page(q *roomwire.LogRequest) (*page, error) {
 	case q.Do == roomwire.LogFetch:
 		err = p.fetch(l, q)
 	case l == nil:
-	case q.Do == roomwire.LogFind:
-		p.find(l, q)
 	case q.Last > 0:
 		p.readLast(l, q)
 	default:
@@ -69,7 +70,7 @@ func (s *Store) page(q *roomwire.LogRequest) (*page, error) {
 
 // view is open for a request that changes nothing. The result may be an excerpt, and comes with the reader of its blob.
 func (s *Store) view(q *roomwire.LogRequest) (l *log, blob rangeReader, err error) {
-	if q.Do != roomwire.LogFind && (q.Do != roomwire.LogRead || q.Version >= roomwire.LogVersionHistory) {
+	if q.Do != roomwire.LogRead || q.Version >= roomwire.LogVersionHistory {
 		l, blob, err = s.outlines.excerpt(q)
 	}
 	if err != nil {
@@ -96,17 +97,17 @@ func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
 	return nil
 }
 
-// find selects the entry with the request's writer and number, if the log has it.
-func (p *page) find(l *log, q *roomwire.LogRequest) {
-	p.records = true
-	for i := range l.batches {
-		if offset, ok := l.batches[i].offsetOf(q.Writer, q.First); ok {
-			p.batches = []batch{l.batches[i]}
-			p.after = l.batches[i].start + offset
-			p.until = p.after + 1
-			return
-		}
+// find returns a page with the entry that has the request's writer and number, if the log has it.
+func (s *Store) find(q *roomwire.LogRequest) (*page, error) {
+	open := func() (*log, error) { return s.open(q) }
+	l, found, err := s.search(search{open: open, matches: hasEntry(q), limit: 1})
+	p := &page{answer: s.answer(l, q.Room), blob: s.loader.readerOf(l), records: true, batches: found}
+	if len(found) > 0 {
+		offset, _ := found[0].offsetOf(q.Writer, q.First)
+		p.after = found[0].start + offset
+		p.until = p.after + 1
 	}
+	return p, err
 }
 
 // boundOf returns the index at which a read ends. index is that of the request's position.
