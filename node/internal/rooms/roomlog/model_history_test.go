@@ -195,11 +195,8 @@ type releasedReader struct {
 	began    int // the log's length at the first answer
 	next     int // it has, or was told that it lacks, the model's entries before this one
 	repeats  int // requests in a row that have brought it no further
-
-	// The node cannot tell a reader that resumes at the end of a page from one that reads on. Both are catching up.
-	catchingUp bool
-	from       int // next, when it began to catch up
-	erased     int // how many of the entries from there were erased then
+	from     int // next, at the first answer
+	erased   int // how many of the entries from there were erased then
 }
 
 func countErased(entries []modelEntry) int {
@@ -213,11 +210,11 @@ func (m *model) readAsReleased(room string) {
 	r := m.released[room]
 	m.readReleasedPage(room, r, m.startOf(room))
 	pages := m.random.IntN(8)
-	if r.catchingUp && m.random.IntN(2) == 0 {
+	if r.goal != nil && m.random.IntN(2) == 0 {
 		m.eraseAhead(room)
 		pages = 100
 	}
-	for start := m.startOf(room); r.catchingUp && (pages > 0 || r.repeats > 0); pages-- {
+	for start := m.startOf(room); r.goal != nil && (pages > 0 || r.repeats > 0); pages-- {
 		m.readReleasedPage(room, r, start)
 	}
 }
@@ -240,9 +237,6 @@ func (m *model) readReleasedPage(room string, r *releasedReader, start uint64) {
 	if r.goal == nil {
 		r.goal = &a.End
 		r.began = len(l.entries)
-	}
-	if !r.catchingUp {
-		r.catchingUp = true
 		r.from = r.next
 		r.erased = countErased(l.entries[r.from:])
 	}
@@ -263,13 +257,12 @@ func (m *model) readReleasedPage(room string, r *releasedReader, start uint64) {
 	}
 	batches, err := roomwire.ReadLogBatches(payload)
 	check(m.t, err)
-	for i, b := range batches {
+	for _, b := range batches {
 		for ; len(b.Body) > 0; b = b.Skip(1) {
 			m.takeAsReleased(r, l, b)
 			if m.random.IntN(40) == 0 { // the application stops here, and resumes later
 				r.goal = nil
 				r.repeats = 0
-				r.catchingUp = i == len(batches)-1 && len(b.Skip(1).Body) == 0
 				return
 			}
 		}
@@ -286,7 +279,6 @@ func (m *model) readReleasedPage(room string, r *releasedReader, start uint64) {
 	}
 	if r.position.Index >= *r.goal {
 		r.goal = nil
-		r.catchingUp = false
 		if r.began == len(l.entries) && countVisible(l.entries[r.next:]) > 0 {
 			m.t.Fatalf("the reader is current at %d of %d", r.next, len(l.entries))
 		}

@@ -14,19 +14,16 @@ import (
 
 const (
 	maxCatchUps = 4096
-	catchUpTime = 5 * time.Minute
-	// A reader that asks for the log's end so often in a row, each time within repeatTime, is short of a goal that the
-	// node has forgotten, as it does at a restart.
+	catchUpTime = 30 * time.Second
+	// A reader asks without a pause until it reaches the end that its first answer named. If it asks for the log's end
+	// so often in a row, each time within repeatTime, entries were erased after that answer, and only a gap frees it.
 	maxRepeats = 16
 	repeatTime = 2 * time.Second
 )
 
-// A catchUp is the state of an earlier release's reader that needs several pages to reach the log's end.
+// A catchUp is the state of an earlier release's reader that has yet to become current.
 type catchUp struct {
 	next roomwire.LogPosition // of its next request
-	// goal is the end that its first answer named. The reader keeps asking until it is there, also if entries were
-	// erased meanwhile.
-	goal uint64
 	// end is the shifted end for a log that ends at logEnd, after so many erasures in the Store. Keeping it saves
 	// counting the entries for each page.
 	end, logEnd, erasures uint64
@@ -57,18 +54,11 @@ func (all catchUps) shift(p *page, l *log, q *roomwire.LogRequest, by uint64) {
 		c = catchUp{}
 		c.count(p, l)
 	}
-	if c.next.Index >= c.goal {
-		c.goal = c.end
-	}
 	c.noteRepeat(!q.Wait && q.Index == c.end && c.end < l.end)
-	if c.repeats >= maxRepeats {
-		c.goal = l.end // no goal is higher
-		c.repeats = 0
-	}
-	if a.Index == c.end && c.end < c.goal { // a gap takes the place of what was erased after the reader began
-		a.Run = l.runs[len(l.runs)-1].id + l.end - c.goal
-		a.Index = c.goal
-		c.end = c.goal
+	if c.repeats == maxRepeats { // no first answer has named more than the unshifted end
+		a.Run = l.runs[len(l.runs)-1].id
+		a.Index = l.end
+		c = catchUp{end: l.end}
 	}
 	a.End = c.end
 	c.next = roomwire.LogPosition{Run: a.Run, Index: a.Index + p.until - p.after}
@@ -78,7 +68,7 @@ func (all catchUps) shift(p *page, l *log, q *roomwire.LogRequest, by uint64) {
 		a.Marks = l.writers.marks(false, 0)
 	}
 	delete(all, key)
-	if (c.next.Index < c.goal || c.repeats > 0) && !q.Wait && len(all) < maxCatchUps {
+	if (c.next.Index < c.end || c.repeats > 0) && !q.Wait && len(all) < maxCatchUps {
 		all[key] = c
 	}
 }
