@@ -381,7 +381,7 @@ conservation: ## model-based test that a durable node accounts for every confirm
 
 erasure: ## the logs' model with SEEDS=2000, and a search of data folders for erased entries, which takes minutes
 	go test -count=1 -timeout 60m ./node/internal/rooms/roomlog -run '^TestModel$$' -seeds $(SEEDS)
-	go test -count=1 -timeout 20m -parallel 4 -v ./node/internal/tests/erasuretest -long
+	go test -count=1 -timeout 20m -parallel 6 -v ./node/internal/tests/erasuretest -long
 
 events: build ## test that events are true and converge: SEEDS=2000 in virtual time, then real nodes that are killed
 	go test -count=1 -timeout 60m -v ./node/internal/events -seeds $(SEEDS)

@@ -53,6 +53,7 @@ type site struct {
 	dirs   []string
 	routes []string
 	nodes  []*server.Server
+	idle   bool // nothing is written after the erasure
 	log    testbed.Buffer
 }
 
@@ -182,20 +183,22 @@ func (s *site) erase(c logclient.Client) {
 // awaitRemoval returns when the bytes must be gone.
 func (s *site) awaitRemoval(text string) {
 	if *long {
-		s.keepBusy(text)
+		s.watch(text)
 		return
 	}
 	testbed.Eventually(s.t, "the node has finished", func() bool { return strings.Contains(s.log.String(), scrubbed) })
 }
 
-// keepBusy appends to another log until the text is gone or its time is over.
-func (s *site) keepBusy(text string) {
+// watch returns when the text is gone or its time is over. Unless the site is idle, it appends to another log.
+func (s *site) watch(text string) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(s.t.Context(), statedTime)
 	defer cancel()
 	c := s.connect()
 	for number := 1; ctx.Err() == nil && (number%50 != 0 || len(s.search(text)) > 0); number++ {
-		s.append(c, "busy", number, "line")
+		if !s.idle {
+			s.append(c, "busy", number, "line")
+		}
 		time.Sleep(20 * time.Millisecond)
 	}
 	s.t.Log("searched after", time.Since(began).Round(time.Second))
@@ -221,10 +224,12 @@ func TestErasedBytesLeaveTheFolders(t *testing.T) {
 		// erase returns with all nodes running.
 		erase func(*site, logclient.Client)
 	}{
-		"single":                  {1, (*site).erase},
-		"single with a restart":   {1, eraseAndRestart},
-		"cluster":                 {3, (*site).erase},
-		"cluster with one absent": {3, eraseWithoutOneMember},
+		"single":                   {1, (*site).erase},
+		"single with a restart":    {1, eraseAndRestart},
+		"cluster":                  {3, (*site).erase},
+		"cluster with one absent":  {3, eraseWithoutOneMember},
+		"cluster at rest":          {3, eraseAndRest},
+		"cluster with a new owner": {3, eraseAndStopOwner},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.size > 1 && !*long {
@@ -249,6 +254,19 @@ func TestErasedBytesLeaveTheFolders(t *testing.T) {
 func eraseAndRestart(s *site, c logclient.Client) {
 	s.erase(c)
 	s.stopAll()
+	s.startAll()
+}
+
+func eraseAndRest(s *site, c logclient.Client) {
+	s.erase(c)
+	s.idle = true
+}
+
+// eraseAndStopOwner leaves the scrub to the next owner.
+func eraseAndStopOwner(s *site, c logclient.Client) {
+	s.erase(c)
+	s.stop(s.owner())
+	s.owner()
 	s.startAll()
 }
 
