@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -26,11 +28,17 @@ const (
 	historyRules = "roomLogs: [{match: '#', maxBytes: 1GiB}]"
 )
 
-var centrifugoPath = flag.String("centrifugo", "", "the Centrifugo `binary` to compare the part log-history with")
+var (
+	centrifugoPath = flag.String("centrifugo", "", "the Centrifugo `binary` to compare the part log-history with")
+	pause          = flag.Bool("pause", false, "wait for a line of input before the part log-history measures")
+)
 
-var chatLine = `{"text":"` + strings.Repeat("x", 60) + `"}`
+var (
+	chatLine  = `{"text":"` + strings.Repeat("x", 60) + `"}`
+	chatEntry = string([]byte{byte(message.JSON)}) + chatLine
+)
 
-// logHistory measures reading the last lines of a small log and of a large one, while they are open and closed.
+// logHistory measures reading the last lines of a small log and of a large one, while they are closed and open.
 func logHistory() error {
 	n, err := startLogNode()
 	if err != nil {
@@ -46,16 +54,58 @@ func logHistory() error {
 			return err
 		}
 	}
+	if err := n.closeChats(len(sizes)); err != nil {
+		return err
+	}
+	if err := awaitStart(); err != nil {
+		return err
+	}
+	if err := n.readLast("closed", sizes); err != nil {
+		return err
+	}
+	if err := n.reopenChats(sizes); err != nil {
+		return err
+	}
 	if err := n.readLast("open", sizes); err != nil {
 		return err
 	}
-	if err := centrifugoHistory(); err != nil {
+	return centrifugoHistory()
+}
+
+// closeChats takes up to ten minutes. A node offloads nothing while its logs are small, so a trial adds a large one.
+func (n *logNode) closeChats(count int) error {
+	if *scale >= 1 {
+		return n.awaitOffloaded(count)
+	}
+	const ballast = 70
+	if err := n.fill("ballast", ballast, 1<<20); err != nil {
 		return err
 	}
-	if err := n.awaitOffloaded(len(sizes)); err != nil { // this takes ten minutes
+	return n.awaitOffloaded(count)
+}
+
+func awaitStart() error {
+	if !*pause {
+		return nil
+	}
+	fmt.Println("the logs are closed; press Enter to measure")
+	_, err := bufio.NewReader(os.Stdin).ReadString('\n')
+	return err
+}
+
+// reopenChats appends a line to each log, which brings it back into the journal.
+func (n *logNode) reopenChats(sizes []int) error {
+	c, err := logclient.Connect(context.Background(), n.URL())
+	if err != nil {
 		return err
 	}
-	return n.readLast("closed", sizes)
+	defer c.Close()
+	for _, size := range sizes {
+		if _, err := c.Append(context.Background(), fmt.Sprint("chat.", size), linesAWriter+1, chatEntry); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // fillChat appends each line by itself, and takes a new writer for every few, as visitors of a chat do.
@@ -65,7 +115,7 @@ func (n *logNode) fillChat(room string, lines int) error {
 		return err
 	}
 	defer c.Close()
-	entry := roomwire.AppendSized(nil, append([]byte{byte(message.JSON)}, chatLine...))
+	entry := roomwire.AppendSized(nil, []byte(chatEntry))
 	return inParallel(lines/linesAWriter, 256, func(writer int) error {
 		q := roomwire.LogRequest{Do: roomwire.LogAppend, Room: room, Writer: logclient.Writer + uint64(writer)}
 		for q.First = 1; q.First <= linesAWriter; q.First++ {
