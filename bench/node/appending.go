@@ -53,7 +53,7 @@ func (n *logNode) timeAppends(room string) (took, cpu time.Duration, err error) 
 		return 0, 0, err
 	}
 	began := time.Now()
-	if err := n.fillChat(room, appendsInRound); err != nil {
+	if err := n.fillChat(room, scaled(appendsInRound)); err != nil {
 		return 0, 0, err
 	}
 	took = time.Since(began)
