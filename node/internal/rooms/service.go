@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
@@ -73,7 +72,7 @@ type Service struct {
 	byRuntime  map[string][]*member // by runtime URL
 	removals   removals
 	recovered  recentSet // the rooms whose recovery has ended
-	lost       recentSet // the members that were removed without leaving; see lostKey
+	lost       recentSet // the members that were removed without leaving, by recovery.key
 }
 
 // Start serves rooms on the node's own runtime until Close is called or the runtime ends.
@@ -177,60 +176,19 @@ func (s *Service) after(delay time.Duration, action func()) *time.Timer {
 	return time.AfterFunc(delay, func() { s.locked(action) })
 }
 
-func (s *Service) handle(m *host.Message) {
-	if !m.WantsReply() {
-		return
-	}
-	var q *roomwire.Request // nil for a packet
-	var err error
-	if !m.IsBytes() {
-		s.gate.proofs.refuseHeld(m.From) // a later request, such as a leave, must not overtake a join
-		q, err = readRequest(m)
-	}
-	if err != nil {
-		refuse(m, err)
-		return
-	}
-	answer := roomwire.Answer{}
-	err = auth.ErrDraining
-	var stays bool // the sender is still a member, so its next frame can acknowledge the reply
-	s.feeder.serve(func() {
-		if q == nil {
-			answer.Last, err = s.publish(m.From, m.Bytes())
-		} else {
-			answer, err = s.serve(m.From, q)
-		}
-		stays = s.members[m.From] != nil
-	})
-	switch {
-	case err == errNoProof && q.Proof == "" && !s.needsTicket:
-		s.gate.proofs.hold(m, q.Address)
-	case err != nil:
-		refuse(m, err)
-	case answer.Service != "" && q.Do == roomwire.Join && q.Forward:
-		s.coordinator.forwardJoin(m, q.Room, answer)
-	default:
-		m.Reply(delivery.Options{Value: answer, Lazy: stays, Sliding: true})
-	}
-	if err == nil && q != nil && q.Do == roomwire.Prove {
-		join := s.gate.proofs.release(q.ID, m.From)
-		if join != nil {
-			s.handle(join)
-		}
-	}
-}
-
 func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answer, err error) {
-	switch m := s.members[from]; {
+	m := s.members[from]
+	if q.Do == roomwire.Join && m != nil && m.wasWelcomedElsewhere(q) {
+		s.remove(m, roomwire.ReasonLost)
+		m = nil
+	}
+	switch {
 	case q.Do == roomwire.Prove:
 		answer.Proof = s.gate.prove(from, q.ID)
 	case q.Do == roomwire.Locate && s.coordinator != nil:
 		answer.Service, err = s.coordinator.locate(q.Room)
 	case q.Do == roomwire.Locate: // the room is here
 	case q.Do == roomwire.Join && m == nil:
-		answer, err = joiner{s}.join(from, q)
-	case q.Do == roomwire.Join && m.wasWelcomedElsewhere(q):
-		s.remove(m, roomwire.ReasonLost)
 		answer, err = joiner{s}.join(from, q)
 	case m == nil:
 		err = errNotMember
@@ -320,7 +278,7 @@ func (s *Service) remove(m *member, reason string) {
 		return
 	}
 	if reason != roomwire.ReasonLeft {
-		s.lost.add(m.room.recovery.lostKey(m.id))
+		s.lost.add(m.room.recovery.key(m.id))
 	}
 	s.forget(m)
 	m.room.remove(m, reason)
