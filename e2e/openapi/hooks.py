@@ -32,6 +32,16 @@ def is_valid_as_sent(case: schemathesis.Case, response: schemathesis.Response) -
     return bool(violations) and violations <= undone
 
 
+def combines_options_wrongly(case: schemathesis.Case, response: schemathesis.Response) -> bool:
+    """Reports whether a call about a log breaks a rule between its query parameters."""
+    sent = parse_qs(urlsplit(response.request.url).query, keep_blank_values=True)
+    if case.path.startswith("/log-entries/"):
+        return ("id" in sent) == ("user" in sent)
+    if "last" in sent:
+        return "after" in sent or "limit" in sent
+    return "before" in sent
+
+
 @schemathesis.hook
 def filter_failure(
     context: schemathesis.HookContext, failure: Failure, case: schemathesis.Case, response: schemathesis.Response
@@ -43,6 +53,8 @@ def filter_failure(
         return not is_valid_as_sent(case, response)
     if not isinstance(failure, RejectedPositiveData):
         return True
+    if combines_options_wrongly(case, response):
+        return False
     error = json.loads(response.content)
     malformed_name = error["code"] in ("bad-address", "unsupported-address")
     excused_reason = error.get("reason") in ("key-reused", "log-lost", "log-deleted")
