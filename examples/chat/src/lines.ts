@@ -1,3 +1,4 @@
+// The page of the chat. This file has its data, and main.tsx starts it.
 import type { RoomLogEntry, Schema } from "hyroute";
 
 /** A new line, or with `edits` a new text for the line with that ID. */

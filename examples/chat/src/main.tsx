@@ -1,4 +1,3 @@
-// The page of the chat: it asks for a name, and then shows the room.
 import { StrictMode, useState } from "react";
 import { createRoot } from "react-dom/client";
 import { Chat } from "./chat";
