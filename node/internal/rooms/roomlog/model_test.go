@@ -22,7 +22,7 @@ import (
 
 const modelLimit = 3000
 
-var seeds = flag.Int("seeds", 25, "how many seeds of the model to run")
+var seeds = flag.Int("seeds", 50, "how many seeds of the model to run")
 
 var modelRooms = []string{"document", "chat"}
 
