@@ -45,7 +45,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
+.PHONY: help build run cluster editor chat test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -79,6 +79,10 @@ cluster: build ## run three nodes as one domain on ports 8081 to 8083, with thei
 editor: build ## run examples/editor on http://localhost:5173
 	cd examples/editor && rm -rf node_modules/hyroute && npm install --no-audit --no-fund
 	cd examples/editor && HYROUTE="$(CURDIR)/bin/hyroute" npm start
+
+chat: build ## run examples/chat on http://localhost:5173
+	cd examples/chat && rm -rf node_modules/hyroute && npm install --no-audit --no-fund
+	cd examples/chat && HYROUTE="$(CURDIR)/bin/hyroute" npm start
 
 dist: bin/hyroute.wasm web/dist/.built ## build one binary with the demo page inside, and the npm tarball
 	@mkdir -p dist && rm -f dist/hyroute-*.tgz
@@ -304,7 +308,7 @@ slow-links: SEEDS = 1000
 slow-links: ## model-based test that a slow link loses nothing, SEEDS=1000 times in virtual time
 	go test -count=1 -timeout 60m ./node/internal/tests/slowlinktest -seeds $(SEEDS)
 
-.PHONY: newest newest-tests audit audit-go audit-npm wasm-compare
+.PHONY: erasure newest newest-tests audit audit-go audit-npm wasm-compare
 
 # The upgrade happens in a copy of go.mod, so the checkout stays as it is.
 newest: NEWEST_GO = $(shell go list -m -f '{{.Version}}' go@latest)
@@ -377,6 +381,10 @@ access: ## model-based test of permissions: SEEDS=2000 on one node, a tenth on a
 
 conservation: ## model-based test that a durable node accounts for every confirmed message, SEEDS=2000 times
 	go test -count=1 -timeout 60m -parallel 4 -v ./node/internal/tests/conservationtest -seeds $(SEEDS) -outage 1m
+
+erasure: ## the logs' model with SEEDS=2000, and a search of data folders for erased entries, which takes minutes
+	go test -count=1 -timeout 60m ./node/internal/rooms/roomlog -run '^TestModel$$' -seeds $(SEEDS)
+	go test -count=1 -timeout 20m -parallel 6 -v ./node/internal/tests/erasuretest -long
 
 events: build ## test that events are true and converge: SEEDS=2000 in virtual time, then real nodes that are killed
 	go test -count=1 -timeout 60m -v ./node/internal/events -seeds $(SEEDS)

@@ -27,6 +27,7 @@ jobs:
           - interop MODE=durable
           - interop MODE=clustered
           - e2e
+          - erasure
           - links
           - damage
           - audit
