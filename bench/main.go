@@ -69,7 +69,8 @@ func main() {
 	flag.UintVar(&s.mbit, "mbit", 200, "rate in Mbit/s of a link that names none; 0 is unlimited")
 	ends := flag.String("ends", "chromium", "senders and receivers of the part transfer: all, or of "+endsNames())
 	flag.IntVar(&s.fileMiB, "file", 128, "MiB that the parts file, transfer and allowance send")
-	flag.DurationVar(&s.limit, "limit", 30*time.Second, "after which a transfer is stopped, and its rate so far taken")
+	flag.DurationVar(&s.limit, "limit", 30*time.Second,
+		"after which a transfer on a link with loss is stopped, and its rate so far taken")
 	flag.IntVar(&s.trips, "trips", 20_000, "round trips in a row, timed as one")
 	flag.StringVar(&s.out, "out", "", "the file that results are appended to, a line each (default: one in the folder's results/)")
 	flag.StringVar(&s.compare, "compare", "", "measure in short turns: all, or of relay, direct, nodejs, go")

@@ -20,9 +20,11 @@ const (
 	transferLinks = "100,100/1,20/0/20,loopback"
 	// flowing is the number of bytes after which a file counts as flowing. Fewer could be a library's own messages.
 	flowing = 64 << 10
-	// setupLimit bounds everything in a transfer but the file's own time.
-	setupLimit = 3 * time.Minute
+	// stallLimit is how long a transfer may go without a new byte. It also bounds the set-up and the final check.
+	stallLimit = 3 * time.Minute
 )
+
+var errStalled = fmt.Errorf("nothing arrived for %v", stallLimit)
 
 // transfers times a file between each kind of ends on each link. With -other, hyroute's two builds take turns.
 func (b *bench) transfers(ctx context.Context, s subject) (results []result, err error) {
@@ -54,20 +56,33 @@ func (b *bench) transfers(ctx context.Context, s subject) (results []result, err
 
 // transfer sends one file over connections that have carried nothing yet. It returns one result, or an error.
 func (b *bench) transfer(ctx context.Context, name string, s subject, e ends, l link) ([]result, error) {
-	ctx, stop := context.WithTimeout(ctx, setupLimit+b.settings.limit)
-	defer stop()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	stall := time.AfterFunc(stallLimit, func() { stop(errStalled) })
+	defer stall.Stop()
+	watch := fileWatch{limit: b.settings.limitOn(l), progressed: func() { stall.Reset(stallLimit) }}
 	l.Shared = true
 	p, err := b.newDistantPair(ctx, s, e, l)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	c, err := p.timeFile(ctx, b.settings.fileMiB<<20, b.settings.limit)
-	err = errors.Join(err, p.close(context.WithoutCancel(ctx)))
+	c, err := p.timeFile(ctx, b.settings.fileMiB<<20, watch)
+	err = errors.Join(err, context.Cause(ctx), p.close(context.WithoutCancel(ctx)))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	fmt.Fprintf(os.Stderr, "  %s, %s: %.3g MB/s\n    %s\n", s.name, name, c.rate(), c.timeline())
 	return []result{{Case: name, Values: c.values(), Text: c.timeline()}}, nil
+}
+
+// limitOn returns how long a file may flow on a link, or 0 for no limit. Without loss, one connection's rate still
+// rises after half a minute, so only whole files compare fairly. With loss the rate is level, and a file can take 20
+// minutes.
+func (s settings) limitOn(l link) time.Duration {
+	if l.Loss == 0 {
+		return 0
+	}
+	return s.limit
 }
 
 // course is what was seen of one transfer. Times are in ms of the wall clock.
@@ -85,8 +100,8 @@ type reading struct {
 	Connections float64 // the sender's peer connections, if it is a page
 }
 
-// timeFile opens the pair and sends a file, until that is whole or has been flowing for limit.
-func (p *pair) timeFile(ctx context.Context, size int, limit time.Duration) (c course, err error) {
+// timeFile opens the pair and sends a file, until the watch ends.
+func (p *pair) timeFile(ctx context.Context, size int, watch fileWatch) (c course, err error) {
 	var sent, received string
 	err = errors.Join(
 		p.a.Call(ctx, "bulk.makeFile", nil, size), p.a.Call(ctx, "bulk.hash", &sent),
@@ -98,7 +113,7 @@ func (p *pair) timeFile(ctx context.Context, size int, limit time.Duration) (c c
 	if err := p.a.Call(ctx, "bulk.startFile", &c.start); err != nil {
 		return c, err
 	}
-	c.readings, err = p.watchFile(ctx, limit)
+	c.readings, err = watch.read(ctx, p)
 	if err != nil {
 		return c, err
 	}
@@ -113,8 +128,14 @@ func (p *pair) timeFile(ctx context.Context, size int, limit time.Duration) (c c
 	return c, err
 }
 
-// watchFile takes a reading each second while the file flows.
-func (p *pair) watchFile(ctx context.Context, limit time.Duration) (readings []reading, err error) {
+// fileWatch follows a file until it is whole, or has been flowing for the limit.
+type fileWatch struct {
+	limit      time.Duration // 0: none
+	progressed func()        // called when more of the file has arrived
+}
+
+// read takes a reading each second while the file flows.
+func (w fileWatch) read(ctx context.Context, p *pair) (readings []reading, err error) {
 	for {
 		var r reading
 		err := errors.Join(p.b.Call(ctx, "bulk.receiving", &r), p.a.Call(ctx, "bulk.sending", &r))
@@ -125,8 +146,12 @@ func (p *pair) watchFile(ctx context.Context, limit time.Duration) (readings []r
 			sleep.For(ctx, 50*time.Millisecond)
 			continue
 		}
+		if len(readings) == 0 || r.Bytes > readings[len(readings)-1].Bytes {
+			w.progressed()
+		}
 		readings = append(readings, r)
-		if r.Whole || r.At-readings[0].At >= float64(limit.Milliseconds()) {
+		stopped := w.limit > 0 && milliseconds(r.At-readings[0].At) >= w.limit
+		if r.Whole || stopped {
 			return readings, nil
 		}
 		sleep.For(ctx, time.Second)

@@ -7,8 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/hyroute/hyroute/bench/internal/stats"
 )
 
 const stoppedNote = "\n* Stopped at -limit: the rate until then, for the libraries with their own framing.\n\n"
@@ -33,14 +31,6 @@ func (t transferRounds) cell() string {
 		return spread("%.3g", t.rates()) + " *"
 	}
 	return spread("%.3g", t.rates())
-}
-
-// faster returns the rates with the higher median.
-func faster(a, b []float64) []float64 {
-	if len(a) == 0 || len(b) > 0 && stats.Median(b) > stats.Median(a) {
-		return b
-	}
-	return a
 }
 
 // printRows prints a table of transfers, unless it has no rows.
@@ -71,7 +61,7 @@ func (r *record) printTransfers(w io.Writer) {
 	}
 	printRows(w, []string{
 		"File, MB/s", "n", "hyroute direct", "connections", "chat ms", "relay", "Trystero", "PeerJS",
-		"direct to the faster library",
+		"direct to Trystero", "to PeerJS",
 	}, libraries)
 	printRows(w, []string{
 		"File beside -other", "n", "MB/s", "other", "ratio", "chat ms", "other", "ratio", "chat p95", "other", "ratio",
@@ -91,7 +81,7 @@ func (r *record) besideLibraries(name string) []string {
 	return []string{
 		name, fmt.Sprint(len(direct.rates())), direct.cell(), spread("%.0f", direct.of("connections")),
 		spread("%.0f", direct.of("chat")), r.transferRounds("transfer", "hyroute-relay", name).cell(),
-		trystero.cell(), peerjs.cell(), ratio(direct.rates(), faster(trystero.rates(), peerjs.rates())),
+		trystero.cell(), peerjs.cell(), ratio(direct.rates(), trystero.rates()), ratio(direct.rates(), peerjs.rates()),
 	}
 }
 
@@ -123,11 +113,10 @@ func (r *record) printAllowances(w io.Writer) {
 		direct := r.transferRounds("allowance", "hyroute-direct", link)
 		rows = append(rows, []string{
 			tcp, allowed.cell(), spread("%.1f", allowed.of("moved")), relay.cell(), direct.cell(),
-			ratio(allowed.rates(), faster(relay.rates(), direct.rates())), ratio(allowed.rates(), direct.rates()),
+			ratio(allowed.rates(), relay.rates()), ratio(allowed.rates(), direct.rates()),
 		})
 	}
 	printRows(w, []string{
-		"File, MB/s", "with an allowance", "moved after s", "relay alone", "direct alone", "to the faster path",
-		"to direct",
+		"File, MB/s", "with an allowance", "moved after s", "relay alone", "direct alone", "to relay", "to direct",
 	}, rows)
 }

@@ -3,9 +3,48 @@
 package main
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hyroute/hyroute/bench/wan"
 )
+
+// steadyEnd is both ends of a file of 100 MB, of which 1 MB arrives each second.
+type steadyEnd struct{ start time.Time }
+
+func (e steadyEnd) Call(_ context.Context, _ string, result any, _ ...any) error {
+	elapsed := time.Since(e.start)
+	bytes := min(elapsed.Seconds(), 100) * 1e6
+	*result.(*reading) = reading{At: inMS(elapsed), Bytes: bytes, Whole: bytes == 100e6}
+	return nil
+}
+
+func (steadyEnd) Close(context.Context) error { return nil }
+
+func TestOnlyALinkWithLossStopsAFile(t *testing.T) {
+	s := settings{limit: 30 * time.Second}
+	for loss, wantSeconds := range map[float64]int{0: 100, 0.01: 30} {
+		synctest.Test(t, func(t *testing.T) {
+			progress := 0
+			watch := fileWatch{limit: s.limitOn(link{Link: wan.Link{Loss: loss}}), progressed: func() { progress++ }}
+			e := steadyEnd{time.Now()}
+			readings, err := watch.read(t.Context(), &pair{a: e, b: e})
+			if err != nil {
+				t.Fatal(err)
+			}
+			last := readings[len(readings)-1]
+			if int(last.At/1000) != wantSeconds || last.Whole != (loss == 0) {
+				t.Errorf("loss %g: the last reading is %+v, want one after %d s", loss, last, wantSeconds)
+			}
+			if progress != len(readings) {
+				t.Errorf("loss %g: progress was reported for %d of %d readings", loss, progress, len(readings))
+			}
+		})
+	}
+}
 
 func TestOnlyAWholeFilePaysForItsSetup(t *testing.T) {
 	c := course{start: 1000, readings: []reading{{At: 3000, Bytes: 1e6}, {At: 5000, Bytes: 9e6}}}
@@ -18,7 +57,7 @@ func TestOnlyAWholeFilePaysForItsSetup(t *testing.T) {
 	}
 }
 
-func TestTransfersAreComparedWithTheFasterLibraryAndTheOtherBuild(t *testing.T) {
+func TestTransfersAreComparedWithEachLibraryAndTheOtherBuild(t *testing.T) {
 	r := &record{}
 	add := func(subject, name string, values map[string]float64) {
 		r.results = append(r.results, result{Part: "transfer", Subject: subject, Case: name, Values: values})
@@ -31,8 +70,8 @@ func TestTransfersAreComparedWithTheFasterLibraryAndTheOtherBuild(t *testing.T) 
 	var text strings.Builder
 	r.print(&text)
 	for _, want := range []string{
-		"| Firefox; far | 1 | 5 | - | - | - | - | - | - |",
-		"| Go; far | 1 | 8 | - | 30 | - | 1 * | 2 | 4.00 |",
+		"| Firefox; far | 1 | 5 | - | - | - | - | - | - | - |",
+		"| Go; far | 1 | 8 | - | 30 | - | 1 * | 2 | 8.00 | 4.00 |",
 		"| hyroute direct; Go; far | 1 | 8 | 10 | 0.80 | 30.0 | 20.0 | 1.50 |",
 	} {
 		if !strings.Contains(text.String(), want) {
