@@ -190,13 +190,10 @@ async function compareOpenings() {
     shared: await open(subject, { separate: false }),
   }));
   console.log(`${members} members in Node.js connect and open a document, one after another`);
-  for (const [subject, samples] of results) {
-    const times = new Map([
-      ["separate documents", samples.map(({ separate }) => separate)],
-      ["one document", samples.map(({ shared }) => shared)],
-    ]);
-    report(times, { [`${subject}, median ms`]: median });
-  }
+  report(results, {
+    "separate documents, median ms": (samples) => median(samples.map(({ separate }) => separate)),
+    "one document, median ms": (samples) => median(samples.map(({ shared }) => shared)),
+  });
 }
 
 /**
