@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -15,7 +16,7 @@ func (c *Config) flagMistakes() (all []string) {
 		}
 	}
 	for _, origin := range c.Origins {
-		add(fmt.Sprintf("--origins: %q", origin), mistakes.InItem(origin))
+		add(fmt.Sprintf("--origins: %q", origin), cmp.Or(mistakes.InItem(origin), pathInOrigin(origin)))
 	}
 	for i, server := range c.ICEServers {
 		add(fmt.Sprintf("--ice: the URL of server %d", i+1), mistakes.InItem(strings.Join(server.URLs, "")))
@@ -33,6 +34,14 @@ func (c *Config) flagMistakes() (all []string) {
 		}
 	}
 	return all
+}
+
+// pathInOrigin warns of an origin that was copied from an address bar.
+func pathInOrigin(origin string) string {
+	if strings.Contains(strings.Replace(origin, "://", "", 1), "/") {
+		return "matches no page, because an origin has no slash after its host"
+	}
+	return ""
 }
 
 // hostAndSecret returns the host of a NATS URL, and its password or token.

@@ -129,6 +129,7 @@ func TestEverySecretWarnsOfAReference(t *testing.T) {
 			ICEServers: []node.ICEServer{{URLs: []string{"turn:127.0.0.1:1"}, Credential: "$TURN"}},
 		},
 		"--nats: the password or token in URL 1 looks": {NATS: &NATS{URLs: []string{"u:$PASSWORD@127.0.0.1:1"}}},
+		`--origins: "https://b.example/" matches no`:   {Origins: []string{"https://a.example", "https://b.example/"}},
 		`--origins: " b.example" has white space`:      {Origins: []string{"a.example", " b.example"}},
 	} {
 		got := fmt.Sprint(must(Check(c)))
