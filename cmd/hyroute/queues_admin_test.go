@@ -141,6 +141,8 @@ func TestReadLogAndErase(t *testing.T) {
 	n.expect("janitor", "rooms erase chat", 2, "either")
 	n.expect("janitor", "rooms erase chat 12", 2, "not the ID")
 	n.expect("sender", "rooms erase chat "+id, 1, "permission")
+	n.expect("sender", "rooms erase chat --user sender", 1, "needs the permission manage")
+	n.expect("janitor", "rooms erase typo --user admin", 1, "has no log")
 	n.expect("janitor", "rooms erase chat 1-1", 1, "has no entry 1-1")
 	n.expect("janitor", "rooms erase chat "+id, 0, "Entries erased from chat: 1")
 	n.expect("janitor", "rooms erase chat --user admin", 0, "Entries erased from chat: 2")

@@ -33,6 +33,9 @@ func eraseCommand() *cobra.Command {
 			if err = errors.Join(err, r.Close(), closeTrace()); err != nil {
 				return err
 			}
+			if answer.Info.ID == 0 {
+				return fmt.Errorf("the room %q has no log; give one room's name, not a pattern", q.Room)
+			}
 			if answer.Erased == 0 && user == "" {
 				return fmt.Errorf("the log of the room %q has no entry %s", q.Room, args[1])
 			}

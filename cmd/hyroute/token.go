@@ -64,7 +64,8 @@ func tokenCommand() *cobra.Command {
 	f.StringArrayVar(&o.rooms, "room", nil, "`pattern` of rooms to join, such as 'team.*'; repeatable")
 	f.StringArrayVar(&o.observeRooms, "observe-room", nil,
 		"`pattern` of rooms to join as a read-only member; repeatable")
-	f.StringArrayVar(&o.manageRooms, "manage-room", nil, "`pattern` of rooms in which to remove members; repeatable")
+	f.StringArrayVar(&o.manageRooms, "manage-room", nil,
+		"`pattern` of rooms in which to remove members, erase entries and delete logs; repeatable")
 	f.StringArrayVar(&o.claims, "claim", nil, "a further claim as `name=value`; repeat a name for a list")
 	f.StringVar(&o.Audience, "audience", "", "the aud `claim` (default: from the configuration)")
 	f.StringVar(&o.Issuer, "issuer", "", "the iss `claim` (default: from the configuration)")

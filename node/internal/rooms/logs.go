@@ -187,7 +187,11 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 		return user, s.gate.mayRemove(login, c.Room)
 	}
 	if c.Do == roomwire.LogErase || c.Do == roomwire.LogFind {
-		c.manages = s.gate.mayRemove(login, c.Room) == nil
+		notManager := s.gate.mayRemove(login, c.Room)
+		if notManager != nil && c.User != "" {
+			return "", notManager
+		}
+		c.manages = notManager == nil
 		if err := s.gate.mayErase(login, c.Room); err != nil {
 			return "", err
 		}

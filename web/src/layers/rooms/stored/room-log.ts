@@ -243,7 +243,7 @@ class OpenLog implements RoomLog {
 
   async erase(id: string): Promise<boolean> {
     const target = parseEntryId(id);
-    if (!target) throw badOption("id", "the ID of an entry", id);
+    if (!target) throw badOption("id", "the ID of an entry, as in item.id", id);
     this.#beginChange();
     this.#checkVersion(historyVersion, "erasing");
     const { writer } = this.#parts;
