@@ -120,7 +120,7 @@ func (e *erasure) plan() (p plan, err error) {
 	s := e.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, found, err := s.search(e.search())
+	l, found, err := e.search().run(&s.mu)
 	if l == nil || e.logID != 0 && l.id != e.logID {
 		return p, err
 	}

@@ -112,7 +112,7 @@ func TestASearchSeesChangesBetweenItsSteps(t *testing.T) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, found, err := n.search(x); err != nil || steps != 3 || len(found) != 1 || found[0].first != count {
+	if _, found, err := x.run(&n.mu); err != nil || steps != 3 || len(found) != 1 || found[0].first != count {
 		t.Errorf("found %+v in %d steps: %v", found, steps, err)
 	}
 }

@@ -65,14 +65,14 @@ func (all *outlines) dropIdle(idle time.Duration) {
 func (all *outlines) excerpt(q *roomwire.LogRequest) (*log, rangeReader, error) {
 	s := all.store
 	for {
-		x, unloaded := s.unloadedSummary(q.Room)
+		x, unloaded := all.summaryOf(q.Room)
 		if !unloaded || x.outline == 0 || !x.fits(s.retention(q.Room)) {
 			return nil, nil, nil
 		}
 		o := all.open(x)
 		read := all.readerOf(x, o)
 		l, err := all.copyFor(q, x, o, read)
-		now, unloaded := s.unloadedSummary(q.Room)
+		now, unloaded := all.summaryOf(q.Room)
 		if errors.Is(err, blob.ErrDiscarded) || !unloaded || now.blob.ID != x.blob.ID || now.start != x.start {
 			continue
 		}
@@ -83,8 +83,9 @@ func (all *outlines) excerpt(q *roomwire.LogRequest) (*log, rangeReader, error) 
 	}
 }
 
-func (s *Store) unloadedSummary(room string) (x summary, ok bool) {
-	if at, _ := s.retain(room); at != nil && at.log == nil {
+// summaryOf reports false unless the room has a log that is not loaded.
+func (all *outlines) summaryOf(room string) (x summary, ok bool) {
+	if at, _ := all.store.retain(room); at != nil && at.log == nil {
 		return at.head(), true
 	}
 	return x, false
@@ -201,7 +202,7 @@ func (w window) load(q *roomwire.LogRequest) error {
 		return nil // the request is refused
 	}
 	if q.Last > 0 {
-		return w.loadBack(l.boundOf(q, index), uint64(q.Last))
+		return w.loadBack(readEnd(q, index, l.end), uint64(q.Last))
 	}
 	after := max(index, l.start)
 	size := 0

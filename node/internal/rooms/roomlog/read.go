@@ -29,7 +29,7 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 		return roomwire.LogAnswer{}, nil, errors.New("last must be positive, and needs version 3")
 	}
 	for {
-		p, err := s.page(q)
+		p, err := pageSelector{s}.selectPage(q)
 		if err != nil {
 			return roomwire.LogAnswer{}, nil, err
 		}
@@ -45,11 +45,15 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 	}
 }
 
-func (s *Store) page(q *roomwire.LogRequest) (*page, error) {
+// A pageSelector chooses what answers a read, fetch or find.
+type pageSelector struct{ store *Store }
+
+func (x pageSelector) selectPage(q *roomwire.LogRequest) (*page, error) {
+	s := x.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if q.Do == roomwire.LogFind {
-		return s.find(q)
+		return x.find(q)
 	}
 	l, blob, err := s.view(q)
 	p := &page{answer: s.answer(l, q.Room), blob: blob, records: q.Version >= roomwire.LogVersionHistory}
@@ -98,9 +102,10 @@ func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
 }
 
 // find returns a page with the entry that has the request's writer and number, if the log has it.
-func (s *Store) find(q *roomwire.LogRequest) (*page, error) {
+func (x pageSelector) find(q *roomwire.LogRequest) (*page, error) {
+	s := x.store
 	open := func() (*log, error) { return s.open(q) }
-	l, found, err := s.search(search{open: open, matches: hasEntry(q), limit: 1})
+	l, found, err := search{open: open, matches: hasEntry(q), limit: 1}.run(&s.mu)
 	p := &page{answer: s.answer(l, q.Room), blob: s.loader.readerOf(l), records: true, batches: found}
 	if len(found) > 0 {
 		offset, _ := found[0].offsetOf(q.Writer, q.First)
@@ -110,22 +115,22 @@ func (s *Store) find(q *roomwire.LogRequest) (*page, error) {
 	return p, err
 }
 
-// boundOf returns the index at which a read ends. index is that of the request's position.
-func (l *log) boundOf(q *roomwire.LogRequest, index uint64) uint64 {
+// readEnd returns the index at which a read ends. index is that of the request's position.
+func readEnd(q *roomwire.LogRequest, index, logEnd uint64) uint64 {
 	switch {
 	case q.Last > 0 && q.Run != 0:
 		return index
 	case q.Last == 0 && q.Until > 0:
-		return min(q.Until+index-q.Index, l.end)
+		return min(q.Until+index-q.Index, logEnd)
 	}
-	return l.end
+	return logEnd
 }
 
 // readLast selects the first page of a log's last entries. If the log has fewer, it reads from the start.
 func (p *page) readLast(l *log, q *roomwire.LogRequest) {
 	a := &p.answer
 	index, _ := l.locate(q.LogPosition)
-	until := l.boundOf(q, index)
+	until := readEnd(q, index, l.end)
 	if until < l.start {
 		a.Run = l.runs[len(l.runs)-1].id
 		a.Index = until
@@ -151,7 +156,7 @@ func (p *page) read(l *log, q *roomwire.LogRequest, index uint64, fresh bool) {
 	position, _ := l.locate(q.LogPosition)
 	a.Run = l.runs[len(l.runs)-1].id
 	a.Index = max(index, l.start)
-	a.End = l.boundOf(q, position)
+	a.End = readEnd(q, position, l.end)
 	if l.recent.follow(index) && (!fresh || l.start == 0) { // a new reader should get the snapshot
 		a.Index = index
 		from = l.recent.batches

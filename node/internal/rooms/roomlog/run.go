@@ -42,13 +42,13 @@ func (s *Store) runStorage(ctx context.Context) {
 	defer context.AfterFunc(s.storage.journal.Context(), stop)()
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	tasks.Go(func() { s.journalScrubber().run(ctx) })
+	tasks.Go(func() { newJournalScrubber(s).run(ctx) })
 	blobs := s.storage.blobs
 	if blobs == nil {
 		return
 	}
 	tasks.Go(func() { s.offloader.run(ctx) })
-	tasks.Go(func() { s.blobScrubber().run(ctx) })
+	tasks.Go(func() { newBlobScrubber(s).run(ctx) })
 	if s.offloader.Files != nil {
 		packer := s.packer()
 		tasks.Go(func() { packer.Run(ctx) })

@@ -96,7 +96,7 @@ type scrubber struct {
 	begin func() func(context.Context) error
 }
 
-func (s *Store) journalScrubber() scrubber {
+func newJournalScrubber(s *Store) scrubber {
 	j := s.storage.journal
 	return scrubber{
 		store: s, place: inJournal, begin: func() func(context.Context) error { return j.Scrub },
@@ -106,7 +106,7 @@ func (s *Store) journalScrubber() scrubber {
 	}
 }
 
-func (s *Store) blobScrubber() scrubber {
+func newBlobScrubber(s *Store) scrubber {
 	return scrubber{
 		store: s, place: inBlobs, delay: func() time.Duration { return s.storage.policy.ScrubDelay },
 		begin: func() func(context.Context) error {

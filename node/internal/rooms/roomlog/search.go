@@ -3,6 +3,7 @@ package roomlog
 import (
 	"runtime"
 	"slices"
+	"sync"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
@@ -26,18 +27,18 @@ func hasEntry(q *roomwire.LogRequest) func(*batch) bool {
 	}
 }
 
-// search returns the log and copies of the batches found, both as they are when it returns. It must be called with the
-// Store's lock, and releases it between its steps, so that a long log does not hold up the other rooms.
-func (s *Store) search(x search) (l *log, found []batch, err error) {
+// run returns the log and copies of the batches found, both as they are when it returns. The caller holds the Store's
+// lock, which run releases between its steps, so that a long log does not hold up the other rooms.
+func (x search) run(lock sync.Locker) (l *log, found []batch, err error) {
 	var id uint64
 	var starts []uint64
-	for after := x.after; ; s.yield() {
+	for after := x.after; ; yield(lock) {
 		l, err = x.open()
 		if l == nil || id != 0 && l.id != id { // what was sought is deleted
 			return l, nil, err
 		}
 		id = l.id
-		starts = slices.DeleteFunc(starts, l.lacksBatch)
+		starts = slices.DeleteFunc(starts, func(start uint64) bool { return isTrimmed(l.batches, start) })
 		rest := following(l.batches, after)
 		for i := range min(len(rest), searchStep) {
 			if len(starts) < x.limit && x.matches(&rest[i]) {
@@ -45,25 +46,27 @@ func (s *Store) search(x search) (l *log, found []batch, err error) {
 			}
 		}
 		if len(rest) <= searchStep || len(starts) == x.limit {
-			return l, l.batchesAt(starts), nil
+			return l, batchesAt(l.batches, starts), nil
 		}
 		after = rest[searchStep-1].end()
 	}
 }
 
-func (s *Store) yield() {
-	s.mu.Unlock()
+func yield(lock sync.Locker) {
+	lock.Unlock()
 	runtime.Gosched()
-	s.mu.Lock()
+	lock.Lock()
 }
 
-// lacksBatch reports whether the batch that began at an index is gone. Batches leave only from the front.
-func (l *log) lacksBatch(start uint64) bool { return len(l.batches) == 0 || start < l.batches[0].start }
+// isTrimmed reports whether the batch that began at an index is gone. Batches leave only from the front.
+func isTrimmed(batches []batch, start uint64) bool {
+	return len(batches) == 0 || start < batches[0].start
+}
 
 // batchesAt returns copies of the batches that begin at these indexes.
-func (l *log) batchesAt(starts []uint64) (batches []batch) {
+func batchesAt(batches []batch, starts []uint64) (copies []batch) {
 	for _, start := range starts {
-		batches = append(batches, following(l.batches, start)[0])
+		copies = append(copies, following(batches, start)[0])
 	}
-	return batches
+	return copies
 }

@@ -75,7 +75,7 @@ func (all catchUps) shift(p *page, l *log, q *roomwire.LogRequest, by uint64) {
 
 // count finds the shifted end for the reader of a page.
 func (c *catchUp) count(p *page, l *log) {
-	c.end = p.answer.Index + l.visibleAfter(p.after)
+	c.end = p.answer.Index + entriesAfter(l, p.after)
 	c.logEnd = l.end
 	c.erasures = l.storage.erasures.noted[inJournal]
 }
@@ -132,8 +132,8 @@ func (p *page) hides(index uint64) bool {
 	return b.hides(index - b.start)
 }
 
-// visibleAfter returns the number of entries to read after an index.
-func (l *log) visibleAfter(index uint64) uint64 {
+// entriesAfter returns the number of entries to read after an index.
+func entriesAfter(l *log, index uint64) uint64 {
 	if l.hidden == 0 {
 		return l.end - index
 	}
