@@ -81,7 +81,8 @@ func (o relayOutput) Forward(handle uint64, pieces [][]byte) error {
 	if size > 0 && frame.Encrypted(pieces[0]) {
 		trailer = frame.TrailerSize(pieces[0])
 	}
-	o.link.watchdog.sentFrame(size, size > 0 && size-trailer > frame.HeadSize(pieces[0]))
+	asksAnswer := size > 0 && (size-trailer > frame.HeadSize(pieces[0]) || frame.HasPing(pieces[0]))
+	o.link.watchdog.sentFrame(size, asksAnswer)
 	return o.link.queue.put(websocket.MessageBinary, envelope...)
 }
 

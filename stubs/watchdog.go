@@ -119,13 +119,13 @@ func (d *watchdog) silentSince() time.Duration {
 	return min(time.Duration(d.readingFrom.Load()), d.now())
 }
 
-// sentFrame records that a session frame was sent. Acknowledgements get no response, so it takes acksPerProbe of them
-// to start the response timeout.
-func (d *watchdog) sentFrame(size int, payload bool) {
+// sentFrame records that a session frame was sent. One with payload or a PING asks for an answer. Acknowledgements get
+// none, so it takes acksPerProbe of them to start the response timeout.
+func (d *watchdog) sentFrame(size int, asksAnswer bool) {
 	if d.transferTime(size) > answerLate {
 		d.busyUntil.Store(max(d.busyUntil.Load(), int64(d.now()+d.transferTime(size))))
 	}
-	if !payload {
+	if !asksAnswer {
 		acks := d.acks.Add(1)
 		if acks < acksPerProbe {
 			return

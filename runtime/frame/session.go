@@ -286,6 +286,12 @@ func HeadSize(f []byte) int {
 	return n + int(size)
 }
 
+// HasPing reports whether a session frame carries a PING. The frame may be encrypted.
+func HasPing(f []byte) bool {
+	_, n := Varint(f)
+	return n > 0 && n < len(f) && f[n]&flagPing != 0
+}
+
 // Size returns the encoded size of the chunk's descriptor in a frame with several chunks.
 func (c *Chunk) Size() int {
 	n := 1

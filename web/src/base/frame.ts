@@ -3,6 +3,7 @@ import { concat, fromUtf8, utf8, type Bytes } from "./bytes.ts";
 const maxHeader = 4096;
 const maxHandle = 4095;
 const noticeHead = 24;
+const pingFlag = 1 << 3;
 
 /** The bytes of a QUIC varint (RFC 9000 section 16). `value` must be a whole number from 0 to 2^53 - 1. */
 export function varint(value: number): number[] {
@@ -73,4 +74,13 @@ export function cutFrame(frame: Bytes): [head: Bytes, payload: Bytes] | undefine
   if (!read || read[0] === 0 || read[0] > maxHeader || read[0] > frame.length - read[1]) return undefined;
   const end = read[1] + read[0];
   return [frame.subarray(0, end), frame.subarray(end)];
+}
+
+/** Where a session frame has its flags. They follow the header's length, a varint. */
+export function flagsAt(head: Bytes): number {
+  return 1 << (head[0]! >> 6);
+}
+
+export function hasPing(head: Bytes): boolean {
+  return (head[flagsAt(head)]! & pingFlag) !== 0;
 }

@@ -1,6 +1,7 @@
 import { waitAtMost } from "../base/async.ts";
 import { type Bytes, viewOf } from "../base/bytes.ts";
 import { HyrouteError, messageOf, type Warning } from "../base/errors.ts";
+import { hasPing } from "../base/frame.ts";
 import { answerCode, answerText, readJson, type Json } from "../base/json.ts";
 import type { Status } from "../base/lines.ts";
 import { Outflow } from "./outflow.ts";
@@ -160,7 +161,7 @@ export class NodeStub {
   /** Sends a session frame. What can not be sent now is lost, as on any carrier. */
   transmit(handle: number, frame: OutgoingFrame, payload: boolean): void {
     if (!this.#writable) return;
-    this.monitor.watchdog.sentFrame(frame.head.length + frame.size, payload);
+    this.monitor.watchdog.sentFrame(frame.head.length + frame.size, payload || hasPing(frame.head));
     this.relay!.transmit(handle, frame);
   }
 

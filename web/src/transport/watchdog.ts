@@ -110,10 +110,13 @@ export class Watchdog {
     this.#scheduleVerdict(probe);
   }
 
-  /** Notes a session frame. Acknowledgements get no answer, so only a run of them is worth a probe. */
-  sentFrame(size: number, payload: boolean): void {
+  /**
+   * Notes a session frame. One with payload or a PING asks for an answer. Acknowledgements get none, so only a run of
+   * them is worth a probe.
+   */
+  sentFrame(size: number, asksAnswer: boolean): void {
     if (!this.#showsUploads) this.#expectLarge(size);
-    if (payload || ++this.#acks >= acksPerProbe) this.#expectAnswer();
+    if (asksAnswer || ++this.#acks >= acksPerProbe) this.#expectAnswer();
   }
 
   /** Notes a JSON message. Nothing acknowledges those, so all of them may still be ahead of a probe. */

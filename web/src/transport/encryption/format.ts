@@ -1,6 +1,7 @@
 // The formats of docs/encryption.md. internal/relaycrypt has the same, and the vectors for both.
 import { lastSegment } from "../../base/address.ts";
 import { type Bytes, base64url, concat, fromBase64url, utf8 } from "../../base/bytes.ts";
+import { flagsAt } from "../../base/frame.ts";
 import { fingerprint, type Identity } from "../../base/identity.ts";
 
 export const tagSize = 16;
@@ -29,9 +30,6 @@ export interface Encrypted {
 export function idOf(bytes: Bytes, at = 0): number {
   return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
 }
-
-// The flags follow the header's length, a varint.
-const flagsAt = (head: Bytes): number => 1 << (head[0]! >> 6);
 
 export function isEncrypted(head: Bytes): boolean {
   return (head[flagsAt(head)]! & encryptedFlag) !== 0;
