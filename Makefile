@@ -35,7 +35,8 @@ portable := $(patsubst %,./%/...,cmd host identity internal node p2p runtime stu
 concurrent := $(patsubst %,./%/...,cmd e2e host identity internal node p2p stubs)
 # These are slow under the race detector. The tests of the server and the client run most of the same code.
 slow_under_race := /(cmd/.*|e2e/.*|internal/tests/.*|host/machine|node/broker|durable|natsfiles|relaycrypt|roomlog)$$
-# So are the tests that move bulk data, and those that walk through a model or through hours of virtual time.
+race_packages = $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
+# Also slow there: the tests that move bulk data, and those that walk through a model or through hours of virtual time.
 bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
 long_tests := ^Test(LogModel|MovesLoseNothing|KilledInMidTraffic|ValuesArrive|AFeedGetsANewKeyEach|AMemberWithAnOldKey)
 # Seeded runs in virtual time, which only compute.
@@ -153,8 +154,7 @@ test-all: test ## run all tests
 # workerd is installed first, because two parts that run side by side need it.
 test-rest: build needs e2e/workerd/node_modules/.package-lock.json
 	@$(MAKE) -j3 timed-test-web timed-test-simulations timed-test-setup SHORT=1
-	@$(MAKE) -j2 timed-edge timed-monitoring timed-scenarios
-	@$(MAKE) -j2 timed-compat timed-power CUTS=8 SHORT=1
+	@$(MAKE) -j2 timed-compat timed-edge timed-scenarios timed-monitoring timed-power CUTS=8 SHORT=1
 	@$(MAKE) -j2 timed-race timed-interop timed-package MODE=durable SHORT=1
 	@$(MAKE) timed-e2e SHORT=1
 
@@ -168,11 +168,12 @@ test-simulations:
 	nice -n 19 go test -vet=off -timeout 30m ./runtime/session -walks 400
 	cd bench && nice -n 19 go test -vet=off ./...
 
-# What the later steps would otherwise wait for.
+# What the later steps would otherwise wait for. `go list -export` compiles without linking.
 test-setup:
 	@for tools in compiler clients containers monitoring; do nice -n 19 .ci/needs $$tools; done
 	for version in $$(cut -d' ' -f1 compat/releases); do nice -n 19 compat/release $$version; done
-	CGO_ENABLED=1 nice -n 19 go build -race ./cmd/hyroute
+	CGO_ENABLED=1 nice -n 19 go list -race -test -export $(race_packages) >/dev/null
+	nice -n 19 $(MAKE) bin/e2e bin/peer bin/image/index.json
 
 # These allocate much and keep little.
 check test-simulations test-setup: export GOGC = 400
@@ -205,7 +206,7 @@ check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy web/node_modules/.packa
 race: build ## run the short Go tests with the race detector; SHORT=1 leaves out the slowest
 	@.ci/needs compiler
 	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m $(if $(SHORT),-skip '$(bulk_tests)|$(long_tests)') \
-	  $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
+	  $(race_packages)
 
 $(STATICCHECK):
 	GOBIN="$(CURDIR)/bin" go install honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK:bin/staticcheck-%=%)
