@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -94,7 +95,7 @@ func (o StreamOptions) offer(r *Runtime, source io.Reader, seeks bool) (offer st
 	}
 	if o.Metadata != nil {
 		if _, offer.Metadata, err = r.encode(&o.Metadata); err != nil { // a pointer is always encoded as JSON
-			return offer, nil, err
+			return offer, nil, metadataError(errors.Unwrap(err))
 		}
 	}
 	if body, err = json.Marshal(offer); len(body) > streams.MaxBody && offer.Resumable {
@@ -102,12 +103,16 @@ func (o StreamOptions) offer(r *Runtime, source io.Reader, seeks bool) (offer st
 		body, err = json.Marshal(offer)
 	}
 	if err != nil {
-		err = &Error{Code: UnsupportedPayload, Err: fmt.Errorf("a stream's metadata: %w", err)}
+		err = metadataError(err)
 	} else if len(body) > streams.MaxBody {
 		err = fmt.Errorf("a stream's name and metadata take %d bytes: the limit is %d", len(body), streams.MaxBody)
 		err = &Error{Code: TooBig, Err: err}
 	}
 	return offer, body, err
+}
+
+func metadataError(cause error) error {
+	return &Error{Code: UnsupportedPayload, Err: fmt.Errorf("a stream's metadata: %w", cause)}
 }
 
 // remainder returns a view of the unread part of a source, or nil if the source can be read only once. It checks the

@@ -199,10 +199,8 @@ func inspect(v reflect.Value, form message.Form, depth int) (path, problem strin
 }
 
 func inspectMap(v reflect.Value, form message.Form, depth int) (path, problem string) {
-	if form == message.JSON {
-		if _, err := json.Marshal(reflect.Zero(v.Type()).Interface()); err != nil {
-			return "", "has keys that need host.CBOR"
-		}
+	if form == message.JSON && !isJSONKey(v.Type().Key()) {
+		return "", "has keys that need host.CBOR"
 	}
 	for key, element := range v.Seq2() {
 		_, problem = inspect(key, form, depth+1)
@@ -215,6 +213,13 @@ func inspectMap(v reflect.Value, form message.Form, depth int) (path, problem st
 		}
 	}
 	return "", ""
+}
+
+// isJSONKey reports whether encoding/json takes map keys of type t in every supported release of Go.
+func isJSONKey(t reflect.Type) bool {
+	zero := reflect.Zero(t)
+	isText := t.Kind() == reflect.String || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return isText || zero.CanInt() || zero.CanUint()
 }
 
 func inspectStruct(v reflect.Value, form message.Form, depth int) (path, problem string) {

@@ -84,7 +84,9 @@ func TestAlteredFieldsAreSentWithOneWarning(t *testing.T) {
 		{[]string{"a\xff"}, `["a\ufffd"]`},
 	} {
 		r.Post(Draft{To: r.Address(), Value: test.value})
-		if m, err := r.Receive(ctx); err != nil || m.Text() != test.want {
+		m, err := r.Receive(ctx)
+		// Go 1.26 escapes the replacement character, and 1.27 does not.
+		if err != nil || strings.ReplaceAll(m.Text(), "\ufffd", `\ufffd`) != test.want {
 			t.Fatalf("got %v, %v; want %s", m, err, test.want)
 		}
 	}
