@@ -19,10 +19,17 @@ const saveRow = `
   database.exec("CREATE TABLE IF NOT EXISTS documents (name TEXT UNIQUE, data BLOB)");
   database.prepare("REPLACE INTO documents VALUES (?, ?)").run(Deno.args[0], Uint8Array.from(JSON.parse(Deno.args[1])));`;
 
-/** LevelDB's write-ahead logs. Its temporary files may be gone before they are read. @param {string} folder */
+/** LevelDB's write-ahead logs. It may delete one before that is read. @param {string} folder */
 function logsOf(folder) {
   const names = readdirSync(folder).filter((name) => name.endsWith(".log"));
-  return names.map((name) => readFileSync(join(folder, name)));
+  return names.flatMap((name) => {
+    try {
+      return [readFileSync(join(folder, name))];
+    } catch (error) {
+      if (/** @type {NodeJS.ErrnoException} */ (error).code === "ENOENT") return [];
+      throw error;
+    }
+  });
 }
 
 describe("guides", { ...slow, timeout: 900_000 }, () => {
