@@ -128,9 +128,7 @@ func (w *linkWatch) moveLeaders(ctx context.Context, view *mesh.View) {
 	case w.rerouter != nil && w.mesh.Aside():
 		ctx, cancel := context.WithTimeout(ctx, 2*linkInterval)
 		defer cancel()
-		c := w.relay
-		streams := []string{c.Name("journal"), c.Name("logs"), c.BucketStream("registry"), c.BucketStream("owner")}
-		led = c.StepDown(ctx, streams)
+		led = w.relay.StepDown(ctx, w.rerouter.Streams)
 	}
 	if led {
 		w.steppedDown = time.Now()
@@ -164,9 +162,12 @@ func (s *storage) newRerouter() *reroute.Rerouter {
 	if s.journal.NATS.ConnectedClusterName() == "" {
 		return nil
 	}
-	return &reroute.Rerouter{Timeout: s.config.clusterTimeout(), Conns: map[*natsconn.Conn]string{
-		s.journal: s.journal.Name("journal"),
-		s.relay:   s.relay.BucketStream("registry"),
-		s.tunnel:  s.tunnel.BucketStream("owner"),
-	}}
+	journal := s.journal.Name("journal")
+	registry := s.relay.BucketStream("registry")
+	owner := s.tunnel.BucketStream("owner")
+	return &reroute.Rerouter{
+		Conns:   map[*natsconn.Conn]string{s.journal: journal, s.relay: registry, s.tunnel: owner},
+		Streams: []string{journal, registry, owner, s.journal.Name("logs")},
+		Timeout: s.config.clusterTimeout(),
+	}
 }

@@ -2,6 +2,7 @@ package natsconn
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"sync"
 
@@ -40,10 +41,21 @@ func (c *Conn) StepDown(ctx context.Context, streams []string) (led bool) {
 	for name, info := range c.AskLeaders(ctx, streams) {
 		if info.Cluster != nil && len(info.Cluster.Replicas) > 0 &&
 			info.Cluster.Leader == c.NATS.ConnectedServerName() {
-			// NATS ignores a request without a reply subject. The caller sees the result when it calls again.
-			_ = c.NATS.PublishRequest(fmt.Sprintf(server.JSApiStreamLeaderStepDownT, name), c.NATS.NewInbox(), nil)
+			c.MoveLeader(name, "")
 			led = true
 		}
 	}
 	return led
+}
+
+// MoveLeader asks a stream's leader to pass the leadership to the server named successor, or to any follower if that is
+// "". The caller sees the result when it next calls AskLeaders.
+func (c *Conn) MoveLeader(stream, successor string) {
+	var body []byte
+	if successor != "" {
+		request := server.JSApiLeaderStepdownRequest{Placement: &server.Placement{Preferred: successor}}
+		body, _ = json.Marshal(request) // it holds only strings
+	}
+	// NATS ignores a request without a reply subject.
+	_ = c.NATS.PublishRequest(fmt.Sprintf(server.JSApiStreamLeaderStepDownT, stream), c.NATS.NewInbox(), body)
 }

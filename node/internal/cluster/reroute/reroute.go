@@ -11,10 +11,11 @@ import (
 
 const maxPause = 8 // the longest pause between two surveys, in timeouts
 
-// A Rerouter moves the connections of one node between external NATS servers.
+// A Rerouter moves the connections of one node, and the leaders of its streams, between external NATS servers.
 type Rerouter struct {
 	// Conns maps each connection to the stream that it needs most.
 	Conns   map[*natsconn.Conn]string
+	Streams []string      // all streams of the node
 	Timeout time.Duration // of the cluster
 
 	suspected atomic.Bool
@@ -29,7 +30,7 @@ func (r *Rerouter) Run(ctx context.Context) {
 	var next time.Time
 	for sleep.For(ctx, r.Timeout/2) == nil {
 		suspected := r.suspected.Swap(false)
-		if !suspected && r.leadersAnswer(ctx) {
+		if !suspected && r.streamsAreHealthy(ctx) {
 			pause = 0
 			next = time.Time{}
 			continue
@@ -43,11 +44,13 @@ func (r *Rerouter) Run(ctx context.Context) {
 	}
 }
 
-func (r *Rerouter) leadersAnswer(ctx context.Context) bool {
+// streamsAreHealthy reports whether each connection hears its stream's leader, and that leader its followers.
+func (r *Rerouter) streamsAreHealthy(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
 	for conn, stream := range r.Conns {
-		if len(conn.AskLeaders(ctx, []string{stream})) == 0 {
+		info := conn.AskLeaders(ctx, []string{stream})[stream]
+		if info == nil || lostFollower(info.Cluster) {
 			return false
 		}
 	}
@@ -57,19 +60,18 @@ func (r *Rerouter) leadersAnswer(ctx context.Context) bool {
 // reroute moves each connection to a server that hears more than its current one in two consecutive rounds. A node or
 // server that has failed is missing at every server, and so causes no move.
 func (r *Rerouter) reroute(ctx context.Context) {
-	var streams []string
 	var model *natsconn.Conn
-	for conn, stream := range r.Conns {
+	for conn := range r.Conns {
 		model = conn
-		streams = append(streams, stream)
 	}
 	if len(model.Servers()) < 2 {
 		return
 	}
-	s := openSurvey(model, streams, r.Timeout/4)
+	s := openSurvey(model, r.Streams, r.Timeout/4)
 	defer s.close()
 	first := s.listen(ctx)
 	second := s.listen(ctx)
+	s.moveLeaders(first, second)
 	for conn := range r.Conns {
 		from := conn.NATS.ConnectedServerId()
 		to := better(from, first, second)

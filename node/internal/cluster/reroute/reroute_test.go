@@ -38,6 +38,28 @@ func TestOnlyAServerThatAlwaysHearsMoreIsBetter(t *testing.T) {
 	}
 }
 
+func TestALeaderMovesOnlyToAFollowerThatReachesOneThatIsCutOff(t *testing.T) {
+	node, led := signs{"node": true}, signs{"stream": true}
+	both := signs{"node": true, "stream": true}
+	cut := round{"leader": both, "end": node, "middle": both}
+	for name, c := range map[string]struct {
+		first, second round
+		want          string
+	}{
+		"cut off":         {cut, cut, "middle"},
+		"once":            {round{"leader": both, "end": both, "middle": both}, cut, ""},
+		"down":            {round{"leader": both, "middle": both}, round{"leader": both, "middle": both}, ""},
+		"without links":   {cut, round{"leader": both, "end": {}, "middle": both}, ""},
+		"alone with node": {cut, round{"leader": led, "end": node, "middle": led}, ""},
+		"no replica":      {cut, round{"leader": both, "end": both, "middle": both, "other": node}, ""},
+		"no leader":       {cut, round{"leader": node, "end": node, "middle": {"node": true, "other": true}}, ""},
+	} {
+		if got := successor("stream", []string{"end", "middle"}, c.first, c.second); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 // startServer starts a server that dials a hub, if there is one. The servers form no other routes, because the
 // address that each advertises is that of the hub.
 func startServer(t *testing.T, name string, hub *server.Server) *server.Server {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyroute/hyroute/node/internal/cluster"
 	"github.com/hyroute/hyroute/node/internal/cluster/lease"
@@ -54,11 +55,14 @@ type probe struct {
 type survey struct {
 	probes  map[string]probe // by server ID
 	streams []string
-	period  time.Duration // the length of a round; covers at least two beacons
+	groups  map[string]*jetstream.ClusterInfo // each stream's replicas, from its leader's last answer
+	period  time.Duration                     // the length of a round; covers at least two beacons
 }
 
 func openSurvey(model *natsconn.Conn, streams []string, period time.Duration) *survey {
-	s := &survey{probes: map[string]probe{}, streams: streams, period: period}
+	s := &survey{
+		probes: map[string]probe{}, streams: streams, groups: map[string]*jetstream.ClusterInfo{}, period: period,
+	}
 	var mu sync.Mutex
 	var group sync.WaitGroup
 	for _, server := range model.Servers() {
@@ -94,28 +98,34 @@ func (s *survey) listen(ctx context.Context) round {
 	heard := round{}
 	for id, p := range s.probes {
 		group.Go(func() {
-			found := listenAt(ctx, p.conn, s.streams)
+			found, answers := listenAt(ctx, p.conn, s.streams)
 			mu.Lock()
 			defer mu.Unlock()
 			heard[id] = found
+			for stream, info := range answers {
+				if info.Cluster != nil {
+					s.groups[stream] = info.Cluster
+				}
+			}
 		})
 	}
 	group.Wait()
 	return heard
 }
 
-// listenAt collects signs until ctx ends. It returns nil if the connection has failed.
-func listenAt(ctx context.Context, conn *natsconn.Conn, streams []string) signs {
+// listenAt collects signs and the leaders' answers until ctx ends. It returns nil if the connection has failed.
+func listenAt(ctx context.Context, conn *natsconn.Conn, streams []string) (signs, map[string]*jetstream.StreamInfo) {
 	messages := make(chan *nats.Msg, 1<<10)
 	for _, subject := range []string{cluster.BeaconSubject, lease.Subject} {
 		subscription, err := conn.NATS.ChanSubscribe(conn.Subject(subject), messages)
 		if err != nil {
-			return nil
+			return nil, nil
 		}
 		defer subscription.Unsubscribe()
 	}
 	found := signs{}
-	for stream := range conn.AskLeaders(ctx, streams) {
+	answers := conn.AskLeaders(ctx, streams)
+	for stream := range answers {
 		found[stream] = true
 	}
 	<-ctx.Done()
@@ -123,5 +133,5 @@ func listenAt(ctx context.Context, conn *natsconn.Conn, streams []string) signs 
 		m := <-messages
 		found[fmt.Sprint(m.Subject, " ", mesh.Sender(m.Data))] = true
 	}
-	return found
+	return found, answers
 }
