@@ -14,10 +14,7 @@ const (
 )
 
 // Encrypted reports whether a frame is marked as encrypted.
-func Encrypted(f []byte) bool {
-	_, n := Varint(f)
-	return n > 0 && n < len(f) && f[n]&flagEncrypted != 0
-}
+func Encrypted(f []byte) bool { return hasFlag(f, flagEncrypted) }
 
 // MarkEncrypted sets or clears the encrypted flag. head must be a complete header.
 func MarkEncrypted(head []byte, encrypted bool) {

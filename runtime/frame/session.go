@@ -287,9 +287,12 @@ func HeadSize(f []byte) int {
 }
 
 // HasPing reports whether a session frame carries a PING. The frame may be encrypted.
-func HasPing(f []byte) bool {
+func HasPing(f []byte) bool { return hasFlag(f, flagPing) }
+
+// hasFlag reports whether a session frame's header has a flag, without decoding the rest.
+func hasFlag(f []byte, flag byte) bool {
 	_, n := Varint(f)
-	return n > 0 && n < len(f) && f[n]&flagPing != 0
+	return n > 0 && n < len(f) && f[n]&flag != 0
 }
 
 // Size returns the encoded size of the chunk's descriptor in a frame with several chunks.
