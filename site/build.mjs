@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { build } from "vitepress";
 import { collectManual } from "../web/manual.mjs";
+import { archiveFiles, archiveName, offerArchive } from "./archive.mjs";
 import { staging } from "./config.mjs";
 import { writeReference } from "./reference.mjs";
 import { manualSidebar } from "./sidebar.mjs";
@@ -15,7 +16,9 @@ function write(path, content) {
 
 rmSync(staging, { recursive: true, force: true });
 const manual = collectManual("index.md");
-for (const [path, content] of manual) write(path, content);
+const archive = archiveFiles();
+if (archive) write(`public/${archiveName}`, archive);
+for (const [path, content] of manual) write(path, archive ? offerArchive(path, content) : content);
 const sidebar = {
   "/reference/": await writeReference(join(staging, "reference"), manual),
   "/": manualSidebar(String(manual.get("docs/index.md"))),

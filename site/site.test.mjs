@@ -1,10 +1,12 @@
 // Checks the built site: all its links, and a visit in Chromium.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join, sep } from "node:path";
 import { test } from "node:test";
 import { serve } from "vitepress";
 import { browser } from "../web/test/real/chromium.mjs";
+import { archiveName } from "./archive.mjs";
 import { base, output, staging } from "./config.mjs";
 
 /** @type {(folder: string | URL) => string[]} */
@@ -35,6 +37,16 @@ test("every link, anchor, image and script exists", (t) => {
   assert.deepEqual(broken, []);
   assert.ok(count > pages.size);
   t.diagnostic(`${count} links in ${pages.size} pages`);
+});
+
+test("the pages on deploying and on the examples offer their files", () => {
+  for (const page of ["deploy/index.html", "deploy/monitoring/alerts.yaml.html", "examples/chat/index.html"]) {
+    assert.ok(pages.get(page).includes(`/${archiveName}"`), page);
+  }
+  const names = execFileSync("tar", ["-tzf", join(output, archiveName)], { encoding: "utf8" }).split("\n");
+  for (const name of ["deploy/hyroute.service", "deploy/monitoring/alerts.yaml", "examples/chat/server.js"]) {
+    assert.ok(names.includes(`hyroute-files/${name}`), name);
+  }
 });
 
 test("the sidebar has every page of the manual", () => {
