@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -19,8 +20,10 @@ import (
 
 // A socketTable accepts WebSockets, enforces Limits.Clients, and tracks the open sockets so that they can be closed.
 type socketTable struct {
-	node     *Node
-	warnings *rate.Limiter // limits the log lines of refuseStripped: clients retry, and anyone can trigger them
+	node *Node
+	// These limit the warnings of refused sockets: clients retry, and anyone can trigger them.
+	strippedWarnings *rate.Limiter
+	originWarnings   *rate.Limiter
 
 	mu   sync.Mutex
 	open map[connection]struct{}
@@ -30,12 +33,17 @@ type socketTable struct {
 type connection interface{ goAway() }
 
 func newSocketTable(n *Node) *socketTable {
-	return &socketTable{node: n, warnings: rate.NewLimiter(rate.Every(time.Minute), 1), open: map[connection]struct{}{}}
+	return &socketTable{
+		node:             n,
+		strippedWarnings: rate.NewLimiter(rate.Every(time.Minute), 1),
+		originWarnings:   rate.NewLimiter(rate.Every(time.Minute), 1),
+		open:             map[connection]struct{}{},
+	}
 }
 
 func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n := t.node
-	if t.refuseStripped(w, r) {
+	if t.refuseStripped(w, r) || t.refuseOrigin(w, r) {
 		return
 	}
 	if !n.tasks.enter() {
@@ -53,7 +61,7 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var c *client // set before the first read, unless the socket is for another protocol
 	conn, err := websocket.Accept(hijacker, r, &websocket.AcceptOptions{
 		Subprotocols:       append([]string{Subprotocol}, protocols...),
-		InsecureSkipVerify: len(n.config.Origins) == 0 || origins.Allowed(r, n.config.Origins), // false: 403
+		InsecureSkipVerify: true, // refuseOrigin has checked the origin
 		CompressionMode:    websocket.CompressionDisabled,
 		OnPongReceived: func(_ context.Context, payload []byte) {
 			if c != nil {
@@ -124,12 +132,29 @@ func (t *socketTable) refuseStripped(w http.ResponseWriter, r *http.Request) boo
 	if intact || r.Header.Get("Sec-WebSocket-Key") == "" {
 		return false
 	}
-	if config := &t.node.config; t.warnings.AllowN(config.Clock.Now(), 1) {
+	if config := &t.node.config; t.strippedWarnings.AllowN(config.Clock.Now(), 1) {
 		config.Logger.Warn(strippedUpgrade, "remote", r.RemoteAddr)
 	}
 	w.Header().Set("Connection", "Upgrade")
 	w.Header().Set("Upgrade", "websocket")
 	http.Error(w, strippedUpgrade, http.StatusUpgradeRequired)
+	return true
+}
+
+const foreignOrigin = "a page's origin is not among the node's --origins, which must name its port too if it has one"
+
+// refuseOrigin responds with 403 if Config.Origins leaves out the request's page, and reports whether it responded. It
+// also warns, because a browser hides the response from the page.
+func (t *socketTable) refuseOrigin(w http.ResponseWriter, r *http.Request) bool {
+	config := &t.node.config
+	if len(config.Origins) == 0 || origins.Allowed(r, config.Origins) {
+		return false
+	}
+	if t.originWarnings.AllowN(config.Clock.Now(), 1) {
+		origin := fmt.Sprintf("%.100s", r.Header.Get("Origin"))
+		config.Logger.Warn(foreignOrigin, "origin", origin, "remote", r.RemoteAddr)
+	}
+	http.Error(w, foreignOrigin, http.StatusForbidden)
 	return true
 }
 

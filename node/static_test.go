@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -220,21 +222,35 @@ func TestOrigins(t *testing.T) {
 		{[]string{"*.good.example"}, "https://www.good.example", true},
 		{[]string{"*.good.example"}, "https://evil.example", false},
 		{[]string{"*.good.example"}, "", true},
+		{[]string{"good.example"}, "https://good.example:8443", false},
+		{[]string{"good.example:*"}, "https://good.example:8443", true},
 	} {
-		w := newWorld(t, func(c *Config) { c.Origins = test.origins })
+		var log testbed.Buffer
+		w := newWorld(t, func(c *Config) {
+			c.Origins = test.origins
+			c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		})
 		header := http.Header{}
 		if test.origin != "" {
 			header.Set("Origin", test.origin)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), timeouts.Short)
-		conn, _, err := websocket.Dial(ctx, w.url(), &websocket.DialOptions{HTTPHeader: header})
+		conn, response, err := websocket.Dial(ctx, w.url(), &websocket.DialOptions{HTTPHeader: header})
 		if err == nil {
 			conn.CloseNow()
 		}
 		cancel()
 		if (err == nil) != test.ok {
-			t.Errorf("%v lets %q: %v", test.origins, test.origin, err)
+			t.Fatalf("%v lets %q: %v", test.origins, test.origin, err)
 		}
+		if test.ok {
+			continue
+		}
+		if response.StatusCode != http.StatusForbidden {
+			t.Errorf("%q got status %d", test.origin, response.StatusCode)
+		}
+		warned := func() bool { return strings.Contains(log.String(), "origin="+test.origin) }
+		testbed.Eventually(t, "the warning", warned)
 	}
 }
 

@@ -29,6 +29,7 @@ export function connectionError(url: string, reason: string, detail: string | un
   let text = `the connection to ${url} failed (${detail?.trim() || reason})`;
   if (reason === "unreachable" && !detail?.startsWith("the server answered")) {
     text += "; check that the node is running, that no proxy or captive portal blocks WebSockets";
+    if (!detail) text += ", that its --origins admit this page";
     if (!url.endsWith("/ws")) text += ", and the path, which is usually /ws";
     if (url.startsWith("wss:")) text += "; a node without TLS needs ws: in place of wss:";
     else if (detail?.endsWith(": 400")) text += "; a node with TLS needs wss: in place of ws:";

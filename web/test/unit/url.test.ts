@@ -35,4 +35,5 @@ test("anything else is a bad option", () => {
 
 test("a TLS server's answer to plain HTTP suggests wss:", () => {
   assert.match(connectionError("ws://a/ws", "unreachable", "Unexpected server response: 400").message, /needs wss:/);
+  assert.match(connectionError("wss://a/ws", "unreachable", undefined).message, /--origins/);
 });
