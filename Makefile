@@ -149,14 +149,14 @@ test-main-job:
 test-all: test ## run all tests
 	@$(MAKE) test-rest
 
-# Work without time limits fills the gaps of the browser tests. The end-to-end cases run last and alone.
+# The longest parts start first. The end-to-end cases need the processors at once but seldom, so only the simulations,
+# which have no time limits, run beside them.
 # .github/workflows/ci.yml lists the same parts, and long.yml runs what SHORT=1 leaves out.
 # workerd is installed first, because two parts that run side by side need it.
-test-rest: build needs e2e/workerd/node_modules/.package-lock.json
-	@$(MAKE) -j3 timed-test-web timed-test-simulations timed-test-setup SHORT=1
-	@$(MAKE) -j2 timed-compat timed-edge timed-scenarios timed-monitoring timed-power CUTS=8 SHORT=1
-	@$(MAKE) -j2 timed-race timed-interop timed-package MODE=durable SHORT=1
-	@$(MAKE) timed-e2e SHORT=1
+test-rest: build needs test-setup e2e/workerd/node_modules/.package-lock.json
+	@$(MAKE) -j2 $(addprefix timed-,test-web race package compat interop edge power scenarios monitoring) \
+	  CUTS=8 MODE=durable SHORT=1
+	@$(MAKE) -j2 timed-e2e timed-test-simulations SHORT=1
 
 test-web:
 	cd web && npm run --silent test:real
@@ -168,12 +168,13 @@ test-simulations:
 	nice -n 19 go test -vet=off -timeout 30m ./runtime/session -walks 400
 	cd bench && nice -n 19 go test -vet=off ./...
 
-# What the later steps would otherwise wait for. `go list -export` compiles without linking.
+# What the parts of test-rest would otherwise wait for. `go list -export` compiles without linking.
+test-setup: SHORT = 1
 test-setup:
-	@for tools in compiler clients containers monitoring; do nice -n 19 .ci/needs $$tools; done
-	for version in $$(cut -d' ' -f1 compat/releases); do nice -n 19 compat/release $$version; done
-	CGO_ENABLED=1 nice -n 19 go list -race -test -export $(race_packages) >/dev/null
-	nice -n 19 $(MAKE) bin/e2e bin/peer bin/image/index.json
+	@for tools in compiler clients containers monitoring; do .ci/needs $$tools; done
+	for version in $$(cut -d' ' -f1 compat/releases); do compat/release $$version; done
+	CGO_ENABLED=1 go list -race -test -export $(race_packages) >/dev/null
+	$(MAKE) bin/image/index.json
 
 # These allocate much and keep little.
 check test-simulations test-setup: export GOGC = 400
@@ -188,7 +189,7 @@ quick-web:
 	cd web && npm run --silent check && node --import ./test/typescript.mjs --test --test-reporter=dot test/unit/*.test.ts
 
 check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy web/node_modules/.package-lock.json bin/hyroute.wasm web/dist/.built ## run formatters, linters, type checks and size budgets
-	@unformatted=$$(gofmt -l $$(find . -name node_modules -prune -o -name '*.go' -print)); \
+	@unformatted=$$(gofmt -l $$(find . \( -name node_modules -o -path ./bin \) -prune -o -name '*.go' -print)); \
 	  if [ -n "$$unformatted" ]; then echo "not formatted:" $$unformatted; exit 1; fi
 	cd web && npm run --silent check
 	@node wasm/size/size.mjs
