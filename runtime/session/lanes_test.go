@@ -206,3 +206,49 @@ func TestLostMemoryIsNoticedInAllLanes(t *testing.T) {
 		t.Errorf("it died at %d ms, and what was posted until %d ms is in doubt; a round trip takes 90 ms", died, last)
 	}
 }
+
+// withLostFirstLane returns a world in which end 0's first session is idle and unknown to the restarted peer, while the
+// two talk in the default lane.
+func withLostFirstLane() *timed {
+	m := newTimed()
+	me, peer := m.ends[0], m.ends[1]
+	me.post(100, 60_000, "first", 0)
+	m.arm(me)
+	m.runUntil(1000)
+	peer.start(m.wall())
+	peer.relayOpened()
+	m.chat(0, 1000, m.now)
+	m.runUntil(2000)
+	return m
+}
+
+// Repeated chunks have no marks, so only the answer to a PING makes room for more.
+func TestATransferResumesAlthoughThePeerLostTheFirstLane(t *testing.T) {
+	m := withLostFirstLane()
+	me, relay := m.ends[0], m.links[0]
+	me.post(400_000, 60_000, "", 0)
+	m.arm(me)
+	m.runUntil(m.now + 150)
+	relay.pass = [2]bool{false, false}
+	m.runUntil(m.now + 1000)
+	relay.pass = [2]bool{true, true}
+	me.table.Advance(m.now)
+	me.table.RelayGone(modelRelay)
+	me.relayOpened()
+	m.arm(me)
+	m.runUntil(m.now + 5000)
+	if got := m.latencies(""); len(got) != 2 {
+		t.Errorf("%d of 2 messages arrived", len(got))
+	}
+}
+
+func TestAChannelIsUsedAlthoughThePeerLostTheFirstLane(t *testing.T) {
+	m := withLostFirstLane()
+	m.addChannel(10, 0)
+	m.chat(0, 100, m.now+5000)
+	m.runUntil(m.now + 5000)
+	me := m.ends[0]
+	if _, direct, _ := me.table.Path(me.peer, Key{Set: Relay | Direct}); !direct {
+		t.Error("the channel is not in use")
+	}
+}

@@ -7,6 +7,8 @@ const (
 	fastPings = 16
 )
 
+const shortPings = 2 // see transmitPing
+
 // ping is a PING that was not answered yet.
 type ping struct {
 	nonce     uint32
@@ -77,7 +79,17 @@ func (pt *path) sendPing(t *Table, large bool) {
 		pt.nextLarge = t.now + t.numbers.Ping<<min(2*pt.largeTries, 6)
 		pt.largeTries++
 	}
-	pt.peer.sessions[0].transmitBare(t, pt, nonce, 0, pad)
+	pt.transmitPing(t, nonce, pad)
+}
+
+// transmitPing sends a PING in the peer's first session. That may be an idle one which the peer has lost while it
+// answers in others. The peer then drops short frames, so after shortPings without an answer the PING has a hello.
+func (pt *path) transmitPing(t *Table, nonce uint32, pad int) {
+	s := pt.peer.sessions[0]
+	wasLong := s.forceLong
+	s.forceLong = wasLong || len(pt.peer.sessions) > 1 && pt.unanswered > shortPings
+	s.transmitBare(t, pt, nonce, 0, pad)
+	s.forceLong = wasLong
 }
 
 // timeByPing measures the path's delay with a PING after each eighth of the in-flight limit. It is for chunks that are

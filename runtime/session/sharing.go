@@ -28,7 +28,7 @@ func (s *sharingTest) probe(t *Table, relay *path) {
 	if t.now >= s.next && !relay.relay.blocked {
 		s.nonce = relay.newPing(t, false)
 		s.next = max(t.now+t.numbers.Lease, relay.pausedUntil)
-		relay.peer.sessions[0].transmitBare(t, relay, s.nonce, 0, 0)
+		relay.transmitPing(t, s.nonce, 0)
 	}
 }
 
