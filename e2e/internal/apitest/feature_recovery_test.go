@@ -181,7 +181,8 @@ func (s *featureScenario) recoverDocument() {
 func (s *featureScenario) mayLoseEdit(it *item) bool {
 	p := it.sender
 	// The node does not store what a leaving member gave it, or keep it for a member that is lost.
-	if s.restarts > it.restarts || s.all[0].wasLost() {
+	// After a restart, a member that returns late gets no gap for what others said while they did not list it.
+	if s.restarts > it.restarts || it.unattended || s.all[0].wasLost() {
 		return true
 	}
 	if !p.providing {

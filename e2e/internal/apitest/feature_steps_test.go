@@ -40,6 +40,7 @@ type item struct {
 	membership string       // of a room message's sender
 	receiver   *participant // of a stream
 	restarts   int          // of the node, until then
+	unattended bool         // the first participant had not yet returned after the last of them
 }
 
 // featureScenario performs the random steps of one seed. Its first participant never leaves or closes, so whatever the
@@ -52,6 +53,7 @@ type featureScenario struct {
 	process  *testbed.Node // if this seed has its own
 	runNode  func(testing.TB) *testbed.Node
 	restarts int
+	reported int  // how many events the first participant's provider had emitted before the last restart
 	throws   int  // see control.Options.ThrowSeed
 	calm     bool // the faults have stopped
 	all      []*participant
@@ -206,6 +208,7 @@ func (s *featureScenario) add(p *participant, kind, to string, size int) *item {
 	}
 	call := control.Call{ID: id, Kind: kind, To: to, Body: id + ".", Repeat: size / (len(id) + 1)}
 	it := &item{Call: call, sender: p, membership: p.membership, restarts: s.restarts}
+	it.unattended = s.restarts > 0 && !s.firstHasReturned()
 	s.items = append(s.items, it)
 	s.note("  %s: %d bytes from %s to %q", id, it.size(), p.name, to)
 	return it
@@ -334,6 +337,7 @@ func (s *featureScenario) cut() {
 
 func (s *featureScenario) restartNode() {
 	s.note("kill and restart the node")
+	s.reported = len(s.all[0].Events(control.Provider))
 	s.process.Kill()
 	s.restarts++
 	s.process = s.runNode(s.t)
@@ -342,4 +346,12 @@ func (s *featureScenario) restartNode() {
 		p.router.PointAt(s.system.node)
 		p.disturbed = true
 	}
+}
+
+// firstHasReturned reports whether the first participant's provider has noticed the last restart, and is connected
+// again.
+func (s *featureScenario) firstHasReturned() bool {
+	events := s.all[0].Events(control.Provider)[s.reported:]
+	noticed := slices.ContainsFunc(events, func(e control.Event) bool { return e.Outcome != "connected" })
+	return noticed && events[len(events)-1].Outcome == "connected"
 }
