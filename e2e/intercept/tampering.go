@@ -65,8 +65,12 @@ func WithholdPrekeys(message, _ []byte) []byte {
 	return prekey.ReplaceAll(message, []byte(`"prekey":""`))
 }
 
-// SubstitutePrekeys gives a client a well-signed prekey of another runtime than it asked for: its own.
+// SubstitutePrekeys gives a client a well-signed prekey of another runtime than it asked for: its own. It leaves
+// the handshake alone, which comes before the client has shown that prekey.
 func SubstitutePrekeys(message, opened []byte) []byte {
+	if opened == nil {
+		return message
+	}
 	return prekey.ReplaceAllLiteral(message, prekey.Find(opened))
 }
 
