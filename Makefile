@@ -204,10 +204,11 @@ check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy web/node_modules/.packa
 	cd bench && go vet ./... && ../$(STATICCHECK) ./...
 	cd interop && go vet ./... && ../$(STATICCHECK) ./...
 
+# Without -exec, the tests that run the go command would compile all dependencies a third time, with cgo.
 race: build ## run the short Go tests with the race detector; SHORT=1 leaves out the slowest
 	@.ci/needs compiler
-	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m $(if $(SHORT),-skip '$(bulk_tests)|$(long_tests)') \
-	  $(race_packages)
+	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m -exec 'env CGO_ENABLED=0' \
+	  $(if $(SHORT),-skip '$(bulk_tests)|$(long_tests)') $(race_packages)
 
 $(STATICCHECK):
 	GOBIN="$(CURDIR)/bin" go install honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK:bin/staticcheck-%=%)
