@@ -71,6 +71,7 @@ type watchdog struct {
 	delay        time.Duration // the slowest recent answer to a probe
 	delayAt      time.Duration // when delay was recorded
 	patientUntil time.Duration // the answerLate timeout does not start before this time
+	recheck      bool          // the next silence of answerLate is probed; see suspect
 }
 
 const notReading = math.MaxInt64
@@ -164,7 +165,8 @@ func (d *watchdog) expectAnswer() {
 	}
 }
 
-// suspect requests an urgent probe.
+// suspect requests an urgent probe, and one more at the next silence. What seems to answer the first may have waited in
+// the kernel since before the network changed, as after sleep.
 func (d *watchdog) suspect() { signal(d.alarms) }
 
 // reopenRefused postpones probes after a refused re-open, by twice the time that the refusal took. A restarted node may
@@ -195,12 +197,13 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 		if wait <= 0 {
 			return d.heartbeats
 		}
-		if sentAt != 0 {
+		if sentAt != 0 || d.recheck {
 			wait = min(wait, max(since, sentAt, d.patientUntil)+max(answerLate, d.usualDelay())-d.now())
 		} else if recentSend { // polling is cheaper than waking for each of many sends
 			wait = min(wait, answerLate)
 		}
 		if wait <= 0 {
+			d.recheck = false
 			return false
 		}
 		sends := d.sends
@@ -214,6 +217,7 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 		case <-sends:
 			recentSend = true
 		case <-d.alarms:
+			d.recheck = true
 			return true
 		case <-ctx.Done():
 			return false
@@ -258,6 +262,7 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 			if !paused && d.now() < tick+redialPause {
 				d.learn(d.now() - began)
 			}
+			d.recheck = d.recheck || len(d.alarms) > 0
 			drain(d.alarms)
 			return spare, false
 		case s := <-opened:
@@ -266,6 +271,7 @@ func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dea
 			due = max(began+wait, spareDue)
 			final = false
 		case <-d.alarms:
+			d.recheck = true
 			wait = min(wait, d.now()-began+d.probeWait(true))
 			if spare != nil && !final {
 				due = max(began+wait, spareDue)

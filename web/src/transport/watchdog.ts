@@ -59,6 +59,7 @@ export class Watchdog {
   #announcedUntil = 0; // the next message may take until then
   #patientUntil = 0; // an answer is not yet late
   #acks = 0; // sent since the last probe
+  #recheck = false; // the next short silence is probed; see suspect
   #delay = 0; // the slowest recent answer to a probe
   #delayAt = 0;
   #probe: Probe | undefined;
@@ -75,6 +76,7 @@ export class Watchdog {
     this.#idle = Math.min(idleProbe, Math.max(silence - urgentProbeWait, silence * 0.75) || idleProbe);
     this.#startedAt = this.#heardAt = performance.now();
     this.#sentAt = this.#busyUntil = this.#announcedUntil = 0;
+    this.#recheck = false;
     this.#wakeAt(this.#heardAt + this.#idle);
   }
 
@@ -99,6 +101,7 @@ export class Watchdog {
     }
     this.#expectLarge(size);
     if (probe || this.#firesAt < now) this.#wakeAt(now + this.#idle);
+    if (this.#recheck) this.#expectAnswer();
   }
 
   /** The node says that a message of `size` bytes is on its way. */
@@ -135,8 +138,12 @@ export class Watchdog {
     this.#patientUntil = performance.now() + Math.min(2 * after, giveUpAfter);
   }
 
-  /** Has the node probed at once, or shortens the wait for a probe that is out. */
+  /**
+   * Has the node probed at once, or shortens the wait for a probe that is out. One more probe follows at the next
+   * silence: what seems to answer the first may have waited since before the network changed, as after sleep.
+   */
   suspect(): void {
+    this.#recheck = true;
     const probe = this.#probe;
     if (probe) {
       probe.wait = Math.min(probe.wait, performance.now() - probe.began + urgentProbeWait + 2 * this.#recentDelay());
@@ -176,8 +183,12 @@ export class Watchdog {
       const idleAt = this.#heardAt + this.#idle;
       const lateAt = Math.max(this.#sentAt, this.#patientUntil) + Math.max(answerLate, this.#usualDelay);
       const due = Math.min(idleAt, this.#sentAt ? lateAt : idleAt);
-      if (now < due) this.#wakeAt(due);
-      else this.#begin(now >= idleAt && this.#idle < idleProbe ? urgentProbeWait : probeWait);
+      if (now < due) {
+        this.#wakeAt(due);
+        return;
+      }
+      this.#recheck = false;
+      this.#begin(now >= idleAt && this.#idle < idleProbe ? urgentProbeWait : probeWait);
       return;
     }
     probe.paused ||= now > this.#firesAt + redialPause;
