@@ -43,7 +43,12 @@ func newSocketTable(n *Node) *socketTable {
 
 func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n := t.node
-	if t.refuseStripped(w, r) || t.refuseOrigin(w, r) {
+	if lostUpgrade(r) {
+		t.refuseStripped(w, r)
+		return
+	}
+	if len(n.config.Origins) > 0 && !origins.Allowed(r, n.config.Origins) {
+		t.refuseOrigin(w, r)
 		return
 	}
 	if !n.tasks.enter() {
@@ -61,7 +66,7 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var c *client // set before the first read, unless the socket is for another protocol
 	conn, err := websocket.Accept(hijacker, r, &websocket.AcceptOptions{
 		Subprotocols:       append([]string{Subprotocol}, protocols...),
-		InsecureSkipVerify: true, // refuseOrigin has checked the origin
+		InsecureSkipVerify: true, // the origin is checked above
 		CompressionMode:    websocket.CompressionDisabled,
 		OnPongReceived: func(_ context.Context, payload []byte) {
 			if c != nil {
@@ -124,38 +129,33 @@ func (t *socketTable) closeRuntimes() {
 const strippedUpgrade = "a WebSocket request came without its upgrade; a proxy in front of the node must use HTTP/1.1 " +
 	"and pass the Upgrade and Connection headers"
 
-// refuseStripped responds with 426 if a proxy has stripped the upgrade from a WebSocket request, and reports whether it
-// responded.
-func (t *socketTable) refuseStripped(w http.ResponseWriter, r *http.Request) bool {
+// lostUpgrade reports whether a proxy has stripped the upgrade from a WebSocket request.
+func lostUpgrade(r *http.Request) bool {
 	// Proxies remove the hop-by-hop headers and leave the key. A browser that merely visits /ws sends no key.
 	intact := r.ProtoAtLeast(1, 1) && mentions(r, "Upgrade", "websocket") && mentions(r, "Connection", "upgrade")
-	if intact || r.Header.Get("Sec-WebSocket-Key") == "" {
-		return false
-	}
+	return !intact && r.Header.Get("Sec-WebSocket-Key") != ""
+}
+
+// refuseStripped responds with 426, and warns.
+func (t *socketTable) refuseStripped(w http.ResponseWriter, r *http.Request) {
 	if config := &t.node.config; t.strippedWarnings.AllowN(config.Clock.Now(), 1) {
 		config.Logger.Warn(strippedUpgrade, "remote", r.RemoteAddr)
 	}
 	w.Header().Set("Connection", "Upgrade")
 	w.Header().Set("Upgrade", "websocket")
 	http.Error(w, strippedUpgrade, http.StatusUpgradeRequired)
-	return true
 }
 
 const foreignOrigin = "a page's origin is not among the node's --origins, which must name its port too if it has one"
 
-// refuseOrigin responds with 403 if Config.Origins leaves out the request's page, and reports whether it responded. It
-// also warns, because a browser hides the response from the page.
-func (t *socketTable) refuseOrigin(w http.ResponseWriter, r *http.Request) bool {
+// refuseOrigin responds with 403. It also warns, because a browser hides the response from the page.
+func (t *socketTable) refuseOrigin(w http.ResponseWriter, r *http.Request) {
 	config := &t.node.config
-	if len(config.Origins) == 0 || origins.Allowed(r, config.Origins) {
-		return false
-	}
 	if t.originWarnings.AllowN(config.Clock.Now(), 1) {
 		origin := fmt.Sprintf("%.100s", r.Header.Get("Origin"))
 		config.Logger.Warn(foreignOrigin, "origin", origin, "remote", r.RemoteAddr)
 	}
 	http.Error(w, foreignOrigin, http.StatusForbidden)
-	return true
 }
 
 func mentions(r *http.Request, header, word string) bool {
