@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
@@ -34,6 +35,18 @@ func TestOnlyAServerThatAlwaysHearsMoreIsBetter(t *testing.T) {
 	} {
 		if got := better("own", c.first, c.second); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyARecentSilenceCountsAsALostFollower(t *testing.T) {
+	if lostFollower(nil) {
+		t.Error("a stream without replicas has lost one")
+	}
+	for silence, want := range map[time.Duration]bool{time.Second: false, 3 * time.Second: true, time.Minute: false} {
+		group := &jetstream.ClusterInfo{Replicas: []*jetstream.PeerInfo{{Active: time.Millisecond}, {Active: silence}}}
+		if got := lostFollower(group); got != want {
+			t.Errorf("after %v: got %v, want %v", silence, got, want)
 		}
 	}
 }
