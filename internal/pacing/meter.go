@@ -22,6 +22,9 @@ const (
 	// moves beyond SlowestRate may wait for efficientQueue, up to efficientBudget.
 	efficientQueue  = 800 * time.Millisecond
 	efficientBudget = 64 << 10
+	// floorLifetime is how long the budget's lower bound lasts. Other programs' queues come and go, and a budget that
+	// shrank between them would give up the link.
+	floorLifetime = 10 * time.Second
 	// longestRoundTrip exceeds that of any link on which the guarantees hold. A longer delay is a queue or a pause.
 	longestRoundTrip = 2 * time.Second
 	// markInterval is the time between marks on a full link.
@@ -59,6 +62,8 @@ type Meter struct {
 	queuedAt              time.Time // when an echo last showed a queue
 	// staleTo is the offset at which the budget last expired. Earlier bytes may fill the new one, but are no backlog.
 	staleTo int64
+	floor   int // the highest recent lower bound of the budget
+	floorAt time.Time
 }
 
 type mark struct {
@@ -252,9 +257,18 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 	}
 	// Even on the slowest link, this part of the delay is not due to the bytes ahead.
 	foreign := p.RoundTrip + max(queued-TransferTime(echoed.ahead), 0)
-	p.Budget = max(fits, minBudget+bytesIn(min(foreign, longestRoundTrip), SlowestRate))
+	m.updateFloor(now, minBudget+bytesIn(min(foreign, longestRoundTrip), SlowestRate))
+	p.Budget = max(fits, m.floor)
 	p.Rate = proven
 	m.considerDrain(now, queued, foreign)
+}
+
+// updateFloor replaces the floor if that is lower or old.
+func (m *Meter) updateFloor(now time.Time, floor int) {
+	if floor >= m.floor || now.Sub(m.floorAt) > floorLifetime {
+		m.floor = floor
+		m.floorAt = now
+	}
 }
 
 // considerDrain begins a drain if a queue may be a longer round trip. It waits less if that is likely.

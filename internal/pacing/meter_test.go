@@ -15,6 +15,8 @@ type link struct {
 	freeAt    time.Time // when the link has moved all that was sent
 	echoes    []echo
 	longest   time.Duration // the longest wait for the link
+	// others, unless it is nil, returns how long other programs' traffic delays a mark that is sent now.
+	others func() time.Duration
 }
 
 type echo struct {
@@ -39,13 +41,19 @@ func (l *link) carry(size int) {
 
 func (l *link) mark() {
 	l.carry(4)
-	l.echoes = append(l.echoes, echo{l.Mark(l.now), l.freeAt.Add(l.roundTrip)})
+	at := l.freeAt.Add(l.roundTrip)
+	if l.others != nil {
+		at = at.Add(l.others())
+	}
+	l.echoes = append(l.echoes, echo{l.Mark(l.now), at})
 }
 
 func (l *link) awaitEcho() {
 	next := l.echoes[0]
 	l.echoes = l.echoes[1:]
-	l.now = next.at
+	if next.at.After(l.now) {
+		l.now = next.at
+	}
 	l.Echoed(l.now, next.id)
 }
 
@@ -107,6 +115,19 @@ func TestBudgetFollowsALinkThatSlowsDown(t *testing.T) {
 	l.run(time.Minute)
 	if l.longest > time.Second {
 		t.Errorf("a message waited %v for the link, with %+v", l.longest, l.Progress())
+	}
+}
+
+// Other programs' queue comes and goes. Sending less would not shorten it.
+func TestBudgetHoldsItsShareBesideOtherTraffic(t *testing.T) {
+	queues := []time.Duration{700, 0, 600, 1500, 700, 800, 700}
+	l := newLink(40_000, 80*time.Millisecond)
+	l.others = func() time.Duration {
+		return queues[l.now.UnixMilli()/500%int64(len(queues))] * time.Millisecond
+	}
+	rate := l.run(10*time.Minute) * float64(l.rate)
+	if rate < 1.5*SlowestRate {
+		t.Errorf("the link moved %.0f bytes a second", rate)
 	}
 }
 

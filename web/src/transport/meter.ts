@@ -11,6 +11,7 @@ const shortQueue = 50;
 const spareTime = 900;
 const efficientQueue = 800;
 const efficientBudget = 64 << 10;
+const floorLifetime = 10_000;
 const longestRoundTrip = 2000;
 const markInterval = 150;
 const proofLifetime = 1000;
@@ -43,6 +44,9 @@ export class Meter {
   #rate = slowestRate;
   #budget = firstBudget;
   #validUntil = 0;
+  // The highest recent lower bound of the budget.
+  #floor = 0;
+  #floorAt = 0;
   // Unless it is 0, the offset that must arrive before a mark measures the round trip again.
   #drainTo = 0;
   #drainedAt = 0;
@@ -180,8 +184,12 @@ export class Meter {
     if (fits >= this.#budget / 2 || queued > targetQueue) this.#validUntil = now + proofLifetime + 2 * this.roundTrip;
     const keeps = queued <= targetQueue;
     const foreign = this.roundTrip + Math.max(queued - ahead / slowestRate, 0);
-    const least = minBudget + slowestRate * Math.min(foreign, longestRoundTrip);
-    this.#budget = Math.max(fits, least, keeps ? this.#budget : 0);
+    const floor = minBudget + slowestRate * Math.min(foreign, longestRoundTrip);
+    if (floor >= this.#floor || now - this.#floorAt > floorLifetime) {
+      this.#floor = floor;
+      this.#floorAt = now;
+    }
+    this.#budget = Math.max(fits, this.#floor, keeps ? this.#budget : 0);
     this.#rate = Math.max(proven, keeps ? this.#rate : 0);
     const pause = Math.min(this.#drainPause, foreign > this.roundTrip + targetQueue ? 8 * foreign : Infinity);
     if (queued > shortQueue && now - this.#drainedAt > pause && this.#drainTo === 0) {
