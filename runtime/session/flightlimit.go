@@ -125,6 +125,7 @@ func (f *flight) restart() {
 	f.markAllLost()
 	f.limit = 0
 	f.steady = false
+	f.aboveSlowest = false
 	f.halved = false
 	f.base = 0
 }

@@ -65,13 +65,25 @@ func (s *stall) snapshot(c *snapshot.Codec) {
 // slowestRate is the rate, in bytes per ms, of the slowest link on which the guarantees hold.
 const slowestRate = 8
 
-// jitter is the longest recent stall. Sending less does not shorten such a delay, so it must not shrink the limit to
-// where even the slowest link would be idle.
+// jitter is the longest recent stall, or wait behind other programs' traffic. Sending less does not shorten such a
+// delay, so it must not shrink the limit to where even the slowest link would be idle.
 type jitter struct{ length, until uint64 }
 
 func (j *jitter) add(t *Table, length uint64) {
 	if length >= j.length || t.now >= j.until {
 		*j = jitter{length, t.now + 3*t.numbers.Rebase}
+	}
+}
+
+// leastUnexplained, in ms, is longer than the queue that a socket's own budget allows.
+const leastUnexplained = 500
+
+// addUnexplained adds the part of a round trip that the bytes ahead would not cause even on the slowest link. A flight
+// of one or two frames shows no stall, so a limit that others' traffic has pushed down would otherwise stay there.
+func (j *jitter) addUnexplained(t *Table, base, took uint64, ahead int) {
+	explained := base + uint64(ahead)/slowestRate
+	if base > 0 && took >= explained+leastUnexplained {
+		j.add(t, took-explained)
 	}
 }
 

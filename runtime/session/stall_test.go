@@ -2,6 +2,7 @@ package session
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -53,6 +54,30 @@ func TestLossesBuildNoQueue(t *testing.T) {
 				t.Errorf("chat took %d ms in the median, and %d at p99", median, p99)
 			}
 		})
+	}
+}
+
+// TestOthersTrafficLeavesTheRelayItsShare has a link whose queue other programs fill and empty. Sending less does not
+// shorten that delay, so the path must move at least what the slowest link does.
+func TestOthersTrafficLeavesTheRelayItsShare(t *testing.T) {
+	for seed := range uint64(10) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		x := newTransfer(paths{relay: transport{80, 25, 0}, relayOnly: true})
+		var queue, changesAt uint64
+		alone := x.links[0].leaves
+		x.links[0].leaves = func(to, size int) uint64 {
+			if x.now >= changesAt {
+				queue = random.Uint64N(1000)
+				changesAt = x.now + 500
+			}
+			return alone(to, size) + queue
+		}
+		const size = 4 << 20
+		rate := float64(size) / float64(x.send(size, "files"))
+		x.checkAllArrived(t)
+		if rate < slowestRate {
+			t.Errorf("seed %d: %.1f bytes a ms", seed, rate)
+		}
 	}
 }
 
