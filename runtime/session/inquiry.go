@@ -31,7 +31,7 @@ func (s *Session) inquire(t *Table) {
 			pt.intoDoubt(t, "timeout")
 			t.touch(s.peer)
 		}
-		s.transmitBare(t, pt, pt.newPing(t, false), 0, 0)
+		s.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
 		s.inquiry.tries++
 	}
 }

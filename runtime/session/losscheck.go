@@ -20,7 +20,7 @@ func (s *Session) checkForLoss(t *Table, pt *path) {
 	if cur.check.through <= s.seen {
 		cur.check = lossCheck{through: cur.at, sentBytes: pt.flight.sentBytes}
 	}
-	s.transmitBare(t, pt, pt.newPing(t, false), 0, 0)
+	s.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
 }
 
 // finishLossCheck resends the unseen chunks if the answer to PING p shows that some of them were lost.

@@ -85,11 +85,9 @@ func (pt *path) sendPing(t *Table, large bool) {
 // transmitPing sends a PING in the peer's first session. That may be an idle one which the peer has lost while it
 // answers in others. The peer then drops short frames, so after shortPings without an answer the PING has a hello.
 func (pt *path) transmitPing(t *Table, nonce uint32, pad int) {
-	s := pt.peer.sessions[0]
-	wasLong := s.forceLong
-	s.forceLong = wasLong || len(pt.peer.sessions) > 1 && pt.unanswered > shortPings
-	s.transmitBare(t, pt, nonce, 0, pad)
-	s.forceLong = wasLong
+	sessions := pt.peer.sessions
+	hello := len(sessions) > 1 && pt.unanswered > shortPings
+	sessions[0].transmitBare(t, pt, bareFrame{ping: nonce, pad: pad, hello: hello})
 }
 
 // timeByPing measures the path's delay with a PING after each eighth of the in-flight limit. It is for chunks that are

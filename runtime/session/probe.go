@@ -72,7 +72,7 @@ func (s *Session) sendProbe(t *Table) {
 	for _, pt := range s.use {
 		if pt != nil && pt.open() {
 			s.forceLong = true
-			s.transmitBare(t, pt, pt.newPing(t, false), 0, 0)
+			s.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
 		}
 	}
 	s.probe.at = t.now + min(probePause<<min(s.probe.tries, 16), 2*t.numbers.MinRTO)

@@ -95,7 +95,7 @@ func (s *Session) sendChunks(t *Table, pt *path) bool {
 		return false
 	}
 	var h frame.Header
-	s.header(&h)
+	s.header(&h, false)
 	h.First = first
 	h.Chunks = t.chunks[:0]
 	from := len(t.pooled.parts)
@@ -162,10 +162,10 @@ func (s *Session) sendChunks(t *Table, pt *path) bool {
 }
 
 // header fills in the acknowledgements and the hello or tag, which every frame carries.
-func (s *Session) header(h *frame.Header) {
+func (s *Session) header(h *frame.Header, hello bool) {
 	h.Done = s.done()
 	h.Seen = s.rseen
-	if s.long() {
+	if hello || s.long() {
 		h.Long = true
 		h.Hello = frame.Hello{
 			Src: s.inc, Dst: s.pinc, Have: s.rinc, Base: s.base, Continues: s.continues,
@@ -176,13 +176,19 @@ func (s *Session) header(h *frame.Header) {
 	}
 }
 
-// transmitBare sends a frame without chunks.
-func (s *Session) transmitBare(t *Table, pt *path, ping, pong uint32, pad int) {
+// bareFrame describes a frame without chunks.
+type bareFrame struct {
+	ping, pong uint32
+	pad        int
+	hello      bool // the frame is long even if the session needs no hello
+}
+
+func (s *Session) transmitBare(t *Table, pt *path, b bareFrame) {
 	var h frame.Header
-	s.header(&h)
-	h.Ping = ping
-	h.Pong = pong
-	s.transmit(t, pt, &h, pad, nil)
+	s.header(&h, b.hello)
+	h.Ping = b.ping
+	h.Pong = b.pong
+	s.transmit(t, pt, &h, b.pad, nil)
 }
 
 func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts []Part) {
@@ -240,17 +246,15 @@ func (s *Session) acknowledge(t *Table) {
 		return
 	}
 	use := s.use
-	hello := s.forceLong
-	s.forceLong = hello || announce // only a hello carries the window
+	ack := bareFrame{hello: announce} // only a hello carries the window
 	for _, pt := range use {
 		if pt != nil && pt.open() {
-			s.transmitBare(t, pt, 0, 0, 0)
+			s.transmitBare(t, pt, ack)
 		}
 	}
 	// Also answer on the relay that brought the last chunk: the peer may already know that the channel is dead.
 	if pt := s.lastRelay; pt != nil && !use.has(pt) && use[0] != nil && use[0].relay == nil {
-		s.transmitBare(t, pt, 0, 0, 0)
+		s.transmitBare(t, pt, ack)
 	}
-	s.forceLong = hello
 	s.growth[receiving].announce = false
 }

@@ -76,7 +76,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		if len(h.Chunks) == 0 && size > t.numbers.Probe/2 && !pt.largeInFlight() {
 			pad = t.numbers.Probe
 		}
-		s.transmitBare(t, pt, 0, h.Ping, pad)
+		s.transmitBare(t, pt, bareFrame{pong: h.Ping, pad: pad})
 	}
 }
 
