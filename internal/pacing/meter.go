@@ -25,6 +25,10 @@ const (
 	// floorLifetime is how long the budget's lower bound lasts. Other programs' queues come and go, and a budget that
 	// shrank between them would give up the link.
 	floorLifetime = 10 * time.Second
+	// That holds for fastLifetime after a link has moved fastRate. On a slower one, the wait is behind this socket's
+	// other direction, and the two budgets would raise each other.
+	fastRate     = 2 * SlowestRate
+	fastLifetime = time.Minute
 	// longestRoundTrip exceeds that of any link on which the guarantees hold. A longer delay is a queue or a pause.
 	longestRoundTrip = 2 * time.Second
 	// markInterval is the time between marks on a full link.
@@ -64,6 +68,7 @@ type Meter struct {
 	staleTo int64
 	floor   int // the highest recent lower bound of the budget
 	floorAt time.Time
+	fastAt  time.Time // when the link last moved fastRate
 }
 
 type mark struct {
@@ -248,6 +253,9 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 	efficient := min((rate-SlowestRate)*efficientQueue.Seconds(), efficientBudget)
 	fits := int(min(max(rate*span.Seconds(), efficient), maxGrowth*float64(echoed.ahead), MaxBudget))
 	proven := max(int(min(rate, float64(fits)/targetQueue.Seconds())), SlowestRate)
+	if proven >= fastRate {
+		m.fastAt = now
+	}
 	if fits >= p.Budget/2 || queued > targetQueue {
 		p.ValidUntil = now.Add(proofLifetime + 2*p.RoundTrip)
 	}
@@ -263,9 +271,10 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 	m.considerDrain(now, queued, foreign)
 }
 
-// updateFloor replaces the floor if that is lower or old.
+// updateFloor replaces the floor, unless that is higher and still lasts.
 func (m *Meter) updateFloor(now time.Time, floor int) {
-	if floor >= m.floor || now.Sub(m.floorAt) > floorLifetime {
+	lasts := now.Sub(m.floorAt) <= floorLifetime && now.Sub(m.fastAt) <= fastLifetime
+	if floor >= m.floor || !lasts {
 		m.floor = floor
 		m.floorAt = now
 	}

@@ -16,7 +16,6 @@ type flight struct {
 	marks        []mark // oldest first
 	limit        int    // limit on sentBytes - clearedBytes; 0: Numbers.FirstFlight
 	fast         bool   // see probed
-	aboveSlowest bool   // the path has moved at least twice the slowest rate
 	steady       bool   // slow start is over: the delay exceeded its target, or a queue overflowed
 	base         uint64 // base delay: the shortest recent round trip, in ms
 	baseAt       uint64 // when base was measured, or the limit halved for that
@@ -210,10 +209,8 @@ func (f *flight) applyDelay(t *Table, m mark, relayed bool) int {
 		// A repair takes a little more than one round trip.
 		repair = min(3*f.base/2, maxRepair)
 	}
-	f.aboveSlowest = f.aboveSlowest || uint64(m.ahead) >= 2*slowestRate*took
-	// On the slowest link, other peers' frames cause such delays. So they do on a data channel, which has no budget.
-	if relayed && f.aboveSlowest {
-		f.jitter.addUnexplained(t, f.base, took, m.ahead)
+	if relayed { // on a data channel, other peers' frames may cause the delay, and no budget limits their sum
+		f.jitter.addSample(t, f.base, took, m.ahead)
 	}
 	if f.stall.delayed(m.at) {
 		f.limit = f.stall.limit
@@ -303,6 +300,6 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 		c.Uint64(&f.usedAt)
 		c.Uint64(&f.jitter.length)
 		c.Uint64(&f.jitter.until)
-		c.Bool(&f.aboveSlowest)
+		c.Uint64(&f.jitter.fastUntil)
 	}
 }

@@ -56,7 +56,8 @@ func (f *flight) queued(t *Table) {
 	n := &t.numbers
 	f.limit = max(min(f.limitOrFirst(t), f.inFlight())-f.frameSize(t), n.SlowFrame*3/4)
 	f.steady = true
-	f.jitter = jitter{}
+	f.jitter.length = 0
+	f.jitter.until = 0
 	f.ceiling = f.limit
 	f.ceilingUntil = t.now + f.base + n.SlowStanding
 }
@@ -125,7 +126,7 @@ func (f *flight) restart() {
 	f.markAllLost()
 	f.limit = 0
 	f.steady = false
-	f.aboveSlowest = false
+	f.jitter.fastUntil = 0
 	f.halved = false
 	f.base = 0
 }

@@ -67,23 +67,34 @@ const slowestRate = 8
 
 // jitter is the longest recent stall, or wait behind other programs' traffic. Sending less does not shorten such a
 // delay, so it must not shrink the limit to where even the slowest link would be idle.
-type jitter struct{ length, until uint64 }
+type jitter struct {
+	length, until uint64
+	fastUntil     uint64 // fastLifetime after the path last moved twice the slowest rate
+}
 
 func (j *jitter) add(t *Table, length uint64) {
 	if length >= j.length || t.now >= j.until {
-		*j = jitter{length, t.now + 3*t.numbers.Rebase}
+		j.length = length
+		j.until = t.now + 3*t.numbers.Rebase
 	}
 }
 
-// leastUnexplained, in ms, is longer than the queue that a socket's own budget allows.
-const leastUnexplained = 500
+const (
+	leastUnexplained = 500    // ms; longer than the queue that a socket's own budget allows
+	fastLifetime     = 60_000 // ms
+)
 
-// addUnexplained adds the part of a round trip that the bytes ahead would not cause even on the slowest link. A flight
-// of one or two frames shows no stall, so a limit that others' traffic has pushed down would otherwise stay there.
-func (j *jitter) addUnexplained(t *Table, base, took uint64, ahead int) {
+// addSample adds the part of a round trip that the bytes ahead would not cause even on the slowest link. A flight of
+// one or two frames shows no stall, so a limit that others' traffic has pushed down would otherwise stay there.
+//
+// The path must have been faster lately. On the slowest link, this runtime's other traffic causes such delays.
+func (j *jitter) addSample(t *Table, base, took uint64, ahead int) {
+	if ahead >= smallFlight && uint64(ahead) >= 2*slowestRate*took {
+		j.fastUntil = t.now + fastLifetime
+	}
 	explained := base + uint64(ahead)/slowestRate
-	if base > 0 && took >= explained+leastUnexplained {
-		j.add(t, took-explained)
+	if t.now < j.fastUntil && took >= explained+leastUnexplained {
+		j.add(t, min(took-explained, longStall)) // a longer delay must still shrink the limit
 	}
 }
 

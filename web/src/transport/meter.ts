@@ -12,6 +12,8 @@ const spareTime = 900;
 const efficientQueue = 800;
 const efficientBudget = 64 << 10;
 const floorLifetime = 10_000;
+const fastRate = 2 * slowestRate;
+const fastLifetime = 60_000;
 const longestRoundTrip = 2000;
 const markInterval = 150;
 const proofLifetime = 1000;
@@ -47,6 +49,7 @@ export class Meter {
   // The highest recent lower bound of the budget.
   #floor = 0;
   #floorAt = 0;
+  #fastAt = -Infinity;
   // Unless it is 0, the offset that must arrive before a mark measures the round trip again.
   #drainTo = 0;
   #drainedAt = 0;
@@ -185,7 +188,9 @@ export class Meter {
     const keeps = queued <= targetQueue;
     const foreign = this.roundTrip + Math.max(queued - ahead / slowestRate, 0);
     const floor = minBudget + slowestRate * Math.min(foreign, longestRoundTrip);
-    if (floor >= this.#floor || now - this.#floorAt > floorLifetime) {
+    if (proven >= fastRate) this.#fastAt = now;
+    const lasts = now - this.#floorAt <= floorLifetime && now - this.#fastAt <= fastLifetime;
+    if (floor >= this.#floor || !lasts) {
       this.#floor = floor;
       this.#floorAt = now;
     }
