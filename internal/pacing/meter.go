@@ -66,6 +66,7 @@ type Meter struct {
 	queuedAt              time.Time // when an echo last showed a queue
 	// staleTo is the offset at which the budget last expired. Earlier bytes may fill the new one, but are no backlog.
 	staleTo int64
+
 	floor   int // the highest recent lower bound of the budget
 	floorAt time.Time
 	fastAt  time.Time // when the link last moved fastRate
