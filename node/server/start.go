@@ -104,6 +104,10 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	if err := s.services.rooms.start(ctx, s); err != nil {
 		return err
 	}
+	if s.config.Cluster != nil { // now, because no node can load the queues while an incomplete copy leads the journal
+		s.storage.replicas.Reachable = s.member.Ready
+		s.group.Go(func() { s.storage.replicas.Run(ctx) })
+	}
 	if err := s.owner.start(ctx); err != nil {
 		return err
 	}
@@ -116,9 +120,10 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 		return err
 	}
 	if s.config.Cluster != nil {
-		if err := s.watchReplicas(ctx); err != nil {
+		if err := s.storage.enterService(ctx); err != nil {
 			return err
 		}
+		s.awaitCurrentReplicas(ctx)
 	}
 	s.workers.Configure(s.node, settings.Workers)
 	s.registry.MustRegister(collector{s}, collectors.NewGoCollector(),
@@ -257,18 +262,13 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	return err
 }
 
-// watchReplicas starts checking this member's replicas, and waits up to replicasWait for them to be current. A longer
-// copy continues after the node has started, so that /readyz and the metrics can show it.
-func (s *Server) watchReplicas(ctx context.Context) error {
-	if err := s.storage.watchReplicas(ctx, s.member.Ready); err != nil {
-		return err
-	}
-	s.group.Go(func() { s.storage.replicas.Run(ctx) })
+// awaitCurrentReplicas waits up to replicasWait for this member's replicas. A longer copy continues after the node has
+// started, so that /readyz and the metrics can show it.
+func (s *Server) awaitCurrentReplicas(ctx context.Context) {
 	brief, cancel := context.WithTimeout(ctx, replicasWait)
 	defer cancel()
 	for s.storage.replicas.Status().Err != nil && sleep.For(brief, replicasWait/100) == nil {
 	}
-	return nil
 }
 
 // openQueues loads the queues and puts them into service.

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -40,6 +41,7 @@ type storage struct {
 	formats                *formats            // nil on a single node
 	blobFiles              blob.Files          // nil with external servers
 	blobCopies             *durable.BlobCopies // nil unless the node is a member of an embedded cluster
+	inService              atomic.Bool         // see enterService
 	format                 storedFormat
 }
 
@@ -83,7 +85,7 @@ func (s *storage) open(ctx context.Context) (err error) {
 		Member:  s.folder.Member, Members: clusterSize,
 	}
 	s.blobFiles = s.blobCopies
-	s.replicas = &natsconn.Replicas{Server: s.embedded, Conn: s.tunnel}
+	s.replicas = &natsconn.Replicas{Server: s.embedded, Conn: s.tunnel, Compared: s.followJournal}
 	return s.replicas.Serve() // immediately, because members that start together compare their replicas
 }
 
@@ -117,14 +119,17 @@ func (s *storage) embed(ctx context.Context) (err error) {
 	return err
 }
 
-// watchReplicas claims the member's name, and prepares the check of its replicas, which the caller must run.
-func (s *storage) watchReplicas(ctx context.Context, reachable func() error) error {
-	s.replicas.Reachable = reachable
-	s.replicas.Compared = func(stream string, last uint64) {
-		if stream == s.journalOptions().Stream {
-			s.position.Follow(last)
-		}
+// followJournal records the journal's end, as its leader has it. Until the queues are served, that leader's copy may be
+// incomplete.
+func (s *storage) followJournal(stream string, last uint64) {
+	if s.inService.Load() && stream == s.journalOptions().Stream {
+		s.position.Follow(last)
 	}
+}
+
+// enterService claims the member's name. Call it once a node serves the queues.
+func (s *storage) enterService(ctx context.Context) error {
+	s.inService.Store(true)
 	if err := s.blobCopies.Serve(func() bool { return s.replicas.Status().Err == nil }); err != nil {
 		return err
 	}
