@@ -263,12 +263,16 @@ for (const setup of setups) {
     });
     for (const [name, limit, row] of rows) {
       test(`${name}: ${limit}`, async () => {
-        const seed = setup.returns && randomBytes(32);
-        const visit = (most) =>
-          assertRoundTrips(nodes.at(-1).url, most, (attempt) => row(new Scene(attempt, setup, near, seed)));
-        await visit(limit);
+        let seed;
+        const visit = (attempt) => row(new Scene(attempt, setup, near, seed));
+        const firstVisit = (attempt) => {
+          seed = setup.returns && randomBytes(32); // with the last attempt's key, this would be a second visit
+          return visit(attempt);
+        };
+        const { url } = nodes.at(-1);
+        await assertRoundTrips(url, limit, firstVisit);
         // Deliveries have a lane of their own, on which the node first probes a runtime that has restarted.
-        if (setup.returns) await visit(row === consumeOne ? limit + 1 : limit);
+        if (setup.returns) await assertRoundTrips(url, row === consumeOne ? limit + 1 : limit, visit);
       });
     }
   });
