@@ -201,6 +201,7 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		})
 	} else {
 		p := t.peers[number]
+		p.status = c.Status
 		e := PeerChanged{Peer: p.peer.String(), Status: c.Status.String(), Reason: c.Reason, Err: c.Err}
 		switch c.Status {
 		case stubs.Live:
@@ -208,7 +209,6 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		case stubs.Disconnected:
 			t.permits.closed(number, p.peer)
 		case stubs.Failed:
-			p.failed = true
 			e.Failure = p.stub.Failure()
 		}
 		w.notify(e)

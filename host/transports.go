@@ -116,7 +116,7 @@ type nodeStub struct {
 type peerStub struct {
 	stub   *p2p.Stub
 	peer   address.Address
-	failed bool // the failure has been reported as a PeerChanged event
+	status stubs.Status // of the latest PeerChanged event
 }
 
 // stub returns the node or peer stub with that number, or nil.
@@ -291,11 +291,15 @@ func (t *transports) closeStub(number uint64) {
 	t.draining.Go(func() { <-s.Done() })
 }
 
-// reportAbandoned emits a PeerChanged event for a connection attempt that the core gave up. The stub is closed by then,
-// so it cannot report the failure itself.
+// reportAbandoned emits a PeerChanged event for a connection or an attempt that the core gave up. The stub is closed by
+// then, so it cannot report that itself.
 func (t *transports) reportAbandoned(p *peerStub) {
+	if p.status == stubs.Live {
+		t.loop.runtime.watchers.notify(PeerChanged{Peer: p.peer.String(), Status: "disconnected", Reason: "closed"})
+		return
+	}
 	failure := p.stub.Failure()
-	if failure == nil || p.failed {
+	if failure == nil || p.status == stubs.Failed {
 		return
 	}
 	e := PeerChanged{

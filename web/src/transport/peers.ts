@@ -56,6 +56,8 @@ interface Peer {
   putOff?: number | undefined;
   /** Set while the dial waits for its turn. */
   cancelWait?: (() => void) | undefined;
+  /** The latest that the stub has reported. */
+  status?: Status;
   /** Of this attempt. */
   failure?: DirectFailure | undefined;
 }
@@ -170,8 +172,10 @@ export class Peers {
   /** Closes a stub. */
   close(number: number): void {
     const entry = this.#peers.get(number);
-    if (entry && this.#conclude(entry)) {
-      // For the application. The core has given the stub up already.
+    // These events are for the application. The core has given the stub up already.
+    if (entry?.status === "live") {
+      this.#options.push({ verb: "stub-changed", stub: number, status: "disconnected", reason: "closed" });
+    } else if (entry && this.#conclude(entry)) {
       const reason = entry.log.refused ? "refused" : "timed-out";
       this.#options.push({ verb: "stub-changed", stub: number, status: "failed", reason });
     }
@@ -248,6 +252,7 @@ export class Peers {
   }
 
   #changed(entry: Peer, status: Status, reason: string | undefined): void {
+    entry.status = status;
     if (status === "live") this.failures.delete(entry.peer);
     if (reason === "ice-failed") {
       entry.log.exhausted();

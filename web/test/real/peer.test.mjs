@@ -180,3 +180,17 @@ for (const direct of [false, true]) {
     await Promise.all([a, b].map((page) => page.context().close()));
   });
 }
+
+test("both sides report a connection that one side's policy closes, once", async () => {
+  const [a, b] = await Promise.all([runtime(), runtime()]);
+  await stream(a, b.address);
+  await goesDirect(b);
+  await settle(a, b);
+  await b.evaluate(() => me.setPolicy({ peer: { rules: [{ decision: false }] } }));
+  for (const page of [a, b]) {
+    await page.waitForFunction(() => made.every(({ connectionState }) => connectionState === "closed"));
+    const afterLive = await page.evaluate(() => changes.slice(changes.lastIndexOf("live") + 1));
+    assert.deepEqual(afterLive, ["disconnected"]);
+  }
+  await Promise.all([a, b].map((page) => page.context().close()));
+});
