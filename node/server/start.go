@@ -105,8 +105,7 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 		return err
 	}
 	if s.config.Cluster != nil { // now, because no node can load the queues while an incomplete copy leads the journal
-		s.storage.replicas.Reachable = s.member.Ready
-		s.group.Go(func() { s.storage.replicas.Run(ctx) })
+		s.watchReplicas(ctx)
 	}
 	if err := s.owner.start(ctx); err != nil {
 		return err
@@ -260,6 +259,12 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	s.owner.formats = s.storage.formats
 	s.owner.gateway, err = openGateway(ctx, s.storage.tunnel, s.member.Mesh(), s.services.Budget)
 	return err
+}
+
+// watchReplicas starts comparing this member's replicas with those of the others.
+func (s *Server) watchReplicas(ctx context.Context) {
+	s.storage.replicas.Reachable = s.member.Ready
+	s.group.Go(func() { s.storage.replicas.Run(ctx) })
 }
 
 // awaitCurrentReplicas waits up to replicasWait for this member's replicas. A longer copy continues after the node has

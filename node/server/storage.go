@@ -127,7 +127,8 @@ func (s *storage) followJournal(stream string, last uint64) {
 	}
 }
 
-// enterService claims the member's name. Call it once a node serves the queues.
+// enterService lets the recorded position follow the journal, serves log files to the other members, and claims this
+// member's name. Call it once a node serves the queues.
 func (s *storage) enterService(ctx context.Context) error {
 	s.inService.Store(true)
 	if err := s.blobCopies.Serve(func() bool { return s.replicas.Status().Err == nil }); err != nil {
