@@ -131,6 +131,20 @@ func TestBudgetHoldsItsShareBesideOtherTraffic(t *testing.T) {
 	}
 }
 
+// On the slowest link such a delay is the socket's own other direction, so the budget must not be kept through it.
+func TestTheSlowestLinkKeepsNoRoomForOtherTraffic(t *testing.T) {
+	l := newLink(SlowestRate, 80*time.Millisecond)
+	l.others = func() time.Duration { return 1500 * time.Millisecond }
+	l.run(20 * time.Second)
+	l.others = nil
+	l.run(5 * time.Second)
+	l.longest = 0
+	l.run(4 * time.Second)
+	if l.longest > 1600*time.Millisecond {
+		t.Errorf("a message waited %v for the link, with %+v", l.longest, l.Progress())
+	}
+}
+
 func TestLightTrafficNeedsNoMarksAndIsNoBacklog(t *testing.T) {
 	l := newLink(1e6, 40*time.Millisecond)
 	for range 1000 {

@@ -58,6 +58,17 @@ test("the budget holds its share beside other programs' traffic", () => {
   assert.ok(rate > 12, `the link moved ${rate} bytes a ms`);
 });
 
+test("the slowest link keeps no room for other traffic", () => {
+  const link = new Link(8, 80);
+  link.othersQueue = () => 1500;
+  link.run(20_000);
+  link.othersQueue = () => 0;
+  link.run(5000);
+  link.longestWait = 0;
+  link.run(4000);
+  assert.ok(link.longestWait < 1600, `a message waited ${link.longestWait} ms`);
+});
+
 test("the budget follows a link that slows down", () => {
   const link = new Link(125, 50);
   link.run(10_000);
