@@ -48,6 +48,7 @@ func kindOf(path string) string {
 	path = raftGroup.ReplaceAllString(filepath.ToSlash(path), "STREAM")
 	path = bucket.ReplaceAllString(path, "BUCKET")
 	path = keyDraft.ReplaceAllString(path, "KEY-DRAFT")
+	path = strings.Replace(path, "meta.inf.new.tmp", "meta.inf.tmp", 1) // its name since nats-server 2.15.4
 	return number.ReplaceAllString(path, "N")
 }
 
