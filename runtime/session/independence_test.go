@@ -217,6 +217,23 @@ func TestReturnedMessagesFollowAMovedAddress(t *testing.T) {
 	}
 }
 
+// Even if its first chunks were not returned, a message cannot be delivered without its last.
+func TestAPartlySentMessageFollowsAMovedAddress(t *testing.T) {
+	for _, p := range []*pair{newPair(t), stalledPair(t)} {
+		p.offer(Message{Msg: 2, To: healthy, Size: 5_000_000})
+		p.offer(Message{Msg: 3, To: healthy, Size: 10})
+		if len(p.mail) == 0 {
+			t.Fatal("nothing was sent")
+		}
+		p.sides[0].Notice(relayStub, 1, frame.NoticeNoRuntime)
+		p.run(0)
+		p.sides[0].Moved(p.urls[1], healthy)
+		p.run(0)
+		p.expect(2, Unsent, false)
+		p.expect(3, Unsent, false)
+	}
+}
+
 // A NOTICE quotes too little of a retransmission to show which chunks came back.
 func TestMessageSentAgainBeforeItWasReturnedIsInDoubt(t *testing.T) {
 	p := stalledPair(t)

@@ -100,26 +100,28 @@ func (m *message) expire(t *Table) {
 		s.unqueue(t, m)
 		m.settle(t, Expired, false)
 	case m == s.part:
-		// A final tombstone tells the receiver that the rest of the message will not come.
-		s.part = nil
-		s.makeTombstones(m)
-		s.number(t, chunk{flags: tombEnd, message: m})
-		m.end = s.next - 1
-		s.outstanding.add(m)
-		m.settle(t, Expired, false)
+		s.cancelPart(t, Expired)
 	default:
 		s.makeTombstones(m)
 		m.settle(t, Expired, !s.probe.cancels(m))
 	}
 }
 
-// settleMoved settles the messages in flight to an endpoint that has moved away from a peer that is gone.
+// cancelPart settles the partly sent message as not delivered. A final tombstone tells the receiver that the rest will
+// not come.
+func (s *Session) cancelPart(t *Table, outcome Outcome) {
+	m := s.part
+	s.part = nil
+	s.makeTombstones(m)
+	s.number(t, chunk{flags: tombEnd, message: m})
+	m.end = s.next - 1
+	s.outstanding.add(m)
+	m.settle(t, outcome, false)
+}
+
+// settleMoved settles, in order, the messages in flight to an endpoint that has moved away from a peer that is gone.
+// Those that cannot have been delivered are Unsent, so that they follow the endpoint.
 func (s *Session) settleMoved(t *Table, entity address.Address) {
-	if m := s.part; m != nil && m.To.Within(entity) {
-		m.at = t.now
-		m.Sliding = 0
-		m.expire(t)
-	}
 	for _, m := range s.outstanding.list() {
 		if !m.settled && m.To.Within(entity) {
 			s.makeTombstones(m)
@@ -129,6 +131,9 @@ func (s *Session) settleMoved(t *Table, entity address.Address) {
 				m.settle(t, ExpiredNoRuntime, true)
 			}
 		}
+	}
+	if m := s.part; m != nil && m.To.Within(entity) {
+		s.cancelPart(t, Unsent)
 	}
 }
 
