@@ -39,18 +39,18 @@ func (f *storedFormat) get() int {
 }
 
 // raise records a higher format. It ignores lower values as stale, since a journal's format never decreases. It logs
-// the first format that it learns, and warns of each rise, which rules out a rollback to some release.
+// each change, as a warning if the format rules out a rollback to some release.
 func (f *storedFormat) raise(format int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if format <= f.format {
 		return
 	}
+	f.format = format
 	level := slog.LevelInfo
-	if f.format > 0 {
+	if format > 1 {
 		level = slog.LevelWarn
 	}
-	f.format = format
 	const text = "no action is needed unless you downgrade: the stored data needs at least the release named here"
 	f.logger.Log(context.Background(), level, text, "format", format, "oldest_release", journal.OldestRelease(format))
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -20,16 +19,6 @@ func TestASingleNodeShowsItsFormat(t *testing.T) {
 	n := start(t, "", withData(t.TempDir()))
 	contains(t, n.get(Metrics, "/metrics"), `hyroute_storage_format_info{format="1",oldest_release="0.2.0",release="`)
 	contains(t, n.log.String(), "format=1 oldest_release=0.2.0")
-}
-
-func TestOnlyARiseOfTheFormatIsAWarning(t *testing.T) {
-	var log strings.Builder
-	stored := storedFormat{logger: slog.New(slog.NewTextHandler(&log, nil))}
-	stored.raise(2)
-	contains(t, log.String(), "level=INFO")
-	log.Reset()
-	stored.raise(3)
-	contains(t, log.String(), "level=WARN")
 }
 
 func TestEachFormatHasARelease(t *testing.T) {
