@@ -233,10 +233,11 @@ sim: ## run the simulator and the session's model with SEEDS=2000 seeds, and shr
 	go test -count=1 -timeout 60m -run '^TestSeeds$$' ./scenarios/world -seeds $(SEEDS)
 	go test -count=1 -timeout 60m -run '^TestModel' ./runtime/session -walks $(SEEDS)
 
+# By default Go shrinks each new input for up to a minute, which leaves some targets no time to fuzz.
 fuzz: ## run each fuzz target for FUZZTIME=20s
 	@go list -f '{{.Dir}} {{join .TestGoFiles " "}} {{join .XTestGoFiles " "}}' ./... | while read -r dir files; do \
 	  for target in $$(cd "$$dir" && grep -hoE '^func Fuzz\w+' $$files /dev/null | cut -d' ' -f2); do \
-	    (cd "$$dir" && go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) .); done; done
+	    (cd "$$dir" && go test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x .); done; done
 
 size: build ## check the download size budgets
 	@node wasm/size/size.mjs
