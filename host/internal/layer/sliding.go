@@ -26,6 +26,14 @@ func SlidingTimer(p Port, delay time.Duration, callback func()) (stop func()) {
 	return afterTimeLeft(p, delay, func() time.Duration { return TimeLeft(p, start, delay) }, callback)
 }
 
+// SlidingTimerUpTo is like SlidingTimer, but a backlog postpones it no further than limit.
+func SlidingTimerUpTo(p Port, delay, limit time.Duration, callback func()) (stop func()) {
+	start := p.Now()
+	latest := start.Add(limit)
+	timeLeft := func() time.Duration { return min(TimeLeft(p, start, delay), latest.Sub(p.Now())) }
+	return afterTimeLeft(p, delay, timeLeft, callback)
+}
+
 // WithSlidingTimeout returns a context that a SlidingTimer ends, with the cause context.DeadlineExceeded.
 func WithSlidingTimeout(parent context.Context, p Port, delay time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
@@ -17,12 +16,7 @@ const (
 	// service that is known to exist is retried until the deadline.
 	maxRetries = 30
 	retryDelay = 500 * time.Millisecond
-
-	probeDelay     = 2 * time.Second
-	peerProbeDelay = 12 * time.Second // the node answers for a peer node out of order, after at most 10 s
 )
-
-var errReplyLost = errors.New("the node restarted before it answered")
 
 // reasonsByStatus supplies the reason for older nodes, which send only a status.
 var reasonsByStatus = map[uint64]string{
@@ -103,35 +97,6 @@ func (cl *Client) pause(e *layer.Error, tries int) time.Duration {
 		return retryDelay
 	}
 	return 0
-}
-
-// try sends the request once, and fails with SessionReset if the reply is lost. The node answers in order, so the reply
-// is lost if a later probe is answered first. A timeout could not distinguish a lost reply from a slow link or disk.
-func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.Incoming, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	delay := probeDelay
-	if _, rest, uri := strings.Cut(at, "://"); uri && !strings.HasPrefix(rest, "/") {
-		delay = peerProbeDelay
-	}
-	var flow layer.Flow // keeps the probe behind the request
-	wait := flow.Request(ctx, cl.port, m)
-	defer layer.SlidingTimer(cl.port, delay, func() {
-		probe := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
-		probe.Deadline = probeDelay + 2*cl.port.Progress().RoundTrip
-		send := func() error {
-			_, err := flow.Request(ctx, cl.port, probe)()
-			return err
-		}
-		if layer.Retry(ctx, cl.port, send, func(*layer.Error, int) time.Duration { return retryDelay }) == nil {
-			cancel(errReplyLost)
-		}
-	})()
-	reply, err := wait()
-	if err != nil && layer.ErrorOf(err).Answer == nil && context.Cause(ctx) == errReplyLost {
-		return nil, &layer.Error{Code: layer.SessionReset, Maybe: true, Err: errReplyLost}
-	}
-	return reply, err
 }
 
 // explain rewrites the error of a request so that it names the destination and the node's reason.

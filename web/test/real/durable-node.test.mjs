@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startRouter } from "../../../internal/testbed/router.mjs";
 import { collect, open } from "./clients.mjs";
 import { durableNode } from "./durable-node.mjs";
 
@@ -28,4 +29,23 @@ test("pipelined sends are stored once and in order across kills of the node, and
   await me.queue("other").send("after the restart", patient);
   assert.equal((await resumed)[0].value, "after the restart");
   await me.close();
+});
+
+test("pipelined sends go on after a kill that lost their answers, though their repeats fill the link", async (t) => {
+  const node = await durableNode(t);
+  const router = await startRouter(t, new URL(node.url).port);
+  const me = await open(t, `ws://${router.address}/ws`);
+  const queue = me.queue("ordered");
+  await me.queue("other").send("opens the session");
+  // The node acknowledges the sends well before their answers have crossed this link.
+  router.downlink.rate = 32_000;
+  const sends = Array.from({ length: 1000 }, (_, i) => queue.send(i, patient));
+  await sends[50];
+  await node.kill();
+  await node.start();
+  await Promise.all(sends);
+  router.downlink.rate = Infinity;
+  const stored = [];
+  for await (const message of queue.browse()) stored.push(message.value);
+  assert.deepEqual(stored, [...sends.keys()]);
 });

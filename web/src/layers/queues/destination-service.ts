@@ -192,7 +192,7 @@ export class DestinationService implements Layer {
     const pause = (): Promise<void> => this.#sends.turn(place);
     try {
       if (this.#sends.paused) await pause();
-      await this.#requests.repeat(at, head, { due, isSend: true, signal, encode, pause });
+      await this.#requests.repeat(at, head, { due, place, signal, encode, pause });
     } finally {
       this.#sends.remove(place);
     }

@@ -1,11 +1,27 @@
 import { onAbort } from "../../base/async.ts";
-import { rejection } from "../../base/errors.ts";
+import { type HyrouteError, rejection } from "../../base/errors.ts";
 import type { Incoming, Outgoing, Port } from "../port.ts";
 import { timeLeft } from "../waiting.ts";
+import type { Place } from "./send-order.ts";
 
+// host/internal/queues/lost_replies.go has the same values.
 const probeDelay = 2000;
-// The node answers for a peer node out of turn, after 10 s at most.
-const peerProbeDelay = 12_000;
+// A backlog postpones a probe no further than this, because it may be other traffic that never ends.
+const maxProbeDelay = 10_000;
+// The node answers for a peer node out of turn, after this long at most.
+const peerAnswerTime = 10_000;
+// The status with which the node refuses a send whose previous send it has not seen.
+const previousUnseen = 409;
+
+/** The wait of an unanswered request for its next probe. */
+interface Wait {
+  start: number;
+  delay: number;
+  /** The node may answer a probe first, and yet have the request. */
+  readonly outOfTurn: boolean;
+  /** Only a send has one. */
+  readonly place: Place | undefined;
+}
 
 /**
  * Detects requests that a node received but did not answer before it restarted. The node answers in order, so a request
@@ -16,8 +32,10 @@ export class LostReplies {
   // Keeps the order of requests and probes.
   readonly #route: Pick<Port, "request">;
   readonly #probe: () => Outgoing;
-  /** For each unanswered request, when it began and how soon it becomes suspect. */
-  readonly #waiting = new Map<AbortController, [start: number, delay: number]>();
+  /** The unanswered requests, in order. */
+  readonly #waiting = new Map<AbortController, Wait>();
+  /** Withdraws the probes once no request waits. */
+  #probes: AbortController | undefined;
   #watching = false;
 
   constructor(port: Port, route: Pick<Port, "request">, probe: () => Outgoing) {
@@ -27,38 +45,77 @@ export class LostReplies {
   }
 
   /** Makes a request about the destination `at`. Rejects with `session-reset` if its reply is lost. */
-  async request(at: string, message: Outgoing): Promise<Incoming> {
+  async request(at: string, message: Outgoing, place?: Place): Promise<Incoming> {
     const { signal } = message;
+    const previous = place?.previous;
     const attempt = new AbortController();
     const abort = (): void => attempt.abort(signal?.reason);
     const forget = signal && onAbort(signal, abort);
     if (signal?.aborted) abort();
-    this.#waiting.set(attempt, [this.#port.now(), /^[a-z-]+:\/\/[^/]/.test(at) ? peerProbeDelay : probeDelay]);
+    const outOfTurn = /^[a-z-]+:\/\/[^/]/.test(at);
+    this.#waiting.set(attempt, { start: this.#port.now(), delay: probeDelay, outOfTurn, place });
     if (!this.#watching) this.#schedule();
     try {
       return await this.#route.request({ ...message, signal: attempt.signal });
     } catch (error) {
+      const answer = (error as HyrouteError).cause as Incoming | undefined;
+      if (previous && answer?.code === previousUnseen) this.#abortThrough(previous, attempt);
       throw attempt.signal.aborted && !signal?.aborted ? rejection("session-reset", at, true) : error;
     } finally {
-      this.#waiting.delete(attempt);
+      this.#remove(attempt);
       forget?.();
     }
   }
 
-  #schedule(): void {
-    this.#watching = this.#waiting.size > 0;
-    if (this.#watching) this.#port.after(probeDelay / 4, () => void this.#check(), true);
+  #remove(attempt: AbortController): void {
+    this.#waiting.delete(attempt);
+    if (this.#waiting.size > 0) return;
+    this.#probes?.abort();
+    this.#probes = undefined;
   }
 
-  async #check(): Promise<void> {
-    const suspects = [...this.#waiting].filter(([, wait]) => timeLeft(this.#port, ...wait) <= 0);
-    try {
-      if (suspects.length > 0)
-        await this.#route.request({ ...this.#probe(), deadline: probeDelay + 2 * this.#port.progress().roundTrip });
-      for (const [attempt] of suspects) if (this.#waiting.has(attempt)) attempt.abort();
-    } catch {
-      // The node is still unreachable.
+  /** A send that went before `refused`, and that the node has not seen, was lost with all the requests before it. */
+  #abortThrough(unseen: Place, refused: AbortController): void {
+    const earlier: AbortController[] = [];
+    for (const [attempt, { place }] of this.#waiting) {
+      if (attempt === refused) return;
+      earlier.push(attempt);
+      if (place === unseen) break;
     }
+    for (const attempt of earlier) attempt.abort();
+  }
+
+  #schedule(): void {
+    this.#watching = this.#waiting.size > 0;
+    if (this.#watching) this.#port.after(probeDelay / 4, () => this.#check(), true);
+  }
+
+  #check(): void {
+    const suspects = [...this.#waiting].filter(([, wait]) => this.#isOverdue(wait));
+    if (suspects.length > 0 && this.#port.node().connected) void this.#probeBehind(suspects);
     this.#schedule();
+  }
+
+  #isOverdue({ start, delay }: Wait): boolean {
+    return this.#port.now() - start >= maxProbeDelay || timeLeft(this.#port, start, delay) <= 0;
+  }
+
+  /** A probe can be lost too, so the wait for the next begins at once. A late answer to this one still counts. */
+  async #probeBehind(suspects: [AbortController, Wait][]): Promise<void> {
+    for (const [, wait] of suspects) {
+      wait.start = this.#port.now();
+      wait.delay = probeDelay;
+    }
+    this.#probes ??= new AbortController();
+    try {
+      await this.#route.request({ ...this.#probe(), signal: this.#probes.signal });
+    } catch {
+      return; // The service is still unreachable.
+    }
+    for (const [attempt, wait] of suspects) {
+      if (this.#waiting.get(attempt) !== wait) continue;
+      if (!wait.outOfTurn) attempt.abort();
+      else this.#waiting.set(attempt, { ...wait, start: this.#port.now(), delay: peerAnswerTime, outOfTurn: false });
+    }
   }
 }

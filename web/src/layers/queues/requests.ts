@@ -7,6 +7,7 @@ import { retry, sleep } from "../waiting.ts";
 import type { Page } from "./browse.ts";
 import type { Grant } from "./lease.ts";
 import { LostReplies } from "./lost-replies.ts";
+import type { Place } from "./send-order.ts";
 
 // A destination service that has never answered gets the time of a failover. Any other gets the whole deadline.
 const maxRetries = 30;
@@ -33,8 +34,8 @@ export type Head = { do: string } & Record<string, unknown>;
 /** How a request is sent and repeated. */
 interface Attempts {
   readonly due: number;
-  /** It is an application's send, which fails at `due`. Other attempts go on for as long as they make progress. */
-  readonly isSend?: boolean;
+  /** Of an application's send, which fails at `due`. Other attempts go on for as long as they make progress. */
+  readonly place?: Place;
   readonly signal?: AbortSignal | undefined;
   encode(): Uint8Array;
   pause(): Promise<void>;
@@ -99,7 +100,8 @@ export class Requests {
   }
 
   /** Like `request`, with a body, a deadline and an order of its own. */
-  async repeat(at: string, head: Head, { due, isSend, signal, encode, pause }: Attempts): Promise<Answer> {
+  async repeat(at: string, head: Head, { due, place, signal, encode, pause }: Attempts): Promise<Answer> {
+    const isSend = place !== undefined;
     let maybe = false;
     for (let retries = 0; ; retries++) {
       const deadline = due - this.#port.now();
@@ -108,7 +110,7 @@ export class Requests {
       try {
         if (this.ended) throw this.ended;
         const message = { ...this.#message(value), deadline, fixed: isSend, signal };
-        const reply = await (isSend ? this.#sends : this.#requests).request(at, message);
+        const reply = await (isSend ? this.#sends : this.#requests).request(at, message, place);
         this.#answered = true;
         return reply.value;
       } catch (cause) {

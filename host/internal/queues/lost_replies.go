@@ -1,0 +1,77 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+// web/src/layers/queues/lost-replies.ts has the same values.
+const (
+	probeDelay = 2 * time.Second
+	// maxProbeDelay is how far a backlog can postpone a probe. The backlog may be other traffic that never ends.
+	maxProbeDelay = 10 * time.Second
+	// peerAnswerTime is the longest that the node takes to answer for a peer node, which it does out of turn.
+	peerAnswerTime = 10 * time.Second
+)
+
+var errReplyLost = errors.New("the node restarted before it answered")
+
+// try sends the request once, and fails with SessionReset if the reply is lost. The node answers in order, so the reply
+// is lost if a later probe is answered first. A timeout could not distinguish a lost reply from a slow link or disk.
+func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.Incoming, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var flow layer.Flow // keeps the probes behind the request
+	wait := flow.Request(ctx, cl.port, m)
+	stopTimer := layer.SlidingTimerUpTo(cl.port, probeDelay, maxProbeDelay, func() {
+		cl.probe(ctx, &flow)
+		if isOnPeerNode(at) {
+			cl.waitToProbe(ctx, peerAnswerTime)
+			cl.probe(ctx, &flow)
+		}
+		cancel(errReplyLost) // has no effect if the request has ended
+	})
+	defer stopTimer()
+	reply, err := wait()
+	if err != nil && layer.ErrorOf(err).Answer == nil && context.Cause(ctx) == errReplyLost {
+		return nil, &layer.Error{Code: layer.SessionReset, Maybe: true, Err: errReplyLost}
+	}
+	return reply, err
+}
+
+// probe sends probes until one is answered or ctx ends. A probe can be lost too, so the wait for the next begins at
+// once. A late answer to an earlier one still counts.
+func (cl *Client) probe(ctx context.Context, flow *layer.Flow) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	m := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
+	for ctx.Err() == nil {
+		if cl.port.Node().Connected {
+			wait := flow.Request(ctx, cl.port, m)
+			go func() {
+				if _, err := wait(); err == nil {
+					stop()
+				}
+			}()
+		}
+		cl.waitToProbe(ctx, probeDelay)
+	}
+}
+
+// waitToProbe returns when the next probe is due or ctx ends.
+func (cl *Client) waitToProbe(ctx context.Context, delay time.Duration) {
+	ctx, due := context.WithCancel(ctx)
+	stopTimer := layer.SlidingTimerUpTo(cl.port, delay, maxProbeDelay, due)
+	defer stopTimer()
+	<-ctx.Done()
+}
+
+func isOnPeerNode(destination string) bool {
+	_, rest, isURI := strings.Cut(destination, "://")
+	return isURI && !strings.HasPrefix(rest, "/")
+}
