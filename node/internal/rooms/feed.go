@@ -36,6 +36,7 @@ type feed struct {
 	index      uint64 // of the next packet
 	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
 	probing    bool   // a packet is due even if it is empty
+	catchingUp bool   // until an acknowledgement, one packet may follow those in flight in their session
 	holding    bool   // the queue has only changes of the member list, which wait for their batch
 	scheduled  bool
 	reportDue  bool   // the progress report must be sent even if there is no other record
@@ -112,6 +113,15 @@ func (f *feed) probe() {
 	f.schedule()
 }
 
+// catchUp sends a member that has reconnected what it has missed. The feed would otherwise wait for the acknowledgement
+// of its probe, which comes behind all that both ends have to repeat.
+func (f *feed) catchUp() {
+	if f.path != overSocket && len(f.inFlight) > 0 && f.waiting() {
+		f.catchingUp = true
+		f.schedule()
+	}
+}
+
 // end sends a last event to a member that was released. Records that were still queued are not sent.
 func (f *feed) end(event roomwire.Event) {
 	f.notice = event.Record()
@@ -171,6 +181,7 @@ func (f *feed) next() (*packet, error) {
 	}
 	f.index++
 	f.probing = false
+	f.catchingUp = false
 	f.socket.starting()
 	f.path = via
 	f.addInFlight(p)
@@ -286,6 +297,7 @@ func (f *feed) acknowledged(p *packet) (batches uint64) {
 	if p.index >= f.probeIndex {
 		f.member.endAbsence()
 	}
+	f.catchingUp = false
 	f.removeInFlight(p)
 	for _, e := range p.entries {
 		if e.unsettled != nil {

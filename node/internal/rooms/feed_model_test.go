@@ -179,8 +179,10 @@ func (m *feedModel) step(random *rand.Rand) {
 		m.round()
 	case n < 750:
 		m.readSocket()
-	case n < 925:
+	case n < 915:
 		m.readSession(overSession + path(n%3))
+	case n < 925:
+		feed.catchUp()
 	case n < 930:
 		rate := pacing.SlowestRate << random.IntN(10)
 		m.gauge.Store(pacing.Progress{Rate: rate, Budget: rate / 2})

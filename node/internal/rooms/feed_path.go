@@ -59,7 +59,7 @@ func (f *feed) preferredPath() path {
 	switch {
 	case f.probing || f.index == 0:
 		return overSession
-	case f.socket.usable() && !f.key.due && (first <= minLargeEntry || first <= f.largeEntry()):
+	case f.socket.usable() && !f.key.due && !f.catchingUp && (first <= minLargeEntry || first <= f.largeEntry()):
 		return overSocket
 	case f.queue.bytes > max(f.connection.progress().Budget, minLargeEntry):
 		return overBulkLane
@@ -133,7 +133,7 @@ func (f *feed) packetLimit(via path) int {
 // scheduled again when that has room.
 func (f *feed) windowOpen(via path) bool {
 	small := len(f.roster) == 0 && f.bytesInFlight-f.lazyBytes+f.queue.bytes <= smallFeed
-	few := len(f.inFlight)-f.lazyInFlight < maxInFlight
+	few := len(f.inFlight)-f.lazyInFlight < maxInFlight || f.catchingUp
 	if via == overSocket && !few {
 		// Packets on the socket are smaller, so full ones are limited only by their bytes. So are those of a quiet feed,
 		// whose reports come late because of the busy ones.

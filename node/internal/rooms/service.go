@@ -110,8 +110,8 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 	events := runtime.Events(ctx)
 	s.tasks.Go(func() {
 		for e := range events {
-			if p, ok := e.(host.PresenceChanged); ok && p.Status != "live" {
-				go s.locked(func() { s.disconnected(p.Peer) }) // blocking this loop would lose events
+			if p, ok := e.(host.PresenceChanged); ok {
+				go s.locked(func() { s.presenceChanged(p) }) // blocking this loop would lose events
 			}
 		}
 		s.release()
@@ -294,9 +294,13 @@ func (s *Service) forget(m *member) {
 	}
 }
 
-// disconnected starts the grace period of a runtime's members.
-func (s *Service) disconnected(runtime string) {
-	for _, m := range s.byRuntime[runtime] {
+// presenceChanged starts the grace period of a runtime's members, or sends them what they have missed.
+func (s *Service) presenceChanged(p host.PresenceChanged) {
+	for _, m := range s.byRuntime[p.Peer] {
+		if p.Status == "live" {
+			m.feed.catchUp()
+			continue
+		}
 		m.feed.probe()
 		if m.absence == nil {
 			m.awaitReturn(time.Now())

@@ -65,6 +65,38 @@ func TestFeedReturnsToTheSocketAfterAReconnectARestartAndALargeMessage(t *testin
 	awaitSocketFeed(a, b, "fourth")
 }
 
+func TestAMemberGetsWhatItMissedRightAfterItsReconnect(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 300 * time.Millisecond
+		s := startBubbleSite(t, "")
+		a := s.join("a", 0, host.Options{})
+		router := testbed.StartRouterOn(t, s.network, s.url())
+		router.Up.SetShape(testbed.Shape{Delay: delay})
+		router.Down.SetShape(testbed.Shape{Delay: delay})
+		runtime := must(host.Connect(s.ctx, router.URL, host.Options{NoDirect: true, Dial: s.network.Dial}))
+		t.Cleanup(func() { runtime.Close() })
+		room := must(runtime.Join(s.ctx, roomName, host.JoinOptions{State: "b", DirectLimit: new(0)}))
+		b := &member{Room: room, t: t, ctx: s.ctx, name: "b"}
+		a.expect("join b")
+		time.Sleep(5 * time.Second) // the feed moves to the socket
+
+		router.Cut()
+		for i := range 8 {
+			time.Sleep(50 * time.Millisecond)
+			a.say(i)
+		}
+		for e := range runtime.Events(s.ctx) {
+			if node, ok := e.(host.NodeChanged); ok && node.Status == "live" && node.Resumed {
+				break
+			}
+		}
+		back := time.Now()
+		b.until("a: 7")
+		wantElapsed(t, "the last missed message came", back, 0, delay)
+	})
+}
+
 // hasSessionFrames reports whether some WebSocket messages include a binary one that is not a FEED envelope.
 func hasSessionFrames(wire string) bool {
 	const smallBinaryMessage, maxSize = 0x82, 125
