@@ -90,6 +90,7 @@ export class DocumentSync {
     this.#plain = new PlainSync(room, channel, doc, this.#peers, {
       isSynced: () => this.#synced,
       isReady: () => this.#ready,
+      isLoadingFrom: (peer) => !this.#ready && this.#comparisons.isOpen(peer),
       answered,
     });
     this.#logWatch = new LogWatch(room, doc, () => this.#plain.pullAll());

@@ -9,6 +9,8 @@ export interface PlainHooks {
   isSynced(): boolean;
   /** Whether this member has compared its document with a source. */
   isReady(): boolean;
+  /** Whether this member is not ready, and waits for that one's answer. */
+  isLoadingFrom(peer: Peer): boolean;
   /** A member was sent everything that it lacked. */
   answered(peer: Peer): void;
 }
@@ -89,8 +91,14 @@ export class PlainSync {
     }
 
     if (kind === Kind.pull && !broadcast) this.#countPull(peer);
-    if (kind === Kind.exchange) this.#ask(Kind.pull, peer);
+    if (kind === Kind.exchange) this.#pullAgain(peer);
     else if (ready) this.pullOnce(peer);
+  }
+
+  // A pull before the first answer would fetch the whole document twice, so it waits until this member is ready.
+  #pullAgain(peer: Peer): void {
+    if (this.#hooks.isLoadingFrom(peer)) this.reset(peer);
+    else this.#ask(Kind.pull, peer);
   }
 
   // An unexpected pull may mean that the member has seen this one leave and return, and has forgotten the earlier pull.
