@@ -51,8 +51,10 @@ func (p *port) Feeds() layer.Feeds { return &p.feeds }
 
 func (p *port) Node() layer.Node {
 	link := p.runtime.links.get(p.runtime.Domain())
+	node := p.runtime.nodes.get(p.runtime.Domain(), "")
 	return layer.Node{
 		Connected: link.open, Opening: p.opening.Load(), Renewable: p.runtime.options.TokenFunc != nil, Err: link.err,
+		Notifies: node != nil && node.Notifies(),
 	}
 }
 

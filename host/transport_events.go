@@ -1,6 +1,7 @@
 package host
 
 import (
+	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/stubs"
@@ -8,11 +9,11 @@ import (
 
 // withoutUsers wraps the event sink for the node of another domain, and removes that node's claims about logins. The
 // users of that node are not users of this runtime's domain, and the node may revoke only runtimes of its own domain.
-// It has none of this runtime's rooms either, so its feeds are dropped.
+// It has none of this runtime's rooms either, so its feeds and notices are dropped.
 func withoutUsers(domain string, sink func(stubs.Event)) func(stubs.Event) {
 	return func(event stubs.Event) {
 		switch e := event.(type) {
-		case stubs.LoggedIn, stubs.FeedPacket:
+		case stubs.LoggedIn, stubs.FeedPacket, stubs.Recheck:
 		case stubs.Revoked:
 			if e.Peer.Domain() == domain {
 				sink(e)
@@ -111,6 +112,8 @@ func (t *transports) handle(in stubInput) {
 		t.loop.tell(&engine.RelayGranted{Stub: in.stub, Rate: e.BulkRelay})
 	case stubs.Permitted:
 		t.permits.confirmed(t.nodes[in.stub].domain, e)
+	case stubs.Recheck:
+		t.loop.runtime.layers.port.changed(layer.Recheck)
 	case stubs.Complained:
 		t.loop.reportProblem(e.Text)
 	}

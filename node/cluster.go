@@ -31,6 +31,7 @@ func (n *Node) joinCluster() error {
 	n.directory = newDirectory(n)
 	n.forwarder = newForwarder(n)
 	n.reconciler = registry.NewReconciler(n.registry)
+	n.mesh.Handle(mesh.Recheck, n.rechecks.receive)
 	n.mesh.OnCutOff(n.sockets.closeRuntimes)
 	if waker := n.config.Waker; waker != nil {
 		n.mesh.Handle(mesh.Wake, func(_ *mesh.Peer, name []byte) {

@@ -43,6 +43,7 @@ type announcement struct {
 	Internal  bool             `json:"internal,omitzero"`
 	Returning bool             `json:"returning,omitzero"`
 	Measured  bool             `json:"measured,omitzero"` // the node sends the socket's progress
+	Notifies  bool             `json:"notifies,omitzero"` // with Internal: its services call Recheck
 	Prekey    string           `json:"prekey,omitzero"`
 	Login     auth.RemoteLogin `json:"login"`
 }
@@ -102,6 +103,7 @@ func (d *directory) announce(r *route) {
 		return // the node is closing
 	}
 	a := announcement{Stamp: r.stamp, Internal: r.login.Internal(), Login: r.login.Export()}
+	a.Notifies = a.Internal
 	if c := r.client.Load(); c != nil {
 		a.Connected, a.Sessions, a.Returning = true, c.usesFrames, c.returning.Load()
 		a.Prekey = r.ownPrekey()
@@ -178,7 +180,7 @@ func (d *directory) displace(r *route, by *attachment) *session {
 		} else {
 			c.socket.closeWith(websocket.StatusTryAgainLater, "this runtime is also open on another node")
 		}
-		r.notifyGone()
+		d.node.connections.ended(r)
 	}
 	displaced := r.session
 	r.session = nil
@@ -215,12 +217,16 @@ func (d *directory) setRemote(r *route, a *attachment) {
 	old := r.remote.Load()
 	memory := d.node.config.Budget
 	if old.connected() && (!a.connected() || a.id() != old.id()) {
-		r.notifyGone()
+		d.node.connections.ended(r)
 	}
-	if a.connected() && (old == nil || a.id() != old.id()) {
+	opened := a.connected() && (old == nil || a.id() != old.id())
+	if opened {
 		r.gauge.Store(remoteGauge(a.Measured))
 	}
 	r.remote.Store(a)
+	if opened {
+		d.node.connections.opened(r)
+	}
 	if old != nil {
 		delete(d.routes, old.id())
 		memory.Release(budget.Registry, old.cost)

@@ -67,7 +67,7 @@ func (t *routeTable) loginEnded(r *route, login *auth.Login, cause error) {
 	revoked := session != nil && errors.Is(cause, auth.ErrRevoked)
 	if revoked {
 		r.client.Store(nil)
-		r.notifyGone()
+		t.node.connections.ended(r)
 		t.node.directory.announce(r) // announces the revocation before endSession withdraws the announcement
 		t.endSession(r)
 	}

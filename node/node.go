@@ -32,6 +32,8 @@ type Node struct {
 
 	routes      *routeTable
 	watches     *peerWatches
+	connections *connectionWatch
+	rechecks    *recheckNotifier
 	registry    *registry.Registry
 	allocations *allocationTable
 	wakeups     *wakeups
@@ -58,6 +60,8 @@ func New(c Config) (*Node, error) {
 	}
 	n.catalogue, n.sockets, n.routes = newCatalogue(&n.config), newSocketTable(n), newRouteTable(n)
 	n.watches = newPeerWatches(n)
+	n.connections = newConnectionWatch(n)
+	n.rechecks = newRecheckNotifier(n)
 	n.allocations, n.wakeups = newAllocationTable(n.mesh), newWakeups(n)
 	n.registry = registry.New(registry.Config{
 		Domain: c.Domain, Engine: c.Engine, LocalBus: local, Auth: c.Auth, Budget: c.Budget, Logger: c.Logger,

@@ -47,7 +47,7 @@ func (sc *sessionControl) handshake() {
 	body = message.AppendString(append(body, `,"domain":`...), c.node.config.Domain)
 	body = append(body, `,"prekeys":true,"permits":true`...)
 	if !c.socket.inProcess() {
-		body = append(body, `,"marks":true`...)
+		body = append(body, `,"marks":true,"recheck":true`...)
 		body = message.AppendString(append(body, `,"run":`...), c.node.runID)
 		body = appendServiceEntry(c.node, body)
 	}
@@ -118,6 +118,7 @@ type openBody struct {
 	Heartbeat bool   `json:"heartbeat"`
 	Announce  bool   `json:"announce"`
 	Marks     bool   `json:"marks"`
+	Recheck   bool   `json:"recheck"`
 	Prekey    string `json:"prekey"`
 	OrOpen    bool   `json:"orOpen"` // a re-open counts as an open if its session is gone
 }
@@ -155,6 +156,7 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 		c.socket.enableHeartbeats()
 	}
 	c.progress.enable(body.Announce, body.Marks)
+	c.wantsRecheck.Store(body.Recheck)
 	signed := body.Key != "" || body.Signature != ""
 	if signed {
 		if err := sc.verify(body, runtime); err != nil {

@@ -65,9 +65,6 @@ func (r *route) prekey() (prekey string, connected bool) {
 	return "", false
 }
 
-// notifyGone tells all clients with a handle for the runtime that it has disconnected. routeTable.mu is held.
-func (r *route) notifyGone() { r.notify(frame.NoticeNoRuntime) }
-
 // notify sends a NOTICE without frame bytes to all clients with a handle for the runtime. In such a NOTICE,
 // frame.NoticeFull means that the runtime has reconnected. routeTable.mu is held.
 func (r *route) notify(reason byte) {
@@ -97,7 +94,7 @@ func newRouteTable(n *Node) *routeTable {
 	return &routeTable{node: n, byURL: map[address.Address]*route{}}
 }
 
-// locker returns mu for the directory and peerWatches, which share it.
+// locker returns mu for the parts that share it.
 func (t *routeTable) locker() sync.Locker { return &t.mu }
 
 // use returns the route of a runtime and records that a client's handle refers to it. leave undoes this.
@@ -202,7 +199,7 @@ func (t *routeTable) open(o *openRequest) *refusal.Error {
 	}
 	if previous != nil {
 		previous.socket.closeWith(closeReplaced, reasonReplaced)
-		r.notifyGone() // peers learn of the restart before the first frame of the new run
+		t.node.connections.ended(r) // peers learn of the restart before the first frame of the new run
 	}
 	r.session = newSession(t.node, r, o.signed)
 	t.attach(r, o, r.session.token)
@@ -247,8 +244,10 @@ func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	r.localPrekey.Store(&prekey)
 	r.gauge.Store(c.progress.Gauge())
 	t.bindLogin(r, o.login)
-	c.out.textFirst(response(&o.question, c.control.openedBody(r.url, token)), func() { r.client.Store(c) })
+	body := t.node.rechecks.addToAnswer(c, c.control.openedBody(r.url, token))
+	c.out.textFirst(response(&o.question, body), func() { r.client.Store(c) })
 	t.node.directory.attach(r, c)
+	t.node.connections.opened(r)
 	t.node.watches.review(r)
 }
 
@@ -277,7 +276,7 @@ func (t *routeTable) close(r *route, c *client) bool {
 	defer t.mu.Unlock()
 	mine := r.client.CompareAndSwap(c, nil)
 	if mine {
-		r.notifyGone()
+		t.node.connections.ended(r)
 		t.endSession(r)
 	}
 	return mine
@@ -315,7 +314,7 @@ func (t *routeTable) detach(c *client) {
 	defer t.mu.Unlock()
 	detached := s.route.client.CompareAndSwap(c, nil)
 	if detached && !t.node.tasks.stopped() {
-		s.route.notifyGone()
+		t.node.connections.ended(s.route)
 		t.node.directory.announce(s.route)
 		s.away()
 	}

@@ -20,7 +20,7 @@ var parts = map[string][]string{
 	"node": {
 		"tasks", "socketTable", "routeTable", "allocationTable", "wakeups", "catalogue", "staticFiles", "directory",
 		"forwarder", "socket", "sendBuffer", "relay", "router", "requests", "backlog", "sessionControl", "settings",
-		"peerWatches", "pacer", "repeatFilter", "socketProgress", "heldMessages",
+		"peerWatches", "pacer", "repeatFilter", "socketProgress", "heldMessages", "connectionWatch", "recheckNotifier",
 	},
 	"registry": {"expiry"},
 }

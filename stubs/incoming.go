@@ -100,6 +100,7 @@ func (l *link) ofNode(e message.Envelope) {
 		l.renewed(e.Body)
 		l.peerUpdated(e.Body)
 		l.permitted(e.Body)
+		l.rechecked(e.Body)
 	}
 	if e.Type != message.Response {
 		return

@@ -61,6 +61,8 @@ type link struct {
 	refresher  *refresher
 	users      map[uint64]string          // verified users of peers, by incoming handle
 	senders    map[uint64]address.Address // runtimes of peers, by incoming handle
+
+	getsRechecks atomic.Bool // see Node.Notifies
 }
 
 func newLink(n *Node, s *Socket, loginToken string) *link {
@@ -372,6 +374,7 @@ func (l *link) loggedIn(body []byte) {
 	if json.Unmarshal(body, &answer) != nil {
 		answer = loginAnswer{}
 	}
+	l.getsRechecks.Store(answer.Notifies)
 	if answer.User != n.user {
 		n.user = answer.User
 		n.emit(LoggedIn{User: answer.User})

@@ -32,8 +32,9 @@ const (
 
 // loginAnswer holds the login fields of a response to an open, a re-open or a token refresh.
 type loginAnswer struct {
-	User    string `json:"user"`
-	Expires int64  `json:"tokenExpires"` // ms from now
+	User     string `json:"user"`
+	Expires  int64  `json:"tokenExpires"` // ms from now
+	Notifies bool   `json:"notifies"`
 }
 
 func (a loginAnswer) lifetime() time.Duration {

@@ -44,6 +44,7 @@ type Socket struct {
 	silence time.Duration     // heartbeat timeout of a cluster's node; 0 for a single node
 	prekeys bool              // the node distributes prekeys
 	permits bool              // the node answers WatchPeer
+	recheck bool              // the node offers notices of lost state
 	marks   bool              // the node echoes marks, and answers while a long upload arrives
 	run     string            // identifies the node's process; empty up to 0.5.0
 	entries *handshakeEntries // a pointer, so that Socket stays comparable
@@ -112,6 +113,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 		Silence       uint32
 		Prekeys       bool
 		Permits       bool
+		Recheck       bool
 		Marks         bool
 		Entries       json.RawMessage
 	}
@@ -125,6 +127,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 	s.domain = body.Domain
 	s.prekeys = body.Prekeys
 	s.permits = body.Permits
+	s.recheck = body.Recheck
 	s.marks = body.Marks
 	s.run = body.Run
 	s.entries = newHandshakeEntries(body.Entries)

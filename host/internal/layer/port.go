@@ -95,6 +95,9 @@ type Node struct {
 	Opening   bool
 	Renewable bool  // a refused login can be replaced
 	Err       error // why it is not connected, if that is known
+	// Notifies means that a Recheck follows whenever a service of this domain may have lost state, so that layers need
+	// not poll. Read it after each answer of the service.
+	Notifies bool
 }
 
 // A Change is a connectivity event after which a layer may have to recover its state.
@@ -102,10 +105,15 @@ type Change string
 
 // The values of Change.
 const (
-	Up    Change = "up"    // the node has accepted the runtime
-	Down  Change = "down"  // the connection to the node has ended
-	Reset Change = "reset" // a peer or a service disconnected, reconnected or restarted
+	Up      Change = "up"      // the node has accepted the runtime
+	Down    Change = "down"    // the connection to the node has ended
+	Reset   Change = "reset"   // a peer or a service disconnected, reconnected or restarted
+	Recheck Change = "recheck" // the node says that its services may have lost state of this runtime
 )
+
+// NeedsCheck reports whether a layer must check its state at the node's services. That takes a new request, which it
+// repeats until the service answers.
+func (c Change) NeedsCheck() bool { return c == Up || c == Recheck }
 
 // An Endpoint is an open address.
 type Endpoint interface {

@@ -40,6 +40,10 @@ type Options struct {
 	Observer Observer // may be nil
 	// Feeds writes to the members' sockets. If it is nil, all packets go through sessions.
 	Feeds *fanout.Hub
+	// Recheck tells a runtime that the service has dropped some of its state.
+	Recheck func(runtime address.Address)
+	// WatchConnections reports the sockets that open and end. changed must not block.
+	WatchConnections func(changed func(runtime address.Address, connected bool)) (stop func())
 	// Cluster makes Start spread the rooms over the nodes. It is nil on a single node.
 	Cluster *Cluster
 }

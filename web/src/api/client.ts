@@ -119,7 +119,9 @@ export class Client {
       login: () => options.first.stub.login,
       relay: () => this.bridge.carriers.homeRelay,
       progress: () => options.first.stub.monitor.progress.measurements,
+      notifies: () => options.first.stub.notifies,
     });
+    options.first.stub.onRecheck = () => this.port.tell("recheck");
     this.layers = new Layers(this.port, emitter);
     this.bridge = this.#createBridge(options.first);
     emitter.on("presence", ({ peer, status }) => this.#stalls.presence(peer, status === "live"));

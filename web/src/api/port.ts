@@ -45,6 +45,7 @@ export interface PortOptions {
   login(): Login;
   relay(): Relay | undefined;
   progress(): Progress;
+  notifies(): boolean;
 }
 
 /** The port of a runtime. */
@@ -77,11 +78,11 @@ export class RuntimePort implements Port {
   }
 
   node(): NodeState {
-    const { readiness, home, login } = this.#options;
+    const { readiness, home, login, notifies } = this.#options;
     const state = readiness.nodeOf(home.url);
     const error = typeof state === "object" ? state : undefined;
     const opening = state === false && home.confirmed;
-    return { connected: state === true, opening, renewable: login().renewable, error };
+    return { connected: state === true, opening, renewable: login().renewable, notifies: notifies(), error };
   }
 
   progress(): Progress {

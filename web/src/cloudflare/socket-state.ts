@@ -46,7 +46,7 @@ export class SocketState {
     } else if (data.includes(session)) {
       const { id, from, type, body } = JSON.parse(data);
       if (from !== session) return data;
-      // Rebuilt without the offer of heartbeats, which would keep the object awake.
+      // Rebuilt without the offers of heartbeats and notices, which would keep the object awake.
       if (type === "handshake") {
         this.#state.prekeys = body.prekeys;
         return this.handshake(body.domain, body.nonce);

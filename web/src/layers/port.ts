@@ -28,6 +28,11 @@ export interface NodeState {
   readonly opening?: boolean;
   /** A refused login can be replaced. */
   readonly renewable: boolean;
+  /**
+   * A `recheck` follows whenever a service of this domain may have lost state, so that layers need not poll. Read it
+   * after each answer of the service.
+   */
+  readonly notifies?: boolean | undefined;
   /** Why the last attempt or connection failed. */
   readonly error?: HyrouteError | undefined;
 }
@@ -45,11 +50,13 @@ export interface Progress {
 /**
  * - `up`, `down`: the connection to the node.
  * - `reset`: a peer or service went, returned or restarted.
+ * - `recheck`: the node says that its services may have lost state of this runtime. After this and after `up`, a layer
+ *   checks its state with a new request, which it repeats until the service answers.
  * - `hide`, `show`: the page enters or leaves the back/forward cache. `unload`: it goes for good. What a layer sends
  *   during `hide` or `unload` leaves at once.
  * - `stop`: the runtime has stopped. It is the last change.
  */
-export type Change = "up" | "down" | "reset" | "hide" | "show" | "unload" | "stop";
+export type Change = "up" | "down" | "reset" | "recheck" | "hide" | "show" | "unload" | "stop";
 
 export interface Outgoing {
   readonly from: string;

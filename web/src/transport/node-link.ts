@@ -6,6 +6,8 @@ import type { RelaySocket } from "./relay.ts";
 export interface Link extends RelaySocket {
   prekeys: boolean;
   permits?: boolean;
+  /** The node offers notices of lost state. */
+  recheck?: boolean;
   /** When the attempt is given up. */
   deadline: number;
   opening: Opening | undefined;

@@ -56,6 +56,9 @@ export class NodeStub {
   acceptance: Acceptance = false;
   /** Present from the first handshake. */
   relay: Relay | undefined;
+  /** The node says whenever its services may have lost state of this runtime, and `onRecheck` is then called. */
+  notifies = false;
+  onRecheck: (() => void) | undefined;
 
   readonly #urls: string[];
   #shownUrl = "";
@@ -333,7 +336,7 @@ export class NodeStub {
   }
 
   #handshake(link: Link, json: Json): void {
-    const { nonce, domain, silence, prekeys, permits, marks, entries, run } = json.body ?? {};
+    const { nonce, domain, silence, prekeys, permits, marks, entries, run, recheck } = json.body ?? {};
     if (json.type !== "handshake" || typeof nonce !== "string" || !/^[A-Za-z0-9_-]{22,128}$/.test(nonce) || !isDomain(domain)) {
       this.#complain("the first message is not a handshake");
       return this.#over(link, "failed", "unsupported-node");
@@ -342,6 +345,7 @@ export class NodeStub {
     link.run = run;
     link.prekeys = prekeys === true;
     link.permits = permits === true;
+    link.recheck = recheck === true;
     link.questions.setEntries(entries);
     this.monitor.progress.marks = marks === true && !link.socket.supervised;
     this.#silence = Number(silence) || 0;
@@ -370,7 +374,7 @@ export class NodeStub {
       return this.#over(link, "disconnected", "unauthorized", cause as HyrouteError);
     }
     const { identity } = opening;
-    const { nonce, token } = link;
+    const { nonce, token, recheck } = link;
     this.relay ??= this.#createRelay(opening);
     const proofs = await Promise.all([identity.signOpen(nonce, this.#runtime, domain), this.relay.prekey?.()]).catch(
       (cause) => this.#options.warn({ code: "encryption", text: `cannot open: ${messageOf(cause)}`, cause }),
@@ -379,7 +383,7 @@ export class NodeStub {
     const [signature, signed] = proofs;
     const prekey = link.prekeys ? signed : undefined;
     const { marks } = this.monitor.progress;
-    const body = { key: identity.key, signature, nonce, token, heartbeat: !!this.#silence, announce: true, marks, prekey };
+    const body = { key: identity.key, signature, nonce, token, heartbeat: !!this.#silence, announce: true, marks, prekey, recheck };
     if (this.#silence) this.#limitOpening(link, this.#silence);
     if (this.#token === "") return this.#open(link, body);
     this.#reopen(link, body);
@@ -451,6 +455,7 @@ export class NodeStub {
       link.refreshId = link.nextId++;
       this.sendJson({ id: link.refreshId, type: "update", from: this.#runtime, to: "mn:/session", body: { token } });
     });
+    this.notifies = json.body?.["notifies"] === true;
     this.#accept(true);
     if (link.state !== "live") this.#live(link, resumed);
     applyAllowance(json, this.#options);
@@ -469,6 +474,10 @@ export class NodeStub {
     this.monitor.announced(json);
     if (!json.body?.["peer"]) this.#timeouts = 0;
     applyPeerUpdate(json, this.#options, this.relay);
+    const notifies = json.body?.["notifies"];
+    if (typeof notifies !== "boolean") return;
+    this.notifies = notifies;
+    this.onRecheck?.();
   }
 
   #answered(link: Link, json: Json): void {

@@ -44,6 +44,7 @@ const (
 	SocketProgress
 	clockRequest
 	clockAnswer
+	Recheck
 )
 
 const (

@@ -93,7 +93,7 @@ export class Registration {
   notice(change: Change): void {
     // The first join is on the connection that comes up first.
     if (change === "up" && !this.#loggedIn && this.epoch === 0) this.#loggedIn = true;
-    else if (change === "up" || change === "reset") this.#checkService();
+    else if (change === "up" || change === "reset" || change === "recheck") this.#checkService();
     else if (change === "down" && this.#admission) this.#setConnected(false);
     if (change === "down" && !this.#watchingLogin) void this.#watchLogin();
   }
