@@ -21,7 +21,7 @@ DATA ?= data/node
 ARCH ?= $(shell go env GOARCH)
 # The first tool that works: Docker's command may be there without its daemon.
 BUILDER ?= $(shell for tool in docker podman buildah; do $$tool images >/dev/null 2>&1 && echo $$tool && break; done)
-PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+PLATFORMS ?= linux/amd64 linux/arm64 linux/arm darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 sources = $(shell find $(1) \( -name node_modules -o -name dist -o -name testdata \) -prune -o -type f \( $(2) \) -print 2>/dev/null)
 go_sources := $(call sources,cmd host identity internal node p2p runtime stubs web,-name '*.go') go.mod go.sum web/package.json
@@ -53,7 +53,7 @@ help: ## list the targets
 
 ## What is built
 
-build: bin/hyroute bin/hyroute.wasm web/dist/.built ## build the command, the WebAssembly module and the npm package
+build: bin/hyroute bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build the command, the WebAssembly module and the npm packages
 
 bin/hyroute: $(go_sources)
 	go build -o $@ ./cmd/hyroute
@@ -70,6 +70,10 @@ web/dist/.built: web/node_modules/.package-lock.json $(web_sources) $(manual_sou
 	cd web && npm run --silent build
 	@touch $@
 
+web/server/dist/index.js: web/node_modules/.package-lock.json $(wildcard web/server/src/* web/server/*.json)
+	rm -rf web/server/dist
+	web/node_modules/.bin/tsc -p web/server/tsconfig.build.json
+
 run: build ## serve the demo page and a node on http://localhost:8080 (LISTEN=host:port, DATA=folder)
 	bin/hyroute serve --listen $(LISTEN) --data $(DATA)
 
@@ -78,18 +82,19 @@ cluster: build ## run three nodes as one domain on ports 8081 to 8083, with thei
 
 # npm would keep its copy of an earlier build.
 editor: build ## run examples/editor on http://localhost:5173
-	cd examples/editor && rm -rf node_modules/hyroute && npm install --no-audit --no-fund
+	cd examples/editor && rm -rf node_modules/hyroute{,-server} && npm install --no-audit --no-fund
 	cd examples/editor && HYROUTE="$(CURDIR)/bin/hyroute" npm start
 
 chat: build ## run examples/chat on http://localhost:5173
-	cd examples/chat && rm -rf node_modules/hyroute && npm install --no-audit --no-fund
+	cd examples/chat && rm -rf node_modules/hyroute{,-server} && npm install --no-audit --no-fund
 	cd examples/chat && HYROUTE="$(CURDIR)/bin/hyroute" npm start
 
-dist: bin/hyroute.wasm web/dist/.built ## build one binary with the demo page inside, and the npm tarball
-	@mkdir -p dist && rm -f dist/hyroute-*.tgz
+dist: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build one binary with the demo page inside, and the npm tarballs
+	@mkdir -p dist && rm -rf dist/hyroute-*.tgz dist/server/*.tgz dist/server/no-registry
 	$(build_release) -o dist/hyroute ./cmd/hyroute
 	cd web && npm pack --silent --pack-destination ../dist
-	@ls -l dist
+	node web/server/pack.mjs dist/server $$(go env GOOS)/$$(go env GOARCH)=dist/hyroute
+	@ls -l dist dist/server
 
 docs: web/node_modules/.package-lock.json site/node_modules/.package-lock.json ## build the manual and the TypeScript reference as a static site in dist/site
 	node site/build.mjs
@@ -98,15 +103,19 @@ site/node_modules/.package-lock.json: site/package-lock.json
 	cd site && npm ci --ignore-scripts --no-audit --no-fund
 	@touch $@
 
-release: bin/hyroute.wasm web/dist/.built ## build dist/release: a binary for each of PLATFORMS, the npm tarball and SHA256SUMS
+release: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build dist/release: a binary for each of PLATFORMS, the npm tarballs and SHA256SUMS
 	@rm -rf dist/release && mkdir -p dist/release
 	version=$$(node -p 'require("./web/package.json").version'); \
 	for platform in $(PLATFORMS); do \
 	  export GOOS=$${platform%/*} GOARCH=$${platform#*/}; \
-	  $(build_release) -o dist/release/hyroute-$$version-$$GOOS-$$GOARCH$$(go env GOEXE) ./cmd/hyroute; \
-	done
+	  binary=dist/release/hyroute-$$version-$$GOOS-$$GOARCH$$(go env GOEXE); \
+	  $(build_release) -o $$binary ./cmd/hyroute; \
+	  binaries+=("$$platform=$$binary"); \
+	done; \
+	node web/server/pack.mjs dist/release/server "$${binaries[@]}"
 	cd web && npm pack --silent --pack-destination ../dist/release
-	cd dist/release && $$(command -v sha256sum || echo shasum -a 256) hyroute-* | tee SHA256SUMS
+	cd dist/release && $$(command -v sha256sum || echo shasum -a 256) hyroute-* server/*.tgz server/*/*.tgz | \
+	  tee SHA256SUMS
 
 # Node.js brings Mozilla's CA roots. This computer's own file may hold private ones.
 image: bin/hyroute.wasm web/dist/.built ## build the container image `hyroute` for ARCH, with BUILDER=buildah, podman or docker
@@ -440,4 +449,4 @@ needs: ## check for browsers and network tools; as root on Debian, install them
 	@.ci/needs browser
 
 clean: ## remove build output
-	rm -rf bin dist web/dist bench/dist
+	rm -rf bin dist web/dist web/server/dist bench/dist

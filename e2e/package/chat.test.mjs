@@ -6,7 +6,7 @@ import { basename, join } from "node:path";
 import { test } from "node:test";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
-import { folder, pack, root, run, slow, start } from "./workspace.mjs";
+import { folder, pack, packServer, root, run, slow, start } from "./workspace.mjs";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -40,12 +40,12 @@ test("the chat example", { ...slow, timeout: 600_000 }, async (t) => {
   const project = folder("chat");
   const filter = (path) => !["node_modules", "data", "package-lock.json"].includes(basename(path));
   cpSync(join(root, "examples/chat"), project, { recursive: true, filter });
-  await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", await pack()]);
+  const tarballs = [await pack(), ...(await packServer())];
+  await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...tarballs]);
   await run(project, ["npm", "run", "check"]);
 
   const [port, nodePort] = [await freePort(), await freePort()];
-  const hyroute = process.env.HYROUTE ?? join(root, "bin/hyroute");
-  const environment = [`HYROUTE=${hyroute}`, `PORT=${port}`, `NODE_PORT=${nodePort}`];
+  const environment = [`PORT=${port}`, `NODE_PORT=${nodePort}`];
   const prints = start(t, project, ["env", ...environment, process.execPath, "server.js"]);
   await prints(/^Open http/m);
   const chromium = await browser();

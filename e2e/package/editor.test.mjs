@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 import { test } from "node:test";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
-import { folder, pack, root, run, slow, start } from "./workspace.mjs";
+import { folder, pack, packServer, root, run, slow, start } from "./workspace.mjs";
 
 /** @type {(page: import("playwright-core").Page, selector: string, hasText: string | RegExp) => Promise<void>} */
 const shows = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
@@ -14,7 +14,8 @@ test("the editor example", { ...slow, timeout: 600_000 }, async (t) => {
   const project = folder("editor");
   const filter = (path) => !["node_modules", ".venv", "data", "package-lock.json"].includes(basename(path));
   cpSync(join(root, "examples/editor"), project, { recursive: true, filter });
-  await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", await pack()]);
+  const tarballs = [await pack(), ...(await packServer())];
+  await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...tarballs]);
   await run(project, ["npm", "run", "check"]);
   await run(project, ["npx", "vite", "build"]);
 

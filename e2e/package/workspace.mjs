@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { Program } from "../../internal/testbed/launcher.mjs";
+import { hyroute, Program } from "../../internal/testbed/launcher.mjs";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const tools = join(root, "e2e/package/node_modules");
@@ -61,6 +61,18 @@ export function folder(name) {
 /** Packs the built web package and returns the tarball's path. */
 export async function pack() {
   return join(workspace, await run(join(root, "web"), ["npm", "pack", "--silent", "--pack-destination", workspace]));
+}
+
+/**
+ * Packs hyroute-server with the built binary, and returns the tarballs' paths.
+ * @param {string[]} others Further packages, as GOOS/GOARCH=BINARY.
+ */
+export async function packServer(others = []) {
+  const destination = folder("server packages");
+  const platform = (await run(root, ["go", "env", "GOOS", "GOARCH"])).replace("\n", "/");
+  await run(root, [process.execPath, "web/server/pack.mjs", destination, `${platform}=${hyroute}`, ...others]);
+  const tarballs = readdirSync(destination).filter((name) => name.endsWith(".tgz"));
+  return tarballs.map((name) => join(destination, name));
 }
 
 /** Makes a project from app/ and runs `npm install` in it with these arguments. */

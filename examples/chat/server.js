@@ -1,11 +1,11 @@
 // Starts a hyroute node, and Vite with a login route that stands for yours. The chat needs no other server code.
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { createInterface } from "node:readline";
+import { startNode } from "hyroute-server";
 import { SignJWT } from "jose";
 import { createServer } from "vite";
 
-const { HYROUTE = "hyroute", PORT = "5173", NODE_PORT = "8080" } = process.env;
+const { PORT = "5173", NODE_PORT = "8080" } = process.env;
 const secret = randomBytes(32).toString("hex");
 
 /** @type {import("vite").Connect.SimpleHandleFunction} */
@@ -25,29 +25,18 @@ async function login(request, response) {
   response.end(JSON.stringify({ token, moderator }));
 }
 
-const flags = ["--config", "node.yaml", "--data", "data", "--api", "--no-web", "--listen", `localhost:${NODE_PORT}`];
-/** @type {import("node:child_process").ChildProcess | undefined} */
-let node;
-function startNode() {
-  const env = { ...process.env, JWT_SECRET: secret };
-  const child = spawn(HYROUTE, ["serve", ...flags], { env, stdio: ["ignore", "inherit", "inherit"] });
-  child.on("error", ({ message }) => {
-    console.error(`${message}: put the hyroute command on your PATH, or its path in HYROUTE`);
-    process.exit(1);
-  });
-  child.on("exit", (code) => {
-    if (code) process.exit(code);
-    node = undefined;
-    console.log("The node has stopped.");
-  });
-  node = child;
-}
-startNode();
-process.on("exit", () => node?.kill());
+const node = await startNode({
+  config: "node.yaml",
+  data: "data",
+  port: Number(NODE_PORT),
+  flags: ["--api", "--no-web"],
+  env: { JWT_SECRET: secret },
+  log: console.log,
+});
 
 createInterface({ input: process.stdin }).on("line", (line) => {
-  if (line === "kill") node?.kill("SIGKILL");
-  else if (line === "start" && !node) startNode();
+  if (line === "kill") node.kill().then(() => console.log("The node has stopped."));
+  else if (line === "start") node.restart();
 });
 
 process.env.VITE_NODE = `localhost:${NODE_PORT}`;

@@ -3,10 +3,11 @@ import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { startNode } from "hyroute-server";
 import { SignJWT } from "jose";
 import { createServer } from "vite";
 
-const { HYROUTE = "hyroute", PORT = "5173", NODE_PORT = "8080", BACKEND_PORT = "8000" } = process.env;
+const { PORT = "5173", NODE_PORT = "8080", BACKEND_PORT = "8000" } = process.env;
 const secret = randomBytes(32).toString("hex");
 
 const revoked = new Set();
@@ -42,30 +43,18 @@ if (python) {
   process.on("exit", () => backend.kill());
 }
 
-const config = python ? "backend/node.yaml" : "node.yaml";
-const flags = ["--config", config, "--data", "data", "--api", "--no-web", "--listen", `localhost:${NODE_PORT}`];
-/** @type {import("node:child_process").ChildProcess | undefined} */
-let node;
-function startNode() {
-  const env = { ...process.env, ...webhook, JWT_SECRET: secret };
-  const child = spawn(HYROUTE, ["serve", ...flags], { env, stdio: ["ignore", "inherit", "inherit"] });
-  child.on("error", ({ message }) => {
-    console.error(`${message}: put the hyroute command on your PATH, or its path in HYROUTE`);
-    process.exit(1);
-  });
-  child.on("exit", (code) => {
-    if (code) process.exit(code);
-    node = undefined;
-    console.log("The node has stopped.");
-  });
-  node = child;
-}
-startNode();
-process.on("exit", () => node?.kill());
+const node = await startNode({
+  config: python ? "backend/node.yaml" : "node.yaml",
+  data: "data",
+  port: Number(NODE_PORT),
+  flags: ["--api", "--no-web"],
+  env: { ...webhook, JWT_SECRET: secret },
+  log: console.log,
+});
 
 createInterface({ input: process.stdin }).on("line", (line) => {
-  if (line === "stop") node?.kill();
-  else if (line === "start" && !node) startNode();
+  if (line === "stop") node.stop().then(() => console.log("The node has stopped."));
+  else if (line === "start") node.restart();
   else if (line.startsWith("revoke ")) console.log("Revoked:", ...revoked.add(line.slice("revoke ".length)));
 });
 

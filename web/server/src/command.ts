@@ -1,0 +1,40 @@
+#!/usr/bin/env node
+// The `hyroute` command: runs the binary, and passes on signals and the exit code.
+import { spawn } from "node:child_process";
+import { constants } from "node:os";
+import { describeSpawnError, findBinary } from "./binary.ts";
+
+function fail(message: string): never {
+  console.error(`hyroute: ${message}`);
+  process.exit(1);
+}
+
+function exitBy(signal: NodeJS.Signals): void {
+  process.exitCode = 128 + constants.signals[signal]; // for the signals that Node.js ignores
+  process.removeAllListeners(signal);
+  process.kill(process.pid, signal);
+}
+
+function run(binary: string): void {
+  if (process.platform === "win32") {
+    // The console tells the binary too, and `kill` would end it without a shutdown.
+    for (const signal of ["SIGINT", "SIGBREAK"]) process.on(signal, () => {});
+  } else {
+    const signals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
+    for (const signal of signals) process.on(signal, () => child.kill(signal));
+  }
+  // If HYROUTE names this script, it would otherwise start itself without end.
+  const env = { ...process.env, HYROUTE: undefined };
+  const child = spawn(binary, process.argv.slice(2), { env, stdio: "inherit" });
+  child.on("error", (error) => fail(describeSpawnError(error)));
+  child.on("exit", (code, signal) => {
+    if (signal) exitBy(signal);
+    else process.exit(code);
+  });
+}
+
+try {
+  run(findBinary());
+} catch (error) {
+  fail((error as Error).message);
+}

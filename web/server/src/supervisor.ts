@@ -1,0 +1,63 @@
+// The caller's side of supervisor-main.ts.
+import { type ChildProcess, fork } from "node:child_process";
+import { join } from "node:path";
+import type { Report, Request } from "./protocol.ts";
+
+export class Supervisor {
+  readonly #child: ChildProcess;
+  /** Resolves with the reason, or with nothing after a clean exit. */
+  readonly #ended: Promise<string | undefined>;
+  #onAnswer?: (answer: Report) => void;
+
+  constructor(log?: (line: string) => void) {
+    this.#child = fork(join(__dirname, "supervisor-main.js"), {
+      // In a process group of its own, it outlives a SIGKILL of the caller's group.
+      detached: true,
+      // The caller's loaders and debugger are not meant for it.
+      execArgv: [],
+      env: { ...process.env, NODE_OPTIONS: "" },
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+    });
+    this.#ended = new Promise((resolve) => {
+      this.#child.on("error", (error) => resolve(error.message));
+      this.#child.on("exit", (code, signal) => {
+        if (code === 0) return resolve(undefined);
+        this.#killGroup();
+        resolve(signal ?? `exit code ${code}`);
+      });
+    });
+    this.#child.on("message", (report: Report) => {
+      if (report.type === "line") log?.(report.text);
+      else if (report.type === "crashed") process.emitWarning(report.text);
+      else this.#onAnswer?.(report);
+    });
+  }
+
+  /** Returns the text of the answer. The supervisor keeps the caller's process alive only during a request. */
+  async request(request: Request): Promise<string> {
+    const answered = new Promise<Report>((resolve) => {
+      this.#onAnswer = resolve;
+    });
+    const ended = this.#ended.then((reason): Report => {
+      if (request.type === "stop" && !reason) return { type: "done", text: "" };
+      return { type: "failed", text: `the hyroute node's supervisor has ended (${reason ?? "it got a signal"})` };
+    });
+    this.#child.ref();
+    // Sending fails only if the supervisor has ended.
+    this.#child.send(request, () => {});
+    const answer = await Promise.race([answered, ended]);
+    this.#child.unref();
+    this.#child.channel?.unref();
+    if (answer.type === "failed") throw new Error(answer.text);
+    return answer.text;
+  }
+
+  /** Ends the node of a supervisor that was killed. */
+  #killGroup(): void {
+    try {
+      process.kill(-this.#child.pid!, "SIGKILL");
+    } catch {
+      // No node was running, or this is Windows, where Node.js ends a child with its parent.
+    }
+  }
+}
