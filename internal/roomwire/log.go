@@ -30,6 +30,8 @@ const (
 
 	LogFind  = "find"
 	LogErase = "erase"
+
+	LogStop = "stop" // ends the pushes to a reader; it has no answer
 )
 
 // Versions of the protocol. Each LogAnswer has the node's; nodes of release 0.3.0 send none.
@@ -38,7 +40,9 @@ const (
 	LogVersionTerms = 2
 	// LogVersionHistory adds LogFind, LogErase, reads from the end, and LogRecords.
 	LogVersionHistory = 3
-	LogVersion        = LogVersionHistory
+	// LogVersionStreams adds pushed answers and LogStop.
+	LogVersionStreams = 4
+	LogVersion        = LogVersionStreams
 )
 
 // Reasons for which the node refuses a LogRequest.
@@ -80,6 +84,10 @@ type LogRequest struct {
 	// Last makes a read return so many entries up to the position, or up to the log's end if the position is zero.
 	Last  int    `json:"last,omitempty"`
 	Until uint64 `json:"until,omitempty"` // read: treat this index as the log's end
+	// Reader asks the node to push the answers to the reads that would follow this one. The client picks the number.
+	Reader uint64 `json:"reader,omitempty"`
+	Follow bool   `json:"follow,omitempty"` // the pushes go on beyond the log's present end
+	Next   uint64 `json:"next,omitempty"`   // the push that the reader waits for, if it only checks that this will come
 	// Sender is the address that the request came from. The node sets it.
 	Sender string `json:"-"`
 
@@ -127,6 +135,13 @@ type LogAnswer struct {
 	Snapshot    uint64      `json:"snapshot,omitempty"` // the ID of the snapshot that follows, if any
 	Marks       [][2]uint64 `json:"marks,omitempty"`    // each recent writer and its last number, if End is reached
 	Partial     bool        `json:"partial,omitempty"`  // LogRequest.Last has left out what precedes Index
+
+	Reached uint64 `json:"-"` // read: the index after the batches
+
+	Reader uint64 `json:"reader,omitempty"` // of a push: as in the request
+	Push   uint64 `json:"push,omitempty"`   // the number of this push
+	Next   uint64 `json:"next,omitempty"`   // the number of the push that continues this answer; 0 if none will
+	Empty  bool   `json:"empty,omitempty"`  // only Reader, Push and Next are set
 
 	Offset   int  `json:"offset,omitempty"`   // snapshot: the offset to send next, or the size when done
 	Replaced bool `json:"replaced,omitempty"` // the log now starts with this snapshot

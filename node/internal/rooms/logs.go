@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	longPoll = 20 * time.Second
-	readCost = 8 << 10 // bytes charged for a read in progress
-	waitCost = 3 << 10 // bytes charged for any other waiting request, in addition to its size
+	longPoll   = 20 * time.Second
+	readCost   = 8 << 10 // bytes charged for a read in progress
+	answerCost = 1 << 10 // bytes charged for a page until it is acknowledged, in addition to its payload
+	waitCost   = 3 << 10 // bytes charged for any other waiting request, in addition to its size
 )
 
 // A logService serves the logs of rooms. Its requests need no membership, so they can continue as soon as a restarted
@@ -33,6 +34,7 @@ type logService struct {
 	budget *budget.Budget
 	feeds  *fanout.Hub // may be nil
 	ctx    context.Context
+	pusher *logPusher
 
 	mu      sync.Mutex
 	held    map[address.Address]int  // the memory of each runtime's reads and waiting requests
@@ -45,6 +47,10 @@ func StartLogs(runtime *host.Runtime, store *roomlog.Store, o Options) error {
 	s := &logService{store: store, gate: newGate(o), budget: o.Budget, feeds: o.Feeds, ctx: ctx}
 	s.held = map[address.Address]int{}
 	s.waiting = map[string]chan struct{}{}
+	s.pusher = newLogPusher(s, runtime, o.Recheck)
+	store.SetFollowers(s.pusher)
+	context.AfterFunc(ctx, o.WatchConnections(s.pusher.connectionChanged))
+	context.AfterFunc(ctx, s.pusher.close)
 	go func() {
 		<-runtime.Done()
 		stop()
@@ -63,10 +69,13 @@ type logCall struct {
 }
 
 func (s *logService) handle(m *host.Message) {
+	c, payload, err := readLogCall(m)
 	if !m.WantsReply() {
+		if err == nil && c.Do == roomwire.LogStop {
+			s.pusher.stop(c)
+		}
 		return
 	}
-	c, payload, err := readLogCall(m)
 	var user string
 	if err == nil {
 		user, err = s.admit(c, len(m.Bytes()))
@@ -77,9 +86,7 @@ func (s *logService) handle(m *host.Message) {
 	}
 	switch c.Do {
 	case roomwire.LogRead, roomwire.LogFetch, roomwire.LogFind:
-		if err = s.reserve(c.runtime, readCost); err == nil {
-			go s.read(c)
-		}
+		err = s.beginRead(c)
 	case roomwire.LogInfo, roomwire.LogAppend, roomwire.LogSnapshot:
 		err = s.inOrder(c, s.store.MayWait(c.Room), func() { s.apply(c, user, payload) })
 	case roomwire.LogErase:
@@ -218,37 +225,60 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	return user, login.Allow(bytes)
 }
 
+func (s *logService) beginRead(c *logCall) error {
+	if c.Do == roomwire.LogRead && c.Reader != 0 {
+		return s.pusher.start(c)
+	}
+	err := s.reserve(c.runtime, readCost)
+	if err == nil {
+		go s.read(c)
+	}
+	return err
+}
+
 // read answers a read, fetch or find. Its memory stays reserved until the reply is acknowledged or fails.
 func (s *logService) read(c *logCall) {
-	held := readCost
-	defer func() { s.release(c.runtime, held) }()
-	if c.Wait {
+	if c.Wait { // compat(0.6.0): a released follower polls
 		ctx, cancel := context.WithTimeout(s.ctx, longPoll)
 		s.store.Await(ctx, &c.LogRequest)
 		cancel()
 	}
-	answer, payload, err := s.store.Read(&c.LogRequest, func(bytes int) error {
-		err := s.reserve(c.runtime, bytes)
+	page, err := s.readStored(c.runtime, &c.LogRequest)
+	<-c.reply(page.LogAnswer, page.payload, err).Done()
+	s.release(c.runtime, readCost+page.held)
+}
+
+// A storedPage is the result of a read.
+type storedPage struct {
+	roomwire.LogAnswer
+	payload []byte
+	held    int // bytes that the caller must release, also after an error
+}
+
+// readStored reads a page, and waits until all that it shows is stored.
+func (s *logService) readStored(runtime address.Address, q *roomwire.LogRequest) (page storedPage, err error) {
+	page.LogAnswer, page.payload, err = s.store.Read(q, func(bytes int) error {
+		err := s.reserve(runtime, answerCost+bytes)
 		if err == nil {
-			held += bytes
+			page.held += answerCost + bytes
 		}
 		return err
 	})
-	if refusal := s.mayStillRead(c); refusal != nil {
+	if refusal := s.mayStillRead(runtime, q.Room); refusal != nil {
 		err = refusal
 	}
 	stored := make(chan error, 1)
 	s.store.AfterSync(func(failure error) { stored <- failure })
-	<-c.reply(answer, payload, errors.Join(<-stored, err)).Done()
+	return page, errors.Join(<-stored, err)
 }
 
 // mayStillRead checks a reader's permission again, since it may have ended during a wait.
-func (s *logService) mayStillRead(c *logCall) error {
-	login, err := s.gate.auth.Runtime(c.runtime)
+func (s *logService) mayStillRead(runtime address.Address, room string) error {
+	login, err := s.gate.auth.Runtime(runtime)
 	if err != nil {
 		return err
 	}
-	return s.gate.mayRead(login, c.Room)
+	return s.gate.mayRead(login, room)
 }
 
 // erase refuses a Yjs document also before its first snapshot, because its later updates depend on each earlier one.

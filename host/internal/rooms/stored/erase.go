@@ -17,9 +17,6 @@ func (l *Log) Erase(ctx context.Context, id string) (erased bool, err error) {
 	if err := l.room.Usable(); err != nil {
 		return false, err
 	}
-	if err := l.needsHistory("erasing"); err != nil {
-		return false, err
-	}
 	l.opening.drop()
 	if writer == l.writer.id {
 		l.writer.awaitSettled(ctx, number)

@@ -65,7 +65,7 @@ type Log struct {
 	opening   opening
 
 	mu      sync.Mutex
-	readers map[*reader]bool
+	readers map[uint64]*reader // by LogRequest.Reader
 }
 
 // New returns a log that has not contacted the node yet. Call Open before any other use.
@@ -78,14 +78,20 @@ func New(room Room, o Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{live: !o.NoLive, envelopes: envelopes{room.Secret}, readers: map[*reader]bool{}}
+	l := &Log{live: !o.NoLive, envelopes: envelopes{room.Secret}, readers: map[uint64]*reader{}}
 	l.last = o.Last
 	l.opening.now = room.Port.Now
 	alive, cancel := context.WithCancel(room.Alive)
-	stopClosing := context.AfterFunc(alive, endpoint.Close)
+	stopWatching := room.Port.Watch(l.changed)
+	release := func() {
+		stopWatching()
+		l.eachReader(func(r *reader) { r.pushes.stop() })
+		endpoint.Close()
+	}
+	stopClosing := context.AfterFunc(alive, release)
 	l.room, l.stop = room, func() {
 		if stopClosing() {
-			endpoint.Close() // synchronously, so that the log can be opened again
+			release() // synchronously, so that the log can be opened again
 		}
 		cancel()
 	}
@@ -140,7 +146,18 @@ func (l *Log) Info() roomwire.LogSummary { return *l.service.info.Load() }
 func (l *Log) Pending() int { return l.writer.pending() }
 
 // Rejoined resends the requests in flight, because a node that has restarted would never answer them.
-func (l *Log) Rejoined() { l.service.repeat() }
+func (l *Log) Rejoined() {
+	l.service.repeat()
+	if !l.room.Port.Node().Notifies {
+		l.changed(layer.Recheck)
+	}
+}
+
+func (l *Log) changed(change layer.Change) {
+	if change.NeedsCheck() {
+		l.eachReader(func(r *reader) { r.pushes.doubt() })
+	}
+}
 
 // Flush waits for the pending entries, and returns how many are left when ctx or the membership ends.
 func (l *Log) Flush(ctx context.Context) (left int) { return l.writer.flush(ctx) }
@@ -189,6 +206,7 @@ func (l *Log) admit(ctx context.Context, values []Value) error {
 // newReader checks the options of a read.
 func (l *Log) newReader(o ReadOptions) (*reader, error) {
 	r := &reader{log: l, follow: o.Follow && o.Before == nil, window: &window{}, arrived: make(chan struct{}, 1)}
+	r.pushes = pushes{service: l.service, reader: randomID()}
 	if o.Last < 0 || o.Last > 0 && o.After != "" || o.Last == 0 && o.Before != nil {
 		return nil, l.failure(layer.BadOption, "", "Last must be positive, excludes After, and is needed with Before")
 	}
@@ -211,14 +229,7 @@ func (l *Log) newReader(o ReadOptions) (*reader, error) {
 		before = &b
 	}
 	r.window = newWindow(o.Last, before, l.envelopes.secret != nil)
-	return r, l.needsHistory("reading the last entries")
-}
-
-func (l *Log) needsHistory(feature string) error {
-	if l.service.version.Load() < roomwire.LogVersionHistory {
-		return l.failure(layer.Refused, "unsupported", "the node is too old for "+feature+"; upgrade it")
-	}
-	return nil
+	return r, nil
 }
 
 // Read passes items to yield, until yield returns false. Without Follow, Read returns once it has caught up with the
@@ -230,12 +241,12 @@ func (l *Log) Read(ctx context.Context, o ReadOptions, yield func(*Item) bool) e
 	}
 	r.yield = yield
 	l.mu.Lock()
-	l.readers[r] = true
+	l.readers[r.pushes.reader] = r
 	l.mu.Unlock()
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		delete(l.readers, r)
+		delete(l.readers, r.pushes.reader)
 	}()
 	err = r.run(ctx)
 	if r.follow && (ctx.Err() != nil || layer.ErrorOf(err).Code == layer.Closed) {
@@ -289,9 +300,6 @@ func (l *Log) DeletePermanently(ctx context.Context) error {
 	if err := l.room.Usable(); err != nil {
 		return err
 	}
-	if l.service.version.Load() < roomwire.LogVersionTerms {
-		return l.failure(layer.Refused, "unsupported", "the node is too old for permanent deletion; upgrade it")
-	}
 	l.opening.drop()
 	return layer.WithFreshLogin(ctx, l.room.Port, func() error {
 		_, _, err := l.service.call(ctx, roomwire.LogRequest{Do: roomwire.LogDeletePermanently}, nil)
@@ -308,6 +316,10 @@ func (l *Log) share(b roomwire.LogBatch) {
 }
 
 func (l *Log) receive(in *layer.Incoming) {
+	if in.From == l.service.to {
+		l.receivePush(in.Body)
+		return
+	}
 	user, writes := l.room.Member(in.From)
 	if !l.live || !writes {
 		return
@@ -321,11 +333,26 @@ func (l *Log) receive(in *layer.Incoming) {
 	}
 }
 
-func (l *Log) offer(b earlyBatch) {
+func (l *Log) receivePush(body []byte) {
+	var p page
+	p.payload, p.err = roomwire.ReadLogMessage(body, &p.LogAnswer)
+	l.mu.Lock()
+	r := l.readers[p.Reader]
+	l.mu.Unlock()
+	if r != nil {
+		r.pushes.receive(p)
+	} else { // the first stop may be lost
+		l.service.stopPushes(p.Reader)
+	}
+}
+
+func (l *Log) offer(b earlyBatch) { l.eachReader(func(r *reader) { r.offer(b) }) }
+
+func (l *Log) eachReader(visit func(*reader)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for r := range l.readers {
-		r.offer(b)
+	for _, r := range l.readers {
+		visit(r)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	idlePause     = 500 * time.Millisecond // between reads, while all entries arrive early anyway
+	idlePause     = 500 * time.Millisecond // compat(0.6.0): between polls, while all entries arrive early anyway
 	maxEarly      = 4 << 20
 	batchOverhead = 1024
 )
@@ -67,6 +67,7 @@ type reader struct {
 	follow bool
 	yield  func(*Item) bool
 	cursor cursor
+	pushes pushes
 	fresh  freshness
 	window *window // its size is 0 unless the reader begins with the last entries
 	// hasEarlier means that the application has entries, or a snapshot, from before what the reader yields itself.
@@ -99,6 +100,9 @@ func (r *reader) offer(b earlyBatch) {
 }
 
 func (r *reader) run(ctx context.Context) error {
+	defer r.pushes.stop()
+	var fetches sync.WaitGroup
+	defer fetches.Wait() // no request may follow the stop
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r.fresh = newFreshness(r.log.envelopes, &r.cursor)
@@ -107,12 +111,12 @@ func (r *reader) run(ctx context.Context) error {
 		marks := r.wantsMarks()
 		q := r.request(marks)
 		pausing, endPause := context.WithCancel(ctx)
-		go func(pause time.Duration) {
+		fetches.Go(func() {
 			if pause > 0 {
 				layer.Sleep(pausing, r.log.room.Port, pause)
 			}
 			pages <- r.fetch(ctx, q)
-		}(pause)
+		})
 		p := r.await(pages, endPause)
 		endPause()
 		if r.stopped || p.err != nil {
@@ -127,7 +131,7 @@ func (r *reader) run(ctx context.Context) error {
 			return err
 		}
 		pause = 0
-		if known && r.cursor.Index == p.End {
+		if known && r.cursor.Index == p.End && p.Version < roomwire.LogVersionStreams {
 			pause = idlePause
 		}
 	}
@@ -135,13 +139,14 @@ func (r *reader) run(ctx context.Context) error {
 
 func readRequest(at roomwire.LogPosition, marks bool) roomwire.LogRequest {
 	return roomwire.LogRequest{
-		Do: roomwire.LogRead, LogPosition: at, Marks: marks, Tail: true, Version: roomwire.LogVersion,
+		Do: roomwire.LogRead, LogPosition: at, Marks: marks, Tail: true, Version: roomwire.LogVersionHistory,
 	}
 }
 
 func (r *reader) request(marks bool) roomwire.LogRequest {
 	q := readRequest(r.cursor.LogPosition, marks)
-	q.Wait = r.current && !marks
+	q.Follow = r.follow
+	q.Wait = r.current && !marks // compat(0.6.0): a node that pushes ignores it
 	if r.goal == nil && r.window.size > 0 {
 		q.Last = r.window.size
 		q.LogPosition = r.window.until
@@ -176,7 +181,10 @@ func (r *reader) fetch(ctx context.Context, q roomwire.LogRequest) (p page) {
 		if opening := r.log.opening.take(q); opening != nil {
 			p = *opening
 		} else {
-			p.LogAnswer, p.payload, p.err = r.log.service.call(ctx, q, nil)
+			p = r.pushes.read(ctx, q)
+		}
+		if p.err == nil && q.Last > 0 && p.Version < roomwire.LogVersionHistory {
+			p.err = r.log.service.tooOld("reading the last entries")
 		}
 		for p.err == nil && p.Snapshot != 0 && len(p.payload) < p.Info.SnapshotBytes {
 			var part []byte

@@ -2,6 +2,8 @@ package stored
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,7 +73,7 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 	if isRead {
 		out.Deadline = readTimeout
 	}
-	if q.Do == roomwire.LogRead && !q.Wait {
+	if q.Do == roomwire.LogRead {
 		out.Lane = roomwire.LogLane
 	}
 	var answer roomwire.LogAnswer
@@ -98,8 +100,22 @@ func (s *service) askInfo(ctx context.Context) error {
 	return err
 }
 
+// stopPushes ends the pushes to a reader. It takes the lane of the reads, so that it cannot overtake one.
+func (s *service) stopPushes(reader uint64) {
+	if s.version.Load() < roomwire.LogVersionStreams || !s.room.Port.Node().Connected { // pushes end with the socket
+		return
+	}
+	out := s.outgoing(roomwire.LogRequest{Do: roomwire.LogStop, Reader: reader}, nil)
+	out.Lane = roomwire.LogLane
+	out.Until = s.room.Alive // a runtime that closes need not wait for it
+	s.room.Port.Send(out, func(error) {})
+}
+
 // note records what each answer says of the log and the service.
 func (s *service) note(answer roomwire.LogAnswer) {
+	if answer.Empty {
+		return
+	}
 	s.version.Store(int64(answer.Version))
 	s.info.Store(new(answer.Info))
 }
@@ -120,11 +136,24 @@ func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*la
 	case layer.ErrorOf(err).Code == layer.NoListener && s.info.Load() != nil: // the node is starting
 	default:
 		if err = s.room.Explain(err); isFinal(layer.ErrorOf(err), isRead) {
-			return nil, err
+			return nil, s.explainUnknown(err)
 		}
 	}
 	layer.Sleep(attempt, s.room.Port, retryDelay)
 	return nil, nil
+}
+
+// explainUnknown replaces the refusal of an operation that came after the node's release.
+func (s *service) explainUnknown(err error) error {
+	if e := layer.ErrorOf(err); e.Reason == "bad-request" && strings.HasPrefix(e.Err.Error(), "unknown operation") {
+		return s.tooOld("this call")
+	}
+	return err
+}
+
+func (s *service) tooOld(feature string) error {
+	err := errors.New("the node is too old for " + feature + "; upgrade it")
+	return &layer.Error{Code: layer.Refused, Reason: "unsupported", To: s.room.Label, Err: err}
 }
 
 func (s *service) post(ctx context.Context, out layer.Outgoing, isRead bool) (wait func() (*layer.Incoming, error)) {

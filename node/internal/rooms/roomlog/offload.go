@@ -112,7 +112,7 @@ func (o *offloader) pick() (moves []*move, pause time.Duration) {
 		if idle < soonest {
 			break
 		}
-		if idle < policy.idleTime(load, l) || len(l.uploads) > 0 || s.waits[l.room] != nil && idle < policy.Idle {
+		if idle < policy.idleTime(load, l) || len(l.uploads) > 0 || idle < policy.Idle && s.waits.has(l.room) {
 			continue
 		}
 		size += l.size()

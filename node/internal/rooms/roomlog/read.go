@@ -1,7 +1,6 @@
 package roomlog
 
 import (
-	"context"
 	"errors"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -40,6 +39,7 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 		if complete, err := s.loader.fill(p.blob, blocks); err != nil {
 			return roomwire.LogAnswer{}, nil, err
 		} else if complete {
+			p.answer.Reached = p.answer.Index + p.until - p.after
 			return p.answer, p.payload(size), nil
 		}
 	}
@@ -180,58 +180,5 @@ func (p *page) read(l *log, q *roomwire.LogRequest, index uint64, fresh bool) {
 	}
 	if q.Marks && p.until == l.end {
 		a.Marks = l.writers.marks(q.Last > 0, a.Index)
-	}
-}
-
-// Await returns when a read would find something after its position or fail, or when ctx ends.
-func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l, _, err := s.view(&roomwire.LogRequest{Room: q.Room, Check: q.Check, LogPosition: q.LogPosition})
-	if err != nil || l != nil && l.continuesAfter(q.LogPosition) {
-		return
-	}
-	w := s.waits.join(q.Room)
-	s.mu.Unlock()
-	select {
-	case <-w.changed:
-	case <-ctx.Done():
-	}
-	s.mu.Lock()
-	s.waits.leave(q.Room, w)
-}
-
-func (l *log) continuesAfter(p roomwire.LogPosition) bool {
-	index, _ := l.locate(p)
-	return l.end > index
-}
-
-// waits holds the readers that wait for a change, by room. The room need not have a log yet.
-type waits map[string]*wait
-
-type wait struct {
-	changed chan struct{}
-	readers int
-}
-
-func (all waits) join(room string) *wait {
-	if all[room] == nil {
-		all[room] = &wait{changed: make(chan struct{})}
-	}
-	all[room].readers++
-	return all[room]
-}
-
-func (all waits) leave(room string, w *wait) {
-	w.readers--
-	if w.readers == 0 && all[room] == w {
-		delete(all, room)
-	}
-}
-
-func (all waits) wake(room string) {
-	if w := all[room]; w != nil {
-		close(w.changed)
-		delete(all, room)
 	}
 }

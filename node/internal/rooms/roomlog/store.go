@@ -71,7 +71,7 @@ type Store struct {
 
 // New returns an empty Store in memory. Restore makes it durable.
 func New(o Options) *Store {
-	s := &Store{retention: o.Retention, active: map[*log]bool{}, waits: waits{}, sweepNow: make(chan struct{}, 1)}
+	s := &Store{retention: o.Retention, active: map[*log]bool{}, sweepNow: make(chan struct{}, 1)}
 	s.storage = storage{
 		budget: o.Budget, admission: broker.AdmissionOf(o.Broker), reads: make(chan struct{}, maxLoads),
 		policy: DefaultPolicy, term: randomID(), loaded: map[*log]bool{}, clock: broker.AdmissionOf(o.Broker).Clock,
@@ -79,6 +79,7 @@ func New(o Options) *Store {
 	s.storage.erasures.logger = slog.New(slog.DiscardHandler)
 	s.storage.erasures.wake = [places]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}
 	s.catchUps = catchUps{}
+	s.waits.byRoom = map[string]*wait{}
 	s.outlines = outlines{store: s, byRoom: map[string]*outline{}}
 	s.loader = loader{store: s, reads: make(chan struct{}, maxBlobReads)}
 	s.offloader = offloader{store: s, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
@@ -274,7 +275,7 @@ func (s *Store) Snapshot(q *roomwire.LogRequest, user string, part []byte) (room
 	if err != nil {
 		return roomwire.LogAnswer{}, s.makeRoom(err)
 	}
-	if q.Rewrite && next == q.Size {
+	if next == q.Size {
 		s.waits.wake(q.Room)
 	}
 	a := s.answer(l, q.Room)

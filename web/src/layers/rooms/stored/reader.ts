@@ -7,13 +7,14 @@ import type { Port } from "../../port.ts";
 import { decode } from "../event-queue.ts";
 import { Cursor } from "./cursor.ts";
 import { Freshness } from "./freshness.ts";
+import { Pushes } from "./pushes.ts";
 import { type LogService, type ReadAhead, type ReadRequest, readRequest } from "./service.ts";
 import { sizeOf } from "./sharing.ts";
 import type { RoomLogEntry, RoomLogItem } from "./types.ts";
 import { type Boundary, boundaries, boundaryOf, logStart, type Window } from "./window.ts";
-import { type Answer, type Batch, type Envelopes, entryId, kinds, type LogRecord, readRecords } from "./wire.ts";
+import { type Answer, type Batch, type Envelopes, entryId, kinds, type LogRecord, readRecords, historyVersion, streamsVersion } from "./wire.ts";
 
-// Between reads, while the members' own entries come first anyway.
+// compat(0.6.0): between polls, while the members' own entries come first anyway.
 const idlePause = 500;
 const maxEarly = 4 << 20;
 const batchOverhead = 1024;
@@ -26,8 +27,8 @@ export interface ReaderContext {
   readonly envelopes: Envelopes;
   readonly ownWriter: number;
   readonly live: boolean;
-  /** Those that are running. */
-  readonly readers: Set<LogReader>;
+  /** Those that are running, by `Pushes.reader`. */
+  readonly readers: Map<number | undefined, LogReader>;
 }
 
 export interface EarlyBatch extends Batch {
@@ -47,6 +48,7 @@ export interface ReadPlan {
 
 /** Merges what the node has stored with what comes straight from the members. */
 export class LogReader {
+  readonly pushes: Pushes;
   readonly #context: ReaderContext;
   readonly #follow: boolean;
   readonly #signal: AbortSignal | undefined;
@@ -72,6 +74,7 @@ export class LogReader {
   constructor(context: ReaderContext, { after, window, follow, signal }: ReadPlan, ahead?: ReadAhead) {
     this.#context = context;
     this.#ahead = ahead;
+    this.pushes = new Pushes(context.port, context.service);
     this.#cursor = after ?? new Cursor();
     this.#hasEarlier = !!after;
     this.#window = window;
@@ -97,7 +100,7 @@ export class LogReader {
   async *items(): AsyncGenerator<RoomLogItem> {
     if (this.#window.until?.index === 0) return;
     const forget = this.#signal && onAbort(this.#signal, this.wake);
-    this.#context.readers.add(this);
+    this.#context.readers.set(this.pushes.reader, this);
     try {
       while (this.#proceeds()) {
         this.#changed = false;
@@ -117,7 +120,8 @@ export class LogReader {
     } finally {
       this.#ended = true;
       this.#stopPause();
-      this.#context.readers.delete(this);
+      this.pushes.stop();
+      this.#context.readers.delete(this.pushes.reader);
       forget?.();
     }
   }
@@ -154,11 +158,12 @@ export class LogReader {
   async #request(): Promise<Answer> {
     const { service, live } = this.#context;
     const marks = live && this.#follow && !this.#cursor.hasMarks;
-    const read = this.#nextRequest(marks);
+    const read = { ...this.#nextRequest(marks), follow: this.#follow };
     const wanted = (): boolean => !this.#ended;
     for (;;) {
-      const answer = this.#takeAhead(read) ?? (await service.call(read, undefined, wanted));
-      const { snapshot, info, payload } = answer;
+      const answer = this.#takeAhead(read) ?? (await this.pushes.read(read, wanted));
+      const { snapshot, info, payload, version = 0 } = answer;
+      if (read.last && version < historyVersion) throw service.tooOld("reading the last entries");
       if (!snapshot) return answer;
       if (payload.length > info.snapshotBytes) return this.#splitTail(answer, marks);
       const parts = [payload];
@@ -194,7 +199,7 @@ export class LogReader {
   }
 
   *#readAnswer(answer: Answer): Generator<RoomLogItem> {
-    const { end = 0, marks = [] } = answer;
+    const { end = 0, marks = [], version = 0 } = answer;
     const { live, port } = this.#context;
     if (this.#goal === undefined) this.#begin(answer);
     let known = false;
@@ -211,7 +216,7 @@ export class LogReader {
     }
     this.#fetching = false;
     this.#fetched = undefined;
-    if (known && this.#cursor.index === end) this.#endPause = port.after(idlePause, () => this.#stopPause());
+    if (known && this.#cursor.index === end && version < streamsVersion) this.#endPause = port.after(idlePause, () => this.#stopPause());
   }
 
   /** Takes from the first answer where the reader starts and ends. */

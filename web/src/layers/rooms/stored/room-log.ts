@@ -30,10 +30,10 @@ import {
   type Answer,
   type Batch,
   Envelopes,
-  historyVersion,
   maxEntry,
   parseEntryId,
   randomId,
+  readAnswer,
   readBatches,
   snapshotPart,
   termsVersion,
@@ -86,10 +86,11 @@ class LogParts implements LogPart, ReaderContext {
   readonly envelopes: Envelopes;
   readonly writer: Writer;
   readonly ownWriter: number;
-  readonly readers = new Set<LogReader>();
+  readonly readers = new Map<number | undefined, LogReader>();
   readonly #membership: Membership;
   readonly #endpoint: Endpoint;
   readonly #sharing: Sharing;
+  readonly #unwatch: () => void;
   #ahead: ReadAhead | undefined;
   #aheadUntil = Infinity;
 
@@ -108,6 +109,9 @@ class LogParts implements LogPart, ReaderContext {
     this.envelopes = new Envelopes(secret);
     this.writer = new Writer(this.service, this.envelopes, !trim, (batch) => this.#share(batch));
     this.ownWriter = this.writer.id;
+    this.#unwatch = port.watch((change) => {
+      if (change === "up" || change === "recheck") this.#doubtPushes();
+    });
   }
 
   /** Resolves with the node's first answer. */
@@ -137,13 +141,20 @@ class LogParts implements LogPart, ReaderContext {
 
   rejoined(): void {
     this.service.repeat();
+    if (!this.port.node().notifies) this.#doubtPushes();
+  }
+
+  #doubtPushes(): void {
+    for (const reader of this.readers.values()) reader.pushes.doubt();
   }
 
   stop(error: HyrouteError): void {
+    for (const reader of this.readers.values()) reader.pushes.stop();
+    this.#unwatch();
     this.service.stop(error);
     this.writer.stop();
     this.#endpoint.close();
-    for (const reader of this.readers) reader.wake();
+    for (const reader of this.readers.values()) reader.wake();
   }
 
   #share(batch: Batch): void {
@@ -154,10 +165,17 @@ class LogParts implements LogPart, ReaderContext {
   }
 
   #offer(batch: EarlyBatch): void {
-    for (const reader of this.readers) reader.offer(batch);
+    for (const reader of this.readers.values()) reader.offer(batch);
+  }
+
+  #receivePush(answer: Answer): void {
+    const reader = this.readers.get(answer.reader);
+    if (reader) reader.pushes.receive(answer);
+    else this.service.stopPushes(answer.reader); // the first stop may be lost
   }
 
   readonly #receive: Receiver = ({ from, value, path }) => {
+    if (from === this.service.address) return this.#receivePush(readAnswer(value as Bytes));
     const member = this.#membership.roster.find(from)?.member;
     if (!this.live || member?.id !== from || member.readOnly || !(value instanceof Uint8Array)) return;
     try {
@@ -211,7 +229,7 @@ class OpenLog implements RoomLog {
     };
     try {
       this.#beginChange();
-      if (terms?.create) this.#checkVersion(termsVersion, "initial content");
+      if (terms?.create && !this.extended) throw this.#parts.service.tooOld("initial content");
       if (this.#membership.roster.self.readOnly)
         throw new HyrouteError("refused", `${label}: this member is read-only`, { reason: "read-only" });
       if (writer.full)
@@ -229,7 +247,6 @@ class OpenLog implements RoomLog {
     checkLast(last);
     if (last && after !== undefined) throw badOption("after", "left out with last", after);
     if (!last && before !== undefined) throw badOption("last", "given with before", last);
-    if (last) this.#checkVersion(historyVersion, "reading the last entries");
     const until = before === undefined ? undefined : boundaryOf(before);
     if (before !== undefined && !until) throw badOption("before", "an item that read() has yielded", before);
     const plan = {
@@ -245,7 +262,6 @@ class OpenLog implements RoomLog {
     const target = parseEntryId(id);
     if (!target) throw badOption("id", "the ID of an entry, as in item.id", id);
     this.#beginChange();
-    this.#checkVersion(historyVersion, "erasing");
     const { writer } = this.#parts;
     if (target.writer === writer.id) await writer.flush();
     return erase(this.#parts, target);
@@ -259,7 +275,7 @@ class OpenLog implements RoomLog {
     const { service, port } = this.#parts;
     const { run, index } = cursorAt("position", position);
     this.#beginChange();
-    if (terms.rewrite) this.#checkVersion(termsVersion, "a change of the secret");
+    if (terms.rewrite && !this.extended) throw service.tooOld("a change of the secret");
     const keys = secret ? new Secret(secret, this.#name) : undefined;
     const [envelopes, newCheck] =
       secret === undefined ? [this.#parts.envelopes] : [new Envelopes(keys), keys?.check ?? ""];
@@ -288,18 +304,12 @@ class OpenLog implements RoomLog {
     checkOptions("delete option", options, ["permanent"], []);
     this.#beginChange();
     if (options.permanent) {
-      this.#checkVersion(termsVersion, "permanent deletion");
       await withFreshLogin(port, () => service.call({ do: "delete-permanently" }));
       return;
     }
     // With the ID, a repeated request spares a log that was begun meanwhile. No log has the ID 1.
     const id = (await service.call({ do: "info" })).info.id || 1;
     await withFreshLogin(port, () => service.call({ do: "delete", id }));
-  }
-
-  #checkVersion(version: number, feature: string): void {
-    const text = `${this.#parts.label}: the node is too old for ${feature}; upgrade it`;
-    if (this.#parts.service.version < version) throw new HyrouteError("refused", text, { reason: "unsupported" });
   }
 
   /** Throws if the membership has ended. */

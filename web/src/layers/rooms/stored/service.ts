@@ -1,11 +1,11 @@
 import type { Bytes } from "../../../base/bytes.ts";
 import { HyrouteError } from "../../../base/errors.ts";
 import { Flow } from "../../flow.ts";
-import type { Incoming, Port } from "../../port.ts";
+import type { Incoming, Outgoing, Port } from "../../port.ts";
 import { sleep } from "../../waiting.ts";
-import { roomError } from "../registration.ts";
+import { labelOf, roomError } from "../registration.ts";
 import type { RoomLogInfo } from "./types.ts";
-import { type Answer, encodeRequest, historyVersion, readAnswer } from "./wire.ts";
+import { type Answer, encodeRequest, historyVersion, readAnswer, streamsVersion } from "./wire.ts";
 
 const retryDelay = 250;
 const requestDeadline = 30_000;
@@ -20,7 +20,7 @@ const noPayload = new Uint8Array();
 const answerLane = "hyroute.log";
 
 export interface Request {
-  readonly do: "info" | "append" | "read" | "fetch" | "find" | "snapshot" | "erase" | "delete" | "delete-permanently";
+  readonly do: "info" | "append" | "read" | "stop" | "fetch" | "find" | "snapshot" | "erase" | "delete" | "delete-permanently";
   readonly [field: string]: unknown;
 }
 
@@ -72,6 +72,10 @@ export class LogService {
     this.#writes = new Flow(port);
   }
 
+  get address(): string {
+    return `hyperty://${this.#port.self().domain}/destinations/room-logs`;
+  }
+
   /** Repeats the requests in flight, which a node that has restarted would never answer. */
   repeat(): void {
     for (const interrupt of [...this.#interrupts]) interrupt();
@@ -85,15 +89,23 @@ export class LogService {
   /** One try, posted at once. */
   post(request: Request, payload: Uint8Array, signal?: AbortSignal): Promise<Incoming> {
     return (isRead(request) ? this.#port : this.#writes).request({
-      from: this.#from,
-      to: `hyperty://${this.#port.self().domain}/destinations/room-logs`,
-      value: encodeRequest({ ...request, ...this.#room }, payload),
-      relayOnly: true,
+      ...this.#outgoing(request, payload),
       lazy: true, // only the answer counts
-      lane: request.do === "read" && !request.wait ? answerLane : undefined,
+      lane: request.do === "read" ? answerLane : undefined,
       deadline: isRead(request) ? readDeadline : requestDeadline,
       signal,
     });
+  }
+
+  /** Ends the pushes to a reader. It takes the lane of the reads, so that it cannot overtake one. */
+  stopPushes(reader: number | undefined): void {
+    if (this.version < streamsVersion || !this.#port.node().connected) return; // pushes end with the socket
+    this.#port.send({ ...this.#outgoing({ do: "stop", reader }, noPayload), lane: answerLane }).catch(() => undefined);
+  }
+
+  #outgoing(request: Request, payload: Uint8Array): Outgoing {
+    const value = encodeRequest({ ...request, ...this.#room }, payload);
+    return { from: this.#from, to: this.address, value, relayOnly: true };
   }
 
   /** Waits for the reply to a request that another service has posted. Undefined if that has failed or may be lost. */
@@ -129,10 +141,21 @@ export class LogService {
 
   #read(reply: Incoming): Answer {
     const answer = readAnswer(reply.value as Bytes);
+    this.note(answer);
+    return answer;
+  }
+
+  /** Records what each answer says of the log and the service. */
+  note(answer: Answer): void {
+    if (answer.empty) return;
     this.info = answer.info;
     this.version = answer.version ?? 0;
     this.unchecked = answer.unchecked ?? 0;
-    return answer;
+  }
+
+  tooOld(feature: string): HyrouteError {
+    const text = `${labelOf(this.#room.room)}: the node is too old for ${feature}; upgrade it`;
+    return new HyrouteError("refused", text, { reason: "unsupported" });
   }
 
   #unlessInterrupted<T>(promise: Promise<T>): Promise<T | undefined> {
@@ -148,6 +171,7 @@ export class LogService {
     if (!(cause instanceof HyrouteError)) throw cause;
     if (cause.code === "no-listener" && this.info) return undefined; // the node is starting
     const error = roomError(this.#room.room, cause, "stored rooms");
+    if (error.reason === "bad-request" && error.message.includes("unknown operation")) return this.tooOld("this call");
     if (!error.reason) return finalCodes.test(error.code) ? error : undefined;
     return passingReasons.test(error.reason) || (error.reason === "memory-limit" && isRead(request))
       ? undefined

@@ -11,6 +11,8 @@ export const snapshotPart = 1 << 20;
 export const termsVersion = 2;
 /** The protocol version that has records, reads from the end, and erasure. */
 export const historyVersion = 3;
+/** The protocol version that has pushed answers. */
+export const streamsVersion = 4;
 /** What the indexes of a record stand for. The content of an erased entry or a notice is the erasure's proof. */
 export const kinds = { entries: 0, erased: 1, notices: 2, skip: 3 } as const;
 
@@ -28,6 +30,11 @@ export interface Answer {
   readonly replaced?: boolean;
   readonly partial?: boolean;
   readonly erased?: number;
+  readonly reader?: number;
+  readonly push?: number;
+  readonly next?: number;
+  /** Only `reader`, `push` and `next` count. */
+  readonly empty?: boolean;
   readonly payload: Bytes;
 }
 

@@ -1,0 +1,178 @@
+package rooms
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+const streamCost = 1 << 10 // bytes charged for a logStream
+
+// A logPusher keeps the readers to which the node pushes pages (docs/internals/room-log-protocol.md#pushes). A reader
+// that is current has no goroutine and no timer.
+type logPusher struct {
+	service *logService
+	runtime *host.Runtime
+	recheck func(address.Address)
+
+	mu        sync.Mutex                                // taken under the locks of the store and the node, and on the runtime's loop
+	byRuntime map[address.Address]map[uint64]*logStream // then by LogRequest.Reader
+	byRoom    map[string]map[*logStream]bool
+}
+
+func newLogPusher(s *logService, runtime *host.Runtime, recheck func(address.Address)) *logPusher {
+	return &logPusher{
+		service: s, runtime: runtime, recheck: recheck,
+		byRuntime: map[address.Address]map[uint64]*logStream{}, byRoom: map[string]map[*logStream]bool{},
+	}
+}
+
+// start serves a read that asks for pushes. It replaces the reader's earlier stream, unless the read only checks that.
+func (p *logPusher) start(c *logCall) error {
+	if c.Version < roomwire.LogVersionHistory {
+		return fmt.Errorf("reader needs version %d", roomwire.LogVersionHistory)
+	}
+	resumed := p.resume(c)
+	if resumed {
+		c.reply(roomwire.LogAnswer{Empty: true, Next: c.Next}, nil, nil)
+		return nil
+	}
+	p.stop(c)
+	if err := p.service.reserve(c.runtime, streamCost); err != nil {
+		return err
+	}
+	x := &logStream{pusher: p, runtime: c.runtime, room: c.Room, reader: c.Reader, from: c.message.To}
+	x.call = c
+	x.request = c.LogRequest
+	x.first = 1 + rand.Uint64N(1<<48) // a late push of an earlier stream must not fit into this one
+	x.next = x.first
+	x.due = true
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	addNested(p.byRuntime, x.runtime, x.reader, x)
+	addNested(p.byRoom, x.room, x, true)
+	p.advance(x)
+	return nil
+}
+
+// resume reports whether the push that a reader waits for is still to be expected, and lets that stream go on.
+func (p *logPusher) resume(c *logCall) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	x := p.byRuntime[c.runtime][c.Reader]
+	if x == nil || c.Next < x.first || c.Next > x.next {
+		return false
+	}
+	x.away = false
+	p.advance(x)
+	return true
+}
+
+func (p *logPusher) stop(c *logCall) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if x := p.byRuntime[c.runtime][c.Reader]; x != nil {
+		p.remove(x)
+	}
+}
+
+// Follow implements roomlog.Followers.
+func (p *logPusher) Follow(room string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.byRoom[room]) > 0
+}
+
+// Wake implements roomlog.Followers.
+func (p *logPusher) Wake(room string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for x := range p.byRoom[room] {
+		x.due = true
+		p.advance(x)
+	}
+}
+
+// connectionChanged pauses the streams of a runtime that has lost its socket. Its readers check them on the next one.
+func (p *logPusher) connectionChanged(runtime address.Address, connected bool) {
+	if connected {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, x := range p.byRuntime[runtime] {
+		x.away = true
+		p.advance(x)
+	}
+}
+
+func (p *logPusher) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, streams := range p.byRuntime {
+		for _, x := range streams {
+			p.remove(x)
+		}
+	}
+}
+
+// update changes a stream under the lock, and takes its next step.
+func (p *logPusher) update(x *logStream, change func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change()
+	p.advance(x)
+}
+
+// advance starts a stream's next page, or removes a stream that has nothing left to do. mu is held.
+func (p *logPusher) advance(x *logStream) {
+	switch {
+	case x.busy || x.removed:
+	case x.away || x.finished:
+		if x.unsettled == 0 { // until then a reader can resume, and need not fetch those pages again
+			p.remove(x)
+		}
+	case x.due:
+		x.due = false
+		x.busy = true
+		go x.sendPage()
+	}
+}
+
+// lose ends a stream one of whose pages was not delivered, and makes its reader ask again. mu is held.
+func (p *logPusher) lose(x *logStream, cause error) {
+	if !x.removed && !errors.Is(cause, &host.Error{Code: host.NoListener}) {
+		go p.recheck(x.runtime) // it takes the node's lock
+	}
+	p.remove(x)
+}
+
+// remove forgets a stream. mu is held.
+func (p *logPusher) remove(x *logStream) {
+	if x.removed {
+		return
+	}
+	x.removed = true
+	deleteNested(p.byRuntime, x.runtime, x.reader)
+	deleteNested(p.byRoom, x.room, x)
+	p.service.release(x.runtime, streamCost)
+}
+
+func addNested[Outer, Inner comparable, V any](all map[Outer]map[Inner]V, outer Outer, inner Inner, value V) {
+	if all[outer] == nil {
+		all[outer] = map[Inner]V{}
+	}
+	all[outer][inner] = value
+}
+
+func deleteNested[Outer, Inner comparable, V any](all map[Outer]map[Inner]V, outer Outer, inner Inner) {
+	delete(all[outer], inner)
+	if len(all[outer]) == 0 {
+		delete(all, outer)
+	}
+}

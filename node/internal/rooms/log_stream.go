@@ -1,0 +1,129 @@
+package rooms
+
+import (
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/delivery"
+	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+// A logStream sends one reader the pages of a log. It reads the next page when the previous one has left the session's
+// queue, so the session's flow control sets the pace, and entries share a page while the link is busy.
+type logStream struct {
+	pusher  *logPusher
+	runtime address.Address
+	room    string
+	reader  uint64
+	from    string
+	first   uint64 // the number of the first page
+
+	// These fields belong to sendPage, which runs once at a time.
+	call    *logCall            // nil once the first page has answered it
+	request roomwire.LogRequest // for the next page
+	told    logState
+
+	// logPusher.mu guards these fields.
+	next      uint64 // the number of the next page
+	due       bool   // the log may have more for the reader
+	busy      bool   // a page is being read, or waits in the session's queue
+	unsettled int    // pages whose delivery is open
+	away      bool   // the reader has not asked since its socket ended
+	finished  bool
+	removed   bool
+}
+
+// A logState is what a page says of its log. A follower gets a page without entries only if this has changed.
+type logState struct {
+	info      roomwire.LogSummary
+	unchecked uint64
+	reached   uint64
+}
+
+func (x *logStream) sendPage() {
+	service := x.pusher.service
+	page, err := service.readStored(x.runtime, &x.request)
+	state := logState{page.Info, page.Unchecked, page.Reached}
+	switch {
+	case err != nil && x.call != nil:
+		x.call.reply(roomwire.LogAnswer{}, nil, err)
+	case err != nil: // the reader asks again, and gets the error if it lasts
+		x.post(storedPage{LogAnswer: roomwire.LogAnswer{Empty: true}, held: page.held}, false)
+		return
+	case state != x.told || x.call != nil:
+		x.told = state
+		continues := x.moveOver(&page.LogAnswer)
+		x.post(page, continues)
+		return
+	}
+	service.release(x.runtime, page.held)
+	x.pusher.update(x, func() {
+		x.busy = false
+		x.finished = err != nil
+	})
+}
+
+// moveOver makes the request that the reader would send after a page. It reports false if there is none, or if only the
+// reader can tell: after a snapshot, and after a gap that makes a live reader need the marks again.
+func (x *logStream) moveOver(page *roomwire.LogAnswer) (continues bool) {
+	q := &x.request
+	losesMarks := q.Follow && !q.Marks && q.Last == 0 && page.Index > q.Index
+	atEnd := page.Reached >= page.End
+	q.LogPosition = roomwire.LogPosition{Run: page.Run, Index: page.Reached}
+	q.Last = 0
+	q.Marks = q.Marks && !atEnd
+	if !q.Follow {
+		q.Until = page.End
+	}
+	return page.Snapshot == 0 && !losesMarks && (q.Follow || !atEnd)
+}
+
+// post sends a page as the answer to the reader's request, or else as a push.
+func (x *logStream) post(page storedPage, continues bool) {
+	x.pusher.update(x, func() {
+		page.Push = x.next
+		x.next++
+		x.unsettled++
+		x.finished = !continues
+		x.due = x.due || page.Reached < page.End
+	})
+	page.Reader = x.reader
+	if continues {
+		page.Next = page.Push + 1
+	}
+	value := roomwire.EncodeLogMessage(page.LogAnswer, page.payload)
+	options := delivery.Options{Value: value, Lazy: true, Sliding: true, Lane: laneOf(len(value))}
+	options.Left, options.Done = x.track(page.held)
+	if call := x.call; call != nil {
+		x.call = nil
+		call.message.Reply(options)
+	} else {
+		x.pusher.runtime.Post(host.Draft{From: x.from, To: x.request.Sender, Value: options})
+	}
+}
+
+// track returns the callbacks for a page that holds so many bytes.
+func (x *logStream) track(held int) (left func(whole bool), done func(error)) {
+	queued := true
+	dequeue := func() {
+		if queued {
+			queued = false
+			x.busy = false
+		}
+	}
+	left = func(whole bool) {
+		if whole {
+			x.pusher.update(x, dequeue)
+		}
+	}
+	done = func(err error) {
+		x.pusher.service.release(x.runtime, held)
+		x.pusher.update(x, func() {
+			dequeue()
+			x.unsettled--
+			if err != nil {
+				x.pusher.lose(x, err)
+			}
+		})
+	}
+	return left, done
+}

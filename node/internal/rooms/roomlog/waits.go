@@ -1,0 +1,98 @@
+package roomlog
+
+import (
+	"context"
+
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// Followers are readers that wait outside the Store. The Store calls these methods with its lock held, so they must not
+// block or use the Store.
+type Followers interface {
+	// Wake says that a read of a room's log may get another answer than before.
+	Wake(room string)
+	Follow(room string) bool
+}
+
+// SetFollowers tells the Store whom to wake.
+func (s *Store) SetFollowers(f Followers) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waits.followers = f
+}
+
+// Await returns when a read would find something after its position or fail, or when ctx ends.
+func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
+	s.await(ctx, q.Room, func() bool {
+		l, _, err := s.view(&roomwire.LogRequest{Room: q.Room, Check: q.Check, LogPosition: q.LogPosition})
+		return err != nil || l != nil && l.continuesAfter(q.LogPosition)
+	})
+}
+
+// await calls done with the lock held, at first and after each change of a room's log, until it returns true. It reports
+// false if ctx ends first.
+func (s *Store) await(ctx context.Context, room string, done func() bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for !done() {
+		if ctx.Err() != nil {
+			return false
+		}
+		w := s.waits.join(room)
+		s.mu.Unlock()
+		select {
+		case <-w.changed:
+		case <-ctx.Done():
+		}
+		s.mu.Lock()
+		s.waits.leave(room, w)
+	}
+	return true
+}
+
+func (l *log) continuesAfter(p roomwire.LogPosition) bool {
+	index, _ := l.locate(p)
+	return l.end > index
+}
+
+// waits holds those who wait for a change of a log. The room need not have a log yet.
+type waits struct {
+	byRoom    map[string]*wait
+	followers Followers // may be nil
+}
+
+type wait struct {
+	changed chan struct{}
+	readers int
+}
+
+func (all *waits) has(room string) bool {
+	return all.byRoom[room] != nil || all.followers != nil && all.followers.Follow(room)
+}
+
+func (all *waits) join(room string) *wait {
+	w := all.byRoom[room]
+	if w == nil {
+		w = &wait{changed: make(chan struct{})}
+		all.byRoom[room] = w
+	}
+	w.readers++
+	return w
+}
+
+func (all *waits) leave(room string, w *wait) {
+	w.readers--
+	if w.readers == 0 && all.byRoom[room] == w {
+		delete(all.byRoom, room)
+	}
+}
+
+func (all *waits) wake(room string) {
+	if w := all.byRoom[room]; w != nil {
+		close(w.changed)
+		delete(all.byRoom, room)
+	}
+	if all.followers != nil {
+		all.followers.Wake(room)
+	}
+}

@@ -1,0 +1,94 @@
+import type { Port } from "../../port.ts";
+import type { LogService, ReadRequest } from "./service.ts";
+import { type Answer, randomId } from "./wire.ts";
+
+// Bytes that may wait for a reader's application.
+const maxPushed = 8 << 20;
+const pushOverhead = 1024;
+// Between checks, if the node does not report lost state.
+const pollPause = 20_000;
+
+/**
+ * Gets one reader's answers (docs/internals/room-log-protocol.md#pushes). It asks the node only if the answer that the
+ * reader needs may not come by itself.
+ */
+export class Pushes {
+  readonly reader = randomId();
+  readonly #port: Port;
+  readonly #service: LogService;
+  // By number. They take different lanes, and so come in any order.
+  readonly #held = new Map<number | undefined, Answer>();
+  #bytes = 0;
+  // The number of the answer that the reader needs. Undefined if it must ask.
+  #next: number | undefined;
+  // The node may be pushing.
+  #active = false;
+  // The node may have forgotten the reader since its last request.
+  #unsure = false;
+  #resume: (() => void) | undefined;
+
+  constructor(port: Port, service: LogService) {
+    this.#port = port;
+    this.#service = service;
+  }
+
+  /** The request must follow the previous answer. */
+  async read(request: ReadRequest, wanted: () => boolean): Promise<Answer> {
+    for (;;) {
+      while (this.#active && !this.#unsure && !this.#held.has(this.#next)) await this.#wait();
+      const answer = this.#take() ?? (await this.#ask(request, wanted));
+      this.#next = answer.next;
+      if (!answer.next) this.#active = false;
+      if (!answer.empty) return answer;
+    }
+  }
+
+  /** Keeps a pushed answer. If the application is too far behind, the pushes end until it has caught up. */
+  receive(answer: Answer): void {
+    if (!this.#active) return;
+    this.#held.set(answer.push, answer);
+    this.#bytes += answer.payload.length + pushOverhead;
+    if (this.#bytes > maxPushed) this.stop();
+    this.#resume?.();
+  }
+
+  /** Makes the reader check that the node still pushes to it. */
+  readonly doubt = (): void => {
+    this.#unsure = true;
+    this.#resume?.();
+  };
+
+  stop(): void {
+    if (this.#active) this.#service.stopPushes(this.reader);
+    this.#active = false;
+    this.#resume?.();
+  }
+
+  async #wait(): Promise<void> {
+    const cancel = this.#port.node().notifies ? undefined : this.#port.after(pollPause, this.doubt);
+    await new Promise<void>((resolve) => {
+      this.#resume = resolve;
+    });
+    cancel?.();
+  }
+
+  #take(): Answer | undefined {
+    const answer = this.#held.get(this.#next);
+    if (!answer) return undefined;
+    this.#held.delete(this.#next);
+    this.#bytes -= answer.payload.length + pushOverhead;
+    this.#service.note(answer);
+    return answer;
+  }
+
+  #ask(request: ReadRequest, wanted: () => boolean): Promise<Answer> {
+    if (!this.#active) {
+      this.#held.clear();
+      this.#bytes = 0;
+      this.#next = undefined;
+    }
+    this.#active = true;
+    this.#unsure = false;
+    return this.#service.call({ ...request, reader: this.reader, next: this.#next }, undefined, wanted);
+  }
+}
