@@ -31,7 +31,9 @@ const (
 	LogFind  = "find"
 	LogErase = "erase"
 
-	LogStop = "stop" // ends the pushes to a reader; it has no answer
+	// LogAppendNext is a LogAppend that is refused unless the log has had the writer's previous entry.
+	LogAppendNext = "append-next"
+	LogStop       = "stop" // ends the pushes to a reader; it has no answer
 )
 
 // Versions of the protocol. Each LogAnswer has the node's; nodes of release 0.3.0 send none.
@@ -40,7 +42,7 @@ const (
 	LogVersionTerms = 2
 	// LogVersionHistory adds LogFind, LogErase, reads from the end, and LogRecords.
 	LogVersionHistory = 3
-	// LogVersionStreams adds pushed answers and LogStop.
+	// LogVersionStreams adds pushed answers, LogAppendNext and LogStop.
 	LogVersionStreams = 4
 	LogVersion        = LogVersionStreams
 )
@@ -54,6 +56,7 @@ const (
 	ReasonReplaced   = "snapshot-replaced" // a fetch asks for a snapshot that is gone; the reader starts again
 
 	ReasonNotErasable = "not-erasable"
+	ReasonOutOfOrder  = "out-of-order"
 )
 
 // A LogPosition is the place after a number of entries. The zero value is the start of any log.

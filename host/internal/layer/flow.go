@@ -168,7 +168,11 @@ func (f *Flow) track(p Port, m *Outgoing) (settled func(error)) {
 			go f.drain(p) // this may be the loop, where no request can be posted
 		}
 	}
+	tellSender := m.Left
 	m.Left = func(whole bool) {
+		if tellSender != nil {
+			tellSender(whole)
+		}
 		if whole {
 			lanes.mu.Lock()
 			defer lanes.mu.Unlock()

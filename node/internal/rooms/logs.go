@@ -87,7 +87,7 @@ func (s *logService) handle(m *host.Message) {
 	switch c.Do {
 	case roomwire.LogRead, roomwire.LogFetch, roomwire.LogFind:
 		err = s.beginRead(c)
-	case roomwire.LogInfo, roomwire.LogAppend, roomwire.LogSnapshot:
+	case roomwire.LogInfo, roomwire.LogAppend, roomwire.LogAppendNext, roomwire.LogSnapshot:
 		err = s.inOrder(c, s.store.MayWait(c.Room), func() { s.apply(c, user, payload) })
 	case roomwire.LogErase:
 		err = s.inOrder(c, true, func() { s.apply(c, user, payload) })
@@ -141,7 +141,7 @@ func (s *logService) apply(c *logCall, user string, payload []byte) {
 	switch q := &c.LogRequest; q.Do {
 	case roomwire.LogInfo:
 		answer, err = s.store.Info(q)
-	case roomwire.LogAppend:
+	case roomwire.LogAppend, roomwire.LogAppendNext:
 		answer, err = s.store.Append(q, user, payload)
 	case roomwire.LogSnapshot:
 		answer, err = s.store.Snapshot(q, user, payload)
@@ -156,8 +156,8 @@ func (s *logService) apply(c *logCall, user string, payload []byte) {
 	case roomwire.LogAllowReuse:
 		answer = s.store.AllowReuse(q.Room)
 	default:
-		err = fmt.Errorf("unknown operation %.40q: do must be info, append, read, fetch, find, snapshot, erase, "+
-			"delete, delete-permanently or allow-reuse", q.Do)
+		err = fmt.Errorf("unknown operation %.40q: do must be info, append, append-next, read, fetch, find, "+
+			"snapshot, erase, delete, delete-permanently or allow-reuse", q.Do)
 	}
 	s.store.AfterSync(func(failure error) { c.reply(answer, nil, errors.Join(failure, err)) })
 }
@@ -212,7 +212,7 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	switch writes, err := s.gate.access(login, c.Room); {
 	case err != nil:
 		return "", err
-	case c.Do != roomwire.LogAppend && c.Do != roomwire.LogSnapshot:
+	case c.Do != roomwire.LogAppend && c.Do != roomwire.LogAppendNext && c.Do != roomwire.LogSnapshot:
 		return user, nil
 	case !writes:
 		return "", &refusal{403, "read-only", fmt.Sprintf("user %q may only observe this room", user)}
@@ -357,6 +357,7 @@ var logRefusals = map[error]refusal{
 	roomlog.ErrFreeing:     {status: 503, reason: "unavailable"},
 	roomlog.ErrDamaged:     {status: 500, reason: "log-damaged"},
 	roomlog.ErrNotErasable: {status: 409, reason: roomwire.ReasonNotErasable},
+	roomlog.ErrOutOfOrder:  {status: 409, reason: roomwire.ReasonOutOfOrder},
 	roomlog.ErrNotAuthor:   {status: 403, reason: roomwire.ReasonForbidden},
 	roomlog.ErrOldNodes:    {status: 409, reason: "unsupported"},
 	roomlog.ErrBusy:        {status: 503, reason: "too-many-requests"},

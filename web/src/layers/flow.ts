@@ -110,7 +110,11 @@ export class Flow {
     load.unsent += unsent;
     this.#unsent += unsent;
     this.#inFlight++;
-    const result = post({ ...message, lane: this.#lane > 0 ? `hyroute.upload-${this.#lane}` : undefined, left });
+    const tellAll = (whole: boolean): void => {
+      left(whole);
+      message.left?.(whole);
+    };
+    const result = post({ ...message, lane: this.#lane > 0 ? `hyroute.upload-${this.#lane}` : undefined, left: tellAll });
     result.then(
       () => settled(false),
       () => settled(true),

@@ -25,14 +25,16 @@ type appendChain struct {
 	position roomwire.LogPosition
 }
 
-// append sends the count entries in body, and returns when the node has stored or refused them.
-func (c *appendChain) append(s *service, q roomwire.LogRequest, body []byte, count int) error {
+// append sends the entries in body, and returns when the node has stored or refused them.
+func (c *appendChain) append(
+	s *service, q roomwire.LogRequest, body []byte, left func(whole bool),
+) (roomwire.LogAnswer, error) {
 	ctx := context.Background()
 	e := envelopes{s.room.Secret}
 	if c.stored > 0 && c.position.Run == 0 { // a 0.3.0 node reports positions only in answers to reads
 		answer, _, err := s.call(ctx, roomwire.LogRequest{Do: roomwire.LogRead}, nil)
 		if err != nil {
-			return err
+			return answer, err
 		}
 		c.position = (roomwire.LogPosition{Run: answer.Run, Index: answer.End})
 		if answer.Info.ID != c.logID {
@@ -40,17 +42,19 @@ func (c *appendChain) append(s *service, q roomwire.LogRequest, body []byte, cou
 		}
 	}
 	q.LogPosition = c.position
-	answer, _, err := s.call(ctx, q, e.vouchForHole(q.Writer, q.First, body, q.First-1-c.stored))
-	switch {
-	case err == nil && e.secret != nil:
-		c.stored = q.First + uint64(count) - 1
-		c.logID = answer.Info.ID
-		if answer.Run != 0 {
-			c.position = answer.LogPosition
-		}
-	case layer.ErrorOf(err).Reason == roomwire.ReasonLogLost && c.position.Run != 0:
+	answer, _, err := s.callTracked(ctx, q, e.vouchForHole(q.Writer, q.First, body, q.First-1-c.stored), left)
+	if layer.ErrorOf(err).Reason == roomwire.ReasonLogLost && c.position.Run != 0 {
 		*c = appendChain{}
-		return c.append(s, q, body, count)
+		return c.append(s, q, body, left)
 	}
-	return err
+	return answer, err
+}
+
+// noteStored records the answer that has confirmed the writer's entries up to a number.
+func (c *appendChain) noteStored(number uint64, answer roomwire.LogAnswer) {
+	c.stored = number
+	c.logID = answer.Info.ID
+	if answer.Run != 0 {
+		c.position = answer.LogPosition
+	}
 }

@@ -5,7 +5,7 @@
 // An entry that arrives this way before it is read from the node is called "early". In a room with a secret, envelopes
 // encrypts the items, and appendChain and freshness detect replayed or withheld entries.
 //
-// writer.monitor guards the pending entries, which a single goroutine uploads. A reader belongs to the goroutine that
+// writer.monitor guards the pending entries and their uploads. A reader belongs to the goroutine that
 // called Read, except for its early batches, which reader.mu guards. Log.mu guards the set of readers. The lock order
-// is writer.monitor, Log.mu, reader.mu.
+// is writer.monitor, Log.mu, and then reader.mu or pushes.monitor.
 package stored

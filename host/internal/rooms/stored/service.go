@@ -68,7 +68,15 @@ func (s *service) outgoing(q roomwire.LogRequest, payload []byte) layer.Outgoing
 }
 
 func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byte) (roomwire.LogAnswer, []byte, error) {
+	return s.callTracked(ctx, q, payload, nil)
+}
+
+// callTracked is call with a layer.Outgoing.Left for each try.
+func (s *service) callTracked(
+	ctx context.Context, q roomwire.LogRequest, payload []byte, left func(whole bool),
+) (roomwire.LogAnswer, []byte, error) {
 	out := s.outgoing(q, payload)
+	out.Left = left
 	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch || q.Do == roomwire.LogFind
 	if isRead {
 		out.Deadline = readTimeout
@@ -86,13 +94,35 @@ func (s *service) call(ctx context.Context, q roomwire.LogRequest, payload []byt
 		case err != nil: // the node detects a repeated write after it checks permissions, but before other checks
 			return answer, nil, inDoubt(err, maybe && (reason == roomwire.ReasonForbidden || reason == "read-only"))
 		case in != nil:
-			if payload, err = roomwire.ReadLogMessage(in.Body, &answer); err != nil {
-				return answer, nil, &layer.Error{Code: layer.UnsupportedPayload, To: s.room.Label, Maybe: true, Err: err}
-			}
-			s.note(answer)
-			return answer, payload, nil
+			return s.read(in)
 		}
 	}
+}
+
+// writeOnce is one try of a write. Its error has a reason if the node has refused the write.
+func (s *service) writeOnce(q roomwire.LogRequest, payload []byte, left func(whole bool)) (roomwire.LogAnswer, error) {
+	out := s.outgoing(q, payload)
+	out.Left = left
+	in, err := s.writes.Request(s.untilRepeat(), s.room.Port, out)()
+	if err != nil {
+		return roomwire.LogAnswer{}, s.room.Explain(err)
+	}
+	answer, _, err := s.read(in)
+	return answer, err
+}
+
+func (s *service) read(in *layer.Incoming) (answer roomwire.LogAnswer, payload []byte, err error) {
+	if payload, err = roomwire.ReadLogMessage(in.Body, &answer); err != nil {
+		return answer, nil, &layer.Error{Code: layer.UnsupportedPayload, To: s.room.Label, Maybe: true, Err: err}
+	}
+	s.note(answer)
+	return answer, payload, nil
+}
+
+func (s *service) untilRepeat() context.Context {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current
 }
 
 func (s *service) askInfo(ctx context.Context) error {
@@ -122,9 +152,7 @@ func (s *service) note(answer roomwire.LogAnswer) {
 
 // try sends the request once. It returns nil, nil if the caller should retry.
 func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*layer.Incoming, error) {
-	s.mu.Lock()
-	attempt, cancel := context.WithCancel(s.current)
-	s.mu.Unlock()
+	attempt, cancel := context.WithCancel(s.untilRepeat())
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	in, err := s.post(attempt, out, isRead)()

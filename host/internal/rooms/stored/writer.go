@@ -3,7 +3,6 @@ package stored
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -28,20 +27,33 @@ type pendingEntry struct {
 	call *appendCall
 }
 
-// A writer numbers a member's entries and uploads them to the node. Only one batch is in flight at a time; entries
-// added meanwhile go into the next batch.
+// An upload is a batch in flight.
+type upload struct {
+	first, end uint64 // the numbers of its entries, without end
+	follows    bool   // it was sent behind another one, and only once
+	left, done bool   // it has left the session's queue; it has its outcome
+	answer     roomwire.LogAnswer
+	err        error
+}
+
+// A writer numbers a member's entries and uploads them to the node. It sends a batch when the previous one has left the
+// session's queue, so entries share a batch while the link is busy. The node stores a batch that follows another only
+// behind that one. If it does not, the writer sends all again from there.
 type writer struct {
 	id        uint64
 	service   *service
 	envelopes envelopes
 	whole     bool
 	share     func(roomwire.LogBatch)
-	chain     appendChain // only send uses it
+	chain     appendChain // belongs to the upload that follows no other, and otherwise to monitor
 
-	monitor layer.Monitor
-	queue   []pendingEntry
-	first   uint64 // the number of the queue's first entry
-	bytes   int
+	monitor  layer.Monitor
+	queue    []pendingEntry
+	first    uint64 // the number of the queue's first entry
+	bytes    int
+	uploads  []*upload
+	failing  bool   // an upload has failed, so one goes alone until it is stored
+	doubtEnd uint64 // entries before this number may be stored, whatever the answer to their next upload
 }
 
 func (w *writer) pending() int {
@@ -50,15 +62,12 @@ func (w *writer) pending() int {
 	return len(w.queue)
 }
 
-// add queues entries, and starts the send goroutine if the queue was empty. It returns nil if too much is pending.
+// add queues entries. It returns nil if too much is pending.
 func (w *writer) add(values []Value) *appendCall {
 	w.monitor.Lock()
 	defer w.monitor.Unlock()
 	if w.bytes+len(w.queue)*entryOverhead > maxPending {
 		return nil
-	}
-	if len(w.queue) == 0 {
-		go w.send()
 	}
 	c := &appendCall{left: len(values), done: make(chan struct{})}
 	c.first = w.first + uint64(len(w.queue))
@@ -72,37 +81,87 @@ func (w *writer) add(values []Value) *appendCall {
 		}
 	}
 	w.share(b) // under the lock, so that batches are shared in order
+	w.sendNext()
 	return c
 }
 
-// send uploads batches until the queue is empty.
-func (w *writer) send() {
-	for more := true; more; {
-		// The node trims a log by whole batches, so a batch must be small compared with the log.
-		limit := min(batchBytes, w.service.info.Load().MaxBytes/4)
-		w.monitor.Lock()
-		q := roomwire.LogRequest{Do: roomwire.LogAppend, Writer: w.id, First: w.first, Whole: w.whole}
-		body := slices.Clone(w.queue[0].data)
-		n := 1
-		for ; n < len(w.queue) && len(body)+len(w.queue[n].data) <= limit; n++ {
-			body = append(body, w.queue[n].data...)
+// sendNext starts the next upload, if it is due. monitor is held.
+func (w *writer) sendNext() {
+	u := &upload{first: w.first, follows: len(w.uploads) > 0}
+	if u.follows {
+		previous := w.uploads[len(w.uploads)-1]
+		if !previous.left || w.failing || w.service.version.Load() < roomwire.LogVersionStreams {
+			return
 		}
-		w.monitor.Unlock()
-		err := w.chain.append(w.service, q, body, n)
-		w.monitor.Update(func() {
-			for _, e := range w.queue[:n] {
-				e.call.err = cmp.Or(e.call.err, err)
-				e.call.left--
-				if e.call.left == 0 {
-					close(e.call.done)
-				}
-			}
-			clear(w.queue[:n])
-			w.queue = w.queue[n:]
-			w.first += uint64(n)
-			w.bytes -= len(body)
-			more = len(w.queue) > 0
-		})
+		u.first = previous.end
+	}
+	u.end = u.first
+	// The node trims a log by whole batches, so a batch must be small compared with the log.
+	limit := min(batchBytes, w.service.info.Load().MaxBytes/4)
+	var body []byte
+	for _, e := range w.queue[u.first-w.first:] {
+		if len(body) > 0 && len(body)+len(e.data) > limit {
+			break
+		}
+		body = append(body, e.data...)
+		u.end++
+	}
+	if len(body) > 0 {
+		w.uploads = append(w.uploads, u)
+		go w.send(u, body)
+	}
+}
+
+func (w *writer) send(u *upload, body []byte) {
+	left := func(whole bool) {
+		if whole {
+			go w.monitor.Update(func() { // this is the loop, which must not wait for the lock
+				u.left = true
+				w.sendNext()
+			})
+		}
+	}
+	q := roomwire.LogRequest{Do: roomwire.LogAppend, Writer: w.id, First: u.first, Whole: w.whole}
+	if u.follows {
+		q.Do = roomwire.LogAppendNext
+		u.answer, u.err = w.service.writeOnce(q, body, left)
+	} else {
+		u.answer, u.err = w.chain.append(w.service, q, body, left)
+	}
+	w.monitor.Update(func() {
+		u.done = true
+		w.failing = u.err != nil || w.failing && len(w.uploads) > 1
+		for len(w.uploads) > 0 && w.uploads[0].done {
+			w.settleFirst()
+		}
+		w.sendNext()
+	})
+}
+
+// settleFirst applies the outcome of the first upload. monitor is held.
+func (w *writer) settleFirst() {
+	u := w.uploads[0]
+	if u.follows && u.err != nil {
+		if reason := layer.ErrorOf(u.err).Reason; reason == "" || reason == "unavailable" {
+			w.doubtEnd = max(w.doubtEnd, w.uploads[len(w.uploads)-1].end)
+		}
+		w.uploads = nil
+		return
+	}
+	w.uploads = w.uploads[1:]
+	if u.err == nil && w.envelopes.secret != nil {
+		w.chain.noteStored(u.end-1, u.answer)
+	}
+	for ; w.first < u.end; w.first++ {
+		e := w.queue[0]
+		w.queue[0] = pendingEntry{}
+		w.queue = w.queue[1:]
+		w.bytes -= len(e.data)
+		e.call.err = cmp.Or(e.call.err, inDoubt(u.err, u.err != nil && w.first < w.doubtEnd))
+		e.call.left--
+		if e.call.left == 0 {
+			close(e.call.done)
+		}
 	}
 }
 

@@ -123,6 +123,8 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 		return nil
 	} else if last >= b.First {
 		b, count = b.Skip(last+1-b.First), count-(last+1-b.First)
+	} else if last+1 < b.First && q.Do == roomwire.LogAppendNext {
+		return fmt.Errorf("%w: its next number is %d, not %d", ErrOutOfOrder, last+1, b.First)
 	}
 	if q.Create && l.end > 0 {
 		return ErrExists

@@ -31,6 +31,7 @@ var (
 	ErrBusy        = errors.New("too many snapshots of this log are being sent")
 	ErrNotErasable = errors.New("the log has a snapshot, which may contain any entry; replace that, or delete the log")
 	ErrNotAuthor   = errors.New("only an entry's verified user may erase it without the permission manage")
+	ErrOutOfOrder  = errors.New("the log lacks an earlier entry of this writer")
 	ErrOldNodes    = errors.New("erasing needs a newer release on every node")
 )
 

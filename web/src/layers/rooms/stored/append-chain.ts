@@ -2,7 +2,7 @@ import type { Bytes } from "../../../base/bytes.ts";
 import type { HyrouteError } from "../../../base/errors.ts";
 import { firstChainedWriter } from "./freshness.ts";
 import type { LogService, Request } from "./service.ts";
-import { type Envelopes, randomId, sized } from "./wire.ts";
+import { type Answer, type Envelopes, randomId, sized } from "./wire.ts";
 
 /** An append, without its entries. */
 export interface AppendRequest extends Request {
@@ -29,18 +29,23 @@ export class AppendChain {
   }
 
   /** Resolves when the entries are stored. */
-  async append(request: AppendRequest, entries: readonly Bytes[]): Promise<void> {
+  async append(request: AppendRequest, entries: readonly Bytes[], left: (whole: boolean) => void): Promise<Answer> {
     if (this.#stored > 0 && !this.#position) await this.#findPosition();
     try {
-      const { info, run, index } = await this.#service.call(...this.#encode(request, entries));
-      if (!this.#envelopes.sealed) return;
-      [this.#stored, this.#logId] = [request.first + entries.length - 1, info.id];
-      if (run) this.#position = { run, index };
+      return await this.#service.call(...this.#encode(request, entries), undefined, left);
     } catch (error) {
       if ((error as HyrouteError).reason !== "log-lost" || !this.#position) throw error;
       [this.#stored, this.#position] = [0, undefined];
-      await this.append(request, entries);
+      return this.append(request, entries, left);
     }
+  }
+
+  /** Records the answer that has confirmed the writer's entries up to a number. */
+  noteStored(number: number, { info, run, index }: Answer): void {
+    if (!this.#envelopes.sealed) return;
+    this.#stored = number;
+    this.#logId = info.id;
+    if (run) this.#position = { run, index };
   }
 
   /** One try, posted at once. */

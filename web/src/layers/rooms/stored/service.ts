@@ -20,7 +20,7 @@ const noPayload = new Uint8Array();
 const answerLane = "hyroute.log";
 
 export interface Request {
-  readonly do: "info" | "append" | "read" | "stop" | "fetch" | "find" | "snapshot" | "erase" | "delete" | "delete-permanently";
+  readonly do: "info" | "append" | "append-next" | "read" | "stop" | "fetch" | "find" | "snapshot" | "erase" | "delete" | "delete-permanently";
   readonly [field: string]: unknown;
 }
 
@@ -87,13 +87,13 @@ export class LogService {
   }
 
   /** One try, posted at once. */
-  post(request: Request, payload: Uint8Array, signal?: AbortSignal): Promise<Incoming> {
+  post(request: Request, payload: Uint8Array, options?: Pick<Outgoing, "signal" | "left">): Promise<Incoming> {
     return (isRead(request) ? this.#port : this.#writes).request({
       ...this.#outgoing(request, payload),
       lazy: true, // only the answer counts
       lane: request.do === "read" ? answerLane : undefined,
       deadline: isRead(request) ? readDeadline : requestDeadline,
-      signal,
+      ...options,
     });
   }
 
@@ -108,27 +108,41 @@ export class LogService {
     return { from: this.#from, to: this.address, value, relayOnly: true };
   }
 
-  /** Waits for the reply to a request that another service has posted. Undefined if that has failed or may be lost. */
+  /** Waits for the reply to one try. Undefined if that may be lost. */
   async adopt(posted: Promise<Incoming | undefined>): Promise<Answer | undefined> {
     const reply = await this.#unlessInterrupted(posted);
     return reply && this.#read(reply);
   }
 
-  /** Once `wanted` returns false, the call fails instead of trying again. */
-  async call(request: Request, payload: Uint8Array = noPayload, wanted = () => true): Promise<Answer> {
+  /** One try of a write. Undefined if the node has refused it. Throws if the outcome is unknown. */
+  async writeOnce(request: Request, payload: Uint8Array, left: Outgoing["left"]): Promise<Answer | undefined> {
     try {
-      return await this.#repeat(request, payload, wanted);
+      const answer = await this.adopt(this.post(request, payload, { left }));
+      if (!answer) throw new HyrouteError("aborted", "nobody waits for the answer");
+      this.#progressed();
+      return answer;
+    } catch (cause) {
+      const { reason } = roomError(this.#room.room, cause as HyrouteError);
+      if (!reason || reason === "unavailable") throw cause;
+      return undefined;
+    }
+  }
+
+  /** Once `wanted` returns false, the call fails instead of trying again. */
+  async call(request: Request, payload: Uint8Array = noPayload, wanted = () => true, left?: Outgoing["left"]): Promise<Answer> {
+    try {
+      return await this.#repeat(request, payload, wanted, left);
     } finally {
       if (payload.length > 0 || (isRead(request) && !request.wait)) this.#progressed();
     }
   }
 
-  async #repeat(request: Request, payload: Uint8Array, wanted: () => boolean): Promise<Answer> {
+  async #repeat(request: Request, payload: Uint8Array, wanted: () => boolean, left: Outgoing["left"]): Promise<Answer> {
     for (let maybe = false; ; maybe = true) {
       if (this.stopped) throw maybe ? inDoubt(this.stopped) : this.stopped;
       if (!wanted()) throw new HyrouteError("aborted", "nobody waits for the answer");
       try {
-        const reply = await this.#unlessInterrupted(this.post(request, payload));
+        const reply = await this.#unlessInterrupted(this.post(request, payload, { left }));
         if (reply) return this.#read(reply);
       } catch (cause) {
         const error = this.#finalError(request, cause);
@@ -183,6 +197,6 @@ function isRead(request: Request): boolean {
   return request.do === "read" || request.do === "fetch" || request.do === "find";
 }
 
-function inDoubt({ code, message, reason, cause }: HyrouteError): HyrouteError {
+export function inDoubt({ code, message, reason, cause }: HyrouteError): HyrouteError {
   return new HyrouteError(code, message, { reason, cause, maybe: true });
 }

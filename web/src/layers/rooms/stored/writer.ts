@@ -1,8 +1,9 @@
 import type { Bytes } from "../../../base/bytes.ts";
+import type { HyrouteError } from "../../../base/errors.ts";
 import { AppendChain, type AppendRequest } from "./append-chain.ts";
-import type { LogService } from "./service.ts";
+import { inDoubt, type LogService } from "./service.ts";
 import type { AppendTerms } from "./types.ts";
-import { type Batch, type Envelopes, entryId, maxEntry } from "./wire.ts";
+import { type Batch, type Envelopes, entryId, maxEntry, sized, streamsVersion, type Answer } from "./wire.ts";
 
 const maxPending = 32 << 20;
 const entryOverhead = 128;
@@ -17,7 +18,24 @@ interface Append {
   reject(error: unknown): void;
 }
 
-/** Numbers a member's entries, and has the node store them. One batch is in flight, so the rest share the next. */
+/** A batch in flight. */
+interface Upload {
+  /** The number after its last entry. */
+  readonly end: number;
+  /** It was sent behind another one, and only once. */
+  readonly follows: boolean;
+  /** It has left the session's queue. */
+  left?: boolean;
+  done?: boolean;
+  answer?: Answer | undefined;
+  error?: HyrouteError;
+}
+
+/**
+ * Numbers a member's entries, and has the node store them. It sends a batch when the previous one has left the session's
+ * queue, so entries share a batch while the link is busy. The node stores a batch that follows another only behind that
+ * one. If it does not, the writer sends all again from there.
+ */
 export class Writer {
   readonly id: number;
   readonly #chain: AppendChain;
@@ -30,7 +48,11 @@ export class Writer {
   #unnumbered: Append[] = [];
   #first = 1;
   #bytes = 0;
-  #sending = false;
+  #uploads: Upload[] = [];
+  // An upload has failed, so one goes alone until it is stored.
+  #failing = false;
+  // Entries before this number may be stored, whatever the answer to their next upload.
+  #doubtEnd = 0;
 
   constructor(service: LogService, envelopes: Envelopes, whole: boolean, share: (batch: Batch) => void) {
     this.#chain = new AppendChain(service, envelopes);
@@ -77,7 +99,7 @@ export class Writer {
   /** Posts as much as one request can hold, for a page that cannot wait for answers. */
   sendAll(): void {
     this.#advance();
-    if (this.#numbered.length > 0) this.#chain.post(this.#request(), this.#take(maxEntry)).catch(() => undefined);
+    if (this.#numbered.length > 0) this.#chain.post(this.#request(this.#first), this.#take(this.#first, maxEntry)).catch(() => undefined);
   }
 
   /** The service has stopped. Calls that were not awaited must not become unhandled rejections. */
@@ -98,40 +120,69 @@ export class Writer {
     });
     if (entries.length === 0) return;
     this.#share({ writer: this.id, first, user: undefined, entries });
-    if (!this.#sending) void this.#send();
+    this.#sendNext();
   }
 
-  async #send(): Promise<void> {
-    this.#sending = true;
-    while (this.#numbered.length > 0) {
-      // A log that is trimmed loses whole batches, so they must be a small part of it.
-      // Terms apply to a whole request.
-      const alone = this.#numbered.some(({ terms }) => terms);
-      const entries = this.#take(alone ? 0 : Math.min(batchBytes, this.#service.info!.maxBytes / 4));
-      let failure: unknown;
-      await this.#chain.append(this.#request(), entries).catch((error) => {
-        failure = error;
-      });
-      for (const { bytes, resolve, reject } of this.#numbered.splice(0, entries.length)) {
-        this.#bytes -= bytes!.length;
-        if (failure) reject(failure);
-        else resolve(entryId(this.id, this.#first));
-        this.#first++;
-      }
+  #sendNext(): void {
+    const { version, info, stopped } = this.#service;
+    const previous = this.#uploads.at(-1);
+    const first = previous?.end ?? this.#first;
+    if (first === this.#first + this.#numbered.length) return;
+    if (previous && (!previous.left || this.#failing || stopped || version < streamsVersion)) return;
+    // A log that is trimmed loses whole batches, so they must be a small part of it.
+    // Terms apply to a whole request.
+    const alone = this.#numbered.some(({ terms }) => terms);
+    const entries = this.#take(first, alone ? 0 : Math.min(batchBytes, info!.maxBytes / 4));
+    const upload = { end: first + entries.length, follows: !!previous };
+    this.#uploads.push(upload);
+    void this.#send(upload, this.#request(first), entries);
+  }
+
+  async #send(upload: Upload, request: AppendRequest, entries: Bytes[]): Promise<void> {
+    const left = (whole: boolean): void => {
+      upload.left ||= whole;
+      queueMicrotask(() => this.#sendNext());
+    };
+    try {
+      upload.answer = await (upload.follows
+        ? this.#service.writeOnce({ ...request, do: "append-next" }, sized(entries), left)
+        : this.#chain.append(request, entries, left));
+    } catch (error) {
+      upload.error = error as HyrouteError;
     }
-    this.#sending = false;
+    upload.done = true;
+    this.#failing = !upload.answer || (this.#failing && this.#uploads.length > 1);
+    while (this.#uploads[0]?.done) this.#settleFirst();
+    this.#sendNext();
   }
 
-  #request(): AppendRequest {
-    const { terms } = this.#numbered[0]!;
-    return { do: "append", writer: this.id, first: this.#first, whole: this.#whole || undefined, ...terms };
+  #settleFirst(): void {
+    const { end, follows, answer, error } = this.#uploads[0]!;
+    if (follows && !answer) {
+      if (error) this.#doubtEnd = Math.max(this.#doubtEnd, this.#uploads.at(-1)!.end);
+      this.#uploads = [];
+      return;
+    }
+    this.#uploads.shift();
+    if (answer) this.#chain.noteStored(end - 1, answer);
+    for (const { bytes, resolve, reject } of this.#numbered.splice(0, end - this.#first)) {
+      this.#bytes -= bytes!.length;
+      if (error) reject(this.#first < this.#doubtEnd ? inDoubt(error) : error);
+      else resolve(entryId(this.id, this.#first));
+      this.#first++;
+    }
   }
 
-  /** The first entries up to a size, and at least one. */
-  #take(limit: number): Bytes[] {
+  #request(first: number): AppendRequest {
+    const { terms } = this.#numbered[first - this.#first]!;
+    return { do: "append", writer: this.id, first, whole: this.#whole || undefined, ...terms };
+  }
+
+  /** The entries from a number up to a size, and at least one. */
+  #take(first: number, limit: number): Bytes[] {
     const entries: Bytes[] = [];
     let size = 0;
-    for (const { bytes } of this.#numbered) {
+    for (const { bytes } of this.#numbered.slice(first - this.#first)) {
       size += bytes!.length + 4;
       if (size > limit && entries.length > 0) break;
       entries.push(bytes!);
