@@ -114,7 +114,11 @@ export class Flow {
       left(whole);
       message.left?.(whole);
     };
-    const result = post({ ...message, lane: this.#lane > 0 ? `hyroute.upload-${this.#lane}` : undefined, left: tellAll });
+    const result = post({
+      ...message,
+      lane: this.#lane > 0 ? `hyroute.upload-${this.#lane}` : undefined,
+      left: tellAll,
+    });
     result.then(
       () => settled(false),
       () => settled(true),

@@ -12,7 +12,17 @@ import { type LogService, type ReadAhead, type ReadRequest, readRequest } from "
 import { sizeOf } from "./sharing.ts";
 import type { RoomLogEntry, RoomLogItem } from "./types.ts";
 import { type Boundary, boundaries, boundaryOf, logStart, type Window } from "./window.ts";
-import { type Answer, type Batch, type Envelopes, entryId, kinds, type LogRecord, readRecords, historyVersion, streamsVersion } from "./wire.ts";
+import {
+  type Answer,
+  type Batch,
+  type Envelopes,
+  entryId,
+  historyVersion,
+  kinds,
+  type LogRecord,
+  readRecords,
+  streamsVersion,
+} from "./wire.ts";
 
 // compat(0.6.0): between polls, while the members' own entries come first anyway.
 const idlePause = 500;
@@ -216,7 +226,8 @@ export class LogReader {
     }
     this.#fetching = false;
     this.#fetched = undefined;
-    if (known && this.#cursor.index === end && version < streamsVersion) this.#endPause = port.after(idlePause, () => this.#stopPause());
+    if (known && this.#cursor.index === end && version < streamsVersion)
+      this.#endPause = port.after(idlePause, () => this.#stopPause());
   }
 
   /** Takes from the first answer where the reader starts and ends. */

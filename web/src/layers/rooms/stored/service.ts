@@ -20,7 +20,18 @@ const noPayload = new Uint8Array();
 const answerLane = "hyroute.log";
 
 export interface Request {
-  readonly do: "info" | "append" | "append-next" | "read" | "stop" | "fetch" | "find" | "snapshot" | "erase" | "delete" | "delete-permanently";
+  readonly do:
+    | "info"
+    | "append"
+    | "append-next"
+    | "read"
+    | "stop"
+    | "fetch"
+    | "find"
+    | "snapshot"
+    | "erase"
+    | "delete"
+    | "delete-permanently";
   readonly [field: string]: unknown;
 }
 
@@ -129,7 +140,12 @@ export class LogService {
   }
 
   /** Once `wanted` returns false, the call fails instead of trying again. */
-  async call(request: Request, payload: Uint8Array = noPayload, wanted = () => true, left?: Outgoing["left"]): Promise<Answer> {
+  async call(
+    request: Request,
+    payload: Uint8Array = noPayload,
+    wanted = () => true,
+    left?: Outgoing["left"],
+  ): Promise<Answer> {
     try {
       return await this.#repeat(request, payload, wanted, left);
     } finally {

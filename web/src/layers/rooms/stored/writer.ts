@@ -3,7 +3,7 @@ import type { HyrouteError } from "../../../base/errors.ts";
 import { AppendChain, type AppendRequest } from "./append-chain.ts";
 import { inDoubt, type LogService } from "./service.ts";
 import type { AppendTerms } from "./types.ts";
-import { type Batch, type Envelopes, entryId, maxEntry, sized, streamsVersion, type Answer } from "./wire.ts";
+import { type Answer, type Batch, type Envelopes, entryId, maxEntry, sized, streamsVersion } from "./wire.ts";
 
 const maxPending = 32 << 20;
 const entryOverhead = 128;
@@ -99,7 +99,8 @@ export class Writer {
   /** Posts as much as one request can hold, for a page that cannot wait for answers. */
   sendAll(): void {
     this.#advance();
-    if (this.#numbered.length > 0) this.#chain.post(this.#request(this.#first), this.#take(this.#first, maxEntry)).catch(() => undefined);
+    if (this.#numbered.length > 0)
+      this.#chain.post(this.#request(this.#first), this.#take(this.#first, maxEntry)).catch(() => undefined);
   }
 
   /** The service has stopped. Calls that were not awaited must not become unhandled rejections. */
