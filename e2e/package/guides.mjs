@@ -5,7 +5,7 @@ import { freePort, hyroute, Node } from "../../internal/testbed/launcher.mjs";
 import { folder, pack, root, run } from "./workspace.mjs";
 
 /** A code block is a file if its first line is a comment with the file's name. */
-const fileBlock = /^```\w+\n(?:\/\/|#) ([\w/-]+\.\w+)\n(.*?)^```/gms;
+const fileBlock = /^```\w+\n(?:\/\/|#) ([\w./-]+\.\w+)\n(.*?)^```/gms;
 
 export const secret = { JWT_SECRET: "a secret that only the tests of the guides use" };
 Object.assign(process.env, secret); // for nodes, and for the examples that a test imports

@@ -39,7 +39,9 @@ for (const [name, env] of Object.entries({ "the installed Go": {}, "Go 1.27": { 
     await run(repository, ["make", "dist"], env);
     const dist = join(repository, "dist");
     const tarball = readdirSync(dist).find((file) => file.endsWith(".tgz"));
-    const { address } = await exchangeThrough(t, join(dist, "hyroute"), await install(name, join(dist, tarball)));
+    const server = readdirSync(join(dist, "server")).filter((file) => file.endsWith(".tgz"));
+    const project = await install(name, join(dist, tarball), ...server.map((file) => join(dist, "server", file)));
+    const { address } = await exchangeThrough(t, join(project, "node_modules/.bin/hyroute"), project);
     assert.match(await (await fetch(`http://${address}/`)).text(), /<title>hyroute/);
   });
 }

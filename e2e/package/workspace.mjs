@@ -68,11 +68,19 @@ export async function pack() {
  * @param {string[]} others Further packages, as GOOS/GOARCH=BINARY.
  */
 export async function packServer(others = []) {
-  const destination = folder("server packages");
+  const destination = mkdtempSync(join(workspace, "server-"));
+  const binary = process.env.SHORT ? writeLauncher() : hyroute;
   const platform = (await run(root, ["go", "env", "GOOS", "GOARCH"])).replace("\n", "/");
-  await run(root, [process.execPath, "web/server/pack.mjs", destination, `${platform}=${hyroute}`, ...others]);
+  await run(root, [process.execPath, "web/server/pack.mjs", destination, `${platform}=${binary}`, ...others]);
   const tarballs = readdirSync(destination).filter((name) => name.endsWith(".tgz"));
   return tarballs.map((name) => join(destination, name));
+}
+
+/** Writes a script that runs the built binary, which itself takes long to compress. */
+function writeLauncher() {
+  const path = join(workspace, "launcher");
+  writeFileSync(path, `#!/bin/sh\nexec "${hyroute}" "$@"\n`);
+  return path;
 }
 
 /** Makes a project from app/ and runs `npm install` in it with these arguments. */

@@ -46,7 +46,7 @@ export function browserWithExtension(extension, profile) {
   return chromium.launchPersistentContext(profile, options);
 }
 
-function launchOptions(more, without) {
+export function launchOptions(more, without) {
   return {
     executablePath: process.env["CHROMIUM"] || executable(),
     chromiumSandbox: process.getuid?.() !== 0,

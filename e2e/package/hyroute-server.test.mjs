@@ -1,0 +1,87 @@
+// Installs hyroute-server in each way that docs/install.md gives, and runs the programs of docs/testing.md.
+import assert from "node:assert/strict";
+import { readFileSync, symlinkSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { test } from "node:test";
+import { launchOptions } from "../../web/test/real/chromium.mjs";
+import { serve } from "../../web/test/real/serve.mjs";
+import { writeExamples } from "./guides.mjs";
+import { startRegistry } from "./registry.mjs";
+import { folder, install, pack, packServer, root, run, slow, tools, writeFiles } from "./workspace.mjs";
+
+const binaryPackage = `hyroute-server-${process.platform}-${process.arch}`;
+// No test may download the other platform's package, so any file can stand for its binary.
+const tarballs = await packServer([`windows/arm64=${join(root, "LICENSE")}`]);
+const binary = tarballs.find((path) => path.includes(binaryPackage));
+const server = tarballs.find((path) => /hyroute-server-\d/.test(path));
+const noRegistry = join(dirname(server), "no-registry", basename(server));
+const installedBinary = { HYROUTE: "" };
+
+const installers = {
+  npm: ["npm", "install", "--no-audit", "--no-fund", "--no-update-notifier", "--cache=cache"],
+  pnpm: [join(tools, ".bin/pnpm"), "add", "--config.update-notifier=false", "--store-dir=store", "--cache-dir=cache"],
+};
+
+/** Installs packages in an empty folder, and runs the command. Returns the requests to the registry. */
+async function installAndRun(t, installer, packages) {
+  const registry = await startRegistry(t, tarballs);
+  const project = folder(t.name);
+  writeFiles(project, { "package.json": "{}" });
+  await run(project, [...installer, "--ignore-scripts", `--registry=${registry.url}`, ...packages]);
+  assert.match(await run(project, ["node_modules/.bin/hyroute", "serve", "--check"], installedBinary), /is valid/);
+  return registry.requests;
+}
+
+for (const [name, installer] of Object.entries(installers)) {
+  const options = name === "npm" ? {} : slow;
+
+  test(`${name} gets only this platform's binary from a registry`, options, async (t) => {
+    const requests = await installAndRun(t, installer, ["hyroute-server"]);
+    const downloads = requests.filter((path) => path.endsWith(".tgz")).map((path) => path.split("/")[1]);
+    assert.deepEqual(downloads.sort(), ["hyroute-server", binaryPackage]);
+  });
+
+  test(`${name} installs a release's files without asking a registry`, options, async (t) => {
+    assert.deepEqual(await installAndRun(t, installer, [binary, noRegistry]), []);
+  });
+}
+
+test("npm installs the files of make dist without asking a registry", slow, async (t) => {
+  assert.deepEqual(await installAndRun(t, installers.npm, await packServer()), []);
+});
+
+test("the programs of docs/testing.md", async (t) => {
+  const project = await install("testing", "--ignore-scripts", await pack(), binary, noRegistry);
+  for (const name of ["vitest", "@playwright"]) symlinkSync(join(tools, name), join(project, "node_modules", name));
+  const [, chat] = /^```html\n(.*?)^```/ms.exec(readFileSync(join(root, "docs/getting-started.md"), "utf8"));
+  const files = { "/": { type: "text/html", body: chat } };
+  for (const [name, type] of Object.entries({ "hyroute.js": "text/javascript", "hyroute.wasm": "application/wasm" })) {
+    const path = `/node_modules/hyroute/dist/${name}`;
+    files[path] = { type, body: readFileSync(join(project, path)) };
+  }
+  const site = await serve(files);
+  t.after(() => site.close());
+  writeExamples(project, ["testing.md"], { 3000: new URL(site.url).port });
+  const timeout = 120_000;
+
+  await t.test("Vitest", async () => {
+    const command = [join(tools, ".bin/vitest"), "run", `--testTimeout=${timeout}`, "login.test.js"];
+    assert.match(await run(project, command, installedBinary), /1 passed/);
+  });
+
+  await t.test("node:test", async () => {
+    assert.match(await run(project, [process.execPath, "--test", "outage.test.mjs"], installedBinary), /pass 1/);
+  });
+
+  await t.test("Playwright", async () => {
+    const config = { timeout, expect: { timeout }, use: { launchOptions: launchOptions([], []) } };
+    writeFiles(project, { "playwright.config.js": `export default ${JSON.stringify(config)};` });
+    const command = [join(tools, ".bin/playwright"), "test", "chat.spec.js"];
+    assert.match(await run(project, command, installedBinary), /1 passed/);
+  });
+
+  await t.test("Go", async () => {
+    const command = ["go", "test", "-trimpath", "-vet=off", "-v", join(project, "jobs_test.go")];
+    assert.match(await run(root, command), /PASS: TestSubmit/);
+  });
+});

@@ -1,0 +1,146 @@
+// The API and the command of hyroute-server. e2e/package tests its installation.
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { hyroute, Program } from "../../../internal/testbed/launcher.mjs";
+import { until } from "../../../internal/testbed/until.mjs";
+import { startNode } from "../../server/dist/index.js";
+
+process.env.HYROUTE = hyroute;
+const api = new URL("../../server/dist/index.js", import.meta.url);
+const command = fileURLToPath(new URL("command.js", api));
+
+/** @param {import("node:test").TestContext} t */
+function temporaryFolder(t) {
+  const path = mkdtempSync(join(tmpdir(), "start node "));
+  t.after(() => rmSync(path, { recursive: true, force: true }));
+  return path;
+}
+
+/** @type {(url: string, token?: string) => Promise<number>} */
+async function status(url, token = "") {
+  const response = await fetch(url, { headers: { authorization: `Bearer ${token}`, connection: "close" } });
+  await response.arrayBuffer();
+  return response.status;
+}
+
+test("a node is ready at once, and returns on the same ports", async (t) => {
+  const node = await startNode({ flags: ["--metrics", "127.0.0.1:0"] });
+  t.after(node.stop);
+  const urls = [`${node.httpUrl}/readyz`, `http://127.0.0.1:${node.ports.metrics}/metrics`];
+  for (const end of [node.kill, node.stop]) {
+    for (const url of urls) assert.equal(await status(url), 200);
+    await end();
+    for (const url of urls) await assert.rejects(status(url));
+    await node.restart();
+  }
+  await Promise.all([node.kill(), node.restart(), node.restart()]);
+  for (const url of urls) assert.equal(await status(url), 200);
+});
+
+test("the node accepts the tokens of its configuration", async (t) => {
+  const secret = `\${SECRET}`;
+  const env = { SECRET: "s".repeat(64) };
+  const odd = { secret: '"#: \\ é😀\t'.repeat(8) };
+  for (const jwt of [{}, odd, { secret: [secret], algorithm: "HS512", audience: "app", issuer: "https://a.example" }]) {
+    const node = await startNode({ config: { api: true, auth: { jwt } }, env });
+    t.after(node.stop);
+    const claims = { sub: "alice", rights: [{ pattern: "#", browse: true, manage: true }] };
+    assert.equal(await status(`${node.httpUrl}/api/v1/rooms`, node.token(claims)), 200);
+    assert.equal(await status(`${node.httpUrl}/api/v1/rooms`, node.token({ ...claims, exp: 1 })), 401);
+  }
+});
+
+test("a mistake is named", async (t) => {
+  await assert.rejects(startNode({ config: { limitz: {} } }), /limitz/);
+  await assert.rejects(startNode({ config: "missing.yaml" }), /missing.yaml/);
+  await assert.rejects(startNode({ flags: ["--nonsense"] }), /unknown flag: --nonsense/);
+  await assert.rejects(startNode({ dataDir: "data" }), /unknown option "dataDir"/);
+  await assert.rejects(startNode({ flags: "--api" }), /flags must be an array/);
+  await assert.rejects(startNode({ data: true, flags: ["--data=other"] }), /not both/);
+  const node = await startNode({ data: true });
+  t.after(node.stop);
+  await assert.rejects(startNode({ port: node.port }), /in use/);
+  assert.throws(() => node.token({ sub: "alice" }), /auth.jwt.secret/);
+  await node.stop();
+  await assert.rejects(node.restart(), /deleted the temporary data folder/);
+});
+
+test("a node takes no data folder from the shell", async (t) => {
+  process.env.HYROUTE_DATA = temporaryFolder(t);
+  t.after(() => delete process.env.HYROUTE_DATA);
+  const node = await startNode();
+  await node.stop();
+  assert.deepEqual(readdirSync(process.env.HYROUTE_DATA), []);
+});
+
+test("the command passes on signals and the exit code", async (t) => {
+  const serve = new Program([process.execPath, command, "serve", "--listen=127.0.0.1:0"], { ready: /ws:/ });
+  t.after(() => serve.stop());
+  await serve.start();
+  serve.child.kill("SIGHUP");
+  await serve.prints(/the configuration (stays|was read)/);
+  await serve.stop("SIGTERM");
+  assert.deepEqual(await serve.ended, [0, null]);
+
+  const run = (HYROUTE) => promisify(execFile)(process.execPath, [command, "--nonsense"], { env: { HYROUTE } });
+  await assert.rejects(run(hyroute), { code: 2 });
+  await assert.rejects(run(""), { code: 1, stderr: /no binary for .*`go build .* HYROUTE/ });
+  await assert.rejects(run("/missing"), { code: 1, stderr: /cannot run the binary .*\/missing/ });
+});
+
+/** Counts the processes that run in this folder. @param {string} folder */
+function countProcesses(folder) {
+  const runsInFolder = (pid) => {
+    try {
+      return readlinkSync(`/proc/${pid}/cwd`) === realpathSync(folder);
+    } catch {
+      return false; // it has ended, or is another user's
+    }
+  };
+  return readdirSync("/proc").filter(runsInFolder).length;
+}
+
+for (const ending of ["end without stop()", "are killed"]) {
+  test(`twenty test files that ${ending} leave nothing behind`, { skip: process.platform !== "linux" }, async (t) => {
+    const count = 20;
+    const project = temporaryFolder(t);
+    const TMPDIR = join(project, "tmp");
+    mkdirSync(TMPDIR);
+    // Each file lives for as long as its connection to this server.
+    const sockets = [];
+    const server = createServer((socket) => sockets.push(socket));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const disconnect = () => sockets.map((socket) => socket.destroy());
+    t.after(() => server.close());
+    t.after(disconnect);
+    const source = `
+      import { connect } from "node:net";
+      import { startNode } from "${api}";
+      await startNode({ config: { api: true } });
+      connect(${server.address().port}, "127.0.0.1");`;
+    for (let i = 0; i < count; i++) writeFileSync(join(project, `${i}.test.mjs`), source);
+
+    const options = { cwd: project, env: { TMPDIR, HYROUTE: hyroute }, detached: true, stdio: "ignore" };
+    const runner = spawn(process.execPath, ["--test", `--test-concurrency=${count}`], options);
+    const exited = once(runner, "exit");
+    await Promise.race([exited, until(server, "connection", () => sockets.length === count)]);
+    assert.equal(readdirSync(TMPDIR).length, count);
+    assert.equal(countProcesses(project), 1 + 3 * count);
+
+    if (ending === "are killed") process.kill(-runner.pid, "SIGKILL");
+    else disconnect();
+    assert.deepEqual(await exited, ending === "are killed" ? [null, "SIGKILL"] : [0, null]);
+    // The end of a process that is not a child causes no event.
+    while (countProcesses(project) > 0) await delay(100, undefined, { signal: t.signal });
+    assert.deepEqual(readdirSync(TMPDIR), []);
+  });
+}
