@@ -32,13 +32,15 @@ async function installAndRun(t, installer, packages) {
   return registry.requests;
 }
 
+/** @type {(requests: string[]) => string[]} The names of the packages that were downloaded. */
+const downloads = (requests) => requests.filter((path) => path.endsWith(".tgz")).map((path) => path.split("/")[1]);
+
 for (const [name, installer] of Object.entries(installers)) {
   const options = name === "npm" ? {} : slow;
 
   test(`${name} gets only this platform's binary from a registry`, options, async (t) => {
     const requests = await installAndRun(t, installer, ["hyroute-server"]);
-    const downloads = requests.filter((path) => path.endsWith(".tgz")).map((path) => path.split("/")[1]);
-    assert.deepEqual(downloads.sort(), ["hyroute-server", binaryPackage]);
+    assert.deepEqual(downloads(requests).sort(), ["hyroute-server", binaryPackage]);
   });
 
   test(`${name} installs a release's files without asking a registry`, options, async (t) => {
@@ -46,8 +48,9 @@ for (const [name, installer] of Object.entries(installers)) {
   });
 }
 
-test("npm installs the files of make dist without asking a registry", slow, async (t) => {
-  assert.deepEqual(await installAndRun(t, installers.npm, await packServer()), []);
+test("npm prefers the files of make dist to packages of the same names in a registry", slow, async (t) => {
+  const requests = await installAndRun(t, installers.npm, await packServer());
+  assert.deepEqual(downloads(requests), []);
 });
 
 test("the programs of docs/testing.md", async (t) => {

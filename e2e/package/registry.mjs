@@ -1,4 +1,5 @@
 // An npm registry on loopback, which serves given tarballs and records what it is asked.
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -26,9 +27,11 @@ export async function startRegistry(t, tarballs) {
     const manifest = JSON.parse(await run(workspace, ["tar", "-xzOf", tarball, "package/package.json"]));
     const { name, version } = manifest;
     const path = `/${name}/-/${name}-${version}.tgz`;
-    const versions = { [version]: { ...manifest, dist: { tarball: url + path } } };
+    const content = readFileSync(tarball);
+    const integrity = `sha512-${createHash("sha512").update(content).digest("base64")}`;
+    const versions = { [version]: { ...manifest, dist: { tarball: url + path, integrity } } };
     files.set(`/${name}`, JSON.stringify({ name, versions, "dist-tags": { latest: version } }));
-    files.set(path, readFileSync(tarball));
+    files.set(path, content);
   }
   return { url, requests };
 }

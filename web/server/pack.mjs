@@ -67,6 +67,6 @@ const [destination, ...binaries] = process.argv.slice(2);
 if (!destination) throw new Error("usage: node pack.mjs FOLDER GOOS/GOARCH=BINARY...");
 const names = binaries.map((argument) => packBinary(destination, argument));
 packServer(destination, names);
-// npm asks the registry for each dependency that it was not given as a file, and pnpm for all. A stranger may own those
+// npm takes each dependency that it was not given as a file from the registry, and pnpm all. A stranger may own those
 // names there, so this copy names none, and finds the binary that is installed beside it.
 packServer(join(destination, "no-registry"), []);
