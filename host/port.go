@@ -181,13 +181,13 @@ func (p *port) HasRulesFor(service string) bool {
 	return p.addressRules.Load()
 }
 
-// usePolicy records what the new policy restricts. The layers are notified with layer.Reset if it has address rules, or
-// ends the feeds on the socket.
+// usePolicy records what the new policy restricts. The layers are notified with layer.Recheck if it has address rules,
+// or ends or allows the feeds on the socket.
 func (p *port) usePolicy(rules string) {
 	p.addressRules.Store(hasAddressRules(rules))
 	hadPolicy := p.feeds.hasPolicy.Swap(rules != "")
-	if p.addressRules.Load() || rules != "" && !hadPolicy {
-		p.changed(layer.Reset)
+	if p.addressRules.Load() || hadPolicy != (rules != "") {
+		p.changed(layer.Recheck)
 	}
 }
 

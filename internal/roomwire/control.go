@@ -60,7 +60,8 @@ const MaxRemoved = 32
 // A Request goes from a member to the node.
 type Request struct {
 	Do string `json:"do"`
-	// ID is, in Prove, the member that may use the sender's address, and in Remove, the member to remove.
+	// ID is, in Prove, the member that may use the sender's address, and in Remove, the member to remove. In
+	// Sync, it is a member that does not take the sender's packets.
 	ID      string          `json:"id,omitempty"`
 	Version int             `json:"version,omitempty"`
 	Room    string          `json:"room,omitempty"`
@@ -72,6 +73,7 @@ type Request struct {
 	Lost    bool            `json:"lost,omitempty"`    // Leave: some messages could not be sent
 	Last    uint64          `json:"last,omitempty"`    // Leave: Lost is ignored if the node has this batch
 	Lazy    bool            `json:"lazy,omitempty"`    // Join: the node may delay Progress events
+	Quiet   bool            `json:"quiet,omitempty"`   // Join: the member does not poll a node that gives notices
 	Movable bool            `json:"movable,omitempty"` // Join: the member follows Answer.Service and the Moved event
 	Forward bool            `json:"forward,omitempty"` // Join: the member understands Answer.Joined
 	Socket  string          `json:"socket,omitempty"`  // Join, Sync: how the member takes its feed on the socket

@@ -108,7 +108,7 @@ const (
 	Up      Change = "up"      // the node has accepted the runtime
 	Down    Change = "down"    // the connection to the node has ended
 	Reset   Change = "reset"   // a peer or a service disconnected, reconnected or restarted
-	Recheck Change = "recheck" // the node says that its services may have lost state of this runtime
+	Recheck Change = "recheck" // the node's services may have lost state of this runtime, or its policy has changed
 )
 
 // NeedsCheck reports whether a layer must check its state at the node's services. That takes a new request, which it

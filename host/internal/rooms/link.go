@@ -9,7 +9,8 @@ import (
 
 // Messages that are sent while the window is full share the next packet.
 const (
-	maxPackets        = 8
+	minWindow         = 8 // packets
+	packetInterval    = 20 * time.Millisecond
 	maxBytes          = 2 << 20
 	firstRetry        = 25 * time.Millisecond
 	longestRetry      = time.Second
@@ -17,6 +18,15 @@ const (
 )
 
 const directPath = "direct"
+
+// packetWindow returns how many packets a link may have in flight. It allows one for each packetInterval of the round
+// trip, unless the socket has a backlog, which fewer and larger packets reduce.
+func packetWindow(port layer.Port) int {
+	if layer.TimeLeft(port, time.Time{}, 0) > 0 {
+		return minWindow
+	}
+	return minWindow + int(port.Progress().RoundTrip/packetInterval)
+}
 
 // A link sends the batches of the sendLog to one member, or to the node. After any failure it resends from the last
 // acknowledged batch (go-back-N).
@@ -34,7 +44,7 @@ type link struct {
 	acknowledged uint64
 
 	packets, bytes int           // in flight
-	lazyPackets    int           // packets in flight that nobody waits for; they do not count against maxPackets
+	lazyPackets    int           // packets in flight that nobody waits for; they do not count against the window
 	request        *Transmission // the latest request, until it is answered
 	// oneWay: the receiver has accepted a packet and offered one-way mode, in which the session's acknowledgements
 	// replace answers.
@@ -56,8 +66,8 @@ func (l *link) settled() uint64 {
 
 // next returns the next packet that the window allows, or nil. The first one may be empty, so that a direct
 // connection is set up before the first message.
-func (l *link) next(maxMessages int) *Transmission {
-	if l.paused || l.packets-l.lazyPackets >= maxPackets || l.bytes >= maxBytes || l.unsure && l.packets > 0 {
+func (l *link) next(window, maxMessages int) *Transmission {
+	if l.paused || l.packets-l.lazyPackets >= window || l.bytes >= maxBytes || l.unsure && l.packets > 0 {
 		return nil
 	}
 	due := !l.greeted || l.hurried || l.unsure

@@ -27,7 +27,8 @@ func (s packetSender) run() {
 			return
 		}
 		var packets []*Transmission
-		s.monitor.Update(func() { packets = s.state.Publisher.Poll() })
+		window := packetWindow(s.port)
+		s.monitor.Update(func() { packets = s.state.Publisher.Poll(window) })
 		service, _ := s.locator.current()
 		for _, t := range packets {
 			s.send(t, service)
@@ -61,6 +62,9 @@ func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error)
 		s.complain(err)
 	}
 	s.monitor.Unlock()
+	if delay > 0 && t.To != "" && layer.ErrorOf(err).Code == layer.Expired {
+		go s.registration.reportSilent(t.To)
+	}
 	if delay > 0 {
 		s.port.After(delay, func() {
 			s.monitor.Update(t.Resume)

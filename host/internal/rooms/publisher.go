@@ -139,10 +139,11 @@ func (p *Publisher) progress() uint64 {
 	return p.log.reached + delivered
 }
 
-// Poll drops the batches that all members have, and returns the packets to send now, in order.
-func (p *Publisher) Poll() (packets []*Transmission) {
+// Poll drops the batches that all members have, and returns the packets to send now, in order. window limits the
+// packets in flight on each link.
+func (p *Publisher) Poll(window int) (packets []*Transmission) {
 	drain := func(l *link, maxMessages int) {
-		for t := l.next(maxMessages); t != nil; t = l.next(maxMessages) {
+		for t := l.next(window, maxMessages); t != nil; t = l.next(window, maxMessages) {
 			packets = append(packets, t)
 		}
 	}

@@ -107,5 +107,8 @@ func (m *Membership) replaceSocketFeed(epoch uint64, welcome *roomwire.Event) {
 		m.socketFeed.close()
 	}
 	m.socketFeed = openSocketFeed(m, epoch, welcome)
+	if m.keyDeleted { // a sync asks for the socket again
+		putToken(m.registration.syncDue)
+	}
 	m.keyDeleted = false
 }

@@ -17,13 +17,15 @@ const (
 	requestTimeout = 10 * time.Second
 	// lostJoinTimeout is how long a join stays unanswered after a change that may have lost its answer.
 	lostJoinTimeout = time.Second
-	joinRoundTrips  = 3 // a join may need a proof, and be directed to another service
+	// maxLostJoinTimeout bounds how far a backlog postpones that, because it may be other traffic that never ends.
+	maxLostJoinTimeout = 10 * time.Second
+	joinRoundTrips     = 3 // a join may need a proof, and be directed to another service
 	// welcomeTimeout is how long a welcome may lag behind the answer to its join.
 	welcomeTimeout = syncInterval
 )
 
-// A registration keeps a member and its state known to the node: it joins, polls, and joins again if the node has
-// forgotten the member.
+// A registration keeps a member and its state known to the node: it joins, checks after each change, and joins again if
+// the node has forgotten the member. It polls only a node that gives no notices.
 type registration struct {
 	m            *Membership
 	ctx          context.Context // ends with the membership, or before the leave request
@@ -34,6 +36,11 @@ type registration struct {
 	awaySince    atomic.Pointer[time.Time] // nil while the node knows the member
 	// lastSocketPacket is when a feed packet last came on the socket, which shows that the node still has the member.
 	lastSocketPacket atomic.Pointer[time.Time]
+	// doubts counts the syncs and the changes that call for one. checked is its value when the latest successful request
+	// was sent, so that a late answer settles no later doubt. Only the goroutine of run uses checked.
+	doubts  atomic.Uint64
+	checked uint64
+	polling atomic.Bool // the member has joined
 
 	// The following fields are guarded by Membership.monitor. version counts the changes of the member's state.
 	version  int
@@ -54,8 +61,9 @@ func newRegistration(m *Membership) *registration {
 
 func (g *registration) run() {
 	defer close(g.stopped)
+	defer g.watchDoubts(g.doubt)()
 	go g.watchLogin()
-	for wasMember := false; g.ctx.Err() == nil; wasMember = true {
+	for wasMember := false; g.running(); wasMember = true {
 		join := func() error { return layer.WithFreshLogin(g.ctx, g.m.port, g.join) }
 		err := layer.Retry(g.ctx, g.m.port, join, func(e *layer.Error, _ int) time.Duration {
 			switch {
@@ -74,6 +82,23 @@ func (g *registration) run() {
 			g.m.end(err)
 		}
 	}
+}
+
+// running also asks the membership, whose end reaches the locator's context and g.ctx one after the other.
+func (g *registration) running() bool { return g.m.alive.Err() == nil && g.ctx.Err() == nil }
+
+// watchDoubts calls back after each change through which the service may have forgotten the member or its request.
+func (g *registration) watchDoubts(callback func()) (stop func()) {
+	port := g.m.port
+	followsLogin := port.Node().Opening
+	return port.Watch(func(change layer.Change) {
+		switch {
+		case followsLogin && (change == layer.Up || change == layer.Down): // the join is on the first connection
+			followsLogin = false
+		case change.NeedsCheck(), change == layer.Reset && !port.Node().Notifies:
+			callback()
+		}
+	})
 }
 
 // watchLogin ends the membership when the node keeps refusing the login.
@@ -125,15 +150,11 @@ func (g *registration) join() error {
 	port := g.m.port
 	ctx, cancel := context.WithCancel(g.ctx)
 	defer cancel()
-	followsLogin := port.Node().Opening
-	unwatch := port.Watch(func(change layer.Change) {
-		if change == layer.Up && followsLogin { // the join is on this connection
-			followsLogin = false
-		} else if change != layer.Down {
-			layer.SlidingTimer(port, lostJoinTimeout+joinRoundTrips*port.Progress().RoundTrip, cancel)
-		}
-	})
-	defer unwatch()
+	defer g.watchDoubts(func() {
+		delay := lostJoinTimeout + joinRoundTrips*port.Progress().RoundTrip
+		layer.SlidingTimerUpTo(port, delay, maxLostJoinTimeout, cancel)
+	})()
+	g.checked = g.doubts.Load() // poll begins only if this attempt succeeds
 	err := g.requestJoin(ctx)
 	if err != nil && ctx.Err() != nil && g.ctx.Err() == nil {
 		return g.m.failure(layer.Refused, roomwire.NotMember, "the service may have restarted")
@@ -145,6 +166,7 @@ func (g *registration) requestJoin(ctx context.Context) error {
 	m, self := g.m, g.m.port.Self()
 	q := roomwire.Request{Do: roomwire.Join, Room: m.name, Run: self.Run, Address: self.Address, Version: roomwire.Version}
 	q.Check, q.Movable, q.Lazy = m.secret.Check(), m.locator.movable(), true
+	q.Quiet = true
 	q.Forward = q.Movable && !m.locator.isDirected()
 	home := m.locator.home
 	if since := g.awaySince.Load(); since != nil {
@@ -216,102 +238,6 @@ func (g *registration) duringStay() (context.Context, context.CancelFunc) {
 	}
 }
 
-// poll sends sync requests periodically and after state changes. It returns nil if the member must join again or the
-// registration has ended, and otherwise a permanent error. Requests may overlap, because a request to a failing node
-// must not delay the next one.
-func (g *registration) poll() error {
-	ctx, cancel := g.duringStay()
-	defer cancel()
-	service, _ := g.m.locator.current()
-	port := g.m.port
-	joined := port.Now()
-	results := make(chan error)
-	due := g.syncDue
-	g.setAway(false)
-	defer port.Watch(func(change layer.Change) { // on a cluster, the service can restart while the connection stays up
-		if change == layer.Down {
-			g.setAway(true)
-		} else {
-			putToken(due)
-		}
-	})()
-	stopTimer := func() {}
-	defer func() { stopTimer() }()
-	// The polls of many rooms would take much of a slow link, so they wait while that has a backlog.
-	signalIn := func(delay time.Duration, signal chan struct{}) {
-		stopTimer()
-		stopTimer = layer.SlidingTimer(port, delay, func() { putToken(signal) })
-	}
-	pollDue := make(chan struct{}, 1)
-	signalIn(syncInterval, pollDue)
-	for stateChanged := g.stateChanged; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-pollDue:
-			if wait := g.untilPoll(); wait > 0 {
-				signalIn(wait, pollDue)
-			} else {
-				putToken(due)
-			}
-		case <-stateChanged:
-			g.m.monitor.Lock()
-			if g.unsaved() {
-				stateChanged = nil // changes that come before the answer share the next request
-				putToken(due)
-			}
-			g.m.monitor.Unlock()
-		case <-due:
-			if service != g.m.locator.home && !g.m.locator.movable() {
-				return nil
-			}
-			signalIn(syncInterval, due)
-			wait := g.postWithState(ctx, service, roomwire.Request{Do: roomwire.Sync})
-			go func() {
-				_, _, err := wait()
-				select {
-				case results <- err:
-				case <-ctx.Done():
-				}
-			}()
-		case err := <-results:
-			e := layer.ErrorOf(err)
-			g.setAway(err != nil && e.Reason != "rate-limit")
-			switch {
-			case err == nil && g.m.locator.lacksFeed() && layer.TimeLeft(port, joined, welcomeTimeout) <= 0:
-				g.leaveStaleMembership(ctx)
-				return nil
-			case err == nil:
-				stateChanged = g.stateChanged
-				signalIn(syncInterval, pollDue)
-			case e.Reason == roomwire.NotMember:
-				return nil
-			case g.isFinal(e):
-				return err
-			default:
-				stopTimer()
-				stopTimer = port.After(retryDelay, func() { putToken(due) })
-			}
-		}
-	}
-}
-
-// leaveStaleMembership leaves a service that took a join for a repeat, and so sent no welcome. That happens when the
-// member returns to a service that still lists it. If the request fails, the next poll finds the same and tries again.
-func (g *registration) leaveStaleMembership(ctx context.Context) {
-	g.m.monitor.Update(func() { g.m.state.LostFeed = true })
-	_ = g.request(ctx, roomwire.Request{Do: roomwire.Leave, Lost: true})
-}
-
-// untilPoll returns how long the next poll can wait because of packets on the socket.
-func (g *registration) untilPoll() time.Duration {
-	last := g.lastSocketPacket.Load()
-	if last == nil || g.awaySince.Load() != nil {
-		return 0
-	}
-	return syncInterval - g.m.port.Now().Sub(*last)
-}
-
 func (g *registration) setAway(away bool) {
 	if away {
 		g.awaySince.CompareAndSwap(nil, new(g.m.port.Now()))
@@ -375,9 +301,19 @@ func (g *registration) leave(ctx context.Context) {
 	m.monitor.Lock()
 	lost := !m.state.Publisher.Flushed()
 	m.monitor.Unlock()
-	if node := m.port.Node(); node.Connected || node.Opening {
-		_ = g.request(ctx, roomwire.Request{Do: roomwire.Leave, Lost: lost})
+	if node := m.port.Node(); !node.Connected && !node.Opening {
+		return
 	}
+	// The request is sent even if ctx has ended, because the service does not probe an idle member.
+	service, _ := m.locator.current()
+	q := roomwire.Request{Do: roomwire.Leave, Lost: lost}
+	wait := m.post(m.port.Context(), m.endpoint.Address(), service, q)
+	ctx, answered := context.WithCancel(ctx)
+	go func() {
+		defer answered()
+		_, _ = wait()
+	}()
+	<-ctx.Done()
 }
 
 // postWithState posts a request, and includes the member's state if the node may lack it. If a new state makes the

@@ -70,6 +70,7 @@ func NewCluster(m *mesh.Mesh, l Lease, logger *slog.Logger) *Cluster {
 
 // Start serves rooms on a runtime that belongs to this node alone, until the runtime ends.
 func (c *Cluster) Start(runtime *host.Runtime, o Options) error {
+	o.Cluster = c
 	s, err := newService(runtime, runtime.URL()+roomwire.NodeServicePath, o)
 	if err != nil {
 		return err

@@ -41,6 +41,7 @@ type feed struct {
 	scheduled  bool
 	reportDue  bool   // the progress report must be sent even if there is no other record
 	ready      *entry // the Ready event, while it is queued
+	ended      bool   // the feed has or had a notice
 	notice     []byte // the unsent last record, which tells a former member why its membership ended
 
 	inFlight      []*packet
@@ -124,6 +125,7 @@ func (f *feed) catchUp() {
 
 // end sends a last event to a member that was released. Records that were still queued are not sent.
 func (f *feed) end(event roomwire.Event) {
+	f.ended = true
 	f.notice = event.Record()
 	f.schedule()
 }

@@ -22,9 +22,9 @@ type feedKey struct {
 }
 
 // reviewKey makes a new key due once the current one is old.
-func (f *feed) reviewKey() {
+func (f *feed) reviewKey(now time.Time) {
 	stream := f.socket.stream
-	if stream == nil || len(stream.Key) == 0 || time.Since(f.key.created) < keyLifetime || !f.hasSentList() {
+	if now.Sub(f.key.created) < keyLifetime || stream == nil || len(stream.Key) == 0 || !f.hasSentList() {
 		return
 	}
 	f.key.due = true

@@ -15,7 +15,7 @@ import (
 // ageKey makes the receiver's key as old as it may get.
 func (m *feedModel) ageKey() {
 	m.receiver.feed.key.created = time.Now().Add(-keyLifetime)
-	m.receiver.feed.reviewKey()
+	m.receiver.feed.reviewKey(time.Now())
 }
 
 // takeKey does what a client does with a further welcome.

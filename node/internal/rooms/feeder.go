@@ -49,6 +49,7 @@ type feeder struct {
 	mu          sync.Mutex // guards the following; separate, because the runtime's loop must not wait for Service.mu
 	finished    []*packet
 	noticed     []*socketPath // those with a new report or refusal
+	connections []connectionChange
 	settleTimer *time.Timer
 }
 
@@ -140,7 +141,7 @@ func (f *feeder) collect() (out outgoing) {
 	out.socket = make([]fanout.Packet, 0, len(due))
 	for _, m := range due {
 		if m.feed.lag() > roomwire.MaxBacklog {
-			f.service.remove(m, roomwire.ReasonSlow)
+			f.service.evict(m, roomwire.ReasonSlow)
 		}
 		err := out.take(&m.feed)
 		if err != nil {
@@ -226,23 +227,39 @@ func (f *feeder) notice(s *socketPath, prompt bool) {
 	}
 }
 
-// settle processes what finish and notice have recorded. The caller must hold Service.mu.
+// noteConnection records that a socket has opened or ended. It runs under a lock of the node.
+func (f *feeder) noteConnection(runtime address.Address, connected bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.connections = append(f.connections, connectionChange{runtime, connected})
+	putToken(f.wake)
+}
+
+// settle processes what finish, notice and noteConnection have recorded. The caller must hold Service.mu.
 func (f *feeder) settle() {
 	f.mu.Lock()
 	finished := f.finished
 	f.finished = nil
 	noticed := f.noticed
 	f.noticed = nil
+	connections := f.connections
+	f.connections = nil
 	f.settleTimer.Stop()
 	f.mu.Unlock()
 	for _, p := range finished {
-		if m := p.member; p.failed {
-			f.service.remove(m, roomwire.ReasonLost)
-		} else if !m.removed {
+		switch m := p.member; {
+		case p.failed && m.feed.ended: // the member may lack its notice
+			f.service.options.Recheck(m.runtime)
+		case p.failed:
+			f.service.evict(m, roomwire.ReasonLost)
+		case !m.removed:
 			f.deliveries += m.feed.acknowledged(p)
 		}
 	}
 	for _, s := range noticed {
 		f.deliveries += s.settle()
+	}
+	for _, change := range connections {
+		f.service.connectionChanged(change)
 	}
 }

@@ -193,9 +193,31 @@ func (g *gate) mayReshape(login *auth.Login, room string) error {
 	return nil
 }
 
+// A permissionBasis is all that decides what a runtime may do in a given room. It is zero without a valid login.
+type permissionBasis struct {
+	login  *auth.Login
+	user   *destinations.User // replaced whenever its permissions change
+	syntax address.Syntax
+	rate   int
+}
+
+func (g *gate) basisOf(runtime address.Address) permissionBasis {
+	login, err := g.auth.Runtime(runtime)
+	if err != nil {
+		return permissionBasis{}
+	}
+	return permissionBasis{login, login.User(), g.resolver.Syntax(), g.rate()}
+}
+
 // review returns a member's current terms, or reports that its permission is revoked. A missing or expired login
 // normally does not revoke it: the client is disconnected then, and has the grace period to log in again.
-func (g *gate) review(m *member) (terms roomwire.Terms, revoked bool) {
+func (g *gate) review(m *member, basis permissionBasis) (terms roomwire.Terms, revoked bool) {
+	if basis.login != nil && basis == m.reviewed {
+		terms = m.terms
+		terms.ViaNode = g.needsNode(m)
+		return terms, false
+	}
+	m.reviewed = basis
 	a, err := g.admit(m)
 	if errors.Is(err, auth.ErrLoginRequired) || errors.Is(err, auth.ErrExpired) {
 		// Revoke only after two such reviews in a row outside a grace period, because the notification of the

@@ -32,7 +32,7 @@ func (s joiner) join(id string, q *roomwire.Request) (answer roomwire.Answer, er
 	endpoint, _ := address.Parse(id) // identify has checked it
 	m := &member{
 		room: s.room(q.Room), id: id, runtime: runtime, run: q.Run, address: q.Address, version: q.Version, heard: time.Now(),
-		check: q.Check, movable: q.Movable, lazy: q.Lazy, endpoint: endpoint, cameFrom: q.Epoch,
+		check: q.Check, movable: q.Movable, lazy: q.Lazy, quiet: q.Quiet, endpoint: endpoint, cameFrom: q.Epoch,
 	}
 	switch p := m.room.partition; {
 	case p == nil && s.coordinator != nil:
@@ -90,6 +90,10 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	r.partition.count(m, 1)
 	r.add(m, q, connection)
 	m.report(true)
+	connected := connection.refresh()
+	if !connected { // the socket has ended before the join was served
+		m.awaitReturn(time.Now())
+	}
 	if m.terms.ViaNode { // the other members get their new terms together with the join
 		for _, other := range r.members {
 			terms := other.terms
@@ -111,7 +115,6 @@ func (s joiner) connectionOf(runtime address.Address) *connection {
 	if len(others) == 0 {
 		return newConnection(s.options.Feeds, runtime)
 	}
-	others[0].feed.connection.refresh()
 	return others[0].feed.connection
 }
 

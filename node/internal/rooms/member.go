@@ -20,11 +20,13 @@ type member struct {
 	run      string
 	address  string
 	user     string
-	login    *auth.Login // from the latest permission check
+	login    *auth.Login     // from the latest permission check
+	reviewed permissionBasis // of the latest review
 	version  int
 	cameFrom uint64 // the epoch in its join
 	movable  bool   // the client can follow its room to another service
 	lazy     bool   // the client accepts delayed progress reports
+	quiet    bool   // the client does not poll
 	check    string // the check value of its secret; empty without a secret
 	terms    roomwire.Terms
 	state    json.RawMessage
@@ -35,6 +37,7 @@ type member struct {
 	listComplete bool // the Complete event is queued or sent
 
 	heard     time.Time
+	doubted   bool        // there is a reason to probe it soon
 	absence   *time.Timer // runs during the grace period
 	loggedOut bool        // the last review found no valid login and no grace period
 	removed   bool
@@ -79,48 +82,6 @@ func (m *member) wasWelcomedElsewhere(q *roomwire.Request) bool {
 func (m *member) mayHearLate(seq uint64) bool {
 	nearRate := m.terms.Rate > 0 && 4*m.sent.recent > m.terms.Rate
 	return m.lazy && seq <= m.sent.reached+maxLazyBatches && !nearRate
-}
-
-// synced handles a request from the member. That shows which connection it uses, and that it has returned.
-func (m *member) synced(socketMode string) {
-	m.heard = time.Now()
-	m.feed.socket.follow(socketMode)
-	connected := m.feed.connection.refresh()
-	if connected { // otherwise the request is older than the disconnect
-		m.endAbsence()
-	}
-}
-
-// awaitReturn runs the grace period from start. A sync or the acknowledgement of a later packet ends it. A reconnection
-// does not, because the runtime may be a reloaded page, which is in no room. The period counts from the new socket's
-// last progress, because both may be waiting behind a backlog.
-func (m *member) awaitReturn(start time.Time) {
-	s, c := m.room.service, m.feed.connection
-	end := start.Add(c.progress().Grace(s.options.Grace))
-	var timer *time.Timer
-	timer = s.after(time.Until(end), func() {
-		if m.absence != timer {
-			return
-		}
-		connected := c.refresh()
-		progress := c.progress() // the new socket may be on a longer link
-		if progress.MovedAt.After(start) {
-			start = progress.MovedAt
-		}
-		if connected && time.Since(start) < progress.Grace(s.options.Grace) {
-			m.awaitReturn(start)
-		} else {
-			s.remove(m, roomwire.ReasonLost)
-		}
-	})
-	m.absence = timer
-}
-
-func (m *member) endAbsence() {
-	if m.absence != nil {
-		m.absence.Stop()
-		m.absence = nil
-	}
 }
 
 // release frees the member's feed and reservations. The batches that it sent stay queued for their recipients.

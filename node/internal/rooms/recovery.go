@@ -49,6 +49,15 @@ func (c *recovery) makeSpace() bool {
 	if c.kept.bytes <= maxKept {
 		return true
 	}
+	if !c.allReturned() {
+		return false
+	}
+	c.finish()
+	return true
+}
+
+// allReturned reports whether the members that have returned list nobody else.
+func (c *recovery) allReturned() bool {
 	var sum uint32
 	for number := range c.returned {
 		sum += uint32(number)
@@ -58,7 +67,6 @@ func (c *recovery) makeSpace() bool {
 			return false
 		}
 	}
-	c.finish()
 	return true
 }
 
@@ -87,6 +95,7 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 		return false
 	}
 	c.returned[q.Number] = q.Digest
+	service.lastReturn = now
 	wait := service.options.Grace + c.room.partition.before.Rooms[c.room.name].Slack
 	if q.Away > longOutage.Milliseconds() && len(c.returned) == 1 {
 		wait = max(wait, longOutage)
@@ -112,8 +121,19 @@ func (c *recovery) replay(m *member) {
 	}
 }
 
+// deadline returns when the recovery ends. Missing members may be waiting behind those of other rooms, or for the
+// service itself.
+func (c *recovery) deadline() time.Time {
+	if c.allReturned() || time.Since(c.started) >= maxExtension {
+		return c.end
+	}
+	s := c.room.service
+	start := later(s.lastReturn, s.outages.excusedUntil(time.Now()))
+	return later(c.end, start.Add(s.options.Grace))
+}
+
 func (c *recovery) expire() {
-	switch left := time.Until(c.end); {
+	switch left := time.Until(c.deadline()); {
 	case !c.active():
 	case c.room.partition.frozen: // the next service continues the recovery
 	case left > 0:

@@ -206,7 +206,7 @@ func (r *room) checkBudget(size int) error {
 	}
 	slowest := slices.MaxFunc(r.members, func(a, b *member) int { return cmp.Compare(a.feed.lag(), b.feed.lag()) })
 	if slowest.feed.lag() > minEvictedLag {
-		r.service.remove(slowest, roomwire.ReasonSlow)
+		r.service.evict(slowest, roomwire.ReasonSlow)
 	}
 	return err
 }

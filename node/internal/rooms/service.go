@@ -22,11 +22,10 @@ const (
 	defaultGrace      = 4 * time.Second
 	defaultMaxMembers = 2048
 	reviewInterval    = time.Second
-	probeAfter        = 15 * time.Second // silence after which a member is probed; members sync or report every 3 s
 	memberCost        = 2<<10 + roomwire.MaxState
 )
 
-// Options configure a Service. Auth and Resolver are required.
+// Options configure a Service. Auth, Resolver, Recheck and WatchConnections are required.
 type Options struct {
 	Auth       *auth.Authenticator
 	Resolver   *destinations.Resolver
@@ -77,6 +76,8 @@ type Service struct {
 	removals   removals
 	recovered  recentSet // the rooms whose recovery has ended
 	lost       recentSet // the members that were removed without leaving, by recovery.key
+	outages    outageWatch
+	lastReturn time.Time // when a member last resumed in any room
 }
 
 // Start serves rooms on the node's own runtime until Close is called or the runtime ends.
@@ -111,13 +112,14 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 		rooms: map[string]*room{}, members: map[string]*member{}, byRuntime: map[string][]*member{},
 	}
 	s.feeder = newFeeder(s, runtime, from)
-	events := runtime.Events(ctx)
+	s.outages.working = time.Now()
+	unwatch := o.WatchConnections(s.feeder.noteConnection)
 	s.tasks.Go(func() {
-		for e := range events {
-			if p, ok := e.(host.PresenceChanged); ok {
-				go s.locked(func() { s.presenceChanged(p) }) // blocking this loop would lose events
-			}
+		select {
+		case <-ctx.Done():
+		case <-runtime.Done():
 		}
+		unwatch()
 		s.release()
 	})
 	s.tasks.Go(func() { s.feeder.run(ctx) })
@@ -204,6 +206,9 @@ func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answe
 		s.remove(m, roomwire.ReasonLeft)
 	default: // a sync, or a join whose answer was lost
 		m.synced(q.Socket)
+		if other := s.members[q.ID]; other != nil && other.room == m.room {
+			other.doubted = true
+		}
 		if q.State != nil {
 			if _, err = s.gate.allow(m, 1, len(q.State)); err == nil {
 				m.room.setState(m, q.State)
@@ -288,6 +293,14 @@ func (s *Service) remove(m *member, reason string) {
 	m.room.remove(m, reason)
 }
 
+// evict removes a member that has not asked for that, and has its client check its memberships.
+func (s *Service) evict(m *member, reason string) {
+	if !m.removed {
+		s.remove(m, reason)
+		s.options.Recheck(m.runtime)
+	}
+}
+
 func (s *Service) forget(m *member) {
 	m.room.partition.count(m, -1)
 	delete(s.members, m.id)
@@ -298,35 +311,39 @@ func (s *Service) forget(m *member) {
 	}
 }
 
-// presenceChanged starts the grace period of a runtime's members, or sends them what they have missed.
-func (s *Service) presenceChanged(p host.PresenceChanged) {
-	for _, m := range s.byRuntime[p.Peer] {
-		if p.Status == "live" {
-			m.feed.catchUp()
-			continue
-		}
-		m.feed.probe()
-		if m.absence == nil {
-			m.awaitReturn(time.Now())
+func (s *Service) connectionChanged(change connectionChange) {
+	for _, m := range s.byRuntime[change.runtime.String()] {
+		if change.connected {
+			m.reconnected()
+		} else {
+			m.disconnected()
 		}
 	}
 }
 
 // review applies changed permissions and limits to members, and probes silent ones.
 func (s *Service) review() {
-	for _, m := range s.members {
-		m.sent.recent = 0
-		m.feed.socket.review()
-		m.feed.reviewKey()
-		if time.Since(m.heard) > probeAfter && len(m.feed.inFlight) == 0 { // a packet in flight serves as a probe
-			m.heard = time.Now()
-			m.feed.probe()
+	now := time.Now()
+	if c := s.options.Cluster; c == nil || c.mesh.Ready() == nil {
+		s.outages.mark(now)
+	}
+	var forbidden []*member
+	for _, members := range s.byRuntime {
+		basis := s.gate.basisOf(members[0].runtime)
+		for _, m := range members {
+			m.sent.recent = 0
+			m.feed.socket.review()
+			m.feed.reviewKey(now)
+			m.probeIfSilent(now)
+			terms, revoked := s.gate.review(m, basis)
+			if revoked {
+				forbidden = append(forbidden, m)
+			} else {
+				m.room.setTerms(m, terms)
+			}
 		}
-		terms, revoked := s.gate.review(m)
-		if revoked {
-			s.remove(m, roomwire.ReasonForbidden)
-		} else {
-			m.room.setTerms(m, terms)
-		}
+	}
+	for _, m := range forbidden {
+		s.evict(m, roomwire.ReasonForbidden)
 	}
 }

@@ -34,6 +34,7 @@ func TestServiceOnABareNode(t *testing.T) {
 	resolver := must(destinations.New("localhost", destinations.Config{}, &broker.Memory{}))
 	s := must(rooms.Start(own, rooms.Options{
 		Auth: auth.New(nil, auth.Options{}), Resolver: resolver, Budget: memory, MaxMembers: 2,
+		Recheck: n.Recheck, WatchConnections: n.WatchConnections,
 	}))
 	defer s.Close()
 	check(t, join())

@@ -12,6 +12,7 @@ func (c *virtualCluster) splitRoom() {
 	owner, other, third := c.nodes[0], c.nodes[1], c.nodes[2]
 	other.link.cut.Store(true)
 	other.runtime.moveTo(nil)
+	c.notifyAll()
 	eventually(c.t, "the members have moved", func() bool { return owner.stats().Members+third.stats().Members == 2 })
 	if listed := other.stats().Members; listed != 2 {
 		c.t.Fatalf("the second node lists %d members, so the room is not split", listed)

@@ -39,6 +39,7 @@ type virtualCluster struct {
 	holder    atomic.Pointer[lease.Holder]
 	ownerKey  *identity.Key
 	terms     int
+	runtimes  sync.Map       // all that have connected to the relay
 	reroutes  bool           // mesh.Config.Reroutes
 	nodes     []*virtualNode // those that run; the first is the queue owner
 }
@@ -67,7 +68,9 @@ func startVirtualCluster(t *testing.T, nodes int, prepare ...func(*virtualCluste
 	c.options = rooms.Options{
 		Auth: auth.New(nil, auth.Options{}), Budget: budget.New(0), Prekey: relay.Prekey, Feeds: relay.Feeds(),
 		Resolver: must(destinations.New("localhost", destinations.Config{}, &broker.Memory{})),
+		Recheck:  relay.Recheck, WatchConnections: relay.WatchConnections,
 	}
+	relay.WatchConnections(func(runtime address.Address, _ bool) { c.runtimes.Store(runtime, nil) })
 	c.guest = must(c.options.Auth.Runtime(address.Address{}))
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
@@ -90,7 +93,15 @@ func (c *virtualCluster) Holder() (lease.Holder, <-chan struct{}) { return *c.ho
 func (c *virtualCluster) startRuntime(o host.Options) *client {
 	r := c.connect(o)
 	check(c.t, r.Ready(c.ctx))
+	c.notifyAll()
 	return r
+}
+
+// notifyAll does what a node does when a service comes or goes. This relay takes the services for clients.
+func (c *virtualCluster) notifyAll() {
+	for runtime := range c.runtimes.Range {
+		c.options.Recheck(runtime.(address.Address))
+	}
 }
 
 func (c *virtualCluster) add() *virtualNode {
@@ -132,6 +143,7 @@ func (c *virtualCluster) stopNode(n *virtualNode) {
 // removeNode closes a node without moving its rooms first.
 func (c *virtualCluster) removeNode(n *virtualNode) {
 	n.close()
+	c.notifyAll()
 	c.nodes = slices.DeleteFunc(c.nodes, func(other *virtualNode) bool { return other == n })
 }
 

@@ -146,9 +146,9 @@ export class RuntimePort implements Port {
   /** Takes note of the policy in force. */
   usePolicy(policy: Policy | undefined): void {
     this.#addressRules = addressRules.test(JSON.stringify(policy) ?? "");
-    const endsFeeds = !!policy && !this.#hasPolicy;
+    const switchesFeeds = !!policy !== this.#hasPolicy;
     this.#hasPolicy = !!policy;
-    if (this.#addressRules || endsFeeds) this.tell("reset");
+    if (this.#addressRules || switchesFeeds) this.tell("recheck");
   }
 
   // Feeds on the socket bypass the core, which applies the policy.

@@ -50,8 +50,8 @@ export interface Progress {
 /**
  * - `up`, `down`: the connection to the node.
  * - `reset`: a peer or service went, returned or restarted.
- * - `recheck`: the node says that its services may have lost state of this runtime. After this and after `up`, a layer
- *   checks its state with a new request, which it repeats until the service answers.
+ * - `recheck`: the node's services may have lost state of this runtime, or its policy has changed. After this and after
+ *   `up`, a layer checks its state with a new request, which it repeats until the service answers.
  * - `hide`, `show`: the page enters or leaves the back/forward cache. `unload`: it goes for good. What a layer sends
  *   during `hide` or `unload` leaves at once.
  * - `stop`: the runtime has stopped. It is the last change.

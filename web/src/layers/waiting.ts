@@ -21,10 +21,11 @@ export function timeLeft(port: Port, start: number, delay: number): number {
   return Math.max(start + delay, movedAt + Math.max(delay, backlogPause)) + 2 * roundTrip - port.now();
 }
 
-/** Like `port.after`, but waits as `timeLeft` says. */
-export function slidingTimer(port: Port, delay: number, callback: () => void): () => void {
+/** Like `port.after`, but waits as `timeLeft` says, up to `limit`. */
+export function slidingTimer(port: Port, delay: number, callback: () => void, limit = Infinity): () => void {
   const start = port.now();
-  return afterTimeLeft(port, delay, () => timeLeft(port, start, delay), callback);
+  const left = (): number => Math.min(timeLeft(port, start, delay), start + limit - port.now());
+  return afterTimeLeft(port, delay, left, callback);
 }
 
 /** Calls back after a delay, or later, once `left` returns no more time. */

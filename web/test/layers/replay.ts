@@ -58,7 +58,7 @@ class Replay {
     else if ("notifies" in step) port.state.notifies = step.notifies;
     else if ("rules" in step) {
       port.hasRules = true;
-      port.tell("reset");
+      port.tell("recheck");
     } else if ("revoked" in step) {
       port.revoked = true;
       port.tell("down");

@@ -116,7 +116,7 @@ func (r *replay) do(step Fields) error {
 		p.locked(func() { p.node.Notifies = step["notifies"] == true })
 	case step.has("rules"):
 		p.locked(func() { p.hasRules = true })
-		r.change(layer.Reset)
+		r.change(layer.Recheck)
 	case step.has("revoked"):
 		p.locked(func() { p.node.Err = &layer.Error{Code: layer.Unauthorized} })
 		r.change(layer.Down)

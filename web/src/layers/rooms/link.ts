@@ -1,10 +1,13 @@
+import type { HyrouteError } from "../../base/errors.ts";
 import { sharedBytes } from "../flow.ts";
 import type { Port } from "../port.ts";
+import { timeLeft } from "../waiting.ts";
 import type { SendLog } from "./log.ts";
 import { type Answer, type Batch, encodePacket } from "./wire.ts";
 
 // Messages that are sent while the window is full share the next packet.
-const maxPackets = 8;
+const minWindow = 8;
+const packetInterval = 20;
 const maxBytes = 2 << 20;
 // So many small packets need no prompt acknowledgement, and do not count against that window.
 const maxLazyPackets = 32;
@@ -21,6 +24,8 @@ export interface LinkOptions {
   /** Sends one way, and resolves when the receiver has taken the packet. */
   post(packet: Uint8Array, lazy: boolean): ReturnType<Port["send"]>;
   changed(): void;
+  /** The receiver has not taken a packet in time. */
+  expired(): void;
 }
 
 /** Sends a log to one member, or to the node, and goes back to the last acknowledgement after any failure. */
@@ -62,6 +67,14 @@ export class Link {
   /** The receiver may have packets whose acknowledgement it keeps back. */
   get unconfirmed(): boolean {
     return this.#lazyPackets > 0;
+  }
+
+  // The window allows a packet for each `packetInterval` of the round trip, unless the socket has a backlog, which
+  // fewer and larger packets reduce.
+  get #windowOpen(): boolean {
+    const { port } = this.#options;
+    const extra = this.#packets - this.#lazyPackets + 1 - minWindow;
+    return extra <= 0 || (extra * packetInterval <= port.progress().roundTrip && timeLeft(port, -Infinity, 0) <= 0);
   }
 
   /** Sends an empty packet, so that a direct connection is set up before the first message. */
@@ -110,7 +123,7 @@ export class Link {
       !this.#cancelPause &&
       !this.#unsure &&
       this.#cursor < this.#log.last &&
-      this.#packets - this.#lazyPackets < maxPackets &&
+      this.#windowOpen &&
       !(this.#oneWay && this.#request) && // a one-way packet could overtake it
       this.#bytes < maxBytes
     ) {
@@ -158,7 +171,10 @@ export class Link {
       }
       this.#options.changed();
     };
-    const failed = (): void => finish();
+    const failed = ({ code }: HyrouteError): void => {
+      if (code === "expired" && attempt === this.#attempt) this.#options.expired();
+      finish();
+    };
     if (oneWay)
       this.#options.post(packet, lazy).then((took) => finish({ last: sent, path: took?.path, oneWay }), failed);
     else this.#options.transmit(packet).then(finish, failed);

@@ -86,6 +86,7 @@ export class Membership {
       post: (flow, to, value, small) => flow.send({ from: id, to, value, control: packetCode, lazy: lazy && small }),
       changed: () => this.changed(),
       progressed: () => this.departure.progressed(),
+      silent: (other) => this.registration.reportSilent(other),
     });
     this.registration = new Registration(port, name, this.roster, lazy, {
       changed: () => this.changed(),
@@ -95,7 +96,7 @@ export class Membership {
       receive: this.#receiveFromSocket,
       keyDeleted: () => {
         this.registration.keyDeleted = true;
-        this.registration.notice("reset");
+        this.registration.notice("recheck");
       },
     });
     this.departure = new Departure(port, labelOf(name), this.publisher, this.registration);
@@ -277,7 +278,7 @@ export class Membership {
         this.#setTerms(record);
         break;
       case "moved":
-        this.registration.notice("reset");
+        this.registration.notice("recheck");
         break;
       case "owner":
         this.#ownerChanged = true;
@@ -288,6 +289,7 @@ export class Membership {
         break;
       case "welcome": {
         this.#socketFeed.replace(record);
+        if (this.registration.keyDeleted) this.registration.notice("recheck"); // a sync asks for the socket again
         this.registration.keyDeleted = false;
         if (index > 0) break; // it only brings a new key
         this.registration.lostFeed = false;

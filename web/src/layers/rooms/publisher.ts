@@ -40,6 +40,8 @@ export interface PublisherHooks {
   changed(): void;
   /** A member or the node has acknowledged more. */
   progressed(): void;
+  /** The member with this ID has not taken a packet in time. */
+  silent(id: string): void;
 }
 
 /**
@@ -48,8 +50,8 @@ export interface PublisherHooks {
  */
 export class Publisher {
   direct = false;
-  /** Carries the packets for the node. */
-  readonly toNode: Flow;
+  /** Carries the packets for the service that last welcomed the member. */
+  toNode: Flow;
   readonly #log: SendLog;
   readonly #checkpoints: Checkpoints;
   readonly #links = new Map<number, Link>();
@@ -163,6 +165,7 @@ export class Publisher {
         transmit: (packet) => this.#hooks.transmit(flow, id, packet),
         post: (packet, lazy) => this.#hooks.post(flow, id!, packet, lazy),
         changed: this.#schedule,
+        expired: () => id && this.#hooks.silent(id),
       });
       this.#links.set(target, link);
       if (id && !this.#rate && !greets) link.greet();
@@ -173,6 +176,7 @@ export class Publisher {
 
   /** Starts over with a node that has none of the batches, and with all members if this one has a new number. */
   restart(renumbered: boolean): void {
+    this.toNode = new Flow(this.#port); // packets for a service that has died never leave
     for (const target of renumbered ? this.#links.keys() : [node]) this.#unlink(target);
     this.reroute();
   }

@@ -12,6 +12,8 @@ const retryDelay = 250;
 const requestDeadline = 10_000;
 // How long a join stays unanswered after a change that may have lost its answer.
 const lostJoinTimeout = 1000;
+// A backlog postpones that no further than this, because it may be other traffic that never ends.
+const maxLostJoinTimeout = 10_000;
 // A join may need a proof, and be directed to another service.
 const joinRoundTrips = 3;
 // How long a welcome may lag behind the answer to its join.
@@ -34,7 +36,10 @@ export interface RegistrationHooks {
   refused(error: HyrouteError): void;
 }
 
-/** Keeps a member and its state known to the node: it joins, polls, and joins again if the node has forgotten it. */
+/**
+ * Keeps a member and its state known to the node: it joins, checks after each change, and joins again if the node has
+ * forgotten it. It polls only a node that gives no notices.
+ */
 export class Registration {
   readonly locator: Locator;
   /** The run of the service that last welcomed this member. */
@@ -59,6 +64,10 @@ export class Registration {
   #firstJoin: AbortController | undefined;
   #loggedIn: boolean;
   #syncPending = false;
+  // Counts the syncs and the changes that call for one.
+  #doubts = 0;
+  // That count when the latest successful request was sent, so that a late answer settles no later doubt.
+  #checked = 0;
   #watchingLogin = false;
   // Counts the joins and leaves, so that a join that was overtaken by one does nothing.
   #turn = 0;
@@ -89,18 +98,25 @@ export class Registration {
     return this.#unsaved.at(-1)?.saved.promise;
   }
 
-  /** Follows the connection. `reset` counts too, because on a cluster the service can move while that stays up. */
+  /** Follows the connection. Without notices `reset` counts too, because a service can move while that stays up. */
   notice(change: Change): void {
+    if (change === "reset" && this.#port.node().notifies) return;
     // The first join is on the connection that comes up first.
     if (change === "up" && !this.#loggedIn && this.epoch === 0) this.#loggedIn = true;
     else if (change === "up" || change === "reset" || change === "recheck") this.#checkService();
-    else if (change === "down" && this.#admission) this.#setConnected(false);
+    else if (change === "down" && this.#admission) this.#wentDown();
     if (change === "down" && !this.#watchingLogin) void this.#watchLogin();
   }
 
   /** A feed packet on the socket shows that the node still has this member, so the next poll can wait. */
   sawSocketPacket(): void {
     this.#lastSocketPacket = this.#port.now();
+  }
+
+  /** Has the service probe a member that takes no packets, such as a frozen page. */
+  reportSilent(id: string): void {
+    if (!this.#port.node().notifies) return;
+    this.#watched({ do: "sync", id }, this.locator.address).catch(() => undefined); // the next expiry repeats it
   }
 
   get isFirstAttempt(): boolean {
@@ -176,6 +192,7 @@ export class Registration {
     const turn = ++this.#turn;
     this.#endAdmission();
     this.locator.reset();
+    this.#checked = this.#doubts; // polls begin only if this attempt succeeds
     try {
       await withFreshLogin(this.#port, () => this.#requestJoin(turn));
       if (turn !== this.#turn) return;
@@ -209,6 +226,7 @@ export class Registration {
       movable: locator.movable,
       forward: locator.awaitsDirection,
       lazy: this.#lazy,
+      quiet: true,
       ...previous,
     };
     const { service, joined, proof: ticket } = await this.#joinAtHome(request, turn);
@@ -248,10 +266,13 @@ export class Registration {
     const { address, home, movable } = this.locator;
     if (address !== home && !movable) return this.#join();
     const withState = this.#unsaved.length > 0;
-    this.#schedule(syncInterval, () => void this.#sync());
+    const doubts = ++this.#doubts;
+    // A node that gives notices says when it may have lost a request, so early repeats would only add to its load.
+    this.#schedule(this.#port.node().notifies ? requestDeadline : syncInterval, () => void this.#sync());
     try {
       await (withState ? this.#withState({ do: "sync" }, address) : this.#watched({ do: "sync" }, address));
       if (admission !== this.#admission) return;
+      this.#checked = Math.max(this.#checked, doubts);
       const stale = this.locator.lacksFeed && timeLeft(this.#port, admission.time, welcomeTimeout) <= 0;
       if (stale) await this.#leaveStaleMembership();
       else this.#answered();
@@ -294,30 +315,43 @@ export class Registration {
     return code === "superseded" || reason === "forbidden" || reason === "removed";
   }
 
+  // Only a request shows whether the connection has ended for good.
+  #wentDown(): void {
+    if (!this.#needsPoll) this.#pollIn(syncInterval);
+    this.#doubts++;
+    this.#setConnected(false);
+  }
+
   #answered(): void {
     this.#setConnected(true);
     if (this.#unsaved.length > 0 && !this.#stateInFlight) void this.#sync();
     else this.#pollIn(syncInterval);
   }
 
-  /** Syncs after a delay, or later if the socket brings packets meanwhile. */
+  get #needsPoll(): boolean {
+    return !this.#port.node().notifies || this.#checked !== this.#doubts || this.locator.lacksFeed;
+  }
+
+  /** Syncs if need be after a delay, or later if the socket brings packets meanwhile. */
   #pollIn(delay: number): void {
     this.#schedule(delay, () => {
       const wait = this.#lastSocketPacket + syncInterval - this.#port.now();
       if (wait > 0 && this.connected) this.#pollIn(wait);
-      else void this.#sync();
+      else if (this.#needsPoll) void this.#sync();
     });
   }
 
   // The service that took a join may be gone, and a room waits for its members less long than that request would.
   #checkService(): void {
+    this.#doubts++;
     void this.#syncSoon();
     if (this.#admission || this.#stopped) return;
     const turn = this.#turn;
     const delay = lostJoinTimeout + retryDelay + joinRoundTrips * this.#port.progress().roundTrip;
-    slidingTimer(this.#port, delay, () => {
+    const joinAgain = (): void => {
       if (turn === this.#turn && !this.#admission) void this.#join();
-    });
+    };
+    slidingTimer(this.#port, delay, joinAgain, maxLostJoinTimeout + retryDelay);
   }
 
   // Changes often come in bursts.

@@ -1,0 +1,163 @@
+package rooms
+
+import (
+	"context"
+	"time"
+
+	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// A syncResult is the outcome of a sync.
+type syncResult struct {
+	doubts uint64 // how many it settles if err is nil
+	err    error
+}
+
+// poll sends sync requests after changes, and periodically while needsPoll says so. It returns nil if the member must
+// join again or the registration has ended, and otherwise a permanent error. Requests may overlap, because a request to
+// a failing node must not delay the next one.
+func (g *registration) poll() error {
+	ctx, cancel := g.duringStay()
+	defer cancel()
+	service, _ := g.m.locator.current()
+	port := g.m.port
+	joined := port.Now()
+	results := make(chan syncResult)
+	due := g.syncDue
+	g.setAway(false)
+	g.polling.Store(true)
+	defer g.polling.Store(false)
+	wentDown := make(chan struct{}, 1)
+	defer port.Watch(func(change layer.Change) {
+		if change == layer.Down {
+			g.setAway(true)
+			g.doubts.Add(1)
+			putToken(wentDown)
+		}
+	})()
+	stopTimer := func() {}
+	defer func() { stopTimer() }()
+	resting := false // no timer runs
+	// The polls of many rooms would take much of a slow link, so they wait while that has a backlog.
+	signalIn := func(delay time.Duration, signal chan struct{}) {
+		resting = false
+		stopTimer()
+		stopTimer = layer.SlidingTimer(port, delay, func() { putToken(signal) })
+	}
+	pollDue := make(chan struct{}, 1)
+	signalIn(syncInterval, pollDue)
+	for stateChanged := g.stateChanged; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-pollDue:
+			if wait := g.untilPoll(); wait > 0 {
+				signalIn(wait, pollDue)
+			} else if g.needsPoll() {
+				putToken(due)
+			} else {
+				resting = true
+			}
+		case <-wentDown: // only a request shows whether the connection has ended for good
+			if resting {
+				signalIn(syncInterval, pollDue)
+			}
+		case <-stateChanged:
+			g.m.monitor.Lock()
+			if g.unsaved() {
+				stateChanged = nil // changes that come before the answer share the next request
+				putToken(due)
+			}
+			g.m.monitor.Unlock()
+		case <-due:
+			if service != g.m.locator.home && !g.m.locator.movable() {
+				return nil
+			}
+			signalIn(g.syncTimeout(), due)
+			g.sync(ctx, service, results)
+		case result := <-results:
+			err := result.err
+			e := layer.ErrorOf(err)
+			g.setAway(err != nil && e.Reason != "rate-limit")
+			switch {
+			case err == nil && g.m.locator.lacksFeed() && layer.TimeLeft(port, joined, welcomeTimeout) <= 0:
+				g.leaveStaleMembership(ctx)
+				return nil
+			case err == nil:
+				g.checked = max(g.checked, result.doubts)
+				stateChanged = g.stateChanged
+				signalIn(syncInterval, pollDue)
+			case e.Reason == roomwire.NotMember:
+				return nil
+			case g.isFinal(e):
+				return err
+			default:
+				stopTimer()
+				stopTimer = port.After(retryDelay, func() { putToken(due) })
+			}
+		}
+	}
+}
+
+// doubt makes a sync due. During a join, the first poll does that.
+func (g *registration) doubt() {
+	g.doubts.Add(1)
+	if g.polling.Load() {
+		putToken(g.syncDue)
+	}
+}
+
+// sync posts a sync, whose outcome goes to results.
+func (g *registration) sync(ctx context.Context, service string, results chan<- syncResult) {
+	doubts := g.doubts.Add(1)
+	wait := g.postWithState(ctx, service, roomwire.Request{Do: roomwire.Sync})
+	go func() {
+		_, refused, err := wait()
+		if refused { // the service has not looked for the member
+			doubts = 0
+		}
+		select {
+		case results <- syncResult{doubts, err}:
+		case <-ctx.Done():
+		}
+	}()
+}
+
+// syncTimeout returns when an unanswered sync is repeated. A node that gives notices says when it may have lost one, so
+// early repeats would only add to its load.
+func (g *registration) syncTimeout() time.Duration {
+	if g.m.port.Node().Notifies {
+		return requestTimeout
+	}
+	return syncInterval
+}
+
+func (g *registration) needsPoll() bool {
+	return !g.m.port.Node().Notifies || g.checked != g.doubts.Load() || g.m.locator.lacksFeed()
+}
+
+// reportSilent has the service probe a member that takes no packets, such as a frozen page.
+func (g *registration) reportSilent(id string) {
+	if g.running() && g.m.port.Node().Notifies {
+		q := roomwire.Request{Do: roomwire.Sync, ID: id}
+		q.Socket = g.m.socketMode(&q)
+		_ = g.request(g.ctx, q) // the next packet that expires repeats it
+	}
+}
+
+// leaveStaleMembership leaves a service that took a join for a repeat, and so sent no welcome. That happens when the
+// member returns to a service that still lists it. If the request fails, the next poll finds the same and tries again.
+func (g *registration) leaveStaleMembership(ctx context.Context) {
+	g.m.monitor.Update(func() { g.m.state.LostFeed = true })
+	_ = g.request(ctx, roomwire.Request{Do: roomwire.Leave, Lost: true})
+}
+
+// untilPoll returns how long the next poll can wait because of packets on the socket.
+func (g *registration) untilPoll() time.Duration {
+	last := g.lastSocketPacket.Load()
+	if last == nil || g.awaySince.Load() != nil {
+		return 0
+	}
+	return syncInterval - g.m.port.Now().Sub(*last)
+}
