@@ -18,6 +18,7 @@ import (
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/firstdial"
+	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -77,6 +78,10 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	}
 	if o.Clock == nil {
 		o.Clock = time.Now
+	}
+	if hooks := serving.From(ctx); hooks != nil {
+		core := &serverCore{hooks: hooks}
+		o.open = core.open
 	}
 	givenDomain := o.Domain
 	storage, previous, err := o.openStore()

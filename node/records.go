@@ -75,6 +75,7 @@ type senderHandles struct {
 	known  map[*route]source
 	routes []*route // indexed by handle-1
 	oldest int      // index of the next handle to reassign
+	limit  int      // replaces frame.MaxHandle if it is higher
 }
 
 // A source holds the handle and user that a client was last told for a sending runtime.
@@ -95,7 +96,7 @@ func (s *senderHandles) size(o *outgoing) int {
 		size += maxFraming + len(from.url.String())
 	}
 	if source.user != o.user {
-		size += recordHead + len(peerUser(frame.MaxHandle, from, o.user))
+		size += recordHead + len(peerUser(frame.MaxServerHandle, from, o.user))
 	}
 	return size
 }
@@ -136,14 +137,14 @@ func (s *senderHandles) define(of *route) (handle uint64) {
 	if s.known == nil {
 		s.known = map[*route]source{}
 	}
-	if len(s.routes) < frame.MaxHandle {
+	if len(s.routes) < max(s.limit, frame.MaxHandle) {
 		s.routes = append(s.routes, of)
 		handle = uint64(len(s.routes))
 	} else {
 		delete(s.known, s.routes[s.oldest])
 		s.routes[s.oldest] = of
 		handle = uint64(s.oldest + 1)
-		s.oldest = (s.oldest + 1) % frame.MaxHandle
+		s.oldest = (s.oldest + 1) % len(s.routes)
 	}
 	s.known[of] = source{handle: handle}
 	return handle

@@ -39,7 +39,7 @@ func (r *relay) release() {
 
 // envelope handles a binary message (docs/internals/protocol.md, Relay envelope).
 func (r *relay) envelope(b []byte) {
-	e, err := frame.ReadEnvelope(b)
+	e, err := frame.ReadEnvelopeUpTo(frame.MaxServerHandle, b)
 	switch {
 	case r.client.session.Load() == nil:
 		r.badEnvelope("no runtime is open on this socket")
@@ -81,6 +81,10 @@ func (r *relay) mark(envelope []byte) {
 // name handles a NAME envelope, which binds a handle to a runtime. It closes the socket if the budget refuses.
 func (r *relay) name(handle uint64, url string) {
 	c := r.client
+	if handle > frame.MaxHandle && !c.socket.inProcess() {
+		r.badEnvelope("frame: NAME: handle is not in 1..4095")
+		return
+	}
 	runtime, err := address.Parse(url)
 	if err != nil {
 		r.badEnvelope("NAME: " + err.Error())
@@ -92,6 +96,9 @@ func (r *relay) name(handle uint64, url string) {
 	}
 	for uint64(len(r.names)) <= handle {
 		r.names = append(r.names, nil)
+	}
+	if handle > frame.MaxHandle {
+		c.out.allowSenders(min(2*len(r.names), frame.MaxServerHandle)) // with room for those that have left
 	}
 	if old := r.names[handle]; old == nil || old.url != runtime {
 		cost := handleCost(&route{url: runtime})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -65,6 +66,13 @@ func (b *sendBuffer) makeEssential(l *Limits) {
 	b.pacer.disable()
 }
 
+// allowSenders raises the number of handles by which a runtime of the node knows its senders.
+func (b *sendBuffer) allowSenders(limit int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.senders.limit = limit
+}
+
 // text queues a text message.
 func (b *sendBuffer) text(message []byte) queueResult { return b.textFirst(message, func() {}) }
 
@@ -96,12 +104,16 @@ func (b *sendBuffer) feed(number uint64, envelope []byte) queueResult {
 }
 
 // notice queues a NOTICE about a peer, or about session frame f to that peer. Notices are best effort, and are dropped
-// if there is no room.
+// if there is no room, except that the node's own runtime learns of every departure.
 func (b *sendBuffer) notice(about *route, handle uint64, reason byte, f []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	envelope := frame.AppendNotice(nil, handle, reason, f)
-	b.add(&outgoing{flow: flow{peer: about}, kind: websocket.MessageBinary, data: envelope}, b.frameLimit)
+	limit := b.frameLimit
+	if b.essential && f == nil {
+		limit = math.MaxInt / 2
+	}
+	b.add(&outgoing{flow: flow{peer: about}, kind: websocket.MessageBinary, data: envelope}, limit)
 }
 
 // urgent queues a small message ahead of those that wait for the link.

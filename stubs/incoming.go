@@ -24,7 +24,7 @@ func (l *link) binary(b []byte) {
 		l.marked(b)
 		return
 	}
-	e, err := frame.ReadEnvelope(b)
+	e, err := frame.ReadEnvelopeUpTo(l.maxHandle(), b)
 	if err != nil {
 		l.complain(err.Error())
 		return
@@ -121,8 +121,13 @@ func (l *link) ofNode(e message.Envelope) {
 	l.complain(e.From + ": " + desc)
 }
 
-// maxHandle is the largest handle of a connection.
-const maxHandle = 4095
+// maxHandle returns the highest handle that the node may define.
+func (l *link) maxHandle() uint64 {
+	if l.socket.wire.LocalAddr().Network() == "pipe" { // the node is in this process
+		return frame.MaxServerHandle
+	}
+	return frame.MaxHandle
+}
 
 // peerUpdated handles what the node reports about a peer's login.
 func (l *link) peerUpdated(body []byte) {
@@ -134,7 +139,7 @@ func (l *link) peerUpdated(body []byte) {
 	if json.Unmarshal(body, &update) != nil {
 		return
 	}
-	if update.Handle > 0 && update.Handle <= maxHandle {
+	if update.Handle > 0 && update.Handle <= l.maxHandle() {
 		l.users[update.Handle] = update.User
 	}
 	if peer, err := address.Parse(update.Peer); err == nil && update.Revoked {

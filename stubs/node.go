@@ -281,7 +281,7 @@ func (n *Node) Name(handle uint64, runtime address.Address) error {
 	defer n.encryption.Unlock()
 	// Record the handle even if the NAME envelope cannot be sent. Otherwise later frames would be encrypted for the
 	// runtime that had the handle before.
-	if handle <= maxHandle {
+	if handle <= frame.MaxServerHandle {
 		n.encryption.Name(handle, runtime)
 	}
 	return n.put(websocket.MessageBinary, frame.AppendName(nil, handle, runtime.String()))

@@ -99,7 +99,13 @@ func (e *Endpoint) strict(url address.Address) bool {
 }
 
 // Name records the address that the core has assigned to a handle.
-func (e *Endpoint) Name(handle uint64, url address.Address) { e.handles.define(handle, url) }
+func (e *Endpoint) Name(handle uint64, url address.Address) {
+	e.handles.define(handle, url)
+	// A node's own runtime has a handle for each client, and each reconnect of a client adds a key.
+	limit := 4 * len(e.handles.targets)
+	e.peers.limit = limit
+	e.keys.limit = limit
+}
 
 // Send encrypts and forwards a frame from the core. If the peer's prekey is unknown, it holds the frame during a
 // lookup. If the peer is known not to encrypt, the frame is forwarded as plaintext, or rejected with a notice if the

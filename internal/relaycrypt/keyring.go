@@ -24,6 +24,7 @@ var (
 type keyring struct {
 	owner             signer
 	current, previous *generation // previous may be nil
+	limit             int         // replaces maxReceiveKeys if it is higher
 }
 
 // A generation is a prekey together with the receive keys derived from it. They are deleted together. Otherwise a
@@ -48,8 +49,9 @@ func newGeneration(owner signer, private hpke.PrivateKey, now time.Time) *genera
 
 // due reports whether the current prekey is to be replaced.
 func (k *keyring) due(now time.Time) bool {
+	limit := max(k.limit, maxReceiveKeys)
 	return k.current == nil || !within(now, k.current.created, prekeyLifetime) ||
-		len(k.current.keys) >= maxReceiveKeys || k.previous != nil && len(k.previous.keys) > maxReceiveKeys
+		len(k.current.keys) >= limit || k.previous != nil && len(k.previous.keys) > limit
 }
 
 func (k *keyring) rotate(now time.Time) {

@@ -41,6 +41,7 @@ type peer struct {
 type peerTable struct {
 	byURL     map[address.Address]*peer
 	heldBytes int
+	limit     int // replaces maxPeers if it is higher
 }
 
 // get finds or adds a peer. If the table is full, it evicts an arbitrary peer that has no held frames.
@@ -48,7 +49,7 @@ func (t *peerTable) get(url address.Address) *peer {
 	p := t.byURL[url]
 	if p == nil {
 		for other, victim := range t.byURL {
-			if len(t.byURL) < maxPeers {
+			if len(t.byURL) < max(t.limit, maxPeers) {
 				break
 			}
 			if len(victim.held) == 0 {

@@ -61,6 +61,13 @@ func New(c Config) (*Engine, []Effect, error) {
 	return e, effects, nil
 }
 
+// Serve lifts the limits on the number of peers, for a runtime in the process of its node. Call it before the first
+// Step. Snapshots do not keep it.
+func (e *Engine) Serve() { e.nodes.serve() }
+
+// LiveSessions returns, after Serve, the number of sessions with peers that are connected.
+func (e *Engine) LiveSessions() int { return e.sessions.LiveSessions() }
+
 // assemble creates the parts and gives each one the parts that it calls.
 func assemble(c Config) *Engine {
 	n := DefaultNumbers()

@@ -17,6 +17,7 @@ type flightTable struct {
 	onDrained func(entity, peer address.Address) // called when no message to entity is pending at peer any more
 
 	byEntity map[address.Address]*flight // head of the linked list of each entity's flights
+	toNames  int                         // flights to entities that can move, as a runtime cannot
 	// last is the flight that was used most recently. It is kept even when empty, since it is usually needed next.
 	last          *flight
 	lastRoute     uint64 // number of the route that selected last
@@ -102,6 +103,9 @@ func (t *flightTable) open(entity, peer address.Address) *flight {
 	if t.last == nil {
 		t.last = &flight{entity: entity, peer: peer, next: t.byEntity[entity]}
 		t.byEntity[entity] = t.last
+		if !entity.IsRuntime() {
+			t.toNames++
+		}
 	}
 	return t.last
 }
@@ -115,6 +119,9 @@ func (t *flightTable) find(entity, peer address.Address) *flight {
 }
 
 func (t *flightTable) unlink(f *flight) {
+	if !f.entity.IsRuntime() {
+		t.toNames--
+	}
 	before := t.byEntity[f.entity]
 	switch {
 	case before != f:
@@ -204,10 +211,13 @@ func (t *flightTable) previousOwner(entity, owner address.Address) (peer address
 	return peer
 }
 
-// recipientsAt returns, sorted, the entities to which messages are pending at a peer.
-func (t *flightTable) recipientsAt(peer address.Address) (all []address.Address) {
+// namesAt returns, sorted, the names to which messages are pending at a peer.
+func (t *flightTable) namesAt(peer address.Address) (all []address.Address) {
+	if t.toNames == 0 {
+		return nil // spares a node's services a scan of all clients for each one that leaves
+	}
 	for entity := range t.byEntity {
-		if f := t.find(entity, peer); f != nil && f.pending() > 0 {
+		if f := t.find(entity, peer); f != nil && f.pending() > 0 && !entity.IsRuntime() {
 			all = append(all, entity)
 		}
 	}

@@ -209,7 +209,7 @@ func (t *lookupTable) drained(entity, peer address.Address) {
 }
 
 func (t *lookupTable) peerOffline(peer address.Address) {
-	for _, entity := range t.flights.recipientsAt(peer) {
+	for _, entity := range t.flights.namesAt(peer) {
 		if l := t.byEntity[entity]; l != nil && l.draining == peer {
 			t.sessions.Moved(peer, entity)
 		} else {

@@ -46,6 +46,9 @@ func (t *nodeTable) open(domain string) *nodeConn {
 	return n
 }
 
+// serve tells the sessions that this runtime is part of its own domain's node.
+func (t *nodeTable) serve() { t.sessions.Serve(t.open(t.config.Runtime.Domain()).stub) }
+
 func (t *nodeTable) byStub(stub uint64) *nodeConn {
 	for _, n := range t.conns {
 		if n.stub == stub {

@@ -28,6 +28,9 @@ const (
 // MaxHandle is the highest handle that a NAME envelope may define.
 const MaxHandle = 4095
 
+// MaxServerHandle replaces MaxHandle between a node and a runtime in its own process.
+const MaxServerHandle = 1<<24 - 1
+
 // NoticeHead is the maximum number of bytes of a frame that a NOTICE quotes.
 const NoticeHead = 24
 
@@ -41,7 +44,10 @@ type Envelope struct {
 }
 
 // ReadEnvelope parses one binary message. It does not validate the session frame inside.
-func ReadEnvelope(b []byte) (Envelope, error) {
+func ReadEnvelope(b []byte) (Envelope, error) { return ReadEnvelopeUpTo(MaxHandle, b) }
+
+// ReadEnvelopeUpTo is ReadEnvelope for a socket on which a NAME may define handles up to maxHandle.
+func ReadEnvelopeUpTo(maxHandle uint64, b []byte) (Envelope, error) {
 	if len(b) == 0 {
 		return Envelope{}, errors.New("frame: empty envelope")
 	}
@@ -58,7 +64,7 @@ func ReadEnvelope(b []byte) (Envelope, error) {
 		if n == 0 || size != uint64(len(rest)-n) {
 			return Envelope{}, errors.New("frame: NAME: length and content differ")
 		}
-		if handle == 0 || handle > MaxHandle {
+		if handle == 0 || handle > maxHandle {
 			return Envelope{}, errors.New("frame: NAME: handle is not in 1..4095")
 		}
 		e.Runtime = string(rest[n:])

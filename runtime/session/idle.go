@@ -5,10 +5,19 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// forgetOne drops the least recently used idle session, and reports whether there was one.
-func (t *Table) forgetOne() bool {
+// makeRoom drops a session if a new one with p would exceed a limit. It reports whether there is room.
+func (t *Table) makeRoom(p *peer) bool {
+	if t.server.enabled {
+		return len(p.sessions) < serverPeerSessions || t.forgetOne(p.sessions)
+	}
+	t.sweepDue = t.sweepDue || t.tooManyDormant(t.sessions.Len())
+	return t.sessions.Len() < t.numbers.Sessions || t.forgetOne(t.sessions.Values())
+}
+
+// forgetOne drops the least recently used idle session among the candidates, and reports whether there was one.
+func (t *Table) forgetOne(candidates []*Session) bool {
 	var oldest *Session
-	for _, s := range t.sessions.Values() {
+	for _, s := range candidates {
 		last := len(s.peer.sessions) == 1 && len(s.peer.channels) > 0 // the channels' PINGs need a session
 		if !last && s.idle() && (oldest == nil || s.lastUse < oldest.lastUse ||
 			s.lastUse == oldest.lastUse && s.id < oldest.id) {
@@ -33,6 +42,9 @@ func (t *Table) forget(s *Session) {
 		cur.path.flight.forget(s.id, frame.MaxVarint)
 	}
 	p := s.peer
+	if p.gone {
+		t.countGone(-1)
+	}
 	for i, other := range p.sessions {
 		if other == s {
 			p.sessions = append(p.sessions[:i:i], p.sessions[i+1:]...)
@@ -49,6 +61,7 @@ func (t *Table) forgetIfUnused(p *peer) {
 	}
 	for _, pt := range p.relays {
 		pt.relay.waiting.remove(pt)
+		pt.relay.freeHandle(p.url)
 	}
 	delete(t.peers, p.url)
 	t.latest = nil
@@ -92,6 +105,7 @@ func (t *Table) sweep() {
 		}
 	}
 	t.limitDormant()
+	t.server.sweepAbove = max(t.numbers.Sessions, t.server.goneSessions*5/4) // unsettled sessions have stayed
 }
 
 // dormantAfter is how long, in ms, an absent peer may still be retrying messages with the default deadline.
@@ -100,7 +114,7 @@ const dormantAfter = 60_000
 func (t *Table) tooManyDormant(n int) bool { return t.numbers.Dormant > 0 && n > t.numbers.Dormant }
 
 // limitDormant forgets the oldest sessions of peers that left. A peer that has been silent for a day counts too,
-// because the node reports a departure only on a socket that has used the peer.
+// because the node reports a departure only on a socket that has used the peer. A server learns of every departure.
 func (t *Table) limitDormant() {
 	if !t.tooManyDormant(t.sessions.Len()) {
 		return
@@ -108,6 +122,9 @@ func (t *Table) limitDormant() {
 	var dormant []*Session
 	for _, s := range t.sessions.Values() {
 		left := s.peer.absent && t.now >= s.lastUse+dormantAfter || t.now >= s.lastUse+shrinkAfter
+		if t.server.enabled {
+			left = s.peer.gone
+		}
 		if left && s.settled() && len(s.peer.channels) == 0 {
 			dormant = append(dormant, s)
 		}
@@ -125,6 +142,9 @@ func (t *Table) limitDormant() {
 // longUnused returns the least recently used session that is old enough to drop, or nil. A peer's last session stays
 // while it has data channels, because their PINGs need a session.
 func (p *peer) longUnused(t *Table) (oldest *Session) {
+	if t.server.enabled && !p.gone {
+		return nil // the departure of a forgotten peer would go unnoticed
+	}
 	if len(p.sessions) == 1 && len(p.channels) > 0 {
 		return nil
 	}

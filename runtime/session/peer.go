@@ -24,6 +24,7 @@ type peer struct {
 	dirty          bool   // the peer is in Table.dirty
 	parked         bool   // the peer is in Table.parked
 	wakeAt         uint64
+	giveUpAt       uint64 // see limitWaiting; 0: not set
 }
 
 // peer returns the peer with that URL, creating it if necessary. home is the stub of the node of the peer's own domain,
@@ -68,15 +69,15 @@ func (p *peer) session(t *Table, key Key) *Session {
 			return s
 		}
 	}
-	if t.sessions.Len() >= t.numbers.Sessions {
-		madeRoom := t.forgetOne()
-		if !madeRoom {
-			t.forgetIfUnused(p)
-			return nil
-		}
-		t.peers[p.url] = p // the forgotten session may have been this peer's last
+	hasRoom := t.makeRoom(p)
+	if !hasRoom {
+		t.forgetIfUnused(p)
+		return nil
 	}
-	t.sweepDue = t.sweepDue || t.tooManyDormant(t.sessions.Len())
+	t.peers[p.url] = p // a forgotten session may have been this peer's last
+	if p.gone {
+		t.countGone(1)
+	}
 	s := newSession(t, p, key)
 	p.sessions = append(p.sessions, s)
 	t.sessions.Put(s.id, s)
@@ -144,6 +145,7 @@ func (p *peer) markPresent(t *Table, why string) {
 	p.absentSince = 0
 	if p.gone {
 		p.gone = false
+		t.countGone(-len(p.sessions))
 		t.act(&Presence{Peer: p.url, Live: true, Reason: why})
 	}
 	for _, pt := range p.relays {
@@ -199,6 +201,7 @@ func (p *peer) reportGone(t *Table) {
 		return
 	}
 	p.gone = true
+	t.countGone(len(p.sessions))
 	t.limitPartial(p)
 	for _, pt := range p.channels {
 		pt.intoDoubt(t, "no-such-runtime")
@@ -281,6 +284,7 @@ func (p *peer) prepare(t *Table) {
 		pt.updateState(t)
 	}
 	p.reportGone(t)
+	p.limitWaiting(t)
 	if t.granted {
 		p.comparePaths(t)
 	}
@@ -339,7 +343,7 @@ func (p *peer) prune(t *Table) {
 
 // wake returns the time of the next timer of the peer's paths and sessions, or 0 if there is none.
 func (p *peer) wake(t *Table) uint64 {
-	at := uint64(0)
+	at := p.giveUpAt
 	for _, pt := range p.relays {
 		at = earlier(at, pt.wakeRelay(t))
 	}

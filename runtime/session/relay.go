@@ -22,6 +22,8 @@ type relay struct {
 	out         map[address.Address]uint64 // outgoing handles by URL
 	named       []address.Address          // URLs by outgoing handle
 	in          []address.Address          // URLs by incoming handle, which the node defines
+	inProcess   bool                       // see Table.Serve
+	free        []uint64                   // outgoing handles of forgotten peers, if inProcess
 }
 
 func (t *Table) relay(stub uint64) *relay {
@@ -48,10 +50,38 @@ func (r *relay) forgetHandles() {
 	r.out = map[address.Address]uint64{}
 	r.named = nil
 	r.in = nil
+	r.free = nil
 }
 
-// handle returns the outgoing handle for url, and emits Name if it has to define one. When all handles are in use, it
-// redefines the oldest.
+func (r *relay) maxHandle() uint64 {
+	if r.inProcess {
+		return frame.MaxServerHandle
+	}
+	return frame.MaxHandle
+}
+
+// freeHandle lets a server reuse the handle of a peer that it has forgotten. The other peers keep theirs, because the
+// node reports a departure only for a handle.
+func (r *relay) freeHandle(url address.Address) {
+	if h, ok := r.out[url]; ok && r.inProcess {
+		delete(r.out, url)
+		r.named[h] = address.Address{}
+		r.free = append(r.free, h)
+	}
+}
+
+// nextHandle takes a free handle, or else a new one, or else the oldest.
+func (r *relay) nextHandle() uint64 {
+	if last := len(r.free) - 1; last >= 0 {
+		h := r.free[last]
+		r.free = r.free[:last]
+		return h
+	}
+	r.lastDefined = r.lastDefined%r.maxHandle() + 1
+	return r.lastDefined
+}
+
+// handle returns the outgoing handle for url, and emits Name if it has to define one.
 func (r *relay) handle(t *Table, url address.Address) uint64 {
 	if r.cached < uint64(len(r.named)) && r.named[r.cached] == url {
 		return r.cached
@@ -60,8 +90,7 @@ func (r *relay) handle(t *Table, url address.Address) uint64 {
 		r.cached = h
 		return h
 	}
-	r.lastDefined = r.lastDefined%frame.MaxHandle + 1
-	h := r.lastDefined
+	h := r.nextHandle()
 	if h < uint64(len(r.named)) {
 		delete(r.out, r.named[h])
 	}
@@ -153,7 +182,7 @@ func (t *Table) behind(stub uint64) []*peer {
 // HandleNamed reports that the node has defined an incoming handle as url. If url is not a runtime's address, the
 // handle becomes undefined.
 func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
-	if handle == 0 || handle > frame.MaxHandle {
+	if handle == 0 || handle > t.relay(stub).maxHandle() {
 		t.dropped++
 		return
 	}

@@ -58,6 +58,7 @@ type Table struct {
 	returned  []Action // the slice that Actions returned last, kept for reuse
 
 	socketMovedAt uint64 // see SocketMoved
+	server        serverState
 
 	// Storage that is reused to avoid allocations.
 	spareDirty []*peer    // the next value of dirty
@@ -265,6 +266,7 @@ func (t *Table) Flush() {
 	if t.sweepDue {
 		t.sweep()
 	}
+	t.pruneDeadlines()
 	for {
 		at, id, m, ok := t.deadlines.First()
 		if !ok || at > t.now {

@@ -12,7 +12,9 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -51,7 +53,8 @@ func connectSender(ctx context.Context, o Options, login *auth.Login) (*sender, 
 	}
 	own := url.String() + sendPath
 	s := &sender{withdraw: login.Delegate(url)}
-	s.runtime, err = host.Connect(ctx, o.NodeURL, host.Options{
+	hooks := serving.Hooks{Charge: func(bytes int) { o.Budget.Charge(budget.Subscriptions, bytes) }}
+	s.runtime, err = host.Connect(serving.With(ctx, hooks), o.NodeURL, host.Options{
 		Name: own, Key: key, Domain: o.Domain, Dial: o.Dial, NoDirect: true, Policy: fmt.Sprintf(refuseInput, own),
 	})
 	if err != nil {
