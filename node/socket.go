@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
@@ -223,10 +224,13 @@ func (s *socket) tick() {
 	err := s.conn.Ping(ctx)
 	if err == nil {
 		s.heard.Store(false) // the pong does not spare the client the next ping
-	} else if s.closing.Load() == nil && !s.heard.Load() {
+	} else if s.closing.Load() == nil && s.silent() {
 		s.tcp.Close()
 	}
 }
+
+// silent reports whether nothing has arrived since the last tick. A busy or paused node may not have read it yet.
+func (s *socket) silent() bool { return !nonblocking.Pending(s.tcp.Conn) && !s.heard.Load() }
 
 // closeWith starts to close the socket and does not wait. Queued messages are written first, unless code is
 // closeTooSlow, and further input is ignored. Only the first call has an effect.

@@ -20,7 +20,8 @@ import (
 
 // A socketTable accepts WebSockets, enforces Limits.Clients, and tracks the open sockets so that they can be closed.
 type socketTable struct {
-	node *Node
+	node    *Node
+	accepts acceptQueue
 	// These limit the warnings of refused sockets: clients retry, and anyone can trigger them.
 	strippedWarnings *rate.Limiter
 	originWarnings   *rate.Limiter
@@ -35,6 +36,7 @@ type connection interface{ goAway() }
 func newSocketTable(n *Node) *socketTable {
 	return &socketTable{
 		node:             n,
+		accepts:          newAcceptQueue(),
 		strippedWarnings: rate.NewLimiter(rate.Every(time.Minute), 1),
 		originWarnings:   rate.NewLimiter(rate.Every(time.Minute), 1),
 		open:             map[connection]struct{}{},
@@ -49,6 +51,11 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if len(n.config.Origins) > 0 && !origins.Allowed(r, n.config.Origins) {
 		t.refuseOrigin(w, r)
+		return
+	}
+	wanted := t.accepts.wait(r)
+	if !wanted {
+		http.Error(w, "the connection was closed before its upgrade", http.StatusServiceUnavailable)
 		return
 	}
 	if !n.tasks.enter() {

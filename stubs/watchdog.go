@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +20,7 @@ const (
 	urgentProbeWait = 600 * time.Millisecond // replaces probeWait if the network has probably changed
 	maxProbeWait    = 30 * time.Second
 	giveUpAfter     = 10 * time.Second // probe timeout if no spare socket can be opened
-	firstDialLimit  = time.Second      // timeout for dialling a spare; doubles each time it expires
+	firstDialLimit  = time.Second      // timeout for dialling a spare; about doubles each time it expires
 	redialPause     = 250 * time.Millisecond
 	lastChance      = 50 * time.Millisecond // grace period in which a paused process can read what has arrived
 	delayHalfLife   = 2 * time.Minute
@@ -339,7 +340,7 @@ func (d *watchdog) openSpare(ctx context.Context, pause time.Duration, spares ch
 			return
 		}
 		if time.Since(began) >= limit {
-			limit *= 2
+			limit += limit/2 + rand.N(limit) // with jitter, so that the clients of a slow node spread out
 		}
 	}
 }

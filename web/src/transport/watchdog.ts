@@ -7,7 +7,7 @@ const probeWait = 1250;
 const urgentProbeWait = 600; // when something else already suggests that the network changed
 const maxProbeWait = 30_000;
 const giveUpAfter = 10_000; // even though no other socket can be opened
-const firstDialLimit = 1000; // doubles
+const firstDialLimit = 1000; // about doubles
 const redialPause = 250;
 const lastChance = 50; // lets a program that was paused read what has arrived
 const delayHalfLife = 120_000;
@@ -223,7 +223,8 @@ export class Watchdog {
     probe.closeSpare?.();
     probe.dialTimer = setTimeout(() => {
       const dialled = performance.now();
-      probe.dialTimer = setTimeout(() => this.#openSpare(probe, redialPause, 2 * limit), limit);
+      const nextLimit = limit * (1.5 + Math.random()); // with jitter, so that the clients of a slow node spread out
+      probe.dialTimer = setTimeout(() => this.#openSpare(probe, redialPause, nextLimit), limit);
       probe.closeSpare = this.#hooks.dial((works) => {
         if (!works) return this.#openSpare(probe, redialPause, limit);
         clearTimeout(probe.dialTimer);
