@@ -66,6 +66,8 @@ func (c *consumer) Resume(r Receiver) {
 		c.receiver = r
 		c.suspended = false
 		q.consumers.attach(c)
+	} else if q.deleted && c.suspended {
+		NotifyEnd(r, ErrNoAddress) // the deletion told only the active consumers
 	}
 }
 

@@ -72,6 +72,7 @@ func (q *queue) countDrop(why drops.Reason, m *Message) {
 	if why == drops.QueueFull || why == drops.MemoryLimit || why == drops.StorageLimit || why == drops.Undeliverable {
 		q.resources.dropped.Add(1)
 	}
+	q.losses.record(why)
 	q.resources.drops.Add(why, cmp.Or(q.label, m.To.Name), 1)
 }
 

@@ -26,6 +26,7 @@ type queue struct {
 	transient   bool // see Settings; set at creation
 	shared      bool // see SubscribeOptions; guarded by the broker's lock
 	bindings    queueBindings
+	losses      Losses
 
 	mu         sync.Mutex
 	deleted    bool
@@ -51,6 +52,7 @@ func newQueue(ts *tables, serial uint64, of address.Destination, id ID, transien
 		options: readOptions(of),
 	}
 	q.transient = transient
+	q.losses.Revise()
 	q.bindings = newQueueBindings(q, &ts.queues, &ts.index)
 	q.capacity = newCapacity(q)
 	q.billing = newBilling(q)

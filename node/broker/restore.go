@@ -170,6 +170,7 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 		return false
 	}
 	q.entry = e
+	q.losses.restored()
 	r.queues[e.ID()] = q
 	if q.destination.Parameters != of.Parameters {
 		r.redeclared = append(r.redeclared, redeclaration{e, journal.Queue, encodeQueue(q)})

@@ -32,9 +32,10 @@ type consumer struct {
 
 	// outlet.mu guards the following fields.
 	epoch       uint64
-	received    uint64 // the number of the latest delivery
-	promised    uint64 // after a drain: the number of the last delivery that the peer sent
-	exhausted   bool   // the latest drain left credit unused
+	losses      broker.Losses // revised with each epoch
+	received    uint64        // the number of the latest delivery
+	promised    uint64        // after a drain: the number of the last delivery that the peer sent
+	exhausted   bool          // the latest drain left credit unused
 	held        map[*broker.Delivery]receipt
 	unsent      message.Flow // settlements for the next request
 	unreachable bool
@@ -80,6 +81,7 @@ func (c *consumer) attach() error {
 			c.forget(d)
 		}
 		c.epoch = answer.Epoch
+		c.losses.Revise()
 		c.received = answer.Epoch
 		c.promised = 0
 		c.exhausted = false
@@ -87,6 +89,9 @@ func (c *consumer) attach() error {
 	}
 	return err
 }
+
+// Losses serves broker.LossesOf.
+func (c *consumer) Losses() *broker.Losses { return &c.losses }
 
 // run sends credit and settlements to the peer in flow requests, one at a time, until the consumer ends. Changes that
 // occur while a request is in flight go into the next request.
