@@ -18,6 +18,7 @@ type Endpoint struct {
 	delivered      []*Message // messages delivered in the current step; only the loop uses it
 	mailbox        mailbox
 	receiver       receiver
+	lateAcks       bool                    // a message is acknowledged when its listener returns, as with a store
 	unacknowledged atomic.Pointer[Message] // with a store: the last result of Receive, until it is acknowledged
 
 	closed chan struct{}

@@ -87,7 +87,7 @@ func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
 			if err != nil {
 				return
 			}
-			if e.runtime.options.Store == "" {
+			if e.runtime.options.Store == "" && !e.lateAcks {
 				e.acknowledge(m)
 			}
 			more := yield(m)

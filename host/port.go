@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/host/internal/queues"
 	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -207,6 +208,9 @@ func (p *port) After(delay time.Duration, callback func()) (stop func()) {
 }
 
 func (p *port) Warn(problem error) {
+	if missed, ok := problem.(*queues.Missed); ok {
+		p.runtime.watchers.notify(Missed{Topic: missed.Topic})
+	}
 	p.runtime.watchers.notify(Problem{Text: publicError(problem).Error()})
 }
 
@@ -218,6 +222,8 @@ type portEndpoint struct{ *Endpoint }
 func (e portEndpoint) Listen(receive func(*layer.Incoming)) {
 	e.listen(func(m *Message) { receive(incomingOf(m)) }, 1, nil)
 }
+
+func (e portEndpoint) AcknowledgeLate() { e.lateAcks = true }
 
 func draftOf(m *layer.Outgoing, sliding bool) Draft {
 	d := Draft{

@@ -78,6 +78,10 @@ type Routed struct {
 	Steps  Steps  `json:"steps,omitempty"`
 }
 
+// Missed says that a subscriber may lack messages, because its subscription was made anew or had no room for them. The
+// subscription works again by then. A Problem follows.
+type Missed struct{ Topic string }
+
 // A Problem is a warning about a failure that no call is waiting for.
 type Problem struct{ Text string }
 
@@ -86,6 +90,7 @@ func (NodeChanged) event()     {}
 func (PeerChanged) event()     {}
 func (PresenceChanged) event() {}
 func (Reset) event()           {}
+func (Missed) event()          {}
 func (Gap) event()             {}
 func (Registered) event()      {}
 func (Routed) event()          {}

@@ -16,8 +16,7 @@ import (
 const absenceGrace = 5 * time.Second
 
 // maxSilence is the time without a request after which a client's queue consumers end. It covers a client that is
-// frozen, or whose departure went unnoticed. Clients renew every few seconds, and at least once a minute in a
-// background tab.
+// frozen. Clients that hold messages renew every few seconds, and at least once a minute in a background tab.
 const maxSilence = 5 * time.Minute
 
 // client is the state of a runtime that has consumers or temporary addresses. Except for its atomic fields, it is
@@ -32,6 +31,8 @@ type client struct {
 	temporaries []temporary
 	silence     *silenceTimer // fires after maxSilence without a request
 	end         *time.Timer   // fires when the client has been away for absenceGrace; nil while it is present
+	away        atomic.Bool   // end is set
+	recheck     *recheck
 }
 
 // currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.
@@ -66,6 +67,9 @@ func (s *Service) currentClient(runtime address.Address, runID string, login *au
 	s.leave(c)
 	c = &client{runtime: runtime, runID: runID, login: &currentLogin{}, consumers: map[string]*consumer{}}
 	c.login.Store(login)
+	node, _ := s.Runtime.(nodeRuntime)
+	c.recheck = &recheck{node: node, runtime: runtime}
+	s.checkPresence(c)
 	c.silence = s.afterSilence(runtime, maxSilence, func() { s.schedule(runtime, c.dropShared) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,21 +115,55 @@ func (s *Service) Present(runtime string, is bool) {
 	s.schedule(url, func() {
 		if c := s.client(url); c != nil && is {
 			c.markPresent()
-		} else if c != nil && c.end == nil {
-			var end *time.Timer
-			end = time.AfterFunc(s.progress(url).Grace(absenceGrace), func() {
-				s.schedule(url, func() {
-					if c.end == end {
-						s.leave(c)
-					}
-				})
-			})
-			c.end = end
-			for _, cons := range c.consumers {
-				cons.pause()
-			}
+		} else if c != nil {
+			s.markAbsent(c)
 		}
 	})
+}
+
+// markAbsent pauses a client's consumers, and starts its grace period.
+func (s *Service) markAbsent(c *client) {
+	if c.end != nil {
+		return
+	}
+	c.away.Store(true)
+	var end *time.Timer
+	end = time.AfterFunc(s.progress(c.runtime).Grace(absenceGrace), func() {
+		s.schedule(c.runtime, func() {
+			if c.end == end {
+				s.evict(c)
+			}
+		})
+	})
+	c.end = end
+	for _, cons := range c.consumers {
+		cons.pause()
+	}
+}
+
+// heard records a client's request.
+func (s *Service) heard(c *client) {
+	wasAway := c.end != nil
+	c.markPresent()
+	if wasAway {
+		s.checkPresence(c)
+	}
+}
+
+// checkPresence handles a request that was served after its client had left. No second report of that would come.
+func (s *Service) checkPresence(c *client) {
+	s.schedule(c.runtime, func() {
+		node, ok := s.Runtime.(nodeRuntime)
+		if ok && node.Absent(c.runtime) && s.client(c.runtime) == c {
+			s.markAbsent(c)
+		}
+	})
+}
+
+// evict is leave for a client that has not asked for it.
+func (s *Service) evict(c *client) {
+	s.leave(c)
+	c.recheck.request()
 }
 
 // schedule appends task to a client's task queue. It does not wait, and the queue's size limit does not apply.
@@ -141,6 +179,7 @@ func (c *client) markPresent() {
 	}
 	c.end.Stop()
 	c.end = nil
+	c.away.Store(false)
 	for _, cons := range c.consumers {
 		cons.resume()
 	}
@@ -159,13 +198,13 @@ func (s *Service) Review() {
 		s.schedule(url, func() {
 			login, err := s.login(url)
 			if err != nil {
-				s.leave(c)
+				s.evict(c)
 				return
 			}
 			c.login.Store(login)
 			for _, cons := range c.consumers {
 				if cons.guard.Check() != nil {
-					c.drop(cons)
+					c.revoke(cons)
 				}
 			}
 		})
@@ -189,19 +228,35 @@ func (c *client) drop(cons *consumer) {
 	cons.stop()
 }
 
-// dropShared closes the consumers whose messages other clients can take, so nothing is lost.
+// revoke is drop for a consumer that its client has not closed.
+func (c *client) revoke(cons *consumer) {
+	if c.consumers[cons.to] == cons {
+		c.recheck.request()
+	}
+	c.drop(cons)
+}
+
+// dropShared closes the consumers of a silent client whose messages other clients can take, so nothing is lost.
 func (c *client) dropShared() {
+	next := maxSilence
 	for _, cons := range c.consumers {
-		if cons.shared && !cons.closing { // a closing consumer no longer renews
-			c.drop(cons)
+		if !cons.shared || cons.closing.Load() { // a closing consumer no longer renews
+			continue
+		}
+		if left := cons.silenceLeft(); left > 0 {
+			next = min(next, left)
+		} else {
+			c.revoke(cons)
 		}
 	}
+	c.silence.reset(next)
 }
 
 // close ends a consumer at its client's request. On a shared queue or a durable subscription that is not being deleted,
 // the delivery that the client is still processing stays with the client until it is settled.
 func (c *client) close(cons *consumer, request *message.DestinationRequest) {
 	forget := request.Durable != "" && cons.durable
+	cons.assumeReceipts()
 	kept := cons.keep(request.Delivery)
 	if kept && !forget && (cons.shared || cons.durable) {
 		return

@@ -1,10 +1,7 @@
 package native
 
 import (
-	"cmp"
-	"errors"
 	"math"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,37 +9,43 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/message"
 )
 
 // consumer implements broker.Receiver. It sends each delivery to the client as a message, and the client settles the
-// delivery with a later request.
+// delivery with a later request, or with the receipt for that message.
 type consumer struct {
-	service *Service
-	client  *client
-	to      string
-	lane    string
-	at      string
-	guard   *destinations.Guard
-	queue   broker.Queue
-	durable bool
-	shared  bool // other clients consume from the queue as well
-	closing bool // the consumer only waits for its last delivery to be settled
-	recalls bool // when a delivery fails, the later ones of its group are taken back
-	window  int
-	pull    *pull // replaces window for another node's consumer
-	source  broker.Consumer
-	epoch   uint64        // distinguishes this consumer from earlier ones at the same address
-	release func()        // frees its slot in the subscription limits
-	transit atomic.Int64  // memory budget used by its deliveries in flight
-	posted  atomic.Int64  // encoded size of its deliveries in flight
-	inLane  *atomic.Int64 // like posted, for all consumers that share its lane
+	service  *Service
+	client   *client
+	to       string
+	address  address.Address // to, parsed
+	lane     string
+	at       string
+	guard    *destinations.Guard
+	queue    broker.Queue
+	durable  bool
+	shared   bool        // other clients consume from the queue as well
+	closing  atomic.Bool // the consumer only waits for its last delivery to be settled
+	recalls  bool        // when a delivery fails, the later ones of its group are taken back
+	passive  bool        // see message.DestinationRequest
+	ofTopic  bool
+	receipts receiptMode
+	window   int
+	pull     *pull // replaces window for another node's consumer
+	source   broker.Consumer
+	epoch    uint64        // distinguishes this consumer from earlier ones at the same address
+	release  func()        // frees its slot in the subscription limits
+	transit  atomic.Int64  // memory budget used by its deliveries in flight
+	posted   atomic.Int64  // encoded size of its deliveries in flight
+	inLane   *atomic.Int64 // like posted, for all consumers that share its lane
+
+	settling sync.Mutex // keeps a receipt from granting credit while a group is taken back; locked before mu
 
 	mu       sync.Mutex
 	number   uint64 // of the last delivery
 	pending  map[uint64]*broker.Delivery
-	unsent   []uint64    // the pending deliveries that have not been sent, in order
-	sent     workload    // the pending deliveries that have been sent
+	unsent   []uint64 // the pending deliveries that have not been sent, in order
+	sent     workload // the pending deliveries that have been sent
+	lease    lease
 	credit   int         // granted to the broker and not yet used; ignored with pull
 	granting bool        // a call of grant waits in the client's task queue
 	stalled  *time.Timer // retries the unsent deliveries when there was no room for them
@@ -55,97 +58,7 @@ const maxUnsettledBytes = 1 << 20
 // stallRetry is how often a consumer tries again to send a delivery for which there was no room.
 const stallRetry = 250 * time.Millisecond
 
-// consume starts a consumer, or renews its lease: clients repeat the request in case the node has forgotten them.
-func (r *request) consume() (answer message.DestinationAnswer, err error) {
-	if to, err := address.Parse(r.To); err != nil || to.Entity() != r.runtime {
-		return answer, errors.New("to must be an address below the client's runtime URL")
-	}
-	c := r.service.currentClient(r.runtime, r.Life, r.login)
-	cons := c.consumers[r.To]
-	from, err := r.resolve(r.At, destinations.Consume)
-	switch {
-	case err != nil && cons != nil:
-		c.drop(cons)
-	case err != nil:
-	case cons == nil:
-		cons, err = r.startConsumer(c, from)
-	case cons.at != from.Destination.String():
-		err = errors.New("this consumer address is already in use for " + cons.at)
-	}
-	if err != nil {
-		return answer, err
-	}
-	return message.DestinationAnswer{At: cons.at, Epoch: cons.epoch, Lease: absenceGrace.Milliseconds()}, nil
-}
-
-func (r *request) startConsumer(c *client, from destinations.Resolution) (cons *consumer, err error) {
-	if from.Temporary && from.Effect == destinations.Made {
-		if err := r.own(c, from.Destination); err != nil {
-			return nil, err
-		}
-	}
-	selector, err := broker.ParseSelector(r.Selector)
-	if err != nil {
-		return nil, err
-	}
-	guard := r.service.Resolver.Guard(c.login, destinations.Consume, from)
-	binding := guard.Binding(2, selector)
-	c.begun++
-	// Numbering starts at random, so that a late acknowledgement for an earlier consumer matches nothing.
-	epoch := newEpoch()
-	cons = &consumer{
-		service: r.service, client: c, to: r.To, lane: "queue-" + strconv.Itoa(c.begun%lanes),
-		at: from.Destination.String(), epoch: epoch, number: epoch, pending: map[uint64]*broker.Delivery{},
-		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard, inLane: &c.inLane[c.begun%lanes],
-	}
-	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
-		return nil, err
-	}
-	if err = cons.open(from, r.Durable, binding); err == nil {
-		priority, _ := strconv.Atoi(from.Parameter("consumer-priority")) // already validated; empty means 0
-		options := broker.ConsumerOptions{
-			Priority: cmp.Or(r.Priority, priority), Origin: r.runtime.String(), Guard: guard,
-		}
-		if cons.shared || from.Host != "" {
-			options.Selector = selector
-		}
-		cons.applyMode(&r.DestinationRequest, from.Host == "", &options)
-		cons.source, err = cons.queue.Consume(cons, options)
-	}
-	if err != nil {
-		cons.release()
-		return nil, err
-	}
-	if cons.pull != nil {
-		cons.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
-	}
-	if !cons.shared && from.Host == "" {
-		cons.addRetained(binding) // after Consume: a queue without a consumer keeps no QoS 0 message
-	}
-	c.consumers[r.To] = cons
-	cons.grant()
-	return cons, nil
-}
-
-// applyMode sets how the consumer gets its credit, and how much of one group it may hold.
-func (cons *consumer) applyMode(r *message.DestinationRequest, local bool, options *broker.ConsumerOptions) {
-	if p := r.Pull; p != nil {
-		cons.pull = &pull{consumer: cons}
-		cons.window = 0
-		options.Exclusive = p.Exclusive
-		options.NoBackoff = p.NoBackoff
-		options.GroupLimit = p.GroupLimit
-		return
-	}
-	cons.sent.concurrency = min(r.Concurrency, cons.window)
-	cons.recalls = local && r.Concurrency > 0 // what a peer has in flight cannot be taken back
-	options.RetriesAlone = cons.recalls
-	if cons.sent.concurrent() {
-		options.GroupLimit = cons.window
-	}
-}
-
-// grant gives the broker credit for as many deliveries as the client has room for. It runs in the client's task queue.
+// grant gives the broker credit for as many deliveries as the client has room for.
 func (cons *consumer) grant() {
 	cons.mu.Lock()
 	cons.granting = false
@@ -156,7 +69,7 @@ func (cons *consumer) grant() {
 	more := max(room-cons.credit, 0)
 	cons.credit += more
 	cons.mu.Unlock()
-	if more > 0 && cons.pull == nil && !cons.closing {
+	if more > 0 && cons.pull == nil && !cons.closing.Load() {
 		cons.source.Grant(more)
 	}
 }
@@ -167,29 +80,6 @@ func (cons *consumer) grantLater() {
 		cons.granting = true
 		cons.service.schedule(cons.client.runtime, cons.grant)
 	}
-}
-
-// open finds the consumer's queue, or creates its subscription.
-func (cons *consumer) open(from destinations.Resolution, durable string, binding broker.Binding) (err error) {
-	s := cons.service
-	cons.shared = from.Routing == address.Anycast || from.Queue != ""
-	if from.Host != "" && !cons.shared && durable != "" {
-		return broker.LocalOnly("durable")
-	}
-	if cons.shared || from.Host != "" {
-		cons.queue, err = s.Broker.Queue(from.Destination)
-		return err
-	}
-	var id broker.ID
-	cons.durable = durable != ""
-	if cons.durable {
-		id = broker.ID{Protocol: destinations.Native, Owner: cons.client.runtime.ID(), Name: durable}
-		s.notStored.IfMissing(broker.JournalOf(s.Broker), s.Logger, "a client has a durable subscription")
-	}
-	if cons.queue, err = s.Broker.Subscription(id, s.Resolver.Settings(from.Name)); err != nil {
-		return err
-	}
-	return cons.queue.Collect(binding)
 }
 
 // stop ends the consumer and returns its messages to their queue.
@@ -207,15 +97,6 @@ func (cons *consumer) stop() {
 	cons.release()
 }
 
-// addRetained gives a new consumer the retained messages of its topics.
-func (cons *consumer) addRetained(b broker.Binding) {
-	for _, m := range cons.service.Broker.Retained(b.Filter, b.Pattern) {
-		stored := *m
-		stored.Stored = true
-		cons.queue.Add(&stored, b)
-	}
-}
-
 // Deliver implements broker.Receiver.
 func (cons *consumer) Deliver(d *broker.Delivery) {
 	cons.mu.Lock()
@@ -224,6 +105,9 @@ func (cons *consumer) Deliver(d *broker.Delivery) {
 	if reason := cons.tooLargeReason(d); reason != "" {
 		cons.service.schedule(cons.client.runtime, func() { cons.skipTooLarge(d, reason) })
 		return
+	}
+	if len(cons.pending) == 0 && cons.shared {
+		cons.lease.startHolding()
 	}
 	cons.number++
 	cons.pending[cons.number] = d
@@ -284,8 +168,8 @@ func (cons *consumer) Ended(error) { cons.service.schedule(cons.client.runtime, 
 
 // lost closes a consumer that has ended or cannot be reached. The client's next renewal starts a new one.
 func (cons *consumer) lost() {
-	if !cons.closing {
-		cons.client.drop(cons)
+	if !cons.closing.Load() {
+		cons.client.revoke(cons)
 	}
 }
 
@@ -313,6 +197,8 @@ func (cons *consumer) take(n uint64) *broker.Delivery {
 
 // settle accepts a delivery if the client handled it, and otherwise returns it for redelivery.
 func (cons *consumer) settle(n uint64, handled bool, reason string) {
+	cons.settling.Lock()
+	defer cons.settling.Unlock()
 	var followers []*broker.Delivery
 	if !handled {
 		followers = cons.takeFollowers(n)
@@ -330,7 +216,7 @@ func (cons *consumer) settle(n uint64, handled bool, reason string) {
 			follower.Return(false)
 		}
 	}
-	if cons.closing {
+	if cons.closing.Load() {
 		cons.client.drop(cons)
 	} else {
 		cons.grant()
@@ -345,7 +231,7 @@ func (cons *consumer) pause() {
 }
 
 func (cons *consumer) resume() {
-	if !cons.shared || cons.closing {
+	if !cons.shared || cons.closing.Load() {
 		return
 	}
 	cons.source.Resume(cons)
@@ -362,7 +248,7 @@ func (cons *consumer) resume() {
 // keep starts closing the consumer: it stops new deliveries, and returns all pending ones except number n, which the
 // client is still processing. It reports whether that delivery is still pending.
 func (cons *consumer) keep(n uint64) bool {
-	cons.closing = true
+	cons.closing.Store(true)
 	cons.source.Suspend()
 	cons.mu.Lock()
 	rest := cons.pending

@@ -18,13 +18,14 @@ type TrackingRuntime interface {
 }
 
 // transitOverhead estimates the memory that the runtime uses for a message in addition to its bytes.
-const transitOverhead = 4 << 10
+const transitOverhead = 1 << 10
 
 // The runtime's limits (docs/limits.md). The runtime fails a message that exceeds them, which would end the consumer.
 const (
 	maxEncoded = 16 << 20 // one message
 	maxPosted  = 4 << 20  // to one address, unless it is one message
 	maxInLane  = 32 << 20
+	minCounted = 512 // so that the limits on bytes also keep those on the number of messages
 )
 
 // tooLargeReason returns why a delivery is too large for the protocol, or "" if it fits. mu is held.
@@ -50,7 +51,7 @@ func (cons *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	follows := cons.follows(d.Message)
 	if _, tracks := s.Runtime.(TrackingRuntime); !tracks {
 		d.Seen()
-		cons.postWhenStored(append(cons.head(number, follows, d), body...), cons.Ended)
+		cons.postWhenStored(append(cons.head(number, follows, d), body...), false, cons.Ended)
 		return true
 	}
 	cost := transitOverhead + nativewire.Size(d.Message)
@@ -63,7 +64,7 @@ func (cons *consumer) transmit(number uint64, d *broker.Delivery) bool {
 		return false
 	}
 	head := cons.head(number, follows, d)
-	size := int64(len(head) + len(body))
+	size := int64(max(len(head)+len(body), minCounted))
 	release := func() {
 		cons.transit.Add(-int64(cost))
 		cons.posted.Add(-size)
@@ -78,45 +79,58 @@ func (cons *consumer) transmit(number uint64, d *broker.Delivery) bool {
 		return false
 	}
 	d.Seen()
-	cons.postWhenStored(append(head, body...), func(err error) {
+	cons.postWhenStored(append(head, body...), cons.mayBeLazy(d), func(err error) {
 		release()
-		if err != nil {
-			cons.Ended(err)
-		}
-		cons.retry()
+		s.tasks.Add(outcomeQueue, 0, func() { cons.transmitted(number, err) })
 	})
 	return true
 }
 
+// outcomeQueue is the task queue for the outcomes of all clients' deliveries, so that a fan-out needs one goroutine.
+const outcomeQueue = "outcomes"
+
+// transmitted handles the runtime's outcome for a delivery.
+func (cons *consumer) transmitted(number uint64, err error) {
+	if err != nil {
+		cons.Ended(err)
+	} else if cons.receipts != noReceipts {
+		cons.acceptByReceipt(number)
+	}
+	cons.retry()
+}
+
 // postWhenStored posts a delivery. A durable node first waits until it has stored the message and the fact of its
 // delivery.
-func (cons *consumer) postWhenStored(value []byte, done func(error)) {
+func (cons *consumer) postWhenStored(value []byte, lazy bool, done func(error)) {
 	j := broker.JournalOf(cons.service.Broker)
 	if j == nil {
-		cons.post(value, done)
+		cons.post(value, lazy, done)
 		return
 	}
 	j.AfterSync(func(err error) {
 		if err != nil {
 			done(err)
 		} else {
-			cons.post(value, done)
+			cons.post(value, lazy, done)
 		}
 	})
 }
 
-func (cons *consumer) post(value []byte, done func(error)) {
-	if tracking, ok := cons.service.Runtime.(TrackingRuntime); ok {
-		tracking.SendTracked(cons.to, cons.lane, value, done)
-	} else {
-		cons.service.Runtime.Send(cons.to, cons.lane, value, done)
+func (cons *consumer) post(value []byte, lazy bool, done func(error)) {
+	switch runtime := cons.service.Runtime.(type) {
+	case nodeRuntime:
+		runtime.Deliver(cons.address, cons.lane, value, lazy, done)
+	case TrackingRuntime:
+		runtime.SendTracked(cons.to, cons.lane, value, done)
+	default:
+		runtime.Send(cons.to, cons.lane, value, done)
 	}
 }
 
 // reserveTransit reserves cost bytes of the budget for a delivery to a consumer that already has held bytes in flight.
 // Deliveries are what frees memory on a full node, so a consumer's first delivery is treated as small whatever its
 // size, and one delivery in the whole node is always possible. Deep prefetching gets only an eighth of the budget,
-// because the copies for a dead client stay in memory until their deadline.
+// because the copies for a dead client stay in memory for a minute.
 func reserveTransit(b *budget.Budget, cost, held int) bool {
 	const small = 32 << 10
 	if held > 0 {
@@ -139,7 +153,7 @@ func (cons *consumer) head(number, follows uint64, d *broker.Delivery) []byte {
 	}
 	head, err := json.Marshal(message.DestinationDelivery{
 		Delivery: number, Epoch: cons.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again, Properties: p,
-		Follows: follows,
+		Follows: follows, Receipt: cons.receipts != noReceipts, LeaseEnd: cons.leaseEnd(),
 	})
 	if err != nil {
 		panic("native: cannot encode a delivery: " + err.Error())

@@ -29,7 +29,7 @@ const (
 )
 
 // lanes is the number of independently ordered streams to each client. A stuck consumer blocks only its own lane.
-// Further consumers share lanes, because the node's runtime can have at most 10,000 for all clients together.
+// Further consumers share lanes, because each is a session, which takes memory on the node.
 const lanes = 8
 
 // Runtime is what the service needs of its runtime.
@@ -38,6 +38,17 @@ type Runtime interface {
 	// client's listeners do not accept blocks only its own lane. If the message cannot be delivered, lost is called
 	// from another goroutine.
 	Send(to, lane string, value []byte, lost func(error))
+}
+
+// A nodeRuntime is a Runtime that is part of a node.
+type nodeRuntime interface {
+	// Deliver is SendTracked, except that done must not block, and may run before Deliver returns. If lazy is set, the
+	// client may delay its acknowledgement.
+	Deliver(to address.Address, lane string, value []byte, lazy bool, done func(error))
+	// Recheck tells a client that the service has dropped some of its state.
+	Recheck(client address.Address)
+	// Absent reports whether a client is known to be disconnected.
+	Absent(client address.Address) bool
 }
 
 // Service serves requests. Broker, Resolver and Runtime must be set.
@@ -165,6 +176,8 @@ type plainRequest struct {
 	Flow      any `json:"flow"`
 	Reason    any `json:"reason"`
 	Page      any `json:"page"`
+	Passive   any `json:"passive"`
+	Receipts  any `json:"receipts"`
 }
 
 // withDestination resolves the request's destination and calls task. A request for another node waits in a separate
@@ -222,7 +235,7 @@ func (r *request) serve() {
 	}
 	if c := r.service.client(r.runtime); c != nil && r.Do != "leave" {
 		c.login.Store(r.login)
-		c.markPresent()
+		r.service.heard(c)
 	}
 	switch r.Do {
 	case "send":
@@ -324,6 +337,9 @@ func (r *request) release() {
 	switch cons := c.consumers[r.To]; {
 	case r.Do == "leave":
 		if r.Life == "" || r.Life == c.runID { // a late leave must not end the client's next run
+			for _, closed := range c.consumers {
+				closed.assumeReceipts()
+			}
 			r.service.leave(c)
 		}
 	case cons == nil:

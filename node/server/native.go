@@ -8,8 +8,10 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/pacing"
+	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
+	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/native"
@@ -18,7 +20,7 @@ import (
 )
 
 const (
-	deliveryTimeout = time.Hour // how long a consumer may take to handle a message
+	deliveryTimeout = 365 * 24 * time.Hour // a handler may take any time; the runtime gives up on clients that left
 	startTimeout    = time.Minute
 	reviewPause     = 50 * time.Millisecond // a review visits every client, so changes in a burst share one review
 )
@@ -26,6 +28,7 @@ const (
 // A nativeService serves queues, topics and rooms to hyroute clients, from a runtime that belongs to the node.
 type nativeService struct {
 	runtime *host.Runtime
+	from    address.Address // of deliveries
 	service *native.Service
 	rooms   *rooms.Service
 	node    *node.Node
@@ -44,11 +47,17 @@ func connectNative(
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", options)
+	n := &nativeService{node: s.node}
+	n.service = &native.Service{
+		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
+	}
+	hooks := serving.Hooks{Charge: sessionCharge(s.Budget), Presence: n.service.Present}
+	r, err := host.Connect(serving.With(ctx, hooks), "ws://"+pipeHost+"/ws", options)
 	if err != nil {
 		return nil, fmt.Errorf("start the queue service: %w", err)
 	}
-	n := &nativeService{runtime: r, node: s.node}
+	n.runtime = r
+	n.from, _ = address.Parse(r.Address()) // a runtime's address is valid
 	o := roomOptions(s, grace)
 	o.OpensLog = logs.Opens
 	o.Cluster = s.rooms.partitions()
@@ -58,9 +67,6 @@ func connectNative(
 	if err != nil {
 		r.Close()
 		return nil, fmt.Errorf("start the room service: %w", err)
-	}
-	n.service = &native.Service{
-		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
 	}
 	// Requests to peer nodes come from this address.
 	if _, err = r.Register(r.URL()+"/"+native.Name, func(*host.Message) {}); err == nil {
@@ -73,11 +79,17 @@ func connectNative(
 	return n, nil
 }
 
+// sessionCharge returns serving.Hooks.Charge for a budget.
+func sessionCharge(b *budget.Budget) func(bytes int) {
+	return func(bytes int) { b.Charge(budget.Subscriptions, bytes) }
+}
+
 func (n *nativeService) listen() {
 	n.runtime.Listen(func(m *host.Message) {
 		n.service.Handle(m.From, m.Bytes(), func(code uint64, a message.DestinationAnswer) {
 			if m.WantsReply() {
-				m.ReplyCode(code, delivery.Options{Value: a, Sliding: true})
+				renewal := a.Lease != 0 // compat(0.6.0): one lazy acknowledgement covers the polls of several consumers
+				m.ReplyCode(code, delivery.Options{Value: a, Sliding: true, Lazy: renewal})
 			}
 		})
 	})
@@ -105,21 +117,23 @@ func (n *nativeService) Send(to, lane string, value []byte, lost func(error)) {
 
 // SendTracked implements native.TrackingRuntime.
 func (n *nativeService) SendTracked(to, lane string, value []byte, done func(error)) {
-	sliding := delivery.Options{Value: value, Sliding: true}
-	sent := n.runtime.Post(host.Draft{To: to, Lane: lane, Value: sliding, Deadline: deliveryTimeout})
-	go func() {
-		<-sent.Done()
-		_, err := sent.Result()
-		done(err)
-	}()
+	sliding := delivery.Options{Value: value, Sliding: true, Done: func(err error) { go done(err) }}
+	n.runtime.Post(host.Draft{To: to, Lane: lane, Value: sliding, Deadline: deliveryTimeout})
 }
 
-func (n *nativeService) followPresence(ctx context.Context) {
-	for e := range n.runtime.Events(ctx) {
-		if p, ok := e.(host.PresenceChanged); ok {
-			n.service.Present(p.Peer, p.Status == "live")
-		}
-	}
+// Deliver is SendTracked without a goroutine for each message.
+func (n *nativeService) Deliver(to address.Address, lane string, value []byte, lazy bool, done func(error)) {
+	options := delivery.Options{Value: value, Sliding: true, Lazy: lazy, From: n.from, To: to, Done: done}
+	n.runtime.Post(host.Draft{Lane: lane, Value: options, Deadline: deliveryTimeout})
+}
+
+// Recheck lets the queue service tell a client of a consumer that has ended.
+func (n *nativeService) Recheck(client address.Address) { n.node.Recheck(client) }
+
+// Absent reports whether a client of this domain has no socket. Others may be reached through their own node.
+func (n *nativeService) Absent(client address.Address) bool {
+	_, connected := n.node.Prekey(client)
+	return !connected && client.Domain() == n.from.Domain()
 }
 
 func (n *nativeService) followLogins(ctx context.Context, changes <-chan struct{}) {

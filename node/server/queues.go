@@ -100,7 +100,6 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 	if q.journal != nil && q.journal.Err() != nil { // the protocols decode their journal entries after the replay
 		return c.inFolder(q.journal.Err())
 	}
-	q.group.Go(func() { q.native.followPresence(q.ctx) })
 	q.group.Go(func() { q.native.followLogins(q.ctx, q.services.Auth.RuntimeChanges()) })
 	q.group.Go(func() {
 		for sleep.For(q.ctx, sweepInterval) == nil {

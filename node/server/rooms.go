@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -64,7 +65,8 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	if n == nil {
 		return nil
 	}
-	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", host.Options{
+	hooks := serving.Hooks{Charge: sessionCharge(s.services.Budget)}
+	r, err := host.Connect(serving.With(ctx, hooks), "ws://"+pipeHost+"/ws", host.Options{
 		Domain: s.config.Domain, Key: n.key, Dial: s.pipe.dial, NoDirect: true,
 	})
 	if err != nil {

@@ -47,6 +47,10 @@ type DestinationRequest struct {
 	// Concurrency, for consume, is how many handlers run at once. Above 1, other messages may overtake a slow group's.
 	// A client that sends it obeys DestinationDelivery.Follows. Nodes before 0.5.0 ignore it.
 	Concurrency int `json:"concurrency,omitempty"`
+	// Passive, for consume, says that the client may stop repeating the request while the consumer is idle.
+	Passive bool `json:"passive,omitempty"`
+	// Receipts, for consume, says that the client's session acknowledges a delivery only after its handler has returned.
+	Receipts bool `json:"receipts,omitempty"`
 
 	Delay    int64    `json:"delay,omitempty"`     // for SendExtended: ms before the message may be delivered
 	Selector string   `json:"selector,omitempty"`  // for ConsumeExtended and browse
@@ -76,6 +80,10 @@ type DestinationDelivery struct {
 	// Follows is the previous unsettled delivery of the same group. If the client returns or skips that delivery, it
 	// also skips this one without settling it, and the node takes it back.
 	Follows uint64 `json:"follows,omitempty"`
+	// Receipt says that the session's acknowledgement accepts the delivery, so that no accept is needed.
+	Receipt bool `json:"receipt,omitempty"`
+	// LeaseEnd is the Age up to which the consumer keeps its unsettled messages.
+	LeaseEnd int64 `json:"leaseEnd,omitempty"`
 	Properties
 }
 
@@ -94,6 +102,10 @@ type DestinationAnswer struct {
 	Epoch uint64 `json:"epoch,omitempty"`
 	// Lease is the minimum time, in ms after the consume request, for which the consumer keeps its unsettled messages.
 	Lease int64 `json:"lease,omitempty"`
+	// Age, in the answer to consume, is the time in ms since the consumer's epoch began.
+	Age int64 `json:"age,omitempty"`
+	// Revision, in the answer to consume, changes whenever a subscription may have missed messages. 0 means no change.
+	Revision uint64 `json:"revision,omitempty"`
 	// Count is how many messages were purged or requeued, or for peek how many are waiting. For a Page, it
 	// is the number of rows on all pages.
 	Count int `json:"count,omitempty"`

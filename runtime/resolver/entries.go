@@ -187,13 +187,25 @@ func (r *Resolver) Remember(entity address.Address, code uint64, runtime address
 	case code == 200 && runtime.IsRuntime():
 		e.Runtime = runtime
 		e.Sessions = sessions
-		e.Until = r.now + r.numbers.Found
+		e.Until = r.now + r.lifetime(entity)
 	case code == 404:
 		e.Until = r.now + r.numbers.Absent
 	default:
 		e.Until = r.now + r.numbers.Silent
 	}
 	r.entries.put(entity, e, r.coarseTime(), r.numbers.Entries)
+}
+
+// servicesLifetime replaces Numbers.Found for the name of the node's services, which no client can take over. Otherwise
+// a message to idle subscribers would wait for a lookup by each of them.
+const servicesLifetime = 7 * 24 * 3600_000
+
+// lifetime returns for how long, in ms, the runtime of an entity is cached.
+func (r *Resolver) lifetime(entity address.Address) uint64 {
+	if entity.ID() == "destinations" && entity.Scheme() == "hyperty" && entity.Domain() == r.self.Domain() {
+		return servicesLifetime
+	}
+	return r.numbers.Found
 }
 
 // coarseTime returns the low 8 bits of the time in units of about 16 s.
@@ -233,7 +245,7 @@ func (r *Resolver) known(entity address.Address, hint *Hint) (e Entry, number ui
 // Recent reports whether the entity's runtime was looked up so recently that another lookup would be pointless.
 func (r *Resolver) Recent(entity address.Address) bool {
 	e := r.Stale(entity)
-	return !e.Runtime.IsZero() && r.now+r.numbers.Found < e.Until+r.numbers.Absent
+	return !e.Runtime.IsZero() && r.now+r.lifetime(entity) < e.Until+r.numbers.Absent
 }
 
 // Stale returns the cached entry of an entity even if it has expired, or the zero Entry if there is none.

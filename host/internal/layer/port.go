@@ -120,6 +120,8 @@ type Endpoint interface {
 	Address() string
 	// Listen passes messages to receive, one at a time. receive may block.
 	Listen(receive func(*Incoming))
+	// AcknowledgeLate makes a message count as delivered only when receive has returned. Call it before Listen.
+	AcknowledgeLate()
 	Close()
 }
 

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// renewInterval is shorter than the node's lease. A renewal also recreates the consumer on a restarted node.
-	renewInterval = 4 * time.Second
 	// closeTimeout bounds each wait of a closing consumer.
 	closeTimeout = 5 * time.Second
 	// defaultCredit is the node's default for the number of prefetched messages.
@@ -36,6 +34,11 @@ type Options struct {
 // A Handler processes a delivery. If it returns an error, the message is returned to the node.
 type Handler func(head *message.DestinationDelivery, body []byte) error
 
+// Missed is the warning that a subscriber may lack messages.
+type Missed struct{ Topic string }
+
+func (m *Missed) Error() string { return "a subscriber of " + m.Topic + " may have missed messages" }
+
 // A Consumer receives the messages of a queue or topic until Close, or until its context ends.
 type Consumer struct {
 	client   *Client
@@ -43,7 +46,11 @@ type Consumer struct {
 	handler  Handler
 	durable  string
 	shared   bool // the node may give its messages to another consumer
+	receipts bool // see message.DestinationRequest
 	lease    *lease
+	revision uint64 // of the last answer; guarded by the lease's lock
+	renewals *renewals
+	refusal  string          // the last one that was reported
 	workers  *workerPool     // nil without concurrency
 	ctx      context.Context // ends when no more handlers may start
 	stop     context.CancelFunc
@@ -71,6 +78,7 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 		client: cl, handler: handler, durable: o.Durable, running: map[uint64]bool{},
 		shared: at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
 	}
+	c.receipts = !c.shared && o.Concurrency <= 1
 	// The run is part of the address so that deliveries for a previous run do not reach this one.
 	name := cl.port.Self().Run + "/" + strconv.FormatUint(cl.consumers.Add(1), 10)
 	if c.endpoint, err = cl.port.Open(from.Address() + "/" + name); err != nil {
@@ -80,6 +88,8 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 	c.lease = newLease(cl.port, func(ctx context.Context) (message.DestinationAnswer, error) {
 		return c.attach(ctx, at, o)
 	})
+	c.renewals = newRenewals(cl.port, c.renew)
+	stopWatching := c.renewals.watch()
 	err = cl.withLogin(ctx, func(ctx context.Context) error {
 		return layer.WithFreshLogin(ctx, cl.port, func() error { return c.lease.renew(ctx) })
 	})
@@ -88,6 +98,7 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 			cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil),
 				func(error) {})
 		}
+		stopWatching()
 		c.endpoint.Close()
 		return nil, err
 	}
@@ -95,8 +106,17 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 	if o.Concurrency > 1 {
 		c.workers = newWorkerPool(o.Concurrency)
 	}
+	if c.receipts {
+		c.endpoint.AcknowledgeLate()
+	}
+	c.renewals.start(c.ctx)
 	c.endpoint.Listen(c.receive)
-	go c.renew()
+	detach := context.AfterFunc(cl.consuming, c.stop)
+	context.AfterFunc(c.ctx, func() {
+		detach()
+		stopWatching()
+		c.contextEnded()
+	})
 	return c, nil
 }
 
@@ -109,32 +129,51 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 		request := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
+			Passive: true, Receipts: c.receipts,
 		}
 		if o.Selector != "" {
 			request.Do = message.ConsumeExtended
 			request.Selector = o.Selector
 		}
 		answer, err := c.client.Ask(ctx, request, nil)
-		if request.To == c.endpoint.Address() { // the address changes if the runtime guessed its domain wrong
-			return answer, err
+		if request.To != c.endpoint.Address() {
+			continue // the runtime had guessed its domain wrong
 		}
+		if err == nil {
+			c.checkRevision(at, &answer)
+		}
+		return answer, err
 	}
 }
 
-// renew keeps the lease alive until the consumer ends.
-func (c *Consumer) renew() {
-	port := c.client.port
-	defer context.AfterFunc(c.client.consuming, c.stop)()
-	reported := ""
-	for layer.Sleep(c.ctx, port, renewInterval) {
-		err := c.lease.renew(c.ctx)
-		if err == nil {
-			reported = ""
-		} else if layer.ErrorOf(err).Answer != nil && reported != err.Error() {
-			reported = err.Error()
-			port.Warn(fmt.Errorf("the consumer no longer receives messages: %w", err))
-		}
+// checkRevision warns if the answer to consume shows that a subscriber may have missed messages.
+func (c *Consumer) checkRevision(at address.Destination, answer *message.DestinationAnswer) {
+	revision := answer.Revision
+	if revision == 0 && !c.shared {
+		revision = answer.Epoch // compat(0.6.0)
 	}
+	isFirst := c.lease.term.Load() == nil
+	if !isFirst && revision != 0 && revision != c.revision {
+		c.client.port.Warn(&Missed{Topic: at.String()})
+	}
+	c.revision = revision
+}
+
+// renew repeats the consume request, and reports each refusal once.
+func (c *Consumer) renew() (succeeded bool) {
+	err := c.lease.renew(c.ctx)
+	if err == nil {
+		c.refusal = ""
+	} else if layer.ErrorOf(err).Answer != nil && c.refusal != err.Error() {
+		c.refusal = err.Error()
+		c.client.port.Warn(fmt.Errorf("the consumer no longer receives messages: %w", err))
+	}
+	return err == nil
+}
+
+// contextEnded closes the consumer, unless Close or the runtime does that.
+func (c *Consumer) contextEnded() {
+	port := c.client.port
 	if c.client.consuming.Err() != nil || c.closing.Load() {
 		return
 	}
@@ -172,6 +211,9 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 		return
 	}
 	if c.shared {
+		c.renewals.hold(1)
+		defer c.renewals.hold(-1)
+		c.lease.extend(head)
 		covered := c.lease.covers(c.ctx, head.Epoch)
 		if !covered {
 			return // the node requeues the message
@@ -188,14 +230,30 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 	if err == nil {
 		err = c.handler(head, body)
 	}
+	if err == nil && head.Receipt {
+		return
+	}
 	outcome := message.DestinationRequest{Do: "accept", To: c.endpoint.Address(), Delivery: head.Delivery}
 	if err != nil {
 		c.returns.add(head)
 		outcome.Do = "return"
 		outcome.Reason = fmt.Sprintf("%.256v", err)
 	}
+	if head.Receipt {
+		c.awaitReturn(&outcome)
+		return
+	}
 	cl.work.Update(func() { cl.acks++ })
 	cl.acknowledge(cl.outgoing(&outcome, nil))
+}
+
+// awaitReturn returns a delivery, and waits until the node has taken it back. Its receipt would otherwise accept it.
+func (c *Consumer) awaitReturn(request *message.DestinationRequest) {
+	for trying := true; trying; trying = layer.Sleep(c.ctx, c.client.port, retryDelay) {
+		if _, err := c.client.Ask(c.ctx, request, nil); err == nil {
+			return
+		}
+	}
 }
 
 // begin reports whether a handler may start, and if so records the delivery as running.

@@ -24,6 +24,8 @@ type lease struct {
 type leaseTerm struct {
 	epoch uint64
 	until time.Time
+	asked time.Time // when the request was sent
+	age   int64     // of the consumer, in ms, when the node answered
 }
 
 func newLease(port layer.Port, ask func(context.Context) (message.DestinationAnswer, error)) *lease {
@@ -49,9 +51,29 @@ func (l *lease) request(ctx context.Context) error {
 	answer, err := l.ask(ctx)
 	if err == nil {
 		l.length = time.Duration(answer.Lease) * time.Millisecond
-		l.term.Store(&leaseTerm{answer.Epoch, sent.Add(l.length)})
+		l.term.Store(&leaseTerm{epoch: answer.Epoch, until: sent.Add(l.length), asked: sent, age: answer.Age})
 	}
 	return err
+}
+
+// maxDrift is the inverse of the share by which the node's clock is assumed to run faster than this one, at most.
+const maxDrift = 2000
+
+// extend applies the lease that came with a delivery.
+func (l *lease) extend(head *message.DestinationDelivery) {
+	if term := l.term.Load(); head.LeaseEnd != 0 && head.Epoch == term.epoch {
+		length := time.Duration(head.LeaseEnd-term.age) * time.Millisecond
+		if until := term.asked.Add(length - length/maxDrift); until.After(term.until) {
+			l.prolong(term, until)
+		}
+	}
+}
+
+// prolong moves the end of a term, unless another has replaced it.
+func (l *lease) prolong(term *leaseTerm, until time.Time) {
+	longer := *term
+	longer.until = until
+	l.term.CompareAndSwap(term, &longer)
 }
 
 // valid reports whether the current term has this epoch and has not expired. It checks both the monotonic clock and the
@@ -74,7 +96,7 @@ func (l *lease) covers(ctx context.Context, epoch uint64) bool {
 		// takes longer than the lease. The term is then counted from this moment, so that the following messages do not
 		// each wait as long.
 		if confirmed == 2 {
-			l.term.Store(&leaseTerm{epoch, l.port.Now().Add(l.length)})
+			l.prolong(l.term.Load(), l.port.Now().Add(l.length))
 			break
 		}
 		if l.stale == epoch {

@@ -39,7 +39,7 @@ export class Inbox {
   address: string;
   concurrency = 1;
   closed = false;
-  /** False if its listeners never wait, so that their calls need not be followed across `await`. */
+  /** False if no sender waits for its listeners, so that their calls need not be followed across `await`. */
   tracked = true;
   readonly queue = new KeyedQueue<Delivery>(({ message }) => message.from);
   readonly #hooks: InboxHooks;
@@ -150,7 +150,7 @@ export class Inbox {
     if (!pending) return this.#finish(delivery, run);
     this.#asynchronous = true;
     if (this.concurrency > 1) this.queue.lock(delivery);
-    this.#hooks.busy(this);
+    if (this.tracked) this.#hooks.busy(this);
     const done = (): void => {
       this.#finish(delivery, run);
       this.drain();

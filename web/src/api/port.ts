@@ -117,7 +117,7 @@ export class RuntimePort implements Port {
     const { endpoints, sender, direct } = this.#options;
     const inbox: Inbox = endpoints.open(address, (message) => {
       const { id } = inbox.runs[0]!.delivery;
-      receive?.(message, (code, json, relayOnly) => {
+      return receive?.(message, (code, json, relayOnly) => {
         if (!message.wantsReply) return;
         const options = relayOnly && direct ? relayedReply : {};
         sender.send(message.to, message.from, json, options, { id, code, sliding: true }).catch(() => undefined);

@@ -48,8 +48,10 @@ export interface Warning {
     | "insecure-origin" | "key-not-kept" | "no-web-locks" | "name-taken" | "replaced" | "other-domain" | "open-refused"
     | "node-complaint" | "bad-input" | "trap" | "refused-event" | "listener"
     | "too-many" | "refused" | "unsupported-address" | "undelivered" | "token" | "session-not-kept"
-    | "log-in-memory" | "encryption"
+    | "log-in-memory" | "encryption" | "missed"
     | "weak-secret" | "wrong-secret";
   readonly text: string;
+  /** For `missed`: the full name of the subscriber's topic or pattern. */
+  readonly topic?: string;
   readonly cause?: unknown;
 }

@@ -88,7 +88,10 @@ export interface Incoming extends Pick<Message, "from" | "to" | "value" | "user"
 }
 
 /** Handles a message. `reply` does nothing unless it is a request, and is silent if the answer cannot be delivered. */
-export type Receiver = (message: Incoming, reply: (status: number, json: unknown, relayOnly?: boolean) => void) => void;
+export type Receiver = (
+  message: Incoming,
+  reply: (status: number, json: unknown, relayOnly?: boolean) => void,
+) => unknown;
 
 export interface Endpoint {
   readonly address: string;
@@ -110,7 +113,10 @@ export interface Port {
   ready(named?: boolean): Promise<void>;
   /** Calls back at each change. Returns a function that stops it. */
   watch(callback: (change: Change) => void): () => void;
-  /** Opens an address below the runtime's URL. It stays open until all layers have left. */
+  /**
+   * Opens an address below the runtime's URL. It stays open until all layers have left. If `receive` returns a promise,
+   * the message's acknowledgement and the next message wait for it.
+   */
   open(address: string, receive?: Receiver): Endpoint;
   /** Takes the signed prekey of the runtime above an address, which spares the first message to it a lookup. */
   learnPrekey?(address: string, prekey: string): void;

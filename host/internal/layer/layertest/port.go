@@ -249,6 +249,9 @@ func (e *endpoint) Listen(receive func(*layer.Incoming)) {
 	})
 }
 
+// AcknowledgeLate does nothing, because traces have no sessions.
+func (*endpoint) AcknowledgeLate() {}
+
 func (e *endpoint) dispatch() {
 	if !e.idle || len(e.waiting) == 0 {
 		return

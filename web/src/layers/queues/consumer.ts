@@ -5,16 +5,15 @@ import { KeyedQueue } from "../../base/keyed-queue.ts";
 import { concurrencyOf } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
 import type { Endpoint, Incoming, Port } from "../port.ts";
-import { sleep, withFreshLogin } from "../waiting.ts";
+import { retry, sleep, withFreshLogin } from "../waiting.ts";
 import { type Job, readJob, toDelivered } from "./delivered.ts";
 import type { ConsumeOptions, Handler } from "./destinations.ts";
-import { Lease } from "./lease.ts";
+import { type Grant, Lease } from "./lease.ts";
 import { selectorOf } from "./properties.ts";
-import { type Requests, retryDelay } from "./requests.ts";
+import { Renewals } from "./renewals.ts";
+import { type Head, type Requests, retryDelay } from "./requests.ts";
 import { ReturnedGroups } from "./returned-groups.ts";
 
-// Shorter than the node's lease. Renewing also recreates the consumer on a node that has restarted.
-const renewInterval = 4000;
 const closeWait = 5000;
 const defaultCredit = 64;
 const maxCredit = 4096;
@@ -39,6 +38,7 @@ export class QueueConsumer {
   readonly #leased: boolean;
   readonly #endpoint: Endpoint;
   readonly #lease: Lease;
+  readonly #renewals: Renewals;
   readonly #prefetched = new KeyedQueue<Prefetched>(({ job }) => job.group || job);
   readonly #returns = new ReturnedGroups();
   readonly #handling = new Set<number>();
@@ -46,7 +46,9 @@ export class QueueConsumer {
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
   #workers = 0;
-  #cancelRenewal: (() => void) | undefined;
+  // Resolves when the latest worker has run out of messages.
+  #worked: Promise<void> | undefined;
+  #revision: number | undefined;
   #lastRefusal = "";
   #stopped = false;
 
@@ -73,10 +75,14 @@ export class QueueConsumer {
         concurrency: Math.min(this.#concurrency, maxCredit),
         priority,
         selector,
+        passive: true,
+        receipts: !this.#leased && this.#concurrency === 1,
       };
-      return requests.request(at, head, this.#withdrawal.signal);
+      return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#checkRevision(grant));
     });
     this.#endpoint = port.open(to, (message) => this.#receive(message));
+    const holds = (): boolean => this.#leased && this.#workers > 0;
+    this.#renewals = new Renewals(port, (anew) => this.#renew(anew), holds);
   }
 
   /** `login` is set if the request follows a login that may fail. It is then withdrawn. */
@@ -88,14 +94,14 @@ export class QueueConsumer {
       this.#release();
       throw error;
     }
-    this.#renewLater();
+    this.#renewals.finish(true);
   }
 
   /** Starts no more handlers. The node gives the prefetched messages to others. */
   stop(): void {
     this.#stopped = true;
     this.#prefetched.clear();
-    this.#cancelRenewal?.();
+    this.#renewals.stop();
   }
 
   /** After `stop`: resolves when no handler is running. */
@@ -127,12 +133,15 @@ export class QueueConsumer {
     this.released.resolve();
   }
 
-  // The credit bounds what is queued here, so the session is acknowledged at once, however slow the handler is.
-  #receive({ from, value }: Incoming): void {
+  // The credit bounds what is queued here, so the session is acknowledged at once, unless that would accept the message.
+  #receive({ from, value }: Incoming): Promise<void> | undefined {
     // Only the node may say who sent a message.
-    if (this.#stopped || from !== this.#requests.service) return;
-    this.#prefetched.push({ job: readJob(value), renewals: this.#lease.requested });
-    if (this.#workers < this.#concurrency) void this.#work();
+    if (this.#stopped || from !== this.#requests.service) return undefined;
+    const job = readJob(value);
+    this.#prefetched.push({ job, renewals: this.#lease.requested });
+    if (this.#workers < this.#concurrency) this.#worked = this.#work();
+    if (this.#leased) this.#renewals.schedule();
+    return job.receipt ? this.#worked : undefined;
   }
 
   async #work(): Promise<void> {
@@ -151,7 +160,7 @@ export class QueueConsumer {
   }
 
   #isOurs({ job, renewals }: Prefetched, confirmed: number): boolean | undefined {
-    return !this.#stopped && (!this.#leased || !job.epoch || this.#lease.covers(job.epoch, renewals, confirmed));
+    return !this.#stopped && (!this.#leased || !job.epoch || this.#lease.covers(job, renewals, confirmed));
   }
 
   async #handle(job: Job): Promise<void> {
@@ -168,19 +177,35 @@ export class QueueConsumer {
       report(cause);
     }
     this.#handling.delete(delivery);
-    this.#requests.notify({ ...outcome, to: this.#endpoint.address, delivery });
+    const head = { ...outcome, to: this.#endpoint.address, delivery };
+    if (!job.receipt) this.#requests.notify(head);
     if (this.#stopped && this.#handling.size <= 1) this.#atMostOneLeft.resolve();
     if (this.#stopped && this.#handling.size === 0) this.#idle.resolve();
+    if (job.receipt && head.do === "return") await this.#awaitReturn(head);
   }
 
-  #renewLater(): void {
-    if (this.#stopped) return;
-    this.#cancelRenewal = this.#port.after(renewInterval, () => this.#renew().then(() => this.#renewLater()), true);
+  // Waits until the node has taken a delivery back. Its receipt would otherwise accept it.
+  async #awaitReturn(head: Head): Promise<void> {
+    const pause = (): number | undefined => (this.#stopped ? undefined : retryDelay);
+    await retry(this.#port, () => this.#requests.request(this.#at, head), pause).catch(() => undefined);
+  }
+
+  // Warns if the answer to a renewal shows that a subscriber may have missed messages.
+  #checkRevision(grant: Grant): Grant {
+    const revision = grant.revision ?? (this.#leased ? 0 : (grant.epoch ?? 0)); // compat(0.6.0): the epoch
+    const missed = revision !== 0 && revision !== (this.#revision ?? revision);
+    this.#revision = revision;
+    const topic = this.#at;
+    if (missed) this.#port.warn({ code: "missed", topic, text: `a subscriber of ${topic} may have missed messages` });
+    return grant;
   }
 
   // Reports each refusal once. A node that cannot be reached is simply asked again.
-  async #renew(): Promise<boolean> {
+  async #renew(anew = false): Promise<boolean> {
     try {
+      // The answer to a renewal in flight may predate the node's notice.
+      if (anew && this.#lease.renewing) await this.#lease.renew();
+      if (this.#stopped) return false;
       await this.#lease.renew();
       this.#lastRefusal = "";
       return true;

@@ -11,6 +11,10 @@ export interface Job extends Omit<Properties, "headers" | "ttl"> {
   epoch?: number;
   /** The unsettled delivery before this one in its group. */
   follows?: number;
+  /** The session's acknowledgement accepts this delivery. */
+  receipt?: boolean;
+  /** The consumer's age up to which it keeps its messages. */
+  leaseEnd?: number;
   from: string;
   user?: string;
   redelivered?: boolean;
@@ -36,7 +40,7 @@ export function readJob(bytes: Uint8Array): Job {
 /** Builds the message for a handler. For CBOR the codec must be loaded. Throws `unsupported-payload`. */
 export function toDelivered(job: Job, value: unknown = readValue(job)): Delivered {
   const { delivery: _delivery, epoch: _epoch, follows: _follows, text: _text, ...properties } = job;
-  const { headers = [], types, messagePriority, ...rest } = properties;
+  const { headers = [], types, messagePriority, receipt: _receipt, leaseEnd: _leaseEnd, ...rest } = properties;
   const first = new Map<string, string>();
   const typed: [string, PropertyValue][] = [];
   for (const [i, [key, text]] of headers.entries()) {

@@ -1,10 +1,18 @@
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Port } from "../port.ts";
+import type { Job } from "./delivered.ts";
+
+// Allows for a node whose clock runs faster than this one.
+const clockRate = 0.9995;
 
 /** The node's answer to a renewal. */
 export interface Grant {
   epoch?: number;
   lease?: number;
+  /** The ms since the epoch began. */
+  age?: number;
+  /** Changes whenever a subscription may have missed messages. */
+  revision?: number;
 }
 
 /**
@@ -20,6 +28,8 @@ export class Lease {
   #epoch: number | undefined;
   #length = 0;
   #end = 0;
+  #askedAt = 0;
+  #age = 0;
   #renewal: Promise<void> | undefined;
 
   constructor(port: Port, request: () => Promise<Grant>) {
@@ -34,13 +44,18 @@ export class Lease {
    * round trip is longer than the lease no answer is ever in time. The lease then starts now, so that the messages
    * behind this one do not wait as long again.
    */
-  covers(epoch: number, requestedAtArrival: number, confirmed: number): boolean | undefined {
+  covers({ epoch, leaseEnd }: Job, requestedAtArrival: number, confirmed: number): boolean | undefined {
     if (epoch !== this.#epoch) return this.#answered > requestedAtArrival ? false : undefined;
+    if (leaseEnd) this.#end = Math.max(this.#end, this.#askedAt + (leaseEnd - this.#age) * clockRate);
     const now = this.#port.now();
     if (now < this.#end) return true;
     if (confirmed < 2) return undefined;
     this.#end = now + this.#length;
     return true;
+  }
+
+  get renewing(): boolean {
+    return !!this.#renewal;
   }
 
   /** Renews the lease, or joins the renewal in flight. */
@@ -55,8 +70,10 @@ export class Lease {
     const start = this.#port.now();
     this.requested++;
     try {
-      const { epoch, lease = 0 } = await this.#request();
+      const { epoch, lease = 0, age = 0 } = await this.#request();
       this.#record(epoch);
+      this.#askedAt = start;
+      this.#age = age;
       this.#length = lease;
       this.#end = start + lease;
     } catch (error) {

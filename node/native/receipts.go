@@ -1,0 +1,66 @@
+package native
+
+import "github.com/hyroute/hyroute/node/broker"
+
+// A receiptMode says whether the session's acknowledgement of a delivery accepts it. That saves a request, but is safe
+// only if nobody else could get the message: in a subscription that ends with its consumer.
+type receiptMode uint8
+
+const (
+	noReceipts receiptMode = iota
+	promptReceipts
+	lazyReceipts // the client may delay a receipt, so that one covers several deliveries
+)
+
+// The most that a subscription may hold while it waits for a lazy receipt.
+const (
+	maxLazyMessages = 16
+	maxLazyBytes    = 8 << 10
+)
+
+// receiptModeFor chooses lazy receipts unless their messages would take a noticeable part of a topic's limits.
+func receiptModeFor(s broker.Settings) receiptMode {
+	if s.Messages > 0 && s.Messages < 64*maxLazyMessages || s.Bytes > 0 && s.Bytes < 64*maxLazyBytes {
+		return promptReceipts
+	}
+	return lazyReceipts
+}
+
+// mayBeLazy reports whether no other message will wait for the receipt of a delivery. mu is held.
+func (cons *consumer) mayBeLazy(d *broker.Delivery) bool {
+	few := len(cons.pending) <= min(cons.window/4, maxLazyMessages)
+	small := cons.sent.bytes+len(d.Message.Body) <= maxLazyBytes
+	return cons.receipts == lazyReceipts && few && small && !d.Again && !cons.service.Budget.Above(50)
+}
+
+// acceptByReceipt accepts a delivery, unless the client has returned it.
+func (cons *consumer) acceptByReceipt(number uint64) {
+	cons.settling.Lock()
+	defer cons.settling.Unlock()
+	d := cons.take(number)
+	if d != nil {
+		d.Accept()
+		cons.grant()
+	}
+}
+
+// assumeReceipts accepts the sent deliveries of a consumer that its client closes. Their receipts may still be under
+// way, and the messages would otherwise be counted as dropped.
+func (cons *consumer) assumeReceipts() {
+	if cons.receipts == noReceipts {
+		return
+	}
+	var sent []*broker.Delivery
+	cons.source.Suspend()
+	cons.mu.Lock()
+	for n := range cons.pending {
+		if d := cons.sentDelivery(n); d != nil {
+			sent = append(sent, d)
+			delete(cons.pending, n)
+		}
+	}
+	cons.mu.Unlock()
+	for _, d := range sent {
+		d.Accept()
+	}
+}
