@@ -1,0 +1,122 @@
+// Command crowd measures a node that has many clients, each of which does very little. It checks every delivery. It
+// needs Linux, and a limit on open files above the number of clients. All servers run on loopback.
+//
+//	go install github.com/centrifugal/centrifugo/v6@v6.9.1
+//	go run ./crowd [-centrifugo "$(go env GOPATH)/bin/centrifugo"] [JOB/CLIENTS/EACH[/OPTION]... ...]
+//
+// JOB is name (no subscription), topic (the same for all), inbox (a topic for each client), rooms (of four) or logs
+// (stored rooms of four, with --data). EACH is the number of topics or rooms of a client. The options are centrifugo
+// and cluster, which choose the server; pause and kill, which interrupt it; and page, which adds a Chromium page.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	hyroutePath    = flag.String("hyroute", "../bin/hyroute", "the hyroute `binary` to measure")
+	centrifugoPath = flag.String("centrifugo", "", "the Centrifugo `binary`; without it, that server is left out")
+	idleTime       = flag.Duration("idle", 20*time.Second, "how long the idle clients are measured")
+	rounds         = flag.Int("rounds", 5, "measured messages for each topic or room")
+)
+
+const defaultRuns = `name/15000/0 topic/15000/1 topic/15000/1/centrifugo inbox/15000/1 rooms/15000/1 logs/15000/1
+	name/5000/0 topic/5000/8/page inbox/5000/8 rooms/5000/8/page logs/5000/8/page
+	topic/1500/1 topic/2000/1 topic/2000/1/centrifugo topic/10000/1/pause topic/10000/1/kill
+	name/2000/0/cluster topic/2000/8/cluster/page logs/2000/8/cluster`
+
+// A plan describes one run.
+type plan struct {
+	job           string
+	clients, each int
+	options       []string
+}
+
+func (p plan) has(option string) bool { return slices.Contains(p.options, option) }
+
+func readPlan(text string) (p plan, err error) {
+	parts := strings.Split(text, "/")
+	if len(parts) < 3 || !slices.Contains([]string{"name", "topic", "inbox", "rooms", "logs"}, parts[0]) {
+		return p, errors.New("expected JOB/CLIENTS/EACH, with the job name, topic, inbox, rooms or logs")
+	}
+	p.job = parts[0]
+	p.options = parts[3:]
+	p.clients, _ = strconv.Atoi(parts[1])
+	p.each, err = strconv.Atoi(parts[2])
+	if err != nil || p.clients <= 0 || p.clients%roomSize != 0 || (p.each <= 0) != (p.job == "name") {
+		return p, errors.New("CLIENTS must be a positive multiple of 4, and EACH must be 0 for the job name only")
+	}
+	for _, option := range p.options {
+		if !slices.Contains([]string{"centrifugo", "cluster", "pause", "kill", "page"}, option) {
+			return p, fmt.Errorf("unknown option %q", option)
+		}
+	}
+	if p.has("centrifugo") && (p.job != "topic" && p.job != "inbox" || len(p.options) > 1) {
+		return p, errors.New("centrifugo runs the jobs topic and inbox, without other options")
+	}
+	if (p.has("pause") || p.has("kill")) && (p.job != "topic" || p.each != 1 || p.has("cluster")) {
+		return p, errors.New("pause and kill need one topic on a single node")
+	}
+	return p, nil
+}
+
+func main() {
+	flag.Parse()
+	var err error
+	if flag.NArg() == 1 {
+		err = runOne(flag.Arg(0))
+	} else {
+		err = runAll(flag.Args())
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "crowd:", err)
+		os.Exit(1)
+	}
+}
+
+// runAll gives each run a process of its own, which is quicker than closing thousands of clients.
+func runAll(runs []string) (err error) {
+	flags := os.Args[1 : len(os.Args)-len(runs)]
+	if len(runs) == 0 {
+		runs = strings.Fields(defaultRuns)
+	}
+	for _, text := range runs {
+		child := exec.Command(os.Args[0], append(slices.Clone(flags), text)...)
+		child.Stdout = os.Stdout
+		child.Stderr = os.Stderr
+		if failure := child.Run(); failure != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", text, failure))
+		}
+	}
+	return err
+}
+
+func runOne(text string) error {
+	fmt.Println(text)
+	p, err := readPlan(text)
+	if err != nil {
+		return err
+	}
+	if *rounds < 1 || *idleTime <= 0 {
+		return errors.New("-rounds and -idle must be positive")
+	}
+	if p.has("centrifugo") && *centrifugoPath == "" {
+		fmt.Println("  left out, because -centrifugo is not set")
+		return nil
+	}
+	s := new(site)
+	defer s.close()
+	if err := s.start(context.Background(), p); err != nil {
+		return err
+	}
+	return measure(context.Background(), newCrowd(p, s))
+}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hyroute/hyroute/bench/internal/servers"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/process"
+)
+
+// A site is the servers of one run: a node with default settings, a cluster of three, or Centrifugo.
+type site struct {
+	processes []*process.Process
+	addresses []string
+}
+
+func (s *site) start(ctx context.Context, p plan) error {
+	if p.has("centrifugo") {
+		return s.startCentrifugo()
+	}
+	program, err := filepath.Abs(*hyroutePath)
+	if err != nil {
+		return err
+	}
+	count := 1
+	if p.has("cluster") {
+		count = 3
+	}
+	free, err := servers.FreeAddresses(2 * count)
+	if err != nil {
+		return err
+	}
+	s.addresses = free[:count]
+	routes := free[count:]
+	secret := rand.Text() + rand.Text()
+	var nodes []*testbed.Node
+	for i, at := range s.addresses {
+		n := new(testbed.Node)
+		n.Args = []string{program, "serve", "--no-web", "--listen", at}
+		n.Ports = []string{at}
+		if p.job == "logs" || count > 1 {
+			n.Args = append(n.Args, "--data", "data")
+		}
+		if count > 1 {
+			n.Args = append(n.Args, "--cluster", strings.Join(routes, ","), "--cluster-listen", routes[i],
+				"--cluster-secret", secret)
+		}
+		nodes = append(nodes, n)
+		s.processes = append(s.processes, &n.Process)
+		if err := n.Launch(ctx); err != nil {
+			return err
+		}
+	}
+	for _, n := range nodes {
+		if err := n.AwaitReady(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *site) startCentrifugo() error {
+	server, err := servers.Centrifugo(*centrifugoPath, `"client": {"insecure": true}, "http_api": {"insecure": true},
+		"channel": {"without_namespace":
+			{"presence": true, "history_size": 100, "history_ttl": "300s", "force_recovery": true}}`)
+	if server != nil {
+		s.processes = []*process.Process{&server.Process}
+		s.addresses = []string{server.HTTP}
+	}
+	return err
+}
+
+func (s *site) close() {
+	for _, p := range s.processes {
+		p.Close()
+	}
+}
+
+// cpu returns the time that all servers have used. A server that has exited fails the deliveries instead.
+func (s *site) cpu() (total time.Duration) {
+	for _, p := range s.processes {
+		used, _ := p.CPU()
+		total += used
+	}
+	return total
+}
+
+func (s *site) memory() (total int64) {
+	for _, p := range s.processes {
+		used, _ := p.RSS()
+		total += used
+	}
+	return total
+}
+
+// load waits, and returns the share of a core that the servers used meanwhile.
+func (s *site) load(wait time.Duration) float64 {
+	before := s.cpu()
+	began := time.Now()
+	time.Sleep(wait)
+	return (s.cpu() - before).Seconds() / time.Since(began).Seconds()
+}
