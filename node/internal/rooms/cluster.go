@@ -49,6 +49,8 @@ type Cluster struct {
 	service atomic.Pointer[Service]
 	leaving atomic.Bool
 
+	failovers failoverWatch
+
 	// control is locked while partitions are taken or given up, and guards the following. It is a channel because its
 	// holder sleeps, and a wait for a sync.Mutex would stop the clock of testing/synctest.
 	control chan struct{}
@@ -159,6 +161,7 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 		}
 		c.lockControl()
 		holder, _ := c.lease.Holder()
+		c.failovers.observe(c.mesh.Peers(), holder)
 		unknown++
 		if !holder.Serving || holder.Term == c.term && (c.owner == nil || !c.owner.Gone()) {
 			unknown = 0

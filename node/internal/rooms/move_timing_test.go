@@ -175,3 +175,29 @@ func TestNewcomerWaitsForMembersToFollowAMove(t *testing.T) {
 		wantElapsed(t, "the newcomer joined", start, returnHold-noticeLag, time.Second)
 	})
 }
+
+// In a rolling restart on a busy machine, a client can need more than the grace period to reach another node.
+func TestAMemberThatReturnsLateAfterAFailoverMissesNothing(t *testing.T) {
+	for stopped, name := range []string{"the owner", "the room's node", "another node"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startVirtualCluster(t, 3)
+				a, b := c.pairAwayFromTheOwner()
+				time.Sleep(time.Second)
+				b.client.moveTo(nil)
+				c.stopNode(c.nodes[stopped])
+				a.say("hello")
+				time.Sleep(10 * time.Second)
+				b.client.moveTo(c.site)
+				b.client.NetworkChanged()
+				b.expect("a: hello")
+
+				time.Sleep(10 * time.Second)
+				start := time.Now()
+				b.client.moveTo(nil)
+				a.expect("lost b")
+				wantElapsed(t, "a member was lost in a calm cluster", start, defaultGrace, 100*time.Millisecond)
+			})
+		})
+	}
+}

@@ -63,7 +63,7 @@ func (m *member) synced(socketMode string) {
 
 // awaitReturn runs the grace period from start. A sync or the acknowledgement of a later packet ends it. A reconnection
 // does not, because the runtime may be a reloaded page, which is in no room. The period counts from the new socket's
-// last progress, because both may be waiting behind a backlog, and never from before an outage of the service.
+// last progress, because both may be waiting behind a backlog, and never from before Service.graceStart.
 func (m *member) awaitReturn(start time.Time) {
 	s, c := m.room.service, m.feed.connection
 	end := start.Add(c.progress().Grace(s.options.Grace))
@@ -77,7 +77,7 @@ func (m *member) awaitReturn(start time.Time) {
 		if connected {
 			start = later(start, progress.MovedAt)
 		}
-		start = later(start, s.outages.excusedUntil(time.Now()))
+		start = later(start, s.graceStart())
 		if time.Since(start) < progress.Grace(s.options.Grace) {
 			m.awaitReturn(start)
 		} else {

@@ -128,7 +128,7 @@ func (c *recovery) deadline() time.Time {
 		return c.end
 	}
 	s := c.room.service
-	start := later(s.lastReturn, s.outages.excusedUntil(time.Now()))
+	start := later(s.lastReturn, s.graceStart())
 	return later(c.end, start.Add(s.options.Grace))
 }
 
