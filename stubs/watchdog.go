@@ -331,6 +331,9 @@ func (d *watchdog) openSpare(ctx context.Context, pause time.Duration, spares ch
 		case <-ctx.Done():
 			return
 		}
+		if d.unread() {
+			continue // the node has answered, and this process is busy
+		}
 		began := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		s, err := d.dial(attempt)
