@@ -3,8 +3,12 @@ package order
 // Sort sorts n elements with heapsort, which needs no recursion and is O(n log n) in the worst case. The sort is not
 // stable, so less should define a total order.
 func Sort(n int, less func(i, j int) bool, swap func(i, j int)) {
-	if n < 2 {
-		return
+	sorted := 1
+	for sorted < n && less(sorted-1, sorted) {
+		sorted++
+	}
+	if sorted >= n {
+		return // as the peers of a fan-out usually are
 	}
 	sink := func(root, end int) {
 		for {
