@@ -25,8 +25,8 @@ import (
 var (
 	hyroutePath    = flag.String("hyroute", "../bin/hyroute", "the hyroute `binary` to measure")
 	centrifugoPath = flag.String("centrifugo", "", "the Centrifugo `binary`; without it, that server is left out")
-	idleTime       = flag.Duration("idle", 20*time.Second, "how long the idle clients are measured")
-	rounds         = flag.Int("rounds", 5, "measured messages for each topic or room")
+	idleTime       = flag.Duration("idle", 50*time.Second, "how long idling is measured; heartbeats take 10 and 25 s")
+	rounds         = flag.Int("rounds", 10, "measured messages for each topic or room")
 )
 
 const defaultRuns = `name/15000/0 topic/15000/1 topic/15000/1/centrifugo inbox/15000/1 rooms/15000/1 logs/15000/1

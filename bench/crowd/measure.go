@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	settleTime    = 12 * time.Second // until a client that has just arrived gets heartbeats
-	roundPause    = time.Second      // includes the delayed acknowledgements in a round's cost
+	settleTime    = 12 * time.Second       // until a client that has just arrived gets heartbeats
+	roundPause    = 400 * time.Millisecond // includes the delayed acknowledgements in a round's cost
 	outage        = 10 * time.Second
 	recoveryLimit = 30 * time.Second
 	clientsMemory = 12 << 30

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 
 	"github.com/hyroute/hyroute/e2e/chromium"
@@ -14,7 +13,7 @@ import (
 
 const pageProgram = `async (url, job, names) => {
 	const { connect } = await import("/hyroute.js");
-	const me = connect(url, { direct: false });
+	const me = await connect(url, { direct: false });
 	await me.ready;
 	for (const name of names) {
 		if (job === "topic" || job === "inbox") {
@@ -49,7 +48,7 @@ func (p *page) open(ctx context.Context, c *crowd) error {
 		return err
 	}
 	p.closers = append(p.closers, browser)
-	tab, err := browser.NewPage(ctx, os.Stderr)
+	tab, err := browser.NewPage(ctx, io.Discard)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,9 @@ type sockets struct {
 }
 
 func (s *sockets) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	// Linux finds a free port slowly once one address has 14,000 connections.
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+s.count()%64))}}
+	conn, err := dialer.DialContext(ctx, network, address)
 	if err == nil {
 		s.add(conn)
 	}
