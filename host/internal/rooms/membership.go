@@ -31,6 +31,7 @@ type Membership struct {
 	secret       *roomwire.Secret // nil in a room without a secret
 	endpoint     layer.Endpoint
 	registration *registration
+	lull         lullWatch
 	alive        context.Context // ends with the membership; its cause is a *layer.Error
 	cancel       context.CancelCauseFunc
 	due          chan struct{} // holds a token while the publisher may have packets
@@ -71,6 +72,7 @@ func newMembership(port layer.Port, name string, o Options) (*Membership, error)
 	m.state = newState(member, o.DirectLimit, m.secret)
 	m.alive, m.cancel = context.WithCancelCause(context.Background())
 	m.locator, m.registration = newLocator(m), newRegistration(m)
+	m.lull = lullWatch{port: port, callback: m.registration.doubt}
 	endpoint.Listen(m.receive)
 	return m, nil
 }

@@ -14,7 +14,7 @@ func (m *Membership) receive(in *layer.Incoming) {
 	if fromNode {
 		m.receiveFeed(in)
 	} else if packet, err := roomwire.ReadPacket(in.Body); err == nil {
-		m.monitor.Update(func() { last, accepted = m.state.Roster.ReceivePacket(in.From, in.Path, packet) })
+		last, accepted = m.receivePacket(in, packet)
 	}
 	m.reportProblem()
 	switch {
@@ -50,12 +50,17 @@ func (m *Membership) takePacket(in *layer.Incoming) (taken bool) {
 	if n := len(packet.Batches); n > 0 {
 		end = packet.Batches[n-1].Seq
 	}
-	m.monitor.Update(func() {
-		last, accepted := m.state.Roster.ReceivePacket(in.From, in.Path, packet)
-		taken = accepted && last >= end
-	})
+	last, accepted := m.receivePacket(in, packet)
 	m.reportProblem()
-	return taken
+	return accepted && last >= end
+}
+
+func (m *Membership) receivePacket(in *layer.Incoming, packet roomwire.Packet) (last uint64, accepted bool) {
+	if len(packet.Batches) > 0 && in.Path != directPath {
+		m.lull.heard()
+	}
+	m.monitor.Update(func() { last, accepted = m.state.Roster.ReceivePacket(in.From, in.Path, packet) })
+	return last, accepted
 }
 
 func (m *Membership) reportProblem() {
@@ -71,9 +76,11 @@ func (m *Membership) reportProblem() {
 // came in the session.
 func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied bool) {
 	logsRestarted := feed.Index == 0
+	hasMessages := false
 	for _, record := range feed.Records {
 		switch e := record.Event; {
 		case e == nil:
+			hasMessages = true
 		case e.Type == roomwire.Welcome && via == nil:
 			m.replaceSocketFeed(feed.Epoch, e)
 		case e.Type == roomwire.Moved:
@@ -83,6 +90,9 @@ func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied boo
 		case e.Prekey != "":
 			m.port.LearnPrekey(e.MemberID(), e.Prekey)
 		}
+	}
+	if hasMessages {
+		m.lull.heard()
 	}
 	m.monitor.Update(func() {
 		if via == nil || via == m.socketFeed {

@@ -110,7 +110,7 @@ func hasSessionFrames(wire string) bool {
 	return false
 }
 
-func TestPacketsOnTheSocketNeedNoSession(t *testing.T) {
+func TestPacketsOnTheSocketReplacePollsAndProbes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a, b, _ := startBubbleSite(t, "").trio(0)
@@ -127,6 +127,10 @@ func TestPacketsOnTheSocketNeedNoSession(t *testing.T) {
 		chat(60)
 		if hasSessionFrames(wire.String()) {
 			t.Error("the session was used while packets came on the socket")
+		}
+		time.Sleep(3 * time.Second)
+		if !hasSessionFrames(wire.String()) {
+			t.Error("the member did not poll after the last packet")
 		}
 	})
 }

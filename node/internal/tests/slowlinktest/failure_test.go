@@ -20,6 +20,9 @@ import (
 
 var fastLink = testbed.Shape{Rate: 12_500_000, Delay: 10 * time.Millisecond, Buffer: 4_000_000}
 
+// idleSocketLimit is what the heartbeat needs to find a dead socket. A member of a silent room sends nothing else.
+const idleSocketLimit = 13500 * time.Millisecond
+
 // A pair is two members of a room. Bob has a link that can fail.
 type pair struct {
 	t          *testing.T
@@ -144,8 +147,12 @@ func TestFailureOnAFastLinkIsNoticedQuickly(t *testing.T) {
 					start := time.Now()
 					failure.strike(p)
 					failure.await(p, ctx)
-					if took := time.Since(start); took > failure.limit {
-						t.Errorf("noticed after %v, want at most %v", took, failure.limit)
+					limit := failure.limit
+					if failure.name == "dead socket" && name != "chatting" {
+						limit = idleSocketLimit
+					}
+					if took := time.Since(start); took > limit {
+						t.Errorf("noticed after %v, want at most %v", took, limit)
 					}
 				})
 			})

@@ -15,6 +15,7 @@ import {
   type Answer,
   type Feed,
   type FeedRecord,
+  type Packet,
   packetCode,
   readFeed,
   readPacket,
@@ -115,7 +116,7 @@ export class Membership {
   /** Takes a packet that came one way. False tells the sender to ask what this member has. */
   takePacket({ from, value, path }: Incoming): boolean {
     const packet = readPacket(value);
-    const last = packet && this.roster.receivePacket(from, packet, path);
+    const last = packet && this.#receivePacket(from, packet, path);
     return last !== undefined && last >= (packet!.batches.at(-1)?.seq ?? packet!.after);
   }
 
@@ -221,12 +222,17 @@ export class Membership {
       if (counts) this.#applyFeed(feed);
     } else {
       const packet = readPacket(value);
-      last = packet && this.roster.receivePacket(from, packet, path);
+      last = packet && this.#receivePacket(from, packet, path);
     }
     // The node refuses direct connections, so a reply to it must not start one.
     if (last === undefined) reply(410, { reason: "not-member" });
     else reply(200, { last, path, oneWay: true }, fromNode);
   };
+
+  #receivePacket(from: string, packet: Packet, path: Incoming["path"]): number | undefined {
+    if (packet.batches.length > 0 && path !== "direct") this.registration.lull.heard();
+    return this.roster.receivePacket(from, packet, path);
+  }
 
   readonly #receiveFromSocket = (index: number, bytes: Bytes): boolean => {
     const records = readRecords(bytes);
@@ -241,6 +247,7 @@ export class Membership {
     const { version } = this.roster;
     this.registration.epoch = feed.epoch;
     this.#nextFeed = feed.index + 1;
+    if (feed.records.some(({ type }) => type === "batch")) this.registration.lull.heard();
     for (const record of feed.records) this.#apply(record, feed.index);
     const changed = this.roster.version !== version || feed.records.some(({ type }) => type === "terms");
     if (!changed || !this.#joined || this.#done) return;

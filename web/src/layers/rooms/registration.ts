@@ -4,6 +4,7 @@ import type { Flow } from "../flow.ts";
 import type { Change, Incoming, Port } from "../port.ts";
 import { isPassing, retry, slidingTimer, timeLeft, withFreshLogin } from "../waiting.ts";
 import { Locator } from "./locator.ts";
+import { LullWatch } from "./lull.ts";
 import type { Roster } from "./roster.ts";
 import { version as protocolVersion } from "./wire.ts";
 
@@ -42,6 +43,7 @@ export interface RegistrationHooks {
  */
 export class Registration {
   readonly locator: Locator;
+  readonly lull: LullWatch;
   /** The run of the service that last welcomed this member. */
   epoch = 0;
   /** The member has missed packets since its last welcome, and so must not resume. */
@@ -83,6 +85,7 @@ export class Registration {
       locate: () => this.#request({ do: "locate", room }, this.locator.home),
       lost: () => void this.#join(),
     });
+    this.lull = new LullWatch(port, () => void this.#sync());
     this.#port = port;
     this.#room = room;
     this.#roster = roster;
@@ -169,6 +172,7 @@ export class Registration {
 
   stop(error: HyrouteError): void {
     this.#halt();
+    this.lull.stop();
     for (const { saved } of this.#unsaved) saved.reject(error);
   }
 
