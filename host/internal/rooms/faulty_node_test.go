@@ -269,6 +269,7 @@ type endpoint struct {
 
 func (e endpoint) Address() string { return e.address }
 func (endpoint) Close()            {}
+func (endpoint) AcknowledgeLate()  {}
 
 func (e endpoint) Listen(receive func(*layer.Incoming)) {
 	e.node.mu.Lock()
