@@ -29,6 +29,8 @@ type streamCount struct {
 	// The content has all Raft entries up to Applied, and none beyond Committed.
 	Applied   uint64 `json:"applied"`
 	Committed uint64 `json:"committed"`
+
+	journal bool // see natsfiles.IsJournal
 }
 
 // lacking returns a lower bound for the number of messages that the other replica has and this one has lost. The other
@@ -48,7 +50,8 @@ type countCheck struct {
 }
 
 // observe compares this member's count with the counts that the others reported afterwards. A replica lacks messages
-// only if it has fewer than all others, since one of them may have kept deleted messages.
+// only if it has fewer than all others, since one of them may have kept deleted messages. In the journal, each purge
+// removes those, so one fuller replica is proof.
 func (c *countCheck) observe(own streamCount, others []streamCount) {
 	if c.own == nil {
 		c.own = &own
@@ -66,7 +69,9 @@ func (c *countCheck) observe(own streamCount, others []streamCount) {
 	if len(lacks) > 0 {
 		lacking = slices.Min(lacks)
 	}
-	if lacking > 0 && len(lacks) < len(others) {
+	if len(lacks) > 0 && own.journal {
+		lacking = slices.Max(lacks)
+	} else if lacking > 0 && len(lacks) < len(others) {
 		return
 	}
 	*c = countCheck{compared: true, lacking: lacking, repeated: lacking > 0 && c.lacking > 0}
@@ -87,7 +92,7 @@ func counts(local map[string]replica) map[string]streamCount {
 func (r *Replicas) Serve() error {
 	_, err := r.Conn.NATS.Subscribe(r.Conn.Subject(copySubject+r.Server.peerID()), func(question *nats.Msg) {
 		status := r.Status()
-		report := copyReport{Current: status.following, Damaged: status.Damage != nil}
+		report := copyReport{Current: status.following, Damaged: r.Server.files.err() != nil}
 		report.Streams = counts(r.Server.localReplicas())
 		answer, _ := json.Marshal(report) // a copyReport always encodes
 		_ = question.Respond(answer)      // the other member asks again
@@ -121,7 +126,7 @@ func askMembers(ctx context.Context, conn *Conn, ids []string) map[string]copyRe
 // countChecks holds the countCheck of each of a member's streams, by name.
 type countChecks map[string]*countCheck
 
-// observe compares the replicas that can be compared, and forgets the others.
+// observe compares the replicas that can be compared, and forgets the others. A damaged member vouches for nothing.
 func (checks countChecks) observe(own map[string]streamCount, reports map[string]copyReport) {
 	maps.DeleteFunc(checks, func(name string, _ *countCheck) bool {
 		_, comparable := own[name]
@@ -130,7 +135,7 @@ func (checks countChecks) observe(own map[string]streamCount, reports map[string
 	for name, count := range own {
 		var others []streamCount
 		for _, report := range reports {
-			if other, ok := report.Streams[name]; ok {
+			if other, ok := report.Streams[name]; ok && !report.Damaged {
 				others = append(others, other)
 			}
 		}
@@ -151,14 +156,13 @@ func (checks countChecks) passed() bool {
 	return true
 }
 
-// err describes a replica that has lacked messages twice in a row.
-func (checks countChecks) err() error {
+// reportLosses calls report for each replica that has lacked messages twice in a row.
+func (checks countChecks) reportLosses(report func(cause, stream string)) {
 	for _, name := range slices.Sorted(maps.Keys(checks)) {
 		if c := checks[name]; c.repeated {
-			return fmt.Errorf("this member's copy of %s lacks %d messages that the others have", name, c.lacking)
+			report(fmt.Sprintf("this member's copy of %s lacks %d messages that the others have", name, c.lacking), name)
 		}
 	}
-	return nil
 }
 
 // mayFetchAgain reports whether the member with this peer id may discard its copy. Both others must be current, so that
@@ -179,6 +183,10 @@ func mayFetchAgain(id string, reports map[string]copyReport) bool {
 // allDamaged reports whether both other members say that their copies are damaged.
 func allDamaged(reports map[string]copyReport) bool {
 	return bothOthers(reports, func(report copyReport) bool { return report.Damaged })
+}
+
+func anyDamaged(reports map[string]copyReport) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(reports)), func(r copyReport) bool { return r.Damaged })
 }
 
 // allWhole reports whether both other members say that their copies are current and undamaged.

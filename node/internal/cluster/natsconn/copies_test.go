@@ -81,3 +81,17 @@ func TestOneMemberAtATimeFetchesAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestEqualGapsDoNotVouchForEachOther(t *testing.T) {
+	for _, journal := range []bool{true, false} {
+		gap := map[string]streamCount{"stream": {Messages: 50, Last: 60, journal: journal}}
+		whole := map[string]streamCount{"stream": {Messages: 60, Last: 60}}
+		checks := countChecks{}
+		for range 2 {
+			checks.observe(gap, map[string]copyReport{"a": {Streams: gap, Damaged: !journal}, "b": {Streams: whole}})
+		}
+		if c := checks["stream"]; !c.repeated || c.lacking != 10 {
+			t.Errorf("journal %v: %+v", journal, c)
+		}
+	}
+}

@@ -35,10 +35,13 @@ type FileCheck struct {
 	freeBytes func() int64
 	logger    *slog.Logger
 	restart   func(whileStopped func() error) error // restarts the server
+	following func(stream string) bool              // the replica has a Raft log, and is not being copied
 
-	handling  sync.Mutex             // held while a running server's damage is dealt with
-	found     atomic.Pointer[string] // damage in a file that is still in use, or that has left a member's copy incomplete
-	chosen    atomic.Bool            // an operator has made this copy the source, and the others do not have it yet
+	handling  sync.Mutex                     // held while a running server's damage is dealt with
+	marking   sync.Mutex                     // held while a member's record of a loss changes
+	found     atomic.Pointer[natsfiles.Loss] // damage that is still in use, or has left a member's copy incomplete
+	chosen    atomic.Bool                    // an operator has made this copy the source, and the others lack it
+	damaged   chan struct{}                  // signals that a member's copy was marked
 	repairs   atomic.Uint64
 	lastCheck atomic.Int64 // Unix seconds
 }
@@ -116,19 +119,55 @@ func (c *FileCheck) repair(found []natsfiles.Damage) error {
 	if !c.member {
 		return c.repairFiles(found)
 	}
-	if lost := losses(found); len(lost) > 0 {
-		if err := c.folder.MarkIncomplete(lost[0].String()); err != nil {
-			return fmt.Errorf("record that %s is damaged: %w", lost[0].File, err)
-		}
-	}
-	cause, err := c.folder.Incomplete()
+	recorded, err := c.folder.Incomplete()
 	if err != nil {
 		return err
 	}
-	if cause != "" {
-		c.found.Store(&cause)
+	c.found.CompareAndSwap(nil, recorded)
+	for _, d := range losses(found) {
+		if err := c.markIncomplete(d.String(), d.Stream()); err != nil {
+			return err
+		}
 	}
 	return c.repairFiles(found)
+}
+
+// markIncomplete makes a member's copy count as damaged until it is replaced. The mark is stored, because NATS's next
+// snapshot lists lost messages as deleted. stream is the one that lacks messages, or "".
+func (c *FileCheck) markIncomplete(cause, stream string) error {
+	c.marking.Lock()
+	defer c.marking.Unlock()
+	loss := *cmp.Or(c.found.Load(), &natsfiles.Loss{Cause: cause})
+	if stream != "" && !slices.Contains(loss.Streams, stream) {
+		loss.Streams = append(slices.Clip(loss.Streams), stream)
+	}
+	c.found.Store(&loss)
+	select {
+	case c.damaged <- struct{}{}:
+	default:
+	}
+	if err := c.folder.MarkIncomplete(loss); err != nil {
+		return fmt.Errorf("record that this member's copy is incomplete: %w", err)
+	}
+	return nil
+}
+
+// markRunning is markIncomplete for a running member, which goes on if the mark cannot be stored.
+func (c *FileCheck) markRunning(cause, stream string) {
+	if slices.Contains(c.incompleteStreams(), stream) {
+		return
+	}
+	if err := c.markIncomplete(cause, stream); err != nil {
+		c.logger.Error(err.Error())
+	}
+}
+
+// incompleteStreams returns the streams of which a member is known to lack messages.
+func (c *FileCheck) incompleteStreams() []string {
+	if loss := c.found.Load(); loss != nil {
+		return loss.Streams
+	}
+	return nil
 }
 
 // keepCopy repairs a member's files, and makes them count as whole.
@@ -145,6 +184,12 @@ func (c *FileCheck) keepCopy(found []natsfiles.Damage) error {
 
 func (c *FileCheck) repairFiles(found []natsfiles.Damage) error {
 	for _, d := range found {
+		if d.Gap {
+			if err := c.folder.AcceptGap(d); err != nil {
+				return err
+			}
+			continue
+		}
 		kept, err := c.folder.Repair(d)
 		if err != nil && d.Unfinished {
 			return fmt.Errorf("remove an unfinished write from %s: %w", d.File, err)
@@ -168,6 +213,8 @@ func (c *FileCheck) repairFiles(found []natsfiles.Damage) error {
 // discardCopy makes a member start without data, so that NATS copies it from the others.
 func (c *FileCheck) discardCopy(cause error) error {
 	c.logger.Error("this member fetches its copy of the data again from the others", "cause", cause)
+	c.marking.Lock()
+	defer c.marking.Unlock()
 	if err := c.folder.SetAllAside(c.freeBytes()); err != nil {
 		return err
 	}
@@ -178,6 +225,11 @@ func (c *FileCheck) discardCopy(cause error) error {
 
 // copyIsWhole deletes the damaged files that a member has set aside, once its new copy is complete.
 func (c *FileCheck) copyIsWhole() {
+	c.marking.Lock()
+	defer c.marking.Unlock()
+	if c.found.Load() != nil { // since the caller has looked
+		return
+	}
 	if len(c.folder.Kept()) > 0 {
 		c.logger.Warn("this member has a whole copy of the data again")
 	}
@@ -227,16 +279,14 @@ func (c *FileCheck) BeforeRead(stream string, first, last uint64) {
 func (c *FileCheck) handle(d natsfiles.Damage) {
 	c.handling.Lock()
 	defer c.handling.Unlock()
+	if c.member {
+		c.handleOnMember(d)
+		return
+	}
 	if !d.Remains() {
 		return
 	}
-	earlier := c.found.Swap(new(d.String()))
-	if c.member {
-		if earlier == nil {
-			c.logger.Error("a stored file is damaged", "file", d.File, "cause", d.Cause)
-		}
-		return
-	}
+	c.found.Store(&natsfiles.Loss{Cause: d.String()})
 	err := c.restart(func() error { return c.repair([]natsfiles.Damage{d}) })
 	if err != nil {
 		c.logger.Error("storage did not restart", "error", err)
@@ -245,13 +295,28 @@ func (c *FileCheck) handle(d natsfiles.Damage) {
 	c.found.Store(nil)
 }
 
+func (c *FileCheck) handleOnMember(d natsfiles.Damage) {
+	known := slices.Contains(c.incompleteStreams(), d.Stream())
+	expected := d.Gap && (c.chosen.Load() || !c.following(d.Stream()))
+	if known || expected || !d.Remains() {
+		return
+	}
+	first := c.found.CompareAndSwap(nil, &natsfiles.Loss{Cause: d.String()})
+	if first {
+		c.logger.Error("a stored file is damaged", "file", d.File, "cause", d.Cause)
+	}
+	if d.Stream() != "" {
+		c.markRunning(d.String(), d.Stream())
+	}
+}
+
 // err returns why a member's files make its copy unfit, or nil.
 func (c *FileCheck) err() error {
 	damage := c.found.Load()
 	if damage == nil {
 		return nil
 	}
-	return damagedFile(*damage)
+	return damagedFile(damage.Cause)
 }
 
 func damagedFile(damage string) error { return fmt.Errorf("a stored file is damaged: %s", damage) }

@@ -48,7 +48,8 @@ type Server struct {
 	replaced atomic.Bool
 	files    *FileCheck
 
-	restarting sync.Mutex // also guards closed
+	restarting sync.Mutex // also guards the following
+	barred     []string   // the streams for which the running server cannot be elected
 	closed     bool
 }
 
@@ -75,6 +76,7 @@ func (e Embedded) logger() *slog.Logger { return cmp.Or(e.Logger, slog.New(slog.
 func (e Embedded) newFileCheck() *FileCheck {
 	folder := natsfiles.Folder(e.Dir)
 	files := &FileCheck{folder: folder, member: e.Cluster != nil, freeBytes: e.FreeBytes, logger: e.logger()}
+	files.damaged = make(chan struct{}, 1)
 	files.guard.Folder = folder
 	version := cmp.Or(e.version, server.VERSION)
 	files.disabled = !natsfiles.KnowsVersion(version)
@@ -96,6 +98,7 @@ func (e Embedded) start(files *FileCheck) (*Server, error) {
 	}
 	s.files = files
 	files.restart = s.restart
+	files.following = func(stream string) bool { return s.localReplicas()[stream].following }
 	if err := s.startWhole(); err != nil {
 		return nil, err
 	}
@@ -103,7 +106,7 @@ func (e Embedded) start(files *FileCheck) (*Server, error) {
 	s.stop = stop
 	s.recovery.Go(func() { s.restartAfterFailures(ctx) })
 	s.recovery.Go(func() { files.run(ctx) })
-	if files.err() != nil {
+	if files.member {
 		s.recovery.Go(func() { s.leadNothingWhileDamaged(ctx) })
 	}
 	return s, nil
@@ -130,7 +133,15 @@ func (s *Server) start() error {
 	if err := s.storeUnsynced(); err != nil {
 		return err
 	}
-	next, err := server.NewServer(s.options.Clone())
+	s.barred = nil
+	if s.files != nil { // the temporary server of withProbe has none
+		s.barred = s.files.incompleteStreams()
+	}
+	options, err := s.optionsBarring(s.barred)
+	if err != nil {
+		return err
+	}
+	next, err := server.NewServer(options)
 	if err != nil {
 		return err
 	}

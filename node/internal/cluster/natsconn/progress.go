@@ -17,6 +17,7 @@ type replica struct {
 	following bool // it has a Raft log, and is not in the middle of a copy
 	count     streamCount
 	expires   bool     // each replica deletes old messages by its own clock
+	gap       bool     // it is the journal, and lacks messages between its first and its last
 	peers     []string // the ids of the other members
 }
 

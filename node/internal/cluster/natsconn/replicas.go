@@ -1,7 +1,6 @@
 package natsconn
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/time/rate"
+
+	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
 const (
@@ -65,6 +66,7 @@ func (r *Replicas) Status() ReplicaStatus {
 
 var (
 	errNotCompared = errors.New("this member has not yet compared its replicas with the others")
+	errJournalGap  = errors.New("this member's copy of the journal has a gap")
 	errCounting    = errors.New("this member is comparing the number of its messages with the others")
 )
 
@@ -104,6 +106,11 @@ func (r *Replicas) replaceCopy(damage error, others map[string]copyReport) {
 		r.waiting.Do(func() {
 			if allDamaged(others) {
 				r.Server.files.reportAllDamaged(damage)
+				return
+			}
+			if anyDamaged(others) && !r.Status().following {
+				r.Conn.Logger.Error("two members are damaged; if this lasts for minutes while the third runs, "+
+					twoDamagedAdvice+" (docs/cluster.md#a-damaged-member)", "cause", damage)
 				return
 			}
 			r.Conn.Logger.Error("this member will fetch its copy again when both others are up to date and run 0.5.0 "+
@@ -154,11 +161,14 @@ func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[st
 	if allWhole(others) {
 		r.Server.files.chosen.Store(false)
 	}
-	if !r.Server.files.chosen.Load() { // a chosen copy may lack messages that the damaged ones have
+	if r.Server.files.chosen.Load() { // a chosen copy may lack messages that the damaged ones have
+		r.Server.snapshotStreams()
+	} else {
 		r.counts.observe(counts(local), others)
+		r.counts.reportLosses(r.Server.files.markRunning)
 	}
 	status.following = status.Total > 0 && len(behind) == 0
-	status.Damage = cmp.Or(r.Server.files.err(), r.counts.err())
+	status.Damage = r.Server.files.err()
 	switch {
 	case status.Damage != nil:
 		status.Err = status.Damage
@@ -167,6 +177,8 @@ func (r *Replicas) check(ctx context.Context, ready bool) (ReplicaStatus, map[st
 	case len(behind) > 0:
 		status.Err = fmt.Errorf("%d of %d replicas are current: %s", status.Current, status.Total,
 			strings.Join(behind, "; "))
+	case slices.ContainsFunc(slices.Collect(maps.Values(local)), func(own replica) bool { return own.gap }):
+		status.Err = errJournalGap
 	case !ready && !r.counts.passed():
 		status.Err = errCounting
 	}
@@ -227,16 +239,27 @@ func (s *Server) localReplicas() map[string]replica {
 			before := (*earlier)[account.Name][stream.RaftGroup]
 			after := (*later)[account.Name][stream.RaftGroup]
 			peers := slices.Collect(maps.Keys(after.Peers))
+			journal := stream.Config != nil && natsfiles.IsJournal(stream.Config)
 			replicas[stream.Name] = replica{
 				last:      stream.State.LastSeq,
 				following: follows(before) && follows(after),
-				count:     streamCount{stream.State.Msgs, stream.State.LastSeq, before.Applied, after.Committed},
+				count:     streamCount{stream.State.Msgs, stream.State.LastSeq, before.Applied, after.Committed, journal},
+				gap:       journal && stream.State.NumDeleted > 0,
 				expires:   stream.Config == nil || stream.Config.MaxAge > 0 || stream.Config.AllowMsgTTL,
 				peers:     slices.DeleteFunc(peers, func(id string) bool { return id == s.peerID() }),
 			}
 		}
 	}
 	return replicas
+}
+
+// snapshotStreams makes the messages that a chosen copy has lost count as deleted, here and in the copies made from it.
+func (s *Server) snapshotStreams() {
+	for name, own := range s.localReplicas() {
+		if own.following {
+			_ = s.running.Load().JetStreamSnapshotStream(server.DEFAULT_GLOBAL_ACCOUNT, name) // the next check repeats it
+		}
+	}
 }
 
 func follows(group server.RaftzGroup) bool {

@@ -9,7 +9,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/time/rate"
 
-	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
 
@@ -17,8 +16,8 @@ const (
 	// waitingSubject is where a member repeats its name while it waits with a damaged copy. Members up to 0.5.0 do not.
 	waitingSubject  = "waiting"
 	waitingLifetime = time.Second
-	// stepDownInterval bounds how long a member with an incomplete copy leads a stream.
-	stepDownInterval = 20 * time.Millisecond
+	// absenceLimit is how long a damaged member lets another one run alone, in case the third is about to start.
+	absenceLimit = 5 * time.Second
 )
 
 // prepareCopy makes a member's files safe for NATS to open, by a repair or by setting them all aside.
@@ -49,8 +48,9 @@ func (e Embedded) prepareCopy(ctx context.Context, files *FileCheck) error {
 }
 
 // awaitSources waits until both other members serve, so that this one can give up its damaged copy. It returns false
-// if the member must first start with what it has, because another one waits too and the third needs a second vote.
-// That is safe only with intact Raft logs, which keep it from voting for a member that lacks confirmed entries.
+// if the member must first start with what it has, because another one waits too or stays away, and the third needs a
+// second vote. That is safe only with intact Raft logs, which keep it from voting for a member that lacks confirmed
+// entries.
 func (e Embedded) awaitSources(ctx context.Context, files *FileCheck, lost []natsfiles.Damage) (bool, error) {
 	for _, d := range lost {
 		e.logger().Error("a stored file is damaged", "file", d.File, "cause", d.Cause)
@@ -63,6 +63,7 @@ func (e Embedded) awaitSources(ctx context.Context, files *FileCheck, lost []nat
 			return err
 		}
 		start := time.Now()
+		aloneSince := start
 		report := rate.Sometimes{Interval: reportInterval}
 		for ctx.Err() == nil {
 			if err := others.update(ctx); err != nil {
@@ -74,10 +75,15 @@ func (e Embedded) awaitSources(ctx context.Context, files *FileCheck, lost []nat
 			}
 			serving := others.allServing()
 			noSource := count == clusterSize-1
-			if serving {
+			if others.storing() == clusterSize-1 {
 				noSource = allDamaged(askMembers(ctx, j.node, slices.Collect(maps.Keys(others.members()))))
 			}
-			needed := count == 1 && others.anyStoring()
+			storing := others.storing()
+			if storing != 1 {
+				aloneSince = time.Now()
+			}
+			anotherWaits := count == 1 && storing > 0
+			needed := anotherWaits || time.Since(aloneSince) > absenceLimit
 			switch {
 			case noSource:
 				report.Do(func() { files.reportAllDamaged(damagedFile(lost[0].String())) })
@@ -85,7 +91,7 @@ func (e Embedded) awaitSources(ctx context.Context, files *FileCheck, lost []nat
 				available = serving
 				return nil
 			case time.Since(start) > reportInterval:
-				report.Do(func() { files.reportWaiting(lost[0], needed) })
+				report.Do(func() { files.reportWaiting(lost[0], anotherWaits) })
 			}
 		}
 		return ctx.Err()
@@ -93,11 +99,12 @@ func (e Embedded) awaitSources(ctx context.Context, files *FileCheck, lost []nat
 	return available, err
 }
 
+const twoDamagedAdvice = "restore a backup of all three, or move both damaged folders away and lose what only they have"
+
 func (c *FileCheck) reportWaiting(d natsfiles.Damage, anotherWaits bool) {
 	advice := "start any that is down"
 	if anotherWaits {
-		advice = "another one waits too, so restore a backup of all three, or move both damaged folders away and lose " +
-			"what only they have"
+		advice = "another one waits too, so " + twoDamagedAdvice
 	}
 	c.logger.Error("waiting for both other members, to replace this member's damaged copy; "+advice+
 		" (docs/cluster.md#a-damaged-member)", "file", d.File)
@@ -132,14 +139,4 @@ func (w *waitingMembers) update() (int, error) {
 		return name == w.self || time.Since(at) > waitingLifetime
 	})
 	return len(w.heard), w.conn.NATS.Publish(w.inbox.Subject, []byte(w.self))
-}
-
-// leadNothingWhileDamaged keeps others from reading an incomplete copy, from before Replicas runs.
-func (s *Server) leadNothingWhileDamaged(ctx context.Context) {
-	for s.files.err() != nil {
-		s.StepDown()
-		if sleep.For(ctx, stepDownInterval) != nil {
-			return
-		}
-	}
 }

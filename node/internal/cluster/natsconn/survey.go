@@ -143,14 +143,14 @@ func (s *survey) allServing() bool {
 	return serving >= clusterSize-1
 }
 
-// anyStoring says whether another member runs JetStream with its streams.
-func (s *survey) anyStoring() bool {
+// storing returns how many other members run JetStream with their streams.
+func (s *survey) storing() (count int) {
 	for _, r := range s.complete() {
 		if r.jetStream.Streams > 0 {
-			return true
+			count++
 		}
 	}
-	return false
+	return count
 }
 
 func hasLeaders(js *server.JSInfo) bool {

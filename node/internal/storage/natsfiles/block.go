@@ -15,9 +15,10 @@ import (
 const (
 	recordPrefix = 22
 	checksumSize = 8
-	headerFlag   = 1 << 31       // in the length
-	markerFlags  = 1<<63 | 1<<62 // in the sequence: the record stands for a deleted message
-	maxSequence  = 1 << 48       // a cheap test that rules out most bytes that are no record
+	headerFlag   = 1 << 31          // in the length
+	skipFlag     = 1 << 63          // in the sequence: the record ends a run that a copy has left out
+	markerFlags  = skipFlag | 1<<62 // in the sequence: the record stands for a deleted message
+	maxSequence  = 1 << 48          // a cheap test that rules out most bytes that are no record
 )
 
 var (
@@ -52,11 +53,13 @@ type blockParser struct {
 	checksum hash.Hash64
 	// subject is that of every message, or nil if it varies. The checksum does not cover where the subject ends.
 	subject *string
+	visit   func(sequence uint64, body []byte) // gets each intact message; may be nil
 }
 
-// A parsedBlock says which parts of a block file hold no intact record.
+// A parsedBlock says what a block file holds, and which parts of it are no intact record.
 type parsedBlock struct {
-	bad []span
+	bad               []span
+	messages, skipped sequences
 	// These are sequences, and 0 if there is no such intact record.
 	first     uint64 // of the first message
 	highest   uint64 // of all records, including those that stand for a deleted message
@@ -73,12 +76,18 @@ func (p blockParser) parse() (block parsedBlock) {
 			continue
 		}
 		block.add(p.sequence(at))
+		if p.visit != nil && p.sequence(at)&markerFlags == 0 {
+			p.visit(p.sequence(at), p.content[at+recordPrefix:at+p.length(at)-checksumSize])
+		}
 		at += p.length(at)
 	}
 	return block
 }
 
 func (b *parsedBlock) add(sequence uint64) {
+	if sequence&skipFlag != 0 {
+		b.skipped = append(b.skipped, run{b.highest + 1, sequence &^ markerFlags})
+	}
 	b.highest = max(b.highest, sequence&^markerFlags)
 	if len(b.bad) == 0 {
 		b.beforeBad = b.highest
@@ -86,6 +95,7 @@ func (b *parsedBlock) add(sequence uint64) {
 	if sequence&markerFlags != 0 {
 		return
 	}
+	b.messages.add(sequence)
 	b.first = cmp.Or(b.first, sequence)
 	if len(b.bad) > 0 {
 		b.afterBad = cmp.Or(b.afterBad, sequence)

@@ -26,7 +26,8 @@ const (
 // A Folder is the path of a data folder.
 type Folder string
 
-// Damage is a file whose bytes were read, in a known format, and are wrong. A file that cannot be read is an error.
+// Damage is a file whose bytes were read, in a known format, and are wrong or too few. A file that cannot be read is an
+// error.
 type Damage struct {
 	File  string
 	Cause string
@@ -34,9 +35,12 @@ type Damage struct {
 	Unfinished bool
 	// Recoverable means that Repair loses nothing that was confirmed. It is true for all that is Unfinished.
 	Recoverable bool
+	// Gap means that a member has lost whole records. File is then their directory.
+	Gap bool
 
 	store store
-	block int // the number of a block file, or 0
+	log   store // the Raft log that shows a stream's Gap
+	block int   // the number of a block file, or 0
 }
 
 func (d Damage) String() string { return d.File + ": " + d.Cause }
@@ -44,8 +48,19 @@ func (d Damage) String() string { return d.File + ": " + d.Cause }
 // InRaftLog reports whether the file holds what a member has acknowledged to the others.
 func (d Damage) InRaftLog() bool { return d.store.raft }
 
+// Stream returns the name of the stream whose messages are lost, or "".
+func (d Damage) Stream() string {
+	if d.Recoverable || d.store.raft {
+		return ""
+	}
+	return d.store.name()
+}
+
 // Remains reports whether the file can be read, and still has this damage.
 func (d Damage) Remains() bool {
+	if d.Gap {
+		return replica{d.store, d.log}.stillLacksMessages()
+	}
 	if d.block == 0 {
 		found, _ := d.store.checkSmallFiles() // finds nothing after an error
 		return len(found) > 0
@@ -127,37 +142,55 @@ func (f Folder) CheckStopped() (found []Damage, err error) {
 	if err != nil {
 		return nil, err
 	}
-	snapshots, err := snapshotSequences(stores)
+	logs, err := raftLogs(stores)
 	if err != nil {
 		return nil, err
 	}
+	var gaps []Damage
 	for _, s := range stores {
 		small, err := s.checkSmallFiles()
 		if err != nil {
 			return nil, err
 		}
 		found = append(found, small...)
-		files, err := s.checkStoppedBlocks()
+		files, gap, err := s.checkStoppedBlocks(logs)
 		if err != nil {
 			return nil, err
-		}
-		if snapshot, replicated := snapshots[s.name()]; replicated {
-			judgeReplica(files, snapshot)
 		}
 		for _, file := range files {
 			if file.damage != nil {
 				found = append(found, *file.damage)
 			}
 		}
+		if gap != nil {
+			gaps = append(gaps, *gap)
+		}
 	}
-	return found, nil
+	return append(found, gaps...), nil // bad records come first, since they can be the cause of a gap
 }
 
-func (s store) checkStoppedBlocks() (files []checkedFile, err error) {
+func (s store) checkStoppedBlocks(logs map[string]store) (files []checkedFile, gap *Damage, err error) {
 	blocks, err := s.blocks()
-	if len(blocks) > startBlocks && !s.raft && s.indexIsCurrent(blocks) {
+	if err != nil {
+		return nil, nil, err
+	}
+	partial := len(blocks) > startBlocks && !s.raft && s.indexMatchesFiles(blocks)
+	if partial {
 		blocks = blocks[len(blocks)-startBlocks:]
 	}
+	files, err = s.checkBlocks(blocks)
+	if err != nil {
+		return nil, nil, err
+	}
+	if log, replicated := logs[s.name()]; replicated {
+		gap, err = replica{s, log}.checkStopped(files, partial)
+	} else if s.name() == clusterLog {
+		gap, err = s.checkClusterLog()
+	}
+	return files, gap, err
+}
+
+func (s store) checkBlocks(blocks []int) (files []checkedFile, err error) {
 	for i, number := range blocks {
 		file, err := s.checkBlock(number, i == len(blocks)-1)
 		if err != nil {
@@ -165,13 +198,18 @@ func (s store) checkStoppedBlocks() (files []checkedFile, err error) {
 		}
 		files = append(files, file)
 	}
-	return files, err
+	return files, nil
 }
 
 // CheckRunning slowly reads all files of a running server. It calls visit after each, with its damage or the reason why
-// it cannot be read, if any. It returns at the end or when ctx ends.
+// it cannot be read, if any. It returns at the end or when ctx ends. A Gap counts only if it Remains while its replica
+// is not being copied.
 func (f Folder) CheckRunning(ctx context.Context, visit func(*Damage, error)) {
 	stores, err := f.stores()
+	if err != nil {
+		visit(nil, err)
+	}
+	logs, err := raftLogs(stores)
 	if err != nil {
 		visit(nil, err)
 	}
@@ -180,33 +218,45 @@ func (f Folder) CheckRunning(ctx context.Context, visit func(*Damage, error)) {
 			found, err := s.checkSmallFiles()
 			return first(found), err
 		}))
-		blocks, err := s.blocks()
-		if err != nil {
-			visit(nil, err)
+		held := s.checkRunningBlocks(ctx, visit)
+		if ctx.Err() != nil {
+			return
 		}
-		for i, number := range blocks {
-			last := i == len(blocks)-1
-			size := sizeOf(s.blockPath(number))
-			if !last {
-				dropFromCache(s.blockPath(number))
-			}
-			d, _, err := s.checkRunningBlock(number, last)
-			visit(d, err)
-			if sleep.For(ctx, time.Duration(size)*time.Second/checkRate) != nil {
-				return
-			}
+		if log, replicated := logs[s.name()]; replicated {
+			visit(replica{s, log}.checkRunning(held))
 		}
 	}
 }
 
+func (s store) checkRunningBlocks(ctx context.Context, visit func(*Damage, error)) (held inventory) {
+	blocks, err := s.blocks()
+	if err != nil {
+		held.unknown = true
+		visit(nil, err)
+	}
+	for i, number := range blocks {
+		last := i == len(blocks)-1
+		size := sizeOf(s.blockPath(number))
+		if !last {
+			dropFromCache(s.blockPath(number))
+		}
+		d, file, err := s.checkRunningBlock(number, last)
+		held.add(file)
+		visit(d, err)
+		if sleep.For(ctx, time.Duration(size)*time.Second/checkRate) != nil {
+			break
+		}
+	}
+	return held
+}
+
 // checkRunningBlock is checkBlock for a file that NATS may be writing.
-func (s store) checkRunningBlock(number int, last bool) (d *Damage, firstSequence uint64, err error) {
+func (s store) checkRunningBlock(number int, last bool) (d *Damage, file checkedFile, err error) {
 	d, err = confirmed(func() (*Damage, error) {
-		file, err := s.checkBlock(number, last)
-		firstSequence = file.first
+		file, err = s.checkBlock(number, last)
 		return file.damage, err
 	})
-	return d, firstSequence, err
+	return d, file, err
 }
 
 // confirmed returns damage that a check finds three times in the same place, and that is no write in progress.

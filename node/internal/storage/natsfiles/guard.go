@@ -96,14 +96,14 @@ func (s *guardedStream) checkUnlessRecent(i int) checkedBlock {
 	if block := s.checked[number]; time.Since(block.at) < guardInterval {
 		return block
 	}
-	d, first, err := s.store.checkRunningBlock(number, i == len(s.blocks)-1)
+	d, file, err := s.store.checkRunningBlock(number, i == len(s.blocks)-1)
 	if err != nil {
 		return s.checked[number] // the next call tries again
 	}
 	if d != nil {
 		s.damage = d
-		return checkedBlock{first: first}
+		return checkedBlock{first: file.first}
 	}
-	s.checked[number] = checkedBlock{first, time.Now()}
+	s.checked[number] = checkedBlock{file.first, time.Now()}
 	return s.checked[number]
 }

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/hyroute/hyroute/internal/fsync"
 )
@@ -18,18 +19,44 @@ const (
 
 func (f Folder) incompletePath() string { return filepath.Join(f.KeptDir(), incompleteFile) }
 
-// MarkIncomplete records that the copy is about to lose records, until SetAllAside or TakeChoice.
-func (f Folder) MarkIncomplete(cause string) error {
+// A Loss says why a member's copy is incomplete.
+type Loss struct {
+	Cause   string
+	Streams []string // those that lack messages
+}
+
+// MarkIncomplete records a loss, until SetAllAside or TakeChoice.
+func (f Folder) MarkIncomplete(loss Loss) error {
 	if err := os.MkdirAll(f.KeptDir(), 0o700); err != nil {
 		return err
 	}
-	return fsync.WriteFile(f.incompletePath(), []byte(cause))
+	lines := append([]string{loss.Cause}, loss.Streams...)
+	return fsync.WriteFile(f.incompletePath(), []byte(strings.Join(lines, "\n")))
 }
 
-// Incomplete returns the cause that MarkIncomplete has recorded, or "".
-func (f Folder) Incomplete() (cause string, err error) {
+// Incomplete returns what MarkIncomplete has recorded, or nil.
+func (f Folder) Incomplete() (*Loss, error) {
 	text, err := os.ReadFile(f.incompletePath())
-	return string(text), unlessMissing(err)
+	if err != nil || len(text) == 0 {
+		return nil, unlessMissing(err)
+	}
+	lines := strings.Split(string(text), "\n")
+	return &Loss{lines[0], lines[1:]}, nil
+}
+
+// RaftGroups returns the names of the Raft groups of these streams.
+func (f Folder) RaftGroups(streams []string) (groups []string, err error) {
+	stores, err := f.stores()
+	if err != nil {
+		return nil, err
+	}
+	logs, err := raftLogs(stores)
+	for _, stream := range streams {
+		if log, ok := logs[stream]; ok {
+			groups = append(groups, log.name())
+		}
+	}
+	return groups, err
 }
 
 // ChoicePath returns the file with which an operator chooses this copy.

@@ -1,8 +1,6 @@
 package natsfiles
 
 import (
-	"encoding/binary"
-	"os"
 	"path/filepath"
 	"slices"
 )
@@ -54,73 +52,6 @@ func firstOf(sequence uint64, blocks []checkedFile) uint64 {
 		sequence = blocks[i].first
 	}
 	return sequence
-}
-
-// snapshotSequence returns the last sequence of a stream in the newest snapshot of its Raft log, or 0 without a
-// snapshot. known is false if a snapshot is damaged or has an unknown format.
-func (s store) snapshotSequence() (last uint64, known bool, err error) {
-	paths, err := s.snapshots()
-	for _, path := range paths {
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return 0, false, err
-		}
-		sequence, ok := parseSnapshot(content)
-		if !ok || !endsWithChecksum(content, s.name()) {
-			return 0, false, nil
-		}
-		last = max(last, sequence)
-	}
-	return last, err == nil, err
-}
-
-// A snapshot is: term (8 bytes), index (8), length of the peers (4), the peers, and the stream's state. That has a
-// magic byte, a version, and as varints the number of messages, their bytes, the first and the last sequence.
-func parseSnapshot(content []byte) (last uint64, ok bool) {
-	const prefix, magic = 20, 42
-	if len(content) < prefix {
-		return 0, false
-	}
-	start := min(prefix+uint64(littleEndian.Uint32(content[16:])), uint64(len(content)))
-	state := content[start:]
-	if len(state) < 2 || state[0] != magic || state[1] != 1 && state[1] != 2 {
-		return 0, false
-	}
-	state = state[2:]
-	for range 4 {
-		var size int
-		last, size = binary.Uvarint(state)
-		if size <= 0 {
-			return 0, false
-		}
-		state = state[size:]
-	}
-	return last, true
-}
-
-// snapshotSequences returns snapshotSequence for each stream that has a Raft log, where it is known.
-func snapshotSequences(stores []store) (map[string]uint64, error) {
-	sequences := map[string]uint64{}
-	for _, s := range stores {
-		if !s.raft {
-			continue
-		}
-		settings, err := s.readSettings(settingsFile)
-		if err != nil {
-			return nil, err
-		}
-		if settings == nil || settings.Metadata["type"] != "stream" {
-			continue
-		}
-		last, known, err := s.snapshotSequence()
-		if err != nil {
-			return nil, err
-		}
-		if known {
-			sequences[settings.Metadata["stream"]] = last
-		}
-	}
-	return sequences, nil
 }
 
 // settingsInterrupted reports whether NATS has not finished writing a stream's settings, which takes several files. It

@@ -43,7 +43,7 @@ func (f Folder) newKeptPath(words ...string) (string, error) {
 }
 
 // Repair makes a damaged file safe for NATS to open, which must not be running. It first keeps the file as it was
-// found, and returns that copy's path. After a crash it can be repeated.
+// found, and returns that copy's path. After a crash it can be repeated. For a Gap, use AcceptGap.
 func (f Folder) Repair(d Damage) (kept string, err error) {
 	name := filepath.Base(d.File)
 	if d.Unfinished {
@@ -60,6 +60,16 @@ func (f Folder) Repair(d Damage) (kept string, err error) {
 		return "", err
 	}
 	return kept, d.store.useStagedSettings()
+}
+
+// AcceptGap makes a stopped NATS count the remaining messages at its start. An index that is not current stays, because
+// it may be the only record of the stream's last sequence.
+func (f Folder) AcceptGap(d Damage) error {
+	blocks, err := d.store.blocks()
+	if err != nil || d.store.currentIndex(blocks) == nil {
+		return err
+	}
+	return os.Remove(d.store.indexPath())
 }
 
 // useStagedSettings finishes a change of the settings whose checksum is written. Releases before 2.15.4 would not.

@@ -1,9 +1,9 @@
 package natsfiles
 
 import (
-	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/nats-io/nats-server/v2/server"
 )
 
 const (
@@ -23,6 +25,7 @@ const (
 	blocksDir          = "msgs"
 	indexFile          = "index.db"
 	snapshotsDir       = "snapshots"
+	clusterLog         = "_meta_" // the Raft log that lists the streams
 )
 
 // A store is the directory of a stream, or of a Raft log.
@@ -81,13 +84,14 @@ func (s store) snapshots() (paths []string, err error) {
 	return paths, err
 }
 
-type settings struct {
-	Subjects []string
-	Metadata map[string]string
+// IsJournal reports whether a stream loses only its oldest messages, so that any gap in it is damage. Buckets deny
+// deletion too, but replace values.
+func IsJournal(settings *server.StreamConfig) bool {
+	return settings.DenyDelete && !settings.AllowRollup
 }
 
 // readSettings returns nil if the file is missing or does not match the checksum.
-func (s store) readSettings(file string) (*settings, error) {
+func (s store) readSettings(file string) (*server.StreamConfig, error) {
 	text, err := os.ReadFile(filepath.Join(s.dir, file))
 	if err != nil {
 		return nil, unlessMissing(err)
@@ -101,7 +105,7 @@ func (s store) readSettings(file string) (*settings, error) {
 	if hex.EncodeToString(checksum.Sum(nil)) != string(sum) {
 		return nil, nil
 	}
-	var read settings
+	var read server.StreamConfig
 	_ = json.Unmarshal(text, &read) // settings in an unknown format are intact, and say nothing
 	return &read, nil
 }
@@ -125,14 +129,15 @@ func (s store) readBlock(number int) (blockParser, error) {
 	}
 	content, err := os.ReadFile(s.blockPath(number))
 	checksum := newChecksum(fmt.Sprintf("%s-%d", s.name(), number))
-	return blockParser{content, checksum, subject}, err
+	return blockParser{content: content, checksum: checksum, subject: subject}, err
 }
 
 // A checkedFile is the result of checkBlock.
 type checkedFile struct {
 	parsedBlock
-	damage *Damage // nil if there is none
-	torn   bool    // a power cut can have left all its bad spans
+	damage  *Damage // nil if there is none
+	torn    bool    // a power cut can have left all its bad spans
+	unknown bool    // it cannot be read, or has an unknown format
 }
 
 // checkBlock checks a block file as one whose every write was synced. A missing file has no damage, since NATS removes
@@ -140,7 +145,7 @@ type checkedFile struct {
 func (s store) checkBlock(number int, last bool) (checkedFile, error) {
 	parser, err := s.readBlock(number)
 	if err != nil || compressed(parser.content) || s.encrypted() {
-		return checkedFile{}, unlessMissing(err)
+		return checkedFile{unknown: !errors.Is(err, fs.ErrNotExist)}, unlessMissing(err)
 	}
 	file := checkedFile{parsedBlock: parser.parse()}
 	if len(file.bad) == 0 {
@@ -195,17 +200,6 @@ func (s store) checkSnapshots() (found []Damage, err error) {
 		}
 	}
 	return found, err
-}
-
-// indexIsCurrent reports whether NATS will start from the store's index, and so will not read the block files.
-func (s store) indexIsCurrent(blocks []int) bool {
-	index, err := os.ReadFile(s.indexPath())
-	if err != nil || len(index) < 2*checksumSize || !endsWithChecksum(index, s.name()) {
-		return false
-	}
-	last, err := os.ReadFile(s.blockPath(blocks[len(blocks)-1]))
-	lastChecksum := index[len(index)-2*checksumSize : len(index)-checksumSize]
-	return err == nil && bytes.HasSuffix(last, lastChecksum)
 }
 
 // namesIn lists a directory. A missing one is empty, since NATS removes directories while it runs.

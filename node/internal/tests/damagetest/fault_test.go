@@ -18,11 +18,13 @@ import (
 
 const pageSize = 4096
 
-// faults change the content of a file that is not empty. Nil stands for a removed file.
-var faults = []struct {
+// A fault changes the content of a file that is not empty. Nil stands for a removed file.
+type fault struct {
 	name  string
 	apply func(content []byte, at int, random *rand.Rand) []byte
-}{
+}
+
+var changingFaults = []fault{
 	{"flip a bit", func(content []byte, at int, random *rand.Rand) []byte {
 		content[at] ^= 1 << random.IntN(8)
 		return content
@@ -32,6 +34,9 @@ var faults = []struct {
 		clear(content[start:min(start+pageSize, len(content))])
 		return content
 	}},
+}
+
+var losingFaults = []fault{
 	{"cut the tail", func(content []byte, at int, _ *rand.Rand) []byte { return content[:at] }},
 	{"remove", func([]byte, int, *rand.Rand) []byte { return nil }},
 }
@@ -75,11 +80,15 @@ func (d damage) String() string { return fmt.Sprintf("%s: %s %s", d.path, d.faul
 
 // damageFolder applies one fault. Half of the time it takes a file of messages, since those are most of the bytes.
 func damageFolder(t *testing.T, folder string, random *rand.Rand) damage {
+	suffix := []string{".blk", ""}[random.IntN(2)]
+	return damageFile(t, folder, random, suffix, slices.Concat(changingFaults, losingFaults))
+}
+
+// damageFile applies one of the faults to a file whose kind has that suffix.
+func damageFile(t *testing.T, folder string, random *rand.Rand, suffix string, faults []fault) damage {
 	files := filesByKind(t, folder)
 	kinds := slices.Sorted(maps.Keys(files))
-	if random.IntN(2) == 0 {
-		kinds = slices.DeleteFunc(kinds, func(kind string) bool { return !strings.HasSuffix(kind, ".blk") })
-	}
+	kinds = slices.DeleteFunc(kinds, func(kind string) bool { return !strings.HasSuffix(kind, suffix) })
 	kind := kinds[random.IntN(len(kinds))]
 	path := files[kind][random.IntN(len(files[kind]))]
 	original, err := os.ReadFile(filepath.Join(folder, path))

@@ -156,8 +156,12 @@ func (n *node) metric(name string) float64 {
 	return value
 }
 
-func (n *node) ready() bool {
-	response, err := client.Get("http://" + n.http + "/readyz")
+func (n *node) ready() bool { return n.answers("/readyz") }
+
+func (n *node) listens() bool { return n.answers("/healthz") }
+
+func (n *node) answers(path string) bool {
+	response, err := client.Get("http://" + n.http + path)
 	if err != nil {
 		return false
 	}

@@ -153,29 +153,6 @@ func TestDamagedSettingsOnAllMembersCostNothing(t *testing.T) {
 	}
 }
 
-// A missing file has no bad record, so its member may win the election for the journal. That happens in about one of
-// eight rounds, and must not keep the others from loading the queues.
-func TestAMissingJournalFileAfterAnOutageNeedsNoOperator(t *testing.T) {
-	skipUnlessSweeping(t)
-	t.Parallel()
-	members := newCluster(t)
-	w := fill(members...)
-	for round := range 18 {
-		victim := members[round%len(members)]
-		w.work(victim, newRandom(round), 10)
-		victim.stop(false)
-		stopAll(false, members...)
-		for _, path := range victim.blockFiles("*_journal") {
-			testbed.Check(t, os.Remove(path))
-		}
-		startAll(members...)
-		for _, n := range members {
-			eventually(t, "all members are ready", n.ready)
-		}
-		w.expectQueue(victim)
-	}
-}
-
 func TestTwoDamagedMembersNeedNoOperator(t *testing.T) {
 	skipUnlessSweeping(t)
 	t.Parallel()

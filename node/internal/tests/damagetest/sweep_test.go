@@ -56,7 +56,8 @@ func expectAdvice(n *node, err error, d damage, advice string) {
 	}
 }
 
-// With one member of three damaged, nothing confirmed is lost, and the cluster serves through a rolling restart.
+// With one member of three damaged, nothing confirmed is lost, and the cluster serves through a rolling restart. That
+// also holds if another member is behind, in whatever order they start.
 func TestSweepOfAMember(t *testing.T) {
 	t.Parallel()
 	eachSeries(t, 3, func(t *testing.T, first, end int, outcomes *tally) {
@@ -74,18 +75,29 @@ func damageMember(members []*node, w *workload, seed int, outcomes *tally) {
 	victim, healthy := members[0], members[1:]
 	t := victim.t
 	kill := random.IntN(2) == 0
-	outage := random.IntN(5) == 0
 	w.work(victim, random, 10)
-	victim.stop(kill)
-	if outage {
-		healthy[0].stop(kill)
-		healthy[1].stop(kill)
+	var d damage
+	if seed%laggingEvery == 0 {
+		order := startOrders[seed/laggingEvery%len(startOrders)]
+		leaveBehind(members, w, random, kill)
+		d = damageAtLaggingStart(t, victim.data, random)
+		t.Logf("seed %d: killed %v, started as %v; %v", seed, kill, order, d)
+		launchInOrder(members, order)
+		outcomes.add(fmt.Sprint("started as ", order), 1)
+	} else {
+		stopped := members[:1]
+		if random.IntN(5) == 0 {
+			stopped = members
+		}
+		for _, n := range stopped {
+			n.stop(kill)
+		}
+		d = damageFolder(t, victim.data, random)
+		t.Logf("seed %d: killed %v, %d stopped; %v", seed, kill, len(stopped), d)
+		launchAll(stopped...)
 	}
-	d := damageFolder(t, victim.data, random)
-	t.Logf("seed %d: killed %v, all three %v; %v", seed, kill, outage, d)
-	testbed.Check(t, victim.Launch(t.Context()))
-	if outage {
-		startAll(healthy...)
+	for _, n := range healthy {
+		testbed.Check(t, n.AwaitReady(t.Context()))
 	}
 	outcome := "member: ready without a new copy"
 	if err := victim.AwaitReady(t.Context()); err != nil {
@@ -101,6 +113,7 @@ func damageMember(members []*node, w *workload, seed int, outcomes *tally) {
 		for _, n := range members {
 			eventually(t, "all members are ready", n.ready)
 		}
+		expectNoAlarm(restarted)
 		restarted.stop(false)
 		serving := []*node{victim, healthy[1-i]}[random.IntN(2)]
 		w.work(serving, random, 4)
@@ -111,11 +124,7 @@ func damageMember(members []*node, w *workload, seed int, outcomes *tally) {
 	for _, n := range members {
 		expectWholeCopy(n, w)
 	}
-	for _, n := range healthy {
-		if repairs := n.metric("storage_repairs_total"); repairs > 0 {
-			t.Fatalf("a healthy member made %v repairs", repairs)
-		}
-	}
+	expectNoAlarm(healthy...)
 	outcomes.add(outcome, 1)
 	outcomes.add("kind: "+d.kind, 1)
 }
