@@ -51,9 +51,10 @@ type point struct {
 // A strike is a fault at one point.
 type strike struct {
 	callFault
-	file     string
-	skip     int           // how many calls at the point come before it
-	duration time.Duration // of a hang, or of a lasting error
+	file         string
+	skip         int           // how many calls at the point come before it
+	duration     time.Duration // of a hang, or of a lasting error
+	sparesBlocks bool          // see knownFailures
 
 	began, ended chan struct{}
 	path         string // of the first call that it has hit
@@ -79,7 +80,7 @@ func closed(channel <-chan struct{}) bool {
 
 // meet reports whether a call is hit.
 func (s *strike) meet(call, path string) bool {
-	if call != s.call {
+	if call != s.call || s.sparesBlocks && isBlock(path) {
 		return false
 	}
 	if closed(s.began) {

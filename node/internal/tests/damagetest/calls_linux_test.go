@@ -97,6 +97,11 @@ func (s *callSite) runSeed(seed int, outcomes *tally) {
 	random := newRandom(seed)
 	fault := faultOf(seed)
 	counts := s.injector.pointsOf(fault.call)
+	known := slices.ContainsFunc(knownFailures, func(seed int) bool { return faultOf(seed) == fault })
+	if known {
+		maps.DeleteFunc(counts, func(p point, _ int) bool { return isBlock(p.file) })
+		outcomes.add("known to fail on block files, which were spared: "+fault.String(), 1)
+	}
 	if len(counts) == 0 {
 		outcomes.add("not called: "+fault.call, 1)
 		return
@@ -110,6 +115,7 @@ func (s *callSite) runSeed(seed int, outcomes *tally) {
 	for draw := range draws {
 		p := drawPoint(counts, random)
 		hit := newStrike(fault, p.file, random.IntN(counts[p])>>draw)
+		hit.sparesBlocks = known
 		if fault.lasting || fault.errno == 0 {
 			hit.duration = time.Second + time.Duration(random.Int64N(int64(4*time.Second)))
 		}

@@ -3,10 +3,14 @@
 package damagetest
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hyroute/hyroute/internal/testbed"
 )
 
 const journalDir = "jetstream/$G/streams/hyroute_localhost_journal/"
@@ -45,4 +49,56 @@ func (s *callSite) strikeAt(at stage, fault callFault, file string) {
 	}
 	s.t.Logf("%v; %s", hit, outcome)
 	s.expectNoHarm(random)
+}
+
+// knownFailures are the seeds in which fstat fails. nats-server's loadBlock then takes a block file for empty, and its
+// messages are dropped. Whether a seed meets that call depends on timing. So the sweeps spare the block files in these
+// seeds and must pass, and the test below aims at that call and must lose data.
+var knownFailures = []int{151, 152, 153, 154, 155, 156, 157, 158}
+
+func isBlock(path string) bool { return strings.HasSuffix(path, ".blk") }
+
+func TestSystemCallsThatFailInsideNATS(t *testing.T) {
+	skipUnlessSweepingCalls(t)
+	t.Parallel()
+	for _, seed := range knownFailures {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			harmed := harmsARecovery(t, faultOf(seed))
+			if !harmed {
+				t.Errorf("%v does no harm any more; remove it from knownFailures and from the docs", faultOf(seed))
+			}
+		})
+	}
+}
+
+// harmsARecovery applies a fault to each call on the journal's files in turn, until the node reports a loss.
+func harmsARecovery(t *testing.T, fault callFault) bool {
+	n := newNode(t)
+	calls := &injector{}
+	intercept(t, n, []string{fault.call}, calls.decide)
+	startAll(n)
+	w := &workload{}
+	for skip := 0; ; skip++ {
+		w.send(n)
+		n.stop(true)
+		hit := newStrike(fault, journalDir+"msgs/N.blk", skip)
+		if fault.lasting {
+			hit.duration = time.Second
+		}
+		calls.set(recovering, hit)
+		err := n.Start()
+		calls.set("", nil)
+		if !closed(hit.began) {
+			testbed.Check(t, err)
+			return false
+		}
+		if err != nil { // it may have exited with the cause
+			n.stop(true)
+			err = n.Start()
+		}
+		if claimOfDamage.MatchString(n.Output()) {
+			return true
+		}
+		testbed.Check(t, err)
+	}
 }
