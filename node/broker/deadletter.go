@@ -163,11 +163,15 @@ type failedMessages struct {
 	q      *queue
 	parked map[address.Destination][]*deadLetter // by dead-letter address, in order
 	moving int                                   // dead letters that are being forwarded while the queue is unlocked
+
+	retrying int // those of them that were parked, and so still count as waiting
 }
 
 func newFailedMessages(q *queue) failedMessages { return failedMessages{q: q} }
 
 func (f *failedMessages) inTransit() int { return f.moving }
+
+func (f *failedMessages) inRetry() int { return f.retrying }
 
 // target returns the dead-letter address of a delivery, and whether it has one.
 func (f *failedMessages) target(d *Delivery) (address.Destination, bool) {
@@ -224,9 +228,11 @@ func (f *failedMessages) retry(to address.Destination) (moved, more bool) {
 	q.backlog.take(letter.delivery)
 	letter.delivery = q.unacked.renew(letter.delivery)
 	f.moving++
+	f.retrying++
 	q.mu.Unlock()
 	err := letter.forward()
 	q.mu.Lock()
+	f.retrying--
 	moved = f.conclude(letter, err)
 	if !moved {
 		q.backlog.park(letter.delivery)

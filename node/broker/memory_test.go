@@ -197,6 +197,9 @@ func TestDeadLettersStay(t *testing.T) {
 	if n := b.Dropped(); n != 0 || b.Stats().Waiting != 2 {
 		t.Errorf("%d were dropped, and %d are left", n, b.Stats().Waiting)
 	}
+	if state := b.StateDuringRetry(t, d, dead); state.Waiting != 1 || state.Held != 0 {
+		t.Errorf("during a retry, the queue has %+v", state)
+	}
 }
 
 // What a consumer has of a queue that is deleted goes with it.

@@ -67,8 +67,8 @@ func (b *Memory) States() []State {
 func (q *queue) report(s *State) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	s.Waiting = q.unassigned()
-	s.Held = q.held()
+	s.Waiting = q.unassigned() + q.failed.inRetry()
+	s.Held = q.held() - q.failed.inRetry()
 	s.Consumers = len(q.consumers.active())
 }
 
