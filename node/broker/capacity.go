@@ -55,7 +55,7 @@ func (cp *capacity) check(limits *limitCounter, extra allowance, messages ...*Me
 // refuse returns the error for messages that exceed a limit.
 func (cp *capacity) refuse(limit limitName, limits *limitCounter, messages []*Message) error {
 	if cp.full == nil {
-		cp.full = newFullError(limit, limits.settings)
+		cp.full = newFullError(limit, cp.maxima(&limits.settings))
 		cp.full.room = make(chan struct{})
 	}
 	for _, m := range messages {
@@ -105,7 +105,7 @@ func (cp *capacity) measure(limits *limitCounter, extra allowance, messages []*M
 		} else if count >= maxima.messages {
 			return maxMessages
 		}
-		if bytes > m.size()-more && more > 0 && bytes+more > maxima.bytes {
+		if bytes > m.size()-more && more > 0 && more > maxima.bytes-bytes {
 			return maxBytes
 		}
 		count = others + 1
@@ -123,11 +123,11 @@ type fullError struct {
 	left            atomic.Uint64 // how many messages have left the queue since the first refusal
 }
 
-func newFullError(limit limitName, s Settings) *fullError {
+func newFullError(limit limitName, maxima allowance) *fullError {
 	if limit == maxBytes {
-		return &fullError{limit: limit, value: s.Bytes}
+		return &fullError{limit: limit, value: maxima.bytes}
 	}
-	return &fullError{limit: limit, value: s.Messages}
+	return &fullError{limit: limit, value: maxima.messages}
 }
 
 func (f *fullError) Error() string { return fmt.Sprintf("%v (%s is %d)", ErrFull, f.limit, f.value) }

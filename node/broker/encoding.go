@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"math"
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
@@ -138,9 +139,9 @@ func appendSettings(e journal.Encoder, s Settings) journal.Encoder {
 }
 
 func readSettings(d *journal.Decoder) (s Settings) {
-	s.Messages = int(d.Int())
-	s.Bytes = int(d.Int())
-	s.Attempts = int(d.Int())
+	s.Messages = int(min(d.Int(), math.MaxInt)) // a 64-bit system may have stored them
+	s.Bytes = int(min(d.Int(), math.MaxInt))
+	s.Attempts = int(min(d.Int(), math.MaxInt))
 	s.Rest = time.Duration(d.Int())
 	s.DeadLetter = d.Destination()
 	d.Flags(&s.PerBinding)

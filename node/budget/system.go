@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"math/bits"
 	"os"
 	"path"
 	"strings"
 )
+
+// addressable32 is the memory that a 32-bit process can count on, however much the computer has. It fits an int.
+const addressable32 = 2000 << 20
 
 // Default returns 40% of the memory available to the process, which leaves room for the garbage collector.
 // It is 1 GiB on systems other than Linux.
@@ -25,6 +29,9 @@ func availableIn(root fs.FS) int64 {
 		if limit := scanFile(root, file, "%d"); limit > 0 {
 			available = min(available, limit)
 		}
+	}
+	if bits.UintSize == 32 {
+		return min(available, addressable32)
 	}
 	return available
 }

@@ -15,7 +15,7 @@ func (t *Table) segment(hash uint32) *segment { return t.directory[hash>>(32-t.d
 func (s *segment) full() bool { return s.used >= perSegment*3/4 }
 
 func (s *segment) add(hash, number uint32) {
-	i := int(hash) % perSegment
+	i := int(hash % perSegment)
 	for s.slots[i] != 0 {
 		i = (i + 1) % perSegment
 	}
@@ -25,13 +25,13 @@ func (s *segment) add(hash, number uint32) {
 
 // remove frees the slot of a number, and shifts later entries back so that probing still finds them.
 func (s *segment) remove(hash, number uint32) {
-	i := int(hash) % perSegment
+	i := int(hash % perSegment)
 	for uint32(s.slots[i]) != number {
 		i = (i + 1) % perSegment
 	}
 	s.used--
 	for next := (i + 1) % perSegment; s.slots[next] != 0; next = (next + 1) % perSegment {
-		home := int(s.slots[next]>>32) % perSegment
+		home := int((s.slots[next] >> 32) % perSegment)
 		if (next-home+perSegment)%perSegment >= (next-i+perSegment)%perSegment {
 			s.slots[i] = s.slots[next]
 			i = next

@@ -48,7 +48,7 @@ func (t *Table) name(number uint32) []byte {
 func (t *Table) Find(name string) uint32 {
 	hash := t.hash(name)
 	s := t.segment(hash)
-	for i := int(hash) % perSegment; s.slots[i] != 0; i = (i + 1) % perSegment {
+	for i := int(hash % perSegment); s.slots[i] != 0; i = (i + 1) % perSegment {
 		if slot := s.slots[i]; uint32(slot>>32) == hash && string(t.name(uint32(slot))) == name {
 			return uint32(slot)
 		}

@@ -249,7 +249,7 @@ func (f field) decodeScalar(text string, to reflect.Value) error {
 	}
 	n, err := parse(trimmed)
 	if to.OverflowInt(n) {
-		return fmt.Errorf("%q is too large", text)
+		return fmt.Errorf("%q is too large for a number of %d bits", text, to.Type().Bits())
 	}
 	to.SetInt(n)
 	return err

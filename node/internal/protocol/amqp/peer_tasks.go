@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
@@ -69,7 +70,7 @@ func (p *peerTasks) awaitRoom() {
 	}
 	limit := minPeerBacklog
 	if b := p.connection.server.Budget; !b.Above(50) {
-		limit = max(limit, int(b.Limit()/8))
+		limit = max(limit, int(min(b.Limit()/8, math.MaxInt)))
 	}
 	if p.queues.Size() > limit {
 		p.connection.mailbox.wake()

@@ -150,7 +150,7 @@ func (m *spaceModel) now() moment {
 }
 
 // needed returns what the logs take in files without waste.
-func (m *spaceModel) needed() int64 { return int64(m.Stats().BlobBytes + m.stream.Len()*partWeight) }
+func (m *spaceModel) needed() int64 { return m.Stats().BlobBytes + int64(m.stream.Len()*partWeight) }
 
 // add writes a few logs, lets them leave the journal, and reports whether there was room.
 func (m *spaceModel) add(mostParts int) bool {

@@ -1,6 +1,9 @@
 package roomlog
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // A Policy says when logs are offloaded from the journal.
 type Policy struct {
@@ -66,7 +69,7 @@ const shortPercent = 60
 
 func (s *storage) pressure() pressure {
 	memory := s.memory - s.summaryMemory
-	limit := int(s.budget.Limit())
+	limit := int(min(s.budget.Limit(), math.MaxInt))
 	switch {
 	case limit > 0 && (memory > limit/4 || memory > limit/32 && s.budget.Above(shortPercent)):
 		return memoryShort

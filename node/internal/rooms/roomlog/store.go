@@ -44,10 +44,11 @@ type Options struct {
 
 // Stats are the totals of a Store.
 type Stats struct {
-	Logs, Bytes          int
-	Offloaded, BlobBytes int // how many of the logs are offloaded, and their size in the stream
-	Reclaimable          int // the bytes of the stream's files that no log needs
-	MissingParts         int // parts of offloaded logs that the stream has lost
+	Logs, Offloaded int
+	Bytes           int64
+	BlobBytes       int64 // the size of the offloaded logs in the stream
+	Reclaimable     int64 // the bytes of the stream's files that no log needs
+	MissingParts    int   // parts of offloaded logs that the stream has lost
 }
 
 // Counters count the moves of logs since New.
@@ -122,11 +123,11 @@ func (s *Store) AfterSync(done func(error)) {
 // Stats returns the current totals. It does not take the Store's lock, so a slow disk does not block it.
 func (s *Store) Stats() Stats {
 	x := &s.storage
-	stats := Stats{Logs: int(x.logs.Load()), Bytes: int(x.bytes.Load()), Offloaded: int(x.offloaded.Load())}
+	stats := Stats{Logs: int(x.logs.Load()), Bytes: x.bytes.Load(), Offloaded: int(x.offloaded.Load())}
 	if x.blobs != nil {
-		stats.BlobBytes = int(x.blobs.Bytes())
+		stats.BlobBytes = x.blobs.Bytes()
 		stats.MissingParts = x.blobs.Missing()
-		stats.Reclaimable = int(x.blobs.Reclaimable())
+		stats.Reclaimable = x.blobs.Reclaimable()
 	}
 	return stats
 }

@@ -166,7 +166,11 @@ func (r *Reader) frame() (kind byte, payload []byte, err error) {
 		return 0, nil, err
 	}
 	kind = head[0]
-	payload, err = r.checked(int(binary.BigEndian.Uint32(head[1:])))
+	size := int64(binary.BigEndian.Uint32(head[1:]))
+	if size > math.MaxInt/2 {
+		return 0, nil, fmt.Errorf("a record of %d bytes is too large for a 32-bit system", size)
+	}
+	payload, err = r.checked(int(size))
 	return kind, payload, err
 }
 

@@ -56,7 +56,7 @@ func (q *Quotas) find(p QuotaKey, recent *Usage) *Usage {
 // Used returns the bytes stored under a quota. recent is as in Request.Usage.
 func (q *Quotas) Used(p QuotaKey, recent *Usage) int {
 	if u := q.find(p, recent); u != nil {
-		return int(max(u.bytes.Load(), 0))
+		return int(min(max(u.bytes.Load(), 0), math.MaxInt))
 	}
 	return 0
 }
@@ -67,7 +67,7 @@ func (q *Quotas) exceeded(p QuotaKey, n int, recent *Usage) int {
 	if limitOf == nil || p.User == "" || n <= 0 {
 		return 0
 	}
-	if limit := (*limitOf)(p.User); limit > 0 && q.Used(p, recent)+n > limit {
+	if limit := (*limitOf)(p.User); limit > 0 && n > limit-q.Used(p, recent) {
 		return limit
 	}
 	return 0
