@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"errors"
@@ -60,7 +59,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	c.forwards.connection = c
 	c.publisher = publisher{server: s, await: c.input.Await}
 	c.reader = packetReader{
-		in: bufio.NewReaderSize(c.source, 16<<10), account: c.account, version: 4,
+		in: inbound.NewBuffer(c.source), account: c.account, version: 4,
 		limit: min(s.packetLimit(), maxConnectSize),
 	}
 	c.input = inbound.Input[incoming]{

@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 
@@ -19,7 +18,7 @@ type incoming struct {
 
 // packetReader reads a client's packets.
 type packetReader struct {
-	in      *bufio.Reader
+	in      *inbound.Buffer
 	account *budget.Account
 	version byte
 	limit   int // maximum packet size, in bytes
@@ -32,11 +31,15 @@ func decodedSize(p *packets.Packet) int {
 }
 
 func (r *packetReader) read() inbound.Item[incoming] {
+	err := r.in.Await() // first, so that an idle connection holds no packet
 	p := &packets.Packet{ProtocolVersion: r.version}
 	in := inbound.Item[incoming]{Value: incoming{packet: p}, Charge: inbound.Charge{Account: r.account}}
 	header := &p.FixedHeader
-	in.Err = r.readHeader(header)
-	if in.Err != nil {
+	if err == nil {
+		err = r.readHeader(header)
+	}
+	if err != nil {
+		in.Err = err
 		return in
 	}
 	body, err := in.Charge.ReadFull(r.in, header.Remaining)

@@ -74,14 +74,14 @@ var (
 type Reader struct {
 	Version Version
 	Limits  Limits
-	in      *bufio.Reader
+	in      *inbound.Buffer
 	line    []byte
 	charge  inbound.Charge // memory charged for the most recent frame
 }
 
 // NewReader returns a Reader that reads from r and refuses frames that exceed l.
 func NewReader(r io.Reader, l Limits) *Reader {
-	return &Reader{Version: V10, Limits: l, in: bufio.NewReaderSize(r, 16<<10)}
+	return &Reader{Version: V10, Limits: l, in: inbound.NewBuffer(r)}
 }
 
 // Buffered reports whether the Reader holds input that it has not parsed yet.
@@ -139,6 +139,9 @@ func (r *Reader) Read() (*Frame, error) {
 // readCommand reads the first line of a frame. It fails as soon as the line is too long for a command, so that a client
 // that does not speak STOMP gets an error immediately.
 func (r *Reader) readCommand() ([]byte, error) {
+	if err := r.in.Await(); err != nil {
+		return nil, err
+	}
 	r.line = r.line[:0]
 	for {
 		c, err := r.in.ReadByte()

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
@@ -14,6 +15,9 @@ import (
 const (
 	batchSize     = 64 << 10  // approximate size of one write; the write timeout applies to each
 	maxKeptBuffer = 256 << 10 // largest encoding buffer that is kept for reuse
+
+	// runTime is how long the goroutine stays for more items. An idle connection then has no stack and no buffers.
+	runTime = 2 * time.Second
 
 	// lingerTimeout is how long a graceful close waits for the client to close its side.
 	lingerTimeout = 500 * time.Millisecond
@@ -41,8 +45,9 @@ type Writer[T any] struct {
 	room    sync.Cond // signalled when waiting is emptied or ended is set
 	waiting []T       // the queue
 	ended   bool
-	left    []T // items that were dequeued when a write or the gate failed; set by run without mu
-	late    []T // items passed to Put after the end
+	running bool // the goroutine exists, or has closed the connection
+	left    []T  // items that were dequeued when a write or the gate failed; set by run without mu
+	late    []T  // items passed to Put after the end
 	wake    chan struct{}
 	done    chan struct{}
 }
@@ -59,7 +64,7 @@ type Gathering interface {
 	WriteMessage(parts [][]byte, limit time.Duration) error
 }
 
-// New returns a Writer for conn and starts its goroutine. The connection is closed if a write takes longer than limit.
+// New returns a Writer for conn. The connection is closed if a write takes longer than limit.
 // Wait blocks while at least maxQueued items are queued. encode appends an item's encoding to b, and written is called
 // with the items that have been written to conn. Both run on the Writer's goroutine, and written must not retain its
 // slice.
@@ -72,7 +77,6 @@ func New[T any](
 	}
 	w.room.L = &w.mu
 	w.framed, _ = conn.(Framed)
-	go w.run()
 	return w
 }
 
@@ -90,6 +94,7 @@ func (w *Writer[T]) Put(item T) {
 	}
 	w.waiting = append(w.waiting, item)
 	first := len(w.waiting) == 1
+	w.ensureRunning()
 	w.mu.Unlock()
 	if first {
 		w.signal()
@@ -131,6 +136,14 @@ func (w *Writer[T]) TryReserveHeaders(account *budget.Account, m *broker.Message
 		w.reserved += size
 	}
 	return err
+}
+
+// ensureRunning starts the Writer's goroutine if there is none. The caller holds mu.
+func (w *Writer[T]) ensureRunning() {
+	if !w.running {
+		w.running = true
+		go w.run()
+	}
 }
 
 // signal wakes the Writer's goroutine.
@@ -181,34 +194,53 @@ func (w *Writer[T]) end(last ...T) {
 		w.waiting = append(w.waiting, last...)
 	}
 	w.ended = true
+	w.ensureRunning()
 	w.room.Broadcast()
 	w.mu.Unlock()
 }
 
-// run is the Writer's goroutine. It writes batches until the Writer ends or a write fails, and then closes the
-// connection.
+// run is the Writer's goroutine. It closes the connection when the Writer ends or a write fails.
 func (w *Writer[T]) run() {
-	defer func() {
-		close(w.done)
-		if w.left != nil {
-			go w.conn.Close()
-		} else {
-			go closeGracefully(w.conn)
-		}
-	}()
+	idle := w.writeBatches()
+	if idle {
+		return
+	}
+	close(w.done)
+	if w.left != nil {
+		w.conn.Close()
+	} else {
+		closeGracefully(w.conn)
+	}
+}
+
+// writeBatches returns when the Writer ends or a write fails, or as idle when the queue is empty after runTime.
+func (w *Writer[T]) writeBatches() (idle bool) {
+	var expired atomic.Bool
+	timer := time.AfterFunc(runTime, func() {
+		expired.Store(true)
+		w.signal()
+	})
+	defer timer.Stop()
 	var items, spare []T
 	var out []byte
-	for range w.wake {
+	for ; ; <-w.wake {
 		for {
 			w.mu.Lock()
 			items = w.waiting
 			w.waiting = spare[:0]
 			ended := w.ended
+			if len(items) == 0 && !ended && expired.Load() {
+				w.waiting = nil
+				w.ends = nil
+				w.running = false
+				w.mu.Unlock()
+				return true
+			}
 			w.room.Broadcast()
 			w.mu.Unlock()
 			if len(items) == 0 {
 				if ended {
-					return
+					return false
 				}
 				spare = items
 				break
@@ -216,7 +248,7 @@ func (w *Writer[T]) run() {
 			if w.gate != nil && w.gate(items) != nil {
 				w.left = items
 				w.end()
-				return
+				return false
 			}
 			for rest := items; len(rest) > 0; {
 				n := 0
@@ -234,7 +266,7 @@ func (w *Writer[T]) run() {
 				if !ok {
 					w.left = rest
 					w.end()
-					return
+					return false
 				}
 				w.written(rest[:n])
 				rest = rest[n:]

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,4 +80,27 @@ func TestFramed(t *testing.T) {
 	if got := slices.DeleteFunc(f.items, func(s string) bool { return s == "" }); !slices.Equal(got, append(all[:1:1], all[2:]...)) {
 		t.Errorf("%.9q came", got)
 	}
+}
+
+func TestAnIdleWriterHasNoGoroutineAndLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours, theirs := net.Pipe()
+		w := New(ours, time.Minute, 10, text, nothing)
+		go func() {
+			defer w.End("last")
+			for i := range 300 {
+				w.Put("item ")
+				time.Sleep(time.Duration(i%3) * runTime) // also just when the goroutine leaves
+			}
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if w.running {
+				t.Error("the goroutine still runs")
+			}
+		}()
+		got, err := io.ReadAll(theirs)
+		if err != nil || string(got) != strings.Repeat("item ", 300)+"last" {
+			t.Errorf("%q, %v", got, err)
+		}
+	})
 }

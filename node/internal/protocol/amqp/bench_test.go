@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"bufio"
 	"log/slog"
 	"math"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
+	"github.com/hyroute/hyroute/node/internal/protocol/inbound"
 )
 
 // BenchmarkQueue measures the node's work to take, deliver and settle one message, without sockets or a client library.
@@ -35,7 +35,7 @@ func BenchmarkQueue(b *testing.B) {
 		encodeFrame(&codec.Attach{Handle: 1, Receiver: true, Source: codec.Encode(&codec.Source{Address: "q"})}),
 		encodeFrame(&codec.Flow{IncomingWindow: math.MaxInt32, Handle: codec.Some(1), LinkCredit: codec.Some(1 << 30)}),
 	)))
-	in := input{buffer: bufio.NewReaderSize(conn, readBuffer), limit: maxFrameSize}
+	in := input{buffer: inbound.NewBuffer(conn), limit: maxFrameSize}
 	check(in.take(codec.HeaderSize))
 	message, out := addressed("q", strings.Repeat("x", 100)), []byte(nil)
 	b.ReportAllocs()

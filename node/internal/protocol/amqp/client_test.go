@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"bufio"
 	"fmt"
 	"log/slog"
 	"math"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
+	"github.com/hyroute/hyroute/node/internal/protocol/inbound"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
 )
 
@@ -79,8 +79,11 @@ func (c *client) begin(o codec.Open) *client {
 }
 
 func (c *client) readFrames() {
-	in := input{buffer: bufio.NewReaderSize(c.conn, readBuffer), limit: 1 << 20}
+	in := input{buffer: inbound.NewBuffer(c.conn), limit: 1 << 20}
 	for {
+		if in.buffer.Await() != nil {
+			return
+		}
 		if b, _ := in.buffer.Peek(4); string(b) == "AMQP" {
 			_, _ = in.take(codec.HeaderSize)
 		}

@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"bufio"
 	"cmp"
 	"crypto/rand"
 	"errors"
@@ -71,7 +70,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	c.transactions.connection = c
 	c.peers.connection = c
 	c.input = input{limit: loginFrameSize, charge: inbound.Charge{Account: c.account}}
-	c.input.buffer = bufio.NewReaderSize(readerFunc(c.read), readBuffer)
+	c.input.buffer = inbound.NewBuffer(readerFunc(c.read))
 	return c
 }
 

@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"bufio"
 	"errors"
 	"os"
 	"slices"
@@ -12,7 +11,7 @@ import (
 )
 
 const (
-	readBuffer     = 16 << 10
+	readBuffer     = inbound.BufferSize
 	loginFrameSize = 64 << 10  // limit until the connection is open; large enough for a token
 	maxFrameSize   = 256 << 10 // large enough for an attach that repeats the longest address in its link name
 )
@@ -25,7 +24,7 @@ type frame struct {
 
 // input reads frames, without copying those that fit its buffer.
 type input struct {
-	buffer *bufio.Reader
+	buffer *inbound.Buffer
 	charge inbound.Charge
 	limit  int
 	burst  int  // estimated bytes that arrived together
@@ -50,6 +49,9 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 func (in *input) take(size int) ([]byte, error) {
+	if err := in.buffer.Await(); err != nil {
+		return nil, err
+	}
 	b, err := in.buffer.Peek(size)
 	if err == nil {
 		_, err = in.buffer.Discard(size)
@@ -73,6 +75,9 @@ func (in *input) next(frameType byte) (f frame, err error) {
 
 func (in *input) read() (f frame, err error) {
 	in.charge.Release()
+	if err := in.buffer.Await(); err != nil {
+		return f, err
+	}
 	b, err := in.buffer.Peek(codec.HeaderSize)
 	if err != nil {
 		return f, err
