@@ -1,13 +1,10 @@
 package savefolder
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"regexp"
-	"runtime"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/diskspace"
@@ -66,12 +63,4 @@ func hasRoom(root *os.Root, size int64) bool {
 		}
 	}
 	return size <= free
-}
-
-func diskFull(err error) bool {
-	if runtime.GOOS == "windows" {
-		const errorDiskFull = syscall.Errno(112)
-		return errors.Is(err, errorDiskFull)
-	}
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/oserror"
 	"github.com/hyroute/hyroute/internal/testbed"
 )
 
@@ -66,7 +67,7 @@ func TestFullDiskTakesUnusedPartialFiles(t *testing.T) {
 	defer lockPartial(root, keyed("c")).close(true)
 	deleteOldest(root)
 	wantFiles(t, dir, "mine", keyed("c"), keyed("a"))
-	if _, err := (&partial{root: root, file: full}).Write([]byte("x")); !diskFull(err) {
+	if _, err := (&partial{root: root, file: full}).Write([]byte("x")); !oserror.IsDiskFull(err) {
 		t.Errorf("got %v", err)
 	}
 	wantFiles(t, dir, "mine", keyed("c"))

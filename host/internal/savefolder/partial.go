@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/internal/filelock"
+	"github.com/hyroute/hyroute/internal/oserror"
 )
 
 var errPartialChanged = errors.New("another program changed the partial file")
@@ -92,7 +93,7 @@ func (p *partial) Write(b []byte) (written int, err error) {
 		p.written.Add(b[written : written+n])
 		written += n
 		p.size += int64(n)
-		if !diskFull(err) {
+		if !oserror.IsDiskFull(err) {
 			return written, err
 		}
 		deleted := deleteOldest(p.root)
