@@ -163,7 +163,7 @@ test-all: test ## run all tests
 # .github/workflows/ci.yml lists the same parts, and long.yml runs what SHORT=1 leaves out.
 # workerd is installed first, because two parts that run side by side need it.
 test-rest: build needs test-setup e2e/workerd/node_modules/.package-lock.json
-	@$(MAKE) -j2 $(addprefix timed-,test-web race package compat interop edge power scenarios monitoring) \
+	@$(MAKE) -j2 $(addprefix timed-,test-web race package compat interop edge test-32bit power scenarios monitoring) \
 	  CUTS=8 MODE=durable SHORT=1
 	@$(MAKE) -j2 timed-e2e timed-test-simulations SHORT=1
 
@@ -176,6 +176,10 @@ test-simulations:
 	nice -n 19 go test -vet=off -timeout 30m -run '^TestSmallWorlds$$' $(if $(SHORT),-short) ./scenarios/world
 	nice -n 19 go test -vet=off -timeout 30m ./runtime/session -walks 400
 	cd bench && nice -n 19 go test -vet=off ./...
+
+test-32bit: build ## run the short Go tests as 32-bit programs, on Linux for x86; SHORT=1 only those of runtime/ and host
+	@if [ "$$(go env GOHOSTOS)/$$(go env GOHOSTARCH)" != linux/amd64 ]; then echo "skipped: needs linux/amd64"; exit; fi; \
+	GOARCH=386 go test -vet=off -short -timeout 15m -exec 'env -u GOARCH' $(if $(SHORT),./runtime/... ./host,$(portable))
 
 # What the parts of test-rest would otherwise wait for. `go list -export` compiles without linking.
 test-setup: SHORT = 1
@@ -311,6 +315,9 @@ power: bin/hyroute ## cut the power of a single node CUTS=200 times, and of a cl
 	@.ci/needs filesystems || true # the test then says what it skips
 	go test -count=1 -timeout 120m -parallel 2 -v -run PowerCuts ./node/internal/tests/damagetest -cuts $(CUTS)
 
+capacity: bin/hyroute ## offer 20,000 clients of each protocol to a node in 256 MiB, with and without TLS
+	go test -count=1 -timeout 30m -v ./node/internal/tests/memorytest -long
+
 links: SEEDS = 500
 links: build needs bin/e2e bin/nats-server ## cut each link of a cluster under traffic, with embedded and external NATS
 	go test -count=1 -timeout 60m -run InService ./node/internal/cluster/mesh -seeds $(SEEDS)
@@ -321,7 +328,7 @@ slow-links: SEEDS = 1000
 slow-links: ## model-based test that a slow link loses nothing, SEEDS=1000 times in virtual time
 	go test -count=1 -timeout 60m ./node/internal/tests/slowlinktest -seeds $(SEEDS)
 
-.PHONY: erasure newest newest-tests audit audit-go audit-npm wasm-compare
+.PHONY: capacity test-32bit erasure newest newest-tests audit audit-go audit-npm wasm-compare
 
 # The upgrade happens in a copy of go.mod, so the checkout stays as it is.
 newest: NEWEST_GO = $(shell go list -m -f '{{.Version}}' go@latest)

@@ -23,7 +23,7 @@ jobs:
           - check
           - test
           - needs test-web
-          - test-simulations monitoring scenarios SHORT=1
+          - test-simulations test-32bit monitoring scenarios SHORT=1
           - edge compat power CUTS=8 SHORT=1
           - needs race SHORT=1
           - interop package MODE=durable SHORT=1

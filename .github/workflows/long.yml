@@ -30,6 +30,7 @@ jobs:
           - erasure
           - links
           - damage
+          - capacity test-32bit
           - audit
     uses: ./.github/workflows/run.yml
     with:

@@ -9,10 +9,10 @@ import (
 	"net"
 	"os"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyroute/hyroute/internal/oserror"
 	"github.com/hyroute/hyroute/node/server"
 	"github.com/hyroute/hyroute/node/turn"
 )
@@ -71,6 +71,7 @@ func runNode(c *cobra.Command, config server.Config) error {
 	ctx := c.Context()
 	reload, stop := reloadSignals() // before the node starts, because an unhandled SIGHUP would kill it
 	defer stop()
+	config.ManageMemory = true
 	s, err := server.StartContext(ctx, config)
 	if err != nil && ctx.Err() != nil {
 		return nil
@@ -82,7 +83,6 @@ func runNode(c *cobra.Command, config server.Config) error {
 	if config.DataDir == "" && config.NATS == nil {
 		config.Logger.Warn("queues and topics are in memory only, and a restart loses them; add --data DIR to keep them")
 	}
-	go s.Services().Budget.LimitHeap(ctx)
 	flushOutput(c, startFlushLimit) // the warnings come before the start-up lines, and later log lines after them
 	fmt.Fprintln(c.OutOrStdout(), strings.Join(startupLines(s, config), "\n"))
 	flushOutput(c, startFlushLimit)
@@ -148,7 +148,7 @@ func listenProblem(err error) error {
 		flag = "--listen"
 	}
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case oserror.IsAddressInUse(err):
 		return fmt.Errorf("%s is in use: stop the other program, or choose another address with %s", e.Address, flag)
 	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("no permission to listen on %s: choose a port above 1023 with %s", e.Address, flag)

@@ -2,3 +2,5 @@
 auth:
   jwt:
     secret: ${JWT_SECRET}
+limits:
+  connections: 20000 # fits the 1 GiB in statefulset.yaml; raise the two together

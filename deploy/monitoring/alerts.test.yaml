@@ -192,6 +192,23 @@ tests:
               summary: a cannot write its journal, so it confirms no sends
               description: A disk hangs or fails, or NATS does not answer. See "A failing disk" in docs/durability.md.
 
+  - name: a node has no memory for more clients, while another only slows a user down
+    interval: 1m
+    input_series:
+      - series: hyroute_limit_refusals_total{job="hyroute", instance="a", limit="available memory (MiB)"}
+        values: 0 0 40x20
+      - series: hyroute_limit_refusals_total{job="hyroute", instance="b", limit="limits.perUser.messagesPerSecond"}
+        values: 0+5x22
+    alert_rule_test:
+      - alertname: HyrouteNodeFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a, limit: available memory (MiB)}
+            exp_annotations:
+              summary: a refuses new clients at its available memory (MiB)
+              description: Raise that limit, or add nodes. See "A full node" in docs/node-limits.md.
+      - {alertname: HyrouteNodeFull, eval_time: 15m}
+
   - name: one sync fails
     interval: 1m
     input_series:

@@ -31,6 +31,13 @@ groups:
         annotations:
           summary: No node of {{ $labels.job }} runs the queues, topics and logs
           description: Two members may be down, or the stored data does not open. Read the nodes' logs.
+      - alert: HyrouteNodeFull
+        expr: >-
+          increase(hyroute_limit_refusals_total{limit=~"available memory.*|open-file limit|limits.connections"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new clients at its {{ $labels.limit }}"
+          description: Raise that limit, or add nodes. See "A full node" in docs/node-limits.md.
       - alert: HyrouteMemberUnreachable
         expr: hyroute_cluster_unreachable_members > 0
         for: 2m

@@ -15,15 +15,21 @@ func (l Limit) Reserved() int {
 func (l Limit) ForClients() int { return int(l) - l.Reserved() }
 
 // InReserve reports whether a socket has one of the reserved descriptors. It is false for anything without one.
-func (l Limit) InReserve(socket any) (reserved bool) {
+func (l Limit) InReserve(socket any) bool {
+	descriptor, ok := Descriptor(socket)
+	return ok && l > 0 && descriptor >= l.ForClients()
+}
+
+// Descriptor returns the number of an open socket. On Unix, at least that many files were open when it was created.
+func Descriptor(socket any) (number int, ok bool) {
 	conn, ok := socket.(syscall.Conn)
-	if !ok || l == 0 {
-		return false
+	if !ok {
+		return 0, false
 	}
 	raw, err := conn.SyscallConn()
 	if err != nil {
-		return false
+		return 0, false
 	}
-	_ = raw.Control(func(descriptor uintptr) { reserved = int(descriptor) >= l.ForClients() }) // fails once it is closed
-	return reserved
+	err = raw.Control(func(descriptor uintptr) { number = int(descriptor) })
+	return number, err == nil
 }

@@ -58,6 +58,10 @@ type Config struct {
 	QueueMetrics   string           // pattern of the queues and topics that get metrics of their own; empty: none
 	Acceptors      []Acceptor       // additional protocols
 	Logger         *slog.Logger     // nil: no log. The node does not wait for it (docs/monitoring.md)
+
+	// ManageMemory is for a node that has its process to itself. It tunes the garbage collector to limits.memory, and
+	// refuses new clients when the process nears the memory of its container or computer (docs/node-limits.md).
+	ManageMemory bool
 }
 
 func (c *Config) fill() error {

@@ -29,6 +29,7 @@ func (e *ListenError) Unwrap() error { return e.Err }
 // completely or not at all.
 type listeners struct {
 	network   *memnet.Network // nil, except in tests
+	memory    *memoryGuard    // may be nil
 	addresses map[string]net.Addr
 	tcp       map[string]net.Listener
 	stun      net.PacketConn // nil if STUN is off, or if the TURN server answers STUN requests
@@ -48,7 +49,7 @@ func (l *listeners) openTCP(acceptors []Acceptor, secure *tls.Config) error {
 		if err != nil {
 			return &ListenError{p.Name, p.Listen, err}
 		}
-		listener = &reservingListener{Listener: listener, limit: openfiles.Current}
+		listener = &reservingListener{Listener: listener, limit: openfiles.Current, memory: l.memory}
 		if secure != nil {
 			listener = tls.NewListener(listener, secure)
 		}

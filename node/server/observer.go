@@ -53,6 +53,9 @@ func newObserver(registry prometheus.Registerer, logger *slog.Logger) *observer 
 		o.failed.WithLabelValues(protocol)
 		o.ended.WithLabelValues(protocol)
 	}
+	for _, limit := range []string{memoryLimit, openFileLimit, "limits.connections"} { // an alert needs their increase
+		o.limits.WithLabelValues(limit)
+	}
 	return o
 }
 

@@ -30,6 +30,8 @@ type ownership struct {
 	logger  *slog.Logger
 	failed  chan error // tells start that the stored data is unusable
 	group   sync.WaitGroup
+
+	serveForwarded func(protocol string, conn net.Conn) // serves the clients of other nodes
 }
 
 // start returns when this node or another one serves the queues. The goroutine that it starts runs the queues, or
@@ -102,7 +104,7 @@ func unusable(err error) bool {
 }
 
 func (o *ownership) own(term *lease.Term) error {
-	if err := o.gateway.listen(term, o.serveLocally); err != nil {
+	if err := o.gateway.listen(term, o.serveForwarded); err != nil {
 		return err
 	}
 	q, err := o.open(term.Context)

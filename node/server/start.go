@@ -51,7 +51,7 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 	network := memnet.FromContext(ctx)
 	s.listeners.network = network
 	s.pipe.network = network
-	s.owner = &ownership{open: s.openQueues, logger: c.Logger}
+	s.owner = &ownership{open: s.openQueues, serveForwarded: s.serveForwarded, logger: c.Logger}
 	s.workers = workers.New(c.Domain, c.Logger)
 	s.settings.Store(settings)
 	var running context.Context
@@ -73,6 +73,8 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 
 // start starts the parts of the node in dependency order. It accepts clients only when everything else is running.
 func (s *Server) start(ctx context.Context, settings *settings) error {
+	s.services.Budget = budget.New(int64(settings.Limits.Memory))
+	s.manageMemory(ctx, settings)
 	gate := newStartupGate(s.config.clustered())
 	if gate.clustered { // first, because even opening the storage may wait for the other nodes
 		if err := s.openHTTP(ctx, gate, settings); err != nil {
@@ -174,7 +176,7 @@ func (s *Server) createServices(ctx context.Context, settings *settings) (err er
 		return err
 	}
 	logger := s.config.Logger
-	s.services = Services{Budget: budget.New(int64(settings.Limits.Memory)), Drops: drops.New(logger), Logger: logger}
+	s.services = Services{Budget: s.services.Budget, Drops: drops.New(logger), Logger: logger}
 	s.watchClock(ctx)
 	if s.services.rooms, err = newNodeRooms(&s.config, settings); err != nil {
 		return err

@@ -31,8 +31,8 @@ func warnOfOpenFileLimit(logger *slog.Logger, connections int) {
 	}
 }
 
-// A surplusConn has a descriptor that is reserved for storage. It is open only to tell the client so, or for a health
-// check.
+// A surplusConn has a descriptor that is reserved for storage, or the node has no memory for it. It is open only to
+// tell the client so, or for a health check.
 type surplusConn struct {
 	net.Conn
 	cause   *auth.LimitError
@@ -41,8 +41,7 @@ type surplusConn struct {
 	closing sync.Once
 }
 
-func newSurplusConn(conn net.Conn, limit openfiles.Limit) *surplusConn {
-	cause := &auth.LimitError{Limit: openFileLimit, Value: int(limit)}
+func newSurplusConn(conn net.Conn, cause *auth.LimitError) *surplusConn {
 	c := &surplusConn{Conn: conn, cause: cause, began: time.Now(), closed: make(chan struct{})}
 	go c.closeAfter(surplusTimeout)
 	return c
@@ -88,6 +87,7 @@ func withSurplusCause(ctx context.Context, conn net.Conn) context.Context {
 type reservingListener struct {
 	net.Listener
 	limit   func() openfiles.Limit
+	memory  *memoryGuard
 	surplus []*surplusConn // the latest, oldest first
 }
 
@@ -97,14 +97,22 @@ func (l *reservingListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	limit := l.limit()
-	if !limit.InReserve(conn) {
+	cause := l.refusal(conn, limit)
+	if cause == nil {
 		return conn, nil
 	}
 	for len(l.surplus) >= max(1, limit.Reserved()/surplusShare) {
 		l.surplus[0].closeAfter(surplusGrace)
 		l.surplus = l.surplus[1:]
 	}
-	surplus := newSurplusConn(conn, limit)
+	surplus := newSurplusConn(conn, cause)
 	l.surplus = append(l.surplus, surplus)
 	return surplus, nil
+}
+
+func (l *reservingListener) refusal(conn net.Conn, limit openfiles.Limit) *auth.LimitError {
+	if limit.InReserve(conn) {
+		return &auth.LimitError{Limit: openFileLimit, Value: int(limit)}
+	}
+	return l.memory.refusal(conn)
 }
