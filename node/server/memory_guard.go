@@ -62,7 +62,9 @@ func (s *Server) manageMemory(ctx context.Context, settings *settings) {
 	if available == 0 {
 		return
 	}
-	g := &memoryGuard{available: available, clientCost: plainCost, budget: memory, measure: liveMemory, collect: runtime.GC}
+	g := &memoryGuard{
+		available: available, clientCost: plainCost, budget: memory, measure: liveMemory, collect: runtime.GC,
+	}
 	if settings.certificate != nil {
 		g.clientCost = tlsCost
 	}

@@ -109,7 +109,8 @@ func (r replica) lostMessages(log *raftLog, held inventory) (*Damage, error) {
 		return nil, nil
 	}
 	cause := fmt.Sprintf("a file is missing or too short; %d messages are lost, from number %d", count, missing[0].first)
-	return &Damage{File: filepath.Join(r.stream.dir, blocksDir), Cause: cause, Gap: true, store: r.stream, log: r.log}, nil
+	dir := filepath.Join(r.stream.dir, blocksDir)
+	return &Damage{File: dir, Cause: cause, Gap: true, store: r.stream, log: r.log}, nil
 }
 
 // lostEntries finds out whether a Raft log ends before an entry that it once had. lastMessage is the newest in its

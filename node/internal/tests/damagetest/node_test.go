@@ -100,6 +100,11 @@ func (n *node) stop(kill bool) {
 	fmt.Fprintf(&n.history, "%s-- stopped; killed: %v\n", n.Output(), kill)
 }
 
+// fetches returns how often a running member has replaced its copy, in all its runs.
+func (n *node) fetches() int {
+	return strings.Count(n.history.String()+n.Output(), "this member fetches its copy")
+}
+
 func (n *node) lastLine() string {
 	output := strings.TrimSpace(n.Output())
 	return output[strings.LastIndexByte(output, '\n')+1:]

@@ -76,6 +76,7 @@ func damageMember(members []*node, w *workload, seed int, outcomes *tally) {
 	t := victim.t
 	kill := random.IntN(2) == 0
 	w.work(victim, random, 10)
+	fetches := []int{healthy[0].fetches(), healthy[1].fetches()} // from earlier seeds
 	var d damage
 	if seed%laggingEvery == 0 {
 		order := startOrders[seed/laggingEvery%len(startOrders)]
@@ -113,7 +114,9 @@ func damageMember(members []*node, w *workload, seed int, outcomes *tally) {
 		for _, n := range members {
 			eventually(t, "all members are ready", n.ready)
 		}
-		expectNoAlarm(restarted)
+		if restarted.fetches() > fetches[i] {
+			t.Fatalf("%s was healthy, and has fetched its copy again", restarted.data)
+		}
 		restarted.stop(false)
 		serving := []*node{victim, healthy[1-i]}[random.IntN(2)]
 		w.work(serving, random, 4)

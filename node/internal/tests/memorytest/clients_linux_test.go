@@ -68,8 +68,9 @@ func loginAMQP(_ context.Context, conn net.Conn, name string) (func() error, err
 type fields = map[string]any
 
 func loginNative(ctx context.Context, conn net.Conn, name string) (func() error, error) {
-	transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
-	options := &websocket.DialOptions{Subprotocols: []string{node.Subprotocol}, HTTPClient: &http.Client{Transport: transport}}
+	dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	client := &http.Client{Transport: &http.Transport{DialContext: dial}}
+	options := &websocket.DialOptions{Subprotocols: []string{node.Subprotocol}, HTTPClient: client}
 	socket, response, err := websocket.Dial(ctx, "ws://localhost/ws", options)
 	if err != nil && response != nil {
 		body, _ := io.ReadAll(response.Body) // Dial has read it
@@ -86,7 +87,8 @@ func loginNative(ctx context.Context, conn net.Conn, name string) (func() error,
 	url := "runtime://localhost/" + key.ID()
 	answers := readAnswers(ctx, socket)
 	ask := func(kind, to string, body fields) error {
-		if err := wsjson.Write(ctx, socket, fields{"id": 1, "type": kind, "from": url, "to": to, "body": body}); err != nil {
+		message := fields{"id": 1, "type": kind, "from": url, "to": to, "body": body}
+		if err := wsjson.Write(ctx, socket, message); err != nil {
 			return err
 		}
 		if answer := <-answers; !strings.Contains(answer, `"code":200`) {
@@ -99,7 +101,8 @@ func loginNative(ctx context.Context, conn net.Conn, name string) (func() error,
 		return ask("create", "domain://registry.localhost", fields{"value": entry})
 	}
 	proof := testclient.Must(key.ProveOpen(greeting.Body.Nonce, address.MustParse(url), "localhost"))
-	return register, ask("open", "mn:/session", fields{"key": proof.Key, "signature": proof.Signature, "nonce": proof.Nonce})
+	open := fields{"key": proof.Key, "signature": proof.Signature, "nonce": proof.Nonce}
+	return register, ask("open", "mn:/session", open)
 }
 
 // readAnswers keeps reading a socket, which also answers the node's pings.

@@ -130,7 +130,7 @@ func (s *site) offer(index, count int) {
 	told := count - len(requests) - len(unexplained)
 	s.t.Logf("%s: %d admitted, %d told the reason, %d closed", name, len(requests), told, len(unexplained))
 	if len(requests) == 0 || told <= len(unexplained) {
-		s.t.Fatalf("%s: some must be admitted, and the others told why not: %v", name, unexplained[:min(3, len(unexplained))])
+		s.t.Fatalf("some must be admitted, and the others told why not: %v", unexplained[:min(3, len(unexplained))])
 	}
 	hung := time.AfterFunc(timeouts.Long, cancel)
 	defer hung.Stop()
