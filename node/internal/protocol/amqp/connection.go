@@ -70,7 +70,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	c.transactions.connection = c
 	c.peers.connection = c
 	c.input = input{limit: loginFrameSize, charge: inbound.Charge{Account: c.account}}
-	c.input.buffer = inbound.NewBuffer(readerFunc(c.read))
+	c.input.buffer = inbound.NewBurstBuffer(readerFunc(c.read))
 	return c
 }
 

@@ -24,11 +24,20 @@ var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, Buffer
 type Buffer struct {
 	*bufio.Reader // nil before the first Await, and after one that failed
 	source        prefixedReader
+	firstRead     int // the size of the read that ends a pause
 	shortWaits    int
 }
 
 // NewBuffer returns a Buffer that reads from r.
-func NewBuffer(r io.Reader) *Buffer { return &Buffer{source: prefixedReader{rest: r}} }
+func NewBuffer(r io.Reader) *Buffer {
+	return &Buffer{source: prefixedReader{rest: r}, firstRead: idleSize}
+}
+
+// NewBurstBuffer is NewBuffer for a caller that answers all frames of a read together. A pause ends with a read of one
+// byte, which completes no frame, so the frames of a burst still arrive in one read.
+func NewBurstBuffer(r io.Reader) *Buffer {
+	return &Buffer{source: prefixedReader{rest: r}, firstRead: 1}
+}
 
 // Buffered returns how many bytes can be read without waiting.
 func (b *Buffer) Buffered() int {
@@ -63,7 +72,7 @@ func (b *Buffer) awaitWithoutBuffer() error {
 		readers.Put(b.Reader)
 		b.Reader = nil
 	}
-	n, err := io.ReadAtLeast(b.source.rest, b.source.array[:], 1)
+	n, err := io.ReadAtLeast(b.source.rest, b.source.array[:b.firstRead], 1)
 	if err != nil {
 		return err
 	}
