@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
+import { Program } from "../../internal/testbed/launcher.mjs";
 import { launchOptions } from "../../web/test/real/chromium.mjs";
 import { serve } from "../../web/test/real/serve.mjs";
 import { writeExamples } from "./guides.mjs";
@@ -53,7 +54,7 @@ test("npm prefers the files of make dist to packages of the same names in a regi
   assert.deepEqual(downloads(requests), []);
 });
 
-test("the programs of docs/testing.md", async (t) => {
+test("npx, and the programs of docs/testing.md", async (t) => {
   const project = await install("testing", "--ignore-scripts", await pack(), binary, noRegistry);
   for (const name of ["vitest", "@playwright"]) symlinkSync(join(tools, name), join(project, "node_modules", name));
   const [, chat] = /^```html\n(.*?)^```/ms.exec(readFileSync(join(root, "docs/getting-started.md"), "utf8"));
@@ -66,6 +67,14 @@ test("the programs of docs/testing.md", async (t) => {
   t.after(() => site.close());
   writeExamples(project, ["testing.md"], { 3000: new URL(site.url).port });
   const timeout = 120_000;
+
+  await t.test("SIGTERM to npx ends the node", { timeout }, async () => {
+    const command = ["npx", "--no-install", "hyroute", "serve", "--listen=127.0.0.1:0"];
+    const npx = await new Program(command, { cwd: project }).start();
+    const [, address] = await npx.prints(/ws:\/\/(\S+)\/ws/);
+    await npx.stop("SIGTERM"); // this also waits until the node has closed its output
+    await assert.rejects(fetch(`http://${address}/readyz`));
+  });
 
   await t.test("Vitest", async () => {
     const command = [join(tools, ".bin/vitest"), "run", `--testTimeout=${timeout}`, "login.test.js"];

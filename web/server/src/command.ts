@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // The `hyroute` command: runs the binary, and passes on signals and the exit code.
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import { describeSpawnError, findBinary } from "./binary.ts";
 
@@ -15,6 +15,18 @@ function exitBy(signal: NodeJS.Signals): void {
   process.kill(process.pid, signal);
 }
 
+/** npm signals only the shell that it started. Debian's then dies without passing the signal on. */
+function endWithNpmShell(child: ChildProcess): void {
+  const isForegroundCommand = /^["']?hyroute["']?( [^&]*)?$/.test(process.env.npm_lifecycle_script ?? "");
+  if (!isForegroundCommand) return;
+  const shell = process.ppid;
+  const timer = setInterval(() => {
+    if (process.ppid === shell) return;
+    clearInterval(timer);
+    child.kill("SIGTERM");
+  }, 250).unref();
+}
+
 function run(binary: string): void {
   if (process.platform === "win32") {
     // The console tells the binary too, and `kill` would end it without a shutdown.
@@ -26,6 +38,7 @@ function run(binary: string): void {
   // If HYROUTE names this script, it would otherwise start itself without end.
   const env = { ...process.env, HYROUTE: undefined };
   const child = spawn(binary, process.argv.slice(2), { env, stdio: "inherit" });
+  endWithNpmShell(child);
   child.on("error", (error) => fail(describeSpawnError(error)));
   child.on("exit", (code, signal) => {
     if (signal) exitBy(signal);
