@@ -1,5 +1,5 @@
 // The process that owns a node and its temporary folder. A caller that is killed cannot clean up, but its channel to
-// this process closes, on every system.
+// this process closes, on every system. The optional argument is the process ID of the caller's test runner.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -57,6 +57,18 @@ function exitSoon(): void {
   void exit();
 }
 
+function exitWith(pid: number): void {
+  const timer = setInterval(() => {
+    try {
+      process.kill(pid, 0); // only tests that it exists
+    } catch (error) {
+      if ((error as { code?: string }).code !== "ESRCH") return;
+      clearInterval(timer);
+      exitSoon();
+    }
+  }, 500);
+}
+
 async function handle(request: Request): Promise<void> {
   if (request.type === "stop") return exit();
   try {
@@ -71,3 +83,4 @@ async function handle(request: Request): Promise<void> {
 process.title = "hyroute-supervisor"; // so that `killall node` spares it
 for (const event of ["disconnect", "SIGINT", "SIGTERM", "SIGHUP"]) process.on(event, exitSoon);
 process.on("message", handle);
+if (process.argv[2]) exitWith(Number(process.argv[2]));

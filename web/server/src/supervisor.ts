@@ -3,6 +3,17 @@ import { type ChildProcess, fork } from "node:child_process";
 import { join } from "node:path";
 import type { Report, Request } from "./protocol.ts";
 
+/** Reports whether the parent process is a test runner. Its workers can outlive it if it is killed. */
+function isTestWorker(): boolean {
+  const { NODE_TEST_CONTEXT, VITEST_WORKER_ID, JEST_WORKER_ID, TEST_WORKER_INDEX } = process.env;
+  if (NODE_TEST_CONTEXT) return true;
+  // Without a channel, the tests run in the runner itself.
+  return Boolean(process.connected && (VITEST_WORKER_ID ?? JEST_WORKER_ID ?? TEST_WORKER_INDEX));
+}
+
+// Read early, because an orphan gets another parent.
+const runnerArguments = isTestWorker() ? [String(process.ppid)] : [];
+
 export class Supervisor {
   readonly #child: ChildProcess;
   /** Resolves with the reason, or with nothing after a clean exit. */
@@ -10,12 +21,12 @@ export class Supervisor {
   #onAnswer?: (answer: Report) => void;
 
   constructor(log?: (line: string) => void) {
-    this.#child = fork(join(__dirname, "supervisor-main.js"), {
+    this.#child = fork(join(__dirname, "supervisor-main.js"), runnerArguments, {
       // In a process group of its own, it outlives a SIGKILL of the caller's group.
       detached: true,
-      // The caller's loaders and debugger are not meant for it.
+      // The caller's loaders and debugger are not meant for it, and reading certificates would slow its start.
       execArgv: [],
-      env: { ...process.env, NODE_OPTIONS: "" },
+      env: { ...process.env, NODE_OPTIONS: "", NODE_EXTRA_CA_CERTS: undefined },
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
     this.#ended = new Promise((resolve) => {

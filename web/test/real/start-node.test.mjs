@@ -109,38 +109,60 @@ function countProcesses(folder) {
   return readdirSync("/proc").filter(runsInFolder).length;
 }
 
-for (const ending of ["end without stop()", "are killed"]) {
-  test(`twenty test files that ${ending} leave nothing behind`, { skip: process.platform !== "linux" }, async (t) => {
-    const count = 20;
-    const project = temporaryFolder(t);
-    const TMPDIR = join(project, "tmp");
-    mkdirSync(TMPDIR);
-    // Each file lives for as long as its connection to this server.
-    const sockets = [];
-    const server = createServer((socket) => sockets.push(socket));
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const disconnect = () => sockets.map((socket) => socket.destroy());
-    t.after(() => server.close());
-    t.after(disconnect);
-    const source = `
+const linux = { skip: process.platform !== "linux" };
+
+/**
+ * Runs test files that each start a node, never stop it, and live until `disconnect`.
+ * @param {import("node:test").TestContext} t
+ * @param {number} count
+ */
+async function runFiles(t, count) {
+  const project = temporaryFolder(t);
+  const TMPDIR = join(project, "tmp");
+  mkdirSync(TMPDIR);
+  const sockets = [];
+  const server = createServer((socket) => sockets.push(socket));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const disconnect = () => sockets.map((socket) => socket.destroy());
+  t.after(() => server.close());
+  t.after(disconnect);
+  const source = `
       import { connect } from "node:net";
       import { startNode } from "${api}";
       await startNode({ config: { api: true } });
       connect(${server.address().port}, "127.0.0.1");`;
-    for (let i = 0; i < count; i++) writeFileSync(join(project, `${i}.test.mjs`), source);
+  for (let i = 0; i < count; i++) writeFileSync(join(project, `${i}.test.mjs`), source);
 
-    const options = { cwd: project, env: { TMPDIR, HYROUTE: hyroute }, detached: true, stdio: "ignore" };
-    const runner = spawn(process.execPath, ["--test", `--test-concurrency=${count}`], options);
-    const exited = once(runner, "exit");
-    await Promise.race([exited, until(server, "connection", () => sockets.length === count)]);
-    assert.equal(readdirSync(TMPDIR).length, count);
-    assert.equal(countProcesses(project), 1 + 3 * count);
+  const options = { cwd: project, env: { TMPDIR, HYROUTE: hyroute }, detached: true, stdio: "ignore" };
+  const runner = spawn(process.execPath, ["--test", `--test-concurrency=${count}`], options);
+  const exited = once(runner, "exit");
+  await Promise.race([exited, until(server, "connection", () => sockets.length === count)]);
+  assert.equal(readdirSync(TMPDIR).length, count);
+  assert.equal(countProcesses(project), 1 + 3 * count);
 
-    if (ending === "are killed") process.kill(-runner.pid, "SIGKILL");
-    else disconnect();
-    assert.deepEqual(await exited, ending === "are killed" ? [null, "SIGKILL"] : [0, null]);
+  async function cleanedUp(remainingProcesses) {
     // The end of a process that is not a child causes no event.
-    while (countProcesses(project) > 0) await delay(100, undefined, { signal: t.signal });
+    while (countProcesses(project) > remainingProcesses) await delay(100, undefined, { signal: t.signal });
     assert.deepEqual(readdirSync(TMPDIR), []);
-  });
+  }
+  return { runner, exited, disconnect, cleanedUp };
 }
+
+test("twenty test files that end without stop() leave nothing behind", linux, async (t) => {
+  const { exited, disconnect, cleanedUp } = await runFiles(t, 20);
+  disconnect();
+  assert.deepEqual(await exited, [0, null]);
+  await cleanedUp(0);
+});
+
+test("twenty test files that are killed with their runner leave nothing behind", linux, async (t) => {
+  const { runner, cleanedUp } = await runFiles(t, 20);
+  process.kill(-runner.pid, "SIGKILL");
+  await cleanedUp(0);
+});
+
+test("a node ends with a killed runner whose worker lives on", linux, async (t) => {
+  const { runner, cleanedUp } = await runFiles(t, 1);
+  runner.kill("SIGKILL");
+  await cleanedUp(1);
+});
