@@ -151,3 +151,9 @@ test("the chat example", { ...slow, timeout: 600_000 }, async (t) => {
   await shows(ann, "Ben is typing…");
   await ann.screenshot({ path: process.env.SCREENSHOT });
 });
+
+test("make chat and make editor install a copy of hyroute, because Vite serves no linked module", async () => {
+  for (const example of ["chat", "editor"]) {
+    assert.equal(await run(join(root, "examples", example), ["npm", "config", "get", "install-links"]), "true");
+  }
+});
