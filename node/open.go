@@ -192,6 +192,7 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 		return refused
 	}
 	sc.verified = nil
+	c.leaveAcceptQueue()
 	c.node.registry.Review(runtime, login) // entries from an earlier login may not be allowed for this one
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 // A socketTable accepts WebSockets, enforces Limits.Clients, and tracks the open sockets so that they can be closed.
 type socketTable struct {
 	node    *Node
-	accepts acceptQueue
+	accepts *acceptQueue
 	// These limit the warnings of refused sockets: clients retry, and anyone can trigger them.
 	strippedWarnings *rate.Limiter
 	originWarnings   *rate.Limiter
@@ -53,11 +53,17 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		t.refuseOrigin(w, r)
 		return
 	}
-	wanted := t.accepts.wait(r)
-	if !wanted {
+	leave := t.accepts.enter(r)
+	if leave == nil {
 		http.Error(w, "the connection was closed before its upgrade", http.StatusServiceUnavailable)
 		return
 	}
+	served := false
+	defer func() {
+		if !served {
+			leave()
+		}
+	}()
 	if !n.tasks.enter() {
 		http.Error(w, reasonShutdown, http.StatusServiceUnavailable)
 		return
@@ -86,6 +92,7 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if name := cmp.Or(conn.Subprotocol(), protocolOf(r)); n.config.Protocols[name] != nil {
+		leave()
 		t.serveProtocol(conn, hijacker.tcp, r, name)
 		return
 	}
@@ -94,6 +101,8 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		conn.Close(websocket.StatusTryAgainLater, reasonFull)
 		return
 	}
+	served = true
+	c.leaveAcceptQueue = leave
 	c.progress.start()
 	if c.usesFrames {
 		c.control.handshake()
