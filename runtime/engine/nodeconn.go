@@ -85,6 +85,9 @@ func (n *nodeConn) connected(resumed bool) {
 
 // restoreRequests sends the registrations, subscriptions and lookups that the node may lack.
 func (n *nodeConn) restoreRequests(resumed bool) {
+	if !resumed && n.serves(n.table.config.Runtime.Domain()) {
+		n.table.resolver.ForgetServices() // a restarted node may have a new key, which its handshake names
+	}
 	n.unsubscribing.connected(resumed)
 	n.renewWatches()
 	n.table.observer.nodeConnected(n, resumed)

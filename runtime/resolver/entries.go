@@ -196,16 +196,25 @@ func (r *Resolver) Remember(entity address.Address, code uint64, runtime address
 	r.entries.put(entity, e, r.coarseTime(), r.numbers.Entries)
 }
 
+const servicesName = "destinations"
+
 // servicesLifetime replaces Numbers.Found for the name of the node's services, which no client can take over. Otherwise
 // a message to idle subscribers would wait for a lookup by each of them.
 const servicesLifetime = 7 * 24 * 3600_000
 
 // lifetime returns for how long, in ms, the runtime of an entity is cached.
 func (r *Resolver) lifetime(entity address.Address) uint64 {
-	if entity.ID() == "destinations" && entity.Scheme() == "hyperty" && entity.Domain() == r.self.Domain() {
+	if entity.ID() == servicesName && entity.Scheme() == "hyperty" && entity.Domain() == r.self.Domain() {
 		return servicesLifetime
 	}
 	return r.numbers.Found
+}
+
+// ForgetServices removes the cached entry of the node's services.
+func (r *Resolver) ForgetServices() {
+	if services, err := address.Parse("hyperty://" + r.self.Domain() + "/" + servicesName); err == nil {
+		r.Forget(services)
+	}
 }
 
 // coarseTime returns the low 8 bits of the time in units of about 16 s.
