@@ -69,7 +69,8 @@ func TestAnIdleClientCostsOnlyItsHeartbeat(t *testing.T) {
 			frames.Store(0)
 			heartbeats.Store(0)
 			time.Sleep(idle)
-			if frames.Load() > heartbeats.Load()+4 || frames.Load() > int64(13*idle.Minutes()) {
+			slack := 4 + 4*int64(idle.Hours()) // the hourly new prekey may or may not take the place of a heartbeat
+			if frames.Load() > heartbeats.Load()+slack || frames.Load() > int64(13*idle.Minutes()) {
 				t.Errorf("%d frames in %v; a client with only a name has %d", frames.Load(), idle, heartbeats.Load())
 			}
 		}
