@@ -78,7 +78,7 @@ func TestEffectsWithoutSense(t *testing.T) {
 	x := address.MustParse("hyperty://a.example/x")
 	senseless := []engine.Effect{
 		&engine.Transmit{Stub: 9, Head: []byte{1}}, &engine.Transmit{Stub: 9, Pad: 1 << 20, Parts: []engine.Part{{Msg: 77, Length: 1}}},
-		&engine.Transmit{Stub: 9, Parts: []engine.Part{{Msg: 1, Offset: -1, Length: 1}}}, &engine.Transmit{Stub: 9, Parts: []engine.Part{{Msg: 1, Offset: 1, Length: 1 << 40}}},
+		&engine.Transmit{Stub: 9, Parts: []engine.Part{{Msg: 1, Offset: -1, Length: 1}}}, &engine.Transmit{Stub: 9, Parts: []engine.Part{{Msg: 1, Offset: 1, Length: 1 << 30}}},
 		&engine.Hold{Session: 1, Number: 1, Frame: 5, Length: 1}, &engine.Drop{Session: 1, First: 1, Last: 1 << 60}, &engine.Drop{Session: 1, First: 9, Last: 1},
 		&engine.Deliver{Delivery: 1, Session: 1, First: 1, Last: 1 << 50, From: x, To: x}, &engine.Deliver{Delivery: 2, Session: 1, First: 2, Last: 1, From: x, To: x},
 		&engine.Deliver{Delivery: 3, Msg: 77, From: x, To: x}, &engine.Deliver{Delivery: 4, JSON: 77, From: x, To: x}, &engine.Deliver{Delivery: 5},
