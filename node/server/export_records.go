@@ -13,19 +13,19 @@ import (
 )
 
 // exportedRecords produces the records of an archive: those of the journal, with offloaded room logs converted back to
-// ordinary entries.
+// ordinary entries, and without what was removed from logs.
 type exportedRecords struct {
 	format  int
 	js      jetstream.JetStream
 	options durable.Options
-	logs    *roomlog.Exporter // nil if the journal's format has no offloaded logs
+	logs    *roomlog.Exporter // nil if the journal's format has no logs
 }
 
 func (s idleStorage) planExport(ctx context.Context) (r exportedRecords, err error) {
 	r.js = s.journal.JetStream
 	r.options = s.journalOptions()
 	r.format, err = durable.StoredFormat(ctx, r.js, r.options)
-	if err == nil && r.format >= int(journal.OffloadedLog.Format()) {
+	if err == nil && r.format >= int(journal.RoomLog.Format()) {
 		r.logs = &roomlog.Exporter{}
 		err = durable.Export(ctx, r.js, r.options, r.logs.Scan)
 		r.format = r.logs.Format()

@@ -178,6 +178,7 @@ func (s *storage) openJournal(ctx context.Context, memory *broker.Memory, logs *
 	o := s.journalOptions()
 	o.Restore = logs.Restore
 	logs.GuardErasure(s.formats.gate(journal.Erasures), o.Logger)
+	logs.SetReplicated(s.formats != nil)
 	o.OnFormat = s.format.raise
 	o.UseBlobs = func(stream blob.Stream) {
 		logs.OffloadTo(roomlog.Offloading{

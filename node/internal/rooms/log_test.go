@@ -166,6 +166,24 @@ func TestLeavingSaysWhatWasNotStored(t *testing.T) {
 	wantError(t, <-stored, host.Closed, "")
 }
 
+func TestAnArchiveLacksADeletedLog(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, server.Config{DataDir: t.TempDir()})
+	s.start()
+	log := s.log(roomName, host.Options{})
+	check(t, log.Append(s.ctx, "before the deletion"))
+	check(t, log.Delete(s.ctx))
+	check(t, log.Append(s.ctx, "after the deletion"))
+	s.stop()
+	var archive bytes.Buffer
+	must(server.Export(s.ctx, s.config, &archive, server.TransferOptions{}))
+	for text, want := range map[string]bool{"before the": false, "after the": true, `"journal":2`: true} {
+		if strings.Contains(archive.String(), text) != want {
+			t.Errorf("the archive has %q: %t", text, !want)
+		}
+	}
+}
+
 func TestAnArchiveHasTheLogButNotItsSecret(t *testing.T) {
 	t.Parallel()
 	s, private := newSite(t, server.Config{DataDir: t.TempDir()}), host.JoinOptions{Secret: secret}

@@ -30,13 +30,23 @@ func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAn
 		return a
 	}
 	if x := at.head(); matches(x) {
-		s.remove(at)
+		s.removeAndScrub(at)
 		a = s.answer(nil, room)
 		a.Deleted = true
 	} else if !x.tombstone {
 		x.fill(&a.Info)
 	}
 	return a
+}
+
+// removeAndScrub deletes a log on request. Its bytes leave the disk as soon as those of an erased entry.
+func (s *Store) removeAndScrub(at *slot) {
+	s.storage.journal.Hold()
+	defer s.storage.journal.Release()
+	if !at.head().tombstone {
+		s.storage.erasures.note(&s.storage, at.log == nil || at.log.inBlobs > 0)
+	}
+	s.remove(at)
 }
 
 // remove deletes a log. It reads nothing from the disk, even for an offloaded log.
@@ -80,7 +90,7 @@ func (s *Store) DeletePermanently(room, user string) (roomwire.LogAnswer, error)
 		return a, nil
 	default: // this frees space, so no limit applies
 		s.storage.journal.Hold()
-		s.remove(old)
+		s.removeAndScrub(old)
 		a.Deleted = true
 	}
 	defer s.storage.journal.Release()

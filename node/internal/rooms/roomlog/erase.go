@@ -28,6 +28,11 @@ func (s *Store) Erase(
 	}
 	e := erasure{store: s, request: *q, by: by, proof: proof}
 	e.request.LogPosition = roomwire.LogPosition{}
+	if q.User != "" {
+		if err := s.scrubRemoved(q.Room); err != nil {
+			return roomwire.LogAnswer{}, err
+		}
+	}
 	for !e.done {
 		if err := e.step(ctx); err != nil {
 			return roomwire.LogAnswer{}, err
@@ -35,6 +40,15 @@ func (s *Store) Erase(
 	}
 	e.answer.Erased = e.erased
 	return e.answer, nil
+}
+
+// scrubRemoved starts a scrub for what a room's log no longer has, because a user's entries may be among that.
+func (s *Store) scrubRemoved(room string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.shedTrimmed(room)
+	s.storage.erasures.note(&s.storage, true)
+	return s.makeRoom(err)
 }
 
 func checkErasure(q *roomwire.LogRequest, by Eraser, proof []byte) error {
@@ -196,8 +210,8 @@ func (e *erasure) commit(p plan) error {
 		return err
 	}
 	defer s.journal.Release()
-	// A user's trimmed entries may lie in earlier blobs too.
-	s.erasures.note(s, p.batches[0].start < l.inBlobs || e.request.User != "" && l.inBlobs > 0)
+	s.erasures.happened.Store(true)
+	s.erasures.note(s, p.batches[0].start < l.inBlobs)
 	l.beginWrite(false)
 	for _, c := range changes {
 		e.erased += l.apply(ticket, c)

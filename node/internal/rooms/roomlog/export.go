@@ -49,11 +49,14 @@ func (x *Exporter) Scan(record []byte) error {
 func (x *Exporter) Format() int { return int(max(x.format, journal.RoomLog.Format())) }
 
 // Filter passes a record to visit without the entries about blobs, without blocks left by an interrupted copy of an
-// offloaded log, and without deleted blocks, which may hold erased entries.
+// offloaded log, and without deleted blocks, which hold removed entries.
 func (x *Exporter) Filter(record []byte, visit func(record []byte) error) error {
 	kept, err := journal.Filter(record, func(id uint64, kind journal.Kind, data []byte) bool {
 		if kind == journal.RoomBlock {
 			return x.blocks[id] && x.summaries[journal.NewDecoder(data).Uint()] == nil
+		}
+		if kind == journal.RoomLog {
+			return readLog(nil, journal.NewDecoder(data)).room != markerRoom // an archive needs no scrub
 		}
 		return !aboutBlobs(kind)
 	})
@@ -69,7 +72,7 @@ func (x *Exporter) Finish(read BlobReader, visit func(record []byte) error) erro
 		d := journal.NewDecoder(x.summaries[id])
 		stored := readSummary(d)
 		err := d.Err()
-		if err == nil {
+		if err == nil && stored.Room != markerRoom {
 			err = x.export(id, stored, read, visit)
 		}
 		if err != nil {

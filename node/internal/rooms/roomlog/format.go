@@ -165,6 +165,12 @@ func restore(s *storage, offloaded []uint64) (map[uint64]*log, error) {
 	for _, e := range s.journal.Recovered(journal.RoomLog) {
 		d := e.Fields()
 		l := readLog(s, d)
+		if l.room == markerRoom {
+			if err := s.erasures.restoreMarker(e, l, d); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		l.entry, logs[e.ID()] = e, l
 		if d.Err() != nil {
 			return nil, d.Err()

@@ -255,6 +255,7 @@ func (n *node) checkEmpty(rooms ...string) {
 	}
 	var empty Stats
 	leftover := int64(16) // the broker's syntax stays
+	leftover += 48        // and the marker, until the scrubs have ended
 	if n.storage.erasures.happened.Load() {
 		leftover += 10
 	}

@@ -233,6 +233,7 @@ func (l *log) retain(r destinations.RoomLog) bool {
 	if n > 0 {
 		l.storage.journal.Hold()
 		defer l.storage.journal.Release()
+		l.storage.erasures.noteDeferred(l.storage)
 		l.cut(l.batches[n-1].end())
 		l.version++
 		if len(l.batches) == 0 || l.offloaded != nil { // otherwise the first batch shows the start

@@ -24,7 +24,7 @@ func (m *model) start(t *testing.T, disk *journaltest.Log, stream *blobtest.Stre
 	}
 	m.stages.moments = nil
 	m.node = start(t, disk, modelRetention, func(n *node) {
-		policy := Policy{Idle: modelIdle, Section: 3, ScrubDelay: 5 * modelIdle}
+		policy := Policy{Idle: modelIdle, Section: 3, ScrubDelay: 5 * modelIdle, DeferredScrubDelay: 20 * modelIdle}
 		policy.Observe = func(stage Stage) { m.stages.note(n, stage) }
 		offloadTo(stream, policy)(n)
 		if stream.Copies > 0 {

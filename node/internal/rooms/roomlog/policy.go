@@ -14,13 +14,17 @@ type Policy struct {
 	Threshold int
 	// Section is the number of batches that are read together from the header of an offloaded log. Default: 256.
 	Section int
-	// ScrubDelay is how long after an erasure the removal of its bytes from the disk begins, at the earliest.
+	// ScrubDelay is how long after an erasure or deletion the removal of its bytes begins, at the earliest.
 	ScrubDelay time.Duration
-	Observe    func(Stage) // may be nil
+	// DeferredScrubDelay precedes ScrubDelay for entries that retention or a snapshot has removed.
+	DeferredScrubDelay time.Duration
+	Observe            func(Stage) // may be nil
 }
 
 // DefaultPolicy is the Policy of each new Store. Only tests change it, to kill a node at each Stage.
-var DefaultPolicy = Policy{Idle: 10 * time.Minute, Threshold: 64 << 20, ScrubDelay: 30 * time.Second}
+var DefaultPolicy = Policy{
+	Idle: 10 * time.Minute, Threshold: 64 << 20, ScrubDelay: 30 * time.Second, DeferredScrubDelay: 24 * time.Hour,
+}
 
 // A Stage is a step in offloading a log or bringing it back.
 type Stage string

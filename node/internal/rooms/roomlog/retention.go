@@ -39,6 +39,9 @@ func (s *Store) retain(room string) (at *slot, trim bool) {
 		expired, trim = readSummary(at.summary.Fields()).due(&s.storage, r)
 	}
 	if expired {
+		s.storage.journal.Hold()
+		defer s.storage.journal.Release()
+		s.storage.erasures.noteDeferred(&s.storage)
 		s.remove(at)
 		return nil, false
 	}
@@ -58,7 +61,7 @@ func (s *Store) sweep(ctx context.Context) {
 		for room := range s.rooms("", "") {
 			s.mu.Lock()
 			if _, trim := s.retain(room); trim && !silent {
-				silent = errors.Is(s.trimOffloaded(room), ErrUnavailable)
+				silent = errors.Is(s.trimOffloaded(room, (*log).sparse), ErrUnavailable)
 			}
 			s.mu.Unlock()
 			if ctx.Err() != nil {
@@ -68,15 +71,15 @@ func (s *Store) sweep(ctx context.Context) {
 	}
 }
 
-// trimOffloaded trims an offloaded log by changing only its summary, which works on a full disk. If the blob is then
-// mostly garbage, the log returns to the journal, and later gets a smaller blob.
-func (s *Store) trimOffloaded(room string) error {
+// trimOffloaded trims an offloaded log by changing only its summary, which works on a full disk. If wasteful then
+// holds, the log returns to the journal, and later gets a smaller blob.
+func (s *Store) trimOffloaded(room string, wasteful func(*log) bool) error {
 	l, err := s.loader.load(room)
 	if l == nil {
 		return err
 	}
 	defer s.loader.unload(l)
-	if at, _ := s.retain(room); at == nil || !l.sparse() {
+	if at, _ := s.retain(room); at == nil || !wasteful(l) {
 		return nil
 	}
 	return s.loader.change(func() error {
@@ -89,4 +92,22 @@ func (s *Store) trimOffloaded(room string) error {
 		}
 		return nil
 	})
+}
+
+// shedTrimmed discards the blob of a room's log if that has trimmed entries, which no scrub would remove from it.
+func (s *Store) shedTrimmed(room string) error {
+	at := s.index.find(room)
+	switch {
+	case at == nil:
+		return nil
+	case at.log != nil && !at.log.hasTrimmedInBlob():
+		return nil
+	case at.log == nil && (at.head().start == 0 || at.head().SnapshotBytes > 0):
+		return nil
+	}
+	return s.trimOffloaded(room, (*log).hasTrimmedInBlob)
+}
+
+func (l *log) hasTrimmedInBlob() bool {
+	return l.offloaded != nil && len(l.batches) > 0 && l.snapshot.id == 0 && l.batches[0].offset > l.offloaded.headerSize
 }

@@ -43,6 +43,7 @@ func (s *Store) runStorage(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { newJournalScrubber(s).run(ctx) })
+	tasks.Go(func() { newDeferredScrubber(s).run(ctx) })
 	blobs := s.storage.blobs
 	if blobs == nil {
 		return

@@ -2,113 +2,55 @@ package roomlog
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
-	"sync/atomic"
+	"errors"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
-	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
 // scrubRate spaces the scrubs of a large journal, each of which writes all of it again: the delay grows by a second for
 // so many live bytes.
 const scrubRate = 1 << 20
 
-// The places that may still hold the bytes of erased entries.
+// The least time between the starts of two scrubs, in multiples of Policy.ScrubDelay. Of the promised 5 minutes, a Raft
+// log takes 3.
 const (
-	inJournal = iota
-	inBlobs
-	places
+	singlePause     = 8
+	replicatedPause = 3
 )
 
-// erasures is what a Store knows about erased entries, apart from their logs. The Store's lock guards it.
-type erasures struct {
-	happened atomic.Bool                 // may be read without the lock
-	allowed  func(context.Context) error // may be nil
-	logger   *slog.Logger
-
-	// entry stays for good, because its kind gives the journal and its archives the format that erased entries need.
-	entry   *journal.Entry
-	pending [places]bool
-	noted   [places]uint64 // counts the erasures, so that a scrub can tell whether it has covered all
-	wake    [places]chan struct{}
-}
-
-// GuardErasure sets the logger for failures to remove erased entries from the disk, and a function that returns an
-// error while some node could not read a journal with such entries. allowed may be nil. Call it before Restore.
-func (s *Store) GuardErasure(allowed func(context.Context) error, logger *slog.Logger) {
-	s.storage.erasures.allowed = allowed
-	s.storage.erasures.logger = logger
-}
-
-// allow needs no lock.
-func (x *erasures) allow(ctx context.Context) error {
-	if x.allowed == nil || x.happened.Load() {
-		return nil
-	}
-	if err := x.allowed(ctx); err != nil {
-		return fmt.Errorf("%w: %w", ErrOldNodes, err)
-	}
-	return nil
-}
-
-func (x *erasures) restore(j *journal.Journal) error {
-	for _, e := range j.Recovered(journal.Erasures) {
-		d := e.Fields()
-		d.Flags(&x.pending[inJournal], &x.pending[inBlobs])
-		if d.Err() != nil {
-			return d.Err()
-		}
-		x.entry = e
-		x.happened.Store(true)
-	}
-	return nil
-}
-
-// note records an erasure, in its journal group. blobs says that a blob may have had the entry.
-func (x *erasures) note(s *storage, blobs bool) {
-	x.happened.Store(true)
-	x.notePlace(inJournal)
-	if blobs && s.blobs != nil { // also before the stream has started: the first blob may be on its way
-		x.notePlace(inBlobs)
-	}
-	x.save(s)
-}
-
-func (x *erasures) notePlace(place int) {
-	x.pending[place] = true
-	x.noted[place]++
-	signal(x.wake[place])
-}
-
-func (x *erasures) save(s *storage) {
-	x.entry = s.set(x.entry, journal.Erasures, journal.Encoder{}.Flags(x.pending[inJournal], x.pending[inBlobs]))
-}
-
-// A scrubber removes the bytes of erased entries from one place.
+// A scrubber removes the bytes of removed entries from one place.
 type scrubber struct {
 	store *Store
 	place int
-	delay func() time.Duration // lets erasures share a scrub
+	// delay lets removals share a scrub. previous is when the last finished one began.
+	delay func(previous time.Time) time.Duration
 	// begin returns a scrub of all that is erased so far. After an error, calling the scrub again continues it.
 	begin func() func(context.Context) error
+}
+
+func (s *storage) scrubDelay(previous time.Time) time.Duration {
+	pause := singlePause * s.policy.ScrubDelay
+	if s.erasures.replicated {
+		pause = replicatedPause * s.policy.ScrubDelay
+	}
+	return max(s.policy.ScrubDelay, time.Until(previous.Add(pause)))
 }
 
 func newJournalScrubber(s *Store) scrubber {
 	j := s.storage.journal
 	return scrubber{
 		store: s, place: inJournal, begin: func() func(context.Context) error { return j.Scrub },
-		delay: func() time.Duration {
-			return s.storage.policy.ScrubDelay + time.Duration(j.Stats().LiveBytes/scrubRate)*time.Second
+		delay: func(previous time.Time) time.Duration {
+			return s.storage.scrubDelay(previous) + time.Duration(j.Stats().LiveBytes/scrubRate)*time.Second
 		},
 	}
 }
 
 func newBlobScrubber(s *Store) scrubber {
 	return scrubber{
-		store: s, place: inBlobs, delay: func() time.Duration { return s.storage.policy.ScrubDelay },
+		store: s, place: inBlobs, delay: s.storage.scrubDelay,
 		begin: func() func(context.Context) error {
 			if s.offloader.Files == nil || !s.storage.blobs.Started() { // external servers free their files themselves
 				return func(context.Context) error { return nil }
@@ -118,20 +60,53 @@ func newBlobScrubber(s *Store) scrubber {
 	}
 }
 
-// run scrubs after each erasure, until ctx ends.
+// newDeferredScrubber returns the scrubber that hands the deferred removals to the other two.
+func newDeferredScrubber(s *Store) scrubber {
+	delay := func(time.Time) time.Duration {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.storage.policy.DeferredScrubDelay - max(s.storage.clock.Since(s.storage.erasures.deferredAt), 0)
+	}
+	begin := func() func(context.Context) error { return s.scrubDeferred }
+	return scrubber{store: s, place: anywhere, delay: delay, begin: begin}
+}
+
+func (s *Store) scrubDeferred(ctx context.Context) error {
+	began := time.Now()
+	for room := range s.rooms("", "") {
+		s.mu.Lock()
+		err := s.shedTrimmed(room)
+		s.mu.Unlock()
+		if errors.Is(err, ErrDamaged) { // only a deletion helps, and the other logs must not wait for that
+			s.storage.erasures.logger.Warn("a damaged log may keep trimmed entries on the disk", "room", room)
+		} else if err != nil || ctx.Err() != nil {
+			return errors.Join(err, ctx.Err())
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.storage.erasures.deferredAt = began
+	s.storage.erasures.note(&s.storage, true)
+	return nil
+}
+
+// run scrubs after each removal, until ctx ends.
 func (c scrubber) run(ctx context.Context) {
 	x := &c.store.storage.erasures
 	var scrub func(context.Context) error
 	var covered uint64
+	var began, previous time.Time
 	backoff := time.Second
-	for c.await(ctx) && sleep.For(ctx, c.delay()) == nil {
+	for c.await(ctx) && sleep.For(ctx, c.delay(previous)) == nil {
 		if noted := c.noted(); scrub == nil || noted != covered {
 			scrub = c.begin()
 			covered = noted
+			began = time.Now()
 		}
 		err := scrub(ctx)
 		if err == nil {
 			c.finish(covered)
+			previous = began
 			scrub = nil
 			backoff = time.Second
 		} else if ctx.Err() == nil {
@@ -176,7 +151,7 @@ func (c scrubber) finish(covered uint64) {
 	}
 	x.pending[c.place] = false
 	x.save(&s.storage)
-	if x.pending == [places]bool{} {
+	if c.place != anywhere && !x.pending[inJournal] && !x.pending[inBlobs] {
 		x.logger.Info("erased log entries are removed from the journal and the closed logs")
 	}
 }

@@ -162,6 +162,7 @@ func (l *log) replace(u *upload, q *roomwire.LogRequest) {
 	if q.NewCheck != nil {
 		l.check = *q.NewCheck
 	}
+	l.storage.erasures.noteDeferred(l.storage)
 	l.snapshot.drop(l.storage)
 	l.snapshot = u.snapshot
 	l.written = time.Now()

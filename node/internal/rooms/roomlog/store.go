@@ -79,7 +79,9 @@ func New(o Options) *Store {
 		policy: DefaultPolicy, term: randomID(), loaded: map[*log]bool{}, clock: broker.AdmissionOf(o.Broker).Clock,
 	}
 	s.storage.erasures.logger = slog.New(slog.DiscardHandler)
-	s.storage.erasures.wake = [places]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}
+	for place := range places {
+		s.storage.erasures.wake[place] = make(chan struct{}, 1)
+	}
 	s.catchUps = catchUps{}
 	s.waits.byRoom = map[string]*wait{}
 	s.outlines = outlines{store: s, byRoom: map[string]*outline{}}
@@ -375,6 +377,11 @@ func (s *Store) restore() (err error) {
 	logs, err := restore(&s.storage, offloaded)
 	if err != nil {
 		return err
+	}
+	if at := s.index.find(markerRoom); at != nil { // compat(0.6.0): a released node has offloaded the marker
+		s.remove(at)
+		s.storage.erasures.noteDeferred(&s.storage)
+		s.storage.erasures.note(&s.storage, true)
 	}
 	byAge := func(a, b *log) int { return a.written.Compare(b.written) }
 	for _, l := range slices.SortedFunc(maps.Values(logs), byAge) {

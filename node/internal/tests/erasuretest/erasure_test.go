@@ -1,4 +1,4 @@
-// Package erasuretest searches the data folders of real nodes for the bytes of erased log entries.
+// Package erasuretest searches the data folders of real nodes for the bytes of removed log entries.
 package erasuretest
 
 import (
@@ -41,6 +41,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	roomlog.DefaultPolicy.Idle = 200 * time.Millisecond
 	roomlog.DefaultPolicy.Threshold = 0
+	roomlog.DefaultPolicy.DeferredScrubDelay = 5 * time.Second
 	if !*long {
 		roomlog.DefaultPolicy.ScrubDelay = time.Second
 	}
@@ -53,7 +54,8 @@ type site struct {
 	dirs   []string
 	routes []string
 	nodes  []*server.Server
-	idle   bool // nothing is written after the erasure
+	config string // the file; may be empty
+	idle   bool   // nothing is written after the erasure
 	log    testbed.Buffer
 }
 
@@ -90,6 +92,7 @@ func (s *site) startAll() {
 
 func (s *site) start(i int) {
 	c := server.Config{Listen: "127.0.0.1:0", DataDir: s.dirs[i], Logger: slog.New(slog.NewTextHandler(&s.log, nil))}
+	c.ConfigFile = s.config
 	if s.routes != nil {
 		c.Cluster = &server.Cluster{Members: s.routes, Listen: s.routes[i], Secret: secret}
 		c.ClusterTimeout = timeouts.Short
@@ -204,7 +207,7 @@ func (s *site) watch(text string) {
 	s.t.Log("searched after", time.Since(began).Round(time.Second))
 }
 
-func (s *site) checkOthersAreWhole() {
+func (s *site) checkOthersAreWhole() logclient.Client {
 	s.startAll()
 	c := s.connect()
 	for i := range neighbours {
@@ -213,6 +216,10 @@ func (s *site) checkOthersAreWhole() {
 			s.t.Errorf("log %d has %.9q: %v", i, got, err)
 		}
 	}
+	return c
+}
+
+func (s *site) checkChat(c logclient.Client) {
 	if got, err := c.Read(s.t.Context(), "chat"); err != nil || len(got) != 2 || got[0] != "before" {
 		s.t.Errorf("the chat has %q: %v", got, err)
 	}
@@ -246,7 +253,7 @@ func TestErasedBytesLeaveTheFolders(t *testing.T) {
 			if files := s.search(text); len(files) > 0 {
 				t.Fatalf("the erased entry is in %q", files)
 			}
-			s.checkOthersAreWhole()
+			s.checkChat(s.checkOthersAreWhole())
 		})
 	}
 }
