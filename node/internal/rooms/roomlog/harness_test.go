@@ -69,6 +69,8 @@ func start(
 // offloadTo prepares a node whose logs leave the journal.
 func offloadTo(stream *blobtest.Stream, policy Policy) func(*node) {
 	return func(n *node) {
+		policy.ScrubDelay = cmp.Or(policy.ScrubDelay, DefaultPolicy.ScrubDelay)
+		policy.DeferredScrubDelay = cmp.Or(policy.DeferredScrubDelay, DefaultPolicy.DeferredScrubDelay)
 		n.stream, n.storage.policy = stream, policy
 		n.OffloadTo(Offloading{Stream: stream, Logger: slog.New(slog.DiscardHandler)})
 	}

@@ -249,7 +249,7 @@ func (m *spaceModel) round() {
 }
 
 func (m *spaceModel) checkRest() {
-	time.Sleep(2 * time.Minute)
+	time.Sleep(5 * time.Minute) // a deletion's scrub may take so long
 	before := m.puts.Load()
 	time.Sleep(2 * time.Minute)
 	if m.puts.Load() != before {

@@ -128,6 +128,9 @@ func (s *survey) dirty() (list spans) {
 // log, whose earlier files go with its next snapshot.
 func (s *Scrub) pad(ctx context.Context) error {
 	p := &s.packer
+	if err := s.awaitQuota(ctx); err != nil {
+		return err
+	}
 	if !p.hasRoom(FileSize, 0) {
 		return journal.ErrDiskFull
 	}
@@ -156,6 +159,9 @@ func (s *Scrub) moveOut(ctx context.Context, sequences spans) (moved bool, err e
 		for ; n < len(rest) && size < FileSize; n++ {
 			size += rest[n].size + summaryRoom
 		}
+		if err := s.awaitQuota(ctx); err != nil {
+			return false, err
+		}
 		if !p.hasRoom(size, FileSize/2) {
 			return false, journal.ErrDiskFull
 		}
@@ -168,6 +174,21 @@ func (s *Scrub) moveOut(ctx context.Context, sequences spans) (moved bool, err e
 		rest = rest[n:]
 	}
 	return len(parts) > 0, s.awaitDeletions(ctx)
+}
+
+// awaitQuota gives NATS and the Packer time to free files while the quota is exceeded. The scrub then goes on anyway,
+// because the logs alone may take that much.
+func (s *Scrub) awaitQuota(ctx context.Context) error {
+	p := &s.packer
+	for range 2 {
+		if err := p.measure(ctx); err != nil || p.Store.journal.Room().Quota >= 0 {
+			return err
+		}
+		if err := sleep.For(ctx, RewriteInterval); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // partsIn returns the movable parts that have these sequences, in their order.

@@ -30,7 +30,9 @@ const (
 // It renames the file to show that.
 func offloadEagerly(data string) {
 	file := filepath.Join(filepath.Dir(data), crashFile)
-	roomlog.DefaultPolicy = roomlog.Policy{Idle: logIdle, Observe: func(stage roomlog.Stage) {
+	roomlog.DefaultPolicy.Idle = logIdle
+	roomlog.DefaultPolicy.Threshold = 0
+	roomlog.DefaultPolicy.Observe = func(stage roomlog.Stage) {
 		if wanted, _ := os.ReadFile(file); string(wanted) == string(stage) {
 			if os.Rename(file, file+".done") != nil { // another goroutine was first, or the test has taken it back
 				return
@@ -39,7 +41,7 @@ func offloadEagerly(data string) {
 			must(0, must(os.FindProcess(os.Getpid())).Kill())
 			select {}
 		}
-	}}
+	}
 }
 
 // printStages answers the command "stages", for the model test of documents.
