@@ -402,8 +402,9 @@ access: ## model-based test of permissions: SEEDS=2000 on one node, a tenth on a
 conservation: ## model-based test that a durable node accounts for every confirmed message, SEEDS=2000 times
 	go test -count=1 -timeout 60m -parallel 4 -v ./node/internal/tests/conservationtest -seeds $(SEEDS) -outage 1m
 
-erasure: ## the logs' model with SEEDS=2000, and a search of data folders for erased entries, which takes minutes
+erasure: ## the logs' models with SEEDS=2000, and a search of data folders for removed entries, which takes minutes
 	go test -count=1 -timeout 60m ./node/internal/rooms/roomlog -run '^TestModel$$' -seeds $(SEEDS)
+	go test -count=1 -timeout 60m ./node/internal/rooms -run StreamModel -stream-seeds $(SEEDS)
 	go test -count=1 -timeout 20m -parallel 6 -v ./node/internal/tests/erasuretest -long
 
 events: build ## test that events are true and converge: SEEDS=2000 in virtual time, then real nodes that are killed

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/rooms"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
+	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -33,6 +34,8 @@ type RoomLogReadOptions struct {
 	// Before makes the reader yield the Last entries before an item, and then end without LogCurrent. Pass the first
 	// item of the previous read, until a read yields nothing.
 	Before *RoomLogItem
+	// Trims makes the reader yield LogTrimmed whenever retention has removed entries that the application may have.
+	Trims bool
 }
 
 // RoomLogInfo is the state of a log.
@@ -55,6 +58,7 @@ const (
 	LogGap      RoomLogItemType = stored.Gap      // retention has removed entries here, or an item is unreadable
 	LogCurrent  RoomLogItemType = stored.Current  // yielded once, after all items stored before the read began
 	LogErased   RoomLogItemType = stored.Erased   // the earlier entry with this ID was erased
+	LogTrimmed  RoomLogItemType = stored.Trimmed  // the log now begins later; see RoomLogItem.Removes
 )
 
 // A RoomLogItem is one result of RoomLog.Read. Only entries and snapshots have a value.
@@ -73,8 +77,16 @@ type RoomLogItem struct {
 	Stored bool      // false if the entry came directly from its writer, so the node may still refuse it
 	Path   Path
 
-	value    stored.Value
-	boundary *stored.Boundary
+	value     stored.Value
+	trimmedTo uint64
+	boundary  *stored.Boundary
+}
+
+// Removes reports whether this item is a LogTrimmed that covers an entry. It is false for an entry that is not Stored,
+// whose place in the log is unknown.
+func (i *RoomLogItem) Removes(entry *RoomLogItem) bool {
+	at, _, ok := roomwire.ParsePosition(entry.Position)
+	return ok && entry.Stored && at.Index <= i.trimmedTo
 }
 
 // Bytes is like Message.Bytes. The result must not be modified.
@@ -142,7 +154,8 @@ func (l *RoomLog) AppendEntry(ctx context.Context, value any) (id string, err er
 
 // Erase removes an entry from the log, and makes readers yield LogErased. The caller must be the entry's verified user,
 // or have the permission "manage". Erase reports false if the log does not have the entry, and true if it was erased
-// before. A log with a snapshot refuses with the reason "not-erasable".
+// before. A log with a snapshot refuses with the reason "not-erasable". For an entry that came directly from its
+// writer, Erase waits until it is stored, up to the deadline of ctx or else 30 s.
 func (l *RoomLog) Erase(ctx context.Context, id string) (bool, error) {
 	erased, err := l.log.Erase(ctx, id)
 	return erased, l.room.publicError(err)
@@ -153,7 +166,7 @@ func (l *RoomLog) Erase(ctx context.Context, id string) (bool, error) {
 // which the position belongs was deleted or lost.
 func (l *RoomLog) Read(ctx context.Context, o RoomLogReadOptions) iter.Seq2[*RoomLogItem, error] {
 	return func(yield func(*RoomLogItem, error) bool) {
-		options := stored.ReadOptions{After: o.After, Follow: !o.NoFollow, Last: o.Last}
+		options := stored.ReadOptions{After: o.After, Follow: !o.NoFollow, Last: o.Last, Trims: o.Trims}
 		if b := o.Before; b != nil {
 			options.Before = &stored.Item{
 				Type: string(b.Type), Position: b.Position, Stored: b.Stored, Boundary: b.boundary,
@@ -162,7 +175,7 @@ func (l *RoomLog) Read(ctx context.Context, o RoomLogReadOptions) iter.Seq2[*Roo
 		err := l.log.Read(ctx, options, func(i *stored.Item) bool {
 			return yield(&RoomLogItem{
 				Type: RoomLogItemType(i.Type), Position: i.Position, ID: i.ID, Time: i.Time, User: i.User, Own: i.Own,
-				Stored: i.Stored, Path: Path(i.Path), value: i.Value, boundary: i.Boundary,
+				Stored: i.Stored, Path: Path(i.Path), value: i.Value, boundary: i.Boundary, trimmedTo: i.TrimmedTo,
 			}, nil)
 		})
 		if err != nil {

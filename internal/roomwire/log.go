@@ -56,6 +56,7 @@ const (
 	ReasonReplaced   = "snapshot-replaced" // a fetch asks for a snapshot that is gone; the reader starts again
 
 	ReasonNotErasable = "not-erasable"
+	ReasonEntryTooBig = "entry-too-big"
 	ReasonOutOfOrder  = "out-of-order"
 )
 
@@ -70,7 +71,7 @@ type LogRequest struct {
 	Do    string `json:"do"`
 	Room  string `json:"room"`
 	Check string `json:"check,omitempty"` // Secret.Check of the room's secret
-	ID    uint64 `json:"id,omitempty"`    // delete: only this log, so that a retry cannot delete a newer one
+	ID    uint64 `json:"id,omitempty"`    // delete, find: only this log, and not one that was begun since
 
 	Writer uint64 `json:"writer,omitempty"` // append, find, erase
 	First  uint64 `json:"first,omitempty"`  // the writer's number for the first entry
@@ -78,7 +79,7 @@ type LogRequest struct {
 	User   string `json:"user,omitempty"`   // erase: all entries of this user, in place of Writer and First
 
 	LogPosition      // read, snapshot
-	Wait        bool `json:"wait,omitempty"`  // read: wait a while if nothing follows the position
+	Wait        bool `json:"wait,omitempty"`  // read, find: wait a while if there is nothing yet
 	Marks       bool `json:"marks,omitempty"` // read: wants LogAnswer.Marks
 	// Tail lets the answer to a read have the batches after a snapshot behind it, if the snapshot has only one part.
 	Tail bool `json:"tail,omitempty"`
@@ -131,7 +132,8 @@ type LogAnswer struct {
 	Info    LogSummary `json:"info"`
 	Version int        `json:"version,omitempty"`
 	// Unchecked is the ID of the log's snapshot if that snapshot was stored without LogRequest.Checked.
-	Unchecked uint64 `json:"unchecked,omitempty"`
+	Unchecked     uint64 `json:"unchecked,omitempty"`
+	MaxEntryBytes int    `json:"maxEntryBytes,omitempty"` // the limit on an entry, without its form and encryption
 
 	LogPosition             // read: before the batches, or after the snapshot; append: the log's end
 	End         uint64      `json:"end,omitempty"`      // the index of the log's last entry
@@ -139,7 +141,9 @@ type LogAnswer struct {
 	Marks       [][2]uint64 `json:"marks,omitempty"`    // each recent writer and its last number, if End is reached
 	Partial     bool        `json:"partial,omitempty"`  // LogRequest.Last has left out what precedes Index
 
-	Reached uint64 `json:"-"` // read: the index after the batches
+	Trimmed uint64 `json:"trimmed,omitempty"` // read: retention has removed the indexes up to this one
+	Pending bool   `json:"pending,omitempty"` // find with Wait: the entry may still come
+	Reached uint64 `json:"-"`                 // read: the index after the batches
 
 	Reader uint64 `json:"reader,omitempty"` // of a push: as in the request
 	Push   uint64 `json:"push,omitempty"`   // the number of this push

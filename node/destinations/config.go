@@ -155,7 +155,7 @@ func (c *Config) Line(path string) int { return c.file.Lines[path] }
 
 // Warnings lists what ReadConfig accepted but may be a mistake, such as a blank limit.
 func (c *Config) Warnings() []string {
-	return slices.Concat(c.file.Warnings, c.patternWarnings(), c.secretWarnings())
+	return slices.Concat(c.file.Warnings, c.patternWarnings(), c.secretWarnings(), c.roomLogWarnings())
 }
 
 // locate adds the line of the value at a path, such as users[0], to a *ConfigError.

@@ -22,6 +22,8 @@ type RoomLog struct {
 	Trim     bool          `yaml:"trim"`                  // drop the oldest entries to stay within both limits
 	// AppendOnly reserves snapshots, and appends that turn trimming off, for users with the permission manage.
 	AppendOnly bool `yaml:"appendOnly"`
+	// MaxEntryBytes limits the size of one entry's value. Default: only the 8 MiB of the protocol.
+	MaxEntryBytes int `yaml:"maxEntryBytes" unit:"bytes"`
 }
 
 func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
@@ -35,6 +37,8 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 				l.MaxBytes)
 		case l.MaxAge < 0 || l.MaxAge == 0 && c.Line(path+".maxAge") > 0: // zero would be ambiguous
 			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxAge must be positive; leave it out for no limit")
+		case l.MaxEntryBytes < 0 || l.MaxEntryBytes == 0 && c.Line(path+".maxEntryBytes") > 0:
+			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxEntryBytes must be positive; leave it out for 8MiB")
 		default:
 			l.Match, err = readPattern(l.Match, syntax)
 		}
@@ -45,6 +49,17 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 		all = append(all, l)
 	}
 	return all, nil
+}
+
+// roomLogWarnings lists the rules whose appendOnly any writer can get around with a few entries.
+func (c *Config) roomLogWarnings() (all []string) {
+	for i, l := range c.RoomLogs {
+		if l.AppendOnly && l.Trim && l.MaxEntryBytes == 0 {
+			all = append(all, c.place(fmt.Sprintf("roomLogs[%d]", i))+" has appendOnly and trim, but no maxEntryBytes, "+
+				"so a few large entries of any writer remove all others; set it, for example to 16KiB")
+		}
+	}
+	return all
 }
 
 // RoomLog returns the retention of a room's log.

@@ -2,7 +2,7 @@ import { markRaw } from "./base/frameworks.ts";
 import { canonical } from "./base/address.ts";
 import type { Client } from "./api/client.ts";
 import { DestinationHandles } from "./api/destination-handles.ts";
-import { isLayerTraffic } from "./api/layers.ts";
+import { restoredByApplication } from "./api/layers.ts";
 import { badOption, type ListenOptions, type RequestOptions, type SendOptions, type Sent } from "./base/options.ts";
 import type { StreamOptions, StreamSent, StreamSource, StreamTarget } from "./layers/streams/types.ts";
 import { warnIfUnknown } from "./base/unknown-names.ts";
@@ -57,7 +57,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     this.#destinations = new DestinationHandles(client.port, client.layers.queues);
     client.own = client.endpoints.open(name, undefined, options);
     this.#own = new Endpoint(client, client.own);
-    this.restored = client.options.act?.restored.filter((message) => !isLayerTraffic(message)) ?? [];
+    this.restored = restoredByApplication(client.options.act?.restored);
     // Own properties, so that they can be spread, serialised and read through a Proxy.
     Object.defineProperties(this, {
       address: { enumerable: true, get: () => this.#own.address },

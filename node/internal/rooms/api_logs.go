@@ -2,6 +2,8 @@ package rooms
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -45,20 +47,63 @@ type Appended struct {
 	Position string `json:"position"`
 }
 
-// Append adds one entry. wait blocks until the entry is stored. If whole is set, the log is never trimmed afterwards.
+// An APIEntry is what an API client appends.
+type APIEntry struct {
+	Form  message.Form
+	Value []byte
+	Whole bool // the log is never trimmed afterwards
+	// Writer, if set, is the client's name for a sequence of entries, in which this one has Number, counted from 1.
+	Writer string
+	Number uint64
+}
+
+// Append adds one entry. One with a number first waits for the previous number, until ctx ends. wait blocks until the
+// entry is stored.
 func (l *APILogs) Append(
-	ctx context.Context, login *auth.Login, name string, form message.Form, value []byte, whole bool,
+	ctx context.Context, login *auth.Login, name string, e APIEntry,
 ) (wait func() (Appended, error)) {
-	q := roomwire.LogRequest{Room: name, Whole: whole}
-	if err := l.admitAppend(ctx, login, &q, len(value)); err != nil {
+	q := roomwire.LogRequest{Room: name, Whole: e.Whole}
+	user := login.User().ID()
+	err := l.admitAppend(ctx, login, &q, len(e.Value))
+	if err == nil && e.Writer != "" {
+		q.Do = roomwire.LogAppendNext
+		q.Writer = namedWriter(user, e.Writer)
+		q.First = e.Number
+		l.store.AwaitEntry(ctx, &roomwire.LogRequest{Room: name, Writer: q.Writer, First: q.First - 1})
+		err = afterWait(ctx, login, name, l.rooms.mayBroadcast)
+	}
+	if err != nil {
 		return func() (Appended, error) { return Appended{}, err }
 	}
-	entry := roomwire.AppendSized(nil, append([]byte{byte(form)}, value...))
-	answer, id, err := l.store.AppendUnnumbered(q, login.User().ID(), entry)
+	entry := roomwire.AppendSized(nil, append([]byte{byte(e.Form)}, e.Value...))
+	var answer roomwire.LogAnswer
+	id := roomwire.FormatEntryID(q.Writer, q.First)
+	if e.Writer == "" {
+		answer, id, err = l.store.AppendUnnumbered(q, user, entry)
+	} else {
+		answer, err = l.store.Append(&q, user, entry)
+	}
 	stored := l.confirm(err)
 	return func() (Appended, error) {
 		return Appended{id, roomwire.FormatPosition(answer.LogPosition, nil)}, <-stored
 	}
+}
+
+// namedWriter returns an ID in the range of the libraries' writers. Each user has names of its own.
+func namedWriter(user, name string) uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", user, name))
+	return 1<<48 + binary.BigEndian.Uint64(sum[:])>>16
+}
+
+// afterWait returns an error if the service, the login or its permission has ended while a call waited.
+func afterWait(ctx context.Context, login *auth.Login, name string, may func(*auth.Login, string) error) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return auth.ErrDraining
+	}
+	if err := login.Err(); err != nil {
+		return err
+	}
+	return may(login, name)
 }
 
 // admitAppend checks that an API client may append. If the room has no log yet, it also checks that no member uses a
@@ -124,10 +169,13 @@ type LogRange struct {
 	Limit  int    // the most items after it
 	Last   int    // if positive, the page has so many entries from the end instead
 	Before string // with Last: the position of the item at which the log counts as ended
+	Wait   bool   // if nothing follows After, wait for that until the context ends
 }
 
 // Read returns a page of a log. Before it loads data, it calls reserve with the size in bytes.
-func (l *APILogs) Read(login *auth.Login, name string, within LogRange, reserve func(int) error) (*LogPage, error) {
+func (l *APILogs) Read(
+	ctx context.Context, login *auth.Login, name string, within LogRange, reserve func(int) error,
+) (*LogPage, error) {
 	if err := admitAPICall(login, name, 0, l.rooms.gate.mayRead); err != nil {
 		return nil, err
 	}
@@ -147,6 +195,12 @@ func (l *APILogs) Read(login *auth.Login, name string, within LogRange, reserve 
 	if within.Before != "" {
 		r.at.Index--
 		r.ahead = nil
+	}
+	if within.Wait {
+		l.store.Await(ctx, &roomwire.LogRequest{Room: name, LogPosition: r.at})
+		if err := afterWait(ctx, login, name, l.rooms.gate.mayRead); err != nil {
+			return nil, err
+		}
 	}
 	page, err := r.read()
 	if err = <-l.confirm(err); errors.Is(err, ErrInDoubt) { // a read has changed nothing

@@ -7,6 +7,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
+// maxLazyBytes is how much of a stream may wait for a late acknowledgement. A path's first limit is twice that, and
+// grows only through prompt ones.
+const maxLazyBytes = 4 << 10
+
 // A logStream sends one reader the pages of a log. It reads the next page when the previous one has left the session's
 // queue, so the session's flow control sets the pace, and entries share a page while the link is busy.
 type logStream struct {
@@ -23,10 +27,10 @@ type logStream struct {
 	told    logState
 
 	// logPusher.mu guards these fields.
-	next      uint64 // the number of the next page
+	next      uint64 // the number of the next page; only sendPage changes it
 	due       bool   // the log may have more for the reader
 	busy      bool   // a page is being read, or waits in the session's queue
-	unsettled int    // pages whose delivery is open
+	unsettled int    // bytes of the pages whose delivery is open
 	away      bool   // the reader has not asked since its socket ended
 	finished  bool
 	removed   bool
@@ -37,12 +41,13 @@ type logState struct {
 	info      roomwire.LogSummary
 	unchecked uint64
 	reached   uint64
+	trimmed   uint64
 }
 
 func (x *logStream) sendPage() {
 	service := x.pusher.service
 	page, err := service.readStored(x.runtime, &x.request)
-	state := logState{page.Info, page.Unchecked, page.Reached}
+	state := logState{page.Info, page.Unchecked, page.Reached, page.Trimmed}
 	switch {
 	case err != nil && x.call != nil:
 		x.call.reply(roomwire.LogAnswer{}, nil, err)
@@ -79,20 +84,21 @@ func (x *logStream) moveOver(page *roomwire.LogAnswer) (continues bool) {
 
 // post sends a page as the answer to the reader's request, or else as a push.
 func (x *logStream) post(page storedPage, continues bool) {
-	x.pusher.update(x, func() {
-		page.Push = x.next
-		x.next++
-		x.unsettled++
-		x.finished = !continues
-		x.due = x.due || page.Reached < page.End
-	})
+	page.Push = x.next
 	page.Reader = x.reader
 	if continues {
 		page.Next = page.Push + 1
 	}
 	value := roomwire.EncodeLogMessage(page.LogAnswer, page.payload)
-	options := delivery.Options{Value: value, Lazy: true, Sliding: true, Lane: laneOf(len(value))}
-	options.Left, options.Done = x.track(page.held)
+	options := delivery.Options{Value: value, Sliding: true, Lane: laneOf(len(value))}
+	options.Left, options.Done = x.track(len(value), page.held)
+	x.pusher.update(x, func() {
+		x.next++
+		x.unsettled += len(value)
+		x.finished = !continues
+		x.due = x.due || page.Reached < page.End
+		options.Lazy = x.unsettled <= maxLazyBytes
+	})
 	if call := x.call; call != nil {
 		x.call = nil
 		call.message.Reply(options)
@@ -101,8 +107,8 @@ func (x *logStream) post(page storedPage, continues bool) {
 	}
 }
 
-// track returns the callbacks for a page that holds so many bytes.
-func (x *logStream) track(held int) (left func(whole bool), done func(error)) {
+// track returns the callbacks for a page of this size, for which held bytes are reserved.
+func (x *logStream) track(size, held int) (left func(whole bool), done func(error)) {
 	queued := true
 	dequeue := func() {
 		if queued {
@@ -119,7 +125,7 @@ func (x *logStream) track(held int) (left func(whole bool), done func(error)) {
 		x.pusher.service.release(x.runtime, held)
 		x.pusher.update(x, func() {
 			dequeue()
-			x.unsettled--
+			x.unsettled -= size
 			if err != nil {
 				x.pusher.lose(x, err)
 			}

@@ -25,10 +25,14 @@ type routedLog struct {
 }
 
 func openRouted(t *testing.T, n *bubble.Node, link testbed.Shape) routedLog {
+	return joinRouted(t, n, link, host.JoinOptions{})
+}
+
+func joinRouted(t *testing.T, n *bubble.Node, link testbed.Shape, o host.JoinOptions) routedLog {
 	router := n.StartRouter()
 	router.Up.SetShape(link)
 	router.Down.SetShape(link)
-	room := must(n.ConnectThrough(router, host.Options{}).Join(t.Context(), roomName, host.JoinOptions{}))
+	room := must(n.ConnectThrough(router, host.Options{}).Join(t.Context(), roomName, o))
 	return routedLog{must(room.OpenLog(t.Context(), host.RoomLogOptions{NoLive: true})), room, router}
 }
 
@@ -121,7 +125,7 @@ func TestStreamedEntriesTakeOnlyTheLinksDelay(t *testing.T) {
 	for _, c := range []struct{ writer, reader time.Duration }{{near, 0}, {0, near}, {far, 0}, {0, far}} {
 		t.Run(fmt.Sprint(c.writer, c.reader), func(t *testing.T) {
 			withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
-				const count = 500
+				const count = 300
 				writer := openRouted(t, n, testbed.Shape{Delay: c.writer})
 				entries := openRouted(t, n, testbed.Shape{Delay: c.reader}).follow(t.Context())
 				time.Sleep(5 * time.Second)
@@ -141,8 +145,8 @@ func TestStreamedEntriesTakeOnlyTheLinksDelay(t *testing.T) {
 				}
 				slices.Sort(delays)
 				t.Logf("beyond the link: median %v, 90%% %v, most %v", delays[count/2], delays[count*9/10], delays[count-1])
-				if delays[count/2] > 30*time.Millisecond {
-					t.Error("the median is over 30 ms")
+				if delays[count*4/5] > 30*time.Millisecond {
+					t.Error("a fifth of the entries is over 30 ms late")
 				}
 			})
 		})
@@ -191,4 +195,40 @@ func TestPagesInFlightOutlastASocket(t *testing.T) {
 			t.Errorf("a log of 4 MiB took %d bytes", bytes)
 		}
 	})
+}
+
+// The pacing of sessions and sockets decides how near both come to a bare socket.
+func TestCatchingUpIsAsFastAsOneMessage(t *testing.T) {
+	const rate = 10_000_000 / 8
+	for _, size := range []int{500_000, 4_000_000} {
+		for _, delay := range []time.Duration{30 * time.Millisecond, 300 * time.Millisecond} {
+			withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
+				link := testbed.Shape{Rate: rate, Delay: delay}
+				values := appendRandom(t, openRouted(t, n, testbed.Shape{}), 50, size/50)
+				reader := openRouted(t, n, link)
+				began := time.Now()
+				expectValues(t, reader.follow(t.Context()), values)
+				read := time.Since(began)
+				message := timeReply(t, n, link, slices.Concat(values...))
+				t.Logf("%d bytes, %v: log %v, one message %v, link %v", size, link, read, message, 2*delay+link.Duration(size))
+				if read > message*5/4 {
+					t.Error("the log is over a quarter slower than the message")
+				}
+			})
+		}
+	}
+}
+
+// timeReply returns how long a client on an open socket waits for a reply with this value.
+func timeReply(t *testing.T, n *bubble.Node, link testbed.Shape, value []byte) time.Duration {
+	source := n.Connect(host.Options{Name: "source"})
+	source.Listen(func(m *host.Message) { m.Reply(map[string][]byte{"all": value, "none": {0}}[m.Text()]) })
+	router := n.StartRouter()
+	router.Up.SetShape(link)
+	router.Down.SetShape(link)
+	client := n.ConnectThrough(router, host.Options{})
+	must(client.Ask(t.Context(), host.Draft{To: source.Address(), Value: "none"}))
+	began := time.Now()
+	must(client.Ask(t.Context(), host.Draft{To: source.Address(), Value: "all"}))
+	return time.Since(began)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -117,17 +118,66 @@ func TestAReaderNoticesThatALogInMemoryIsLost(t *testing.T) {
 	})
 }
 
-func TestEntriesTakeDirectPathsWhileTheNodeIsDown(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, server.Config{DataDir: t.TempDir(), RoomGrace: longGrace})
-	s.start()
+func TestAFollowerLearnsWhereTheLogBegins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, "roomLogs: [{match: '#', maxAge: 3m, trim: true}]")
+		log := s.log(roomName, host.Options{})
+		check(t, log.Append(s.ctx, "old"))
+		time.Sleep(2 * time.Minute)
+		check(t, log.Append(s.ctx, "new"))
+		var items []*host.RoomLogItem
+		for item, err := range log.Read(s.ctx, host.RoomLogReadOptions{Trims: true}) {
+			items = append(items, must(item, err))
+			if item.Type == host.LogTrimmed {
+				break
+			}
+		}
+		if len(items) != 4 || !items[3].Removes(items[0]) || items[3].Removes(items[1]) {
+			t.Errorf("got %d items, or the last does not remove only the first", len(items))
+		}
+	})
+}
+
+func (s *site) directPair() (a, b *member) {
+	t := s.t
 	direct := host.Options{Loopback: true}
-	a, b := s.join("a", 16, direct), s.join("b", 16, direct)
+	a, b = s.join("a", 16, direct), s.join("b", 16, direct)
 	a.expect("join b")
 	eventually(t, "the path is direct", func() bool {
 		a.say("probe")
 		return b.event().(*host.RoomMessage).Path == host.Direct
 	})
+	return a, b
+}
+
+func TestErasingWaitsForALiveEntry(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, longGrace, "")
+	a, b := s.directPair()
+	log, moderated := must(a.OpenLog(s.ctx, host.RoomLogOptions{})), must(b.OpenLog(s.ctx, host.RoomLogOptions{}))
+	next, stop := iter.Pull2(moderated.Read(s.ctx, host.RoomLogReadOptions{}))
+	defer stop()
+	next()
+	a.client.moveTo(nil)
+	go log.Append(s.ctx, "banned")
+	item, err, _ := next()
+	check(t, err)
+	soon, cancel := context.WithTimeout(s.ctx, 200*time.Millisecond)
+	defer cancel()
+	_, err = moderated.Erase(soon, item.ID)
+	wantError(t, err, host.Expired, "")
+	a.client.site.Store(s)
+	if !must(moderated.Erase(s.ctx, item.ID)) {
+		t.Error("the entry was not erased")
+	}
+	s.expectLog(moderated, "current;")
+}
+
+func TestEntriesTakeDirectPathsWhileTheNodeIsDown(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, server.Config{DataDir: t.TempDir(), RoomGrace: longGrace})
+	s.start()
+	a, b := s.directPair()
 	log := must(a.OpenLog(s.ctx, host.RoomLogOptions{}))
 	next, stop := iter.Pull2(must(b.OpenLog(s.ctx, host.RoomLogOptions{})).Read(s.ctx, host.RoomLogReadOptions{}))
 	defer stop()

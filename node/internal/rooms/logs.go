@@ -21,6 +21,7 @@ import (
 
 const (
 	longPoll   = 20 * time.Second
+	findWait   = 10 * time.Second
 	readCost   = 8 << 10 // bytes charged for a read in progress
 	answerCost = 1 << 10 // bytes charged for a page until it is acknowledged, in addition to its payload
 	waitCost   = 3 << 10 // bytes charged for any other waiting request, in addition to its size
@@ -238,14 +239,24 @@ func (s *logService) beginRead(c *logCall) error {
 
 // read answers a read, fetch or find. Its memory stays reserved until the reply is acknowledged or fails.
 func (s *logService) read(c *logCall) {
-	if c.Wait { // compat(0.6.0): a released follower polls
-		ctx, cancel := context.WithTimeout(s.ctx, longPoll)
-		s.store.Await(ctx, &c.LogRequest)
-		cancel()
-	}
+	pending := c.Wait && s.await(&c.LogRequest)
 	page, err := s.readStored(c.runtime, &c.LogRequest)
+	page.Pending = pending
 	<-c.reply(page.LogAnswer, page.payload, err).Done()
 	s.release(c.runtime, readCost+page.held)
+}
+
+// await holds a request that has Wait, and reports whether the entry of a find may still come.
+func (s *logService) await(q *roomwire.LogRequest) (pending bool) {
+	if q.Do == roomwire.LogFind {
+		ctx, cancel := context.WithTimeout(s.ctx, findWait)
+		defer cancel()
+		return !s.store.AwaitEntry(ctx, q)
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, longPoll) // compat(0.6.0): a released follower polls
+	defer cancel()
+	s.store.Await(ctx, q)
+	return false
 }
 
 // A storedPage is the result of a read.
@@ -358,6 +369,7 @@ var logRefusals = map[error]refusal{
 	roomlog.ErrDamaged:     {status: 500, reason: "log-damaged"},
 	roomlog.ErrNotErasable: {status: 409, reason: roomwire.ReasonNotErasable},
 	roomlog.ErrOutOfOrder:  {status: 409, reason: roomwire.ReasonOutOfOrder},
+	roomlog.ErrEntryTooBig: {status: 413, reason: roomwire.ReasonEntryTooBig},
 	roomlog.ErrNotAuthor:   {status: 403, reason: roomwire.ReasonForbidden},
 	roomlog.ErrOldNodes:    {status: 409, reason: "unsupported"},
 	roomlog.ErrBusy:        {status: 503, reason: "too-many-requests"},

@@ -2,15 +2,22 @@ import type { HyrouteError } from "../base/errors.ts";
 import type { Layer, Port } from "../layers/port.ts";
 import { DestinationService } from "../layers/queues/destination-service.ts";
 import { Rooms } from "../layers/rooms/room.ts";
+import { restoredAppends } from "../layers/rooms/stored/restored.ts";
 import { packetCode } from "../layers/rooms/wire.ts";
 import { controlCode } from "../layers/streams/packet.ts";
 import { type StreamHandler, StreamService } from "../layers/streams/stream-service.ts";
 import { closeLayers } from "../layers/waiting.ts";
+import type { Restored } from "../storage/saved-session.ts";
 import type { Emitter } from "./events.ts";
 
 /** Whether a saved message is a layer's own, and so of no interest to the application. */
 export function isLayerTraffic({ from, to }: { from: string; to: string }): boolean {
   return /^runtime:\/\/[^/]+\/[^/]+\/rooms\//.test(from) || to.endsWith("/destinations/rooms");
+}
+
+/** What the application has sent or appended, of the messages that the previous run has left. */
+export function restoredByApplication(saved: readonly Restored[] = []): Restored[] {
+  return [...saved.filter((message) => !isLayerTraffic(message)), ...restoredAppends(saved.filter(isLayerTraffic))];
 }
 
 /** The layers of a runtime. Each is created on first use, so that closing waits for no other. */

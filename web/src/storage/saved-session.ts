@@ -21,6 +21,8 @@ export interface Restored {
   readonly from: string;
   /** The address that it was sent to. */
   readonly to: string;
+  /** Set for an entry that a page has appended to this room's log. With a secret, its `value` is undefined. */
+  readonly room?: string;
   /** Undefined for a request that was delivered and still waits for its answer. */
   readonly value: unknown;
   /** Settles as the `send` or `request` would have. It is never an unhandled rejection. */

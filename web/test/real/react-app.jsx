@@ -1,10 +1,11 @@
 // The page of react.test.mjs. The example: modules are the code blocks of the docs.
 import Chat from "example:chat";
 import Files from "example:files";
+import History from "example:history";
 import Votes from "example:votes";
 import { useRoom, useRoomEvent, useRuntime } from "hyroute/react";
 import { useYjs } from "hyroute/yjs/react";
-import { StrictMode, useEffect, useState } from "react";
+import { StrictMode, useEffect, useState, version } from "react";
 import { flushSync } from "react-dom";
 import { createRoot } from "react-dom/client";
 
@@ -94,12 +95,14 @@ function SwitchingEditor({ url, name, connect }) {
 
 function Examples({ url, name, to }) {
   const { runtime } = useRuntime(url, { name });
+  const { room } = useRoom(runtime, "history");
   const [received, setReceived] = useState("");
   return (
     <>
       <Chat name={name} />
       <Files runtime={runtime} to={to} onFile={async (file) => setReceived(`${file.name}: ${await file.text()}`)} />
       <Votes runtime={runtime} />
+      <History room={room} />
       <p>{received}</p>
     </>
   );
@@ -107,6 +110,7 @@ function Examples({ url, name, to }) {
 
 const root = createRoot(document.body.appendChild(document.createElement("main")));
 
+globalThis.reactVersion = version;
 globalThis.seen = seen;
 globalThis.renders = 0;
 globalThis.render = (component, { key, ...props } = {}) => {

@@ -29,8 +29,14 @@ after(() => Promise.all([chromium.close(), node.stop(), server.close()]));
 
 async function bundle() {
   const resolveDir = fileURLToPath(new URL(".", import.meta.url));
-  const [chat, files] = examples("react.md", "jsx", node.port);
-  const sources = { chat, files, votes: examples("yjs.md", "jsx", node.port)[0] };
+  const blocks = examples("react.md", "jsx", node.port);
+  const [chat, files, history] = ["Chat", "Files", "History"].map((name) =>
+    blocks.find((block) => block.includes(`function ${name}(`)),
+  );
+  // REACT_MODULES is a node_modules folder with another release of React.
+  const modules = process.env.REACT_MODULES;
+  const alias = modules ? { react: join(modules, "react"), "react-dom": join(modules, "react-dom") } : {};
+  const sources = { chat, files, history, votes: examples("yjs.md", "jsx", node.port)[0] };
   const setup = (build) => {
     build.onResolve({ filter: /^example:/ }, ({ path }) => ({ path: path.split(":")[1], namespace: "docs" }));
     build.onLoad({ filter: /./, namespace: "docs" }, ({ path }) => ({
@@ -43,6 +49,7 @@ async function bundle() {
     entryPoints: { app: `${resolveDir}react-app.jsx` },
     outdir: "/",
     bundle: true,
+    alias,
     splitting: true,
     format: "esm",
     jsx: "automatic",
@@ -318,6 +325,12 @@ test("the examples in docs/react.md and docs/yjs.md", async (t) => {
   await a.getByLabel("Message").fill("hello");
   await a.getByText("Send").click();
   await b.shows("alice: hello");
+
+  t.diagnostic(`React ${await a.evaluate(() => reactVersion)}`);
+  await a.getByLabel("New entry").fill("stored");
+  await a.keyboard.press("Enter");
+  await b.getByText(": stored").getByRole("button", { name: "Erase" }).click();
+  await b.getByText(": stored").waitFor({ state: "detached" });
 
   for (const page of [a, b]) await page.getByText("Votes").click();
   for (const page of [a, b]) await page.shows("Votes: 2");

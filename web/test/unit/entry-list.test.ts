@@ -51,3 +51,28 @@ test("an entry that is erased while its page is in flight stays out", async () =
   await list.loadOlder(log, 2);
   assert.deepEqual([log.reads[1]!.before, list.state.hasOlder], [entry("a"), false]);
 });
+
+const at = (index: number): RoomLogItem => ({ ...entry(String(index)), position: `7.${index}` });
+
+test("entries that arrive together are one change", async () => {
+  const list = new EntryList();
+  const sizes: number[] = [];
+  list.subscribe(() => sizes.push(list.state.entries.length));
+  await list.follow(logOf([current, ...Array.from({ length: 1000 }, (_, i) => at(i + 1))]), 2, signal);
+  assert.deepEqual(sizes, [0, 0, 1000]);
+});
+
+test("a list that is far behind starts again from the last entries", async () => {
+  const list = new EntryList();
+  const log = Object.assign(logOf([at(1), current, at(2)], [at(4999), at(5000), current]), { end: 5000 });
+  await list.follow(log, 2, signal);
+  assert.deepEqual([idsOf(list), list.state.hasOlder, log.reads[1]!.last], ["49995000", true, 2]);
+});
+
+test("trimmed entries leave the list, without a further item", async () => {
+  const list = new EntryList();
+  const trim = new Promise(setImmediate).then(() => log.reads[0]!.trimmed!(({ id }) => id === "a"));
+  const log: ReturnType<typeof logOf> = logOf([entry("a"), entry("b"), current, trim]);
+  await list.follow(log, 2, signal);
+  assert.deepEqual([idsOf(list), list.state.hasOlder], ["b", false]);
+});

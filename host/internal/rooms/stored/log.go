@@ -42,6 +42,7 @@ type ReadOptions struct {
 	Follow bool
 	Last   int
 	Before *Item
+	Trims  bool
 }
 
 // A Value is an encoded value of the application.
@@ -63,6 +64,7 @@ type Log struct {
 	sharing   sharing
 	last      int // as in Options
 	opening   opening
+	early     earlyWriters
 
 	mu      sync.Mutex
 	readers map[uint64]*reader // by LogRequest.Reader
@@ -206,6 +208,7 @@ func (l *Log) admit(ctx context.Context, values []Value) error {
 // newReader checks the options of a read.
 func (l *Log) newReader(o ReadOptions) (*reader, error) {
 	r := &reader{log: l, follow: o.Follow && o.Before == nil, window: &window{}, arrived: make(chan struct{}, 1)}
+	r.wantsTrims = o.Trims
 	r.pushes = pushes{service: l.service, reader: randomID()}
 	if o.Last < 0 || o.Last > 0 && o.After != "" || o.Last == 0 && o.Before != nil {
 		return nil, l.failure(layer.BadOption, "", "Last must be positive, excludes After, and is needed with Before")
@@ -328,6 +331,7 @@ func (l *Log) receive(in *layer.Incoming) {
 	for _, b := range batches {
 		b.User = user
 		if b.Writer != l.writer.id {
+			l.early.note(b.Writer, l.service.info.Load())
 			l.offer(earlyBatch{b, in.Path})
 		}
 	}

@@ -23,6 +23,7 @@ const (
 	Gap      = "gap"
 	Current  = "current"
 	Erased   = "erased"
+	Trimmed  = "trimmed"
 )
 
 // An Item has the fields of host.RoomLogItem.
@@ -33,6 +34,7 @@ type Item struct {
 	ID             string
 	Time           time.Time
 	Boundary       *Boundary // nil if boundaryOf can do without
+	TrimmedTo      uint64    // of Trimmed: the last index that is gone
 	Value
 }
 
@@ -73,6 +75,8 @@ type reader struct {
 	// hasEarlier means that the application has entries, or a snapshot, from before what the reader yields itself.
 	hasEarlier bool
 	emitted    bool
+	wantsTrims bool
+	trimmedTo  uint64
 	goal       *uint64 // the index at which the reader has caught up; nil before the first answer
 	current    bool
 	stopped    bool // yield has returned false
@@ -204,6 +208,7 @@ func (r *reader) fetch(ctx context.Context, q roomwire.LogRequest) (p page) {
 
 // readPage yields the items of a page. known reports that the page had entries, and all of them had arrived early.
 func (r *reader) readPage(p *page, marks bool) (known bool, err error) {
+	hasEntries := r.hasEarlier || r.goal != nil
 	if r.goal == nil {
 		r.begin(p)
 	}
@@ -212,6 +217,10 @@ func (r *reader) readPage(p *page, marks bool) (known bool, err error) {
 	} else if known, err = r.readRecords(p); marks && r.cursor.Index == p.End {
 		r.cursor.setMarks(p.Marks)
 	}
+	if r.wantsTrims && hasEntries && p.Trimmed > r.trimmedTo {
+		r.emit(&Item{Type: Trimmed, TrimmedTo: p.Trimmed, Boundary: &Boundary{position: r.cursor.LogPosition}})
+	}
+	r.trimmedTo = p.Trimmed
 	if err == nil && !r.current && r.cursor.Index >= *r.goal {
 		r.catchUp()
 	}

@@ -27,6 +27,7 @@ type service struct {
 	check    string
 	info     atomic.Pointer[roomwire.LogSummary] // nil until the first answer
 	version  atomic.Int64                        // of the node's log service
+	maxEntry atomic.Int64                        // the log's maxEntryBytes, or 0
 	writes   layer.Flow                          // carries all requests but reads
 
 	mu        sync.Mutex
@@ -146,6 +147,7 @@ func (s *service) note(answer roomwire.LogAnswer) {
 	if answer.Empty {
 		return
 	}
+	s.maxEntry.Store(int64(answer.MaxEntryBytes))
 	s.version.Store(int64(answer.Version))
 	s.info.Store(new(answer.Info))
 }

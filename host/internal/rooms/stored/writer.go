@@ -98,6 +98,9 @@ func (w *writer) sendNext() {
 	u.end = u.first
 	// The node trims a log by whole batches, so a batch must be small compared with the log.
 	limit := min(batchBytes, w.service.info.Load().MaxBytes/4)
+	if maxEntry := int(w.service.maxEntry.Load()); maxEntry > 0 { // an entry that is too big then fails alone
+		limit = min(limit, maxEntry)
+	}
 	var body []byte
 	for _, e := range w.queue[u.first-w.first:] {
 		if len(body) > 0 && len(body)+len(e.data) > limit {

@@ -22,6 +22,7 @@ const (
 	maxTimeout     = 5 * time.Minute
 	maxInteger     = 1<<53 - 1
 	maxKeyLength   = 255
+	maxEntryNumber = 1e14
 	defaultLimit   = 100
 	maxLimit       = 1000
 )
@@ -35,6 +36,8 @@ type call struct {
 	escaped      [2]string // name and member before unescaping
 	query        url.Values
 	timeout      time.Duration
+	wait         time.Duration              // how long a read of a log may wait for items
+	number       int64                      // of a log's entry, in the sequence of its writer
 	limit        int                        // the maximum number of items in a page
 	message      message.DestinationRequest // the options of a send to a queue or topic
 	optionBytes  int                        // the size of the options, which counts against the rate limits
@@ -121,6 +124,15 @@ func (c *call) setOption(name, text string) (err error) {
 	case "timeout":
 		n, err = integer(text, 1, maxTimeout.Milliseconds())
 		c.timeout = time.Duration(n) * time.Millisecond
+	case "wait":
+		n, err = integer(text, 0, maxTimeout.Milliseconds())
+		c.wait = time.Duration(n) * time.Millisecond
+	case "number":
+		c.number, err = integer(text, 1, maxEntryNumber)
+	case "writer":
+		if text == "" {
+			return errors.New("must not be empty")
+		}
 	case "ttl":
 		m.TTL, err = integer(text, 1, maxInteger)
 	case "delay":

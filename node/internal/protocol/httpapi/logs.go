@@ -46,13 +46,18 @@ func (s *Service) appendToLog(c *call) pending {
 			bytesType).done
 	case document && len(c.value.body) == 0:
 		return failure(400, "unsupported-payload", "", "the body is empty, and must be a Yjs update").done
+	case c.query.Has("writer") != c.query.Has("number"):
+		return failure(400, "bad-option", "bad-request", "give both writer and number, or neither").done
 	case document && trim == "true":
 		return failure(400, "bad-option", "bad-request", "the log of a Yjs document cannot be trimmed").done
 	}
-	whole := document || trim == "false"
+	entry := rooms.APIEntry{
+		Form: c.value.form, Value: c.value.body, Whole: document || trim == "false",
+		Writer: c.query.Get("writer"), Number: uint64(c.number),
+	}
 	ctx, cancel := context.WithTimeout(s.ctx, c.timeout)
 	defer cancel()
-	wait := s.options.Logs.Append(ctx, c.caller.login, c.name, c.value.form, c.value.body, whole)
+	wait := s.options.Logs.Append(ctx, c.caller.login, c.name, entry)
 	return func() *response { return roomResponse(wait()) }
 }
 
@@ -75,14 +80,18 @@ func (s *Service) readLog(c *call) *response {
 	reserve := func(size int) error { return c.reserve(s.options.Budget, size) }
 	within := rooms.LogRange{After: c.query.Get("after"), Limit: c.limit, Before: c.query.Get("before")}
 	switch {
-	case c.query.Has("last") && (c.query.Has("after") || c.query.Has("limit")):
-		return failure(400, "bad-option", "bad-request", "last excludes after and limit")
+	case c.query.Has("last") && (c.query.Has("after") || c.query.Has("limit") || c.query.Has("wait")):
+		return failure(400, "bad-option", "bad-request", "last excludes after, limit and wait")
 	case c.query.Has("last"):
 		within.Last = c.limit
 	case c.query.Has("before"):
 		return failure(400, "bad-option", "bad-request", "before needs last, the number of entries")
 	}
-	page, err := s.options.Logs.Read(c.caller.login, c.name, within, reserve)
+	within.Wait = c.wait > 0
+	ctx, cancel := context.WithTimeout(s.ctx, c.wait)
+	defer cancel()
+	defer context.AfterFunc(c.request.Context(), cancel)() // a read has no outcome that a repeat must learn
+	page, err := s.options.Logs.Read(ctx, c.caller.login, c.name, within, reserve)
 	if err != nil {
 		return roomResponse(nil, err)
 	}

@@ -32,6 +32,8 @@ type route struct {
 var (
 	listing    = []string{"match", "after", "limit"}
 	waiting    = []string{"timeout"}
+	reading    = []string{"after", "limit", "last", "wait", "before"}
+	appending  = []string{"writer", "number", "timeout", "trim"}
 	properties = []string{
 		"ttl", "delay", "priority", "group", "lastValue", "retain", "replyTo",
 		"correlationId", "messageId", "type", "header",
@@ -49,8 +51,8 @@ var routes = []route{
 	{http.MethodPost, batchPattern, waiting, maxMessage, false, (*Service).batch},
 	{http.MethodGet, "rooms", listing, 0, false, (*Service).listRooms},
 	{http.MethodGet, "logs", listing, 0, false, (*Service).listLogs},
-	{http.MethodGet, logPattern, []string{"after", "limit", "last", "before"}, 0, false, (*Service).readLog},
-	{http.MethodPost, logPattern, []string{"trim"}, roomwire.MaxLogEntry, false, await((*Service).appendToLog)},
+	{http.MethodGet, logPattern, reading, 0, false, (*Service).readLog},
+	{http.MethodPost, logPattern, appending, roomwire.MaxLogEntry, false, await((*Service).appendToLog)},
 	{http.MethodDelete, logPattern, []string{"permanent"}, 0, false, (*Service).deleteLog},
 	{http.MethodDelete, "log-entries/{room}", []string{"id", "user"}, 0, false, (*Service).eraseEntries},
 	{http.MethodGet, "users", []string{"after", "limit"}, 0, false, (*Service).listUsers},

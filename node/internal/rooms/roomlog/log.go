@@ -129,6 +129,9 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	if q.Create && l.end > 0 {
 		return ErrExists
 	}
+	if err := l.checkSizes(b.Body, r.MaxEntryBytes); err != nil {
+		return err
+	}
 	size := len(b.Body) + blockOverhead
 	whole := q.Whole
 	if size > r.MaxBytes || l.size()+size > r.MaxBytes && (whole || !l.trimmable(r)) {
@@ -153,6 +156,22 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	l.recent.add(s, added, b.Body)
 	l.retain(r)
 	s.report(l.room, false)
+	return nil
+}
+
+// checkSizes returns an error if the value of an entry in a batch's body exceeds a limit, unless that is 0.
+func (l *log) checkSizes(body []byte, limit int) error {
+	overhead := 1 // the value's form
+	if l.check != "" {
+		overhead += roomwire.SealOverhead
+	}
+	for limit > 0 && len(body) > limit {
+		var entry []byte
+		entry, body, _ = roomwire.CutSized(body)
+		if size := len(entry) - overhead; size > limit {
+			return fmt.Errorf("%w: it has %d bytes, and the log's maxEntryBytes is %d", ErrEntryTooBig, size, limit)
+		}
+	}
 	return nil
 }
 

@@ -57,6 +57,9 @@ func (x pageSelector) selectPage(q *roomwire.LogRequest) (*page, error) {
 	}
 	l, blob, err := s.view(q)
 	p := &page{answer: s.answer(l, q.Room), blob: blob, records: q.Version >= roomwire.LogVersionHistory}
+	if l != nil && l.snapshot.id == 0 {
+		p.answer.Trimmed = l.start
+	}
 	switch {
 	case err != nil:
 	case q.Do == roomwire.LogFetch:

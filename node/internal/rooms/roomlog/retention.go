@@ -34,7 +34,11 @@ func (s *Store) retain(room string) (at *slot, trim bool) {
 	switch {
 	case at == nil || r.MaxAge == 0 && !r.Trim:
 	case at.log != nil:
+		start := at.log.start
 		expired = !at.log.retain(r)
+		if at.log.start > start {
+			s.waits.wake(room)
+		}
 	default:
 		expired, trim = readSummary(at.summary.Fields()).due(&s.storage, r)
 	}

@@ -107,6 +107,7 @@ func (p *page) shiftBy(n uint64) {
 	a.Run += n
 	a.Index = p.after - n
 	a.End -= n
+	a.Trimmed -= min(n, a.Trimmed)
 }
 
 // dropHidden narrows the page to its first run of entries, and returns how many indexes precede that.

@@ -32,6 +32,7 @@ var (
 	ErrNotErasable = errors.New("the log has a snapshot, which may contain any entry; replace that, or delete the log")
 	ErrNotAuthor   = errors.New("only an entry's verified user may erase it without the permission manage")
 	ErrOutOfOrder  = errors.New("the log lacks an earlier entry of this writer")
+	ErrEntryTooBig = errors.New("the entry is too big")
 	ErrOldNodes    = errors.New("erasing needs a newer release on every node")
 )
 
@@ -338,7 +339,9 @@ func (s *Store) log(room string) *log {
 
 func (s *Store) answer(l *log, room string) (a roomwire.LogAnswer) {
 	a.Version = roomwire.LogVersion
-	a.Info = roomwire.LogSummary{Durable: s.storage.journal != nil, MaxBytes: s.retention(room).MaxBytes}
+	r := s.retention(room)
+	a.MaxEntryBytes = r.MaxEntryBytes
+	a.Info = roomwire.LogSummary{Durable: s.storage.journal != nil, MaxBytes: r.MaxBytes}
 	if l != nil && !l.tombstone {
 		l.describe().fill(&a.Info)
 		if !l.snapshot.checked {

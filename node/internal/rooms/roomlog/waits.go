@@ -29,6 +29,19 @@ func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
 	})
 }
 
+// AwaitEntry waits until the log has had the entry with the request's writer and number, or a later one of that writer.
+// It also returns if the log cannot be opened, or is not the one with the request's ID. It reports false if ctx ends
+// first.
+func (s *Store) AwaitEntry(ctx context.Context, q *roomwire.LogRequest) bool {
+	return s.await(ctx, q.Room, func() bool {
+		l, err := s.open(q)
+		if l == nil {
+			return err != nil || q.ID != 0 || q.First == 0
+		}
+		return l.writers.last(q.Writer) >= q.First || q.ID != 0 && q.ID != l.id
+	})
+}
+
 // await calls done with the lock held, at first and after each change of a room's log, until it returns true. It reports
 // false if ctx ends first.
 func (s *Store) await(ctx context.Context, room string, done func() bool) bool {

@@ -11,6 +11,9 @@ export interface ListState {
 
 export const emptyList: ListState = { entries: [], hasOlder: false, gaps: 0, loaded: false, error: undefined };
 
+// A list that has missed more entries than this starts again from the last ones.
+const maxMissed = 2000;
+
 /** Keeps a log's latest entries, and the older pages that were asked for. It outlasts the log object that it reads. */
 export class EntryList {
   state = emptyList;
@@ -23,6 +26,9 @@ export class EntryList {
   // What was erased while a page was in flight, which may still have it.
   readonly #erased = new Set<string>();
 
+  // Tells the entries that retention has removed.
+  #isTrimmed: ((entry: RoomLogEntry) => boolean) | undefined;
+
   readonly subscribe = (listener: () => void): (() => void) => {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -33,11 +39,12 @@ export class EntryList {
     this.update({ error: undefined });
     while (!signal.aborted)
       try {
-        return await this.#read(log, last, signal);
+        const isFarBehind = await this.#read(log, last, signal);
+        if (!isFarBehind) return;
+        this.#forgetPlace();
       } catch (error) {
         if ((error as HyrouteError).reason !== "log-lost") throw error;
-        this.#position = undefined;
-        this.#oldest = undefined;
+        this.#forgetPlace();
         this.update(emptyList);
       }
   }
@@ -56,18 +63,50 @@ export class EntryList {
     for (const listener of this.#listeners) listener();
   }
 
-  async #read(log: RoomLog, last: number, signal: AbortSignal): Promise<void> {
+  #forgetPlace(): void {
+    this.#position = undefined;
+    this.#oldest = undefined;
+    this.#isTrimmed = undefined;
+  }
+
+  /** Resolves with true if it gives up because the log is too far ahead. */
+  async #read(log: RoomLog, last: number, signal: AbortSignal): Promise<boolean> {
     const after = this.#position;
     const items: RoomLogItem[] = [];
     let isCurrent = false;
-    for await (const item of log.read(after === undefined ? { last, signal } : { after, signal })) {
-      items.push(item);
-      isCurrent ||= item.type === "current";
-      if (!isCurrent) continue; // what was stored is one change
-      const start = this.#position === undefined ? this.#takeOldest(items, last) : {};
-      this.#position = item.position;
-      this.update({ ...start, ...this.#apply(this.state.entries, items.splice(0)), loaded: true });
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const show = (): void => {
+      clearTimeout(timer);
+      timer = undefined;
+      if (!signal.aborted) this.#show(items.splice(0), last); // the next reader may have taken the position already
+    };
+    // React renders between the items of one answer, so what arrives in one task becomes one change.
+    const showSoon = (): void => {
+      if (isCurrent) timer ??= setTimeout(show);
+    };
+    const trimmed = (isGone: (entry: RoomLogEntry) => boolean): void => {
+      this.#isTrimmed = isGone;
+      showSoon();
+    };
+    try {
+      for await (const item of log.read({ ...(after === undefined ? { last } : { after }), signal, trimmed })) {
+        if (this.#position !== undefined && log.end - indexOf(item) > Math.max(maxMissed, last)) return true;
+        items.push(item);
+        isCurrent ||= item.type === "current";
+        if (item.type === "current") show();
+        else showSoon();
+      }
+      return false;
+    } finally {
+      if (timer !== undefined) show();
     }
+  }
+
+  #show(items: readonly RoomLogItem[], last: number): void {
+    const isFirst = this.#position === undefined;
+    const start = isFirst ? this.#takeOldest(items, last) : {};
+    this.#position = items.at(-1)?.position ?? this.#position;
+    this.update({ ...start, ...this.#apply(isFirst ? [] : this.state.entries, items), loaded: true });
   }
 
   async #readOlder(log: RoomLog, last: number): Promise<void> {
@@ -101,8 +140,14 @@ export class EntryList {
     }
     if (erased.size > 0) change.entries = change.entries.filter(({ id }) => !erased.has(id));
     if (this.#loading) for (const id of erased) this.#erased.add(id);
-    return hasSnapshot ? { ...change, hasOlder: false } : change;
+    const kept = change.entries.findIndex((entry) => !this.#isTrimmed?.(entry));
+    const trimmed = change.entries.splice(0, kept < 0 ? Infinity : kept);
+    return hasSnapshot || trimmed.length > 0 ? { ...change, hasOlder: false } : change;
   }
+}
+
+function indexOf({ position }: RoomLogItem): number {
+  return Number(position.split(".")[1]);
 }
 
 type Change = Pick<ListState, "entries" | "gaps"> & Partial<ListState>;

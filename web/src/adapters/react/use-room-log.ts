@@ -13,7 +13,7 @@ export interface UseRoomLogOptions {
 
 /** The result of `useRoomLog`. Its functions stay the same between renders. */
 export interface UseRoomLogResult<Entry = Untyped> {
-  /** The stored entries that are loaded, the oldest first. Erased ones leave the list. */
+  /** The stored entries that are loaded, the oldest first. Erased and trimmed ones leave the list. */
   readonly entries: readonly RoomLogEntry<Entry>[];
   /** True while `loadOlder` may find more. */
   readonly hasOlder: boolean;

@@ -10,7 +10,7 @@ const historyLimits = [Infinity, 1024, 0];
 /** Whether less data might be accepted. */
 export function lacksRoom(error: unknown): boolean {
   const { code, reason } = error as HyrouteError;
-  return code === "too-big" || reason === "log-full" || reason === "storage-limit";
+  return code === "too-big" || reason === "entry-too-big" || reason === "log-full" || reason === "storage-limit";
 }
 
 /** One attempt to get transactions into a log. Deleted content never stands in its way. */

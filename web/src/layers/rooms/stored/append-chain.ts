@@ -48,9 +48,9 @@ export class AppendChain {
     if (run) this.#position = { run, index };
   }
 
-  /** One try, posted at once. */
+  /** One try, for a page that is going. */
   post(request: AppendRequest, entries: readonly Bytes[]): Promise<unknown> {
-    return this.#service.post(...this.#encode(request, entries));
+    return this.#service.postLast(...this.#encode(request, entries));
   }
 
   // A node of 0.3.0 tells positions only to readers.

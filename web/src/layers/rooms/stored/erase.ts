@@ -1,4 +1,6 @@
 import type { Bytes } from "../../../base/bytes.ts";
+import { rejection } from "../../../base/errors.ts";
+import { defaultDeadline } from "../../../base/options.ts";
 import { withFreshLogin } from "../../waiting.ts";
 import type { ReaderContext } from "./reader.ts";
 import { readRecords } from "./wire.ts";
@@ -8,8 +10,23 @@ interface Target {
   readonly first: number;
 }
 
-/** Resolves with false if the log does not have the entry. */
-export async function erase(context: ReaderContext, target: Target): Promise<boolean> {
+/**
+ * Resolves with false if the log does not have the entry. `logId` is given if the entry may have come straight from its
+ * writer, and so may still be on its way to that log.
+ */
+export async function erase(context: ReaderContext, target: Target, logId?: number): Promise<boolean> {
+  const { port, service, label } = context;
+  const erased = await eraseStored(context, target);
+  if (erased || logId === undefined) return erased;
+  const deadline = port.now() + defaultDeadline;
+  while (port.now() < deadline) {
+    const { pending } = await service.call({ do: "find", ...target, id: logId, wait: true });
+    if (!pending) return eraseStored(context, target);
+  }
+  throw rejection("expired", label, false);
+}
+
+async function eraseStored(context: ReaderContext, target: Target): Promise<boolean> {
   const { port, service, envelopes } = context;
   const proof = envelopes.sealed ? await prove(context, target) : new Uint8Array();
   if (!proof) return false;

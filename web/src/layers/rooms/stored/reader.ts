@@ -10,7 +10,7 @@ import { Freshness } from "./freshness.ts";
 import { Pushes } from "./pushes.ts";
 import { type LogService, type ReadAhead, type ReadRequest, readRequest } from "./service.ts";
 import { sizeOf } from "./sharing.ts";
-import type { RoomLogEntry, RoomLogItem } from "./types.ts";
+import type { RoomLogEntry, RoomLogItem, RoomLogReadOptions } from "./types.ts";
 import { type Boundary, boundaries, boundaryOf, logStart, type Window } from "./window.ts";
 import {
   type Answer,
@@ -53,6 +53,7 @@ export interface ReadPlan {
   readonly after: Cursor | undefined;
   readonly window: Window;
   readonly follow: boolean;
+  readonly trimmed?: RoomLogReadOptions["trimmed"];
   readonly signal: AbortSignal | undefined;
 }
 
@@ -64,6 +65,8 @@ export class LogReader {
   readonly #signal: AbortSignal | undefined;
   readonly #freshness: Freshness;
   readonly #window: Window;
+  readonly #onTrimmed: ReadPlan["trimmed"];
+  #trimmed = 0;
   #cursor: Cursor;
   // The application has entries, or a snapshot, from before what the reader yields itself.
   #hasEarlier: boolean;
@@ -81,7 +84,7 @@ export class LogReader {
   #changed = false;
   #resume: (() => void) | undefined;
 
-  constructor(context: ReaderContext, { after, window, follow, signal }: ReadPlan, ahead?: ReadAhead) {
+  constructor(context: ReaderContext, { after, window, follow, signal, trimmed }: ReadPlan, ahead?: ReadAhead) {
     this.#context = context;
     this.#ahead = ahead;
     this.pushes = new Pushes(context.port, context.service);
@@ -90,6 +93,7 @@ export class LogReader {
     this.#window = window;
     this.#freshness = new Freshness(context.envelopes, this.#cursor);
     this.#follow = follow;
+    this.#onTrimmed = trimmed;
     this.#signal = signal;
   }
 
@@ -209,7 +213,7 @@ export class LogReader {
   }
 
   *#readAnswer(answer: Answer): Generator<RoomLogItem> {
-    const { end = 0, marks = [], version = 0 } = answer;
+    const { end = 0, marks = [], version = 0, trimmed = 0 } = answer;
     const { live, port } = this.#context;
     if (this.#goal === undefined) this.#begin(answer);
     let known = false;
@@ -219,6 +223,8 @@ export class LogReader {
       known = yield* this.#readRecords(answer);
       if (wantsMarks && this.#cursor.index === end) this.#cursor.setMarks(marks);
     }
+    if (trimmed > this.#trimmed) this.#onTrimmed?.((entry) => entry.stored && boundaryOf(entry)!.index < trimmed);
+    this.#trimmed = trimmed;
     if (!this.#current && this.#cursor.index >= this.#goal!) {
       this.#current = true;
       if (this.#window.lacksEntries) yield this.#gap(this.#emitted ? this.#cursor : logStart);

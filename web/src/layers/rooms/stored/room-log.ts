@@ -44,6 +44,7 @@ import { Writer } from "./writer.ts";
 const backgroundSuffix = "-reader";
 // For so many milliseconds, the last entries that came with the opening may stand in for a read.
 const openingLifetime = 1000;
+const maxEarlyWriters = 1024;
 
 /** Implements `Room.openLog`. */
 export async function openLog(
@@ -87,6 +88,8 @@ class LogParts implements LogPart, ReaderContext {
   readonly writer: Writer;
   readonly ownWriter: number;
   readonly readers = new Map<number | undefined, LogReader>();
+  /** The writers whose entries have come straight, each with the ID that the log had then. */
+  readonly earlyWriters = new Map<number, number | undefined>();
   readonly #membership: Membership;
   readonly #endpoint: Endpoint;
   readonly #sharing: Sharing;
@@ -165,6 +168,9 @@ class LogParts implements LogPart, ReaderContext {
   }
 
   #offer(batch: EarlyBatch): void {
+    const { earlyWriters } = this;
+    if (batch.writer !== this.ownWriter) earlyWriters.set(batch.writer, this.service.info?.id);
+    if (earlyWriters.size > maxEarlyWriters) earlyWriters.delete(earlyWriters.keys().next().value!);
     for (const reader of this.readers.values()) reader.offer(batch);
   }
 
@@ -208,6 +214,10 @@ class OpenLog implements RoomLog {
     return this.#parts.service.unchecked;
   }
 
+  get end(): number {
+    return this.#parts.service.end;
+  }
+
   get info(): RoomLogInfo {
     return this.#parts.service.info!;
   }
@@ -242,8 +252,9 @@ class OpenLog implements RoomLog {
   }
 
   read(options: RoomLogReadOptions = {}): AsyncIterable<RoomLogItem> {
-    checkOptions("read option", options, ["follow"], ["after", "last", "before", "signal"]);
-    const { after, last, before, follow = true, signal } = options;
+    checkOptions("read option", options, ["follow"], ["after", "last", "before", "signal", "trimmed"]);
+    const { after, last, before, follow = true, signal, trimmed } = options;
+    if (trimmed !== undefined && typeof trimmed !== "function") throw badOption("trimmed", "a function", trimmed);
     checkLast(last);
     if (last && after !== undefined) throw badOption("after", "left out with last", after);
     if (!last && before !== undefined) throw badOption("last", "given with before", last);
@@ -254,6 +265,7 @@ class OpenLog implements RoomLog {
       window: new Window(last ?? 0, until, this.#parts.envelopes.sealed),
       follow: follow && !until,
       signal,
+      trimmed,
     };
     return new LogReader(this.#parts, plan, this.#parts.takeAhead()).items();
   }
@@ -264,7 +276,7 @@ class OpenLog implements RoomLog {
     this.#beginChange();
     const { writer } = this.#parts;
     if (target.writer === writer.id) await writer.flush();
-    return erase(this.#parts, target);
+    return erase(this.#parts, target, this.#parts.earlyWriters.get(target.writer));
   }
 
   snapshot(position: string, value: unknown): Promise<boolean> {

@@ -11,6 +11,7 @@ const retryDelay = 250;
 const requestDeadline = 30_000;
 // The node holds a read for 20 s. One of 0.5.0 or earlier does not show the progress of a large answer well.
 const readDeadline = 120_000;
+const keptDeadline = 86_400_000;
 const passingReasons = /^(?:unavailable|login-required|rate-limit|too-many-requests)$/;
 const finalCodes = /^(?:closed|refused|too-big|unsupported-payload)$/;
 const noPayload = new Uint8Array();
@@ -65,6 +66,9 @@ export class LogService {
   version = 0;
   /** See `RoomLog.uncheckedSnapshot`. */
   unchecked = 0;
+  maxEntryBytes = Infinity;
+  /** See `RoomLog.end`. */
+  end = 0;
   /** Why it makes no more requests. */
   stopped: HyrouteError | undefined;
   readonly #port: Port;
@@ -106,6 +110,15 @@ export class LogService {
       deadline: isRead(request) ? readDeadline : requestDeadline,
       ...options,
     });
+  }
+
+  /**
+   * One try of a write, for a page that is going. It waits behind no other, and with `keep` the next page delivers it.
+   * See `restoredAppends`.
+   */
+  postLast(request: Request, payload: Uint8Array): Promise<Incoming> {
+    const outgoing = this.#outgoing({ ...request, unloading: true }, payload);
+    return new Flow(this.#port).request({ ...outgoing, lazy: true, deadline: keptDeadline });
   }
 
   /** Ends the pushes to a reader. It takes the lane of the reads, so that it cannot overtake one. */
@@ -179,6 +192,8 @@ export class LogService {
   note(answer: Answer): void {
     if (answer.empty) return;
     this.info = answer.info;
+    this.maxEntryBytes = answer.maxEntryBytes ?? Infinity;
+    this.end = answer.end ?? this.end;
     this.version = answer.version ?? 0;
     this.unchecked = answer.unchecked ?? 0;
   }

@@ -34,6 +34,11 @@ export interface RoomLogReadOptions {
   before?: RoomLogItem | undefined;
   /** With false, the reader ends after the item `current`. By default it goes on with new entries. */
   follow?: boolean;
+  /**
+   * Called, in the order of the items, when retention has removed entries that the application may have. `isGone` is
+   * false for an entry that is not `stored`, whose place in the log is unknown.
+   */
+  trimmed?: ((isGone: (entry: RoomLogEntry) => boolean) => void) | undefined;
   /** Ends the reader. */
   signal?: AbortSignal;
 }
@@ -128,9 +133,9 @@ export interface RoomLog<Entry = Untyped> {
   /**
    * Removes an entry from the log, and makes readers yield `erased`. The caller must be the entry's verified user, or
    * have the permission `manage`. Resolves with false if the log does not have the entry, and with true if it was
-   * erased before.
+   * erased before. For an entry that came straight from its writer, it waits up to 30 s until that is stored.
    *
-   * @throws `refused` with the reason `forbidden`, or `not-erasable` if the log has a snapshot.
+   * @throws `refused` with the reason `forbidden`, or `not-erasable` if the log has a snapshot; `expired`.
    */
   erase(id: string): Promise<boolean>;
   /**
@@ -147,6 +152,8 @@ export interface RoomLog<Entry = Untyped> {
   readonly extended: boolean;
   /** The ID of the log's snapshot if that was sent without `checked`, and otherwise 0. @internal */
   readonly uncheckedSnapshot: number;
+  /** The index of the last entry, as of the latest answer to a read. @internal */
+  readonly end: number;
   /** @internal */
   appendWith(value: unknown, terms: AppendTerms): Promise<string>;
   /** @internal */

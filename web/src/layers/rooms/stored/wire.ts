@@ -30,6 +30,9 @@ export interface Answer {
   readonly replaced?: boolean;
   readonly partial?: boolean;
   readonly erased?: number;
+  readonly maxEntryBytes?: number;
+  readonly trimmed?: number;
+  readonly pending?: boolean;
   readonly reader?: number;
   readonly push?: number;
   readonly next?: number;

@@ -125,15 +125,15 @@ export class Writer {
   }
 
   #sendNext(): void {
-    const { version, info, stopped } = this.#service;
+    const { version, info, stopped, maxEntryBytes } = this.#service;
     const previous = this.#uploads.at(-1);
     const first = previous?.end ?? this.#first;
     if (first === this.#first + this.#numbered.length) return;
     if (previous && (!previous.left || this.#failing || stopped || version < streamsVersion)) return;
     // A log that is trimmed loses whole batches, so they must be a small part of it.
-    // Terms apply to a whole request.
+    // Terms apply to a whole request, and so does the refusal of an entry that is too big.
     const alone = this.#numbered.some(({ terms }) => terms);
-    const entries = this.#take(first, alone ? 0 : Math.min(batchBytes, info!.maxBytes / 4));
+    const entries = this.#take(first, alone ? 0 : Math.min(batchBytes, info!.maxBytes / 4, maxEntryBytes));
     const upload = { end: first + entries.length, follows: !!previous };
     this.#uploads.push(upload);
     void this.#send(upload, this.#request(first), entries);
