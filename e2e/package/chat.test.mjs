@@ -52,8 +52,9 @@ test("the chat example", { ...slow, timeout: 600_000 }, async (t) => {
   const faults = [];
   t.after(() => chromium.close().then(() => assert.deepEqual(faults, [])));
 
-  async function logIn(user) {
-    const page = await chromium.newPage({ viewport: { width: 900, height: 560 } });
+  async function logIn(user, device = {}) {
+    const page = await chromium.newPage({ viewport: { width: 900, height: 560 }, ...device });
+    if (!device.hasTouch) page.on("dialog", (dialog) => dialog.accept());
     page.on("pageerror", (error) => faults.push(String(error)));
     page.setDefaultTimeout(120_000);
     await page.goto(`http://localhost:${port}`);
@@ -67,7 +68,9 @@ test("the chat example", { ...slow, timeout: 600_000 }, async (t) => {
     const { token } = await (await fetch(`http://localhost:${port}/token?user=${user}`, { method: "POST" })).json();
     const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
     const request = { method: "POST", headers, body: JSON.stringify({ text }) };
-    assert.equal((await fetch(`http://localhost:${nodePort}/api/v1/logs/chat.general`, request)).status, 200);
+    let status = 429; // the example has a rate limit
+    while (status === 429) ({ status } = await fetch(`http://localhost:${nodePort}/api/v1/logs/chat.general`, request));
+    assert.equal(status, 200);
   }
 
   const ann = await logIn("Ann");
@@ -126,11 +129,31 @@ test("the chat example", { ...slow, timeout: 600_000 }, async (t) => {
     await prints(/The node has stopped/, "kill");
     await shows(ben, "Reconnecting…");
     await say(ann, "sent while it was down");
-    await shows(ann, "Sending 1…");
+    await say(moderator, "written before a reload");
+    await moderator.reload();
+    await line(moderator, "written before a reload").getByText("(sending…)").waitFor();
+    await line(ann, "sent while it was down").getByText("(sending…)").waitFor();
     assert.deepEqual(await texts(ben), [...earlier, "hello"]);
     await prints(/The node has stopped/, "start");
     await shows(ben, "sent while it was down");
-    assert.deepEqual(await texts(ben), [...earlier, "hello", "sent while it was down"]);
+    await shows(ben, "written before a reload");
+    const expected = [...earlier, "hello", "sent while it was down", "written before a reload"];
+    assert.deepEqual((await texts(ben)).sort(), expected.sort());
+    await moderator.getByText("(sending…)").waitFor({ state: "detached" });
+    assert.deepEqual(await moderator.getByRole("alert").allTextContents(), []);
+  });
+
+  await t.test("on a phone, shows the buttons of a tapped line, and asks before it deletes", async () => {
+    const phone = await logIn("Ann", { hasTouch: true, isMobile: true, viewport: { width: 390, height: 700 } });
+    const buttons = phone.getByRole("log").getByRole("button");
+    await shows(phone, "hello");
+    assert.equal(await buttons.count(), 0);
+    await line(phone, "hello").tap();
+    assert.deepEqual(await buttons.allTextContents(), ["Edit", "Delete"]);
+    for (const answer of ["dismiss", "accept"])
+      await Promise.all([phone.waitForEvent("dialog").then((dialog) => dialog[answer]()), buttons.last().tap()]);
+    await line(ben, "hello").waitFor({ state: "detached" });
+    await phone.close();
   });
 
   if (!process.env.SCREENSHOT) return;

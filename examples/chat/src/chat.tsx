@@ -5,6 +5,7 @@ import { Composer } from "./composer";
 import { History } from "./history";
 import { LineView } from "./line";
 import { type App, type Line, linesOf } from "./lines";
+import { usePending } from "./pending";
 
 const names = new Intl.ListFormat("en");
 
@@ -19,7 +20,7 @@ export function Chat({ user, channel, logOut }: { user: string; channel: string;
   }
 
   const [typing, setTyping] = useState(false);
-  const connection = useRuntime<App>(import.meta.env.VITE_NODE, { token });
+  const connection = useRuntime<App>(import.meta.env.VITE_NODE, { token, keep: true });
   const { room, members, ...presence } = useRoom(connection.runtime, `chat.${channel}`, { state: { typing } });
   const log = useRoomLog(room);
   const lines = useMemo(() => linesOf(log.entries), [log.entries]);
@@ -30,6 +31,7 @@ export function Chat({ user, channel, logOut }: { user: string; channel: string;
   const typists = usersOf(members.filter((member) => member.state?.typing && member.user !== user));
 
   const [refusal, setRefusal] = useState<Error>();
+  const { pending, track } = usePending(connection.runtime?.restored, `chat.${channel}`, setRefusal);
   function attempt(action: Promise<unknown>): Promise<boolean> {
     setRefusal(undefined);
     const fail = (error: Error): boolean => {
@@ -69,12 +71,17 @@ export function Chat({ user, channel, logOut }: { user: string; channel: string;
               remove={line.user === user || moderator ? () => remove(line) : undefined}
             />
           ))}
+          {pending.map(({ key, text }) => (
+            <li key={key} className="pending">
+              <span>{text}</span> <small>(sending…)</small>
+            </li>
+          ))}
         </History>
         {problem && <p role="alert">{problem.message}</p>}
         <p className="typing">
           {typists.length > 0 && `${names.format(typists)} ${typists.length > 1 ? "are" : "is"} typing…`}
         </p>
-        <Composer disabled={!room} send={(text) => attempt(log.append({ text }))} onTyping={setTyping} />
+        <Composer disabled={!room} send={(text) => attempt(track(text, log.append({ text })))} onTyping={setTyping} />
       </main>
       <aside>
         <h2>Online · {online.length}</h2>

@@ -11,7 +11,6 @@ const typingTime = 5000;
 
 export function Composer({ disabled, send, onTyping }: Props) {
   const [draft, setDraft] = useState("");
-  const [pending, setPending] = useState(0);
 
   useEffect(() => {
     onTyping(draft !== "");
@@ -24,9 +23,7 @@ export function Composer({ disabled, send, onTyping }: Props) {
     const text = draft.trim();
     if (!text) return;
     setDraft("");
-    setPending((count) => count + 1);
     const stored = await send(text);
-    setPending((count) => count - 1);
     if (!stored) setDraft((current) => current || text);
   }
 
@@ -46,7 +43,6 @@ export function Composer({ disabled, send, onTyping }: Props) {
         value={draft}
         onChange={({ target }) => setDraft(target.value)}
       />
-      {pending > 0 && <span className="pending">Sending {pending}…</span>}
       <button type="submit" className="primary" disabled={disabled}>
         Send
       </button>

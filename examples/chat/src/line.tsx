@@ -27,7 +27,8 @@ export function LineView({ line, previous, edit, remove }: Props) {
   }
 
   return (
-    <li className={beginsGroup ? "first" : ""}>
+    // A tap focuses the line, which shows its buttons.
+    <li className={beginsGroup ? "first" : ""} tabIndex={-1}>
       {beginsGroup && <Avatar user={line.user} />}
       {beginsGroup && (
         <p className="author">
@@ -58,7 +59,7 @@ export function LineView({ line, previous, edit, remove }: Props) {
               Edit
             </button>
           )}
-          <button type="button" onClick={remove}>
+          <button type="button" onClick={() => confirm("Delete this message for everyone?") && remove()}>
             Delete
           </button>
         </span>
