@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
@@ -74,6 +75,31 @@ func (n meteredNode) shows(metric string) bool {
 func (n meteredNode) awaitMetric(t *testing.T, metric string) {
 	t.Helper()
 	check(t, n.Await(t.Context(), metric, func() bool { return n.shows(metric) }))
+}
+
+// TestPendingScrub has a release use, and offload, a journal from which a deleted log has yet to be scrubbed.
+func TestPendingScrub(t *testing.T) {
+	eachRelease(t, third, func(t *testing.T, release, current testbed.Build) {
+		dir := t.TempDir()
+		n := current.StartNode(t, "--data", dir)
+		c, err := logclient.Connect(t.Context(), n.URL())
+		check(t, err)
+		_, err = c.Append(t.Context(), "deleted", 1, "text")
+		check(t, err)
+		_, _, err = c.Ask(t.Context(), roomwire.LogRequest{Do: roomwire.LogDelete, Room: "deleted"}, nil)
+		check(t, err)
+		c.Close()
+		n.Kill()
+
+		old := launchMetered(t, release, "--data", dir)
+		check(t, old.AwaitReady(t.Context()))
+		useLogs(t, old.Node, 0, true)
+		if release.Name >= fourth {
+			old.awaitMetric(t, "room_logs_offloaded")
+		}
+		check(t, old.Stop(syscall.SIGTERM, testbed.Timeout))
+		useLogs(t, current.StartNode(t, "--data", dir), 1, false)
+	})
 }
 
 // TestLogsOfARelease offloads them while they are in use. The release must take the folder's export. If it cannot

@@ -87,7 +87,7 @@ func (a *application) callLog(ctx context.Context, name string, with layertest.F
 		_, err := log.Append(ctx, values...)
 		return nil, err
 	case "read":
-		o := stored.ReadOptions{After: with.Text("after"), Follow: with["follow"] != false}
+		o := stored.ReadOptions{After: with.Text("after"), Follow: with["follow"] != false, Last: with.Int("last")}
 		return nil, log.Read(ctx, o, func(i *stored.Item) bool {
 			a.port.Event("item", layertest.Fields{
 				"type": i.Type, "position": i.Position, "value": string(i.Body),
