@@ -57,7 +57,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     this.#destinations = new DestinationHandles(client.port, client.layers.queues);
     client.own = client.endpoints.open(name, undefined, options);
     this.#own = new Endpoint(client, client.own);
-    this.restored = restoredByApplication(client.options.act?.restored);
+    this.restored = restoredByApplication(client.port, client.options.act?.restored);
     // Own properties, so that they can be spread, serialised and read through a Proxy.
     Object.defineProperties(this, {
       address: { enumerable: true, get: () => this.#own.address },

@@ -16,8 +16,17 @@ export function isLayerTraffic({ from, to }: { from: string; to: string }): bool
 }
 
 /** What the application has sent or appended, of the messages that the previous run has left. */
-export function restoredByApplication(saved: readonly Restored[] = []): Restored[] {
-  return [...saved.filter((message) => !isLayerTraffic(message)), ...restoredAppends(saved.filter(isLayerTraffic))];
+export function restoredByApplication(port: Port, saved: readonly Restored[] = []): Restored[] {
+  const appends = restoredAppends(saved.filter(isLayerTraffic));
+  receiveAnswers(port, appends);
+  return [...saved.filter((message) => !isLayerTraffic(message)), ...appends];
+}
+
+/** Opens the addresses of the previous run's logs until their answers have come, which would otherwise be refused. */
+function receiveAnswers(port: Port, appends: readonly Restored[]): void {
+  const settled = Promise.allSettled(appends.map(({ outcome }) => outcome));
+  for (const address of new Set(appends.map(({ from }) => from)))
+    if (address.startsWith(port.self().runtime)) void settled.then(port.open(address).close);
 }
 
 /** The layers of a runtime. Each is created on first use, so that closing waits for no other. */
