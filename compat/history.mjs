@@ -28,7 +28,8 @@ const shown = (items) => items.map(({ type, value }) => value ?? type).join(" ")
 /** @param {RoomLog} old @param {RoomLog} log */
 async function write(old, log) {
   await Promise.all(lines.map((line) => old.append(line)));
-  assert.throws(() => log.read({ last: 2 }), { reason: "unsupported" });
+  if (old.erase) return assert.equal(shown(await read(log, { last: 2 })), "e f current"); // from 0.6.0
+  await assert.rejects(read(log, { last: 2 }), { reason: "unsupported" });
   await assert.rejects(log.erase((await read(log))[0].id), { reason: "unsupported" });
 }
 
@@ -49,6 +50,7 @@ async function check(old, log, sealed) {
   const { value: next } = await follower.next();
   await follower.return();
   const items = await read(old);
+  if (old.erase) return assert.deepEqual([next.type, shown(items)], ["erased", "b d e g current"]);
   if (sealed) return assert.match(shown(items), /^(gap )+b (gap )+d e (gap )+g current$/);
   assert.deepEqual([next.value, shown(items)], ["g", "b d e g current"]);
   for (const reader of [old, log])

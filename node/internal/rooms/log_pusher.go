@@ -20,7 +20,8 @@ type logPusher struct {
 	runtime *host.Runtime
 	recheck func(address.Address)
 
-	mu        sync.Mutex                                // taken under the locks of the store and the node, and on the runtime's loop
+	// mu is taken under the locks of the store and the node, and on the runtime's loop.
+	mu        sync.Mutex
 	byRuntime map[address.Address]map[uint64]*logStream // then by LogRequest.Reader
 	byRoom    map[string]map[*logStream]bool
 }

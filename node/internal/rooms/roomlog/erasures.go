@@ -45,8 +45,8 @@ func (s *Store) GuardErasure(allowed func(context.Context) error, logger *slog.L
 	s.storage.erasures.logger = logger
 }
 
-// SetReplicated says whether the journal has Raft logs, which need a part of the time that is promised for a scrub. Call
-// it before Restore.
+// SetReplicated says whether the journal has Raft logs, which need a part of the time that is promised for a scrub.
+// Call it before Restore.
 func (s *Store) SetReplicated(replicated bool) { s.storage.erasures.replicated = replicated }
 
 // allow needs no lock.

@@ -42,8 +42,8 @@ func (s *Store) AwaitEntry(ctx context.Context, q *roomwire.LogRequest) bool {
 	})
 }
 
-// await calls done with the lock held, at first and after each change of a room's log, until it returns true. It reports
-// false if ctx ends first.
+// await calls done with the lock held, at first and after each change of a room's log, until it returns true.
+// It reports false if ctx ends first.
 func (s *Store) await(ctx context.Context, room string, done func() bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
