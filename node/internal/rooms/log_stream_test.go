@@ -67,20 +67,27 @@ func withBubbleNode(t *testing.T, test func(t *testing.T, n *bubble.Node)) {
 }
 
 func TestIdleFollowersAddNoTraffic(t *testing.T) {
+	without, with := idleTraffic(t, 0), idleTraffic(t, 8)
+	t.Logf("ten idle minutes take %d bytes with followers, and %d without", with, without)
+	for i := range with {
+		// Runs differ by a few hundred bytes, also without followers. One poll of each would take over 3,000.
+		if with[i] > without[i]+1500 {
+			t.Error("the followers cause traffic")
+		}
+	}
+}
+
+// idleTraffic returns the bytes of ten idle minutes of a member with so many followers, on two sockets in turn.
+func idleTraffic(t *testing.T, count int) (bytes [2]int64) {
 	withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
 		log := openRouted(t, n, testbed.Shape{})
-		time.Sleep(time.Minute)
-		without := log.traffic(10 * time.Minute)
 		var followers []<-chan *host.RoomLogItem
-		for range 8 {
+		for range count {
 			followers = append(followers, log.follow(t.Context()))
 		}
-		for range 2 {
+		for i := range bytes {
 			time.Sleep(time.Minute)
-			// Counters in the heartbeats get longer. One poll of each follower would take over 3,000 bytes.
-			if with := log.traffic(10 * time.Minute); with > without+without/20+100 {
-				t.Errorf("ten idle minutes took %d bytes with followers, and %d without", with, without)
-			}
+			bytes[i] = log.traffic(10 * time.Minute)
 			check(t, log.Append(t.Context(), "still there"))
 			for _, entries := range followers {
 				<-entries
@@ -88,6 +95,7 @@ func TestIdleFollowersAddNoTraffic(t *testing.T) {
 			log.router.Cut()
 		}
 	})
+	return bytes
 }
 
 func TestTheNodeForgetsAFollowerThatHasGone(t *testing.T) {
