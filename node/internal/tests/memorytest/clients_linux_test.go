@@ -20,6 +20,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
+const reason = "available memory (MiB) is"
+
 // A login connects a client, and returns a request to make later. After a refusal, its error has the node's answer.
 type login func(ctx context.Context, conn net.Conn, name string) (request func() error, err error)
 
@@ -31,6 +33,9 @@ func exchange(conn net.Conn, send []byte, want string) error {
 		var n int
 		n, err = conn.Read(part)
 		answer = append(answer, part[:n]...)
+		if bytes.Contains(answer, []byte(reason)) { // an AMQP server then waits for the client to close
+			err = testclient.ErrRefused
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("%w after %q", err, answer)

@@ -125,7 +125,7 @@ func (s *site) offer(index, count int) {
 	requests = slices.DeleteFunc(requests, func(request func() error) bool { return request == nil })
 	// The node closes a surplus connection without an answer if it is slow, as it can be on a busy machine.
 	unexplained := slices.DeleteFunc(results, func(err error) bool {
-		return err == nil || strings.Contains(err.Error(), "available memory (MiB) is")
+		return err == nil || strings.Contains(err.Error(), reason)
 	})
 	told := count - len(requests) - len(unexplained)
 	s.t.Logf("%s: %d admitted, %d told the reason, %d closed", name, len(requests), told, len(unexplained))
