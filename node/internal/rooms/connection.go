@@ -27,6 +27,7 @@ type connection struct {
 	bytesInFlight int // without those on the extra lanes
 	waiting       []*feed
 	reportedAt    time.Time // when any of the feeds last had a report
+	review        reviewState
 }
 
 func newConnection(hub *fanout.Hub, runtime address.Address) *connection {

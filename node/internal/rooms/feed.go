@@ -226,6 +226,7 @@ func (f *feed) mayBeLazy(p *packet, via path) bool {
 
 func (f *feed) addInFlight(p *packet) {
 	f.inFlight = append(f.inFlight, p)
+	f.connection.review.wake()
 	f.bytesInFlight += p.size
 	f.connection.add(p)
 	if p.lazy {

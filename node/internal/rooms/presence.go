@@ -32,6 +32,7 @@ func (m *member) disconnected() {
 func (m *member) reconnected() {
 	m.heard = time.Now()
 	m.doubted = true
+	m.feed.connection.review.wake()
 	if m.absence != nil {
 		m.feed.catchUp()
 	}

@@ -208,6 +208,7 @@ func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answe
 		m.synced(q.Socket)
 		if other := s.members[q.ID]; other != nil && other.room == m.room {
 			other.doubted = true
+			other.feed.connection.review.wake()
 		}
 		if q.State != nil {
 			if _, err = s.gate.allow(m, 1, len(q.State)); err == nil {
@@ -276,6 +277,7 @@ func (s *Service) publish(id string, data []byte) (last uint64, err error) {
 	}
 	m.room.setTerms(m, admitted.terms)
 	m.sent.recent += packet.Messages
+	m.feed.connection.review.wake()
 	for i := 0; i < len(packet.Batches) && err == nil; i++ {
 		err = m.room.publish(m, &packet.Batches[i])
 	}
@@ -318,32 +320,5 @@ func (s *Service) connectionChanged(change connectionChange) {
 		} else {
 			m.disconnected()
 		}
-	}
-}
-
-// review applies changed permissions and limits to members, and probes silent ones.
-func (s *Service) review() {
-	now := time.Now()
-	if c := s.options.Cluster; c == nil || c.mesh.Ready() == nil {
-		s.outages.mark(now)
-	}
-	var forbidden []*member
-	for _, members := range s.byRuntime {
-		basis := s.gate.basisOf(members[0].runtime)
-		for _, m := range members {
-			m.sent.recent = 0
-			m.feed.socket.review()
-			m.feed.reviewKey(now)
-			m.probeIfSilent(now)
-			terms, revoked := s.gate.review(m, basis)
-			if revoked {
-				forbidden = append(forbidden, m)
-			} else {
-				m.room.setTerms(m, terms)
-			}
-		}
-	}
-	for _, m := range forbidden {
-		s.evict(m, roomwire.ReasonForbidden)
 	}
 }

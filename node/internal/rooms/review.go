@@ -1,0 +1,61 @@
+package rooms
+
+import (
+	"time"
+
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// idleReviewInterval replaces reviewInterval for a runtime without traffic whose permissions have not changed.
+const idleReviewInterval = 30 * time.Second
+
+// A reviewState lets reviews skip the members of an idle runtime.
+type reviewState struct {
+	basis     permissionBasis
+	idleUntil time.Time
+}
+
+// wake has the next review visit the runtime's members.
+func (r *reviewState) wake() { r.idleUntil = time.Time{} }
+
+// review applies changed permissions and limits to members, and probes silent ones.
+func (s *Service) review() {
+	now := time.Now()
+	if c := s.options.Cluster; c == nil || c.mesh.Ready() == nil {
+		s.outages.mark(now)
+	}
+	restricted := s.gate.auth.RestrictsMessaging() // terms then depend on the logins of other members
+	var forbidden []*member
+	for _, members := range s.byRuntime {
+		basis := s.gate.basisOf(members[0].runtime)
+		state := &members[0].feed.connection.review
+		if !restricted && basis == state.basis && now.Before(state.idleUntil) {
+			continue
+		}
+		*state = reviewState{basis: basis, idleUntil: now.Add(idleReviewInterval)}
+		for _, m := range members {
+			m.sent.recent = 0
+			m.feed.socket.review()
+			m.feed.reviewKey(now)
+			m.probeIfSilent(now)
+			terms, revoked := s.gate.review(m, basis)
+			if revoked {
+				forbidden = append(forbidden, m)
+			} else {
+				m.room.setTerms(m, terms)
+			}
+			if restricted || basis.login == nil || !m.staysIdleUntil(state.idleUntil) {
+				state.wake()
+			}
+		}
+	}
+	for _, m := range forbidden {
+		s.evict(m, roomwire.ReasonForbidden)
+	}
+}
+
+// staysIdleUntil reports whether reviews have no work for the member before that time, unless there is traffic.
+func (m *member) staysIdleUntil(end time.Time) bool {
+	keyLasts := end.Sub(m.feed.key.created) < keyLifetime
+	return m.quiet && !m.doubted && len(m.feed.inFlight) == 0 && keyLasts && end.Sub(m.heard) < quietProbeAfter
+}
