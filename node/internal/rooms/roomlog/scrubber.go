@@ -67,11 +67,13 @@ func newDeferredScrubber(s *Store) scrubber {
 		defer s.mu.Unlock()
 		return s.storage.policy.DeferredScrubDelay - max(s.storage.clock.Since(s.storage.erasures.deferredAt), 0)
 	}
-	begin := func() func(context.Context) error { return s.scrubDeferred }
-	return scrubber{store: s, place: anywhere, delay: delay, begin: begin}
+	c := scrubber{store: s, place: anywhere, delay: delay}
+	c.begin = func() func(context.Context) error { return c.scrubDeferred }
+	return c
 }
 
-func (s *Store) scrubDeferred(ctx context.Context) error {
+func (c scrubber) scrubDeferred(ctx context.Context) error {
+	s := c.store
 	began := time.Now()
 	for room := range s.rooms("", "") {
 		s.mu.Lock()

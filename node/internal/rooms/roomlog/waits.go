@@ -2,6 +2,7 @@ package roomlog
 
 import (
 	"context"
+	"sync"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
@@ -23,7 +24,7 @@ func (s *Store) SetFollowers(f Followers) {
 
 // Await returns when a read would find something after its position or fail, or when ctx ends.
 func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
-	s.await(ctx, q.Room, func() bool {
+	s.waits.until(ctx, &s.mu, q.Room, func() bool {
 		l, _, err := s.view(&roomwire.LogRequest{Room: q.Room, Check: q.Check, LogPosition: q.LogPosition})
 		return err != nil || l != nil && l.continuesAfter(q.LogPosition)
 	})
@@ -33,7 +34,7 @@ func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
 // It also returns if the log cannot be opened, or is not the one with the request's ID. It reports false if ctx ends
 // first.
 func (s *Store) AwaitEntry(ctx context.Context, q *roomwire.LogRequest) bool {
-	return s.await(ctx, q.Room, func() bool {
+	return s.waits.until(ctx, &s.mu, q.Room, func() bool {
 		l, err := s.open(q)
 		if l == nil {
 			return err != nil || q.ID != 0 || q.First == 0
@@ -42,23 +43,23 @@ func (s *Store) AwaitEntry(ctx context.Context, q *roomwire.LogRequest) bool {
 	})
 }
 
-// await calls done with the lock held, at first and after each change of a room's log, until it returns true.
+// until calls done with mu held, at first and after each change of a room's log, until it returns true.
 // It reports false if ctx ends first.
-func (s *Store) await(ctx context.Context, room string, done func() bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (all *waits) until(ctx context.Context, mu sync.Locker, room string, done func() bool) bool {
+	mu.Lock()
+	defer mu.Unlock()
 	for !done() {
 		if ctx.Err() != nil {
 			return false
 		}
-		w := s.waits.join(room)
-		s.mu.Unlock()
+		w := all.join(room)
+		mu.Unlock()
 		select {
 		case <-w.changed:
 		case <-ctx.Done():
 		}
-		s.mu.Lock()
-		s.waits.leave(room, w)
+		mu.Lock()
+		all.leave(room, w)
 	}
 	return true
 }
