@@ -6,6 +6,9 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
+// A remover takes whole logs out of the Store.
+type remover struct{ store *Store }
+
 // tombstoneCheck is the check value of a tombstone, an empty log that marks its room as permanently deleted. No secret
 // produces this value, so a node of version 0.3.0, which does not know tombstones, refuses writers too.
 const tombstoneCheck = "deleted"
@@ -13,15 +16,16 @@ const tombstoneCheck = "deleted"
 // Delete removes the log of a request's room, whatever its secret. If q.ID is set, only the log with that ID is
 // removed. A tombstone stays.
 func (s *Store) Delete(q *roomwire.LogRequest) roomwire.LogAnswer {
-	return s.removeIf(q.Room, func(x summary) bool { return !x.tombstone && (q.ID == 0 || q.ID == x.ID) })
+	return s.remover.removeIf(q.Room, func(x summary) bool { return !x.tombstone && (q.ID == 0 || q.ID == x.ID) })
 }
 
 // AllowReuse lets a room have a log again after DeletePermanently.
 func (s *Store) AllowReuse(room string) roomwire.LogAnswer {
-	return s.removeIf(room, func(x summary) bool { return x.tombstone })
+	return s.remover.removeIf(room, func(x summary) bool { return x.tombstone })
 }
 
-func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAnswer {
+func (rm remover) removeIf(room string, matches func(summary) bool) roomwire.LogAnswer {
+	s := rm.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.answer(s.log(room), room)
@@ -30,7 +34,7 @@ func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAn
 		return a
 	}
 	if x := at.head(); matches(x) {
-		s.removeAndScrub(at)
+		rm.removeAndScrub(at)
 		a = s.answer(nil, room)
 		a.Deleted = true
 	} else if !x.tombstone {
@@ -40,17 +44,19 @@ func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAn
 }
 
 // removeAndScrub deletes a log on request. Its bytes leave the disk as soon as those of an erased entry.
-func (s *Store) removeAndScrub(at *slot) {
+func (rm remover) removeAndScrub(at *slot) {
+	s := rm.store
 	s.storage.journal.Hold()
 	defer s.storage.journal.Release()
 	if !at.head().tombstone {
 		s.storage.erasures.note(&s.storage, at.log == nil || at.log.inBlobs > 0)
 	}
-	s.remove(at)
+	rm.remove(at)
 }
 
 // remove deletes a log. It reads nothing from the disk, even for an offloaded log.
-func (s *Store) remove(at *slot) {
+func (rm remover) remove(at *slot) {
+	s := rm.store
 	room := at.room
 	j := s.storage.journal
 	if l := at.log; l != nil {
@@ -90,7 +96,7 @@ func (s *Store) DeletePermanently(room, user string) (roomwire.LogAnswer, error)
 		return a, nil
 	default: // this frees space, so no limit applies
 		s.storage.journal.Hold()
-		s.removeAndScrub(old)
+		s.remover.removeAndScrub(old)
 		a.Deleted = true
 	}
 	defer s.storage.journal.Release()

@@ -129,7 +129,7 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	if q.Create && l.end > 0 {
 		return ErrExists
 	}
-	if err := l.checkSizes(b.Body, r.MaxEntryBytes); err != nil {
+	if err := checkSizes(l.check != "", b.Body, r.MaxEntryBytes); err != nil {
 		return err
 	}
 	size := len(b.Body) + blockOverhead
@@ -160,9 +160,9 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 }
 
 // checkSizes returns an error if the value of an entry in a batch's body exceeds a limit, unless that is 0.
-func (l *log) checkSizes(body []byte, limit int) error {
+func checkSizes(sealed bool, body []byte, limit int) error {
 	overhead := 1 // the value's form
-	if l.check != "" {
+	if sealed {
 		overhead += roomwire.SealOverhead
 	}
 	for limit > 0 && len(body) > limit {

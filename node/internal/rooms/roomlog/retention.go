@@ -8,6 +8,9 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
+// A retainer applies the rules of retention to the Store's logs.
+type retainer struct{ store *Store }
+
 const retentionSweep = time.Minute // each use of a log also applies its retention
 
 // tooOld reports whether t is more than the log's maxAge and a further extra time ago.
@@ -27,7 +30,8 @@ func (l *log) hasExpired(r destinations.RoomLog) bool {
 
 // retain applies the retention to a room's log, as far as that is possible without reading the disk. at is nil if the
 // room has no log afterwards. trim reports that an offloaded log must be loaded to be trimmed.
-func (s *Store) retain(room string) (at *slot, trim bool) {
+func (rt retainer) retain(room string) (at *slot, trim bool) {
+	s := rt.store
 	at = s.index.find(room)
 	r := s.retention(room)
 	var expired bool
@@ -46,14 +50,15 @@ func (s *Store) retain(room string) (at *slot, trim bool) {
 		s.storage.journal.Hold()
 		defer s.storage.journal.Release()
 		s.storage.erasures.noteDeferred(&s.storage)
-		s.remove(at)
+		s.remover.remove(at)
 		return nil, false
 	}
 	return at, trim
 }
 
 // sweep applies the retention to all logs periodically, and when the disk is full, until ctx ends.
-func (s *Store) sweep(ctx context.Context) {
+func (rt retainer) sweep(ctx context.Context) {
+	s := rt.store
 	for tick := time.Tick(retentionSweep); ; {
 		select {
 		case <-tick:
@@ -64,8 +69,8 @@ func (s *Store) sweep(ctx context.Context) {
 		silent := false
 		for room := range s.rooms("", "") {
 			s.mu.Lock()
-			if _, trim := s.retain(room); trim && !silent {
-				silent = errors.Is(s.trimOffloaded(room, (*log).sparse), ErrUnavailable)
+			if _, trim := rt.retain(room); trim && !silent {
+				silent = errors.Is(rt.trimOffloaded(room, (*log).sparse), ErrUnavailable)
 			}
 			s.mu.Unlock()
 			if ctx.Err() != nil {
@@ -77,13 +82,14 @@ func (s *Store) sweep(ctx context.Context) {
 
 // trimOffloaded trims an offloaded log by changing only its summary, which works on a full disk. If wasteful then
 // holds, the log returns to the journal, and later gets a smaller blob.
-func (s *Store) trimOffloaded(room string, wasteful func(*log) bool) error {
+func (rt retainer) trimOffloaded(room string, wasteful func(*log) bool) error {
+	s := rt.store
 	l, err := s.loader.load(room)
 	if l == nil {
 		return err
 	}
 	defer s.loader.unload(l)
-	if at, _ := s.retain(room); at == nil || !wasteful(l) {
+	if at, _ := rt.retain(room); at == nil || !wasteful(l) {
 		return nil
 	}
 	return s.loader.change(func() error {
@@ -99,7 +105,8 @@ func (s *Store) trimOffloaded(room string, wasteful func(*log) bool) error {
 }
 
 // shedTrimmed discards the blob of a room's log if that has trimmed entries, which no scrub would remove from it.
-func (s *Store) shedTrimmed(room string) error {
+func (rt retainer) shedTrimmed(room string) error {
+	s := rt.store
 	at := s.index.find(room)
 	switch {
 	case at == nil:
@@ -109,7 +116,7 @@ func (s *Store) shedTrimmed(room string) error {
 	case at.log == nil && (at.head().start == 0 || at.head().SnapshotBytes > 0):
 		return nil
 	}
-	return s.trimOffloaded(room, (*log).hasTrimmedInBlob)
+	return rt.trimOffloaded(room, (*log).hasTrimmedInBlob)
 }
 
 func (l *log) hasTrimmedInBlob() bool {

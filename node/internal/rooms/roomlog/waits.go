@@ -26,7 +26,11 @@ func (s *Store) SetFollowers(f Followers) {
 func (s *Store) Await(ctx context.Context, q *roomwire.LogRequest) {
 	s.waits.until(ctx, &s.mu, q.Room, func() bool {
 		l, _, err := s.view(&roomwire.LogRequest{Room: q.Room, Check: q.Check, LogPosition: q.LogPosition})
-		return err != nil || l != nil && l.continuesAfter(q.LogPosition)
+		if err != nil || l == nil {
+			return err != nil
+		}
+		index, _ := l.locate(q.LogPosition)
+		return l.end > index
 	})
 }
 
@@ -62,11 +66,6 @@ func (all *waits) until(ctx context.Context, mu sync.Locker, room string, done f
 		all.leave(room, w)
 	}
 	return true
-}
-
-func (l *log) continuesAfter(p roomwire.LogPosition) bool {
-	index, _ := l.locate(p)
-	return l.end > index
 }
 
 // waits holds those who wait for a change of a log. The room need not have a log yet.
