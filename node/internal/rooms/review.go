@@ -24,10 +24,10 @@ func (s *Service) review() {
 	if c := s.options.Cluster; c == nil || c.mesh.Ready() == nil {
 		s.outages.mark(now)
 	}
-	restricted := s.gate.auth.RestrictsMessaging() // terms then depend on the logins of other members
 	var forbidden []*member
 	for _, members := range s.byRuntime {
 		basis := s.gate.basisOf(members[0].runtime)
+		restricted := s.gate.auth.RestrictsMessaging() // terms then depend on the logins of other members
 		state := &members[0].feed.connection.review
 		if !restricted && basis == state.basis && now.Before(state.idleUntil) {
 			continue
