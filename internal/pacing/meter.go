@@ -18,6 +18,9 @@ const (
 	// shortQueue is the wait up to which the link counts as keeping up. Its budget then has room for spareTime more.
 	shortQueue = 50 * time.Millisecond
 	spareTime  = 900 * time.Millisecond
+	// spareTrips replaces spareTime on a long link, where the budget must grow faster than a session's flight. A frame
+	// that waited for the budget would end the session's slow start.
+	spareTrips = 3
 	// A small budget costs both ends CPU time for each packet, and a busy host would look ever slower. So what a link
 	// moves beyond SlowestRate may wait for efficientQueue, up to efficientBudget.
 	efficientQueue  = 800 * time.Millisecond
@@ -249,7 +252,7 @@ func (m *Meter) resize(now time.Time, echoed mark, queued time.Duration) {
 		span += p.RoundTrip // doubles the budget in each round trip
 	}
 	if !m.recent(now, m.queuedAt) {
-		span += spareTime
+		span += max(spareTime, spareTrips*p.RoundTrip)
 	}
 	efficient := min((rate-SlowestRate)*efficientQueue.Seconds(), efficientBudget)
 	fits := int(min(max(rate*span.Seconds(), efficient), maxGrowth*float64(echoed.ahead), MaxBudget))

@@ -219,8 +219,12 @@ func TestCatchingUpIsAsFastAsOneMessage(t *testing.T) {
 				read := time.Since(began)
 				message := timeReply(t, n, link, slices.Concat(values...))
 				t.Logf("%d bytes, %v: log %v, one message %v, link %v", size, link, read, message, 2*delay+link.Duration(size))
-				if read > message*5/4 {
-					t.Error("the log is over a quarter slower than the message")
+				limit := message * 5 / 4
+				if size > 1_000_000 {
+					limit += 2 * delay // a transfer of seconds meets the pacer's drains, each of which idles a round trip
+				}
+				if read > limit {
+					t.Errorf("the log took over %v", limit)
 				}
 			})
 		}

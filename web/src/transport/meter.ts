@@ -9,6 +9,7 @@ const maxGrowth = 8;
 const targetQueue = 300;
 const shortQueue = 50;
 const spareTime = 900;
+const spareTrips = 3;
 const efficientQueue = 800;
 const efficientBudget = 64 << 10;
 const floorLifetime = 10_000;
@@ -180,7 +181,7 @@ export class Meter {
     const rate = Math.min(ahead / Math.max(now - since, 1), Math.max(sendRate, this.#rate));
     let span = this.roundTrip + targetQueue;
     if (queued <= targetQueue / 2) span += this.roundTrip;
-    if (!this.#recent(now, this.#queuedAt)) span += spareTime;
+    if (!this.#recent(now, this.#queuedAt)) span += Math.max(spareTime, spareTrips * this.roundTrip);
     const efficient = Math.min((rate - slowestRate) * efficientQueue, efficientBudget);
     const fits = Math.min(Math.max(rate * span, efficient), maxGrowth * ahead, maxBudget);
     const proven = Math.max(Math.min(rate, fits / targetQueue), slowestRate);
