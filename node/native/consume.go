@@ -53,7 +53,9 @@ func (cons *consumer) revision() uint64 {
 	return losses.Revision()
 }
 
-func (r *request) startConsumer(c *client, from destinations.Resolution, to address.Address) (cons *consumer, err error) {
+func (r *request) startConsumer(
+	c *client, from destinations.Resolution, to address.Address,
+) (cons *consumer, err error) {
 	if from.Temporary && from.Effect == destinations.Made {
 		if err := r.own(c, from.Destination); err != nil {
 			return nil, err
