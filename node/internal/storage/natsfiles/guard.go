@@ -3,13 +3,14 @@ package natsfiles
 import (
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"sort"
 	"sync"
 	"time"
 )
 
-// guardInterval is for how long a checked file is trusted. NATS keeps a file that it has read in memory for longer.
+// guardInterval is for how long a checked file is trusted. NATS usually keeps a file in memory for longer.
 const guardInterval = 2 * time.Second
 
 // A Guard checks a block file just before a running NATS reads it, because NATS would cut it off at a bad length.
@@ -32,6 +33,12 @@ type guardedStream struct {
 type checkedBlock struct {
 	first uint64 // the sequence of its first message; 0 without one
 	at    time.Time
+	info  os.FileInfo // from before the check; may be nil
+}
+
+// overwritten reports whether the file has changed since the check without growing, as NATS's appends make it.
+func (b checkedBlock) overwritten(now os.FileInfo) bool {
+	return b.info != nil && now != nil && now.Size() == b.info.Size() && !now.ModTime().Equal(b.info.ModTime())
 }
 
 // Check returns the damage in the files that hold a stream's messages from first to last, or nil. It covers at most two
@@ -93,7 +100,8 @@ func (s *guardedStream) firstFrom(i int) uint64 {
 
 func (s *guardedStream) checkUnlessRecent(i int) checkedBlock {
 	number := s.blocks[i]
-	if block := s.checked[number]; time.Since(block.at) < guardInterval {
+	info, _ := os.Stat(s.store.blockPath(number)) // the check handles a file that cannot be read
+	if block := s.checked[number]; time.Since(block.at) < guardInterval && !block.overwritten(info) {
 		return block
 	}
 	d, file, err := s.store.checkRunningBlock(number, i == len(s.blocks)-1)
@@ -104,6 +112,6 @@ func (s *guardedStream) checkUnlessRecent(i int) checkedBlock {
 		s.damage = d
 		return checkedBlock{first: file.first}
 	}
-	s.checked[number] = checkedBlock{file.first, time.Now()}
+	s.checked[number] = checkedBlock{file.first, time.Now(), info}
 	return s.checked[number]
 }
