@@ -39,6 +39,7 @@ race_packages = $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_
 # Also slow there: the tests that move bulk data, and those that walk through a model or through hours of virtual time.
 bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
 long_tests := ^Test(LogModel|MovesLoseNothing|KilledInMidTraffic|ValuesArrive|AFeedGetsANewKeyEach|AMemberWithAnOldKey)
+log_tests := ^Test(StreamModel|CatchingUpIsAsFast|ASlowApplicationStops|PagesInFlight)
 # Seeded runs in virtual time, which only compute.
 simulations := ./scenarios/world ./runtime/session
 # A static binary with the demo page inside.
@@ -221,7 +222,7 @@ check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy web/node_modules/.packa
 race: build ## run the short Go tests with the race detector; SHORT=1 leaves out the slowest
 	@.ci/needs compiler
 	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m -exec 'env CGO_ENABLED=0' \
-	  $(if $(SHORT),-skip '$(bulk_tests)|$(long_tests)') $(race_packages)
+	  $(if $(SHORT),-skip '$(bulk_tests)|$(long_tests)|$(log_tests)') $(race_packages)
 
 $(STATICCHECK):
 	GOBIN="$(CURDIR)/bin" go install honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK:bin/staticcheck-%=%)
