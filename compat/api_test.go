@@ -126,10 +126,12 @@ func testTypeScriptAPI(t *testing.T, release, current testbed.Build) {
 		`type LeaveReason = `, `type LeaveReason = ` + typeOf("LeaveReason | "),
 		`readonly code: "`, `readonly code: ` + typeOf(`Warning["code"] | "`),
 		`readonly cause: "refused"`, `readonly cause: "large-packets" | "refused"`,
-		`readonly type: "current";`, `readonly type: "current" | "erased";`,
 		// Adapters get their runtimes and rooms from the current package.
 		`"../runtime.ts"`, `"` + now + `/runtime.ts"`, `"../../runtime.ts"`, `"` + now + `/runtime.ts"`,
 		`"../../index.ts"`, `"` + now + `/index.ts"`}
+	if release.Name <= fifth {
+		edits = append(edits, `readonly type: "current";`, `readonly type: "current" | "erased";`)
+	}
 	if release.Name < third {
 		edits = append(edits, `interface ProviderEvents {`,
 			`interface ProviderEvents { unsyncedChanges: { readonly number: number };`,
