@@ -1,4 +1,3 @@
-// Package memorytest offers a real node more clients than its container can hold.
 package memorytest
 
 import (
