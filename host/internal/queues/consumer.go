@@ -249,11 +249,12 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 
 // awaitReturn returns a delivery, and waits until the node has taken it back. Its receipt would otherwise accept it.
 func (c *Consumer) awaitReturn(request *message.DestinationRequest) {
-	for trying := true; trying; trying = layer.Sleep(c.ctx, c.client.port, retryDelay) {
-		if _, err := c.client.Ask(c.ctx, request, nil); err == nil {
-			return
-		}
+	ask := func() error {
+		_, err := c.client.Ask(c.ctx, request, nil)
+		return err
 	}
+	pause := func(*layer.Error, int) time.Duration { return retryDelay }
+	_ = layer.Retry(c.ctx, c.client.port, ask, pause) // fails only if the consumer has ended
 }
 
 // begin reports whether a handler may start, and if so records the delivery as running.
