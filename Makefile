@@ -25,7 +25,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 linux/arm darwin/amd64 darwin/arm64 windows
 
 sources = $(shell find $(1) \( -name node_modules -o -name dist -o -name testdata \) -prune -o -type f \( $(2) \) -print 2>/dev/null)
 go_sources := $(call sources,cmd host identity internal node p2p runtime stubs web,-name '*.go') go.mod go.sum web/package.json
-module_sources := $(call sources,runtime wasm,-name '*.go') go.mod
+module_sources := $(call sources,runtime wasm internal/congestion,-name '*.go') go.mod
 web_sources := $(call sources,web,-name '*.ts' -o -name '*.mjs' -o -name '*.js' -o -name '*.css' -o -name '*.html' -o -name '*.json') index.html
 # The npm package contains the manual.
 manual_sources := $(call sources,docs,-name '*') $(wildcard *.md */README.md examples/*/README.md)

@@ -26,6 +26,7 @@ const module = "github.com/hyroute/hyroute"
 
 // machine are the packages that decide: no I/O, no clock, and compiled into the module.
 var machine = []string{
+	"internal/congestion",
 	"runtime/agenda", "runtime/ledger", "runtime/names", "runtime/order", "runtime/pool", "runtime/random", "runtime/snapshot",
 	"runtime/address", "runtime/jsontext", "runtime/message", "runtime/frame", "runtime/policy", "runtime/resolver", "runtime/session", "runtime/engine", "runtime/wire",
 }

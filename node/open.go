@@ -118,6 +118,7 @@ type openBody struct {
 	Heartbeat bool   `json:"heartbeat"`
 	Announce  bool   `json:"announce"`
 	Marks     bool   `json:"marks"`
+	Echoes    bool   `json:"echoes"`
 	Recheck   bool   `json:"recheck"`
 	Prekey    string `json:"prekey"`
 	OrOpen    bool   `json:"orOpen"` // a re-open counts as an open if its session is gone
@@ -192,6 +193,9 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 		return refused
 	}
 	sc.verified = nil
+	if body.Echoes && c.usesFrames {
+		c.out.pace((*pacer).useEchoes)
+	}
 	c.leaveAcceptQueue()
 	c.node.registry.Review(runtime, login) // entries from an earlier login may not be allowed for this one
 	return nil

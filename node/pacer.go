@@ -8,28 +8,25 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/congestion"
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/internal/fairqueue"
 )
 
-// A pacer keeps the bytes in flight to one client within its link's budget, and decides which held message goes next
-// (docs/internals/protocol.md, Slow links). Its marks are WebSocket pings, which every client answers. The lock of its
-// sendBuffer guards it.
+// A pacer keeps the bytes in flight to one client within its link's limit, and decides which held message goes next
+// (docs/internals/flow-control.md). The lock of its sendBuffer guards it. The zero value is ready to use.
 type pacer struct {
 	meter     pacing.Meter
 	held      fairqueue.Queue[flow, outgoing]
-	heldFeeds int // how many feeds have packets in held
 	repeats   repeatFilter
-	now       time.Time // as of the latest call of admit or advance
-	overdraft int       // see maxOverdraft
+	overdraft int  // bytes beyond the limit since the last echo
+	echoes    bool // the client answers ECHO envelopes. compat(0.6.0): others get pings, which a gateway may answer
 	disabled  bool
 
 	wantsMark   bool  // a mark is due whatever the meter says
 	announces   bool  // the client asked for a sizeNotice before each message that takes long
 	probeOffset int64 // the bytes that were sent before the client's latest probe came
 }
-
-func newPacer() pacer { return pacer{meter: pacing.NewMeter()} }
 
 // heldOverhead estimates the memory of a held message beyond its payload.
 const heldOverhead = 160
@@ -43,30 +40,21 @@ func (p *pacer) active() bool  { return p.meter.Enforced() && !p.disabled }
 func (p *pacer) hasRoom() bool { return !p.active() || !p.meter.Full() }
 func (p *pacer) holding() bool { return p.held.Len() > 0 }
 
-func (p *pacer) advance() {
-	p.now = time.Now()
-	p.meter.Advance(p.now)
-}
-
-// admit reports whether a new message may go at once.
+// admit reports whether a new message may go at once. A small one of a quiet sender would otherwise wait for up to a
+// round trip, and an acknowledgement would slow the other direction.
 func (p *pacer) admit(o *outgoing) bool {
 	if !p.active() {
 		return true
 	}
-	p.advance()
 	if !p.holding() && p.hasRoom() {
 		return true
 	}
-	if p.held.Has(o.flow) || p.overdraft+len(o.data) > maxOverdraft {
+	if p.held.Has(o.flow) || p.overdraft+len(o.data) > congestion.SmallMessage {
 		return false
 	}
 	p.overdraft += len(o.data)
 	return true
 }
-
-// maxOverdraft is how many bytes of quiet flows may exceed the budget between two echoes. They would otherwise wait for
-// up to a round trip, and acknowledgements among them would slow the other direction.
-const maxOverdraft = 1 << 10
 
 // hold keeps a copy of a message.
 func (p *pacer) hold(o *outgoing) {
@@ -74,39 +62,18 @@ func (p *pacer) hold(o *outgoing) {
 	if o.isFrame {
 		held.span = p.repeats.hold(o.flow.peer, o.data)
 	}
-	cost := len(o.data)
-	if o.flow.feed != 0 {
-		if !p.held.Has(o.flow) {
-			p.heldFeeds++
-		}
-		cost *= p.heldFeeds // all feeds together get the share of one peer, whose lanes have one as well
-	}
-	p.held.Push(o.flow, cost, held)
-	if held.span != nil && len(o.data) <= maxSmallFrame {
+	p.held.Push(o.flow, len(o.data), held)
+	if held.span != nil && len(o.data) <= congestion.SmallMessage {
 		p.held.Hurry(o.flow)
 	}
 }
 
-// maxSmallFrame is the size up to which a frame with chunks counts as a small message that somebody waits for.
-const maxSmallFrame = 600
-
-// minSurplus is the least backlog of a sender that counts as too long. Two small frames keep a slow link busy.
-const minSurplus = 2 << 10
-
 // isSurplus reports whether a frame would wait long behind the same sender's frames. Those keep their order, so all
 // lanes of that sender wait, and it must be told to send less.
 func (p *pacer) isSurplus(o *outgoing) bool {
-	large := o.isFrame && len(o.data) > maxSmallFrame
-	return large && p.meter.Congested(p.now) && p.held.Backlog(o.flow) > max(p.meter.Progress().Rate/4, minSurplus)
-}
-
-// next removes and returns the held message whose turn it is.
-func (p *pacer) next() outgoing {
-	o := p.held.Pop()
-	if o.flow.feed != 0 && !p.held.Has(o.flow) {
-		p.heldFeeds--
-	}
-	return o
+	large := o.isFrame && len(o.data) > congestion.SmallMessage
+	limit := p.meter.Progress().Limit
+	return large && limit < congestion.Default.First && p.held.Backlog(o.flow) > max(limit/4, congestion.Default.Least)
 }
 
 // sent counts the records of a message.
@@ -114,7 +81,7 @@ func (p *pacer) sent(o *outgoing, size int) {
 	if !p.active() {
 		return
 	}
-	p.meter.Sent(size)
+	p.meter.Sent(time.Now(), size)
 	span := o.span
 	if span == nil && o.isFrame && p.takesLong(len(o.data)) {
 		span = p.repeats.hold(o.flow.peer, o.data)
@@ -128,34 +95,48 @@ func (p *pacer) isRepeat(from *route, f []byte) bool {
 }
 
 // growth returns by how much the send buffer's limits may grow.
-func (p *pacer) growth() int { return max(p.meter.Progress().Budget-pacing.FirstBudget, 0) }
+func (p *pacer) growth() int { return max(p.meter.Progress().Limit-congestion.Default.First, 0) }
 
 // start asks for the first mark, whose echo times the round trip and turns pacing on.
 func (p *pacer) start() { p.wantsMark = true }
 
-func (p *pacer) markDue() bool { return !p.disabled && (p.wantsMark || p.meter.MarkDue(p.now)) }
-
-// mark returns the payload of the next ping.
-func (p *pacer) mark() []byte {
-	p.wantsMark = false
-	return binary.BigEndian.AppendUint64(nil, p.meter.Mark(time.Now()))
+// useEchoes makes the marks envelopes, which only the client itself can answer.
+func (p *pacer) useEchoes() {
+	p.echoes = true
+	p.meter.Enforce()
 }
 
-// echoed handles the payload of a pong.
+func (p *pacer) markDue() bool { return !p.disabled && (p.wantsMark || p.meter.MarkDue()) }
+
+// mark returns the next mark.
+func (p *pacer) mark() (kind websocket.MessageType, payload []byte) {
+	p.wantsMark = false
+	envelope := binary.BigEndian.AppendUint64([]byte{pacing.EchoKind}, p.meter.Mark(time.Now()))
+	if p.echoes {
+		return websocket.MessageBinary, envelope
+	}
+	return messagePing, envelope[1:]
+}
+
+// echoed handles the payload of a pong or of an ECHO envelope.
 func (p *pacer) echoed(payload []byte) {
 	if len(payload) != pacing.PingSize || p.disabled {
 		return
 	}
-	p.now = time.Now()
 	p.overdraft = 0
-	p.meter.Echoed(p.now, binary.BigEndian.Uint64(payload))
+	p.meter.Echoed(time.Now(), binary.BigEndian.Uint64(payload))
 	p.repeats.arrived(p.meter.Arrived())
 }
 
-// maxEchoWait exceeds what the slowest link needs for its budget and the largest frame.
-const maxEchoWait = 12 * time.Second
+// heard records that bytes have come from the client.
+func (p *pacer) heard() {
+	if p.meter.AwaitsEcho() {
+		p.meter.Heard(time.Now())
+	}
+}
 
-func (p *pacer) stalled() bool { return p.meter.Waited(p.now) > maxEchoWait }
+// marked records that the client has sent a mark.
+func (p *pacer) marked() { p.wantsMark = p.meter.Unwatched(time.Now()) }
 
 // uploading records that the client's uplink is moving a backlog.
 func (p *pacer) uploading() { p.meter.Moved(time.Now()) }
@@ -169,7 +150,6 @@ func (p *pacer) progress() pacing.Progress {
 
 // probed records that the client doubts its socket.
 func (p *pacer) probed() {
-	p.advance()
 	p.probeOffset = p.meter.Offset()
 	p.wantsMark = p.meter.Unmarked()
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Progress describes the latest socket of a runtime, at this node or another. It stays valid after a disconnect, for as
-// long as the runtime can resume its session. The rate and the budget are those towards the runtime.
+// long as the runtime can resume its session. The rate and the limit are those towards the runtime.
 func (n *Node) Progress(runtime address.Address) pacing.Progress {
 	r, _, _ := n.routes.locate(runtime)
 	if r == nil {
@@ -111,6 +111,7 @@ func (p *socketProgress) echo(envelope []byte) error {
 	_, err := pacing.ReadMark(envelope)
 	if err == nil {
 		p.client.socket.checkQueued(p.client.out.urgent(websocket.MessageBinary, envelope))
+		p.update((*pacer).marked)
 	}
 	return err
 }
@@ -118,6 +119,9 @@ func (p *socketProgress) echo(envelope []byte) error {
 // read notes that bytes have arrived. During a long upload it sends heartbeats, because the client's probe waits behind
 // that upload.
 func (p *socketProgress) read(size int) {
+	if size > maxFreeFrame { // an echo does not wait behind acknowledgements and probes
+		p.client.out.pace((*pacer).heard)
+	}
 	after := p.unanswered.Add(int64(size))
 	before := after - int64(size)
 	if before/uploadStep == after/uploadStep {
@@ -151,10 +155,7 @@ func (p *socketProgress) wrote() {
 // pongs are lost or far behind, and to hold messages back for them would stall a link that may be free.
 func (p *socketProgress) review(heard bool) {
 	var stalled bool
-	p.update(func(pacer *pacer) {
-		pacer.advance()
-		stalled = pacer.stalled()
-	})
+	p.update(func(pacer *pacer) { stalled = pacer.meter.Stalled(time.Now()) })
 	if heard && stalled {
 		p.client.out.releaseAll()
 	}

@@ -19,16 +19,17 @@ func remoteGauge(measured bool) *pacing.Gauge {
 
 // A progressRecord carries the progress of one socket to other nodes. It has durations, because their clocks may differ.
 type progressRecord struct {
-	Stamp                      uint64
-	Still, RoundTrip, ValidFor time.Duration
-	Rate, Budget               int64
+	Stamp            uint64
+	Still, RoundTrip time.Duration
+	ValidFor         time.Duration // compat(0.6.0): such a node forgets Rate and Limit afterwards
+	Rate, Limit      int64
 }
 
 // shareProgress sends the measurements of the local socket with this stamp to the other nodes.
 func shareProgress(m *mesh.Mesh, stamp uint64, p pacing.Progress) {
 	fields := progressRecord{
 		Stamp: stamp, Still: min(time.Since(p.MovedAt), time.Hour), RoundTrip: p.RoundTrip,
-		ValidFor: max(time.Until(p.ValidUntil), 0), Rate: int64(p.Rate), Budget: int64(p.Budget),
+		ValidFor: time.Hour, Rate: int64(p.Rate), Limit: int64(p.Limit),
 	}
 	record, _ := binary.Append(nil, binary.BigEndian, fields) // the type has a fixed size
 	m.Broadcast(mesh.SocketProgress, record)
@@ -39,7 +40,6 @@ func readProgress(record []byte) (stamp uint64, p pacing.Progress, err error) {
 	_, err = binary.Decode(record, binary.BigEndian, &fields)
 	now := time.Now()
 	return fields.Stamp, pacing.Progress{
-		MovedAt: now.Add(-fields.Still), RoundTrip: fields.RoundTrip, Rate: int(fields.Rate), Budget: int(fields.Budget),
-		ValidUntil: now.Add(fields.ValidFor + pacing.ShareInterval), // a renewal may be that late
+		MovedAt: now.Add(-fields.Still), RoundTrip: fields.RoundTrip, Rate: int(fields.Rate), Limit: int(fields.Limit),
 	}, err
 }

@@ -23,7 +23,7 @@ type sendBuffer struct {
 
 	mu                sync.Mutex
 	frameLimit, limit int
-	grows             bool    // the limits are raised by the link's budget
+	grows             bool    // the limits are raised by the link's limit
 	extra             int     // by how much
 	essential         bool    // the buffer is charged to the budget even beyond the limit
 	waiting           *buffer // the queued records
@@ -48,9 +48,7 @@ const (
 const serviceQueueFactor = 8 // all clients share the send buffer to the node's own runtime
 
 func newSendBuffer(l *Limits, memory *budget.Budget, writer func()) *sendBuffer {
-	b := &sendBuffer{writer: writer, budget: memory, frameLimit: l.FrameQueue, limit: l.Queue, grows: l.growFrameQueue}
-	b.pacer = newPacer()
-	return b
+	return &sendBuffer{writer: writer, budget: memory, frameLimit: l.FrameQueue, limit: l.Queue, grows: l.growFrameQueue}
 }
 
 func (b *sendBuffer) wrote(bytes int) { b.size.Add(-int64(bytes)) }
@@ -162,7 +160,6 @@ func (b *sendBuffer) add(o *outgoing, limit int) queueResult {
 		result = surplus
 	}
 	b.pacer.hold(o)
-	b.appendMarks() // if the budget has just expired, no echo may be on its way
 	return result
 }
 
@@ -196,7 +193,7 @@ func (b *sendBuffer) release(more func() bool) {
 }
 
 func (b *sendBuffer) takeHeld() outgoing {
-	o := b.pacer.next()
+	o := b.pacer.held.Pop()
 	b.size.Add(-int64(heldCost(&o)))
 	b.budget.Release(budget.Buffers, heldCost(&o))
 	return o
@@ -216,13 +213,14 @@ func (b *sendBuffer) write(o *outgoing, force bool) queueResult {
 }
 
 // markRoom is the size of a mark's record, for which each message leaves room.
-const markRoom = recordHead + pacing.PingSize
+const markRoom = recordHead + 1 + pacing.PingSize
 
-// appendMarks appends the pings that the pacer asks for. mu is held.
+// appendMarks appends the marks that the pacer asks for. mu is held.
 func (b *sendBuffer) appendMarks() {
 	for b.pacer.markDue() {
 		b.reserve(markRoom, true)
-		b.setRecords(appendRecord(b.waiting.bytes, messagePing, b.pacer.mark()))
+		kind, payload := b.pacer.mark()
+		b.setRecords(appendRecord(b.waiting.bytes, kind, payload))
 	}
 }
 

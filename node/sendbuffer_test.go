@@ -136,7 +136,7 @@ func TestASenderIsToldOfFramesThatWaitForASlowLink(t *testing.T) {
 func TestManyFeedsGetTheShareOfOnePeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, peer := newPacedBuffer(t, Limits{}), &route{}
-		q.text(make([]byte, pacing.FirstBudget))
+		q.text(make([]byte, pacing.Unmeasured.Limit))
 		for range 20 {
 			for feed := range uint64(10) {
 				q.feed(feed+1, bytes.Repeat([]byte{4}, 2000))

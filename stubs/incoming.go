@@ -24,6 +24,10 @@ func (l *link) binary(b []byte) {
 		l.marked(b)
 		return
 	}
+	if len(b) > 0 && b[0] == pacing.EchoKind {
+		l.queue.answer(b[1:])
+		return
+	}
 	e, err := frame.ReadEnvelopeUpTo(l.maxHandle(), b)
 	if err != nil {
 		l.complain(err.Error())

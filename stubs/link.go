@@ -83,7 +83,7 @@ func (l *link) run(ctx context.Context) Changed {
 	defer close(l.ended)
 	l.ctx = ctx
 	l.node.encryption.Lock()
-	prekey := l.node.encryption.Connect(relayOutput{l}, l.socket.prekeys)
+	prekey := l.node.encryption.Connect(relayOutput{l}, l.socket.node.Prekeys)
 	l.node.encryption.Unlock()
 	var err error
 	if l.proof, err = l.node.proof(l.socket, l.loginToken, prekey); err != nil {
@@ -102,7 +102,7 @@ func (l *link) run(ctx context.Context) Changed {
 	stopWatching := l.watch()
 	l.node.mu.Lock()
 	token := l.node.token
-	sameRun := l.node.tokenRun == l.socket.run
+	sameRun := l.node.tokenRun == l.socket.node.Run
 	l.node.mu.Unlock()
 	if token == "" {
 		err = l.open()
@@ -201,7 +201,7 @@ func (l *link) reopen(token string, sameRun bool) error {
 		return err
 	}
 	l.reopenedAt = time.Now()
-	if l.socket.run == "" {
+	if l.socket.node.Run == "" {
 		return l.awaitReopened()
 	}
 	l.openSent(sameRun)
@@ -253,7 +253,7 @@ func (l *link) resumed(body []byte) {
 
 // startMeter starts measuring the uplink, if the node takes part and that has not begun.
 func (l *link) startMeter() {
-	if l.socket.marks && l.socket.echoes.Load() == nil {
+	if l.socket.node.Marks && l.socket.echoes.Load() == nil {
 		l.queue.startMeter()
 		l.socket.echoes.Store(l.queue)
 	}
@@ -304,7 +304,8 @@ func (l *link) read() error {
 		if err != nil {
 			return err
 		}
-		if !l.socket.marks && len(*buffer) >= backlogMessage {
+		l.queue.heard()
+		if !l.socket.node.Marks && len(*buffer) >= backlogMessage {
 			l.sawBacklog()
 		}
 		if kind == websocket.MessageBinary {
@@ -357,7 +358,7 @@ func (l *link) openAnswered(body []byte) {
 	servers, _ := readServers(body)
 	l.node.mu.Lock()
 	l.node.token = taken.RuntimeToken
-	l.node.tokenRun = l.socket.run
+	l.node.tokenRun = l.socket.node.Run
 	l.node.mu.Unlock()
 	l.loggedIn(body)
 	if !l.isLive.Load() {

@@ -342,7 +342,8 @@ func (n *Node) proof(s *Socket, token, prekey string) ([]byte, error) {
 		Heartbeat bool   `json:"heartbeat,omitempty"`
 		Prekey    string `json:"prekey,omitempty"`
 		Marks     bool   `json:"marks,omitempty"`
+		Echoes    bool   `json:"echoes,omitempty"`
 		Recheck   bool   `json:"recheck,omitempty"`
 		OrOpen    bool   `json:"orOpen,omitempty"`
-	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey, s.marks, s.recheck, s.run != ""})
+	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey, s.node.Marks, s.node.Marks, s.node.Recheck, s.node.Run != ""})
 }

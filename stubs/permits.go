@@ -39,7 +39,7 @@ func (n *Node) UnwatchPeer(peer address.Address) {
 
 func (n *Node) sendWatch(kind message.Type, body watchBody) bool {
 	l := n.current()
-	if l == nil || !l.socket.permits {
+	if l == nil || !l.socket.node.Permits {
 		return false
 	}
 	text, _ := json.Marshal(body) // cannot fail: the body has only strings

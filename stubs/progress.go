@@ -4,15 +4,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/coder/websocket"
-
 	"github.com/hyroute/hyroute/internal/pacing"
 )
 
 // backlogMessage is the size from which a message counts as part of a backlog, if the node is too old to say so.
 const backlogMessage = 4 << 10
 
-// Progress returns what is known of the current connection. The rate and the budget are those of the uplink.
+// Progress returns what is known of the current connection. The rate and the limit are those of the uplink.
 func (n *Node) Progress() pacing.Progress {
 	l := n.current()
 	if l == nil {
@@ -47,6 +45,6 @@ func (s *Socket) pinged(_ context.Context, payload []byte) (pong bool) {
 	if q == nil || len(payload) != pacing.PingSize {
 		return true
 	}
-	_ = q.put(websocket.MessageBinary, []byte{pacing.EchoKind}, payload) // a later echo also confirms this mark
+	q.answer(payload)
 	return false
 }

@@ -27,7 +27,7 @@ type item struct {
 }
 
 // queue is the send queue of one socket, drained by one writer goroutine. It is blocked while it is long, or while the
-// bytes in flight fill the meter's budget. It reports Blocked and Writable under its lock, because a Writable that
+// bytes in flight fill the meter's limit. It reports Blocked and Writable under its lock, because a Writable that
 // overtook the preceding Blocked would leave the sender waiting forever.
 type queue struct {
 	sink func(Event)
@@ -36,7 +36,7 @@ type queue struct {
 	wake    sync.Cond
 	items   []item
 	bytes   int // size of items, plus the unwritten part of the writer's batch
-	marks   Marks
+	levels  Marks
 	meter   pacing.Meter
 	blocked bool    // Blocked was reported, and Writable not yet
 	closing bool    // the writer exits once the queue is empty
@@ -47,7 +47,7 @@ type queue struct {
 }
 
 func newQueue(sink func(Event)) *queue {
-	q := &queue{sink: sink, meter: pacing.NewMeter()}
+	q := &queue{sink: sink}
 	q.wake.L = &q.mu
 	return q
 }
@@ -85,12 +85,11 @@ func (q *queue) put(kind websocket.MessageType, pieces ...[]byte) error {
 	q.lastPut = time.Now()
 	if written {
 		buffers.Put(data)
-		q.marks.Moved(q.lastPut, size)
+		q.levels.Moved(q.lastPut, size)
 	} else {
 		q.add(kind, data)
 	}
-	q.meter.Advance(q.lastPut)
-	q.meter.Sent(size)
+	q.meter.Sent(q.lastPut, size)
 	q.regulate(q.lastPut)
 	return nil
 }
@@ -104,14 +103,14 @@ func (q *queue) add(kind websocket.MessageType, data *[]byte) {
 
 // regulate sends the marks that are due, and reports Blocked or Writable. The caller holds q.mu.
 func (q *queue) regulate(now time.Time) {
-	for q.meter.MarkDue(now) {
+	if q.meter.MarkDue() {
 		q.mark(now)
 	}
 	switch {
-	case !q.blocked && (q.meter.Full() || q.bytes > q.marks.High(now)):
+	case !q.blocked && (q.meter.Full() || q.bytes > q.levels.High(now)):
 		q.blocked = true
 		q.sink(Blocked{})
-	case q.blocked && !q.meter.Full() && q.bytes <= q.marks.Low(now):
+	case q.blocked && !q.meter.Full() && q.bytes <= q.levels.Low(now):
 		q.blocked = false
 		q.sink(Writable{})
 	}
@@ -142,10 +141,27 @@ func (q *queue) echoed(id uint64) {
 	q.regulate(now)
 }
 
+// answer echoes a mark of the node.
+func (q *queue) answer(payload []byte) {
+	err := q.put(websocket.MessageBinary, []byte{pacing.EchoKind}, payload)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err == nil && q.meter.Unwatched(time.Now()) { // after an error, a later echo also confirms this mark
+		q.mark(time.Now())
+	}
+}
+
+func (q *queue) heard() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.meter.AwaitsEcho() {
+		q.meter.Heard(time.Now())
+	}
+}
+
 func (q *queue) progress() pacing.Progress {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.meter.Advance(time.Now())
 	return q.meter.Progress()
 }
 
@@ -247,7 +263,7 @@ func (q *queue) wrote(n int) {
 	}
 	now := time.Now()
 	q.bytes -= n
-	q.marks.Moved(now, n)
+	q.levels.Moved(now, n)
 	if q.blocked {
 		q.regulate(now)
 	}

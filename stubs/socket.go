@@ -41,12 +41,8 @@ type Socket struct {
 	nonce   string
 	domain  string
 	url     string
-	silence time.Duration     // heartbeat timeout of a cluster's node; 0 for a single node
-	prekeys bool              // the node distributes prekeys
-	permits bool              // the node answers WatchPeer
-	recheck bool              // the node offers notices of lost state
-	marks   bool              // the node echoes marks, and answers while a long upload arrives
-	run     string            // identifies the node's process; empty up to 0.5.0
+	silence time.Duration // heartbeat timeout of a cluster's node; 0 for a single node
+	node    nodeFeatures
 	entries *handshakeEntries // a pointer, so that Socket stays comparable
 
 	echoes atomic.Pointer[queue] // takes the answers to the node's marks; nil until the socket is live
@@ -108,13 +104,9 @@ func (s *Socket) handshake(ctx context.Context) error {
 		return err
 	}
 	var body struct {
+		nodeFeatures
 		Nonce, Domain string
-		Run           string
 		Silence       uint32
-		Prekeys       bool
-		Permits       bool
-		Recheck       bool
-		Marks         bool
 		Entries       json.RawMessage
 	}
 	if m.Type != message.Handshake || json.Unmarshal(m.Body, &body) != nil {
@@ -125,11 +117,7 @@ func (s *Socket) handshake(ctx context.Context) error {
 	}
 	s.nonce = body.Nonce
 	s.domain = body.Domain
-	s.prekeys = body.Prekeys
-	s.permits = body.Permits
-	s.recheck = body.Recheck
-	s.marks = body.Marks
-	s.run = body.Run
+	s.node = body.nodeFeatures
 	s.entries = newHandshakeEntries(body.Entries)
 	s.silence = time.Duration(body.Silence) * time.Millisecond
 	return nil

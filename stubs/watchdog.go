@@ -79,7 +79,7 @@ const notReading = math.MaxInt64
 
 // newWatchdog returns the watchdog for s. delay is the probe delay that the previous socket's watchdog measured.
 func newWatchdog(s *Socket, delay time.Duration) *watchdog {
-	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay, showsUploads: s.marks}
+	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay, showsUploads: s.node.Marks}
 	d.roundTrip = func() time.Duration { return 0 }
 	d.unread = func() bool { return nonblocking.Pending(s.wire.Conn) }
 	d.sends = make(chan struct{}, 1)

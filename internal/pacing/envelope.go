@@ -9,11 +9,11 @@ import (
 // markKind is the first byte of a MARK envelope, in both directions.
 const markKind = 0x05
 
-// EchoKind is the first byte of an ECHO envelope, which a client may send in place of a pong with the same payload.
+// EchoKind is the first byte of an ECHO envelope, which is a mark of the node, or a client's answer to any such mark.
 const EchoKind = 0x06
 
-// PingSize is the size of the payload of the node's marks, which are pings. The WebSocket library's own pings have a
-// decimal counter, which stays shorter.
+// PingSize is the size of the payload of the node's marks. The WebSocket library's own pings have a decimal counter,
+// which stays shorter.
 const PingSize = 8
 
 // LongestMessage is the size of the largest message that a paced socket carries in one piece. A session frame fits.

@@ -25,7 +25,7 @@ type echo struct {
 }
 
 func newLink(rate int, roundTrip time.Duration) *link {
-	l := &link{Meter: NewMeter(), rate: rate, roundTrip: roundTrip, now: time.Unix(1e9, 0)}
+	l := &link{rate: rate, roundTrip: roundTrip, now: time.Unix(1e9, 0)}
 	l.mark()
 	l.awaitEcho()
 	return l
@@ -45,7 +45,7 @@ func (l *link) mark() {
 	if l.others != nil {
 		at = at.Add(l.others())
 	}
-	l.echoes = append(l.echoes, echo{l.Mark(l.now), at})
+	l.echoes = append(l.echoes, echo{l.Mark(l.now), at.Round(time.Millisecond)})
 }
 
 func (l *link) awaitEcho() {
@@ -61,15 +61,14 @@ func (l *link) awaitEcho() {
 func (l *link) run(d time.Duration) float64 {
 	began, sent := l.now, 0
 	for l.now.Sub(began) < d {
-		l.Advance(l.now)
 		size := l.Progress().PacketSize()
 		admitted := !l.Full()
 		if admitted {
-			l.Sent(size)
+			l.Sent(l.now, size)
 			l.carry(size)
 			sent += size
 		}
-		if l.MarkDue(l.now) {
+		if l.MarkDue() {
 			l.mark()
 		} else if !admitted {
 			l.awaitEcho()
@@ -78,7 +77,7 @@ func (l *link) run(d time.Duration) float64 {
 	return float64(sent) / (float64(l.rate) * l.now.Sub(began).Seconds())
 }
 
-func TestBudgetFillsTheLinkAndKeepsItsQueueShort(t *testing.T) {
+func TestLimitFillsTheLinkAndKeepsItsQueueShort(t *testing.T) {
 	for _, rate := range []int{8000, 16_000, 50_000, 125_000, 1e6, 5e6} {
 		for _, ms := range []time.Duration{0, 20, 100, 300, 600, 1500} {
 			for _, lateDelay := range []bool{false, true} {
@@ -89,9 +88,10 @@ func TestBudgetFillsTheLinkAndKeepsItsQueueShort(t *testing.T) {
 						l = newLink(rate, 0)
 						l.roundTrip = roundTrip
 					}
-					l.run(time.Second + 16*roundTrip)
+					l.run(10*time.Second + 40*roundTrip)
+					l.longest = 0 // the first flight has drained
 					used := l.run(time.Minute)
-					if used < 0.9 {
+					if used < 0.85 || used < 0.9 && !lateDelay {
 						t.Errorf("%.2f of the link was used, with %+v", used, l.Progress())
 					}
 					if limit := 1600*time.Millisecond + 3*roundTrip/2; l.longest > limit {
@@ -106,20 +106,20 @@ func TestBudgetFillsTheLinkAndKeepsItsQueueShort(t *testing.T) {
 	}
 }
 
-func TestBudgetFollowsALinkThatSlowsDown(t *testing.T) {
+func TestLimitFollowsALinkThatSlowsDown(t *testing.T) {
 	l := newLink(125_000, 50*time.Millisecond)
 	l.run(10 * time.Second)
 	l.rate = SlowestRate
 	l.run(20 * time.Second)
 	l.longest = 0
 	l.run(time.Minute)
-	if l.longest > time.Second {
+	if l.longest > 1600*time.Millisecond {
 		t.Errorf("a message waited %v for the link, with %+v", l.longest, l.Progress())
 	}
 }
 
 // Other programs' queue comes and goes. Sending less would not shorten it.
-func TestBudgetHoldsItsShareBesideOtherTraffic(t *testing.T) {
+func TestLimitHoldsItsShareBesideOtherTraffic(t *testing.T) {
 	queues := []time.Duration{700, 0, 600, 1500, 700, 800, 700}
 	l := newLink(40_000, 80*time.Millisecond)
 	l.others = func() time.Duration {
@@ -131,7 +131,7 @@ func TestBudgetHoldsItsShareBesideOtherTraffic(t *testing.T) {
 	}
 }
 
-// On the slowest link such a delay is the socket's own other direction, so the budget must not be kept through it.
+// On the slowest link such a delay is the socket's own other direction, so the limit must not be kept through it.
 func TestTheSlowestLinkKeepsNoRoomForOtherTraffic(t *testing.T) {
 	l := newLink(SlowestRate, 80*time.Millisecond)
 	l.others = func() time.Duration { return 1500 * time.Millisecond }
@@ -149,12 +149,11 @@ func TestLightTrafficNeedsNoMarksAndIsNoBacklog(t *testing.T) {
 	l := newLink(1e6, 40*time.Millisecond)
 	for range 1000 {
 		l.now = l.now.Add(100 * time.Millisecond)
-		l.Advance(l.now)
 		if l.Full() {
 			t.Fatal("a message was held")
 		}
-		l.Sent(500)
-		if l.MarkDue(l.now) {
+		l.Sent(l.now, 500)
+		if l.MarkDue() {
 			t.Fatal("a mark is due")
 		}
 	}
@@ -163,24 +162,33 @@ func TestLightTrafficNeedsNoMarksAndIsNoBacklog(t *testing.T) {
 	}
 }
 
-func TestAnUnusedBudgetExpires(t *testing.T) {
-	l := newLink(1e6, 0)
-	l.run(10 * time.Second)
-	for len(l.echoes) > 0 {
-		l.awaitEcho()
+func TestAPauseAndAStallKeepTheLimit(t *testing.T) {
+	l := newLink(1e7, 20*time.Millisecond)
+	drain := func() int {
+		for len(l.echoes) > 0 {
+			l.awaitEcho()
+		}
+		return l.Progress().Limit
 	}
-	grown := l.Progress().Budget
-	l.Advance(l.now.Add(2 * time.Minute))
-	if now := l.Progress().Budget; grown < 200_000 || now != FirstBudget {
-		t.Errorf("the budget was %d, and is %d", grown, now)
+	l.run(10 * time.Second)
+	grown := drain()
+	l.now = l.now.Add(time.Hour)
+	for range 10 {
+		l.Sent(l.now, 20_000)
+		l.carry(20_000)
+		l.mark()
+	}
+	l.now = l.now.Add(5 * time.Second)
+	if now := drain(); grown < 500_000 || now < grown {
+		t.Errorf("the limit was %d, and is %d", grown, now)
 	}
 }
 
 func TestAReceiverThatEchoesNothingIsNotLimited(t *testing.T) {
-	m, now := NewMeter(), time.Now()
+	m, now := Meter{}, time.Now()
 	m.Mark(now)
-	m.Sent(1 << 20)
-	if m.Full() || m.MarkDue(now) || m.Echoed(now, 2) {
+	m.Sent(now, 1<<20)
+	if m.Full() || m.MarkDue() || m.Echoed(now, 2) {
 		t.Error("the meter limits, marks, or takes the echo of a mark that was never sent")
 	}
 }

@@ -3,6 +3,8 @@ package pacing
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/congestion"
 )
 
 const (
@@ -19,42 +21,34 @@ type Progress struct {
 	MovedAt   time.Time
 	RoundTrip time.Duration // without queues
 	Rate      int           // bytes per second that the link is known to move
-	Budget    int           // bytes that may be in flight
-	// ValidUntil, unless it is zero, is when Rate and Budget fall back to those of Unmeasured if they are higher.
-	ValidUntil time.Time
-}
-
-func (p *Progress) expire() {
-	p.Rate = SlowestRate
-	p.Budget = min(p.Budget, FirstBudget)
+	Limit     int           // bytes that may be in flight
 }
 
 var (
 	// Unmeasured describes a socket of which nothing is known yet.
-	Unmeasured = Progress{Rate: SlowestRate, Budget: FirstBudget}
+	Unmeasured = Progress{Rate: SlowestRate, Limit: settings.First}
 	// Unlimited describes a socket that is not measured, and so must be treated as fast.
-	Unlimited = Progress{Rate: 1 << 20, Budget: 768 << 10}
+	Unlimited = Progress{Rate: 1 << 20, Limit: 768 << 10}
 )
 
-// PacketSize returns about what the link moves in a quarter of a second.
-func (p Progress) PacketSize() int { return min(max(p.Rate/4, minPacketSize), maxPacketSize) }
+// PacketSize returns a quarter of what may be in flight.
+func (p Progress) PacketSize() int { return min(max(p.Limit/4, minPacketSize), maxPacketSize) }
 
 // Grace returns how long to wait for a client to reconnect. It is base, unless the link is so long that reconnecting
 // takes more than half of that.
 func (p Progress) Grace(base time.Duration) time.Duration {
-	return max(base, base/2+reconnectTrips*min(p.RoundTrip, longestRoundTrip))
+	return max(base, base/2+reconnectTrips*min(p.RoundTrip, congestion.LongestRoundTrip*time.Millisecond))
 }
 
-// ShareInterval is the least step of MovedAt or ValidUntil that is passed on.
+// ShareInterval is the least step of MovedAt that is passed on.
 const ShareInterval = 500 * time.Millisecond
 
 // DiffersFrom reports whether p has changed enough since old to be worth passing on.
 func (p Progress) DiffersFrom(old Progress) bool {
 	apart := func(a, b int) bool { return 2*a >= 3*b || 2*b >= 3*a }
 	moved := p.MovedAt.Sub(old.MovedAt) >= ShareInterval
-	renewed := p.Rate > SlowestRate && p.ValidUntil.Sub(old.ValidUntil) >= ShareInterval
 	longer := (p.RoundTrip - old.RoundTrip).Abs() >= 100*time.Millisecond
-	return moved || renewed || longer || apart(p.Budget, old.Budget) || apart(p.Rate, old.Rate)
+	return moved || longer || apart(p.Limit, old.Limit) || apart(p.Rate, old.Rate)
 }
 
 // A Gauge publishes the Progress of one socket to other goroutines. A nil or zero Gauge reads as Unmeasured.
@@ -69,11 +63,7 @@ func (g *Gauge) Load() Progress {
 	if latest == nil {
 		return Unmeasured
 	}
-	p := *latest
-	if p.Rate > SlowestRate && !p.ValidUntil.IsZero() && time.Until(p.ValidUntil) < 0 {
-		p.expire()
-	}
-	return p
+	return *latest
 }
 
 // Store publishes p.

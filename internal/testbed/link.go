@@ -51,7 +51,8 @@ func (s Shape) burst() int {
 
 // A Link is one direction of a Router. It loses nothing, and its connections take turns.
 type Link struct {
-	bytes atomic.Int64
+	bytes        atomic.Int64
+	stalledUntil atomic.Int64 // in Unix nanoseconds
 
 	mu      sync.Mutex
 	shape   Shape
@@ -68,6 +69,9 @@ func (l *Link) SetShape(shape Shape) {
 		setBuffer(sender, cmp.Or(shape.Buffer, defaultBuffer))
 	}
 }
+
+// Stall keeps what arrives in the next d from the receiver until then, as if that process did not run.
+func (l *Link) Stall(d time.Duration) { l.stalledUntil.Store(time.Now().Add(d).UnixNano()) }
 
 // Shape returns the current shape.
 func (l *Link) Shape() Shape {
@@ -109,6 +113,7 @@ func (l *Link) carry(sender net.Conn, ended <-chan struct{}, deliver func([]byte
 		if !sleepUntil(b.arrival, ended) || b.data == nil {
 			return
 		}
+		sleepUntil(time.Unix(0, l.stalledUntil.Load()), ended)
 		if err := deliver(b.data); err != nil {
 			return
 		}

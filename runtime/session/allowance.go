@@ -74,28 +74,5 @@ func (pt *path) park(t *Table) {
 // frameSize returns the size limit of the next frame. Small frames keep a PING from waiting long on a slow path, and
 // show a page that its socket moves.
 func (pt *path) frameSize(t *Table) int {
-	n := &t.numbers
-	return min(n.frameFor(max(pt.allowance().limit(t), n.LeastFlight)), pt.flight.frameSize(t))
-}
-
-// frameTime is how long, in ms, a frame may occupy the link.
-const frameTime = 250
-
-// frameSize returns the size limit of a frame that suits the in-flight limit, and the rate that it implies.
-func (f *flight) frameSize(t *Table) int {
-	n := &t.numbers
-	limit := f.limitOrFirst(t)
-	byRate := int(uint64(limit) * frameTime / (f.base + n.Standing))
-	if !f.slow(t) {
-		limit = max(f.currentLimit(t), n.LeastFlight)
-	}
-	return min(n.frameFor(limit), max(byRate, n.SlowFrame))
-}
-
-// frameFor returns half of a limit, within Numbers.Frame and Numbers.LargeFrame, or a quarter of a small limit.
-func (n *Numbers) frameFor(limit int) int {
-	if limit < n.LeastFlight {
-		return min(max(limit/4, n.SlowFrame), n.Frame)
-	}
-	return min(max(limit/2, n.Frame), n.LargeFrame)
+	return min(max(pt.allowance().limit(t)/2, t.numbers.Frame), pt.flight.frameSize(t))
 }

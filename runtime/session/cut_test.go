@@ -36,7 +36,7 @@ func TestCut(t *testing.T) {
 		{"half a frame", 0, 31_000, 1, 31_000, n.LargeFrame},
 		{"a frame", 0, n.Whole, 1, n.Whole, n.LargeFrame},
 		{"more", 0, n.Whole + 1, 4, 48_000, n.LargeFrame},
-		{"a slow path", 125, 20_000, 2, 10_000, 20 << 10},
+		{"a slow path", 125, 1000, 1, 3000, 8 << 10},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := &cutting{timed: newTimed(), slices: map[string]int{}}
@@ -57,7 +57,7 @@ func TestCut(t *testing.T) {
 				for limit := m.now + 60_000; m.undelivered() > 0 && m.now < limit; {
 					m.runUntil(m.now + 100)
 				}
-				m.runUntil(m.now + 300) // for the acknowledgements; after a longer pause the path would start anew
+				m.runUntil(m.now + 300) // for the acknowledgements
 				m.check(t)
 			}
 			post()

@@ -60,12 +60,12 @@ func (pt *path) mayHedge() bool {
 func (pt *path) ackWait(t *Table, size int) uint64 {
 	f := &pt.flight
 	wait := 3 * pt.srtt
-	if r := f.roundTrip; r.mean8 != 0 {
+	if r := f.ackTime; r.mean8 != 0 {
 		wait = max(r.mean8/4, r.mean8/8+r.deviation4)
 	}
 	// The samples may come from small frames. A large one also needs time to leave, on a link that may be several times
 	// slower than the limit in flight assumes.
-	transfer := 3 * uint64(min(size, t.numbers.LargeFrame)) * (f.base + t.numbers.Standing) / uint64(f.currentLimit(t))
+	transfer := 3 * uint64(min(size, t.numbers.LargeFrame)) * (f.Base + f.Queue(&t.congestion)) / uint64(f.limit(t))
 	return (max(wait, minAckWait) + t.numbers.AckDelay + transfer) << min(pt.hedge.backoff, 8)
 }
 
@@ -75,14 +75,14 @@ func (pt *path) lateAt(t *Table) (at uint64, kind lateness) {
 		return 0, kind
 	}
 	f := &pt.flight
-	for i := range f.marks {
-		m := &f.marks[i]
+	for i := range f.frames {
+		m := &f.frames[i]
 		if m.sentBytes <= f.clearedBytes || m.lazy() && kind == lateLazy {
 			continue
 		}
-		since := max(m.at, f.movedAt)
+		since := max(m.At, f.movedAt)
 		wait := pt.ackWait(t, int(m.sentBytes-f.clearedBytes))
-		if m.lazy() && pt.hedge.reminded <= m.at {
+		if m.lazy() && pt.hedge.reminded <= m.At {
 			at = max(since+wait+maxAckLater, pt.hedge.notBefore)
 			kind = lateLazy
 			continue
@@ -91,7 +91,7 @@ func (pt *path) lateAt(t *Table) (at uint64, kind lateness) {
 		if m.lazy() {
 			next = lateReminded
 			since = max(since, pt.hedge.reminded)
-			if pt.hedge.heard > m.at+wait {
+			if pt.hedge.heard > m.At+wait {
 				wait += busyWait
 			}
 		}

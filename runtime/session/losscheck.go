@@ -33,7 +33,7 @@ func (s *Session) finishLossCheck(t *Table, pt *path, p ping) {
 	cur.check = lossCheck{}
 	if lost {
 		s.rewind(pt)
-		pt.flight.markAllLost()
+		pt.flight.loseAll()
 	}
 }
 

@@ -1,5 +1,7 @@
 package session
 
+import "github.com/hyroute/hyroute/internal/congestion"
+
 // Numbers are the timers and limits (session.md 4.6). Times are in milliseconds, sizes in bytes.
 type Numbers struct {
 	AckDelay     uint64 // longest delay of an acknowledgement
@@ -29,16 +31,16 @@ type Numbers struct {
 	Window       int    // limit on the cost of unseen chunks, before the window grows
 	Chunk        int    // largest chunk payload of a message that is split
 	Whole        int    // largest message sent as one chunk; with any header it fits in a LargeFrame
-	Frame        int    // size limit of a frame with chunks on a slow path
+	Frame        int    // bytes in flight on a data channel in doubt; a shorter backlog goes before the others
 	LargeFrame   int    // size limit of a frame with chunks on a fast path
 	Turn         int    // most bytes sent on one path in one step; a data channel starts with a quarter of this
 	FirstFlight  int    // initial limit on the bytes in flight on one path
-	LeastFlight  int    // lower bound of the limit on the bytes in flight, unless they would wait for SlowStanding
+	LeastFlight  int    // lower bound of that limit on a data channel that has shown to be fast
 	SlowFrame    int    // size limit of a frame on the slowest path, which may have one such frame in flight
-	SlowStanding uint64 // target queueing delay on a path whose limit is below LeastFlight
+	SlowStanding uint64 // target queueing delay on a path whose limit is at most a quarter of FirstFlight
 	MostFlight   int    // upper bound of that limit before windows grow; below a node's queue size per peer
 	Standing     uint64 // target queueing delay on a path
-	Rebase       uint64 // interval at which a path's base delay is measured again
+	Rebase       uint64 // time in which a path forgets a delay that it did not cause
 	Largest      int    // largest message, without Preface
 	QueueBytes   int    // queued bytes per receiving address; small and large messages count separately
 	QueueLength  int    // queued messages per receiving address
@@ -64,6 +66,7 @@ func (n *Numbers) Compact() {
 
 // DefaultNumbers returns the default timers and limits.
 func DefaultNumbers() Numbers {
+	c := congestion.Default
 	return Numbers{
 		AckDelay: 20, AckLater: maxAckLater, AckPause: 2, AckStream: 5, AckChunks: 256, AckBytes: 256 << 10,
 		AckTaking: 5,
@@ -72,11 +75,17 @@ func DefaultNumbers() Numbers {
 		Together: 10_000, Idle: 3000, Answer: 300, LateWake: 2000, LongAnswer: 100, Forget: 90 * 24 * 3600_000,
 		Probe: 16 << 10, Window: 1 << 20, Chunk: 16_000, Whole: 60_000, Frame: 16 << 10, LargeFrame: 60 << 10,
 		Turn:        128 << 10,
-		FirstFlight: 8 << 10, LeastFlight: 32 << 10, MostFlight: 768 << 10, Standing: 100, Rebase: 10_000,
-		SlowFrame: 1536, SlowStanding: 350,
+		FirstFlight: c.First, SlowFrame: c.Least, Standing: c.Queue, SlowStanding: c.SlowQueue, Rebase: c.Memory,
+		LeastFlight: 32 << 10, MostFlight: 768 << 10,
 		Largest:    16 << 20,
 		QueueBytes: 4 << 20, QueueLength: 16_384, Flows: 64, Sessions: 10_000, Channels: 2,
 		PeerWindow: 16 << 20, RuntimeWindow: 64 << 20,
+	}
+}
+
+func (n *Numbers) congestion() congestion.Settings {
+	return congestion.Settings{
+		First: n.FirstFlight, Least: n.SlowFrame, Queue: n.Standing, SlowQueue: n.SlowStanding, Memory: max(n.Rebase, 1),
 	}
 }
 

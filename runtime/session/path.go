@@ -8,7 +8,7 @@ type pathState uint8
 const (
 	unvalidated pathState = iota // open, not yet validated
 	good
-	inDoubt  // the lease has ended or a timeout fired, so a relay carries the chunks as well
+	inDoubt  // the lease has ended or a timeout fired, so a relay carries a data channel's chunks as well
 	heldDown // failed: gets PINGs but no chunks
 )
 
@@ -225,11 +225,15 @@ func (pt *path) updateState(t *Table) {
 		pt.state = good
 		return
 	}
-	for len(pt.pings) > 0 && t.now > pt.pings[0].at+n.Lease {
+	if pt.relay != nil && pt.state != heldDown && pt.flight.movedAt > max(pt.leaseStart, pt.doubtSince) {
+		pt.leaseStart = pt.flight.movedAt // a relay that moves chunks works, however long its PINGs take
+		pt.state = good
+	}
+	for pt.relay == nil && len(pt.pings) > 0 && t.now > pt.pings[0].at+n.Lease {
 		pt.streak = 0 // an answer would be too old to prove anything
 		pt.pings = pt.pings[1:]
 	}
-	silent := pt.unanswered >= n.CondemnPings && t.now >= pt.silentSince+n.Condemn
+	silent := pt.relay == nil && pt.unanswered >= n.CondemnPings && t.now >= pt.silentSince+n.Condemn
 	switch pt.state {
 	case good:
 		if !pt.failuresCleared && t.now >= pt.goodSince+n.Forgive {
@@ -309,11 +313,11 @@ func (pt *path) wake(t *Table) uint64 {
 			at = earlier(at, pt.goodSince+n.Forgive)
 		}
 	case inDoubt:
-		if pt.unanswered >= n.CondemnPings {
+		if pt.relay == nil && pt.unanswered >= n.CondemnPings {
 			at = earlier(at, max(pt.silentSince, pt.doubtSince)+n.Condemn)
 		}
 	case unvalidated, heldDown:
-		if pt.unanswered >= n.CondemnPings {
+		if pt.relay == nil && pt.unanswered >= n.CondemnPings {
 			at = earlier(at, pt.silentSince+n.Condemn)
 		}
 		if history := pt.history(); history.fails > 0 && pt.streak >= 3 && history.holdUntil > t.now {

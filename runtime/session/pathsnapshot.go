@@ -39,5 +39,8 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 		if c.Since(11) {
 			c.Int(&p.ahead)
 		}
+		if c.Since(16) {
+			c.Uint64(&p.since)
+		}
 	})
 }

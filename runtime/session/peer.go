@@ -249,8 +249,7 @@ func (p *peer) choose(t *Table, set CarrierSet) pathList {
 			switch pt := p.channels[i]; pt.state {
 			case good:
 				if pt.hedging() && set&Relay != 0 {
-					first, second := p.chooseRelays(t)
-					return pathList{pt, first, second}
+					return pathList{pt, p.chooseRelay(t)}
 				}
 				return pathList{pt}
 			case inDoubt:
@@ -263,8 +262,7 @@ func (p *peer) choose(t *Table, set CarrierSet) pathList {
 	if set&Relay == 0 {
 		return pathList{doubtful}
 	}
-	first, second := p.chooseRelays(t)
-	return pathList{first, doubtful, second}
+	return pathList{p.chooseRelay(t), doubtful}
 }
 
 // decides reports whether this side has the lower runtime URL. That side closes surplus channels and restarts ICE.

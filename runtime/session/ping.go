@@ -1,5 +1,7 @@
 package session
 
+import "github.com/hyroute/hyroute/internal/congestion"
+
 // While a relay is silent, it gets up to fastPings PINGs, fastPing ms apart. The peer may be replacing its socket, and
 // only an answer shows that it is back.
 const (
@@ -16,6 +18,7 @@ type ping struct {
 	large     bool
 	sentBytes uint64 // flight.sentBytes when the PING was sent
 	ahead     int    // bytes in flight before the PING, if it was sent to time them; otherwise 0
+	since     uint64 // flight.since
 }
 
 // pingDue returns when the next PING is due, or 0 if none is needed.
@@ -25,6 +28,9 @@ func (pt *path) pingDue(t *Table) uint64 {
 	}
 	if pt.state != unvalidated && !pt.pingWanted && !pt.peer.hasTraffic(t) {
 		return 0
+	}
+	if pt.allAnswered() && pt.flight.awaitsRoom(t) {
+		return t.now
 	}
 	return max(pt.nextPing, t.now)
 }
@@ -99,7 +105,7 @@ func (pt *path) timeByPing(t *Table) {
 	if last >= 0 && pt.pings[last].ahead > 0 {
 		covered = max(covered, pt.pings[last].sentBytes)
 	}
-	if int(f.sentBytes-covered) >= f.currentLimit(t)/8 && len(pt.pings) < fastPings {
+	if int(f.sentBytes-covered) >= f.limit(t)/8 && len(pt.pings) < fastPings {
 		pt.sendTimingPing(t)
 	}
 }
@@ -116,13 +122,13 @@ func (pt *path) sendTimingPing(t *Table) {
 
 // timedByPing treats the answer to a PING from sendTimingPing as an acknowledgement of the data sent before it.
 func (pt *path) timedByPing(t *Table, p ping) {
-	needed := pt.flight.applyDelay(t, mark{sentBytes: p.sentBytes, at: p.at, ahead: p.ahead}, pt.relay != nil)
+	needed := pt.flight.applySample(t, congestion.Sample{At: p.at, Since: p.since, Bytes: p.ahead})
 	for _, s := range pt.peer.sessions {
 		if s.bulk.until != 0 && s.use.has(pt) {
 			s.demandSendWindow(t, needed)
 		}
 	}
-	pt.flight.limit = min(pt.flight.limit, pt.flight.upperLimit(t, pt.peer))
+	pt.flight.bound(t, pt.peer)
 }
 
 // newPing records a PING on this path and returns its nonce. The caller sends the frame.
@@ -135,7 +141,7 @@ func (pt *path) newPing(t *Table, large bool) (nonce uint32) {
 	}
 	pt.nextPing = t.now + t.numbers.Ping
 	pt.pingWanted = false
-	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, sentBytes: pt.flight.sentBytes}
+	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, sentBytes: pt.flight.sentBytes, since: pt.flight.since}
 	pt.pings = append(pt.pings, p)
 	if pt.unanswered == 0 {
 		pt.silentSince = t.now
@@ -163,7 +169,8 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 	if !pt.open() || pt.relay.blocked || len(pt.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
 	}
-	wanted := pt.healthChecked() && (pt.expectsAnswers(t) || pt.state != good && pt.peer.hasTraffic(t))
+	doubted := pt.state != good || pt.peer.chooseRelay(t).state != good
+	wanted := pt.healthChecked() && (pt.expectsAnswers(t) || doubted && pt.peer.hasTraffic(t))
 	pause := t.numbers.Ping
 	for _, s := range pt.peer.sessions {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
@@ -178,7 +185,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		}
 		wanted = true
 		switch {
-		case pt.unanswered == 0 && pt.flight.startIsFull(t):
+		case pt.unanswered == 0 && pt.flight.awaitsRoom(t):
 			pause = 0 // the answer is an acknowledgement without the usual delay
 		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
 			pause = min(pause, t.numbers.AckDelay)
@@ -218,7 +225,7 @@ func (pt *path) receivePong(t *Table, nonce uint32) (answered ping, known bool) 
 // recoverLoss resends the unseen chunks after an answer that skipped earlier PINGs. A relay keeps order, so it must
 // have lost those PINGs and the frames around them. That happens when the peer replaces a dead socket.
 func (pt *path) recoverLoss(t *Table) {
-	pt.flight.markAllLost()
+	pt.flight.loseAll()
 	for _, s := range pt.peer.sessions {
 		s.lostBy(t, pt)
 	}
@@ -234,15 +241,19 @@ func (pt *path) answered(t *Table, p ping) {
 		pt.srtt = (3*pt.srtt + took) / 4
 	}
 	pt.leaseStart = max(pt.leaseStart, p.at)
+	pt.flight.confirmBytes(t, p.sentBytes, p.at)
 	if p.ahead > 0 {
 		pt.timedByPing(t, p)
 	} else {
-		pt.flight.confirmByPing(t, p.sentBytes, p.at)
+		pt.flight.Timed(took)
 	}
 	if r := pt.peer.race; r != nil {
 		r.sharing.answered(t, pt, p)
 	}
 	pt.absent = false
+	if pt.relay != nil {
+		pt.relayAnswered(t, p.at)
+	}
 	if took > t.numbers.Lease {
 		return
 	}
@@ -269,7 +280,7 @@ func (pt *path) answered(t *Table, p ping) {
 			pt.nextPing = 0 // send a large PING at once
 		}
 	case inDoubt:
-		if p.at >= pt.doubtSince && (pt.largeOK || pt.relay != nil) {
+		if p.at >= pt.doubtSince && pt.largeOK && pt.relay == nil {
 			pt.becomeGood(t, "confirmed")
 		}
 	}

@@ -1,22 +1,40 @@
 package session
 
 import (
+	"github.com/hyroute/hyroute/internal/congestion"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// shortBacklog, in bytes, exceeds what rooms and queues let wait in a default lane, which must pass their upload lanes.
-const shortBacklog = 12 << 10
-
-// rank is lower for a session with less to send.
-func (s *Session) rank() int {
-	switch backlog := s.unnumbered(); {
-	case backlog < smallFlight:
-		return 0
-	case backlog < shortBacklog:
-		return 1
+// unnumbered returns the bytes that have no chunk yet.
+func (s *Session) unnumbered() int {
+	if s.part == nil {
+		return s.queueBytes
 	}
-	return 2
+	return s.queueBytes + s.part.Size - s.part.sent
+}
+
+// isQuiet reports whether the session has so little to send and in flight that it need not wait for a limit.
+func (s *Session) isQuiet() bool { return s.unseenCost+s.unnumbered() <= congestion.SmallMessage }
+
+// admits reports whether the path takes another frame of session s, leaving aside its allowance for this step.
+func (pt *path) admits(t *Table, s *Session) bool {
+	r := pt.relay
+	switch {
+	case !pt.ready(t):
+		return false
+	case s.isQuiet():
+		return true
+	case r != nil && r.loggingIn:
+		return false
+	}
+	f := &pt.flight
+	most := f.limit(t)
+	if r == nil && pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
+		most = t.numbers.Frame // the relay carries the data too; keep the queue short for the PING
+	}
+	// If no acknowledgement is awaited, none would make room.
+	return f.inFlight() < most || len(f.frames) == 0 && s.unseenCost == 0
 }
 
 // pump sends as much as the paths accept. The sessions take turns frame by frame, starting with those that have
@@ -30,8 +48,9 @@ func (t *Table) pump(peers []*peer) {
 	t.turnOrder = all
 	order.Sort(len(all), func(i, j int) bool {
 		a, b := all[i], all[j]
-		if a.rank() != b.rank() {
-			return a.rank() < b.rank()
+		x, y := min(a.unnumbered(), t.numbers.Frame), min(b.unnumbered(), t.numbers.Frame)
+		if x != y {
+			return x < y
 		}
 		return a.served < b.served || a.served == b.served && a.id < b.id
 	}, func(i, j int) { all[i], all[j] = all[j], all[i] })
@@ -56,14 +75,8 @@ func (s *Session) pump(t *Table) bool {
 	}
 	moved := false
 	for _, pt := range s.use {
-		if pt != nil && pt.relay != nil {
-			pt.expireLimit(t)
-		}
 		switch {
-		case pt != nil && pt.overdraws(t, s) && pt.admits(t, s):
-			pt.relay.overdraft += s.queueBytes + s.queue.len()*chunkCost
-			moved = s.sendChunks(t, pt) || moved
-		case pt == nil || !pt.ready(t) || !pt.admits(t, s) || s.bulk.holds(t, pt):
+		case pt == nil || !pt.admits(t, s) || s.bulk.holds(t, pt):
 		case pt.allowance().left(t):
 			moved = s.sendChunks(t, pt) || moved
 		case max(s.cursor(pt).at, s.seen)+1 < s.next || s.hasChunkReady(t):
@@ -151,7 +164,7 @@ func (s *Session) sendChunks(t *Table, pt *path) bool {
 	}
 	before := pt.flight.sentBytes
 	s.transmit(t, pt, &h, 0, t.pooled.parts[from:len(t.pooled.parts):len(t.pooled.parts)])
-	timed := s.addMark(t, pt, cur.at, h.AckLater)
+	timed := s.timeFrame(t, pt, cur.at, h.AckLater)
 	if s.bulk.until != 0 {
 		s.bulk.sent(t, pt, pt.flight.sentBytes-before, timed)
 	}
@@ -223,7 +236,9 @@ func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts [
 	for _, p := range parts {
 		size += p.Length
 	}
-	pt.flight.sentBytes += uint64(size)
+	if len(h.Chunks) > 0 || h.Ping != 0 {
+		pt.flight.sent(t, size)
+	}
 	pt.spent(t, size)
 	if s.use.has(pt) || s.use[0] == nil {
 		s.ackAt = 0

@@ -165,7 +165,7 @@ func (r *race) update(t *Table, channel, relay *path, backlog bool) {
 }
 
 func (r *race) roundLength(channel, relay *path) uint64 {
-	length := max(minRound, 2*channel.flight.base, 2*relay.flight.base)
+	length := max(minRound, 2*channel.flight.Base, 2*relay.flight.Base)
 	if r.running && r.direct.arrived(channel)+r.relayed.arrived(relay) < roundBytes {
 		return 4 * length
 	}
@@ -186,7 +186,7 @@ func (r *race) consider(t *Table, channel, relay *path) {
 		r.lose(t, channel)
 	case r.sharing.remaining > 0:
 		r.sharing.probe(t, relay)
-	case r.direct.rounds > 0:
+	case r.direct.rounds > 1: // the first round includes the start of the transfer
 		r.direct.mark = channel.flight.confirmed
 		r.start(relay)
 	}

@@ -13,7 +13,6 @@ type relay struct {
 	live        bool
 	blocked     bool
 	loggingIn   bool                       // see Table.LoggingIn
-	overdraft   int                        // bytes that were sent since the relay was blocked
 	stepLimit   allowance                  // limits the bytes written in one step, to keep the socket's buffer short
 	grant       grant                      // limits the rate of bulk data that could use a data channel instead
 	waiting     relayQueue                 // peers that have more to send when the relay has room
@@ -216,26 +215,11 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 		return
 	}
 	r.blocked = blocked
-	r.overdraft = 0
 	if blocked {
 		r.stepLimit.blocked(t, 2*t.numbers.SlowFrame)
 	} else {
 		r.waiting.resume(t, r.stepLimit.limit(t))
 	}
-}
-
-// maxOverdraft is how many bytes of quiet sessions a blocked relay still takes. They would otherwise wait for up to a
-// round trip of the socket.
-const maxOverdraft = 1 << 10
-
-// overdraws reports whether a session's whole backlog may go although the relay is blocked.
-func (pt *path) overdraws(t *Table, s *Session) bool {
-	r := pt.relay
-	if r == nil || !r.live || !r.blocked || t.now < pt.pausedUntil || s.part != nil || s.queue.len() == 0 {
-		return false
-	}
-	bytes := s.queueBytes + s.queue.len()*chunkCost
-	return s.cursor(pt).at+1 >= s.next && r.overdraft+bytes <= maxOverdraft
 }
 
 // resumable reports whether peers are waiting for the relay and can continue in the next step.
@@ -301,7 +285,7 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 			// The node's queue is short, so it drains quickly if the peer is reading at all.
 			pause = min(t.numbers.FullPause<<min(pt.fullNotices, 16), pause)
 		}
-		pt.flight.markAllLost()
+		pt.flight.loseAll()
 		pt.returned = pt.flight.sentBytes
 		if pt.pausedUntil > t.now {
 			return // already paused: this NOTICE is about another frame of the same burst
@@ -323,7 +307,7 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Int(&r.stepLimit.perStep)
 	c.Uint64(&r.lastDefined)
 	if c.Since(15) {
-		c.Int(&r.overdraft)
+		skipBefore16(c, 1)
 		c.Bool(&r.loggingIn)
 	}
 	if c.Since(11) {

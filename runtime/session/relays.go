@@ -1,8 +1,8 @@
 package session
 
 // A peer may be reachable through several nodes: that of its own domain, and any other that both runtimes are connected
-// to. Each relay is a path with its own lease, under the same rules as data channels (session.md part 4). The peer's
-// own node is preferred, and while it is in doubt another relay carries everything too. A peer's only relay is not
+// to. Only one relay carries chunks at a time, because all of them may share one slow line. The peer's own node is
+// preferred. While that is in doubt the others get PINGs, and the first to answer takes over. A peer's only relay is not
 // health-checked, because there is no alternative.
 
 // relayBy returns the path to the peer through that node stub, creating it if necessary.
@@ -39,27 +39,32 @@ func (p *peer) liveRelays() int {
 	return n
 }
 
-// chooseRelays returns the relay to use, and a second one to use as well while either is not in good health.
-func (p *peer) chooseRelays(t *Table) (first, second *path) {
+// chooseRelay returns the first relay that works, or else the first that is open, or else the first.
+func (p *peer) chooseRelay(t *Table) *path {
+	var fallback *path
 	for _, pt := range p.relays {
-		if pt.open() && pt.state == good && t.now >= pt.pausedUntil {
-			first = pt
-			break
+		if pt.open() && pt.state != heldDown && t.now >= pt.pausedUntil {
+			return pt
+		}
+		if fallback == nil || pt.open() && !fallback.open() {
+			fallback = pt
 		}
 	}
-	for _, pt := range p.relays {
-		switch {
-		case pt == first || !pt.open() || pt.state == heldDown && first != nil:
-		case first == nil:
-			first = pt
-		case second == nil && (pt.state == inDoubt || first.state != good):
-			second = pt
-		}
+	return fallback
+}
+
+// relayAnswered makes a relay good that has answered a PING, if the relay in use has been silent since before that PING
+// was sent.
+func (pt *path) relayAnswered(t *Table, sent uint64) {
+	used := pt.peer.chooseRelay(t)
+	if used.state == good || sent < used.doubtSince || used != pt && used.flight.movedAt > used.doubtSince {
+		return
 	}
-	if first == nil && len(p.relays) > 0 {
-		first = p.relays[0]
+	if used != pt {
+		used.holdDown(t)
 	}
-	return first, second
+	pt.state = good
+	pt.leaseStart = t.now
 }
 
 // healthChecked reports whether the path is health-checked: a data channel always, a relay only if another one is open
@@ -108,7 +113,7 @@ func (pt *path) resend(t *Table) {
 	pt.unanswered = 0
 	pt.silentSince = 0
 	pt.encrypted = false
-	pt.flight.markAllLost()
+	pt.flight.loseAll()
 	pt.returned = pt.flight.sentBytes
 	for _, s := range pt.peer.sessions {
 		s.lostBy(t, pt)
@@ -122,7 +127,7 @@ func (pt *path) resend(t *Table) {
 // messages. The relay is tried again after a pause, because the node's rules or the peer may change.
 func (pt *path) forbidden(t *Table, outcome Outcome) {
 	pt.encrypted = pt.encrypted && outcome != NotEncrypted
-	pt.flight.markAllLost()
+	pt.flight.loseAll()
 	pt.returned = pt.flight.sentBytes
 	if pt.pausedUntil <= t.now {
 		pt.pausedUntil = t.now + t.numbers.MinRTO

@@ -62,8 +62,8 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 			s.finishLossCheck(t, pt, p)
 		}
 	}
-	if size > t.numbers.SlowFrame/2 {
-		pt.flight.heardAt = t.now
+	if len(h.Chunks) > 0 {
+		pt.flight.Heard(&t.congestion, t.now)
 	}
 	s.receiveHalf(t, pt, h, src, dst, number)
 	if h.Long && (dst != s.inc || have != s.inc) && s.long() {
@@ -117,7 +117,7 @@ func (s *Session) sendHalf(t *Table, h *frame.Header, dst, have uint64, moved, i
 			for i := range s.cursors {
 				s.rewind(s.cursors[i].path)
 				if s.rinc != 0 {
-					s.cursors[i].path.flight.markAllLost() // those frames were addressed to the peer's old incarnation
+					s.cursors[i].path.flight.loseAll() // those frames were addressed to the peer's old incarnation
 				}
 			}
 		} else {

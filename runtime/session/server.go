@@ -7,10 +7,6 @@ import "github.com/hyroute/hyroute/runtime/agenda"
 const (
 	serverPeerSessions = 64     // well above the lanes that the client libraries use
 	serverPatience     = 60_000 // ms for which messages with a sliding deadline wait for a peer that is gone
-
-	// serverFraming is what envelopes and encryption add to a first flight, which must fit into the first budget of the
-	// client's socket. A frame beyond that waits a round trip, which would end the slow start.
-	serverFraming = 512
 )
 
 // serverState is the part of a Table that only a server uses. Snapshots omit it.
@@ -26,7 +22,6 @@ type serverState struct {
 func (t *Table) Serve(home uint64) {
 	t.server = serverState{enabled: true, sweepAbove: t.numbers.Sessions}
 	t.numbers.Dormant = t.numbers.Sessions * 3 / 4 // one sweep makes room for many departures
-	t.numbers.FirstFlight -= serverFraming
 	t.relay(home).inProcess = true
 }
 

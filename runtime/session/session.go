@@ -244,7 +244,7 @@ func (s *Session) checkRTO(t *Table) {
 			s.checkForLoss(t, pt)
 		} else {
 			s.rewind(pt)
-			pt.flight.markAllLost()
+			pt.flight.loseAll()
 		}
 		if pt.healthChecked() {
 			pt.intoDoubt(t, "timeout")

@@ -40,9 +40,9 @@ func (s *sharingTest) answered(t *Table, pt *path, p ping) {
 	queue := t.numbers.Standing
 	if channel, _ := pt.peer.racePaths(); channel != nil {
 		f := &channel.flight
-		queue = max(f.roundTrip.mean8/8, f.base+queue) - f.base
+		queue = max(f.ackTime.mean8/8, f.Base+queue) - f.Base
 	}
-	if t.now-p.at < pt.flight.base+queue/2 { // a smaller delay is jitter
+	if t.now-p.at < pt.flight.Base+queue/2 { // a smaller delay is jitter
 		s.remaining--
 	} else {
 		s.remaining += 2

@@ -7,6 +7,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
+const slowestRate = 8 // bytes per ms
+
 // onSlowRelay sends two files and a chat over a relay with a rate in bytes per ms. It returns the bytes that the
 // sender put on the link, the time that the files took, and the chat's longest delay.
 func onSlowRelay(t *testing.T, rate, roundTrip uint64, size int) (bytes int, took, delay uint64) {
@@ -23,6 +25,8 @@ func onSlowRelay(t *testing.T, rate, roundTrip uint64, size int) (bytes int, too
 	for _, lane := range []string{"first", "second"} {
 		m.ends[0].post(size, 100*least, lane, 0)
 	}
+	m.arm(m.ends[0])
+	m.runUntil(m.now + (64<<10)/rate) // the first flight
 	m.chat(0, 900, m.now+least)
 	m.runUntil(m.now + 10*least)
 	m.settledAll(t)

@@ -81,29 +81,6 @@ func TestOthersTrafficLeavesTheRelayItsShare(t *testing.T) {
 	}
 }
 
-func TestADelayCountsAsOthersTrafficOnlyOnAPathThatWasLatelyFast(t *testing.T) {
-	const base, took = 80, 900
-	table := &Table{now: 1000}
-	var j jitter
-	allowance := func() uint64 {
-		j.length = 0
-		j.addSample(table, base, took, 0)
-		return j.length
-	}
-	j.addSample(table, base, smallFlight/slowestRate, smallFlight)
-	if got := allowance(); got != 0 {
-		t.Errorf("the slowest path allows %d ms", got)
-	}
-	j.addSample(table, base, base, smallFlight)
-	if got := allowance(); got != took-base {
-		t.Errorf("a fast path allows %d ms", got)
-	}
-	table.now += fastLifetime
-	if got := allowance(); got != 0 {
-		t.Errorf("a path that was fast long ago allows %d ms", got)
-	}
-}
-
 // TestFlightRecoversFromMeasuringTheBase has frames of the largest size, which overshoot the halved limit the most.
 func TestFlightRecoversFromMeasuringTheBase(t *testing.T) {
 	for limit := 2500.0; limit < 3400; limit += 130 {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/hyroute/hyroute/internal/congestion"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/agenda"
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -30,32 +31,33 @@ type Key struct {
 // Advance begins a step, the other methods report the events of that step, and Flush does the resulting work. Call
 // Flush after the last event, and again if carrying out the Actions reported further events.
 type Table struct {
-	numbers   Numbers
-	self      address.Address
-	wall      uint64 // wall clock at time 0
-	now       uint64
-	step      uint64 // counts the calls of Advance
-	random    *random.Source
-	runID     uint64 // the highest run ID in use so far; see incarnation.go
-	ids       uint64 // the last ID given to a peer, a session or a message
-	turns     uint64 // counts the turns to send that pump has given out
-	peers     map[address.Address]*peer
-	latest    *peer // cached result of find
-	sessions  ledger.Ledger[*Session]
-	windows   [2]windowBudget // by direction
-	relays    []*relay
-	channels  map[uint64]*path
-	dirty     []*peer // peers for the next Flush to process
-	granted   bool    // some relay has granted a bulk rate, so paths may be raced
-	sweepDue  bool    // the next Flush looks for long-unused sessions
-	parked    []*peer // peers that used up a data channel's allowance and continue in the next step
-	wakes     agenda.Agenda[*peer]
-	deadlines agenda.Agenda[*message]
-	wakeAsked uint64       // the last result of Wake; 0: none
-	header    frame.Header // header of the last received frame
-	dropped   uint64       // count of unusable frames
-	actions   []Action
-	returned  []Action // the slice that Actions returned last, kept for reuse
+	numbers    Numbers
+	congestion congestion.Settings
+	self       address.Address
+	wall       uint64 // wall clock at time 0
+	now        uint64
+	step       uint64 // counts the calls of Advance
+	random     *random.Source
+	runID      uint64 // the highest run ID in use so far; see incarnation.go
+	ids        uint64 // the last ID given to a peer, a session or a message
+	turns      uint64 // counts the turns to send that pump has given out
+	peers      map[address.Address]*peer
+	latest     *peer // cached result of find
+	sessions   ledger.Ledger[*Session]
+	windows    [2]windowBudget // by direction
+	relays     []*relay
+	channels   map[uint64]*path
+	dirty      []*peer // peers for the next Flush to process
+	granted    bool    // some relay has granted a bulk rate, so paths may be raced
+	sweepDue   bool    // the next Flush looks for long-unused sessions
+	parked     []*peer // peers that used up a data channel's allowance and continue in the next step
+	wakes      agenda.Agenda[*peer]
+	deadlines  agenda.Agenda[*message]
+	wakeAsked  uint64       // the last result of Wake; 0: none
+	header     frame.Header // header of the last received frame
+	dropped    uint64       // count of unusable frames
+	actions    []Action
+	returned   []Action // the slice that Actions returned last, kept for reuse
 
 	socketMovedAt uint64 // see SocketMoved
 	server        serverState
@@ -90,7 +92,7 @@ func (l *pooledActions) reset() {
 // New returns an empty table for the runtime self. wall is the wall clock at time 0, in ms since 1970.
 func New(self address.Address, wall uint64, source *random.Source, numbers Numbers) *Table {
 	return &Table{
-		numbers: numbers, self: self, wall: wall, random: source,
+		numbers: numbers, congestion: numbers.congestion(), self: self, wall: wall, random: source,
 		peers:    map[address.Address]*peer{},
 		channels: map[uint64]*path{},
 		windows:  [2]windowBudget{{direction: sending}, {direction: receiving}},

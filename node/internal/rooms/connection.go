@@ -11,20 +11,18 @@ import (
 const (
 	// maxSharedWindow stays below the relay buffer, so that the runtime's other traffic still fits.
 	maxSharedWindow = 768 << 10
-	// idleSocketWindow leaves room for lazy packets, which stay unreported long after they have arrived.
-	idleSocketWindow = 2 * maxLazySocketBytes
 	// busyTime is how long a socket counts as busy after it has moved a backlog.
 	busyTime = 5 * time.Second
 )
 
 // A connection is what the feeds of one runtime share: the measurements of its socket, and a window that follows the
-// socket's budget. Feeds that find the window full take turns.
+// socket's limit. Feeds that find the window full take turns.
 type connection struct {
 	hub     *fanout.Hub // nil if nothing is measured
 	runtime address.Address
 	gauge   *pacing.Gauge
 
-	bytesInFlight int // without those on the extra lanes
+	bytesInFlight int // without those on the bulk lane
 	waiting       []*feed
 	reportedAt    time.Time // when any of the feeds last had a report
 	review        reviewState
@@ -55,24 +53,14 @@ func (c *connection) progress() pacing.Progress {
 	return c.gauge.Load()
 }
 
-// window returns how many bytes the feeds may have in flight before f must wait. It exceeds the socket's budget by
-// enough to keep the socket supplied.
-func (c *connection) window(f *feed, via path) int {
-	p := c.progress()
-	window := min(p.Budget*3/2+p.PacketSize(), maxSharedWindow)
-	if via != overSocket || window >= idleSocketWindow {
-		return window
+// window returns how many bytes the feeds may have in flight. On the socket it leaves room for lazy packets, which stay
+// unreported long after they have arrived.
+func (c *connection) window(via path) int {
+	limit := c.progress().Limit
+	if via == overSocket {
+		return min(limit*3/2+maxLazySocketBytes, maxSharedWindow)
 	}
-	// A feed with nothing in flight must not wait for what another one sent while it was alone.
-	if f.bytesInFlight == 0 || c.isAlone(f) || !recently(p.MovedAt, busyTime) {
-		return idleSocketWindow
-	}
-	return window
-}
-
-// isAlone reports whether no other feed has packets in flight or waiting.
-func (c *connection) isAlone(f *feed) bool {
-	return c.bytesInFlight <= f.bytesInFlight && (len(c.waiting) == 0 || len(c.waiting) == 1 && f.awaitsWindow)
+	return min(limit/2, maxSharedWindow) // the service's answers wait behind these
 }
 
 func recently(at time.Time, within time.Duration) bool {
@@ -88,13 +76,13 @@ func (c *connection) wait(f *feed) {
 }
 
 func (c *connection) add(p *packet) {
-	if !p.path.isExtraLane() {
+	if p.path != overBulkLane {
 		c.bytesInFlight += p.size
 	}
 }
 
 func (c *connection) remove(p *packet) {
-	if !p.path.isExtraLane() {
+	if p.path != overBulkLane {
 		c.bytesInFlight -= p.size
 	}
 	waiting := c.waiting

@@ -214,7 +214,7 @@ func (f *feed) mayBeLazy(p *packet, via path) bool {
 	if f.index == 0 || f.key.due || m.absence != nil || slices.ContainsFunc(p.entries, (*entry).awaited) {
 		return false
 	}
-	if via.isExtraLane() || f.connection.bytesInFlight+p.size > f.connection.window(f, via)/2 {
+	if via == overBulkLane || f.connection.bytesInFlight+p.size > f.connection.window(via)/2 {
 		return false
 	}
 	bytes := f.bytesInFlight + p.size
@@ -238,7 +238,7 @@ func (f *feed) addInFlight(p *packet) {
 // last returns the feed's final packet, which carries the notice.
 func (f *feed) last() *packet {
 	p := &packet{member: f.member, index: f.index, path: overSession, records: [][]byte{f.notice}}
-	if f.path.isExtraLane() { // it must not pass the packets in flight
+	if f.path == overBulkLane { // it must not pass the packets in flight
 		p.path = f.path
 	}
 	f.notice = nil

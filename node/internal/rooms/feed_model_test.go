@@ -185,7 +185,7 @@ func (m *feedModel) step(random *rand.Rand) {
 		feed.catchUp()
 	case n < 930:
 		rate := pacing.SlowestRate << random.IntN(10)
-		m.gauge.Store(pacing.Progress{Rate: rate, Budget: rate / 2})
+		m.gauge.Store(pacing.Progress{Rate: rate, Limit: rate / 2})
 	case n < 950:
 		m.report()
 	case n < 953:

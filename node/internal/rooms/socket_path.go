@@ -86,8 +86,8 @@ func (s *socketPath) fallBack() {
 	}
 	f := s.feed
 	f.path = overSession
-	if f.bytesInFlight > smallFeed {
-		f.path = overMediumLane
+	if f.bytesInFlight > minLargeEntry {
+		f.path = overBulkLane
 	}
 	s.repeats = append(s.repeats, f.inFlight...)
 	for _, p := range f.inFlight {

@@ -43,7 +43,7 @@ export interface Progress {
   readonly movedAt: number;
   /** Without queues; 0 if it is unknown. */
   readonly roundTrip: number;
-  /** About what the uplink moves in a quarter of a second. */
+  /** A quarter of what the uplink may have in flight. */
   readonly packetSize: number;
 }
 

@@ -1,206 +1,115 @@
-// Measures the uplink of a socket (docs/internals/protocol.md, Slow links). internal/pacing/meter.go has the same
-// values and steps, with their reasons. Times are in ms, and rates in bytes per ms.
+// internal/pacing/meter.go has the same values and steps, with their reasons. Times are in whole ms.
 import { slowestRate } from "../base/backlog.ts";
+import { Controller, firstLimit, memory, type Sample } from "./congestion.ts";
 
-const firstBudget = 8 << 10;
-const maxBudget = 16 << 20;
-const minBudget = 2 << 10;
-const maxGrowth = 8;
-const targetQueue = 300;
+const smallMessage = 1 << 10;
 const shortQueue = 50;
-const spareTime = 900;
-const spareTrips = 3;
-const efficientQueue = 800;
-const efficientBudget = 64 << 10;
-const floorLifetime = 10_000;
-const fastRate = 2 * slowestRate;
-const fastLifetime = 60_000;
-const longestRoundTrip = 2000;
-const markInterval = 150;
-const proofLifetime = 1000;
-const firstDrainPause = 2000;
-const maxDrainPause = 60_000;
-const maxMarks = 64;
-const minPacketSize = 2 << 10;
-const maxPacketSize = 256 << 10;
+const markPause = 1000;
+const maxMarks = 512;
 
-interface Mark {
-  readonly id: number;
+interface Mark extends Sample {
   readonly offset: number;
-  /** The bytes in flight before it, and since when the link has carried them. */
-  readonly ahead: number;
-  readonly since: number;
-  /** How long the sender took for those bytes. */
-  readonly sending: number;
-  readonly sentAt: number;
-  /** It meets no queue. */
-  readonly alone: boolean;
+  /** When the first byte after the previous mark was sent. */
+  readonly begun: number;
 }
 
-/** Limits the bytes in flight to what the link moves soon. It times them with marks, which the node echoes. */
+/** Gives the controller of a socket's uplink its samples. It times the bytes with marks, which the node echoes. */
 export class Meter {
-  /** When the link last moved part of a backlog. */
+  readonly controller = new Controller();
+  /** When the socket last moved part of a backlog. */
   movedAt = -Infinity;
-  /** Without queues. */
-  roundTrip = 0;
   readonly #sendMark: (id: number) => void;
-  #rate = slowestRate;
-  #budget = firstBudget;
-  #validUntil = 0;
-  // The highest recent lower bound of the budget.
-  #floor = 0;
-  #floorAt = 0;
-  #fastAt = -Infinity;
-  // Unless it is 0, the offset that must arrive before a mark measures the round trip again.
-  #drainTo = 0;
-  #drainedAt = 0;
-  #drainPause = 0;
-  // Totals of bytes: sent, followed by a mark, and known to have arrived.
+  readonly #marks: Mark[] = [];
   #sent = 0;
   #marked = 0;
   #arrived = 0;
+  #unmarkedSince = 0;
+  #burstFrom = 0;
   #since = 0;
-  #sendingSince = 0;
-  // The offset at which the budget last expired. Earlier bytes may fill the new one, but are no backlog.
-  #staleTo = 0;
-  readonly #marks: Mark[] = [];
   #lastMark = 0;
-  #markedAt = 0;
-  #queuedAt = -Infinity;
+  #waitingSince = 0;
 
   constructor(sendMark: (id: number) => void) {
     this.#sendMark = sendMark;
   }
 
-  /** About what the link moves in a quarter of a second. */
-  get packetSize(): number {
-    return Math.min(Math.max(Math.floor(this.#rate * 250), minPacketSize), maxPacketSize);
-  }
-
   /** Whether senders must wait for an echo. */
   get full(): boolean {
-    return this.#drainTo > 0 || this.#inFlight >= this.#budget;
+    return this.#sent - this.#arrived >= this.controller.limit;
   }
 
-  /** Sends the first mark, and applies the budget from then on. The node must echo marks. */
-  start(now: number): void {
-    this.#mark(now, true);
-  }
-
-  /** Applies the time that has passed. A budget that expires may leave the link full, which only an echo ends. */
-  advance(now: number): void {
-    this.#applyTime(now);
-    if (this.#lastMark > 0 && this.full) this.#sendDueMarks(now);
-  }
-
-  #applyTime(now: number): void {
-    if (this.#marks.length > 0) return;
-    if (now - this.#since >= this.#inFlight / slowestRate) {
-      this.#arrived = this.#sent;
-      this.#marked = this.#sent;
-      this.#since = now;
-      this.#sendingSince = now;
-    }
-    if (now > this.#validUntil) {
-      if (this.#budget > firstBudget) this.#staleTo = this.#sent;
-      this.#budget = Math.min(this.#budget, firstBudget);
-      this.#rate = slowestRate;
-    }
+  /** Sends a mark. The limit applies from the first one on, so the node must echo marks. */
+  mark(at: number): void {
+    const bytes = this.#sent - Math.max(this.#arrived, this.#burstFrom);
+    if (this.#marks.length === 0) this.#waitingSince = at;
+    this.#marks.push({ at, since: this.#since, bytes, offset: this.#sent, begun: this.#unmarkedSince });
+    this.#marked = this.#sent;
+    this.#lastMark++;
+    this.#sendMark(this.#lastMark);
   }
 
   /** Counts a message that has been given to the socket. */
   sent(now: number, size: number): void {
     if (this.#lastMark === 0) return;
-    this.#applyTime(now);
+    const moved = now >= this.#unmarkedSince + Math.floor((this.#sent - this.#marked) / slowestRate);
+    if (this.#marks.length === 0 && moved) {
+      this.#marked = this.#sent;
+      this.#arrived = this.#sent;
+    }
+    if (this.#marked === this.#sent) this.#unmarkedSince = now;
+    if (this.#sent - this.#arrived < this.#markInterval && now > this.#since + shortQueue) {
+      this.#burstFrom = this.#sent;
+      this.#since = now;
+    }
     this.#sent += size;
-    this.#sendDueMarks(now);
+    this.#markIfDue(now);
+  }
+
+  /** The socket has brought a message. */
+  heard(now: number): void {
+    const [oldest] = this.#marks;
+    if (!oldest) return;
+    this.controller.heard(now);
+    if (this.controller.base > 0 && this.#isLate(now, oldest)) this.movedAt = now;
+  }
+
+  /** A mark of the node was echoed. */
+  answered(now: number): void {
+    if (this.#marks.length === 0 && now > this.#waitingSince + markPause) this.mark(now);
   }
 
   /** Takes the echo of a mark, which also confirms the earlier ones. */
   echoed(now: number, id: number): void {
-    const index = this.#marks.findIndex((mark) => mark.id === id);
-    const mark = this.#marks.splice(0, index + 1)[index];
+    const index = this.#marks.length - 1 - (this.#lastMark - id);
+    const mark = this.#marks[index];
     if (!mark) return;
-    const took = now - mark.sentAt;
-    if (mark.alone) {
-      this.roundTrip = took;
-      this.#drainPause = Math.min(Math.max(2 * this.#drainPause, firstDrainPause, 8 * took), maxDrainPause);
-      this.#drainedAt = now;
-    }
-    this.roundTrip = Math.min(this.roundTrip, took);
-    const queued = took - this.roundTrip;
-    const wasFull = this.full && (this.#drainTo > 0 || this.#sent - this.#staleTo >= this.#budget);
-    if (queued > shortQueue) this.#queuedAt = now;
-    if (wasFull || queued > shortQueue) this.movedAt = now;
+    const wasFull = this.full;
+    this.#marks.splice(0, index + 1);
     this.#arrived = mark.offset;
-    this.#since = now;
-    this.#sendingSince = this.#inFlight > 0 ? mark.sentAt : now;
-    if (!mark.alone) this.#resize(now, mark, queued);
-    this.#sendDueMarks(now);
+    this.#since = Math.max(this.#since, this.#marks[0]?.begun ?? this.#unmarkedSince);
+    this.#waitingSince = now;
+    this.controller.confirmed(now, mark);
+    if (wasFull || this.#isLate(now, mark)) this.movedAt = now;
+    this.#markIfDue(now);
   }
 
-  get #inFlight(): number {
-    return this.#sent - this.#arrived;
+  get #markInterval(): number {
+    return Math.min(Math.max(this.controller.limit >> 3, smallMessage), firstLimit);
   }
 
-  #recent(now: number, at: number): boolean {
-    return now - at < 2 * (this.roundTrip + targetQueue);
+  #isLate(now: number, { at }: Mark): boolean {
+    return now > at + this.controller.base + shortQueue;
   }
 
-  #sendDueMarks(now: number): void {
-    if (this.#drainTo > 0 && this.#arrived >= this.#drainTo) {
-      this.#drainTo = 0;
-      this.#sendingSince = now;
-      this.#mark(now, true);
-    }
-    if (this.#marks.length < maxMarks && this.#markDue(now)) this.#mark(now, false);
+  #markIfDue(now: number): void {
+    const paused = this.#unmarkedSince > this.#waitingSince + Math.min(markPause * this.#lastMark, memory);
+    const retimes = this.#marks.length === 0 && this.controller.roundTrip > shortQueue && paused;
+    const due = retimes || this.#sent - this.#marked >= this.#markInterval;
+    if (due && this.#marks.length < maxMarks) this.mark(now);
   }
+}
 
-  #markDue(now: number): boolean {
-    if (this.#drainTo > 0) return this.#marked < this.#drainTo;
-    const busy = this.#recent(now, this.movedAt);
-    const pause = 1000 * Math.min(this.#lastMark, 60);
-    const doubtsRoundTrip = this.roundTrip > shortQueue && now - this.#markedAt > pause && !busy;
-    if (this.#marks.length === 0 && (this.full || doubtsRoundTrip)) return true;
-    const interval = busy ? Math.max(this.#rate * markInterval, minBudget / 2) : Infinity;
-    return this.#sent - this.#marked >= Math.min(interval, this.#budget / 2);
-  }
-
-  #mark(now: number, alone: boolean): void {
-    const id = ++this.#lastMark;
-    const ahead = this.#inFlight;
-    const sending = now - this.#sendingSince;
-    this.#marks.push({ id, offset: this.#sent, ahead, since: this.#since, sending, sentAt: now, alone });
-    this.#marked = this.#sent;
-    this.#markedAt = now;
-    this.#sendMark(id);
-  }
-
-  #resize(now: number, { ahead, since, sending }: Mark, queued: number): void {
-    const sendRate = ahead / Math.max(sending, 1);
-    const rate = Math.min(ahead / Math.max(now - since, 1), Math.max(sendRate, this.#rate));
-    let span = this.roundTrip + targetQueue;
-    if (queued <= targetQueue / 2) span += this.roundTrip;
-    if (!this.#recent(now, this.#queuedAt)) span += Math.max(spareTime, spareTrips * this.roundTrip);
-    const efficient = Math.min((rate - slowestRate) * efficientQueue, efficientBudget);
-    const fits = Math.min(Math.max(rate * span, efficient), maxGrowth * ahead, maxBudget);
-    const proven = Math.max(Math.min(rate, fits / targetQueue), slowestRate);
-    if (fits >= this.#budget / 2 || queued > targetQueue) this.#validUntil = now + proofLifetime + 2 * this.roundTrip;
-    const keeps = queued <= targetQueue;
-    const foreign = this.roundTrip + Math.max(queued - ahead / slowestRate, 0);
-    const floor = minBudget + slowestRate * Math.min(foreign, longestRoundTrip);
-    if (proven >= fastRate) this.#fastAt = now;
-    const lasts = now - this.#floorAt <= floorLifetime && now - this.#fastAt <= fastLifetime;
-    if (floor >= this.#floor || !lasts) {
-      this.#floor = floor;
-      this.#floorAt = now;
-    }
-    this.#budget = Math.max(fits, this.#floor, keeps ? this.#budget : 0);
-    this.#rate = Math.max(proven, keeps ? this.#rate : 0);
-    const pause = Math.min(this.#drainPause, foreign > this.roundTrip + targetQueue ? 8 * foreign : Infinity);
-    if (queued > shortQueue && now - this.#drainedAt > pause && this.#drainTo === 0) {
-      this.#drainTo = this.#sent;
-      this.#drainedAt = now;
-    }
-  }
+/** The time for a meter. */
+export function meterTime(): number {
+  return Math.floor(performance.now());
 }

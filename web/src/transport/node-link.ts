@@ -1,19 +1,15 @@
+import type { NodeFeatures } from "./node-features.ts";
 import type { Questions } from "./node-questions.ts";
 import type { Opening } from "./opening.ts";
 import type { RelaySocket } from "./relay.ts";
 
 /** One socket of a node stub. */
 export interface Link extends RelaySocket {
-  prekeys: boolean;
-  permits?: boolean;
-  /** The node offers notices of lost state. */
-  recheck?: boolean;
+  features: NodeFeatures;
   /** When the attempt is given up. */
   deadline: number;
   opening: Opening | undefined;
   nonce: string;
-  /** Identifies the node's process. Nodes up to 0.5.0 have none. */
-  run?: unknown;
   state: "connecting" | "re-opening" | "logging-in" | "live";
   nextId: number;
   questions: Questions;

@@ -10,6 +10,7 @@ import { EncryptedRelay } from "./encryption/encrypted-relay.ts";
 import { FrameBuffers, type OutgoingFrame } from "./frame-buffers.ts";
 import { Login, type TokenSource } from "./login.ts";
 import { watchNetworkChanges } from "./network-changes.ts";
+import { readFeatures } from "./node-features.ts";
 import { type Link, takesFrames } from "./node-link.ts";
 import { type Entry, readEntry, readNotification } from "./node-messages.ts";
 import { type Answered, Questions } from "./node-questions.ts";
@@ -127,7 +128,7 @@ export class NodeStub {
     const link: Link = {
       socket,
       out: new Outflow(socket, changed, () => this.relay?.queued ?? 0, this.monitor.progress.meter),
-      prekeys: false,
+      features: {},
       deadline: performance.now() + attemptTime,
       opening: undefined,
       nonce: "",
@@ -207,7 +208,7 @@ export class NodeStub {
 
   /** Starts or stops watching a direct peer's permission. False without a connection to a node that can do so. */
   watchPeer(type: "subscribe" | "unsubscribe", body: Record<string, unknown>): boolean {
-    return !!this.#link?.permits && this.sendJson({ id: probeId, type, from: this.#runtime, to: "mn:/session", body });
+    return !!this.#link?.features.permits && this.sendJson({ id: probeId, type, from: this.#runtime, to: "mn:/session", body });
   }
 
   /** Tells the node that this runtime goes away, and resolves when the socket is closed. */
@@ -336,18 +337,15 @@ export class NodeStub {
   }
 
   #handshake(link: Link, json: Json): void {
-    const { nonce, domain, silence, prekeys, permits, marks, entries, run, recheck } = json.body ?? {};
+    const { nonce, domain, silence, entries } = json.body ?? {};
     if (json.type !== "handshake" || typeof nonce !== "string" || !/^[A-Za-z0-9_-]{22,128}$/.test(nonce) || !isDomain(domain)) {
       this.#complain("the first message is not a handshake");
       return this.#over(link, "failed", "unsupported-node");
     }
     link.nonce = nonce;
-    link.run = run;
-    link.prekeys = prekeys === true;
-    link.permits = permits === true;
-    link.recheck = recheck === true;
+    link.features = readFeatures(json, link.socket.supervised);
     link.questions.setEntries(entries);
-    this.monitor.progress.marks = marks === true && !link.socket.supervised;
+    this.monitor.progress.marks = !!link.features.marks;
     this.#silence = Number(silence) || 0;
     this.#limitOpening(link);
     this.#shaken(domain);
@@ -374,16 +372,17 @@ export class NodeStub {
       return this.#over(link, "disconnected", "unauthorized", cause as HyrouteError);
     }
     const { identity } = opening;
-    const { nonce, token, recheck } = link;
+    const { nonce, token } = link;
     this.relay ??= this.#createRelay(opening);
     const proofs = await Promise.all([identity.signOpen(nonce, this.#runtime, domain), this.relay.prekey?.()]).catch(
       (cause) => this.#options.warn({ code: "encryption", text: `cannot open: ${messageOf(cause)}`, cause }),
     );
     if (!proofs || this.#link !== link) return this.#over(link, "disconnected", "unreachable");
     const [signature, signed] = proofs;
-    const prekey = link.prekeys ? signed : undefined;
-    const { marks } = this.monitor.progress;
-    const body = { key: identity.key, signature, nonce, token, heartbeat: !!this.#silence, announce: true, marks, prekey, recheck };
+    const prekey = link.features.prekeys ? signed : undefined;
+    const { marks, recheck } = link.features;
+    const wishes = { heartbeat: !!this.#silence, announce: true, marks, echoes: marks, recheck };
+    const body = { key: identity.key, signature, nonce, token, prekey, ...wishes };
     if (this.#silence) this.#limitOpening(link, this.#silence);
     if (this.#token === "") return this.#open(link, body);
     this.#reopen(link, body);
@@ -391,10 +390,10 @@ export class NodeStub {
 
   // A node that names its run opens a new session if the old one is gone. An older one would drop what follows.
   #reopen(link: Link, proof: Record<string, unknown>): void {
-    const body = { ...proof, orOpen: !!link.run };
+    const body = { ...proof, orOpen: !!link.features.run };
     link.reopenedAt = performance.now();
     link.out.send(JSON.stringify({ id: reopenId, type: "re-open", from: `${this.#runtime}/${this.#token}`, to: "mn:/session", body }));
-    if (link.run) this.#openSent(link, link.run === this.#run);
+    if (link.features.run) this.#openSent(link, link.features.run === this.#run);
     else link.state = "re-opening";
   }
 
@@ -445,7 +444,7 @@ export class NodeStub {
       this.monitor.watchdog.reopenRefused(performance.now() - link.reopenedAt);
     }
     this.#token = typeof runtimeToken === "string" ? runtimeToken : "";
-    this.#run = link.run;
+    this.#run = link.features.run;
     this.#admitted(link, json, false);
   }
 

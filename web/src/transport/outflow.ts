@@ -1,5 +1,5 @@
 import type { Bytes } from "../base/bytes.ts";
-import type { Meter } from "./meter.ts";
+import { type Meter, meterTime } from "./meter.ts";
 
 const slotTime = 50;
 const slotCount = 5;
@@ -49,7 +49,7 @@ export class Outflow {
   /** Counts bytes that were put on the channel, or queued in front of it. */
   added(size: number): void {
     this.#look(size);
-    this.#meter?.sent(performance.now(), size);
+    this.#meter?.sent(meterTime(), size);
     if (!this.#blocked && (this.#meter?.full || (this.#waiting > minMark && this.#waiting > this.#high()))) {
       this.#blocked = true;
       this.#changed(true);

@@ -7,6 +7,7 @@ import type { Identity } from "../base/identity.ts";
 import type { Json } from "../base/json.ts";
 import type { Event } from "../base/lines.ts";
 import { assemble, type FrameBuffers, type OutgoingFrame } from "./frame-buffers.ts";
+import type { NodeFeatures } from "./node-features.ts";
 import { feedKind, NodeFeeds } from "./node-feeds.ts";
 import type { Outflow } from "./outflow.ts";
 import type { Privacy } from "./privacy.ts";
@@ -30,8 +31,7 @@ export interface RelaySocket {
   /** `supervised`: the node opened this socket and tests it, and a timer here would prevent hibernation. */
   readonly socket: WebSocket & { supervised?: boolean };
   readonly out: Outflow;
-  /** The node stores prekeys. */
-  readonly prekeys: boolean;
+  readonly features: NodeFeatures;
 }
 
 /** The frames that pass through one node, without encryption. It lasts as long as its stub, across sockets. */

@@ -1,5 +1,6 @@
 import type { Bytes } from "../base/bytes.ts";
 import type { Json } from "../base/json.ts";
+import { meterTime } from "./meter.ts";
 import { SocketProgress } from "./socket-progress.ts";
 import { SpareSocket } from "./spare-socket.ts";
 import { transferTime, Watchdog } from "./watchdog.ts";
@@ -27,7 +28,7 @@ export class SocketMonitor {
     this.progress = new SocketProgress(hooks.write);
     this.watchdog = new Watchdog({
       probe: () => this.#probe(),
-      roundTrip: () => this.progress.meter.roundTrip,
+      roundTrip: () => this.progress.meter.controller.roundTrip,
       dial: (settled) => this.#dial(settled),
       dead: hooks.dead,
     });
@@ -46,7 +47,7 @@ export class SocketMonitor {
   /** The socket takes frames. */
   startMeter(): void {
     const { marks, meter } = this.progress;
-    if (marks) meter.start(performance.now());
+    if (marks) meter.mark(meterTime());
   }
 
   /** The socket is live. `silence` is the limit of a node that sends heartbeats, or 0. */

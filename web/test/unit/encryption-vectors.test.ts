@@ -68,7 +68,7 @@ for (const kind of ["node:crypto", "WebCrypto", "script"]) {
     for (const { head, payload, confirmed, counter, introduced, encrypted } of frames) {
       const written = await new Promise<Bytes>((send) => {
         const socket = { send, readyState: 1, bufferedAmount: 0 } as unknown as WebSocket;
-        const link = { socket, out: new Outflow(socket, () => {}), prekeys: true };
+        const link = { socket, out: new Outflow(socket, () => {}), features: { prekeys: true } };
         const introduction = introduced ? bytes(vectors.introduction) : undefined;
         new FrameWriter(link, new FrameBuffers(), () => assert.fail()).encrypt(
           1,

@@ -65,7 +65,7 @@ class End {
       this.blocked = blocked;
     };
     this.#out = new Outflow(socket, changed, () => this.relay.queued);
-    this.relay.attach({ socket, out: this.#out, prekeys: true });
+    this.relay.attach({ socket, out: this.#out, features: { prekeys: true } });
     this.relay.name(1, this.other.url);
     this.relay.receive(nameEnvelope(1, this.other.url));
   }

@@ -28,17 +28,18 @@ type client struct {
 
 	probing atomic.Bool // a request to the node is in flight
 
-	mu     sync.Mutex
-	cutAt  time.Time // when the story broke the socket
-	backAt time.Time // when the client was connected again
-	losses int       // sockets that have ended
+	mu      sync.Mutex
+	cutAt   time.Time // when the story broke the socket
+	backAt  time.Time // when the client was connected again
+	drained traffic   // the bytes on the link at which its first queue has drained
+	losses  int       // sockets that have ended
 }
 
 func (r *run) connect(index int) *client {
 	c := &client{profile: r.story.clients[index], run: r, index: index, logs: map[int]*host.RoomLog{}}
 	c.router = r.node.StartRouter()
 	if r.story.warmUp == 0 {
-		c.shapeLink()
+		c.shapeLink(1)
 	}
 	options := host.Options{Name: fmt.Sprint("client", index), Listener: c.onMessage}
 	if c.policy {
@@ -50,9 +51,13 @@ func (r *run) connect(index int) *client {
 	return c
 }
 
-func (c *client) shapeLink() {
-	c.router.Up.SetShape(c.up)
-	c.router.Down.SetShape(c.down)
+// shapeLink gives the link a multiple of its rate.
+func (c *client) shapeLink(factor int) {
+	up, down := c.up, c.down
+	up.Rate *= factor
+	down.Rate *= factor
+	c.router.Up.SetShape(up)
+	c.router.Down.SetShape(down)
 }
 
 func (c *client) wireBytes() traffic { return traffic{c.router.Up.Bytes(), c.router.Down.Bytes()} }
@@ -134,7 +139,12 @@ func (c *client) readLog(log *host.RoomLog) {
 	}
 }
 
-func (c *client) onBytes(message []byte) { c.run.judge.received(c.index, message) }
+func (c *client) onBytes(message []byte) {
+	if c.run.story.fast {
+		c.run.checkSpeed(message)
+	}
+	c.run.judge.received(c.index, message)
+}
 
 func (c *client) onMessage(m *host.Message) {
 	if m.IsBytes() {

@@ -19,6 +19,7 @@ const (
 	ruleSocket   rule = "socket"       // no socket is replaced
 	ruleBytes    rule = "bytes"        // a client's link carries at most 1.2 times the bytes of a fast one
 	ruleOnce     rule = "once"         // no chunk of a session crosses a link twice, unless a socket broke
+	ruleSpeed    rule = "speed"        // on a good link, a message takes what the link needs
 	ruleRoomWait rule = "room-wait"    // a small message in a room of its own waits only briefly
 	ruleLaneWait rule = "lane-wait"    // so does one on a lane of its own
 	ruleNodeWait rule = "request-wait" // so does a small request to the node

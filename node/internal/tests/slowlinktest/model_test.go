@@ -29,11 +29,15 @@ const (
 	minSeedsForShare = 40
 )
 
-func TestSeeds(t *testing.T) {
-	count := *seeds
+func seedCount() uint64 {
 	if testing.Short() {
-		count = min(count, 4)
+		return min(*seeds, 4)
 	}
+	return *seeds
+}
+
+func TestSeeds(t *testing.T) {
+	count := seedCount()
 	var mu sync.Mutex
 	failed := map[rule][]uint64{}
 	var probes, lateProbes, lateSeeds int64
@@ -75,7 +79,7 @@ func TestSeeds(t *testing.T) {
 func testSeed(t *testing.T, seed uint64) outcome {
 	s := drawStory(seed)
 	defer func() {
-		if t.Failed() {
+		if t.Failed() || *seeds == 1 {
 			t.Logf("run again with -first %d -seeds 1\n%v", seed, s)
 		}
 	}()

@@ -24,14 +24,48 @@ func allowedWait(roundTrip time.Duration) time.Duration { return 2*time.Second +
 // Senders must measure a link before they can fit it, so a probe can wait longer while several of them begin or adapt.
 // At most maxLateShare of all probes may do that, and none may wait more than maxLateness times allowedWait.
 const (
-	maxLateShare = 0.01
-	maxLateness  = 5
+	maxLateShare = 0.003
+	maxLateness  = 4
 )
+
+// firstQueue bounds the bytes that a sender has sent before a slow link has shown itself.
+const firstQueue = 64 << 10
+
+// expectQueue notes that the senders must measure the links anew. If those were faster by a factor, what they moved in
+// two round trips and 200 ms may be in flight too.
+func (r *run) expectQueue(factor int) {
+	senders := int64(len(r.clients)) // the node, and the other clients
+	for _, c := range r.clients {
+		seconds := float64(factor) * (2*c.roundTrip() + 200*time.Millisecond).Seconds()
+		wire := c.wireBytes()
+		c.mu.Lock()
+		c.drained.up = max(c.drained.up, wire.up) + firstQueue + int64(seconds*float64(c.up.Rate))
+		c.drained.down = max(c.drained.down, wire.down) + senders*firstQueue + int64(seconds*float64(c.down.Rate))
+		c.mu.Unlock()
+	}
+}
+
+// firstQueueWait returns for how long the link has moved its first queue, since it had carried these bytes. Both
+// directions count, because one has the echoes of the other.
+func (c *client) firstQueueWait(before traffic) time.Duration {
+	now := c.wireBytes()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	up := c.up.Duration(int(max(min(now.up, c.drained.up)-before.up, 0)))
+	down := c.down.Duration(int(max(min(now.down, c.drained.down)-before.down, 0)))
+	return up + down
+}
 
 // sendProbes sends a probe of each kind, and waits until the node and the next client have them.
 func (c *client) sendProbes(warmup bool) {
 	r := c.run
-	newProbe := func(kind rule) probe { return probe{Rule: kind, From: c.index, Sent: time.Now(), Warmup: warmup} }
+	now := time.Now()
+	newProbe := func(kind rule) probe { return probe{Rule: kind, From: c.index, Sent: now, Warmup: warmup} }
+	var wire []traffic
+	for _, other := range r.clients {
+		wire = append(wire, other.wireBytes())
+	}
+	r.wireAt.Store(now.UnixNano(), wire)
 	r.probesDue.Add(int64(len(r.clients))) // one on the lane, and one for each other member
 	next := r.clients[(c.index+1)%len(r.clients)]
 	sent := c.Post(host.Draft{To: next.Address(), Lane: "probes", Value: newProbe(ruleLaneWait), Deadline: callDeadline})
@@ -79,12 +113,18 @@ func (c *client) checkWait(p probe, roundTrip time.Duration) {
 		}
 	}
 	unloaded := sender.up.Delay + sender.up.Duration(probeBytes) + c.down.Delay + c.down.Duration(probeBytes)
-	waited := time.Since(start) - unloaded
+	wire, _ := c.run.wireAt.Load(p.Sent.UnixNano())
+	waited := time.Since(start) - unloaded - c.firstQueueWait(wire.([]traffic)[c.index])
+	if sender != c {
+		waited -= sender.firstQueueWait(wire.([]traffic)[p.From])
+	}
 	limit := allowedWait(roundTrip)
 	c.run.probes.Add(1)
 	c.run.judge.noteLateness(float64(waited) / float64(limit))
 	if waited > limit {
 		c.run.lateProbes.Add(1)
+		c.run.t.Logf("%s from client %d to %d: %.1f times the limit, sent at %v",
+			p.Rule, p.From, c.index, float64(waited)/float64(limit), p.Sent.Sub(c.run.judge.start))
 	}
 	if waited > maxLateness*limit {
 		c.run.judge.report(p.Rule, "a probe from client %d to client %d waited %v, want at most %d times %v",

@@ -39,6 +39,7 @@ type outcome struct {
 
 // A run plays a story against a whole node, in virtual time.
 type run struct {
+	t     *testing.T
 	story story
 	ctx   context.Context
 	node  *bubble.Node
@@ -50,6 +51,8 @@ type run struct {
 	calls     sync.WaitGroup
 	probesDue atomic.Int64 // probes that were sent and have not arrived
 	inFlight  atomic.Int64
+	wireAt    sync.Map                  // the traffic of each client, by the time at which probes were sent
+	sentAt    atomic.Pointer[time.Time] // of the latest message of a flow
 }
 
 // play runs a story. The clients stay connected for at least the given time.
@@ -58,7 +61,7 @@ func play(t *testing.T, s story, atLeast time.Duration) (o outcome) {
 		ctx, cancel := context.WithTimeout(t.Context(), callDeadline)
 		defer cancel()
 		start := time.Now()
-		r := &run{story: s, ctx: ctx, node: bubble.Start(t, server.Config{}), judge: newJudge(s)}
+		r := &run{t: t, story: s, ctx: ctx, node: bubble.Start(t, server.Config{}), judge: newJudge(s)}
 		if r.setUp() {
 			if *timeline > 0 && atLeast == 0 {
 				go r.printTimeline(t)
@@ -98,8 +101,9 @@ func (r *run) setUp() bool {
 	}
 	time.Sleep(r.story.warmUp)
 	for _, c := range r.clients {
-		c.shapeLink()
+		c.shapeLink(max(r.story.drop.factor, 1))
 	}
+	r.expectQueue(0)
 	return true
 }
 
@@ -117,13 +121,16 @@ func (r *run) perform() {
 	if r.story.reconnect != nil {
 		r.calls.Go(r.breakSocket)
 	}
+	if r.story.drop.factor > 0 {
+		r.after(r.story.drop.at, r.dropRates)
+	}
 	returned := make(chan struct{})
 	go func() {
 		r.calls.Wait()
 		close(returned)
 	}()
 	// The limit only ends a story that is stuck. It leaves time for copies, idle traffic and one job in each round trip.
-	limit, cancel := context.WithTimeout(r.ctx, r.story.lastStart()+5*time.Minute+6*r.story.transferTime())
+	limit, cancel := context.WithTimeout(r.ctx, r.story.lastStart()+10*time.Minute+6*r.story.transferTime())
 	defer cancel()
 	select {
 	case <-r.judge.complete:
@@ -187,6 +194,14 @@ func (r *run) breakSocket() {
 	r.sleep(unacknowledged)
 	r.inFlight.Store(c.wireBytes().sum() - before)
 	c.cut()
+	r.expectQueue(0)
+}
+
+func (r *run) dropRates() {
+	for _, c := range r.clients {
+		c.shapeLink(1)
+	}
+	r.expectQueue(r.story.drop.factor)
 }
 
 func flowName(index int) string { return fmt.Sprint("flow", index) }
@@ -198,6 +213,10 @@ func (r *run) send(index int, f flow) {
 	check := func(err error) { r.judge.succeeded(err, "client %d sends flow %d", f.from, index) }
 	for i, size := range f.sizes {
 		message := newMessage(index, i, size)
+		r.sentAt.Store(new(time.Now()))
+		if stall := r.story.stalled[i]; index == 0 && stall > 0 {
+			r.clients[0].router.Down.Stall(stall)
+		}
 		switch f.kind {
 		case broadcasts:
 			check(c.rooms[f.room].Broadcast(r.ctx, message))

@@ -15,7 +15,8 @@ const (
 	maxRoundTrip  = 1500 * time.Millisecond
 	maxRooms      = 30
 	maxMessage    = 1_000_000
-	maxStoryBytes = 2_500_000 // below every documented limit on a backlog
+	maxStoryBytes = 2_500_000   // below every documented limit on a backlog
+	maxStall      = time.Second // a real stall also stops the watchdog, which would replace the socket after a longer one
 	probeRounds   = 8
 )
 
@@ -28,6 +29,9 @@ type story struct {
 	flows     []flow
 	probes    []time.Duration // when the clients send small messages
 	reconnect *reconnect
+	drop      drop
+	stalled   map[int]time.Duration // the first client stalls so long when the first flow sends these messages
+	fast      bool                  // no message may wait for its link's measurement
 }
 
 // A profile describes a client.
@@ -82,6 +86,12 @@ type reconnect struct {
 	at     time.Duration
 }
 
+// A drop makes the links faster by a factor, until a time.
+type drop struct {
+	factor int // 0: none
+	at     time.Duration
+}
+
 // A generator draws one story.
 type generator struct {
 	*rand.Rand
@@ -106,6 +116,13 @@ func drawStory(seed uint64) story {
 	}
 	if g.oneIn(3) {
 		g.reconnect = &reconnect{client: g.IntN(len(g.clients)), at: g.duration(0, busy)}
+	}
+	if g.oneIn(4) {
+		g.drop.factor = g.spread(2, 200)
+		g.drop.at = g.duration(0, 3*time.Second+busy/time.Duration(2*g.drop.factor))
+	}
+	if g.oneIn(4) {
+		g.stalled = map[int]time.Duration{g.IntN(len(g.flows[0].sizes)): g.duration(0, maxStall)}
 	}
 	return g.story
 }
@@ -240,6 +257,7 @@ func (s story) lastStart() (last time.Duration) {
 func (s story) onFastLinks() story {
 	clients := s.clients
 	s.clients = nil
+	s.drop = drop{}
 	for _, p := range clients {
 		if p.up.Rate > 0 {
 			p.up = testbed.Shape{Rate: fastLink.Rate, Buffer: fastLink.Buffer}
@@ -256,6 +274,7 @@ func (s story) String() string {
 		fmt.Fprintf(&b, "client %d: up %v; down %v; policy %t, copies %t\n", i, p.up, p.down, p.policy, p.copies)
 	}
 	fmt.Fprintf(&b, "%d rooms, secret %t, warm-up on fast links %v\n", s.rooms, s.secret, s.warmUp)
+	fmt.Fprintf(&b, "%d times as fast until %v, stalls %v\n", s.drop.factor, s.drop.at, s.stalled)
 	for i, f := range s.flows {
 		if i > 0 && f.at == s.flows[i-1].at && f.room > 2 && f.room < s.rooms-1 {
 			continue // the rooms between are alike

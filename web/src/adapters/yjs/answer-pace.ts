@@ -3,9 +3,8 @@ import type { Room } from "../../index.ts";
 
 export const minPartSize = 2 << 10;
 export const maxPartSize = 256 << 10;
-// In milliseconds: what `packetSize` stands for, and how much of an answer may queue on the uplink.
-const packetTime = 250;
-const queueTime = 1000;
+// So many packets of an answer may be on their way: about twice what the uplink has in flight.
+const windowPackets = 8;
 /** So many bytes of an answer go out before its recipient has confirmed that it wants the rest. */
 export const sampleSize = 8 << 10;
 
@@ -64,8 +63,7 @@ export class AnswerPace {
   }
 
   get #window(): number {
-    const { packetSize, roundTrip } = this.#room.progress();
-    const limit = this.#measured ? (packetSize * (queueTime + roundTrip)) / packetTime : Infinity;
+    const limit = this.#measured ? windowPackets * this.#room.progress().packetSize : Infinity;
     // Parts that wait in the room may share a packet, which shows no progress until all of it has arrived.
     return Math.min(Math.max(this.#uploaded, sampleSize), limit);
   }

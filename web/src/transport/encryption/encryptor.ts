@@ -51,7 +51,7 @@ export class Encryptor {
     this.#options = options;
     this.#hooks = hooks;
     this.#peers = peers;
-    this.#capable = link.prekeys;
+    this.#capable = !!link.features.prekeys;
     this.writer = new FrameWriter(link, options.buffers, (handle) => {
       const url = hooks.receiver(handle);
       if (url) this.#retry(peers.get(url), new Error("AES-GCM failed"));
