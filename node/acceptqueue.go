@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/memnet"
 )
 
 const (
@@ -33,7 +35,7 @@ func newAcceptQueue() *acceptQueue {
 
 // enter waits for a place, and returns nil if the client gives up first. leave may be called more than once.
 func (q *acceptQueue) enter(r *http.Request) (leave func()) {
-	if r.RemoteAddr == "pipe" { // the node's own runtimes
+	if memnet.IsPipe(r.RemoteAddr) { // the node's own runtimes
 		return func() {}
 	}
 	select {

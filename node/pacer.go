@@ -14,10 +14,11 @@ import (
 )
 
 // A pacer keeps the bytes in flight to one client within its link's limit, and decides which held message goes next
-// (docs/internals/flow-control.md). The lock of its sendBuffer guards it. The zero value is ready to use.
+// (docs/internals/sender-control.md). The lock of its sendBuffer guards it. The zero value is ready to use.
 type pacer struct {
 	meter     pacing.Meter
-	held      fairqueue.Queue[flow, outgoing]
+	held      fairqueue.Queue[sender, outgoing]
+	heldFeeds int // how many feeds have packets in held
 	repeats   repeatFilter
 	overdraft int  // bytes beyond the limit since the last echo
 	echoes    bool // the client answers ECHO envelopes. compat(0.6.0): others get pings, which a gateway may answer
@@ -49,7 +50,7 @@ func (p *pacer) admit(o *outgoing) bool {
 	if !p.holding() && p.hasRoom() {
 		return true
 	}
-	if p.held.Has(o.flow) || p.overdraft+len(o.data) > congestion.SmallMessage {
+	if p.held.Has(o.sender) || p.overdraft+len(o.data) > congestion.SmallMessage {
 		return false
 	}
 	p.overdraft += len(o.data)
@@ -58,13 +59,20 @@ func (p *pacer) admit(o *outgoing) bool {
 
 // hold keeps a copy of a message.
 func (p *pacer) hold(o *outgoing) {
-	held := outgoing{flow: o.flow, kind: o.kind, data: bytes.Clone(o.data), isFrame: o.isFrame, user: o.user}
+	held := outgoing{sender: o.sender, kind: o.kind, data: bytes.Clone(o.data), isFrame: o.isFrame, user: o.user}
 	if o.isFrame {
-		held.span = p.repeats.hold(o.flow.peer, o.data)
+		held.span = p.repeats.hold(o.sender.peer, o.data)
 	}
-	p.held.Push(o.flow, len(o.data), held)
+	cost := len(o.data)
+	if o.sender.feed != 0 {
+		if !p.held.Has(o.sender) {
+			p.heldFeeds++
+		}
+		cost *= p.heldFeeds // all feeds together get the share of one peer, whose lanes have one as well
+	}
+	p.held.Push(o.sender, cost, held)
 	if held.span != nil && len(o.data) <= congestion.SmallMessage {
-		p.held.Hurry(o.flow)
+		p.held.Hurry(o.sender)
 	}
 }
 
@@ -73,7 +81,16 @@ func (p *pacer) hold(o *outgoing) {
 func (p *pacer) isSurplus(o *outgoing) bool {
 	large := o.isFrame && len(o.data) > congestion.SmallMessage
 	limit := p.meter.Progress().Limit
-	return large && limit < congestion.Default.First && p.held.Backlog(o.flow) > max(limit/4, congestion.Default.Least)
+	return large && limit < congestion.Default.First && p.held.Backlog(o.sender) > max(limit/4, congestion.Default.Least)
+}
+
+// next removes and returns the held message whose turn it is.
+func (p *pacer) next() outgoing {
+	o := p.held.Pop()
+	if o.sender.feed != 0 && !p.held.Has(o.sender) {
+		p.heldFeeds--
+	}
+	return o
 }
 
 // sent counts the records of a message.
@@ -84,7 +101,7 @@ func (p *pacer) sent(o *outgoing, size int) {
 	p.meter.Sent(time.Now(), size)
 	span := o.span
 	if span == nil && o.isFrame && p.takesLong(len(o.data)) {
-		span = p.repeats.hold(o.flow.peer, o.data)
+		span = p.repeats.hold(o.sender.peer, o.data)
 	}
 	span.sent(p.meter.Offset())
 }
@@ -134,6 +151,8 @@ func (p *pacer) heard() {
 		p.meter.Heard(time.Now())
 	}
 }
+
+func (p *pacer) stalled() bool { return p.meter.Stalled(time.Now()) }
 
 // marked records that the client has sent a mark.
 func (p *pacer) marked() { p.wantsMark = p.meter.Unwatched(time.Now()) }

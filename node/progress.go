@@ -155,7 +155,7 @@ func (p *socketProgress) wrote() {
 // pongs are lost or far behind, and to hold messages back for them would stall a link that may be free.
 func (p *socketProgress) review(heard bool) {
 	var stalled bool
-	p.update(func(pacer *pacer) { stalled = pacer.meter.Stalled(time.Now()) })
+	p.update(func(pacer *pacer) { stalled = pacer.stalled() })
 	if heard && stalled {
 		p.client.out.releaseAll()
 	}

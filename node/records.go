@@ -53,18 +53,18 @@ func countText(records []byte) (n int) {
 
 // An outgoing is a message for a client, before it becomes records.
 type outgoing struct {
-	flow flow
-	kind websocket.MessageType
-	data []byte
-	// If isFrame is set, data is a session frame of flow.peer and this user. It still needs its envelope.
+	sender sender
+	kind   websocket.MessageType
+	data   []byte
+	// If isFrame is set, data is a session frame of sender.peer and this user. It still needs its envelope.
 	isFrame bool
 	user    string
 	span    *chunkSpan // the span that includes the frame, or nil
 }
 
-// A flow is a sequence of messages that keeps its order: the frames of a peer with the notices about that peer, or the
-// packets of a feed. The zero value is the flow of all JSON messages.
-type flow struct {
+// A sender is a sequence of messages that keeps its order: the frames of a peer with the notices about that peer, or the
+// packets of a feed. The zero value is the sender of all JSON messages.
+type sender struct {
 	peer *route
 	feed uint64
 }
@@ -90,7 +90,7 @@ func (s *senderHandles) size(o *outgoing) int {
 	if !o.isFrame {
 		return size
 	}
-	from := o.flow.peer
+	from := o.sender.peer
 	source, known := s.known[from]
 	if !known {
 		size += maxFraming + len(from.url.String())
@@ -106,7 +106,7 @@ func (s *senderHandles) size(o *outgoing) int {
 func (s *senderHandles) append(records []byte, o *outgoing, announcement []byte) []byte {
 	var handle uint64
 	if o.isFrame {
-		records, handle = s.introduce(records, o.flow.peer, o.user)
+		records, handle = s.introduce(records, o.sender.peer, o.user)
 	}
 	if announcement != nil {
 		records = appendRecord(records, websocket.MessageText, announcement)

@@ -90,7 +90,7 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 	if b.pacer.isRepeat(from, f) {
 		return taken
 	}
-	o := outgoing{flow: flow{peer: from}, kind: websocket.MessageBinary, data: f, isFrame: true, user: user}
+	o := outgoing{sender: sender{peer: from}, kind: websocket.MessageBinary, data: f, isFrame: true, user: user}
 	return b.add(&o, b.frameLimit)
 }
 
@@ -98,7 +98,7 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 func (b *sendBuffer) feed(number uint64, envelope []byte) queueResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.add(&outgoing{flow: flow{feed: number}, kind: websocket.MessageBinary, data: envelope}, b.frameLimit)
+	return b.add(&outgoing{sender: sender{feed: number}, kind: websocket.MessageBinary, data: envelope}, b.frameLimit)
 }
 
 // notice queues a NOTICE about a peer, or about session frame f to that peer. Notices are best effort, and are dropped
@@ -111,7 +111,7 @@ func (b *sendBuffer) notice(about *route, handle uint64, reason byte, f []byte) 
 	if b.essential && f == nil {
 		limit = math.MaxInt / 2
 	}
-	b.add(&outgoing{flow: flow{peer: about}, kind: websocket.MessageBinary, data: envelope}, limit)
+	b.add(&outgoing{sender: sender{peer: about}, kind: websocket.MessageBinary, data: envelope}, limit)
 }
 
 // urgent queues a small message ahead of those that wait for the link.
@@ -193,7 +193,7 @@ func (b *sendBuffer) release(more func() bool) {
 }
 
 func (b *sendBuffer) takeHeld() outgoing {
-	o := b.pacer.held.Pop()
+	o := b.pacer.next()
 	b.size.Add(-int64(heldCost(&o)))
 	b.budget.Release(budget.Buffers, heldCost(&o))
 	return o

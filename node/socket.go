@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/budget"
@@ -369,7 +370,7 @@ func (s *socket) writeInline() {
 var heartbeat = []byte(`{"id":0,"type":"update","from":"` + sessionURL + `","to":"` + clientURL + `","body":{}}`)
 
 // inProcess reports whether the client runs in this process.
-func (s *socket) inProcess() bool { return s.tcp.LocalAddr().Network() == "pipe" }
+func (s *socket) inProcess() bool { return memnet.IsPipe(s.tcp.LocalAddr().String()) }
 
 // enableHeartbeats grants a client's request for heartbeats, which are sent only in a cluster.
 func (s *socket) enableHeartbeats() {

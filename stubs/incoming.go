@@ -8,6 +8,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -127,7 +128,7 @@ func (l *link) ofNode(e message.Envelope) {
 
 // maxHandle returns the highest handle that the node may define.
 func (l *link) maxHandle() uint64 {
-	if l.socket.wire.LocalAddr().Network() == "pipe" { // the node is in this process
+	if memnet.IsPipe(l.socket.wire.LocalAddr().String()) { // the node is in this process
 		return frame.MaxServerHandle
 	}
 	return frame.MaxHandle

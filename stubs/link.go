@@ -15,6 +15,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -268,7 +269,7 @@ func (l *link) live(resumed bool) {
 		return
 	}
 	l.opening.Stop()
-	signal(l.wentLive)
+	nonblocking.Signal(l.wentLive)
 	l.node.emit(Changed{Status: Live, Resumed: resumed})
 }
 

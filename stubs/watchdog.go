@@ -93,13 +93,6 @@ func newWatchdog(s *Socket, delay time.Duration) *watchdog {
 	return d
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 func drain(c chan struct{}) {
 	select {
 	case <-c:
@@ -114,7 +107,7 @@ func (d *watchdog) reading() { d.readingFrom.Store(int64(d.now())) }
 func (d *watchdog) heard() {
 	d.readingFrom.Store(notReading)
 	d.sentAt.Store(0)
-	signal(d.answers)
+	nonblocking.Signal(d.answers)
 }
 
 func (d *watchdog) silentSince() time.Duration {
@@ -161,14 +154,14 @@ func (d *watchdog) expectAnswer() {
 	if d.sentAt.Load() == 0 {
 		d.sentAt.Store(int64(d.now()))
 		if d.dozing.Load() {
-			signal(d.sends)
+			nonblocking.Signal(d.sends)
 		}
 	}
 }
 
 // suspect requests an urgent probe, and one more at the next silence. What seems to answer the first may have waited in
 // the kernel since before the network changed, as after sleep.
-func (d *watchdog) suspect() { signal(d.alarms) }
+func (d *watchdog) suspect() { nonblocking.Signal(d.alarms) }
 
 // reopenRefused postpones probes after a refused re-open, by twice the time that the refusal took. A restarted node may
 // be busy with reconnecting clients, whose probes and spare sockets would add to its load. It must be called before

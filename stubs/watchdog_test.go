@@ -50,7 +50,7 @@ func (line timeline) play(t *testing.T, delay time.Duration) (got outcome, learn
 	})
 	began := time.Now()
 	now := func() int { return int(time.Since(began).Round(time.Millisecond).Milliseconds()) }
-	d := newWatchdog(&Socket{wire: &wire{}, silence: ms(line.Silence), marks: line.Marks}, delay)
+	d := newWatchdog(&Socket{wire: &wire{}, silence: ms(line.Silence), node: nodeFeatures{Marks: line.Marks}}, delay)
 	d.roundTrip = func() time.Duration { return ms(line.RoundTrip) }
 	d.reopenRefused(ms(line.Refused))
 	hear := func() {

@@ -16,7 +16,9 @@ const (
 	SlowestRate = 8
 
 	maxGrowth     = 16 // one sample justifies a limit of at most this many times its bytes
-	maxLateRounds = 3  // a delay that outlasts so many reductions is not due to this sender
+	maxForeign    = 8000
+	rampTrips     = 8 // the round trips in which TCP reaches its rate
+	maxLateRounds = 3 // a delay that outlasts so many reductions is not due to this sender
 )
 
 // Settings are the constants of a Controller.
@@ -48,6 +50,8 @@ type Controller struct {
 	RoundAt    uint64 // when the current round began; it ends when something that was sent since then is confirmed
 	LateRounds int    // rounds in a row with a standing queue
 	Standing   uint64 // the wait that counts as one; fixed during those rounds, because a lower limit would allow more
+
+	BusyFrom, BusyUpTo uint64 // the latest time in which many bytes were in flight throughout
 
 	HeardAt                uint64 // when the link last brought a confirmation or data
 	SilentFrom, SilentUpTo uint64 // the latest long time in which it brought nothing
@@ -81,7 +85,7 @@ func (c *Controller) Timed(took uint64) {
 	if c.Base == 0 || took < c.Base {
 		c.Base = min(took, LongestRoundTrip)
 	}
-	c.Foreign = min(c.Foreign, took-c.Base)
+	c.Foreign = min(c.Foreign, 2*(took-c.Base)) // others' queues vary, so one shorter wait does not end them
 }
 
 // Heard records that the link has brought data. Confirmations that wait behind it are then not taken for a stall.
@@ -93,9 +97,9 @@ func (c *Controller) Heard(s *Settings, now uint64) {
 	c.HeardAt = now
 }
 
-// Confirmed adjusts the limit to a sample whose bytes have arrived. repair is a further delay to allow, for a transport
-// that is always repairing a loss.
-func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, repair uint64) {
+// Confirmed adjusts the limit to a sample whose bytes have arrived. transport is a further delay to allow, which
+// sending less would not shorten.
+func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, transport uint64) {
 	took := max(now-sample.At, 1)
 	base := c.Base
 	c.Heard(s, now)
@@ -103,7 +107,7 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, repair ui
 	if c.LateRounds == 0 {
 		c.Standing = c.Queue(s) * 3 / 4
 	}
-	standing := took > c.RoundTrip()+c.Standing+repair
+	standing := took > c.RoundTrip()+c.Standing+transport
 	if sample.At >= c.RoundAt {
 		c.Foreign -= c.Foreign * min(now-c.RoundAt, s.Memory) / s.Memory // or this sender's queue could take its place
 		c.RoundAt = now
@@ -114,7 +118,7 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, repair ui
 	if !standing {
 		c.LateRounds = 0
 	}
-	target := c.RoundTrip() + c.Queue(s) + repair
+	target := c.RoundTrip() + c.Queue(s) + transport
 	if took > target {
 		c.lower(s, sample, took, target)
 	} else if c.LateRounds < 2 {
@@ -122,6 +126,22 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, repair ui
 		crossing := sample.At - sample.Since + max(took, base) - min(took, base)
 		c.raise(s, sample, took, crossing, target)
 	}
+}
+
+// RampDelay returns the further delay to allow at the beginning of a burst, on a link that has not shown to be slow.
+// TCP starts slowly too, and speeds up only while bytes wait for it.
+func (c *Controller) RampDelay(s *Settings, now uint64, sample Sample) uint64 {
+	if sample.Bytes < s.First/4 {
+		return 0
+	}
+	if sample.At > c.BusyUpTo+c.Queue(s) {
+		c.BusyFrom = sample.At
+	}
+	c.BusyUpTo = now
+	if c.Limit(s) < s.First || sample.At > c.BusyFrom+rampTrips*c.Base {
+		return 0
+	}
+	return 2 * c.Base
 }
 
 // raise lets as many bytes be in flight as a timely sample shows to arrive within target.
@@ -162,7 +182,7 @@ func (c *Controller) testQueue(s *Settings, sample Sample, took uint64) {
 	c.LateRounds++
 	switch {
 	case c.LateRounds > maxLateRounds:
-		c.Foreign = min(took, 2*LongestRoundTrip) - c.Base // a path may cross two such links
+		c.Foreign = min(took-c.Base, maxForeign)
 	case c.LateRounds > 1 && sample.Bytes >= c.Limit(s)/2:
 		c.SetLimit(s, c.Limit(s)*3/4)
 	}

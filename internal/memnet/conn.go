@@ -99,6 +99,9 @@ type PipeAddr struct{}
 func (PipeAddr) Network() string { return "pipe" }
 func (PipeAddr) String() string  { return "pipe" }
 
+// IsPipe reports whether an address is that of a connection within this process.
+func IsPipe(address string) bool { return address == PipeAddr{}.String() }
+
 // A byteQueue is one direction of a Conn.
 type byteQueue struct {
 	mu             sync.Mutex

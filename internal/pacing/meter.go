@@ -176,7 +176,8 @@ func (m *Meter) Echoed(now time.Time, id uint64) bool {
 	m.since = max(m.since, next)
 	m.waitingSince = m.ms(now)
 	m.enforced = true
-	m.controller.Confirmed(settings, m.ms(now), echoed.Sample, 0)
+	ramp := m.controller.RampDelay(settings, m.ms(now), echoed.Sample)
+	m.controller.Confirmed(settings, m.ms(now), echoed.Sample, ramp)
 	if wasFull || m.isLate(now, echoed) {
 		m.movedAt = now
 	}

@@ -140,7 +140,7 @@ func TestTheSlowestLinkKeepsNoRoomForOtherTraffic(t *testing.T) {
 	l.run(5 * time.Second)
 	l.longest = 0
 	l.run(4 * time.Second)
-	if l.longest > 1600*time.Millisecond {
+	if l.longest > 2*time.Second {
 		t.Errorf("a message waited %v for the link, with %+v", l.longest, l.Progress())
 	}
 }

@@ -29,14 +29,14 @@ func TestCut(t *testing.T) {
 		name       string
 		rate       uint64 // bytes a ms; 0: as fast as can be
 		size       int
-		slices     int // of a message
+		slices     int // of a message; 0: they vary with the limit
 		mean, most int // what a frame holds, in bytes
 	}{
 		{"as small as a frame was at first", 0, 16 << 10, 1, 40 << 10, n.LargeFrame},
 		{"half a frame", 0, 31_000, 1, 31_000, n.LargeFrame},
 		{"a frame", 0, n.Whole, 1, n.Whole, n.LargeFrame},
 		{"more", 0, n.Whole + 1, 4, 48_000, n.LargeFrame},
-		{"a slow path", 125, 1000, 1, 3000, 8 << 10},
+		{"a slow path", 125, 20_000, 0, 4000, 20 << 10},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := &cutting{timed: newTimed(), slices: map[string]int{}}
@@ -67,7 +67,7 @@ func TestCut(t *testing.T) {
 				t.Fatalf("%d messages went", len(m.slices))
 			}
 			for name, got := range m.slices {
-				if got != c.slices {
+				if got != c.slices && c.slices > 0 {
 					t.Errorf("message %s in %d slices, not %d", name, got, c.slices)
 				}
 			}

@@ -142,7 +142,7 @@ func (f *flight) probed(t *Table, took uint64) {
 
 // confirmSeen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a
 // frame.
-func (f *flight) confirmSeen(t *Table, s *Session, number uint64) bool {
+func (f *flight) confirmSeen(t *Table, s *Session, number uint64, relayed bool) bool {
 	last := -1
 	for i := range f.frames {
 		if f.frames[i].session == s.id && f.frames[i].number <= number {
@@ -157,21 +157,23 @@ func (f *flight) confirmSeen(t *Table, s *Session, number uint64) bool {
 	f.confirmBytes(t, m.sentBytes, m.At)
 	if !m.lazy() {
 		f.ackTime.add(max(t.now-m.At, 1))
-		s.demandSendWindow(t, f.applySample(t, m.Sample))
+		s.demandSendWindow(t, f.applySample(t, m.Sample, relayed))
 		f.bound(t, s.peer)
 	}
 	return true
 }
 
 // applySample adjusts the limit, and returns how many bytes the link needs in flight.
-func (f *flight) applySample(t *Table, sample congestion.Sample) int {
-	var repair uint64
+func (f *flight) applySample(t *Table, sample congestion.Sample, relayed bool) int {
+	var transport uint64
 	if f.parallel {
-		repair = parallelRepair
+		transport = parallelRepair
+	} else if relayed { // on a data channel, such a queue would outlast the lease
+		transport = f.RampDelay(&t.congestion, t.now, sample)
 	}
-	f.Confirmed(&t.congestion, t.now, sample, repair)
+	f.Confirmed(&t.congestion, t.now, sample, transport)
 	// Twice the product of bandwidth and delay keeps the link full, and lets the rate double each round trip.
-	needed := uint64(sample.Bytes) * (2*f.RoundTrip() + repair) / max(t.now-sample.At, 1)
+	needed := uint64(sample.Bytes) * (2*f.RoundTrip() + transport) / max(t.now-sample.At, 1)
 	return int(min(needed, congestion.MaxLimit))
 }
 
@@ -246,7 +248,7 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 		skipBefore16(c, 4)
 	}
 	if c.Since(16) {
-		for _, v := range []*uint64{&f.since, &f.Foreign, &f.Standing, &f.SilentFrom, &f.SilentUpTo} {
+		for _, v := range []*uint64{&f.since, &f.Foreign, &f.Standing, &f.BusyFrom, &f.BusyUpTo, &f.SilentFrom, &f.SilentUpTo} {
 			c.Uint64(v)
 		}
 		c.Int(&f.LateRounds)

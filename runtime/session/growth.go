@@ -24,7 +24,7 @@ type windowGrowth struct {
 	announce bool   // the receive window is to be sent to the peer
 }
 
-// demand records a wanted size. It returns the size to ask the budget for, if it is time to ask.
+// demand records a wanted size. It returns the size to ask the pool for, if it is time to ask.
 func (g *windowGrowth) demand(size, base int, now uint64) (int, bool) {
 	before := g.peak
 	if now >= g.since+growthPeriod {
@@ -37,15 +37,15 @@ func (g *windowGrowth) demand(size, base int, now uint64) (int, bool) {
 	return size, size > base+g.extra && size/step > before/step
 }
 
-// A windowBudget divides the memory for the windows of one direction among the sessions that want more than the base.
-type windowBudget struct {
+// A windowPool divides the memory for the windows of one direction among the sessions that want more than the base.
+type windowPool struct {
 	direction direction
 	sessions  []*Session // the sessions whose window has grown; rebuilt when a snapshot is read
 }
 
 // demand records that a session wants a window of the given size. If a resize is due, the session gets that size or its
-// fair share of the budget, whichever is less.
-func (b *windowBudget) demand(t *Table, s *Session, size int) {
+// fair share of the pool, whichever is less.
+func (b *windowPool) demand(t *Table, s *Session, size int) {
 	n := &t.numbers
 	size, due := s.growth[b.direction].demand(min(size, n.PeerWindow), n.Window, t.now)
 	if !due {
@@ -79,14 +79,14 @@ func (b *windowBudget) demand(t *Table, s *Session, size int) {
 }
 
 // held returns how many bytes of the session's window are used by messages that wait for a listener.
-func (b *windowBudget) held(s *Session) int {
+func (b *windowPool) held(s *Session) int {
 	if b.direction == receiving {
 		return s.pendingCost
 	}
 	return s.limits.unacked - s.unseenCost
 }
 
-func (b *windowBudget) remove(s *Session) {
+func (b *windowPool) remove(s *Session) {
 	for i, other := range b.sessions {
 		if other == s {
 			b.sessions = append(b.sessions[:i:i], b.sessions[i+1:]...)
@@ -96,7 +96,7 @@ func (b *windowBudget) remove(s *Session) {
 }
 
 // reclaim takes back the growth of idle sessions.
-func (b *windowBudget) reclaim(t *Table) {
+func (b *windowPool) reclaim(t *Table) {
 	for _, s := range b.sessions {
 		if t.now >= s.growth[b.direction].since+growthIdle && b.held(s)+s.unseenCost <= t.numbers.Window {
 			b.remove(s)
@@ -105,7 +105,7 @@ func (b *windowBudget) reclaim(t *Table) {
 	}
 }
 
-func (b *windowBudget) resize(t *Table, s *Session, extra int) {
+func (b *windowPool) resize(t *Table, s *Session, extra int) {
 	s.growth[b.direction].extra = extra
 	if b.direction == sending {
 		s.limits.blocked = 0
@@ -115,7 +115,7 @@ func (b *windowBudget) resize(t *Table, s *Session, extra int) {
 	}
 }
 
-func (b *windowBudget) snapshot(c *snapshot.Codec, s *Session) {
+func (b *windowPool) snapshot(c *snapshot.Codec, s *Session) {
 	g := &s.growth[b.direction]
 	c.Int(&g.extra)
 	c.Int(&g.peak)

@@ -281,7 +281,7 @@ func (s *Session) moveSeen(t *Table, n uint64) {
 		s.noteSeen(t.now, before)
 		for _, cur := range s.cursors {
 			cur.path.fullNotices = 0
-			if cur.path.flight.confirmSeen(t, s, n) {
+			if cur.path.flight.confirmSeen(t, s, n, cur.path.relay != nil) {
 				cur.path.hedge.backoff = 0
 			}
 		}

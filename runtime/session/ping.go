@@ -122,7 +122,7 @@ func (pt *path) sendTimingPing(t *Table) {
 
 // timedByPing treats the answer to a PING from sendTimingPing as an acknowledgement of the data sent before it.
 func (pt *path) timedByPing(t *Table, p ping) {
-	needed := pt.flight.applySample(t, congestion.Sample{At: p.at, Since: p.since, Bytes: p.ahead})
+	needed := pt.flight.applySample(t, congestion.Sample{At: p.at, Since: p.since, Bytes: p.ahead}, pt.relay != nil)
 	for _, s := range pt.peer.sessions {
 		if s.bulk.until != 0 && s.use.has(pt) {
 			s.demandSendWindow(t, needed)

@@ -35,7 +35,7 @@ type race struct {
 
 // meter measures a path's throughput, round by round.
 type meter struct {
-	mark        uint64 // flight.confirmed when this round began
+	before      uint64 // flight.confirmed when this round began
 	rounds      uint64
 	bytes, time uint64 // totals of the completed rounds
 	last        uint64 // rate in the last round
@@ -44,9 +44,9 @@ type meter struct {
 	flat        uint64 // rounds since the rate last rose a quarter above the best
 }
 
-func (m *meter) start(pt *path) { *m = meter{mark: pt.flight.confirmed} }
+func (m *meter) start(pt *path) { *m = meter{before: pt.flight.confirmed} }
 
-func (m *meter) arrived(pt *path) uint64 { return pt.flight.confirmed - m.mark }
+func (m *meter) arrived(pt *path) uint64 { return pt.flight.confirmed - m.before }
 
 func (m *meter) endRound(pt *path, elapsed uint64) {
 	rate := m.arrived(pt) / elapsed
@@ -58,7 +58,7 @@ func (m *meter) endRound(pt *path, elapsed uint64) {
 	m.time += elapsed
 	m.recent = (m.last + rate) / 2
 	m.last = rate
-	m.mark = pt.flight.confirmed
+	m.before = pt.flight.confirmed
 	m.flat++
 	if rate > m.best+m.best/4 {
 		m.best = rate
@@ -187,7 +187,7 @@ func (r *race) consider(t *Table, channel, relay *path) {
 	case r.sharing.remaining > 0:
 		r.sharing.probe(t, relay)
 	case r.direct.rounds > 1: // the first round includes the start of the transfer
-		r.direct.mark = channel.flight.confirmed
+		r.direct.before = channel.flight.confirmed
 		r.start(relay)
 	}
 }
@@ -263,7 +263,7 @@ func (p *peer) snapshotRace(c *snapshot.Codec) {
 		c.Bool(v)
 	}
 	for _, m := range []*meter{&r.direct, &r.relayed} {
-		for _, v := range []*uint64{&m.mark, &m.rounds, &m.bytes, &m.time, &m.last, &m.recent, &m.best, &m.flat} {
+		for _, v := range []*uint64{&m.before, &m.rounds, &m.bytes, &m.time, &m.last, &m.recent, &m.best, &m.flat} {
 			c.Uint64(v)
 		}
 	}

@@ -131,3 +131,20 @@ func TestThePeerIsAtOneOfTwoRelays(t *testing.T) {
 	p.until(p.now + 500)
 	p.check(101)
 }
+
+// Both relays may share one long line, where a second copy only adds to the delay.
+func TestALateRelayIsNotHedged(t *testing.T) {
+	p := newTwoRelays(t)
+	p.both(1, 100)
+	p.delay[relayStub], p.delay[otherStub] = 1200, 1200
+	p.both(101, 1000)
+	p.until(p.now + 60_000)
+	p.check(1100)
+	for i, side := range p.sides {
+		for _, s := range side.sessions.Values() {
+			if s.counters.repeated > 0 {
+				t.Errorf("side %d got %d chunks twice", i, s.counters.repeated)
+			}
+		}
+	}
+}

@@ -26,7 +26,7 @@ func onSlowRelay(t *testing.T, rate, roundTrip uint64, size int) (bytes int, too
 		m.ends[0].post(size, 100*least, lane, 0)
 	}
 	m.arm(m.ends[0])
-	m.runUntil(m.now + (64<<10)/rate) // the first flight
+	m.runUntil(m.now + (64<<10)/rate + 8*roundTrip) // until the first queue has drained
 	m.chat(0, 900, m.now+least)
 	m.runUntil(m.now + 10*least)
 	m.settledAll(t)

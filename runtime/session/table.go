@@ -44,7 +44,7 @@ type Table struct {
 	peers      map[address.Address]*peer
 	latest     *peer // cached result of find
 	sessions   ledger.Ledger[*Session]
-	windows    [2]windowBudget // by direction
+	windows    [2]windowPool // by direction
 	relays     []*relay
 	channels   map[uint64]*path
 	dirty      []*peer // peers for the next Flush to process
@@ -95,7 +95,7 @@ func New(self address.Address, wall uint64, source *random.Source, numbers Numbe
 		numbers: numbers, congestion: numbers.congestion(), self: self, wall: wall, random: source,
 		peers:    map[address.Address]*peer{},
 		channels: map[uint64]*path{},
-		windows:  [2]windowBudget{{direction: sending}, {direction: receiving}},
+		windows:  [2]windowPool{{direction: sending}, {direction: receiving}},
 	}
 }
 

@@ -83,9 +83,14 @@ func (w *World) run() {
 	w.calm = true
 	w.play(w.now + calmTime)
 	w.probe()
-	w.play(w.now + w.rest)
-	for _, b := range w.bodies {
-		b.tell(&engine.TimePassed{}) // what is forgotten along with other work has its chance
+	// The core forgets along with other work, and counts a gap between two steps as 12 hours at most, because the clock
+	// may have been set. A machine without timers therefore needs a few steps.
+	const restSteps = 3
+	for range restSteps {
+		w.play(w.now + w.rest/restSteps)
+		for _, b := range w.bodies {
+			b.tell(&engine.TimePassed{})
+		}
 	}
 	w.play(w.now + 1000)
 	w.checkEnd()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -28,7 +29,7 @@ func (f *socketFeed) deleteKey() {
 	f.close()
 	m.socketFeed = nil
 	m.keyDeleted = true
-	putToken(m.registration.syncDue)
+	nonblocking.Signal(m.registration.syncDue)
 }
 
 // socketMode returns the field Socket for a request. A join always asks for the socket, because its welcome has a key.

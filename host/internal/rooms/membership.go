@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -152,7 +153,7 @@ func (m *Membership) Publish(ctx context.Context, slot roomwire.Slot, form messa
 	if err != nil {
 		return err
 	}
-	putToken(m.due)
+	nonblocking.Signal(m.due)
 	return m.await(ctx, m.state.Publisher.WindowOpen)
 }
 
@@ -209,7 +210,7 @@ func (m *Membership) flush(ctx context.Context) error {
 	go func() { unstored <- m.flushLog(ctx) }()
 	packetSender{m}.confirm(ctx)
 	m.monitor.Update(m.state.Publisher.Flush)
-	putToken(m.due)
+	nonblocking.Signal(m.due)
 	var missing []string
 	var delivered uint64
 	m.monitor.Await(ctx, func() bool {
@@ -335,12 +336,4 @@ func (m *Membership) explain(failure error, service string) error {
 		return &layer.Error{Code: cause.Code, To: Label(m.name), Err: cause.Err}
 	}
 	return m.failure(layer.Refused, answer.Reason, answer.Text)
-}
-
-// putToken signals a channel of capacity 1 without blocking.
-func putToken(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

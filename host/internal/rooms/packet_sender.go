@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -68,10 +69,10 @@ func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error)
 	if delay > 0 {
 		s.port.After(delay, func() {
 			s.monitor.Update(t.Resume)
-			putToken(s.due)
+			nonblocking.Signal(s.due)
 		})
 	}
-	putToken(s.due)
+	nonblocking.Signal(s.due)
 }
 
 // confirm waits briefly for the acknowledgements that Publisher.Hurry has asked for. It also waits for batches that are
@@ -88,6 +89,6 @@ func (s packetSender) confirm(ctx context.Context) {
 	s.monitor.Unlock()
 	ctx, cancel := layer.WithSlidingTimeout(ctx, s.port, limit)
 	defer cancel()
-	putToken(s.due)
+	nonblocking.Signal(s.due)
 	s.monitor.Await(ctx, func() bool { return done() || s.alive.Err() != nil })
 }

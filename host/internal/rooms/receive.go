@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -84,7 +85,7 @@ func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied boo
 		case e.Type == roomwire.Welcome && via == nil:
 			m.replaceSocketFeed(feed.Epoch, e)
 		case e.Type == roomwire.Moved:
-			putToken(m.registration.syncDue)
+			nonblocking.Signal(m.registration.syncDue)
 		case e.Type == roomwire.NewOwner:
 			logsRestarted = true
 		case e.Prekey != "":
@@ -102,7 +103,7 @@ func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied boo
 			m.cancel(m.failure(layer.Refused, roomwire.ReasonRemoved, roomwire.RemovedText))
 		}
 	})
-	putToken(m.due)
+	nonblocking.Signal(m.due)
 	if log := m.log.Load(); log != nil && logsRestarted {
 		log.Rejoined()
 	}
@@ -118,7 +119,7 @@ func (m *Membership) replaceSocketFeed(epoch uint64, welcome *roomwire.Event) {
 	}
 	m.socketFeed = openSocketFeed(m, epoch, welcome)
 	if m.keyDeleted { // a sync asks for the socket again
-		putToken(m.registration.syncDue)
+		nonblocking.Signal(m.registration.syncDue)
 	}
 	m.keyDeleted = false
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -105,7 +106,7 @@ func (g *registration) watchDoubts(callback func()) (stop func()) {
 func (g *registration) watchLogin() {
 	port := g.m.port
 	changed := make(chan struct{}, 1)
-	defer port.Watch(func(layer.Change) { putToken(changed) })()
+	defer port.Watch(func(layer.Change) { nonblocking.Signal(changed) })()
 	for g.ctx.Err() == nil {
 		if port.Node().Connected {
 			select {
@@ -262,7 +263,7 @@ func (g *registration) setState(ctx context.Context, state json.RawMessage) (err
 	if err != nil {
 		return err
 	}
-	putToken(g.stateChanged)
+	nonblocking.Signal(g.stateChanged)
 	var refusal error
 	err = m.await(ctx, func() bool {
 		if g.settled >= version && g.saved < version {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -33,7 +34,7 @@ func (g *registration) poll() error {
 		if change == layer.Down {
 			g.setAway(true)
 			g.doubts.Add(1)
-			putToken(wentDown)
+			nonblocking.Signal(wentDown)
 		}
 	})()
 	stopTimer := func() {}
@@ -43,7 +44,7 @@ func (g *registration) poll() error {
 	signalIn := func(delay time.Duration, signal chan struct{}) {
 		resting = false
 		stopTimer()
-		stopTimer = layer.SlidingTimer(port, delay, func() { putToken(signal) })
+		stopTimer = layer.SlidingTimer(port, delay, func() { nonblocking.Signal(signal) })
 	}
 	pollDue := make(chan struct{}, 1)
 	signalIn(syncInterval, pollDue)
@@ -55,7 +56,7 @@ func (g *registration) poll() error {
 			if wait := g.untilPoll(); wait > 0 {
 				signalIn(wait, pollDue)
 			} else if g.needsPoll() {
-				putToken(due)
+				nonblocking.Signal(due)
 			} else {
 				resting = true
 			}
@@ -67,7 +68,7 @@ func (g *registration) poll() error {
 			g.m.monitor.Lock()
 			if g.unsaved() {
 				stateChanged = nil // changes that come before the answer share the next request
-				putToken(due)
+				nonblocking.Signal(due)
 			}
 			g.m.monitor.Unlock()
 		case <-due:
@@ -94,7 +95,7 @@ func (g *registration) poll() error {
 				return err
 			default:
 				stopTimer()
-				stopTimer = port.After(retryDelay, func() { putToken(due) })
+				stopTimer = port.After(retryDelay, func() { nonblocking.Signal(due) })
 			}
 		}
 	}
@@ -104,7 +105,7 @@ func (g *registration) poll() error {
 func (g *registration) doubt() {
 	g.doubts.Add(1)
 	if g.polling.Load() {
-		putToken(g.syncDue)
+		nonblocking.Signal(g.syncDue)
 	}
 }
 

@@ -1,26 +1,30 @@
-// Package fairqueue shares a link among flows in equal bytes, by self-clocked fair queueing. Each flow keeps its order,
-// and a small item of a quiet flow passes the backlogs of the others.
+// Package fairqueue shares a link among senders in equal bytes, by self-clocked fair queueing. Each sender keeps its order,
+// and a small item of a quiet sender passes the backlogs of the others.
 package fairqueue
 
-import "container/heap"
+import (
+	"container/heap"
 
-// urgentShare is how many shares a flow gets while it has an urgent item.
+	"github.com/hyroute/hyroute/node/internal/heapof"
+)
+
+// urgentShare is how many shares a sender gets while it has an urgent item.
 const urgentShare = 8
 
-// A Queue holds items of type T in flows with keys of type K. The zero value is empty.
+// A Queue holds items of type T in senders with keys of type K. The zero value is empty.
 type Queue[K comparable, T any] struct {
-	flows  map[K]*flow[K, T] // those with items
-	turns  turns[K, T]       // the same flows
-	length int
-	clock  uint64 // the finish of the last item that left
+	senders map[K]*sender[K, T]         // those with items
+	turns   heapof.Items[*sender[K, T]] // the same senders
+	length  int
+	clock   uint64 // the finish of the last item that left
 }
 
-type flow[K comparable, T any] struct {
+type sender[K comparable, T any] struct {
 	key     K
 	entries []entry[T]
 	bytes   int
 	urgent  int    // how many entries must leave until the last urgent one has
-	finish  uint64 // the bytes that each busy flow will have sent when the first entry has left
+	finish  uint64 // the bytes that each busy sender will have sent when the first entry has left
 	index   int    // in Queue.turns
 }
 
@@ -30,9 +34,9 @@ type entry[T any] struct {
 }
 
 // firstCost returns what the first entry adds to the clock.
-func (f *flow[K, T]) firstCost() uint64 {
-	size := f.entries[0].size
-	if f.urgent > 0 {
+func (s *sender[K, T]) firstCost() uint64 {
+	size := s.entries[0].size
+	if s.urgent > 0 {
 		size /= urgentShare
 	}
 	return uint64(max(size, 1))
@@ -41,90 +45,70 @@ func (f *flow[K, T]) firstCost() uint64 {
 // Len returns the number of items.
 func (q *Queue[K, T]) Len() int { return q.length }
 
-// Has reports whether a flow has items.
-func (q *Queue[K, T]) Has(key K) bool { return q.flows[key] != nil }
+// Has reports whether a sender has items.
+func (q *Queue[K, T]) Has(key K) bool { return q.senders[key] != nil }
 
-// Backlog returns the bytes of a flow's items.
+// Backlog returns the bytes of a sender's items.
 func (q *Queue[K, T]) Backlog(key K) int {
-	f := q.flows[key]
-	if f == nil {
+	s := q.senders[key]
+	if s == nil {
 		return 0
 	}
-	return f.bytes
+	return s.bytes
 }
 
-// Push adds an item of size bytes to a flow.
+// Push adds an item of size bytes to a sender.
 func (q *Queue[K, T]) Push(key K, size int, item T) {
-	if q.flows == nil {
-		q.flows = map[K]*flow[K, T]{}
+	if q.senders == nil {
+		q.senders = map[K]*sender[K, T]{}
 	}
-	f := q.flows[key]
-	if f == nil {
-		f = &flow[K, T]{key: key}
-		q.flows[key] = f
+	s := q.senders[key]
+	if s == nil {
+		s = &sender[K, T]{key: key}
+		q.senders[key] = s
 	}
-	f.entries = append(f.entries, entry[T]{size, item})
-	f.bytes += size
+	s.entries = append(s.entries, entry[T]{size, item})
+	s.bytes += size
 	q.length++
-	if len(f.entries) == 1 {
-		f.finish = q.clock + f.firstCost()
-		heap.Push(&q.turns, f)
+	if len(s.entries) == 1 {
+		s.finish = q.clock + s.firstCost()
+		heap.Push(&q.turns, s)
 	}
 }
 
-// Hurry makes the last item of a flow urgent. That item cannot pass the earlier ones, so they all leave sooner.
+// Hurry makes the last item of a sender urgent. That item cannot pass the earlier ones, so they all leave sooner.
 func (q *Queue[K, T]) Hurry(key K) {
-	f := q.flows[key]
-	f.urgent = len(f.entries)
-	f.finish = min(f.finish, q.clock+f.firstCost())
-	heap.Fix(&q.turns, f.index)
+	s := q.senders[key]
+	s.urgent = len(s.entries)
+	s.finish = min(s.finish, q.clock+s.firstCost())
+	heap.Fix(&q.turns, s.index)
 }
 
 // Pop removes and returns the next item. The queue must not be empty.
 func (q *Queue[K, T]) Pop() T {
-	f := q.turns[0]
-	first := f.entries[0]
-	clear(f.entries[:1])
-	f.entries = f.entries[1:]
-	f.bytes -= first.size
-	f.urgent = max(f.urgent-1, 0)
-	q.clock = f.finish
+	s := q.turns[0]
+	first := s.entries[0]
+	clear(s.entries[:1])
+	s.entries = s.entries[1:]
+	s.bytes -= first.size
+	s.urgent = max(s.urgent-1, 0)
+	q.clock = s.finish
 	q.length--
 	switch {
 	case q.length == 0:
 		*q = Queue[K, T]{} // an idle connection keeps no memory
-	case len(f.entries) == 0:
+	case len(s.entries) == 0:
 		heap.Pop(&q.turns)
-		delete(q.flows, f.key)
+		delete(q.senders, s.key)
 	default:
-		f.finish += f.firstCost()
+		s.finish += s.firstCost()
 		heap.Fix(&q.turns, 0)
 	}
 	return first.item
 }
 
-// turns implements heap.Interface.
-type turns[K comparable, T any] []*flow[K, T]
+// Before implements heapof.Item.
+func (s *sender[K, T]) Before(other *sender[K, T]) bool { return s.finish < other.finish }
 
-func (t turns[K, T]) Len() int           { return len(t) }
-func (t turns[K, T]) Less(i, j int) bool { return t[i].finish < t[j].finish }
-
-func (t turns[K, T]) Swap(i, j int) {
-	t[i], t[j] = t[j], t[i]
-	t[i].index = i
-	t[j].index = j
-}
-
-func (t *turns[K, T]) Push(x any) {
-	f := x.(*flow[K, T])
-	f.index = len(*t)
-	*t = append(*t, f)
-}
-
-func (t *turns[K, T]) Pop() any {
-	last := len(*t) - 1
-	f := (*t)[last]
-	(*t)[last] = nil
-	*t = (*t)[:last]
-	return f
-}
+// SetIndex implements heapof.Item.
+func (s *sender[K, T]) SetIndex(index int) { s.index = index }

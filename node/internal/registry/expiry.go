@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/heapof"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -20,7 +21,7 @@ type expiry struct {
 
 	mu      sync.Mutex
 	ended   bool
-	queue   deadlines
+	queue   heapof.Items[*deadline]
 	watched map[address.Address]*deadline // the deadlines in queue, by entry URL
 	timer   func() bool
 	at      time.Time // when the timer fires; zero if no timer is running
@@ -227,23 +228,8 @@ type deadline struct {
 	index int // in the heap
 }
 
-type deadlines []*deadline
+// Before implements heapof.Item.
+func (d *deadline) Before(other *deadline) bool { return d.at.Before(other.at) }
 
-func (d deadlines) Len() int           { return len(d) }
-func (d deadlines) Less(i, j int) bool { return d[i].at.Before(d[j].at) }
-func (d deadlines) Swap(i, j int) {
-	d[i], d[j] = d[j], d[i]
-	d[i].index = i
-	d[j].index = j
-}
-func (d *deadlines) Push(x any) {
-	x.(*deadline).index = len(*d)
-	*d = append(*d, x.(*deadline))
-}
-func (d *deadlines) Pop() any {
-	last := len(*d) - 1
-	due := (*d)[last]
-	(*d)[last] = nil
-	*d = (*d)[:last]
-	return due
-}
+// SetIndex implements heapof.Item.
+func (d *deadline) SetIndex(index int) { d.index = index }

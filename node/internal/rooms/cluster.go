@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/cluster/lease"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
@@ -64,7 +65,7 @@ type Cluster struct {
 // NewCluster returns this node's Cluster. It must be called before the mesh starts.
 func NewCluster(m *mesh.Mesh, l Lease, logger *slog.Logger) *Cluster {
 	c := &Cluster{mesh: m, lease: l, logger: logger, changed: make(chan struct{}, 1), control: make(chan struct{}, 1)}
-	c.table = m.Table(mesh.RoomServices, func(*mesh.Peer, string) { putToken(c.changed) })
+	c.table = m.Table(mesh.RoomServices, func(*mesh.Peer, string) { nonblocking.Signal(c.changed) })
 	c.calls = m.Calls(c.receive)
 	c.update(func(*status) {})
 	return c
@@ -117,7 +118,7 @@ func (c *Cluster) update(change func(*status)) {
 	before := c.status
 	change(&c.status)
 	if c.status != before {
-		putToken(c.changed)
+		nonblocking.Signal(c.changed)
 	}
 	text, _ := json.Marshal(c.status)
 	c.table.Set(statusKey, string(text))
@@ -233,12 +234,4 @@ func (c *Cluster) serve(ctx context.Context, from *mesh.Peer, q *call) (r result
 		c.update(func(own *status) { own.Coordinator = q.Coordinator })
 	}
 	return s.execute(q)
-}
-
-// putToken signals a channel of capacity 1 without blocking.
-func putToken(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

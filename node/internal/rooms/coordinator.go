@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 )
 
@@ -70,7 +71,7 @@ func (c *coordinator) recall(room string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.recalled.add(partitionOf(room))
-	putToken(c.cluster.changed)
+	nonblocking.Signal(c.cluster.changed)
 }
 
 func (c *coordinator) table() [Partitions]*place {

@@ -180,7 +180,7 @@ func (m *feedModel) step(random *rand.Rand) {
 	case n < 750:
 		m.readSocket()
 	case n < 915:
-		m.readSession(overSession + path(n%3))
+		m.readSession(overSession + path(n%2))
 	case n < 925:
 		feed.catchUp()
 	case n < 930:
@@ -216,7 +216,6 @@ func (m *feedModel) drain() {
 		m.round()
 		m.readSocket()
 		m.readSession(overBulkLane)
-		m.readSession(overMediumLane)
 		m.readSession(overSession)
 		m.report()
 		m.receiver.feed.socket.review()

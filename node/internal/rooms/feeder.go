@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/delivery"
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/fanout"
@@ -55,14 +56,14 @@ type feeder struct {
 
 func newFeeder(s *Service, runtime *host.Runtime, from address.Address) *feeder {
 	f := &feeder{service: s, runtime: runtime, from: from, wake: make(chan struct{}, 1)}
-	f.settleTimer = time.AfterFunc(settleDelay, func() { putToken(f.wake) })
+	f.settleTimer = time.AfterFunc(settleDelay, func() { nonblocking.Signal(f.wake) })
 	return f
 }
 
 func (f *feeder) schedule(m *member) {
 	f.due = append(f.due, m)
 	if len(f.due) == 1 && !f.collecting {
-		putToken(f.wake)
+		nonblocking.Signal(f.wake)
 	}
 }
 
@@ -120,7 +121,7 @@ func (f *feeder) round(request func()) {
 		}
 		f.collecting = false
 		if request != nil && len(f.due) > maxInlineFeeds {
-			putToken(f.wake)
+			nonblocking.Signal(f.wake)
 			return
 		}
 		due = f.collect()
@@ -206,7 +207,7 @@ func (f *feeder) finish(p *packet, err error) {
 	p.failed = err != nil
 	f.finished = append(f.finished, p)
 	if p.failed || !p.lazy {
-		putToken(f.wake)
+		nonblocking.Signal(f.wake)
 	} else if len(f.finished) == 1 {
 		f.settleTimer.Reset(settleDelay)
 	}
@@ -221,7 +222,7 @@ func (f *feeder) notice(s *socketPath, prompt bool) {
 		f.noticed = append(f.noticed, s)
 	}
 	if prompt {
-		putToken(f.wake)
+		nonblocking.Signal(f.wake)
 	} else if !listed && len(f.noticed) == 1 {
 		f.settleTimer.Reset(settleDelay)
 	}
@@ -232,7 +233,7 @@ func (f *feeder) noteConnection(runtime address.Address, connected bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.connections = append(f.connections, connectionChange{runtime, connected})
-	putToken(f.wake)
+	nonblocking.Signal(f.wake)
 }
 
 // settle processes what finish, notice and noteConnection have recorded. The caller must hold Service.mu.

@@ -11,6 +11,8 @@ const fastQueue = 100;
 const slowQueue = 700;
 const longestRoundTrip = 1600;
 const maxGrowth = 16;
+const maxForeign = 8000;
+const rampTrips = 8;
 const maxLateRounds = 3;
 
 /** The bytes that were in flight when a mark was sent. */
@@ -30,6 +32,8 @@ export class Controller {
   #roundAt = 0;
   #lateRounds = 0;
   #standing = 0;
+  #busyFrom = 0;
+  #busyUpTo = 0;
   #heardAt = 0;
   #silentFrom = 0;
   #silentUpTo = 0;
@@ -56,24 +60,32 @@ export class Controller {
   confirmed(now: number, { at, since, bytes }: Sample): void {
     const took = max(now - at, 1);
     const { base } = this;
+    const ramp = this.#rampDelay(now, at, bytes);
     this.heard(now);
     this.base = min(took, base || longestRoundTrip);
-    this.#foreign = min(this.#foreign, took - this.base);
+    this.#foreign = min(this.#foreign, 2 * (took - this.base));
     if (this.#lateRounds === 0) this.#standing = floor((this.#queue * 3) / 4);
-    const standing = took > this.roundTrip + this.#standing;
+    const standing = took > this.roundTrip + this.#standing + ramp;
     if (at >= this.#roundAt) {
       this.#foreign -= floor((this.#foreign * min(now - this.#roundAt, memory)) / memory);
       this.#roundAt = now;
       if (standing) this.#testQueue(bytes, took);
     }
     if (!standing) this.#lateRounds = 0;
-    const target = this.roundTrip + this.#queue;
+    const target = this.roundTrip + this.#queue + ramp;
     if (took > target) {
       const silence = max(this.#silentUpTo - max(this.#silentFrom, at + this.roundTrip), 0);
       this.#lower(bytes, took - silence, target);
     } else if (this.#lateRounds < 2) {
       this.#raise(bytes, took, at - since + Math.abs(took - base), target);
     }
+  }
+
+  #rampDelay(now: number, at: number, bytes: number): number {
+    if (bytes < firstLimit / 4) return 0;
+    if (at > this.#busyUpTo + this.#queue) this.#busyFrom = at;
+    this.#busyUpTo = now;
+    return this.limit < firstLimit || at > this.#busyFrom + rampTrips * this.base ? 0 : 2 * this.base;
   }
 
   #raise(bytes: number, took: number, crossing: number, target: number): void {
@@ -93,7 +105,7 @@ export class Controller {
 
   #testQueue(bytes: number, took: number): void {
     this.#lateRounds++;
-    if (this.#lateRounds > maxLateRounds) this.#foreign = min(took, 2 * longestRoundTrip) - this.base;
+    if (this.#lateRounds > maxLateRounds) this.#foreign = min(took - this.base, maxForeign);
     else if (this.#lateRounds > 1 && bytes >= this.limit >> 1) this.limit = max((this.limit * 3) >> 2, leastLimit);
   }
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
 const forever = time.Duration(math.MaxInt64)
@@ -69,7 +71,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 
 func (c *conn) SetWriteDeadline(t time.Time) error {
 	c.deadline.Store(&t)
-	signal(c.stream.credited) // a blocked write looks at its deadline again
+	nonblocking.Signal(c.stream.credited) // a blocked write looks at its deadline again
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
 // A stream is one client's bytes on a link, in both directions. It has one reader and one writer at a time.
@@ -41,20 +43,13 @@ func newStream(l *Link, id uint64) *stream {
 	return s
 }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 func (s *stream) receive(kind byte, payload []byte) {
 	switch kind {
 	case kindClose:
 		s.cancel()
 	case kindCredit:
 		s.credit.Add(int64(binary.BigEndian.Uint64(payload)))
-		signal(s.credited)
+		nonblocking.Signal(s.credited)
 	case kindPart, kindData, kindEOF:
 		s.mu.Lock()
 		s.unread.bytes = append(s.unread.bytes, payload...)
@@ -63,7 +58,7 @@ func (s *stream) receive(kind byte, payload []byte) {
 			s.unread.ends = append(s.unread.ends, len(s.unread.bytes))
 		}
 		s.mu.Unlock()
-		signal(s.arrived)
+		nonblocking.Signal(s.arrived)
 	}
 }
 

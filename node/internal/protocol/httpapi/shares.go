@@ -3,6 +3,8 @@ package httpapi
 import (
 	"container/heap"
 	"time"
+
+	"github.com/hyroute/hyroute/node/internal/heapof"
 )
 
 // A share holds the outcomes of one user, in the order in which their calls ended.
@@ -15,7 +17,7 @@ type share struct {
 // shares groups outcomes by user, and orders the users by the memory that their outcomes take. The zero value is empty.
 type shares struct {
 	byUser  map[string]*share
-	largest shareHeap
+	largest heapof.Items[*share]
 	cost    int
 }
 
@@ -61,26 +63,8 @@ func (s *shares) takeOldest(own *share) *outcome {
 	return o
 }
 
-// shareHeap implements heap.Interface.
-type shareHeap []*share
+// Before implements heapof.Item.
+func (s *share) Before(other *share) bool { return s.cost > other.cost }
 
-func (h shareHeap) Len() int           { return len(h) }
-func (h shareHeap) Less(i, j int) bool { return h[i].cost > h[j].cost }
-
-func (h shareHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index = i
-	h[j].index = j
-}
-
-func (h *shareHeap) Push(x any) {
-	x.(*share).index = len(*h)
-	*h = append(*h, x.(*share))
-}
-
-func (h *shareHeap) Pop() any {
-	last := (*h)[len(*h)-1]
-	(*h)[len(*h)-1] = nil
-	*h = (*h)[:len(*h)-1]
-	return last
-}
+// SetIndex implements heapof.Item.
+func (s *share) SetIndex(index int) { s.index = index }

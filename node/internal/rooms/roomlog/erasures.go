@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
@@ -107,7 +108,7 @@ func (x *erasures) noteDeferred(s *storage) {
 func (x *erasures) notePlace(place int) {
 	x.pending[place] = true
 	x.noted[place]++
-	signal(x.wake[place])
+	nonblocking.Signal(x.wake[place])
 }
 
 func (x *erasures) save(s *storage) {

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
@@ -224,7 +225,7 @@ func (m *spaceModel) remove(rooms []string, expire bool) {
 		}
 	}
 	m.expiring.Store(&expiring)
-	signal(m.sweepNow)
+	nonblocking.Signal(m.sweepNow)
 	synctest.Wait()
 }
 

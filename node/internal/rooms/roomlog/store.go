@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
@@ -218,7 +219,7 @@ func (s *Store) append(q *roomwire.LogRequest, b *roomwire.LogBatch, numbered bo
 	s.index.add(l.room).log, s.active[l] = l, true
 	l.use()
 	if s.storage.blobs != nil && !s.offloader.short && s.storage.pressure() == memoryShort {
-		signal(s.offloader.wake)
+		nonblocking.Signal(s.offloader.wake)
 	}
 	s.waits.wake(q.Room)
 	a := s.answer(l, q.Room)
@@ -236,17 +237,10 @@ func (s *Store) makeRoom(refusal error) error {
 	if errors.Is(refusal, ErrDiskFull) {
 		due := s.storage.sweepDue()
 		if due {
-			signal(s.sweepNow)
+			nonblocking.Signal(s.sweepNow)
 		}
 	}
 	return refusal
-}
-
-func signal(wake chan struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
 }
 
 // Snapshot stores one part of a snapshot. With the last part, the snapshot replaces the entries up to the request's

@@ -45,7 +45,7 @@ type diskSpace struct {
 // space returns the disk space as it would be if the current segment grew by more bytes.
 func (c *compactor) space(t *table, more int64) diskSpace {
 	free, reserve := c.log.Space()
-	largest := max(t.closed.largest(), t.current.live+more)
+	largest := max(largest(t.closed), t.current.live+more)
 	margin := reserve / 8
 	return diskSpace{free - max(largest-margin, 0), reserve + settlementSize*int64(t.paged), margin}
 }

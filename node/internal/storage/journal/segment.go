@@ -1,5 +1,7 @@
 package journal
 
+import "github.com/hyroute/hyroute/node/internal/heapof"
+
 // A segment is a run of consecutive records that is read back and trimmed as a unit.
 type segment struct {
 	first, last    uint64 // the positions of its stored records; 0 while there is none
@@ -11,34 +13,17 @@ type segment struct {
 	rank           int // its index in a segmentHeap, once it is closed
 }
 
-// A segmentHeap is a max-heap of segments by live bytes. It implements heap.Interface.
-type segmentHeap []*segment
+// A segmentHeap is a max-heap of segments by live bytes.
+type segmentHeap = heapof.Items[*segment]
 
-func (h segmentHeap) Len() int           { return len(h) }
-func (h segmentHeap) Less(i, j int) bool { return h[i].live > h[j].live }
+// Before implements heapof.Item.
+func (s *segment) Before(other *segment) bool { return s.live > other.live }
 
-func (h segmentHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].rank = i
-	h[j].rank = j
-}
-
-func (h *segmentHeap) Push(x any) {
-	s := x.(*segment)
-	s.rank = len(*h)
-	*h = append(*h, s)
-}
-
-func (h *segmentHeap) Pop() any {
-	last := len(*h) - 1
-	s := (*h)[last]
-	(*h)[last] = nil
-	*h = (*h)[:last]
-	return s
-}
+// SetIndex implements heapof.Item.
+func (s *segment) SetIndex(index int) { s.rank = index }
 
 // largest returns the live bytes of the largest segment, or 0 if the heap is empty.
-func (h segmentHeap) largest() int64 {
+func largest(h segmentHeap) int64 {
 	if len(h) == 0 {
 		return 0
 	}

@@ -32,11 +32,11 @@ const (
 const firstQueue = 64 << 10
 
 // expectQueue notes that the senders must measure the links anew. If those were faster by a factor, what they moved in
-// two round trips and 200 ms may be in flight too.
+// 3.5 round trips and 200 ms may be in flight too.
 func (r *run) expectQueue(factor int) {
 	senders := int64(len(r.clients)) // the node, and the other clients
 	for _, c := range r.clients {
-		seconds := float64(factor) * (2*c.roundTrip() + 200*time.Millisecond).Seconds()
+		seconds := float64(factor) * (c.roundTrip()*7/2 + 200*time.Millisecond).Seconds()
 		wire := c.wireBytes()
 		c.mu.Lock()
 		c.drained.up = max(c.drained.up, wire.up) + firstQueue + int64(seconds*float64(c.up.Rate))
