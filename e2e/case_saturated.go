@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/e2e/lan"
@@ -79,6 +80,9 @@ func saturated(ctx context.Context, st *stage, load string) error {
 	}
 	err = sleep.For(ctx, duration)
 	up, down := slow.Usage()
+	if load == "shared" {
+		err = errors.Join(err, checkShares(ctx, flows, duration))
+	}
 	stopOthers()
 	for _, f := range flows {
 		err = errors.Join(err, f.end(ctx))
@@ -96,6 +100,27 @@ func saturated(ctx context.Context, st *stage, load string) error {
 		err = errors.Join(err, fmt.Errorf("the ends lost the node %d times", losses))
 	}
 	return errors.Join(err, uncounted)
+}
+
+// leastShare is what 0.5.0, which kept 32 KiB in flight on any link, moved beside the four connections, in bytes per
+// second. A short run has only about a dozen messages, and must reach half of it.
+const leastShare = 12_600
+
+// checkShares wants each flow to have had its share of the line.
+func checkShares(ctx context.Context, flows []*flow, duration time.Duration) (err error) {
+	for _, f := range flows {
+		got, unknown := f.to.progress(ctx)
+		share := got.Delivered * f.plan.Size / int(duration.Seconds())
+		f.stage.seen["bytesPerSecondFrom"+strings.ToUpper(f.from.name)] = share
+		least := leastShare
+		if f.stage.settings.short {
+			least /= 2
+		}
+		if share < least {
+			err = errors.Join(err, unknown, fmt.Errorf("%s sent %d bytes a second, want %d", f.from.name, share, least))
+		}
+	}
+	return err
 }
 
 // compete opens TCP connections from an end to the node's machine, which send both ways at full speed until ctx ends.

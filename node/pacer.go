@@ -154,6 +154,8 @@ func (p *pacer) heard() {
 
 func (p *pacer) stalled() bool { return p.meter.Stalled(time.Now()) }
 
+func (p *pacer) farBehind(o *outgoing) bool { return p.meter.FarBehind(p.held.Backlog(o.sender)) }
+
 // marked records that the client has sent a mark.
 func (p *pacer) marked() { p.wantsMark = p.meter.Unwatched(time.Now()) }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 )
 
-// remoteGauge returns the gauge of a new socket at another node. Nodes up to 0.5.0 measure none.
+// remoteGauge returns the gauge of a new socket at another node. Nodes up to 0.5.0 measure none. compat(0.5.0)
 func remoteGauge(measured bool) *pacing.Gauge {
 	gauge := new(pacing.Gauge)
 	if !measured {

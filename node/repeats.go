@@ -8,7 +8,7 @@ import (
 
 // A repeatFilter finds frames whose chunks are already on their way to a client. Senders up to 0.5.0 resend whatever a
 // slow link has not delivered within a second. Dropping such a frame is safe: if the first copy is of no use to the
-// client, the sender resends again, and by then the filter has forgotten it.
+// client, the sender resends again, and by then the filter has forgotten it. compat(0.5.0)
 type repeatFilter struct{ spans map[stream]*chunkSpan }
 
 // A stream is one direction of a session.

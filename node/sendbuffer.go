@@ -91,7 +91,11 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 		return taken
 	}
 	o := outgoing{sender: sender{peer: from}, kind: websocket.MessageBinary, data: f, isFrame: true, user: user}
-	return b.add(&o, b.frameLimit)
+	result := b.add(&o, b.frameLimit)
+	if result == taken && b.pacer.farBehind(&o) {
+		return surplus // the notice also shows the sender that its frames are not lost
+	}
+	return result
 }
 
 // feed queues a FEED envelope of the feed with that number.

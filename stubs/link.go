@@ -210,7 +210,7 @@ func (l *link) reopen(token string, sameRun bool) error {
 }
 
 // awaitReopened waits for the response of a node up to 0.5.0. Nothing else may be sent meanwhile: after a refused
-// re-open, that node would drop such a message and close the socket.
+// re-open, that node would drop such a message and close the socket. compat(0.5.0)
 func (l *link) awaitReopened() error {
 	for {
 		kind, text, err := l.socket.conn.Read(context.Background())

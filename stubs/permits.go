@@ -27,7 +27,7 @@ type watchBody struct {
 
 // WatchPeer asks the node whether the peer of a direct connection may send as user, or as any user if user is nil. The
 // node answers with Permitted or Revoked, at once and after each change, until this connection ends. WatchPeer returns
-// false if the request cannot be sent, or if the node is of version 0.4.0 or older and cannot answer.
+// false if the request cannot be sent, or if the node is of version 0.4.0 or older and cannot answer. compat(0.4.0)
 func (n *Node) WatchPeer(peer address.Address, user *string, permit string) bool {
 	return n.sendWatch(message.Subscribe, watchBody{Peer: peer.String(), User: user, Permit: permit})
 }

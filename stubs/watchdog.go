@@ -27,7 +27,7 @@ const (
 	shortLife       = time.Second // a socket that goes silent this early raises the delay estimate
 	acksPerProbe    = 16
 	// oldNodeRate is the rate, in bytes per second, at which an upload is assumed to reach a node that shows no
-	// progress of it, as those up to 0.5.0.
+	// progress of it, as those up to 0.5.0. compat(0.5.0)
 	oldNodeRate = 24_000
 )
 

@@ -71,7 +71,9 @@ for (const size of [60_000, 500_000]) {
     rows.push({ timers, columns });
   }
 }
-console.log(`ms for: ws / ${checkouts.join(" / ")}\n\n| Message | New socket | After 5 s | After 60 s |\n|---|---|---|---|`);
+console.log(
+  `ms for: ws / ${checkouts.join(" / ")}\n\n| Message | New socket | After 5 s | After 60 s |\n|---|---|---|---|`,
+);
 for (const { timers, columns } of rows) console.log(`| ${columns.join(" | ")} | ${await column(timers, 60_000)} |`);
 process.exit();
 

@@ -17,6 +17,9 @@ const (
 
 var settings = &congestion.Default
 
+// longestGap is what the slowest link needs for the bytes between two marks.
+var longestGap = TransferTime(settings.First + LongestMessage)
+
 // A Meter gives a socket's controller its samples: the sender puts marks between its messages, and the receiver echoes
 // them. web/src/transport/meter.ts has the same steps.
 //
@@ -102,16 +105,26 @@ func (m *Meter) Unmarked() bool { return m.marked < m.sent && len(m.marks) < max
 // AwaitsEcho reports whether a mark is in flight.
 func (m *Meter) AwaitsEcho() bool { return len(m.marks) > 0 }
 
-// Stalled reports whether no echo has come for longer than the slowest link needs between two marks.
+// Stalled reports whether no echo has come for longer than any link needs.
 func (m *Meter) Stalled(now time.Time) bool {
 	waited := time.Duration(m.ms(now)-m.waitingSince) * time.Millisecond
-	return len(m.marks) > 0 && waited > TransferTime(settings.First+LongestMessage)
+	return len(m.marks) > 0 && waited > longestGap
 }
 
 // Unwatched reports whether a mark should follow the echo of the other side's mark. Those come only with heavy traffic,
 // and only a late echo shows this side that its answers wait behind that.
 func (m *Meter) Unwatched(now time.Time) bool {
 	return m.enforced && len(m.marks) == 0 && m.ms(now) > m.waitingSince+markPause
+}
+
+// FarBehind reports whether the link moves, but a message would wait so long that its sender could take that for a
+// loss. held is how many bytes wait ahead of it, beside those in flight.
+func (m *Meter) FarBehind(held int) bool {
+	if len(m.marks) == 0 || m.movedAt.IsZero() {
+		return false
+	}
+	wait := max(m.ms(m.movedAt), m.marks[0].At) - m.marks[0].At + uint64(held)*1000/uint64(m.Progress().Rate)
+	return wait > 4*congestion.LongestRoundTrip && time.Since(m.movedAt) < longestGap
 }
 
 // Moved records that the socket moves a backlog in the other direction.
@@ -144,7 +157,7 @@ func (m *Meter) MarkDue() bool {
 }
 
 func (m *Meter) markInterval() int {
-	return min(max(m.limit()/8, congestion.SmallMessage), settings.First)
+	return min(max(m.limit()/8, settings.Least), settings.First)
 }
 
 // Mark records a mark, which the caller sends next, and returns its ID. The first is 1.

@@ -36,7 +36,7 @@ const (
 	LogStop       = "stop" // ends the pushes to a reader; it has no answer
 )
 
-// Versions of the protocol. Each LogAnswer has the node's; nodes of release 0.3.0 send none.
+// Versions of the protocol. Each LogAnswer has the node's; nodes of release 0.3.0 send none. compat(0.3.0)
 const (
 	// LogVersionTerms adds LogDeletePermanently, LogAllowReuse, and the fields of LogRequest from Create on.
 	LogVersionTerms = 2

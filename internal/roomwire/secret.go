@@ -35,7 +35,7 @@ const (
 	batchFormat  = 0
 	countsFormat = 4
 	// firstVersion is the lowest state version of members that send and understand counts. Members of release 0.3.0
-	// number their states from 1.
+	// number their states from 1. compat(0.3.0)
 	firstVersion = 1 << 32
 )
 
@@ -87,7 +87,7 @@ func (s *Secret) Open(context string, sealed []byte) ([]byte, bool) {
 }
 
 // SealNumbered is like Seal, but embeds a number in the nonce, which NumberOf extracts. Open and release 0.3.0 ignore
-// the number.
+// the number. compat(0.3.0)
 func (s *Secret) SealNumbered(context string, plain []byte, number uint32) []byte {
 	nonce := s.numberedNonce(context, plain, number)
 	return must(cipher.NewGCM(s.block("stored"))).Seal(slices.Clone(nonce), nonce, plain, []byte(context))
@@ -192,7 +192,7 @@ func (b *Batch) context(format byte, recipient string) []byte {
 // An Opener decrypts the states and batches of one other member, and detects replayed or missing ones.
 type Opener struct {
 	// JoinedLater: the member joined after the receiver, so all its broadcasts are expected; used only for members of
-	// release 0.3.0.
+	// release 0.3.0. compat(0.3.0)
 	JoinedLater   bool
 	ForgottenView uint64 // batches up to this view may be replays from before the receiver forgot the member
 	View          uint64 // the highest view in the member's batches so far

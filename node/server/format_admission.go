@@ -29,7 +29,7 @@ type candidate struct {
 }
 
 // admit lets nodes of release 0.4.0 into service if they can read the stored format, and logs an error for each node
-// that cannot. Later releases check the format themselves. admit returns when the lease term ends.
+// that cannot. Later releases check the format themselves. admit returns when the lease term ends. compat(0.4.0)
 func (f *formats) admit(term *lease.Term) {
 	messages := make(chan *nats.Msg, 1024)
 	answers, err := f.conn.NATS.ChanSubscribe(f.conn.NATS.NewInbox(), messages)

@@ -20,7 +20,7 @@ const (
 )
 
 // A formatReader is a node's answer to the query for the journal formats that it can read. Nodes older than 0.4.0 do
-// not answer.
+// not answer. compat(0.4.0)
 type formatReader struct {
 	id      uint64 // the node's mesh ID
 	format  int    // the highest format that the node reads

@@ -97,7 +97,7 @@ func (w *linkWatch) hiddenOwner(view *mesh.View) string {
 }
 
 // hiddenMember describes a member that is reachable only through a member of release 0.4.0 or older, since those
-// releases do not forward reports. It returns "" if there is no such member.
+// releases do not forward reports. It returns "" if there is no such member. compat(0.4.0)
 func (w *linkWatch) hiddenMember(ctx context.Context, view *mesh.View) string {
 	if !unaccounted(view) || view.OutranksLost {
 		return ""

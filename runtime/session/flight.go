@@ -23,7 +23,8 @@ type flight struct {
 	ackTime roundTrip // from sending a chunk to its acknowledgement
 	movedAt uint64    // when an arrival last advanced clearedBytes
 
-	ceiling      int // caps the limit until ceilingUntil, after the node has reported a queue
+	queuedAt     uint64 // when the node last reported that frames wait for the peer's link
+	ceiling      int    // caps the limit until ceilingUntil, after the node has reported a queue
 	ceilingUntil uint64
 }
 
@@ -127,6 +128,7 @@ func (f *flight) overflowed(t *Table) {
 func (f *flight) queued(t *Table) {
 	f.SetLimit(&t.congestion, min(f.limit(t), f.inFlight())-f.frameSize(t))
 	f.LateRounds = 0
+	f.queuedAt = t.now
 	f.ceiling = f.limit(t)
 	f.ceilingUntil = t.now + f.RoundTrip() + t.numbers.SlowStanding
 }
@@ -248,7 +250,9 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 		skipBefore16(c, 4)
 	}
 	if c.Since(16) {
-		for _, v := range []*uint64{&f.since, &f.Foreign, &f.Standing, &f.BusyFrom, &f.BusyUpTo, &f.SilentFrom, &f.SilentUpTo} {
+		for _, v := range []*uint64{
+			&f.since, &f.queuedAt, &f.Foreign, &f.Standing, &f.BusyFrom, &f.BusyUpTo, &f.SilentFrom, &f.SilentUpTo,
+		} {
 			c.Uint64(v)
 		}
 		c.Int(&f.LateRounds)

@@ -25,7 +25,7 @@ func (pt *path) admits(t *Table, s *Session) bool {
 		return false
 	case s.isQuiet():
 		return true
-	case r != nil && r.loggingIn:
+	case r != nil && r.loggingIn && s.unseenCost+s.unnumbered() > 4*congestion.SmallMessage:
 		return false
 	}
 	f := &pt.flight

@@ -61,12 +61,21 @@ func (t *Table) AnswerProgress(url address.Address) (at uint64) {
 	return at
 }
 
-// socketProgress returns when the socket last moved a backlog, if the session depends on the socket.
+// socketProgress returns when this runtime's socket or the peer's last moved a backlog, if the session uses those.
 func (s *Session) socketProgress(t *Table) uint64 {
-	if pt := s.use[0]; pt == nil || pt.relay == nil || s.peer.absent {
+	pt := s.use[0]
+	if pt == nil || pt.relay == nil || s.peer.absent {
 		return 0
 	}
-	return t.socketMovedAt
+	return max(t.socketMovedAt, s.peerProgress())
+}
+
+// peerProgress returns when the node last reported that the peer's socket moves a backlog.
+func (s *Session) peerProgress() uint64 {
+	if s.use[0] == nil {
+		return 0
+	}
+	return s.use[0].flight.queuedAt
 }
 
 // slide postpones a sliding deadline if there was progress within its length, and reports whether it did.
@@ -91,7 +100,7 @@ func (m *message) lastProgress(t *Table) uint64 {
 		m = s.lastSentTo(m.receiver, m)
 	}
 	if m.end != 0 && m.end <= s.seen {
-		return m.seenAt
+		return max(m.seenAt, s.peerProgress()) // the peer may have to ask its node who the sender is
 	}
 	return max(s.progress.seenAt, s.socketProgress(t))
 }

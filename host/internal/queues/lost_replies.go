@@ -26,13 +26,13 @@ var errReplyLost = errors.New("the node restarted before it answered")
 func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.Incoming, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var flow layer.Flow // keeps the probes behind the request
-	wait := flow.Request(ctx, cl.port, m)
+	var sequence layer.Sequence // keeps the probes behind the request
+	wait := sequence.Request(ctx, cl.port, m)
 	stopTimer := layer.SlidingTimerUpTo(cl.port, probeDelay, maxProbeDelay, func() {
-		cl.probe(ctx, &flow)
+		cl.probe(ctx, &sequence)
 		if isOnPeerNode(at) {
 			cl.waitToProbe(ctx, peerAnswerTime)
-			cl.probe(ctx, &flow)
+			cl.probe(ctx, &sequence)
 		}
 		cancel(errReplyLost) // has no effect if the request has ended
 	})
@@ -46,13 +46,13 @@ func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.
 
 // probe sends probes until one is answered or ctx ends. A probe can be lost too, so the wait for the next begins at
 // once. A late answer to an earlier one still counts.
-func (cl *Client) probe(ctx context.Context, flow *layer.Flow) {
+func (cl *Client) probe(ctx context.Context, sequence *layer.Sequence) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	m := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
 	for ctx.Err() == nil {
 		if cl.port.Node().Connected {
-			wait := flow.Request(ctx, cl.port, m)
+			wait := sequence.Request(ctx, cl.port, m)
 			go func() {
 				if _, err := wait(); err == nil {
 					stop()

@@ -9,7 +9,7 @@ import (
 )
 
 // maxKeyAge is how long a member keeps the key of a feed on the socket. A node replaces the key after an hour, unless
-// the member is offline or the node has version 0.5.0.
+// the member is offline or the node has version 0.5.0. compat(0.5.0)
 const maxKeyAge = 2 * time.Hour
 
 // limitKeyAge deletes the key of the current feed at maxKeyAge, unless open ends first.

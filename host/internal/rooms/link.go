@@ -32,7 +32,7 @@ func packetWindow(port layer.Port) int {
 // acknowledged batch (go-back-N).
 type link struct {
 	log            *sendLog
-	flow           layer.Flow
+	sequence       layer.Sequence
 	id             string
 	sender, target uint64
 	greeted        bool

@@ -43,7 +43,7 @@ func (s packetSender) send(t *Transmission, service string) {
 		RelayOnly: t.To == "", Lazy: t.Lazy || t.To == "", // the node's answer carries the acknowledgement
 	}
 	if !t.OneWay {
-		wait := s.decoded(t.link.flow.Request(s.alive, s.port, out))
+		wait := s.decoded(t.link.sequence.Request(s.alive, s.port, out))
 		go func() {
 			answer, err := wait()
 			s.finish(t, answer, err)
@@ -52,7 +52,7 @@ func (s packetSender) send(t *Transmission, service string) {
 	}
 	var answer roomwire.Answer
 	out.Control, out.Until, out.Took = roomwire.PacketCode, s.alive, func(path string) { answer = t.Taken(path) }
-	t.link.flow.Send(s.port, out, func(err error) { s.finish(t, answer, err) })
+	t.link.sequence.Send(s.port, out, func(err error) { s.finish(t, answer, err) })
 }
 
 func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error) {

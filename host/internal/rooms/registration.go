@@ -202,6 +202,7 @@ func (g *registration) requestJoin(ctx context.Context) error {
 
 // joinAtHome joins at the well-known service. A member that shows a name proves it first, but does not wait for the
 // proof, because the service keeps that for the join. A service up to 0.5.0 does not, and refuses the first join.
+// compat(0.5.0)
 func (g *registration) joinAtHome(ctx context.Context, q roomwire.Request) (roomwire.Answer, error) {
 	m, home := g.m, g.m.locator.home
 	if q.Address == roomwire.DefaultAddress(m.port.Self().Runtime) {

@@ -22,7 +22,7 @@ const (
 )
 
 // The mesh's table has a row for each user, with the logout time in Unix milliseconds. The row statusKey, which is not
-// a user name, holds a node's status: following or complete. Nodes older than 0.4.0 have no such row.
+// a user name, holds a node's status: following or complete. Nodes older than 0.4.0 have no such row. compat(0.4.0)
 const (
 	statusKey = ""
 	following = "following"
@@ -99,7 +99,7 @@ func (t *Table) setOwner(owner bool) {
 }
 
 // anyPeer reports whether any node that has sent its table has this status. The empty status means a node older than
-// 0.4.0.
+// 0.4.0. compat(0.4.0)
 func (t *Table) anyPeer(status string) bool {
 	return t.mesh != nil && slices.ContainsFunc(t.mesh.Peers(), func(p *mesh.Peer) bool {
 		if !p.Synced() {
@@ -116,7 +116,7 @@ func (t *Table) anyPeer(status string) bool {
 }
 
 // Await returns when this node has the stored logouts, so that it may admit clients. It does not wait if the cluster
-// has a node older than 0.4.0, because that node may own the queues and would never report completion.
+// has a node older than 0.4.0, because that node may own the queues and would never report completion. compat(0.4.0)
 func (t *Table) Await(ctx context.Context) error {
 	for !t.owner.Load() && !t.anyPeer(complete) && !t.anyPeer("") {
 		if err := sleep.For(ctx, pollInterval); err != nil {

@@ -19,7 +19,7 @@ const (
 	// The session takes over after minSilentReviews reviews without a report. While the connection moves other bytes,
 	// it waits for up to maxSilentReviews.
 	minSilentReviews = 5
-	maxSilentReviews = 60
+	maxSilentReviews = 120 // the slowest link moves maxSharedWindow by then
 )
 
 // A socketPath lets a feed bypass the node's runtime: its packets are written straight to the member's socket, and the

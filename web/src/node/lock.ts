@@ -40,7 +40,7 @@ async function tryLock(name: string, path: string): Promise<Unlock | undefined> 
 }
 
 // Node.js 20 pads an abstract socket's name with zeros, later versions can, and Bun cannot. hyroute 0.2.0 left that to
-// them. So this takes both forms of the name if it can, and looks for the other in the system's list.
+// them. So this takes both forms of the name if it can, and looks for the other in the system's list. compat(0.2.0)
 async function lockOnLinux(name: string): Promise<Unlock | undefined> {
   const unlockPadded = await listen(`\0${name}`.padEnd(linuxSocketNameSize, "\0")).catch((cause: SystemError) => {
     if (cause.code !== "EINVAL") throw cause;

@@ -5,7 +5,7 @@ const { min, max, floor } = Math;
 
 export const firstLimit = 48 << 10;
 export const memory = 60_000;
-const leastLimit = 1536;
+export const leastLimit = 1536;
 const maxLimit = 16 << 20;
 const fastQueue = 100;
 const slowQueue = 700;

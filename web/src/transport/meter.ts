@@ -1,8 +1,7 @@
 // internal/pacing/meter.go has the same values and steps, with their reasons. Times are in whole ms.
 import { slowestRate } from "../base/backlog.ts";
-import { Controller, firstLimit, memory, type Sample } from "./congestion.ts";
+import { Controller, firstLimit, leastLimit, memory, type Sample } from "./congestion.ts";
 
-const smallMessage = 1 << 10;
 const shortQueue = 50;
 const markPause = 1000;
 const maxMarks = 512;
@@ -94,7 +93,7 @@ export class Meter {
   }
 
   get #markInterval(): number {
-    return Math.min(Math.max(this.controller.limit >> 3, smallMessage), firstLimit);
+    return Math.min(Math.max(this.controller.limit >> 3, leastLimit), firstLimit);
   }
 
   #isLate(now: number, { at }: Mark): boolean {

@@ -16,6 +16,7 @@ const (
 	retryDelay     = 250 * time.Millisecond
 	requestTimeout = 30 * time.Second
 	// The node holds a read for 20 s. One of 0.5.0 or earlier does not show the progress of a large answer well.
+	// compat(0.5.0)
 	readTimeout = 2 * time.Minute
 )
 
@@ -28,7 +29,7 @@ type service struct {
 	info     atomic.Pointer[roomwire.LogSummary] // nil until the first answer
 	version  atomic.Int64                        // of the node's log service
 	maxEntry atomic.Int64                        // the log's maxEntryBytes, or 0
-	writes   layer.Flow                          // carries all requests but reads
+	writes   layer.Sequence                      // carries all requests but reads
 
 	mu        sync.Mutex
 	current   context.Context // ends at the next call of repeat, or with the membership

@@ -27,7 +27,7 @@ type sharing struct {
 }
 
 type link struct {
-	flow        layer.Flow
+	sequence    layer.Sequence
 	unconfirmed atomic.Int64
 	failed      atomic.Pointer[time.Time] // time of the last failure; usually the member has not opened the log
 }
@@ -58,7 +58,7 @@ func (s *sharing) send(b roomwire.LogBatch) {
 		}
 		l.unconfirmed.Add(int64(len(body)))
 		out := layer.Outgoing{From: s.room.ID, To: id + addressSuffix, Body: body, Lazy: true}
-		l.flow.Send(port, out, func(err error) {
+		l.sequence.Send(port, out, func(err error) {
 			l.unconfirmed.Add(-int64(len(body)))
 			if err != nil {
 				l.failed.Store(new(port.Now()))

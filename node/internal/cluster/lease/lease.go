@@ -29,6 +29,7 @@ const (
 //
 // A node finishes its start when it hears that the holder is serving, and remembers that for the term. Releases up to
 // 0.4.0 check nothing else. With a higher format, the holder therefore announces only Format, which they ignore.
+// compat(0.3.0)
 const OpenFormat = 2
 
 // Subject is the domain's subject on which the holder announces itself.
@@ -200,7 +201,7 @@ func (t *Term) Serve(format func() int) {
 }
 
 // AdmitOldNodes tells the nodes of releases up to 0.4.0 that the holder is serving, whatever the format. The
-// announcement is a broadcast, so it admits all of them.
+// announcement is a broadcast, so it admits all of them. compat(0.4.0)
 func (t *Term) AdmitOldNodes() { t.announce(true) }
 
 // Resign ends the term. If this node still holds the lease, another node can take over without waiting.

@@ -20,6 +20,7 @@ type Holder struct {
 }
 
 // Node returns the holder's Lease.Node. named is false for holders of releases up to 0.4.0, which send no ID.
+// compat(0.4.0)
 func (h Holder) Node() (node uint64, named bool) {
 	var random string
 	_, err := fmt.Sscanf(h.Term, termFormat, &node, &random)

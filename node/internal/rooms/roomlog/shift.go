@@ -11,6 +11,7 @@ import (
 // skip erased entries and notices, the node shifts their positions: it lowers the index by the number skipped so far,
 // and adds that number to the run, which those readers take from each answer. A page therefore ends before the next
 // skip. In a log with a secret the index is authenticated, so those readers get unreadable entries instead.
+// compat(0.5.0)
 
 const (
 	maxCatchUps = 4096

@@ -60,6 +60,13 @@ func (c *client) shapeLink(factor int) {
 	c.router.Down.SetShape(down)
 }
 
+// endWarmUp allows for what the set-up has shown of the unlimited link: 16 times the bytes of a burst of 12 KiB or more.
+func (c *client) endWarmUp() {
+	if wire := c.wireBytes(); max(wire.up, wire.down) >= 12<<10 {
+		c.drained = traffic{16 * wire.up, 16 * wire.down}
+	}
+}
+
 func (c *client) wireBytes() traffic { return traffic{c.router.Up.Bytes(), c.router.Down.Bytes()} }
 
 // joinRooms joins all rooms at once, as a page does when it loads.

@@ -101,6 +101,9 @@ func (r *run) setUp() bool {
 	}
 	time.Sleep(r.story.warmUp)
 	for _, c := range r.clients {
+		if r.story.warmUp > 0 {
+			c.endWarmUp()
+		}
 		c.shapeLink(max(r.story.drop.factor, 1))
 	}
 	r.expectQueue(0)
@@ -192,7 +195,7 @@ func (r *run) breakSocket() {
 	r.sleep(at - unacknowledged)
 	before := c.wireBytes().sum()
 	r.sleep(unacknowledged)
-	r.inFlight.Store(c.wireBytes().sum() - before)
+	r.inFlight.Store(c.wireBytes().sum() - before + firstQueue) // which may still wait in a buffer
 	c.cut()
 	r.expectQueue(0)
 }

@@ -13,6 +13,7 @@ interface LocalState {
 }
 
 // The highest clock sent for each document. Version 0.2.0 ignores a state with a lower one, even from a new provider.
+// compat(0.2.0)
 const clocks = new WeakMap<Doc, number>();
 
 // Follows an update, whose JSON never ends in this byte. Its sender keeps the others' states without renewals.

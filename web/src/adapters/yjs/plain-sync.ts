@@ -86,7 +86,7 @@ export class PlainSync {
       this.#channel.send(reply, encodeStateAsUpdate(this.#doc, payload), peer.member);
       this.#hooks.answered(peer);
     } else if (isOldest && !broadcast) {
-      // Version 0.2.0 would wait forever for the answer of an older member.
+      // Version 0.2.0 would wait forever for the answer of an older member. compat(0.2.0)
       this.#channel.send(Kind.answer, emptyUpdate, peer.member);
     }
 

@@ -1,8 +1,8 @@
 import { utf8 } from "../../base/bytes.ts";
 import { HyrouteError, rejection } from "../../base/errors.ts";
 import { defaultDeadline } from "../../base/options.ts";
-import { Flow } from "../flow.ts";
 import type { Endpoint, Incoming, Outgoing, Port } from "../port.ts";
+import { Sequence } from "../sequence.ts";
 import { retry, sleep } from "../waiting.ts";
 import type { Page } from "./browse.ts";
 import type { Grant } from "./lease.ts";
@@ -65,7 +65,7 @@ export class Requests {
     // An acknowledgement of nothing has no effect on any node.
     const probe = (): Outgoing => this.#message(line({ do: "accept" }));
     this.#requests = new LostReplies(port, port, probe);
-    this.#sends = new LostReplies(port, new Flow(port), probe);
+    this.#sends = new LostReplies(port, new Sequence(port), probe);
   }
 
   get service(): string {

@@ -17,7 +17,7 @@ export class Checkpoints {
   readonly #unreported = new Set<Recipient>();
   // The roster's version at the latest broadcast.
   #checked: number | undefined;
-  // No member is of version 0.3.0, which could not open a checkpoint for all.
+  // No member is of version 0.3.0, which could not open a checkpoint for all. compat(0.3.0)
   #allUseCounts = false;
 
   constructor(roster: Roster, log: SendLog) {

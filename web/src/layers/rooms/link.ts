@@ -1,6 +1,6 @@
 import type { HyrouteError } from "../../base/errors.ts";
-import { sharedBytes } from "../flow.ts";
 import type { Port } from "../port.ts";
+import { sharedBytes } from "../sequence.ts";
 import { timeLeft } from "../waiting.ts";
 import type { SendLog } from "./log.ts";
 import { type Answer, type Batch, encodePacket } from "./wire.ts";

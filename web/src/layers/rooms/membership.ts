@@ -1,8 +1,8 @@
 import { deferred } from "../../base/async.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { HyrouteError, type Warning } from "../../base/errors.ts";
-import type { Flow } from "../flow.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
+import type { Sequence } from "../sequence.ts";
 import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -83,8 +83,9 @@ export class Membership {
       this.#complain({ code: "wrong-secret", text: `${labelOf(name)}: ${text}` }),
     );
     this.publisher = new Publisher(port, this.roster, settings, {
-      transmit: (flow, to, packet) => this.#transmit(flow, to, packet),
-      post: (flow, to, value, small) => flow.send({ from: id, to, value, control: packetCode, lazy: lazy && small }),
+      transmit: (sequence, to, packet) => this.#transmit(sequence, to, packet),
+      post: (sequence, to, value, small) =>
+        sequence.send({ from: id, to, value, control: packetCode, lazy: lazy && small }),
       changed: () => this.changed(),
       progressed: () => this.departure.progressed(),
       silent: (other) => this.registration.reportSilent(other),
@@ -177,10 +178,10 @@ export class Membership {
     this.events.emit("close", { error });
   }
 
-  async #transmit(flow: Flow, to: string | undefined, packet: Uint8Array): Promise<Answer> {
+  async #transmit(sequence: Sequence, to: string | undefined, packet: Uint8Array): Promise<Answer> {
     try {
       const message = { from: this.#endpoint.address, to: to ?? this.registration.locator.address, value: packet };
-      const { value, path } = await flow.request({ ...message, relayOnly: !to, lazy: !to });
+      const { value, path } = await sequence.request({ ...message, relayOnly: !to, lazy: !to });
       const last = Number.isSafeInteger(value?.last) ? Math.max(0, value.last) : 0;
       // Released members do not report the path.
       return { last, path: value?.path ?? path, oneWay: !!to && value?.oneWay === true };

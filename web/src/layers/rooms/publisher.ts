@@ -1,7 +1,7 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import type { HyrouteError } from "../../base/errors.ts";
-import { Flow, sharedBytes } from "../flow.ts";
 import type { Port } from "../port.ts";
+import { Sequence, sharedBytes } from "../sequence.ts";
 import { sleep, slidingSleep, timeLeft } from "../waiting.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { Link } from "./link.ts";
@@ -33,9 +33,9 @@ export interface PublisherSettings {
 
 export interface PublisherHooks {
   /** Sends a packet to a member's ID, or to the node. */
-  transmit(flow: Flow, id: string | undefined, packet: Uint8Array): Promise<Answer>;
+  transmit(sequence: Sequence, id: string | undefined, packet: Uint8Array): Promise<Answer>;
   /** Sends a packet one way to a member's ID. */
-  post(flow: Flow, id: string, packet: Uint8Array, lazy: boolean): ReturnType<Port["send"]>;
+  post(sequence: Sequence, id: string, packet: Uint8Array, lazy: boolean): ReturnType<Port["send"]>;
   /** `direct` has changed, because the path of a link has. */
   changed(): void;
   /** A member or the node has acknowledged more. */
@@ -51,7 +51,7 @@ export interface PublisherHooks {
 export class Publisher {
   direct = false;
   /** Carries the packets for the service that last welcomed the member. */
-  toNode: Flow;
+  toNode: Sequence;
   readonly #log: SendLog;
   readonly #checkpoints: Checkpoints;
   readonly #links = new Map<number, Link>();
@@ -80,7 +80,7 @@ export class Publisher {
   constructor(port: Port, roster: Roster, settings: PublisherSettings, hooks: PublisherHooks) {
     this.#log = new SendLog(roster.sealer);
     this.#checkpoints = new Checkpoints(roster, this.#log);
-    this.toNode = new Flow(port);
+    this.toNode = new Sequence(port);
     this.#port = port;
     this.#roster = roster;
     this.#settings = settings;
@@ -157,13 +157,13 @@ export class Publisher {
     for (const target of this.#links.keys()) if (!targets.delete(target)) this.#unlink(target);
     for (const target of targets) {
       const id = peers.get(target)?.member.id;
-      const flow = id ? new Flow(this.#port) : this.toNode;
+      const sequence = id ? new Sequence(this.#port) : this.toNode;
       const link = new Link({
         port: this.#port,
         log: this.#log,
         ends: { sender, target },
-        transmit: (packet) => this.#hooks.transmit(flow, id, packet),
-        post: (packet, lazy) => this.#hooks.post(flow, id!, packet, lazy),
+        transmit: (packet) => this.#hooks.transmit(sequence, id, packet),
+        post: (packet, lazy) => this.#hooks.post(sequence, id!, packet, lazy),
         changed: this.#schedule,
         expired: () => id && this.#hooks.silent(id),
       });
@@ -176,7 +176,7 @@ export class Publisher {
 
   /** Starts over with a node that has none of the batches, and with all members if this one has a new number. */
   restart(renumbered: boolean): void {
-    this.toNode = new Flow(this.#port); // packets for a service that has died never leave
+    this.toNode = new Sequence(this.#port); // packets for a service that has died never leave
     for (const target of renumbered ? this.#links.keys() : [node]) this.#unlink(target);
     this.reroute();
   }

@@ -1,7 +1,7 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
-import type { Flow } from "../flow.ts";
 import type { Change, Incoming, Port } from "../port.ts";
+import type { Sequence } from "../sequence.ts";
 import { isPassing, retry, slidingTimer, timeLeft, withFreshLogin } from "../waiting.ts";
 import { Locator } from "./locator.ts";
 import { LullWatch } from "./lull.ts";
@@ -153,14 +153,14 @@ export class Registration {
 
   /**
    * Tells the node, if it can be reached. `lost` says that some messages could not be sent. The request follows the
-   * packets of `flow`.
+   * packets of `sequence`.
    */
-  async leave(lost: boolean, last?: number, flow?: Flow): Promise<void> {
+  async leave(lost: boolean, last?: number, sequence?: Sequence): Promise<void> {
     this.#halt();
     this.#setConnected(false);
     const { connected, opening } = this.#port.node();
     if (!connected && !opening) return;
-    await this.#request({ do: "leave", lost, last }, undefined, undefined, flow).catch(() => undefined);
+    await this.#request({ do: "leave", lost, last }, undefined, undefined, sequence).catch(() => undefined);
   }
 
   /** Joins again after `leave`. */
@@ -246,7 +246,7 @@ export class Registration {
   }
 
   // A member that shows a name proves it first, but does not wait for the proof, because the service keeps that for the
-  // join. A service up to 0.5.0 does not, and refuses the first join.
+  // join. A service up to 0.5.0 does not, and refuses the first join. compat(0.5.0)
   async #joinAtHome(request: object, turn: number): Promise<Answer> {
     const { home } = this.locator;
     const { id, address, runtime } = this.#roster.self;
@@ -425,11 +425,16 @@ export class Registration {
     return answer;
   }
 
-  async #request(value: object, to = this.locator.address, from = this.#roster.self.id, flow?: Flow): Promise<Answer> {
+  async #request(
+    value: object,
+    to = this.locator.address,
+    from = this.#roster.self.id,
+    sequence?: Sequence,
+  ): Promise<Answer> {
     try {
       const signal = this.epoch === 0 ? this.#firstJoin?.signal : undefined;
       const message = { from, to, value, relayOnly: true, deadline: requestDeadline, lazy: true, signal };
-      return (await (flow ?? this.#port).request(message)).value ?? {};
+      return (await (sequence ?? this.#port).request(message)).value ?? {};
     } catch (cause) {
       throw roomError(this.#room, cause as HyrouteError);
     }

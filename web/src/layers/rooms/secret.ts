@@ -13,12 +13,13 @@ const nonceSize = 12;
 // The first byte of a sealed batch.
 const formats = { batch: 0, counts: 4 } as const;
 // States from this version on come from members that send and understand counts. Those of 0.3.0 count from 1.
+// compat(0.3.0)
 const firstVersion = 2 ** 32;
 const noBytes = new Uint8Array();
 
 /** What a receiver knows of a member before its first batch. */
 export interface Known {
-  /** All its broadcasts are for the receiver. This matters only for a member of 0.3.0. */
+  /** All its broadcasts are for the receiver. This matters only for a member of 0.3.0. compat(0.3.0) */
   readonly joinedLater: boolean;
   /** Batches up to this view may have arrived before, if the receiver has forgotten the member since. */
   readonly forgottenView: number;

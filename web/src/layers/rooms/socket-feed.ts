@@ -2,7 +2,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import type { Port } from "../port.ts";
 import type { WelcomeEvent } from "./wire.ts";
 
-// A node replaces the key after an hour, unless the member is offline or the node has version 0.5.0.
+// A node replaces the key after an hour, unless the member is offline or the node has version 0.5.0. compat(0.5.0)
 const maxKeyAge = 2 * 3_600_000;
 
 export interface SocketFeedHooks {

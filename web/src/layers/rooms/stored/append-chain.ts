@@ -53,7 +53,7 @@ export class AppendChain {
     return this.#service.postLast(...this.#encode(request, entries));
   }
 
-  // A node of 0.3.0 tells positions only to readers.
+  // A node of 0.3.0 tells positions only to readers. compat(0.3.0)
   async #findPosition(): Promise<void> {
     const { info, run, end } = await this.#service.call({ do: "read" });
     if (run && info.id === this.#logId) this.#position = { run, index: end };

@@ -1,7 +1,7 @@
 import type { Bytes } from "../../../base/bytes.ts";
 import { HyrouteError } from "../../../base/errors.ts";
-import { Flow } from "../../flow.ts";
 import type { Incoming, Outgoing, Port } from "../../port.ts";
+import { Sequence } from "../../sequence.ts";
 import { sleep } from "../../waiting.ts";
 import { labelOf, roomError } from "../registration.ts";
 import type { RoomLogInfo } from "./types.ts";
@@ -10,6 +10,7 @@ import { type Answer, encodeRequest, historyVersion, readAnswer, streamsVersion 
 const retryDelay = 250;
 const requestDeadline = 30_000;
 // The node holds a read for 20 s. One of 0.5.0 or earlier does not show the progress of a large answer well.
+// compat(0.5.0)
 const readDeadline = 120_000;
 const keptDeadline = 86_400_000;
 const passingReasons = /^(?:unavailable|login-required|rate-limit|too-many-requests)$/;
@@ -62,7 +63,7 @@ export function readRequest(
 export class LogService {
   /** Undefined until the first answer. */
   info: RoomLogInfo | undefined;
-  /** Of the node's service; 0 for that of 0.3.0. */
+  /** Of the node's service; 0 for that of 0.3.0. compat(0.3.0) */
   version = 0;
   /** See `RoomLog.uncheckedSnapshot`. */
   unchecked = 0;
@@ -77,14 +78,14 @@ export class LogService {
   readonly #interrupts = new Set<() => void>();
   readonly #progressed: () => void;
   // Carries all requests but reads.
-  readonly #writes: Flow;
+  readonly #writes: Sequence;
 
   constructor(port: Port, from: string, room: string, check: string | undefined, progressed: () => void) {
     this.#progressed = progressed;
     this.#port = port;
     this.#from = from;
     this.#room = { room, check };
-    this.#writes = new Flow(port);
+    this.#writes = new Sequence(port);
   }
 
   get address(): string {
@@ -118,7 +119,7 @@ export class LogService {
    */
   postLast(request: Request, payload: Uint8Array): Promise<Incoming> {
     const outgoing = this.#outgoing({ ...request, unloading: true }, payload);
-    return new Flow(this.#port).request({ ...outgoing, lazy: true, deadline: keptDeadline });
+    return new Sequence(this.#port).request({ ...outgoing, lazy: true, deadline: keptDeadline });
   }
 
   /** Ends the pushes to a reader. It takes the lane of the reads, so that it cannot overtake one. */

@@ -1,5 +1,5 @@
-import { Flow } from "../../flow.ts";
 import type { Port } from "../../port.ts";
+import { Sequence } from "../../sequence.ts";
 import type { Peer } from "../roster.ts";
 import { type Batch, encodeBatch } from "./wire.ts";
 
@@ -14,7 +14,7 @@ export const addressSuffix = "-log";
 export class Sharing {
   readonly #port: Port;
   readonly #from: string;
-  readonly #links = new WeakMap<Peer, { flow: Flow; unconfirmed: number; pausedUntil: number }>();
+  readonly #links = new WeakMap<Peer, { sequence: Sequence; unconfirmed: number; pausedUntil: number }>();
 
   constructor(port: Port, from: string) {
     this.#port = port;
@@ -25,11 +25,11 @@ export class Sharing {
     if (peers.length === 0 || sizeOf(batch) > maxShared) return;
     const value = encodeBatch(batch);
     for (const peer of peers) {
-      const link = this.#links.get(peer) ?? { flow: new Flow(this.#port), unconfirmed: 0, pausedUntil: 0 };
+      const link = this.#links.get(peer) ?? { sequence: new Sequence(this.#port), unconfirmed: 0, pausedUntil: 0 };
       this.#links.set(peer, link);
       if (link.unconfirmed > maxUnconfirmed || this.#port.now() < link.pausedUntil) continue;
       link.unconfirmed += value.length;
-      void link.flow
+      void link.sequence
         .send({ from: this.#from, to: peer.member.id + addressSuffix, value, lazy: true })
         .catch(() => {
           link.pausedUntil = this.#port.now() + failurePause; // most likely it has not opened the log

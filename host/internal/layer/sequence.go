@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// web/src/layers/flow.ts has the same values.
+// web/src/layers/sequence.ts has the same values.
 const (
 	// SharedBytes is what the slowest link moves in a second. No more than this waits in a default lane, and
 	// less on a slow uplink, where a session may get only one packet through in each round trip.
@@ -21,40 +21,40 @@ const (
 	slowUpload = 250 * time.Millisecond
 )
 
-// Lanes counts what the flows of a runtime have in flight. The zero value is ready to use.
+// Lanes counts what the sequences of a runtime have in flight. The zero value is ready to use.
 type Lanes struct {
-	mu    sync.Mutex // also guards the flows; never held while a message is posted
+	mu    sync.Mutex // also guards the sequences; never held while a message is posted
 	loads map[string]*load
 }
 
 // A load is what is in flight to one peer.
 type load struct {
-	peer   string
-	unsent int                  // bytes in the default lane that have yet to leave
-	flows  [1 + uploadLanes]int // for each lane, the flows that use it; lane 0 is the default
+	peer      string
+	unsent    int                  // bytes in the default lane that have yet to leave
+	sequences [1 + uploadLanes]int // for each lane, the sequences that use it; lane 0 is the default
 }
 
-// A Flow posts messages to one peer in order, and keeps large ones out of the default lane, where other rooms, logs and
+// A Sequence posts messages to one peer in order, and keeps large ones out of the default lane, where other rooms, logs and
 // queues would wait behind them. It takes another lane once its earlier messages have left, which costs no round trip,
 // and returns when all have settled. The zero value is ready to use.
-type Flow struct {
+type Sequence struct {
 	load     *load // nil while nothing is in flight
 	lane     int
 	inFlight int
 	unsent   int
-	held     []flowMessage // the first one waits for unsent to be 0, or is being posted
-	waiting  bool          // the former
+	held     []sequenceMessage // the first one waits for unsent to be 0, or is being posted
+	waiting  bool              // the former
 }
 
-type flowMessage struct {
+type sequenceMessage struct {
 	Outgoing
 	post func(m Outgoing, settled func(error))
 }
 
 // Request is like Port.Request. The caller must call wait, and must not modify the body.
-func (f *Flow) Request(ctx context.Context, p Port, m Outgoing) (wait func() (*Incoming, error)) {
+func (s *Sequence) Request(ctx context.Context, p Port, m Outgoing) (wait func() (*Incoming, error)) {
 	posted := make(chan func() (*Incoming, error), 1)
-	f.add(p, m, func(m Outgoing, settled func(error)) {
+	s.add(p, m, func(m Outgoing, settled func(error)) {
 		response := p.Request(ctx, m)
 		posted <- func() (*Incoming, error) {
 			in, err := response()
@@ -70,15 +70,15 @@ func (f *Flow) Request(ctx context.Context, p Port, m Outgoing) (wait func() (*I
 		case response := <-posted:
 			return response()
 		case <-ctx.Done():
-			go func() { _, _ = (<-posted)() }() // the flow must learn the outcome
+			go func() { _, _ = (<-posted)() }() // the sequence must learn the outcome
 			return nil, WaitError(ctx, p)
 		}
 	}
 }
 
 // Send is like Port.Send, but must not be called on the loop. The body must not be modified before done is called.
-func (f *Flow) Send(p Port, m Outgoing, done func(error)) {
-	f.add(p, m, func(m Outgoing, settled func(error)) {
+func (s *Sequence) Send(p Port, m Outgoing, done func(error)) {
+	s.add(p, m, func(m Outgoing, settled func(error)) {
 		p.Send(m, func(err error) {
 			settled(err)
 			done(err)
@@ -86,86 +86,86 @@ func (f *Flow) Send(p Port, m Outgoing, done func(error)) {
 	})
 }
 
-func (f *Flow) add(p Port, m Outgoing, post func(Outgoing, func(error))) {
+func (s *Sequence) add(p Port, m Outgoing, post func(Outgoing, func(error))) {
 	lanes := p.Lanes()
 	lanes.mu.Lock()
-	f.held = append(f.held, flowMessage{m, post})
-	first := len(f.held) == 1
+	s.held = append(s.held, sequenceMessage{m, post})
+	first := len(s.held) == 1
 	lanes.mu.Unlock()
 	if first {
-		f.drain(p)
+		s.drain(p)
 	}
 }
 
 // drain posts the held messages, until one needs another lane while earlier ones have yet to leave.
-func (f *Flow) drain(p Port) {
+func (s *Sequence) drain(p Port) {
 	limit := min(p.Progress().PacketSize()/2, SharedBytes)
 	lanes := p.Lanes()
 	lanes.mu.Lock()
 	defer lanes.mu.Unlock()
-	for len(f.held) > 0 {
-		m := f.held[0]
-		assigned := f.assignLane(lanes, &m.Outgoing, limit)
-		f.waiting = !assigned
-		if f.waiting {
+	for len(s.held) > 0 {
+		m := s.held[0]
+		assigned := s.assignLane(lanes, &m.Outgoing, limit)
+		s.waiting = !assigned
+		if s.waiting {
 			return
 		}
-		settled := f.track(p, &m.Outgoing)
+		settled := s.track(p, &m.Outgoing)
 		lanes.mu.Unlock()
 		m.post(m.Outgoing, settled)
 		lanes.mu.Lock()
-		f.held = slices.Delete(f.held, 0, 1)
+		s.held = slices.Delete(s.held, 0, 1)
 	}
 }
 
-// assignLane sets the message's lane, and moves the flow to another one if need be. It reports false if the message
+// assignLane sets the message's lane, and moves the sequence to another one if need be. It reports false if the message
 // must first wait for earlier ones to leave. limit bounds the bytes that wait in the default lane.
-func (f *Flow) assignLane(lanes *Lanes, m *Outgoing, limit int) bool {
-	if f.load == nil {
-		f.load = lanes.enter(m.To)
+func (s *Sequence) assignLane(lanes *Lanes, m *Outgoing, limit int) bool {
+	if s.load == nil {
+		s.load = lanes.enter(m.To)
 	}
 	size := len(m.Body)
-	fits := f.load.unsent+size <= limit || size <= smallBytes && f.unsent == 0
-	if f.lane == 0 && !fits {
-		if f.unsent > 0 {
+	fits := s.load.unsent+size <= limit || size <= smallBytes && s.unsent == 0
+	if s.lane == 0 && !fits {
+		if s.unsent > 0 {
 			return false
 		}
-		others := f.load.flows[1:]
-		f.lane = 1 + slices.Index(others, slices.Min(others))
-		f.load.flows[0]--
-		f.load.flows[f.lane]++
+		others := s.load.sequences[1:]
+		s.lane = 1 + slices.Index(others, slices.Min(others))
+		s.load.sequences[0]--
+		s.load.sequences[s.lane]++
 	}
-	if f.lane > 0 {
-		m.Lane = "hyroute.upload-" + strconv.Itoa(f.lane)
+	if s.lane > 0 {
+		m.Lane = "hyroute.upload-" + strconv.Itoa(s.lane)
 	}
 	return true
 }
 
 // track counts a message that is about to be posted. The caller must pass its outcome to settled.
-func (f *Flow) track(p Port, m *Outgoing) (settled func(error)) {
+func (s *Sequence) track(p Port, m *Outgoing) (settled func(error)) {
 	lanes := p.Lanes()
-	upload := m.RelayOnly && f.lane > 0
+	upload := m.RelayOnly && s.lane > 0
 	var slowAfter time.Time
 	if upload {
 		slowAfter = p.Now().Add(slowUpload)
 	}
 	unsent := 0
-	if f.lane == 0 {
+	if s.lane == 0 {
 		unsent = len(m.Body)
 	}
-	f.inFlight++
-	f.unsent += unsent
-	f.load.unsent += unsent
+	s.inFlight++
+	s.unsent += unsent
+	s.load.unsent += unsent
 	left := func() {
 		if unsent == 0 {
 			return
 		}
-		f.unsent -= unsent
-		f.load.unsent -= unsent
+		s.unsent -= unsent
+		s.load.unsent -= unsent
 		unsent = 0
-		if f.waiting && f.unsent == 0 {
-			f.waiting = false
-			go f.drain(p) // this may be the loop, where no request can be posted
+		if s.waiting && s.unsent == 0 {
+			s.waiting = false
+			go s.drain(p) // this may be the loop, where no request can be posted
 		}
 	}
 	tellSender := m.Left
@@ -185,20 +185,20 @@ func (f *Flow) track(p Port, m *Outgoing) (settled func(error)) {
 		lanes.mu.Lock()
 		defer lanes.mu.Unlock()
 		left()
-		f.inFlight--
-		if f.inFlight > 0 {
+		s.inFlight--
+		if s.inFlight > 0 {
 			return
 		}
 		if err != nil && upload {
 			p.Flushes().failed()
 		}
-		lanes.exit(f.load, f.lane)
-		f.load = nil
-		f.lane = 0
+		lanes.exit(s.load, s.lane)
+		s.load = nil
+		s.lane = 0
 	}
 }
 
-// enter counts a flow in the default lane to the runtime or the service above an address.
+// enter counts a sequence in the default lane to the runtime or the service above an address.
 func (l *Lanes) enter(to string) *load {
 	peer := entityOf(to)
 	x := l.loads[peer]
@@ -209,13 +209,13 @@ func (l *Lanes) enter(to string) *load {
 		}
 		l.loads[peer] = x
 	}
-	x.flows[0]++
+	x.sequences[0]++
 	return x
 }
 
 func (l *Lanes) exit(x *load, lane int) {
-	x.flows[lane]--
-	if slices.Max(x.flows[:]) == 0 {
+	x.sequences[lane]--
+	if slices.Max(x.sequences[:]) == 0 {
 		delete(l.loads, x.peer)
 	}
 }

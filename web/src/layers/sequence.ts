@@ -2,7 +2,7 @@ import { onAbort } from "../base/async.ts";
 import type { Outgoing, Port } from "./port.ts";
 import { flushesOf } from "./waiting.ts";
 
-// host/internal/layer/flow.go has the same values.
+// host/internal/layer/sequence.go has the same values.
 /**
  * What the slowest link moves in a second. No more than this waits in a default lane, and less on a slow uplink, where a
  * session may get only one packet through in each round trip.
@@ -14,12 +14,12 @@ const uploadLanes = 8;
 // From this age, the parts of an upload show that the link has a backlog.
 const slowUpload = 250;
 
-/** What the flows of a runtime have in flight to one peer. */
+/** What the sequences of a runtime have in flight to one peer. */
 interface Load {
   /** Bytes in the default lane that have yet to leave. */
   unsent: number;
-  /** For each lane, the flows that use it. Lane 0 is the default. */
-  readonly flows: number[];
+  /** For each lane, the sequences that use it. Lane 0 is the default. */
+  readonly sequences: number[];
 }
 
 const loads = new WeakMap<Port, Map<string, Load>>();
@@ -29,7 +29,7 @@ const loads = new WeakMap<Port, Map<string, Load>>();
  * would wait behind them. It takes another lane once its earlier messages have left, which costs no round trip, and
  * returns when all have settled.
  */
-export class Flow {
+export class Sequence {
   readonly #port: Port;
   readonly #held: ((force: boolean) => boolean)[] = [];
   #lane = 0;
@@ -87,7 +87,7 @@ export class Flow {
     const limit = Math.min(this.#port.progress().packetSize / 2, sharedBytes);
     const fits = load.unsent + size <= limit || (size <= smallBytes && this.#unsent === 0);
     if (this.#lane === 0 && !fits) {
-      if (this.#unsent === 0) this.#move(load, load.flows.indexOf(Math.min(...load.flows.slice(1)), 1));
+      if (this.#unsent === 0) this.#move(load, load.sequences.indexOf(Math.min(...load.sequences.slice(1)), 1));
       else if (!force) return undefined;
     }
     const flushes = message.relayOnly && this.#lane > 0 ? flushesOf(this.#port) : undefined;
@@ -129,23 +129,23 @@ export class Flow {
   #enter(to: string): Load {
     const byPeer = loads.get(this.#port) ?? new Map<string, Load>();
     this.#peer = to.split("/", 4).join("/");
-    const load = byPeer.get(this.#peer) ?? { unsent: 0, flows: Array<number>(1 + uploadLanes).fill(0) };
+    const load = byPeer.get(this.#peer) ?? { unsent: 0, sequences: Array<number>(1 + uploadLanes).fill(0) };
     loads.set(this.#port, byPeer.set(this.#peer, load));
-    load.flows[0]!++;
+    load.sequences[0]!++;
     this.#load = load;
     return load;
   }
 
   #move(load: Load, lane: number): void {
-    load.flows[this.#lane]!--;
-    load.flows[lane]!++;
+    load.sequences[this.#lane]!--;
+    load.sequences[lane]!++;
     this.#lane = lane;
   }
 
   #exit(load: Load): void {
-    load.flows[this.#lane]!--;
+    load.sequences[this.#lane]!--;
     this.#lane = 0;
     this.#load = undefined;
-    if (load.flows.every((count) => count === 0)) loads.get(this.#port)!.delete(this.#peer);
+    if (load.sequences.every((count) => count === 0)) loads.get(this.#port)!.delete(this.#peer);
   }
 }

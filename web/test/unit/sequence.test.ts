@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deferred } from "../../src/base/async.ts";
-import { Flow } from "../../src/layers/flow.ts";
 import type { Incoming, Outgoing } from "../../src/layers/port.ts";
+import { Sequence } from "../../src/layers/sequence.ts";
 import { flushLimit } from "../../src/layers/waiting.ts";
 import { FakePort, idle } from "../layers/fake-port.ts";
 
@@ -29,39 +29,39 @@ class BusyPort extends FakePort {
   }
 }
 
-function post(flow: Flow, size: number, options?: Partial<Outgoing>): void {
+function post(sequence: Sequence, size: number, options?: Partial<Outgoing>): void {
   const message = { from: "", to: "hyperty://d/destinations/rooms", value: new Uint8Array(size), relayOnly: true };
-  flow.request({ ...message, ...options }).catch(() => undefined);
+  sequence.request({ ...message, ...options }).catch(() => undefined);
 }
 
-test("a flow changes its lane only behind what has left", async () => {
+test("a sequence changes its lane only behind what has left", async () => {
   const port = new BusyPort();
-  const flow = new Flow(port);
-  for (const size of [10, 20_000, 10]) post(flow, size);
+  const sequence = new Sequence(port);
+  for (const size of [10, 20_000, 10]) post(sequence, size);
   assert.deepEqual(port.lanes, [""]);
   port.sent[0]!.left!(true);
   assert.deepEqual(port.lanes, ["", lane1, lane1]);
   for (const message of port.sent) message.resolve();
   await idle();
-  post(flow, 10);
+  post(sequence, 10);
   assert.deepEqual(port.lanes, ["", lane1, lane1, ""]);
 });
 
-test("flows share the default lane up to a limit", () => {
+test("sequences share the default lane up to a limit", () => {
   const port = new BusyPort();
-  for (const size of [500, 500, 500, 500, 300]) post(new Flow(port), size);
+  for (const size of [500, 500, 500, 500, 300]) post(new Sequence(port), size);
   assert.deepEqual(port.lanes, ["", "", lane1, lane2, ""]);
 });
 
 test("a held request reaches the port at its deadline or signal, to fail there", async () => {
   const port = new BusyPort();
-  const flow = new Flow(port);
+  const sequence = new Sequence(port);
   const abort = new AbortController();
-  post(flow, 10);
-  post(flow, 20_000, { fixed: true, deadline: 1000 });
+  post(sequence, 10);
+  post(sequence, 20_000, { fixed: true, deadline: 1000 });
   await port.advance(1000);
   assert.equal(port.sent[1]?.deadline, 1);
-  post(flow, 20_000, { signal: abort.signal });
+  post(sequence, 20_000, { signal: abort.signal });
   assert.equal(port.sent.length, 2);
   abort.abort();
   assert.equal(port.sent.length, 3);
@@ -74,7 +74,7 @@ test("retries buy a flush no time", async () => {
     over = true;
   });
   for (let i = 0; i < 3; i++) {
-    post(new Flow(port), 20_000);
+    post(new Sequence(port), 20_000);
     await port.advance(60_000);
     assert.equal(over, false);
     port.sent[i]!.reject(new Error("refused"));

@@ -12,7 +12,7 @@ import (
 	"github.com/hyroute/hyroute/internal/pacing"
 )
 
-// web/test/unit/flow.test.ts has the same cases.
+// web/test/unit/sequence.test.ts has the same cases.
 
 // A busyPort records what is sent. Its socket always moves a backlog.
 type busyPort struct {
@@ -55,7 +55,7 @@ func sized(size int) Outgoing {
 	return Outgoing{To: "hyperty://d/destinations/rooms", Body: make([]byte, size), RelayOnly: true}
 }
 
-func (p *busyPort) post(f *Flow, size int) { f.Send(p, sized(size), func(error) {}) }
+func (p *busyPort) post(f *Sequence, size int) { f.Send(p, sized(size), func(error) {}) }
 
 func (p *busyPort) expect(t *testing.T, want ...string) {
 	t.Helper()
@@ -71,10 +71,10 @@ func (p *busyPort) expect(t *testing.T, want ...string) {
 
 const lane1, lane2 = "hyroute.upload-1", "hyroute.upload-2"
 
-func TestAFlowChangesItsLaneOnlyBehindWhatHasLeft(t *testing.T) {
+func TestASequenceChangesItsLaneOnlyBehindWhatHasLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &busyPort{flushes: NewFlushes(time.Now)}
-		var f Flow
+		var f Sequence
 		for _, size := range []int{10, 20_000, 10} {
 			p.post(&f, size)
 		}
@@ -92,11 +92,11 @@ func TestAFlowChangesItsLaneOnlyBehindWhatHasLeft(t *testing.T) {
 	})
 }
 
-func TestFlowsShareTheDefaultLaneUpToALimit(t *testing.T) {
+func TestSequencesShareTheDefaultLaneUpToALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &busyPort{flushes: NewFlushes(time.Now)}
 		for _, size := range []int{500, 500, 500, 500, 300} {
-			p.post(new(Flow), size)
+			p.post(new(Sequence), size)
 		}
 		p.expect(t, "", "", lane1, lane2, "")
 	})
@@ -105,7 +105,7 @@ func TestFlowsShareTheDefaultLaneUpToALimit(t *testing.T) {
 func TestAHeldRequestFailsAtItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &busyPort{flushes: NewFlushes(time.Now)}
-		var f Flow
+		var f Sequence
 		p.post(&f, 10)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -122,7 +122,7 @@ func TestRetriesBuyAFlushNoTime(t *testing.T) {
 		ctx, cancel := WithFlushTimeout(t.Context(), p)
 		defer cancel(nil)
 		for i := range maxFailedUploads {
-			p.post(new(Flow), 20_000)
+			p.post(new(Sequence), 20_000)
 			time.Sleep(time.Minute)
 			if ctx.Err() != nil {
 				t.Fatalf("the flush has ended during upload %d", i)
