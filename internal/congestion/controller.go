@@ -85,7 +85,6 @@ func (c *Controller) Timed(took uint64) {
 	if c.Base == 0 || took < c.Base {
 		c.Base = min(took, LongestRoundTrip)
 	}
-	c.Foreign = min(c.Foreign, 2*(took-c.Base)) // others' queues vary, so one shorter wait does not end them
 }
 
 // Heard records that the link has brought data. Confirmations that wait behind it are then not taken for a stall.
@@ -109,7 +108,9 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, transport
 	}
 	standing := took > c.RoundTrip()+c.Standing+transport
 	if sample.At >= c.RoundAt {
-		c.Foreign -= c.Foreign * min(now-c.RoundAt, s.Memory) / s.Memory // or this sender's queue could take its place
+		// Foreign fades, or this sender's queue could take its place.
+		c.Foreign -= c.Foreign * min(now-c.RoundAt, s.Memory) / s.Memory
+		c.Foreign = min(c.Foreign, c.Foreign/2+took-c.Base) // others' queues vary, so one short wait does not end them
 		c.RoundAt = now
 		if standing {
 			c.testQueue(s, sample, took)

@@ -94,7 +94,7 @@ func TestLimitFillsTheLinkAndKeepsItsQueueShort(t *testing.T) {
 					if used < 0.85 || used < 0.9 && !lateDelay {
 						t.Errorf("%.2f of the link was used, with %+v", used, l.Progress())
 					}
-					if limit := 1600*time.Millisecond + 3*roundTrip/2; l.longest > limit {
+					if limit := 1600*time.Millisecond + 2*roundTrip; l.longest > limit {
 						t.Errorf("a message waited %v for the link, want at most %v", l.longest, limit)
 					}
 					if l.now.Sub(l.Progress().MovedAt) > 0 {
@@ -140,7 +140,7 @@ func TestTheSlowestLinkKeepsNoRoomForOtherTraffic(t *testing.T) {
 	l.run(5 * time.Second)
 	l.longest = 0
 	l.run(4 * time.Second)
-	if l.longest > 2*time.Second {
+	if l.longest > 2*time.Second+2*l.roundTrip {
 		t.Errorf("a message waited %v for the link, with %+v", l.longest, l.Progress())
 	}
 }

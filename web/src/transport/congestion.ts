@@ -63,11 +63,11 @@ export class Controller {
     const ramp = this.#rampDelay(now, at, bytes);
     this.heard(now);
     this.base = min(took, base || longestRoundTrip);
-    this.#foreign = min(this.#foreign, 2 * (took - this.base));
     if (this.#lateRounds === 0) this.#standing = floor((this.#queue * 3) / 4);
     const standing = took > this.roundTrip + this.#standing + ramp;
     if (at >= this.#roundAt) {
       this.#foreign -= floor((this.#foreign * min(now - this.#roundAt, memory)) / memory);
+      this.#foreign = min(this.#foreign, (this.#foreign >> 1) + took - this.base);
       this.#roundAt = now;
       if (standing) this.#testQueue(bytes, took);
     }

@@ -25,8 +25,11 @@ var (
 )
 
 const (
-	maxByteRatio     = 1.2
-	minSeedsForShare = 40
+	maxByteRatio = 1.2
+	pingBytes    = 8000 // of the PINGs that ask for an acknowledgement which waits behind a first flight
+	// lateInOneStory is allowed beside maxLateShare in a short run, because late probes come in groups.
+	lateInOneStory   = 12
+	minSeedsForShare = 1000
 )
 
 func seedCount() uint64 {
@@ -46,7 +49,11 @@ func TestSeeds(t *testing.T) {
 	t.Cleanup(func() {
 		t.Logf("%d of %d probes were late, in %d of %d seeds", lateProbes, probes, lateSeeds, count)
 		t.Logf("the longest wait was %.1f times the limit, in seed %d", worst.lateness, worstSeed)
-		if count >= minSeedsForShare && float64(lateProbes) > maxLateShare*float64(probes) {
+		allowed := maxLateShare * float64(probes)
+		if count < minSeedsForShare {
+			allowed += lateInOneStory
+		}
+		if float64(lateProbes) > allowed {
 			t.Errorf("more than %v of the probes were late", maxLateShare)
 		}
 		for _, r := range slices.Sorted(maps.Keys(failed)) {
@@ -109,7 +116,7 @@ func testSeed(t *testing.T, seed uint64) outcome {
 func compareBytes(s story, slow, fast outcome) string {
 	for i := range s.clients {
 		// What was in flight on the broken socket may also cross the link of the client at the other end again.
-		got := slow.wire[i].sum() - slow.inFlight
+		got := slow.wire[i].sum() - slow.inFlight - pingBytes
 		ratio := float64(got) / float64(fast.wire[i].sum())
 		if ratio > maxByteRatio {
 			return fmt.Sprintf("client %d has %.2f times the bytes of a fast link in %v: %+v against %+v, %d in flight",
