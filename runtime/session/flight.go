@@ -210,9 +210,14 @@ func (f *flight) bound(t *Table, p *peer) {
 	f.SetLimit(&t.congestion, limit)
 }
 
-// frameSize returns the size limit of a frame. Eight fill the limit, so that a slow link shows itself early.
+// frameSize returns the size limit of a frame. Eight fill the limit, so that a slow link shows itself early. A data
+// channel that has shown its speed gets larger ones, which cost a browser less, and can take parallel connections.
 func (f *flight) frameSize(t *Table) int {
-	return min(max(f.limit(t)/8+2*chunkCost, t.numbers.SlowFrame), t.numbers.LargeFrame)
+	size := f.limit(t)/8 + 2*chunkCost
+	if f.fast {
+		size = max(f.limit(t)/4, t.numbers.Frame)
+	}
+	return min(max(size, t.numbers.SlowFrame), t.numbers.LargeFrame)
 }
 
 func (f *flight) snapshot(c *snapshot.Codec) {

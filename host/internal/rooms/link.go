@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/congestion"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
@@ -20,12 +21,13 @@ const (
 const directPath = "direct"
 
 // packetWindow returns how many packets a link may have in flight. It allows one for each packetInterval of the round
-// trip, unless the socket has a backlog, which fewer and larger packets reduce.
+// trip, unless the uplink has shown to be slow, where fewer and larger packets cost less.
 func packetWindow(port layer.Port) int {
-	if layer.TimeLeft(port, time.Time{}, 0) > 0 {
+	progress := port.Progress()
+	if progress.Limit < congestion.Default.First {
 		return minWindow
 	}
-	return minWindow + int(port.Progress().RoundTrip/packetInterval)
+	return minWindow + int(progress.RoundTrip/packetInterval)
 }
 
 // A link sends the batches of the sendLog to one member, or to the node. After any failure it resends from the last

@@ -54,7 +54,8 @@ export class FakePort implements Port {
 
   progress(): Progress {
     const { roundTrip, movingUntil } = this.link;
-    return { movedAt: Math.min(movingUntil, this.#now), roundTrip, packetSize: 2048 };
+    const packetSize = this.#now < movingUntil ? 2 << 10 : 12 << 10;
+    return { movedAt: Math.min(movingUntil, this.#now), roundTrip, packetSize };
   }
 
   hasRulesFor(): boolean {

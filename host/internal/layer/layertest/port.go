@@ -207,6 +207,7 @@ func (p *Port) Progress() pacing.Progress {
 	})
 	if now := p.Now(); now.Before(progress.MovedAt) {
 		progress.MovedAt = now
+		progress.Limit = 8 << 10
 	}
 	return progress
 }

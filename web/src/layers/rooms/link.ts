@@ -1,13 +1,13 @@
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Port } from "../port.ts";
 import { sharedBytes } from "../sequence.ts";
-import { timeLeft } from "../waiting.ts";
 import type { SendLog } from "./log.ts";
 import { type Answer, type Batch, encodePacket } from "./wire.ts";
 
 // Messages that are sent while the window is full share the next packet.
 const minWindow = 8;
 const packetInterval = 20;
+const firstPacketSize = 12 << 10;
 const maxBytes = 2 << 20;
 // So many small packets need no prompt acknowledgement, and do not count against that window.
 const maxLazyPackets = 32;
@@ -69,12 +69,14 @@ export class Link {
     return this.#lazyPackets > 0;
   }
 
-  // The window allows a packet for each `packetInterval` of the round trip, unless the socket has a backlog, which
-  // fewer and larger packets reduce.
+  // The window allows a packet for each `packetInterval` of the round trip, unless the uplink has shown to be slow,
+  // where fewer and larger packets cost less.
   get #windowOpen(): boolean {
     const { port } = this.#options;
     const extra = this.#packets - this.#lazyPackets + 1 - minWindow;
-    return extra <= 0 || (extra * packetInterval <= port.progress().roundTrip && timeLeft(port, -Infinity, 0) <= 0);
+    if (extra <= 0) return true;
+    const { roundTrip, packetSize } = port.progress();
+    return extra * packetInterval <= roundTrip && packetSize >= firstPacketSize;
   }
 
   /** Sends an empty packet, so that a direct connection is set up before the first message. */
