@@ -120,9 +120,19 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, transport
 		c.LateRounds = 0
 	}
 	target := c.RoundTrip() + c.Queue(s) + transport
-	if took > target {
-		c.lower(s, sample, took, target)
-	} else if c.LateRounds < 2 {
+	// One silence may be a stalled process. A slow link shows several.
+	active := took - c.silenceSince(sample.At+c.RoundTrip())
+	limit := c.Limit(s)
+	switch {
+	case active > target:
+		c.lower(s, sample, active, target)
+	case took > target:
+		// A busy host moves one limit in each of its turns, and small packets would cost it still more time.
+		atOnce := took <= LongestRoundTrip && active <= min(c.Base+s.Queue/2, took/2)
+		if atOnce && sample.Bytes >= limit && limit >= s.First {
+			c.SetLimit(s, 2*limit)
+		}
+	case c.LateRounds < 2:
 		// The link needed at most this long for the bytes. If the base was too long, the new one may be as far off.
 		crossing := sample.At - sample.Since + max(took, base) - min(took, base)
 		c.raise(s, sample, took, crossing, target)
@@ -163,13 +173,11 @@ func (c *Controller) raise(s *Settings, sample Sample, took, crossing, target ui
 	}
 }
 
-// lower reduces the limit if a late sample is evidence of a slow link. A few bytes cannot have caused the delay, and
-// one silence may be a stalled process: a slow link shows several.
+// lower reduces the limit to suit a late sample, unless that has too few bytes to have caused the delay.
 func (c *Controller) lower(s *Settings, sample Sample, took, target uint64) {
 	limit := c.Limit(s)
 	bytes := uint64(sample.Bytes)
-	took -= c.silenceSince(sample.At + c.RoundTrip())
-	if took <= target || sample.Bytes < min(limit, s.First)/4 {
+	if sample.Bytes < min(limit, s.First)/4 {
 		return
 	}
 	fits := bytes * (target - c.Queue(s)/2) / took // below the target, so that the next round is timely

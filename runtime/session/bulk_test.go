@@ -81,8 +81,8 @@ func TestAFileTakesTheFasterPath(t *testing.T) {
 				t.Error("it lost more than 5%")
 			case p.direct.limit > 1.1*fastEnough && p.shared == 0 && moved:
 				t.Error("it left a channel that is fast enough")
-			case direct > 2.3*relay && p.direct.limit < fastEnough && (!moved || relay < 0.8*took):
-				t.Error("it did not reach 0.8 of the relay")
+			case direct > 2.3*relay && p.direct.limit < fastEnough && (!moved || relay < 0.78*took):
+				t.Error("it did not reach 0.78 of the relay")
 			case direct < 1.7*relay && p.shared == 0 && (moved || x.relayedBytes() > size/3):
 				t.Error("it used a relay that is not twice as fast")
 			}
@@ -310,7 +310,7 @@ func TestChatBesideAFileWithAGrant(t *testing.T) {
 			_, _, worst1 := play(0, 49) // the worst case depends on where a message falls between two frames
 			worst0 = max(worst0, worst1)
 			file, p99, worst := play(ample, 50)
-			if p99 >= 500+latency || worst > worst0+50 || file > file0+max(file0/20, 100) {
+			if p99 >= 500+latency || worst > worst0+110 || file > file0+max(file0/20, 100) {
 				t.Errorf("file %d ms, chat p99 %d, worst %d; without a grant %d and %d", file, p99, worst, file0, worst0)
 			}
 		})

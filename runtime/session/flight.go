@@ -215,7 +215,7 @@ func (f *flight) bound(t *Table, p *peer) {
 func (f *flight) frameSize(t *Table) int {
 	size := f.limit(t)/8 + 2*chunkCost
 	if f.fast {
-		size = max(f.limit(t)/4, t.numbers.Frame)
+		size = max(f.limit(t)/2-t.numbers.FirstFlight, t.numbers.Frame/2+2*chunkCost)
 	}
 	return min(max(size, t.numbers.SlowFrame), t.numbers.LargeFrame)
 }

@@ -269,7 +269,7 @@ func TestAbsentPeersHoldLimitedPartialMessages(t *testing.T) {
 		other.gone = true
 		other.session(receiver, Key{Set: Relay}).open.size = heldByOthers
 		p.offer(Message{Msg: 2, To: healthy, Size: 5_000_000})
-		p.until(p.now + 300)
+		p.until(p.now + 150)
 		p.mail = nil
 		receiver.Notice(relayStub, 1, frame.NoticeNoRuntime)
 		p.run(1)

@@ -11,8 +11,6 @@ const (
 	raceAgain  = 30_000   // how long a result holds
 	probeAgain = 2000     // how long the first decision against a race holds; a busy host may have caused it
 	maxPause   = 32 * raceAgain
-
-	maxRoundsTrying = 75 // replaces maxRounds while the channel's transport tries more connections
 )
 
 // A race finds out whether a peer's relay is more than twice as fast as its data channel (session.md 4.7). While the
@@ -67,7 +65,9 @@ func (m *meter) endRound(pt *path, elapsed uint64) {
 }
 
 // rate returns the higher of the recent and the overall rate, because a lossy path often stalls for two rounds.
-func (m *meter) rate() uint64 { return max(m.recent, m.bytes/max(m.time, 1)) }
+func (m *meter) rate() uint64 { return max(m.recent, m.overall()) }
+
+func (m *meter) overall() uint64 { return m.bytes / max(m.time, 1) }
 
 // settled reports whether the path has ramped up. BBR ends its start-up phase on the same condition.
 func (m *meter) settled() bool { return m.flat >= 2 }
@@ -151,7 +151,7 @@ func (r *race) update(t *Table, channel, relay *path, backlog bool) {
 			r.relayed.endRound(relay, r.elapsed)
 			r.elapsed = 0
 		}
-		if r.relayed.recent < r.direct.rate() || t.now < relay.pausedUntil || t.now >= r.until {
+		if r.relayed.recent < r.direct.overall() || t.now < relay.pausedUntil || t.now >= r.until {
 			r.direct.start(channel)
 			r.start(relay)
 		}
@@ -186,7 +186,7 @@ func (r *race) consider(t *Table, channel, relay *path) {
 		r.lose(t, channel)
 	case r.sharing.remaining > 0:
 		r.sharing.probe(t, relay)
-	case r.direct.rounds > 1: // the first round includes the start of the transfer
+	case r.direct.rounds > 0:
 		r.direct.before = channel.flight.confirmed
 		r.start(relay)
 	}
@@ -203,12 +203,13 @@ func (r *race) judge(t *Table, channel, relay *path) {
 	r.direct.endRound(channel, r.elapsed)
 	r.relayed.endRound(relay, r.elapsed)
 	r.elapsed = 0
-	ahead := r.relayed.recent > 2*r.direct.rate()
+	// Setting up connections keeps the host busy, so one slow round then does not undo a clear lead.
+	ahead := r.relayed.recent > 2*r.direct.rate() || r.relayed.overall() > 3*r.direct.overall()
 	over := r.relayed.rounds >= maxRounds
 	switch {
 	case r.relayed.rounds < 2:
-	case ahead && channel.flight.trying && r.relayed.rounds < maxRoundsTrying:
-		// The relay has to beat the channel with its parallel connections.
+	case ahead && channel.flight.trying && !over:
+		// The relay has to beat the first parallel connections. Further ones would take its processor time.
 	case ahead && (r.direct.settled() || over):
 		r.running = false
 		r.won = true

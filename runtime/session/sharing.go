@@ -1,7 +1,7 @@
 package session
 
 const (
-	firstSharingPings = 2   // timely PINGs needed at first; the first one may only set the base delay
+	firstSharingPings = 3   // timely PINGs needed at first; the first one may only set the base delay
 	laterSharingPings = 5   // timely PINGs needed after the relay has lost
 	maxSharingPings   = 8   // value of sharingTest.remaining at which the link counts as shared
 	sharingPause      = 100 // ms between two PINGs
@@ -37,14 +37,16 @@ func (s *sharingTest) answered(t *Table, pt *path, p ping) {
 		return
 	}
 	s.next = p.at + sharingPause
-	queue := t.numbers.Standing
-	if channel, _ := pt.peer.racePaths(); channel != nil {
-		f := &channel.flight
-		queue = max(f.ackTime.mean8/8, f.Base+queue) - f.Base
+	channel, _ := pt.peer.racePaths()
+	if channel == nil {
+		return
 	}
-	if t.now-p.at < pt.flight.Base+queue/2 { // a smaller delay is jitter
-		s.remaining--
-	} else {
+	f := &channel.flight
+	queue := max(f.ackTime.mean8/8, f.Base+t.numbers.Standing) - f.Base
+	switch {
+	case t.now-p.at >= pt.flight.Base+queue/2: // a smaller delay is jitter
 		s.remaining += 2
+	case f.LateRounds < 2 && t.now >= f.since+f.Base+queue/2: // a timely answer proves nothing while the queue drains
+		s.remaining--
 	}
 }

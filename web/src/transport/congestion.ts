@@ -73,9 +73,12 @@ export class Controller {
     }
     if (!standing) this.#lateRounds = 0;
     const target = this.roundTrip + this.#queue + ramp;
-    if (took > target) {
-      const silence = max(this.#silentUpTo - max(this.#silentFrom, at + this.roundTrip), 0);
-      this.#lower(bytes, took - silence, target);
+    const active = took - max(this.#silentUpTo - max(this.#silentFrom, at + this.roundTrip), 0);
+    if (active > target) {
+      this.#lower(bytes, active, target);
+    } else if (took > target) {
+      const atOnce = took <= longestRoundTrip && active <= min(this.base + fastQueue / 2, took / 2);
+      if (atOnce && bytes >= this.limit && this.limit >= firstLimit) this.limit = min(2 * this.limit, maxLimit);
     } else if (this.#lateRounds < 2) {
       this.#raise(bytes, took, at - since + Math.abs(took - base), target);
     }
@@ -97,7 +100,7 @@ export class Controller {
   }
 
   #lower(bytes: number, took: number, target: number): void {
-    if (took <= target || bytes < min(this.limit, firstLimit) >> 2) return;
+    if (bytes < min(this.limit, firstLimit) >> 2) return;
     const fits = floor((bytes * (target - (this.#queue >> 1))) / took);
     const unexplained = min(took - floor(bytes / slowestRate), longestRoundTrip);
     this.limit = min(max(fits, min(slowestRate * unexplained, this.limit), leastLimit), maxLimit);
