@@ -18,7 +18,7 @@ const modulePath = "github.com/hyroute/hyroute/"
 func TestLayersImportOnlyThePortAndWireFormats(t *testing.T) {
 	allowed := []string{
 		"host/internal/layer", "internal/feedwire", "internal/pacing", "internal/roomwire", "runtime/address",
-		"runtime/message",
+		"runtime/message", "internal/congestion", "internal/nonblocking",
 	}
 	clock := regexp.MustCompile(`\btime\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
 	for _, name := range []string{"layer", "queues", "rooms", "rooms/stored", "streams"} {

@@ -171,6 +171,7 @@ func (p *pacer) progress() pacing.Progress {
 
 // probed records that the client doubts its socket.
 func (p *pacer) probed() {
+	p.meter.Sent(time.Now(), 0) // bytes that must have arrived by now need no mark
 	p.probeOffset = p.meter.Offset()
 	p.wantsMark = p.meter.Unmarked()
 }
