@@ -14,6 +14,11 @@ func (s *Session) unnumbered() int {
 	return s.queueBytes + s.part.Size - s.part.sent
 }
 
+// rank is lower for a session with less to send. Small backlogs are alike, and so are long ones.
+func (s *Session) rank(t *Table) int {
+	return min(max(s.unnumbered(), congestion.SmallMessage), t.numbers.Frame)
+}
+
 // isQuiet reports whether the session has so little to send and in flight that it need not wait for a limit.
 func (s *Session) isQuiet() bool { return s.unseenCost+s.unnumbered() <= congestion.SmallMessage }
 
@@ -48,7 +53,7 @@ func (t *Table) pump(peers []*peer) {
 	t.turnOrder = all
 	order.Sort(len(all), func(i, j int) bool {
 		a, b := all[i], all[j]
-		x, y := min(a.unnumbered(), t.numbers.Frame), min(b.unnumbered(), t.numbers.Frame)
+		x, y := a.rank(t), b.rank(t)
 		if x != y {
 			return x < y
 		}

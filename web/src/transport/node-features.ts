@@ -1,6 +1,7 @@
+// stubs/features.go has the same list.
 import type { Json } from "../base/json.ts";
 
-/** What a node can do, as its handshake says. stubs/features.go has the same list. */
+/** What a node can do, as its handshake says. */
 export interface NodeFeatures {
   /** It stores prekeys. */
   readonly prekeys?: boolean;

@@ -3,8 +3,8 @@ import type { Room } from "../../index.ts";
 
 export const minPartSize = 2 << 10;
 export const maxPartSize = 256 << 10;
-// So many packets of an answer may be on their way: about twice what the uplink has in flight.
-const windowPackets = 8;
+// So many packets of an answer may be on their way: what the uplink may have in flight.
+const windowPackets = 4;
 /** So many bytes of an answer go out before its recipient has confirmed that it wants the rest. */
 export const sampleSize = 8 << 10;
 
