@@ -23,7 +23,7 @@ func TestQueueSendIsRepeatedWhenItsReplyIsLost(t *testing.T) {
 		host.Check(t, service.Registered(t.Context()))
 		start := time.Now()
 		send(t, connect(t, host.Options{}), "job")
-		host.WantElapsed(t, start, 2502*time.Millisecond) // a probe after 2 s and two round trips, and the pause before a retry
+		host.WantElapsed(t, start, 2502*time.Millisecond) // a probe after 2 s and two round trips, and a pause
 		for first := <-requests; len(requests) > 0; {
 			if bytes.Equal(<-requests, first) {
 				return

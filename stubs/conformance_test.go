@@ -61,7 +61,7 @@ func (r *relay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 				conn.Close(4000, "closed by client")
 				return
 			case e.Type == message.Ping: // a probe, which a busy machine causes
-				answer := message.Envelope{Type: message.Response, From: "mn:/session", To: self, Body: []byte(`{"code":200}`)}
+				answer := message.Envelope{Type: message.Response, From: "mn:/session", To: self}
 				conn.Write(ctx, websocket.MessageText, answer.Append(nil))
 			case e.Type == message.Open:
 				self = e.From

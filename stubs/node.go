@@ -345,5 +345,8 @@ func (n *Node) proof(s *Socket, token, prekey string) ([]byte, error) {
 		Echoes    bool   `json:"echoes,omitempty"`
 		Recheck   bool   `json:"recheck,omitempty"`
 		OrOpen    bool   `json:"orOpen,omitempty"`
-	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey, s.node.Marks, s.node.Marks, s.node.Recheck, s.node.Run != ""})
+	}{
+		p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey,
+		s.node.Marks, s.node.Marks, s.node.Recheck, s.node.Run != "",
+	})
 }

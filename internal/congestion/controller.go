@@ -15,10 +15,10 @@ const (
 	// SlowestRate is the rate, in bytes per ms, of the slowest such link.
 	SlowestRate = 8
 
-	maxGrowth     = 16 // one sample justifies a limit of at most this many times its bytes
-	maxForeign    = 8000
-	rampTrips     = 8 // the round trips in which TCP reaches its rate
-	maxLateRounds = 3 // a delay that outlasts so many reductions is not due to this sender
+	maxGrowth     = 16   // one sample justifies a limit of at most this many times its bytes
+	maxForeign    = 8000 // ms
+	rampTrips     = 8    // the round trips in which TCP reaches its rate
+	maxLateRounds = 3    // a delay that outlasts so many rounds is not due to this sender
 )
 
 // Settings are the constants of a Controller.
@@ -26,7 +26,7 @@ type Settings struct {
 	First     int    // the limit of a link that has shown nothing yet
 	Least     int    // the lowest limit, and the smallest frame
 	Queue     uint64 // how long bytes may wait for a fast link
-	SlowQueue uint64 // the same if the limit is at most a quarter of First, where small frames would cost more than they save
+	SlowQueue uint64 // the same if the limit is at most a quarter of First, because small frames cost more
 	Memory    uint64 // the time in which a delay that is not due to this sender is forgotten
 }
 

@@ -34,9 +34,9 @@ type load struct {
 	sequences [1 + uploadLanes]int // for each lane, the sequences that use it; lane 0 is the default
 }
 
-// A Sequence posts messages to one peer in order, and keeps large ones out of the default lane, where other rooms, logs and
-// queues would wait behind them. It takes another lane once its earlier messages have left, which costs no round trip,
-// and returns when all have settled. The zero value is ready to use.
+// A Sequence posts messages to one peer in order, and keeps large ones out of the default lane, where other rooms, logs
+// and queues would wait behind them. It takes another lane once its earlier messages have left, which costs no round
+// trip, and returns when all have settled. The zero value is ready to use.
 type Sequence struct {
 	load     *load // nil while nothing is in flight
 	lane     int

@@ -1,5 +1,5 @@
-// Package fairqueue shares a link among senders in equal bytes, by self-clocked fair queueing. Each sender keeps its order,
-// and a small item of a quiet sender passes the backlogs of the others.
+// Package fairqueue shares a link among senders in equal bytes, by self-clocked fair queueing. Each sender keeps its
+// order, and a small item of a quiet sender passes the backlogs of the others.
 package fairqueue
 
 import (
