@@ -19,6 +19,10 @@ var phoneLine = lan.Line{Delay: 300 * time.Millisecond, Rate: 128_000, Buffer: 1
 // allowedWait is how long a small message may wait behind other traffic: 2 s and two round trips.
 var allowedWait = 2*time.Second + 4*phoneLine.Delay
 
+// firstQueue is what the line needs for the first flights of the client, the node and the partner. A small message
+// may wait once for those.
+var firstQueue = 3 * (64 << 10) * 8 * time.Second / time.Duration(phoneLine.Rate)
+
 const maxByteRatio = 1.2
 
 func init() {
@@ -158,6 +162,9 @@ func (g *workGroup) judgeChat(from, to *side) error {
 			start = g.backAt // a reconnect is no other traffic
 		}
 		waited := e.at.Sub(start) - phoneLine.Delay
+		if start.Before(g.backAt.Add(firstQueue)) {
+			waited -= firstQueue
+		}
 		if waited > allowedWait {
 			late++
 		}

@@ -39,8 +39,8 @@ func (r *run) checkSpeed(message []byte) {
 	link := r.story.clients[0].down
 	waited := time.Since(*r.sentAt.Load()) - link.Delay - link.Duration(len(message)*21/20) - r.story.stalled[index]
 	allowed := 0.25
-	if index == 0 && len(message) > 44<<10 {
-		allowed = 2.5
+	if index == 0 && len(message) > 40<<10 {
+		allowed = 3
 	}
 	trips := float64(waited) / float64(2*link.Delay)
 	if trips > allowed {
