@@ -3,7 +3,7 @@ package session
 const (
 	firstSharingPings = 3   // timely PINGs needed at first; the first one may only set the base delay
 	laterSharingPings = 5   // timely PINGs needed after the relay has lost
-	maxSharingPings   = 8   // value of sharingTest.remaining at which the link counts as shared
+	maxSharingPings   = 10  // value of sharingTest.remaining at which the link counts as shared
 	sharingPause      = 100 // ms between two PINGs
 )
 
