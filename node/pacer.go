@@ -14,7 +14,7 @@ import (
 )
 
 // A pacer keeps the bytes in flight to one client within its link's limit, and decides which held message goes next
-// (docs/internals/sender-control.md). The lock of its sendBuffer guards it. The zero value is ready to use.
+// (docs/internals/flow-control.md). The lock of its sendBuffer guards it. The zero value is ready to use.
 type pacer struct {
 	meter     pacing.Meter
 	held      fairqueue.Queue[sender, outgoing]

@@ -370,7 +370,7 @@ func (s *socket) writeInline() {
 var heartbeat = []byte(`{"id":0,"type":"update","from":"` + sessionURL + `","to":"` + clientURL + `","body":{}}`)
 
 // inProcess reports whether the client runs in this process.
-func (s *socket) inProcess() bool { return memnet.IsPipe(s.tcp.LocalAddr().String()) }
+func (s *socket) inProcess() bool { return memnet.IsPipe(s.tcp.LocalAddr().Network()) }
 
 // enableHeartbeats grants a client's request for heartbeats, which are sent only in a cluster.
 func (s *socket) enableHeartbeats() {

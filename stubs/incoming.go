@@ -128,7 +128,7 @@ func (l *link) ofNode(e message.Envelope) {
 
 // maxHandle returns the highest handle that the node may define.
 func (l *link) maxHandle() uint64 {
-	if memnet.IsPipe(l.socket.wire.LocalAddr().String()) { // the node is in this process
+	if memnet.IsPipe(l.socket.wire.LocalAddr().Network()) { // the node is in this process
 		return frame.MaxServerHandle
 	}
 	return frame.MaxHandle

@@ -99,7 +99,7 @@ type PipeAddr struct{}
 func (PipeAddr) Network() string { return "pipe" }
 func (PipeAddr) String() string  { return "pipe" }
 
-// IsPipe reports whether an address is that of a connection within this process.
+// IsPipe reports whether an address, or its network, is that of a connection within this process.
 func IsPipe(address string) bool { return address == PipeAddr{}.String() }
 
 // A byteQueue is one direction of a Conn.
