@@ -6,6 +6,8 @@ import { Breach } from "./seeded.mjs";
 
 // A small message waits at most so many milliseconds, and two round trips, behind other traffic.
 const maxWait = 2000;
+// Before that holds, it may also wait for the first bytes in each direction, because a new link counts as fast.
+const firstQueue = 64 << 10;
 const tickTime = 50;
 
 /** For how many milliseconds this process has been too busy for its timers. The product is not to blame for those. */
@@ -16,6 +18,11 @@ setInterval(() => {
   stalled += Math.max(0, now - lastTick - 2 * tickTime);
   lastTick = now;
 }, tickTime).unref();
+
+/** In milliseconds. @param {{ bytes: number, rate: number }} link */
+function firstQueueLeft({ bytes, rate }) {
+  return (1000 * Math.max(0, firstQueue - bytes)) / rate;
+}
 
 export class Team {
   /**
@@ -33,7 +40,8 @@ export class Team {
   waits = new Map();
   #fail;
   #letters = 0;
-  #chats = 0;
+  /** For each small message and recipient, how long the rest of the first queues could take. @type {number[][]} */
+  #allowances = [];
 
   /**
    * @param {import("./site.mjs").Site} site @param {string} name @param {import("./slow-story.mjs").Client[]} clients
@@ -78,8 +86,10 @@ export class Team {
 
   /** The members take turns. */
   chat() {
-    const number = this.#chats++;
+    const number = this.#allowances.length;
     const from = number % this.members.length;
+    const up = firstQueueLeft(this.members[from].router.uplink);
+    this.#allowances.push(this.members.map(({ router }) => up + firstQueueLeft(router.downlink)));
     const sentAt = Math.round(performance.now() - stalled);
     this.members[from].chat.broadcast({ number, from, sentAt }).catch(() => undefined); // its room reports why
   }
@@ -123,7 +133,7 @@ export class Team {
     const oneWay = (this.clients[from].uplink?.delay ?? 0) + (this.clients[to].downlink?.delay ?? 0);
     const wait = Math.round(performance.now() - stalled - sentAt - oneWay);
     const text = `a small message from ${from} to ${to} has waited ${wait} ms, during "${this.step}"`;
-    this.waits.set(`${number} ${to}`, { wait, limit: maxWait + 4 * oneWay, text });
+    this.waits.set(`${number} ${to}`, { wait, limit: maxWait + 4 * oneWay + this.#allowances[number][to], text });
   }
 
   /** @param {number} index @param {string} text */
