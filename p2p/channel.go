@@ -21,7 +21,7 @@ type detached interface {
 	WriteDataChannel(b []byte, isString bool) (int, error)
 }
 
-// openChannel creates the connection's only data channel. The channel is pre-negotiated, so both sides create it.
+// openChannel creates the data channel for frames. The channel is pre-negotiated, so both sides create it.
 func (s *Stub) openChannel() error {
 	negotiated := true
 	ordered := true

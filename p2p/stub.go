@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,8 +35,9 @@ type Stub struct {
 	first *Stub  // the stub that the core knows: this one, unless it is an extra connection
 	extra *extra // set if this stub is an extra connection
 
-	user     atomic.Pointer[string] // the peer's verified user, from its offer or answer
-	observer observer
+	user      atomic.Pointer[string] // the peer's verified user, from its offer or answer
+	observer  observer
+	datagrams datagramChannel
 
 	work      chan struct{} // signals that inbox is not empty
 	low       chan struct{} // signals that the buffered amount fell to its threshold
@@ -238,6 +240,9 @@ func (s *Stub) setUp() error {
 	if err := s.openChannel(); err != nil {
 		return err
 	}
+	if s.extra == nil {
+		s.connection.OnDataChannel(func(channel *webrtc.DataChannel) { s.datagrams.accept(s, channel) })
+	}
 	s.connection.OnICECandidate(func(c *webrtc.ICECandidate) {
 		if c == nil {
 			return
@@ -333,7 +338,7 @@ func (s *Stub) signal(kind, value string) error {
 		return s.first.extras.signal(s.extra.extraID, kind, value)
 	}
 	if kind == "offer" || kind == "answer" {
-		value = announce(value, s.endpoint.options.ConnectionsPerPeer)
+		value = announce(value+takesDatagrams, s.endpoint.options.ConnectionsPerPeer)
 	}
 	return s.endpoint.send(s.id, kind, value)
 }
@@ -369,6 +374,9 @@ func (s *Stub) describe(kind webrtc.SDPType, sdp string) error {
 	}
 	if !s.described && s.extra == nil {
 		s.bulk.allow(min(limitOf(sdp), s.endpoint.options.ConnectionsPerPeer))
+		if strings.Contains(sdp, takesDatagrams) {
+			s.datagrams.allow()
+		}
 	}
 	s.described = true
 	s.restarts.ufrag = ufragOf(sdp)

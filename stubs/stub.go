@@ -91,6 +91,12 @@ type FeedPacket struct {
 	Report func(envelope []byte)
 }
 
+// Datagram is a message from a peer's unreliable data channel. It belongs to no session.
+type Datagram struct {
+	Peer address.Address
+	Data []byte
+}
+
 // Blocked reports that the queued bytes exceed the high-water mark. The caller should stop sending until Writable.
 type Blocked struct{}
 
@@ -182,6 +188,7 @@ type ICEServer struct {
 
 func (Changed) event()     {}
 func (Frame) event()       {}
+func (Datagram) event()    {}
 func (FeedPacket) event()  {}
 func (Blocked) event()     {}
 func (Writable) event()    {}

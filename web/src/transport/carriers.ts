@@ -35,6 +35,8 @@ export interface CarrierOptions extends Omit<Opening, "keys" | "greeted"> {
   push(event: Event, payload?: Bytes): void;
   /** A JSON message that is neither answer, notification nor signal. */
   received(json: Json, stub: number): void;
+  /** Takes a message of a peer's unreliable channel. */
+  datagram?(peer: string, message: Bytes): void;
   /** Puts slices of posted messages, which leave on that path, one behind the other. `parts`: message, offset and length of each. */
   fill(parts: readonly number[], path: Path, to: Bytes, at: number): void;
   warn(warning: Warning): void;
@@ -293,10 +295,16 @@ export class Carriers {
     return undefined;
   }
 
+  /** As Port's. */
+  sendDatagrams(peer: string, datagrams: Bytes[]): boolean {
+    return !!this.#peers?.liveStub(peer)?.sendDatagrams(datagrams);
+  }
+
   get #direct(): Peers {
     const { runtime, identity, RTCPeerConnection, iceServers, ice, connectionsPerPeer, warn } = this.#options;
     return (this.#peers ??= new Peers({
       runtime, identity, RTCPeerConnection, iceServers, ice, connectionsPerPeer, warn,
+      datagram: this.#options.datagram,
       named: () => this.#iceServers,
       accepted: () => this.#options.first.stub.acceptance === true,
       push: (event, payload) => this.#push(event, payload),

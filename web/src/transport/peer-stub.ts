@@ -2,6 +2,7 @@ import type { Bytes } from "../base/bytes.ts";
 import type { Warning } from "../base/errors.ts";
 import { cutFrame } from "../base/frame.ts";
 import type { Event, Status } from "../base/lines.ts";
+import { DatagramChannel, takesDatagrams } from "./datagram-channel.ts";
 import { Outflow } from "./outflow.ts";
 import { Restart } from "./restart.ts";
 
@@ -22,16 +23,19 @@ export interface PeerStubOptions {
   warn(warning: Warning): void;
   /** Offers a message that starts with a zero byte, as no frame does, to the parallel connections. False: they did not take it. */
   piece?(message: Bytes): boolean;
+  /** Takes a message of the unreliable channel. */
+  datagram?(message: Bytes): void;
 }
 
 /**
- * The stub of one peer: an RTCPeerConnection with its one data channel. It reports what it sees, and lets no error out: one that
+ * The stub of one peer: an RTCPeerConnection with its data channels. It reports what it sees, and lets no error out: one that
  * ends the connection is reported as failed, or as disconnected if it was live. Either is the end of this stub.
  */
 export class PeerStub {
   readonly #options: PeerStubOptions;
   #connection: RTCPeerConnection | undefined;
   #channel: RTCDataChannel | undefined;
+  #datagrams: DatagramChannel | undefined;
   #out: Outflow | undefined;
   #ufrag: string | undefined; // of the paths that the peer described last; none yet
   #early: RTCIceCandidateInit[] = [];
@@ -94,6 +98,11 @@ export class PeerStub {
     } catch (cause) {
       this.#fail(this.#connection!, "send-failed", cause);
     }
+  }
+
+  /** As DatagramChannel's `send`. */
+  sendDatagrams(datagrams: Bytes[]): boolean {
+    return this.#live && !!this.#datagrams?.send(datagrams);
   }
 
   /** Reports a session frame from the peer. */
@@ -185,6 +194,8 @@ export class PeerStub {
   }
 
   async #describe(connection: RTCPeerConnection, type: RTCSdpType, sdp: string): Promise<void> {
+    if (sdp.includes(takesDatagrams))
+      this.#datagrams ??= new DatagramChannel(connection, (message) => this.#connection && this.#options.datagram?.(message));
     await connection.setRemoteDescription({ type, sdp });
     this.#ufrag = /^a=ice-ufrag:(.*?)\r?$/m.exec(sdp)?.[1] ?? "";
     for (const candidate of this.#early.splice(0)) this.#add(candidate, false);
@@ -230,7 +241,7 @@ export class PeerStub {
   #let(connection: RTCPeerConnection): void {
     this.#connection = this.#restart = undefined;
     this.#out?.stop();
-    connection.onicecandidate = connection.oniceconnectionstatechange = connection.onconnectionstatechange = null;
+    connection.ondatachannel = connection.onicecandidate = connection.oniceconnectionstatechange = connection.onconnectionstatechange = null;
     const channel = this.#channel;
     if (channel) channel.onopen = channel.onclose = channel.onmessage = channel.onbufferedamountlow = null;
   }

@@ -34,6 +34,8 @@ export interface PeersOptions {
   /** The own node has accepted this connection, and so named its servers. */
   accepted(): boolean;
   push(event: Event, payload?: Bytes): void;
+  /** Takes a message of a peer's unreliable channel. */
+  datagram?(peer: string, message: Bytes): void;
   /** Send this to the node that reaches the peer. */
   send(peer: string, text: string): void;
   /** The nodes that confirm the peers' permissions. */
@@ -144,6 +146,12 @@ export class Peers {
     this.#peers.get(stub)?.connections.send(frame);
   }
 
+  /** The stub of the live connection to a peer. */
+  liveStub(peer: string): PeerStub | undefined {
+    for (const entry of this.#peers.values()) if (entry.peer === peer && entry.status === "live") return entry.stub;
+    return undefined;
+  }
+
   /** The page goes: peers should not wait to find out. */
   hide(): void {
     for (const { stub, peer, bye } of this.#peers.values()) {
@@ -211,6 +219,7 @@ export class Peers {
         if (kind !== "extra") log.sent(value);
         this.signalling.send(peer, kind, attempt, value);
       },
+      datagram: (message) => this.#options.datagram?.(peer, message),
       pathFound: () => (log.pathFound = true),
       warn,
     }, this.#parallelLimits);

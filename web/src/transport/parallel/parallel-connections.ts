@@ -1,5 +1,6 @@
 import type { Bytes } from "../../base/bytes.ts";
 import { after } from "../../base/clock.ts";
+import { takesDatagrams } from "../datagram-channel.ts";
 import { PeerStub, type PeerStubOptions } from "../peer-stub.ts";
 import { type Extra, ExtraConnections, unusedAfter } from "./extra-connections.ts";
 import type { ParallelLimits } from "./limits.ts";
@@ -54,7 +55,10 @@ export class ParallelConnections {
       ...options,
       signal: (kind, value) => {
         const announces = kind === "offer" || kind === "answer";
-        options.signal(kind, announces ? `${value}a=hyroute-connections:${limits.perPeer}\r\n` : value);
+        options.signal(
+          kind,
+          announces ? `${value}${takesDatagrams}a=hyroute-connections:${limits.perPeer}\r\n` : value,
+        );
       },
       push: (event, payload) => {
         if (event.verb === "stub-blocked" || event.verb === "stub-writable") {
