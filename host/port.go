@@ -20,12 +20,13 @@ import (
 
 // port implements layer.Port for a runtime.
 type port struct {
-	runtime  *Runtime
-	run      string
-	watchers sync.Map // the keys are *func(layer.Change)
-	flushes  *layer.Flushes
-	lanes    layer.Lanes
-	feeds    feedTable
+	runtime   *Runtime
+	run       string
+	watchers  sync.Map // the keys are *func(layer.Change)
+	flushes   *layer.Flushes
+	lanes     layer.Lanes
+	feeds     feedTable
+	livePeers sync.Map // *p2p.Stub by runtime URL
 
 	opening      atomic.Bool // see layer.Node
 	addressRules atomic.Bool // see hasAddressRules

@@ -30,6 +30,9 @@ type JoinOptions struct {
 	// least 16 random bytes, such as rand.Text() from crypto/rand. Empty means no secret. If the room has members and
 	// none of them has the same secret, Join fails with Refused and the reason "wrong-secret".
 	Secret string
+	// Timeout has the node remove this member as lost when its runtime has not answered for so long, even on a slow link.
+	// Room.Connected is false before the others can see that. It is at least 1 s, or 0 for none (docs/games.md).
+	Timeout time.Duration
 }
 
 // Latest wraps a value for Room.Broadcast or Room.Send. The value replaces undelivered values that have the same key
@@ -37,6 +40,9 @@ type JoinOptions struct {
 type Latest struct {
 	Key   string
 	Value any
+	// Unordered lets the value overtake the sender's other messages, so that lost packets and large messages do not delay
+	// it. No member gets an older value of the key after a newer one, and the last one always arrives.
+	Unordered bool
 }
 
 // A Room is a membership in a room (docs/rooms.md). Each sender's messages reach each member once and in order, or
@@ -66,7 +72,11 @@ func (r *Runtime) Join(ctx context.Context, name string, o JoinOptions) (*Room, 
 	if directLimit < 0 || directLimit > roomwire.MaxDirectLimit {
 		return nil, badOption("DirectLimit must be from 0 to %d, got %d", roomwire.MaxDirectLimit, directLimit)
 	}
-	m, err := r.layers.rooms.Join(ctx, name, rooms.Options{State: state, DirectLimit: directLimit, Secret: o.Secret})
+	if o.Timeout != 0 && o.Timeout < roomwire.MinTimeout {
+		return nil, badOption("Timeout must be at least %v, got %v", roomwire.MinTimeout, o.Timeout)
+	}
+	options := rooms.Options{State: state, DirectLimit: directLimit, Secret: o.Secret, Timeout: o.Timeout}
+	m, err := r.layers.rooms.Join(ctx, name, options)
 	if err != nil {
 		return nil, publicError(err)
 	}
@@ -136,7 +146,7 @@ func (r *Room) Remove(ctx context.Context, member string) error {
 }
 
 func (r *Room) send(ctx context.Context, to uint64, value any) error {
-	slot := roomwire.Slot{To: to}
+	head := rooms.Head{To: to}
 	if pointer, ok := value.(*Latest); ok && pointer != nil {
 		value = *pointer
 	}
@@ -144,7 +154,8 @@ func (r *Room) send(ctx context.Context, to uint64, value any) error {
 		if latest.Key == "" || len(latest.Key) > roomwire.MaxKey || !utf8.ValidString(latest.Key) {
 			return badOption("Latest.Key must have 1 to %d bytes of UTF-8, got %.40q", roomwire.MaxKey, latest.Key)
 		}
-		slot.Key = latest.Key
+		head.Key = latest.Key
+		head.Unordered = latest.Unordered
 		value = latest.Value
 	}
 	form, body, err := r.runtime.encode(value)
@@ -161,7 +172,7 @@ func (r *Room) send(ctx context.Context, to uint64, value any) error {
 		ended.Maybe = false
 		return ended
 	}
-	return r.publicError(r.membership.Publish(ctx, slot, form, body))
+	return r.publicError(r.membership.Publish(ctx, head, form, body))
 }
 
 // SetState replaces this member's state, and returns when the node has this state or a later one. If the node refuses

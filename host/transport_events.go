@@ -150,6 +150,8 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 			}
 		case stubs.FeedPacket:
 			t.loop.runtime.layers.port.feeds.receive(e)
+		case stubs.Datagram:
+			t.loop.runtime.layers.receiveDatagram(e)
 		case stubs.Revoked:
 			peers.Revoke(e.Peer)
 		default:
@@ -209,8 +211,9 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		switch c.Status {
 		case stubs.Live:
 			t.permits.opened(number, p.peer, p.stub.User())
+			t.loop.runtime.layers.port.livePeers.Store(e.Peer, p.stub)
 		case stubs.Disconnected:
-			t.permits.closed(number, p.peer)
+			t.peerClosed(number, p)
 		case stubs.Failed:
 			e.Failure = p.stub.Failure()
 		}

@@ -285,10 +285,15 @@ func (t *transports) closeStub(number uint64) {
 	s.Close()
 	if p := t.peers[number]; p != nil {
 		t.reportAbandoned(p)
-		t.permits.closed(number, p.peer)
+		t.peerClosed(number, p)
 		delete(t.peers, number)
 	}
 	t.draining.Go(func() { <-s.Done() })
+}
+
+func (t *transports) peerClosed(number uint64, p *peerStub) {
+	t.permits.closed(number, p.peer)
+	t.loop.runtime.layers.port.livePeers.CompareAndDelete(p.peer.String(), p.stub)
 }
 
 // reportAbandoned emits a PeerChanged event for a connection or an attempt that the core gave up. The stub is closed by

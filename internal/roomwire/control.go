@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -57,6 +58,12 @@ const MaxDirectLimit = 64
 // MaxRemoved is how many of its latest removals a member repeats when it joins again.
 const MaxRemoved = 32
 
+// The range of a member's timeout. A longer one counts as MaxTimeout.
+const (
+	MinTimeout = time.Second
+	MaxTimeout = 24 * time.Hour
+)
+
 // A Request goes from a member to the node.
 type Request struct {
 	Do string `json:"do"`
@@ -77,6 +84,7 @@ type Request struct {
 	Movable bool            `json:"movable,omitempty"` // Join: the member follows Answer.Service and the Moved event
 	Forward bool            `json:"forward,omitempty"` // Join: the member understands Answer.Joined
 	Socket  string          `json:"socket,omitempty"`  // Join, Sync: how the member takes its feed on the socket
+	Timeout int64           `json:"timeout,omitempty"` // Join: ms without an answer after which the member is lost
 
 	// In a rejoin, the following fields describe the member's previous membership.
 	Number  uint64   `json:"number,omitempty"` // in Remove: the number of the member to remove
@@ -94,6 +102,8 @@ type Answer struct {
 	Proof   string `json:"proof,omitempty"`
 	Service string `json:"service,omitempty"` // the service that hosts the room, if not the answering one
 	Joined  bool   `json:"joined,omitempty"`  // that service has already admitted the member
+	Lease   int64  `json:"lease,omitempty"`   // with a timeout: for so many ms, the member will not be lost
+	Number  uint64 `json:"number,omitempty"`  // the number of that member
 	Reason  string `json:"reason,omitempty"`
 	Text    string `json:"text,omitempty"`
 }
@@ -112,6 +122,7 @@ const (
 	Progress = "progress"
 	Moved    = "moved" // the service no longer hosts the room
 	NewOwner = "owner" // the log service has restarted
+	Ping     = "ping"  // a member with a timeout must sync
 )
 
 // Reasons of a Left event.

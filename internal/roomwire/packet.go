@@ -26,7 +26,10 @@ type Batch struct {
 	Key  string // if set, a later batch with the same Key and To supersedes this one
 	Body []byte // empty in a tombstone, which stands for a batch that the sender no longer has
 
-	Messages int // the number of messages in Body; set only by the sender, and not transmitted
+	// These fields are not transmitted.
+	Messages     int  // the number of messages in Body; set only by the sender
+	Unordered    bool // the batch may overtake earlier ones
+	FitsDatagram bool // set only by the sender
 }
 
 // A Slot identifies the batches of one sender that supersede each other.
@@ -70,7 +73,7 @@ func countMessages(body []byte) (count int, wellFormed bool) {
 // A Packet carries batches from a member to another member or to the node.
 type Packet struct {
 	Sender   uint64
-	Target   uint64 // 0 for the node
+	Target   uint64 // 0 or UnorderedTarget for the node
 	After    uint64 // the receiver accepts the packet only if it already has this batch
 	Batches  []Batch
 	Messages int // counted by ReadPacket

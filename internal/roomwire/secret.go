@@ -37,6 +37,9 @@ const (
 	// firstVersion is the lowest state version of members that send and understand counts. Members of release 0.3.0
 	// number their states from 1. compat(0.3.0)
 	firstVersion = 1 << 32
+	// longVarint begins a number of eight bytes. A position in that form marks an unordered batch, so that the node
+	// cannot let others overtake. Released members read the same position.
+	longVarint = 0xc0
 )
 
 var stateEncoding = base64.RawURLEncoding.Strict()
@@ -172,6 +175,9 @@ func AppendSendCount(counts []byte, id string, position uint64) []byte {
 func (s *Sealer) Batch(b *Batch, p Place) []byte {
 	format := byte(batchFormat)
 	plain := appendNumbers(nil, p.Position)
+	if b.Unordered {
+		plain = binary.BigEndian.AppendUint64(nil, longVarint<<56|p.Position)
+	}
 	if p.Counts != nil {
 		format = countsFormat
 		plain = AppendSized(plain, p.Counts)
@@ -227,25 +233,15 @@ func (o *Opener) State(address string, listed json.RawMessage) (state json.RawMe
 // Batch decrypts a batch for the member with the ID self, and reverses Sealer.Batch. missed reports that this batch or
 // an earlier one is lost.
 func (o *Opener) Batch(b *Batch, self string) (body []byte, missed, ok bool) {
-	form, sealed, _ := NextMessage(b.Body)
-	if form != message.Bytes || len(sealed) == 0 || sealed[0] != batchFormat && sealed[0] != countsFormat {
+	content, ok := o.openBatch(b, self)
+	if !ok {
 		return nil, false, false
 	}
+	position, counts, body := content.position, content.counts, content.body
 	sequence := &o.sends
-	recipient := self
 	if b.To == 0 {
 		sequence = &o.broadcasts
-		recipient = ""
 	}
-	position, body, ok := o.open(sealed[1:], b.context(sealed[0], recipient))
-	var counts []byte
-	if ok && sealed[0] == countsFormat {
-		counts, body, ok = CutSized(body)
-	}
-	if _, wellFormed := countMessages(body); !ok || !wellFormed {
-		return nil, false, false
-	}
-	o.View = max(o.View, b.View)
 	if b.View <= o.ForgottenView {
 		return nil, true, true
 	}
@@ -256,6 +252,44 @@ func (o *Opener) Batch(b *Batch, self string) (body []byte, missed, ok bool) {
 	skipped := sequence.skips(position, b.Key == "" && !tombstone)
 	skippedOther := counts != nil && o.followCounts(b, counts, self, len(body) == 0)
 	return body, tombstone || skipped || skippedOther, true
+}
+
+// Copy decrypts an early copy, which leaves the positions alone. It returns nil unless the batch is an unordered one.
+func (o *Opener) Copy(b *Batch, self string) (body []byte) {
+	content, ok := o.openBatch(b, self)
+	if !ok || !content.unordered || b.View <= o.ForgottenView {
+		return nil
+	}
+	return content.body
+}
+
+type batchContent struct {
+	position     uint64
+	unordered    bool
+	counts, body []byte
+}
+
+func (o *Opener) openBatch(b *Batch, recipient string) (content batchContent, ok bool) {
+	form, sealed, _ := NextMessage(b.Body)
+	if form != message.Bytes || len(sealed) == 0 || sealed[0] != batchFormat && sealed[0] != countsFormat {
+		return content, false
+	}
+	if b.To == 0 {
+		recipient = ""
+	}
+	plain, err := o.key.Open(nil, nil, sealed[1:], b.context(sealed[0], recipient))
+	r := reader{rest: plain}
+	content.position = r.number()
+	if sealed[0] == countsFormat {
+		content.counts = r.bytes(r.number())
+	}
+	content.body = r.rest
+	if _, wellFormed := countMessages(content.body); err != nil || r.err != nil || !wellFormed {
+		return content, false
+	}
+	content.unordered = plain[0] >= longVarint
+	o.View = max(o.View, b.View)
+	return content, true
 }
 
 func (o *Opener) followCounts(b *Batch, counts []byte, self string, isCheckpoint bool) (skipped bool) {

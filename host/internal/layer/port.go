@@ -26,6 +26,9 @@ type Port interface {
 	Request(ctx context.Context, m Outgoing) (wait func() (*Incoming, error))
 	// Send posts a message and never blocks. done runs on the loop, or before Send returns, and must not block.
 	Send(m Outgoing, done func(error))
+	// SendDatagrams sends unreliable messages on the direct connection to a runtime, and never blocks. It reports false
+	// if it cannot.
+	SendDatagrams(peer string, datagrams [][]byte) bool
 	// RenewLogin gets a token that is newer than since. It reports false if it cannot get one.
 	RenewLogin(ctx context.Context, since time.Time) bool
 	// LearnPrekey records the signed prekey of the runtime that an address belongs to, so that the first message to

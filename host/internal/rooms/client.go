@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
@@ -34,7 +35,8 @@ func Label(name string) string { return fmt.Sprintf("room %.200q", name) }
 type Options struct {
 	State       json.RawMessage
 	DirectLimit int
-	Secret      string // empty for none
+	Secret      string        // empty for none
+	Timeout     time.Duration // 0 for none
 }
 
 // Join enters a room, and returns when the member list is known.

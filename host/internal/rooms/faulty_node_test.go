@@ -34,6 +34,8 @@ type faultyNode struct {
 	opening    atomic.Bool                        // joins follow a login
 	refused    atomic.Bool                        // that login is refused, but the node serves what followed it
 	uplink     func(layer.Outgoing) time.Duration // how long a request takes to arrive; may be nil
+	direct     *lossyPath                         // between the members; may be nil
+	options    Options                            // of the next join
 
 	mu        sync.Mutex
 	receivers map[string]func(*layer.Incoming)
@@ -47,11 +49,13 @@ type listed struct {
 	queue   []roomwire.Record
 	index   uint64
 	faults  func([]roomwire.Record) []roomwire.Record // changes what the member is about to get; may be nil
+	early   func([]roomwire.Record) []roomwire.Record // chooses what it gets as early copies; may be nil
 }
 
 // newFaultyNode belongs in a synctest bubble.
 func newFaultyNode(t *testing.T) *faultyNode {
 	n := &faultyNode{t: t, receivers: map[string]func(*layer.Incoming){}, flushes: layer.NewFlushes(time.Now)}
+	n.options = joinOptions
 	n.busyUntil.Store(new(time.Time))
 	n.client, n.log = New(n), memoryLog{id: 2, runs: []int{0, math.MaxInt}}
 	t.Cleanup(func() { n.client.Stop(&layer.Error{Code: layer.Closed}) })
@@ -81,7 +85,7 @@ var joinOptions = Options{Secret: "a secret that only these tests use", State: j
 func (n *faultyNode) join() *Membership {
 	joined := make(chan *Membership)
 	go func() {
-		m, err := n.client.Join(n.t.Context(), "r", joinOptions)
+		m, err := n.client.Join(n.t.Context(), "r", n.options)
 		if err != nil {
 			n.t.Error(err)
 		}
@@ -98,20 +102,28 @@ func (n *faultyNode) settle() {
 	for _, m := range members {
 		var records []roomwire.Record
 		n.locked(func() { records, m.queue = m.queue, nil })
+		if m.early != nil {
+			n.deliver(serviceAddress, m.listing.ID, encodeFeed(roomwire.EarlyEpoch, 1, m.early(records)))
+		}
 		if m.faults != nil {
 			records = m.faults(records)
 		}
-		feed := roomwire.StartFeed(1, m.index)
-		for _, r := range records {
-			if r.Event != nil {
-				feed = append(feed, r.Event.Record()...)
-			} else {
-				feed = append(feed, r.Batch.Record(r.Sender)...)
-			}
-		}
+		feed := encodeFeed(1, m.index, records)
 		m.index++
 		n.deliver(serviceAddress, m.listing.ID, feed)
 	}
+}
+
+func encodeFeed(epoch, index uint64, records []roomwire.Record) []byte {
+	feed := roomwire.StartFeed(epoch, index)
+	for _, r := range records {
+		if r.Event != nil {
+			feed = append(feed, r.Event.Record()...)
+		} else {
+			feed = append(feed, r.Batch.Record(r.Sender)...)
+		}
+	}
+	return feed
 }
 
 func (n *faultyNode) deliver(from, to string, body []byte) {
@@ -151,9 +163,11 @@ func (n *faultyNode) handle(out layer.Outgoing, answers chan reply) {
 	switch {
 	case strings.HasSuffix(out.To, roomwire.LogService):
 		n.log.handle(out.Body, answers)
+	case isMemberID(out.To):
+		n.direct.request(out, n.receivers[out.To], answers)
 	case out.JSON:
-		n.do(out.From, out.Body)
-		answers <- reply{body: []byte("{}")}
+		body, _ := json.Marshal(roomwire.Answer{Number: n.do(out.From, out.Body), Lease: 4000})
+		answers <- reply{body: body}
 	default:
 		body, _ := json.Marshal(roomwire.Answer{Last: n.publish(n.find(out.From), out.Body)})
 		answers <- reply{body: body}
@@ -175,7 +189,11 @@ func awaitReply(ctx context.Context, answers <-chan reply) func() (*layer.Incomi
 	}
 }
 
-func (n *faultyNode) do(id string, body []byte) {
+func (n *faultyNode) SendDatagrams(peer string, datagrams [][]byte) bool {
+	return n.direct.SendDatagrams(peer, datagrams)
+}
+
+func (n *faultyNode) do(id string, body []byte) (number uint64) {
 	var q roomwire.Request
 	if err := json.Unmarshal(body, &q); err != nil {
 		n.t.Error(err)
@@ -199,13 +217,14 @@ func (n *faultyNode) do(id string, body []byte) {
 		m.listing.State = q.State
 		event = m.listing
 	default:
-		return
+		return m.listing.Number
 	}
 	for _, other := range n.members {
 		if other != m {
 			other.tell(event)
 		}
 	}
+	return m.listing.Number
 }
 
 func (n *faultyNode) publish(sender *listed, body []byte) (last uint64) {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -20,6 +21,9 @@ import (
 var seeds = flag.Int("seeds", 100, "how many seeds the tests with a faulty node run")
 
 const steps = 60
+
+// unorderedKey has a sequence of its own.
+const unorderedKey = "unordered"
 
 // A sequence is what one sender has sent, numbered from 1, and how far the receiver is.
 type sequence struct {
@@ -152,26 +156,31 @@ type conversation struct {
 }
 
 func (c *conversation) addSender() {
+	c.options.Timeout = pick(c.run, 0, time.Minute)
 	m := c.join()
+	c.sequences[m.Status().Self.ID+unorderedKey] = &sequence{}
 	c.senders, c.sequences[m.Status().Self.ID] = append(c.senders, m), &sequence{}
 }
 
 func (c *conversation) publish(sender *Membership, to uint64, key string, owed bool) {
 	value := strconv.Itoa(c.sequences[sender.Status().Self.ID].add(owed))
-	c.must(sender.Publish(c.t.Context(), roomwire.Slot{To: to, Key: key}, message.JSON, []byte(value)))
+	c.must(sender.Publish(c.t.Context(), Head{To: to, Key: key}, message.JSON, []byte(value)))
 }
 
 func (c *conversation) act(sender *Membership, step int) {
 	to, _ := sender.Find(c.listing.ID)
 	other, _ := sender.Find(pick(c.run, c.senders...).Status().Self.ID)
 	tell := func(e roomwire.Event) { c.locked(func() { c.find(sender.Status().Self.ID).tell(e) }) }
-	switch action := c.random.IntN(20); {
+	switch action := c.random.IntN(26); {
+	case action >= 20:
+		value := strconv.Itoa(c.sequences[sender.Status().Self.ID+unorderedKey].add(false))
+		c.must(sender.Publish(c.t.Context(), Head{Key: unorderedKey, Unordered: true}, message.JSON, []byte(value)))
 	case action < 7:
 		c.publish(sender, 0, "", to != 0)
 	case action < 11 && to != 0:
 		c.publish(sender, to, "", true)
 	case action == 11 && other != 0:
-		c.must(sender.Publish(c.t.Context(), roomwire.Slot{To: other}, message.JSON, []byte("-1")))
+		c.must(sender.Publish(c.t.Context(), Head{To: other}, message.JSON, []byte("-1")))
 	case action == 12 || action == 13:
 		c.publish(sender, pick(c.run, 0, to), "key", false)
 	case action == 14:
@@ -195,6 +204,9 @@ func (c *conversation) check(e Event) {
 	switch id := e.Member.ID; e.Kind {
 	case Message:
 		value, _ := strconv.Atoi(string(e.Body))
+		if e.Slot.Key == unorderedKey {
+			id += unorderedKey
+		}
 		c.sequences[id].receive(c.t, value)
 	case Gap:
 		if c.honest {
@@ -224,6 +236,7 @@ func TestFaultyNodeWithMessagesAndStates(t *testing.T) {
 		r.locked(func() {
 			m := r.members[2]
 			earlier := []roomwire.Record{{Event: new(r.members[0].listing)}, {Event: new(r.members[1].listing)}}
+			m.early = (&feedFaults{r, m.listing.Number, slices.Clone(earlier)}).apply
 			if c.listing = m.listing; !r.honest {
 				m.faults = (&feedFaults{r, m.listing.Number, earlier}).apply
 			}

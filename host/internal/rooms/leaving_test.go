@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
-	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -45,7 +44,7 @@ func TestRoomsThatLeaveTogetherWaitForEachOther(t *testing.T) {
 		n.slowDown("")
 		var group sync.WaitGroup
 		for _, m := range members {
-			testbed.Check(t, m.Publish(t.Context(), roomwire.Slot{}, message.Text, make([]byte, 50_000)))
+			testbed.Check(t, m.Publish(t.Context(), Head{}, message.Text, make([]byte, 50_000)))
 			group.Go(func() {
 				if err := m.Leave(t.Context()); err != nil {
 					t.Error(err)
@@ -62,7 +61,7 @@ func TestLeavingWaitsForALargeMessageBehindThatOfAnotherRoom(t *testing.T) {
 		members := n.joinMany(2)
 		n.slowDown("")
 		for _, m := range members {
-			testbed.Check(t, m.Publish(t.Context(), roomwire.Slot{}, message.Text, make([]byte, 400_000)))
+			testbed.Check(t, m.Publish(t.Context(), Head{}, message.Text, make([]byte, 400_000)))
 			synctest.Wait()
 		}
 		testbed.Check(t, members[1].Leave(t.Context()))
@@ -74,7 +73,7 @@ func TestLeavingGivesUpWhenNothingMoves(t *testing.T) {
 		n := newFaultyNode(t)
 		stuck := n.joinMany(2)[0]
 		n.slowDown(stuck.endpoint.Address())
-		testbed.Check(t, stuck.Publish(t.Context(), roomwire.Slot{}, message.Text, make([]byte, 400_000)))
+		testbed.Check(t, stuck.Publish(t.Context(), Head{}, message.Text, make([]byte, 400_000)))
 		began := time.Now()
 		err := stuck.Leave(t.Context())
 		const want = 10 * time.Second // the flush timeout
@@ -108,11 +107,11 @@ func TestARoomThatStaysDoesNotHoldUpOneThatLeaves(t *testing.T) {
 		n := newFaultyNode(t)
 		stuck, busy := n.join(), n.join()
 		n.slowDown(stuck.endpoint.Address())
-		testbed.Check(t, stuck.Publish(t.Context(), roomwire.Slot{}, message.Text, []byte("lost")))
+		testbed.Check(t, stuck.Publish(t.Context(), Head{}, message.Text, []byte("lost")))
 		left := make(chan error, 1)
 		go func() { left <- stuck.Leave(t.Context()) }()
 		for range 15 {
-			testbed.Check(t, busy.Publish(t.Context(), roomwire.Slot{}, message.Text, []byte("chat")))
+			testbed.Check(t, busy.Publish(t.Context(), Head{}, message.Text, []byte("chat")))
 			time.Sleep(time.Second)
 		}
 		if len(left) == 0 || <-left == nil {

@@ -35,6 +35,7 @@ func packetWindow(port layer.Port) int {
 type link struct {
 	log            *sendLog
 	sequence       layer.Sequence
+	unordered      unorderedRoute
 	id             string
 	sender, target uint64
 	greeted        bool
@@ -67,27 +68,31 @@ func (l *link) settled() uint64 {
 }
 
 // next returns the next packet that the window allows, or nil. The first one may be empty, so that a direct
-// connection is set up before the first message.
-func (l *link) next(window, maxMessages int) *Transmission {
+// connection is set up before the first message. No batch after limit is sent.
+func (l *link) next(window, maxMessages int, limit uint64, now time.Time) *Transmission {
 	if l.paused || l.packets-l.lazyPackets >= window || l.bytes >= maxBytes || l.unsure && l.packets > 0 {
 		return nil
 	}
 	due := !l.greeted || l.hurried || l.unsure
-	if !due && l.cursor == l.log.last || l.oneWay && l.request != nil { // a one-way packet could overtake a request
+	if !due && l.cursor >= limit || l.oneWay && l.request != nil { // a one-way packet could overtake a request
 		return nil
 	}
 	packet := roomwire.Packet{Sender: l.sender, Target: l.target, After: l.sent}
 	if !l.unsure {
-		packet.Batches, l.cursor = l.log.read(l.cursor, l.target, maxMessages)
+		packet.Batches, l.cursor = l.log.read(l.cursor, limit, l.target, maxMessages)
 	}
 	if len(packet.Batches) == 0 && !due {
 		return nil
+	}
+	if l.target == 0 && keysAreUnordered(packet.Batches) {
+		packet.Target = roomwire.UnorderedTarget
 	}
 	t := &Transmission{To: l.id, Packet: packet.Encode(), OneWay: l.oneWay, link: l, attempt: l.attempt}
 	for _, b := range packet.Batches {
 		l.sent = b.Seq
 	}
 	t.Lazy = l.oneWay && !due && l.lazyPackets < roomwire.MaxLazyPackets && l.bytes+len(t.Packet) <= roomwire.MaxLazyBytes
+	l.unordered.sending(t, packet.Batches, now)
 	t.sent = l.sent
 	l.greeted = true
 	l.hurried = false
@@ -126,6 +131,7 @@ type Transmission struct {
 	attempt int
 	sent    uint64
 	isProbe bool
+	isCopy  bool // it has early copies, and needs no Finish
 }
 
 // count adds the packet to its link's in-flight counters if change is 1, and removes it if change is -1.

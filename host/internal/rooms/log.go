@@ -36,6 +36,16 @@ type sendLog struct {
 	unreached         int // bytes in the batches after reached
 	unreachedMessages int
 	maxMessages       int // in one batch; 0: no limit
+
+	lastOrdered, lastUnordered uint64
+	due                        uint64 // no batch up to this one is left to datagrams
+}
+
+// A Head says for whom a message is, and how it is delivered.
+type Head struct {
+	To        uint64 // a member's number, or 0 for all
+	Key       string // of a latest value
+	Unordered bool
 }
 
 // A recipient is one member, or with an empty id all of them.
@@ -53,11 +63,22 @@ type ownBatch struct {
 
 func sizeOf(b *roomwire.Batch) int { return len(b.Body) + batchOverhead }
 
-func (l *sendLog) add(view uint64, slot roomwire.Slot, to *recipient, counts []byte, form message.Form, value []byte) {
+func (l *sendLog) add(view uint64, head Head, to *recipient, counts []byte, form message.Form, value []byte) {
+	slot := roomwire.Slot{To: head.To, Key: head.Key}
 	if !l.fits(view, slot, to, len(value)) {
 		l.begin(view, slot, to, counts)
 	}
 	b := &l.batches[len(l.batches)-1]
+	b.Unordered = head.Unordered && len(value) <= roomwire.MaxUnordered
+	b.FitsDatagram = b.Unordered && len(value)+len(b.Key) <= roomwire.MaxDatagramValue
+	if b.Unordered {
+		l.lastUnordered = b.Seq
+	} else {
+		l.lastOrdered = b.Seq
+	}
+	if !b.FitsDatagram {
+		l.due = b.Seq
+	}
 	body := roomwire.AppendMessage(b.Body, form, value)
 	growth := len(body) - len(b.Body)
 	b.Body = body
@@ -117,9 +138,20 @@ func (l *sendLog) supersede(slot roomwire.Slot) {
 	l.batches = slices.Delete(l.batches, i, i+1)
 }
 
-// read returns up to one packet of the batches after cursor that are addressed to member, or of all batches if member
-// is 0. It adds no more batches once it has maxMessages messages, unless maxMessages is 0. next is the new cursor.
-func (l *sendLog) read(cursor, member uint64, maxMessages int) (batches []roomwire.Batch, next uint64) {
+// unorderedAfter returns the unordered batches after cursor that are for member, or with 0 for anyone.
+func (l *sendLog) unorderedAfter(cursor, member uint64) (batches []roomwire.Batch) {
+	for i := l.indexAfter(cursor); i < len(l.batches); i++ {
+		if b := &l.batches[i]; b.Unordered && (member == 0 || b.IsFor(member)) {
+			l.sealKept(b)
+			batches = append(batches, b.Batch)
+		}
+	}
+	return batches
+}
+
+// read returns up to one packet of the batches after cursor and up to limit that are for member, or with 0 for anyone.
+// It adds no more batches once it has maxMessages messages, unless maxMessages is 0. next is the new cursor.
+func (l *sendLog) read(cursor, limit, member uint64, maxMessages int) (batches []roomwire.Batch, next uint64) {
 	wanted := func(b *ownBatch) bool { return b.Seq > cursor && (member == 0 || b.IsFor(member)) }
 	if cursor < l.dropped {
 		for _, b := range l.tombstones {
@@ -134,23 +166,28 @@ func (l *sendLog) read(cursor, member uint64, maxMessages int) (batches []roomwi
 	messages := 0
 	for i := l.indexAfter(cursor); i < len(l.batches); i++ {
 		b := &l.batches[i]
-		if size >= packetSize || maxMessages > 0 && messages >= maxMessages {
+		if b.Seq > limit || size >= packetSize || maxMessages > 0 && messages >= maxMessages {
 			return batches, b.Seq - 1
 		}
 		if !wanted(b) {
 			continue
 		}
-		growth := l.seal(b)
-		l.bytes += growth
-		if b.Seq > l.reached {
-			l.unreached += growth
-		}
+		l.sealKept(b)
 		batches = append(batches, b.Batch)
 		size += sizeOf(&b.Batch)
 		messages += b.Messages
 	}
 	l.open = false
 	return batches, l.last
+}
+
+// sealKept is seal for a batch whose size counts.
+func (l *sendLog) sealKept(b *ownBatch) {
+	growth := l.seal(b)
+	l.bytes += growth
+	if b.Seq > l.reached {
+		l.unreached += growth
+	}
 }
 
 // seal encrypts a batch if the room has a secret and the batch is still plaintext. It returns the growth in bytes.

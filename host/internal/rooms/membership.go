@@ -33,6 +33,7 @@ type Membership struct {
 	endpoint     layer.Endpoint
 	registration *registration
 	lull         lullWatch
+	lease        lease
 	alive        context.Context // ends with the membership; its cause is a *layer.Error
 	cancel       context.CancelCauseFunc
 	due          chan struct{} // holds a token while the publisher may have packets
@@ -74,6 +75,7 @@ func newMembership(port layer.Port, name string, o Options) (*Membership, error)
 	m.alive, m.cancel = context.WithCancelCause(context.Background())
 	m.locator, m.registration = newLocator(m), newRegistration(m)
 	m.lull = lullWatch{port: port, callback: m.registration.doubt}
+	m.lease = lease{m: m, timeout: o.Timeout}
 	endpoint.Listen(m.receive)
 	return m, nil
 }
@@ -84,7 +86,7 @@ func (m *Membership) awaitJoin(ctx context.Context) error {
 	wrong := false
 	err := m.await(ctx, func() bool {
 		wrong = m.state.WrongSecret
-		return m.state.Ready()
+		return m.state.Ready() && m.lease.holds()
 	})
 	if wrong {
 		return m.failure(layer.Refused, roomwire.ReasonWrongSecret, roomwire.WrongSecretText(m.secret != nil))
@@ -102,7 +104,7 @@ func (m *Membership) Err() error { return context.Cause(m.alive) }
 func (m *Membership) Status() Status {
 	m.monitor.Lock()
 	defer m.monitor.Unlock()
-	connected := m.Err() == nil && m.registration.awaySince.Load() == nil
+	connected := m.Err() == nil && m.registration.awaySince.Load() == nil && m.lease.holds()
 	return Status{m.state.Roster.Self, connected, m.state.Publisher.Direct(), m.state.IncompleteUntil}
 }
 
@@ -136,7 +138,7 @@ func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
 }
 
 // Publish queues a message, and then waits until the send window is open. It does not wait for delivery.
-func (m *Membership) Publish(ctx context.Context, slot roomwire.Slot, form message.Form, body []byte) error {
+func (m *Membership) Publish(ctx context.Context, head Head, form message.Form, body []byte) error {
 	m.monitor.Lock()
 	err := m.usable()
 	switch {
@@ -146,7 +148,7 @@ func (m *Membership) Publish(ctx context.Context, slot roomwire.Slot, form messa
 	case len(body) > m.state.MaxMessage:
 		err = m.failure(layer.TooBig, "", fmt.Sprintf(
 			"it has %d bytes; with a secret, a node before 0.3.0 takes %d", len(body), m.state.MaxMessage))
-	case !m.state.Publisher.Add(slot, form, body):
+	case !m.state.Publisher.Add(head, form, body):
 		err = m.failure(layer.TooMany, "", "16 MiB of messages are pending")
 	}
 	m.monitor.Unlock()

@@ -28,8 +28,10 @@ func (s packetSender) run() {
 			return
 		}
 		var packets []*Transmission
-		window := packetWindow(s.port)
-		s.monitor.Update(func() { packets = s.state.Publisher.Poll(window) })
+		s.monitor.Update(func() {
+			packets = s.state.Publisher.Poll(s.port)
+			s.awaitPause()
+		})
 		service, _ := s.locator.current()
 		for _, t := range packets {
 			s.send(t, service)
@@ -37,10 +39,40 @@ func (s packetSender) run() {
 	}
 }
 
+// awaitPause makes the unordered values due that nothing supersedes within pauseTime. The caller must hold s.monitor.
+func (s packetSender) awaitPause() {
+	p := &s.state.Publisher
+	last := p.log.last
+	if p.awaitsPause || p.log.due == last {
+		return
+	}
+	p.awaitsPause = true
+	s.port.After(pauseTime, func() {
+		s.monitor.Lock()
+		defer s.monitor.Unlock()
+		p.awaitsPause = false
+		p.log.due = max(p.log.due, last)
+		nonblocking.Signal(s.due)
+	})
+}
+
+func (s packetSender) sendCopies(t *Transmission, out layer.Outgoing) {
+	out.Lane = roomwire.EarlyLane
+	_, _ = s.port.Request(s.alive, out)() // the link delivers the values, and reports failures
+	s.monitor.Lock()
+	defer s.monitor.Unlock()
+	t.link.unordered.copies--
+	nonblocking.Signal(s.due)
+}
+
 func (s packetSender) send(t *Transmission, service string) {
 	out := layer.Outgoing{
 		From: s.endpoint.Address(), To: cmp.Or(t.To, service), Body: t.Packet, Deadline: layer.DefaultTimeout,
 		RelayOnly: t.To == "", Lazy: t.Lazy || t.To == "", // the node's answer carries the acknowledgement
+	}
+	if t.isCopy {
+		go s.sendCopies(t, out)
+		return
 	}
 	if !t.OneWay {
 		wait := s.decoded(t.link.sequence.Request(s.alive, s.port, out))
@@ -57,6 +89,7 @@ func (s packetSender) send(t *Transmission, service string) {
 
 func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error) {
 	s.monitor.Lock()
+	t.link.unordered.finished(t, s.port.Now())
 	delay := t.Finish(answer, err == nil)
 	// A failed one-way packet is resent as a request, whose error has the reason.
 	if err != nil && !t.OneWay && blockedBySettings(layer.ErrorOf(err)) {

@@ -3,6 +3,7 @@ package rooms
 import (
 	"maps"
 
+	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -33,6 +34,7 @@ type Publisher struct {
 	links       map[uint64]*link
 	node        *link // the link to the node; nil while unused
 	flushing    bool
+	awaitsPause bool // a timer will make the log's unordered values due
 	terms       roomwire.Terms
 	relayed     bool // under a rate limit, some link is on the relay
 }
@@ -71,21 +73,21 @@ func (p *Publisher) startOver() {
 
 // Add queues a message. It reports false if too much is pending. Messages to one stalled member do not block messages
 // to other members.
-func (p *Publisher) Add(slot roomwire.Slot, form message.Form, value []byte) bool {
+func (p *Publisher) Add(head Head, form message.Form, value []byte) bool {
 	excess := p.log.unreached - maxUnreached
-	if excess > 0 && (slot.To != 0 && excess > reserve || p.log.hasUnreached(slot.To)) {
+	if excess > 0 && (head.To != 0 && excess > reserve || p.log.hasUnreached(head.To)) {
 		return false
 	}
 	to := &p.log.everyone
 	counts := []byte(nil)
-	if slot.To == 0 {
+	if head.To == 0 {
 		p.checkpoints.beforeBroadcast()
-	} else if peer := p.roster.peers.get(slot.To); peer != nil {
-		to, counts = &peer.recipient, p.checkpoints.beforeSend(peer, slot.Key)
+	} else if peer := p.roster.peers.get(head.To); peer != nil {
+		to, counts = &peer.recipient, p.checkpoints.beforeSend(peer, head.Key)
 	} else {
 		to = &recipient{} // the recipient has left
 	}
-	p.log.add(p.roster.view, slot, to, counts, form, value)
+	p.log.add(p.roster.view, head, to, counts, form, value)
 	return true
 }
 
@@ -98,6 +100,7 @@ func (p *Publisher) WindowOpen() bool {
 // Hurry asks members for their delayed acknowledgements, so that Flush does not send the node batches that have already
 // been delivered.
 func (p *Publisher) Hurry() {
+	p.log.due = p.log.last
 	for _, l := range p.links {
 		l.hurried = l.oneWay && l.lazyPackets > 0
 	}
@@ -139,11 +142,17 @@ func (p *Publisher) progress() uint64 {
 	return p.log.reached + delivered
 }
 
-// Poll drops the batches that all members have, and returns the packets to send now, in order. window limits the
-// packets in flight on each link.
-func (p *Publisher) Poll(window int) (packets []*Transmission) {
+// Poll drops the batches that all members have, sends the datagrams that are due, and returns the packets to send now,
+// in order.
+func (p *Publisher) Poll(port layer.Port) (packets []*Transmission) {
+	window := packetWindow(port)
+	now := port.Now()
 	drain := func(l *link, maxMessages int) {
-		for t := l.next(window, maxMessages); t != nil; t = l.next(window, maxMessages) {
+		limit, copies := l.unordered.poll(l, port, p.roster.Self.ID)
+		if copies != nil {
+			packets = append(packets, copies)
+		}
+		for t := l.next(window, maxMessages, limit, now); t != nil; t = l.next(window, maxMessages, limit, now) {
 			packets = append(packets, t)
 		}
 	}

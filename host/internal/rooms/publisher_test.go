@@ -9,7 +9,7 @@ import (
 
 func TestBacklogForOneMemberDoesNotRefuseOthers(t *testing.T) {
 	p, value := &newState(Member{}, 16, nil).Publisher, make([]byte, roomwire.MaxMessage)
-	add := func(to uint64) bool { return p.Add(roomwire.Slot{To: to}, message.Bytes, value) }
+	add := func(to uint64) bool { return p.Add(Head{To: to}, message.Bytes, value) }
 	for range 20 {
 		add(1)
 	}

@@ -35,7 +35,9 @@ func (m *Membership) receiveFeed(in *layer.Incoming) {
 	}
 	defer roomwire.Recycle(feed.Records)
 	counts := m.locator.acceptFeed(in.From, feed.Index)
-	if counts {
+	if counts && feed.Epoch == roomwire.EarlyEpoch {
+		m.receiveEarlyFeed(feed.Records)
+	} else if counts {
 		m.applyFeed(feed, nil)
 	}
 }

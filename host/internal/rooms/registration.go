@@ -168,7 +168,8 @@ func (g *registration) requestJoin(ctx context.Context) error {
 	q := roomwire.Request{Do: roomwire.Join, Room: m.name, Run: self.Run, Address: self.Address, Version: roomwire.Version}
 	q.Check, q.Movable, q.Lazy = m.secret.Check(), m.locator.movable(), true
 	q.Quiet = true
-	q.Forward = q.Movable && !m.locator.isDirected()
+	q.Timeout = m.lease.timeout.Milliseconds()
+	q.Forward = q.Movable && !m.locator.isDirected() && q.Timeout == 0 // only the room's service grants a lease
 	home := m.locator.home
 	if since := g.awaySince.Load(); since != nil {
 		q.Away = m.port.Now().Sub(*since).Milliseconds()
@@ -332,10 +333,14 @@ func (g *registration) postWithState(
 	m.monitor.Unlock()
 	q.Socket = m.socketMode(&q)
 	finished := m.locator.watch(service)
+	sent := m.port.Now()
 	response := m.post(ctx, m.endpoint.Address(), service, q)
 	return func() (roomwire.Answer, bool, error) {
 		answer, err := response()
 		finished(err)
+		if err == nil {
+			m.lease.renew(sent, answer)
+		}
 		if !isNew || answer.Service != "" && !answer.Joined || err != nil && !isInvalid(layer.ErrorOf(err)) {
 			return answer, false, err
 		}

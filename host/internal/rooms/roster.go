@@ -27,6 +27,7 @@ type peer struct {
 	recipient
 	last   uint64           // the highest batch received from the member
 	opener *roomwire.Opener // nil in a room without a secret
+	early  *earlyCopies     // nil until one has come
 
 	number        uint64
 	address, user string
@@ -104,7 +105,11 @@ func (r *Roster) ReceivePacket(from, path string, packet roomwire.Packet) (last 
 	if p == nil || p.readOnly || p.number != packet.Sender || packet.Target != r.number {
 		return 0, false
 	}
-	if packet.After <= p.last {
+	if packet.After == roomwire.EarlyCopies {
+		for _, b := range packet.Batches {
+			r.receiveCopy(p, b, path)
+		}
+	} else if packet.After <= p.last {
 		for _, b := range packet.Batches {
 			r.receive(p, b, path)
 		}
@@ -131,7 +136,11 @@ func (r *Roster) receive(p *peer, b roomwire.Batch, path string) {
 	if missed || !ok {
 		r.events.push(Event{Kind: Gap, Member: p.member()})
 	}
-	if len(b.Body) > 0 {
+	if len(b.Body) == 0 {
+		return
+	}
+	overtaken := p.early.overtook(&b)
+	if !overtaken {
 		r.events.push(Event{Kind: Message, Member: p.member(), Slot: b.Slot(), Body: b.Body, Path: path})
 	}
 }
@@ -239,10 +248,11 @@ func (r *Roster) remove(p *peer, reason string) {
 	if p.guest {
 		return
 	}
-	if r.announcing || p.last > 0 { // a member that leaves during the join is in no list, but its messages are queued
+	heard := p.last > 0 || p.early != nil
+	if r.announcing || heard { // a member that leaves during the join is in no list, but its messages are queued
 		r.events.push(Event{Kind: Left, Member: p.member(), Reason: reason})
 	}
-	if reason != roomwire.ReasonLeft && p.last > 0 || r.secret != nil {
+	if reason != roomwire.ReasonLeft && heard || r.secret != nil {
 		r.remember(p)
 	}
 }

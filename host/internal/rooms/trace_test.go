@@ -10,7 +10,6 @@ import (
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/host/internal/layer/layertest"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
-	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -44,7 +43,7 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 	case "listen":
 		go a.read(ctx, m)
 	case "broadcast", "send":
-		slot := roomwire.Slot{Key: with.Text("latest")}
+		slot := Head{Key: with.Text("latest")}
 		if name == "send" {
 			slot.To, err = m.Find(with.Text("to"))
 		}

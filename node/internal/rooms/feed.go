@@ -33,6 +33,7 @@ type feed struct {
 	queue      entryQueue
 	socket     socketPath
 	key        feedKey
+	unordered  unorderedWindow
 	index      uint64 // of the next packet
 	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
 	probing    bool   // a packet is due even if it is empty
@@ -75,6 +76,7 @@ func (f *feed) schedule() {
 func (f *feed) push(e *entry) {
 	if !f.member.removed {
 		f.queue.push(e)
+		f.unordered.queued(f, e)
 		f.holding = false
 		f.schedule()
 	}
@@ -177,6 +179,7 @@ func (f *feed) next() (*packet, error) {
 			return nil, err
 		}
 		p.lazy = f.mayBeLazy(p, via)
+		f.unordered.sending(p)
 	}
 	if f.key.due && via != overSocket {
 		f.replaceKey(p)
@@ -301,6 +304,7 @@ func (f *feed) acknowledged(p *packet) (batches uint64) {
 		f.member.endAbsence()
 	}
 	f.catchingUp = false
+	f.unordered.acknowledged(p)
 	f.removeInFlight(p)
 	for _, e := range p.entries {
 		if e.unsettled != nil {

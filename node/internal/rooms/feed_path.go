@@ -84,7 +84,7 @@ func (f *feed) windowOpen(via path) bool {
 		// whose reports come late because of the busy ones.
 		few = f.queue.bytes >= f.packetLimit(via) || quiet && f.bytesInFlight < min(c.bytesInFlight, minLargeEntry)
 	}
-	if !few || f.bytesInFlight >= f.window() {
+	if !few || f.bytesInFlight >= f.window() || f.unordered.full(f) {
 		return false
 	}
 	if quiet || via == overBulkLane || f.index == 0 || c.bytesInFlight < c.window(via) {

@@ -40,7 +40,10 @@ func (s joiner) join(id string, q *roomwire.Request) (answer roomwire.Answer, er
 	case p == nil, p.holds(id, q):
 		return answer, errMoving
 	}
-	return answer, s.admit(m, q, opensLog)
+	if err := s.admit(m, q, opensLog); err != nil {
+		return answer, err
+	}
+	return m.timeout.renew(m), nil
 }
 
 // redirect answers a member whose room is at another service.
@@ -90,6 +93,7 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	r.partition.count(m, 1)
 	r.add(m, q, connection)
 	m.report(true)
+	m.timeout.start(m, time.Duration(min(q.Timeout, roomwire.MaxTimeout.Milliseconds()))*time.Millisecond)
 	connected := connection.refresh()
 	if !connected { // the socket has ended before the join was served
 		m.awaitReturn(time.Now())

@@ -33,10 +33,12 @@ type member struct {
 	record   []byte // the encoded Present event that describes it to other members
 
 	feed         feed
+	early        earlyFeed
 	sent         sentBatches
 	listComplete bool // the Complete event is queued or sent
 
 	heard     time.Time
+	timeout   timeoutWatch
 	doubted   bool        // there is a reason to probe it soon
 	absence   *time.Timer // runs during the grace period
 	loggedOut bool        // the last review found no valid login and no grace period

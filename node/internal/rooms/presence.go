@@ -67,7 +67,8 @@ func (m *member) synced(socketMode string) {
 // last progress, because both may be waiting behind a backlog, and never from before Service.graceStart.
 func (m *member) awaitReturn(start time.Time) {
 	s, c := m.room.service, m.feed.connection
-	end := start.Add(c.progress().Grace(s.options.Grace))
+	grace := max(s.options.Grace, m.timeout.lease)
+	end := start.Add(c.progress().Grace(grace))
 	var timer *time.Timer
 	timer = s.after(time.Until(end), func() {
 		if m.absence != timer {
@@ -79,7 +80,7 @@ func (m *member) awaitReturn(start time.Time) {
 			start = later(start, progress.MovedAt)
 		}
 		start = later(start, s.graceStart())
-		if time.Since(start) < progress.Grace(s.options.Grace) {
+		if time.Since(start) < progress.Grace(grace) {
 			m.awaitReturn(start)
 		} else {
 			s.evict(m, roomwire.ReasonLost)

@@ -120,6 +120,11 @@ func TestReadOnlyMemberIsNotHeardOnAnyRoute(t *testing.T) {
 	r.ask(service, r.packet(0, 0, "\x00\x03 passes only in a Yjs room"))
 	r.ask(service, r.packet(0, target, "forged"))
 	r.ask(service, r.packet(0, 0)) // a tombstone
+	early := must(roomwire.ReadPacket(r.packet(target, 0, "forged")))
+	early.After = roomwire.EarlyCopies
+	early.Batches[0].Key = "position"
+	r.ask(service, early.Encode())
+	r.ask(a.Self().ID, early.Encode())
 	r.ask(service, roomwire.Request{Do: roomwire.Leave})
 	a.expect("join ", "left ")
 }

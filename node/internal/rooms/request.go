@@ -34,6 +34,9 @@ func readRequest(m *host.Message) (*roomwire.Request, error) {
 	if len(q.Check) > maxCheck {
 		return nil, fmt.Errorf("check must have at most %d bytes", maxCheck)
 	}
+	if q.Timeout != 0 && q.Timeout < roomwire.MinTimeout.Milliseconds() {
+		return nil, fmt.Errorf("timeout must be at least %d ms", roomwire.MinTimeout.Milliseconds())
+	}
 	switch q.Do {
 	case roomwire.Prove, roomwire.Join, roomwire.Sync, roomwire.Leave, roomwire.Remove, roomwire.Locate:
 		if roomwire.IsSealed(q.State) && len(q.State) <= roomwire.MaxSealedState && utf8.Valid(q.State) {

@@ -206,6 +206,7 @@ func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answe
 		s.remove(m, roomwire.ReasonLeft)
 	default: // a sync, or a join whose answer was lost
 		m.synced(q.Socket)
+		answer = m.timeout.renew(m)
 		if other := s.members[q.ID]; other != nil && other.room == m.room {
 			other.doubted = true
 			other.feed.connection.review.wake()
@@ -268,7 +269,8 @@ func (s *Service) publish(id string, data []byte) (last uint64, err error) {
 	if m.room.partition.frozen {
 		return 0, errMoving
 	}
-	if packet.After > m.sent.last {
+	copies := packet.After == roomwire.EarlyCopies
+	if packet.After > m.sent.last && !copies {
 		return m.sent.last, nil
 	}
 	admitted, err := s.gate.allow(m, packet.Messages, len(data))
@@ -279,7 +281,13 @@ func (s *Service) publish(id string, data []byte) (last uint64, err error) {
 	m.sent.recent += packet.Messages
 	m.feed.connection.review.wake()
 	for i := 0; i < len(packet.Batches) && err == nil; i++ {
-		err = m.room.publish(m, &packet.Batches[i])
+		b := &packet.Batches[i]
+		b.Unordered = b.Key != "" && packet.Target == roomwire.UnorderedTarget
+		if copies {
+			m.room.passCopy(m, b)
+		} else {
+			err = m.room.publish(m, b)
+		}
 	}
 	return m.sent.last, err
 }

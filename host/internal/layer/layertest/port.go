@@ -268,3 +268,6 @@ func (e *endpoint) dispatch() {
 		})
 	}()
 }
+
+// SendDatagrams implements layer.Port. A trace has no direct connections.
+func (*Port) SendDatagrams(string, [][]byte) bool { return false }

@@ -41,6 +41,11 @@ type party struct {
 	intact bool // it has never been refused
 	// The receiver may still hold the permit of a token with another org, or with a later expiry.
 	oldOrgPermit, oldExpiryPermit bool
+
+	room    *host.Room
+	newest  sync.Map // by member ID
+	refuses sync.Map // the keys are a runtime and a value
+	breach  atomic.Pointer[string]
 }
 
 const away = -1
@@ -128,6 +133,7 @@ func (r *directRun) play() (err error) {
 	for range directStepsPerSeed {
 		r.step()
 		r.check()
+		r.checkValues()
 	}
 	r.tally["seeds"]++
 	return nil
@@ -153,6 +159,7 @@ func (p *party) issue(org string, lifetime time.Duration) string {
 	p.expires = time.Now().Add(lifetime + time.Second).Truncate(time.Second)
 	return sign(jwt.MapClaims{
 		"sub": p.user, "org": org, "app": "chat", "iat": time.Now().Unix(), "exp": p.expires.Unix(),
+		"rights": []fields{{"pattern": "rooms.*", "send": true, "consume": true}},
 	})
 }
 
@@ -165,6 +172,7 @@ func (r *directRun) newParty(listener host.Listener) *party {
 	}
 	p.directPeer = connectDirectPeer(p.issue(org, time.Hour), r.address(p.node), listener)
 	r.logf("%s of %s connects to node %d", p.user, org, p.node)
+	r.joinRoom(p)
 	return p
 }
 
@@ -274,6 +282,7 @@ func (r *directRun) check() {
 }
 
 func (r *directRun) checkIntact(p *party) {
+	r.move(p, false)
 	r.deliver(p, false)
 	if _, broken := r.receiver.broken.Load(p.URL()); broken {
 		panic(fmt.Sprintf("the direct connection of %s ended, though it was always permitted", p.user))
@@ -291,6 +300,7 @@ func (r *directRun) checkRefused(p *party) {
 		return !r.receiver.hasDirect(p.directPeer)
 	})
 	r.tally["refused"]++
+	r.move(p, true)
 	draft := host.Draft{To: r.receiver.Address(), Value: "forbidden", Deadline: 20 * time.Millisecond}
 	if _, err := p.Post(draft).Result(); err == nil {
 		panic(fmt.Sprintf("a message of %s, who is refused, was delivered", p.user))

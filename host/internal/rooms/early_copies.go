@@ -1,0 +1,119 @@
+package rooms
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// maxEarlySlots bounds what is remembered of one sender's copies. Beyond it, values take the reliable route.
+const maxEarlySlots = 1024
+
+// earlyCopies records the unordered values of one sender that have overtaken its reliable route.
+type earlyCopies struct {
+	newest    map[roomwire.Slot]uint64
+	receiptAt time.Time // when a datagram was last confirmed
+}
+
+// overtook reports whether the application has a batch of the reliable route already, or a newer value. c may be nil.
+func (c *earlyCopies) overtook(b *roomwire.Batch) bool {
+	if c == nil {
+		return false
+	}
+	newest := c.newest[b.Slot()]
+	if b.Seq >= newest {
+		delete(c.newest, b.Slot())
+	}
+	return b.Seq <= newest
+}
+
+// receiveCopy handles an early copy, which may be old or a duplicate.
+func (r *Roster) receiveCopy(p *peer, b roomwire.Batch, path string) {
+	if p == nil || p.readOnly {
+		return
+	}
+	if p.early == nil {
+		p.early = &earlyCopies{newest: map[roomwire.Slot]uint64{}}
+	}
+	newest := p.early.newest
+	if b.Key == "" || !b.IsFor(r.number) || b.Seq <= max(p.last, newest[b.Slot()]) || len(newest) >= maxEarlySlots {
+		return
+	}
+	if p.opener != nil {
+		b.Body = p.opener.Copy(&b, r.Self.ID)
+	}
+	if len(b.Body) > 0 {
+		newest[b.Slot()] = b.Seq
+		r.events.push(Event{Kind: Message, Member: p.member(), Slot: b.Slot(), Body: b.Body, Path: path})
+	}
+}
+
+// datagramSender returns the member of that runtime whose datagrams have this tag, or nil.
+func (r *Roster) datagramSender(runtime string, tag uint64) *peer {
+	for _, p := range r.peers.all {
+		if p.id[:p.runtimeLength] == runtime && roomwire.DatagramTag(p.id, r.Self.ID, r.number) == tag {
+			return p
+		}
+	}
+	return nil
+}
+
+// ReceiveDatagram passes a datagram from a verified runtime to the membership that it is for.
+func (c *Client) ReceiveDatagram(runtime string, data []byte) {
+	tag, batches, err := roomwire.ReadDatagram(data)
+	if err != nil {
+		return
+	}
+	c.mu.Lock()
+	all := slices.Collect(maps.Values(c.memberships))
+	c.mu.Unlock()
+	for _, m := range all {
+		m.monitor.Lock()
+		sender := m.state.Roster.datagramSender(runtime, tag)
+		m.monitor.Unlock()
+		if sender != nil && m.alive.Err() == nil {
+			m.monitor.Update(func() { m.receiveDatagram(sender, batches) })
+			return
+		}
+	}
+}
+
+// receiveDatagram handles copies or a receipt. The caller must hold m.monitor.
+func (m *Membership) receiveDatagram(p *peer, batches []roomwire.Batch) {
+	roster := &m.state.Roster
+	if roster.peers.get(p.number) != p {
+		return
+	}
+	now := m.port.Now()
+	if len(batches) == 0 {
+		if l := m.state.Publisher.links[p.number]; l != nil {
+			l.unordered.receiptAt = now
+		}
+		return
+	}
+	for _, b := range batches {
+		b.View += roster.number
+		roster.receiveCopy(p, b, directPath)
+	}
+	if p.early != nil && len(p.early.newest) < maxEarlySlots && now.Sub(p.early.receiptAt) >= receiptInterval {
+		p.early.receiptAt = now
+		tag := roomwire.DatagramTag(roster.Self.ID, p.id, p.number)
+		m.port.SendDatagrams(runtimeOf(p.id), roomwire.EncodeDatagrams(tag, p.number, nil))
+	}
+}
+
+// receiveEarlyFeed handles the records that the service has sent past its feed.
+func (m *Membership) receiveEarlyFeed(records []roomwire.Record) {
+	m.monitor.Update(func() {
+		roster := &m.state.Roster
+		for _, record := range records {
+			if record.Event == nil {
+				roster.receiveCopy(roster.peers.get(record.Sender), record.Batch, "relay")
+			} else if record.Event.Type == roomwire.Ping {
+				go m.lease.answerPing()
+			}
+		}
+	})
+}

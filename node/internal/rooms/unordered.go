@@ -1,0 +1,60 @@
+package rooms
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/pacing"
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// An unorderedWindow keeps a feed's unordered values in its queue, where newer ones replace them, while more than about
+// a round trip's worth is in flight. It also notes when they would wait behind a backlog.
+type unorderedWindow struct {
+	timed   *packet // a prompt packet with such values, until it is acknowledged
+	window  pacing.ValueWindow
+	backlog uint64 // the order of the entry that ends the feed's backlog; 0 without one
+}
+
+func (e *entry) isUnordered() bool { return e.batch.Unordered }
+func (e *entry) isOrdered() bool   { return !e.batch.Unordered }
+
+// queued follows each entry that the feed has queued.
+func (w *unorderedWindow) queued(f *feed, e *entry) {
+	switch {
+	case e.isUnordered() && w.backlog != 0:
+		f.member.early.add(f.member, earlySlot{e.sender.number, e.batch.Slot()}, e.record)
+	case e.isOrdered() && f.queue.bytes+f.bytesInFlight-f.lazyBytes > roomwire.MaxLazyBytes:
+		w.backlog = e.order
+	}
+}
+
+// full reports whether all that the feed has queued must wait.
+func (w *unorderedWindow) full(f *feed) bool {
+	if w.timed == nil || !w.window.Full(time.Now()) {
+		return false
+	}
+	return !slices.ContainsFunc(f.queue.entries, (*entry).isOrdered)
+}
+
+// sending makes a packet prompt if it is to be timed.
+func (w *unorderedWindow) sending(p *packet) {
+	if w.timed != nil || !slices.ContainsFunc(p.entries, (*entry).isUnordered) {
+		return
+	}
+	if time.Since(w.window.SentAt) >= pacing.ValueSlack {
+		w.timed = p
+		w.window.Start(time.Now(), len(p.member.feed.inFlight) == 0)
+		p.lazy = false
+	}
+}
+
+func (w *unorderedWindow) acknowledged(p *packet) {
+	if p == w.timed {
+		w.timed = nil
+		w.window.Finish(time.Now())
+	}
+	if n := len(p.entries); n > 0 && p.entries[n-1].order >= w.backlog {
+		w.backlog = 0
+	}
+}
