@@ -427,9 +427,10 @@ else
 		$(ONLY:%=--only %) $$(for v in $$(sed 1d compat/releases | cut -d' ' -f1); do echo "--release $$v=$$(compat/release $$v)"; done)
 endif
 
-secrets: web/node_modules/.package-lock.json ## test rooms with a secret against a faulty node, SEEDS=2000 times
+secrets: web/node_modules/.package-lock.json ## test rooms with a secret against a faulty node, and unordered values, SEEDS=2000 times
 	go test -count=1 -timeout 60m -run FaultyNode ./host/internal/rooms -seeds $(SEEDS)
-	cd web && SEEDS=$(SEEDS) node --import ./test/typescript.mjs --test test/unit/faulty-node.test.ts
+	cd web && SEEDS=$(SEEDS) node --import ./test/typescript.mjs --test test/unit/{faulty-node,unordered}.test.ts
+	go test -count=1 -timeout 60m -run MatchModel ./node/internal/rooms -match-seeds $(SEEDS)
 
 api: build ## model-based test of the Go and JavaScript APIs against a real node, SEEDS=2000 times
 	go test -count=1 -timeout 60m ./e2e/internal/apitest -seeds $(SEEDS)

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
-const scriptBudget = 110_000;
+const scriptBudget = 111_500;
 const moduleBudget = 620_000;
 
 const options = { baseline: { type: "boolean" } };

@@ -41,7 +41,7 @@ export function shareCursors(room: Room): void {
 function publish(room: Room): void {
   let hiding: ReturnType<typeof setTimeout> | undefined;
   const send = (position: Position | null): void => {
-    room.broadcast(position, { latest: cursorKey }).catch(() => undefined); // the next move replaces it
+    room.broadcast(position, { latest: cursorKey, unordered: true }).catch(() => undefined); // a move replaces it
   };
   const move = ({ target, clientX, clientY }: PointerEvent): void => {
     const section = (target as Element).closest("section");

@@ -118,6 +118,7 @@ export class Client {
       own: () => this.own,
       login: () => options.first.stub.login,
       relay: () => this.bridge.carriers.homeRelay,
+      sendDatagrams: (peer, datagrams) => this.bridge.carriers.sendDatagrams(peer, datagrams),
       progress: () => options.first.stub.monitor.progress.measurements,
       notifies: () => options.first.stub.notifies,
     });
@@ -257,6 +258,9 @@ export class Client {
       domain: options.home.domain,
       outbox: this.#outbox,
       dispatcher: this.#dispatcher,
+      datagram: (peer, message) => {
+        if (!this.port.hasPolicy) this.layers.rooms().receiveDatagram(peer, message);
+      },
       listensAt: (address) => !!this.endpoints.get(address),
       refused: (address, reason) => this.endpoints.refused(address, reason),
     });

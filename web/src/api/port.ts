@@ -1,5 +1,5 @@
 import { readRuntime } from "../base/address.ts";
-import { fromHex } from "../base/bytes.ts";
+import { type Bytes, fromHex } from "../base/bytes.ts";
 import { after, now } from "../base/clock.ts";
 import type { HyrouteError, Warning } from "../base/errors.ts";
 import { defaultDeadline, type RequestOptions, type Sent } from "../base/options.ts";
@@ -44,6 +44,7 @@ export interface PortOptions {
   own(): Inbox;
   login(): Login;
   relay(): Relay | undefined;
+  sendDatagrams(peer: string, datagrams: Bytes[]): boolean;
   progress(): Progress;
   notifies(): boolean;
 }
@@ -52,6 +53,8 @@ export interface PortOptions {
 export class RuntimePort implements Port {
   /** The endpoints of layers. */
   readonly inboxes = new WeakSet<Inbox>();
+  /** Rules out datagrams and feeds on the socket. They bypass the core, which applies the policy. */
+  hasPolicy = false;
   readonly #options: PortOptions;
   readonly #run = Math.random().toString(36).slice(2);
   readonly #watchers = new Set<(change: Change) => void>();
@@ -59,7 +62,6 @@ export class RuntimePort implements Port {
   #renewal: { at: number; done: Promise<void> } | undefined;
   #stopped: HyrouteError | undefined;
   #addressRules = false;
-  #hasPolicy = false;
 
   constructor(options: PortOptions) {
     const { emitter, home } = options;
@@ -146,23 +148,20 @@ export class RuntimePort implements Port {
   /** Takes note of the policy in force. */
   usePolicy(policy: Policy | undefined): void {
     this.#addressRules = addressRules.test(JSON.stringify(policy) ?? "");
-    const switchesFeeds = !!policy !== this.#hasPolicy;
-    this.#hasPolicy = !!policy;
+    const switchesFeeds = !!policy !== this.hasPolicy;
+    this.hasPolicy = !!policy;
     if (this.#addressRules || switchesFeeds) this.tell("recheck");
   }
 
-  // Feeds on the socket bypass the core, which applies the policy.
   feedMode(): "encrypted" | "plain" | undefined {
-    if (this.#hasPolicy) return undefined;
+    if (this.hasPolicy) return undefined;
     return this.#options.privacy.mode === "off" ? "plain" : "encrypted";
   }
 
   listenToFeed(feed: number, hexKey: unknown, apply: FeedReceiver): (() => void) | undefined {
     const key = typeof hexKey === "string" ? fromHex(hexKey) : undefined;
     if (!key && this.feedMode() === "encrypted") return undefined;
-    return this.#options
-      .relay()
-      ?.feeds.listen(feed, key, (index, records) => !this.#hasPolicy && apply(index, records));
+    return this.#options.relay()?.feeds.listen(feed, key, (index, records) => !this.hasPolicy && apply(index, records));
   }
 
   request(message: Outgoing): Promise<Incoming> {
@@ -175,6 +174,10 @@ export class RuntimePort implements Port {
     const { from, to, value, control: code, left, lazy } = message;
     const extra = { id: code && probeId, code, left, lazy, sliding: true };
     return this.#options.sender.send(from, to, value, optionsOf(message), extra);
+  }
+
+  sendDatagrams(peer: string, datagrams: Bytes[]): boolean {
+    return !this.hasPolicy && this.#options.sendDatagrams(peer, datagrams);
   }
 
   // Requests that were under way together share one renewal.

@@ -10,6 +10,11 @@ export function varint(value: number): number[] {
   if (value < 1 << 6) return [value];
   if (value < 1 << 14) return [0x40 | (value >> 8), value & 0xff];
   if (value < 2 ** 30) return [0x80 | (value >> 24), (value >> 16) & 0xff, (value >> 8) & 0xff, value & 0xff];
+  return varint8(value);
+}
+
+/** A varint in its longest form. */
+export function varint8(value: number): number[] {
   const bytes = Array.from({ length: 8 }, (_, i) => Math.floor(value / 2 ** (8 * (7 - i))) % 256);
   bytes[0]! |= 0xc0;
   return bytes;

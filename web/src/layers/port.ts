@@ -137,6 +137,8 @@ export interface Port {
   request(message: Outgoing): Promise<Incoming>;
   /** One try without an answer. Resolves when the message is delivered. */
   send(message: Outgoing): Promise<{ readonly path: string | undefined } | undefined>;
+  /** Sends unreliable messages on the direct connection to a runtime. False if it cannot. */
+  sendDatagrams?(peer: string, datagrams: Bytes[]): boolean;
   /** Gives the node a token that is newer than `since`. False if there is no way to. */
   renewLogin(since: number): Promise<boolean>;
   /** Milliseconds that never go back, and that count system sleep. */

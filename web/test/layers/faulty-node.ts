@@ -49,12 +49,14 @@ export class FaultyNode {
   readonly members = new Map<string, Listed>();
   /** By member ID: changes what a member is about to get. */
   readonly faults = new Map<string, (items: FeedItem[]) => FeedItem[]>();
-  readonly #rooms = new Rooms(this.port);
+  /** By member ID: chooses what a member gets as early copies. */
+  readonly early = new Map<string, (items: FeedItem[]) => FeedItem[]>();
+  readonly rooms = new Rooms(this.port);
   #highest = 0;
 
   async join(options?: JoinOptions): Promise<Room> {
     let room: Room | undefined;
-    const joined = this.#rooms.join("r", { ...joinOptions, ...options });
+    const joined = this.rooms.join("r", { ...joinOptions, ...options });
     void joined.then((value) => {
       room = value;
     });
@@ -78,7 +80,7 @@ export class FaultyNode {
     const { port } = this;
     Object.assign(port.state, { connected: false, opening: true });
     port.revoked = true;
-    const failure = this.#rooms.join("r", { ...joinOptions, ...options }).catch((error) => error);
+    const failure = this.rooms.join("r", { ...joinOptions, ...options }).catch((error) => error);
     await this.settle();
     Object.assign(port.state, { connected: true, opening: false });
     port.revoked = false;
@@ -90,6 +92,8 @@ export class FaultyNode {
     await idle();
     for (const [id, member] of this.members) {
       const items = member.queue.splice(0);
+      const copies = this.early.get(id)?.(items).map(encodeItem);
+      if (copies) this.deliver(service, id, concat([numbers(0, 1), ...copies]));
       const records = (this.faults.get(id)?.(items) ?? items).map(encodeItem);
       if (records.length > 0) this.deliver(service, id, concat([numbers(1, member.index++), ...records]));
     }
@@ -123,7 +127,7 @@ export class FaultyNode {
     const event = verb === "leave" ? { type: "leave", number: member.listing.number, reason: "left" } : member.listing;
     for (const other of this.members.values())
       if (other !== member && (state || verb === "leave")) other.queue.push(event);
-    return {};
+    return { number: member.listing.number, lease: 4000 };
   }
 
   #publish(id: string, value: Uint8Array): object {

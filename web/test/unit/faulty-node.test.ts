@@ -90,10 +90,11 @@ eachSeed("messages and states", async (random, honest) => {
   const sequences = new Map<string, Sequence>();
   const sequenceOf = (id: string): Sequence => sequences.get(id) ?? sequences.set(id, new Sequence()).get(id)!;
   for (let i = random.below(4); i > 0; i--) await senders[0]!.broadcast(sequenceOf(senders[0]!.self.id).add(false));
-  const receiver = await node.join();
+  const receiver = await node.join({ timeout: random.pick([undefined, 60_000]) });
   const { id } = receiver.self;
   const { listing } = node.members.get(id)!;
   const listings = senders.map(({ self }) => node.members.get(self.id)!.listing);
+  node.early.set(id, feedFaults(random, [...listings], listing.number));
   if (!honest) node.faults.set(id, feedFaults(random, listings, listing.number));
 
   // A handler that throws must not disturb the room, or the other handlers.
@@ -101,7 +102,9 @@ eachSeed("messages and states", async (random, honest) => {
   for (const room of [receiver, ...senders]) thrower.watchRoom(room);
   const checks: (() => void)[] = [];
   const states = new Map<string, number>();
-  receiver.on("message", ({ member, value }) => void checks.push(() => sequenceOf(member.id).receive(value)));
+  receiver.on("message", ({ member, value, latest }) => {
+    checks.push(() => sequenceOf(latest === "unordered" ? `${member.id} unordered` : member.id).receive(value));
+  });
   receiver.on("gap", ({ member }) => {
     checks.push(() => {
       assert.ok(!honest, "a gap");
@@ -122,8 +125,10 @@ eachSeed("messages and states", async (random, honest) => {
     const listed = sender.others.some((member) => member.id === id);
     const other = sender.others.find((member) => member.id !== id);
     const { queue } = node.members.get(sender.self.id)!;
-    const action = random.below(20);
-    if (action < 7) await sender.broadcast(sequence.add(listed));
+    const action = random.below(26);
+    const unordered = sequenceOf(`${sender.self.id} unordered`);
+    if (action >= 20) await sender.broadcast(unordered.add(false), { latest: "unordered", unordered: true });
+    else if (action < 7) await sender.broadcast(sequence.add(listed));
     else if (action < 11 && listed) await sender.send(id, sequence.add(true));
     else if (action === 11 && other) await sender.send(other, -1);
     else if (action === 12) await sender.broadcast(sequence.add(false), { latest: "key" });

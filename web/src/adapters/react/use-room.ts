@@ -64,7 +64,7 @@ export function useRoom<State>(
   const passed = useRef(json);
   const joined = useResource(
     runtime && name ? runtime : undefined,
-    JSON.stringify([name, options.directLimit, options.secret]),
+    JSON.stringify([name, options.directLimit, options.secret, options.timeout]),
     (runtime, signal) => {
       if (typeof runtime.join !== "function") throw badOption("runtime", "useRuntime(url).runtime", runtime);
       passed.current = json;

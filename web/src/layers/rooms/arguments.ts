@@ -1,9 +1,10 @@
 // Checks what an application passes to a room.
 import { utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
-import { badOption } from "../../base/options.ts";
+import { badOption, duration } from "../../base/options.ts";
 import { warnIfUnknown } from "../../base/unknown-names.ts";
 import { encodeValue, formBytes, formCbor } from "../../base/value.ts";
+import type { Delivery } from "./log.ts";
 import type { JoinOptions, RoomSendOptions } from "./types.ts";
 
 const maxName = 200;
@@ -13,6 +14,7 @@ const maxStateDepth = 127;
 const defaultDirectLimit = 16;
 // A runtime has no more direct connections than this.
 const maxDirectLimit = 64;
+const minTimeout = 1000;
 const recipientKeys = ["id", "to", "target", "except"];
 
 export function checkName(name: string): void {
@@ -34,15 +36,20 @@ export function secretOf({ secret }: JoinOptions): string | undefined {
   throw new HyrouteError("bad-option", `secret must be a non-empty string, got ${got}`);
 }
 
-/** The key of a latest-value message; empty for others. */
-export function keyOf(options: RoomSendOptions): string {
+export function timeoutOf({ timeout }: JoinOptions): number | undefined {
+  if (timeout === undefined || timeout >= minTimeout) return duration("timeout", timeout);
+  throw badOption("timeout", `at least ${minTimeout} milliseconds`, timeout);
+}
+
+export function deliveryOf(to: number, options: RoomSendOptions): Delivery {
   // Other libraries take recipients here. Ignoring them would show a private message to the whole room.
   if (typeof options !== "object" || Array.isArray(options) || recipientKeys.some((key) => key in options))
     throw badOption("options", "{ latest }; for one recipient, call send(member, value)", options);
-  for (const name in options) warnIfUnknown("room send option", name, ["latest"]);
-  const { latest = false } = options;
-  if (typeof latest === "boolean") return latest ? "latest" : "";
-  if (isName(latest)) return latest;
+  for (const name in options) warnIfUnknown("room send option", name, ["latest", "unordered"]);
+  const { latest = false, unordered = false } = options;
+  if (unordered && !latest) throw badOption("latest", "set for an unordered value", options.latest);
+  if (typeof latest === "boolean") return { to, key: latest ? "latest" : "", unordered };
+  if (isName(latest)) return { to, key: latest, unordered };
   throw badOption("latest", `true or a key of 1 to ${maxName} bytes`, latest);
 }
 

@@ -1,7 +1,7 @@
 import { concat, utf8 } from "../../base/bytes.ts";
-import { varint } from "../../base/frame.ts";
 import type { Recipient, SendLog } from "./log.ts";
 import type { Peer, Roster } from "./roster.ts";
+import { encodeNumbers } from "./wire.ts";
 
 // As many as a room has members.
 const maxUnreported = 2048;
@@ -31,7 +31,7 @@ export class Checkpoints {
     this.#start(peer);
     if (!key && this.#unreported.add(peer.history).size > maxUnreported)
       this.#unreported.delete(this.#unreported.values().next().value!);
-    return encodeNumber(this.#log.everyone.position);
+    return encodeNumbers(this.#log.everyone.position);
   }
 
   beforeBroadcast(): void {
@@ -43,9 +43,9 @@ export class Checkpoints {
     }
     if (this.#unreported.size === 0 || !this.#allUseCounts) return;
     const counts = [...this.#unreported].flatMap(({ id, position }) => [
-      encodeNumber(utf8(id).length),
+      encodeNumbers(utf8(id).length),
       utf8(id),
-      encodeNumber(position),
+      encodeNumbers(position),
     ]);
     this.#log.addCheckpoint(view, 0, this.#log.everyone, concat(counts));
     this.#unreported.clear();
@@ -55,11 +55,7 @@ export class Checkpoints {
   #start({ number, history }: Peer): void {
     const { position } = this.#log.everyone;
     if (!history.started && position > 0)
-      this.#log.addCheckpoint(this.#roster.view, number, history, encodeNumber(position));
+      this.#log.addCheckpoint(this.#roster.view, number, history, encodeNumbers(position));
     history.started = true;
   }
-}
-
-function encodeNumber(value: number): Uint8Array {
-  return Uint8Array.from(varint(value));
 }

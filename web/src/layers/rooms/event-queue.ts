@@ -33,6 +33,8 @@ type Item = { size: number; slot: string | undefined } & (
  * messages are replaced by a `gap`.
  */
 export class EventQueue {
+  /** Called before each event other than `change`. */
+  beforeEvent: (() => void) | undefined;
   readonly #label: string;
   readonly #port: Port;
   readonly #handlers: Partial<Record<Name, readonly Handler[]>> = {};
@@ -63,6 +65,7 @@ export class EventQueue {
 
   /** Calls the handlers now, and returns the promises that they return. */
   emit<N extends Name>(name: N, event: RoomEvents[N]): Promise<unknown>[] | undefined {
+    if (name !== "change") this.beforeEvent?.();
     let pending: Promise<unknown>[] | undefined;
     for (const handler of this.#handlers[name] ?? []) {
       try {

@@ -2,7 +2,9 @@ import type { HyrouteError } from "../../base/errors.ts";
 import type { Port } from "../port.ts";
 import { sharedBytes } from "../sequence.ts";
 import type { SendLog } from "./log.ts";
-import { type Answer, type Batch, encodePacket } from "./wire.ts";
+import type { OwnBatch } from "./secret.ts";
+import { type RouteOptions, UnorderedRoute } from "./unordered-route.ts";
+import { type Answer, encodePacket, unorderedTarget } from "./wire.ts";
 
 // Messages that are sent while the window is full share the next packet.
 const minWindow = 8;
@@ -16,14 +18,10 @@ const firstRetry = 25;
 const longestRetry = 1000;
 const longestProbePause = 8000;
 
-export interface LinkOptions {
-  port: Port;
-  log: SendLog;
-  ends: { sender: number; target: number };
+export interface LinkOptions extends RouteOptions {
   transmit(packet: Uint8Array): Promise<Answer>;
   /** Sends one way, and resolves when the receiver has taken the packet. */
   post(packet: Uint8Array, lazy: boolean): ReturnType<Port["send"]>;
-  changed(): void;
   /** The receiver has not taken a packet in time. */
   expired(): void;
 }
@@ -34,6 +32,7 @@ export class Link {
   acknowledged = 0;
   /** Of the latest packet that was answered. */
   path: string | undefined;
+  readonly unordered: UnorderedRoute;
   readonly #options: LinkOptions;
   readonly #log: SendLog;
   #cursor = 0;
@@ -57,6 +56,7 @@ export class Link {
   constructor(options: LinkOptions) {
     this.#options = options;
     this.#log = options.log;
+    this.unordered = new UnorderedRoute(options);
   }
 
   /** The receiver needs no batch up to this one. */
@@ -118,18 +118,20 @@ export class Link {
     this.#sendEmpty().then(finish, () => finish());
   }
 
-  /** Sends what the window allows. A packet ends once it has `maxMessages`. */
-  pump(maxMessages = Infinity): void {
+  /** Sends what the window allows. A packet ends once it has `maxMessages`. `all` holds no value back. */
+  pump(maxMessages = Infinity, all = false): void {
+    const ordinary = all || this.#log.lastUnordered <= this.settled;
+    const limit = ordinary ? this.#log.last : this.unordered.pump(this.acknowledged);
     if (this.#unsure && !this.#cancelPause && this.#packets === 0) this.#send([], this.#sent);
     while (
       !this.#cancelPause &&
       !this.#unsure &&
-      this.#cursor < this.#log.last &&
+      this.#cursor < limit &&
       this.#windowOpen &&
       !(this.#oneWay && this.#request) && // a one-way packet could overtake it
       this.#bytes < maxBytes
     ) {
-      const { batches, cursor } = this.#log.read(this.#cursor, this.#options.ends.target, maxMessages);
+      const { batches, cursor } = this.#log.read(this.#cursor, limit, this.#options.ends.target, maxMessages);
       const after = this.#sent;
       this.#cursor = cursor;
       if (batches.length === 0) return;
@@ -147,11 +149,15 @@ export class Link {
     return this.#options.transmit(encodePacket({ ...this.#options.ends, after: 0, batches: [] }));
   }
 
-  #send(batches: Batch[], after: number): void {
-    const packet = encodePacket({ ...this.#options.ends, after, batches });
+  #send(batches: OwnBatch[], after: number): void {
+    const { sender, target } = this.#options.ends;
+    const keyed = batches.filter((batch) => batch.key);
+    const marked = target === 0 && keyed.length > 0 && keyed.every((batch) => batch.unordered);
+    const packet = encodePacket({ sender, target: marked ? unorderedTarget : target, after, batches });
     const [attempt, sent, size, oneWay] = [this.#attempt, this.#sent, packet.length, this.#oneWay];
     const fits = this.#lazyPackets < maxLazyPackets && this.#bytes + size <= maxLazyBytes;
-    const lazy = oneWay && batches.length > 0 && fits;
+    const timed = this.unordered.sending(batches, size, this.#bytes);
+    const lazy = oneWay && batches.length > 0 && fits && !timed;
     const count = (change: number): void => {
       this.#packets += change;
       this.#bytes += change * size;
@@ -161,7 +167,8 @@ export class Link {
     if (!oneWay) this.#request = packet;
     const finish = (answer?: Answer): void => {
       const last = answer?.last ?? this.acknowledged;
-      const large = this.#bytes > sharedBytes && this.#options.ends.target !== 0;
+      const large = this.#bytes > sharedBytes && target !== 0;
+      if (timed) this.unordered.finished();
       count(-1);
       if (this.#request === packet) this.#request = undefined;
       if (attempt === this.#attempt) {

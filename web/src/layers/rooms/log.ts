@@ -1,10 +1,15 @@
+import { utf8 } from "../../base/bytes.ts";
 import type { OwnBatch, Sealer } from "./secret.ts";
-import { type Batch, BodyWriter, isFor, maxBacklog } from "./wire.ts";
+import { type Batch, BodyWriter, isFor, maxBacklog, slotOf } from "./wire.ts";
 
 // The node cannot split a batch, and writes one of this size straight to the socket of any member.
 const batchSize = 6000;
 const packetSize = 200_000;
 const batchOverhead = 256;
+// A larger value keeps its order, because its copies would delay others.
+const maxUnordered = 16 << 10;
+// Up to this size, a value and its key fit one IP packet.
+const maxDatagramValue = 1000;
 
 /** One member, or with an empty `id` all of them. */
 export interface Recipient {
@@ -13,12 +18,19 @@ export interface Recipient {
   position: number;
 }
 
-type Head = Pick<OwnBatch, "view" | "to" | "key" | "counts">;
+type Head = Pick<OwnBatch, "view" | "to" | "key" | "counts" | "unordered">;
+
+/** For whom a message is, and how it is delivered. */
+export type Delivery = Pick<Head, "to" | "key" | "unordered">;
 
 /** A member's own batches, kept until all recipients have them so that any route can resend them. */
 export class SendLog {
   /** The number of the latest batch. */
   last = 0;
+  lastOrdered = 0;
+  lastUnordered = 0;
+  /** No batch up to this one is left to datagrams. */
+  due = 0;
   /** The highest batch that any member has. */
   reached = 0;
   /** The highest batch that was dropped. */
@@ -62,7 +74,7 @@ export class SendLog {
     return this.#open?.to === to || (this.#batches.findLast((batch) => batch.to === to)?.seq ?? 0) > this.reached;
   }
 
-  add({ view, to, key, counts }: Head, recipient: Recipient, form: number, bytes: Uint8Array): void {
+  add({ view, to, key, counts, unordered }: Head, recipient: Recipient, form: number, bytes: Uint8Array): void {
     let open = this.#open;
     const full = this.#body.length + bytes.length > batchSize;
     const same = open?.view === view && open.to === to && open.recipient === recipient.id;
@@ -71,6 +83,11 @@ export class SendLog {
     open.messages++;
     this.unreachedMessages++;
     this.#body.add(form, bytes);
+    if (unordered && bytes.length <= maxUnordered) {
+      this.#open = { ...open, unordered, fitsDatagram: bytes.length + utf8(key).length <= maxDatagramValue };
+      this.lastUnordered = this.last;
+    } else this.lastOrdered = this.last;
+    if (!this.#open!.fitsDatagram) this.due = this.last;
     if (key) this.#seal();
   }
 
@@ -79,15 +96,21 @@ export class SendLog {
     this.#push({ ...this.#begin({ view, to, key: "", counts }, recipient), body: noBytes });
   }
 
-  /** One packet's worth of the batches after `cursor` that are for a member, or with 0 for anyone. */
-  read(cursor: number, member: number, maxMessages: number): { batches: Batch[]; cursor: number } {
+  /** The unordered batches after `cursor` that are for a member, or with 0 for anyone. */
+  unorderedAfter(cursor: number, member: number): OwnBatch[] {
+    const later = this.#batches.slice(this.#indexAfter(cursor));
+    return later.filter((batch) => batch.unordered && (member === 0 || isFor(batch, member)));
+  }
+
+  /** One packet's worth of the batches after `cursor` and up to `limit` that are for a member, or with 0 for anyone. */
+  read(cursor: number, limit: number, member: number, maxMessages: number): { batches: OwnBatch[]; cursor: number } {
     const wanted = (batch: Batch): boolean => batch.seq > cursor && (member === 0 || isFor(batch, member));
     this.#seal();
     const tombstones = cursor < this.dropped ? [...this.tombstones.values()].filter(wanted) : [];
     const batches = tombstones.sort((a, b) => a.seq - b.seq).map((batch) => this.#encrypted(batch));
     for (let i = this.#indexAfter(cursor), size = 0, messages = 0; i < this.#batches.length; i++) {
       const batch = this.#batches[i]!;
-      if (size >= packetSize || messages >= maxMessages) return { batches, cursor: batch.seq - 1 };
+      if (batch.seq > limit || size >= packetSize || messages >= maxMessages) return { batches, cursor: batch.seq - 1 };
       if (!wanted(batch)) continue;
       batches.push(batch);
       size += sizeOf(batch);
@@ -176,8 +199,4 @@ const noBytes = new Uint8Array();
 
 function sizeOf(batch: Batch): number {
   return batch.body.length + batchOverhead;
-}
-
-function slotOf({ to, key }: Batch): string {
-  return `${to} ${key}`;
 }

@@ -6,13 +6,19 @@ import type { Sequence } from "../sequence.ts";
 import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
 import { EventQueue } from "./event-queue.ts";
+import { Lease } from "./lease.ts";
 import { Publisher, type PublisherSettings } from "./publisher.ts";
 import { labelOf, Registration, roomError } from "./registration.ts";
-import { Roster } from "./roster.ts";
+import { maxEarlySlots, type Peer, Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
 import { SocketFeed } from "./socket-feed.ts";
+import { receiptInterval } from "./unordered-route.ts";
 import {
   type Answer,
+  type Batch,
+  datagramTag,
+  earlyEpoch,
+  encodeDatagrams,
   type Feed,
   type FeedRecord,
   type Packet,
@@ -28,6 +34,7 @@ const complaintInterval = 10_000;
 const blockedBySettings = /-limit$|^refused$|^no-peer-connection$/;
 // What encryption adds to a batch, at most. Released nodes do not allow for it.
 const sealOverhead = 64;
+const earlyLane = "hyroute.unordered";
 
 /** The checked options of a join. */
 export interface Settings extends PublisherSettings {
@@ -35,6 +42,7 @@ export interface Settings extends PublisherSettings {
   /** Acknowledgements of its messages may come late. */
   readonly lazy: boolean;
   readonly secret: Secret | undefined;
+  readonly timeout: number | undefined;
 }
 
 /** One member's endpoint. It passes what arrives to the parts of the room, and ends them. */
@@ -44,6 +52,8 @@ export class Membership {
   readonly publisher: Publisher;
   readonly registration: Registration;
   readonly departure: Departure;
+  /** Only for a member with a timeout. */
+  readonly lease: Lease | undefined;
   /** Resolves when the member list is known and the others know of this member. */
   readonly ready = deferred();
   /** Resolves when the membership is over, and nothing of it is left. */
@@ -70,7 +80,7 @@ export class Membership {
   #complained = -Infinity;
 
   constructor(port: Port, name: string, settings: Settings) {
-    const { state, lazy, secret } = settings;
+    const { state, lazy, secret, timeout } = settings;
     const { runtime, address } = port.self();
     const id = `${runtime}/rooms/${Math.random().toString(36).slice(2)}`;
     this.#port = port;
@@ -86,14 +96,25 @@ export class Membership {
       transmit: (sequence, to, packet) => this.#transmit(sequence, to, packet),
       post: (sequence, to, value, small) =>
         sequence.send({ from: id, to, value, control: packetCode, lazy: lazy && small }),
+      sendDatagrams: (peer, batches) => this.#sendDatagrams(peer, batches),
       changed: () => this.changed(),
       progressed: () => this.departure.progressed(),
-      silent: (other) => this.registration.reportSilent(other),
+      silent: (other) => this.registration.syncOnce(other),
     });
-    this.registration = new Registration(port, name, this.roster, lazy, {
-      changed: () => this.changed(),
-      refused: (error) => this.stop(error),
-    });
+    if (timeout) {
+      this.lease = new Lease(port, this.roster, timeout, (holds) => this.#leaseChanged(holds));
+      this.events.beforeEvent = () => this.lease!.check();
+    }
+    this.registration = new Registration(
+      port,
+      name,
+      this.roster,
+      { lazy, lease: this.lease },
+      {
+        changed: () => this.changed(),
+        refused: (error) => this.stop(error),
+      },
+    );
     this.#socketFeed = new SocketFeed(port, {
       receive: this.#receiveFromSocket,
       keyDeleted: () => {
@@ -119,6 +140,22 @@ export class Membership {
     const packet = readPacket(value);
     const last = packet && this.#receivePacket(from, packet, path);
     return last !== undefined && last >= (packet!.batches.at(-1)?.seq ?? packet!.after);
+  }
+
+  /** Takes early copies or a receipt, if the tag is that of a member of this runtime. */
+  takeDatagram(runtime: string, tag: number, batches: Batch[]): void {
+    const { roster } = this;
+    const peer = roster.datagramSender(runtime, tag);
+    if (!peer) return;
+    if (batches.length === 0) {
+      this.publisher.receipt(peer.number);
+      return;
+    }
+    for (const batch of batches) roster.receiveCopy(peer, { ...batch, view: batch.view + roster.number }, "direct");
+    const { early, receiptAt = -Infinity } = peer.history;
+    if (early?.size === maxEarlySlots || this.#port.now() - receiptAt < receiptInterval) return;
+    peer.history.receiptAt = this.#port.now();
+    this.#sendDatagrams(peer, []);
   }
 
   /** Resolves when the node has removed another member, and it is gone from the list. */
@@ -178,10 +215,22 @@ export class Membership {
     this.events.emit("close", { error });
   }
 
-  async #transmit(sequence: Sequence, to: string | undefined, packet: Uint8Array): Promise<Answer> {
+  #leaseChanged(holds: boolean): void {
+    if (!holds) this.registration.notice("recheck");
+    else if (this.#joined) this.#finishJoin();
+    this.changed();
+  }
+
+  #sendDatagrams({ member, number }: Peer, batches: Batch[]): boolean {
+    const tag = datagramTag(this.roster.self.id, member.id, number);
+    return !!this.#port.sendDatagrams?.(member.runtime, encodeDatagrams(tag, number, batches));
+  }
+
+  async #transmit(sequence: Sequence | undefined, to: string | undefined, packet: Uint8Array): Promise<Answer> {
     try {
       const message = { from: this.#endpoint.address, to: to ?? this.registration.locator.address, value: packet };
-      const { value, path } = await sequence.request({ ...message, relayOnly: !to, lazy: !to });
+      const request = { ...message, relayOnly: !to, lazy: !to };
+      const { value, path } = await (sequence?.request(request) ?? this.#port.request({ ...request, lane: earlyLane }));
       const last = Number.isSafeInteger(value?.last) ? Math.max(0, value.last) : 0;
       // Released members do not report the path.
       return { last, path: value?.path ?? path, oneWay: !!to && value?.oneWay === true };
@@ -207,7 +256,7 @@ export class Membership {
         ? "the secret is wrong: the room's members use another one, or none"
         : "the room's members use a secret, and this join has none";
       this.ready.reject(new HyrouteError("refused", `${labelOf(this.#name)}: ${text}`, { reason: "wrong-secret" }));
-    } else this.ready.resolve();
+    } else if (this.lease?.holds !== false) this.ready.resolve();
   }
 
   readonly #receive: Receiver = (message, reply) => {
@@ -220,7 +269,8 @@ export class Membership {
     if (fromNode) {
       const feed = readFeed(value);
       const counts = feed && locator.acceptFeed(from, feed.index);
-      if (counts) this.#applyFeed(feed);
+      if (counts && feed.epoch === earlyEpoch) this.#applyEarly(feed);
+      else if (counts) this.#applyFeed(feed);
     } else {
       const packet = readPacket(value);
       last = packet && this.#receivePacket(from, packet, path);
@@ -243,6 +293,14 @@ export class Membership {
     return true;
   };
 
+  #applyEarly({ records }: Feed): void {
+    const { roster } = this;
+    for (const record of records) {
+      if (record.type === "batch") roster.receiveCopy(roster.peers.get(record.sender), record.batch, "relay");
+      else if (record.type === "ping") this.registration.syncOnce();
+    }
+  }
+
   #applyFeed(feed: Feed): void {
     if (feed.index > 0 && (feed.index !== this.#nextFeed || feed.epoch !== this.registration.epoch)) return;
     const { version } = this.roster;
@@ -250,6 +308,7 @@ export class Membership {
     this.#nextFeed = feed.index + 1;
     if (feed.records.some(({ type }) => type === "batch")) this.registration.lull.heard();
     for (const record of feed.records) this.#apply(record, feed.index);
+    this.lease?.check();
     const changed = this.roster.version !== version || feed.records.some(({ type }) => type === "terms");
     if (!changed || !this.#joined || this.#done) return;
     this.publisher.reroute();

@@ -5,9 +5,10 @@ import { Sequence, sharedBytes } from "../sequence.ts";
 import { sleep, slidingSleep, timeLeft } from "../waiting.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { Link } from "./link.ts";
-import { SendLog } from "./log.ts";
-import type { Roster } from "./roster.ts";
-import type { Answer, Terms } from "./wire.ts";
+import { type Delivery, SendLog } from "./log.ts";
+import type { Peer, Roster } from "./roster.ts";
+import { pauseTime } from "./unordered-route.ts";
+import type { Answer, Batch, Terms } from "./wire.ts";
 
 // In bytes that no member has yet: beyond the first, senders wait; beyond the second, they are refused.
 const sendWindow = 1 << 20;
@@ -32,10 +33,12 @@ export interface PublisherSettings {
 }
 
 export interface PublisherHooks {
-  /** Sends a packet to a member's ID, or to the node. */
-  transmit(sequence: Sequence, id: string | undefined, packet: Uint8Array): Promise<Answer>;
+  /** Sends a packet to a member's ID, or to the node. Without a sequence, it has early copies. */
+  transmit(sequence: Sequence | undefined, id: string | undefined, packet: Uint8Array): Promise<Answer>;
   /** Sends a packet one way to a member's ID. */
   post(sequence: Sequence, id: string, packet: Uint8Array, lazy: boolean): ReturnType<Port["send"]>;
+  /** False if it cannot. */
+  sendDatagrams(peer: Peer, batches: Batch[]): boolean;
   /** `direct` has changed, because the path of a link has. */
   changed(): void;
   /** A member or the node has acknowledged more. */
@@ -64,6 +67,7 @@ export class Publisher {
   #relayed = false;
   #unpaced = 0;
   #scheduled = false;
+  #awaitsPause = false;
   #windowOpen: Deferred<void> | undefined;
   // Callers of `settled`, by the last batch that they wait for.
   readonly #settling = new Map<number, Deferred<void>>();
@@ -127,15 +131,15 @@ export class Publisher {
   }
 
   /** Queues a message, and resolves when the sender may go on. */
-  add(to: number, key: string, form: number, bytes: Uint8Array): Promise<void> {
+  add({ to, key, unordered }: Delivery, form: number, bytes: Uint8Array): Promise<void> {
     const { view, peers } = this.#roster;
     if (to === 0) {
       this.#checkpoints.beforeBroadcast();
-      this.#log.add({ view, to, key }, this.#log.everyone, form, bytes);
+      this.#log.add({ view, to, key, unordered }, this.#log.everyone, form, bytes);
     } else {
       const peer = peers.get(to); // it may have left while the message was encoded
       const counts = this.#checkpoints.beforeSend(peer, key);
-      this.#log.add({ view, to, key, counts }, peer?.history ?? { id: "", position: 0 }, form, bytes);
+      this.#log.add({ view, to, key, counts, unordered }, peer?.history ?? { id: "", position: 0 }, form, bytes);
     }
     this.#schedule();
     // These never wait for the network, so a loop that awaits them would starve the event loop.
@@ -156,13 +160,16 @@ export class Publisher {
     if (this.#leaving || !this.direct) targets.add(node);
     for (const target of this.#links.keys()) if (!targets.delete(target)) this.#unlink(target);
     for (const target of targets) {
-      const id = peers.get(target)?.member.id;
+      const peer = peers.get(target);
+      const id = peer?.member.id;
       const sequence = id ? new Sequence(this.#port) : this.toNode;
       const link = new Link({
         port: this.#port,
         log: this.#log,
         ends: { sender, target },
         transmit: (packet) => this.#hooks.transmit(sequence, id, packet),
+        transmitEarly: (packet) => this.#hooks.transmit(undefined, id, packet),
+        sendDatagrams: (batches) => !!peer && this.#hooks.sendDatagrams(peer, batches),
         post: (packet, lazy) => this.#hooks.post(sequence, id!, packet, lazy),
         changed: this.#schedule,
         expired: () => id && this.#hooks.silent(id),
@@ -186,6 +193,12 @@ export class Publisher {
     this.#log.reach(reached);
     this.#log.drop(settled);
     this.#schedule();
+  }
+
+  /** The member with this number has confirmed a datagram. */
+  receipt(number: number): void {
+    const link = this.#links.get(number);
+    if (link) link.unordered.receiptAt = this.#port.now();
   }
 
   /** Resolves when the batches so far are with their recipients, or with the node after `flush`. It hurries nobody. */
@@ -275,6 +288,18 @@ export class Publisher {
     this.#hooks.changed();
   }
 
+  // Makes the unordered values due that nothing supersedes within `pauseTime`.
+  #awaitPause(): void {
+    const { last, due } = this.#log;
+    if (this.#awaitsPause || due === last) return;
+    this.#awaitsPause = true;
+    this.#port.after(pauseTime, () => {
+      this.#awaitsPause = false;
+      this.#log.due = Math.max(this.#log.due, last);
+      this.#schedule();
+    });
+  }
+
   #announceUploads(): void {
     for (const [resolve, { to, last }] of this.#uploading) {
       const link = this.#links.get(this.direct ? to : node);
@@ -300,10 +325,11 @@ export class Publisher {
     this.#scheduled = false;
     if (this.#suspended) return;
     this.#followPaths();
+    this.#awaitPause();
     let settled = log.last;
     for (const [target, link] of this.#links) {
       if (target === node) {
-        link.pump(this.#rate && log.maxMessages);
+        link.pump(this.#rate && log.maxMessages, this.#leaving);
         continue;
       }
       if (!this.#rate || (link.path === "direct" && !this.#relayed)) link.pump();

@@ -3,6 +3,7 @@ import { HyrouteError } from "../../base/errors.ts";
 import type { Change, Incoming, Port } from "../port.ts";
 import type { Sequence } from "../sequence.ts";
 import { isPassing, retry, slidingTimer, timeLeft, withFreshLogin } from "../waiting.ts";
+import type { Lease } from "./lease.ts";
 import { Locator } from "./locator.ts";
 import { LullWatch } from "./lull.ts";
 import type { Roster } from "./roster.ts";
@@ -28,6 +29,14 @@ interface Answer {
   readonly service?: string;
   /** That service has already admitted the member. */
   readonly joined?: boolean;
+  /** With a timeout: for so many milliseconds, the member with this `number` will not be lost. */
+  readonly lease?: number;
+  readonly number?: number;
+}
+
+export interface RegistrationSettings {
+  readonly lazy: boolean;
+  readonly lease?: Lease | undefined;
 }
 
 export interface RegistrationHooks {
@@ -53,7 +62,7 @@ export class Registration {
   readonly #port: Port;
   readonly #room: string;
   readonly #roster: Roster;
-  readonly #lazy: boolean;
+  readonly #settings: RegistrationSettings;
   readonly #hooks: RegistrationHooks;
   // Identifies the accepted join, so that answers from before it are ignored. Undefined while joining.
   #admission: { readonly time: number } | undefined;
@@ -80,7 +89,7 @@ export class Registration {
   #acceptedState: unknown;
   #unsaved: { version: number; saved: Deferred<void> }[] = [];
 
-  constructor(port: Port, room: string, roster: Roster, lazy: boolean, hooks: RegistrationHooks) {
+  constructor(port: Port, room: string, roster: Roster, settings: RegistrationSettings, hooks: RegistrationHooks) {
     this.locator = new Locator(port, {
       locate: () => this.#request({ do: "locate", room }, this.locator.home),
       lost: () => void this.#join(),
@@ -89,7 +98,7 @@ export class Registration {
     this.#port = port;
     this.#room = room;
     this.#roster = roster;
-    this.#lazy = lazy;
+    this.#settings = settings;
     this.#hooks = hooks;
     this.#loggedIn = !port.node().opening;
     this.#firstJoin = this.#loggedIn ? undefined : new AbortController();
@@ -116,10 +125,13 @@ export class Registration {
     this.#lastSocketPacket = this.#port.now();
   }
 
-  /** Has the service probe a member that takes no packets, such as a frozen page. */
-  reportSilent(id: string): void {
-    if (!this.#port.node().notifies) return;
-    this.#watched({ do: "sync", id }, this.locator.address).catch(() => undefined); // the next expiry repeats it
+  /**
+   * Sends a sync without the state, which a rate limit could refuse. That answers a ping. With `id`, it has the service
+   * probe a member that takes no packets, such as a frozen page.
+   */
+  syncOnce(id?: string): void {
+    if (id && !this.#port.node().notifies) return;
+    this.#watched({ do: "sync", id }, this.locator.address).catch(() => undefined); // its cause repeats it
   }
 
   get isFirstAttempt(): boolean {
@@ -223,13 +235,15 @@ export class Registration {
     const resumed = this.lostFeed ? undefined : { number, digest };
     const previous = { ...resumed, epoch: this.epoch, away, removed: this.#removed };
     const join = { do: "join", version: protocolVersion, room: this.#room, run: this.#port.self().run };
+    const { lazy, lease } = this.#settings;
     const request = {
       ...join,
       address,
       check: this.#roster.secret?.check,
       movable: locator.movable,
-      forward: locator.awaitsDirection,
-      lazy: this.#lazy,
+      forward: locator.awaitsDirection && !lease, // only the room's service grants a lease
+      timeout: lease?.timeout,
+      lazy,
       quiet: true,
       ...previous,
     };
@@ -420,9 +434,19 @@ export class Registration {
   #watched(value: object, to: string): Promise<Answer> {
     // A join always asks for the socket, because its welcome has a key.
     const socket = this.keyDeleted && this.#admission ? undefined : this.#port.feedMode?.();
+    const sent = this.#port.now();
     const answer = this.#request({ ...value, socket }, to);
+    if (this.#settings.lease) answer.then((granted) => this.#renewLease(sent, granted)).catch(() => undefined);
     this.locator.watch(to, answer);
     return answer;
+  }
+
+  #renewLease(sent: number, { lease, number, service }: Answer): void {
+    if (lease) this.#settings.lease!.renew(sent + lease, number);
+    else if (!service) {
+      void this.leave(true);
+      this.#hooks.refused(roomError(this.#room, new HyrouteError("no-listener", ""), "a timeout"));
+    }
   }
 
   async #request(

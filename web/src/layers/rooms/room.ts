@@ -1,4 +1,4 @@
-import { utf8 } from "../../base/bytes.ts";
+import { type Bytes, utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
 import { badOption, defaultDeadline, duration } from "../../base/options.ts";
@@ -6,7 +6,8 @@ import { warnIfUnknown } from "../../base/unknown-names.ts";
 import { type Body, encodeValue, ownedBytes } from "../../base/value.ts";
 import type { Incoming, Layer, Port, TimeLimit } from "../port.ts";
 import { retry, within } from "../waiting.ts";
-import { checkName, copyState, directLimitOf, keyOf, secretOf } from "./arguments.ts";
+import { checkName, copyState, deliveryOf, directLimitOf, secretOf, timeoutOf } from "./arguments.ts";
+import type { Delivery } from "./log.ts";
 import { Membership, type Settings } from "./membership.ts";
 import { labelOf } from "./registration.ts";
 import { Secret } from "./secret.ts";
@@ -14,6 +15,7 @@ import { FirstRead } from "./stored/first-read.ts";
 import { openLog } from "./stored/room-log.ts";
 import type { RoomLog, RoomLogOptions } from "./stored/types.ts";
 import type { JoinOptions, Member, Room, RoomEvents, RoomSendOptions } from "./types.ts";
+import { readDatagram } from "./wire.ts";
 
 const maxMessage = 1 << 20;
 const maxEncoding = 16_384;
@@ -24,6 +26,7 @@ const joinOptions: (keyof JoinOptions)[] = [
   "state",
   "directLimit",
   "secret",
+  "timeout",
   "deadline",
   "signal",
   "persist",
@@ -59,7 +62,7 @@ export class Rooms implements Layer {
     const mayPass = ({ code, reason = code }: HyrouteError): boolean =>
       limitOrName.test(reason) || (code === "unauthorized" && port.node().renewable);
     const keys = secret ? this.#deriveKeys(name, secret) : undefined;
-    const settings = { state, directLimit, greets, lazy: !prompt, secret: keys };
+    const settings = { state, directLimit, greets, lazy: !prompt, secret: keys, timeout: timeoutOf(options) };
     let { reads } = options;
     const enter = (ended: Promise<never>): Promise<Room> => {
       const entered = this.#enter(name, settings, reads, ended);
@@ -77,6 +80,14 @@ export class Rooms implements Layer {
 
   receive(packet: Incoming, done: (taken: boolean) => void): void {
     done(!!this.#memberships.get(packet.to)?.takePacket(packet));
+  }
+
+  /** Takes a message of the unreliable channel from a verified runtime. */
+  receiveDatagram(runtime: string, message: Bytes): void {
+    const datagram = readDatagram(message);
+    if (!datagram) return;
+    for (const membership of this.#memberships.values())
+      membership.takeDatagram(runtime, datagram.tag, datagram.batches);
   }
 
   flush(limit: TimeLimit): Promise<unknown> {
@@ -162,8 +173,9 @@ class JoinedRoom implements Room {
   }
 
   get status(): Room["status"] {
-    if (this.#membership.ended) return "closed";
-    return this.#membership.registration.connected ? "joined" : "reconnecting";
+    const { ended, registration, lease } = this.#membership;
+    if (ended) return "closed";
+    return registration.connected && lease?.holds !== false ? "joined" : "reconnecting";
   }
 
   get fanout(): Room["fanout"] {
@@ -259,14 +271,14 @@ class JoinedRoom implements Room {
 
   #send(to: number, value: unknown, options: RoomSendOptions | undefined): Promise<void> {
     return this.#call(() => {
-      const key = options ? keyOf(options) : "";
+      const delivery = options ? deliveryOf(to, options) : { to, key: "" };
       const body = encodeValue(value);
-      if (body.bytes instanceof Promise || this.#encoding > 0) return this.#publishLater(to, key, body);
-      return this.#publish(to, key, body.form, body.bytes);
+      if (body.bytes instanceof Promise || this.#encoding > 0) return this.#publishLater(delivery, body);
+      return this.#publish(delivery, body.form, body.bytes);
     });
   }
 
-  #publish(to: number, key: string, form: number, bytes: Uint8Array): Promise<void> {
+  #publish(delivery: Delivery, form: number, bytes: Uint8Array): Promise<void> {
     const { publisher, overhead } = this.#membership;
     const limit = maxMessage - overhead;
     if (this.self.readOnly && !this.sendsWhileReadOnly)
@@ -275,14 +287,15 @@ class JoinedRoom implements Room {
       throw this.#error("too-big", `the message has ${bytes.length} bytes; beyond 1 MiB, use me.sendStream`);
     if (bytes.length > limit)
       throw this.#error("too-big", `it has ${bytes.length} bytes; with a secret, a node before 0.3.0 takes ${limit}`);
-    if (publisher.isFull(to)) throw this.#error("too-many", "16 MiB of messages are pending; await earlier sends");
-    const added = publisher.add(to, key, form, bytes);
+    if (publisher.isFull(delivery.to))
+      throw this.#error("too-many", "16 MiB of messages are pending; await earlier sends");
+    const added = publisher.add(delivery, form, bytes);
     // A member that leaves must not wait for a stalled recipient.
     if (this.#membership.departure.finishing) void publisher.flush();
     return added;
   }
 
-  #publishLater(to: number, key: string, body: Body): Promise<void> {
+  #publishLater(delivery: Delivery, body: Body): Promise<void> {
     if (this.#encoding >= maxEncoding)
       throw this.#error("too-many", `${maxEncoding} messages are waiting to be encoded; await earlier sends`);
     const bytes = ownedBytes(body);
@@ -290,7 +303,7 @@ class JoinedRoom implements Room {
     return new Promise((resolve, reject) => {
       const { departure } = this.#membership;
       departure.encoding = Promise.resolve(departure.encoding)
-        .then(async () => resolve(this.#publish(to, key, body.form, await bytes)))
+        .then(async () => resolve(this.#publish(delivery, body.form, await bytes)))
         .catch(reject)
         .then(() => this.#encoding--);
     });

@@ -4,9 +4,21 @@ import type { EventQueue } from "./event-queue.ts";
 import type { Recipient } from "./log.ts";
 import type { Opener, Sealer, Secret } from "./secret.ts";
 import type { LeaveReason, Member } from "./types.ts";
-import { type Batch, isFor, isSealed, type MemberEvent, type Packet } from "./wire.ts";
+import {
+  type Batch,
+  datagramTag,
+  earlyCopies,
+  isFor,
+  isSealed,
+  type MemberEvent,
+  type Packet,
+  slotOf,
+} from "./wire.ts";
 
 const maxDeparted = 4096;
+
+/** Bounds what is remembered of one sender's early copies. Beyond it, values take the reliable route. */
+export const maxEarlySlots = 1024;
 
 /** What this member has exchanged with the one with this `id`, under whatever numbers the node has listed that. */
 interface History extends Recipient {
@@ -15,6 +27,10 @@ interface History extends Recipient {
   /** It was told, or can tell, which broadcast is its first. */
   started: boolean;
   readonly opener: Opener | undefined;
+  /** By slot, its unordered batches that have overtaken the reliable route. */
+  early?: Map<string, number>;
+  /** When one of its datagrams was last confirmed. */
+  receiptAt?: number;
 }
 
 /** Another member. */
@@ -141,10 +157,11 @@ export class Roster {
     this.peers.delete(number);
     this.#byId.delete(member.id);
     if (peer.guest) return;
-    if (this.secret || (reason !== "left" && history.last > 0)) this.#remember(history);
+    const heard = history.last > 0 || history.early;
+    if (this.secret || (reason !== "left" && heard)) this.#remember(history);
     this.#changed();
     // A member that leaves during the join is in no list, but its messages are queued.
-    if (this.announcing || history.last > 0) this.#events.push("leave", { ...member, reason });
+    if (this.announcing || heard) this.#events.push("leave", { ...member, reason });
   }
 
   /** The node's list is complete. */
@@ -156,7 +173,8 @@ export class Roster {
   receivePacket(from: string, { sender, target, after, batches }: Packet, path: Path): number | undefined {
     const peer = this.#byId.get(from);
     if (peer?.number !== sender || peer.member.readOnly || target !== this.number) return undefined;
-    if (after <= peer.history.last) for (const batch of batches) this.receive(peer, batch, path);
+    if (after === earlyCopies) for (const batch of batches) this.receiveCopy(peer, batch, path);
+    else if (after <= peer.history.last) for (const batch of batches) this.receive(peer, batch, path);
     return peer.history.last;
   }
 
@@ -169,7 +187,30 @@ export class Roster {
     if (opened) history.last = batch.seq;
     else this.#warn(`dropped a message in the name of ${member.address} that was not encrypted with the secret`);
     if (!opened || opened.missed) this.#events.push("gap", { member });
-    if (opened?.body.length) this.#events.pushBatch(member, { ...batch, body: opened.body }, path);
+    if (!opened?.body.length) return;
+    const newest = history.early?.get(slotOf(batch)) ?? 0;
+    if (batch.seq >= newest) history.early?.delete(slotOf(batch));
+    if (batch.seq > newest) this.#events.pushBatch(member, { ...batch, body: opened.body }, path);
+  }
+
+  /** Takes an early copy, which may be old or a duplicate. */
+  receiveCopy(peer: Peer | undefined, batch: Batch, path: Path): void {
+    if (!peer || batch.seq <= peer.history.last || !isFor(batch, this.number)) return;
+    const { member, history } = peer;
+    history.early ??= new Map();
+    const newest = history.early.get(slotOf(batch)) ?? 0;
+    if (member.readOnly || !batch.key || batch.seq <= newest || history.early.size >= maxEarlySlots) return;
+    const opened = history.opener ? history.opener.batch(batch, this.self.id, true) : batch;
+    if (!opened?.body.length) return;
+    history.early.set(slotOf(batch), batch.seq);
+    this.#events.pushBatch(member, { ...batch, body: opened.body }, path);
+  }
+
+  /** The member of that runtime whose datagrams have this tag. */
+  datagramSender(runtime: string, tag: number): Peer | undefined {
+    return [...this.peers.values()].find(
+      ({ member }) => member.runtime === runtime && datagramTag(member.id, this.self.id, this.number) === tag,
+    );
   }
 
   #historyOf(id: string, number: number): History {

@@ -5,9 +5,9 @@ import { expand, extract } from "@noble/hashes/hkdf.js";
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Bytes, base64url, concat, fromBase64url, fromUtf8, hex, utf8 } from "../../base/bytes.ts";
-import { varint } from "../../base/frame.ts";
+import { varint, varint8 } from "../../base/frame.ts";
 import { formBytes } from "../../base/value.ts";
-import { type Batch, isSealed, Reader, statePrefix } from "./wire.ts";
+import { type Batch, encodeNumbers, isSealed, Reader, statePrefix } from "./wire.ts";
 
 const nonceSize = 12;
 // The first byte of a sealed batch.
@@ -15,6 +15,9 @@ const formats = { batch: 0, counts: 4 } as const;
 // States from this version on come from members that send and understand counts. Those of 0.3.0 count from 1.
 // compat(0.3.0)
 const firstVersion = 2 ** 32;
+// Begins a number of eight bytes. A position in that form marks an unordered batch, so that the node cannot let others
+// overtake. Released members read the same position.
+const longVarint = 0xc0;
 const noBytes = new Uint8Array();
 
 /** What a receiver knows of a member before its first batch. */
@@ -34,6 +37,9 @@ export interface OwnBatch extends Batch {
   readonly position: number;
   /** Tells recipients how many batches of the other kind, broadcast or not, came before. */
   readonly counts?: Uint8Array | undefined;
+  /** It may overtake earlier batches. */
+  readonly unordered?: boolean;
+  readonly fitsDatagram?: boolean;
 }
 
 /** The keys of one room. */
@@ -112,7 +118,8 @@ export class Sealer {
   batch(batch: OwnBatch): Bytes {
     const { counts, body, position, recipient } = batch;
     const kind = counts ? "counts" : "batch";
-    const plain = numbered(position, counts ? concat([numbered(counts.length, counts), body]) : body);
+    const place = batch.unordered ? varint8(position) : varint(position);
+    const plain = concat([Uint8Array.from(place), counts ? numbered(counts.length, counts) : noBytes, body]);
     const sealed = encrypt(this.#key, contextOf(kind, batch, recipient), plain);
     const head = Uint8Array.of(...varint((sealed.length + 1) * 4 + formBytes), formats[kind]);
     // Empty messages make up the number, which the node's rate limits count.
@@ -155,18 +162,23 @@ export class Opener {
     });
   }
 
-  /** Opens a batch for the member with the ID `self`. `missed` says that it or an earlier batch is lost. */
-  batch(batch: Batch, self: string): { body: Bytes; missed: boolean } | undefined {
+  /**
+   * Opens a batch for the member with the ID `self`. `missed` says that it or an earlier batch is lost. An `early` copy
+   * must be of an unordered batch, and leaves the positions alone.
+   */
+  batch(batch: Batch, self: string, early = false): { body: Bytes; missed: boolean } | undefined {
     return attempt(() => {
       const { form, bytes } = new Reader(batch.body).message();
       const kind = bytes[0] === formats.counts ? "counts" : "batch";
       if (form !== formBytes || bytes[0] !== formats[kind]) return undefined;
-      const plain = new Reader(decrypt(this.#key, contextOf(kind, batch, batch.to ? self : ""), bytes.subarray(1)));
+      const content = decrypt(this.#key, contextOf(kind, batch, batch.to ? self : ""), bytes.subarray(1));
+      const plain = new Reader(content);
       const position = plain.number();
       this.view = Math.max(this.view, batch.view);
       if (batch.view <= this.#known.forgottenView) return { body: noBytes, missed: true };
       const counts = kind === "counts" ? new Reader(plain.bytes(plain.number())) : undefined;
       const body = plain.rest();
+      if (early) return content[0]! >= longVarint ? { body, missed: false } : undefined;
       // A tombstone may stand for a batch with a key, so it does not count.
       const tombstone = !counts && body.length === 0;
       const skipped = this.#follow(batch.to ? "sends" : "broadcasts", position, !batch.key && !tombstone);
@@ -198,12 +210,12 @@ export class Opener {
 }
 
 function contextOf(kind: keyof typeof formats, { seq, view, to, key }: Batch, recipient: string): Bytes {
-  const numbers = Uint8Array.from([seq, view, to, utf8(key).length].flatMap(varint));
+  const numbers = encodeNumbers(seq, view, to, utf8(key).length);
   return concat([utf8(kind), numbers, utf8(key + recipient)]);
 }
 
 function numbered(number: number, bytes: Uint8Array): Bytes {
-  return concat([Uint8Array.from(varint(number)), bytes]);
+  return concat([encodeNumbers(number), bytes]);
 }
 
 function encrypt(

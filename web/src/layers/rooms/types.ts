@@ -32,6 +32,11 @@ export interface JoinOptions<State = unknown> {
    * with `refused` and the reason `wrong-secret`.
    */
   secret?: string;
+  /**
+   * The node removes this member as `lost` when its program has not answered for so many milliseconds, even on a slow
+   * link. Its `status` leaves `joined` before the others can see that. At least 1,000; default none (docs/games.md).
+   */
+  timeout?: number;
   /** Milliseconds within which the join must succeed. Default 30,000. */
   deadline?: number;
   /** Cancels the join. It has no effect afterwards. */
@@ -99,6 +104,11 @@ export interface RoomEvents<State = unknown, Value = Untyped> {
 export interface RoomSendOptions {
   /** A key: this value replaces undelivered ones with the same key and recipients. `true` is the key "latest". */
   latest?: string | boolean;
+  /**
+   * With `latest`, lets the value overtake the sender's other messages, so that lost packets and large messages do not
+   * delay it. No member gets an older value of the key after a newer one, and the last one always arrives.
+   */
+  unordered?: boolean;
 }
 
 /** A membership in a room. Each sender's messages reach each member once and in order, or the member gets `gap`. */
@@ -111,7 +121,7 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   readonly members: readonly Member<State>[];
   /** `members` without `self`. */
   readonly others: readonly Member<State>[];
-  /** `reconnecting` while the room has no connection to the node, and `closed` once the membership is over. */
+  /** `reconnecting` while the room has no connection to the node or its `timeout` has run out; `closed` at the end. */
   readonly status: "joined" | "reconnecting" | "closed";
   /** Who copies this member's messages for the others: the member itself, or the node. */
   readonly fanout: "direct" | "node";

@@ -12,6 +12,17 @@ export const version = 1;
 /** The code of the control packets in which members send packets one way. */
 export const packetCode = 102;
 
+/** The `after` of copies that may overtake earlier batches. A released receiver ignores such a packet. */
+export const earlyCopies = Number.MAX_SAFE_INTEGER;
+
+/** The `target` that tells the node that all batches with a key are unordered. */
+export const unorderedTarget = 1;
+
+/** The `epoch` of records that overtake the feed. */
+export const earlyEpoch = 0;
+
+const maxDatagram = 1100;
+
 /** How the state of a member with a secret begins. */
 export const statePrefix = "hyroute-sealed:";
 
@@ -92,7 +103,7 @@ export type FeedRecord =
   | ({ type: "terms" } & Terms)
   | { type: "leave"; number: number; reason: LeaveReason }
   | { type: "progress"; reached?: number; settled?: number }
-  | { type: "complete" | "ready" | "moved" | "owner" }
+  | { type: "complete" | "ready" | "moved" | "owner" | "ping" }
   | { type: "batch"; sender: number; batch: Batch };
 
 /** Events and batches from the node. */
@@ -106,22 +117,54 @@ export function isFor({ to, view }: Batch, member: number): boolean {
   return to === 0 ? member <= view : member === to;
 }
 
+/** Identifies the batches of one sender that supersede each other. */
+export function slotOf({ to, key }: Batch): string {
+  return `${to} ${key}`;
+}
+
+export function encodeNumbers(...numbers: number[]): Bytes {
+  return Uint8Array.from(numbers.flatMap(varint));
+}
+
+function partsOf({ seq, view, to, key, body }: Batch): Bytes[] {
+  const name = key ? utf8(key) : [];
+  return [Uint8Array.of(...[seq, view, to, name.length].flatMap(varint), ...name, ...varint(body.length)), body];
+}
+
 export function encodePacket({ sender, target, after, batches }: Packet): Bytes {
-  const parts = [Uint8Array.from([sender, target, after].flatMap(varint))];
-  for (const { seq, view, to, key, body } of batches) {
-    const name = key ? utf8(key) : [];
-    parts.push(Uint8Array.of(...[seq, view, to, name.length].flatMap(varint), ...name, ...varint(body.length)), body);
-  }
-  return concat(parts);
+  return concat([encodeNumbers(sender, target, after), ...batches.flatMap(partsOf)]);
 }
 
 /** Undefined if the value is not a packet. */
 export function readPacket(value: unknown): Packet | undefined {
-  return read(value, (reader) => {
-    const packet = { sender: reader.number(), target: reader.number(), after: reader.number(), batches: [] as Batch[] };
-    while (reader.more) packet.batches.push(reader.batch());
-    return packet;
-  });
+  return read(value, (reader) => ({
+    sender: reader.number(),
+    target: reader.number(),
+    after: reader.number(),
+    batches: reader.batches(),
+  }));
+}
+
+/** Identifies the datagrams from one member to another, among those between their runtimes. The hash is FNV-1a. */
+export function datagramTag(senderId: string, targetId: string, target: number): number {
+  return utf8(senderId + targetId + target).reduce((hash, byte) => Math.imul(hash ^ byte, 16777619), 2166136261) >>> 2;
+}
+
+/** Packs batches for the member with the number `target`. Without batches, it returns a receipt. */
+export function encodeDatagrams(tag: number, target: number, batches: readonly Batch[]): Bytes[] {
+  const head = encodeNumbers(tag);
+  const datagrams = [head];
+  for (const batch of batches) {
+    const encoded = concat(partsOf({ ...batch, view: batch.view - target })); // the difference is shorter
+    if (datagrams.at(-1)!.length + encoded.length > maxDatagram) datagrams.push(head);
+    datagrams.push(concat([datagrams.pop()!, encoded]));
+  }
+  return datagrams;
+}
+
+/** The receiver must add its number to each `view`. Undefined if the datagram is malformed. */
+export function readDatagram(datagram: Bytes): { tag: number; batches: Batch[] } | undefined {
+  return read(datagram, (reader) => ({ tag: reader.number(), batches: reader.batches() }));
 }
 
 /** Undefined if the value is not a feed. */
@@ -178,6 +221,12 @@ export class Reader {
   batch(): Batch {
     const [seq, view, to] = [this.number(), this.number(), this.number()];
     return { seq, view, to, key: this.text(), body: this.bytes(this.number()) };
+  }
+
+  batches(): Batch[] {
+    const batches: Batch[] = [];
+    while (this.more) batches.push(this.batch());
+    return batches;
   }
 
   records(): FeedRecord[] {
