@@ -42,7 +42,7 @@ func (b *bench) newOther() (*bench, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := site.listenAt(b.network.Clients[:]); err != nil {
+	if err := site.listenAt(b.network.Clients); err != nil {
 		return nil, errors.Join(err, site.close())
 	}
 	return &bench{settings: s, site: site, network: b.network}, nil

@@ -66,7 +66,7 @@ func (b *bench) newDistantPair(ctx context.Context, s subject, e ends, l link) (
 	clients := b.network.Clients
 	if l.loopback {
 		host = loopback
-		clients = [2]*lan.End{}
+		clients = make([]*lan.End, 2)
 	}
 	p, err := b.newServerAt(ctx, s, host)
 	if err != nil {

@@ -173,12 +173,12 @@ func run(ctx context.Context, s settings) (err error) {
 	defer func() { err = errors.Join(err, site.close()) }()
 	b := &bench{settings: s, site: site, record: record}
 	if slices.ContainsFunc(what, func(p part) bool { return p.distant }) {
-		b.network, err = wan.New()
+		b.network, err = wan.New(2)
 		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, b.network.Close()) }()
-		if err := site.listenAt(b.network.Clients[:]); err != nil {
+		if err := site.listenAt(b.network.Clients); err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,7 @@ func main() {
 	}
 	check(lan.Settle())
 	check(exec.Command("ip", "link", "set", "lo", "up").Run())
-	network, err := wan.New()
+	network, err := wan.New(1)
 	check(err)
 	check(network.UseCongestionControl(*tcp))
 	network.Set(wan.Link{RoundTrip: 2 * *trip, Mbit: *mbit}) // the server is halfway

@@ -4,6 +4,7 @@ package wan
 
 import (
 	"io"
+	"math/rand/v2"
 	"sync"
 	"time"
 )
@@ -18,8 +19,9 @@ const (
 type Link struct {
 	RoundTrip time.Duration
 	// Loss is the share of packets dropped in each direction. They are evenly spaced, so that short runs are comparable.
-	Loss float64
-	Mbit float64 // per second; 0 is unlimited
+	Loss   float64
+	Random bool    // losses are independent instead
+	Mbit   float64 // per second; 0 is unlimited
 	// Shared makes that rate the limit for all that a device sends, as a client's uplink is for both of its paths.
 	Shared bool
 }
@@ -58,7 +60,12 @@ func (l *line) send(link Link, bytes []byte) {
 
 // schedule returns when a packet arrives, or false if it is lost.
 func (l *line) schedule(link Link, now time.Time, size int) (time.Time, bool) {
-	if l.owed += link.Loss * l.share; l.owed >= 1 {
+	if !link.Random {
+		l.owed += link.Loss * l.share
+	} else if rand.Float64() < link.Loss*l.share {
+		l.owed++
+	}
+	if l.owed >= 1 {
 		l.owed--
 		return now, false
 	}

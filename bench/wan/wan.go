@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package wan joins a server and two clients by links with delay, loss and a limited rate. It forwards IP packets between
+// Package wan joins a server and its clients by links with delay, loss and a limited rate. It forwards IP packets between
 // TUN devices, so TCP and WebRTC react with their own congestion control, and the kernel needs no netem.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
@@ -21,22 +21,29 @@ import (
 	"github.com/hyroute/hyroute/e2e/lan"
 )
 
-// ServerIP is the address of the caller's own network namespace. The clients have the next two.
+// ServerIP is the address of the caller's own network namespace. The clients have the next ones.
 const ServerIP = "10.98.0.1"
 
 // Network has the server halfway between the clients, so the relayed and the direct path are equally long.
 type Network struct {
-	Clients [2]*lan.End
-	devices []*os.File // the server's, then the clients'
+	Clients []*lan.End
+	Bytes   atomic.Int64 // of all IP packets that were sent
+	devices []*os.File   // the server's, then the clients'
 	link    atomic.Pointer[Link]
 	running sync.WaitGroup
 }
 
 // New creates the network, at first without delay or loss. Call it once, inside the sandbox of package lan.
-func New() (*Network, error) {
-	n := &Network{Clients: [2]*lan.End{{Name: "wan-a", IP: "10.98.0.2"}, {Name: "wan-b", IP: "10.98.0.3"}}}
+func New(clients int) (*Network, error) {
+	n := new(Network)
 	n.Set(Link{})
-	for _, name := range []string{"wan", n.Clients[0].Name, n.Clients[1].Name} {
+	names := []string{"wan"}
+	for i := range clients {
+		client := &lan.End{Name: fmt.Sprintf("wan-%c", 'a'+i), IP: fmt.Sprint("10.98.0.", 2+i)}
+		n.Clients = append(n.Clients, client)
+		names = append(names, client.Name)
+	}
+	for _, name := range names {
 		device, err := openTUN(name)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("wan: /dev/net/tun: %w", err), n.Close())
@@ -119,6 +126,7 @@ func (n *Network) forward(from int) {
 		if size < 20 || buffer[0]>>4 != 4 {
 			continue
 		}
+		n.Bytes.Add(int64(size))
 		for to, l := range lines {
 			if destination := buffer[16:20]; destination[0] == 224 || int(destination[3]) == to+1 {
 				l.send(*n.link.Load(), buffer[:size])
