@@ -80,7 +80,7 @@ func (p *pacer) hold(o *outgoing) {
 // lanes of that sender wait, and it must be told to send less.
 func (p *pacer) isSurplus(o *outgoing) bool {
 	large := o.isFrame && len(o.data) > congestion.SmallMessage
-	limit := p.meter.Progress().Limit
+	limit := p.meter.Limit()
 	return large && limit < congestion.Default.First && p.held.Backlog(o.sender) > max(limit/4, congestion.Default.Least)
 }
 
@@ -112,7 +112,7 @@ func (p *pacer) isRepeat(from *route, f []byte) bool {
 }
 
 // growth returns by how much the send buffer's limits may grow.
-func (p *pacer) growth() int { return max(p.meter.Progress().Limit-congestion.Default.First, 0) }
+func (p *pacer) growth() int { return max(p.meter.Limit()-congestion.Default.First, 0) }
 
 // start asks for the first mark, whose echo times the round trip and turns pacing on.
 func (p *pacer) start() { p.wantsMark = true }
@@ -191,6 +191,10 @@ const (
 func (p *pacer) enableSizeNotices() { p.announces = true }
 
 func (p *pacer) takesLong(size int) bool {
+	// No link is slower, so the usual small message needs no estimate of the rate.
+	if pacing.TransferTime(size) <= longTransfer {
+		return false
+	}
 	return size > p.progress().Rate/1000*int(longTransfer.Milliseconds())
 }
 

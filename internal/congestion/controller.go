@@ -17,6 +17,7 @@ const (
 
 	maxGrowth     = 16   // one sample justifies a limit of at most this many times its bytes
 	maxForeign    = 8000 // ms
+	maxRepair     = 300  // ms
 	rampTrips     = 8    // the round trips in which TCP reaches its rate
 	maxLateRounds = 3    // a delay that outlasts so many rounds is not due to this sender
 )
@@ -49,7 +50,7 @@ type Controller struct {
 
 	RoundAt    uint64 // when the current round began; it ends when something that was sent since then is confirmed
 	LateRounds int    // rounds in a row with a standing queue
-	Standing   uint64 // the wait that counts as one; fixed during those rounds, because a lower limit would allow more
+	Standing   uint64 // the wait that counts as one; fixed during those rounds, because a lower limit would change it
 
 	BusyFrom, BusyUpTo uint64 // the latest time in which many bytes were in flight throughout
 
@@ -104,9 +105,9 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, transport
 	c.Heard(s, now)
 	c.Timed(took)
 	if c.LateRounds == 0 {
-		c.Standing = c.Queue(s) * 3 / 4
+		c.Standing = c.Queue(s)*3/4 + transport
 	}
-	standing := took > c.RoundTrip()+c.Standing+transport
+	standing := took > c.RoundTrip()+c.Standing
 	if sample.At >= c.RoundAt {
 		// Foreign fades, or this sender's queue could take its place.
 		c.Foreign -= c.Foreign * min(now-c.RoundAt, s.Memory) / s.Memory
@@ -119,7 +120,10 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, transport
 	if !standing {
 		c.LateRounds = 0
 	}
-	target := c.RoundTrip() + c.Queue(s) + transport
+	target := c.RoundTrip() + c.Queue(s)
+	if c.LateRounds < 2 { // otherwise this sender must drain its own queue, or that would count as foreign
+		target += transport
+	}
 	// One silence may be a stalled process. A slow link shows several.
 	active := took - c.silenceSince(sample.At+c.RoundTrip())
 	limit := c.Limit(s)
@@ -139,9 +143,10 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, transport
 	}
 }
 
-// RampDelay returns the further delay to allow at the beginning of a burst, on a link that has not shown to be slow.
-// TCP starts slowly too, and speeds up only while bytes wait for it.
-func (c *Controller) RampDelay(s *Settings, now uint64, sample Sample) uint64 {
+// TCPDelay returns the further delay to allow on a TCP link that has not shown to be slow. TCP starts slowly too, and
+// speeds up only while bytes wait for it. With many bytes in flight, a lossy link is also always repairing some, which
+// holds back the later ones.
+func (c *Controller) TCPDelay(s *Settings, now uint64, sample Sample) uint64 {
 	if sample.Bytes < s.First/4 {
 		return 0
 	}
@@ -149,10 +154,13 @@ func (c *Controller) RampDelay(s *Settings, now uint64, sample Sample) uint64 {
 		c.BusyFrom = sample.At
 	}
 	c.BusyUpTo = now
-	if c.Limit(s) < s.First || sample.At > c.BusyFrom+rampTrips*c.Base {
-		return 0
+	switch limit := c.Limit(s); {
+	case limit >= s.First && sample.At <= c.BusyFrom+rampTrips*c.Base:
+		return 2 * c.Base
+	case limit >= 2*s.First:
+		return min(2*c.Base, maxRepair)
 	}
-	return 2 * c.Base
+	return 0
 }
 
 // raise lets as many bytes be in flight as a timely sample shows to arrive within target.

@@ -59,7 +59,7 @@ func (m *Meter) Progress() Progress {
 	c := &m.controller
 	rate := uint64(c.Measured) * 1000 / (c.RoundTrip() + c.Queue(settings))
 	roundTrip := time.Duration(c.RoundTrip()) * time.Millisecond
-	return Progress{MovedAt: m.movedAt, RoundTrip: roundTrip, Rate: max(int(rate), SlowestRate), Limit: m.limit()}
+	return Progress{MovedAt: m.movedAt, RoundTrip: roundTrip, Rate: max(int(rate), SlowestRate), Limit: m.Limit()}
 }
 
 // Enforce applies the limit from now on. Call it if the receiver is known to echo marks.
@@ -68,11 +68,13 @@ func (m *Meter) Enforce() { m.enforced = true }
 // Enforced reports whether the limit applies.
 func (m *Meter) Enforced() bool { return m.enforced }
 
-func (m *Meter) limit() int    { return m.controller.Limit(settings) }
+// Limit returns how many bytes may be in flight.
+func (m *Meter) Limit() int { return m.controller.Limit(settings) }
+
 func (m *Meter) inFlight() int { return int(m.sent - m.arrived) }
 
 // Full reports whether the sender must wait for an echo. Otherwise it may send one message of any size.
-func (m *Meter) Full() bool { return m.enforced && m.inFlight() >= m.limit() }
+func (m *Meter) Full() bool { return m.enforced && m.inFlight() >= m.Limit() }
 
 // Sent counts a message.
 func (m *Meter) Sent(now time.Time, size int) {
@@ -157,7 +159,7 @@ func (m *Meter) MarkDue() bool {
 }
 
 func (m *Meter) markInterval() int {
-	return min(max(m.limit()/8, settings.Least), settings.First)
+	return min(max(m.Limit()/8, settings.Least), settings.First)
 }
 
 // Mark records a mark, which the caller sends next, and returns its ID. The first is 1.
@@ -189,8 +191,8 @@ func (m *Meter) Echoed(now time.Time, id uint64) bool {
 	m.since = max(m.since, next)
 	m.waitingSince = m.ms(now)
 	m.enforced = true
-	ramp := m.controller.RampDelay(settings, m.ms(now), echoed.Sample)
-	m.controller.Confirmed(settings, m.ms(now), echoed.Sample, ramp)
+	transport := m.controller.TCPDelay(settings, m.ms(now), echoed.Sample)
+	m.controller.Confirmed(settings, m.ms(now), echoed.Sample, transport)
 	if wasFull || m.isLate(now, echoed) {
 		m.movedAt = now
 	}

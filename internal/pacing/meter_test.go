@@ -78,7 +78,7 @@ func (l *link) run(d time.Duration) float64 {
 }
 
 func TestLimitFillsTheLinkAndKeepsItsQueueShort(t *testing.T) {
-	for _, rate := range []int{8000, 16_000, 50_000, 125_000, 1e6, 5e6} {
+	for _, rate := range []int{8000, 16_000, 50_000, 90_000, 125_000, 200_000, 400_000, 1e6, 5e6} {
 		for _, ms := range []time.Duration{0, 20, 100, 300, 600, 1500} {
 			for _, lateDelay := range []bool{false, true} {
 				t.Run(fmt.Sprint(rate, "B/s,", int(ms), "ms,late:", lateDelay), func(t *testing.T) {
@@ -128,6 +128,19 @@ func TestLimitHoldsItsShareBesideOtherTraffic(t *testing.T) {
 	rate := l.run(10*time.Minute) * float64(l.rate)
 	if rate < 1.5*SlowestRate {
 		t.Errorf("the link moved %.0f bytes a second", rate)
+	}
+}
+
+// While TCP repairs a loss, echoes come late in a row, and that is no queue.
+func TestLimitFillsAFastLinkThatRepairsLosses(t *testing.T) {
+	repairs := []time.Duration{0, 0, 60, 120, 180}
+	l := newLink(20e6, 100*time.Millisecond)
+	l.others = func() time.Duration {
+		return repairs[l.now.UnixMilli()/70%int64(len(repairs))] * time.Millisecond
+	}
+	l.run(5 * time.Second)
+	if used := l.run(20 * time.Second); used < 0.9 {
+		t.Errorf("%.2f of the link was used, with %+v", used, l.Progress())
 	}
 }
 

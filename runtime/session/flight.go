@@ -171,7 +171,7 @@ func (f *flight) applySample(t *Table, sample congestion.Sample, relayed bool) i
 	if f.parallel {
 		transport = parallelRepair
 	} else if relayed { // on a data channel, such a queue would outlast the lease
-		transport = f.RampDelay(&t.congestion, t.now, sample)
+		transport = f.TCPDelay(&t.congestion, t.now, sample)
 	}
 	f.Confirmed(&t.congestion, t.now, sample, transport)
 	// Twice the product of bandwidth and delay keeps the link full, and lets the rate double each round trip.

@@ -12,6 +12,7 @@ const slowQueue = 700;
 const longestRoundTrip = 1600;
 const maxGrowth = 16;
 const maxForeign = 8000;
+const maxRepair = 300;
 const rampTrips = 8;
 const maxLateRounds = 3;
 
@@ -60,11 +61,11 @@ export class Controller {
   confirmed(now: number, { at, since, bytes }: Sample): void {
     const took = max(now - at, 1);
     const { base } = this;
-    const ramp = this.#rampDelay(now, at, bytes);
+    const transport = this.#tcpDelay(now, at, bytes);
     this.heard(now);
     this.base = min(took, base || longestRoundTrip);
-    if (this.#lateRounds === 0) this.#standing = floor((this.#queue * 3) / 4);
-    const standing = took > this.roundTrip + this.#standing + ramp;
+    if (this.#lateRounds === 0) this.#standing = floor((this.#queue * 3) / 4) + transport;
+    const standing = took > this.roundTrip + this.#standing;
     if (at >= this.#roundAt) {
       this.#foreign -= floor((this.#foreign * min(now - this.#roundAt, memory)) / memory);
       this.#foreign = min(this.#foreign, (this.#foreign >> 1) + took - this.base);
@@ -72,7 +73,7 @@ export class Controller {
       if (standing) this.#testQueue(bytes, took);
     }
     if (!standing) this.#lateRounds = 0;
-    const target = this.roundTrip + this.#queue + ramp;
+    const target = this.roundTrip + this.#queue + (this.#lateRounds < 2 ? transport : 0);
     const active = took - max(this.#silentUpTo - max(this.#silentFrom, at + this.roundTrip), 0);
     if (active > target) {
       this.#lower(bytes, active, target);
@@ -84,11 +85,12 @@ export class Controller {
     }
   }
 
-  #rampDelay(now: number, at: number, bytes: number): number {
+  #tcpDelay(now: number, at: number, bytes: number): number {
     if (bytes < firstLimit / 4) return 0;
     if (at > this.#busyUpTo + this.#queue) this.#busyFrom = at;
     this.#busyUpTo = now;
-    return this.limit < firstLimit || at > this.#busyFrom + rampTrips * this.base ? 0 : 2 * this.base;
+    if (this.limit >= firstLimit && at <= this.#busyFrom + rampTrips * this.base) return 2 * this.base;
+    return this.limit >= 2 * firstLimit ? min(2 * this.base, maxRepair) : 0;
   }
 
   #raise(bytes: number, took: number, crossing: number, target: number): void {
