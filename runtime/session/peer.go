@@ -230,7 +230,7 @@ func (p *peer) chunkMoved(t *Table, h *frame.Header) {
 }
 
 // pathList lists the paths that a session uses, the preferred one first. Unused entries are nil.
-type pathList [3]*path
+type pathList [2]*path
 
 func (l *pathList) has(pt *path) bool {
 	for _, x := range l {

@@ -7,6 +7,7 @@ const (
 	minRound   = 200      // least length of a round, which also lasts at least two round trips
 	roundBytes = 64 << 10 // a round of a race lasts up to four times as long while fewer bytes have arrived
 	maxRounds  = 20       // most rounds in one race
+	cheapRace  = 16 << 20 // until the relay has moved so many bytes, a race waits three times as long for the transport
 	fastEnough = 10_000   // a channel with this rate is not raced
 	raceAgain  = 30_000   // how long a result holds
 	probeAgain = 2000     // how long the first decision against a race holds; a busy host may have caused it
@@ -206,6 +207,9 @@ func (r *race) judge(t *Table, channel, relay *path) {
 	// Setting up connections keeps the host busy, so one slow round then does not undo a clear lead.
 	ahead := r.relayed.recent > 2*r.direct.rate() || r.relayed.overall() > 3*r.direct.overall()
 	over := r.relayed.rounds >= maxRounds
+	if channel.flight.trying && r.relayed.bytes < cheapRace { // on a lossy link, connections take seconds to open
+		over = r.relayed.rounds >= 3*maxRounds
+	}
 	switch {
 	case r.relayed.rounds < 2:
 	case ahead && channel.flight.trying && !over:

@@ -372,6 +372,7 @@ func (s *Session) snapshotPaths(c *snapshot.Codec) {
 	for i := range s.use {
 		each(&s.use[i])
 	}
+	each(new(*path)) // a second relay. compat(0.6.0)
 	if c.Since(11) {
 		each(&s.lastRelay)
 		s.bulk.snapshot(c, s.peer)
