@@ -30,7 +30,6 @@ type socket struct {
 	written sync.WaitGroup // done when the last writer has exited
 
 	heard   atomic.Bool  // data arrived since the last tick
-	heardAt atomic.Int64 // time since started of the last read
 	gone    atomic.Bool  // the read loop has ended
 	served  atomic.Int64 // time since started of the last small frame from the node's own runtime
 	ticker  *time.Timer
@@ -55,7 +54,6 @@ func (s *socket) noteRead(size int) {
 	if !s.heard.Load() {
 		s.heard.Store(true)
 	}
-	s.heardAt.Store(int64(time.Since(started)))
 	s.client.progress.read(size)
 }
 
@@ -204,8 +202,8 @@ func (s *socket) writeMessage(kind websocket.MessageType, payload []byte) error 
 	return s.conn.Write(context.Background(), kind, payload)
 }
 
-// tick runs at least every Limits.PingEvery. It renews the client's settings, and pings a client that was silent for so
-// long. Without a reply it closes the TCP connection, because the client would not answer a close frame either.
+// tick runs every Limits.PingEvery. It renews the client's settings, and pings a client that was silent since the last
+// tick. Without a reply it closes the TCP connection, because the client would not answer a close frame either.
 func (s *socket) tick() {
 	c := s.client
 	if s.gone.Load() {
@@ -216,13 +214,8 @@ func (s *socket) tick() {
 	}
 	defer c.node.tasks.leave()
 	c.settings.renew() // before the timer is reset, so that the next tick cannot send the same update
+	s.ticker.Reset(c.node.config.Limits.PingEvery)
 	heard := s.heard.Swap(false)
-	wait := c.node.config.Limits.PingEvery
-	if heard && !c.progress.announces.Load() {
-		// A ping in time spares the client its own probe, which costs more. A page sees no pings, and probes anyway.
-		wait -= time.Since(started) - time.Duration(s.heardAt.Load())
-	}
-	s.ticker.Reset(wait)
 	c.progress.review(heard)
 	if heard {
 		return
@@ -302,7 +295,7 @@ const (
 	fanOutPause  = time.Millisecond // frames that are closer together than this are worth batching
 )
 
-// started is the origin of the monotonic times of a socket.
+// started is the origin of the monotonic times in socket.served.
 var started = time.Now()
 
 // sendFrame queues a session frame from another client, on that client's reader goroutine. If the frame is not part of
