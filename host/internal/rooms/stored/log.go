@@ -84,6 +84,10 @@ func New(room Room, o Options) (*Log, error) {
 	l.last = o.Last
 	l.opening.now = room.Port.Now
 	alive, cancel := context.WithCancel(room.Alive)
+	l.room = room
+	l.room.Alive = alive
+	l.sharing.room = &l.room
+	l.service = newService(&l.room, endpoint.Address())
 	stopWatching := room.Port.Watch(l.changed)
 	release := func() {
 		stopWatching()
@@ -91,14 +95,12 @@ func New(room Room, o Options) (*Log, error) {
 		endpoint.Close()
 	}
 	stopClosing := context.AfterFunc(alive, release)
-	l.room, l.stop = room, func() {
+	l.stop = func() {
 		if stopClosing() {
 			release() // synchronously, so that the log can be opened again
 		}
 		cancel()
 	}
-	l.room.Alive, l.sharing.room = alive, &l.room
-	l.service = newService(&l.room, endpoint.Address())
 	l.writer = &writer{service: l.service, envelopes: l.envelopes, whole: o.NoTrim, first: 1}
 	l.writer.id = writerID(l.envelopes)
 	l.writer.share = l.share
@@ -149,13 +151,17 @@ func (l *Log) Pending() int { return l.writer.pending() }
 
 // Rejoined resends the requests in flight, because a node that has restarted would never answer them.
 func (l *Log) Rejoined() {
-	l.service.repeat()
-	if !l.room.Port.Node().Notifies {
+	if l.room.Port.Node().Notifies {
+		l.service.repeat()
+	} else {
 		l.changed(layer.Recheck)
 	}
 }
 
 func (l *Log) changed(change layer.Change) {
+	if change == layer.Recheck { // the log service can lose a request while the room notices nothing
+		l.service.repeat()
+	}
 	if change.NeedsCheck() {
 		l.eachReader(func(r *reader) { r.pushes.doubt() })
 	}

@@ -113,6 +113,7 @@ class LogParts implements LogPart, ReaderContext {
     this.writer = new Writer(this.service, this.envelopes, !trim, (batch) => this.#share(batch));
     this.ownWriter = this.writer.id;
     this.#unwatch = port.watch((change) => {
+      if (change === "recheck") this.service.repeat(); // the service can lose a request while the room notices nothing
       if (change === "up" || change === "recheck") this.#doubtPushes();
     });
   }
