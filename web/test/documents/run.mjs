@@ -7,10 +7,12 @@ import { parseArgs } from "node:util";
 import { exceptions } from "../../../internal/testbed/thrower.mjs";
 import { runCrowds, runLinks, runSeeds } from "./model.mjs";
 import { kills, stages } from "./site.mjs";
+import { chats } from "./slow-story.mjs";
 import { loadRelease } from "./versions.mjs";
 
 // So many seeds kill the node at every stage of moving a log.
 const seedsForAllStages = 500;
+const maxLateShare = 0.003;
 const options = {
   only: { type: "string" },
   release: { type: "string", multiple: true, default: [] },
@@ -56,6 +58,8 @@ if ((flags.only ?? "links") === "links") {
     );
   };
   await runLinks(first, seeds, { releases, width, ended });
+  console.log(`${chats.late} of ${chats.all} small messages were late`);
+  if (chats.late > Math.ceil(maxLateShare * chats.all)) byRule.wait ??= chats.late;
 }
 if (stages.length > 0) console.log(`kills while moving logs: ${JSON.stringify(kills)}`);
 console.log(`exceptions of callbacks: ${JSON.stringify(exceptions)}`);

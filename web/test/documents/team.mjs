@@ -133,7 +133,7 @@ export class Team {
     const oneWay = (this.clients[from].uplink?.delay ?? 0) + (this.clients[to].downlink?.delay ?? 0);
     const wait = Math.round(performance.now() - stalled - sentAt - oneWay);
     const text = `a small message from ${from} to ${to} has waited ${wait} ms, during "${this.step}"`;
-    this.waits.set(`${number} ${to}`, { wait, limit: maxWait + 4 * oneWay + this.#allowances[number][to], text });
+    this.waits.set(`${number} ${to}`, { wait: wait - this.#allowances[number][to], limit: maxWait + 4 * oneWay, text });
   }
 
   /** @param {number} index @param {string} text */
