@@ -42,6 +42,15 @@ func TestSecretRooms(t *testing.T) {
 	})
 }
 
+// TestUnorderedValues sends them to a released member, on both nodes.
+func TestUnorderedValues(t *testing.T) {
+	sampleReleases(t, "0.3.0", func(t *testing.T, release, current testbed.Build) {
+		for kind, build := range map[string]testbed.Build{"released": release, "current": current} {
+			run(t, current.Root, "node", "compat/unordered.mjs", release.Path("web/dist"), build.StartNode(t).URL(), kind)
+		}
+	})
+}
+
 // TestHistory pages and erases in logs that a release has stored, beside that release's reader.
 func TestHistory(t *testing.T) {
 	eachRelease(t, "0.3.0", func(t *testing.T, release, current testbed.Build) {

@@ -90,6 +90,18 @@ func TestAFileTakesTheFasterPath(t *testing.T) {
 	}
 }
 
+// On a lossy link, both paths are slow, and further connections take seconds to open.
+func TestASlowRaceWaitsLongerForMoreConnections(t *testing.T) {
+	x := newTransfer(paths{direct: transport{50, 120, 200}, relay: transport{50, 500, 100}, grant: 20e6})
+	table := x.ends[0].table
+	for stub := range table.channels {
+		table.ChannelParallel(stub, false, true)
+	}
+	if took := x.send(4<<20, "files"); took > 15_000 || slices.Contains(x.reasons(), Faster) {
+		t.Errorf("took %d ms; paths changed for %v", took, x.reasons())
+	}
+}
+
 func TestTheRelayDoesNotWinWhileTheChannelTriesMoreConnections(t *testing.T) {
 	x := newTransfer(longLink)
 	table := x.ends[0].table

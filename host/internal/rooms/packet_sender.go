@@ -58,10 +58,14 @@ func (s packetSender) awaitPause() {
 
 func (s packetSender) sendCopies(t *Transmission, out layer.Outgoing) {
 	out.Lane = roomwire.EarlyLane
-	_, _ = s.port.Request(s.alive, out)() // the link delivers the values, and reports failures
+	_, err := s.port.Request(s.alive, out)() // the link delivers the values, and reports failures
 	s.monitor.Lock()
 	defer s.monitor.Unlock()
-	t.link.unordered.copies--
+	route := &t.link.unordered
+	route.copies--
+	if err != nil {
+		route.refused = route.backlog
+	}
 	nonblocking.Signal(s.due)
 }
 

@@ -24,6 +24,7 @@ type unorderedRoute struct {
 	cursor    uint64    // the last batch that was examined for copies
 	receiptAt time.Time // when the receiver last confirmed a datagram
 	backlog   uint64    // the link has much in flight until this batch is acknowledged
+	refused   uint64    // the backlog during which copies failed; more could use up a rate limit before it has passed
 	copies    int       // packets of copies that are in flight in the session
 
 	timed  *Transmission // one of the link's packets with unordered values, until it is confirmed
@@ -43,7 +44,7 @@ func (u *unorderedRoute) poll(l *link, port layer.Port, self string) (limit uint
 	}
 	arriving := now.Sub(u.receiptAt) < receiptLife
 	switch {
-	case arriving || l.acknowledged >= u.backlog || len(batches) == 0:
+	case arriving || l.acknowledged >= u.backlog || l.acknowledged < u.refused || len(batches) == 0:
 		u.cursor = l.log.last
 	case u.copies < roomwire.MaxEarlyPackets:
 		u.cursor = l.log.last

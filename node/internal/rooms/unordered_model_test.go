@@ -236,3 +236,21 @@ func TestTimeoutRemovesOnlyASilentMember(t *testing.T) {
 		}
 	})
 }
+
+func TestEarlyCopiesLeaveALargeMessageItsShareOfARateLimit(t *testing.T) {
+	settings := new(destinations.Config)
+	settings.Limits.PerConnection.MessagesPerSecond = 4
+	inMatch(t, settings, func(t *testing.T, n *bubble.Node) {
+		sender := newPlayer(t, n, host.Options{}, host.JoinOptions{})
+		receiver := newPlayer(t, n, host.Options{}, host.JoinOptions{})
+		sender.router.Up.SetShape(testbed.Shape{Rate: 250_000})
+		sender.send(t, "", 500_000)
+		for range 150 {
+			sender.send(t, "position", 0)
+			time.Sleep(matchTick)
+		}
+		if got, _ := receiver.newestOf(sender, ""); got.Number != 1 {
+			t.Error("the message has not arrived")
+		}
+	})
+}

@@ -38,6 +38,8 @@ export class UnorderedRoute {
   #cursor = 0;
   // The link has much in flight until this batch is acknowledged.
   #backlog = 0;
+  // The backlog during which copies failed. More could use up a rate limit before it has passed.
+  #refused = 0;
   #copies = 0;
   // When the link sent the packet that is being timed.
   #timedAt = Infinity;
@@ -61,7 +63,8 @@ export class UnorderedRoute {
       if (!sent) this.receiptAt = -Infinity;
     }
     const arriving = port.now() - this.receiptAt < receiptLife;
-    if (arriving || acknowledged >= this.#backlog || batches.length === 0) this.#cursor = log.last;
+    const overtakes = acknowledged < this.#backlog && acknowledged >= this.#refused;
+    if (arriving || !overtakes || batches.length === 0) this.#cursor = log.last;
     else if (this.#copies < maxEarlyPackets) {
       this.#cursor = log.last;
       void this.#sendCopies(encodePacket({ ...ends, after: earlyCopies, batches }));
@@ -72,7 +75,8 @@ export class UnorderedRoute {
 
   /** Records a packet of the link. True means that it is timed: it must be prompt, and `finished` must follow. */
   sending(batches: OwnBatch[], size: number, inFlight: number): boolean {
-    if (inFlight + size > sharedBytes) this.#backlog = batches.findLast((batch) => !batch.unordered)?.seq ?? this.#backlog;
+    if (inFlight + size > sharedBytes)
+      this.#backlog = batches.findLast((batch) => !batch.unordered)?.seq ?? this.#backlog;
     if (this.#timedAt < Infinity || !batches.some((batch) => batch.unordered)) return false;
     this.#timedAt = this.#options.port.now();
     this.#alone = inFlight === 0;
@@ -88,7 +92,9 @@ export class UnorderedRoute {
 
   async #sendCopies(packet: Bytes): Promise<void> {
     this.#copies++;
-    await this.#options.transmitEarly(packet).catch(() => undefined);
+    await this.#options.transmitEarly(packet).catch(() => {
+      this.#refused = this.#backlog;
+    });
     this.#copies--;
     this.#options.changed();
   }
