@@ -96,7 +96,10 @@ globalThis.player = {
     return until(() => subjects.every((subject) => Object.keys(arrivals[subject]).length === count));
   },
 
-  /** Samples the age of each sender's newest position. @param {string} subject @param {number} from @param {number} to */
+  /**
+   * Samples the age of each sender's newest position.
+   * @param {string} subject @param {number} from @param {number} to
+   */
   ages(subject, from, to) {
     const ages = [];
     for (const list of Object.values(arrivals[subject])) {

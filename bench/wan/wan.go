@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package wan joins a server and its clients by links with delay, loss and a limited rate. It forwards IP packets between
-// TUN devices, so TCP and WebRTC react with their own congestion control, and the kernel needs no netem.
+// Package wan joins a server and its clients by links with delay, loss and a limited rate. It forwards IP packets
+// between TUN devices, so TCP and WebRTC react with their own congestion control, and the kernel needs no netem.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package wan

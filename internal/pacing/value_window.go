@@ -5,8 +5,8 @@ import "time"
 // ValueSlack is how much later than a round trip a packet may be confirmed before a ValueWindow closes.
 const ValueSlack = 100 * time.Millisecond
 
-// A ValueWindow keeps about a round trip's worth of unordered values in flight, so that the others wait where newer ones
-// replace them. It times one packet at a time. web/src/layers/rooms/unordered-route.ts has a copy.
+// A ValueWindow keeps about a round trip's worth of unordered values in flight, so that the others wait where newer
+// ones replace them. It times one packet at a time. web/src/layers/rooms/unordered-route.ts has a copy.
 type ValueWindow struct {
 	SentAt time.Time // of the latest timed packet
 

@@ -7,8 +7,8 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// A lease is the time in which the node will not remove a member with a timeout as lost. It counts from the sending of a
-// request, and so ends before the node's own count.
+// A lease is the time in which the node will not remove a member with a timeout as lost. It counts from the sending of
+// a request, and so ends before the node's own count.
 type lease struct {
 	m       *Membership
 	timeout time.Duration // 0 for a member without one

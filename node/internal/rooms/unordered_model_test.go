@@ -116,7 +116,8 @@ func TestMatchModel(t *testing.T) {
 
 func playMatch(t *testing.T, n *bubble.Node, random *rand.Rand) {
 	pick := func(values ...int) int { return values[random.IntN(len(values))] }
-	join := host.JoinOptions{Secret: []string{"", secret}[pick(0, 1)], Timeout: time.Duration(pick(0, 1, 2, 6)) * time.Second}
+	join := host.JoinOptions{Secret: []string{"", secret}[pick(0, 1)]}
+	join.Timeout = time.Duration(pick(0, 1, 2, 6)) * time.Second
 	var players []*player
 	for range 3 {
 		join.DirectLimit = new(pick(0, 16))

@@ -195,7 +195,9 @@ export class PeerStub {
 
   async #describe(connection: RTCPeerConnection, type: RTCSdpType, sdp: string): Promise<void> {
     if (sdp.includes(takesDatagrams))
-      this.#datagrams ??= new DatagramChannel(connection, (message) => this.#connection && this.#options.datagram?.(message));
+      this.#datagrams ??= new DatagramChannel(connection, (message) => {
+        if (this.#connection) this.#options.datagram?.(message);
+      });
     await connection.setRemoteDescription({ type, sdp });
     this.#ufrag = /^a=ice-ufrag:(.*?)\r?$/m.exec(sdp)?.[1] ?? "";
     for (const candidate of this.#early.splice(0)) this.#add(candidate, false);
@@ -241,7 +243,8 @@ export class PeerStub {
   #let(connection: RTCPeerConnection): void {
     this.#connection = this.#restart = undefined;
     this.#out?.stop();
-    connection.ondatachannel = connection.onicecandidate = connection.oniceconnectionstatechange = connection.onconnectionstatechange = null;
+    connection.ondatachannel = null;
+    connection.onicecandidate = connection.oniceconnectionstatechange = connection.onconnectionstatechange = null;
     const channel = this.#channel;
     if (channel) channel.onopen = channel.onclose = channel.onmessage = channel.onbufferedamountlow = null;
   }

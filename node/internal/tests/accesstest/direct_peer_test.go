@@ -19,6 +19,7 @@ type directPeer struct {
 	live      atomic.Int32 // how often it has connected
 	connected atomic.Bool
 	broken    sync.Map // has the URL of each peer whose direct connection has ended
+	status    sync.Map // of the latest connection or attempt, by the peer's URL
 
 	mu      sync.Mutex
 	history []string // its events, for the report of a failure
@@ -60,6 +61,7 @@ func (p *directPeer) note(event host.Event) {
 			p.live.Add(1)
 		}
 	case host.PeerChanged:
+		p.status.Store(e.Peer, e.Status)
 		if e.Status == "disconnected" {
 			p.broken.Store(e.Peer, true)
 		}
@@ -121,6 +123,9 @@ func (p *directPeer) leave() {
 }
 
 func (p *directPeer) hasDirect(other *directPeer) bool {
+	if status, _ := p.status.Load(other.URL()); status == "in-progress" { // a room dials, and the node refuses
+		return false
+	}
 	peers := must(p.Stats(context.Background())).Peers
 	return slices.ContainsFunc(peers, func(s host.PeerStats) bool { return s.Peer == other.URL() })
 }
