@@ -150,9 +150,6 @@ func (r *Roster) welcome(e *roomwire.Event) {
 	for _, p := range r.peers.all {
 		p.confirmed = false
 	}
-	if e.Number != r.number {
-		r.announce(Event{Kind: Gap})
-	}
 	r.number = e.Number
 	r.view = max(r.view, e.Number)
 	r.Self.User = e.User

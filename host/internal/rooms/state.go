@@ -20,7 +20,8 @@ type State struct {
 	// IncompleteUntil is the time until which members from before a restart of the node may still rejoin.
 	IncompleteUntil time.Time
 
-	epoch    uint64 // the epoch of the service that last welcomed the member
+	epoch    uint64    // the epoch of the service that last welcomed the member
+	welcomes [2]uint64 // the epochs of the last two welcomes
 	nextFeed uint64
 	sealer   *roomwire.Sealer // nil in a room without a secret
 	vetted   bool             // the node has compared the secrets
@@ -99,6 +100,12 @@ func (s *State) ApplyFeed(feed roomwire.Feed, now time.Time) bool {
 func (s *State) apply(e *roomwire.Event, now time.Time) {
 	switch r := &s.Roster; e.Type {
 	case roomwire.Welcome:
+		// compat(0.4.0): a service that has removed a member lets it resume if it returns from another service.
+		cameBack := s.epoch == s.welcomes[0] || s.epoch == s.welcomes[1]
+		s.welcomes = [2]uint64{s.welcomes[1], s.epoch}
+		if cameBack || e.Number != r.number {
+			r.announce(Event{Kind: Gap})
+		}
 		r.welcome(e)
 		s.LostFeed = false
 		s.vetted = e.Secrets

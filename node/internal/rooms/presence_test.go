@@ -77,6 +77,26 @@ func TestRecoveryWaitsWhileMembersOfOtherRoomsReturn(t *testing.T) {
 	})
 }
 
+func TestAMemberThatCannotResumeStillStartsTheRecovery(t *testing.T) {
+	for late, wantResumed := range map[time.Duration]bool{time.Second: true, 2 * defaultGrace: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s, a, _, _ := newWatchedPair()
+			recovery := &a.room.recovery
+			s.locked(func() {
+				recovery.admit(a.id, &roomwire.Request{Epoch: 1})
+				_ = a.room.publish(a, &roomwire.Batch{Seq: 1, View: 3, Body: []byte{0}})
+			})
+			s.runFor(late)
+			s.locked(func() {
+				resumed := recovery.admit("c", &roomwire.Request{Number: 3, Epoch: 1})
+				if kept := len(recovery.kept.entries); resumed != wantResumed || resumed && kept != 1 {
+					t.Errorf("after %v: resumed: %v, with %d batches kept", late, resumed, kept)
+				}
+			})
+		})
+	}
+}
+
 func TestAQuietMemberIsProbedSoonOnlyForAReason(t *testing.T) {
 	report := func(s *Service, _ *member) { _, _ = s.serve("a", &roomwire.Request{Do: roomwire.Sync, ID: "b"}) }
 	for name, c := range map[string]struct {

@@ -70,11 +70,25 @@ func (c *recovery) allReturned() bool {
 	return true
 }
 
+// start begins the recovery, unless the room has had one.
+func (c *recovery) start() {
+	if !c.started.IsZero() || c.over() {
+		return
+	}
+	service := c.room.service
+	c.started = time.Now()
+	c.returned = map[uint64]uint32{}
+	c.timer = service.after(service.options.Grace, c.expire)
+}
+
 // admit reports whether a join resumes a membership from before the restart or move. If so, it starts or extends the
 // recovery.
 func (c *recovery) admit(id string, q *roomwire.Request) bool {
 	service := c.room.service
 	now := time.Now()
+	if q.Epoch != 0 && q.Epoch != c.room.partition.epoch {
+		c.start() // even if this member cannot resume, a later one may, and needs this one's batches
+	}
 	_, inUse := c.room.find(q.Number)
 	_, returned := c.returned[q.Number]
 	switch {
@@ -85,13 +99,9 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 	case service.lost.has(c.key(id)):
 		// It has missed messages, even if it returns with the epoch of a service that had the room at the same time.
 		return false
-	case c.started.IsZero() && c.over():
-		return false
-	case c.started.IsZero():
-		c.started = now
-		c.returned = map[uint64]uint32{}
-		c.timer = service.after(service.options.Grace, c.expire)
-	case !c.active():
+	}
+	c.start()
+	if !c.active() {
 		return false
 	}
 	c.returned[q.Number] = q.Digest

@@ -77,6 +77,8 @@ export class Membership {
   #done = false;
   #ownerChanged = false;
   #nextFeed = 0;
+  /** The epochs of the last two welcomes. */
+  #epochs: number[] = [];
   #complained = -Infinity;
 
   constructor(port: Port, name: string, settings: Settings) {
@@ -366,8 +368,11 @@ export class Membership {
         this.overhead = this.secret && !record.secrets ? sealOverhead : 0;
         this.#setTerms(record);
         publisher.resume();
+        // compat(0.4.0): a service that has removed a member lets it resume if it returns from another service.
+        const cameBack = this.#epochs.includes(this.registration.epoch);
+        this.#epochs = [...this.#epochs.slice(-1), this.registration.epoch];
         if (!this.#joined) break;
-        if (renumbered) this.events.push("gap", { member: undefined });
+        if (renumbered || cameBack) this.events.push("gap", { member: undefined });
         publisher.restart(renumbered);
         for (const log of this.departure.openLogs) log.rejoined();
         break;

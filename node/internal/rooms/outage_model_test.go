@@ -1,0 +1,105 @@
+package rooms_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+)
+
+// A counter is a member that counts aloud, and checks that each hole in the others' numbers follows a gap.
+type counter struct {
+	*member
+	sent int
+
+	mu      sync.Mutex
+	last    map[string]int  // by sender
+	covered map[string]bool // by sender: there has been no gap since its last message
+}
+
+func (c *counter) listen() {
+	for event := range c.Events(c.t.Context()) {
+		c.mu.Lock()
+		switch e := event.(type) {
+		case *host.RoomGap:
+			clear(c.covered)
+		case *host.RoomMessage:
+			sender := nameOf(e.Member)
+			number := must(strconv.Atoi(string(e.Bytes())))
+			if last := c.last[sender]; number <= last || number > last+1 && c.covered[sender] {
+				c.t.Errorf("%s got %d of %s after %d", c.name, number, sender, last)
+			}
+			c.last[sender] = number
+			c.covered[sender] = true
+		}
+		c.mu.Unlock()
+	}
+}
+
+func (c *counter) count() {
+	c.sent++
+	c.say(c.sent)
+}
+
+// TestOutagesLoseNothingSilently mixes restarts of the node with outages of members, around the grace period.
+func TestOutagesLoseNothingSilently(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(max(*moveSeeds, 10)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testOutages(t, rand.New(rand.NewPCG(seed, 0))) })
+		})
+	}
+}
+
+func testOutages(t *testing.T, random *rand.Rand) {
+	s := startBubbleSite(t, "")
+	var all []*counter
+	for _, name := range []string{"a", "b", "c"} {
+		m := s.join(name, []int{0, 0, 16}[random.IntN(3)], host.Options{})
+		c := &counter{member: m, last: map[string]int{}, covered: map[string]bool{}}
+		all = append(all, c)
+		go c.listen()
+	}
+	for range 14 {
+		for _, c := range all {
+			c.count()
+		}
+		time.Sleep(randomUpTo(random, defaultGrace*3/2))
+		c := all[random.IntN(len(all))]
+		switch {
+		case random.IntN(4) == 0:
+			t.Log(time.Now(), "restart")
+			s.stop()
+			s.start()
+		case c.client.site.Load() == nil:
+			t.Log(time.Now(), c.name, "returns")
+			c.client.moveTo(s)
+			c.client.NetworkChanged()
+		default:
+			t.Log(time.Now(), c.name, "goes offline")
+			c.client.moveTo(nil)
+		}
+	}
+	for _, c := range all {
+		c.client.site.Store(s)
+	}
+	time.Sleep(time.Minute) // all have reconnected, and any recovery is over
+	for _, c := range all {
+		c.count()
+	}
+	time.Sleep(time.Second)
+	for _, c := range all {
+		c.mu.Lock()
+		for _, sender := range all {
+			if sender != c && c.last[sender.name] != sender.sent {
+				t.Errorf("%s lacks the last message of %s", c.name, sender.name)
+			}
+		}
+		c.mu.Unlock()
+	}
+}
