@@ -40,10 +40,11 @@ type JoinOptions struct {
 type Latest struct {
 	Key   string
 	Value any
-	// Unordered lets the value overtake the sender's other messages, so that lost packets and large messages do not delay
-	// it. No member gets an older value of the key after a newer one, and the last one always arrives.
-	Unordered bool
 }
+
+// Unordered is a Latest that may overtake the sender's other messages, so that lost packets and large messages do not
+// delay it. No member gets an older value of the key after a newer one, and the last one always arrives.
+type Unordered Latest
 
 // A Room is a membership in a room (docs/rooms.md). Each sender's messages reach each member once and in order, or
 // the member gets a RoomGap. Its methods are safe for concurrent use.
@@ -145,17 +146,29 @@ func (r *Room) Remove(ctx context.Context, member string) error {
 	return r.publicError(r.membership.Remove(ctx, member))
 }
 
+// asLatest returns nil for an ordinary value.
+func asLatest(value any) (latest *Latest, unordered bool) {
+	switch v := value.(type) {
+	case Latest:
+		return &v, false
+	case *Latest:
+		return v, false
+	case Unordered:
+		return (*Latest)(&v), true
+	case *Unordered:
+		return (*Latest)(v), true
+	}
+	return nil, false
+}
+
 func (r *Room) send(ctx context.Context, to uint64, value any) error {
 	head := rooms.Head{To: to}
-	if pointer, ok := value.(*Latest); ok && pointer != nil {
-		value = *pointer
-	}
-	if latest, ok := value.(Latest); ok {
+	if latest, unordered := asLatest(value); latest != nil {
 		if latest.Key == "" || len(latest.Key) > roomwire.MaxKey || !utf8.ValidString(latest.Key) {
 			return badOption("Latest.Key must have 1 to %d bytes of UTF-8, got %.40q", roomwire.MaxKey, latest.Key)
 		}
 		head.Key = latest.Key
-		head.Unordered = latest.Unordered
+		head.Unordered = unordered
 		value = latest.Value
 	}
 	form, body, err := r.runtime.encode(value)

@@ -89,7 +89,7 @@ func runAuthority(ctx context.Context) {
 	room := must(me.Join(ctx, "authority", host.JoinOptions{}))
 	for range time.Tick(time.Second / time.Duration(*hz)) {
 		position := map[string]any{"x": 123.45, "y": 678.91, "from": 0, "at": time.Now().UnixMilli()}
-		check(room.Broadcast(ctx, host.Latest{Key: "position", Value: position, Unordered: true}))
+		check(room.Broadcast(ctx, host.Unordered{Key: "position", Value: position}))
 	}
 }
 

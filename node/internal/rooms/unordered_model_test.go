@@ -89,7 +89,7 @@ func (p *player) send(t *testing.T, key string, size int) {
 	p.sent[key]++
 	var value any = move{p.sent[key], time.Now(), strings.Repeat("x", size)}
 	if key != "" {
-		value = host.Latest{Key: key, Value: value, Unordered: true}
+		value = host.Unordered{Key: key, Value: value}
 	}
 	check(t, p.Broadcast(t.Context(), value))
 }

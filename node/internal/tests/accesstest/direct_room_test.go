@@ -41,7 +41,7 @@ func (r *directRun) move(p *party, refused bool) {
 	if refused {
 		r.receiver.refuses.Store(fmt.Sprint(p.URL(), r.serial), true)
 	}
-	_ = p.room.Broadcast(context.Background(), host.Latest{Key: "k", Value: r.serial, Unordered: true}) // may be closed
+	_ = p.room.Broadcast(context.Background(), host.Unordered{Key: "k", Value: r.serial}) // may be closed
 }
 
 // checkValues ends a check. The next step may permit a sender again, whose last value then arrives.

@@ -38,7 +38,9 @@ export function secretOf({ secret }: JoinOptions): string | undefined {
 
 export function timeoutOf({ timeout }: JoinOptions): number | undefined {
   if (timeout === undefined || timeout >= minTimeout) return duration("timeout", timeout);
-  throw badOption("timeout", `at least ${minTimeout} milliseconds`, timeout);
+  // compat(0.6.0): any timeout was ignored with a warning.
+  console.warn(`hyroute: ignoring the timeout ${timeout}; it must be at least ${minTimeout} milliseconds`);
+  return undefined;
 }
 
 export function deliveryOf(to: number, options: RoomSendOptions): Delivery {
