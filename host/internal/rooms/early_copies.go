@@ -112,7 +112,7 @@ func (m *Membership) receiveEarlyFeed(records []roomwire.Record) {
 			if record.Event == nil {
 				roster.receiveCopy(roster.peers.get(record.Sender), record.Batch, "relay")
 			} else if record.Event.Type == roomwire.Ping {
-				go m.lease.answerPing()
+				go m.registration.syncOnce("")
 			}
 		}
 	})

@@ -48,16 +48,3 @@ func (l *lease) renew(sent time.Time, answer roomwire.Answer) {
 		l.stopTimer = m.port.After(end.Sub(m.port.Now()), m.registration.doubt)
 	})
 }
-
-// answerPing sends a sync without the state, which a rate limit could refuse.
-func (l *lease) answerPing() {
-	m := l.m
-	q := roomwire.Request{Do: roomwire.Sync}
-	q.Socket = m.socketMode(&q)
-	service, _ := m.locator.current()
-	sent := m.port.Now()
-	answer, err := m.post(m.alive, m.endpoint.Address(), service, q)()
-	if err == nil {
-		l.renew(sent, answer)
-	}
-}

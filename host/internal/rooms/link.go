@@ -69,7 +69,7 @@ func (l *link) settled() uint64 {
 
 // next returns the next packet that the window allows, or nil. The first one may be empty, so that a direct
 // connection is set up before the first message. No batch after limit is sent.
-func (l *link) next(window, maxMessages int, limit uint64, now time.Time) *Transmission {
+func (l *link) next(window, maxMessages int, limit uint64, now func() time.Time) *Transmission {
 	if l.paused || l.packets-l.lazyPackets >= window || l.bytes >= maxBytes || l.unsure && l.packets > 0 {
 		return nil
 	}

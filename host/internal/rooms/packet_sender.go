@@ -27,9 +27,10 @@ func (s packetSender) run() {
 		case <-s.alive.Done():
 			return
 		}
+		window := packetWindow(s.port)
 		var packets []*Transmission
 		s.monitor.Update(func() {
-			packets = s.state.Publisher.Poll(s.port)
+			packets = s.state.Publisher.Poll(s.port, window)
 			s.awaitPause()
 		})
 		service, _ := s.locator.current()
@@ -93,7 +94,7 @@ func (s packetSender) send(t *Transmission, service string) {
 
 func (s packetSender) finish(t *Transmission, answer roomwire.Answer, err error) {
 	s.monitor.Lock()
-	t.link.unordered.finished(t, s.port.Now())
+	t.link.unordered.window.Finish(t, s.port.Now)
 	delay := t.Finish(answer, err == nil)
 	// A failed one-way packet is resent as a request, whose error has the reason.
 	if err != nil && !t.OneWay && blockedBySettings(layer.ErrorOf(err)) {

@@ -143,10 +143,9 @@ func (p *Publisher) progress() uint64 {
 }
 
 // Poll drops the batches that all members have, sends the datagrams that are due, and returns the packets to send now,
-// in order.
-func (p *Publisher) Poll(port layer.Port) (packets []*Transmission) {
-	window := packetWindow(port)
-	now := port.Now()
+// in order. window is how many a link may have in flight.
+func (p *Publisher) Poll(port layer.Port, window int) (packets []*Transmission) {
+	now := port.Now
 	drain := func(l *link, maxMessages int) {
 		limit, copies := l.unordered.poll(l, port, p.roster.Self.ID)
 		if copies != nil {

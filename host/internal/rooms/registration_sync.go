@@ -141,9 +141,20 @@ func (g *registration) needsPoll() bool {
 // reportSilent has the service probe a member that takes no packets, such as a frozen page.
 func (g *registration) reportSilent(id string) {
 	if g.running() && g.m.port.Node().Notifies {
-		q := roomwire.Request{Do: roomwire.Sync, ID: id}
-		q.Socket = g.m.socketMode(&q)
-		_ = g.request(g.ctx, q) // the next packet that expires repeats it
+		g.syncOnce(id) // the next packet that expires repeats it
+	}
+}
+
+// syncOnce sends a sync without the state, which a rate limit could refuse. silent is a member's ID, or empty.
+func (g *registration) syncOnce(silent string) {
+	m := g.m
+	q := roomwire.Request{Do: roomwire.Sync, ID: silent}
+	q.Socket = m.socketMode(&q)
+	service, _ := m.locator.current()
+	sent := m.port.Now()
+	answer, err := m.post(g.ctx, m.endpoint.Address(), service, q)()
+	if err == nil {
+		m.lease.renew(sent, answer)
 	}
 }
 

@@ -26,9 +26,7 @@ type unorderedRoute struct {
 	backlog   uint64    // the link has much in flight until this batch is acknowledged
 	refused   uint64    // the backlog during which copies failed; more could use up a rate limit before it has passed
 	copies    int       // packets of copies that are in flight in the session
-
-	timed  *Transmission // one of the link's packets with unordered values, until it is confirmed
-	window pacing.ValueWindow
+	window    pacing.ValueWindow[Transmission]
 }
 
 // poll sends the datagrams that are due. It returns the last batch that the link may send, and a packet of copies if
@@ -37,12 +35,11 @@ func (u *unorderedRoute) poll(l *link, port layer.Port, self string) (limit uint
 	if l.log.lastUnordered <= l.settled() {
 		return l.log.last, nil
 	}
-	now := port.Now()
 	batches := l.log.unorderedAfter(max(u.cursor, l.acknowledged), l.target)
 	if l.id != "" {
 		u.sendDatagrams(l, port, self, batches)
 	}
-	arriving := now.Sub(u.receiptAt) < receiptLife
+	arriving := port.Now().Sub(u.receiptAt) < receiptLife
 	switch {
 	case arriving || l.acknowledged >= u.backlog || l.acknowledged < u.refused || len(batches) == 0:
 		u.cursor = l.log.last
@@ -53,7 +50,7 @@ func (u *unorderedRoute) poll(l *link, port layer.Port, self string) (limit uint
 		copies = &Transmission{To: l.id, Packet: packet.Encode(), link: l, isCopy: true}
 	}
 	switch {
-	case u.window.Full(now):
+	case u.window.Full(port.Now):
 		return l.log.lastOrdered, copies
 	case arriving:
 		return l.log.due, copies
@@ -74,24 +71,15 @@ func (u *unorderedRoute) sendDatagrams(l *link, port layer.Port, self string, ba
 }
 
 // sending records a packet of the link, and makes it prompt if it is to be timed.
-func (u *unorderedRoute) sending(t *Transmission, batches []roomwire.Batch, now time.Time) {
+func (u *unorderedRoute) sending(t *Transmission, batches []roomwire.Batch, now func() time.Time) {
 	for _, b := range batches {
 		switch {
 		case !b.Unordered && t.link.bytes+len(t.Packet) > layer.SharedBytes:
 			u.backlog = b.Seq
-		case b.Unordered && u.timed == nil:
-			u.timed = t
-			u.window.Start(now, t.link.packets == 0)
+		case b.Unordered && u.window.Timed == nil:
+			u.window.Start(t, now(), t.link.packets == 0)
 			t.Lazy = false
 		}
-	}
-}
-
-// finished records the outcome of a packet of the link.
-func (u *unorderedRoute) finished(t *Transmission, now time.Time) {
-	if t == u.timed {
-		u.timed = nil
-		u.window.Finish(now)
 	}
 }
 

@@ -11,8 +11,7 @@ import (
 // An unorderedWindow keeps a feed's unordered values in its queue, where newer ones replace them, while more than about
 // a round trip's worth is in flight. It also notes when they would wait behind a backlog.
 type unorderedWindow struct {
-	timed   *packet // a prompt packet with such values, until it is acknowledged
-	window  pacing.ValueWindow
+	window  pacing.ValueWindow[packet]
 	backlog uint64 // the order of the entry that ends the feed's backlog; 0 without one
 }
 
@@ -31,7 +30,7 @@ func (w *unorderedWindow) queued(f *feed, e *entry) {
 
 // full reports whether all that the feed has queued must wait.
 func (w *unorderedWindow) full(f *feed) bool {
-	if w.timed == nil || !w.window.Full(time.Now()) {
+	if !w.window.Full(time.Now) {
 		return false
 	}
 	return !slices.ContainsFunc(f.queue.entries, (*entry).isOrdered)
@@ -39,21 +38,17 @@ func (w *unorderedWindow) full(f *feed) bool {
 
 // sending makes a packet prompt if it is to be timed.
 func (w *unorderedWindow) sending(p *packet) {
-	if w.timed != nil || !slices.ContainsFunc(p.entries, (*entry).isUnordered) {
+	if w.window.Timed != nil || !slices.ContainsFunc(p.entries, (*entry).isUnordered) {
 		return
 	}
 	if time.Since(w.window.SentAt) >= pacing.ValueSlack {
-		w.timed = p
-		w.window.Start(time.Now(), len(p.member.feed.inFlight) == 0)
+		w.window.Start(p, time.Now(), len(p.member.feed.inFlight) == 0)
 		p.lazy = false
 	}
 }
 
 func (w *unorderedWindow) acknowledged(p *packet) {
-	if p == w.timed {
-		w.timed = nil
-		w.window.Finish(time.Now())
-	}
+	w.window.Finish(p, time.Now)
 	if n := len(p.entries); n > 0 && p.entries[n-1].order >= w.backlog {
 		w.backlog = 0
 	}
