@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
@@ -87,7 +88,7 @@ func insidePair() (from, to *client) {
 		panic(err)
 	}
 	make1 := func() *client {
-		c := newClient(n, nil, &corkedConn{}, true, "", "")
+		c := newClient(n, nil, &corkedConn{out: new(netwrite.Batcher)}, true, "", "")
 		c.out.writer = nil
 		s := &session{node: n, route: &route{}}
 		c.session.Store(s)

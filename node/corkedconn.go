@@ -6,36 +6,27 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/internal/nonblocking"
 )
 
-// A corkedConn buffers the writes between cork and uncork, like TCP_CORK, to save system calls. Close can be called at
+// A corkedConn is the TCP connection below a WebSocket, with batched reads and writes. Close can be called at
 // any time, even while the WebSocket on top of the connection is blocked.
 type corkedConn struct {
 	net.Conn
-	limit time.Duration // timeout of each write
-	in    io.Reader     // reads from Conn
+	in    io.Reader // reads from Conn
 	ahead readAhead
-	now   *nonblocking.Writer // nil if Conn has no non-blocking writes, as with TLS
 	// onRead, unless it is nil, is told the size of each read from Conn. It is set before the first read.
 	onRead func(size int)
 
-	mu      sync.Mutex
-	corked  bool
-	closing bool        // the WebSocket may have written its close frame
-	waiting *buffer     // data buffered since cork
-	pieces  net.Buffers // reused by flushWith
+	out     *netwrite.Batcher
+	closing bool // the WebSocket may have written its close frame; guarded by out
 }
 
-const (
-	maxCorked   = 64 << 10 // most bytes that are buffered before a flush
-	minUncopied = 16 << 10 // writes of at least this size bypass the buffer
-	framing     = 512      // size of the read and write buffers that a WebSocket keeps
-)
+const framing = 512 // size of the read and write buffers that a WebSocket keeps
 
 // A corkingHijacker is a ResponseWriter whose Hijack wraps the connection in a corkedConn.
 type corkingHijacker struct {
@@ -50,7 +41,7 @@ func (u *corkingHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	u.tcp = &corkedConn{Conn: conn, limit: u.limit, in: nonblocking.NewReader(conn), now: nonblocking.New(conn)}
+	u.tcp = &corkedConn{Conn: conn, in: nonblocking.NewReader(conn), out: netwrite.NewBatcher(conn, u.limit)}
 	early, _ := buffers.Peek(buffers.Reader.Buffered())
 	u.tcp.ahead.unread = append([]byte(nil), early...)
 	reader := bufio.NewReaderSize(u.tcp, framing)
@@ -78,38 +69,10 @@ func (o *corkedConn) Close() error {
 
 // Write implements net.Conn.
 func (o *corkedConn) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.out.Lock()
+	defer o.out.Unlock()
 	o.closing = o.closing || resemblesCloseFrame(b)
-	return o.put(b)
-}
-
-// put writes or buffers b. mu is held.
-func (o *corkedConn) put(b []byte) (int, error) {
-	if !o.corked {
-		return o.write(b)
-	}
-	if len(b) >= minUncopied {
-		if err := o.flushWith(b); err != nil {
-			return 0, err
-		}
-		return len(b), nil
-	}
-	if len(o.waiting.data())+len(b) > maxCorked {
-		if err := o.flush(); err != nil {
-			return 0, err
-		}
-	}
-	o.hold(b)
-	return len(b), nil
-}
-
-// hold adds b to the buffered data, which must then have at most maxCorked bytes.
-func (o *corkedConn) hold(b []byte) {
-	if need := len(o.waiting.data()) + len(b); o.waiting == nil || need > cap(o.waiting.bytes) {
-		o.waiting = o.waiting.grow(min(4*need, maxCorked))
-	}
-	o.waiting.bytes = append(o.waiting.bytes, b...)
+	return o.out.Put(b)
 }
 
 // Values in the header of a WebSocket frame (RFC 6455, section 5.2).
@@ -132,15 +95,15 @@ func resemblesCloseFrame(b []byte) bool {
 // room's CPU time for each copy. The caller must be the only writer of messages. holdBinary reports false if the
 // message has to go through the WebSocket, which refuses it after a close frame.
 func (o *corkedConn) holdBinary(message []byte) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+	o.out.Lock()
+	defer o.out.Unlock()
 	size := len(message)
-	if !o.corked || o.closing || size >= minUncopied || len(o.waiting.data())+maxWebSocket+size > maxCorked {
+	if o.closing || !o.out.Fits(maxWebSocket+size) {
 		return false
 	}
 	var header [4]byte
-	o.hold(appendFrameHeader(header[:0], finalBinary, size))
-	o.hold(message)
+	o.out.Hold(appendFrameHeader(header[:0], finalBinary, size))
+	o.out.Hold(message)
 	return true
 }
 
@@ -154,11 +117,11 @@ func appendFrameHeader(b []byte, first byte, size int) []byte {
 
 // writeFrame writes a frame that the WebSocket has no call for. The caller must be the only writer of messages.
 func (o *corkedConn) writeFrame(first byte, payload []byte) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	_, err := o.put(appendFrameHeader(nil, first, len(payload)))
+	o.out.Lock()
+	defer o.out.Unlock()
+	_, err := o.out.Put(appendFrameHeader(nil, first, len(payload)))
 	if err == nil && len(payload) > 0 {
-		_, err = o.put(payload)
+		_, err = o.out.Put(payload)
 	}
 	return err
 }
@@ -182,93 +145,12 @@ func (o *corkedConn) writeFragments(opcode byte, payload []byte) error {
 	return o.writeFrame(finalBit|opcode, payload)
 }
 
-func (o *corkedConn) write(b []byte) (int, error) {
-	if err := o.SetWriteDeadline(time.Now().Add(o.limit)); err != nil {
-		return 0, err
-	}
-	return o.Conn.Write(b)
-}
-
-func (o *corkedConn) flush() error {
-	if len(o.waiting.data()) == 0 {
-		return nil
-	}
-	_, err := o.write(o.waiting.bytes)
-	o.waiting.bytes = o.waiting.bytes[:0]
-	return err
-}
-
-// flushWith writes the buffered data and then b, in one system call if the connection supports writev.
-func (o *corkedConn) flushWith(b []byte) error {
-	if len(o.waiting.data()) == 0 {
-		_, err := o.write(b)
-		return err
-	}
-	if err := o.SetWriteDeadline(time.Now().Add(o.limit)); err != nil {
-		return err
-	}
-	o.pieces = append(o.pieces[:0], o.waiting.bytes, b)
-	left := o.pieces
-	_, err := left.WriteTo(o.Conn)
-	clear(o.pieces)
-	o.waiting.bytes = o.waiting.bytes[:0]
-	return err
-}
-
-func (o *corkedConn) cork() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.corked = true
-}
-
-func (o *corkedConn) uncork() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.corked = false
-	err := o.flush()
-	o.waiting.release()
-	o.waiting = nil
-	return err
-}
-
 // drained reports whether the latest read from Conn returned at most size bytes, and all of them have been consumed.
 func (o *corkedConn) drained(size int) bool { return o.ahead.ends(size) }
 
 // backlogged reports whether the latest read from Conn returned at least readAheadSize bytes, which suggests that more
 // input is waiting.
 func (o *corkedConn) backlogged() bool { return o.ahead.last.Load() >= readAheadSize }
-
-// canTry reports whether the connection supports the non-blocking write that tryUncork needs.
-func (o *corkedConn) canTry() bool { return o.now != nil }
-
-// tryCork is like cork, but reports false instead of waiting for a write in progress.
-func (o *corkedConn) tryCork() bool {
-	if !o.mu.TryLock() {
-		return false
-	}
-	defer o.mu.Unlock()
-	o.corked = true
-	return true
-}
-
-// tryUncork is like uncork, but never blocks. If it reports false, the caller must call uncork to write the rest.
-func (o *corkedConn) tryUncork() bool {
-	if !o.mu.TryLock() {
-		return false
-	}
-	defer o.mu.Unlock()
-	if data := o.waiting.data(); len(data) > 0 {
-		n := o.now.Write(data)
-		if n < len(data) {
-			o.waiting.bytes = data[:copy(data, data[n:])]
-			return false
-		}
-	}
-	o.waiting.release()
-	o.corked = false
-	o.waiting = nil
-	return true
-}
 
 const readAheadSize = 16 << 10
 

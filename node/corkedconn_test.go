@@ -8,6 +8,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
@@ -28,12 +29,12 @@ func TestHeldFramesMixWithTheWebSocketsOwnUntilItCloses(t *testing.T) {
 	s := <-accepted
 	defer s.conn.CloseNow()
 
-	sizes := []int{0, maxShortLength, maxShortLength + 1, minUncopied, 300, minUncopied - 1, 1}
-	s.tcp.cork()
+	sizes := []int{0, maxShortLength, maxShortLength + 1, netwrite.MinUncopied, 300, netwrite.MinUncopied - 1, 1}
+	s.tcp.out.Cork()
 	for i, size := range sizes {
 		testbed.Check(t, s.writeMessage(websocket.MessageBinary, bytes.Repeat([]byte{byte(i)}, size)))
 	}
-	testbed.Check(t, s.tcp.uncork())
+	testbed.Check(t, s.tcp.out.Uncork())
 	for i, size := range sizes {
 		kind, got, err := client.Read(t.Context())
 		if err != nil || kind != websocket.MessageBinary || !bytes.Equal(got, bytes.Repeat([]byte{byte(i)}, size)) {
@@ -43,7 +44,7 @@ func TestHeldFramesMixWithTheWebSocketsOwnUntilItCloses(t *testing.T) {
 
 	s.conn.CloseRead(t.Context()) // answers the client's close frame
 	testbed.Check(t, client.Close(websocket.StatusNormalClosure, "done"))
-	s.tcp.cork()
+	s.tcp.out.Cork()
 	if s.tcp.holdBinary([]byte{1}) {
 		t.Error("a frame was accepted after the close frame")
 	}

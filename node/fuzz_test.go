@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -30,7 +31,7 @@ func FuzzClient(f *testing.F) {
 		check(t, err)
 		near, far := net.Pipe()
 		defer far.Close()
-		c := newClient(n, nil, &corkedConn{Conn: near, in: near}, true, "", "")
+		c := newClient(n, nil, &corkedConn{Conn: near, in: near, out: netwrite.NewBatcher(near, 0)}, true, "", "")
 		c.out.writer, c.control.nonce = nil, "0123456789012345678901"
 		defer func() {
 			if f := c.socket.closing.Load(); f != nil {

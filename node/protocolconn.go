@@ -81,7 +81,7 @@ const writeChunk = 64 << 10
 func (s *protocolConn) WriteEach(b []byte, ends []int, limit time.Duration) error {
 	s.writing.Store(true)
 	defer s.writing.Store(false)
-	s.tcp.cork()
+	s.tcp.out.Cork()
 	if !s.text {
 		ends = []int{len(b)}
 	}
@@ -95,18 +95,18 @@ func (s *protocolConn) WriteEach(b []byte, ends []int, limit time.Duration) erro
 		}
 		start = end
 	}
-	return s.tcp.uncork()
+	return s.tcp.out.Uncork()
 }
 
 // WriteMessage implements writer.Gathering: it writes the parts as one message, without joining them.
 func (s *protocolConn) WriteMessage(parts [][]byte, limit time.Duration) error {
 	s.writing.Store(true)
 	defer s.writing.Store(false)
-	s.tcp.cork()
+	s.tcp.out.Cork()
 	if err := s.write(limit, parts...); err != nil {
 		return err
 	}
-	return s.tcp.uncork()
+	return s.tcp.out.Uncork()
 }
 
 // write writes the parts as one WebSocket message. limit is the timeout for each writeChunk.

@@ -155,10 +155,10 @@ func (s *socket) write() {
 		if batch == nil && more {
 			return
 		}
-		s.tcp.cork()
+		s.tcp.out.Cork()
 		unwritten, err := s.writeRecords(batch.data())
 		if err == nil {
-			err = s.tcp.uncork()
+			err = s.tcp.out.Uncork()
 		}
 		lost := countText(unwritten)
 		releaseCharged(c.node.config.Budget, batch)
@@ -290,7 +290,7 @@ func (s *socket) checkQueued(result queueResult) bool {
 }
 
 const (
-	maxInline    = 4 << 10          // largest message that a sender writes inline; below minUncopied, so it is buffered
+	maxInline    = 4 << 10          // largest message that a sender writes inline; small enough to be buffered
 	maxWebSocket = 14               // maximum size of a WebSocket frame header
 	fanOutPause  = time.Millisecond // frames that are closer together than this are worth batching
 )
@@ -302,7 +302,7 @@ var started = time.Now()
 // a burst and the socket is idle, the caller writes it inline, which is cheaper than starting a writer goroutine.
 func (s *socket) sendFrame(from *client, f []byte) queueResult {
 	single := from.internal.Load() && from.socket.fansOut(s) || from.socket.readSingle()
-	claimed := single && s.tcp.canTry() && s.out.claim()
+	claimed := single && s.tcp.out.CanTry() && s.out.claim()
 	result := s.out.frame(from.session.Load().route, from.user(), f)
 	if claimed {
 		s.writeInline()
@@ -313,7 +313,7 @@ func (s *socket) sendFrame(from *client, f []byte) queueResult {
 // sendFeed queues a FEED envelope. The caller writes a small one inline if the socket is idle. It has already batched
 // all that was due, so a writer goroutine would gain nothing.
 func (s *socket) sendFeed(number uint64, envelope []byte) queueResult {
-	claimed := len(envelope) <= maxInline && s.tcp.canTry() && s.out.claim()
+	claimed := len(envelope) <= maxInline && s.tcp.out.CanTry() && s.out.claim()
 	result := s.out.feed(number, envelope)
 	if claimed {
 		s.writeInline()
@@ -343,7 +343,7 @@ func (s *socket) fansOut(to *socket) bool {
 // client: a writer goroutine takes over any data that cannot be written immediately.
 func (s *socket) writeInline() {
 	c := s.client
-	if s.tcp.tryCork() {
+	if s.tcp.out.TryCork() {
 		batch := s.out.takeAtMost(2 * maxInline)
 		if batch != nil {
 			if unwritten, err := s.writeRecords(batch.data()); err != nil {
@@ -352,7 +352,7 @@ func (s *socket) writeInline() {
 			}
 			releaseCharged(c.node.config.Budget, batch)
 		}
-		if s.tcp.tryUncork() {
+		if s.tcp.out.TryUncork() {
 			unclaimed := s.out.unclaim()
 			if unclaimed {
 				return
@@ -360,7 +360,7 @@ func (s *socket) writeInline() {
 		}
 	}
 	go func() {
-		if s.tcp.uncork() != nil {
+		if s.tcp.out.Uncork() != nil {
 			s.tcp.Close()
 		}
 		s.write()

@@ -19,7 +19,7 @@
 //   - Node.mu guards the connection state. It is never held while the sink runs.
 //   - Node.emitting is held while the sink runs, which serializes the events. [Event] lists the exceptions.
 //   - Node.encryption guards the keys. It is taken before Node.mu and queue.mu.
-//   - queue.mu guards the send queue. It is taken before wire.mu, which serializes writes to the TCP connection.
+//   - queue.mu guards the send queue. It is taken before wire.out, which serializes writes to the TCP connection.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package stubs

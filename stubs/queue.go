@@ -172,13 +172,13 @@ func (q *queue) writeLone(kind websocket.MessageType, data []byte) bool {
 	if s == nil || len(q.items) > 0 || q.corked {
 		return false
 	}
-	if !s.wire.tryCork() {
+	if !s.wire.out.TryCork() {
 		return false
 	}
 	if s.conn.Write(context.Background(), kind, data) != nil {
 		return false // the writer will get the same error and end the link
 	}
-	q.corked = !s.wire.tryUncork()
+	q.corked = !s.wire.out.TryUncork()
 	if q.corked {
 		q.wake.Signal()
 	}
@@ -212,7 +212,7 @@ func (q *queue) run(s *Socket) error {
 			return nil
 		}
 		// Corking the batch lets many small messages share one system call.
-		s.wire.cork()
+		s.wire.out.Cork()
 		size := 0
 		for _, it := range batch {
 			if size > 0 {
@@ -226,7 +226,7 @@ func (q *queue) run(s *Socket) error {
 				buffers.Put(it.data)
 			}
 		}
-		if err := s.wire.uncork(); err != nil {
+		if err := s.wire.out.Uncork(); err != nil {
 			return err
 		}
 		q.wrote(size)

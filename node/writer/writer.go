@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 )
@@ -318,13 +319,5 @@ func (w *Writer[T]) write(b []byte) bool {
 	if w.framed != nil {
 		return len(b) == 0 || w.framed.WriteEach(b, w.ends, w.timeout) == nil
 	}
-	for part := range slices.Chunk(b, batchSize) {
-		if w.conn.SetWriteDeadline(time.Now().Add(w.timeout)) != nil {
-			return false
-		}
-		if _, err := w.conn.Write(part); err != nil {
-			return false
-		}
-	}
-	return true
+	return netwrite.InParts(w.conn, b, w.timeout) == nil
 }

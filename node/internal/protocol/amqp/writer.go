@@ -3,9 +3,9 @@ package amqp
 import (
 	"io"
 	"net"
-	"slices"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
@@ -14,18 +14,7 @@ const (
 	lingerTimeout = 500 * time.Millisecond
 )
 
-// write gives each writeBatch its own timeout, so that a slow link is not taken for a dead one.
-func write(conn net.Conn, b []byte) error {
-	for part := range slices.Chunk(b, writeBatch) {
-		if err := conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-			return err
-		}
-		if _, err := conn.Write(part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func write(conn net.Conn, b []byte) error { return netwrite.InParts(conn, b, writeTimeout) }
 
 // writeLoop writes the batches that next returns, until it reports the last one. It sends an empty frame after a
 // heartbeat interval without output; 0 means never.
