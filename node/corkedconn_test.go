@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
@@ -13,7 +15,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
-func TestHeldFramesMixWithTheWebSocketsOwnUntilItCloses(t *testing.T) {
+func socketPair(t *testing.T) (*socket, *websocket.Conn) {
 	accepted := make(chan *socket, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hijacker := &corkingHijacker{ResponseWriter: w, limit: timeouts.Short}
@@ -22,11 +24,33 @@ func TestHeldFramesMixWithTheWebSocketsOwnUntilItCloses(t *testing.T) {
 			accepted <- &socket{conn: conn, tcp: hijacker.tcp}
 		}
 	}))
-	defer server.Close()
+	t.Cleanup(server.Close)
 	client, _, err := websocket.Dial(t.Context(), server.URL, nil)
 	testbed.Check(t, err)
-	defer client.CloseNow()
-	s := <-accepted
+	t.Cleanup(func() { client.CloseNow() })
+	return <-accepted, client
+}
+
+func TestASlowWriteIsNotEndedByAPingBehindIt(t *testing.T) {
+	n, err := New(Config{Domain: "localhost"})
+	testbed.Check(t, err)
+	defer n.Close()
+	raw, client := socketPair(t)
+	defer raw.conn.CloseNow()
+	s := newClient(n, raw.conn, raw.tcp, true, "", "").socket
+	s.ticker = time.NewTimer(time.Hour)
+	s.tcp.out.Lock() // as during a write that waits for the link
+	finish := sync.OnceFunc(s.tcp.out.Unlock)
+	time.AfterFunc(6*time.Second, finish) // only a tick that pings waits for this
+	s.tick()
+	finish()
+	testbed.Check(t, s.conn.Write(t.Context(), websocket.MessageText, []byte("open")))
+	_, _, err = client.Read(t.Context())
+	testbed.Check(t, err)
+}
+
+func TestHeldFramesMixWithTheWebSocketsOwnUntilItCloses(t *testing.T) {
+	s, client := socketPair(t)
 	defer s.conn.CloseNow()
 
 	sizes := []int{0, maxShortLength, maxShortLength + 1, netwrite.MinUncopied, 300, netwrite.MinUncopied - 1, 1}

@@ -217,7 +217,8 @@ func (s *socket) tick() {
 	s.ticker.Reset(c.node.config.Limits.PingEvery)
 	heard := s.heard.Swap(false)
 	c.progress.review(heard)
-	if heard {
+	// The WebSocket closes itself if a ping waits 5 s behind a write, which has a timeout of its own.
+	if heard || s.tcp.out.Writing() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.node.config.Limits.PingLimit)

@@ -46,6 +46,11 @@ func (w *Batcher) Put(b []byte) (n int, err error) {
 		w.Hold(b)
 	case w.held == nil || w.held.Len() == 0:
 		err = InParts(w.conn, b, w.timeout)
+	case w.held.Len()+len(b) > partSize: // too much for one timeout
+		err = w.flush()
+		if err == nil {
+			return w.Put(b)
+		}
 	default:
 		err = w.flushWith(b)
 	}
@@ -53,6 +58,11 @@ func (w *Batcher) Put(b []byte) (n int, err error) {
 		return 0, err
 	}
 	return len(b), nil
+}
+
+func (w *Batcher) flush() error {
+	defer w.held.Reset()
+	return InParts(w.conn, w.held.Bytes(), w.timeout)
 }
 
 // flushWith writes the buffered data and then b, in one system call if the connection supports writev.
@@ -83,7 +93,16 @@ func (w *Batcher) Uncork() error {
 		return nil
 	}
 	defer w.release()
-	return InParts(w.conn, w.held.Bytes(), w.timeout)
+	return w.flush()
+}
+
+// Writing reports whether a write is in progress.
+func (w *Batcher) Writing() bool {
+	idle := w.TryLock()
+	if idle {
+		w.Unlock()
+	}
+	return !idle
 }
 
 // CanTry reports whether the connection has the non-blocking writes that TryUncork needs.
