@@ -17,6 +17,7 @@ const (
 
 	maxGrowth     = 16   // one sample justifies a limit of at most this many times its bytes
 	maxForeign    = 8000 // ms
+	maxRenewed    = 1200 // ms of a foreign delay that single samples can show
 	maxRepair     = 300  // ms
 	rampTrips     = 8    // the round trips in which TCP reaches its rate
 	maxLateRounds = 3    // a delay that outlasts so many rounds is not due to this sender
@@ -129,6 +130,7 @@ func (c *Controller) Confirmed(s *Settings, now uint64, sample Sample, transport
 	limit := c.Limit(s)
 	switch {
 	case active > target:
+		c.renewForeign(sample, active)
 		c.lower(s, sample, active, target)
 	case took > target:
 		// A busy host moves one limit in each of its turns, and small packets would cost it still more time.
@@ -192,6 +194,15 @@ func (c *Controller) lower(s *Settings, sample Sample, took, target uint64) {
 	// Even on the slowest link, the bytes do not explain this part of the delay, and that link must stay busy during it.
 	unexplained := min(took-min(took, bytes/SlowestRate), LongestRoundTrip)
 	c.SetLimit(s, max(int(fits), min(int(SlowestRate*unexplained), limit)))
+}
+
+// renewForeign keeps a known foreign delay from fading while samples are later than their bytes can explain. Others'
+// queues vary too much to stand for several rounds again soon.
+func (c *Controller) renewForeign(sample Sample, took uint64) {
+	explained := c.RoundTrip() + uint64(sample.Bytes)/SlowestRate
+	if took > explained && c.Foreign > 0 && c.Foreign < maxRenewed {
+		c.Foreign = min(c.Foreign+(took-explained)/2, maxRenewed)
+	}
 }
 
 // testQueue counts a round with a standing queue. It sends less for a few rounds, and takes what remains as foreign.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/congestion"
 )
 
 // link simulates a sender with an endless backlog of packets, on a link that keeps order and loses nothing.
@@ -128,6 +130,23 @@ func TestLimitHoldsItsShareBesideOtherTraffic(t *testing.T) {
 	rate := l.run(10*time.Minute) * float64(l.rate)
 	if rate < 1.5*SlowestRate {
 		t.Errorf("the link moved %.0f bytes a second", rate)
+	}
+}
+
+// A foreign queue that is short now and then never stands for four rounds again.
+func TestAVaryingForeignDelayDoesNotFade(t *testing.T) {
+	c := congestion.Controller{Base: 100, Foreign: 1000, Measured: 8000}
+	var now uint64
+	for i := range 300 {
+		sample := congestion.Sample{At: now, Since: now, Bytes: 1500}
+		for range []int{7, 16, 14}[i%3] {
+			now += 100
+			c.Heard(settings, now)
+		}
+		c.Confirmed(settings, now, sample, 0)
+	}
+	if c.Foreign < 600 {
+		t.Errorf("the delay is forgotten: %+v", c)
 	}
 }
 

@@ -12,6 +12,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/traces.txt")
 
+// sharedSeed has others' queue, which first stands and then varies.
+const sharedSeed = 6
+
 // trace plays bursts, pauses, stalls and changes of the link. Each line has a call of web/src/transport/meter.ts with
 // its time and argument; then the limit, the round trip, the last mark, whether the link is full, and whether it moved.
 func trace(seed uint64) string {
@@ -26,10 +29,18 @@ func trace(seed uint64) string {
 		fmt.Fprintln(&lines, call, l.ms(l.now), argument, p.Limit, p.RoundTrip.Milliseconds(), l.lastMark, l.Full(),
 			p.MovedAt.Equal(l.now))
 	}
-	for step := range 200 {
+	steps := 200
+	if seed == sharedSeed {
+		steps = 500
+	}
+	for step := range steps {
 		if step%100 == 0 {
 			l.rate = SlowestRate << random.IntN(9)
 			l.roundTrip = time.Duration(random.IntN(300+12*step)) * time.Millisecond
+		}
+		if seed == sharedSeed {
+			l.rate = 125_000
+			l.roundTrip = time.Duration(min(step, 1)*900+step/300*random.IntN(4000)) * time.Millisecond
 		}
 		switch draw := random.IntN(30); {
 		case step == 0:
@@ -64,7 +75,7 @@ func trace(seed uint64) string {
 func TestTracesAreCurrent(t *testing.T) {
 	const file = "testdata/traces.txt"
 	var traces []byte
-	for seed := range uint64(6) {
+	for seed := range uint64(sharedSeed + 1) {
 		traces = fmt.Appendf(traces, "seed %d\n%s\n", seed, trace(seed))
 	}
 	if *update {

@@ -12,6 +12,7 @@ const slowQueue = 700;
 const longestRoundTrip = 1600;
 const maxGrowth = 16;
 const maxForeign = 8000;
+const maxRenewed = 1200;
 const maxRepair = 300;
 const rampTrips = 8;
 const maxLateRounds = 3;
@@ -76,6 +77,7 @@ export class Controller {
     const target = this.roundTrip + this.#queue + (this.#lateRounds < 2 ? transport : 0);
     const active = took - max(this.#silentUpTo - max(this.#silentFrom, at + this.roundTrip), 0);
     if (active > target) {
+      this.#renewForeign(bytes, active);
       this.#lower(bytes, active, target);
     } else if (took > target) {
       const atOnce = took <= longestRoundTrip && active <= min(this.base + fastQueue / 2, took / 2);
@@ -106,6 +108,12 @@ export class Controller {
     const fits = floor((bytes * (target - (this.#queue >> 1))) / took);
     const unexplained = min(took - floor(bytes / slowestRate), longestRoundTrip);
     this.limit = min(max(fits, min(slowestRate * unexplained, this.limit), leastLimit), maxLimit);
+  }
+
+  #renewForeign(bytes: number, took: number): void {
+    const excess = took - this.roundTrip - floor(bytes / slowestRate);
+    if (excess > 0 && this.#foreign > 0 && this.#foreign < maxRenewed)
+      this.#foreign = min(this.#foreign + (excess >> 1), maxRenewed);
   }
 
   #testQueue(bytes: number, took: number): void {
