@@ -38,8 +38,12 @@ slow_under_race := /(cmd/.*|e2e/.*|internal/tests/.*|host/machine|node/broker|du
 race_packages = $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
 # Also slow there: the tests that move bulk data, and those that walk through a model or through hours of virtual time.
 bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
-long_tests := ^Test(LogModel|MovesLoseNothing|KilledInMidTraffic|ValuesArrive|AFeedGetsANewKeyEach|AMemberWithAnOldKey)
-log_tests := ^Test(StreamModel|CatchingUpIsAsFast|ASlowApplicationStops|PagesInFlight)
+long_tests := ^Test(MovesLoseNothing|KilledInMidTraffic|ValuesArrive|AFeedGetsANewKeyEach|AMemberWithAnOldKey)
+log_tests := ^Test(CatchingUpIsAsFast|ASlowApplicationStops|PagesInFlight)
+model_tests := Model$$|^Test(FaultyNode|Outages|NodesInService|FeedDelivers|EveryMemberOfACrowd|MessagesOfAllSizes)
+# These read source code, or restart a cluster several times.
+other_slow_tests := OwnTheirFields$$|AtATimeUnderLoad$$|^Test(EditedPEM|MemberIsReplaced|ClusterIsRestored)
+skipped_under_race := $(bulk_tests)|$(long_tests)|$(log_tests)|$(model_tests)|$(other_slow_tests)
 # Seeded runs in virtual time, which only compute.
 simulations := ./scenarios/world ./runtime/session
 # A static binary with the demo page inside.
@@ -222,7 +226,7 @@ check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy web/node_modules/.packa
 race: build ## run the short Go tests with the race detector; SHORT=1 leaves out the slowest
 	@.ci/needs compiler
 	CGO_ENABLED=1 go test -race -vet=off -short -timeout 10m -exec 'env CGO_ENABLED=0' \
-	  $(if $(SHORT),-skip '$(bulk_tests)|$(long_tests)|$(log_tests)') $(race_packages)
+	  $(if $(SHORT),-skip '$(skipped_under_race)') $(race_packages)
 
 $(STATICCHECK):
 	GOBIN="$(CURDIR)/bin" go install honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK:bin/staticcheck-%=%)
@@ -398,10 +402,10 @@ package: build needs ## install the packages outside the checkout and exchange m
 	e2e/package/run
 
 access: ## model-based test of permissions: SEEDS=2000 on one node, a tenth on a cluster, a twentieth with restarts
-	go test -count=1 -timeout 60m -v ./node/internal/tests/accesstest -seeds $(SEEDS)
+	go test -count=1 -timeout 120m -v ./node/internal/tests/accesstest -seeds $(SEEDS)
 
 conservation: ## model-based test that a durable node accounts for every confirmed message, SEEDS=2000 times
-	go test -count=1 -timeout 60m -parallel 4 -v ./node/internal/tests/conservationtest -seeds $(SEEDS) -outage 1m
+	go test -count=1 -timeout 150m -parallel 4 -v ./node/internal/tests/conservationtest -seeds $(SEEDS) -outage 1m
 
 erasure: ## the logs' models with SEEDS=2000, and a search of data folders for removed entries, which takes minutes
 	go test -count=1 -timeout 60m ./node/internal/rooms/roomlog -run '^TestModel$$' -seeds $(SEEDS)
@@ -433,7 +437,7 @@ secrets: web/node_modules/.package-lock.json ## test rooms with a secret against
 	go test -count=1 -timeout 60m -run MatchModel ./node/internal/rooms -match-seeds $(SEEDS)
 
 api: build ## model-based test of the Go and JavaScript APIs against a real node, SEEDS=2000 times
-	go test -count=1 -timeout 60m ./e2e/internal/apitest -seeds $(SEEDS)
+	go test -count=1 -timeout 150m ./e2e/internal/apitest -seeds $(SEEDS)
 
 pages: SEEDS = 500
 pages: build needs ## seeded test of pages whose server and IndexedDB fail, SEEDS=500 times

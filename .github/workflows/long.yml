@@ -19,7 +19,8 @@ jobs:
           - sim api access
           - build test-simulations
           - compat
-          - conservation documents secrets
+          - conservation secrets
+          - documents
           - events slow-links
           - pages soak
           - openapi package race release

@@ -8,7 +8,7 @@ import webpack from "webpack";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { esbuild, site } from "./site.mjs";
-import { exchanged, install, pack, root, run, start, tools } from "./workspace.mjs";
+import { exchanged, install, pack, root, run, slow, start, tools } from "./workspace.mjs";
 
 const project = await install("app", await pack());
 const chromium = await browser();
@@ -68,7 +68,7 @@ test("the package has the module in brotli", () => {
   assert.ok(brotliDecompressSync(readFileSync(`${module}.br`)).equals(readFileSync(module)));
 });
 
-test("webpack", async (t) => {
+test("webpack", slow, async (t) => {
   const path = join(project, "out-webpack");
   const config = { mode: "production", context: project, entry: "./main.js", output: { path }, performance: false };
   const stats = await promisify(webpack)(config);

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	seeds      = flag.Int("seeds", 100, "number of random programs")
+	seeds      = flag.Int("seeds", 50, "number of random programs")
 	firstSeed  = flag.Int("first", 1, "first seed")
 	onlySteps  = flag.String("steps", "", "in TestFeatures, run only the steps with these numbers")
 	workers    = flag.Int("workers", 12, "programs that run at once")

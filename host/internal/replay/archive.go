@@ -40,13 +40,16 @@ type archived struct {
 	exports map[string]api.Function
 }
 
+// runtimeConfig is a variable so that tests can compile each core only once.
+var runtimeConfig = wazero.NewRuntimeConfig
+
 func startArchived(release string) (*archived, error) {
 	wasm, err := readArchived(release)
 	if err != nil {
 		return nil, err
 	}
 	ctx := context.Background()
-	a := &archived{runtime: wazero.NewRuntime(ctx), exports: map[string]api.Function{}}
+	a := &archived{runtime: wazero.NewRuntimeWithConfig(ctx, runtimeConfig()), exports: map[string]api.Function{}}
 	if _, err = wasi_snapshot_preview1.Instantiate(ctx, a.runtime); err == nil {
 		config := wazero.NewModuleConfig().WithStartFunctions("_initialize").WithSysNanotime().WithSysWalltime()
 		a.module, err = a.runtime.InstantiateWithConfig(ctx, wasm, config)

@@ -6,9 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tetratelabs/wazero"
+
 	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/runtime/engine"
 )
+
+func init() {
+	cached := runtimeConfig().WithCompilationCache(wazero.NewCompilationCache())
+	runtimeConfig = func() wazero.RuntimeConfig { return cached }
+}
 
 // releasedJournal has an archived core deliver a local message.
 func releasedJournal(t *testing.T, release string) Journal {
