@@ -51,8 +51,12 @@ func connectToCentrifugo(ctx context.Context, c *crowd) error {
 			if err := socket.Write(ctx, websocket.MessageText, []byte(command)); err != nil {
 				return err
 			}
-			if _, _, err := socket.Read(ctx); err != nil {
+			_, answer, err := socket.Read(ctx)
+			if err != nil {
 				return err
+			}
+			if strings.Contains(string(answer), `"error":`) {
+				return fmt.Errorf("%s failed: %s", command, answer)
 			}
 		}
 		go func() { c.fail(readPublications(ctx, socket, receivers)) }()
@@ -70,8 +74,9 @@ func readPublications(ctx context.Context, socket *websocket.Conn, receivers map
 		for line := range strings.SplitSeq(string(data), "\n") {
 			var reply struct {
 				Push struct {
-					Channel string
-					Pub     struct{ Data string }
+					Channel     string
+					Pub         struct{ Data string }
+					Unsubscribe json.RawMessage
 				}
 			}
 			if line == "{}" {
@@ -81,6 +86,9 @@ func readPublications(ctx context.Context, socket *websocket.Conn, receivers map
 			}
 			if err != nil {
 				return err
+			}
+			if reply.Push.Unsubscribe != nil {
+				return fmt.Errorf("the server has ended a subscription: %s", line)
 			}
 			if r := receivers[reply.Push.Channel]; r != nil {
 				r.receive(reply.Push.Pub.Data)
