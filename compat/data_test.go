@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
 )
@@ -20,6 +21,19 @@ var record = flag.String("record", "", "write testdata/data-NAME.json with the c
 type dataSample struct {
 	PeerID string
 	Files  map[string][]byte
+}
+
+// age returns how long ago NATS created one of the sample's streams.
+func (s dataSample) age(t *testing.T) time.Duration {
+	for name, content := range s.Files {
+		if filepath.Base(name) == "meta.inf" {
+			var stream struct{ Created time.Time }
+			check(t, json.Unmarshal(content, &stream))
+			return time.Since(stream.Created)
+		}
+	}
+	t.Fatal("the sample has no stream")
+	return 0
 }
 
 // talk writes to a new connection, and reads until the wanted texts have come in order.
@@ -114,6 +128,13 @@ func checkData(t *testing.T, dir string, sample dataSample) {
 	}
 	n.talk("STOMP", stompConnect+"SUBSCRIBE\nid:1\ndestination:/queue/jobs\n\n\x00", "urgent", "region:eu", "ordinary")
 	n.talk("STOMP", stompConnect+stompDurable, "headline")
-	n.talk("MQTT", mqttResume, "\x20\x02\x01\x00", "headline")
+	// An offline session lasts a week, downtime included. TestDataFolder has a new one of each release.
+	const sessionLife = 7 * 24 * time.Hour
+	switch age := sample.age(t); {
+	case age < sessionLife-time.Hour:
+		n.talk("MQTT", mqttResume, "\x20\x02\x01\x00", "headline")
+	case age > sessionLife+time.Hour:
+		n.talk("MQTT", mqttResume, "\x20\x02\x00\x00")
+	}
 	n.talk("MQTT", mqttClean+mqttNews, "headline")
 }
