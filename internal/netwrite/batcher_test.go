@@ -46,7 +46,18 @@ func TestBytesKeepTheirOrderAndEachPartHasItsOwnTimeout(t *testing.T) {
 			t.Fatalf("wrote %d of %d bytes: %v", len(conn.data), len(want), err)
 		}
 	}
-	if intact := bytes.Equal(conn.data, want); !intact || conn.longest > partSize {
+	if intact := bytes.Equal(conn.data, want); !intact || conn.longest > partSize+maxHeader {
 		t.Errorf("intact: %v; %d bytes had one timeout", intact, conn.longest)
+	}
+}
+
+func TestAHeaderIsWrittenWithAFullPart(t *testing.T) {
+	conn := new(recorder)
+	w := NewBatcher(conn, time.Second)
+	w.Cork()
+	w.Hold(make([]byte, maxHeader))
+	_, err := w.Put(make([]byte, partSize))
+	if err != nil || conn.longest != maxHeader+partSize {
+		t.Errorf("wrote %d bytes together: %v", conn.longest, err)
 	}
 }
