@@ -61,6 +61,8 @@ test("a timeout in seconds gets a warning, and an unordered value without a key 
   const me = await node.join(t);
   const warn = t.mock.method(console, "warn", () => {});
   await me.join("seconds", { timeout: 3 });
+  await me.join("seconds-again", { timeout: 3 });
+  assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /ignoring the timeout 3.*1000 milliseconds/);
   const room = await me.join(t.name);
   await assert.rejects(room.broadcast(1, { unordered: true }), { code: "bad-option", message: /latest/ });
