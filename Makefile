@@ -44,6 +44,7 @@ model_tests := Model$$|^Test(FaultyNode|Outages|NodesInService|FeedDelivers|Ever
 # These read source code, or restart a cluster several times.
 other_slow_tests := OwnTheirFields$$|AtATimeUnderLoad$$|^Test(EditedPEM|MemberIsReplaced|ClusterIsRestored)
 skipped_under_race := $(bulk_tests)|$(long_tests)|$(log_tests)|$(model_tests)|$(other_slow_tests)
+packages_32bit = $(if $(SHORT),./runtime/... ./host,$(portable))
 # Seeded runs in virtual time, which only compute.
 simulations := ./scenarios/world ./runtime/session
 # A static binary with the demo page inside.
@@ -51,7 +52,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor chat test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
+.PHONY: help build run cluster editor chat test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup test-builds quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -145,6 +146,10 @@ timed-%:
 	  printf '== %5d s  %s\n' $$SECONDS "$*$$([ $$status = 0 ] || echo ' FAILED')" | tee -a $${PART_TIMES:-/dev/null}; \
 	  exit $$status
 
+# The same, with the processor time that other work leaves unused.
+idle-%:
+	@nice -n 19 $(MAKE) timed-$*
+
 test: build needs ## run the unit and integration tests, and the main job in real browsers
 	@$(MAKE) timed-test-go
 	@$(MAKE) timed-test-unit
@@ -163,39 +168,41 @@ test-main-job:
 test-all: test ## run all tests
 	@$(MAKE) test-rest
 
-# The longest parts start first. The end-to-end cases need the processors at once but seldom, so only the simulations,
-# which have no time limits, run beside them.
+# The end-to-end cases need the processors at once but seldom, so only work without time limits runs beside them.
+# Of the other parts, the longest start first.
 # .github/workflows/ci.yml lists the same parts, and long.yml runs what SHORT=1 leaves out.
-# workerd is installed first, because two parts that run side by side need it.
-test-rest: build needs test-setup e2e/workerd/node_modules/.package-lock.json
-	@$(MAKE) -j2 $(addprefix timed-,test-web race package compat interop edge test-32bit power scenarios monitoring) \
+test-rest: build needs test-setup
+	@$(MAKE) -j3 timed-e2e idle-test-builds idle-test-simulations SHORT=1
+	@$(MAKE) -j2 $(addprefix timed-,test-web race compat package interop edge test-32bit power scenarios monitoring) \
 	  CUTS=8 MODE=durable SHORT=1
-	@$(MAKE) -j2 timed-e2e timed-test-simulations SHORT=1
 
 test-web:
 	cd web && npm run --silent test:real
 
 # `make sim` runs more seeds. With SHORT=1, the search through all small worlds tries one fault in each, not two.
 test-simulations:
-	nice -n 19 go test -vet=off -timeout 30m -skip '^TestSmallWorlds$$' ./scenarios/world -seeds 400
-	nice -n 19 go test -vet=off -timeout 30m -run '^TestSmallWorlds$$' $(if $(SHORT),-short) ./scenarios/world
-	nice -n 19 go test -vet=off -timeout 30m ./runtime/session -walks 400
-	cd bench && nice -n 19 go test -vet=off ./...
+	go test -vet=off -timeout 30m -skip '^TestSmallWorlds$$' ./scenarios/world -seeds 400
+	go test -vet=off -timeout 30m -run '^TestSmallWorlds$$' $(if $(SHORT),-short) ./scenarios/world
+	go test -vet=off -timeout 30m ./runtime/session -walks 400
+	cd bench && go test -vet=off ./...
 
 test-32bit: build ## run the short Go tests as 32-bit programs, on Linux for x86; SHORT=1 only those of runtime/ and host
 	@if [ "$$(go env GOHOSTOS)/$$(go env GOHOSTARCH)" != linux/amd64 ]; then echo "skipped: needs linux/amd64"; exit; fi; \
-	GOARCH=386 go test -vet=off -short -timeout 15m -exec 'env -u GOARCH' $(if $(SHORT),./runtime/... ./host,$(portable))
+	GOARCH=386 go test -vet=off -short -timeout 15m -exec 'env -u GOARCH' $(packages_32bit)
 
-# What the parts of test-rest would otherwise wait for. `go list -export` compiles without linking.
-test-setup: SHORT = 1
+# What the end-to-end cases would otherwise wait for, and packages that parts side by side could not both install.
 test-setup:
 	@for tools in compiler clients containers monitoring; do .ci/needs $$tools; done
-	for version in $$(cut -d' ' -f1 compat/releases); do compat/release $$version; done
-	CGO_ENABLED=1 go list -race -test -export $(race_packages) >/dev/null
 	$(MAKE) bin/image/index.json
 
+# What the later parts of test-rest would otherwise compile. `go list -export` compiles without linking.
+test-builds:
+	for version in $$(cut -d' ' -f1 compat/releases); do compat/release $$version; done
+	CGO_ENABLED=1 go list -race -test -export $(race_packages) >/dev/null
+	GOOS=linux GOARCH=386 go list -test -export $(packages_32bit) >/dev/null
+
 # These allocate much and keep little.
-check test-simulations test-setup: export GOGC = 400
+check test-simulations test-setup test-builds: export GOGC = 400
 
 quick: build ## run the short Go tests and the web unit tests (about two minutes)
 	@$(MAKE) -j2 quick-go quick-web
