@@ -57,9 +57,9 @@ func eachRelease(t *testing.T, since string, test releaseTest) {
 	}
 }
 
-// sampleReleases is eachRelease for a slow test. A short run takes only the release named since and the latest.
+// sampleReleases is eachRelease for a slow test. A short run takes only the latest release.
 func sampleReleases(t *testing.T, since string, test releaseTest) {
-	eachRelease(t, since, shortRunWith(test, since))
+	eachRelease(t, since, shortRunWith(test))
 }
 
 // shortRunWith limits a test in a short run to the latest release and the named ones.

@@ -25,7 +25,7 @@ type roomMember struct {
 
 // TestRollingRooms upgrades the three nodes of a release one at a time, while the Go and JavaScript clients of all
 // releases that have rooms talk in the same ones. Nobody may miss a message, get one twice, or seem to leave.
-func TestRollingRooms(t *testing.T) { eachRelease(t, third, shortRunWith(testRollingRooms)) }
+func TestRollingRooms(t *testing.T) { sampleReleases(t, third, testRollingRooms) }
 
 func testRollingRooms(t *testing.T, old, current testbed.Build) {
 	at, dir := ports.Reserve(t, 9), t.TempDir()

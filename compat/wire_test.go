@@ -11,7 +11,7 @@ import (
 )
 
 // TestWire has every client talk to every other, in both versions and languages, through both nodes.
-func TestWire(t *testing.T) { sampleReleases(t, first, testWire) }
+func TestWire(t *testing.T) { eachRelease(t, first, shortRunWith(testWire, first)) }
 
 func testWire(t *testing.T, release, current testbed.Build) {
 	drivers := []*testbed.Driver{release.StartGo(t), release.StartJS(t), current.StartGo(t), current.StartJS(t)}
