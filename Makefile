@@ -34,7 +34,8 @@ portable := $(patsubst %,./%/...,cmd host identity internal node p2p runtime stu
 # The core, its simulator and the module tools run on one goroutine, so the race detector has nothing to find there.
 concurrent := $(patsubst %,./%/...,cmd e2e host identity internal node p2p stubs)
 # These are slow under the race detector. The tests of the server and the client run most of the same code.
-slow_under_race := /(cmd/.*|e2e/.*|internal/tests/.*|host/machine|node/broker|durable|natsfiles|relaycrypt|roomlog)$$
+node_services := node/(broker|stomp|internal/rooms)|httpapi|webhook|events|logouts|durable|natsfiles|roomlog
+slow_under_race := /(cmd/.*|e2e/.*|internal/tests/.*|host/machine|relaycrypt|$(node_services))$$
 race_packages = $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
 # Also slow there: the tests that move bulk data, and those that walk through a model or through hours of virtual time.
 bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
@@ -44,7 +45,6 @@ model_tests := Model$$|^Test(FaultyNode|Outages|NodesInService|FeedDelivers|Ever
 # These read source code, or restart a cluster several times.
 other_slow_tests := OwnTheirFields$$|AtATimeUnderLoad$$|^Test(EditedPEM|MemberIsReplaced|ClusterIsRestored)
 skipped_under_race := $(bulk_tests)|$(long_tests)|$(log_tests)|$(model_tests)|$(other_slow_tests)
-packages_32bit = $(if $(SHORT),./runtime/... ./host,$(portable))
 # Seeded runs in virtual time, which only compute.
 simulations := ./scenarios/world ./runtime/session
 # A static binary with the demo page inside.
@@ -186,9 +186,9 @@ test-simulations:
 	go test -vet=off -timeout 30m ./runtime/session -walks 400
 	cd bench && go test -vet=off ./...
 
-test-32bit: build ## run the short Go tests as 32-bit programs, on Linux for x86; SHORT=1 only those of runtime/ and host
+test-32bit: build ## run the short Go tests as 32-bit programs, on Linux for x86; SHORT=1 only those of runtime/
 	@if [ "$$(go env GOHOSTOS)/$$(go env GOHOSTARCH)" != linux/amd64 ]; then echo "skipped: needs linux/amd64"; exit; fi; \
-	GOARCH=386 go test -vet=off -short -timeout 15m -exec 'env -u GOARCH' $(packages_32bit)
+	GOARCH=386 go test -vet=off -short -timeout 15m -exec 'env -u GOARCH' $(if $(SHORT),./runtime/...,$(portable))
 
 # What the end-to-end cases would otherwise wait for, and packages that parts side by side could not both install.
 test-setup:
@@ -197,9 +197,8 @@ test-setup:
 
 # What the later parts of test-rest would otherwise compile. `go list -export` compiles without linking.
 test-builds:
-	for version in $$(cut -d' ' -f1 compat/releases); do compat/release $$version; done
+	for version in $$(compat/versions); do compat/release $$version; done
 	CGO_ENABLED=1 go list -race -test -export $(race_packages) >/dev/null
-	GOOS=linux GOARCH=386 go list -test -export $(packages_32bit) >/dev/null
 
 # These allocate much and keep little.
 check test-simulations test-setup test-builds: export GOGC = 400

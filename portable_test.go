@@ -31,9 +31,9 @@ func TestCodeAndTestsTypeCheckOnOtherSystems(t *testing.T) {
 		}
 	}
 	fset, parsed := token.NewFileSet(), map[string]*ast.File{}
-	for _, system := range []string{"windows", "darwin"} {
+	for system, arch := range map[string]string{"windows": "amd64", "darwin": "amd64", "linux": "arm"} {
 		checked := map[string]*types.Package{"unsafe": types.Unsafe}
-		for _, p := range goList(t, system, "amd64", arguments...) {
+		for _, p := range goList(t, system, arch, arguments...) {
 			if p.ImportPath == "unsafe" || strings.HasSuffix(p.ImportPath, ".test") {
 				continue
 			}
@@ -49,8 +49,9 @@ func TestCodeAndTestsTypeCheckOnOtherSystems(t *testing.T) {
 			}
 			find := func(path string) (*types.Package, error) { return checked[cmp.Or(p.ImportMap[path], path)], nil }
 			config := types.Config{IgnoreFuncBodies: p.DepOnly, Importer: importerFunc(find)}
+			config.Sizes = types.SizesFor("gc", arch)
 			if checked[p.ImportPath], err = config.Check(p.ImportPath, fset, files, nil); err != nil {
-				t.Fatalf("on %s: %v", system, err)
+				t.Fatalf("on %s/%s: %v", system, arch, err)
 			}
 		}
 	}
