@@ -39,12 +39,10 @@ slow_under_race := /(cmd/.*|e2e/.*|internal/tests/.*|host/machine|relaycrypt|$(n
 race_packages = $$(go list $(concurrent) $(if $(SHORT),| grep -vE '$(slow_under_race)'))
 # Also slow there: the tests that move bulk data, and those that walk through a model or through hours of virtual time.
 bulk_tests := ^Test(WalkOf|Transfer|.*Import|Full.*NATS|.*MaxBytes|.*MaxPayload|Offloading|AFleet|SavedFile|LaneBeside)
-long_tests := ^Test(MovesLoseNothing|KilledInMidTraffic|ValuesArrive|AFeedGetsANewKeyEach|AMemberWithAnOldKey)
-log_tests := ^Test(CatchingUpIsAsFast|ASlowApplicationStops|PagesInFlight)
-model_tests := Model$$|^Test(FaultyNode|Outages|NodesInService|FeedDelivers|EveryMemberOfACrowd|MessagesOfAllSizes)
+long_tests := Model$$|^Test(KilledInMidTraffic|ValuesArrive|FaultyNode|NodesInService|MessagesOfAllSizes)
 # These read source code, or restart a cluster several times.
 other_slow_tests := OwnTheirFields$$|AtATimeUnderLoad$$|^Test(EditedPEM|MemberIsReplaced|ClusterIsRestored)
-skipped_under_race := $(bulk_tests)|$(long_tests)|$(log_tests)|$(model_tests)|$(other_slow_tests)
+skipped_under_race := $(bulk_tests)|$(long_tests)|$(other_slow_tests)
 # Seeded runs in virtual time, which only compute.
 simulations := ./scenarios/world ./runtime/session
 # A static binary with the demo page inside.
