@@ -208,6 +208,10 @@ func (p *Packer) execute(ctx context.Context, plan []*usedFile, idle time.Durati
 		if waste > lowest+FileSize { // NATS has yet to write the files again
 			return RewriteInterval, nil
 		}
+		// Beyond the quota there is room for the copies of two files, and a Scrub needs one of them.
+		if p.Store.scrubbing.Load() && p.Store.journal.Room().Quota < 0 {
+			return RewriteInterval, nil
+		}
 		lowest = min(lowest, waste)
 	}
 	return pause, nil

@@ -34,6 +34,8 @@ func NewScrub(p Packer) *Scrub {
 
 // Run returns nil when all copies are clean. After an error, such as that of an absent copy, a later call continues.
 func (s *Scrub) Run(ctx context.Context) error {
+	s.packer.Store.scrubbing.Store(true)
+	defer s.packer.Store.scrubbing.Store(false)
 	for idle := 0; idle < maxIdleRounds; {
 		left, err := s.survey(ctx)
 		if err != nil {

@@ -60,6 +60,7 @@ type Store struct {
 	usage       usage
 	failedReads failedReads
 	needsVerify atomic.Bool // a request has failed since the last verification
+	scrubbing   atomic.Bool // a Scrub is running
 	missing     atomic.Uint64
 
 	verified time.Time
