@@ -50,9 +50,8 @@ func TestCodeAndTestsTypeCheckOnOtherSystems(t *testing.T) {
 			find := func(path string) (*types.Package, error) { return checked[cmp.Or(p.ImportMap[path], path)], nil }
 			config := types.Config{IgnoreFuncBodies: p.DepOnly, Importer: importerFunc(find)}
 			config.Sizes = types.SizesFor("gc", arch)
-			if checked[p.ImportPath], err = config.Check(p.ImportPath, fset, files, nil); err != nil {
-				t.Fatalf("on %s/%s: %v", system, arch, err)
-			}
+			config.Error = func(err error) { t.Errorf("on %s/%s: %v", system, arch, err) }
+			checked[p.ImportPath], _ = config.Check(p.ImportPath, fset, files, nil)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func wander(t *testing.T, seed uint64) {
 		case k == 14:
 			s.Present(runtime, true)
 		default:
-			time.Sleep(time.Duration(r.IntN(int(2 * absenceGrace))))
+			time.Sleep(time.Duration(r.Int64N(int64(2 * absenceGrace))))
 		}
 		look()
 	}
