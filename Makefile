@@ -195,7 +195,7 @@ test-setup:
 
 # What the later parts of test-rest would otherwise compile. `go list -export` compiles without linking.
 test-builds:
-	for version in $$(compat/versions); do compat/release $$version; done
+	for version in $$(cut -d' ' -f1 compat/releases); do compat/release $$version; done
 	CGO_ENABLED=1 go list -race -test -export $(race_packages) >/dev/null
 
 # These allocate much and keep little.

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"flag"
-	"go/version"
 	"os"
 	"os/exec"
 	"slices"
@@ -21,8 +20,8 @@ var releases []testbed.Build
 
 func init() {
 	flag.Func("release", "VERSION=DIRECTORY of a release that compat/release has built", func(value string) error {
-		name, dir, _ := strings.Cut(value, "=")
-		releases = append(releases, testbed.Build{Name: name, Root: dir})
+		version, dir, _ := strings.Cut(value, "=")
+		releases = append(releases, testbed.Build{Name: version, Root: dir})
 		return nil
 	})
 }
@@ -50,10 +49,7 @@ type releaseTest func(t *testing.T, release, current testbed.Build)
 // eachRelease runs a test for the release named since, and for every later one.
 func eachRelease(t *testing.T, since string, test releaseTest) {
 	start(t)
-	for _, release := range releases {
-		if version.Compare("go"+release.Name, "go"+since) < 0 { // Go's releases are numbered like ours
-			continue
-		}
+	for _, release := range releases[slices.IndexFunc(releases, func(b testbed.Build) bool { return b.Name == since }):] {
 		t.Run(release.Name, func(t *testing.T) {
 			t.Parallel()
 			test(t, release, testbed.Current())
