@@ -5,9 +5,9 @@ export function warnIfUnknown(kind: string, name: string, known: readonly string
   if (!known.includes(name)) warnIgnored(`unknown ${kind} ${name}`);
 }
 
-/** Reports an ignored input once. */
-export function warnIgnored(input: string): void {
+/** Reports an ignored option or event once, whatever its `details` are later. */
+export function warnIgnored(input: string, details = ""): void {
   if (reported.has(input)) return;
   reported.add(input);
-  console.warn(`hyroute: ignoring the ${input}`);
+  console.warn(`hyroute: ignoring the ${input}${details}`);
 }

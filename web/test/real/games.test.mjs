@@ -61,7 +61,7 @@ test("a timeout in seconds gets a warning, and an unordered value without a key 
   const me = await node.join(t);
   const warn = t.mock.method(console, "warn", () => {});
   await me.join("seconds", { timeout: 3 });
-  await me.join("seconds-again", { timeout: 3 });
+  await me.join("seconds-again", { timeout: 4 });
   assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /ignoring the timeout 3.*1000 milliseconds/);
   const room = await me.join(t.name);

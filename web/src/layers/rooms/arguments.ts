@@ -39,7 +39,7 @@ export function secretOf({ secret }: JoinOptions): string | undefined {
 export function timeoutOf({ timeout }: JoinOptions): number | undefined {
   if (timeout === undefined || timeout >= minTimeout) return duration("timeout", timeout);
   // compat(0.6.0): any timeout was ignored with a warning.
-  warnIgnored(`timeout ${timeout}; it must be at least ${minTimeout} milliseconds`);
+  warnIgnored("timeout", ` ${timeout}; it must be at least ${minTimeout} milliseconds`);
   return undefined;
 }
 
