@@ -98,7 +98,7 @@ func (o *corkedConn) holdBinary(message []byte) bool {
 	o.out.Lock()
 	defer o.out.Unlock()
 	size := len(message)
-	if o.closing || !o.out.Fits(maxWebSocket+size) {
+	if o.closing || !o.out.Fits(netwrite.MaxHeader+size) {
 		return false
 	}
 	var header [4]byte

@@ -14,6 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/internal/memnet"
+	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/budget"
@@ -291,9 +292,8 @@ func (s *socket) checkQueued(result queueResult) bool {
 }
 
 const (
-	maxInline    = 4 << 10          // largest message that a sender writes inline; small enough to be buffered
-	maxWebSocket = 14               // maximum size of a WebSocket frame header
-	fanOutPause  = time.Millisecond // frames that are closer together than this are worth batching
+	maxInline   = 4 << 10          // largest message that a sender writes inline; small enough to be buffered
+	fanOutPause = time.Millisecond // frames that are closer together than this are worth batching
 )
 
 // started is the origin of the monotonic times in socket.served.
@@ -326,7 +326,7 @@ func (s *socket) sendFeed(number uint64, envelope []byte) queueResult {
 // than inline writes, because they batch several frames into each system call.
 func (s *socket) readSingle() bool {
 	size := len(s.in.data())
-	return size <= maxInline && s.tcp.drained(size+maxWebSocket)
+	return size <= maxInline && s.tcp.drained(size+netwrite.MaxHeader)
 }
 
 // fansOut reports whether the current message of the node's own runtime looks like part of a fan-out, such as a room

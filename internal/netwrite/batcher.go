@@ -12,8 +12,8 @@ import (
 // MinUncopied is the size from which a write bypasses a Batcher's buffer.
 const MinUncopied = 16 << 10
 
-// maxHeader lets a WebSocket frame's header share a system call with a payload of partSize.
-const maxHeader = 14
+// MaxHeader is the largest header of a WebSocket frame. One may share a system call with a payload of partSize.
+const MaxHeader = 14
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
@@ -49,7 +49,7 @@ func (w *Batcher) Put(b []byte) (n int, err error) {
 		w.Hold(b)
 	case w.held == nil || w.held.Len() == 0:
 		err = InParts(w.conn, b, w.timeout)
-	case w.held.Len()+len(b) > partSize+maxHeader: // too much for one timeout
+	case w.held.Len()+len(b) > partSize+MaxHeader: // too much for one timeout
 		err = w.flush()
 		if err == nil {
 			return w.Put(b)

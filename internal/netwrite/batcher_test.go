@@ -46,7 +46,7 @@ func TestBytesKeepTheirOrderAndEachPartHasItsOwnTimeout(t *testing.T) {
 			t.Fatalf("wrote %d of %d bytes: %v", len(conn.data), len(want), err)
 		}
 	}
-	if intact := bytes.Equal(conn.data, want); !intact || conn.longest > partSize+maxHeader {
+	if intact := bytes.Equal(conn.data, want); !intact || conn.longest > partSize+MaxHeader {
 		t.Errorf("intact: %v; %d bytes had one timeout", intact, conn.longest)
 	}
 }
@@ -55,9 +55,9 @@ func TestAHeaderIsWrittenWithAFullPart(t *testing.T) {
 	conn := new(recorder)
 	w := NewBatcher(conn, time.Second)
 	w.Cork()
-	w.Hold(make([]byte, maxHeader))
+	w.Hold(make([]byte, MaxHeader))
 	_, err := w.Put(make([]byte, partSize))
-	if err != nil || conn.longest != maxHeader+partSize {
+	if err != nil || conn.longest != MaxHeader+partSize {
 		t.Errorf("wrote %d bytes together: %v", conn.longest, err)
 	}
 }

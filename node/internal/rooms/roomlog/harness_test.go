@@ -263,7 +263,7 @@ func (n *node) checkEmpty(rooms ...string) {
 	}
 	if n.stream != nil {
 		n.stream.SetFault(nil)
-		time.Sleep(5 * time.Minute) // a deletion's scrub may take so long
+		time.Sleep(longestScrub)
 		synctest.Wait()
 		if leftover += 10; n.stream.Len() > 0 || n.journal.Stats().BlobBytes != 0 { // and so does the mark
 			n.t.Errorf("without logs: %d messages, %d bytes of blobs", n.stream.Len(), n.journal.Stats().BlobBytes)

@@ -249,8 +249,11 @@ func (m *spaceModel) round() {
 	m.fill(m.mostParts())
 }
 
+// longestScrub is the time from a deletion until its scrub has ended.
+const longestScrub = 5 * time.Minute
+
 func (m *spaceModel) checkRest() {
-	time.Sleep(5 * time.Minute) // a deletion's scrub may take so long
+	time.Sleep(longestScrub)
 	before := m.puts.Load()
 	time.Sleep(2 * time.Minute)
 	if m.puts.Load() != before {
