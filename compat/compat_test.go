@@ -49,7 +49,8 @@ type releaseTest func(t *testing.T, release, current testbed.Build)
 // eachRelease runs a test for the release named since, and for every later one.
 func eachRelease(t *testing.T, since string, test releaseTest) {
 	start(t)
-	for _, release := range releases[slices.IndexFunc(releases, func(b testbed.Build) bool { return b.Name == since }):] {
+	first := slices.IndexFunc(releases, func(b testbed.Build) bool { return b.Name == since })
+	for _, release := range releases[first:] {
 		t.Run(release.Name, func(t *testing.T) {
 			t.Parallel()
 			test(t, release, testbed.Current())
