@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +20,8 @@ type retainedMessage struct {
 	usage *journal.Usage // the sender's storage usage
 	entry *journal.Entry
 	node  *trieNode[retainedMessage] // nil for a temporary topic, which no filter finds
+
+	version uint64 // of the index, once the message was set
 }
 
 func (r *retainedMessage) release(res *resources) {
@@ -33,12 +36,20 @@ type retainedIndex struct {
 	mu    sync.RWMutex // guards the index and addressState.retained; taken after the broker's lock
 	names trie[retainedMessage]
 	count int
+
+	version uint64 // how often a message was set
 }
 
 func (ix *retainedIndex) size() int {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	return ix.count
+}
+
+func (ix *retainedIndex) currentVersion() uint64 {
+	ix.mu.RLock()
+	defer ix.mu.RUnlock()
+	return ix.version
 }
 
 // of returns a topic's retained message, if any.
@@ -126,6 +137,8 @@ func (ix *retainedIndex) set(res *resources, addr *addressState, m *Message, bod
 		ix.count++
 	}
 	r.release(res)
+	ix.version++
+	r.version = ix.version
 	r.Message = m
 	r.share = body.hold()
 	r.usage = admission.Quotas.Charge(quotaKey, m.quotaSize(), r.usage)
@@ -166,8 +179,22 @@ func (ix *retainedIndex) unexpired(res *resources, addr *addressState, now time.
 	return addr.retained
 }
 
+// AddAsOfNow returns a form of q.Add that skips the messages which are retained after this call, because a bound queue
+// gets those when they are published. For a queue that is not of a Memory, it returns q.Add.
+func AddAsOfNow(q Queue) func(*Message, Binding) {
+	own, ok := q.(*queue)
+	if !ok {
+		return q.Add
+	}
+	version := own.tables.retained.currentVersion()
+	return func(m *Message, binding Binding) { own.addAsOf(version, m, binding) }
+}
+
 // Add implements Queue.
-func (q *queue) Add(m *Message, binding Binding) {
+func (q *queue) Add(m *Message, binding Binding) { q.addAsOf(math.MaxUint64, m, binding) }
+
+// addAsOf is Add, but skips a message that was retained after this version of the index.
+func (q *queue) addAsOf(version uint64, m *Message, binding Binding) {
 	ts := q.tables
 	// The write lock holds publishers back, so a newer message cannot overtake the retained one.
 	ts.mu.Lock()
@@ -178,7 +205,7 @@ func (q *queue) Add(m *Message, binding Binding) {
 	var body *sharedBody
 	if m.Stored {
 		r := ts.retained.unexpired(ts.resources, addr, time.Now())
-		if r == nil {
+		if r == nil || r.version > version {
 			return
 		}
 		stored := *r.Message

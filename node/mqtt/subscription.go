@@ -286,7 +286,8 @@ func (c *connection) addSubscription(f packets.Subscription, selector *broker.Se
 	case f.RetainHandling == 2, f.RetainHandling == 1 && before != nil:
 		return nil, nil
 	}
-	return sub.addRetained, nil
+	add := broker.AddAsOfNow(s.queue)
+	return func() { sub.addRetained(add) }, nil
 }
 
 // configure decides whether the filter reads a queue, joins a group, or is a binding of the session's queue.
@@ -339,14 +340,14 @@ func (sub *subscription) start(c *connection, f *packets.Subscription, r *destin
 	return err
 }
 
-func (sub *subscription) addRetained() {
+func (sub *subscription) addRetained(add func(*broker.Message, broker.Binding)) {
 	for _, m := range sub.session.server.Broker.Retained(sub.filter, sub.binding.Pattern) {
 		if sub.binding.NoLocal != "" && sub.binding.NoLocal == m.Origin { // [MQTT-3.8.3-3]
 			continue
 		}
 		stored := *m
 		stored.Stored = true
-		sub.session.queue.Add(&stored, sub.binding)
+		add(&stored, sub.binding)
 	}
 }
 
