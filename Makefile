@@ -412,7 +412,7 @@ conservation: ## model-based test that a durable node accounts for every confirm
 	go test -count=1 -timeout 150m -parallel 4 -v ./node/internal/tests/conservationtest -seeds $(SEEDS) -outage 1m
 
 erasure: ## the logs' models with SEEDS=2000, and a search of data folders for removed entries, which takes minutes
-	go test -count=1 -timeout 60m ./node/internal/rooms/roomlog -run '^TestModel$$' -seeds $(SEEDS)
+	go test -count=1 -timeout 60m ./node/internal/rooms/roomlog -run '^Test(Model|DeletingFreesSpace)$$' -seeds $(SEEDS)
 	go test -count=1 -timeout 60m ./node/internal/rooms -run StreamModel -stream-seeds $(SEEDS)
 	go test -count=1 -timeout 20m -parallel 6 -v ./node/internal/tests/erasuretest -long
 

@@ -139,6 +139,7 @@ func (s *Scrub) pad(ctx context.Context) error {
 	limit, _ := p.Store.stream.Limits()
 	padding := make([]byte, min(limit, maxPart))
 	rand.Read(padding)
+	defer p.Store.usage.padded()
 	return p.inBatch(ctx, func(b *Batch) error {
 		defer p.Owners.Change(func(Refs) { b.end(nil) })
 		for left := FileSize; left > 0; left -= len(padding) + p.Files.Overhead() {

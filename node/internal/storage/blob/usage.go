@@ -71,6 +71,12 @@ func (u *usage) count(r Ref, sign int) {
 	})
 }
 
+// padded counts a Scrub's padding like a discarded blob. The Packer would otherwise take its files for its own copies,
+// and never free them.
+func (u *usage) padded() {
+	u.update(func(t *totals) { t.changes++ })
+}
+
 func (u *usage) wrote(message []byte) {
 	u.update(func(t *totals) {
 		t.written += int64(len(message))
