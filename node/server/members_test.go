@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 )
 
 func streamBytes(dir string) (size int) {
@@ -85,6 +86,7 @@ func TestMemberIsReplacedOnlyUnderItsName(t *testing.T) {
 }
 
 func TestAMemberThatWaitsForItsPeersIsHealthyButNotReady(t *testing.T) {
+	natstest.SkipWithoutClusters(t)
 	addresses := ports.Reserve(t, 5)
 	ctx, giveUp := context.WithCancel(t.Context())
 	var group sync.WaitGroup

@@ -20,6 +20,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 )
 
 // externalNATS starts a server that wants a password and a client certificate.
@@ -108,6 +109,7 @@ func asMember(members []string, i int, dir string) func(*Config) {
 }
 
 func TestMemberThatCannotStartReleasesItsFolder(t *testing.T) {
+	natstest.SkipWithoutClusters(t)
 	var c Config
 	asMember(ports.Reserve(t, 3), 0, t.TempDir())(&c)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

@@ -94,6 +94,9 @@ func (s *storage) embed(ctx context.Context) (err error) {
 	server := natsconn.Embedded{Dir: c.DataDir, Logger: c.Logger, RewriteInterval: blob.RewriteInterval}
 	server.FreeBytes = func() int64 { return durable.FreeBytes(c.DataDir) }
 	if c.Cluster != nil {
+		if err := natsconn.CheckClusterSupport(); err != nil {
+			return err
+		}
 		server.Cluster = &natsconn.Cluster{
 			Listen: c.Cluster.Listen, Members: c.Cluster.Members, Secret: c.Cluster.Secret,
 			OldSecret: c.Cluster.OldSecret, Domain: c.Domain, Timeout: c.clusterTimeout(),

@@ -1,6 +1,7 @@
 package natsconn
 
 import (
+	"errors"
 	"net"
 	"net/url"
 	"strconv"
@@ -24,6 +25,15 @@ type Cluster struct {
 	OldSecret string        // also accepted, and proved, while Secret changes; may be empty
 	Domain    string        // the same too, or the members would look joined and share nothing
 	Timeout   time.Duration // until a silent route is dropped; default: that of nats-server
+}
+
+// CheckClusterSupport returns an error if an embedded server cannot be a member on this system. On 32 bits, a clustered
+// nats-server 2.15 panics at its first statistics, because its field lastMetaSnapTime is not aligned for atomic access.
+func CheckClusterSupport() error {
+	if strconv.IntSize == 32 {
+		return errors.New("--cluster needs a 64-bit system; on this one, run a single node, or use --nats")
+	}
+	return nil
 }
 
 func (c *Cluster) configure(o *server.Options) error {

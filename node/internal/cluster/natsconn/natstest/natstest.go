@@ -29,6 +29,7 @@ func Single(t testing.TB) *Server { return start(t, "single", nil) }
 // Cluster starts three servers, and returns when they can create replicated streams.
 func Cluster(t testing.TB) (servers []*Server) {
 	t.Helper()
+	SkipWithoutClusters(t)
 	members := ports.Reserve(t, 3)
 	secret := rand.Text()
 	for i, listen := range members {
@@ -45,6 +46,14 @@ func Cluster(t testing.TB) (servers []*Server) {
 		probe.Close()
 	}
 	return servers
+}
+
+// SkipWithoutClusters skips a test on a system where an embedded server cannot be a member.
+func SkipWithoutClusters(t testing.TB) {
+	t.Helper()
+	if err := natsconn.CheckClusterSupport(); err != nil {
+		t.Skip(err)
+	}
 }
 
 func start(t testing.TB, name string, cluster *natsconn.Cluster) *Server {
