@@ -174,8 +174,8 @@ func (m *spaceModel) add(mostParts int) bool {
 	return true
 }
 
-// fill adds logs until they have been refused for longer than the offloader ever waits.
-func (m *spaceModel) fill(mostParts int) {
+// addUntilRefused adds logs until they have been refused for longer than the offloader ever waits.
+func (m *spaceModel) addUntilRefused(mostParts int) {
 	for accepted := time.Now(); time.Since(accepted) < maxBackoff*3/2; {
 		if m.add(mostParts) {
 			accepted = time.Now()
@@ -184,7 +184,17 @@ func (m *spaceModel) fill(mostParts int) {
 			m.t.Fatalf("the files have taken %d MiB", m.peak.Load()>>20)
 		}
 	}
-	if m.needed() < spaceLimit-blob.FileSize/2 {
+}
+
+// fill checks that logs can take nearly all the space.
+func (m *spaceModel) fill(mostParts int) {
+	const wanted = spaceLimit - blob.FileSize/2
+	m.addUntilRefused(mostParts)
+	// The offloader's one try in that time may have met a scrub's copies. Then add has held back, not the node.
+	if stats := m.Stats(); m.needed() < wanted && stats.Offloaded < stats.Logs {
+		m.addUntilRefused(mostParts)
+	}
+	if m.needed() < wanted {
 		m.t.Fatalf("logs are refused while %d of %d MiB are needed", m.needed()>>20, m.files.Bytes()>>20)
 	}
 }

@@ -139,7 +139,7 @@ func (s *Scrub) pad(ctx context.Context) error {
 	limit, _ := p.Store.stream.Limits()
 	padding := make([]byte, min(limit, maxPart))
 	rand.Read(padding)
-	defer p.Store.usage.padded()
+	defer p.Store.usage.scrubbed()
 	return p.inBatch(ctx, func(b *Batch) error {
 		defer p.Owners.Change(func(Refs) { b.end(nil) })
 		for left := FileSize; left > 0; left -= len(padding) + p.Files.Overhead() {
@@ -168,7 +168,9 @@ func (s *Scrub) moveOut(ctx context.Context, sequences spans) (moved bool, err e
 		if !p.hasRoom(size, FileSize/2) {
 			return false, journal.ErrDiskFull
 		}
-		if err := p.move(ctx, rest[:n]); err != nil {
+		err := p.move(ctx, rest[:n])
+		p.Store.usage.scrubbed()
+		if err != nil {
 			return false, err
 		}
 		if err := s.awaitDeletions(ctx); err != nil {

@@ -30,7 +30,7 @@ type totals struct {
 	inherited int64
 
 	written int64  // bytes since Open
-	changes uint64 // how often a blob was added or discarded
+	changes uint64 // how often a blob was added or discarded, or a Scrub has written
 	deleted uint64 // the number of deleted messages
 }
 
@@ -71,9 +71,9 @@ func (u *usage) count(r Ref, sign int) {
 	})
 }
 
-// padded counts a Scrub's padding like a discarded blob. The Packer would otherwise take its files for its own copies,
-// and never free them.
-func (u *usage) padded() {
+// scrubbed counts a Scrub's write as a change, or the Packer would skip the new files. They have waste: padding, and
+// spare copies of the parts that both moved at once.
+func (u *usage) scrubbed() {
 	u.update(func(t *totals) { t.changes++ })
 }
 
