@@ -79,15 +79,22 @@ func (n *node) killWhileMovingLogs(runs []*run, turn int) {
 	}
 }
 
-// checkLogs reads what the seeds' logs have in the end.
+// checkLogs reads what the seeds' logs have in the end. It reads one at a time, because all the answers together can
+// exceed what the smallest node lets one client hold.
 func (n *node) checkLogs(runs []*run) {
-	if n.disk == 0 && *binary == "" {
-		n.useLogs(runs, func(ctx context.Context, c logclient.Client, r *run) {
-			if r.settleLog(ctx, c); !r.compareLog(ctx, c) {
-				panic("the node does not let the log be read")
-			}
-		})
+	if n.disk > 0 || *binary != "" {
+		return
 	}
+	var reading sync.Mutex
+	n.useLogs(runs, func(ctx context.Context, c logclient.Client, r *run) {
+		reading.Lock()
+		defer reading.Unlock()
+		r.settleLog(ctx, c)
+		answered := r.compareLog(ctx, c)
+		if !answered {
+			panic("the node does not let the log be read")
+		}
+	})
 }
 
 // useLogs ends ctx when the node has died.
