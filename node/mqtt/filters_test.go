@@ -16,25 +16,18 @@ import (
 func TestRetained(t *testing.T) {
 	at := serve(t, &Server{}, "")
 	sender, _ := login(t, at, 5, "s", nil)
-	retain := func(topic, body string) {
-		sender.id++
-		p := &packets.Packet{FixedHeader: header(packets.Publish, 1), TopicName: topic, Payload: []byte(body), PacketID: sender.id}
-		p.FixedHeader.Retain = true
-		sender.send(p)
-		sender.next(packets.Puback)
-	}
-	retain("T/E.D.M", "old")
+	sender.retain("T/E.D.M", "old")
 	c, _ := login(t, at, 5, "c", nil)
 	c.subscribe("T/E/D/M", 1)
 	c.subscribe("T/+", 1)
 	if p := c.next(packets.Publish); p.TopicName != "T/E.D.M" || !p.FixedHeader.Retain {
 		t.Errorf("%s, retain %t", p.TopicName, p.FixedHeader.Retain)
 	}
-	retain("T/E.D.M", "new")
+	sender.retain("T/E.D.M", "new")
 	if p := c.next(packets.Publish); p.TopicName != "T/E.D.M" || p.FixedHeader.Retain || string(p.Payload) != "new" {
 		t.Errorf("%s %s, retain %t", p.TopicName, p.Payload, p.FixedHeader.Retain)
 	}
-	retain("T/E.D.M", "")
+	sender.retain("T/E.D.M", "")
 	c.next(packets.Publish)
 	late, _ := login(t, at, 5, "late", nil)
 	late.subscribe("#", 1)

@@ -9,6 +9,15 @@ import (
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
 )
 
+// retain publishes a retained message, and waits for its PUBACK.
+func (c *client) retain(topic, body string) {
+	c.id++
+	p := &packets.Packet{FixedHeader: header(packets.Publish, 1), TopicName: topic, Payload: []byte(body), PacketID: c.id}
+	p.FixedHeader.Retain = true
+	c.send(p)
+	c.next(packets.Puback)
+}
+
 // A pausedLookup is a broker that finds retained messages only once resume is closed.
 type pausedLookup struct {
 	broker.Broker
@@ -27,18 +36,12 @@ func TestAMessageRetainedAfterTheSubackArrivesOnce(t *testing.T) {
 	server.Broker = pausedLookup{server.Broker, resume}
 	at := protocoltest.Listen(t, server.Serve)
 	sender, _ := login(t, at, 5, "sender", nil)
-	retain := func(topic, body string) {
-		p := &packets.Packet{FixedHeader: header(packets.Publish, 1), TopicName: topic, Payload: []byte(body), PacketID: 1}
-		p.FixedHeader.Retain = true
-		sender.send(p)
-		sender.next(packets.Puback)
-	}
-	retain("t/a", "old")
-	retain("t/c", "unchanged")
+	sender.retain("t/a", "old")
+	sender.retain("t/c", "unchanged")
 	c, _ := login(t, at, 5, "receiver", nil)
 	c.subscribe("t/#", 1)
-	retain("t/a", "replaced")
-	retain("t/b", "new")
+	sender.retain("t/a", "replaced")
+	sender.retain("t/b", "new")
 	close(resume)
 	for _, want := range []string{"replaced", "new", "unchanged"} {
 		p := c.next(packets.Publish)

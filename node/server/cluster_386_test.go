@@ -10,9 +10,9 @@ import (
 
 func TestA32BitMemberIsRefusedBeforeItWrites(t *testing.T) {
 	dir := t.TempDir()
-	members := ports.Reserve(t, 3)
-	cluster := &Cluster{Members: members, Listen: members[0], Secret: "a-secret-that-only-these-tests-use"}
-	_, err := Start(Config{Listen: "127.0.0.1:0", DataDir: dir, Cluster: cluster})
+	c := Config{Listen: "127.0.0.1:0"}
+	asMember(ports.Reserve(t, 3), 0, dir)(&c)
+	_, err := Start(c)
 	if err == nil || !strings.Contains(err.Error(), "needs a 64-bit system") {
 		t.Fatalf("got %v", err)
 	}
