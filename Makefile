@@ -154,7 +154,7 @@ test: build needs ## run the unit and integration tests, and the main job in rea
 	@$(MAKE) timed-test-main-job
 
 test-go:
-	go test -vet=off -timeout 15m -p 4 $$(go list ./... | grep -vxF "$$(go list . $(simulations))")
+	go test -vet=off -timeout 15m -p 4 $$(go list ./... | grep -vxF "$$(go list . $(simulations) ./e2e/soak/endurance)")
 	go test -vet=off -count=1 .
 
 test-unit:
