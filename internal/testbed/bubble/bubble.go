@@ -2,8 +2,8 @@
 // real time and nothing else takes any of the bubble's, so a test uses the product's real durations and asserts exact
 // ones.
 //
-// The node must keep its queues in memory, and have no STUN, TURN, JWKS URL or workers, which use real sockets. So do
-// the clients of package testclient, which therefore cannot reach it.
+// The node must keep its queues in memory, and have no STUN, TURN, JWKS URL or workers, which use real sockets. The
+// STOMP, MQTT and AMQP clients of package testclient reach it through Login.Dial.
 package bubble
 
 import (

@@ -5,6 +5,7 @@
 package testclient
 
 import (
+	"context"
 	"net"
 	"time"
 
@@ -42,6 +43,8 @@ type Login struct {
 	Durable bool
 	// FirstToken, if set, is what a native client tries before Token.
 	FirstToken string
+	// Dial, if set, opens the connection of a STOMP, MQTT or AMQP client.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	Receive func(*Delivery)
 	Manual  bool // deliveries wait for Settle; otherwise they are acknowledged
@@ -120,7 +123,10 @@ func Must[T any](value T, err error) T {
 }
 
 func (l Login) dial(listener string) Conn {
-	conn := Must(net.Dial("tcp", l.Node.Addr(listener).String()))
+	if l.Dial == nil {
+		l.Dial = new(net.Dialer).DialContext
+	}
+	conn := Must(l.Dial(context.Background(), "tcp", l.Node.Addr(listener).String()))
 	_ = conn.SetDeadline(time.Now().Add(10 * Timeout))
 	return NewConn(conn)
 }

@@ -1,6 +1,10 @@
 package rooms
 
-import "crypto/sha256"
+import (
+	"crypto/sha256"
+
+	"github.com/hyroute/hyroute/internal/retention"
+)
 
 const maxRecent = 1 << 15 // about 2 MiB
 
@@ -29,7 +33,7 @@ func (s *recentSet) add(key textHash) {
 	if s.known == nil {
 		s.known = map[textHash]struct{}{}
 	}
-	if len(s.order) == maxRecent {
+	if len(s.order) == retention.Count(maxRecent) {
 		delete(s.known, s.order[0])
 		s.order = s.order[1:]
 	}
