@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -113,7 +112,7 @@ func (l *Limits) fill() error {
 		fillLimit("PingLimit", &l.PingLimit, 10*time.Second, 1),
 		fillLimit("CloseLimit", &l.CloseLimit, 2*time.Second, 1),
 		fillLimit("AbsentAfter", &l.AbsentAfter, 10*time.Second, 1),
-		fillLimit("ForgetAfter", &l.ForgetAfter, retention.Age(60*time.Second), 1),
+		fillLimit("ForgetAfter", &l.ForgetAfter, 60*time.Second, 1),
 		fillLimit("KeepEntry", &l.KeepEntry, 24*time.Hour, 1),
 	)
 }

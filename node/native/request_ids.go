@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
@@ -69,7 +68,7 @@ func (ids *requestIDs) storedEarlier(key requestKey) bool {
 func (ids *requestIDs) add(key requestKey) *journal.Entry {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()
-	if len(ids.recent) == retention.Count(maxStoredIDs) {
+	if len(ids.recent) == maxStoredIDs {
 		ids.journal.Delete(ids.recent[0])
 		ids.recent[0] = nil
 		ids.recent = ids.recent[1:]

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -103,7 +102,7 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 	}
 	q.group.Go(func() { q.native.followLogins(q.ctx, q.services.Auth.RuntimeChanges()) })
 	q.group.Go(func() {
-		for sleep.For(q.ctx, retention.Age(sweepInterval)) == nil {
+		for sleep.For(q.ctx, sweepInterval) == nil {
 			q.broker.Sweep()
 		}
 	})

@@ -12,16 +12,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
 )
 
 var (
-	siteName    = flag.String("site", "", "run only this site of TestGo, in this process")
-	featureName = flag.String("feature", "", "with -site, repeat only this feature")
-	firstRounds = flag.Int("rounds", 0, "with -site, the number of first rounds")
+	featureName = flag.String("feature", "", "repeat only this feature in TestGo")
+	firstRounds = flag.Int("rounds", 0, "the number of first rounds in TestGo; it then always says what grew most")
+
+	siteName      = flag.String("site", "", "for TestGo's child processes: the site to run")
+	moduleOverlay = flag.String("module-overlay", "", "for TestGo's child processes: a flag for building the core")
 )
 
 // A site is a domain with two long-lived Go clients. All of it is in one process, whose memory is measured.
@@ -31,6 +32,7 @@ type site struct {
 	durable     bool
 	wazero      bool // the long-lived clients run the WebAssembly core
 	direct      bool // the clients use WebRTC
+	fullSize    bool // no bound is shrunk
 	features    []feature
 	short, long int // the number of first rounds
 }
@@ -41,6 +43,7 @@ var sites = []site{
 	{name: "data", nodes: 1, durable: true, features: features, short: 20, long: 150},
 	{name: "cluster", nodes: 3, durable: true, features: features, short: 10, long: 80},
 	{name: "direct", nodes: 1, direct: true, features: directFeatures, short: 10, long: 200},
+	{name: "full-size", nodes: 1, fullSize: true, features: []feature{{"lanes", (*round).lane}}, long: 11_000},
 }
 
 const (
@@ -48,13 +51,33 @@ const (
 	// offline for another day.
 	longestRetention = 26 * time.Hour
 
-	// In real time all ages are cut to shrunkAge. What a vanished client leaves passes several of them in turn.
-	shrunkAge       = 5 * time.Second
-	shrunkRetention = 25 * time.Second
+	// shortWait covers shortRetention, several of whose times a vanished client passes in turn.
+	shortWait = 20 * time.Second
 )
 
 // virtual reports whether the site can run in virtual time, which NATS and WebRTC cannot.
 func (s site) virtual() bool { return !s.durable && !s.direct }
+
+func (s site) bounds() []bound {
+	switch {
+	case s.fullSize:
+		return nil
+	case s.virtual() && *long:
+		return smallCaches
+	}
+	return slices.Concat(smallCaches, shortRetention)
+}
+
+// retention returns the time after which nothing of a round may be left.
+func (s site) retention() time.Duration {
+	switch {
+	case !s.virtual():
+		return shortWait
+	case *long:
+		return longestRetention
+	}
+	return time.Hour
+}
 
 func (s site) rounds() int {
 	switch {
@@ -75,20 +98,40 @@ func TestGo(t *testing.T) {
 		return
 	}
 	t.Parallel()
-	var all sync.WaitGroup // the sites mostly wait, so -parallel need not limit them
+	commands := map[string][]string{} // by bounds
+	var building sync.Mutex
+	commandFor := func(t *testing.T, folder string, bounds []bound) []string {
+		building.Lock()
+		defer building.Unlock()
+		key := fmt.Sprint(bounds)
+		if commands[key] == nil {
+			commands[key] = buildWith(t, folder, bounds)
+		}
+		return commands[key]
+	}
+	var all sync.WaitGroup // the sites often wait, so -parallel need not limit them
 	for _, s := range sites {
-		all.Go(func() { t.Run(s.name, s.runInChild) })
+		if s.rounds() == 0 {
+			continue
+		}
+		folder := t.TempDir()
+		all.Go(func() {
+			t.Run(s.name, func(t *testing.T) { s.runInChild(t, commandFor(t, folder, s.bounds())) })
+		})
 	}
 	all.Wait()
 }
 
-func (s site) runInChild(t *testing.T) {
-	arguments := []string{"-test.run=^TestGo$", "-test.v", "-site=" + s.name, fmt.Sprint("-long=", *long)}
+func (s site) runInChild(t *testing.T, command []string) {
+	child := exec.CommandContext(t.Context(), command[0], command[1:]...)
+	child.Args = append(child.Args, "-test.run=^TestGo$", "-test.v", "-site="+s.name, "-feature="+*featureName,
+		fmt.Sprint("-long=", *long), fmt.Sprint("-rounds=", *firstRounds))
 	if deadline, ok := t.Deadline(); ok {
-		arguments = append(arguments, fmt.Sprint("-test.timeout=", time.Until(deadline)*9/10))
+		child.Args = append(child.Args, fmt.Sprint("-test.timeout=", time.Until(deadline)*9/10))
 	}
-	output, err := exec.CommandContext(t.Context(), os.Args[0], arguments...).CombinedOutput()
-	t.Logf("\n%s", output)
+	child.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // a child that panics removes nothing
+	output, err := child.CombinedOutput()
+	t.Logf("%v of processor time\n%s", child.ProcessState.UserTime().Round(time.Second), output)
 	testbed.Check(t, err)
 }
 
@@ -102,19 +145,18 @@ func runSite(t *testing.T, name string) {
 		s.features = slices.DeleteFunc(s.features, func(f feature) bool { return f.name != *featureName })
 	}
 	if len(s.features) == 0 {
-		t.Fatalf("the site has no feature %q", *featureName)
+		t.Skipf("the site has no feature %q", *featureName)
 	}
 	var module []byte
 	if s.wazero {
+		t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" "+*moduleOverlay)
 		module = wasmtest.Module(t)
 	}
 	runtime.MemProfileRate = profileRate
-	retention.LimitCount(s.rounds())
 	if s.virtual() {
 		synctest.Test(t, func(t *testing.T) { s.endure(t, module) })
 		return
 	}
-	retention.LimitAge(shrunkAge)
 	s.endure(t, module)
 }
 
@@ -134,7 +176,7 @@ func (s site) endure(t *testing.T, module []byte) {
 	old := takeSample()
 	// On a busy machine the clean-up can be late. A leak stays however long the test waits.
 	for deadline := time.Now().Add(timeouts.Long); !s.virtual() && old.exceeds(young) && time.Now().Before(deadline); {
-		time.Sleep(shrunkAge)
+		time.Sleep(2 * time.Second)
 		old = takeSample()
 	}
 	t.Logf("after %d rounds: %v; after %d: %v", s.rounds(), young, 10*s.rounds(), old)

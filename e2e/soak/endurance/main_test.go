@@ -4,4 +4,4 @@ package endurance_test
 
 import "flag"
 
-var long = flag.Bool("long", false, "run the long form, with the product's own bounds")
+var long = flag.Bool("long", false, "run the long form")

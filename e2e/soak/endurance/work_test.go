@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/steps"
 )
 
 const (
@@ -15,61 +16,49 @@ const (
 	workAttempts   = 5
 )
 
-// work is what one round of a feature costs the nodes and the clients together.
-type work struct {
-	allocations, bytes int64
-	cpu                time.Duration
-}
+// work is what one round of a feature costs the nodes and the clients together. Steps show searches, and allocated
+// bytes show copies. Neither is counted inside the WebAssembly core, which has the same source as the native one.
+type work struct{ steps, bytes int64 }
 
 func workSoFar() work {
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	var usage syscall.Rusage
-	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return work{int64(stats.Mallocs), int64(stats.TotalAlloc), time.Duration(usage.Utime.Nano() + usage.Stime.Nano())}
+	return work{steps.Taken(), int64(stats.TotalAlloc)}
 }
 
-func (c work) String() string {
-	return fmt.Sprintf("%5d allocations, %4d kB, %5.2f ms", c.allocations, c.bytes/1000, 1000*c.cpu.Seconds())
+func (c work) String() string { return fmt.Sprintf("%6d steps and %4d kB", c.steps, c.bytes/1000) }
+
+func (c work) exceeds(young work) bool {
+	return max(float64(c.steps)/float64(young.steps), float64(c.bytes)/float64(young.bytes)) > maxWorkRatio
 }
 
 // measure returns the median work of a round, which leaves out the periodic tasks that fall into some rounds.
 func (w *world) measure(f feature) work {
-	var allocations, bytes, cpu []int64
+	var taken, bytes []int64
 	for range measuredRounds {
 		before := workSoFar()
 		w.round(f)
 		after := workSoFar()
-		allocations = append(allocations, after.allocations-before.allocations)
+		taken = append(taken, after.steps-before.steps)
 		bytes = append(bytes, after.bytes-before.bytes)
-		cpu = append(cpu, int64(after.cpu-before.cpu))
 	}
-	median := func(values []int64) int64 {
-		slices.Sort(values)
-		return values[len(values)/2]
-	}
-	return work{median(allocations), median(bytes), time.Duration(median(cpu))}
+	slices.Sort(taken)
+	slices.Sort(bytes)
+	return work{taken[measuredRounds/2], bytes[measuredRounds/2]}
 }
 
-// checkWork fails if a round costs more than it did. Other work can only raise a measurement, so a high one is repeated.
+// checkWork fails if a round costs more than it did. Other work can only raise a count, so a high one is taken again.
 func (w *world) checkWork(t *testing.T, f feature, young work) {
+	if young.steps == 0 {
+		t.Fatal("this build counts no steps; choose a site with -run TestGo/NAME")
+	}
 	old := w.measure(f)
-	for attempt := 1; attempt < workAttempts && w.costsMore(old, young); attempt++ {
+	for attempt := 1; attempt < workAttempts && old.exceeds(young); attempt++ {
 		time.Sleep(time.Second)
 		old = w.measure(f)
 	}
-	t.Logf("%-18s %v; then %v", f.name, young, old)
-	if w.costsMore(old, young) {
+	t.Logf("%-18s %v, then %v", f.name, young, old)
+	if old.exceeds(young) {
 		t.Errorf("a round of %s costs over %v times as much as at first", f.name, maxWorkRatio)
 	}
-}
-
-// costsMore compares counts. A search through a growing table allocates nothing, so the long form also compares the
-// processor time, where virtual time keeps waiting out of it.
-func (w *world) costsMore(old, young work) bool {
-	grew := func(old, young int64) bool { return float64(old) > maxWorkRatio*float64(young) }
-	if grew(old.allocations, young.allocations) || grew(old.bytes, young.bytes) {
-		return true
-	}
-	return *long && w.virtual() && grew(int64(old.cpu), int64(young.cpu))
 }

@@ -214,10 +214,6 @@ func (w *world) repeat(rounds int) {
 }
 
 func (w *world) awaitRetention() {
-	if w.virtual() {
-		time.Sleep(longestRetention)
-	} else {
-		time.Sleep(shrunkRetention)
-	}
+	time.Sleep(w.retention())
 	w.leaving.Wait()
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
@@ -43,7 +42,7 @@ func (f *follower) run(ctx context.Context) {
 }
 
 func (f *follower) poll(ctx context.Context, now time.Time) error {
-	if now.Sub(f.current) > retention.Age(tombstoneLifetime)/2 {
+	if now.Sub(f.current) > tombstoneLifetime/2 {
 		return f.load(ctx) // tombstones that this node missed may have been purged
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -56,7 +55,7 @@ func (f *follower) poll(ctx context.Context, now time.Time) error {
 		revision = next.revision
 		if revision == 0 {
 			f.current = now
-			return f.purge(ctx, now.Add(-retention.Age(tombstoneLifetime)))
+			return f.purge(ctx, now.Add(-tombstoneLifetime))
 		}
 		if err := f.replica.apply(next); err != nil {
 			f.logger.Error("skipped a registry entry", "revision", revision, "error", err)

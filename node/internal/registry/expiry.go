@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/heapof"
 	"github.com/hyroute/hyroute/node/internal/refusal"
@@ -38,7 +37,7 @@ func (r *Registry) due(e *engine.Entry) time.Time {
 	if e.Live {
 		return e.Ends()
 	}
-	return e.Modified.Add(retention.Age(e.Expires + r.KeepEntry))
+	return e.Ends().Add(r.KeepEntry)
 }
 
 // watch schedules a check of an entry no later than by. It never postpones an existing deadline: an early check does no

@@ -1,10 +1,6 @@
 package rooms
 
-import (
-	"crypto/sha256"
-
-	"github.com/hyroute/hyroute/internal/retention"
-)
+import "crypto/sha256"
 
 const maxRecent = 1 << 15 // about 2 MiB
 
@@ -33,7 +29,7 @@ func (s *recentSet) add(key textHash) {
 	if s.known == nil {
 		s.known = map[textHash]struct{}{}
 	}
-	if len(s.order) == retention.Count(maxRecent) {
+	if len(s.order) == maxRecent {
 		delete(s.known, s.order[0])
 		s.order = s.order[1:]
 	}

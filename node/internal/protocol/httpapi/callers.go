@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 )
@@ -188,8 +187,7 @@ func (t *callerTable) drop(c *caller) {
 func (t *callerTable) sweep(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	limit := retention.Age(maxIdle)
-	for e := t.idle.Front(); e != nil && now.Sub(e.Value.(*caller).idleSince) > limit; e = t.idle.Front() {
+	for e := t.idle.Front(); e != nil && now.Sub(e.Value.(*caller).idleSince) > maxIdle; e = t.idle.Front() {
 		t.drop(e.Value.(*caller))
 	}
 }

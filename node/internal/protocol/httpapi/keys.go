@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
@@ -104,7 +103,7 @@ func newKeyTable(a *journal.Admission, memory *budget.Budget) (*keyTable, error)
 func (t *keyTable) once(c *call, run func() *response) *response {
 	user := c.caller.login.User().ID()
 	o := &outcome{id: t.identify(user, c), digest: c.digest(), user: user, done: make(chan struct{})}
-	o.expires = time.Now().Add(retention.Age(keyLifetime))
+	o.expires = time.Now().Add(keyLifetime)
 	for first := t.claim(o); first != o; first = t.claim(o) {
 		if first.digest != o.digest {
 			return failure(422, "bad-option", "key-reused", "this %s was used for a different call", keyHeader)

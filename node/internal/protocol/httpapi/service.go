@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyroute/hyroute/internal/retention"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
@@ -54,7 +53,7 @@ func (s *Service) Run() {
 	defer s.keys.close()
 	defer s.keys.awaitCalls(closeTimeout)
 	defer s.callers.close()
-	for ticks := time.Tick(retention.Age(sweepInterval)); ; {
+	for ticks := time.Tick(sweepInterval); ; {
 		select {
 		case now := <-ticks:
 			s.callers.sweep(now)

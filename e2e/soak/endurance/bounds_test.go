@@ -1,0 +1,47 @@
+package endurance_test
+
+// A bound replaces a number in the product's source, so that the product needs no option for this test.
+type bound struct {
+	folder string
+	before string // a regular expression for the text before the number
+	value  string
+}
+
+func constant(folder, name, value string) bound { return bound{folder, `\b` + name + ` += `, value} }
+
+// smallCaches are the caches that only a count limits. The first rounds fill them at these sizes.
+var smallCaches = []bound{
+	{"runtime/session", `\bSessions: `, "128"},
+	{"runtime/engine", `\bFlows: `, "64"},
+	{"runtime/engine", `\bPeerings: `, "128"},
+	constant("runtime/frame", "MaxHandle", "127"),
+	constant("host", "maxOffline", "64"),
+	constant("host/internal/rooms", "maxDeparted", "16"),
+	constant("node/native", "maxRemembered", "256"),
+	constant("node/native", "maxStoredIDs", "256"),
+	constant("node/native", "maxOrderedSenders", "64"),
+	constant("node/mqtt", "maxTopicCache", "4096"),
+	constant("node/internal/rooms", "maxRecent", "16"),
+	constant("node/internal/rooms/roomlog", "minWriters", "16"),
+}
+
+const fewSeconds = "4 * time.Second"
+
+// shortRetention ends within seconds what the product keeps for minutes or hours.
+var shortRetention = []bound{
+	constant("runtime/session", "serverPatience", "4000"),
+	constant("runtime/session", "serverRetention", "4000"),
+	constant("host", "maxEntries", "128"),
+	constant("internal/relaycrypt", "maxPeers", "128"),
+	constant("internal/relaycrypt", "maxReceiveKeys", "128"),
+	{"node", `&l.AbsentAfter, `, fewSeconds},
+	{"node", `&l.ForgetAfter, `, "5 * time.Second"},
+	{"node", `&l.KeepEntry, `, fewSeconds},
+	{"node/internal/registry", `\treturn e.Ends\(\).Add\(`, "r.KeepEntry - e.Expires"},
+	constant("node/server", "sweepInterval", fewSeconds),
+	constant("node/internal/cluster", "tombstoneLifetime", "8 * time.Second"),
+	constant("node/internal/fanout", "cipherLifetime", fewSeconds),
+	constant("node/internal/protocol/httpapi", "keyLifetime", fewSeconds),
+	constant("node/internal/protocol/httpapi", "maxIdle", fewSeconds),
+	constant("node/internal/protocol/httpapi", "sweepInterval", fewSeconds),
+}
