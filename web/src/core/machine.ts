@@ -1,6 +1,6 @@
 import type { Bytes } from "../base/bytes.ts";
 import { Door } from "./module.ts";
-import { unpack, type Batch, type Performer } from "./packed.ts";
+import { unpack, withDefinitions, type Batch, type Performer } from "./packed.ts";
 
 const minJournal = 1024 * 1024;
 
@@ -18,7 +18,13 @@ export class Machine {
   #base: string | Bytes;
   #journal: Bytes = new Uint8Array(minJournal / 16); // the frames, one behind the other
   #ends: number[] = [];
-  readonly #defined: Bytes[] = []; // what the body's handles mean
+  #defined: string[] = []; // what the body's handles mean
+  // The handles at the start of the journal. No copy is needed: until a reset replaces it, the list only gains entries.
+  #definedAtBase: string[] = [];
+  // A reset stays due if its frame is refused or traps.
+  #resetDue = false;
+  // The core was revived from a snapshot alone, so the next frame must define the handles.
+  #lacksHandles = false;
   #size = 0;
   #limit = minJournal;
 
@@ -36,18 +42,24 @@ export class Machine {
   /** Its whole state, which also replaces the journal. Throws Trap. */
   snapshot(): Bytes {
     this.#base = this.#door.snapshot();
+    this.#definedAtBase = this.#defined;
     this.#ends = [];
     this.#size = 0;
     this.#limit = Math.max(minJournal, 4 * this.#base.length);
+    if (this.#journal.length > 4 * this.#limit) this.#journal = new Uint8Array(this.#limit);
     return this.#base;
   }
 
   /** Steps it. Returns its packed effects, good until the next call. Throws Refused, which changed nothing, or Trap, after which only revive helps. */
   step(batch: Batch, now: number): Bytes {
-    const frame = batch.frame(now);
-    const effects = this.#door.stepPacked(frame);
-    this.#keep(this.#size === 0 ? batch.frame(now, this.#defined) : frame);
-    this.#defined.push(...batch.defined);
+    this.#resetDue ||= batch.resets;
+    const frame = batch.frame(now, this.#resetDue);
+    const effects = this.#door.stepPacked(this.#lacksHandles ? withDefinitions(frame, this.#defined) : frame);
+    this.#lacksHandles = false;
+    this.#keep(frame);
+    if (this.#resetDue) this.#defined = [];
+    this.#resetDue = false;
+    for (const [handle, address] of batch.defined) this.#defined[handle] = address;
     return effects;
   }
 
@@ -66,7 +78,12 @@ export class Machine {
     this.names.length = 0;
     // Their effects were carried out long ago; only what the handles mean is of use.
     let at = 0;
-    for (const end of this.#ends) unpack(door.stepPacked(this.#journal.subarray(at, (at = end))), this.names, idle);
+    for (const end of this.#ends) {
+      const frame = this.#journal.subarray(at, end);
+      unpack(door.stepPacked(at === 0 ? withDefinitions(frame, this.#definedAtBase) : frame), this.names, idle);
+      at = end;
+    }
+    this.#lacksHandles = this.#ends.length === 0;
     this.#door = door;
   }
 

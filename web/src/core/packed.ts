@@ -6,7 +6,8 @@ import { decode, encodeEvent } from "./wire.ts";
 // The packed form of wasm/ABI.md: writes what the machine reads, and reads what the machine writes. Nothing here is made for a message that
 // would have to be collected again.
 
-const maxHandle = 131_071;
+// With more handles than this, the next batch resets them all. The core has as many in the other direction.
+const maxHandles = 1024;
 // What a record takes beside the bytes in it: at most seven numbers.
 const room = 64;
 // What is left free in front of the records, for the flags and the time.
@@ -24,8 +25,10 @@ export class Batch {
   events: (Event | undefined)[] = [];
   /** Nothing more is to come into it. */
   closed = false;
-  /** The records in it that say what handles mean. */
-  defined: Bytes[] = [];
+  /** Its frame discards all earlier handles, in both directions. */
+  resets = false;
+  /** The handles that its records define. */
+  defined: [handle: number, address: string][] = [];
   // The payloads of the frames in it, by their numbers from the first on.
   #payloads: Bytes[] = [];
   #first = 0;
@@ -37,6 +40,7 @@ export class Batch {
   /** Empties it. */
   clear(): void {
     this.length = lead;
+    this.resets = false;
     this.ends = [];
     this.events = [];
     if (this.defined.length > 0) this.defined = [];
@@ -86,11 +90,10 @@ export class Batch {
   }
 
   define(handle: number, name: string): void {
-    const start = this.length;
     const text = utf8(name);
     this.put(text.length, 2).number(handle).blob(text);
     this.end();
-    this.defined.push(this.bytes.slice(start, this.length));
+    this.defined.push([handle, name]);
   }
 
   /** That a delivery was taken. Those that follow each other are one record. */
@@ -109,35 +112,45 @@ export class Batch {
 
   /** The same records, each in a batch of its own. */
   apart(): Batch[] {
+    const defined = this.defined.values();
     return this.ends.map((end, i) => {
       const one = new Batch(this.bytes.slice((this.ends[i - 1] ?? lead) - lead, end));
       one.closed = true;
       one.length = one.bytes.length;
       one.end(this.events[i]);
-      if (!this.events[i]) one.defined.push(one.bytes.subarray(lead));
+      if (!this.events[i]) one.defined.push(defined.next().value!);
       one.#payloads = this.#payloads;
       one.#first = this.#first;
       return one;
     });
   }
 
-  /** The frame of a step, good until the batch is changed. If it is the first of a journal, `before` is what was defined before. */
-  frame(now: number, before?: readonly Bytes[]): Bytes {
+  /** The frame of a step, good until the batch is changed. */
+  frame(now: number, resets: boolean = this.resets): Bytes {
     const end = this.length;
     this.length = 0;
-    this.number(before ? 1 : 0).number(now);
+    this.number(resets ? 1 : 0).number(now);
     const start = lead - this.length;
     this.bytes.copyWithin(start, 0, this.length);
     this.length = end;
-    if (before) return concat([this.bytes.subarray(start, lead), ...before, this.bytes.subarray(lead, end)]);
     return this.bytes.subarray(start, end);
   }
+}
+
+/** Returns a copy of a frame that first defines these addresses, each under its index. */
+export function withDefinitions(frame: Bytes, addresses: readonly string[]): Bytes {
+  const header = new Reader(frame);
+  const [flags, now] = header.list(2);
+  if (flags) return frame; // it resets the handles, and so needs no earlier one
+  const definitions = new Batch();
+  addresses.forEach((address, handle) => definitions.define(handle, address));
+  return concat([definitions.frame(now!), frame.subarray(header.at)]);
 }
 
 /** Packs events into batches. */
 export class Packer {
   readonly #most: number;
-  readonly #handles = new Map([["", 0]]);
+  readonly #handles = new Map<string, number>();
   readonly #batches: Batch[] = [];
   readonly #spare: Batch[] = [];
   // The latest sender's user, and its encoding.
@@ -190,7 +203,7 @@ export class Packer {
 
   add(event: Event, payload?: Bytes): void {
     let batch = this.#batches.at(-1);
-    if (!batch || batch.closed || batch.ends.length >= this.#most) this.#batches.push((batch = this.#spare.pop() ?? new Batch()));
+    if (!batch || batch.closed || batch.ends.length >= this.#most) batch = this.#beginBatch();
     if (event.verb === "delivery-taken") return batch.taken(event);
     if (!this.#pack(batch, event)) {
       const line = utf8(encodeEvent(event));
@@ -201,14 +214,23 @@ export class Packer {
     batch.end(event);
   }
 
+  // Handles are reset together. If one were reused alone, a refused definition would leave it with its former address.
+  #beginBatch(): Batch {
+    const batch = this.#spare.pop() ?? new Batch();
+    if (this.#handles.size > maxHandles) {
+      this.#handles.clear();
+      batch.resets = true;
+    }
+    this.#batches.push(batch);
+    return batch;
+  }
+
   #pack(batch: Batch, event: Event): boolean {
     switch (event.verb) {
       case "message-posted": {
         const { msg, size, wish, deadline, answer, plain, lane, response, lazy, sliding } = event;
         const from = this.#handle(batch, event.from);
         const to = this.#handle(batch, event.to);
-        // When all handles are taken, messages between further addresses go as lines.
-        if (from < 0 || to < 0) return false;
         const name = lane ? utf8(lane) : undefined;
         const given = (wish ? 1 : 0) | (plain ? 2 : 0) | (deadline ? 4 : 0) | (answer ? 8 : 0) | (name ? 16 : 0) | (response ? 32 : 0) | (lazy ? 64 : 0) | (sliding ? 128 : 0);
         batch.put(name?.length ?? 0, 3).number(msg).number(from).number(to).number(size).number(given);
@@ -236,8 +258,8 @@ export class Packer {
   #handle(batch: Batch, name: string): number {
     let handle = this.#handles.get(name);
     if (handle === undefined) {
-      handle = this.#handles.size;
-      if (handle > maxHandle) return -1;
+      if (name === "") return 0;
+      handle = this.#handles.size + 1;
       this.#handles.set(name, handle);
       batch.define(handle, name);
     }

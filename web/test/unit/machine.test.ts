@@ -13,6 +13,7 @@ import { compile, Door, Refused, Trap } from "../../src/core/module.ts";
 import { Packer, unpack } from "../../src/core/packed.ts";
 import { rehearse } from "../../src/core/rehearsal.ts";
 import { effectsOf } from "../../src/core/trace.ts";
+import { Random } from "../layers/faulty-node.ts";
 import { eventOf } from "../scenario.ts";
 import { decodeEffects, encode, encodeOpen } from "../../src/core/wire.ts";
 
@@ -128,6 +129,59 @@ test("of a frame that breaks the machine only the poison is left out", async () 
   assert.deepEqual(left.map(({ event }) => event.verb === "message-posted" && event.msg), [2, 3]);
   assert.ok(left[0]!.error instanceof Trap && /hyperty:\/\/trap\.example\/poison/.test(left[0]!.error.message), "the panic is told");
   assert.ok(left[1]!.error instanceof Refused);
+});
+
+test("ever new addresses cost few snapshots and handles, and stay right across traps and refusals", async (t) => {
+  const [machine, effects] = await make(open);
+  const random = new Random(1);
+  const snapshots = t.mock.method(machine, "snapshot");
+  const step = machine.step.bind(machine);
+  let highestHandle = 0;
+  machine.step = (batch, now) => {
+    for (const [handle] of batch.defined) highestHandle = Math.max(highestHandle, handle);
+    return step(batch, now);
+  };
+  const delivered: string[] = [];
+  let done!: () => void;
+  const loop: Loop = new Loop({
+    perform(output, names) {
+      for (const effect of typeof output === "string" ? [] : effectsOf(output, names)) {
+        if (effect.verb !== "deliver") continue;
+        loop.push({ verb: "delivery-taken", delivery: effect.delivery });
+        if (effect.to === carol) done();
+        else delivered.push(`${effect.from} ${effect.to}`);
+      }
+    },
+    leftOut(event) {
+      if (event.verb === "message-posted" && event.to === carol) done();
+    },
+    broken: (error) => assert.fail(error),
+  });
+  t.after(() => loop.stop());
+  loop.run(machine, open, effects);
+  for (const address of [alice, carol]) loop.push({ verb: "endpoint-registered", address });
+  let msg = 0;
+  let checkpoints = 0;
+  const post = (to: string): void => loop.push({ verb: "message-posted", msg: ++msg, from: alice, to, size: 3 });
+  for (let round = 0; round < 150; round++) {
+    const addresses = Array.from({ length: 60 }, (_, i) => `${runtime}/${"x".repeat(150)}-${round}-${i}`);
+    if (random.below(4) === 0) {
+      loop.checkpoint();
+      checkpoints++;
+    }
+    if (random.below(8) === 0) post(poison);
+    if (random.below(2) === 0) post(`no address ${round}`);
+    for (const address of addresses) {
+      loop.push({ verb: "endpoint-registered", address });
+      post(address);
+      loop.push({ verb: "endpoint-unregistered", address });
+    }
+    post(carol);
+    await new Promise<void>((resolve) => (done = resolve));
+    assert.deepEqual(delivered.splice(0), addresses.map((address) => `${alice} ${address}`), `round ${round}`);
+  }
+  assert.ok(snapshots.mock.callCount() - checkpoints < 10, `${snapshots.mock.callCount()} snapshots`);
+  assert.ok(highestHandle > 1000 && highestHandle < 1500, `handle ${highestHandle}`);
 });
 
 test("a view of the memory is never older than its last growth", async () => {
