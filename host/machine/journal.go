@@ -31,7 +31,7 @@ func newJournal(frames, size int) journal {
 }
 
 // begin empties the journal and makes base its starting state. The journal keeps base without copying it. A large
-// snapshot raises the byte limit, so that the cost of snapshots stays proportional to the amount of input.
+// snapshot raises the limits, so that the cost of snapshots stays proportional to the amount of input.
 func (j *journal) begin(opened bool, base []byte) {
 	j.opened = opened
 	j.base = base
@@ -41,6 +41,7 @@ func (j *journal) begin(opened bool, base []byte) {
 	j.byteLimit = j.maxBytes
 	if !opened {
 		j.byteLimit = max(j.byteLimit, min(len(base), maxJournalBytes))
+		j.frameLimit = max(j.frameLimit, len(base)/defaultJournalBytes*defaultJournalFrames)
 	}
 }
 

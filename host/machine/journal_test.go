@@ -48,6 +48,19 @@ func TestJournalIsBounded(t *testing.T) {
 	}
 }
 
+func TestLargeSnapshotsAreRarer(t *testing.T) {
+	for _, size := range []int{1 << 20, 3 << 19, 20 << 20} {
+		j := newJournal(0, 0)
+		j.begin(false, make([]byte, size))
+		for !j.full() {
+			j.add([]byte("a short step"))
+		}
+		if cost := size / len(j.ends); cost > 256 {
+			t.Errorf("a snapshot of %d bytes costs each step %d bytes", size, cost)
+		}
+	}
+}
+
 func TestTailKeepsTheEnd(t *testing.T) {
 	var end tail
 	for range 1000 {
