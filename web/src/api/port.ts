@@ -66,8 +66,12 @@ export class RuntimePort implements Port {
   constructor(options: PortOptions) {
     const { emitter, home } = options;
     this.#options = options;
-    emitter.on("presence", () => this.tell("reset"));
-    emitter.on("reset", () => this.tell("reset"));
+    // A node that reports lost state makes these hints needless, and each visitor would wake all rooms and consumers.
+    const hint = (): void => {
+      if (!options.notifies()) this.tell("reset");
+    };
+    emitter.on("presence", hint);
+    emitter.on("reset", hint);
     emitter.on("status", (event) => {
       if (event.kind === "node" && event.domain === home.domain) this.tell(event.status === "live" ? "up" : "down");
     });

@@ -51,7 +51,9 @@ export class StallMonitor {
     if (this.#detached.size + this.#gone.size === 0 || !isPending(posted)) return;
     const { run, replyTo } = posted.call;
     if (run) this.#unblock(run, posted, 0);
-    else if (replyTo) for (const other of this.#runs()) if (mayWaitFor(other, posted)) this.#unblock(other, posted, 0);
+    else if (replyTo && (this.#gone.has(replyTo.peer) || this.#detached.has(posted.to))) {
+      for (const other of this.#runs()) if (mayWaitFor(other, posted)) this.#unblock(other, posted, 0);
+    }
   }
 
   presence(peer: string, live: boolean): void {

@@ -191,7 +191,7 @@ export class Peers {
     if (entry) this.permits.closed(number, entry.peer);
     const parting = entry?.connections.close();
     this.#peers.delete(number);
-    if (parting) this.#partings = Promise.all([this.#partings, parting]);
+    if (parting) this.#partings = Promise.all([this.#partings, parting]).then(() => undefined); // results would nest for ever
   }
 
   /** Closes all stubs. Resolves when those that were ever closed are gone. */

@@ -21,7 +21,7 @@ export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "saves" | "keptLo
   synced(): void;
   /** A member has, or was sent, everything that this one has not broadcast to it. */
   answered(member: Member): void;
-  /** A member has declined the rest of what it was being sent. */
+  /** A member has declined the rest of what it was being sent, or has left during a gap. */
   unanswered(member: Member): void;
   /** Sends the awareness state to a member. */
   show(member: Member): void;
@@ -162,7 +162,11 @@ export class DocumentSync {
   missed(member: Member | undefined): void {
     if (!member) {
       this.#ready = false;
-      for (const peer of this.#peers.removeAbsent()) this.#comparisons.cancel(peer);
+      for (const peer of this.#peers.removeAbsent()) {
+        this.#comparisons.cancel(peer);
+        this.#deferred.delete(peer);
+        this.#hooks.unanswered(peer.member);
+      }
     }
     for (const peer of member ? [this.#peers.of(member)] : this.#peers.all) {
       this.#plain.reset(peer);

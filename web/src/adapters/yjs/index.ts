@@ -14,7 +14,7 @@ import type { Member, Room, Runtime } from "../../index.ts";
 import { isolateCallbacks } from "./callbacks.ts";
 import { Changes } from "./changes.ts";
 import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
-import { libraryOf, onUnmergeable } from "./library.ts";
+import { libraryOf, offUnmergeable, onUnmergeable } from "./library.ts";
 import { RemoteStates } from "./remote-states.ts";
 import { changeSecret } from "./secret-change.ts";
 import { Session } from "./session.ts";
@@ -124,10 +124,7 @@ export class HyrouteProvider {
     };
     doc.on("destroy", this.destroy);
     doc.on("beforeTransaction", this.#finishDisconnecting);
-    onUnmergeable(doc, (error) => {
-      if (!this.#destroyed) this.#end(error);
-      void this.destroy();
-    });
+    onUnmergeable(doc, this.#refuseUpdate);
     if (connect) this.connect();
   }
 
@@ -285,8 +282,14 @@ export class HyrouteProvider {
     this.#unsaved?.stop();
     this.doc.off("destroy", this.destroy);
     this.doc.off("beforeTransaction", this.#finishDisconnecting);
+    offUnmergeable(this.doc, this.#refuseUpdate);
     if (this.#ownsAwareness) this.awareness.destroy();
     return this.#left;
+  };
+
+  readonly #refuseUpdate = (error: HyrouteError): void => {
+    this.#end(error);
+    void this.destroy();
   };
 
   // Also before an edit, which must stay in this copy.

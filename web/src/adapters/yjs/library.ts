@@ -15,7 +15,7 @@ const twoCopies = "the document is from a second copy of Yjs; load yjs only once
 
 // By the class of a document. Undefined if its copy cannot be reached.
 const libraries = new Map<unknown, Library | undefined>();
-const refusals = new WeakMap<Doc, ((error: HyrouteError) => void)[]>();
+const refusals = new WeakMap<Doc, Set<(error: HyrouteError) => void>>();
 
 /** Like `instanceof Item`, for any copy. */
 export function isItem(struct: object): struct is Item {
@@ -29,7 +29,11 @@ export function libraryOf(doc: Doc): Library {
 
 /** `refuse` is called in place of applying an update that the imported copy would corrupt in this document. */
 export function onUnmergeable(doc: Doc, refuse: (error: HyrouteError) => void): void {
-  if (!find(doc)) refusals.set(doc, [...(refusals.get(doc) ?? []), refuse]);
+  if (!find(doc)) refusals.set(doc, new Set(refusals.get(doc)).add(refuse));
+}
+
+export function offUnmergeable(doc: Doc, refuse: (error: HyrouteError) => void): void {
+  refusals.get(doc)?.delete(refuse);
 }
 
 export function applyUpdate(doc: Doc, update: Uint8Array): void {

@@ -70,7 +70,8 @@ export class Membership {
   readonly #endpoint: Endpoint;
   readonly #unwatch: () => void;
   readonly #socketFeed: SocketFeed;
-  readonly #over = deferred<never>();
+  // Each rejects a pending call of `remove`. A race with one lasting promise would keep every call in memory.
+  readonly #removals = new Set<(error: HyrouteError) => void>();
   #joined = false;
   /** The node has compared the secrets. */
   #vetted = false;
@@ -163,7 +164,11 @@ export class Membership {
   /** Resolves when the node has removed another member, and it is gone from the list. */
   remove(id: string, number: number | undefined): Promise<void> {
     const removed = this.registration.remove(id, number).then(() => this.roster.gone(id));
-    return Promise.race([this.#over.promise, removed]);
+    return new Promise((resolve, reject) => {
+      if (this.ended) reject(this.ended);
+      this.#removals.add(reject);
+      void removed.then(resolve, reject).then(() => this.#removals.delete(reject));
+    });
   }
 
   async leave(): Promise<void> {
@@ -211,7 +216,7 @@ export class Membership {
     if (this.ended) return;
     this.ended = cause;
     this.ready.reject(cause);
-    this.#over.reject(cause);
+    for (const reject of this.#removals) reject(cause);
     this.events.close();
     this.events.emit("change", undefined);
     this.events.emit("close", { error });

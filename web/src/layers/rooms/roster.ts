@@ -27,7 +27,7 @@ interface History extends Recipient {
   /** It was told, or can tell, which broadcast is its first. */
   started: boolean;
   readonly opener: Opener | undefined;
-  /** By slot, its unordered batches that have overtaken the reliable route. */
+  /** By slot, its unordered batches that have overtaken the reliable route, in the order of their arrival. */
   early?: Map<string, number>;
   /** When one of its datagrams was last confirmed. */
   receiptAt?: number;
@@ -187,8 +187,9 @@ export class Roster {
     if (opened) history.last = batch.seq;
     else this.#warn(`dropped a message in the name of ${member.address} that was not encrypted with the secret`);
     if (!opened || opened.missed) this.#events.push("gap", { member });
-    if (!opened?.body.length) return;
     const newest = history.early?.get(slotOf(batch)) ?? 0;
+    if (history.early) dropPassed(history.early, history.last);
+    if (!opened?.body.length) return;
     if (batch.seq >= newest) history.early?.delete(slotOf(batch));
     if (batch.seq > newest) this.#events.pushBatch(member, { ...batch, body: opened.body }, path);
   }
@@ -202,6 +203,7 @@ export class Roster {
     if (member.readOnly || !batch.key || batch.seq <= newest || history.early.size >= maxEarlySlots) return;
     const opened = history.opener ? history.opener.batch(batch, this.self.id, true) : batch;
     if (!opened?.body.length) return;
+    history.early.delete(slotOf(batch));
     history.early.set(slotOf(batch), batch.seq);
     this.#events.pushBatch(member, { ...batch, body: opened.body }, path);
   }
@@ -246,5 +248,13 @@ export class Roster {
     this.#lists = undefined;
     this.#nextChange?.resolve();
     this.#nextChange = undefined;
+  }
+}
+
+/** Frees the oldest slots that the reliable route has passed. After a gap, it never brings their keys. */
+function dropPassed(early: Map<string, number>, last: number): void {
+  for (const [slot, seq] of early) {
+    if (seq > last) return;
+    early.delete(slot);
   }
 }

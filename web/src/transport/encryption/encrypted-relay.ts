@@ -217,7 +217,10 @@ export class EncryptedRelay extends Relay {
     const url = this.receivers.get(notice.handle);
     const peer = url ? this.#peers.get(url) : undefined;
     const strict = !!url && this.options.privacy.isStrict(url);
-    if (peer && reason === reasons.gone) peer.gone = true;
+    if (peer && reason === reasons.gone) {
+      this.#peers.depart(peer);
+      this.#prekeys.releaseCipher(peer.url, peer.confirmed);
+    }
     if (peer && reason === reasons.notEncrypted) this.#encryptor?.learn(peer, "");
     if (peer?.plain && reason === reasons.resend) this.#encryptor?.update(peer, undefined);
     if (strict && (reason === reasons.noSessions || reason === reasons.notEncrypted)) {
@@ -264,6 +267,7 @@ export class EncryptedRelay extends Relay {
       // A Durable Object, which has no timer, was woken by a frame that needs the old prekey.
       if (this.#timer) this.#prekeys.deleteOld();
       this.#publish();
+      this.#peers.dropUnused(new Set(this.link ? this.receivers.values() : this.#formerReceivers));
       // New send keys tell peers the new prekey.
       for (const peer of this.#peers.list()) peer.sendKey = undefined;
       this.#prepare([...this.receivers.values()]);
@@ -284,7 +288,7 @@ export class EncryptedRelay extends Relay {
 
   #prepare(urls: string[]): void {
     if (!isPage) return;
-    const peers = urls.map((url) => this.#peers.get(url)).filter((peer) => !peer.gone);
+    const peers = urls.flatMap((url) => this.#peers.find(url) ?? []).filter((peer) => !peer.gone);
     for (const peer of peers.slice(-maxPrepared)) this.#encryptor?.prepare(peer);
   }
 }

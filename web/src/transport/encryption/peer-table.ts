@@ -3,6 +3,8 @@ import type { OutgoingFrame } from "../frame-buffers.ts";
 import type { SendKey } from "./frame-writer.ts";
 
 const maxPeers = 16_384;
+// A peer that returns after it was dropped costs a lookup and a new send key.
+const maxDeparted = 256;
 const maxHeldBytes = 4 * 1024 * 1024;
 
 export interface HeldFrame extends OutgoingFrame {
@@ -23,6 +25,8 @@ export class Peer {
   confirmed = 0;
   /** The node has reported that it left. */
   gone = false;
+  /** Something has needed it since the last `dropUnused`. */
+  used = true;
   /** How many verifications and derivations are under way. Frames wait for them. */
   tasks = 0;
   held: HeldFrame[] = [];
@@ -33,6 +37,11 @@ export class Peer {
 
   constructor(url: string) {
     this.url = url;
+  }
+
+  /** Whether frames or tasks depend on this entry. */
+  get busy(): boolean {
+    return this.held.length > 0 || this.tasks > 0;
   }
 
   hasPrekey(prekey: Bytes | undefined): boolean {
@@ -50,6 +59,8 @@ export class Peer {
 /** The peers at one node, and the frames that wait for their keys. Both are limited. */
 export class PeerTable {
   readonly #peers = new Map<string, Peer>();
+  // The latest peers that have left, oldest first. Some may be back.
+  readonly #departed = new Set<string>();
   #heldBytes = 0;
 
   find(url: string): Peer | undefined {
@@ -59,7 +70,10 @@ export class PeerTable {
   /** Finds or adds a peer. */
   get(url: string): Peer {
     let peer = this.#peers.get(url);
-    if (peer) return peer;
+    if (peer) {
+      peer.used = true;
+      return peer;
+    }
     if (this.#peers.size >= maxPeers) this.#evict();
     peer = new Peer(url);
     this.#peers.set(url, peer);
@@ -68,6 +82,30 @@ export class PeerTable {
 
   list(): Peer[] {
     return [...this.#peers.values()];
+  }
+
+  /** Notes that a peer has left, and drops the one that left longest ago. */
+  depart(peer: Peer): void {
+    peer.gone = true;
+    this.#departed.delete(peer.url);
+    this.#departed.add(peer.url);
+    if (this.#departed.size <= maxDeparted) return;
+    const url = this.#departed.values().next().value!;
+    const oldest = this.#peers.get(url);
+    this.#departed.delete(url);
+    if (oldest?.gone && !oldest.busy) this.#peers.delete(url);
+  }
+
+  /**
+   * Drops the peers that nothing has needed since the previous call, such as former members of a room. Those that are
+   * `watched` stay until the node reports their departure.
+   */
+  dropUnused(watched: ReadonlySet<string>): void {
+    for (const peer of this.#peers.values()) {
+      const present = watched.has(peer.url) && !peer.gone;
+      if (!peer.used && !peer.busy && !present) this.#peers.delete(peer.url);
+      peer.used = false;
+    }
   }
 
   /** Keeps a copy of a frame, if there is room. */
@@ -88,7 +126,7 @@ export class PeerTable {
 
   #evict(): void {
     for (const peer of this.#peers.values()) {
-      if (peer.held.length > 0 || peer.tasks > 0) continue;
+      if (peer.busy) continue;
       this.#peers.delete(peer.url);
       return;
     }

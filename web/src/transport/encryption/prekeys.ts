@@ -12,7 +12,7 @@ const maxAge = 2 * lifetime - 120_000;
 interface ReceiveKey {
   readonly secret: Bytes;
   /** Made on first use, because a Durable Object reads all its keys each time it wakes. */
-  cipher?: Cipher;
+  cipher?: Cipher | undefined;
   /** The highest counter so far; 0 until a frame has proved the key. */
   counter: number;
 }
@@ -78,6 +78,14 @@ export class Prekeys {
   /** Deletes the previous prekey by its age. After system sleep, the next rotation would be too late. */
   deleteOld(): void {
     this.list = this.list.filter(({ created }, i) => i === 0 || Math.abs(Date.now() - created) < maxAge);
+  }
+
+  /** Frees the cipher of a peer that has left. Its key and counter must stay as long as their prekey. */
+  releaseCipher(peer: string, keyId: number): void {
+    for (const { derived } of this.list) {
+      const key = derived.get(`${keyId} ${peer}`);
+      if (key) key.cipher = undefined;
+    }
   }
 
   /** Decrypts a frame; undefined if that is not possible. Nothing changes until `accept`. */

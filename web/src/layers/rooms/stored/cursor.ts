@@ -1,4 +1,6 @@
 const maxAhead = 256;
+// A mark outlasts so many other writers, more than at the node. Its writer's next entry then comes from the log.
+const maxMarks = 2048;
 const positionSyntax = /^\d{1,15}\.\d{1,15}(?:\.\d{1,15}-\d{1,15}){0,256}$/;
 
 /**
@@ -12,6 +14,8 @@ export class Cursor {
   ahead = new Map<number, number>();
   // By writer: its last entry up to `index`. Undefined until the node has told.
   #stored: Map<number, number> | undefined;
+  // The marks from before `#stored` was last emptied.
+  #older: Map<number, number> | undefined;
   #suffix: string | undefined;
 
   /** Undefined if the text is not a position. */
@@ -39,8 +43,9 @@ export class Cursor {
 
   /** Takes each writer's last entry up to `index`. */
   setMarks(marks: Iterable<[number, number]>): void {
-    this.#stored = new Map(marks);
-    for (const [writer, last] of this.#stored) this.#reach(writer, last);
+    this.#stored = new Map();
+    this.#older = new Map(marks);
+    for (const [writer, last] of this.#older) this.#reach(writer, last);
   }
 
   /** Moves over entries that are no longer in the log. */
@@ -56,6 +61,10 @@ export class Cursor {
   /** Moves over the next entry of the log. */
   takeStored(writer: number, number: number): void {
     this.index++;
+    if (this.#stored?.size === maxMarks) {
+      this.#older = this.#stored;
+      this.#stored = new Map();
+    }
     this.#stored?.set(writer, number);
     this.#reach(writer, number);
   }
@@ -64,7 +73,7 @@ export class Cursor {
   expected(writer: number): number {
     const last = this.ahead.get(writer);
     if (!this.#stored || (!last && this.ahead.size >= maxAhead)) return 0;
-    return (last ?? this.#stored.get(writer) ?? 0) + 1;
+    return (last ?? this.#stored.get(writer) ?? this.#older?.get(writer) ?? 0) + 1;
   }
 
   takeEarly(writer: number, number: number): void {
