@@ -21,7 +21,8 @@ type Client struct {
 	port layer.Port
 
 	mu          sync.Mutex
-	memberships map[string]*Membership // by ID
+	memberships map[string]*Membership    // by ID
+	receivers   map[datagramSource]string // membership IDs; see receiversOf
 	closed      bool
 }
 

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -11,10 +12,24 @@ import (
 // maxEarlySlots bounds what is remembered of one sender's copies. Beyond it, values take the reliable route.
 const maxEarlySlots = 1024
 
+// maxDatagramSources bounds the cache that saves a search through all rooms for each datagram.
+const maxDatagramSources = 1024
+
 // earlyCopies records the unordered values of one sender that have overtaken its reliable route.
 type earlyCopies struct {
 	newest    map[roomwire.Slot]uint64
 	receiptAt time.Time // when a datagram was last confirmed
+	prunedAt  uint64    // the reliable route's position at the last pruning
+}
+
+// prune makes room in a full table by forgetting the values up to last, the position of the reliable route. They are
+// left over if a gap took their place there, and their keys were not used again.
+func (c *earlyCopies) prune(last uint64) {
+	if len(c.newest) < maxEarlySlots || last == c.prunedAt {
+		return
+	}
+	c.prunedAt = last
+	maps.DeleteFunc(c.newest, func(_ roomwire.Slot, seq uint64) bool { return seq <= last })
 }
 
 // overtook reports whether the application has a batch of the reliable route already, or a newer value. c may be nil.
@@ -37,6 +52,7 @@ func (r *Roster) receiveCopy(p *peer, b roomwire.Batch, path string) {
 	if p.early == nil {
 		p.early = &earlyCopies{newest: map[roomwire.Slot]uint64{}}
 	}
+	p.early.prune(p.last)
 	newest := p.early.newest
 	if b.Key == "" || !b.IsFor(r.number) || b.Seq <= max(p.last, newest[b.Slot()]) || len(newest) >= maxEarlySlots {
 		return
@@ -66,18 +82,52 @@ func (c *Client) ReceiveDatagram(runtime string, data []byte) {
 	if err != nil {
 		return
 	}
-	c.mu.Lock()
-	all := slices.Collect(maps.Values(c.memberships))
-	c.mu.Unlock()
-	for _, m := range all {
+	source := datagramSource{runtime, tag}
+	for m := range c.receiversOf(source) {
 		m.monitor.Lock()
 		sender := m.state.Roster.datagramSender(runtime, tag)
 		m.monitor.Unlock()
 		if sender != nil && m.alive.Err() == nil {
+			c.noteReceiver(source, m)
 			m.monitor.Update(func() { m.receiveDatagram(sender, batches) })
 			return
 		}
 	}
+}
+
+// A datagramSource is one member of one room, as its datagrams identify it.
+type datagramSource struct {
+	runtime string
+	tag     uint64
+}
+
+// receiversOf yields the membership that took the source's last datagram, and then all memberships.
+func (c *Client) receiversOf(source datagramSource) iter.Seq[*Membership] {
+	return func(yield func(*Membership) bool) {
+		c.mu.Lock()
+		last := c.memberships[c.receivers[source]]
+		c.mu.Unlock()
+		if last != nil && !yield(last) {
+			return
+		}
+		c.mu.Lock()
+		all := slices.Collect(maps.Values(c.memberships))
+		c.mu.Unlock()
+		for _, m := range all {
+			if !yield(m) {
+				return
+			}
+		}
+	}
+}
+
+func (c *Client) noteReceiver(source datagramSource, m *Membership) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.receivers == nil || len(c.receivers) >= maxDatagramSources {
+		c.receivers = map[datagramSource]string{}
+	}
+	c.receivers[source] = m.endpoint.Address()
 }
 
 // receiveDatagram handles copies or a receipt. The caller must hold m.monitor.

@@ -9,8 +9,6 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-const maxDeparted = 4096
-
 // A Member has the fields of host.Member.
 type Member struct {
 	ID       string
@@ -59,7 +57,7 @@ type Roster struct {
 
 	// departed holds former members that may return and resend; with a secret, all former members, because the node
 	// could replay their batches.
-	departed      []*peer
+	departed      departedPeers
 	forgottenView uint64 // the highest view in the batches of the members evicted from departed
 }
 
@@ -189,7 +187,7 @@ func (r *Roster) add(p *peer, e *roomwire.Event) {
 	p.readOnly = e.ReadOnly
 	p.guest = e.Guest && r.secret == nil // guests are not remembered, and have no secret
 	p.confirmed = true
-	r.departed = slices.DeleteFunc(r.departed, func(other *peer) bool { return other == p })
+	r.departed.remove(p.id)
 	r.version++
 	r.peers.add(p)
 	r.view = max(r.view, e.Number)
@@ -200,8 +198,8 @@ func (r *Roster) add(p *peer, e *roomwire.Event) {
 
 // unlistedPeer returns the departed peer with an event's ID, or else a new one.
 func (r *Roster) unlistedPeer(e *roomwire.Event) *peer {
-	if i := slices.IndexFunc(r.departed, func(p *peer) bool { return p.id == e.ID }); i >= 0 {
-		return r.departed[i]
+	if p := r.departed.get(e.ID); p != nil {
+		return p
 	}
 	p := &peer{recipient: recipient{id: e.ID}, runtimeLength: int32(len(runtimeOf(e.ID)))}
 	if r.secret != nil {
@@ -256,14 +254,10 @@ func (r *Roster) remove(p *peer, reason string) {
 
 func (r *Roster) remember(p *peer) {
 	p.state = nil
-	r.departed = append(r.departed, p)
-	if len(r.departed) <= maxDeparted {
-		return
+	evicted := r.departed.add(p)
+	if evicted != nil && evicted.opener != nil {
+		r.forgottenView = max(r.forgottenView, evicted.opener.View)
 	}
-	if oldest := r.departed[0].opener; oldest != nil {
-		r.forgottenView = max(r.forgottenView, oldest.View)
-	}
-	r.departed = r.departed[1:]
 }
 
 func (r *Roster) removeUnconfirmed() {

@@ -1,6 +1,14 @@
 package stored
 
-import "github.com/hyroute/hyroute/internal/roomwire"
+import (
+	"cmp"
+
+	"github.com/hyroute/hyroute/internal/roomwire"
+)
+
+// maxMarks is the number of other writers that a writer's mark outlasts, which is more than at the node. Without a
+// mark, the writer's next entry comes from the log.
+const maxMarks = 2048
 
 // A cursor records which entries a reader has: the stored entries up to Index, and the early entries that came directly
 // from their writers. Each writer's entries arrive in order on both routes, so one number per writer describes the
@@ -9,6 +17,7 @@ type cursor struct {
 	roomwire.LogPosition
 	ahead  map[uint64]uint64 // each writer's last early entry, until the stored entries reach it
 	stored map[uint64]uint64 // each writer's last entry up to Index; nil until the node has reported them
+	older  map[uint64]uint64 // the marks from before stored was last emptied
 	parsed []uint64          // the writers in the parsed position, in order
 }
 
@@ -34,6 +43,12 @@ func (c *cursor) setMarks(marks [][2]uint64) {
 	for _, mark := range marks {
 		c.reach(mark[0], mark[1])
 	}
+	c.ageMarks()
+}
+
+func (c *cursor) ageMarks() {
+	c.older = c.stored
+	c.stored = map[uint64]uint64{}
 }
 
 // skipTo advances past entries that are no longer in the log.
@@ -47,6 +62,9 @@ func (c *cursor) cameEarly(writer, number uint64) bool { return number <= c.ahea
 // takeStored advances past the next stored entry.
 func (c *cursor) takeStored(writer, number uint64) {
 	c.Index++
+	if len(c.stored) == maxMarks {
+		c.ageMarks()
+	}
 	c.reach(writer, number)
 }
 
@@ -55,7 +73,7 @@ func (c *cursor) expected(writer uint64) uint64 {
 	if c.stored == nil || c.ahead[writer] == 0 && len(c.ahead) >= roomwire.MaxAhead {
 		return 0
 	}
-	return max(c.ahead[writer], c.stored[writer]) + 1
+	return max(c.ahead[writer], cmp.Or(c.stored[writer], c.older[writer])) + 1
 }
 
 func (c *cursor) takeEarly(writer, number uint64) {
