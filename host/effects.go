@@ -1,7 +1,6 @@
 package host
 
 import (
-	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
@@ -64,10 +63,10 @@ func (l *loop) record(effect engine.Effect) {
 		w.notify(PathChanged{Peer: e.Peer.String(), Path: Path(e.Path), Reason: e.Reason})
 	case *engine.PresenceChanged:
 		l.stalls.presenceChanged(e.Peer.String(), e.Status == "live")
-		l.runtime.layers.port.changed(layer.Reset)
+		l.runtime.layers.port.peerChanged()
 		w.notify(PresenceChanged{Peer: e.Peer.String(), Status: e.Status, Reason: e.Reason})
 	case *engine.SessionReset:
-		l.runtime.layers.port.changed(layer.Reset)
+		l.runtime.layers.port.peerChanged()
 		w.notify(Reset{Peer: e.Peer.String(), Doubt: e.Doubt, Reason: e.Reason})
 	case *engine.Gap:
 		w.notify(Gap{Peer: e.Peer.String()})

@@ -101,6 +101,14 @@ func (p *port) Watch(callback func(layer.Change)) (stop func()) {
 	return func() { p.watchers.Delete(&callback) }
 }
 
+// peerChanged reports a Reset, unless the node says itself when its services have lost state. Otherwise each visitor
+// that leaves would wake all rooms, logs and consumers.
+func (p *port) peerChanged() {
+	if !p.Node().Notifies {
+		p.changed(layer.Reset)
+	}
+}
+
 // changed calls the callbacks that layers have registered with Watch. It runs on the loop.
 func (p *port) changed(change layer.Change) {
 	for callback := range p.watchers.Range {

@@ -3,6 +3,7 @@ package host
 import (
 	"testing"
 
+	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/identity"
 )
 
@@ -43,6 +44,11 @@ func TestPresence(t *testing.T) {
 		if _, err := alice.Post(Draft{To: bob.Address(), Value: 1}).Wait(ctx); err != nil {
 			t.Fatal(err)
 		}
+		defer alice.layers.port.Watch(func(change layer.Change) {
+			if change == layer.Reset {
+				t.Error("a peer's presence has woken the rooms and consumers")
+			}
+		})()
 		bob.Close()
 		told("disconnected", "no-such-runtime")
 		bob = n.connect(t, o)

@@ -110,7 +110,7 @@ type Change string
 const (
 	Up      Change = "up"      // the node has accepted the runtime
 	Down    Change = "down"    // the connection to the node has ended
-	Reset   Change = "reset"   // a peer or a service disconnected, reconnected or restarted
+	Reset   Change = "reset"   // a peer or a service left, returned or restarted; only without Node.Notifies
 	Recheck Change = "recheck" // the node's services may have lost state of this runtime, or its policy has changed
 )
 
