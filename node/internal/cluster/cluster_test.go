@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -142,6 +143,11 @@ func TestPurgedTombstones(t *testing.T) {
 	must(t, m.Change(name, remove))
 	purger := &follower{bucket: m.bucket, replica: newReplica(), mesh: m.mesh}
 	must(t, purger.load(t.Context()))
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := purger.purge(ended, time.Now().Add(time.Hour)); err == nil {
+		t.Fatal("the first purge was to fail")
+	}
 	must(t, purger.purge(t.Context(), time.Now().Add(time.Hour)))
 	if left, err := m.bucket.after(t.Context(), 0); err != nil || left.revision != 0 {
 		t.Fatalf("the bucket still has %s, %v", left.data, err)

@@ -84,19 +84,21 @@ func (f *follower) load(ctx context.Context) error {
 	return nil
 }
 
-// purge removes old tombstones from the replica, and from the bucket if this node is their assignee. A tombstone that
-// stays in the bucket is found again when a node starts.
+// purge removes old tombstones from the bucket if this node is their assignee, and then from the replica, so that the
+// next poll repeats a purge that has failed. A tombstone whose assignee has died is found again when a node starts.
 func (f *follower) purge(ctx context.Context, before time.Time) error {
 	for {
-		t, ok := f.replica.takeTombstone(before)
-		if !ok {
+		t, ok := f.replica.oldestTombstone()
+		if !ok || !t.seen.Before(before) {
 			return nil
 		}
-		forgotten := f.replica.forget(t.url, t.revision)
-		if forgotten && f.mesh.Assignee(t.url.String()) == nil {
+		_, revision, _ := f.replica.current(t.url)
+		if revision == t.revision && f.mesh.Assignee(t.url.String()) == nil {
 			if err := f.bucket.purge(ctx, t); err != nil {
 				return err
 			}
 		}
+		f.replica.forget(t.url, t.revision)
+		f.replica.dropOldestTombstone()
 	}
 }

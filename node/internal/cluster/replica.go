@@ -123,25 +123,28 @@ func (r *replica) snapshot() map[uint64]address.Address {
 	return urls
 }
 
-// forget removes an entry or a tombstone, and reports whether it still had this revision.
-func (r *replica) forget(url address.Address, revision uint64) bool {
+// forget removes an entry or a tombstone, if it still has this revision.
+func (r *replica) forget(url address.Address, revision uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.revisions[url] != revision {
-		return false
+	if r.revisions[url] == revision {
+		delete(r.revisions, url)
+		r.replace(url, nil)
 	}
-	delete(r.revisions, url)
-	r.replace(url, nil)
-	return true
 }
 
-// takeTombstone removes and returns the oldest tombstone, if it was seen before the given time.
-func (r *replica) takeTombstone(before time.Time) (t tombstone, ok bool) {
+func (r *replica) oldestTombstone() (t tombstone, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ok = len(r.tombstones) > 0 && r.tombstones[0].seen.Before(before); ok {
-		t = r.tombstones[0]
-		r.tombstones = r.tombstones[1:]
+	if len(r.tombstones) == 0 {
+		return tombstone{}, false
 	}
-	return t, ok
+	return r.tombstones[0], true
+}
+
+func (r *replica) dropOldestTombstone() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tombstones[0] = tombstone{}
+	r.tombstones = r.tombstones[1:]
 }
