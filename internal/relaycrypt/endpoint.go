@@ -98,8 +98,15 @@ func (e *Endpoint) strict(url address.Address) bool {
 	return e.config.Strict != nil && e.config.Strict(url)
 }
 
-// Name records the address that the core has assigned to a handle.
+// Name records the address that the core has assigned to a handle. The zero address means that the core has forgotten
+// the handle's peer, whose keys are then deleted. If that peer returns, both sides make new ones.
 func (e *Endpoint) Name(handle uint64, url address.Address) {
+	if url.IsZero() {
+		forgotten := e.handles.url(handle)
+		e.peers.remove(forgotten)
+		e.keys.current.retire(forgotten)
+		e.keys.previous.retire(forgotten)
+	}
 	e.handles.define(handle, url)
 	// A node's own runtime has a handle for each client, and each reconnect of a client adds a key.
 	limit := 4 * len(e.handles.targets)

@@ -35,6 +35,25 @@ type generation struct {
 	signed  string
 	created time.Time
 	keys    map[keyName]*receiveKey
+	idsOf   map[address.Address][]uint32 // the IDs in keys, by peer
+	// retired has the IDs of keys that were deleted early, and must not be derived again. A new key that happens to
+	// have such an ID is refused too, and its sender makes another.
+	retired map[uint32]struct{}
+}
+
+// derived returns how many keys have been derived from the prekey.
+func (g *generation) derived() int { return len(g.keys) + len(g.retired) }
+
+// retire deletes the keys of a peer. g may be nil.
+func (g *generation) retire(peer address.Address) {
+	if g == nil {
+		return
+	}
+	for _, id := range g.idsOf[peer] {
+		delete(g.keys, keyName{peer, id})
+		g.retired[id] = struct{}{}
+	}
+	delete(g.idsOf, peer)
 }
 
 type keyName struct {
@@ -44,14 +63,17 @@ type keyName struct {
 
 func newGeneration(owner signer, private hpke.PrivateKey, now time.Time) *generation {
 	public := prekey(private.PublicKey().Bytes())
-	return &generation{private, public, owner.signPrekey(public), now, map[keyName]*receiveKey{}}
+	return &generation{
+		private: private, public: public, signed: owner.signPrekey(public), created: now,
+		keys: map[keyName]*receiveKey{}, idsOf: map[address.Address][]uint32{}, retired: map[uint32]struct{}{},
+	}
 }
 
 // due reports whether the current prekey is to be replaced.
 func (k *keyring) due(now time.Time) bool {
 	limit := max(k.limit, maxReceiveKeys)
 	return k.current == nil || !within(now, k.current.created, prekeyLifetime) ||
-		len(k.current.keys) >= limit || k.previous != nil && len(k.previous.keys) > limit
+		k.current.derived() >= limit || k.previous != nil && k.previous.derived() > limit
 }
 
 func (k *keyring) rotate(now time.Time) {
@@ -93,9 +115,13 @@ func (k *keyring) open(peer address.Address, s *sealedFrame) (f []byte, introduc
 		return nil, false, errNoKey
 	}
 	for _, g := range generations {
+		if _, retired := g.retired[name.id]; retired {
+			continue
+		}
 		if key, err := newReceiveKey(s.introduction, peer, k.owner.url, g.private, g.public); err == nil {
 			if f, ok := key.open(s); ok {
 				g.keys[name] = key
+				g.idsOf[peer] = append(g.idsOf[peer], name.id)
 				return f, true, nil
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
@@ -23,6 +24,9 @@ func (n *network) mishap(random *rand.Rand, modes []mode) {
 	case x == 2:
 		n.now = n.now.Add(pick(random, []time.Duration{time.Second, 40 * time.Minute, 50 * time.Hour, -2 * time.Hour}))
 		a.Rotate()
+	case x == 39: // the core forgets a peer, and meets it again
+		a.Name(b.handle(), address.Address{})
+		a.Name(b.handle(), b.url)
 	case x < 5 && len(n.jobs) > 0:
 		n.jobs = n.jobs[1:]
 	case x < 25 && len(n.jobs) > 0:

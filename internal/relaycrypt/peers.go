@@ -63,6 +63,13 @@ func (t *peerTable) get(url address.Address) *peer {
 	return p
 }
 
+func (t *peerTable) remove(url address.Address) {
+	if p := t.byURL[url]; p != nil {
+		t.takeHeld(p)
+		delete(t.byURL, url)
+	}
+}
+
 func (t *peerTable) hold(p *peer, f []byte) {
 	if t.heldBytes+len(f)+heldOverhead > maxHeldBytes {
 		p.dropped = true
@@ -124,7 +131,9 @@ func (h *handles) define(handle uint64, url address.Address) {
 		delete(h.byURL, old)
 	}
 	h.targets[handle] = target{url: url}
-	h.byURL[url] = handle
+	if !url.IsZero() {
+		h.byURL[url] = handle
+	}
 }
 
 // url returns the address of a handle, or the zero address if the handle is undefined.

@@ -9,6 +9,7 @@ type Agenda[T any] struct {
 	queue []item[T] // queue[head:] is sorted
 	head  int
 	heap  []item[T]
+	kept  int // how many items the last pruning left
 }
 
 type item[T any] struct {
@@ -92,4 +93,28 @@ func (a *Agenda[T]) Remove() {
 		a.heap[i], a.heap[least] = a.heap[least], a.heap[i]
 		i = least
 	}
+}
+
+// leastPruned is the length below which stale items are not worth a search.
+const leastPruned = 1024
+
+// Prune removes the items that are not needed, if the agenda has doubled since it last did so. Stale items otherwise
+// stay for as long as a valid one is due before them.
+func (a *Agenda[T]) Prune(needed func(at, id uint64, value T) bool) {
+	if a.Len() > 2*a.kept+leastPruned {
+		a.rebuild(needed)
+	}
+}
+
+func (a *Agenda[T]) rebuild(needed func(at, id uint64, value T) bool) {
+	var pruned Agenda[T]
+	for a.Len() > 0 {
+		at, id, value, _ := a.First()
+		a.Remove()
+		if needed(at, id, value) {
+			pruned.Add(at, id, value)
+		}
+	}
+	*a = pruned
+	a.kept = a.Len()
 }

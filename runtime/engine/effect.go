@@ -66,7 +66,8 @@ type QueryRegistry struct {
 	Resource  address.Address
 }
 
-// NameHandle sends a NAME frame, which tells the node that Handle stands for Runtime on this socket.
+// NameHandle sends a NAME frame, which tells the node that Handle stands for Runtime on this socket. After
+// Engine.Serve, the zero Runtime undefines the handle.
 type NameHandle struct {
 	Stub, Handle uint64
 	Runtime      address.Address

@@ -68,6 +68,15 @@ func (e *Engine) Serve() { e.nodes.serve() }
 // LiveSessions returns, after Serve, the number of sessions with peers that are connected.
 func (e *Engine) LiveSessions() int { return e.sessions.LiveSessions() }
 
+// SetPrepaid names, after Serve, the lanes that LiveSessions leaves out.
+func (e *Engine) SetPrepaid(prepaid func(lane string) bool) { e.sessions.SetPrepaid(prepaid) }
+
+// DepartedBytes estimates, after Serve, the memory that is held for peers that have left.
+func (e *Engine) DepartedBytes() int { return e.sessions.DepartedBytes() }
+
+// Shed asks the next Step to lower DepartedBytes by this much.
+func (e *Engine) Shed(bytes int) { e.sessions.Shed(bytes) }
+
 // assemble creates the parts and gives each one the parts that it calls.
 func assemble(c Config) *Engine {
 	n := DefaultNumbers()
@@ -105,6 +114,7 @@ func assemble(c Config) *Engine {
 	e.peers = peerTable{
 		env: v, nodes: &e.nodes, flights: &e.flights, localNames: e.registrar.names,
 		byPeer: map[address.Address]*peerConn{}, byStub: map[uint64]*peerConn{},
+		holding: map[address.Address]*peerConn{},
 	}
 	e.inbox = inbox{
 		env: v, nodes: &e.nodes, senders: &e.senders, grace: &e.grace, policy: &e.policy, deliveries: &e.deliveries,

@@ -31,7 +31,7 @@ func (b *peerBacklog) hold(m *message, r *resolver.Route) bool {
 		return true
 	}
 	b.queue.add(m)
-	t.held++
+	b.changed()
 	m.waitIn(b, min(m.deadline, t.now+t.numbers.Connect), "expired")
 	return true
 }
@@ -56,7 +56,7 @@ func (b *peerBacklog) stopWaiting() {
 // release routes all held messages again, in order.
 func (b *peerBacklog) release() {
 	messages := b.queue.take()
-	b.conn.table.held -= len(messages)
+	b.changed()
 	b.awaitsConn = false
 	for _, m := range messages {
 		m.resume()
@@ -65,5 +65,14 @@ func (b *peerBacklog) release() {
 
 func (b *peerBacklog) remove(m *message) {
 	b.queue.remove(m)
-	b.conn.table.held--
+	b.changed()
+}
+
+// changed updates peerTable.holding.
+func (b *peerBacklog) changed() {
+	if b.queue.empty() {
+		delete(b.conn.table.holding, b.conn.peer)
+	} else {
+		b.conn.table.holding[b.conn.peer] = b.conn
+	}
 }

@@ -16,11 +16,11 @@ type peerTable struct {
 
 	byPeer   map[address.Address]*peerConn
 	byStub   map[uint64]*peerConn
-	last     *peerConn   // the entry that open returned last, as a cache
-	offers   []*peerConn // connections whose offer is sent at the end of this Step
-	active   int         // number of connections that are not idle
-	held     int         // number of messages in all backlogs
-	accepted []uint64    // times of the offers accepted in the last minute
+	holding  map[address.Address]*peerConn // the entries whose backlog has messages
+	last     *peerConn                     // the entry that open returned last, as a cache
+	offers   []*peerConn                   // connections whose offer is sent at the end of this Step
+	active   int                           // number of connections that are not idle
+	accepted []uint64                      // times of the offers accepted in the last minute
 }
 
 // open finds or creates the entry for a peer.
@@ -72,16 +72,16 @@ func (t *peerTable) hold(m *message, r *resolver.Route) bool {
 	if r.Wait || r.Only {
 		t.open(r.Peer).noPath.skip(t.now) // the long backoff applies only to messages that can use the relay instead
 	}
-	return (t.flights.anyStale() || r.Wait || t.held > 0) && t.open(r.Peer).backlog.hold(m, r)
+	return (t.flights.anyStale() || r.Wait || len(t.holding) > 0) && t.open(r.Peer).backlog.hold(m, r)
 }
 
 // releaseReady routes held messages again if their wait may be over, and reports whether it released any.
 func (t *peerTable) releaseReady() (released bool) {
 	staleFinished := t.flights.takeStaleFinished()
-	if t.held == 0 {
+	if len(t.holding) == 0 {
 		return false
 	}
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range inOrder(t.holding) {
 		if b := &p.backlog; !b.queue.empty() && (staleFinished || b.awaitsConn && (p.usable() || !p.expected())) {
 			b.release()
 			released = true
@@ -93,10 +93,7 @@ func (t *peerTable) releaseReady() (released bool) {
 // misrouted returns the held messages to an entity that are routed to a runtime other than owner. Their order is not
 // deterministic, so the caller must sort them.
 func (t *peerTable) misrouted(entity, owner address.Address) (list []*message) {
-	if t.held == 0 {
-		return nil
-	}
-	for _, p := range t.byPeer {
+	for _, p := range t.holding {
 		if p.peer != owner {
 			list = p.backlog.queue.appendFor(list, entity)
 		}
@@ -218,7 +215,7 @@ func (t *peerTable) presenceChanged(peer address.Address, online bool) {
 
 // advertise tells connected peers about a newly registered name.
 func (t *peerTable) advertise(name address.Address) {
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range inOrder(t.byStub) {
 		if p.phase == connected {
 			p.advertise(name)
 		}
@@ -310,7 +307,7 @@ func (t *peerTable) snapshot(c *snapshot.Codec, o *outbox) {
 		p.backlog.conn = p
 		t.byPeer[p.peer] = p
 		t.timers.set(p, p.due)
-		t.held += len(p.backlog.queue.list())
+		p.backlog.changed()
 		if p.phase != idle {
 			t.active++
 		}

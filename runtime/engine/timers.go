@@ -35,15 +35,19 @@ func (q *timerQueue) set(owner timed, due uint64) {
 	}
 }
 
+// isRunning reports whether a queue item is valid.
+func isRunning(due, id uint64, t *timer) bool { return t.due == due && t.id == id }
+
 // fire runs all timers that are due.
 func (q *timerQueue) fire(now uint64) {
+	q.items.Prune(isRunning)
 	for {
 		due, id, t, ok := q.items.First()
 		if !ok || due > now {
 			return
 		}
 		q.items.Remove()
-		if t.due == due && t.id == id {
+		if isRunning(due, id, t) {
 			t.stopTimer()
 			t.owner.timeout()
 		}
@@ -54,7 +58,7 @@ func (q *timerQueue) fire(now uint64) {
 func (q *timerQueue) next() uint64 {
 	for {
 		due, id, t, ok := q.items.First()
-		if !ok || t.due == due && t.id == id {
+		if !ok || isRunning(due, id, t) {
 			return due
 		}
 		q.items.Remove()

@@ -81,6 +81,21 @@ func (es *entries) remove(number uint32) {
 	es.removed++
 }
 
+// removeExpired removes the least recently used entries that had expired before a time. It passes over one valid
+// entry, because that of the node's services lasts much longer than all others.
+func (es *entries) removeExpired(before uint64) {
+	valid := 0
+	for number := es.oldest; number != 0 && valid < 2; {
+		r := *es.record(number)
+		if r.until < before {
+			es.remove(number)
+		} else {
+			valid++
+		}
+		number = r.newer
+	}
+}
+
 // use marks an entry as the most recently used one. It does so at most once per 16 s interval, because relinking
 // touches three other records.
 func (es *entries) use(number uint32, now uint8) {
@@ -194,6 +209,7 @@ func (r *Resolver) Remember(entity address.Address, code uint64, runtime address
 		e.Until = r.now + r.numbers.Silent
 	}
 	r.entries.put(entity, e, r.coarseTime(), r.numbers.Entries)
+	r.entries.removeExpired(r.now - min(r.now, r.numbers.Found))
 }
 
 const servicesName = "destinations"

@@ -54,3 +54,17 @@ func TestTheOldestEntryGoes(t *testing.T) {
 		t.Errorf("something is left: %+v", r.entries)
 	}
 }
+
+func TestEntriesOfPastNamesAreRemoved(t *testing.T) {
+	peer := address.MustParse("runtime://d/peer")
+	services := address.MustParse("hyperty://d/" + servicesName)
+	r := New(address.MustParse("runtime://d/self"), nil, false, 1, DefaultNumbers())
+	r.Remember(services, 200, peer, true)
+	for second := range uint64(5000) {
+		r.Advance(1000 * second)
+		r.Remember(address.MustParse(fmt.Sprint("hyperty://d/n", second)), 200, peer, true)
+	}
+	if _, known := r.Known(services); !known || r.entries.names.Len() != 602 {
+		t.Errorf("%d entries, want those of ten minutes and that of the services", r.entries.names.Len())
+	}
+}

@@ -11,7 +11,8 @@ type Part struct {
 	Offset, Length int
 }
 
-// Name asks the owner to define Handle as a short name for Peer on the relay's socket.
+// Name asks the owner to define Handle as a short name for Peer on the relay's socket. A server undefines a handle
+// with the zero Peer.
 type Name struct {
 	Stub, Handle uint64
 	Peer         address.Address

@@ -111,7 +111,7 @@ func (b *windowPool) resize(t *Table, s *Session, extra int) {
 		s.limits.blocked = 0
 	} else {
 		s.growth[receiving].announce = true // also if unchanged: the last announcement may be lost
-		t.touch(s.peer)
+		t.touchSession(s)
 	}
 }
 

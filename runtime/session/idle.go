@@ -5,53 +5,97 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 )
 
-// makeRoom drops a session if a new one with p would exceed a limit. It reports whether there is room.
+// makeRoom drops sessions if a new one with p would exceed a limit. It reports whether there is room.
 func (t *Table) makeRoom(p *peer) bool {
 	if t.server.enabled {
-		return len(p.sessions) < serverPeerSessions || t.forgetOne(p.sessions)
+		return len(p.sessions) < serverPeerSessions || t.evict(p.sessions)
 	}
 	t.sweepDue = t.sweepDue || t.tooManyDormant(t.sessions.Len())
-	return t.sessions.Len() < t.numbers.Sessions || t.forgetOne(t.sessions.Values())
+	return t.sessions.Len() < t.numbers.Sessions || t.evict(t.sessions.Values())
 }
 
-// forgetOne drops the least recently used idle session among the candidates, and reports whether there was one.
-func (t *Table) forgetOne(candidates []*Session) bool {
-	var oldest *Session
+// evictedShare divides the unused sessions of a full table. One such part is dropped, so that the search is rare.
+const evictedShare = 16
+
+// evict drops the least recently used of the candidates that are not in use, and reports whether there were any.
+func (t *Table) evict(candidates []*Session) bool {
+	var unused []*Session
 	for _, s := range candidates {
-		last := len(s.peer.sessions) == 1 && len(s.peer.channels) > 0 // the channels' PINGs need a session
-		if !last && s.idle() && (oldest == nil || s.lastUse < oldest.lastUse ||
-			s.lastUse == oldest.lastUse && s.id < oldest.id) {
-			oldest = s
+		if !s.carriesPings() && (s.idle() || s.peer.gone && !s.awaited()) {
+			unused = append(unused, s)
 		}
 	}
-	if oldest == nil {
-		return false
-	}
-	t.forget(oldest)
-	return true
+	t.forgetOldest(unused, (len(unused)+evictedShare-1)/evictedShare)
+	return len(unused) > 0
 }
 
-// forget drops a session. It also drops the peer, unless the peer has another session or a data channel.
-func (t *Table) forget(s *Session) {
-	t.windows[sending].remove(s)
-	t.windows[receiving].remove(s)
-	s.dropOpen(t)
-	s.dropBuffer(t)
-	t.sessions.Remove(s.id)
-	for _, cur := range s.cursors {
-		cur.path.flight.forget(s.id, frame.MaxVarint)
-	}
-	p := s.peer
-	if p.gone {
-		t.countGone(-1)
-	}
-	for i, other := range p.sessions {
-		if other == s {
-			p.sessions = append(p.sessions[:i:i], p.sessions[i+1:]...)
-			break
+// carriesPings reports whether the session must stay, because the PINGs of the peer's data channels need one.
+func (s *Session) carriesPings() bool { return len(s.peer.channels) > 0 && s == s.peer.sessions[0] }
+
+// likelyFinished reports whether the session's peer has left, or takes ever new lanes.
+func (s *Session) likelyFinished() bool {
+	return s.peer.gone || s.key.Lane != "" && len(s.peer.sessions) > serverPeerSessions
+}
+
+// forgetOldest drops the count least recently used of some sessions. It begins with those that are likely finished, so
+// that visitors do not displace a quiet peer that is still connected.
+func (t *Table) forgetOldest(list []*Session, count int) {
+	order.Sort(len(list), func(i, j int) bool {
+		a, b := list[i], list[j]
+		if a.likelyFinished() != b.likelyFinished() {
+			return a.likelyFinished()
+		}
+		return a.lastUse < b.lastUse || a.lastUse == b.lastUse && a.id < b.id
+	}, func(i, j int) { list[i], list[j] = list[j], list[i] })
+	t.forget(list[:count])
+}
+
+// forget drops sessions that are not awaited. It also drops their peers, unless those have another session or a data
+// channel.
+func (t *Table) forget(list []*Session) {
+	for _, s := range list {
+		t.windows[sending].remove(s)
+		t.windows[receiving].remove(s)
+		s.dropExpired(t)
+		s.dropOpen(t)
+		s.dropBuffer(t)
+		t.sessions.Remove(s.id)
+		for _, cur := range s.cursors {
+			cur.path.flight.forget(s.id, frame.MaxVarint)
 		}
 	}
+	updated := map[uint64]bool{}
+	for _, s := range list {
+		if p := s.peer; !updated[p.id] {
+			updated[p.id] = true
+			p.removeForgotten(t)
+		}
+	}
+}
+
+// removeForgotten removes the sessions that the table no longer has.
+func (p *peer) removeForgotten(t *Table) {
+	var kept []*Session
+	for _, s := range p.sessions {
+		if t.sessions.Get(s.id) != nil {
+			kept = append(kept, s)
+		}
+	}
+	t.server.count(p, -1)
+	p.sessions = kept
+	t.server.count(p, 1)
+	p.lanes = nil
 	t.forgetIfUnused(p)
+}
+
+// awaited reports whether any session with the peer is awaited.
+func (p *peer) awaited() bool {
+	for _, s := range p.active() {
+		if s.awaited() {
+			return true
+		}
+	}
+	return false
 }
 
 // forgetIfUnused drops a peer that has neither a session nor a data channel.
@@ -61,7 +105,7 @@ func (t *Table) forgetIfUnused(p *peer) {
 	}
 	for _, pt := range p.relays {
 		pt.relay.waiting.remove(pt)
-		pt.relay.freeHandle(p.url)
+		pt.relay.freeHandle(t, p.url)
 	}
 	delete(t.peers, p.url)
 	t.latest = nil
@@ -91,77 +135,75 @@ func (t *Table) discountGap(now uint64) {
 	}
 }
 
-// sweep drops or shrinks the settled sessions that have long been unused. Their incomplete incoming messages are freed.
+// sweep drops or shrinks the sessions that have long been unused. Their incomplete incoming messages are freed.
 func (t *Table) sweep() {
 	t.sweepDue = false
+	var unused []*Session
 	for _, p := range t.inOrder() {
-		for s := p.longUnused(t); s != nil; s = p.longUnused(t) {
-			t.forget(s)
-		}
 		for _, s := range p.sessions {
-			if s.settled() && t.now >= s.lastUse+shrinkAfter {
+			if s.longUnused(t) {
+				unused = append(unused, s)
+			} else if s.settled() && t.now >= s.lastUse+shrinkAfter {
 				s.shrink(t)
 			}
 		}
 	}
+	t.forget(unused)
 	t.limitDormant()
-	t.server.sweepAbove = max(t.numbers.Sessions, t.server.goneSessions*5/4) // unsettled sessions have stayed
 }
 
-// dormantAfter is how long, in ms, an absent peer may still be retrying messages with the default deadline.
-const dormantAfter = 60_000
+// retryTime is how long, in ms, an absent peer may still be retrying messages with the default deadline.
+const retryTime = 60_000
 
 func (t *Table) tooManyDormant(n int) bool { return t.numbers.Dormant > 0 && n > t.numbers.Dormant }
 
-// limitDormant forgets the oldest sessions of peers that left. A peer that has been silent for a day counts too,
-// because the node reports a departure only on a socket that has used the peer. A server learns of every departure.
+// limitDormant forgets the oldest dormant sessions beyond Numbers.Dormant.
 func (t *Table) limitDormant() {
 	if !t.tooManyDormant(t.sessions.Len()) {
 		return
 	}
 	var dormant []*Session
 	for _, s := range t.sessions.Values() {
-		left := s.peer.absent && t.now >= s.lastUse+dormantAfter || t.now >= s.lastUse+shrinkAfter
-		if t.server.enabled {
-			left = s.peer.gone
-		}
-		if left && s.settled() && len(s.peer.channels) == 0 {
+		if t.now >= s.lastUse+s.peer.dormantAfter(t) && !s.awaited() && len(s.peer.channels) == 0 {
 			dormant = append(dormant, s)
 		}
 	}
-	order.Sort(len(dormant), func(i, j int) bool {
-		a, b := dormant[i], dormant[j]
-		return a.lastUse < b.lastUse || a.lastUse == b.lastUse && a.id < b.id
-	}, func(i, j int) { dormant[i], dormant[j] = dormant[j], dormant[i] })
-	for ; t.tooManyDormant(len(dormant)); dormant = dormant[1:] {
-		dormant[0].shrink(t)
-		t.forget(dormant[0])
-	}
+	t.forgetOldest(dormant, max(len(dormant)-t.numbers.Dormant, 0))
 }
 
-// longUnused returns the least recently used session that is old enough to drop, or nil. A peer's last session stays
-// while it has data channels, because their PINGs need a session.
-func (p *peer) longUnused(t *Table) (oldest *Session) {
-	if t.server.enabled && !p.gone {
-		return nil // the departure of a forgotten peer would go unnoticed
+// dormantAfter returns how long, in ms, a session with the peer must be unused to count as dormant.
+func (p *peer) dormantAfter(t *Table) uint64 {
+	switch {
+	case p.absent:
+		return retryTime
+	case len(p.sessions) > 2*t.numbers.Dormant: // it takes ever new lanes, and probes before it uses an old one
+		return probeAfterIdle + retryTime
 	}
-	if len(p.sessions) == 1 && len(p.channels) > 0 {
-		return nil
+	return shrinkAfter // the node reports a departure only on a socket that has used the peer
+}
+
+// longUnused reports whether the session is old enough to drop.
+func (s *Session) longUnused(t *Table) bool {
+	if t.server.enabled {
+		return false // the departure of a forgotten peer would go unnoticed
 	}
-	for _, s := range p.sessions {
-		keep := t.numbers.Forget
-		if s.pinc == 0 {
-			keep = min(keep, shrinkAfter) // the peer never answered
-		}
-		if s.settled() && t.now >= s.lastUse+keep && (oldest == nil || s.lastUse < oldest.lastUse) {
-			oldest = s
-		}
+	keep := t.numbers.Forget
+	if s.pinc == 0 {
+		keep = min(keep, shrinkAfter) // the peer never answered
 	}
-	return oldest
+	return t.now >= s.lastUse+keep && !s.awaited() && !s.carriesPings()
 }
 
 // shrink frees the expired messages of a settled session, and the incomplete messages from the peer.
 func (s *Session) shrink(t *Table) {
+	s.dropExpired(t)
+	s.queue = fifo[*message]{}
+	s.limits = flowControl{}
+	s.dropPartial(t)
+}
+
+// dropExpired frees the outstanding messages, all of which must have their outcome.
+func (s *Session) dropExpired(t *Table) {
 	if s.outstanding.len() > 0 {
 		for _, m := range s.outstanding.list() {
 			s.erase(m)
@@ -170,9 +212,6 @@ func (s *Session) shrink(t *Table) {
 		s.chunks.compact(s.next-1, 0)
 	}
 	s.outstanding = fifo[*message]{}
-	s.queue = fifo[*message]{}
-	s.limits = flowControl{}
-	s.dropPartial(t)
 }
 
 // dropPartial frees incomplete messages. The session continues as after a restore, so the peer sends them again.

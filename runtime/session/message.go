@@ -94,7 +94,7 @@ func (m *message) expire(t *Table) {
 		return
 	}
 	s := m.session
-	t.touch(s.peer)
+	t.touchSession(s)
 	switch {
 	case m.begin == 0:
 		s.unqueue(t, m)

@@ -51,6 +51,7 @@ type Numbers struct {
 	PeerWindow    int // limit on one base window plus the growth of all windows with one peer, per direction
 	RuntimeWindow int // limit on the growth of all windows together, per direction
 	Dormant       int // settled sessions that are kept for peers that left; 0: any number
+	Unindexed     int // sessions with one peer up to which each step visits them all; see laneIndex
 }
 
 // Compact lowers the limits on memory and on the size of a snapshot.
@@ -79,7 +80,7 @@ func DefaultNumbers() Numbers {
 		LeastFlight: 32 << 10, MostFlight: 768 << 10,
 		Largest:    16 << 20,
 		QueueBytes: 4 << 20, QueueLength: 16_384, Flows: 64, Sessions: 10_000, Channels: 2,
-		PeerWindow: 16 << 20, RuntimeWindow: 64 << 20,
+		PeerWindow: 16 << 20, RuntimeWindow: 64 << 20, Unindexed: 16,
 	}
 }
 

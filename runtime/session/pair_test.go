@@ -32,6 +32,7 @@ type pair struct {
 	gaps    [2]uint64
 	last    [2]uint64
 	events  [2][]Action
+	observe func(Action)           // sees every action; may be nil
 	arrive  func(*Table, *Arrived) // what the applications do with a message; nil: they take it
 }
 
@@ -90,6 +91,9 @@ func (p *pair) run(i int) {
 		s.Flush()
 		again := false
 		for _, a := range s.Actions() {
+			if p.observe != nil {
+				p.observe(a)
+			}
 			switch a := a.(type) {
 			case *Transmit:
 				p.sent[a.Stub]++

@@ -12,19 +12,21 @@ type peer struct {
 	relays         []*path // the relay of the peer's own domain comes first, once it is known
 	channels       []*path // oldest first
 	sessions       []*Session
-	lastChunk      uint64 // when a chunk was last sent or received; see chunkMoved
-	hadChunks      bool   // lastChunk is set
-	failureHistory        // failure history of the data channels
-	bothGood       uint64 // when a second channel became good, plus 1; 0: fewer than two are good
-	absent         bool   // all open relays have reported the peer absent
-	absentSince    uint64 // when the peer became absent; 0: it is not absent
-	gone           bool   // a Presence action has reported the peer gone
-	pathReason     string // reason for the last change of paths
-	race           *race  // nil before the first bulk data under a grant
-	dirty          bool   // the peer is in Table.dirty
-	parked         bool   // the peer is in Table.parked
+	lanes          *laneIndex // nil: all sessions are active
+	lastChunk      uint64     // when a chunk was last sent or received; see chunkMoved
+	hadChunks      bool       // lastChunk is set
+	failureHistory            // failure history of the data channels
+	bothGood       uint64     // when a second channel became good, plus 1; 0: fewer than two are good
+	absent         bool       // all open relays have reported the peer absent
+	absentSince    uint64     // when the peer became absent; 0: it is not absent
+	gone           bool       // a Presence action has reported the peer gone
+	pathReason     string     // reason for the last change of paths
+	race           *race      // nil before the first bulk data under a grant
+	dirty          bool       // the peer is in Table.dirty
+	parked         bool       // the peer is in Table.parked
 	wakeAt         uint64
 	giveUpAt       uint64 // see limitWaiting; 0: not set
+	departedAt     uint64 // see noteDeparture; 0: not set
 }
 
 // peer returns the peer with that URL, creating it if necessary. home is the stub of the node of the peer's own domain,
@@ -64,10 +66,8 @@ func (t *Table) find(url address.Address) *peer {
 // session returns the session with that key, creating it if necessary. It returns nil if the table is full and no
 // session can be dropped.
 func (p *peer) session(t *Table, key Key) *Session {
-	for _, s := range p.sessions {
-		if s.key == key {
-			return s
-		}
+	if s := p.withKey(key); s != nil {
+		return s
 	}
 	hasRoom := t.makeRoom(p)
 	if !hasRoom {
@@ -75,11 +75,10 @@ func (p *peer) session(t *Table, key Key) *Session {
 		return nil
 	}
 	t.peers[p.url] = p // a forgotten session may have been this peer's last
-	if p.gone {
-		t.countGone(1)
-	}
 	s := newSession(t, p, key)
+	t.server.count(p, -1)
 	p.sessions = append(p.sessions, s)
+	t.server.count(p, 1)
 	t.sessions.Put(s.id, s)
 	return s
 }
@@ -90,14 +89,13 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 	if h.Long {
 		return p.session(t, Key{CarrierSet(h.Hello.Set), h.Hello.Lane})
 	}
-	for _, s := range p.sessions {
-		if s.pinc != 0 && h.Tag == s.tag().in {
-			return s
-		}
+	if s := p.withTag(h.Tag); s != nil {
+		return s
 	}
 	if len(p.sessions) == 0 {
 		return p.session(t, Key{Set: Relay | Direct})
 	}
+	t.touch(p)
 	for _, s := range p.sessions[1:] {
 		s.forceLong = true
 		s.helloDue = true
@@ -128,7 +126,7 @@ func (p *peer) hasTraffic(t *Table) bool {
 	if p.hadChunks && t.now < p.lastChunk+t.numbers.Idle {
 		return true
 	}
-	for _, s := range p.sessions {
+	for _, s := range p.active() {
 		if s.awaitsAck() || s.probing() {
 			return true
 		}
@@ -144,8 +142,7 @@ func (p *peer) markPresent(t *Table, why string) {
 	p.absent = false
 	p.absentSince = 0
 	if p.gone {
-		p.gone = false
-		t.countGone(-len(p.sessions))
+		p.setGone(t, false)
 		t.act(&Presence{Peer: p.url, Live: true, Reason: why})
 	}
 	for _, pt := range p.relays {
@@ -155,6 +152,12 @@ func (p *peer) markPresent(t *Table, why string) {
 	for _, s := range p.sessions {
 		s.probe.resetTimer()
 	}
+}
+
+func (p *peer) setGone(t *Table, gone bool) {
+	t.server.count(p, -1)
+	p.gone = gone
+	t.server.count(p, 1)
 }
 
 // PeerBack reports that the peer may be connected to its node again.
@@ -200,8 +203,7 @@ func (p *peer) reportGone(t *Table) {
 	if t.now < p.absentSince+p.answerTimeout(t) {
 		return
 	}
-	p.gone = true
-	t.countGone(len(p.sessions))
+	p.setGone(t, true)
 	t.limitPartial(p)
 	for _, pt := range p.channels {
 		pt.intoDoubt(t, "no-such-runtime")
@@ -270,7 +272,7 @@ func (p *peer) decides(t *Table) bool { return t.self.Less(p.url) }
 
 // prepare runs the peer's timers and chooses its sessions' paths. Flush calls it before sending chunks.
 func (p *peer) prepare(t *Table) {
-	for _, s := range p.sessions {
+	for _, s := range p.active() {
 		s.checkRTO(t)
 	}
 	// updateState may remove pt, but ChannelGone does not modify the slice being iterated.
@@ -282,11 +284,17 @@ func (p *peer) prepare(t *Table) {
 		pt.updateState(t)
 	}
 	p.reportGone(t)
-	p.limitWaiting(t)
+	if t.server.enabled {
+		p.limitWaiting(t)
+		p.noteDeparture(t)
+	}
 	if t.granted {
 		p.comparePaths(t)
 	}
-	for _, s := range p.sessions {
+	if p.lanes != nil {
+		p.checkLanePaths(t)
+	}
+	for _, s := range p.active() {
 		s.choosePaths(t)
 	}
 }
@@ -294,7 +302,7 @@ func (p *peer) prepare(t *Table) {
 // sendBareFrames sends the frames without chunks: probes, PINGs and acknowledgements. Flush calls it after sending
 // chunks.
 func (p *peer) sendBareFrames(t *Table) {
-	for _, s := range p.sessions {
+	for _, s := range p.active() {
 		s.inquire(t)
 		s.sendProbe(t)
 	}
@@ -308,7 +316,7 @@ func (p *peer) sendBareFrames(t *Table) {
 	for _, pt := range p.channels {
 		pt.ping(t)
 	}
-	for _, s := range p.sessions {
+	for _, s := range p.active() {
 		s.acknowledge(t)
 	}
 }
@@ -348,7 +356,7 @@ func (p *peer) wake(t *Table) uint64 {
 	for _, pt := range p.channels {
 		at = earlier(at, pt.wake(t))
 	}
-	for _, s := range p.sessions {
+	for _, s := range p.active() {
 		at = earlier(at, s.wake(t))
 	}
 	if p.race != nil {

@@ -123,7 +123,7 @@ func (pt *path) sendTimingPing(t *Table) {
 // timedByPing treats the answer to a PING from sendTimingPing as an acknowledgement of the data sent before it.
 func (pt *path) timedByPing(t *Table, p ping) {
 	needed := pt.flight.applySample(t, congestion.Sample{At: p.at, Since: p.since, Bytes: p.ahead}, pt.relay != nil)
-	for _, s := range pt.peer.sessions {
+	for _, s := range pt.peer.active() {
 		if s.bulk.until != 0 && s.use.has(pt) {
 			s.demandSendWindow(t, needed)
 		}
@@ -172,7 +172,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 	doubted := pt.state != good || pt.peer.chooseRelay(t).state != good
 	wanted := pt.healthChecked() && (pt.expectsAnswers(t) || doubted && pt.peer.hasTraffic(t))
 	pause := t.numbers.Ping
-	for _, s := range pt.peer.sessions {
+	for _, s := range pt.peer.active() {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
 		if !s.knows || !s.use.has(pt) {
 			continue

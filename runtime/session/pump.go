@@ -48,7 +48,7 @@ func (pt *path) admits(t *Table, s *Session) bool {
 func (t *Table) pump(peers []*peer) {
 	all := t.turnOrder[:0]
 	for _, p := range peers {
-		all = append(all, p.sessions...)
+		all = append(all, p.active()...)
 	}
 	t.turnOrder = all
 	order.Sort(len(all), func(i, j int) bool {

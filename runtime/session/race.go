@@ -98,7 +98,7 @@ func (p *peer) comparePaths(t *Table) {
 		return
 	}
 	backlog := false
-	for _, s := range p.sessions {
+	for _, s := range p.active() {
 		backlog = s.bulk.update(t, s) || backlog
 	}
 	r := p.race

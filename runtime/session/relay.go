@@ -22,7 +22,7 @@ type relay struct {
 	named       []address.Address          // URLs by outgoing handle
 	in          []address.Address          // URLs by incoming handle, which the node defines
 	inProcess   bool                       // see Table.Serve
-	free        []uint64                   // outgoing handles of forgotten peers, if inProcess
+	free        fifo[uint64]               // outgoing handles of forgotten peers, if inProcess
 }
 
 func (t *Table) relay(stub uint64) *relay {
@@ -42,61 +42,6 @@ func (t *Table) findRelay(stub uint64) *relay {
 		}
 	}
 	return nil
-}
-
-func (r *relay) forgetHandles() {
-	r.lastDefined = 0
-	r.out = map[address.Address]uint64{}
-	r.named = nil
-	r.in = nil
-	r.free = nil
-}
-
-func (r *relay) maxHandle() uint64 {
-	if r.inProcess {
-		return frame.MaxServerHandle
-	}
-	return frame.MaxHandle
-}
-
-// freeHandle lets a server reuse the handle of a peer that it has forgotten. The other peers keep theirs, because the
-// node reports a departure only for a handle.
-func (r *relay) freeHandle(url address.Address) {
-	if h, ok := r.out[url]; ok && r.inProcess {
-		delete(r.out, url)
-		r.named[h] = address.Address{}
-		r.free = append(r.free, h)
-	}
-}
-
-// nextHandle takes a free handle, or else a new one, or else the oldest.
-func (r *relay) nextHandle() uint64 {
-	if last := len(r.free) - 1; last >= 0 {
-		h := r.free[last]
-		r.free = r.free[:last]
-		return h
-	}
-	r.lastDefined = r.lastDefined%r.maxHandle() + 1
-	return r.lastDefined
-}
-
-// handle returns the outgoing handle for url, and emits Name if it has to define one.
-func (r *relay) handle(t *Table, url address.Address) uint64 {
-	if r.cached < uint64(len(r.named)) && r.named[r.cached] == url {
-		return r.cached
-	}
-	if h, ok := r.out[url]; ok {
-		r.cached = h
-		return h
-	}
-	h := r.nextHandle()
-	if h < uint64(len(r.named)) {
-		delete(r.out, r.named[h])
-	}
-	r.out[url] = h
-	setHandle(&r.named, h, url)
-	t.act(&Name{Stub: r.stub, Handle: h, Peer: url})
-	return h
 }
 
 // RelayOpened reports that the stub has a new socket. All handles become undefined, and unseen chunks are sent again.
@@ -178,28 +123,6 @@ func (t *Table) behind(stub uint64) []*peer {
 	return all
 }
 
-// HandleNamed reports that the node has defined an incoming handle as url. If url is not a runtime's address, the
-// handle becomes undefined.
-func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
-	if handle == 0 || handle > t.relay(stub).maxHandle() {
-		t.dropped++
-		return
-	}
-	if !url.IsRuntime() {
-		t.dropped++
-		url = address.Address{}
-	}
-	setHandle(&t.relay(stub).in, handle, url)
-}
-
-// setHandle stores url at index handle, and grows the table if necessary.
-func setHandle(table *[]address.Address, handle uint64, url address.Address) {
-	for uint64(len(*table)) <= handle {
-		*table = append(*table, address.Address{})
-	}
-	(*table)[handle] = url
-}
-
 // Blocked reports that the write buffer of a relay or a data channel is full, or that it has room again.
 func (t *Table) Blocked(stub uint64, blocked bool) {
 	if pt := t.channels[stub]; pt != nil {
@@ -207,7 +130,7 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 		if blocked {
 			pt.stepLimit.blocked(t, t.numbers.Frame)
 		}
-		t.touch(pt.peer)
+		t.schedule(pt.peer)
 		return
 	}
 	r := t.findRelay(stub)

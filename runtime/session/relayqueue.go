@@ -34,8 +34,8 @@ func (q *relayQueue) resume(t *Table, step int) {
 	for bytes := 0; n < len(q.paths) && (n < minResumed || bytes < step); n++ {
 		pt := q.paths[n]
 		pt.queued = false
-		t.touch(pt.peer)
-		for _, s := range pt.peer.sessions {
+		t.schedule(pt.peer)
+		for _, s := range pt.peer.active() {
 			bytes += s.unnumbered()
 		}
 	}

@@ -1,45 +1,124 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/agenda"
-
 // The limits of a server, which is a runtime inside a node. It has sessions with all of the node's clients, so it
-// limits each peer, and those that are gone, but not the table.
+// limits each peer, and those that are gone, but not the table. Times are in ms.
 const (
-	serverPeerSessions = 64     // well above the lanes that the client libraries use
-	serverPatience     = 60_000 // ms for which messages with a sliding deadline wait for a peer that is gone
+	serverPeerSessions = 64      // well above the lanes that the client libraries use
+	serverPatience     = 60_000  // how long messages with a sliding deadline wait for a peer that is gone
+	serverRetention    = 600_000 // how long the sessions with that peer are kept afterwards
+	// serverReview is the interval at which the limits on departed peers are applied. It is also the least time for
+	// which such a peer is kept, so that no NOTICE for its handle is under way when another peer gets that handle.
+	serverReview = 1000
+)
+
+// Estimates of a server's memory, in bytes.
+const (
+	// SessionCost covers one session, with its share of the peer's paths.
+	SessionCost = 2 << 10
+	// departedCost covers the rest of what a departed peer leaves in the node: keys, handles, a route and a login.
+	departedCost = 4 << 10
 )
 
 // serverState is the part of a Table that only a server uses. Snapshots omit it.
 type serverState struct {
-	enabled      bool
-	goneSessions int // sessions with peers that are gone
-	sweepAbove   int // the value of goneSessions beyond which the oldest of them are dropped
-	pruneAbove   int // the length of Table.deadlines beyond which its stale items are removed
+	enabled bool
+	prepaid func(lane string) bool // see Table.SetPrepaid; may be nil
+
+	liveSessions int // with peers that are not gone, except prepaid ones
+	goneSessions int
+	gonePeers    int
+	departures   fifo[departure]
+	excess       int // see Table.Shed
+}
+
+// A departure says since when a peer may be forgotten. It is stale unless at is still the peer's departedAt.
+type departure struct {
+	peer *peer
+	at   uint64
 }
 
 // Serve makes a new table that of a server. Numbers.Sessions then limits only the sessions with peers that are gone.
 // home is the stub of the node that the runtime is part of, which accepts handles up to frame.MaxServerHandle.
 func (t *Table) Serve(home uint64) {
-	t.server = serverState{enabled: true, sweepAbove: t.numbers.Sessions}
-	t.numbers.Dormant = t.numbers.Sessions * 3 / 4 // one sweep makes room for many departures
+	t.server.enabled = true
 	t.relay(home).inProcess = true
 }
 
-// LiveSessions returns the number of a server's sessions with peers that are not gone.
-func (t *Table) LiveSessions() int { return t.sessions.Len() - t.server.goneSessions }
+// SetPrepaid names the lanes that LiveSessions leaves out, because the node counts their memory in advance. Call it
+// before the first step.
+func (t *Table) SetPrepaid(prepaid func(lane string) bool) { t.server.prepaid = prepaid }
 
-// countGone adds to the number of sessions with peers that are gone.
-func (t *Table) countGone(change int) {
-	if t.server.enabled {
-		t.server.goneSessions += change
-		t.sweepDue = t.sweepDue || change > 0 && t.server.goneSessions > t.server.sweepAbove
+// LiveSessions returns the number of a server's sessions with peers that are not gone.
+func (t *Table) LiveSessions() int { return t.server.liveSessions }
+
+// DepartedBytes estimates the memory that a server holds for peers that are gone.
+func (t *Table) DepartedBytes() int {
+	return t.server.goneSessions*SessionCost + t.server.gonePeers*departedCost
+}
+
+// Shed asks the next Flush to lower DepartedBytes by this much. The peers that left first are forgotten.
+func (t *Table) Shed(bytes int) { t.server.excess = bytes }
+
+// count removes a peer from the totals (sign -1) before it changes, and adds it again (sign 1) afterwards.
+func (x *serverState) count(p *peer, sign int) {
+	if !x.enabled || len(p.sessions) == 0 {
+		return
+	}
+	if p.gone {
+		x.gonePeers += sign
+		x.goneSessions += sign * len(p.sessions)
+		return
+	}
+	for _, s := range p.sessions {
+		if x.prepaid == nil || !x.prepaid(s.key.Lane) {
+			x.liveSessions += sign
+		}
+	}
+}
+
+// wake returns the time of the next review, or 0 if none is needed.
+func (x *serverState) wake(now uint64) uint64 {
+	if x.departures.len() == 0 {
+		return 0
+	}
+	return now - now%serverReview + serverReview
+}
+
+// noteDeparture starts the retention of a peer that is gone, once nothing waits for that peer.
+func (p *peer) noteDeparture(t *Table) {
+	if !p.gone || p.awaited() {
+		p.departedAt = 0
+	} else if p.departedAt == 0 {
+		p.departedAt = max(t.now, 1)
+		t.server.departures.add(departure{p, p.departedAt})
+	}
+}
+
+// forgetDeparted drops the departed peers whose retention is over, or for which there is no room.
+func (t *Table) forgetDeparted() {
+	x := &t.server
+	mostBytes := t.DepartedBytes() - x.excess
+	x.excess = 0
+	for x.departures.len() > 0 {
+		keep := uint64(serverRetention)
+		if t.DepartedBytes() > mostBytes || x.goneSessions > t.numbers.Sessions {
+			keep = serverReview
+		}
+		oldest := x.departures.list()[0]
+		if oldest.at == oldest.peer.departedAt {
+			if t.now < oldest.at+keep {
+				return
+			}
+			t.forget(oldest.peer.sessions)
+		}
+		x.departures.drop(1)
 	}
 }
 
 // limitWaiting ends the sliding deadlines of a server's messages to a peer that stays away. Most clients that leave
 // never return, and each would otherwise be probed until its last deadline.
 func (p *peer) limitWaiting(t *Table) {
-	if !t.server.enabled || !p.gone || p.settled() {
+	if !p.gone || !p.awaited() {
 		p.giveUpAt = 0
 		return
 	}
@@ -63,15 +142,6 @@ func (p *peer) limitWaiting(t *Table) {
 	}
 }
 
-func (p *peer) settled() bool {
-	for _, s := range p.sessions {
-		if !s.settled() {
-			return false
-		}
-	}
-	return true
-}
-
 // stopSliding makes a sliding deadline due now.
 func (m *message) stopSliding(t *Table) {
 	if m.Sliding != 0 && !m.settled {
@@ -79,23 +149,4 @@ func (m *message) stopSliding(t *Table) {
 		m.at = t.now
 		t.deadlines.Add(m.at, m.id, m)
 	}
-}
-
-// pruneDeadlines removes a server's deadlines of settled messages. They are otherwise removed in order, so one client
-// with a stuck listener would keep those of all later messages.
-func (t *Table) pruneDeadlines() {
-	const leastPruned = 1 << 16
-	if !t.server.enabled || t.deadlines.Len() <= max(t.server.pruneAbove, leastPruned) {
-		return
-	}
-	var kept agenda.Agenda[*message]
-	for t.deadlines.Len() > 0 {
-		at, id, m, _ := t.deadlines.First()
-		t.deadlines.Remove()
-		if m.id == id && !m.settled {
-			kept.Add(at, id, m)
-		}
-	}
-	t.deadlines = kept
-	t.server.pruneAbove = 2 * kept.Len()
 }

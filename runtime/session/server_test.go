@@ -72,7 +72,7 @@ func TestServerForgetsOnlyPeersThatLeft(t *testing.T) {
 		}
 	}
 	for url, handle := range handles {
-		if home.out[url] != handle || table.peers[url].settled() {
+		if home.out[url] != handle || !table.peers[url].awaited() {
 			t.Errorf("%s lost its handle or its messages", url)
 		}
 	}

@@ -106,21 +106,30 @@ func (s *Session) idle() bool {
 
 // settled reports whether every posted message has its outcome, and every received message is done. Unlike an idle
 // session, a settled one may still hold tombstones and incomplete incoming messages.
-func (s *Session) settled() bool {
-	if s.queue.len() > 0 || s.part != nil || len(s.controls) > 0 || s.pending.len() > 0 {
-		return false
+func (s *Session) settled() bool { return len(s.controls) == 0 && s.pending.len() == 0 && !s.awaited() }
+
+// awaited reports whether the application waits for an outcome, or a listener has a message. A refusal that the peer
+// has not seen does not count, because only the peer waits for that.
+func (s *Session) awaited() bool {
+	if s.queue.len() > 0 || s.part != nil {
+		return true
 	}
 	for _, m := range s.outstanding.list() {
 		if !m.settled {
-			return false
+			return true
 		}
 	}
-	return true
+	for _, receipt := range s.pending.list() {
+		if receipt.state == handed {
+			return true
+		}
+	}
+	return false
 }
 
-// suspended reports whether retransmission is suspended, because the session is settled and the node has reported the
-// peer absent. Sending resumes with the next message, or when the peer returns.
-func (s *Session) suspended() bool { return s.peer.absent && s.settled() }
+// suspended reports whether retransmission is suspended, because the node has reported the peer absent and nobody here
+// waits for it. Sending resumes with the next message, or when the peer returns.
+func (s *Session) suspended() bool { return s.peer.absent && !s.awaited() }
 
 // unseen reports whether there are chunks that the peer has not seen and that still need retransmission.
 func (s *Session) unseen() bool { return s.seen+1 < s.next && !s.suspended() }

@@ -126,7 +126,7 @@ func (t *Table) Advance(now uint64) {
 	}
 	for _, p := range t.parked {
 		p.parked = false
-		t.touch(p)
+		t.schedule(p)
 	}
 	t.parked = t.parked[:0]
 	for _, r := range t.relays {
@@ -168,22 +168,6 @@ func sortByID(p []*peer) {
 	order.Sort(len(p), func(i, j int) bool { return p[i].id < p[j].id }, func(i, j int) { p[i], p[j] = p[j], p[i] })
 }
 
-// touch schedules the peer for the next Flush.
-func (t *Table) touch(p *peer) {
-	if !p.dirty {
-		p.dirty = true
-		t.dirty = append(t.dirty, p)
-	}
-}
-
-// park schedules the peer for the next step.
-func (t *Table) park(p *peer) {
-	if !p.parked {
-		p.parked = true
-		t.parked = append(t.parked, p)
-	}
-}
-
 func (t *Table) id() uint64 {
 	t.ids++
 	return t.ids
@@ -198,7 +182,7 @@ func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reas
 	if s == nil {
 		return "too-many"
 	}
-	t.touch(p)
+	t.touchSession(s)
 	return s.post(t, m)
 }
 
@@ -216,12 +200,13 @@ func (t *Table) FrameReceived(stub, handle, number uint64, head []byte, size int
 		t.dropped++
 		return
 	}
-	t.touch(p)
+	t.schedule(p)
 	s := p.sessionOf(t, h)
 	if s == nil {
 		t.dropped++
 		return
 	}
+	t.touchSession(s)
 	s.receive(t, pt, h, number, size)
 }
 
@@ -250,7 +235,7 @@ func (t *Table) Taken(list ...Receipt) {
 		}
 		if s := t.sessions.Get(r.Session); s != nil && s.epoch == r.Epoch {
 			s.markTaken(t, list[:n])
-			t.touch(s.peer)
+			t.touchSession(s)
 		}
 	}
 }
@@ -259,112 +244,8 @@ func (t *Table) Taken(list ...Receipt) {
 func (t *Table) Refuse(r Receipt, code uint8) {
 	if s := t.sessions.Get(r.Session); s != nil && s.epoch == r.Epoch {
 		s.refuse(r.End, code)
-		t.touch(s.peer)
+		t.touchSession(s)
 	}
-}
-
-// Flush runs the timers that are due and sends as much as the paths accept.
-func (t *Table) Flush() {
-	if t.sweepDue {
-		t.sweep()
-	}
-	t.pruneDeadlines()
-	for {
-		at, id, m, ok := t.deadlines.First()
-		if !ok || at > t.now {
-			break
-		}
-		t.deadlines.Remove()
-		if m.id == id {
-			m.expire(t)
-		}
-	}
-	for {
-		at, _, p, ok := t.wakes.First()
-		if !ok || at > t.now {
-			break
-		}
-		t.wakes.Remove()
-		if p.wakeAt == at {
-			p.wakeAt = 0
-			t.touch(p)
-		}
-	}
-	dirty := t.dirty
-	sortByID(dirty)
-	t.dirty = t.spareDirty[:0]
-	for _, p := range dirty {
-		p.dirty = false
-		p.prepare(t)
-	}
-	t.pump(dirty)
-	for _, p := range dirty {
-		p.sendBareFrames(t)
-	}
-	for _, p := range dirty {
-		if at := p.wake(t); at != p.wakeAt {
-			p.wakeAt = at
-			if at != 0 {
-				t.wakes.Add(at, p.id, p)
-			}
-		}
-	}
-	clear(dirty)
-	t.spareDirty = dirty
-}
-
-// Wake returns when Flush next has work if no event comes first, or 0 for never. Advance compares its time with the
-// last result to detect that this runtime was suspended.
-func (t *Table) Wake() uint64 {
-	t.wakeAsked = t.nextWake()
-	return t.wakeAsked
-}
-
-func (t *Table) nextWake() uint64 {
-	if len(t.dirty) > 0 || len(t.parked) > 0 {
-		return t.now
-	}
-	for _, r := range t.relays {
-		if r.resumable() {
-			return t.now
-		}
-	}
-	next := uint64(0)
-	for {
-		at, _, p, ok := t.wakes.First()
-		if !ok {
-			break
-		}
-		if p.wakeAt != at {
-			t.wakes.Remove()
-			continue
-		}
-		next = at
-		break
-	}
-	for {
-		at, id, m, ok := t.deadlines.First()
-		if !ok {
-			break
-		}
-		if m.id != id || m.settled || m.at != at {
-			t.deadlines.Remove()
-			continue
-		}
-		if next == 0 || at < next {
-			next = at
-		}
-		break
-	}
-	return next
-}
-
-// earlier returns the earlier of two times, where 0 means never.
-func earlier(a, b uint64) uint64 {
-	if a == 0 || b != 0 && b < a {
-		return b
-	}
-	return a
 }
 
 // Close settles all pending messages as Closed. It first sends the acknowledgements and control chunks that are still

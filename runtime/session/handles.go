@@ -1,0 +1,104 @@
+package session
+
+import (
+	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/frame"
+)
+
+func (r *relay) forgetHandles() {
+	r.lastDefined = 0
+	r.out = map[address.Address]uint64{}
+	r.named = nil
+	r.in = nil
+	r.free = fifo[uint64]{}
+}
+
+func (r *relay) maxHandle() uint64 {
+	if r.inProcess {
+		return frame.MaxServerHandle
+	}
+	return frame.MaxHandle
+}
+
+// freeHandle undefines a server's handle for a peer that it has forgotten, so that the host and the node forget that
+// peer too. The other peers keep theirs, because the node reports a departure only for a handle.
+func (r *relay) freeHandle(t *Table, url address.Address) {
+	if h, ok := r.out[url]; ok && r.inProcess {
+		delete(r.out, url)
+		r.named[h] = address.Address{}
+		r.free.add(h)
+		t.act(&Name{Stub: r.stub, Handle: h})
+	}
+}
+
+// minReusedHandles is the number of handles below which none is reused.
+const minReusedHandles = 64
+
+// nextHandle takes a free or stale handle, or else a new one, or else the oldest. The node holds memory for each
+// handle. Stale ones are sought only when the number of handles is a power of two, so that a futile search is rare.
+func (r *relay) nextHandle(t *Table) uint64 {
+	if r.free.len() > 0 {
+		h := r.free.list()[0]
+		r.free.drop(1)
+		return h
+	}
+	defined := uint64(max(len(r.named)-1, 0))
+	if !r.inProcess && defined >= minReusedHandles && defined&(defined-1) == 0 {
+		for range defined {
+			r.lastDefined = r.lastDefined%defined + 1
+			if t.leftLongAgo(r.named[r.lastDefined]) {
+				return r.lastDefined
+			}
+		}
+		r.lastDefined = defined
+	}
+	r.lastDefined = r.lastDefined%r.maxHandle() + 1
+	return r.lastDefined
+}
+
+// leftLongAgo reports whether the node's notices about a peer are no longer needed.
+func (t *Table) leftLongAgo(url address.Address) bool {
+	p := t.peers[url]
+	return p == nil || p.gone && t.now >= p.absentSince+recentWindow && len(p.channels) == 0 && !p.awaited()
+}
+
+// handle returns the outgoing handle for url, and emits Name if it has to define one.
+func (r *relay) handle(t *Table, url address.Address) uint64 {
+	if r.cached < uint64(len(r.named)) && r.named[r.cached] == url {
+		return r.cached
+	}
+	if h, ok := r.out[url]; ok {
+		r.cached = h
+		return h
+	}
+	h := r.nextHandle(t)
+	if h < uint64(len(r.named)) {
+		delete(r.out, r.named[h])
+	}
+	r.out[url] = h
+	setHandle(&r.named, h, url)
+	t.act(&Name{Stub: r.stub, Handle: h, Peer: url})
+	return h
+}
+
+// HandleNamed reports that the node has defined an incoming handle as url. If url is not a runtime's address, the
+// handle becomes undefined.
+func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
+	if handle == 0 || handle > t.relay(stub).maxHandle() {
+		t.dropped++
+		return
+	}
+	if !url.IsRuntime() {
+		t.dropped++
+		url = address.Address{}
+	}
+	setHandle(&t.relay(stub).in, handle, url)
+}
+
+// setHandle stores url at index handle, and grows the table if necessary.
+func setHandle(table *[]address.Address, handle uint64, url address.Address) {
+	for uint64(len(*table)) <= handle {
+		*table = append(*table, address.Address{})
+	}
+	(*table)[handle] = url
+}
