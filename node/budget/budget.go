@@ -3,7 +3,6 @@ package budget
 import (
 	"errors"
 	"fmt"
-	"math/bits"
 	"sync/atomic"
 )
 
@@ -15,19 +14,35 @@ const (
 	Messages      Kind = iota // queued and unacknowledged messages
 	Retained                  // retained messages
 	Addresses                 // queues and topics themselves
-	Subscriptions             // subscriptions, filters and consumers
+	Subscriptions             // subscriptions, filters, members of rooms and followers of logs
 	Registry                  // registered names and allocated addresses
 	Buffers                   // requests, transactions and frames in transit
 	API                       // recent callers of the HTTP API, and their Idempotency-Keys
+	Clients                   // consumers, handles and sessions of connected clients
+
+	// The caches never cause a refusal. Their owners use Charge, and free what Excess names.
+
+	DepartedClients // sessions and keys of clients that have left
+	OfflineNames    // registry entries that are disconnected
 )
 
-var kindNames = [...]string{"messages", "retained", "addresses", "subscriptions", "registry", "buffers", "api"}
+var kindNames = [...]string{
+	"messages", "retained", "addresses", "subscriptions", "registry", "buffers", "api", "clients", "departed-clients",
+	"offline-names",
+}
 
 func (k Kind) String() string { return kindNames[k] }
 
+// isIdleState reports whether clients hold this kind of memory even while they send and receive nothing.
+func (k Kind) isIdleState() bool {
+	return k == Addresses || k == Subscriptions || k == Registry || k == Clients
+}
+
+func (k Kind) isCache() bool { return k == DepartedClients || k == OfflineNames }
+
 // Kinds lists every Kind.
 func Kinds() []Kind {
-	return []Kind{Messages, Retained, Addresses, Subscriptions, Registry, Buffers, API}
+	return []Kind{Messages, Retained, Addresses, Subscriptions, Registry, Buffers, API, Clients, DepartedClients, OfflineNames}
 }
 
 // Idle is a penalty that callers include in the held argument of Reserve if no connected client drains the holder.
@@ -41,7 +56,8 @@ var ErrExceeded = errors.New("the node's memory budget is used up")
 // A Budget counts bytes against a limit. It is safe for concurrent use. A nil Budget is unlimited and counts nothing.
 type Budget struct {
 	limit    atomic.Int64
-	used     atomic.Int64
+	used     atomic.Int64 // without the caches
+	idle     atomic.Int64 // the part of used that is idle state
 	byKind   [len(kindNames)]atomic.Int64
 	refusals atomic.Uint64
 
@@ -72,40 +88,34 @@ func (b *Budget) Reserve(kind Kind, n, held int) error {
 	if b == nil || n == 0 {
 		return nil
 	}
-	ceiling := b.ceiling(kind, held+n)
-	if kind != Messages && kind != Retained {
-		ceiling += b.remainingOverdraft()
-	}
 	for {
 		used := b.used.Load()
-		if used+int64(n) > ceiling {
+		if !b.admits(kind, used, int64(n), held+n) {
 			b.refusals.Add(1)
 			return exceededError(b.Limit())
 		}
 		if b.used.CompareAndSwap(used, used+int64(n)) {
-			b.byKind[kind].Add(int64(n))
+			b.addToKind(kind, n)
 			return nil
 		}
 	}
 }
 
-// ceiling returns the total usage up to which a holder of the given size may reserve: 95% of the limit below 4 KiB, and
-// 2.5 points less for each doubling, down to 70% from 2 MiB. A holder of up to 64 KiB may use the whole limit if its
-// kind uses less than 2.5%, and so did not cause the shortage.
-func (b *Budget) ceiling(kind Kind, size int) int64 {
-	limit := b.limit.Load()
-	if size <= 64<<10 && b.byKind[kind].Load() < limit/40 {
-		return limit
-	}
-	doublings := min(bits.Len(uint(size)>>12), 10)
-	return limit / 40 * int64(38-doublings)
-}
-
 // Charge counts n bytes even beyond the limit. It is for data that the node has already accepted.
 func (b *Budget) Charge(kind Kind, n int) {
-	if b != nil {
+	if b == nil {
+		return
+	}
+	if !kind.isCache() {
 		b.used.Add(int64(n))
-		b.byKind[kind].Add(int64(n))
+	}
+	b.addToKind(kind, n)
+}
+
+func (b *Budget) addToKind(kind Kind, n int) {
+	b.byKind[kind].Add(int64(n))
+	if kind.isIdleState() {
+		b.idle.Add(int64(n))
 	}
 }
 
@@ -120,16 +130,13 @@ func (b *Budget) Limit() int64 {
 	return b.limit.Load()
 }
 
-// Used returns the bytes in use.
+// Used returns the bytes in use, without the caches.
 func (b *Budget) Used() int64 {
 	if b == nil {
 		return 0
 	}
 	return b.used.Load()
 }
-
-// Above reports whether more than the given percentage of the limit is in use.
-func (b *Budget) Above(percent int64) bool { return b.Used() > b.Limit()/100*percent }
 
 // UsedBy returns the bytes in use for one kind.
 func (b *Budget) UsedBy(kind Kind) int64 {

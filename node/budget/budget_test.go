@@ -2,6 +2,7 @@ package budget
 
 import (
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -60,6 +61,64 @@ func TestDefaultFollowsTheTightestLimit(t *testing.T) {
 		root[step.file] = &fstest.MapFile{Data: []byte(step.text)}
 		if got := defaultFor(root); got != step.want {
 			t.Errorf("with %s: %d, want %d", step.file, got, step.want)
+		}
+	}
+}
+
+func TestEachKindOfCgroupLimitCounts(t *testing.T) {
+	const limit, unlimitedV1 = "268435456\n", "9223372036854771712\n"
+	for name, c := range map[string]struct {
+		files map[string]string
+		want  int64
+	}{
+		"a service under v1": {map[string]string{
+			"proc/meminfo":     "MemTotal: 1000000 kB\n",
+			"proc/self/cgroup": "3:cpu:/other\n9:blkio,memory:/system.slice/h.service\n0::/\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes":                        unlimitedV1,
+			"sys/fs/cgroup/memory/other/memory.limit_in_bytes":                  "1000\n",
+			"sys/fs/cgroup/memory/system.slice/h.service/memory.limit_in_bytes": limit,
+		}, 256 << 20},
+		"memory.high": {map[string]string{
+			"proc/meminfo": "MemTotal: 1000000 kB\n", "proc/self/cgroup": "0::/h\n",
+			"sys/fs/cgroup/h/memory.max": "max\n", "sys/fs/cgroup/h/memory.high": limit,
+		}, 256 << 20},
+		"hidden meminfo":              {map[string]string{"proc/self/cgroup": "0::/h\n", "sys/fs/cgroup/h/memory.max": limit}, 256 << 20},
+		"hidden meminfo and no limit": {map[string]string{"sys/fs/cgroup/memory/memory.limit_in_bytes": unlimitedV1}, 0},
+	} {
+		root := fstest.MapFS{}
+		for file, text := range c.files {
+			root[file] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if got := availableIn(root); got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// However idle state and caches fill the budget, even the largest holder of messages has room.
+func TestIdleStateLeavesRoomForTraffic(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		b := New(1<<20 + random.Int64N(16<<20))
+		for range 20 {
+			switch kind := Kinds()[random.IntN(len(Kinds()))]; {
+			case kind.isIdleState():
+				_ = fill(b, kind, random.IntN(1<<random.IntN(22)))
+			case kind.isCache():
+				b.Charge(kind, int(b.Limit()))
+			}
+		}
+		if b.Used() > b.Limit()/100*90 || b.Above(70) {
+			t.Fatalf("seed %d: idle state has %d of %d bytes", seed, b.Used(), b.Limit())
+		}
+		_ = fill(b, Messages, 8<<20)
+		if got := b.UsedBy(Messages); got < b.Limit()/13 {
+			t.Fatalf("seed %d: messages got %d of %d bytes", seed, got, b.Limit())
+		}
+		b.Release(DepartedClients, b.Excess(DepartedClients))
+		b.Release(OfflineNames, b.Excess(OfflineNames))
+		if b.Cached() > b.Limit()/32 {
+			t.Fatalf("seed %d: the caches of a full node keep %d of %d bytes", seed, b.Cached(), b.Limit())
 		}
 	}
 }

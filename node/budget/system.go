@@ -7,11 +7,15 @@ import (
 	"math/bits"
 	"os"
 	"path"
+	"slices"
 	"strings"
 )
 
 // addressable32 is the memory that a 32-bit process can count on, however much the computer has. It fits an int.
 const addressable32 = 2000 << 20
+
+// noLimit is below the huge number with which cgroup v1 says that there is no limit.
+const noLimit = 1 << 62
 
 // Default returns 40% of the memory available to the process, which leaves room for the garbage collector.
 // It is 1 GiB on systems other than Linux.
@@ -26,8 +30,8 @@ func defaultFor(root fs.FS) int64 { return cmp.Or(availableIn(root)/5*2, 1<<30) 
 func availableIn(root fs.FS) int64 {
 	available := scanFile(root, "proc/meminfo", "MemTotal: %d") << 10
 	for _, file := range cgroupLimitFiles(root) {
-		if limit := scanFile(root, file, "%d"); limit > 0 {
-			available = min(available, limit)
+		if limit := scanFile(root, file, "%d"); limit > 0 && limit < noLimit {
+			available = min(cmp.Or(available, limit), limit) // a sandbox may hide proc/meminfo
 		}
 	}
 	if bits.UintSize == 32 {
@@ -38,14 +42,30 @@ func availableIn(root fs.FS) int64 {
 
 // cgroupLimitFiles lists the files that may limit this process: a container's, and those of its cgroup and ancestors.
 func cgroupLimitFiles(root fs.FS) []string {
-	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"}
+	v1Group, v2Group := "/", "/"
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // absent without cgroups
 	for line := range strings.Lines(string(groups)) {
-		if group, ok := strings.CutPrefix(strings.TrimSpace(line), "0::"); ok {
-			for ; len(group) > 1; group = path.Dir(group) {
-				files = append(files, path.Join("sys/fs/cgroup", group, "memory.max"))
-			}
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // the hierarchy, its controllers and the group
+		switch {
+		case len(fields) < 3:
+		case fields[0] == "0":
+			v2Group = fields[2]
+		case slices.Contains(strings.Split(fields[1], ","), "memory"):
+			v1Group = fields[2]
 		}
+	}
+	return slices.Concat(
+		withAncestors("sys/fs/cgroup/memory", v1Group, "memory.limit_in_bytes"),
+		withAncestors("sys/fs/cgroup", v2Group, "memory.max"),
+		withAncestors("sys/fs/cgroup", v2Group, "memory.high"), // beyond it, the kernel throttles the process
+	)
+}
+
+// withAncestors returns the paths of a file in a cgroup and in each of its ancestors.
+func withAncestors(mount, group, file string) []string {
+	files := []string{path.Join(mount, file)}
+	for ; len(group) > 1; group = path.Dir(group) {
+		files = append(files, path.Join(mount, group, file))
 	}
 	return files
 }

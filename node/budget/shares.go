@@ -1,0 +1,71 @@
+package budget
+
+import "math/bits"
+
+// Percentages of the limit.
+const (
+	// trafficPercent is kept for traffic beyond the idle state, as far as the limit allows.
+	trafficPercent = 25
+	// The smallest holder may take all idle state up to these shares, less 5% of them. Subscriptions are refused first,
+	// so that a crowd of subscribers leaves room for other clients and their queues.
+	subscriptionsPercent = 75
+	idlePercent          = 85
+	// Caches make way once they and all else exceed cachePercent. Large holders are refused from there on.
+	cachePercent = 70
+)
+
+// admits reports whether a holder, which would then have size bytes, may add n bytes to those that are used.
+func (b *Budget) admits(kind Kind, used, n int64, size int) bool {
+	limit := b.limit.Load()
+	if kind != Messages && kind != Retained {
+		n -= b.remainingOverdraft()
+	}
+	if size <= 64<<10 && b.byKind[kind].Load() < limit/40 { // this kind did not cause the shortage
+		return used+n <= limit
+	}
+	permille := permilleFor(size)
+	if kind.isIdleState() && b.idle.Load()+n > share(b.idleLimit(kind), permille) {
+		return false
+	}
+	return used+n <= b.level(permille)
+}
+
+// permilleFor returns how full the budget may be for a holder of the given size: 95% below 4 KiB, and 2.5 points less
+// for each doubling, down to 70% from 2 MiB.
+func permilleFor(size int) int64 {
+	doublings := min(bits.Len(uint(size)>>12), 10)
+	return int64(950 - 25*doublings)
+}
+
+func (b *Budget) idleLimit(kind Kind) int64 {
+	if kind == Subscriptions {
+		return b.Limit() / 100 * subscriptionsPercent
+	}
+	return b.Limit() / 100 * idlePercent
+}
+
+// level returns the usage at which the budget counts as so many thousandths full. If idle state takes most of the
+// budget, that is measured in the part that is kept for traffic.
+func (b *Budget) level(permille int64) int64 {
+	limit := b.limit.Load()
+	idle := min(b.idle.Load(), limit)
+	traffic := min(limit/100*trafficPercent, limit-idle)
+	return max(share(limit, permille), idle+share(traffic, permille))
+}
+
+// share returns so many thousandths of n, without overflow.
+func share(n, permille int64) int64 { return n/1000*permille + n%1000*permille/1000 }
+
+// Above reports whether the budget is fuller than the given percentage.
+func (b *Budget) Above(percent int64) bool { return b != nil && b.Used() > b.level(10*percent) }
+
+// Cached returns the bytes of the caches, which Used leaves out.
+func (b *Budget) Cached() int64 { return b.UsedBy(DepartedClients) + b.UsedBy(OfflineNames) }
+
+// Excess returns how many bytes a cache must free. Each of the two caches gets half of the unused memory, up to a
+// quarter of the limit. It always gets a 64th, so that a full node still knows the clients that have just left.
+func (b *Budget) Excess(cache Kind) int {
+	unused := b.Limit()/100*cachePercent - b.Used()
+	allowed := max(min(unused/2, b.Limit()/4), b.Limit()/64)
+	return int(max(b.UsedBy(cache)-allowed, 0))
+}
