@@ -6,13 +6,15 @@ import (
 	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/runtime/engine"
+	"github.com/hyroute/hyroute/runtime/session"
 )
 
 // serverCore is the machine.Machine of a runtime that is part of a node.
 type serverCore struct {
-	hooks   *serving.Hooks
-	engine  *engine.Engine
-	charged int // sessions
+	hooks  *serving.Hooks
+	engine *engine.Engine
+
+	live, departed int // bytes that are charged
 }
 
 func (s *serverCore) open(c engine.Config) (machine.Machine, []engine.Effect, error) {
@@ -22,13 +24,17 @@ func (s *serverCore) open(c engine.Config) (machine.Machine, []engine.Effect, er
 		return nil, nil, err
 	}
 	core.Serve()
+	core.SetPrepaid(s.hooks.Prepaid)
 	s.engine = core
 	return s, effects, nil
 }
 
 func (s *serverCore) Step(now engine.Instant, events ...engine.Event) ([]engine.Effect, error) {
+	if s.departed > 0 {
+		s.engine.Shed(s.hooks.Excess())
+	}
 	effects := s.engine.Step(now, events...)
-	s.charge(s.engine.LiveSessions())
+	s.charge(s.engine.LiveSessions()*session.SessionCost, s.engine.DepartedBytes())
 	for _, effect := range effects {
 		if e, ok := effect.(*engine.PresenceChanged); ok && s.hooks.Presence != nil {
 			s.hooks.Presence(e.Peer.String(), e.Status == "live")
@@ -37,10 +43,11 @@ func (s *serverCore) Step(now engine.Instant, events ...engine.Event) ([]engine.
 	return effects, nil
 }
 
-func (s *serverCore) charge(sessions int) {
-	if sessions != s.charged {
-		s.hooks.Charge((sessions - s.charged) * serving.SessionCost)
-		s.charged = sessions
+func (s *serverCore) charge(live, departed int) {
+	if live != s.live || departed != s.departed {
+		s.hooks.Charge(live-s.live, departed-s.departed)
+		s.live = live
+		s.departed = departed
 	}
 }
 
@@ -49,7 +56,7 @@ func (s *serverCore) Snapshot() ([]byte, error) {
 }
 
 func (s *serverCore) Close() error {
-	s.charge(0)
+	s.charge(0, 0)
 	s.engine = nil
 	return nil
 }

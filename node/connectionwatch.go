@@ -2,6 +2,7 @@ package node
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -10,22 +11,44 @@ import (
 // WatchConnections calls changed whenever a runtime's socket opens or ends, at any node of the cluster, until stop is
 // called. The calls are in order. changed runs under a lock of the node, so it must not block or call the node.
 func (n *Node) WatchConnections(changed func(runtime address.Address, connected bool)) (stop func()) {
-	return n.connections.watch(changed)
+	return n.connections.watch(func(runtime address.Address, change connectionChange) {
+		changed(runtime, change != disconnected)
+	})
 }
+
+// WatchRestarts is WatchConnections for the runtimes that connect without asking to resume a session. That is how each
+// run of a program begins. The same run does so again only if it has missed the answer.
+func (n *Node) WatchRestarts(restarted func(runtime address.Address)) (stop func()) {
+	return n.connections.watch(func(runtime address.Address, change connectionChange) {
+		if change == newRun {
+			restarted(runtime)
+		}
+	})
+}
+
+type connectionChange uint8
+
+const (
+	disconnected connectionChange = iota
+	reconnected
+	newRun
+)
+
+type connectionWatcher func(address.Address, connectionChange)
 
 // A connectionWatch passes on the news that a runtime has connected or disconnected.
 type connectionWatch struct {
 	node *Node
 
 	mu       sync.Locker // routeTable.mu
-	watchers map[*func(address.Address, bool)]struct{}
+	watchers map[*connectionWatcher]struct{}
 }
 
 func newConnectionWatch(n *Node) *connectionWatch {
-	return &connectionWatch{node: n, mu: n.routes.locker(), watchers: map[*func(address.Address, bool)]struct{}{}}
+	return &connectionWatch{node: n, mu: n.routes.locker(), watchers: map[*connectionWatcher]struct{}{}}
 }
 
-func (w *connectionWatch) watch(changed func(address.Address, bool)) (stop func()) {
+func (w *connectionWatch) watch(changed connectionWatcher) (stop func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.watchers[&changed] = struct{}{}
@@ -37,18 +60,23 @@ func (w *connectionWatch) watch(changed func(address.Address, bool)) (stop func(
 }
 
 // opened reports that a route points to a new socket. mu is held.
-func (w *connectionWatch) opened(r *route) {
+func (w *connectionWatch) opened(r *route, returning bool) {
 	w.node.rechecks.opened(r)
+	change := newRun
+	if returning {
+		change = reconnected
+	}
 	for changed := range w.watchers {
-		(*changed)(r.url, true)
+		(*changed)(r.url, change)
 	}
 }
 
 // ended reports that a runtime has disconnected, also to all clients with a handle for it. mu is held.
 func (w *connectionWatch) ended(r *route) {
+	r.leftAt.Store(time.Now().Unix())
 	r.notify(frame.NoticeNoRuntime)
 	w.node.rechecks.ended(r)
 	for changed := range w.watchers {
-		(*changed)(r.url, false)
+		(*changed)(r.url, disconnected)
 	}
 }

@@ -225,7 +225,8 @@ func (d *directory) setRemote(r *route, a *attachment) {
 	}
 	r.remote.Store(a)
 	if opened {
-		d.node.connections.opened(r)
+		d.node.connections.opened(r, a.Returning || a.Stamp == r.lastOpen) // a node repeats its opens after a partition
+		r.lastOpen = a.Stamp
 	}
 	if old != nil {
 		delete(d.routes, old.id())

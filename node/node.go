@@ -68,7 +68,8 @@ func New(c Config) (*Node, error) {
 		Now: n.registryTime, After: n.tasks.after, AbsentAfter: c.Limits.AbsentAfter, KeepEntry: c.Limits.KeepEntry,
 		Entries: c.Limits.Entries, AllEntries: c.Limits.AllEntries,
 		EntrySize: c.Limits.EntrySize, AnswerSize: c.Limits.Queue,
-		Connected: n.routes.connected, ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,
+		Connected: n.routes.connected, HasSession: n.routes.hasSession,
+		ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,
 		AllocatedTo: n.allocations.holder, CutOff: n.cutOff, Assigned: n.assigned, ClockTrusted: n.clockTrusted,
 	})
 	var err error

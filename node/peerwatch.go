@@ -102,7 +102,7 @@ func (p *peerWatches) add(w *watch) {
 		w.receiver.closeDirect(w.peer)
 		return
 	}
-	if err := p.node.config.Budget.Reserve(budget.Subscriptions, w.cost, held*w.cost); err != nil {
+	if err := p.node.config.Budget.Reserve(budget.Clients, w.cost, held*w.cost); err != nil {
 		w.receiver.closeDirect(w.peer)
 		return
 	}
@@ -121,7 +121,7 @@ func (p *peerWatches) add(w *watch) {
 func (p *peerWatches) remove(w *watch) {
 	w.closeRestored()
 	w.cancelTimer()
-	p.node.config.Budget.Release(budget.Subscriptions, w.cost)
+	p.node.config.Budget.Release(budget.Clients, w.cost)
 	delete(p.byPeer[w.peer], w.receiver)
 	if len(p.byPeer[w.peer]) == 0 {
 		delete(p.byPeer, w.peer)

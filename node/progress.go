@@ -34,7 +34,7 @@ const (
 // A socketProgress learns how a client's socket moves in each direction, and tells the client and the node's services.
 type socketProgress struct {
 	client *client
-	gauge  pacing.Gauge
+	gauge  *pacing.Gauge // allocated apart, because the route keeps it after the socket has closed
 
 	announces atomic.Bool // the client is a page, which sees only whole messages
 	marks     atomic.Bool // the client understands MARK envelopes
@@ -49,7 +49,7 @@ type socketProgress struct {
 }
 
 func newSocketProgress(c *client) *socketProgress {
-	p := &socketProgress{client: c, shared: pacing.Unmeasured}
+	p := &socketProgress{client: c, gauge: new(pacing.Gauge), shared: pacing.Unmeasured}
 	p.gauge.Store(pacing.Unlimited)
 	return p
 }
@@ -70,7 +70,7 @@ func (p *socketProgress) enable(sizeNotices, marks bool) {
 func (p *socketProgress) knowsPacing() bool { return p.marks.Load() || p.client.internal.Load() }
 
 // Gauge returns the gauge that shows the socket's measurements.
-func (p *socketProgress) Gauge() *pacing.Gauge { return &p.gauge }
+func (p *socketProgress) Gauge() *pacing.Gauge { return p.gauge }
 
 // measured reports whether the client answers marks.
 func (p *socketProgress) measured() bool { return p.gauge.Load() != pacing.Unlimited }

@@ -31,10 +31,20 @@ func newRelay(c *client) relay { return relay{client: c} }
 func (r *relay) release() {
 	n := r.client.node
 	n.uploads.Release(n.config.Budget, &r.upload)
-	for handle, to := range r.names {
-		n.config.Budget.Release(budget.Subscriptions, handleCost(to))
-		n.routes.leave(to, r.client, uint64(handle))
+	for handle := range r.names {
+		r.undefine(uint64(handle))
 	}
+}
+
+// undefine frees a handle, if it is defined.
+func (r *relay) undefine(handle uint64) {
+	if handle >= uint64(len(r.names)) {
+		return
+	}
+	n := r.client.node
+	n.config.Budget.Release(budget.Clients, handleCost(r.names[handle]))
+	n.routes.leave(r.names[handle], r.client, handle)
+	r.names[handle] = nil
 }
 
 // envelope handles a binary message (docs/internals/protocol.md, Relay envelope).
@@ -53,6 +63,8 @@ func (r *relay) envelope(b []byte) {
 		r.client.progress.pong(b[1:])
 	case err != nil:
 		r.badEnvelope(err.Error())
+	case e.Kind == frame.KindName && e.Runtime == "" && r.client.socket.inProcess():
+		r.undefine(e.Handle)
 	case e.Kind == frame.KindName:
 		r.name(e.Handle, e.Runtime)
 	case e.Kind == frame.KindForward:
@@ -104,13 +116,12 @@ func (r *relay) name(handle uint64, url string) {
 		cost := handleCost(&route{url: runtime})
 		memory := c.node.config.Budget
 		if c.internal.Load() {
-			memory.Charge(budget.Subscriptions, cost)
-		} else if err := memory.Reserve(budget.Subscriptions, cost, len(r.names)*handleOverhead); err != nil {
+			memory.Charge(budget.Clients, cost)
+		} else if err := memory.Reserve(budget.Clients, cost, len(r.names)*handleOverhead); err != nil {
 			c.socket.closeWith(websocket.StatusTryAgainLater, err.Error())
 			return
 		}
-		memory.Release(budget.Subscriptions, handleCost(old))
-		c.node.routes.leave(old, c, handle)
+		r.undefine(handle)
 		r.names[handle] = c.node.routes.use(runtime, c, handle)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/subtle"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/auth"
@@ -24,18 +25,26 @@ type route struct {
 	sharedLogin atomic.Pointer[auth.Login]   // copy of login, for goroutines that do not hold the lock
 	localPrekey atomic.Pointer[string]       // prekey of the latest socket; set before client
 	gauge       atomic.Pointer[pacing.Gauge] // of the latest socket, at any node; set before client or remote
+	leftAt      atomic.Int64                 // when a socket last ended, in seconds since 1970
 
 	// Guarded by routeTable.mu.
 	uses      int                          // references by handles and by directory.keep
 	named     map[*client]uint64           // the clients with a handle for this runtime, and their latest handle
 	session   *session                     // nil: no session at this node
 	stamp     uint64                       // the stamp under which the session is announced to the cluster, or 0
+	lastOpen  uint64                       // the stamp of the latest open at another node
 	login     *auth.Login                  // latest login, at this node or imported from another; may be nil
 	signalled map[address.Address]struct{} // runtimes that may have a direct connection to this one
 }
 
 // connected reports whether the runtime has a socket to any node.
 func (r *route) connected() bool { return r.client.Load() != nil || r.remote.Load().connected() }
+
+// leftBefore reports whether the runtime lost its socket before a time, and has not returned.
+func (r *route) leftBefore(t time.Time) bool {
+	leftAt := r.leftAt.Load()
+	return leftAt != 0 && leftAt < t.Unix() && !r.connected()
+}
 
 // isInternal reports whether the runtime is a node's own, here or at another node.
 func (r *route) isInternal() bool {
@@ -139,6 +148,8 @@ func (t *routeTable) drop(r *route) {
 	if r.uses == 0 && r.session == nil && r.remote.Load() == nil && t.byURL[r.url] == r {
 		delete(t.byURL, r.url)
 		r.logOut()
+		r.named = nil // the handles of senders may keep r for long
+		r.localPrekey.Store(nil)
 	}
 }
 
@@ -247,7 +258,7 @@ func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	body := t.node.rechecks.addToAnswer(c, c.control.openedBody(r.url, token))
 	c.out.textFirst(response(&o.question, body), func() { r.client.Store(c) })
 	t.node.directory.attach(r, c)
-	t.node.connections.opened(r)
+	t.node.connections.opened(r, c.returning.Load())
 	t.node.watches.review(r)
 }
 
@@ -330,6 +341,5 @@ func (t *routeTable) forget(s *session) {
 	t.mu.Unlock()
 	if over {
 		s.end()
-		t.node.registry.Forgotten(s.route.url)
 	}
 }

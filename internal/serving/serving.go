@@ -2,13 +2,14 @@ package serving
 
 import "context"
 
-// SessionCost estimates the bytes of one session, with its share of the peer's paths and keys.
-const SessionCost = 2 << 10
-
 // Hooks connect a runtime to its node. They run on the runtime's loop, and must not block.
 type Hooks struct {
-	// Charge counts the memory of new sessions. bytes is negative for those whose peer has left.
-	Charge func(bytes int)
+	// Prepaid reports whether a lane's sessions with connected peers are left out of Charge.
+	Prepaid func(lane string) bool
+	// Charge counts a change in the bytes of the sessions with connected peers, and in those of departed peers.
+	Charge func(live, departed int)
+	// Excess returns how many bytes of departed peers the runtime should free.
+	Excess func() int
 	// Presence, if set, learns of every peer that leaves or returns. host.Runtime.Events may skip some.
 	Presence func(peer string, live bool)
 }

@@ -171,7 +171,7 @@ func (bs *browserSet) add(r Receiver, o ConsumerOptions) (Consumer, error) {
 	if bs.q.deleted {
 		return nil, ErrNoAddress
 	}
-	request := journal.Request{Kind: budget.Subscriptions, Memory: o.cost(), Held: bs.count() * o.cost()}
+	request := journal.Request{Kind: budget.Clients, Memory: o.cost(), Held: bs.count() * o.cost()}
 	if _, err := bs.q.resources.admission.Admit(request); err != nil {
 		return nil, err
 	}
@@ -300,5 +300,5 @@ func (b *browser) Close() {
 func (b *browser) end() {
 	b.closed = true
 	b.credit = 0
-	b.queue.resources.budget.Release(budget.Subscriptions, b.options.cost())
+	b.queue.resources.budget.Release(budget.Clients, b.options.cost())
 }

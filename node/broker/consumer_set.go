@@ -38,7 +38,7 @@ func (cs *consumerSet) add(r Receiver, o ConsumerOptions) (*consumer, error) {
 	// The queue needs a consumer to free its memory, so the first one is refused only if its selector is large.
 	force := cs.count() == 0 && o.Selector.Size() <= queueOverhead
 	_, err := q.resources.admission.Admit(journal.Request{
-		Kind: budget.Subscriptions, Memory: o.cost(), Held: cs.count() * o.cost(), BeyondBudget: force,
+		Kind: budget.Clients, Memory: o.cost(), Held: cs.count() * o.cost(), BeyondBudget: force,
 	})
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (cs *consumerSet) add(r Receiver, o ConsumerOptions) (*consumer, error) {
 func (cs *consumerSet) remove(c *consumer) {
 	c.closed = true
 	delete(cs.members, c)
-	cs.q.resources.budget.Release(budget.Subscriptions, c.options.cost())
+	cs.q.resources.budget.Release(budget.Clients, c.options.cost())
 	cs.detach(c)
 	cs.exclusive = cs.exclusive && !c.options.Exclusive
 }
@@ -70,7 +70,7 @@ func (cs *consumerSet) end() {
 	for c := range cs.members {
 		c.credit = 0
 		c.closed = true
-		cs.q.resources.budget.Release(budget.Subscriptions, c.options.cost())
+		cs.q.resources.budget.Release(budget.Clients, c.options.cost())
 		for d := c.held.first(); d != nil; d = c.held.first() {
 			cs.q.unacked.takeBack(d)
 			cs.q.capacity.discard(d, drops.Deleted)

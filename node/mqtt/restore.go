@@ -11,6 +11,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
@@ -134,7 +135,7 @@ func (r *restorer) readFilter(s *restoredSession, e *journal.Entry, d *journal.D
 		return
 	}
 	sub := &subscription{session: s.session, selector: parsed, entry: e}
-	sub.size = s.reserve(subscriptionSize + len(f.Filter) + parsed.Size())
+	sub.size = reserve(s.idleAccount, subscriptionSize+len(f.Filter)+parsed.Size())
 	s.filters[f.Filter] = sub
 	sub.configure(&f, &to, s.name.origin())
 	if sub.bound() {
@@ -154,8 +155,8 @@ func (r *restorer) readFilter(s *restoredSession, e *journal.Entry, d *journal.D
 }
 
 // reserve reserves size bytes of the memory budget and returns size, or returns 0 if the budget has no room.
-func (s *restoredSession) reserve(size int) int {
-	if s.account.Reserve(size) != nil {
+func reserve(account *budget.Account, size int) int {
+	if account.Reserve(size) != nil {
 		return 0
 	}
 	return size
@@ -164,7 +165,7 @@ func (s *restoredSession) reserve(size int) int {
 func (s *restoredSession) readReceived(e *journal.Entry, d *journal.Decoder) {
 	id := uint16(d.Uint())
 	s.forgetReceived(id)
-	s.received[id] = receivedPacket{digest: d.Uint(), entry: e, size: s.reserve(receivedSize)}
+	s.received[id] = receivedPacket{digest: d.Uint(), entry: e, size: reserve(s.account, receivedSize)}
 }
 
 func (s *restoredSession) readSent(e *journal.Entry, d *journal.Decoder) {

@@ -21,8 +21,10 @@ type session struct {
 	name    sessionKey
 	queue   broker.Queue
 	account *budget.Account
-	main    *subscription // the one consumer for all bound filters, so that overlapping filters deliver one copy
-	record  sessionRecord
+	// idleAccount is charged for subscriptions, and account for traffic.
+	idleAccount *budget.Account
+	main        *subscription // the one consumer for all bound filters, so that overlapping filters deliver one copy
+	record      sessionRecord
 	// restored holds the bindings of main as they were at the restart, for messages queued before it. It does not
 	// change after Restore.
 	restored map[string]*subscription
@@ -54,7 +56,8 @@ type session struct {
 func newSession(server *Server, name sessionKey, expiry uint32, entry *journal.Entry) (_ *session, err error) {
 	s := &session{
 		server: server, name: name, expiry: expiry, account: server.Budget.Account(budget.Buffers),
-		released: make(chan struct{}), flights: map[uint16]*flight{}, received: map[uint16]receivedPacket{},
+		idleAccount: server.Budget.Account(budget.Clients),
+		released:    make(chan struct{}), flights: map[uint16]*flight{}, received: map[uint16]receivedPacket{},
 		filters: map[string]*subscription{}, bindings: map[string]*subscription{},
 	}
 	if expiry > 0 || entry != nil {
@@ -259,6 +262,7 @@ func (s *session) end() {
 	}
 	s.filtersMu.Unlock()
 	s.account.Close()
+	s.idleAccount.Close()
 	s.main.consumer.Close()
 	s.queue.Delete()
 	s.server.mu.Lock()

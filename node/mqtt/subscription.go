@@ -176,7 +176,7 @@ func (sub *subscription) count(login *auth.Login, filter string) (err error) {
 		return err
 	}
 	sub.size = subscriptionSize + len(filter)
-	if err = s.account.Reserve(sub.size); err != nil {
+	if err = s.idleAccount.Reserve(sub.size); err != nil {
 		sub.release()
 	}
 	return err
@@ -186,7 +186,7 @@ func (sub *subscription) uncount() {
 	if sub.release != nil {
 		sub.release()
 	}
-	sub.session.account.Release(sub.size)
+	sub.session.idleAccount.Release(sub.size)
 }
 
 func (c *connection) subscribe(p *packets.Packet) error {
@@ -251,7 +251,7 @@ func (c *connection) addSubscription(f packets.Subscription, selector *broker.Se
 	r, err := c.resolve(f.Filter)
 	if more := subscriptionSize + len(f.Filter) + selector.Size() - sub.size; err == nil && more > 0 {
 		// The session keeps the selector while it is offline, when the broker has no consumer to charge.
-		if err = s.account.Reserve(more); err == nil {
+		if err = s.idleAccount.Reserve(more); err == nil {
 			sub.size += more
 			cmp.Or(before, sub).size = sub.size
 		}

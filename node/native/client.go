@@ -26,12 +26,12 @@ type client struct {
 	runID       string // identifies the run of the program; a new run inherits nothing from this one
 	login       *currentLogin
 	consumers   map[string]*consumer
-	begun       int                 // number of consumers started so far
-	inLane      [lanes]atomic.Int64 // bytes in flight in each lane
+	lanes       clientLanes
 	temporaries []temporary
 	silence     *silenceTimer // fires after maxSilence without a request
 	end         *time.Timer   // fires when the client has been away for absenceGrace; nil while it is present
 	away        atomic.Bool   // end is set
+	replaced    bool          // another run seems to have connected, so only a request of this run ends the absence
 	recheck     *recheck
 }
 
@@ -103,6 +103,7 @@ func (s *Service) leave(c *client) {
 		d.release()
 	}
 	c.temporaries = nil
+	c.lanes.release(s.Budget)
 }
 
 // Present tells the service whether a runtime is connected. A disconnected runtime gets no more messages from shared
@@ -116,6 +117,17 @@ func (s *Service) Present(runtime string, is bool) {
 		if c := s.client(url); c != nil && is {
 			c.markPresent()
 		} else if c != nil {
+			s.markAbsent(c)
+		}
+	})
+}
+
+// Restarted tells the service that a runtime has connected as a new run does. What the earlier run holds ends with the
+// grace period, which its leases may last for, unless a request shows that it is the same run. It does not block.
+func (s *Service) Restarted(runtime address.Address) {
+	s.schedule(runtime, func() {
+		if c := s.client(runtime); c != nil {
+			c.replaced = true
 			s.markAbsent(c)
 		}
 	})
@@ -141,8 +153,11 @@ func (s *Service) markAbsent(c *client) {
 	}
 }
 
-// heard records a client's request.
-func (s *Service) heard(c *client) {
+// heard records a client's request. runID is empty if the request does not name its run.
+func (s *Service) heard(c *client, runID string) {
+	if runID == c.runID {
+		c.replaced = false
+	}
 	wasAway := c.end != nil
 	c.markPresent()
 	if wasAway {
@@ -174,7 +189,7 @@ func (s *Service) schedule(runtime address.Address, task func()) {
 // markPresent records that the client is active, and resumes its consumers if it was away.
 func (c *client) markPresent() {
 	c.silence.reset(maxSilence)
-	if c.end == nil {
+	if c.end == nil || c.replaced {
 		return
 	}
 	c.end.Stop()

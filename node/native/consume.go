@@ -67,13 +67,13 @@ func (r *request) startConsumer(
 	}
 	guard := r.service.Resolver.Guard(c.login, destinations.Consume, from)
 	binding := guard.Binding(2, selector)
-	c.begun++
+	lane, inLane := c.lanes.next()
 	// Numbering starts at random, so that a late acknowledgement for an earlier consumer matches nothing.
 	epoch := newEpoch()
 	cons = &consumer{
-		service: r.service, client: c, to: r.To, lane: "queue-" + strconv.Itoa(c.begun%lanes),
+		service: r.service, client: c, to: r.To, lane: lane,
 		at: from.Destination.String(), epoch: epoch, number: epoch, pending: map[uint64]*broker.Delivery{},
-		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard, inLane: &c.inLane[c.begun%lanes],
+		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard, inLane: inLane,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
 	}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
@@ -104,6 +104,7 @@ func (r *request) startConsumer(
 	if !cons.shared && from.Host == "" {
 		cons.addRetained(binding) // after Consume: a queue without a consumer keeps no QoS 0 message
 	}
+	c.lanes.take(r.service.Budget)
 	c.consumers[r.To] = cons
 	cons.grant()
 	return cons, nil

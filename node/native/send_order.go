@@ -1,6 +1,7 @@
 package native
 
 import (
+	"hash/maphash"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,8 +17,11 @@ const maxOrderedSenders = 16_384
 // Such a client numbers its request IDs as PREFIX-N, and names its latest unanswered send in each request.
 type sendOrder struct {
 	mu            sync.Mutex
-	recent, older map[orderedSender]uint64 // the highest number admitted
+	recent, older map[uint64]uint64 // the highest number admitted, by the hash of an orderedSender
 }
+
+// senderSeed hashes the senders, so that those who have left take little memory.
+var senderSeed = maphash.MakeSeed()
 
 type orderedSender struct {
 	runtime address.Address
@@ -40,14 +44,14 @@ func (o *sendOrder) admit(runtime address.Address, id, afterID string) bool {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	sender := orderedSender{runtime, prefix}
+	sender := maphash.Comparable(senderSeed, orderedSender{runtime, prefix})
 	highest := max(o.recent[sender], o.older[sender])
 	if _, after := splitID(afterID); after > highest {
 		return false
 	}
 	if o.recent == nil || len(o.recent) == maxOrderedSenders {
 		o.older = o.recent
-		o.recent = map[orderedSender]uint64{}
+		o.recent = map[uint64]uint64{}
 	}
 	o.recent[sender] = max(highest, number)
 	return true

@@ -28,10 +28,6 @@ const (
 	maxWindow     = 4096
 )
 
-// lanes is the number of independently ordered streams to each client. A stuck consumer blocks only its own lane.
-// Further consumers share lanes, because each is a session, which takes memory on the node.
-const lanes = 8
-
 // Runtime is what the service needs of its runtime.
 type Runtime interface {
 	// Send sends bytes to an address of a client, in the order of the calls, and does not wait. A message that the
@@ -235,7 +231,7 @@ func (r *request) serve() {
 	}
 	if c := r.service.client(r.runtime); c != nil && r.Do != "leave" {
 		c.login.Store(r.login)
-		r.service.heard(c)
+		r.service.heard(c, r.Life)
 	}
 	switch r.Do {
 	case "send":

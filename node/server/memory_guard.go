@@ -142,7 +142,7 @@ func (g *memoryGuard) updateRoom() int64 {
 		g.collections = collections
 		g.unmeasured = 0
 	}
-	promised := max(g.kept()-g.budget.Used(), 0)
+	promised := max(g.kept()-g.budget.Used()-g.budget.Cached(), 0) // the caches make way for what is promised
 	return g.share(usablePercent) - live - promised - g.unmeasured*unmeasuredCost
 }
 

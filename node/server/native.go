@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
@@ -11,9 +12,9 @@ import (
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
-	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
+	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -32,6 +33,8 @@ type nativeService struct {
 	service *native.Service
 	rooms   *rooms.Service
 	node    *node.Node
+
+	stopWatching func()
 }
 
 // connectNative starts the node's own runtime and the room services, and returns when hyperty://<domain>/destinations
@@ -51,7 +54,8 @@ func connectNative(
 	n.service = &native.Service{
 		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
 	}
-	hooks := serving.Hooks{Charge: sessionCharge(s.Budget), Presence: n.service.Present}
+	hooks := sessioncost.Hooks(s.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
+	hooks.Presence = n.service.Present
 	r, err := host.Connect(serving.With(ctx, hooks), "ws://"+pipeHost+"/ws", options)
 	if err != nil {
 		return nil, fmt.Errorf("start the queue service: %w", err)
@@ -76,12 +80,8 @@ func connectNative(
 		r.Close()
 		return nil, fmt.Errorf("start the queue service: %w", err)
 	}
+	n.stopWatching = s.node.WatchRestarts(n.service.Restarted)
 	return n, nil
-}
-
-// sessionCharge returns serving.Hooks.Charge for a budget.
-func sessionCharge(b *budget.Budget) func(bytes int) {
-	return func(bytes int) { b.Charge(budget.Subscriptions, bytes) }
 }
 
 func (n *nativeService) listen() {
@@ -96,6 +96,7 @@ func (n *nativeService) listen() {
 }
 
 func (n *nativeService) close() {
+	n.stopWatching()
 	n.runtime.Close()
 	n.service.Close()
 	n.rooms.Close()

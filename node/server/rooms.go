@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/rooms"
+	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -65,7 +66,7 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	if n == nil {
 		return nil
 	}
-	hooks := serving.Hooks{Charge: sessionCharge(s.services.Budget)}
+	hooks := sessioncost.Hooks(s.services.Budget, rooms.Lanes()...)
 	r, err := host.Connect(serving.With(ctx, hooks), "ws://"+pipeHost+"/ws", host.Options{
 		Domain: s.config.Domain, Key: n.key, Dial: s.pipe.dial, NoDirect: true,
 	})

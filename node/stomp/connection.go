@@ -26,14 +26,16 @@ type connection struct {
 	remote  string
 	source  *inbound.Reader
 	account *budget.Account
-	reader  *Reader
-	input   inbound.Input[*Frame]
-	writer  *writer.Writer[outgoing]
-	version Version // 0 until CONNECT has succeeded
-	login   *auth.Login
-	client  string // the client-id header, which scopes the names of durable subscriptions
-	session string
-	beats   *time.Ticker
+	// idleAccount is charged for subscriptions, and account for traffic.
+	idleAccount *budget.Account
+	reader      *Reader
+	input       inbound.Input[*Frame]
+	writer      *writer.Writer[outgoing]
+	version     Version // 0 until CONNECT has succeeded
+	login       *auth.Login
+	client      string // the client-id header, which scopes the names of durable subscriptions
+	session     string
+	beats       *time.Ticker
 
 	forwards     inbound.Pipeline
 	acknowledges bool // the client has subscribed in a mode that needs ACKs
@@ -298,6 +300,7 @@ func (c *connection) leave() {
 		t.release()
 	}
 	c.account.Close()
+	c.idleAccount.Close()
 }
 
 // end stops the subscriptions, waits until their in-flight messages are written, and then returns the unacknowledged

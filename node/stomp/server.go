@@ -76,6 +76,7 @@ func (s *Server) Serve(conn net.Conn) {
 	c := &connection{
 		server: s, remote: conn.RemoteAddr().String(), source: inbound.NewReader(conn),
 		account: s.Budget.Account(budget.Buffers), temporaries: map[string]*temporary{},
+		idleAccount:   s.Budget.Account(budget.Clients),
 		subscriptions: map[string]*subscription{}, bySerial: map[uint64]*subscription{},
 	}
 	c.reader = NewReader(c.source, s.limits())

@@ -151,13 +151,13 @@ func (c *connection) count(held, nameBytes int) (release func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.account.Reserve(subscriptionSize + nameBytes); err != nil {
+	if err := c.idleAccount.Reserve(subscriptionSize + nameBytes); err != nil {
 		uncount()
 		return nil, err
 	}
 	return func() {
 		uncount()
-		c.account.Release(subscriptionSize + nameBytes)
+		c.idleAccount.Release(subscriptionSize + nameBytes)
 	}, nil
 }
 

@@ -113,8 +113,8 @@ func (ex *expiry) stop() {
 	}
 }
 
-// expire marks an expired entry as disconnected, or removes it if it is disconnected already or memory is short. An
-// entry that is not due yet is scheduled for another check.
+// expire marks an expired entry as disconnected, or removes it if it is disconnected already. An entry that is not due
+// yet is scheduled for another check.
 func (r *Registry) expire(url address.Address) {
 	if r.LocalBus != nil {
 		defer r.watchAgain(url)
@@ -127,7 +127,7 @@ func (r *Registry) expire(url address.Address) {
 		if current == nil || r.due(current).After(now) {
 			return current, nil
 		}
-		if !current.Live || !r.keepsOfflineEntries() {
+		if !current.Live {
 			return nil, nil
 		}
 		next := *current
@@ -180,19 +180,6 @@ func (r *Registry) RemoveAll(runtime address.Address) {
 	r.changeAll(runtime, func(current *engine.Entry) *engine.Entry {
 		if r.LocalBus != nil && r.Connected(runtime) {
 			return current // the runtime reconnected while the write was waiting
-		}
-		return nil
-	})
-}
-
-// Forgotten removes the disconnected entries of a runtime whose session has ended, if memory is short.
-func (r *Registry) Forgotten(runtime address.Address) {
-	if r.keepsOfflineEntries() {
-		return
-	}
-	r.changeAll(runtime, func(e *engine.Entry) *engine.Entry {
-		if e.Live {
-			return e // registered again meanwhile
 		}
 		return nil
 	})

@@ -35,6 +35,7 @@ type Config struct {
 
 	Connected     func(runtime address.Address) bool                     // the runtime is connected to some node
 	ConnectedHere func(runtime address.Address) bool                     // the runtime is connected to this node
+	HasSession    func(runtime address.Address) bool                     // the runtime is connected, or can still resume
 	Abandoned     func(runtime address.Address, user string) bool        // the runtime belongs to user and has lost its socket
 	AllocatedTo   func(entity address.Address) (runtime address.Address) // the runtime that has reserved the address
 	CutOff        func() bool                                            // this node has lost contact with its cluster
@@ -47,6 +48,7 @@ type Registry struct {
 	Config
 	address        address.Address
 	expiry         *expiry
+	offline        *offlineEntries
 	entries        atomic.Int64
 	notificationID atomic.Uint64 // the ID of the latest notification
 }
@@ -55,6 +57,7 @@ type Registry struct {
 func New(c Config) *Registry {
 	r := &Registry{Config: c, address: address.MustParse("domain://registry." + c.Domain)}
 	r.expiry = newExpiry(r)
+	r.offline = newOfflineEntries(r)
 	return r
 }
 
@@ -76,15 +79,13 @@ type edit = func(current *engine.Entry) (*engine.Entry, error)
 // notification instead, on every node.
 func (r *Registry) change(url address.Address, held int, change edit) *refusal.Error {
 	var before, after *engine.Entry
-	var oldCost, newCost, reserved int
+	var reserved int
 	err := r.Engine.Change(url, func(current *engine.Entry) (*engine.Entry, error) {
-		oldCost = entryCost(current)
 		next, err := change(current)
 		if err != nil {
 			return nil, err
 		}
-		newCost = entryCost(next)
-		if more := newCost - oldCost - reserved; more > 0 {
+		if more := entryCost(next) - entryCost(current) - reserved; more > 0 {
 			if err := r.Budget.Reserve(budget.Registry, more, held); err != nil {
 				return nil, refusal.OverLimit(503, err)
 			}
@@ -96,23 +97,19 @@ func (r *Registry) change(url address.Address, held int, change edit) *refusal.E
 		before = current
 		after = next
 		// The deadline is updated inside Engine.Change, so that it matches the last of several concurrent changes.
-		if next == nil {
-			r.expiry.forget(url)
-		} else {
-			r.expiry.watch(url, r.due(next))
-		}
+		r.track(url, next)
 		return next, nil
 	})
-	if err != nil || r.LocalBus != nil {
-		newCost = oldCost
+	if err == nil {
+		r.count(before, -1)
+		r.count(after, 1)
 	}
-	r.Budget.Release(budget.Registry, reserved-(newCost-oldCost))
-	r.entries.Add(int64(min(newCost, 1) - min(oldCost, 1)))
+	r.Budget.Release(budget.Registry, reserved)
 	if refused, ok := errors.AsType[*refusal.Error](err); ok {
 		return refused
 	}
 	if errors.Is(err, engine.ErrFull) {
-		r.expiry.forget(url)
+		r.track(url, nil)
 		return refusal.OverLimit(503, &auth.LimitError{Limit: "limits.registryEntries", Value: r.AllEntries})
 	}
 	if err != nil {
@@ -125,14 +122,33 @@ func (r *Registry) change(url address.Address, held int, change edit) *refusal.E
 // observe updates the memory budget, the entry count and the expiry deadline, and notifies local subscribers, after any
 // node of a cluster has changed an entry. On a single node, change does this.
 func (r *Registry) observe(before, after *engine.Entry) {
-	r.Budget.Charge(budget.Registry, entryCost(after)-entryCost(before))
-	r.entries.Add(int64(min(entryCost(after), 1) - min(entryCost(before), 1)))
-	if after == nil {
-		r.expiry.forget(before.URL)
-	} else {
-		r.expiry.watch(after.URL, r.due(after))
-	}
+	r.count(before, -1)
+	r.count(after, 1)
+	r.track(cmp.Or(before, after).URL, after)
 	r.notify(r.LocalBus, before, after)
+}
+
+// count adds an entry to the budget and to the number of entries (sign 1), or removes it (sign -1). e may be nil.
+func (r *Registry) count(e *engine.Entry, sign int) {
+	if e == nil {
+		return
+	}
+	kind := budget.OfflineNames
+	if e.Live {
+		kind = budget.Registry
+	}
+	r.Budget.Charge(kind, sign*entryCost(e))
+	r.entries.Add(int64(sign))
+}
+
+// track schedules the end of an entry that has changed. e is nil if it was removed.
+func (r *Registry) track(url address.Address, e *engine.Entry) {
+	r.offline.update(url, e)
+	if e == nil {
+		r.expiry.forget(url)
+	} else {
+		r.expiry.watch(url, r.due(e))
+	}
 }
 
 // Create registers a name for a runtime.
@@ -160,6 +176,9 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 		return refusal.EngineFailed(failed)
 	}
 	held := mine * (entryOverhead + len(request.Value)) // an estimate that assumes entries of the same size
+	if r.Len() >= int64(r.AllEntries) {
+		r.offline.shed(entryOverhead)
+	}
 	return r.change(v.url, held, func(current *engine.Entry) (*engine.Entry, error) {
 		created := now
 		switch {
@@ -314,10 +333,4 @@ func entryCost(e *engine.Entry) int {
 		return 0
 	}
 	return entryOverhead + len(e.URL.String()) + len(e.Runtime.String()) + len(e.User) + len(e.Extra)
-}
-
-// keepsOfflineEntries reports whether there is enough memory to keep disconnected entries. They only make an error more
-// precise, so they must not take memory that connected clients need.
-func (r *Registry) keepsOfflineEntries() bool {
-	return r.Budget.UsedBy(budget.Registry) <= r.Budget.Limit()/4
 }

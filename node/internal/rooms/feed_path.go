@@ -18,7 +18,7 @@ const minLargeEntry = 6 << 10
 
 func (p path) lane() string {
 	if p == overBulkLane {
-		return "hyroute.feed"
+		return bulkFeedLane
 	}
 	return ""
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -140,12 +139,13 @@ func (s joiner) reserve(login *auth.Login, runtime address.Address) (release fun
 	if err != nil {
 		return nil, err
 	}
-	if err := s.options.Budget.Reserve(budget.Subscriptions, memberCost, held*memberCost); err != nil {
+	releaseMemory, err := s.lanes.Reserve(s.options.Budget, runtime, memberCost, memberLanes)
+	if err != nil {
 		unsubscribe()
 		return nil, err
 	}
 	return func() {
 		unsubscribe()
-		s.options.Budget.Release(budget.Subscriptions, memberCost)
+		releaseMemory()
 	}, nil
 }

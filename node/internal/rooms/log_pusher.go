@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -19,6 +20,7 @@ type logPusher struct {
 	service *logService
 	runtime *host.Runtime
 	recheck func(address.Address)
+	lanes   sessioncost.Lanes
 
 	// mu is taken under the locks of the store and the node, and on the runtime's loop.
 	mu        sync.Mutex
@@ -44,10 +46,12 @@ func (p *logPusher) start(c *logCall) error {
 		return nil
 	}
 	p.stop(c)
-	if err := p.service.reserve(c.runtime, streamCost); err != nil {
+	release, err := p.reserve(c)
+	if err != nil {
 		return err
 	}
 	x := &logStream{pusher: p, runtime: c.runtime, room: c.Room, reader: c.Reader, from: c.message.To}
+	x.release = release
 	x.call = c
 	x.request = c.LogRequest
 	x.first = 1 + rand.Uint64N(1<<48) // a late push of an earlier stream must not fit into this one
@@ -59,6 +63,19 @@ func (p *logPusher) start(c *logCall) error {
 	addNested(p.byRoom, x.room, x, true)
 	p.advance(x)
 	return nil
+}
+
+// reserve charges a stream to the budget. One that follows the log is idle state, and any other is traffic.
+func (p *logPusher) reserve(c *logCall) (release func(), err error) {
+	runtime := c.runtime
+	if c.Follow {
+		return p.lanes.Reserve(p.service.budget, runtime, streamCost, followerLanes)
+	}
+	err = p.service.reserve(runtime, streamCost)
+	if err != nil {
+		return nil, err
+	}
+	return func() { p.service.release(runtime, streamCost) }, nil
 }
 
 // resume reports whether the push that a reader waits for is still to be expected, and lets that stream go on.
@@ -161,7 +178,7 @@ func (p *logPusher) remove(x *logStream) {
 	x.removed = true
 	deleteNested(p.byRuntime, x.runtime, x.reader)
 	deleteNested(p.byRoom, x.room, x)
-	p.service.release(x.runtime, streamCost)
+	x.release()
 }
 
 func addNested[Outer, Inner comparable, V any](all map[Outer]map[Inner]V, outer Outer, inner Inner, value V) {

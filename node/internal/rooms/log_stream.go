@@ -15,6 +15,7 @@ const maxLazyBytes = 4 << 10
 // queue, so the session's flow control sets the pace, and entries share a page while the link is busy.
 type logStream struct {
 	pusher  *logPusher
+	release func() // frees its part of the memory budget
 	runtime address.Address
 	room    string
 	reader  uint64

@@ -339,7 +339,7 @@ func laneOf(size int) string {
 	case size <= 64<<10:
 		return roomwire.LogLane
 	}
-	return "hyroute.log-bulk"
+	return bulkLogLane
 }
 
 // logRefusal gives an error of the store its status and reason.

@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -73,6 +74,7 @@ type Service struct {
 	rooms      map[string]*room
 	members    map[string]*member   // by ID
 	byRuntime  map[string][]*member // by runtime URL
+	lanes      sessioncost.Lanes
 	removals   removals
 	recovered  recentSet // the rooms whose recovery has ended
 	lost       recentSet // the members that were removed without leaving, by recovery.key

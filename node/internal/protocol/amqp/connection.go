@@ -36,8 +36,10 @@ type connection struct {
 	source  *inbound.Reader
 	input   input
 	account *budget.Account
-	mailbox mailbox
-	peers   peerTasks
+	// idleAccount is charged for sessions and links, and account for traffic.
+	idleAccount *budget.Account
+	mailbox     mailbox
+	peers       peerTasks
 
 	// Set while the connection opens.
 	login     *auth.Login
@@ -62,7 +64,8 @@ type connection struct {
 func newConnection(s *Server, conn net.Conn) *connection {
 	c := &connection{
 		server: s, conn: conn, source: inbound.NewReader(conn), account: s.Budget.Account(budget.Buffers),
-		sessions: map[uint16]*session{}, blocked: map[*operationQueue]bool{},
+		idleAccount: s.Budget.Account(budget.Clients),
+		sessions:    map[uint16]*session{}, blocked: map[*operationQueue]bool{},
 		output: output{frameSize: codec.MinFrameSize},
 	}
 	c.written.L = &c.mu
@@ -90,6 +93,7 @@ func (c *connection) read(b []byte) (int, error) {
 func (c *connection) serve() (err error) {
 	defer func() {
 		c.account.Close()
+		c.idleAccount.Close()
 		if err != nil {
 			linger(c.conn)
 		}

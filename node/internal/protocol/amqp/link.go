@@ -39,7 +39,7 @@ func attachLink(s *session, f *frame) error {
 	case s.links[a.Handle] != nil:
 		return errorf(codec.HandleInUse, "handle %d is already attached", a.Handle)
 	}
-	if err := s.connection.account.Reserve(handleCost); err != nil {
+	if err := s.connection.idleAccount.Reserve(handleCost); err != nil {
 		return sessionError{err}
 	}
 	l := &link{session: s, handle: a.Handle, cost: linkCost + 2*f.Body.Size()}
@@ -52,7 +52,7 @@ func attachLink(s *session, f *frame) error {
 }
 
 func (l *link) open(a *codec.Attach) error {
-	account := l.session.connection.account
+	account := l.session.connection.idleAccount
 	if err := account.Reserve(l.cost); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (l *link) detach(d *codec.Detach) {
 func (l *link) remove(orderly bool) {
 	l.release(orderly)
 	delete(l.session.links, l.handle)
-	l.session.connection.account.Release(handleCost)
+	l.session.connection.idleAccount.Release(handleCost)
 }
 
 func (l *link) release(orderly bool) {

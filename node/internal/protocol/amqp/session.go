@@ -41,7 +41,7 @@ func beginSession(c *connection, f *frame) error {
 		RemoteChannel: codec.Some(uint32(f.Channel)), IncomingWindow: sessionWindow, OutgoingWindow: sessionWindow,
 		HandleMax: codec.Some(handleMax),
 	})
-	if err := c.account.Reserve(sessionCost); err != nil {
+	if err := c.idleAccount.Reserve(sessionCost); err != nil {
 		return sessionError{err}
 	}
 	s := &session{
@@ -83,7 +83,7 @@ func endSessions(sessions map[uint16]*session, orderly bool) {
 			l.remove(orderly)
 		}
 		delete(s.connection.sessions, s.channel)
-		s.connection.account.Release(sessionCost)
+		s.connection.idleAccount.Release(sessionCost)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -53,7 +53,7 @@ func connectSender(ctx context.Context, o Options, login *auth.Login) (*sender, 
 	}
 	own := url.String() + sendPath
 	s := &sender{withdraw: login.Delegate(url)}
-	hooks := serving.Hooks{Charge: func(bytes int) { o.Budget.Charge(budget.Subscriptions, bytes) }}
+	hooks := sessioncost.Hooks(o.Budget)
 	s.runtime, err = host.Connect(serving.With(ctx, hooks), o.NodeURL, host.Options{
 		Name: own, Key: key, Domain: o.Domain, Dial: o.Dial, NoDirect: true, Policy: fmt.Sprintf(refuseInput, own),
 	})
