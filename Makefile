@@ -50,7 +50,7 @@ build_release := go build -tags release -ldflags="-s -w"
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
-.PHONY: help build run cluster editor chat test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup test-builds quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
+.PHONY: help build run cluster editor chat test test-all test-rest test-go test-unit test-main-job test-web test-simulations test-setup test-builds quick quick-go quick-web race check dist docs docs-test release image kubernetes monitoring scenarios sim fuzz size bench e2e edge interop soak endurance compat package api pages openapi access conservation events documents secrets links slow-links damage syscalls power needs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -171,7 +171,7 @@ test-all: test ## run all tests
 # .github/workflows/ci.yml lists the same parts, and long.yml runs what SHORT=1 leaves out.
 test-rest: build needs test-setup
 	@$(MAKE) -j3 timed-e2e idle-test-builds idle-test-simulations SHORT=1
-	@$(MAKE) -j2 $(addprefix timed-,test-web race compat package interop edge test-32bit power scenarios monitoring) \
+	@$(MAKE) -j2 $(addprefix timed-,test-web race compat endurance package interop edge test-32bit power scenarios monitoring) \
 	  CUTS=8 MODE=durable SHORT=1
 
 test-web:
@@ -460,8 +460,12 @@ monitoring: ## test the alert rules and the dashboard's queries with promtool
 	@.ci/needs monitoring
 	deploy/monitoring/check
 
-soak: ## run twenty runtimes under random faults for MINUTES=10, checking for loss and growth
+soak: ## run twenty runtimes under random faults for MINUTES=10, checking for loss and growth; then `make endurance`
 	go test -count=1 -timeout 0 -run '^TestSoak$$' -v ./e2e/soak -minutes $(MINUTES)
+	@$(MAKE) endurance
+
+endurance: build needs e2e/workerd/node_modules/.package-lock.json ## check that ever new names wear out no node or client; SHORT=1 takes fewer rounds
+	go test -vet=off -count=1 -timeout 60m -v ./e2e/soak/endurance $(if $(SHORT),,-long)
 
 needs: ## check for browsers and network tools; as root on Debian, install them
 	@.ci/needs browser

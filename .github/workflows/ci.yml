@@ -27,6 +27,7 @@ jobs:
           - edge compat power CUTS=8 SHORT=1
           - needs race SHORT=1
           - interop package MODE=durable SHORT=1
+          - endurance SHORT=1
           - e2e SHORT=1
     uses: ./.github/workflows/run.yml
     with:

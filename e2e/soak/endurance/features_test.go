@@ -40,6 +40,7 @@ var (
 	directFeatures = []feature{
 		{"closing-peers", (*round).closingPeer},
 		{"vanishing-peers", (*round).vanishingPeer},
+		{"streams", (*round).stream},
 		{"rooms", (*round).room},
 		{"latest-keys", (*round).latestKeys},
 	}
@@ -77,7 +78,9 @@ func (r *round) address() {
 }
 
 func (r *round) lane() {
-	must(r.partner.Ask(r.ctx, host.Draft{To: r.backend.Address(), Lane: r.name, Value: r.name}))
+	for i := range 3 {
+		must(r.partner.Ask(r.ctx, host.Draft{To: r.backend.Address(), Lane: fmt.Sprint(r.name, "-", i), Value: i}))
+	}
 }
 
 // room streams an answer through a room and a log of its own.

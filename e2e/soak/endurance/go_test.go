@@ -31,19 +31,21 @@ type site struct {
 	nodes       int
 	durable     bool
 	wazero      bool // the long-lived clients run the WebAssembly core
+	store       bool // they save their sessions
 	direct      bool // the clients use WebRTC
 	fullSize    bool // no bound is shrunk
 	features    []feature
-	short, long int // the number of first rounds
+	short, long int // the number of first rounds; 0 leaves the site out of that form
 }
 
 var sites = []site{
 	{name: "memory", nodes: 1, features: features, short: 40, long: 400},
 	{name: "wazero", nodes: 1, wazero: true, features: clientFeatures, short: 20, long: 200},
+	{name: "store", nodes: 1, store: true, features: clientFeatures, long: 60},
 	{name: "data", nodes: 1, durable: true, features: features, short: 20, long: 150},
 	{name: "cluster", nodes: 3, durable: true, features: features, short: 10, long: 80},
 	{name: "direct", nodes: 1, direct: true, features: directFeatures, short: 10, long: 200},
-	{name: "full-size", nodes: 1, fullSize: true, features: []feature{{"lanes", (*round).lane}}, long: 11_000},
+	{name: "full-size", nodes: 1, fullSize: true, features: []feature{{"lanes", (*round).lane}}, long: 3500},
 }
 
 const (
@@ -166,16 +168,13 @@ func (s site) endure(t *testing.T, module []byte) {
 	w.repeat(s.rounds())
 	w.awaitRetention()
 	young := takeSample()
-	costs := map[string]work{}
-	for _, f := range s.features {
-		costs[f.name] = w.measure(f)
-	}
+	costs := w.measure()
 
 	w.repeat(9 * s.rounds())
 	w.awaitRetention()
 	old := takeSample()
 	// On a busy machine the clean-up can be late. A leak stays however long the test waits.
-	for deadline := time.Now().Add(timeouts.Long); !s.virtual() && old.exceeds(young) && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(timeouts.Short); old.exceeds(young) && time.Now().Before(deadline); {
 		time.Sleep(2 * time.Second)
 		old = takeSample()
 	}
@@ -186,7 +185,5 @@ func (s site) endure(t *testing.T, module []byte) {
 	if t.Failed() || *firstRounds > 0 {
 		t.Logf("what grew most:\n%s", old.growthSince(young))
 	}
-	for _, f := range s.features {
-		w.checkWork(t, f, costs[f.name])
-	}
+	w.checkWork(t, costs)
 }

@@ -3,7 +3,6 @@ package endurance_test
 import (
 	"context"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -99,7 +98,6 @@ func (r *round) visitDirectly() visitor {
 	for must(r.backend.Request(r.ctx, v.Address(), r.name)).Path != host.Direct {
 		time.Sleep(20 * time.Millisecond)
 	}
-	must(v.SendStream(r.ctx, r.backend.Address(), strings.NewReader(r.name), host.StreamOptions{Name: r.name}))
 	return v
 }
 

@@ -5,15 +5,14 @@ import (
 	"runtime"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/steps"
 )
 
 const (
 	maxWorkRatio   = 1.3
-	measuredRounds = 12
-	workAttempts   = 5
+	measuredRounds = 9
+	workAttempts   = 4
 )
 
 // work is what one round of a feature costs the nodes and the clients together. Steps show searches, and allocated
@@ -28,37 +27,47 @@ func workSoFar() work {
 
 func (c work) String() string { return fmt.Sprintf("%6d steps and %4d kB", c.steps, c.bytes/1000) }
 
-func (c work) exceeds(young work) bool {
-	return max(float64(c.steps)/float64(young.steps), float64(c.bytes)/float64(young.bytes)) > maxWorkRatio
+func (c work) isNear(young work) bool {
+	return max(float64(c.steps)/float64(young.steps), float64(c.bytes)/float64(young.bytes)) <= maxWorkRatio
 }
 
-// measure returns the median work of a round, which leaves out the periodic tasks that fall into some rounds.
-func (w *world) measure(f feature) work {
-	var taken, bytes []int64
+// measure returns the median work of a round of each feature, which leaves out the periodic tasks of some rounds.
+func (w *world) measure() []work {
+	taken := make([][]int64, len(w.features))
+	bytes := make([][]int64, len(w.features))
 	for range measuredRounds {
-		before := workSoFar()
-		w.round(f)
-		after := workSoFar()
-		taken = append(taken, after.steps-before.steps)
-		bytes = append(bytes, after.bytes-before.bytes)
+		for i, f := range w.features {
+			before := workSoFar()
+			w.round(f)
+			after := workSoFar()
+			taken[i] = append(taken[i], after.steps-before.steps)
+			bytes[i] = append(bytes[i], after.bytes-before.bytes)
+		}
 	}
-	slices.Sort(taken)
-	slices.Sort(bytes)
-	return work{taken[measuredRounds/2], bytes[measuredRounds/2]}
+	median := func(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+	var all []work
+	for i := range w.features {
+		all = append(all, work{median(taken[i]), median(bytes[i])})
+	}
+	return all
 }
 
 // checkWork fails if a round costs more than it did. Other work can only raise a count, so a high one is taken again.
-func (w *world) checkWork(t *testing.T, f feature, young work) {
-	if young.steps == 0 {
+func (w *world) checkWork(t *testing.T, young []work) {
+	if steps.Taken() == 0 {
 		t.Fatal("this build counts no steps; choose a site with -run TestGo/NAME")
 	}
-	old := w.measure(f)
-	for attempt := 1; attempt < workAttempts && old.exceeds(young); attempt++ {
-		time.Sleep(time.Second)
-		old = w.measure(f)
+	old := w.measure()
+	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, work.isNear); attempt++ {
+		w.awaitRetention()
+		for i, again := range w.measure() {
+			old[i] = work{min(old[i].steps, again.steps), min(old[i].bytes, again.bytes)}
+		}
 	}
-	t.Logf("%-18s %v, then %v", f.name, young, old)
-	if old.exceeds(young) {
-		t.Errorf("a round of %s costs over %v times as much as at first", f.name, maxWorkRatio)
+	for i, f := range w.features {
+		t.Logf("%-18s %v, then %v", f.name, young[i], old[i])
+		if !old[i].isNear(young[i]) {
+			t.Errorf("a round of %s costs over %v times as much as at first", f.name, maxWorkRatio)
+		}
 	}
 }

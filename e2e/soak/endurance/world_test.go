@@ -126,6 +126,9 @@ func (w *world) startResident(t *testing.T, name string, node *server.Server, mo
 	ctx := t.Context()
 	o := w.options(name)
 	o.Module = module
+	if w.store {
+		o.Store = t.TempDir()
+	}
 	r := &resident{Runtime: must(host.Connect(ctx, node.URL(), o))}
 	t.Cleanup(func() { r.Close() })
 	check(r.Ready(ctx))
@@ -197,20 +200,21 @@ func (w *world) round(f feature) {
 	f.use(&round{w, ctx, fmt.Sprintf("n%07d", number), w.servers[int(number)%w.nodes]})
 	if w.virtual() {
 		time.Sleep(time.Second)
+	} else {
+		time.Sleep(20 * time.Millisecond) // the last acknowledgements belong to this round's work
 	}
 }
 
-// repeat runs so many rounds of each feature. The features run side by side.
+// repeat runs so many rounds of each feature. The features keep in step, because a fast one would push what the others
+// still use out of the small caches.
 func (w *world) repeat(rounds int) {
-	var all sync.WaitGroup
-	for _, f := range w.features {
-		all.Go(func() {
-			for range rounds {
-				w.round(f)
-			}
-		})
+	for range rounds {
+		var all sync.WaitGroup
+		for _, f := range w.features {
+			all.Go(func() { w.round(f) })
+		}
+		all.Wait()
 	}
-	all.Wait()
 }
 
 func (w *world) awaitRetention() {
