@@ -78,7 +78,7 @@ func (r *round) address() {
 }
 
 func (r *round) lane() {
-	for i := range 3 {
+	for i := range 6 {
 		must(r.partner.Ask(r.ctx, host.Draft{To: r.backend.Address(), Lane: fmt.Sprint(r.name, "-", i), Value: i}))
 	}
 }

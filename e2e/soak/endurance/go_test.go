@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"testing"
@@ -45,7 +46,7 @@ var sites = []site{
 	{name: "data", nodes: 1, durable: true, features: features, short: 20, long: 150},
 	{name: "cluster", nodes: 3, durable: true, features: features, short: 10, long: 80},
 	{name: "direct", nodes: 1, direct: true, features: directFeatures, short: 10, long: 200},
-	{name: "full-size", nodes: 1, fullSize: true, features: []feature{{"lanes", (*round).lane}}, long: 3500},
+	{name: "full-size", nodes: 1, fullSize: true, features: []feature{{"lanes", (*round).lane}}, long: 1700},
 }
 
 const (
@@ -154,6 +155,7 @@ func runSite(t *testing.T, name string) {
 		t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" "+*moduleOverlay)
 		module = wasmtest.Module(t)
 	}
+	debug.SetGCPercent(400) // the heap is small, so collections would take most of the time
 	runtime.MemProfileRate = profileRate
 	if s.virtual() {
 		synctest.Test(t, func(t *testing.T) { s.endure(t, module) })
@@ -168,7 +170,7 @@ func (s site) endure(t *testing.T, module []byte) {
 	w.repeat(s.rounds())
 	w.awaitRetention()
 	young := takeSample()
-	costs := w.measure()
+	costs := w.measure(median)
 
 	w.repeat(9 * s.rounds())
 	w.awaitRetention()

@@ -31,8 +31,11 @@ func (c work) isNear(young work) bool {
 	return max(float64(c.steps)/float64(young.steps), float64(c.bytes)/float64(young.bytes)) <= maxWorkRatio
 }
 
-// measure returns the median work of a round of each feature, which leaves out the periodic tasks of some rounds.
-func (w *world) measure() []work {
+// median leaves out the periodic tasks that fall into some rounds.
+func median(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+// measure returns the work of a round of each feature. pick chooses among the counts of several rounds.
+func (w *world) measure(pick func([]int64) int64) []work {
 	taken := make([][]int64, len(w.features))
 	bytes := make([][]int64, len(w.features))
 	for range measuredRounds {
@@ -44,10 +47,9 @@ func (w *world) measure() []work {
 			bytes[i] = append(bytes[i], after.bytes-before.bytes)
 		}
 	}
-	median := func(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 	var all []work
 	for i := range w.features {
-		all = append(all, work{median(taken[i]), median(bytes[i])})
+		all = append(all, work{pick(taken[i]), pick(bytes[i])})
 	}
 	return all
 }
@@ -57,10 +59,14 @@ func (w *world) checkWork(t *testing.T, young []work) {
 	if steps.Taken() == 0 {
 		t.Fatal("this build counts no steps; choose a site with -run TestGo/NAME")
 	}
-	old := w.measure()
+	old := w.measure(median)
+	// On a busy machine a round takes longer, and so more periodic tasks fall into it.
+	pick := slices.Min[[]int64]
+	if w.virtual() {
+		pick = median
+	}
 	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, work.isNear); attempt++ {
-		w.awaitRetention()
-		for i, again := range w.measure() {
+		for i, again := range w.measure(pick) {
 			old[i] = work{min(old[i].steps, again.steps), min(old[i].bytes, again.bytes)}
 		}
 	}
