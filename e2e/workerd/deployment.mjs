@@ -22,11 +22,11 @@ export const build = (configFile) => bundle(join(root, configFile), mkdtempSync(
 /**
  * @param {import("./bundle.mjs").Bundle} bundled
  * @param {{ date?: string, vars?: object, config?: (workerUrl: string) => string, nodeFlags?: string[],
- *   workerdFlags?: string[], nodeCount?: number }} options
+ *   workerdFlags?: string[], nodeCount?: number, program?: string }} options
  */
 export async function deploy(
   bundled,
-  { date, vars, config = defaultConfig, nodeFlags = [], workerdFlags = [], nodeCount = 1 } = {},
+  { date, vars, config = defaultConfig, nodeFlags = [], workerdFlags = [], nodeCount = 1, program } = {},
 ) {
   const folder = mkdtempSync(join(scratch, "run-"));
   const addresses = await freeAddresses(nodeCount);
@@ -41,7 +41,7 @@ export async function deploy(
     const member = ["--cluster-listen", members[i], "--cluster-member", `node${i}`, "--data", join(folder, `node${i}`)];
     if (nodeCount > 1) serve.push("--cluster", members.join(), ...member);
     const env = { HYROUTE_SECRET: secret, HYROUTE_CLUSTER_SECRET: nodeCount > 1 ? secret : undefined };
-    return new Node(serve, { env: { ...process.env, ...env } });
+    return new Node(serve, { program, env: { ...process.env, ...env } });
   });
   const flags = [`--socket-addr=http=${workerAddress}`, "--control-fd=3", "--verbose", ...workerdFlags];
   const workerd = new Program([workerdProgram, "serve", capnp, ...flags], {
