@@ -102,6 +102,8 @@ export class Carriers {
   #first: FirstStub | undefined;
   #iceServers: unknown[] = [];
   #frames = 0;
+  // The endpoints that `readiness` knows by a subscription, each with its stub.
+  readonly #subscribed = new Map<string, number>();
   readonly #directBuffers: FrameBuffers;
 
   constructor(options: CarrierOptions) {
@@ -175,10 +177,11 @@ export class Carriers {
       case "subscribe": {
         // The core also subscribes to the registrations of its peers, which are not endpoints.
         const own = effect.addresses.filter((address) => this.#options.listensAt(address));
+        for (const address of own) this.#subscribed.set(address, effect.stub);
         return this.node(effect.stub)?.askSubscriptions(effect.job, effect.verb, effect.addresses, readiness.announce(own));
       }
       case "unsubscribe":
-        readiness.withdraw(effect.addresses);
+        this.#withdraw(effect.addresses);
         return this.node(effect.stub)?.askSubscriptions(effect.job, effect.verb, effect.addresses);
       case "register-endpoint": {
         const value = { url: effect.address, runtime: this.#options.runtime, status: "live", expires: effect.expires, sessions: 1 };
@@ -235,6 +238,7 @@ export class Carriers {
         if (this.#nodes.get(number)?.closing !== undefined) return;
         const event = make(number);
         if (event.verb === "stub-changed") this.#peers?.permits.nodeChanged(domain, event.status === "live");
+        if (event.verb === "stub-changed" && event.status === "live" && !event.resumed) this.#withdrawClosed(number);
         this.#push(event, payload);
       },
       received: (json: Json) => {
@@ -268,6 +272,18 @@ export class Carriers {
     });
     this.#nodes.set(number, { stub, domain });
     stub.connect();
+  }
+
+  #withdraw(addresses: string[]): void {
+    for (const address of addresses) this.#subscribed.delete(address);
+    this.#options.readiness.withdraw(addresses);
+  }
+
+  // The node has lost all subscriptions, so the core does not cancel those of endpoints that closed meanwhile.
+  #withdrawClosed(stub: number): void {
+    for (const [address, owner] of this.#subscribed) {
+      if (owner === stub && !this.#options.listensAt(address)) this.#withdraw([address]);
+    }
   }
 
   #push(event: Event, payload?: Payload): void {

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { EventQueue } from "../../src/layers/rooms/event-queue.ts";
 import { maxEarlySlots, Roster } from "../../src/layers/rooms/roster.ts";
 import { Cursor } from "../../src/layers/rooms/stored/cursor.ts";
+import { type CarrierOptions, Carriers, type FirstStub } from "../../src/transport/carriers.ts";
 import { PeerTable } from "../../src/transport/encryption/peer-table.ts";
 
 test("early copies go on after gaps have swallowed any number of keys", () => {
@@ -54,4 +55,26 @@ test("the keys of departed and unused peers go, and those of the others stay", (
   }
   const kept = table.list().map(({ url }) => url);
   assert.deepEqual(kept, ["quiet", "returned", "busy"]);
+});
+
+test("a subscription that ends while its node restarts is forgotten", () => {
+  const endpoints = new Set(["comm://a.example/kept/changes", "comm://a.example/closed/changes"]);
+  const withdrawn: string[] = [];
+  const nothing = (): void => undefined;
+  let node!: Parameters<FirstStub["attach"]>[0];
+  const attach = (hooks: typeof node): void => {
+    node = hooks;
+  };
+  const carriers = new Carriers({
+    domain: "a.example",
+    first: { stub: { askSubscriptions: nothing }, attach },
+    readiness: { nodeChanged: nothing, announce: nothing, withdraw: (list: string[]) => withdrawn.push(...list) },
+    listensAt: (address: string) => endpoints.has(address),
+    push: nothing,
+  } as unknown as CarrierOptions);
+  carriers.perform({ verb: "deploy-node-stub", stub: 1, domain: "a.example" });
+  carriers.perform({ verb: "subscribe", job: 1, stub: 1, addresses: [...endpoints] });
+  endpoints.delete("comm://a.example/closed/changes");
+  node.push((stub) => ({ verb: "stub-changed", stub, status: "live" }));
+  assert.deepEqual(withdrawn, ["comm://a.example/closed/changes"]);
 });
