@@ -164,7 +164,7 @@ func (d *directory) changed(by *mesh.Peer, url string) {
 // keep holds a route, and thus its login, for Limits.ForgetAfter, so that a runtime whose node is gone has time to
 // reconnect to another. mu is held.
 func (d *directory) keep(r *route) {
-	r.uses++
+	d.node.routes.retain(r)
 	d.node.tasks.after(d.node.config.Limits.ForgetAfter, func() { d.node.routes.leave(r, nil, 0) })
 }
 

@@ -15,7 +15,8 @@ const (
 	addressOverhead    = 384
 	absentSessionCost  = 3 << 10
 	attachmentOverhead = 1024
-	handleOverhead     = 640
+	routeOverhead      = 640
+	handleCost         = 64
 )
 
 func bufferCost(capacity int) int { return max(0, capacity-freeBuffer) }
@@ -33,12 +34,8 @@ func releaseCharged(from *budget.Budget, b *buffer) {
 // addressCost returns the budget cost of a subscription or an allocated address.
 func addressCost(a address.Address) int { return addressOverhead + len(a.String()) }
 
-func handleCost(s *route) int {
-	if s == nil {
-		return 0
-	}
-	return handleOverhead + len(s.url.String())
-}
+// routeCost is charged once for a route that handles refer to, because they keep it after its runtime has left.
+func routeCost(r *route) int { return routeOverhead + len(r.url.String()) }
 
 // A buffer is pooled memory. Connections borrow buffers while data is in flight, so idle ones hold none.
 type buffer struct{ bytes []byte }

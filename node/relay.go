@@ -36,13 +36,17 @@ func (r *relay) release() {
 	}
 }
 
+func (r *relay) defined(handle uint64) bool {
+	return handle < uint64(len(r.names)) && r.names[handle] != nil
+}
+
 // undefine frees a handle, if it is defined.
 func (r *relay) undefine(handle uint64) {
-	if handle >= uint64(len(r.names)) {
+	if !r.defined(handle) {
 		return
 	}
 	n := r.client.node
-	n.config.Budget.Release(budget.Clients, handleCost(r.names[handle]))
+	n.config.Budget.Release(budget.Clients, handleCost)
 	n.routes.leave(r.names[handle], r.client, handle)
 	r.names[handle] = nil
 }
@@ -106,30 +110,43 @@ func (r *relay) name(handle uint64, url string) {
 		r.badEnvelope("NAME: expected a runtime URL")
 		return
 	}
+	if r.defined(handle) && r.names[handle].url == runtime {
+		return
+	}
+	if err := r.reserve(handle); err != nil {
+		c.socket.closeWith(websocket.StatusTryAgainLater, err.Error())
+		return
+	}
 	for uint64(len(r.names)) <= handle {
 		r.names = append(r.names, nil)
 	}
 	if handle > frame.MaxHandle {
 		c.out.allowSenders(min(2*len(r.names), frame.MaxServerHandle)) // with room for those that have left
 	}
-	if old := r.names[handle]; old == nil || old.url != runtime {
-		cost := handleCost(&route{url: runtime})
-		memory := c.node.config.Budget
-		if c.internal.Load() {
-			memory.Charge(budget.Clients, cost)
-		} else if err := memory.Reserve(budget.Clients, cost, len(r.names)*handleOverhead); err != nil {
-			c.socket.closeWith(websocket.StatusTryAgainLater, err.Error())
-			return
-		}
-		r.undefine(handle)
-		r.names[handle] = c.node.routes.use(runtime, c, handle)
+	r.undefine(handle)
+	r.names[handle] = c.node.routes.use(runtime, c, handle)
+}
+
+// sureHandles is the number of handles that a client gets, once it is admitted, even from a full node. It needs them
+// for the node's services and the members of its small rooms.
+const sureHandles = 64
+
+// reserve charges a handle to the budget. A new client is admitted with its first one.
+func (r *relay) reserve(handle uint64) error {
+	c := r.client
+	memory := c.node.config.Budget
+	admitted := len(r.names) > 0 || c.returning.Load()
+	if c.internal.Load() || admitted && handle <= sureHandles {
+		memory.Charge(budget.Clients, handleCost)
+		return nil
 	}
+	return memory.Reserve(budget.Clients, handleCost, len(r.names)*routeOverhead)
 }
 
 // forward relays a session frame without reading its payload, or responds with a NOTICE. It does not take
 // routeTable.mu.
 func (r *relay) forward(handle uint64, f []byte) {
-	if handle >= uint64(len(r.names)) || r.names[handle] == nil {
+	if !r.defined(handle) {
 		r.badEnvelope("FORWARD: no NAME for this handle")
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -114,9 +115,17 @@ func (t *routeTable) use(runtime address.Address, c *client, handle uint64) *rou
 	if r.named == nil {
 		r.named = map[*client]uint64{}
 	}
-	r.uses++
+	t.retain(r)
 	r.named[c] = handle
 	return r
+}
+
+// retain adds a reference to a route. mu is held.
+func (t *routeTable) retain(r *route) {
+	if r.uses == 0 {
+		t.node.config.Budget.Charge(budget.Clients, routeCost(r))
+	}
+	r.uses++
 }
 
 // ensure returns the route of a runtime, and creates it if necessary. mu is held.
@@ -140,6 +149,9 @@ func (t *routeTable) leave(r *route, c *client, handle uint64) {
 		delete(r.named, c)
 	}
 	r.uses--
+	if r.uses == 0 {
+		t.node.config.Budget.Release(budget.Clients, routeCost(r))
+	}
 	t.drop(r)
 }
 

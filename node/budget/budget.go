@@ -14,11 +14,11 @@ const (
 	Messages      Kind = iota // queued and unacknowledged messages
 	Retained                  // retained messages
 	Addresses                 // queues and topics themselves
-	Subscriptions             // subscriptions, filters, members of rooms and followers of logs
+	Subscriptions             // subscriptions, filters and members of rooms
 	Registry                  // registered names and allocated addresses
 	Buffers                   // requests, transactions and frames in transit
 	API                       // recent callers of the HTTP API, and their Idempotency-Keys
-	Clients                   // consumers, handles and sessions of connected clients
+	Clients                   // consumers, followers of logs, handles and sessions of connected clients
 
 	// The caches never cause a refusal. Their owners use Charge, and free what Excess names.
 

@@ -59,6 +59,14 @@ func share(n, permille int64) int64 { return n/1000*permille + n%1000*permille/1
 // Above reports whether the budget is fuller than the given percentage.
 func (b *Budget) Above(percent int64) bool { return b != nil && b.Used() > b.level(10*percent) }
 
+// IdleState returns the part of Used that clients hold even while they send and receive nothing.
+func (b *Budget) IdleState() int64 {
+	if b == nil {
+		return 0
+	}
+	return b.idle.Load()
+}
+
 // Cached returns the bytes of the caches, which Used leaves out.
 func (b *Budget) Cached() int64 { return b.UsedBy(DepartedClients) + b.UsedBy(OfflineNames) }
 

@@ -49,6 +49,8 @@ type consumer struct {
 	credit   int         // granted to the broker and not yet used; ignored with pull
 	granting bool        // a call of grant waits in the client's task queue
 	stalled  *time.Timer // retries the unsent deliveries when there was no room for them
+
+	yieldingSince time.Time // see yield
 }
 
 // maxUnsettledBytes limits the unsettled bytes of a consumer, unless they are a single message, because a session's

@@ -2,6 +2,7 @@ package native
 
 import (
 	"encoding/json"
+	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
@@ -57,6 +58,10 @@ func (cons *consumer) transmit(number uint64, d *broker.Delivery) bool {
 	cost := transitOverhead + nativewire.Size(d.Message)
 	held := int(cons.transit.Load())
 	if cons.pull != nil && held > pullTransit {
+		return false
+	}
+	yields := cons.yield(cost, held)
+	if yields {
 		return false
 	}
 	reserved := reserveTransit(s.Budget, cost, held)
@@ -125,6 +130,24 @@ func (cons *consumer) post(value []byte, lazy bool, done func(error)) {
 	default:
 		runtime.Send(cons.to, cons.lane, value, done)
 	}
+}
+
+// maxYield is how long a consumer waits for the deliveries of others, whose clients may be stuck.
+const maxYield = 5 * time.Second
+
+// yield reports whether a delivery should wait, because the copies in transit are about to fill the budget. A delivery
+// can wait, but a published message that finds no memory is lost to its subscriber. mu is held.
+func (cons *consumer) yield(cost, held int) bool {
+	b := cons.service.Budget
+	crowded := b.UsedBy(budget.Buffers) > b.Limit()/7 && b.Above(60)
+	if !crowded {
+		cons.yieldingSince = time.Time{}
+		return false
+	}
+	if cons.yieldingSince.IsZero() {
+		cons.yieldingSince = time.Now()
+	}
+	return held > 0 || cost > 2*transitOverhead && time.Since(cons.yieldingSince) < maxYield
 }
 
 // reserveTransit reserves cost bytes of the budget for a delivery to a consumer that already has held bytes in flight.

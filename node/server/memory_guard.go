@@ -142,7 +142,9 @@ func (g *memoryGuard) updateRoom() int64 {
 		g.collections = collections
 		g.unmeasured = 0
 	}
-	promised := max(g.kept()-g.budget.Used()-g.budget.Cached(), 0) // the caches make way for what is promised
+	// The caches make way for what is promised. Up to half of the charge for idle state is for serving it later.
+	allocated := g.budget.Used() + g.budget.Cached() - g.budget.IdleState()/2
+	promised := max(g.kept()-allocated, 0)
 	return g.share(usablePercent) - live - promised - g.unmeasured*unmeasuredCost
 }
 

@@ -132,7 +132,7 @@ func TestARefusalIsNotRepeatedToAPeerThatLeft(t *testing.T) {
 	}
 	clear(p.dead)
 	p.until(p.now + 10_000)
-	if got := p.settled[1][50]; got.Outcome != NotBound {
+	if got := p.settled[1][50]; got.Outcome != PeerNotBound {
 		t.Errorf("after the peer's return: %+v", got)
 	}
 }

@@ -139,7 +139,7 @@ func (s joiner) reserve(login *auth.Login, runtime address.Address) (release fun
 	if err != nil {
 		return nil, err
 	}
-	releaseMemory, err := s.lanes.Reserve(s.options.Budget, runtime, memberCost, memberLanes)
+	releaseMemory, err := s.charged.Reserve(s.options.Budget, runtime, memberPrice)
 	if err != nil {
 		unsubscribe()
 		return nil, err

@@ -20,7 +20,7 @@ type logPusher struct {
 	service *logService
 	runtime *host.Runtime
 	recheck func(address.Address)
-	lanes   sessioncost.Lanes
+	charged sessioncost.Subscribers
 
 	// mu is taken under the locks of the store and the node, and on the runtime's loop.
 	mu        sync.Mutex
@@ -69,7 +69,7 @@ func (p *logPusher) start(c *logCall) error {
 func (p *logPusher) reserve(c *logCall) (release func(), err error) {
 	runtime := c.runtime
 	if c.Follow {
-		return p.lanes.Reserve(p.service.budget, runtime, streamCost, followerLanes)
+		return p.charged.Reserve(p.service.budget, runtime, followerPrice)
 	}
 	err = p.service.reserve(runtime, streamCost)
 	if err != nil {

@@ -74,7 +74,7 @@ type Service struct {
 	rooms      map[string]*room
 	members    map[string]*member   // by ID
 	byRuntime  map[string][]*member // by runtime URL
-	lanes      sessioncost.Lanes
+	charged    sessioncost.Subscribers
 	removals   removals
 	recovered  recentSet // the rooms whose recovery has ended
 	lost       recentSet // the members that were removed without leaving, by recovery.key

@@ -22,44 +22,50 @@ func Hooks(b *budget.Budget, prepaid ...string) serving.Hooks {
 	}
 }
 
-// Lanes pays for a service's lanes once for each client, however many of its subscriptions share them. The zero value
-// is ready to use. It is safe for concurrent use.
-type Lanes struct {
-	mu      sync.Mutex
-	holders map[address.Address]int // subscriptions by client
+// A Price says what a service charges for its kind of subscription.
+type Price struct {
+	Kind  budget.Kind
+	Each  int      // bytes for each subscription
+	Lanes []string // charged once for each client, however many subscriptions share them
 }
 
-// Reserve reserves cost bytes for a subscription of a client, and the lanes too if it is that client's first. All calls
-// must name the same budget and lanes.
-func (l *Lanes) Reserve(b *budget.Budget, client address.Address, cost int, lanes []string) (release func(), err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	// addedCost is the cost of one subscription beyond those that are counted in l.holders.
-	addedCost := func() int {
-		if l.holders[client] > 0 {
-			return cost
-		}
-		return cost + len(lanes)*session.SessionCost
+// added returns the cost of one more subscription for a client that has so many.
+func (p Price) added(held int) int {
+	if held > 0 {
+		return p.Each
 	}
-	err = b.Reserve(budget.Subscriptions, addedCost(), l.holders[client]*cost)
+	return p.Each + len(p.Lanes)*session.SessionCost
+}
+
+// Subscribers counts the subscriptions of each client at one Price. The zero value is ready to use. It is safe for
+// concurrent use.
+type Subscribers struct {
+	mu   sync.Mutex
+	held map[address.Address]int
+}
+
+// Reserve reserves the memory for a subscription of a client.
+func (s *Subscribers) Reserve(b *budget.Budget, client address.Address, price Price) (release func(), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	held := s.held[client]
+	err = b.Reserve(price.Kind, price.added(held), held*price.Each)
 	if err != nil {
 		return nil, err
 	}
-	l.count(client, 1)
-	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.count(client, -1)
-		b.Release(budget.Subscriptions, addedCost())
-	}, nil
+	if s.held == nil {
+		s.held = map[address.Address]int{}
+	}
+	s.held[client]++
+	return func() { s.release(b, client, price) }, nil
 }
 
-func (l *Lanes) count(client address.Address, change int) {
-	if l.holders == nil {
-		l.holders = map[address.Address]int{}
-	}
-	l.holders[client] += change
-	if l.holders[client] == 0 {
-		delete(l.holders, client)
+func (s *Subscribers) release(b *budget.Budget, client address.Address, price Price) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held[client]--
+	b.Release(price.Kind, price.added(s.held[client]))
+	if s.held[client] == 0 {
+		delete(s.held, client)
 	}
 }

@@ -44,7 +44,7 @@ type site struct {
 	secure *tls.Config // nil without TLS
 }
 
-func newSite(t *testing.T, mebibytes int, secure bool) *site {
+func newSite(t *testing.T, mebibytes int, secure bool, config string) *site {
 	script := fmt.Sprintf(`mount -t tmpfs none /sys/fs/cgroup && echo %d >/sys/fs/cgroup/memory.max && exec "$@"`,
 		mebibytes<<20)
 	container := []string{"unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh"}
@@ -52,14 +52,17 @@ func newSite(t *testing.T, mebibytes int, secure bool) *site {
 		t.Skipf("this needs unshare and user namespaces: %v %s", err, output)
 	}
 	s := &site{t: t}
-	s.Ports = ports.Reserve(t, len(protocols))
+	s.Ports = ports.Reserve(t, len(protocols)+1)
 	s.Args = append(container, testbed.Current().Path("bin/hyroute"), "serve", "--no-web", "--data", "data")
+	s.Args = append(s.Args, "--config", "node.yaml", "--metrics", s.Ports[len(protocols)])
+	s.Files = map[string]string{"node.yaml": config}
 	for i, p := range protocols {
 		s.Args = append(s.Args, p.flag, s.Ports[i])
 	}
 	if secure {
 		certificate := testcerts.Issue("localhost", nil, testcerts.Far)
-		s.Files = map[string]string{"cert.pem": certificate.Cert, "key.pem": certificate.Private}
+		s.Files["cert.pem"] = certificate.Cert
+		s.Files["key.pem"] = certificate.Private
 		s.Args = append(s.Args, "--tls-cert", "cert.pem", "--tls-key", "key.pem")
 		s.secure = &tls.Config{ServerName: "localhost", RootCAs: x509.NewCertPool()}
 		s.secure.CurvePreferences = []tls.CurveID{tls.X25519} // the cheapest
@@ -155,7 +158,7 @@ func TestAFullNodeRefusesNewClientsAndServesTheOthers(t *testing.T) {
 	}
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, mebibytes, secure)
+			s := newSite(t, mebibytes, secure, "{}")
 			for index := range protocols {
 				s.offer(index, clients)
 				s.awaitEmpty()
@@ -163,12 +166,16 @@ func TestAFullNodeRefusesNewClientsAndServesTheOthers(t *testing.T) {
 			if !strings.Contains(s.Output(), "leave room for at most") {
 				t.Errorf("the node does not say how many clients fit: %s", s.Output())
 			}
-			peak, err := s.PeakRSS()
-			testbed.Check(t, err)
-			t.Logf("the peak was %d MiB, with the program's code", peak>>20)
-			if *long && peak>>20 > int64(mebibytes) {
-				t.Error("the node would have been killed")
-			}
+			s.checkPeak(mebibytes)
 		})
+	}
+}
+
+func (s *site) checkPeak(mebibytes int) {
+	peak, err := s.PeakRSS()
+	testbed.Check(s.t, err)
+	s.t.Logf("the peak was %d MiB, with the program's code", peak>>20)
+	if *long && peak>>20 > int64(mebibytes) {
+		s.t.Error("the node would have been killed")
 	}
 }
