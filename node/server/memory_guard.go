@@ -119,10 +119,10 @@ func (g *memoryGuard) admit() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	began := time.Now()
-	if began.Before(g.fullUntil) {
+	room := g.updateRoom()
+	if began.Before(g.fullUntil) && room < g.share(reopenPercent) {
 		return false
 	}
-	room := g.updateRoom()
 	if room < unmeasuredCost {
 		g.collect()
 		room = g.updateRoom()

@@ -14,9 +14,9 @@ const (
 // Estimates of a server's memory, in bytes.
 const (
 	// SessionCost covers one session, with its share of the peer's paths.
-	SessionCost = 2 << 10
+	SessionCost = 3 << 10
 	// departedCost covers the rest of what a departed peer leaves in the node: keys, handles, a route and a login.
-	departedCost = 4 << 10
+	departedCost = 5 << 10
 )
 
 // serverState is the part of a Table that only a server uses. Snapshots omit it.
