@@ -10,7 +10,7 @@ const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 /** @type {string} */
 export const workerdProgram = createRequire(import.meta.url)("workerd").default;
 
-/** @typedef {{ config: any, project: string, modules: string }} Bundle */
+/** @typedef {{ config: any, project: string, modules: string, v8Flags?: string[] }} Bundle */
 
 /**
  * Copies a project into `folder`, installs the built package beside it, and bundles it as `wrangler deploy` would.
@@ -37,7 +37,12 @@ export function bundle(configFile, folder, dist = here("../../web/dist")) {
  * Writes workerd's configuration into `folder`, which also holds the objects' storage, and returns its path.
  * @param {Bundle} bundled @param {string} folder @param {Record<string, string>} vars
  */
-export function configure({ config, modules }, folder, vars, date = config.compatibility_date) {
+export function configure(
+  { config, modules, v8Flags = ["--expose-gc"] },
+  folder,
+  vars,
+  date = config.compatibility_date,
+) {
   const quote = JSON.stringify;
   const storage = join(folder, "storage");
   mkdirSync(storage, { recursive: true });
@@ -68,7 +73,7 @@ const config :Workerd.Config = (
     )),
   ],
   sockets = [(name = "http", http = (), service = "main")],
-  v8Flags = ["--expose-gc"],
+  v8Flags = ${quote(v8Flags)},
 );
 `,
   );

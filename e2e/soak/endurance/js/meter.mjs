@@ -57,10 +57,12 @@ WebAssembly.instantiate = async (module, imports) => {
   return { exports: { ...exports, step_packed: step, snapshot } };
 };
 
-// A weak reference holds its target until the end of the task.
+// A weak reference holds its target until the end of the task, and a native object holds its own for one more cycle.
 async function collectGarbage() {
-  await new Promise((resolve) => setTimeout(resolve));
-  globalThis.gc();
+  for (let cycle = 0; cycle < 3; cycle++) {
+    await new Promise((resolve) => setTimeout(resolve));
+    globalThis.gc();
+  }
 }
 
 // Go collects no garbage before its heap has 4 MB, so until then the module grows whatever the core keeps.

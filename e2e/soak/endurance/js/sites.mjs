@@ -97,7 +97,8 @@ async function inObject(t) {
     JSON.stringify({ auth, users, workers: [{ names: ["resident"], url, secret, user: "objects" }] });
   const inspector = await freeAddress();
   const workerdFlags = [`--inspector-addr=${inspector}`];
-  const { url, stop } = await deploy({ config: workerConfig, modules }, { config, nodeFlags, workerdFlags, program });
+  const bundled = { config: workerConfig, modules, v8Flags };
+  const { url, stop } = await deploy(bundled, { config, nodeFlags, workerdFlags, program });
   t.after(stop);
   return { url, resident, visit, heap: () => workerHeap(inspector) };
 }
