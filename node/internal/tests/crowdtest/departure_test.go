@@ -1,0 +1,116 @@
+package crowdtest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/node/server"
+)
+
+const nowhere = "ws://127.0.0.1:1/ws"
+
+func TestAJobOfACrashedRunGoesToAnotherWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := bubble.Start(t, server.Config{})
+		key, err := identity.New()
+		testbed.Check(t, err)
+		var attempts atomic.Int64
+		work := func(r *host.Runtime) {
+			_, err := r.Queue("jobs").Consume(t.Context(), func(*host.Delivered) error {
+				attempts.Add(1)
+				<-t.Context().Done()
+				return nil
+			})
+			testbed.Check(t, err)
+		}
+		first, router := node.ConnectRouted(host.Options{Key: key})
+		other := node.Connect(host.Options{})
+		work(first)
+		testbed.Check(t, other.Queue("jobs").Send(t.Context(), "job"))
+		work(other)
+		router.Cut()
+		time.Sleep(time.Minute)
+		if attempts.Load() != 1 {
+			t.Fatal("a reconnect of the same run cost it the job")
+		}
+
+		router.PointAt(nowhere)
+		router.Forget()
+		next := node.Connect(host.Options{Key: key})
+		testbed.Check(t, next.Topic("status").Publish(t.Context(), "standing by"))
+		time.Sleep(5*time.Second + time.Millisecond)
+		if attempts.Load() != 2 {
+			t.Error("the job stays with the run that crashed")
+		}
+	})
+}
+
+// The node forgets an absent client after a time, or for the sake of visitors. Whenever that client returns, its jobs
+// arrive once and in order, and its subscription works.
+func TestAForgottenClientReturns(t *testing.T) {
+	config := filepath.Join(t.TempDir(), "node.yaml")
+	testbed.Check(t, os.WriteFile(config, []byte("limits: {memory: 1MiB}"), 0o600))
+	var forgotten atomic.Int64
+	for seed := range uint64(6) {
+		synctest.Test(t, func(t *testing.T) {
+			leaveAndReturn(t, bubble.Start(t, server.Config{ConfigFile: config}), seed, &forgotten)
+		})
+	}
+	if forgotten.Load() == 0 {
+		t.Error("the node forgot no client")
+	}
+}
+
+func leaveAndReturn(t *testing.T, node *bubble.Node, seed uint64, forgotten *atomic.Int64) {
+	draw := rand.New(rand.NewPCG(seed, 0))
+	client, router := node.ConnectRouted(host.Options{})
+	countEvents[host.Reset](t, client, forgotten)
+	var mu sync.Mutex
+	var got, want []string
+	note := func(text string) {
+		mu.Lock()
+		defer mu.Unlock()
+		got = append(got, text)
+	}
+	subscribe(t, client, "news", note)
+	backend := node.Connect(host.Options{})
+	_, err := backend.Queue("jobs").Consume(t.Context(), func(m *host.Delivered) error {
+		note(m.Text())
+		return nil
+	})
+	testbed.Check(t, err)
+	for round := range 5 {
+		job, news := fmt.Sprint("job ", round), fmt.Sprint("news ", round)
+		router.PointAt(nowhere)
+		router.Cut()
+		for range 40 * draw.IntN(2) {
+			visitor := node.Connect(host.Options{})
+			testbed.Check(t, visitor.Topic("visits").Publish(t.Context(), ""))
+			visitor.Close()
+		}
+		time.Sleep([]time.Duration{2 * time.Second, 20 * time.Second, 11 * time.Minute}[draw.IntN(3)])
+		router.PointAt(node.URL())
+		testbed.Check(t, client.Queue("jobs").Send(t.Context(), job))
+		time.Sleep(10 * time.Second)
+		testbed.Check(t, backend.Topic("news").Publish(t.Context(), news))
+		time.Sleep(time.Second)
+		want = append(want, job, news)
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	if !slices.Equal(got, want) {
+		t.Errorf("seed %d: %q", seed, got)
+	}
+}
