@@ -11,17 +11,20 @@ func constant(folder, name, value string) bound { return bound{folder, `\b` + na
 
 // smallCaches are the caches that only a count limits. The first rounds fill them at these sizes.
 var smallCaches = []bound{
-	{"runtime/session", `\bSessions: `, "128"},
+	{"runtime/session", `\bSessions: `, "96"},
+	{"runtime/session", `\.goneSessions > `, "10_000"}, // a node must not need that limit
 	{"runtime/engine", `\bFlows: `, "64"},
 	{"runtime/engine", `\bPeerings: `, "128"},
 	constant("runtime/frame", "MaxHandle", "127"),
 	constant("host", "maxLogEntries", "16"),
 	constant("host", "maxOffline", "64"),
 	constant("host/internal/rooms", "maxDeparted", "16"),
-	constant("node/native", "maxRemembered", "256"),
-	constant("node/native", "maxStoredIDs", "256"),
+	constant("node/native", "maxRemembered", "64"),
+	constant("node/native", "maxStoredIDs", "64"),
 	constant("node/native", "maxOrderedSenders", "64"),
 	constant("node/internal/storage/durable", "tailSize", "64 << 10"),
+	{"node/internal/storage/durable", `padding := make\(\[\]byte, `, "64 << 10"}, // the tail keeps a whole chunk
+	constant("host/internal/rooms/stored", "maxMarks", "32"),
 	constant("node/mqtt", "maxTopicCache", "4096"),
 	constant("node/internal/rooms", "maxRecent", "16"),
 	constant("node/internal/rooms/roomlog", "minWriters", "16"),
@@ -33,9 +36,11 @@ const fewSeconds = "4 * time.Second"
 var shortRetention = []bound{
 	constant("runtime/session", "serverPatience", "4000"),
 	constant("runtime/session", "serverRetention", "4000"),
+	constant("runtime/session", "recentWindow", "4000"),
 	constant("host", "maxEntries", "128"),
 	constant("internal/relaycrypt", "maxPeers", "32"),
-	constant("internal/relaycrypt", "maxReceiveKeys", "128"),
+	constant("internal/relaycrypt", "maxReceiveKeys", "48"),
+	constant("node", "handleRetention", fewSeconds),
 	{"node", `&l.AbsentAfter, `, fewSeconds},
 	{"node", `&l.ForgetAfter, `, "5 * time.Second"},
 	{"node", `&l.KeepEntry, `, fewSeconds},

@@ -41,7 +41,7 @@ func inModule(path string) string { return must(filepath.Abs(filepath.Join(modul
 
 func (all sources) shrink(t *testing.T, bounds []bound) {
 	for _, b := range bounds {
-		pattern := regexp.MustCompile("(" + b.before + `)[\w. *<]+`)
+		pattern := regexp.MustCompile("(" + b.before + `)[\w. *<]+(\(\))?`)
 		folder := inModule(b.folder)
 		found := 0
 		for path, text := range all {

@@ -40,12 +40,12 @@ type site struct {
 }
 
 var sites = []site{
-	{name: "memory", nodes: 1, features: features, short: 40, long: 400},
-	{name: "wazero", nodes: 1, wazero: true, features: clientFeatures, short: 20, long: 200},
-	{name: "store", nodes: 1, store: true, features: clientFeatures, long: 60},
-	{name: "data", nodes: 1, durable: true, features: features, short: 20, long: 150},
-	{name: "cluster", nodes: 3, durable: true, features: features, short: 10, long: 80},
-	{name: "direct", nodes: 1, direct: true, features: directFeatures, short: 10, long: 200},
+	{name: "memory", nodes: 1, features: features, short: 25, long: 100},
+	{name: "wazero", nodes: 1, wazero: true, features: clientFeatures, short: 15, long: 120},
+	{name: "store", nodes: 1, store: true, features: clientFeatures, long: 30},
+	{name: "data", nodes: 1, durable: true, features: features, short: 15, long: 80},
+	{name: "cluster", nodes: 3, durable: true, features: features, short: 14, long: 50},
+	{name: "direct", nodes: 1, direct: true, features: directFeatures, short: 25, long: 120},
 	{name: "full-size", nodes: 1, fullSize: true, features: []feature{{"lanes", (*round).lane}}, long: 1700},
 }
 
@@ -184,7 +184,7 @@ func (s site) endure(t *testing.T, module []byte) {
 	if old.exceeds(young) {
 		t.Error("the memory or the number of goroutines has grown")
 	}
-	if t.Failed() || *firstRounds > 0 {
+	if t.Failed() || *long || *firstRounds > 0 {
 		t.Logf("what grew most:\n%s", old.growthSince(young))
 	}
 	w.checkWork(t, costs)
