@@ -214,6 +214,7 @@ func (w *world) repeat(rounds int) {
 			all.Go(func() { w.round(f) })
 		}
 		all.Wait()
+		time.Sleep(w.pause())
 	}
 }
 
