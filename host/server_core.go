@@ -24,7 +24,7 @@ func (s *serverCore) open(c engine.Config) (machine.Machine, []engine.Effect, er
 		return nil, nil, err
 	}
 	core.Serve()
-	core.SetPrepaid(s.hooks.Prepaid)
+	core.SetCosts(session.Costs{Session: serving.SessionCost, Departed: serving.DepartedCost, Prepaid: s.hooks.Prepaid})
 	s.engine = core
 	return s, effects, nil
 }
@@ -34,7 +34,7 @@ func (s *serverCore) Step(now engine.Instant, events ...engine.Event) ([]engine.
 		s.engine.Shed(s.hooks.Excess())
 	}
 	effects := s.engine.Step(now, events...)
-	s.charge(s.engine.LiveSessions()*session.SessionCost, s.engine.DepartedBytes())
+	s.charge(s.engine.LiveSessions()*serving.SessionCost, s.engine.DepartedBytes())
 	for _, effect := range effects {
 		if e, ok := effect.(*engine.PresenceChanged); ok && s.hooks.Presence != nil {
 			s.hooks.Presence(e.Peer.String(), e.Status == "live")

@@ -2,6 +2,14 @@ package serving
 
 import "context"
 
+// Estimates of memory, in bytes.
+const (
+	// SessionCost covers one session, with its share of the peer's paths.
+	SessionCost = 3 << 10
+	// DepartedCost covers the rest of what a departed peer leaves in the node: keys, handles, a route and a login.
+	DepartedCost = 5 << 10
+)
+
 // Hooks connect a runtime to its node. They run on the runtime's loop, and must not block.
 type Hooks struct {
 	// Prepaid reports whether a lane's sessions with connected peers are left out of Charge.

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/budget"
-	"github.com/hyroute/hyroute/runtime/session"
 )
 
 // lanes is the number of independently ordered streams to each client. A stuck consumer blocks only its own lane.
@@ -39,12 +39,12 @@ func (l *clientLanes) next() (name string, inFlight *atomic.Int64) {
 // first delivery does not take memory that other clients have been given meanwhile.
 func (l *clientLanes) take(b *budget.Budget) {
 	if l.begun < lanes {
-		b.Charge(budget.Clients, session.SessionCost)
+		b.Charge(budget.Clients, serving.SessionCost)
 	}
 	l.begun++
 }
 
 func (l *clientLanes) release(b *budget.Budget) {
-	b.Release(budget.Clients, min(l.begun, lanes)*session.SessionCost)
+	b.Release(budget.Clients, min(l.begun, lanes)*serving.SessionCost)
 	l.begun = 0
 }

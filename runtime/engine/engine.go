@@ -68,8 +68,8 @@ func (e *Engine) Serve() { e.nodes.serve() }
 // LiveSessions returns, after Serve, the number of sessions with peers that are connected.
 func (e *Engine) LiveSessions() int { return e.sessions.LiveSessions() }
 
-// SetPrepaid names, after Serve, the lanes that LiveSessions leaves out.
-func (e *Engine) SetPrepaid(prepaid func(lane string) bool) { e.sessions.SetPrepaid(prepaid) }
+// SetCosts says, after Serve, how LiveSessions and DepartedBytes count.
+func (e *Engine) SetCosts(c session.Costs) { e.sessions.SetCosts(c) }
 
 // DepartedBytes estimates, after Serve, the memory that is held for peers that have left.
 func (e *Engine) DepartedBytes() int { return e.sessions.DepartedBytes() }

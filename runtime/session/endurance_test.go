@@ -138,8 +138,9 @@ func TestARefusalIsNotRepeatedToAPeerThatLeft(t *testing.T) {
 }
 
 func TestServerLimitsDepartedPeersByBytesAndAge(t *testing.T) {
-	const each = SessionCost + departedCost
+	const each = 8
 	table := newServer(t)
+	table.SetCosts(Costs{Session: 3, Departed: 5})
 	for number := range 10 {
 		visit(t, table, 1+number)
 	}

@@ -11,18 +11,18 @@ const (
 	serverReview = 1000
 )
 
-// Estimates of a server's memory, in bytes.
-const (
-	// SessionCost covers one session, with its share of the peer's paths.
-	SessionCost = 3 << 10
-	// departedCost covers the rest of what a departed peer leaves in the node: keys, handles, a route and a login.
-	departedCost = 5 << 10
-)
+// Costs says how a server counts its memory.
+type Costs struct {
+	Session  int // bytes for each session
+	Departed int // further bytes for each peer that is gone
+	// Prepaid names the lanes that LiveSessions leaves out, because the node charges them in advance. It may be nil.
+	Prepaid func(lane string) bool
+}
 
 // serverState is the part of a Table that only a server uses. Snapshots omit it.
 type serverState struct {
 	enabled bool
-	prepaid func(lane string) bool // see Table.SetPrepaid; may be nil
+	costs   Costs
 
 	liveSessions int // with peers that are not gone, except prepaid ones
 	goneSessions int
@@ -44,16 +44,15 @@ func (t *Table) Serve(home uint64) {
 	t.relay(home).inProcess = true
 }
 
-// SetPrepaid names the lanes that LiveSessions leaves out, because the node counts their memory in advance. Call it
-// before the first step.
-func (t *Table) SetPrepaid(prepaid func(lane string) bool) { t.server.prepaid = prepaid }
+// SetCosts must be called before a server's first step, if at all.
+func (t *Table) SetCosts(c Costs) { t.server.costs = c }
 
 // LiveSessions returns the number of a server's sessions with peers that are not gone.
 func (t *Table) LiveSessions() int { return t.server.liveSessions }
 
 // DepartedBytes estimates the memory that a server holds for peers that are gone.
 func (t *Table) DepartedBytes() int {
-	return t.server.goneSessions*SessionCost + t.server.gonePeers*departedCost
+	return t.server.goneSessions*t.server.costs.Session + t.server.gonePeers*t.server.costs.Departed
 }
 
 // Shed asks the next Flush to lower DepartedBytes by this much. The peers that left first are forgotten.
@@ -70,7 +69,7 @@ func (x *serverState) count(p *peer, sign int) {
 		return
 	}
 	for _, s := range p.sessions {
-		if x.prepaid == nil || !x.prepaid(s.key.Lane) {
+		if x.costs.Prepaid == nil || !x.costs.Prepaid(s.key.Lane) {
 			x.liveSessions += sign
 		}
 	}

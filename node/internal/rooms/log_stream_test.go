@@ -111,7 +111,8 @@ func TestTheNodeForgetsAFollowerThatHasGone(t *testing.T) {
 			withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
 				held := func() int64 {
 					time.Sleep(time.Minute)
-					return n.Services().Budget.UsedBy(budget.Buffers)
+					memory := n.Services().Budget
+					return memory.UsedBy(budget.Buffers) + memory.UsedBy(budget.Clients)
 				}
 				log := openRouted(t, n, testbed.Shape{Delay: 10 * time.Millisecond})
 				before := held()

@@ -15,7 +15,7 @@ func TestNewRunThatJoinsNothingEndsWhatTheOldOneHeld(t *testing.T) {
 		held := func() int64 {
 			time.Sleep(5 * time.Second)
 			memory := n.Services().Budget
-			return memory.UsedBy(budget.Buffers) + memory.UsedBy(budget.Subscriptions)
+			return memory.UsedBy(budget.Buffers) + memory.IdleState()
 		}
 		witness := must(n.Connect(host.Options{}).Join(t.Context(), roomName, host.JoinOptions{}))
 		o := host.Options{Key: must(identity.New())}

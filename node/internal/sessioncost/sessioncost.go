@@ -7,7 +7,6 @@ import (
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/session"
 )
 
 // Hooks returns the hooks with which a runtime charges its sessions, except for those in the prepaid lanes.
@@ -34,7 +33,7 @@ func (p Price) added(held int) int {
 	if held > 0 {
 		return p.Each
 	}
-	return p.Each + len(p.Lanes)*session.SessionCost
+	return p.Each + len(p.Lanes)*serving.SessionCost
 }
 
 // Subscribers counts the subscriptions of each client at one Price. The zero value is ready to use. It is safe for
