@@ -11,30 +11,29 @@ import (
 // WatchConnections calls changed whenever a runtime's socket opens or ends, at any node of the cluster, until stop is
 // called. The calls are in order. changed runs under a lock of the node, so it must not block or call the node.
 func (n *Node) WatchConnections(changed func(runtime address.Address, connected bool)) (stop func()) {
-	return n.connections.watch(func(runtime address.Address, change connectionChange) {
-		changed(runtime, change != disconnected)
+	return n.WatchRuns(func(runtime address.Address, change ConnectionChange) {
+		changed(runtime, change != Disconnected)
 	})
 }
 
-// WatchRestarts is WatchConnections for the runtimes that connect without asking to resume a session. That is how each
-// run of a program begins. The same run does so again only if it has missed the answer.
-func (n *Node) WatchRestarts(restarted func(runtime address.Address)) (stop func()) {
-	return n.connections.watch(func(runtime address.Address, change connectionChange) {
-		if change == newRun {
-			restarted(runtime)
-		}
-	})
+// WatchRuns is WatchConnections for a caller that must tell a new run of a program from a reconnect.
+func (n *Node) WatchRuns(changed func(runtime address.Address, change ConnectionChange)) (stop func()) {
+	return n.connections.watch(changed)
 }
 
-type connectionChange uint8
+// A ConnectionChange says what has happened to a runtime's socket.
+type ConnectionChange uint8
 
+// The kinds of ConnectionChange.
 const (
-	disconnected connectionChange = iota
-	reconnected
-	newRun
+	Disconnected ConnectionChange = iota
+	Reconnected
+	// NewRun means that the runtime has connected without asking to resume a session. That is how each run of a program
+	// begins. The same run does so again only if it has missed the answer.
+	NewRun
 )
 
-type connectionWatcher func(address.Address, connectionChange)
+type connectionWatcher func(address.Address, ConnectionChange)
 
 // A connectionWatch passes on the news that a runtime has connected or disconnected.
 type connectionWatch struct {
@@ -62,9 +61,9 @@ func (w *connectionWatch) watch(changed connectionWatcher) (stop func()) {
 // opened reports that a route points to a new socket. mu is held.
 func (w *connectionWatch) opened(r *route, returning bool) {
 	w.node.rechecks.opened(r)
-	change := newRun
+	change := NewRun
 	if returning {
-		change = reconnected
+		change = Reconnected
 	}
 	for changed := range w.watchers {
 		(*changed)(r.url, change)
@@ -77,6 +76,6 @@ func (w *connectionWatch) ended(r *route) {
 	r.notify(frame.NoticeNoRuntime)
 	w.node.rechecks.ended(r)
 	for changed := range w.watchers {
-		(*changed)(r.url, disconnected)
+		(*changed)(r.url, Disconnected)
 	}
 }

@@ -66,7 +66,7 @@ func New(c Config) (*Node, error) {
 	n.registry = registry.New(registry.Config{
 		Domain: c.Domain, Engine: c.Engine, LocalBus: local, Auth: c.Auth, Budget: c.Budget, Logger: c.Logger,
 		Now: n.registryTime, After: n.tasks.after, AbsentAfter: c.Limits.AbsentAfter, KeepEntry: c.Limits.KeepEntry,
-		Entries: c.Limits.Entries, AllEntries: c.Limits.AllEntries,
+		Entries: c.Limits.Entries, AllEntries: c.Limits.AllEntries, ForgetAfter: c.Limits.ForgetAfter,
 		EntrySize: c.Limits.EntrySize, AnswerSize: c.Limits.Queue,
 		Connected: n.routes.connected, HasSession: n.routes.hasSession,
 		ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,

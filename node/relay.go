@@ -20,6 +20,7 @@ import (
 type relay struct {
 	client    *client
 	names     []*route // indexed by handle
+	unknown   int      // how many runtimes the client has named that had no route
 	upload    upload.Meter
 	errors    int       // invalid binary messages so far
 	explained time.Time // when the client was last told why a frame was refused
@@ -113,7 +114,7 @@ func (r *relay) name(handle uint64, url string) {
 	if r.defined(handle) && r.names[handle].url == runtime {
 		return
 	}
-	if err := r.reserve(handle); err != nil {
+	if err := r.reserve(runtime); err != nil {
 		c.socket.closeWith(websocket.StatusTryAgainLater, err.Error())
 		return
 	}
@@ -127,20 +128,27 @@ func (r *relay) name(handle uint64, url string) {
 	r.names[handle] = c.node.routes.use(runtime, c, handle)
 }
 
-// sureHandles is the number of handles that a client gets, once it is admitted, even from a full node. It needs them
-// for the node's services and the members of its small rooms.
-const sureHandles = 64
+// An admitted client gets handles even from a full node, because a refusal would close its socket. That ends once it has
+// named many unknown runtimes, each of which costs a route, or idle state has taken the share that is kept for traffic.
+const (
+	maxUnknown      = 64
+	mostIdlePercent = 90
+)
 
-// reserve charges a handle to the budget. A new client is admitted with its first one.
-func (r *relay) reserve(handle uint64) error {
+// reserve charges a handle for a runtime to the budget. A new client is admitted with its first one.
+func (r *relay) reserve(runtime address.Address) error {
 	c := r.client
 	memory := c.node.config.Budget
+	if known, _, _ := c.node.routes.locate(runtime); known == nil {
+		r.unknown++
+	}
 	admitted := len(r.names) > 0 || c.returning.Load()
-	if c.internal.Load() || admitted && handle <= sureHandles {
+	affordable := r.unknown <= maxUnknown && memory.IdleState() < memory.Limit()/100*mostIdlePercent
+	if c.internal.Load() || admitted && affordable {
 		memory.Charge(budget.Clients, handleCost)
 		return nil
 	}
-	return memory.Reserve(budget.Clients, handleCost, len(r.names)*routeOverhead)
+	return memory.Reserve(budget.Clients, handleCost, r.unknown*routeOverhead)
 }
 
 // forward relays a session frame without reading its payload, or responds with a NOTICE. It does not take

@@ -11,11 +11,11 @@ import (
 )
 
 // senderHandles assigns the handles by which a client knows the senders of its frames. It reassigns those of senders
-// that have left, and the oldest when all are in use.
+// that have left, and the others in turn when all are in use.
 type senderHandles struct {
 	known  map[*route]source
 	routes []*route // indexed by handle-1
-	oldest int      // index of the next handle to reassign
+	next   int      // index of the next handle to reassign
 	limit  int      // replaces frame.MaxHandle if it is higher
 }
 
@@ -83,10 +83,10 @@ func (s *senderHandles) define(of *route) (handle uint64) {
 		s.routes = append(s.routes, of)
 		handle = uint64(len(s.routes))
 	} else {
-		delete(s.known, s.routes[s.oldest])
-		s.routes[s.oldest] = of
-		handle = uint64(s.oldest + 1)
-		s.oldest = (s.oldest + 1) % len(s.routes)
+		delete(s.known, s.routes[s.next])
+		s.routes[s.next] = of
+		handle = uint64(s.next + 1)
+		s.next = (s.next + 1) % len(s.routes)
 	}
 	s.known[of] = source{handle: handle}
 	return handle
@@ -99,7 +99,7 @@ const (
 	handleRetention = 10 * time.Second
 )
 
-// seekDeparted moves oldest to a sender that has left, and reports whether there is one. It searches only when the
+// seekDeparted moves next to a sender that has left, and reports whether there is one. It searches only when the
 // number of handles is a power of two and can still grow, so that a futile search is rare.
 func (s *senderHandles) seekDeparted() bool {
 	count := len(s.routes)
@@ -108,10 +108,10 @@ func (s *senderHandles) seekDeparted() bool {
 	}
 	longAgo := time.Now().Add(-handleRetention)
 	for range count {
-		if s.routes[s.oldest].leftBefore(longAgo) {
+		if s.routes[s.next].leftBefore(longAgo) {
 			return true
 		}
-		s.oldest = (s.oldest + 1) % count
+		s.next = (s.next + 1) % count
 	}
 	return false
 }

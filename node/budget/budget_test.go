@@ -122,3 +122,23 @@ func TestIdleStateLeavesRoomForTraffic(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartsDoNotRaiseTheShareOfSubscriptions(t *testing.T) {
+	b := New(10 << 20)
+	for range 5 {
+		_ = fill(b, Subscriptions, 0)
+		b.AllowOverdraft()
+	}
+	if got := 100 * b.Used() / b.Limit(); got != 71 {
+		t.Errorf("subscriptions have %d%%", got)
+	}
+}
+
+func TestConsumersReachABacklogThatFillsTheBudget(t *testing.T) {
+	b := New(10 << 20)
+	b.Charge(Clients, 1<<20)
+	_ = fill(b, Messages, 0)
+	if err := b.Reserve(Clients, 2000, 0); err != nil {
+		t.Error(err)
+	}
+}

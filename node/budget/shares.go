@@ -17,17 +17,21 @@ const (
 // admits reports whether a holder, which would then have size bytes, may add n bytes to those that are used.
 func (b *Budget) admits(kind Kind, used, n int64, size int) bool {
 	limit := b.limit.Load()
+	total := used + n
 	if kind != Messages && kind != Retained {
-		n -= b.remainingOverdraft()
+		total -= b.remainingOverdraft()
 	}
 	if size <= 64<<10 && b.byKind[kind].Load() < limit/40 { // this kind did not cause the shortage
-		return used+n <= limit
+		return total <= limit
 	}
 	permille := permilleFor(size)
-	if kind.isIdleState() && b.idle.Load()+n > share(b.idleLimit(kind), permille) {
+	if kind.isIdleState() && b.idle.Load()+n > b.idleLimit(kind, permille) {
 		return false
 	}
-	return used+n <= b.level(permille)
+	if kind == Clients {
+		permille += 25 // consumers must reach a backlog that has filled the budget
+	}
+	return total <= b.level(permille)
 }
 
 // permilleFor returns how full the budget may be for a holder of the given size: 95% below 4 KiB, and 2.5 points less
@@ -37,11 +41,17 @@ func permilleFor(size int) int64 {
 	return int64(950 - 25*doublings)
 }
 
-func (b *Budget) idleLimit(kind Kind) int64 {
-	if kind == Subscriptions {
-		return b.Limit() / 100 * subscriptionsPercent
+// idleLimit returns how much idle state there may be for a holder. The kinds that a durable node stores get no
+// overdraft, or they could grow with each restart.
+func (b *Budget) idleLimit(kind Kind, permille int64) int64 {
+	percent := share(b.Limit(), permille) / 100
+	switch kind {
+	case Subscriptions:
+		return subscriptionsPercent * percent
+	case Addresses:
+		return idlePercent * percent
 	}
-	return b.Limit() / 100 * idlePercent
+	return idlePercent*percent + b.remainingOverdraft()
 }
 
 // level returns the usage at which the budget counts as so many thousandths full. If idle state takes most of the

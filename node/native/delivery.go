@@ -139,7 +139,7 @@ const maxYield = 5 * time.Second
 // can wait, but a published message that finds no memory is lost to its subscriber. mu is held.
 func (cons *consumer) yield(cost, held int) bool {
 	b := cons.service.Budget
-	crowded := b.UsedBy(budget.Buffers) > b.Limit()/7 && b.Above(60)
+	crowded := cons.ofTopic && b.UsedBy(budget.Buffers) > b.Limit()/7 && b.Above(60)
 	if !crowded {
 		cons.yieldingSince = time.Time{}
 		return false
@@ -147,7 +147,8 @@ func (cons *consumer) yield(cost, held int) bool {
 	if cons.yieldingSince.IsZero() {
 		cons.yieldingSince = time.Now()
 	}
-	return held > 0 || cost > 2*transitOverhead && time.Since(cons.yieldingSince) < maxYield
+	negligible := held == 0 && cost <= 2*transitOverhead
+	return !negligible && time.Since(cons.yieldingSince) < maxYield
 }
 
 // reserveTransit reserves cost bytes of the budget for a delivery to a consumer that already has held bytes in flight.

@@ -80,8 +80,18 @@ func connectNative(
 		r.Close()
 		return nil, fmt.Errorf("start the queue service: %w", err)
 	}
-	n.stopWatching = s.node.WatchRestarts(n.service.Restarted)
+	n.stopWatching = s.node.WatchRuns(n.connectionChanged)
 	return n, nil
+}
+
+// connectionChanged complements the runtime's reports of presence, which omit the clients that it has forgotten.
+func (n *nativeService) connectionChanged(client address.Address, change node.ConnectionChange) {
+	switch {
+	case change == node.NewRun:
+		n.service.Restarted(client)
+	case client.Domain() == n.from.Domain(): // others may be reached through their own node
+		n.service.Present(client.String(), change == node.Reconnected)
+	}
 }
 
 func (n *nativeService) listen() {

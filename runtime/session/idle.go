@@ -32,20 +32,24 @@ func (t *Table) evict(candidates []*Session) bool {
 // carriesPings reports whether the session must stay, because the PINGs of the peer's data channels need one.
 func (s *Session) carriesPings() bool { return len(s.peer.channels) > 0 && s == s.peer.sessions[0] }
 
-// likelyFinished reports whether the session's peer has left, or takes ever new lanes.
-func (s *Session) likelyFinished() bool {
-	return s.peer.gone || s.key.Lane != "" && len(s.peer.sessions) > serverPeerSessions
+// finishedWeight is how much faster a session ages if its peer has left or takes ever new lanes. Past visitors then do
+// not displace a quiet peer that is still connected, and a peer that is just reconnecting still keeps its session.
+const finishedWeight = 256
+
+// weightedAge returns how long the session counts as unused.
+func (s *Session) weightedAge(t *Table) uint64 {
+	age := t.now - min(s.lastUse, t.now)
+	if s.peer.gone || s.key.Lane != "" && len(s.peer.sessions) > serverPeerSessions {
+		return age * finishedWeight
+	}
+	return age
 }
 
-// forgetOldest drops the count least recently used of some sessions. It begins with those that are likely finished, so
-// that visitors do not displace a quiet peer that is still connected.
+// forgetOldest drops the count sessions of a list that count as unused for longest.
 func (t *Table) forgetOldest(list []*Session, count int) {
 	order.Sort(len(list), func(i, j int) bool {
-		a, b := list[i], list[j]
-		if a.likelyFinished() != b.likelyFinished() {
-			return a.likelyFinished()
-		}
-		return a.lastUse < b.lastUse || a.lastUse == b.lastUse && a.id < b.id
+		a, b := list[i].weightedAge(t), list[j].weightedAge(t)
+		return a > b || a == b && list[i].id < list[j].id
 	}, func(i, j int) { list[i], list[j] = list[j], list[i] })
 	t.forget(list[:count])
 }

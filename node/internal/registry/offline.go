@@ -19,9 +19,14 @@ type offlineEntries struct {
 	registry *Registry
 
 	mu        sync.Mutex
-	urls      list.List // of address.Address, oldest first
+	entries   list.List // of offlineEntry, oldest first
 	byURL     map[address.Address]*list.Element
 	reviewDue bool
+}
+
+type offlineEntry struct {
+	url   address.Address
+	since time.Time
 }
 
 func newOfflineEntries(r *Registry) *offlineEntries {
@@ -35,17 +40,17 @@ func (o *offlineEntries) update(url address.Address, e *engine.Entry) {
 	element := o.byURL[url]
 	offline := e != nil && !e.Live
 	if offline && element == nil {
-		o.byURL[url] = o.urls.PushBack(url)
+		o.byURL[url] = o.entries.PushBack(offlineEntry{url, o.registry.Now()})
 		o.scheduleReview()
 	} else if !offline && element != nil {
-		o.urls.Remove(element)
+		o.entries.Remove(element)
 		delete(o.byURL, url)
 	}
 }
 
 // scheduleReview starts the timer, if it is needed. mu is held.
 func (o *offlineEntries) scheduleReview() {
-	if !o.reviewDue && o.urls.Len() > 0 && o.registry.Budget != nil {
+	if !o.reviewDue && o.entries.Len() > 0 && o.registry.Budget != nil {
 		o.reviewDue = true
 		o.registry.After(offlineReview, o.review)
 	}
@@ -62,25 +67,26 @@ func (o *offlineEntries) review() {
 // maxSkipped bounds the entries that one call of shed passes over.
 const maxSkipped = 64
 
-// shed removes old entries of so many bytes. It keeps those of runtimes that have a session, because a runtime that
-// resumes its session does not register its names again.
+// shed removes old entries of so many bytes. It keeps those of runtimes that can still resume their session, because
+// such a runtime does not register its names again.
 func (o *offlineEntries) shed(bytes int) {
 	r := o.registry
 	for skipped := 0; bytes > 0 && skipped < maxSkipped && !r.CutOff(); {
-		url, found := o.rotate()
+		entry, found := o.rotate()
 		if !found {
 			return
 		}
+		recent := r.Now().Sub(entry.since) < r.ForgetAfter
 		freed := 0
-		err := r.change(url, 0, func(current *engine.Entry) (*engine.Entry, error) {
-			if current == nil || current.Live || r.HasSession(current.Runtime) {
+		err := r.change(entry.url, 0, func(current *engine.Entry) (*engine.Entry, error) {
+			if current == nil || current.Live || current.Absent && recent && r.HasSession(current.Runtime) {
 				return current, nil
 			}
 			freed = entryCost(current)
 			return nil, nil
 		})
 		if err != nil {
-			r.logFailed(url, err)
+			r.logFailed(entry.url, err)
 			return
 		}
 		if freed == 0 {
@@ -91,13 +97,13 @@ func (o *offlineEntries) shed(bytes int) {
 }
 
 // rotate returns the oldest entry and moves it to the back, so that one which must stay does not block the others.
-func (o *offlineEntries) rotate() (url address.Address, found bool) {
+func (o *offlineEntries) rotate() (entry offlineEntry, found bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	oldest := o.urls.Front()
+	oldest := o.entries.Front()
 	if oldest == nil {
-		return url, false
+		return entry, false
 	}
-	o.urls.MoveToBack(oldest)
-	return oldest.Value.(address.Address), true
+	o.entries.MoveToBack(oldest)
+	return oldest.Value.(offlineEntry), true
 }

@@ -15,13 +15,13 @@ func TestOfflineEntriesMakeWay(t *testing.T) {
 	runtime := func(i int) address.Address { return address.MustParse(fmt.Sprint("runtime://a.example/r", i)) }
 	memory := budget.New(1 << 20)
 	r := New(Config{
-		Domain: "a.example", Engine: engine.NewMemory(1000), Budget: memory, Now: time.Now,
+		Domain: "a.example", Engine: engine.NewMemory(1000), Budget: memory, Now: time.Now, ForgetAfter: time.Hour,
 		After:      func(time.Duration, func()) func() bool { return func() bool { return true } },
 		CutOff:     func() bool { return false },
-		HasSession: func(url address.Address) bool { return url == runtime(0) },
+		HasSession: func(url address.Address) bool { return url == runtime(0) || url == runtime(1) },
 	})
 	for i := range 100 {
-		entry := &engine.Entry{URL: name(i), Runtime: runtime(i)}
+		entry := &engine.Entry{URL: name(i), Runtime: runtime(i), Absent: i != 1}
 		if err := r.change(entry.URL, 0, func(*engine.Entry) (*engine.Entry, error) { return entry, nil }); err != nil {
 			t.Fatal(err)
 		}

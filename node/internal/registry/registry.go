@@ -31,6 +31,7 @@ type Config struct {
 	EntrySize   int           // the most bytes of an entry
 	AnswerSize  int           // the most bytes of an answer that lists entries
 	AbsentAfter time.Duration // how long a runtime may lack a socket until its entries become disconnected
+	ForgetAfter time.Duration // how long such a runtime can resume its session
 	KeepEntry   time.Duration // how long a disconnected entry is kept
 
 	Connected     func(runtime address.Address) bool                     // the runtime is connected to some node

@@ -16,6 +16,7 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -60,12 +61,10 @@ func TestAJobOfACrashedRunGoesToAnotherWorker(t *testing.T) {
 // The node forgets an absent client after a time, or for the sake of visitors. Whenever that client returns, its jobs
 // arrive once and in order, and its subscription works.
 func TestAForgottenClientReturns(t *testing.T) {
-	config := filepath.Join(t.TempDir(), "node.yaml")
-	testbed.Check(t, os.WriteFile(config, []byte("limits: {memory: 1MiB}"), 0o600))
 	var forgotten atomic.Int64
 	for seed := range uint64(6) {
 		synctest.Test(t, func(t *testing.T) {
-			leaveAndReturn(t, bubble.Start(t, server.Config{ConfigFile: config}), seed, &forgotten)
+			leaveAndReturn(t, startSmallNode(t), seed, &forgotten)
 		})
 	}
 	if forgotten.Load() == 0 {
@@ -95,11 +94,7 @@ func leaveAndReturn(t *testing.T, node *bubble.Node, seed uint64, forgotten *ato
 		job, news := fmt.Sprint("job ", round), fmt.Sprint("news ", round)
 		router.PointAt(nowhere)
 		router.Cut()
-		for range 40 * draw.IntN(2) {
-			visitor := node.Connect(host.Options{})
-			testbed.Check(t, visitor.Topic("visits").Publish(t.Context(), ""))
-			visitor.Close()
-		}
+		visit(t, node, 40*draw.IntN(2))
 		time.Sleep([]time.Duration{2 * time.Second, 20 * time.Second, 11 * time.Minute}[draw.IntN(3)])
 		router.PointAt(node.URL())
 		testbed.Check(t, client.Queue("jobs").Send(t.Context(), job))
@@ -113,4 +108,70 @@ func leaveAndReturn(t *testing.T, node *bubble.Node, seed uint64, forgotten *ato
 	if !slices.Equal(got, want) {
 		t.Errorf("seed %d: %q", seed, got)
 	}
+}
+
+func startSmallNode(t *testing.T) *bubble.Node {
+	config := filepath.Join(t.TempDir(), "node.yaml")
+	testbed.Check(t, os.WriteFile(config, []byte("limits: {memory: 1MiB}"), 0o600))
+	return bubble.Start(t, server.Config{ConfigFile: config})
+}
+
+func visit(t *testing.T, node *bubble.Node, visitors int) {
+	for range visitors {
+		visitor := node.Connect(host.Options{})
+		testbed.Check(t, visitor.Topic("visits").Publish(t.Context(), ""))
+		visitor.Close()
+	}
+}
+
+func TestATemporaryQueueOutlastsItsClientsSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := startSmallNode(t)
+		client, router := node.ConnectRouted(host.Options{})
+		queue, err := client.TemporaryQueue(t.Context())
+		testbed.Check(t, err)
+		testbed.Check(t, queue.Send(t.Context(), "kept"))
+		time.Sleep(time.Minute)
+		router.PointAt(nowhere)
+		router.Cut()
+		synctest.Wait()
+		visit(t, node, 40)
+		time.Sleep(2500 * time.Millisecond)
+		router.PointAt(node.URL())
+		time.Sleep(20 * time.Second)
+		var received atomic.Bool
+		_, err = queue.Consume(t.Context(), func(*host.Delivered) error {
+			received.Store(true)
+			return nil
+		})
+		testbed.Check(t, err)
+		time.Sleep(time.Second)
+		if !received.Load() {
+			t.Error("the message was lost within the grace period")
+		}
+	})
+}
+
+func TestAFullNodeKeepsWhomItAdmitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := bubble.Start(t, server.Config{})
+		backend, router := node.ConnectRouted(host.Options{})
+		durable := host.ConsumeOptions{Durable: "mine"}
+		consumer, err := backend.Topic("news").Subscribe(t.Context(), func(*host.Delivered) error { return nil }, durable)
+		testbed.Check(t, err)
+		testbed.Check(t, consumer.Close(t.Context()))
+		memory := node.Services().Budget
+		memory.SetLimit(32 << 20)
+		memory.Charge(budget.Subscriptions, 22<<20)
+		memory.Charge(budget.Clients, 2<<20)
+
+		subscribe(t, backend, "news", func(string) {}, durable)
+		for range 120 {
+			peer := node.Connect(host.Options{Listener: func(*host.Message) {}})
+			testbed.Check(t, backend.Send(t.Context(), peer.Address(), "hello"))
+		}
+		if router.Connections() != 1 {
+			t.Error("the node closed the socket of a client with many peers")
+		}
+	})
 }
