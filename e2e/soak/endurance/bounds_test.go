@@ -13,6 +13,11 @@ func constant(folder, name, value string) bound { return bound{folder, `\b` + na
 var smallCaches = []bound{
 	{"runtime/session", `\bSessions: `, "96"},
 	{"runtime/session", `\.goneSessions > `, "10_000"}, // a node must not need that limit
+	{"runtime/session", `\bFlows: `, "8"},
+	constant("runtime/session", "minReusedHandles", "8"),
+	constant("node", "minReusedHandles", "8"),
+	constant("node", "maxSignalled", "64"),
+	constant("host/machine", "defaultJournalBytes", "64 << 10"),
 	{"runtime/engine", `\bFlows: `, "64"},
 	{"runtime/engine", `\bPeerings: `, "128"},
 	constant("runtime/frame", "MaxHandle", "127"),
@@ -37,7 +42,7 @@ var shortRetention = []bound{
 	constant("runtime/session", "serverPatience", "4000"),
 	constant("runtime/session", "serverRetention", "4000"),
 	constant("runtime/session", "recentWindow", "4000"),
-	constant("host", "maxEntries", "128"),
+	constant("host", "maxEntries", "64"),
 	constant("internal/relaycrypt", "maxPeers", "32"),
 	constant("internal/relaycrypt", "maxReceiveKeys", "48"),
 	constant("node", "handleRetention", fewSeconds),
@@ -50,6 +55,6 @@ var shortRetention = []bound{
 	constant("node/internal/cluster", "tombstoneLifetime", "8 * time.Second"),
 	constant("node/internal/fanout", "cipherLifetime", fewSeconds),
 	constant("node/internal/protocol/httpapi", "keyLifetime", fewSeconds),
-	constant("node/internal/protocol/httpapi", "maxIdle", fewSeconds),
-	constant("node/internal/protocol/httpapi", "sweepInterval", fewSeconds),
+	constant("node/internal/protocol/httpapi", "maxIdle", "time.Second / 2"),
+	constant("node/internal/protocol/httpapi", "sweepInterval", "time.Second"),
 }

@@ -40,11 +40,11 @@ type site struct {
 }
 
 var sites = []site{
-	{name: "memory", nodes: 1, features: features, short: 25, long: 100},
+	{name: "memory", nodes: 1, features: features, short: 25, long: 80},
 	{name: "wazero", nodes: 1, wazero: true, features: clientFeatures, short: 15, long: 50},
 	{name: "store", nodes: 1, store: true, features: clientFeatures, long: 30},
 	{name: "data", nodes: 1, durable: true, features: features, short: 15, long: 50},
-	{name: "cluster", nodes: 3, durable: true, features: features, short: 14, long: 30},
+	{name: "cluster", nodes: 3, durable: true, features: features, short: 18, long: 30},
 	{name: "direct", nodes: 1, direct: true, features: directFeatures, short: 25, long: 80},
 	{name: "full-size", nodes: 1, fullSize: true, features: []feature{{"lanes", (*round).lane}}, long: 1700},
 }
@@ -85,7 +85,10 @@ func (s site) retention() time.Duration {
 // pause returns the time between rounds. With the real retention, the first rounds outlast the two hours for which
 // keys are kept. Tables that age limits then reach their steady size, which a Go map keeps when it is emptied.
 func (s site) pause() time.Duration {
-	if s.virtual() && *long && !s.fullSize {
+	if !s.virtual() {
+		return 50 * time.Millisecond // or callers that are still connected would fill the small cache of sessions
+	}
+	if *long && !s.fullSize {
 		return 2 * time.Hour / time.Duration(s.rounds())
 	}
 	return 0

@@ -48,7 +48,8 @@ func (s sample) growthSince(young sample) string {
 
 func largestIncreases(before, after map[string]int, unit string) string {
 	increase := func(place string) int { return after[place] - before[place] }
-	places := slices.SortedFunc(maps.Keys(after), func(a, b string) int { return cmp.Compare(increase(b), increase(a)) })
+	places := slices.Collect(maps.Keys(after))
+	slices.SortFunc(places, func(a, b string) int { return cmp.Compare(increase(b), increase(a)) })
 	var text strings.Builder
 	for _, place := range places[:min(len(places), 25)] {
 		if increase(place) > 0 {

@@ -34,7 +34,10 @@ limits: {memory: 1GiB, sessionExpiry: 5s}
 roomLogs: [{match: lobby, maxBytes: 4KiB, trim: true}]
 events: {publish: [users, rooms, members, logs], grace: 1s, recoveryGrace: 1s}
 webhooks:
-  - {name: events, from: "topic:///$SYS.events.#", url: "http://%s", secret: whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=}
+  - name: events
+    from: "topic:///$SYS.events.#"
+    url: "http://%s"
+    secret: whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=
 `
 )
 
@@ -109,7 +112,7 @@ func (w *world) startNodes(ctx context.Context, t *testing.T, settings string) {
 		}
 		if members != nil {
 			c.Cluster = &server.Cluster{Members: members, Listen: members[i], Secret: tokenSecret}
-			c.ClusterTimeout = timeouts.Long
+			c.ClusterTimeout = shortWait // a closed socket's last heartbeat is due after half of this
 		}
 		all.Go(func() { w.servers[i] = must(server.StartContext(ctx, c)) })
 	}
