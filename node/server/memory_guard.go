@@ -70,6 +70,19 @@ func (s *Server) manageMemory(ctx context.Context, settings *settings) {
 	}
 	g.announce(s.config.Logger, settings.rules.Limits().Connections)
 	s.listeners.memory = g
+	if s.config.Cluster != nil {
+		warnOfSmallMember(s.config.Logger, available)
+	}
+}
+
+// memberMemory is what a member of a cluster needs in order to catch up (docs/cluster.md#capacity).
+const memberMemory = 1 << 30
+
+func warnOfSmallMember(logger *slog.Logger, available int64) {
+	if available < memberMemory {
+		logger.Warn(fmt.Sprintf("a member of a cluster needs %d MiB of memory, but this container or computer has %d MiB; "+
+			"the member may be killed while it copies the others' data", memberMemory>>20, available>>20))
+	}
 }
 
 func (g *memoryGuard) announce(logger *slog.Logger, connections int) {

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,4 +42,14 @@ func TestTheMemoryGuardFillsItsRoom(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAMemberWithLittleMemoryIsWarned(t *testing.T) {
+	for available, want := range map[int64]bool{256 << 20: true, 1 << 30: false} {
+		var log strings.Builder
+		warnOfSmallMember(slog.New(slog.NewTextHandler(&log, nil)), available)
+		if strings.Contains(log.String(), "needs 1024 MiB") != want {
+			t.Errorf("with %d bytes: %q", available, log.String())
+		}
+	}
 }
