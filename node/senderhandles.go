@@ -17,6 +17,8 @@ type senderHandles struct {
 	routes []*route // indexed by handle-1
 	next   int      // index of the next handle to reassign
 	limit  int      // replaces frame.MaxHandle if it is higher
+
+	searchFrom int // see seekDeparted
 }
 
 // A source holds the handle and user that a client was last told for a sending runtime.
@@ -96,14 +98,14 @@ const (
 	// minReusedHandles is the number of handles below which none is reused.
 	minReusedHandles = 64
 	// handleRetention is how long a sender keeps its handle after it has left, because it may be reconnecting.
-	handleRetention = 10 * time.Second
+	handleRetention = 1 * time.Second
 )
 
-// seekDeparted moves next to a sender that has left, and reports whether there is one. It searches only when the
-// number of handles is a power of two and can still grow, so that a futile search is rare.
+// seekDeparted moves next to a sender that has left, and reports whether there is one. A futile search is repeated
+// only when the number of handles has grown by a 32nd.
 func (s *senderHandles) seekDeparted() bool {
 	count := len(s.routes)
-	if count < minReusedHandles || count&(count-1) != 0 || count == s.limit {
+	if count < max(s.searchFrom, minReusedHandles) {
 		return false
 	}
 	longAgo := time.Now().Add(-handleRetention)
@@ -113,6 +115,7 @@ func (s *senderHandles) seekDeparted() bool {
 		}
 		s.next = (s.next + 1) % count
 	}
+	s.searchFrom = count + count/32
 	return false
 }
 

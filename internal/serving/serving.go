@@ -7,7 +7,7 @@ const (
 	// SessionCost covers one session, with its share of the peer's paths.
 	SessionCost = 3 << 10
 	// DepartedCost covers the rest of what a departed peer leaves in the node: keys, handles, a route and a login.
-	DepartedCost = 5 << 10
+	DepartedCost = 6 << 10
 )
 
 // Hooks connect a runtime to its node. They run on the runtime's loop, and must not block.

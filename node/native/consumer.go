@@ -2,6 +2,7 @@ package native
 
 import (
 	"math"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,7 +58,8 @@ type consumer struct {
 // buffer is limited. A consumer with an idle handler may exceed it, or one slow large message would block all others.
 const maxUnsettledBytes = 1 << 20
 
-// stallRetry is how often a consumer tries again to send a delivery for which there was no room.
+// stallRetry is the longest wait before a consumer tries again to send a delivery for which there was no room. The
+// waits differ, so that the subscribers of a topic do not all try at once.
 const stallRetry = 250 * time.Millisecond
 
 // grant gives the broker credit for as many deliveries as the client has room for.
@@ -141,7 +143,7 @@ func (cons *consumer) send() {
 		}
 		if !cons.transmit(n, d) {
 			if cons.stalled == nil {
-				cons.stalled = time.AfterFunc(stallRetry, cons.retry)
+				cons.stalled = time.AfterFunc(stallRetry-rand.N(stallRetry/2), cons.retry)
 			}
 			return
 		}

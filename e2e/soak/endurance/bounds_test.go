@@ -45,7 +45,6 @@ var shortRetention = []bound{
 	constant("host", "maxEntries", "64"),
 	constant("internal/relaycrypt", "maxPeers", "32"),
 	constant("internal/relaycrypt", "maxReceiveKeys", "48"),
-	constant("node", "handleRetention", fewSeconds),
 	{"node", `&l.AbsentAfter, `, fewSeconds},
 	{"node", `&l.ForgetAfter, `, "5 * time.Second"},
 	{"node", `&l.KeepEntry, `, fewSeconds},
