@@ -167,12 +167,13 @@ test-all: test ## run all tests
 	@$(MAKE) test-rest
 
 # The end-to-end cases need the processors at once but seldom, so only work without time limits runs beside them.
-# Of the other parts, the longest start first.
+# Of the other parts, the longest start first. The endurance test runs alone, because it starts many busy processes.
 # .github/workflows/ci.yml lists the same parts, and long.yml runs what SHORT=1 leaves out.
 test-rest: build needs test-setup
 	@$(MAKE) -j3 timed-e2e idle-test-builds idle-test-simulations SHORT=1
-	@$(MAKE) -j2 $(addprefix timed-,test-web race compat endurance package interop edge test-32bit power scenarios monitoring) \
+	@$(MAKE) -j2 $(addprefix timed-,test-web race compat package interop edge test-32bit power scenarios monitoring) \
 	  CUTS=8 MODE=durable SHORT=1
+	@$(MAKE) timed-endurance SHORT=1
 
 test-web:
 	cd web && npm run --silent test:real

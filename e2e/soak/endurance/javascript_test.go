@@ -13,7 +13,8 @@ func TestEnduranceJavaScript(t *testing.T) {
 		t.Skip("needs the built package, Chromium and workerd")
 	}
 	t.Parallel()
-	command := exec.CommandContext(t.Context(), "node", "--test-force-exit", "--test-reporter=spec", "js/endurance.test.mjs")
+	command := exec.CommandContext(t.Context(), "node", "--test-force-exit", "--test-reporter=spec",
+		"js/endurance.test.mjs")
 	if *long {
 		command.Env = append(os.Environ(), "ENDURANCE_SCALE=4")
 	}
