@@ -128,8 +128,8 @@ func (r *relay) name(handle uint64, url string) {
 	r.names[handle] = c.node.routes.use(runtime, c, handle)
 }
 
-// An admitted client gets handles even from a full node, because a refusal would close its socket. That ends once it has
-// named many unknown runtimes, each of which costs a route, or idle state has taken the share that is kept for traffic.
+// An admitted client gets handles even from a full node, because a refusal would close its socket. That ends once it
+// has named many unknown runtimes, each of which costs a route, or idle state has taken most of the share for traffic.
 const (
 	maxUnknown      = 64
 	mostIdlePercent = 90

@@ -42,7 +42,9 @@ func (k Kind) isCache() bool { return k == DepartedClients || k == OfflineNames 
 
 // Kinds lists every Kind.
 func Kinds() []Kind {
-	return []Kind{Messages, Retained, Addresses, Subscriptions, Registry, Buffers, API, Clients, DepartedClients, OfflineNames}
+	return []Kind{
+		Messages, Retained, Addresses, Subscriptions, Registry, Buffers, API, Clients, DepartedClients, OfflineNames,
+	}
 }
 
 // Idle is a penalty that callers include in the held argument of Reserve if no connected client drains the holder.

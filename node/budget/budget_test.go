@@ -82,7 +82,9 @@ func TestEachKindOfCgroupLimitCounts(t *testing.T) {
 			"proc/meminfo": "MemTotal: 1000000 kB\n", "proc/self/cgroup": "0::/h\n",
 			"sys/fs/cgroup/h/memory.max": "max\n", "sys/fs/cgroup/h/memory.high": limit,
 		}, 256 << 20},
-		"hidden meminfo":              {map[string]string{"proc/self/cgroup": "0::/h\n", "sys/fs/cgroup/h/memory.max": limit}, 256 << 20},
+		"hidden meminfo": {map[string]string{
+			"proc/self/cgroup": "0::/h\n", "sys/fs/cgroup/h/memory.max": limit,
+		}, 256 << 20},
 		"hidden meminfo and no limit": {map[string]string{"sys/fs/cgroup/memory/memory.limit_in_bytes": unlimitedV1}, 0},
 	} {
 		root := fstest.MapFS{}
