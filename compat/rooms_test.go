@@ -46,7 +46,8 @@ func TestSecretRooms(t *testing.T) {
 func TestUnorderedValues(t *testing.T) {
 	sampleReleases(t, "0.3.0", func(t *testing.T, release, current testbed.Build) {
 		for kind, build := range map[string]testbed.Build{"released": release, "current": current} {
-			run(t, current.Root, "node", "compat/unordered.mjs", release.Path("web/dist"), build.StartNode(t).URL(), kind)
+			url := build.StartNode(t).URL()
+			run(t, current.Root, "node", "compat/unordered.mjs", release.Path("web/dist"), url, kind, release.Name)
 		}
 	})
 }
