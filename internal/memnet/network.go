@@ -20,6 +20,10 @@ const (
 // A Network is the TCP of one computer: it ignores host names, and finds listeners by port. The zero value is ready
 // for use, and its methods are safe for concurrent use.
 type Network struct {
+	// WrapPipe, if set before a node starts, wraps the end of the Pipe that the node's own runtime uses. Work takes no
+	// virtual time, so this is how a test limits the speed of that runtime.
+	WrapPipe func(*Conn) net.Conn
+
 	mu        sync.Mutex
 	listeners map[int]*listener
 	allocated int // the number of ports that freePort has returned

@@ -37,6 +37,9 @@ func (l *pipeListener) dial(ctx context.Context, network, host string) (net.Conn
 	client, server := memnet.Pipe()
 	select {
 	case l.conns <- server:
+		if l.network != nil && l.network.WrapPipe != nil {
+			return l.network.WrapPipe(client), nil
+		}
 		return client, nil
 	case <-l.closed:
 		return nil, net.ErrClosed
