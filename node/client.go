@@ -48,8 +48,6 @@ type client struct {
 	session   atomic.Pointer[session]    // the runtime's session with the node; nil before the open request
 	login     atomic.Pointer[auth.Login] // stored before session, so a client with a session has a login
 
-	leaveAcceptQueue func() // see acceptQueue.enter
-
 	wantsRecheck atomic.Bool // the client asked for notices of lost state
 
 	// stamp is the directory's clock at this client's open request. In a cluster, it decides which of two connections
@@ -67,7 +65,7 @@ type client struct {
 }
 
 func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, usesFrames bool, remote, stun string) *client {
-	c := &client{node: n, usesFrames: usesFrames, leaveAcceptQueue: func() {}}
+	c := &client{node: n, usesFrames: usesFrames}
 	c.progress = newSocketProgress(c)
 	c.socket, c.out = newSocket(c, conn, tcp)
 	c.relay, c.router, c.requests = newRelay(c), newRouter(c), newRequests(c)
@@ -86,13 +84,13 @@ func (c *client) serve() {
 	})
 	defer idle.Stop()
 	err := c.socket.read()
-	c.leaveAcceptQueue()
 	if login := c.login.Load(); login != nil {
 		login.Disconnect()
 	}
 	c.node.routes.detach(c)
 	c.node.watches.release(c)
 	c.socket.end(err)
+	c.node.lag.removeService(c)
 	c.relay.release()
 	c.requests.wait()
 	c.router.wait()
@@ -125,6 +123,7 @@ func (c *client) setSession(s *session, login *auth.Login) {
 	if login.Internal() {
 		c.internal.Store(true)
 		c.out.makeEssential(&c.node.config.Limits)
+		c.node.lag.addService(c)
 	}
 }
 

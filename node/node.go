@@ -29,6 +29,8 @@ type Node struct {
 	static    *staticFiles
 	catalogue catalogue
 	sockets   *socketTable
+	admission *admission
+	lag       *lagMeter
 
 	routes      *routeTable
 	watches     *peerWatches
@@ -59,6 +61,8 @@ func New(c Config) (*Node, error) {
 		n.mesh, local = c.Cluster.Mesh(), c.Cluster.Local()
 	}
 	n.catalogue, n.sockets, n.routes = newCatalogue(&n.config), newSocketTable(n), newRouteTable(n)
+	n.lag = newLagMeter(n)
+	n.admission = newAdmission(n.lag.awaitServices)
 	n.watches = newPeerWatches(n)
 	n.connections = newConnectionWatch(n)
 	n.rechecks = newRecheckNotifier(n)
@@ -81,6 +85,7 @@ func New(c Config) (*Node, error) {
 		n.Close()
 		return nil, err
 	}
+	n.tasks.startUntilStop(n.lag.run)
 	return n, nil
 }
 
@@ -188,6 +193,9 @@ func (t *tasks) start(f func())        { t.group.Go(f) }
 func (t *tasks) wait()                 { t.group.Wait() }
 func (t *tasks) done() <-chan struct{} { return t.ctx.Done() }
 func (t *tasks) stopped() bool         { return t.ctx.Err() != nil }
+
+// startUntilStop runs a task whose context ends with stop.
+func (t *tasks) startUntilStop(f func(context.Context)) { t.group.Go(func() { f(t.ctx) }) }
 
 // after runs f as a task after d, unless the node is closed or stop is called first.
 func (t *tasks) after(d time.Duration, f func()) (stop func() bool) {

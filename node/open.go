@@ -24,6 +24,9 @@ type sessionControl struct {
 	nonce  string // the challenge that an open must sign
 	remote string // the client's network address
 
+	pending  *auth.PendingSocket
+	admitted bool // the socket has had its turn for a login
+
 	refreshes backlog // a token with an unknown key waits for the issuer's key set
 
 	// verified caches the last valid proof, to save a signature check after a restart of the node: every re-open is
@@ -158,6 +161,7 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	}
 	c.progress.enable(body.Announce, body.Marks)
 	c.wantsRecheck.Store(body.Recheck)
+	sc.awaitTurn()
 	signed := body.Key != "" || body.Signature != ""
 	if signed {
 		if err := sc.verify(body, runtime); err != nil {
@@ -196,9 +200,19 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	if body.Echoes && c.usesFrames {
 		c.out.pace((*pacer).useEchoes)
 	}
-	c.leaveAcceptQueue()
 	c.node.registry.Review(runtime, login) // entries from an earlier login may not be allowed for this one
 	return nil
+}
+
+// awaitTurn waits until the node has time for this socket's first login. The node's own runtimes do not wait.
+func (sc *sessionControl) awaitTurn() {
+	if sc.admitted || sc.client.socket.inProcess() {
+		return
+	}
+	sc.admitted = true
+	sc.pending.SetBusy(true)
+	sc.client.node.admission.awaitLogin()
+	sc.pending.SetBusy(false)
 }
 
 var (
@@ -338,74 +352,8 @@ func (sc *sessionControl) wait() { sc.refreshes.wait() }
 // countPendingLogin counts the socket against the limit on pending logins for its network address, until the client
 // logs in or done is called.
 func (sc *sessionControl) countPendingLogin() (done func()) {
-	pending, _ := sc.client.node.config.Auth.AwaitLogin(destinations.Native, sc.remote, func() {
+	sc.pending, _ = sc.client.node.config.Auth.AwaitLogin(destinations.Native, sc.remote, func() {
 		sc.client.socket.closeWith(websocket.StatusTryAgainLater, auth.ErrTooManyPending.Error())
 	})
-	return pending.Done
-}
-
-// Runtimes encrypt for each other with signed prekeys, which the node distributes. The node does not verify prekeys,
-// because runtimes do not trust the node and verify the signatures themselves.
-
-const maxPrekey = 256 // characters
-
-func checkPrekey(prekey string) *refusal.Error {
-	if len(prekey) > maxPrekey {
-		return refusal.New(400, "body.prekey: longer than "+strconv.Itoa(maxPrekey)+" characters")
-	}
-	return nil
-}
-
-// prekeyRequest answers a read of a peer's prekey, or a create that replaces the client's own.
-func (sc *sessionControl) prekeyRequest(e *message.Envelope) *refusal.Error {
-	c := sc.client
-	var body struct {
-		Peer   string `json:"peer"`
-		Prekey string `json:"prekey"`
-	}
-	if c.session.Load() == nil {
-		return refusal.New(400, "type: expected open or re-open first")
-	}
-	if err := json.Unmarshal(e.Body, &body); err != nil {
-		return refusal.WrongField(err)
-	}
-	if e.Type == message.Read {
-		return sc.readPrekey(e, body.Peer)
-	}
-	if body.Prekey == "" {
-		return refusal.New(400, "body.prekey: missing")
-	}
-	if err := checkPrekey(body.Prekey); err != nil {
-		return err
-	}
-	c.node.routes.setPrekey(c, body.Prekey)
-	c.answer(e, okBody)
-	return nil
-}
-
-func (sc *sessionControl) readPrekey(e *message.Envelope, url string) *refusal.Error {
-	c := sc.client
-	peer, err := address.Parse(url)
-	if err != nil || !peer.IsRuntime() {
-		return refusal.New(400, "body.peer: expected a runtime URL")
-	}
-	r, _, _ := c.node.routes.locate(peer)
-	if r == nil {
-		r = &route{}
-	}
-	about := message.AppendString([]byte(`,"peer":`), url)
-	switch prekey, connected := r.prekey(); {
-	case !connected:
-		c.answer(e, refusal.New(404, url+": not connected").Body(string(about)))
-	case !c.mayMessage(r):
-		c.answer(e, errMayNotMessage.Body(string(about)))
-	default:
-		c.answer(e, withPrekey(append(append([]byte(`{"code":200`), about...), '}'), prekey))
-	}
-	return nil
-}
-
-// withPrekey adds a prekey member to a non-empty JSON object. It overwrites body.
-func withPrekey(body []byte, prekey string) []byte {
-	return append(message.AppendString(append(body[:len(body)-1], `,"prekey":`...), prekey), '}')
+	return sc.pending.Done
 }

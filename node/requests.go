@@ -38,6 +38,7 @@ func (r *requests) handle(e *message.Envelope, to address.Address) *refusal.Erro
 	r.pace()
 	switch n := r.client.node; {
 	case e.Type == message.Response:
+		n.lag.answered(r.client, e)
 		return nil
 	case to == n.registry.Address(), to.String() == "global://registry":
 		return r.registryMessage(e)

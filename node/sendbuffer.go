@@ -30,6 +30,7 @@ type sendBuffer struct {
 	lastBatch         int     // size of the previous batch, as an estimate for the next
 	writing           bool    // a writer is running, or a sender has claimed that role
 	ended             bool
+	frames            uint64 // how many session frames were offered
 	senders           senderHandles
 	pacer             pacer
 }
@@ -87,6 +88,7 @@ func (b *sendBuffer) textFirst(message []byte, let func()) queueResult {
 func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.frames++
 	if b.pacer.isRepeat(from, f) {
 		return taken
 	}
@@ -96,6 +98,12 @@ func (b *sendBuffer) frame(from *route, user string, f []byte) queueResult {
 		return surplus // the notice also shows the sender that its frames are not lost
 	}
 	return result
+}
+
+func (b *sendBuffer) frameCount() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.frames
 }
 
 // feed queues a FEED envelope of the feed with that number.
@@ -127,6 +135,17 @@ func (b *sendBuffer) urgent(kind websocket.MessageType, payload []byte) queueRes
 		return result
 	}
 	return b.write(&outgoing{kind: kind, data: payload}, b.essential)
+}
+
+// ping queues a ping ahead of the messages that wait for the link. No limit refuses it, because only an unanswered ping
+// frees the full buffer of a client that is gone.
+func (b *sendBuffer) ping(payload []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.ended {
+		b.reserve(recordHead+len(payload), true)
+		b.setRecords(appendRecord(b.waiting.bytes, messagePing, payload))
+	}
 }
 
 // pace calls change with the lock held, and then queues what the link has room for.

@@ -30,11 +30,11 @@ type socket struct {
 	out     *sendBuffer
 	written sync.WaitGroup // done when the last writer has exited
 
-	heard   atomic.Bool  // data arrived since the last tick
-	gone    atomic.Bool  // the read loop has ended
-	served  atomic.Int64 // time since started of the last small frame from the node's own runtime
-	ticker  *time.Timer
-	closing atomic.Pointer[closeFrame]
+	liveness *liveness
+	gone     atomic.Bool  // the read loop has ended
+	served   atomic.Int64 // time since started of the last small frame from the node's own runtime
+	ticker   *time.Timer
+	closing  atomic.Pointer[closeFrame]
 
 	// Only the reader goroutine uses these fields.
 	in         *buffer
@@ -45,6 +45,7 @@ type socket struct {
 func newSocket(c *client, conn *websocket.Conn, tcp *corkedConn) (*socket, *sendBuffer) {
 	s := &socket{client: c, conn: conn, tcp: tcp}
 	s.out = newSendBuffer(&c.node.config.Limits, c.node.config.Budget, s.write)
+	s.liveness = newLiveness(c.node, func() bool { return nonblocking.Pending(tcp.Conn) }, s.dropSilent)
 	s.written.Add(1)
 	tcp.onRead = s.noteRead
 	return s, s.out
@@ -52,9 +53,7 @@ func newSocket(c *client, conn *websocket.Conn, tcp *corkedConn) (*socket, *send
 
 // noteRead runs after each read from the connection, because a large message can take long on a slow link.
 func (s *socket) noteRead(size int) {
-	if !s.heard.Load() {
-		s.heard.Store(true)
-	}
+	s.liveness.read()
 	s.client.progress.read(size)
 }
 
@@ -75,6 +74,7 @@ func (s *socket) read() error {
 		if err != nil {
 			s.gone.Store(true)
 			s.ticker.Stop()
+			s.liveness.stop()
 			s.releaseInput()
 			return err
 		}
@@ -191,6 +191,9 @@ func (s *socket) writeRecords(records []byte) (unwritten []byte, err error) {
 func (s *socket) writeMessage(kind websocket.MessageType, payload []byte) error {
 	switch {
 	case kind == messagePing || kind == messagePong:
+		if string(payload) == livenessPing {
+			s.liveness.pingWritten()
+		}
 		return s.tcp.writeFrame(finalBit|byte(kind), payload)
 	case len(payload) > pacing.LongestMessage && s.client.progress.measured():
 		return s.tcp.writeFragments(byte(kind), payload)
@@ -204,7 +207,7 @@ func (s *socket) writeMessage(kind websocket.MessageType, payload []byte) error 
 }
 
 // tick runs every Limits.PingEvery. It renews the client's settings, and pings a client that was silent since the last
-// tick. Without a reply it closes the TCP connection, because the client would not answer a close frame either.
+// tick.
 func (s *socket) tick() {
 	c := s.client
 	if s.gone.Load() {
@@ -216,24 +219,27 @@ func (s *socket) tick() {
 	defer c.node.tasks.leave()
 	c.settings.renew() // before the timer is reset, so that the next tick cannot send the same update
 	s.ticker.Reset(c.node.config.Limits.PingEvery)
-	heard := s.heard.Swap(false)
+	heard := s.liveness.tick()
 	c.progress.review(heard)
-	// The WebSocket closes itself if a ping waits 5 s behind a write, which has a timeout of its own.
-	if heard || s.tcp.out.Writing() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.node.config.Limits.PingLimit)
-	defer cancel()
-	err := s.conn.Ping(ctx)
-	if err == nil {
-		s.heard.Store(false) // the pong does not spare the client the next ping
-	} else if s.closing.Load() == nil && s.silent() {
-		s.tcp.Close()
+	if !heard {
+		s.out.ping([]byte(livenessPing))
 	}
 }
 
-// silent reports whether nothing has arrived since the last tick. A busy or paused node may not have read it yet.
-func (s *socket) silent() bool { return !nonblocking.Pending(s.tcp.Conn) && !s.heard.Load() }
+func (s *socket) pong(payload []byte) {
+	if string(payload) == livenessPing {
+		s.liveness.ponged()
+	} else {
+		s.client.progress.pong(payload)
+	}
+}
+
+// dropSilent closes the TCP connection of a client that would not answer a close frame either.
+func (s *socket) dropSilent() {
+	if s.closing.Load() == nil {
+		s.tcp.Close()
+	}
+}
 
 // closeWith starts to close the socket and does not wait. Queued messages are written first, unless code is
 // closeTooSlow, and further input is ignored. Only the first call has an effect.

@@ -14,14 +14,14 @@ import (
 	"github.com/coder/websocket"
 	"golang.org/x/time/rate"
 
+	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/origins"
 )
 
 // A socketTable accepts WebSockets, enforces Limits.Clients, and tracks the open sockets so that they can be closed.
 type socketTable struct {
-	node    *Node
-	accepts *acceptQueue
+	node *Node
 	// These limit the warnings of refused sockets: clients retry, and anyone can trigger them.
 	strippedWarnings *rate.Limiter
 	originWarnings   *rate.Limiter
@@ -36,7 +36,6 @@ type connection interface{ goAway() }
 func newSocketTable(n *Node) *socketTable {
 	return &socketTable{
 		node:             n,
-		accepts:          newAcceptQueue(),
 		strippedWarnings: rate.NewLimiter(rate.Every(time.Minute), 1),
 		originWarnings:   rate.NewLimiter(rate.Every(time.Minute), 1),
 		open:             map[connection]struct{}{},
@@ -53,17 +52,13 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		t.refuseOrigin(w, r)
 		return
 	}
-	leave := t.accepts.enter(r)
-	if leave == nil {
-		http.Error(w, "the connection was closed before its upgrade", http.StatusServiceUnavailable)
-		return
-	}
-	served := false
-	defer func() {
-		if !served {
-			leave()
+	if !memnet.IsPipe(r.RemoteAddr) { // the node's own runtimes do not wait
+		admitted := n.admission.awaitUpgrade(r.Context())
+		if !admitted {
+			http.Error(w, "the connection was closed before its upgrade", http.StatusServiceUnavailable)
+			return
 		}
-	}()
+	}
 	if !n.tasks.enter() {
 		http.Error(w, reasonShutdown, http.StatusServiceUnavailable)
 		return
@@ -83,7 +78,7 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		CompressionMode:    websocket.CompressionDisabled,
 		OnPongReceived: func(_ context.Context, payload []byte) {
 			if c != nil {
-				c.progress.pong(payload)
+				c.socket.pong(payload)
 			}
 		},
 	})
@@ -92,7 +87,6 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if name := cmp.Or(conn.Subprotocol(), protocolOf(r)); n.config.Protocols[name] != nil {
-		leave()
 		t.serveProtocol(conn, hijacker.tcp, r, name)
 		return
 	}
@@ -101,8 +95,6 @@ func (t *socketTable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		conn.Close(websocket.StatusTryAgainLater, reasonFull)
 		return
 	}
-	served = true
-	c.leaveAcceptQueue = leave
 	c.progress.start()
 	if c.usesFrames {
 		c.control.handshake()

@@ -21,6 +21,7 @@ var parts = map[string][]string{
 		"tasks", "socketTable", "routeTable", "allocationTable", "wakeups", "catalogue", "staticFiles", "directory",
 		"forwarder", "socket", "sendBuffer", "relay", "router", "requests", "backlog", "sessionControl", "settings",
 		"peerWatches", "pacer", "repeatFilter", "socketProgress", "heldMessages", "connectionWatch", "recheckNotifier",
+		"admission", "lagMeter", "liveness",
 	},
 	"registry": {"expiry"},
 }

@@ -99,15 +99,6 @@ func (w *Batcher) Uncork() error {
 	return w.flush()
 }
 
-// Writing reports whether a write is in progress.
-func (w *Batcher) Writing() bool {
-	idle := w.TryLock()
-	if idle {
-		w.Unlock()
-	}
-	return !idle
-}
-
 // CanTry reports whether the connection has the non-blocking writes that TryUncork needs.
 func (w *Batcher) CanTry() bool { return w.now != nil }
 
