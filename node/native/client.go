@@ -139,10 +139,17 @@ func (s *Service) markAbsent(c *client) {
 		return
 	}
 	c.away.Store(true)
+	since := time.Now()
+	grace := s.progress(c.runtime).Grace(absenceGrace)
 	var end *time.Timer
-	end = time.AfterFunc(s.progress(c.runtime).Grace(absenceGrace), func() {
+	end = time.AfterFunc(grace, func() {
 		s.schedule(c.runtime, func() {
-			if c.end == end {
+			left := grace + s.graceExtension(since) - time.Since(since)
+			switch {
+			case c.end != end:
+			case left > 0:
+				end.Reset(left)
+			default:
 				s.evict(c)
 			}
 		})

@@ -20,6 +20,18 @@ func (s *Service) progress(client address.Address) pacing.Progress {
 	return pacing.Unmeasured
 }
 
+// A laggingRuntime is a Runtime that knows when its node was too busy to hear its clients.
+type laggingRuntime interface {
+	GraceExtension(since time.Time) time.Duration
+}
+
+func (s *Service) graceExtension(since time.Time) time.Duration {
+	if r, ok := s.Runtime.(laggingRuntime); ok {
+		return r.GraceExtension(since)
+	}
+	return 0
+}
+
 // A silenceTimer fires when a client has made no request for some time, and its socket has moved no backlog that a
 // request could wait behind.
 type silenceTimer struct {

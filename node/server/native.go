@@ -117,6 +117,11 @@ func (n *nativeService) Progress(client address.Address) pacing.Progress {
 	return n.node.Progress(client)
 }
 
+// GraceExtension lets the queue service wait for clients whose return the node has delayed.
+func (n *nativeService) GraceExtension(since time.Time) time.Duration {
+	return n.node.GraceExtension(since)
+}
+
 // Send implements native.Runtime.
 func (n *nativeService) Send(to, lane string, value []byte, lost func(error)) {
 	n.SendTracked(to, lane, value, func(err error) {

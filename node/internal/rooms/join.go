@@ -95,7 +95,7 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	m.timeout.start(m, time.Duration(min(q.Timeout, roomwire.MaxTimeout.Milliseconds()))*time.Millisecond)
 	connected := connection.refresh()
 	if !connected { // the socket has ended before the join was served
-		m.awaitReturn(time.Now())
+		m.beginAbsence()
 	}
 	if m.terms.ViaNode { // the other members get their new terms together with the join
 		for _, other := range r.members {

@@ -24,7 +24,7 @@ type connectionChange struct {
 func (m *member) disconnected() {
 	m.feed.probe()
 	if m.absence == nil {
-		m.awaitReturn(time.Now())
+		m.beginAbsence()
 	}
 }
 
@@ -62,10 +62,16 @@ func (m *member) synced(socketMode string) {
 	}
 }
 
+func (m *member) beginAbsence() {
+	now := time.Now()
+	m.awaitReturn(now, now)
+}
+
 // awaitReturn runs the grace period from start. A sync or the acknowledgement of a later packet ends it. A reconnection
 // does not, because the runtime may be a reloaded page, which is in no room. The period counts from the new socket's
-// last progress, because both may be waiting behind a backlog, and never from before Service.graceStart.
-func (m *member) awaitReturn(start time.Time) {
+// last progress, because both may be waiting behind a backlog, and never from before Service.graceStart. since is the
+// time of the disconnect.
+func (m *member) awaitReturn(since, start time.Time) {
 	s, c := m.room.service, m.feed.connection
 	grace := max(s.options.Grace, m.timeout.lease)
 	end := start.Add(c.progress().Grace(grace))
@@ -79,9 +85,9 @@ func (m *member) awaitReturn(start time.Time) {
 		if connected {
 			start = later(start, progress.MovedAt)
 		}
-		start = later(start, s.graceStart())
+		start = later(start, s.graceStart(since))
 		if time.Since(start) < progress.Grace(grace) {
-			m.awaitReturn(start)
+			m.awaitReturn(since, start)
 		} else {
 			s.evict(m, roomwire.ReasonLost)
 		}

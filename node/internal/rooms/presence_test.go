@@ -19,7 +19,7 @@ func newWatchedPair() (s *Service, a, b *member, rechecks *int) {
 	s.options.Recheck = func(address.Address) { *rechecks++ }
 	s.members = map[string]*member{"a": a, "b": b}
 	s.byRuntime = map[string][]*member{}
-	s.outages.working = time.Now()
+	s.outages.Mark()
 	b.unreserve = func() {}
 	return s, a, b, rechecks
 }

@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/node/internal/lag"
 )
 
 const (
 	// reconnectTime is how long clients need to return after a short outage. Until then, a room that looks empty may
 	// still have members.
 	reconnectTime = 4 * time.Second
-	// longOutage is how long clients need to return after a long outage, when they retry only every 20 s.
-	longOutage = 25 * time.Second
 	// maxExtension is the time from the start of a recovery in which returning members extend it.
 	maxExtension = time.Minute
 	// maxClockSkew is how far a member number may be in the future. The number is a timestamp, possibly from another
@@ -107,8 +106,8 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 	c.returned[q.Number] = q.Digest
 	service.lastReturn = now
 	wait := service.options.Grace + c.room.partition.before.Rooms[c.room.name].Slack
-	if q.Away > longOutage.Milliseconds() && len(c.returned) == 1 {
-		wait = max(wait, longOutage)
+	if q.Away > lag.LongestReturn.Milliseconds() && len(c.returned) == 1 {
+		wait = max(wait, lag.LongestReturn)
 	}
 	if end := now.Add(wait); end.After(c.end) && now.Sub(c.started) < maxExtension {
 		c.end = end
@@ -138,7 +137,7 @@ func (c *recovery) deadline() time.Time {
 		return c.end
 	}
 	s := c.room.service
-	start := later(s.lastReturn, s.graceStart())
+	start := later(s.lastReturn, s.graceStart(c.started))
 	return later(c.end, start.Add(s.options.Grace))
 }
 

@@ -22,7 +22,7 @@ func (r *reviewState) wake() { r.idleUntil = time.Time{} }
 func (s *Service) review() {
 	now := time.Now()
 	if c := s.options.Cluster; c == nil || c.mesh.Ready() == nil {
-		s.outages.mark(now)
+		s.outages.Mark()
 	}
 	var forbidden []*member
 	for _, members := range s.byRuntime {

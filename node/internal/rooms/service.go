@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -22,7 +23,7 @@ import (
 const (
 	defaultGrace      = 4 * time.Second
 	defaultMaxMembers = 2048
-	reviewInterval    = time.Second
+	reviewInterval    = lag.Interval
 	memberCost        = 2<<10 + roomwire.MaxState
 )
 
@@ -33,6 +34,8 @@ type Options struct {
 	Budget     *budget.Budget
 	Grace      time.Duration // how long a member may be disconnected; default 4 s
 	MaxMembers int           // per room; default 2,048
+	// GraceExtension returns by how much the node's lag delays a grace period. It may be nil.
+	GraceExtension func(since time.Time) time.Duration
 	// Prekey returns a runtime's signed prekey, for the member list. It may be nil.
 	Prekey func(runtime address.Address) (prekey string, connected bool)
 	// OpensLog reports whether a room has a log whose secret has this check value. It may be nil.
@@ -78,7 +81,7 @@ type Service struct {
 	removals   removals
 	recovered  recentSet // the rooms whose recovery has ended
 	lost       recentSet // the members that were removed without leaving, by recovery.key
-	outages    outageWatch
+	outages    lag.Watch // marked by each review at which the service can be reached
 	lastReturn time.Time // when a member last resumed in any room
 }
 
@@ -114,7 +117,7 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 		rooms: map[string]*room{}, members: map[string]*member{}, byRuntime: map[string][]*member{},
 	}
 	s.feeder = newFeeder(s, runtime, from)
-	s.outages.working = time.Now()
+	s.outages.Mark()
 	unwatch := o.WatchConnections(s.feeder.noteConnection)
 	s.tasks.Go(func() {
 		select {

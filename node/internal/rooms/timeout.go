@@ -33,9 +33,10 @@ func (w *timeoutWatch) pingLater(m *member) {
 	s := m.room.service
 	interval := w.lease / pingsPerLease
 	s.after(interval, func() {
+		silentSince := time.Now().Add(-w.unanswered)
 		switch {
 		case m.removed:
-		case w.unanswered >= w.timeout && time.Since(s.graceStart()) >= w.timeout:
+		case w.unanswered >= w.timeout && time.Since(s.graceStart(silentSince)) >= w.timeout:
 			s.evict(m, roomwire.ReasonLost)
 		default:
 			w.unanswered += interval
