@@ -42,6 +42,7 @@ const (
 type client struct {
 	node       *Node
 	usesFrames bool // the client negotiated Subprotocol, so the node may relay session frames for it
+	upgradedAt time.Time
 
 	internal  atomic.Bool                // the client is the node's own runtime
 	returning atomic.Bool                // the client asked to resume its node session, so it has not restarted
@@ -52,7 +53,8 @@ type client struct {
 
 	// stamp is the directory's clock at this client's open request. In a cluster, it decides which of two connections
 	// of one runtime is the newer. Only the reader goroutine sets it.
-	stamp uint64
+	stamp      uint64
+	ageAtLogin time.Duration // set with stamp
 
 	out      *sendBuffer
 	socket   *socket
@@ -65,7 +67,7 @@ type client struct {
 }
 
 func newClient(n *Node, conn *websocket.Conn, tcp *corkedConn, usesFrames bool, remote, stun string) *client {
-	c := &client{node: n, usesFrames: usesFrames}
+	c := &client{node: n, usesFrames: usesFrames, upgradedAt: time.Now()}
 	c.progress = newSocketProgress(c)
 	c.socket, c.out = newSocket(c, conn, tcp)
 	c.relay, c.router, c.requests = newRelay(c), newRouter(c), newRequests(c)

@@ -46,6 +46,8 @@ type announcement struct {
 	Notifies  bool             `json:"notifies,omitzero"` // with Internal: its services call Recheck
 	Prekey    string           `json:"prekey,omitzero"`
 	Login     auth.RemoteLogin `json:"login"`
+	// SocketAge is the time from the upgrade to the login. Unlike a time of day, it needs no common clock.
+	SocketAge time.Duration `json:"socketAge,omitzero"`
 }
 
 // An attachment is a runtime's session at another node, as that node announced it. It is immutable.
@@ -57,6 +59,9 @@ type attachment struct {
 
 func (a *attachment) id() attachmentID { return attachmentID{a.peer, a.Stamp} }
 func (a *attachment) connected() bool  { return a != nil && a.Connected }
+
+// upgradedAt returns the latest time at which the socket of an announcement can have been upgraded.
+func (a *attachment) upgradedAt() time.Time { return time.Now().Add(-a.SocketAge) }
 
 func (a *attachment) newerThan(stamp, node uint64) bool {
 	return cmp.Or(cmp.Compare(a.Stamp, stamp), cmp.Compare(a.peer.ID(), node)) > 0
@@ -79,6 +84,7 @@ func (d *directory) attach(r *route, c *client) {
 	d.clock = max(d.clock+1, uint64(time.Now().UnixMicro()))
 	r.stamp = d.clock
 	c.stamp = d.clock
+	c.ageAtLogin = time.Since(c.upgradedAt)
 	d.routes[attachmentID{stamp: r.stamp}] = r
 	d.announce(r)
 	c.progress.attach(r.stamp)
@@ -108,6 +114,7 @@ func (d *directory) announce(r *route) {
 		a.Connected, a.Sessions, a.Returning = true, c.usesFrames, c.returning.Load()
 		a.Prekey = r.ownPrekey()
 		a.Measured = c.progress.measured()
+		a.SocketAge = c.ageAtLogin
 	}
 	value, err := json.Marshal(a)
 	if err != nil {
@@ -174,8 +181,9 @@ func (d *directory) displace(r *route, by *attachment) *session {
 	c := r.client.Swap(nil)
 	if c != nil {
 		// A client does not reconnect after closeReplaced, so that code needs certainty. After a partition the stamps
-		// may be misordered, and between two nodes' own runtimes the lease decides.
-		if by.peer.Synced() && !by.Internal {
+		// may be misordered, and between two nodes' own runtimes the lease decides. An older socket can have the higher
+		// stamp if its login was late, and its node had not heard of this one.
+		if by.peer.Synced() && !by.Internal && !by.upgradedAt().Before(c.upgradedAt) {
 			c.socket.closeWith(closeReplaced, reasonReplaced)
 		} else {
 			c.socket.closeWith(websocket.StatusTryAgainLater, "this runtime is also open on another node")
@@ -192,6 +200,9 @@ func (d *directory) displace(r *route, by *attachment) *session {
 func (d *directory) adopt(r *route, a *attachment) {
 	n, old := d.node, r.remote.Load()
 	d.clock = max(d.clock, a.Stamp)
+	if a.Connected && !a.Internal && a.Stamp != r.lastOpen {
+		r.upgradedAt = a.upgradedAt()
+	}
 	if a.Login.Revoked {
 		n.routes.announceRevoked(r) // at once, because the route is about to be dropped
 	}

@@ -85,6 +85,9 @@ func (sc *sessionControl) handle(e *message.Envelope) {
 	}
 	switch {
 	case err == nil:
+	case err == errNewerSocket: // if another run has sent this login, it tries again and then takes over
+		c.answerStatus(e, err)
+		c.socket.closeWith(websocket.StatusTryAgainLater, err.Desc)
 	case err.Code == 401:
 		c.answer(e, err.Body(string(message.AppendString([]byte(`,"nonce":`), sc.nonce))))
 	default:
@@ -218,6 +221,7 @@ func (sc *sessionControl) awaitTurn() {
 var (
 	errOpenAlready = refusal.New(409, "this runtime is already open; taking it over needs a signature")
 	errUnsigned    = refusal.New(401, "signature: missing")
+	errNewerSocket = &refusal.Error{Code: 503, Name: "unavailable", Desc: "this runtime has logged in on a newer socket"}
 )
 
 // verify checks that the open is signed by the runtime's key, over this socket's nonce.

@@ -29,17 +29,22 @@ type route struct {
 	leftAt      atomic.Int64                 // when a socket last ended, in seconds since 1970
 
 	// Guarded by routeTable.mu.
-	uses      int                          // references by handles and by directory.keep
-	named     map[*client]uint64           // the clients with a handle for this runtime, and their latest handle
-	session   *session                     // nil: no session at this node
-	stamp     uint64                       // the stamp under which the session is announced to the cluster, or 0
-	lastOpen  uint64                       // the stamp of the latest open at another node
-	login     *auth.Login                  // latest login, at this node or imported from another; may be nil
-	signalled map[address.Address]struct{} // runtimes that may have a direct connection to this one
+	uses       int                          // references by handles and by directory.keep
+	named      map[*client]uint64           // the clients with a handle for this runtime, and their latest handle
+	session    *session                     // nil: no session at this node
+	stamp      uint64                       // the stamp under which the session is announced to the cluster, or 0
+	lastOpen   uint64                       // the stamp of the latest open at another node
+	upgradedAt time.Time                    // of the latest socket that has logged in, at any node, by this node's clock
+	login      *auth.Login                  // latest login, at this node or imported from another; may be nil
+	signalled  map[address.Address]struct{} // runtimes that may have a direct connection to this one
 }
 
 // connected reports whether the runtime has a socket to any node.
 func (r *route) connected() bool { return r.client.Load() != nil || r.remote.Load().connected() }
+
+// hasNewerSocket reports whether the runtime has logged in on a socket that was upgraded after c's. A client dials again
+// only when it doubts its socket, so a login on c is then a late one that nobody waits for. routeTable.mu is held.
+func (r *route) hasNewerSocket(c *client) bool { return r.upgradedAt.After(c.upgradedAt) }
 
 // leftBefore reports whether the runtime lost its socket before a time, and has not returned.
 func (r *route) leftBefore(t time.Time) bool {
@@ -238,6 +243,10 @@ func (t *routeTable) open(o *openRequest) *refusal.Error {
 func (t *routeTable) reopen(o *openRequest, token string) *refusal.Error {
 	t.mu.Lock()
 	r := t.byURL[o.runtime]
+	if r != nil && r.hasNewerSocket(o.client) {
+		t.mu.Unlock()
+		return errNewerSocket
+	}
 	if r == nil || r.session == nil || t.node.tasks.stopped() || t.node.cutOff() ||
 		subtle.ConstantTimeCompare([]byte(token), []byte("/"+r.session.token)) != 1 ||
 		r.login.User().ID() != o.login.User().ID() {
@@ -264,6 +273,7 @@ func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	c := o.client
 	prekey := o.prekey
 	c.setSession(r.session, o.login)
+	r.upgradedAt = c.upgradedAt
 	r.localPrekey.Store(&prekey)
 	r.gauge.Store(c.progress.Gauge())
 	t.bindLogin(r, o.login)
@@ -283,6 +293,8 @@ func (t *routeTable) mayOpen(r *route, o *openRequest) *refusal.Error {
 		return refusal.New(503, mesh.ErrCutOff.Error())
 	case o.login.Internal() && r.remote.Load().connected(): // a former queue owner must not displace its successor
 		return refusal.New(503, "another node still runs the queue service")
+	case o.signed && r.hasNewerSocket(o.client):
+		return errNewerSocket
 	case o.signed:
 		return nil
 	case r.connected():
