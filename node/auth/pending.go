@@ -22,10 +22,11 @@ type PendingSocket struct {
 	client Client
 
 	// Guarded by pendingTable.mu.
-	source *pendingSource // nil after Done
-	close  func()         // nil once it was called
-	since  time.Time
-	place  *list.Element // in source.idle; nil while the socket is busy
+	source   *pendingSource // nil after Done or Accept
+	close    func()         // nil once it was called
+	accepted bool           // it counts in pendingTable.accepted
+	since    time.Time
+	place    *list.Element // in source.idle; nil while the socket is busy
 }
 
 // A pendingTable limits the pending sockets of each IP address. A fixed count would refuse honest clients that
@@ -33,9 +34,10 @@ type PendingSocket struct {
 type pendingTable struct {
 	auth *Authenticator
 
-	mu      sync.Mutex
-	sources map[string]*pendingSource
-	remotes map[string][]*PendingSocket // by host:port, which is all that a login knows of its socket
+	mu       sync.Mutex
+	sources  map[string]*pendingSource
+	remotes  map[string][]*PendingSocket // by host:port, which is all that a login knows of its socket
+	accepted int                         // open sockets that Accept has released
 }
 
 type pendingSource struct {
@@ -108,6 +110,43 @@ func (s *PendingSocket) Done() {
 	t := s.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if s.accepted {
+		s.accepted = false
+		t.accepted--
+	}
+	t.remove(s)
+}
+
+// Pending returns the socket with this remote address if it has not logged in, and nil otherwise.
+func (a *Authenticator) Pending(remote string) *PendingSocket {
+	a.pending.mu.Lock()
+	defer a.pending.mu.Unlock()
+	if sockets := a.pending.remotes[remote]; len(sockets) > 0 {
+		return sockets[len(sockets)-1]
+	}
+	return nil
+}
+
+// Accept stops counting an HTTP socket whose caller has logged in. Done must follow when it closes. All sockets of one
+// caller count as one connection, so no other limit keeps them from taking every socket. Beyond half of those, a socket
+// therefore stays pending.
+func (s *PendingSocket) Accept() {
+	if s == nil {
+		return
+	}
+	t := s.table
+	limit := (t.auth.rules.Load().limits.Connections + SpareSockets) / 2
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s.source != nil && t.accepted < limit {
+		s.accepted = true
+		t.accepted++
+		t.remove(s)
+	}
+}
+
+// remove takes a socket out of the count of its address. mu is held.
+func (t *pendingTable) remove(s *PendingSocket) {
 	source := s.source
 	remote := s.client.Remote
 	if source == nil {

@@ -32,7 +32,8 @@ func (s *Server) withAPI(running context.Context, next http.Handler) http.Handle
 		return forwarder.To(term)
 	}
 	return &httpapi.Front{
-		Enabled: s.ServesAPI, Owner: owner, Origins: s.config.Origins, Budget: s.services.Budget, Next: next,
+		Enabled: s.ServesAPI, Owner: owner, Origins: s.config.Origins, Next: next,
+		Auth: s.services.Auth, Budget: s.services.Budget,
 	}
 }
 

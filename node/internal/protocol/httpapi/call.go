@@ -47,6 +47,8 @@ type call struct {
 	charged      int         // bytes reserved in the memory budget
 	caller       *caller
 	broadcasts   map[string]chan struct{} // for a batch, by room: closed when the latest broadcast ends
+	// accepted is called once the caller has logged in. It is nil unless the call's socket counts as a pending login.
+	accepted func()
 	// record stores the Idempotency-Key with this response, and returns a function that undoes that. It may be nil.
 	record func(*response) (undo func())
 }

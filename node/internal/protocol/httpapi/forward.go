@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -12,6 +14,9 @@ import (
 
 // remoteHeader carries the caller's address. It is read only from calls that arrive through the cluster's tunnel.
 const remoteHeader = "Hyroute-Remote"
+
+// confirmHeader asks the queue owner for an interim response as soon as it has accepted the token.
+const confirmHeader = "Hyroute-Confirm-Login"
 
 var forwardedHeaders = []string{"Authorization", "Content-Type", "Content-Encoding", keyHeader}
 
@@ -53,7 +58,12 @@ func (f Forwarder) serve(c *call) *response {
 		out.Body = io.NopCloser(body)
 		out.ContentLength = in.ContentLength
 	}
-	r, err := f.roundTrip(out.WithContext(in.Context()))
+	ctx := in.Context()
+	if c.accepted != nil {
+		out.Header.Set(confirmHeader, "1")
+		ctx = onInterimResponse(ctx, c.accepted)
+	}
+	r, err := f.roundTrip(out.WithContext(ctx))
 	if err == nil {
 		return r
 	}
@@ -62,6 +72,15 @@ func (f Forwarder) serve(c *call) *response {
 	}
 	text := "the connection to the node that owns the queues has ended"
 	return problem{Code: "no-message-node", Reason: "unavailable", Text: text, Maybe: true}.response(503)
+}
+
+func onInterimResponse(ctx context.Context, action func()) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		Got1xxResponse: func(int, textproto.MIMEHeader) error {
+			action()
+			return nil
+		},
+	})
 }
 
 func (f Forwarder) roundTrip(request *http.Request) (*response, error) {
@@ -96,6 +115,9 @@ func (b *forwardedBody) Read(p []byte) (int, error) {
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r, endBody := slideBodyTimeout(w, r)
 	c := &call{request: r, remote: r.Header.Get(remoteHeader)}
+	if r.Header.Get(confirmHeader) != "" {
+		c.accepted = func() { w.WriteHeader(http.StatusProcessing) }
+	}
 	result := c.findRoute()
 	if result == nil {
 		result = s.serve(c)

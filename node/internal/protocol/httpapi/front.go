@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/origins"
 )
@@ -33,6 +34,7 @@ type Front struct {
 	Enabled func() bool
 	Owner   func(context.Context) Owner // returns nil if no node serves the queues
 	Origins []string
+	Auth    *auth.Authenticator
 	Budget  *budget.Budget
 	Next    http.Handler // for other paths
 }
@@ -49,6 +51,9 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r, endBody := slideBodyTimeout(w, r)
 	c := &call{request: r, remote: r.RemoteAddr}
+	if socket := f.Auth.Pending(r.RemoteAddr); socket != nil {
+		c.accepted = socket.Accept
+	}
 	result := f.answer(w.Header(), c)
 	endBody()
 	result.write(w, c, f.Budget)

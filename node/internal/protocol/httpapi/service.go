@@ -75,6 +75,9 @@ func (s *Service) serve(c *call) *response {
 		return admissionFailure(err)
 	}
 	defer s.callers.leave(c.caller)
+	if c.accepted != nil {
+		c.accepted()
+	}
 	c.restoreNames(s.options.Queues.Resolver)
 	if err := c.readOptions(); err != nil {
 		return failure(400, "bad-option", "bad-request", "%v", err)
