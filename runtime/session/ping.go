@@ -2,8 +2,8 @@ package session
 
 import "github.com/hyroute/hyroute/internal/congestion"
 
-// While a relay is silent, it gets up to fastPings PINGs, fastPing ms apart. The peer may be replacing its socket, and
-// only an answer shows that it is back.
+// While a relay is silent and another path is in use too, it gets up to fastPings PINGs, fastPing ms apart. Only an
+// answer shows which path works.
 const (
 	fastPing  = 200
 	fastPings = 16
@@ -183,13 +183,19 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		if !hedged && (s.use[0] != pt || !s.awaitsAck()) {
 			continue
 		}
+		// A lone relay that is late is probably overloaded. The retransmission timeout asks again, and the node says
+		// when the peer has replaced its socket.
+		lone := s.use[1] == nil && !pt.healthChecked()
+		if lone && s.rto != 0 && len(pt.pings) > 0 {
+			continue
+		}
 		wanted = true
 		switch {
 		case pt.unanswered == 0 && pt.flight.awaitsRoom(t):
 			pause = 0 // the answer is an acknowledgement without the usual delay
 		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
 			pause = min(pause, t.numbers.AckDelay)
-		case s.rto != 0 && pt.unanswered < fastPings:
+		case s.rto != 0 && pt.unanswered < fastPings && !lone:
 			pause = min(pause, max(fastPing, pt.srtt/2))
 		}
 	}
