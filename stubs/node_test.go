@@ -258,7 +258,7 @@ func TestSilentSocketIsLost(t *testing.T) {
 		if c := status(t, events, Disconnected); c.Reason != "timed-out" {
 			t.Errorf("%+v", c)
 		}
-		if gap := time.Since(start) - pings*10*time.Second; gap < idleProbe || gap > idleProbe+2*time.Second {
+		if gap := time.Since(start) - pings*10*time.Second; gap < idleProbe || gap > 19*time.Second {
 			t.Errorf("noticed after %v", gap)
 		}
 	})

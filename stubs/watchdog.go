@@ -20,6 +20,10 @@ const (
 	urgentProbeWait = 600 * time.Millisecond // replaces probeWait if the network has probably changed
 	maxProbeWait    = 30 * time.Second
 	giveUpAfter     = 10 * time.Second // probe timeout if no spare socket can be opened
+	giveUpOnHang    = 30 * time.Second // replaces giveUpAfter while all dials hang, as those to an overloaded node do
+	idleSpareAfter  = 5 * time.Second  // pause before the spare if silence is the only reason for the probe
+	idleSpareSpread = time.Second      // a random part of this is added
+	spareTrips      = 8                // round trips that are taken off, so that a long link is replaced in time
 	firstDialLimit  = time.Second      // timeout for dialling a spare; about doubles each time it expires
 	redialPause     = 250 * time.Millisecond
 	lastChance      = 50 * time.Millisecond // grace period in which a paused process can read what has arrived
@@ -44,7 +48,7 @@ func (e *SilenceError) Error() string {
 }
 
 // A watchdog distinguishes a dead socket from a slow one. After unexpected silence it probes the node and opens a spare
-// socket in parallel. The old socket is dead if the probe stays unanswered while the spare works, or for giveUpAfter if
+// socket in parallel. The old socket is dead if the probe stays unanswered while the spare works, or for much longer if
 // there is no spare.
 type watchdog struct {
 	probe  func()
@@ -55,6 +59,7 @@ type watchdog struct {
 	heartbeats bool
 	// showsUploads is set if the node answers while a long upload arrives, so that silence is never due to one.
 	showsUploads bool
+	spread       time.Duration        // this socket's part of idleSpareSpread
 	roundTrip    func() time.Duration // of the socket; 0 if it is unknown
 
 	// Times are durations since start, which the hot path can store atomically.
@@ -82,6 +87,7 @@ func newWatchdog(s *Socket, delay time.Duration) *watchdog {
 	d := &watchdog{idle: idleProbe, start: time.Now().Add(-1), delay: delay, showsUploads: s.node.Marks}
 	d.roundTrip = func() time.Duration { return 0 }
 	d.unread = func() bool { return nonblocking.Pending(s.wire.Conn) }
+	d.spread = rand.N(idleSpareSpread)
 	d.sends = make(chan struct{}, 1)
 	d.alarms = make(chan struct{}, 1)
 	d.answers = make(chan struct{}, 1)
@@ -173,23 +179,26 @@ func (d *watchdog) reopenRefused(after time.Duration) {
 // run returns when ctx ends or the socket is dead. spare, if not nil, has completed its handshake.
 func (d *watchdog) run(ctx context.Context) (spare *Socket, dead bool) {
 	for !dead && ctx.Err() == nil {
-		urgent := d.awaitReason(ctx)
+		reason := d.awaitReason(ctx)
 		if ctx.Err() == nil {
-			spare, dead = d.examine(ctx, urgent)
+			spare, dead = newProbe(d, reason).run(ctx)
 		}
 	}
 	return spare, dead
 }
 
-// awaitReason blocks until a probe is due or ctx ends. urgent selects the shorter probe timeout.
-func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
+// awaitReason blocks until a probe is due or ctx ends.
+func (d *watchdog) awaitReason(ctx context.Context) probeReason {
 	for recentSend := false; ; {
 		d.dozing.Store(!recentSend)
 		since := d.silentSince()
 		sentAt := time.Duration(d.sentAt.Load())
 		wait := since + d.idle - d.now()
+		if wait <= 0 && d.heartbeats {
+			return urgent
+		}
 		if wait <= 0 {
-			return d.heartbeats
+			return idleSilence
 		}
 		if sentAt != 0 || d.recheck {
 			wait = min(wait, max(since, sentAt, d.patientUntil)+max(answerLate, d.usualDelay())-d.now())
@@ -198,7 +207,7 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 		}
 		if wait <= 0 {
 			d.recheck = false
-			return false
+			return lateAnswer
 		}
 		sends := d.sends
 		if recentSend || sentAt != 0 {
@@ -212,89 +221,16 @@ func (d *watchdog) awaitReason(ctx context.Context) (urgent bool) {
 			recentSend = true
 		case <-d.alarms:
 			d.recheck = true
-			return true
+			return urgent
 		case <-ctx.Done():
-			return false
+			return lateAnswer
 		}
 	}
 }
 
-// examine probes the node and waits for any data from it. If the socket is dead, examine also returns the spare socket,
-// if it could open one.
-func (d *watchdog) examine(ctx context.Context, urgent bool) (spare *Socket, dead bool) {
-	d.acks.Store(0)
-	drain(d.answers)
-	began := d.now()
-	busyUntil := time.Duration(d.busyUntil.Load())
-	d.probe()
-	wait := d.probeWait(urgent)
-
-	ctx, cancel := context.WithCancel(ctx)
-	spares := make(chan spareSocket, 1)
-	go d.openSpare(ctx, max(wait/3, d.usualDelay()), spares)
-	defer func() {
-		cancel()
-		for unused := range spares {
-			unused.Close()
-		}
-		if spare != nil && !dead {
-			spare.Close()
-			spare = nil
-		}
-	}()
-
-	due := max(began+max(wait, giveUpAfter), busyUntil)
-	final := false
-	paused := false
-	var spareDue time.Duration
-	for opened := spares; ; {
-		tick := min(due, d.now()+answerLate)
-		select {
-		case <-d.answers:
-			// The JSON messages that were sent before the probe have probably arrived too.
-			d.busyUntil.Add(-int64(max(0, busyUntil-d.now())))
-			if !paused && d.now() < tick+redialPause {
-				d.learn(d.now() - began)
-			}
-			d.recheck = d.recheck || len(d.alarms) > 0
-			drain(d.alarms)
-			return spare, false
-		case s := <-opened:
-			// Allow the response as much additional time as the spare's handshake took.
-			spare, opened, spareDue = s.Socket, nil, max(busyUntil, d.now()+s.took)
-			due = max(began+wait, spareDue)
-			final = false
-		case <-d.alarms:
-			d.recheck = true
-			wait = min(wait, d.now()-began+d.probeWait(true))
-			if spare != nil && !final {
-				due = max(began+wait, spareDue)
-			}
-		case <-time.After(tick - d.now()):
-			paused = paused || d.now() > tick+redialPause
-			switch {
-			case d.readingFrom.Load() == notReading:
-				return spare, false
-			case d.now() < due:
-			// In a busy process, the reader or this goroutine may be running late.
-			case !final, d.unread(), len(d.answers) > 0:
-				due = d.now() + lastChance
-				final = true
-			default:
-				if d.silentSince() < shortLife { // every new socket on this network may stall for this long
-					d.learn(max(redialPause, 2*d.recentDelay()))
-				}
-				return spare, true
-			}
-		case <-ctx.Done():
-			return spare, false
-		}
-	}
-}
-
-func (d *watchdog) probeWait(urgent bool) time.Duration {
+func (d *watchdog) probeWait(reason probeReason) time.Duration {
 	wait := probeWait
-	if urgent {
+	if reason == urgent {
 		wait = urgentProbeWait
 	}
 	return min(wait+2*d.recentDelay(), maxProbeWait)
@@ -307,36 +243,4 @@ func (d *watchdog) recentDelay() time.Duration {
 
 func (d *watchdog) learn(delay time.Duration) {
 	d.delay, d.delayAt = max(delay, d.recentDelay()), d.now()
-}
-
-type spareSocket struct {
-	*Socket
-	took time.Duration
-}
-
-// openSpare dials after pause, and retries until it succeeds or ctx ends. It sends at most one socket and then closes
-// spares. The dial timeout starts short, because a dial that began before the new network was up would hang.
-func (d *watchdog) openSpare(ctx context.Context, pause time.Duration, spares chan<- spareSocket) {
-	defer close(spares)
-	for limit := max(firstDialLimit, 2*pause); ; pause = redialPause {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
-		}
-		if d.unread() {
-			continue // the node has answered, and this process is busy
-		}
-		began := time.Now()
-		attempt, cancel := context.WithTimeout(ctx, limit)
-		s, err := d.dial(attempt)
-		cancel()
-		if err == nil {
-			spares <- spareSocket{s, time.Since(began)}
-			return
-		}
-		if time.Since(began) >= limit {
-			limit += limit/2 + rand.N(limit) // with jitter, so that the clients of a slow node spread out
-		}
-	}
 }

@@ -52,6 +52,7 @@ func (line timeline) play(t *testing.T, delay time.Duration) (got outcome, learn
 	now := func() int { return int(time.Since(began).Round(time.Millisecond).Milliseconds()) }
 	d := newWatchdog(&Socket{wire: &wire{}, silence: ms(line.Silence), node: nodeFeatures{Marks: line.Marks}}, delay)
 	d.roundTrip = func() time.Duration { return ms(line.RoundTrip) }
+	d.spread = idleSpareSpread / 2
 	d.reopenRefused(ms(line.Refused))
 	hear := func() {
 		d.heard()
@@ -157,7 +158,7 @@ func TestWatchdogTellsSlowFromDead(t *testing.T) {
 
 // In a busy process, a spare socket's goroutine may run long before the reader of the old one.
 func TestAnAnswerThatWaitsToBeReadKeepsTheSocket(t *testing.T) {
-	for _, dial := range []int{120, -1} {
+	for _, dial := range []int{120, 0} {
 		for _, late := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
 				line := timeline{Events: [][3]any{{100.0, "frame", 200.0}}, Answers: []int{11_000}, Dials: []int{dial}}

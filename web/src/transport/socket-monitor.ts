@@ -27,7 +27,7 @@ export class SocketMonitor {
     this.#hooks = hooks;
     this.progress = new SocketProgress(hooks.write);
     this.watchdog = new Watchdog({
-      probe: () => this.#probe(),
+      probe: () => hooks.write(hooks.ping()),
       roundTrip: () => this.progress.meter.controller.roundTrip,
       dial: (settled) => this.#dial(settled),
       dead: hooks.dead,
@@ -73,12 +73,6 @@ export class SocketMonitor {
     if (typeof next !== "number") return;
     this.watchdog.announced(next);
     this.progress.arriving(transferTime(next));
-  }
-
-  #probe(): void {
-    const text = this.#hooks.ping();
-    this.watchdog.sentText(text.length);
-    this.#hooks.write(text);
   }
 
   // A page sees nothing of a message until it is complete, so the spare asks whether one holds up the probe's answer.

@@ -7,6 +7,10 @@ const probeWait = 1250;
 const urgentProbeWait = 600; // when something else already suggests that the network changed
 const maxProbeWait = 30_000;
 const giveUpAfter = 10_000; // even though no other socket can be opened
+const giveUpOnHang = 30_000; // while all dials hang, as those to an overloaded node do
+const idleSpareAfter = 5000; // the pause before the spare, if silence is the only reason for the probe
+const idleSpareSpread = 1000; // a random part of this is added
+const spareTrips = 8; // round trips that are taken off, so that a long link is replaced in time
 const firstDialLimit = 1000; // about doubles
 const redialPause = 250;
 const lastChance = 50; // lets a program that was paused read what has arrived
@@ -35,6 +39,10 @@ interface Probe {
   wait: number;
   busyUntil: number;
   due: number;
+  /** The wait if no spare works. */
+  giveUp: number;
+  /** When the first spare is dialled. */
+  dialAt: number;
   /** Set when the spare works: the earliest time for a verdict. */
   spareDue?: number;
   final?: boolean;
@@ -147,8 +155,10 @@ export class Watchdog {
     const probe = this.#probe;
     if (probe) {
       probe.wait = Math.min(probe.wait, performance.now() - probe.began + urgentProbeWait + 2 * this.#recentDelay());
+      probe.giveUp = giveUpAfter;
+      this.#dialWithin(probe, this.#sparePause(probe));
       if (!probe.final) this.#scheduleVerdict(probe);
-    } else if (this.#idle) this.#begin(urgentProbeWait);
+    } else if (this.#idle) this.#begin("urgent");
   }
 
   #expectLarge(size: number): void {
@@ -161,7 +171,12 @@ export class Watchdog {
     return 1.5 * this.#hooks.roundTrip();
   }
 
+  get #hasHeartbeats(): boolean {
+    return this.#idle < idleProbe;
+  }
+
   #expectAnswer(): void {
+    if (this.#probe) this.#dialWithin(this.#probe, answerLate + this.#sparePause(this.#probe));
     if (this.#sentAt || this.#probe) return;
     const now = performance.now();
     this.#sentAt = now;
@@ -188,7 +203,8 @@ export class Watchdog {
         return;
       }
       this.#recheck = false;
-      this.#begin(now >= idleAt && this.#idle < idleProbe ? urgentProbeWait : probeWait);
+      if (now >= idleAt && this.#hasHeartbeats) this.#begin("urgent");
+      else this.#begin(this.#sentAt ? "late" : "idle");
       return;
     }
     probe.paused ||= now > this.#firesAt + redialPause;
@@ -204,17 +220,32 @@ export class Watchdog {
     this.#wakeAt(Math.min(probe.due, now + answerLate));
   };
 
-  #begin(base: number): void {
+  #begin(reason: "idle" | "late" | "urgent"): void {
     const began = performance.now();
+    const base = reason === "urgent" ? urgentProbeWait : probeWait;
     const wait = Math.min(base + 2 * this.#recentDelay(), maxProbeWait);
     const busyUntil = Math.max(this.#busyUntil, this.#announcedUntil);
-    const probe: Probe = { began, wait, busyUntil, due: Math.max(began + Math.max(wait, giveUpAfter), busyUntil) };
+    const giveUp = reason === "urgent" || this.#hasHeartbeats ? giveUpAfter : giveUpOnHang;
+    const probe: Probe = { began, wait, busyUntil, giveUp, due: Infinity, dialAt: Infinity };
     this.#probe = probe;
     this.#acks = 0;
     this.#hooks.probe();
-    this.#wakeAt(began + answerLate);
-    const pause = Math.max(wait / 3, this.#usualDelay);
-    this.#openSpare(probe, pause, Math.max(firstDialLimit, 2 * pause));
+    this.#scheduleVerdict(probe);
+    // Without the idle pause, a node that pauses would get a spare from each of its clients.
+    const idlePause = idleSpareAfter + idleSpareSpread * Math.random() - spareTrips * this.#hooks.roundTrip();
+    this.#dialWithin(probe, Math.max(this.#sparePause(probe), reason === "idle" ? idlePause : 0));
+  }
+
+  #sparePause(probe: Probe): number {
+    return Math.max(probe.wait / 3, this.#usualDelay);
+  }
+
+  // Brings the first dial forward, unless it is due sooner.
+  #dialWithin(probe: Probe, pause: number): void {
+    const dialAt = performance.now() + pause;
+    if (dialAt >= probe.dialAt) return;
+    probe.dialAt = dialAt;
+    this.#openSpare(probe, pause, Math.max(firstDialLimit, 2 * this.#sparePause(probe)));
   }
 
   // Attempts are short at first, because one that began before the new network was up never ends by itself.
@@ -226,7 +257,11 @@ export class Watchdog {
       const nextLimit = limit * (1.5 + Math.random()); // with jitter, so that the clients of a slow node spread out
       probe.dialTimer = setTimeout(() => this.#openSpare(probe, redialPause, nextLimit), limit);
       probe.closeSpare = this.#hooks.dial((works) => {
-        if (!works) return this.#openSpare(probe, redialPause, limit);
+        if (!works) {
+          probe.giveUp = giveUpAfter;
+          if (!probe.final) this.#scheduleVerdict(probe);
+          return this.#openSpare(probe, redialPause, limit);
+        }
         clearTimeout(probe.dialTimer);
         // A network that took so long for the handshake may take as long again for the answer.
         probe.spareDue = Math.max(probe.busyUntil, 2 * performance.now() - dialled);
@@ -236,8 +271,8 @@ export class Watchdog {
   }
 
   #scheduleVerdict(probe: Probe): void {
-    if (!probe.spareDue) return;
-    probe.due = Math.max(probe.began + probe.wait, probe.spareDue);
+    const withoutSpare = Math.max(probe.began + probe.giveUp, probe.busyUntil);
+    probe.due = Math.max(probe.began + probe.wait, probe.spareDue ?? withoutSpare);
     probe.final = false;
     this.#wakeAt(Math.min(probe.due, performance.now() + answerLate));
   }

@@ -16,6 +16,7 @@ function play(t: TestContext, line, throttle = (time: number) => time) {
     timers.add(timer);
     return timer;
   };
+  t.mock.method(Math, "random", () => 0.5);
   t.mock.method(performance, "now", () => now);
   t.mock.method(globalThis, "setTimeout", (action, delay) => at(throttle(now + Math.max(0, delay)), action));
   t.mock.method(globalThis, "clearTimeout", (timer) => timers.delete(timer));
