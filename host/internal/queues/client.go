@@ -19,8 +19,9 @@ type Client struct {
 	port      layer.Port
 	endpoint  func() (layer.Endpoint, error) // sends the requests; its address proves which runtime they come from
 	consumers atomic.Uint64
-	holds     atomic.Bool // the node may have consumers or temporary queues of this run
-	answered  atomic.Bool // the queue service has answered at least once, so it exists
+	holds     atomic.Bool   // the node may have consumers or temporary queues of this run
+	answered  atomic.Bool   // the queue service has answered at least once, so it exists
+	changes   atomic.Uint64 // counts the changes through which a reply may be lost
 
 	consuming     context.Context // ends when no more handlers may start
 	stopConsuming context.CancelFunc
@@ -38,6 +39,7 @@ func New(port layer.Port) *Client {
 		e, err := port.Open(port.Self().Runtime + "/destinations")
 		if err == nil {
 			e.Listen(func(*layer.Incoming) {})
+			port.Watch(cl.countChange) // for as long as the runtime lives
 		}
 		return e, err
 	})

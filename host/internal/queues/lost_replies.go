@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
@@ -15,11 +16,34 @@ const (
 	probeDelay = 2 * time.Second
 	// maxProbeDelay is how far a backlog can postpone a probe. The backlog may be other traffic that never ends.
 	maxProbeDelay = 10 * time.Second
+	// quietProbeDelay applies while a node that gives notices has given none. Its reply is then probably only late, and
+	// probes would add to its load.
+	quietProbeDelay = 20 * time.Second
 	// peerAnswerTime is the longest that the node takes to answer for a peer node, which it does out of turn.
 	peerAnswerTime = 10 * time.Second
 )
 
 var errReplyLost = errors.New("the node restarted before it answered")
+
+func (cl *Client) countChange(change layer.Change) {
+	if change.NeedsCheck() {
+		cl.changes.Add(1)
+	}
+}
+
+// A postStamp says when a request or a probe was posted. The zero value is long ago.
+type postStamp struct {
+	at      time.Time
+	changes uint64
+}
+
+func (cl *Client) stamp() postStamp { return postStamp{cl.port.Now(), cl.changes.Load()} }
+
+// mayBeLost reports whether there is a reason to probe behind what was posted then.
+func (cl *Client) mayBeLost(posted postStamp) bool {
+	now := cl.stamp()
+	return !cl.port.Node().Notifies || now.changes != posted.changes || now.at.Sub(posted.at) >= quietProbeDelay
+}
 
 // try sends the request once, and fails with SessionReset if the reply is lost. The node answers in order, so the reply
 // is lost if a later probe is answered first. A timeout could not distinguish a lost reply from a slow link or disk.
@@ -27,12 +51,13 @@ func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var sequence layer.Sequence // keeps the probes behind the request
+	posted := cl.stamp()
 	wait := sequence.Request(ctx, cl.port, m)
 	stopTimer := layer.SlidingTimerUpTo(cl.port, probeDelay, maxProbeDelay, func() {
-		cl.probe(ctx, &sequence)
+		cl.probe(ctx, &sequence, posted)
 		if isOnPeerNode(at) {
 			cl.waitToProbe(ctx, peerAnswerTime)
-			cl.probe(ctx, &sequence)
+			cl.probe(ctx, &sequence, postStamp{})
 		}
 		cancel(errReplyLost) // has no effect if the request has ended
 	})
@@ -46,16 +71,21 @@ func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.
 
 // probe sends probes until one is answered or ctx ends. A probe can be lost too, so the wait for the next begins at
 // once. A late answer to an earlier one still counts.
-func (cl *Client) probe(ctx context.Context, sequence *layer.Sequence) {
+func (cl *Client) probe(ctx context.Context, sequence *layer.Sequence, posted postStamp) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	m := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
+	var failed atomic.Bool
 	for ctx.Err() == nil {
-		if cl.port.Node().Connected {
+		if cl.port.Node().Connected && (failed.Load() || cl.mayBeLost(posted)) {
+			failed.Store(false)
+			posted = cl.stamp()
 			wait := sequence.Request(ctx, cl.port, m)
 			go func() {
 				if _, err := wait(); err == nil {
 					stop()
+				} else {
+					failed.Store(true)
 				}
 			}()
 		}

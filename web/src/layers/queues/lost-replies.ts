@@ -8,6 +8,8 @@ import type { Place } from "./send-order.ts";
 const probeDelay = 2000;
 // A backlog postpones a probe no further than this, because it may be other traffic that never ends.
 const maxProbeDelay = 10_000;
+// While a node that gives notices has given none, its reply is probably only late, and probes would add to its load.
+const quietProbeDelay = 20_000;
 // The node answers for a peer node out of turn, after this long at most.
 const peerAnswerTime = 10_000;
 // The status with which the node refuses a send whose previous send it has not seen.
@@ -17,6 +19,8 @@ const previousUnseen = 409;
 interface Wait {
   start: number;
   delay: number;
+  /** Something has happened since `start` through which the reply, or the last probe, may be lost. */
+  doubted?: boolean;
   /** The node may answer a probe first, and yet have the request. */
   readonly outOfTurn: boolean;
   /** Only a send has one. */
@@ -42,6 +46,10 @@ export class LostReplies {
     this.#port = port;
     this.#route = route;
     this.#probe = probe;
+    port.watch((change) => {
+      if (change !== "up" && change !== "recheck") return;
+      for (const wait of this.#waiting.values()) wait.doubted = true;
+    });
   }
 
   /** Makes a request about the destination `at`. Rejects with `session-reset` if its reply is lost. */
@@ -96,8 +104,10 @@ export class LostReplies {
     this.#schedule();
   }
 
-  #isOverdue({ start, delay }: Wait): boolean {
-    return this.#port.now() - start >= maxProbeDelay || timeLeft(this.#port, start, delay) <= 0;
+  #isOverdue({ start, delay, doubted }: Wait): boolean {
+    const waited = this.#port.now() - start;
+    if (!doubted && this.#port.node().notifies) return waited >= quietProbeDelay;
+    return waited >= maxProbeDelay || timeLeft(this.#port, start, delay) <= 0;
   }
 
   /** A probe can be lost too, so the wait for the next begins at once. A late answer to this one still counts. */
@@ -105,17 +115,20 @@ export class LostReplies {
     for (const [, wait] of suspects) {
       wait.start = this.#port.now();
       wait.delay = probeDelay;
+      wait.doubted = false;
     }
     this.#probes ??= new AbortController();
     try {
       await this.#route.request({ ...this.#probe(), signal: this.#probes.signal });
     } catch {
+      for (const [, wait] of suspects) wait.doubted = true;
       return; // The service is still unreachable.
     }
+    const forPeer = { start: this.#port.now(), delay: peerAnswerTime, doubted: true, outOfTurn: false };
     for (const [attempt, wait] of suspects) {
       if (this.#waiting.get(attempt) !== wait) continue;
       if (!wait.outOfTurn) attempt.abort();
-      else this.#waiting.set(attempt, { ...wait, start: this.#port.now(), delay: peerAnswerTime, outOfTurn: false });
+      else this.#waiting.set(attempt, { ...wait, ...forPeer });
     }
   }
 }
