@@ -119,7 +119,9 @@ func TestLostMemberReturnsAndIsTold(t *testing.T) {
 		a, b, _ := s.trio(directLimit)
 		b.say("hello")
 		a.expect("b: hello")
+		synctest.Wait()           // b's next packet would wait for the answer to an open request
 		thaw := b.client.freeze() // it does not see the acknowledgement, so it will resend
+		defer thaw()
 		b.say("before")
 		a.expect("b: before")
 		start := time.Now()
@@ -203,12 +205,15 @@ func TestLatestDropsSupersededValues(t *testing.T) {
 
 // flood sends 40 MiB from a, all of which b must get.
 func flood(a, b *member) {
-	padding := strings.Repeat(" ", 512<<10)
 	for n := range 80 {
-		a.say(fmt.Appendf(nil, "%08d%s", n, padding))
-		if others := b.until(fmt.Sprintf("a: %08d", n)); len(others) > 0 && !slices.Equal(others, []string{"slow c"}) {
-			b.t.Fatalf("b got %q", others)
-		}
+		sendLarge(a, b, n)
+	}
+}
+
+func sendLarge(a, b *member, n int) {
+	a.say(fmt.Appendf(nil, "%08d%s", n, strings.Repeat(" ", 512<<10)))
+	if others := b.until(fmt.Sprintf("a: %08d", n)); len(others) > 0 && !slices.Equal(others, []string{"slow c"}) {
+		b.t.Fatalf("b got %q", others)
 	}
 }
 
@@ -238,6 +243,27 @@ func TestStalledMemberHoldsUpNobodyAndIsTold(t *testing.T) {
 			c.until("a: end")
 		})
 	}
+}
+
+// Each membership counts its packets from 0, so one of the old feed must not arrive after the new welcome.
+func TestPacketsFromBeforeAnEvictionDisplaceNoLaterOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b, c := startBubbleSite(t, "limits: {memory: 16MiB}").trio(0)
+		synctest.Wait()
+		thaw := c.client.freeze()
+		defer thaw()
+		for n := 0; len(a.Members()) == 3; n++ {
+			sendLarge(a, b, n)
+		}
+		c.client.latency.Store(int64(10 * time.Millisecond)) // the rejoin takes less time than one large packet
+		thaw()
+		c.until("gap")
+		for n := range 10 {
+			time.Sleep(time.Minute / 2)
+			a.say(n)
+			c.expect(fmt.Sprint("a: ", n))
+		}
+	})
 }
 
 func TestRecoveryEndsEarlyWhenAllAreBack(t *testing.T) {

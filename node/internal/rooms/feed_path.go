@@ -33,6 +33,9 @@ func (f *feed) largeEntry() int {
 func (f *feed) preferredPath() path {
 	large := len(f.queue.entries) > 0 && len(f.queue.entries[0].record) > f.largeEntry()
 	switch {
+	case f.index == 0 && f.member.room.service.feeder.bulkPackets[f.member.id] > 0:
+		// The welcome must not pass packets of the previous membership, which the member would take for this one's.
+		return overBulkLane
 	case f.probing || f.index == 0:
 		return overSession
 	case f.socket.usable() && !f.key.due && !f.catchingUp && !large:

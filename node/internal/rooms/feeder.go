@@ -46,6 +46,8 @@ type feeder struct {
 	collecting bool      // the current round will collect newly due feeds, so no wake-up is needed
 	unreported []*member // members whose progress report waits for reportDelay
 	deliveries uint64
+	// bulkPackets counts the unfinished packets on the bulk lane by member ID. They can outlast their membership.
+	bulkPackets map[string]int
 
 	mu          sync.Mutex // guards the following; separate, because the runtime's loop must not wait for Service.mu
 	finished    []*packet
@@ -56,6 +58,7 @@ type feeder struct {
 
 func newFeeder(s *Service, runtime *host.Runtime, from address.Address) *feeder {
 	f := &feeder{service: s, runtime: runtime, from: from, wake: make(chan struct{}, 1)}
+	f.bulkPackets = map[string]int{}
 	f.settleTimer = time.AfterFunc(settleDelay, func() { nonblocking.Signal(f.wake) })
 	return f
 }
@@ -150,7 +153,22 @@ func (f *feeder) collect() (out outgoing) {
 			f.service.after(memoryRetry, func() { f.schedule(m) })
 		}
 	}
+	for _, p := range out.session {
+		f.countBulk(p, 1)
+	}
 	return out
+}
+
+// countBulk adds a packet to bulkPackets if change is 1, and removes it if change is -1.
+func (f *feeder) countBulk(p *packet, change int) {
+	if p.path != overBulkLane {
+		return
+	}
+	id := p.member.id
+	f.bulkPackets[id] += change
+	if f.bulkPackets[id] == 0 {
+		delete(f.bulkPackets, id)
+	}
 }
 
 // take adds a feed's repeats and its next packet. An error means that the memory budget is exhausted.
@@ -248,6 +266,7 @@ func (f *feeder) settle() {
 	f.settleTimer.Stop()
 	f.mu.Unlock()
 	for _, p := range finished {
+		f.countBulk(p, -1)
 		switch m := p.member; {
 		case p.failed && m.feed.ended: // the member may lack its notice
 			f.service.options.Recheck(m.runtime)
