@@ -185,8 +185,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		}
 		// A lone relay that is late is probably overloaded. The retransmission timeout asks again, and the node says
 		// when the peer has replaced its socket.
-		lone := s.use[1] == nil && !pt.healthChecked()
-		if lone && s.rto != 0 && len(pt.pings) > 0 {
+		if s.overdueOn(pt) {
 			continue
 		}
 		wanted = true
@@ -195,7 +194,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 			pause = 0 // the answer is an acknowledgement without the usual delay
 		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
 			pause = min(pause, t.numbers.AckDelay)
-		case s.rto != 0 && pt.unanswered < fastPings && !lone:
+		case s.rto != 0 && pt.unanswered < fastPings && !s.usesLoneRelay():
 			pause = min(pause, max(fastPing, pt.srtt/2))
 		}
 	}
@@ -205,6 +204,21 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		due = earlier(due, max(pt.nextPing-early, t.now, pt.pausedUntil))
 	}
 	return due
+}
+
+// overdueOn reports whether pt is the session's lone relay, and has left a PING unanswered after a timeout.
+func (s *Session) overdueOn(pt *path) bool {
+	return s.rto != 0 && len(pt.pings) > 0 && s.use[0] == pt && s.usesLoneRelay()
+}
+
+// overdue reports whether any session is overdue on this path.
+func (pt *path) overdue() bool {
+	for _, s := range pt.peer.active() {
+		if s.overdueOn(pt) {
+			return true
+		}
+	}
+	return false
 }
 
 // receivePong processes the answer to a PING, and returns that PING. It ignores the answer unless the PING is in this

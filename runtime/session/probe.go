@@ -3,7 +3,7 @@ package session
 import "github.com/hyroute/hyroute/runtime/frame"
 
 const (
-	probePause     = 100         // ms before the second probe; doubles
+	probePause     = 100         // ms before a probe that may be lost is repeated; doubles
 	probeAfterIdle = 10 * 60_000 // ms of silence after which the peer may have dropped the session
 )
 
@@ -23,6 +23,13 @@ func (p *restartProbe) resetTimer() {
 	p.at = 0
 	p.tries = 0
 }
+
+func (p *restartProbe) pauseAfterLoss(t *Table) uint64 {
+	return min(probePause<<min(p.tries, 16), 2*t.numbers.MinRTO)
+}
+
+// mayBeLost brings the next probe forward.
+func (p *restartProbe) mayBeLost(t *Table) { p.at = min(p.at, t.now+p.pauseAfterLoss(t)) }
 
 func (p *restartProbe) confirm() {
 	p.pending = false
@@ -75,7 +82,11 @@ func (s *Session) sendProbe(t *Table) {
 			s.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
 		}
 	}
-	s.probe.at = t.now + min(probePause<<min(s.probe.tries, 16), 2*t.numbers.MinRTO)
+	pause := s.probe.pauseAfterLoss(t)
+	if s.usesLoneRelay() && !s.peer.absent { // the node reports a loss, so the answer is probably only late
+		pause = min(t.numbers.MinRTO<<min(s.probe.tries, 16), t.numbers.MaxRTO)
+	}
+	s.probe.at = t.now + pause
 	s.probe.tries++
 }
 

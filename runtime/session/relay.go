@@ -199,6 +199,7 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		for _, s := range p.sessions {
 			pause = max(pause, s.rtoLength(t))
 			s.rewind(pt)
+			s.probe.mayBeLost(t)
 		}
 		if reason == frame.NoticeNoRuntime {
 			pt.markAbsent(t)

@@ -71,6 +71,11 @@ func (pt *path) relayAnswered(t *Table, sent uint64) {
 // too.
 func (pt *path) healthChecked() bool { return pt.relay == nil || pt.open() && pt.peer.liveRelays() > 1 }
 
+// usesLoneRelay reports whether the session uses only a relay, and no other relay could take over.
+func (s *Session) usesLoneRelay() bool {
+	return s.use[0] != nil && s.use[1] == nil && !s.use[0].healthChecked()
+}
+
 // expectsAnswers reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session
 // uses it.
 func (pt *path) expectsAnswers(t *Table) bool {
@@ -134,6 +139,7 @@ func (pt *path) forbidden(t *Table, outcome Outcome) {
 	}
 	for _, s := range pt.peer.sessions {
 		s.rewind(pt)
+		s.probe.mayBeLost(t)
 		// Once the node has returned all frames of a new stream, its messages are certainly not delivered.
 		moreToCome := !s.knows && s.probe.frames > 0 && s.rto == 0
 		if (s.queue.len() > 0 || s.base+1 < s.next) && !moreToCome && !s.hasPath(t) {

@@ -76,7 +76,12 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		if len(h.Chunks) == 0 && size > t.numbers.Probe/2 && !pt.largeInFlight() {
 			pad = t.numbers.Probe
 		}
-		s.transmitBare(t, pt, bareFrame{pong: h.Ping, pad: pad})
+		answer := bareFrame{pong: h.Ping, pad: pad}
+		// A peer that has replaced its socket sends a PING. Asking back finds the loss even without the node's notice.
+		if h.Pong == 0 && pt.overdue() {
+			answer.ping = pt.newPing(t, false)
+		}
+		s.transmitBare(t, pt, answer)
 	}
 }
 

@@ -1,0 +1,28 @@
+package session
+
+import "testing"
+
+// An overloaded node has to answer each repeat, so they must become rarer while it is silent.
+func TestRepeatsOnASilentRelayBackOff(t *testing.T) {
+	for name, reconnects := range map[string]bool{"message": false, "restart probe": true} {
+		p := newPair(t)
+		p.post(0, 1, 100)
+		p.until(p.now + 5000)
+		if reconnects {
+			p.sides[0].Advance(p.now)
+			p.sides[0].RelayOpened(relayStub)
+			p.sides[0].HandleNamed(relayStub, 5, p.urls[1])
+		}
+		p.dead[relayStub] = true
+		before := p.sent[relayStub]
+		p.post(0, 2, 100)
+		p.until(p.now + 16_000)
+		// The timeouts come after 1, 3, 7 and 15 s. Before the first, there are the message and two PINGs at most.
+		if frames := p.sent[relayStub] - before; frames > 7 {
+			t.Errorf("%s: %d frames in 16 s", name, frames)
+		}
+		p.dead[relayStub] = false
+		p.until(p.now + 8000)
+		p.delivered(2)
+	}
+}
