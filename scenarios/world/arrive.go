@@ -139,6 +139,8 @@ func (b *body) unmark(events []engine.Event) {
 			delete(b.marked, e.Stub)
 		case *engine.StubChanged: // a new socket has nothing to write yet
 			delete(b.marked, e.Stub)
+		case *engine.OpenSent: // it also reports a new socket
+			delete(b.marked, e.Stub)
 		}
 	}
 }
@@ -148,10 +150,12 @@ func (b *body) mark(events []engine.Event) {
 	for _, e := range events {
 		switch e := e.(type) {
 		case *engine.StubBlocked:
-			b.marked[e.Stub] = 0
+			b.marked[e.Stub] = true
 		case *engine.StubWritable:
 			delete(b.marked, e.Stub)
 		case *engine.StubChanged:
+			delete(b.marked, e.Stub)
+		case *engine.OpenSent:
 			delete(b.marked, e.Stub)
 		}
 	}

@@ -64,10 +64,10 @@ type body struct {
 	rules      string          // of the application
 	judged     map[uint64]bool // that were given, and whether they can be read, by job
 	offers     map[offerKey]*channel
-	marked     map[uint64]int // stubs that the machine knows to be blocked, and the payload that they got since
-	offline    map[int]uint64 // node number -> until when it can not be reached
-	rate       int            // bytes a ms, 0: no limit
-	slow       int            // 0: takes at once, 1: late, 2: not at all, 3: refuses
+	marked     map[uint64]bool // stubs that the machine knows to be blocked
+	offline    map[int]uint64  // node number -> until when it can not be reached
+	rate       int             // bytes a ms, 0: no limit
+	slow       int             // 0: takes at once, 1: late, 2: not at all, 3: refuses
 	slowUntil  uint64
 	forced     bool // stubs say blocked whatever the pipes say
 	numbers    numbers
@@ -166,7 +166,7 @@ func (b *body) forgetVolatile() {
 	b.inHand = map[uint64]string{}
 	b.stubs, b.stubOrder = map[uint64]*stub{}, nil
 	b.jobs, b.jobOrder, b.asked, b.judged = map[uint64]*job{}, nil, map[uint64]bool{}, map[uint64]bool{}
-	b.offers, b.marked = map[offerKey]*channel{}, map[uint64]int{}
+	b.offers, b.marked = map[offerKey]*channel{}, map[uint64]bool{}
 }
 
 // start makes a machine with no memory.

@@ -177,9 +177,6 @@ func (b *body) sendFrame(s *stub, handle uint64, f []byte) {
 	}
 }
 
-// maxOverdraft is the payload of quiet sessions that a blocked relay may still get.
-const maxOverdraft = 1 << 10
-
 // checkFrame reads a frame as its receiver will.
 func (b *body) checkFrame(e *engine.Transmit, f []byte) {
 	n := frame.HeadSize(f)
@@ -196,11 +193,8 @@ func (b *body) checkFrame(e *engine.Transmit, f []byte) {
 	case h.Hello.Window > maxWindow:
 		b.w.fail("bounded", "%s: offers a window of %d bytes", b.name, h.Hello.Window)
 	}
-	if _, blocked := b.marked[e.Stub]; blocked && len(h.Chunks) > 0 {
-		b.marked[e.Stub] += len(f) - n
-		if e.Handle == 0 || b.marked[e.Stub] > maxOverdraft {
-			b.w.fail("blocked-is-heeded", "%s: chunks by stub %d, which is blocked", b.name, e.Stub)
-		}
+	if b.marked[e.Stub] && len(h.Chunks) > 0 {
+		b.w.fail("blocked-is-heeded", "%s: chunks by stub %d, which is blocked", b.name, e.Stub)
 	}
 	b.offered = max(b.offered, int(h.Hello.Window))
 	for _, c := range h.Chunks {
