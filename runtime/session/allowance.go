@@ -55,18 +55,10 @@ func (pt *path) allowance() *allowance {
 }
 
 // spent records that n bytes were sent on the path. If that uses up the allowance, the peer continues in a later step,
-// which gives the host a chance to report that the path is blocked.
+// which gives the host a chance to report that the path is blocked. A relay's scheduler remembers its peers itself.
 func (pt *path) spent(t *Table, n int) {
-	if pt.allowance().spend(t, n) {
-		pt.park(t)
-	}
-}
-
-// park schedules the path's peer for a later step.
-func (pt *path) park(t *Table) {
-	if pt.relay != nil {
-		pt.relay.waiting.add(pt)
-	} else {
+	usedUp := pt.allowance().spend(t, n)
+	if usedUp && pt.relay == nil {
 		t.park(pt.peer)
 	}
 }

@@ -4,7 +4,7 @@
 // A [Table] holds the sessions of one runtime, grouped by peer. A [Session] is one message stream in each direction. A
 // path is one way to reach a peer: a relay through a node, or a WebRTC data channel. Correctness depends only on
 // numbered chunks and their acknowledgements (rules.go, receive.go, numbering.go). The state of the paths decides only
-// where and when to send (path.go, pump.go).
+// where and when to send (path.go, pump.go, scheduler.go).
 //
 // A Table is a deterministic state machine without I/O, clock, goroutines or locks. Its owner, runtime/engine, must not
 // call it concurrently. In each step the owner calls Advance, reports events, calls Flush and carries out the Actions.

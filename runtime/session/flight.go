@@ -48,6 +48,15 @@ func (f *flight) limit(t *Table) int { return f.Limit(&t.congestion) }
 func (f *flight) inFlight() int      { return int(f.sentBytes - f.clearedBytes) }
 func (f *flight) full(t *Table) bool { return f.inFlight() >= f.limit(t) }
 
+// crowdedFrames is more frames than a few quiet sessions and a whole limit of bulk data have in flight.
+const crowdedFrames = 64
+
+// crowded reports whether many small frames fill the limit. Quiet sessions must then wait too: hundreds of
+// them would build a queue that outlasts the lease.
+func (f *flight) crowded(t *Table) bool {
+	return len(f.frames) >= crowdedFrames && f.full(t)
+}
+
 // stuck reports whether the limit is filled by repeated chunks, so that only a PING can confirm their arrival.
 func (f *flight) stuck(t *Table) bool { return len(f.frames) == 0 && f.full(t) }
 
@@ -108,6 +117,14 @@ func (f *flight) forget(session, number uint64) {
 func (f *flight) loseAll() {
 	f.clearedBytes = f.sentBytes
 	f.frames = f.frames[:0]
+}
+
+// timedOut is loseAll for a session's timeout, unless all bytes are recent. The lanes of a path time out one after
+// another, and each would otherwise put another whole limit in flight.
+func (f *flight) timedOut(t *Table) {
+	if t.now >= f.since+t.numbers.MinRTO/2 {
+		f.loseAll()
+	}
 }
 
 // restart forgets the measurements, because one end has a new socket, and may be on another network.

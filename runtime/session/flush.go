@@ -64,8 +64,9 @@ func (t *Table) Flush() {
 		p.dirty = false
 		p.prepare(t)
 	}
-	t.pump(dirty)
+	dirty = t.pump(dirty)
 	for _, p := range dirty {
+		p.visited = false
 		p.sendBareFrames(t)
 	}
 	for _, p := range dirty {

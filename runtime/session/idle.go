@@ -65,6 +65,7 @@ func (t *Table) forget(list []*Session) {
 		s.dropBuffer(t)
 		t.sessions.Remove(s.id)
 		for _, cur := range s.cursors {
+			cur.leave()
 			cur.path.flight.forget(s.id, frame.MaxVarint)
 		}
 	}
@@ -108,7 +109,7 @@ func (t *Table) forgetIfUnused(p *peer) {
 		return
 	}
 	for _, pt := range p.relays {
-		pt.relay.waiting.remove(pt)
+		pt.relay.waiting.leave(&pt.turn)
 		pt.relay.freeHandle(t, p.url)
 	}
 	delete(t.peers, p.url)

@@ -31,7 +31,7 @@ type Numbers struct {
 	Window       int    // limit on the cost of unseen chunks, before the window grows
 	Chunk        int    // largest chunk payload of a message that is split
 	Whole        int    // largest message sent as one chunk; with any header it fits in a LargeFrame
-	Frame        int    // bytes in flight on a data channel in doubt; a shorter backlog goes before the others
+	Frame        int    // bytes in flight on a data channel in doubt
 	LargeFrame   int    // size limit of a frame with chunks on a fast path
 	Turn         int    // most bytes sent on one path in one step; a data channel starts with a quarter of this
 	FirstFlight  int    // initial limit on the bytes in flight on one path

@@ -19,7 +19,8 @@ type path struct {
 	stub            uint64 // the data channel's stub; 0 for a relay
 	state           pathState
 	blocked         bool      // the data channel's write buffer is full
-	queued          bool      // the path is in its relay's relayQueue
+	waiting         scheduler // sessions that have chunks for the path
+	turn            turn      // relay: the path's place in relay.waiting
 	stepLimit       allowance // data channel only; a relay has one for all peers
 	flight          flight
 	hedge           hedge

@@ -26,6 +26,9 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 		c.Uint64(&pt.largeTries)
 		c.Uint64(&pt.nextLarge)
 	}
+	if c.Since(17) {
+		pt.waiting.snapshot(c)
+	}
 	c.Int(&pt.unanswered)
 	for _, v := range []*bool{&pt.blocked, &pt.smallOK, &pt.largeOK, &pt.failuresCleared, &pt.measured, &pt.pingWanted,
 		&pt.absent} {
@@ -43,4 +46,63 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 			c.Uint64(&p.since)
 		}
 	})
+}
+
+// snapshotRelayed is snapshot for a path through a relay.
+func (pt *path) snapshotRelayed(c *snapshot.Codec, t *Table) {
+	stub := pt.relay.stub
+	c.Uint64(&stub)
+	pt.snapshot(c)
+	if c.Reading() {
+		r := t.findRelay(stub)
+		if r == nil {
+			c.Fail(errReference)
+			return
+		}
+		pt.relay = r
+	}
+	if c.Since(17) {
+		pt.relay.waiting.snapshotTurn(c, &pt.turn)
+	}
+}
+
+// skipTurnCount reads past a counter of a format without schedulers. compat(0.7.0)
+func skipTurnCount(c *snapshot.Codec) {
+	if !c.Since(17) {
+		c.Uint64(new(uint64))
+	}
+}
+
+// snapshotTurn writes or reads the place of session s on the cursor's path.
+func (cur *cursor) snapshotTurn(c *snapshot.Codec, s *Session) {
+	backlogged := cur.turn != nil && cur.turn.backlogged
+	c.Bool(&backlogged)
+	if !backlogged {
+		return
+	}
+	if c.Reading() {
+		cur.turn = s.newTurn()
+	}
+	cur.path.waiting.snapshotTurn(c, cur.turn)
+}
+
+// snapshotWaiting writes or reads the peers that wait for the relay, in a format without schedulers. compat(0.7.0)
+func (r *relay) snapshotWaiting(c *snapshot.Codec, t *Table) {
+	var peers []*peer
+	if r.blocked {
+		peers = t.behind(r.stub)
+	}
+	if c.Since(10) {
+		peers = t.snapshotPeerList(c, peers)
+	}
+	if !c.Reading() {
+		return
+	}
+	for _, p := range peers {
+		if pt := p.findRelay(r.stub); pt != nil && pt.relay == r {
+			pt.awaitRelay()
+		} else {
+			c.Fail(errReference)
+		}
+	}
 }

@@ -23,6 +23,7 @@ type peer struct {
 	pathReason     string     // reason for the last change of paths
 	race           *race      // nil before the first bulk data under a grant
 	dirty          bool       // the peer is in Table.dirty
+	visited        bool       // the running Flush has updated the peer's places in the schedulers
 	parked         bool       // the peer is in Table.parked
 	wakeAt         uint64
 	giveUpAt       uint64 // see limitWaiting; 0: not set
@@ -310,7 +311,7 @@ func (p *peer) sendBareFrames(t *Table) {
 	for _, pt := range p.relays {
 		pt.pingRelay(t)
 		if pt.relay.blocked && t.peers[p.url] == p { // the peer may have been dropped in this step
-			pt.park(t)
+			pt.awaitRelay()
 		}
 	}
 	for _, pt := range p.channels {

@@ -1,10 +1,175 @@
 package session
 
-import (
-	"github.com/hyroute/hyroute/internal/congestion"
-	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/order"
-)
+import "github.com/hyroute/hyroute/internal/congestion"
+
+// pump sends as much as the paths accept, in the order of their schedulers. It returns the peers, and after them those
+// that have waited for a relay and got their turn. It does not visit the other waiting peers, which would make a
+// fan-out quadratic.
+func (t *Table) pump(peers []*peer) []*peer {
+	for _, p := range peers {
+		p.pump(t)
+	}
+	for _, r := range t.relays {
+		for r.resumable() && r.stepLimit.left(t) {
+			pt := r.waiting.next().path
+			if p := pt.peer; !p.visited {
+				peers = append(peers, p)
+				p.prepare(t)
+				p.pump(t)
+				continue
+			}
+			weight := pt.waiting.len()
+			bytes := pt.sendNext(t)
+			if bytes > 0 {
+				r.waiting.sent(&pt.turn, bytes, weight)
+			}
+			pt.queueAtRelay(t)
+		}
+	}
+	return peers
+}
+
+// pump brings the peer's places in the schedulers up to date, and sends what need not wait for other peers.
+func (p *peer) pump(t *Table) {
+	p.visited = true
+	for _, s := range p.active() {
+		s.pump(t)
+	}
+	for _, pt := range p.channels {
+		pt.pumpChannel(t)
+	}
+	for _, pt := range p.relays {
+		pt.queueAtRelay(t)
+	}
+}
+
+// pump queues the session on its paths. A few bytes for which nobody has to wait skip the schedulers.
+func (s *Session) pump(t *Table) {
+	for _, pt := range s.use {
+		if pt != nil && s.isQuiet() && pt.isUncontended() && s.unsent(t, s.cursor(pt)) > 0 && s.maySend(t, pt) {
+			s.sendChunks(t, pt)
+		}
+	}
+	for i := range s.cursors {
+		s.queueAtPath(t, &s.cursors[i])
+	}
+}
+
+func (pt *path) isUncontended() bool {
+	return pt.waiting.len() == 0 && (pt.relay == nil || pt.relay.waiting.len() == 0)
+}
+
+func (pt *path) pumpChannel(t *Table) {
+	for !pt.blocked && pt.nextAdmitted(t) != nil {
+		if !pt.stepLimit.left(t) {
+			t.park(pt.peer)
+			return
+		}
+		pt.sendNext(t)
+	}
+}
+
+// nextAdmitted returns the turn of the session that sends next. It returns nil if there is none, or if that session
+// waits for the path's limit. Then the others wait too, or quiet sessions could keep the limit filled for ever.
+func (pt *path) nextAdmitted(t *Table) *turn {
+	if pt.waiting.len() == 0 {
+		return nil
+	}
+	x := pt.waiting.next()
+	if !pt.admits(t, x.session) {
+		return nil
+	}
+	return x
+}
+
+// sendNext sends a frame of the session whose turn it is, and returns its size, or 0 if none was sent.
+func (pt *path) sendNext(t *Table) int {
+	x := pt.nextAdmitted(t)
+	if x == nil {
+		return 0
+	}
+	s := x.session
+	bytes := 0
+	if !s.isHeld(t, pt) { // another session may have used up the grant
+		bytes = s.sendChunks(t, pt)
+	}
+	if bytes == 0 {
+		pt.waiting.pause(x)
+		return 0
+	}
+	pt.waiting.sent(x, bytes, 1)
+	s.queueAtPath(t, s.cursor(pt))
+	return bytes
+}
+
+// queueAtPath updates the session's place among those that wait for the cursor's path.
+func (s *Session) queueAtPath(t *Table, cur *cursor) {
+	pt := cur.path
+	backlog := s.unsent(t, cur)
+	if backlog == 0 {
+		cur.leave()
+		return
+	}
+	if cur.turn == nil {
+		cur.turn = s.newTurn()
+	}
+	if s.isHeld(t, pt) {
+		pt.waiting.pause(cur.turn)
+		return
+	}
+	d := demand{bytes: min(backlog, pt.frameSize(t)), weight: 1, rank: backlog}
+	if s.isQuiet() {
+		d.rank = quietRank
+	}
+	pt.waiting.wait(cur.turn, d)
+}
+
+func (s *Session) newTurn() *turn { return &turn{session: s, id: s.id} }
+
+// leave gives up the session's place on the cursor's path.
+func (cur *cursor) leave() {
+	if cur.turn != nil {
+		cur.path.waiting.leave(cur.turn)
+	}
+}
+
+// queueAtRelay updates the path's place among those that wait for its relay. The path gets a share for each waiting
+// session, so that lanes and peers count alike.
+func (pt *path) queueAtRelay(t *Table) {
+	q := &pt.relay.waiting
+	if pt.waiting.backlogs == 0 {
+		q.leave(&pt.turn)
+		return
+	}
+	x := pt.nextAdmitted(t)
+	if x == nil || t.now < pt.pausedUntil {
+		q.pause(&pt.turn)
+		return
+	}
+	q.wait(&pt.turn, demand{bytes: x.bytes(), weight: pt.waiting.len(), rank: x.rank})
+}
+
+// awaitRelay makes pump visit the peer once the relay has room, even if the peer has no chunks to send.
+func (pt *path) awaitRelay() {
+	if !pt.turn.waits() {
+		pt.relay.waiting.wait(&pt.turn, demand{weight: 1, rank: quietRank})
+	}
+}
+
+// unsent estimates the bytes that the session has for the cursor's path. It is 0 if a window holds them back.
+func (s *Session) unsent(t *Table, cur *cursor) int {
+	bytes := 0
+	if max(cur.at, s.seen)+1 < s.next {
+		bytes = max(s.unseenCost, chunkCost)
+	}
+	if s.hasChunkReady(t) {
+		bytes += s.unnumbered() + chunkCost
+	}
+	if bytes == 0 || !s.use.has(cur.path) || s.suspended() {
+		return 0
+	}
+	return bytes
+}
 
 // unnumbered returns the bytes that have no chunk yet.
 func (s *Session) unnumbered() int {
@@ -14,267 +179,41 @@ func (s *Session) unnumbered() int {
 	return s.queueBytes + s.part.Size - s.part.sent
 }
 
-// rank is lower for a session with less to send. Small backlogs are alike, and so are long ones.
-func (s *Session) rank(t *Table) int {
-	return min(max(s.unnumbered(), congestion.SmallMessage), t.numbers.Frame)
-}
-
 // isQuiet reports whether the session has so little to send and in flight that it need not wait for a limit.
 func (s *Session) isQuiet() bool { return s.unseenCost+s.unnumbered() <= congestion.SmallMessage }
 
-// admits reports whether the path takes another frame of session s, leaving aside its allowance for this step.
+// isHeld reports whether a login or the relay's grant keeps this session off the path, while others may use it.
+func (s *Session) isHeld(t *Table, pt *path) bool {
+	loggingIn := pt.relay != nil && pt.relay.loggingIn
+	return loggingIn && s.unseenCost+s.unnumbered() > 4*congestion.SmallMessage || s.bulk.holds(t, pt)
+}
+
+// admits reports whether the path's limit has room for another frame of session s.
 func (pt *path) admits(t *Table, s *Session) bool {
-	r := pt.relay
-	switch {
-	case !pt.ready(t):
-		return false
-	case s.isQuiet():
-		return true
-	case r != nil && r.loggingIn && s.unseenCost+s.unnumbered() > 4*congestion.SmallMessage:
-		return false
-	}
 	f := &pt.flight
+	if s.isQuiet() && !f.crowded(t) {
+		return true
+	}
 	most := f.limit(t)
-	if r == nil && pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
+	if pt.relay == nil && pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
 		most = t.numbers.Frame // the relay carries the data too; keep the queue short for the PING
 	}
 	// If no acknowledgement is awaited, none would make room.
 	return f.inFlight() < most || len(f.frames) == 0 && s.unseenCost == 0
 }
 
-// pump sends as much as the paths accept. The sessions take turns frame by frame, starting with those that have
-// little to send, and then with the one served longest ago. A session with little to send thus never waits for one
-// with a backlog, whether they are lanes to one peer or sessions with different peers behind one relay.
-func (t *Table) pump(peers []*peer) {
-	all := t.turnOrder[:0]
-	for _, p := range peers {
-		all = append(all, p.active()...)
-	}
-	t.turnOrder = all
-	order.Sort(len(all), func(i, j int) bool {
-		a, b := all[i], all[j]
-		x, y := a.rank(t), b.rank(t)
-		if x != y {
-			return x < y
-		}
-		return a.served < b.served || a.served == b.served && a.id < b.id
-	}, func(i, j int) { all[i], all[j] = all[j], all[i] })
-	for len(all) > 0 {
-		more := all[:0]
-		for _, s := range all {
-			if s.pump(t) {
-				t.turns++
-				s.served = t.turns
-				more = append(more, s)
-			}
-		}
-		all = more
-	}
-	clear(t.turnOrder)
+// maySend reports whether all limits allow a frame of the session on the path.
+func (s *Session) maySend(t *Table, pt *path) bool {
+	return pt.writable(t) && pt.admits(t, s) && !s.isHeld(t, pt) && !s.suspended()
 }
 
-// pump sends at most one frame on each path in use, and reports whether it sent any.
-func (s *Session) pump(t *Table) bool {
-	if s.suspended() {
-		return false
-	}
-	moved := false
+// sendOutOfTurn sends at most one frame on each path in use, and reports whether it sent any.
+func (s *Session) sendOutOfTurn(t *Table) bool {
+	bytes := 0
 	for _, pt := range s.use {
-		switch {
-		case pt == nil || !pt.admits(t, s) || s.bulk.holds(t, pt):
-		case pt.allowance().left(t):
-			moved = s.sendChunks(t, pt) || moved
-		case max(s.cursor(pt).at, s.seen)+1 < s.next || s.hasChunkReady(t):
-			pt.park(t) // the path's allowance for this step is used up
+		if pt != nil && s.maySend(t, pt) {
+			bytes += s.sendChunks(t, pt)
 		}
 	}
-	return moved
-}
-
-// hasChunkReady reports whether a chunk is ready to be numbered.
-func (s *Session) hasChunkReady(t *Table) bool {
-	if s.part != nil {
-		return s.roomToNumber(t)
-	}
-	return len(s.controls) > 0 || s.reportsDue(t) || s.nextQueued(t) >= 0
-}
-
-// hasUnnumbered reports whether anything waits for a chunk, even if a window holds it back.
-func (s *Session) hasUnnumbered(t *Table) bool {
-	return s.part != nil || s.queue.len() > 0 || len(s.controls) > 0 || s.reportsDue(t)
-}
-
-// sendChunks sends one frame with as many chunks as fit, starting after the path's cursor. It reports whether there was
-// a chunk to send.
-func (s *Session) sendChunks(t *Table, pt *path) bool {
-	cur := s.cursor(pt)
-	first := max(cur.at, s.seen) + 1
-	if first >= s.next && !s.hasUnnumbered(t) { // most calls end here, so they prepare no frame
-		return false
-	}
-	var h frame.Header
-	s.header(&h, false)
-	h.First = first
-	h.Chunks = t.chunks[:0]
-	from := len(t.pooled.parts)
-	room := pt.frameSize(t) - 64
-	headRoom := frame.MaxHeader - 512
-	if h.Long {
-		room -= 32 + len(s.key.Lane) + 16*len(s.continues)
-	}
-	full := room
-	repeats := first <= s.counters.top
-	for n := first; ; n++ {
-		if s.probe.holds(n) {
-			break
-		}
-		if n >= s.next {
-			numbered := s.numberNext(t, room, full)
-			if !numbered {
-				break
-			}
-		}
-		ch := s.chunks.at(n)
-		h.Chunks = append(h.Chunks, ch.describe())
-		last := len(h.Chunks) - 1
-		size := h.Chunks[last].Size()
-		if (size+ch.length > room || size > headRoom) && last > 0 {
-			h.Chunks = h.Chunks[:last]
-			break
-		}
-		room -= size + ch.length
-		headRoom -= size
-		if ch.length > 0 {
-			t.pooled.parts = append(t.pooled.parts, Part{ch.message.Msg, ch.offset, ch.length})
-		}
-		cur.at = n
-		if n <= s.counters.top {
-			s.probe.sentAgain(n)
-		}
-		s.counters.sent(n)
-	}
-	if len(h.Chunks) == 0 {
-		return false
-	}
-	t.chunks = h.Chunks
-	// A retransmission has neither flag: the peer may have restarted as an earlier release, which drops such a frame.
-	h.AckLater = !repeats && s.mayAckLater(t, &h)
-	h.AckNow = !repeats && !h.AckLater && s.waitsOnlyFor(&h)
-	s.probe.frames++
-	s.peer.chunkMoved(t, &h)
-	wasLazy := s.ackLater.sent != 0
-	s.ackLater.sent.note(&h)
-	if s.rtoAt == 0 || wasLazy && !h.AckLater {
-		s.rtoAt = earlier(s.rtoAt, t.now+s.rtoLength(t))
-	}
-	before := pt.flight.sentBytes
-	s.transmit(t, pt, &h, 0, t.pooled.parts[from:len(t.pooled.parts):len(t.pooled.parts)])
-	timed := s.timeFrame(t, pt, cur.at, h.AckLater)
-	if s.bulk.until != 0 {
-		s.bulk.sent(t, pt, pt.flight.sentBytes-before, timed)
-	}
-	if pt.relay != nil && s.peer.absent {
-		pt.pausedUntil = t.now + s.rtoLength(t) // one frame is enough to find out whether the peer is back
-	}
-	return true
-}
-
-// header fills in the acknowledgements and the hello or tag, which every frame carries.
-func (s *Session) header(h *frame.Header, hello bool) {
-	h.Done = s.done()
-	h.Seen = s.rseen
-	if hello || s.long() {
-		h.Long = true
-		h.Hello = frame.Hello{
-			Src: s.inc, Dst: s.pinc, Have: s.rinc, Base: s.base, Continues: s.continues,
-			Set: uint8(s.key.Set), Lane: s.key.Lane,
-		}
-	} else {
-		h.Tag = s.tag().out
-	}
-}
-
-// bareFrame describes a frame without chunks.
-type bareFrame struct {
-	ping, pong uint32
-	pad        int
-	hello      bool // the frame is long even if the session needs no hello
-}
-
-func (s *Session) transmitBare(t *Table, pt *path, b bareFrame) {
-	var h frame.Header
-	s.header(&h, b.hello)
-	h.Ping = b.ping
-	h.Pong = b.pong
-	s.transmit(t, pt, &h, b.pad, nil)
-}
-
-func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts []Part) {
-	if !pt.open() {
-		return
-	}
-	if h.Long {
-		h.Hello.Window = uint64(s.receiveWindow(t))
-		h.Hello.Largest = uint64(t.numbers.Largest)
-		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater
-	}
-	// Append cannot fail: the largest header is that of a DEF in a long frame, with two addresses and 300 bytes.
-	from := len(t.pooled.heads)
-	heads, err := h.Append(t.pooled.heads)
-	if err != nil {
-		panic("session: " + err.Error())
-	}
-	t.pooled.heads = heads
-	head := heads[from:len(heads):len(heads)]
-	a := t.pooled.transmit.Lend()
-	if a == nil {
-		a = t.pooled.transmit.Add(new(Transmit))
-	}
-	*a = Transmit{Stub: pt.stub, Head: head, Pad: pad, Parts: parts}
-	if pt.relay != nil {
-		a.Stub = pt.relay.stub
-		a.Handle = pt.relay.handle(t, s.peer.url)
-		pt.checkAt = 0
-	}
-	t.act(a)
-	size := len(head) + pad
-	for _, p := range parts {
-		size += p.Length
-	}
-	if len(h.Chunks) > 0 || h.Ping != 0 {
-		pt.flight.sent(t, size)
-	}
-	pt.spent(t, size)
-	if s.use.has(pt) || s.use[0] == nil {
-		s.ackAt = 0
-		s.ackChunks = 0
-		s.ackBytes = 0
-		s.lastFrameAt = t.now
-		s.helloDue = false
-		if h.Long {
-			s.helloAt = t.now
-		}
-	}
-}
-
-// acknowledge sends a frame without chunks if an acknowledgement, a hello or a window announcement is due.
-func (s *Session) acknowledge(t *Table) {
-	due := s.ackAt != 0 && t.now >= s.ackAt
-	due = due || s.helloDue && (s.helloAt == 0 || t.now >= s.helloAt+t.numbers.LongAnswer)
-	announce := s.growth[receiving].announce
-	if !due && !announce {
-		return
-	}
-	use := s.use
-	ack := bareFrame{hello: announce} // only a hello carries the window
-	for _, pt := range use {
-		if pt != nil && pt.open() {
-			s.transmitBare(t, pt, ack)
-		}
-	}
-	// Also answer on the relay that brought the last chunk: the peer may already know that the channel is dead.
-	if pt := s.lastRelay; pt != nil && !use.has(pt) && use[0] != nil && use[0].relay == nil {
-		s.transmitBare(t, pt, ack)
-	}
-	s.growth[receiving].announce = false
+	return bytes > 0
 }

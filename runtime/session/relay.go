@@ -15,7 +15,7 @@ type relay struct {
 	loggingIn   bool                       // see Table.LoggingIn
 	stepLimit   allowance                  // limits the bytes written in one step, to keep the socket's buffer short
 	grant       grant                      // limits the rate of bulk data that could use a data channel instead
-	waiting     relayQueue                 // peers that have more to send when the relay has room
+	waiting     scheduler                  // peers that have more to send when the relay has room
 	lastDefined uint64                     // the outgoing handle that was defined last
 	cached      uint64                     // cache: the outgoing handle that was looked up last
 	out         map[address.Address]uint64 // outgoing handles by URL
@@ -140,13 +140,11 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 	r.blocked = blocked
 	if blocked {
 		r.stepLimit.blocked(t, 2*t.numbers.SlowFrame)
-	} else {
-		r.waiting.resume(t, r.stepLimit.limit(t))
 	}
 }
 
-// resumable reports whether peers are waiting for the relay and can continue in the next step.
-func (r *relay) resumable() bool { return !r.blocked && len(r.waiting.paths) > 0 }
+// resumable reports whether peers are waiting for the relay and only its allowance can hold them back.
+func (r *relay) resumable() bool { return r.waiting.len() > 0 && r.live && !r.blocked }
 
 // addressee returns the peer that an outgoing handle stands for, or nil.
 func (t *Table) addressee(stub, handle uint64) *peer {
@@ -236,6 +234,9 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	}
 	if c.Since(11) {
 		r.grant.snapshot(c)
+	}
+	if c.Since(17) {
+		r.waiting.snapshot(c)
 	}
 	snapshot.Slice(c, &r.named, c.Address)
 	snapshot.Slice(c, &r.in, c.Address)

@@ -10,13 +10,19 @@ func (p *peer) relayBy(t *Table, stub uint64) *path {
 	if pt := p.findRelay(stub); pt != nil {
 		return pt
 	}
-	pt := &path{peer: p, relay: t.relay(stub), state: good}
+	pt := new(path)
+	pt.initRelay(p, t.relay(stub))
 	for _, other := range p.relays {
 		other.leaseStart = max(other.leaseStart, t.now) // health checks start with the second relay, so renew the lease
 	}
 	pt.leaseStart = t.now
 	p.relays = append(p.relays, pt)
 	return pt
+}
+
+// initRelay makes pt a new path to peer p through relay r.
+func (pt *path) initRelay(p *peer, r *relay) {
+	*pt = path{peer: p, relay: r, state: good, turn: turn{path: pt, id: p.id}}
 }
 
 // findRelay returns the path to the peer through that node stub, or nil.

@@ -43,7 +43,7 @@ func (t *Table) skipRunIDs() {
 
 func (p *peer) restored() {
 	for _, pt := range p.relays {
-		*pt = path{peer: p, relay: pt.relay, state: good}
+		pt.initRelay(p, pt.relay)
 	}
 	p.channels = nil
 	p.race = nil

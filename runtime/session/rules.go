@@ -230,6 +230,7 @@ func (s *Session) startOver(t *Table, above uint64) {
 	s.rto = 0
 	s.rtoAt = 0
 	for i := range s.cursors {
+		s.cursors[i].leave()
 		s.cursors[i] = cursor{path: s.cursors[i].path}
 		s.cursors[i].path.flight.forget(s.id, frame.MaxVarint)
 	}

@@ -11,7 +11,6 @@ type Session struct {
 	peer    *peer
 	key     Key
 	lastUse uint64
-	served  uint64 // Table.turns when the session last sent chunks; pump serves the lowest first
 
 	// Identity of the send stream.
 	inc         uint64           // the current incarnation
@@ -85,6 +84,7 @@ type cursor struct {
 	at      uint64 // the last chunk number sent on the path; a rewind lowers it
 	highest uint64 // the highest chunk number of this stream ever sent on the path
 	check   lossCheck
+	turn    *turn // the session's place in path.waiting; nil until it first waits
 }
 
 func newSession(t *Table, p *peer, key Key) *Session {
@@ -253,7 +253,7 @@ func (s *Session) checkRTO(t *Table) {
 			s.checkForLoss(t, pt)
 		} else {
 			s.rewind(pt)
-			pt.flight.loseAll()
+			pt.flight.timedOut(t)
 		}
 		if pt.healthChecked() {
 			pt.intoDoubt(t, "timeout")

@@ -15,9 +15,12 @@ var errReference = errors.New("session: snapshot: a reference leads nowhere")
 // Snapshot writes the table's state between two steps, or reads it into a table fresh from New. The random source is
 // not included; its owner must save it.
 func (t *Table) Snapshot(c *snapshot.Codec) {
-	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.runID, &t.ids, &t.turns, &t.wakeAsked, &t.dropped} {
+	for _, v := range []*uint64{&t.wall, &t.now, &t.step, &t.runID, &t.ids} {
 		c.Uint64(v)
 	}
+	skipTurnCount(c)
+	c.Uint64(&t.wakeAsked)
+	c.Uint64(&t.dropped)
 	if c.Since(15) {
 		c.Uint64(&t.socketMovedAt)
 	}
@@ -40,8 +43,10 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 	for _, p := range t.snapshotPeerList(c, t.parked) {
 		t.park(p)
 	}
-	for _, r := range t.relays {
-		r.waiting.snapshot(c, t, r)
+	if !c.Since(17) {
+		for _, r := range t.relays {
+			r.snapshotWaiting(c, t)
+		}
 	}
 }
 
@@ -77,21 +82,11 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 		p.snapshotRace(c)
 	}
 	snapshot.Slice(c, &p.relays, func(k **path) {
-		var stub uint64
 		if c.Reading() {
-			*k = &path{peer: p}
-		} else {
-			stub = (*k).relay.stub
+			*k = new(path)
+			(*k).initRelay(p, &relay{})
 		}
-		c.Uint64(&stub)
-		(*k).snapshot(c)
-		if c.Reading() {
-			(*k).relay = t.findRelay(stub)
-			if (*k).relay == nil {
-				c.Fail(errReference)
-				(*k).relay = &relay{}
-			}
-		}
+		(*k).snapshotRelayed(c, t)
 	})
 	snapshot.Slice(c, &p.channels, func(k **path) {
 		if c.Reading() {
@@ -121,9 +116,11 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	c.Byte(&set)
 	s.key.Set = CarrierSet(set)
 	c.String(&s.key.Lane)
+	c.Uint64(&s.id)
+	c.Uint64(&s.lastUse)
+	skipTurnCount(c)
 	for _, v := range []*uint64{
-		&s.id, &s.lastUse, &s.served, &s.inc, &s.helloAt, &s.base, &s.next, &s.seen, &s.rto, &s.rtoAt, &s.pinc, &s.rinc,
-		&s.rseen, &s.again,
+		&s.inc, &s.helloAt, &s.base, &s.next, &s.seen, &s.rto, &s.rtoAt, &s.pinc, &s.rinc, &s.rseen, &s.again,
 		&s.epoch, &s.ackAt, &s.lastFrameAt, &s.inquiry.at, &s.inquiry.tries, &s.counters.top, &s.counters.acknowledged,
 		&s.counters.resent, &s.counters.repeated,
 	} {
@@ -368,6 +365,11 @@ func (s *Session) snapshotPaths(c *snapshot.Codec) {
 		c.Uint64(&cur.at)
 		c.Uint64(&cur.highest)
 		cur.check.snapshot(c)
+		if cur.path == nil {
+			c.Fail(errReference)
+		} else if c.Since(17) {
+			cur.snapshotTurn(c, s)
+		}
 	})
 	for i := range s.use {
 		each(&s.use[i])

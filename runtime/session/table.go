@@ -40,7 +40,6 @@ type Table struct {
 	random     *random.Source
 	runID      uint64 // the highest run ID in use so far; see incarnation.go
 	ids        uint64 // the last ID given to a peer, a session or a message
-	turns      uint64 // counts the turns to send that pump has given out
 	peers      map[address.Address]*peer
 	latest     *peer // cached result of find
 	sessions   ledger.Ledger[*Session]
@@ -63,8 +62,7 @@ type Table struct {
 	server        serverState
 
 	// Storage that is reused to avoid allocations.
-	spareDirty []*peer    // the next value of dirty
-	turnOrder  []*Session // pump's list of sessions
+	spareDirty []*peer // the next value of dirty
 	chunks     []frame.Chunk
 	spare      pool.Spare[*message]
 	pooled     pooledActions
@@ -129,11 +127,6 @@ func (t *Table) Advance(now uint64) {
 		t.schedule(p)
 	}
 	t.parked = t.parked[:0]
-	for _, r := range t.relays {
-		if r.resumable() {
-			r.waiting.resume(t, r.stepLimit.limit(t))
-		}
-	}
 	late := t.wakeAsked != 0 && now > t.wakeAsked+t.numbers.LateWake
 	t.discountGap(now)
 	t.sweepDue = t.sweepDue || now/sweepEvery > t.now/sweepEvery
@@ -257,7 +250,7 @@ func (t *Table) Close() {
 			s.bulk = bulk{}
 			s.probe.pending = true // no new message may leave with the last control chunks
 			for s.part == nil && s.hasChunkReady(t) {
-				sent := s.pump(t)
+				sent := s.sendOutOfTurn(t)
 				if !sent {
 					break
 				}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/hyroute/hyroute/runtime/address"
@@ -46,9 +47,11 @@ func reloaded(t *testing.T, table *Table, version uint64) *Table {
 
 func TestFanOutVisitsFewPeersInEachStep(t *testing.T) {
 	for name, table := range map[string]*Table{
-		"running":   blockedFanOut(),
-		"format 9":  reloaded(t, blockedFanOut(), 9),
-		"format 10": reloaded(t, blockedFanOut(), 10),
+		"running":       blockedFanOut(),
+		"old format 9":  reloaded(t, blockedFanOut(), 9),
+		"old format 10": reloaded(t, blockedFanOut(), 10),
+		"old format 16": reloaded(t, blockedFanOut(), 16),
+		"format 17":     reloaded(t, blockedFanOut(), 17),
 	} {
 		if table.Wake() == 1 {
 			t.Fatalf("%s: asks for a Step while the relay is blocked", name)
@@ -59,10 +62,12 @@ func TestFanOutVisitsFewPeersInEachStep(t *testing.T) {
 				table.Blocked(relayStub, true)
 				table.Blocked(relayStub, false)
 			}
-			if len(table.dirty) > 2*minResumed || step > fanOutPeers {
-				t.Fatalf("%s: step %d visits %d peers", name, step, len(table.dirty))
-			}
 			table.Flush()
+			visited := len(table.spareDirty)
+			learning := step == 0 && strings.HasPrefix(name, "old") // an old format does not say what the peers wait for
+			if visited > 16 && !learning || step > fanOutPeers {
+				t.Fatalf("%s: step %d visits %d peers", name, step, visited)
+			}
 			for _, a := range table.Actions() {
 				if frame, ok := a.(*Transmit); ok {
 					for _, part := range frame.Parts {
@@ -86,7 +91,7 @@ func TestAForgottenPeerLeavesTheRelayQueue(t *testing.T) {
 	table.touch(table.inOrder()[0])
 	table.sweep()
 	table.Flush()
-	if left := len(reloaded(t, table, 10).relays[0].waiting.paths); left != 0 {
+	if left := table.relays[0].waiting.len(); left != 0 {
 		t.Errorf("%d peers still wait", left)
 	}
 }
