@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -293,6 +294,37 @@ func TestAnotherNodeHoldsUpNothingHere(t *testing.T) {
 	}
 	close(b.until)
 	<-away
+}
+
+// noticeCounter is a runtime in a node, all of whose clients are connected.
+type noticeCounter struct {
+	sink
+	notices atomic.Int64
+}
+
+func (*noticeCounter) Deliver(address.Address, string, []byte, bool, func(error)) {}
+func (*noticeCounter) Absent(address.Address) bool                                { return false }
+func (n *noticeCounter) Recheck(address.Address)                                  { n.notices.Add(1) }
+
+// The refused request may be the check of a lease, which its client does not repeat.
+func TestARefusedRenewalIsFollowedByANotice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, &broker.Memory{})
+		node := new(noticeCounter)
+		s.Runtime = node
+		renewal := message.DestinationRequest{Do: "consume", At: "queue:///q", To: from + "/1", Passive: true}
+		before := ask(t, s, from, renewal)
+		user := destinations.User{Name: "a", Keys: []string{me[strings.LastIndexByte(me, '/')+1:]}}
+		if err := s.Resolver.Configure("a.example", destinations.Config{Users: []destinations.User{user}}); err != nil {
+			t.Fatal(err)
+		}
+		after := ask(t, s, from, renewal)
+		s.Review() // finds no consumer
+		time.Sleep(recheckPause)
+		if before != 200 || after != 403 || node.notices.Load() != 1 {
+			t.Errorf("got %d, then %d and %d notices", before, after, node.notices.Load())
+		}
+	})
 }
 
 // A right that was taken back ends what was begun by it.

@@ -22,7 +22,7 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	from, err := r.resolve(r.At, destinations.Consume)
 	switch {
 	case err != nil && cons != nil:
-		c.drop(cons)
+		c.revoke(cons) // a client that only checked its lease does not repeat a refused request
 	case err != nil:
 	case cons == nil:
 		cons, err = r.startConsumer(c, from, to)
