@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -87,7 +88,7 @@ func (c *cycle) asError(timeout error) *Error {
 // watch records a blocked call. Every cycle has a listener with a backlog, so only such listeners start probes.
 func (d *deadlocks) watch(l *loop, c *call, backlog bool) {
 	if c.token == "" {
-		if c.posted.event.Response || len(d.calls[c.handling]) == maxFollowed {
+		if c.posted.event.Response || isService(c.posted.event.To) || len(d.calls[c.handling]) == maxFollowed {
 			return
 		}
 		if d.calls == nil {
@@ -103,6 +104,12 @@ func (d *deadlocks) watch(l *loop, c *call, backlog bool) {
 			d.forward(l, c, nil, probeTTL)
 		}
 	}
+}
+
+// isService reports whether an address belongs to a node's services. They wait for no listener, so a late answer means
+// only that the node is busy, and probes would add to its load.
+func isService(to address.Address) bool {
+	return !to.Entity().IsRuntime() && to.Entity().ID() == "destinations"
 }
 
 func (d *deadlocks) forget(c *call) {

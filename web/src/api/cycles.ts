@@ -17,6 +17,8 @@ const maxTtl = 64;
 const maxPath = 32;
 const maxCallsPerRun = 16;
 const maxProbesPerInterval = 16;
+// A node's services wait for no listener, so a late answer means only that the node is busy.
+const serviceAddress = /^hyperty:\/\/[^/]+\/destinations(?:\/|$)/;
 
 /** One call that a probe followed. */
 interface Hop {
@@ -134,6 +136,7 @@ function sameSendFlow(a: Pending, b: Pending): boolean {
 function worthFollowing(run: Run, calls: Pending[]): Pending[] {
   const chosen: Pending[] = [];
   for (const posted of new Set([...calls.filter((call) => surelyWaitsFor(run, call)), ...calls])) {
+    if (serviceAddress.test(posted.to)) continue;
     if (!isPending(posted) || posted.call.code !== undefined || chosen.some((other) => sameSendFlow(other, posted)))
       continue;
     if (chosen.push(posted) === maxCallsPerRun) break;

@@ -1,0 +1,36 @@
+package crowdtest
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/node/server"
+)
+
+func TestAListenerThatWaitsForTheNodeSendsNoProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var trace testbed.Buffer
+		node := bubble.Start(t, server.Config{})
+		r, router := node.ConnectRouted(host.Options{Trace: &trace})
+		testbed.Check(t, r.Queue("jobs").Send(t.Context(), "opens the session"))
+		router.Down.SetShape(testbed.Shape{Rate: 10_000_000, Delay: time.Second, Buffer: 1_000_000})
+		sent := make(chan error)
+		r.Listen(func(*host.Message) { sent <- r.Queue("jobs").Send(t.Context(), "job") })
+		const backlog = 3
+		for range backlog {
+			r.Post(host.Draft{To: r.Address(), Value: "work"})
+		}
+		for range backlog {
+			testbed.Check(t, <-sent)
+		}
+		testbed.Check(t, r.Close())
+		if got := strings.Count(trace.String(), "to=hyperty://localhost/destinations size="); got != 1+backlog {
+			t.Errorf("%d sends took %d messages to the service", 1+backlog, got)
+		}
+	})
+}
