@@ -75,6 +75,7 @@ func (cl *Client) probe(ctx context.Context, sequence *layer.Sequence, posted po
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	m := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
+	m.Deadline = layer.DefaultTimeout
 	var failed atomic.Bool
 	for ctx.Err() == nil {
 		if cl.port.Node().Connected && (failed.Load() || cl.mayBeLost(posted)) {

@@ -54,7 +54,11 @@ func (cl *Client) Ask(
 	ctx, cancel := cl.withDeadline(ctx, request) // one deadline for all tries
 	defer cancel()
 	m := cl.outgoing(request, body)
-	if _, bounded := ctx.Deadline(); bounded && !isSend(request) && cl.port.Node().Opening {
+	switch _, bounded := ctx.Deadline(); {
+	case isSend(request):
+	case !bounded:
+		m.Deadline = layer.DefaultTimeout // the default wait for an answer is shorter
+	case cl.port.Node().Opening:
 		m.Deadline = untilWithdrawn
 	}
 	maybe := false

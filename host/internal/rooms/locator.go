@@ -28,6 +28,7 @@ type locator struct {
 	stay      context.Context // ends when the room is no longer at that address
 	leave     context.CancelFunc
 	stopTimer func() // nil unless an answer from the service is outstanding
+	asking    bool   // a Locate is unanswered that was sent after the latest request to the service
 	feedFrom  string // the service that sent the latest welcome; empty before the first
 }
 
@@ -131,6 +132,7 @@ func (l *locator) watch(to string) (finished func(error)) {
 	if to == l.home || to != l.address {
 		return func(error) {}
 	}
+	l.asking = false // a change that may have lost the Locate also causes such a request
 	if l.stopTimer == nil {
 		l.arm()
 	}
@@ -148,17 +150,23 @@ func (l *locator) arm() {
 	stay := l.stay
 	leave := l.leave
 	l.stopTimer = layer.SlidingTimer(l.m.port, locateInterval, func() {
+		node := l.m.port.Node()
 		l.mu.Lock()
 		silent := stay.Err() == nil && l.stopTimer != nil
 		if silent {
 			l.disarm()
 			l.arm()
 		}
+		due := silent && node.Connected && !(l.asking && node.Notifies)
+		l.asking = l.asking || due
 		l.mu.Unlock()
-		if !silent || !l.m.port.Node().Connected {
+		if !due {
 			return
 		}
 		elsewhere := l.isElsewhere(stay, address)
+		l.mu.Lock()
+		l.asking = false
+		l.mu.Unlock()
 		if elsewhere {
 			leave()
 		}

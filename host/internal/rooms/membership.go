@@ -322,8 +322,12 @@ func (m *Membership) decoded(response func() (*layer.Incoming, error)) (wait fun
 // post posts a request to a room service.
 func (m *Membership) post(ctx context.Context, from, to string, q roomwire.Request) func() (roomwire.Answer, error) {
 	text, _ := roomwire.Marshal(q) // the state is valid JSON
+	timeout := requestTimeout
+	if q.Do != roomwire.Leave && q.Do != roomwire.Remove && m.port.Node().Notifies { // no notice repeats these two
+		timeout = patientTimeout
+	}
 	return m.decoded(m.port.Request(ctx, layer.Outgoing{
-		From: from, To: to, Body: text, JSON: true, RelayOnly: true, Deadline: requestTimeout,
+		From: from, To: to, Body: text, JSON: true, RelayOnly: true, Deadline: timeout,
 		Lazy: true, // the answer carries the acknowledgement
 	}))
 }

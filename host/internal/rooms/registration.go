@@ -16,6 +16,9 @@ const (
 	syncInterval   = 3 * time.Second
 	retryDelay     = 250 * time.Millisecond
 	requestTimeout = 10 * time.Second
+	// patientTimeout replaces requestTimeout at a node that gives notices, and so says when it may have lost a request.
+	// An answer that comes after its timeout is wasted, and the repeat adds to the load that made it late.
+	patientTimeout = time.Minute
 	// lostJoinTimeout is how long a join stays unanswered after a change that may have lost its answer.
 	lostJoinTimeout = time.Second
 	// maxLostJoinTimeout bounds how far a backlog postpones that, because it may be other traffic that never ends.

@@ -125,11 +125,10 @@ func (g *registration) sync(ctx context.Context, service string, results chan<- 
 	}()
 }
 
-// syncTimeout returns when an unanswered sync is repeated. A node that gives notices says when it may have lost one, so
-// early repeats would only add to its load.
+// syncTimeout returns when an unanswered sync is repeated.
 func (g *registration) syncTimeout() time.Duration {
 	if g.m.port.Node().Notifies {
-		return requestTimeout
+		return patientTimeout
 	}
 	return syncInterval
 }

@@ -26,6 +26,8 @@ export class Locator {
   #held: (() => void)[] | undefined = [];
   // Counts the resets, so that answers from before one are ignored.
   #stay = 0;
+  // A `locate` is unanswered that was sent after the latest request to the service.
+  #asking = false;
   // Set while the service owes an answer.
   #cancelTimer: (() => void) | undefined;
 
@@ -97,6 +99,7 @@ export class Locator {
     if (to === this.home) return;
     const stay = this.#stay;
     const answered = (): unknown => stay === this.#stay && this.#disarm();
+    this.#asking = false; // a change that may have lost the `locate` also causes such a request
     if (!this.#cancelTimer) this.#arm();
     answer.then(answered, ({ reason }: HyrouteError) => reason && reason !== "unsupported" && answered());
   }
@@ -104,7 +107,8 @@ export class Locator {
   #arm(): void {
     this.#cancelTimer = slidingTimer(this.#port, locateInterval, () => {
       this.#arm();
-      if (this.#port.node().connected) void this.#locate();
+      const { connected, notifies } = this.#port.node();
+      if (connected && !(this.#asking && notifies)) void this.#locate();
     });
   }
 
@@ -116,10 +120,12 @@ export class Locator {
   // A service that does not know the question has all rooms itself.
   async #locate(): Promise<void> {
     const stay = this.#stay;
+    this.#asking = true;
     const elsewhere = await this.#hooks.locate().then(
       (answer) => answer?.service !== this.address,
       ({ reason }: HyrouteError) => reason === "bad-request",
     );
+    this.#asking = false;
     if (elsewhere && stay === this.#stay) this.#hooks.lost();
   }
 }

@@ -12,6 +12,9 @@ import { version as protocolVersion } from "./wire.ts";
 const syncInterval = 3000;
 const retryDelay = 250;
 const requestDeadline = 10_000;
+// Replaces that at a node that gives notices, and so says when it may have lost a request. An answer that comes after
+// its deadline is wasted, and the repeat adds to the load that made it late.
+const patientDeadline = 60_000;
 // How long a join stays unanswered after a change that may have lost its answer.
 const lostJoinTimeout = 1000;
 // A backlog postpones that no further than this, because it may be other traffic that never ends.
@@ -285,8 +288,7 @@ export class Registration {
     if (address !== home && !movable) return this.#join();
     const withState = this.#unsaved.length > 0;
     const doubts = ++this.#doubts;
-    // A node that gives notices says when it may have lost a request, so early repeats would only add to its load.
-    this.#schedule(this.#port.node().notifies ? requestDeadline : syncInterval, () => void this.#sync());
+    this.#schedule(this.#port.node().notifies ? patientDeadline : syncInterval, () => void this.#sync());
     try {
       await (withState ? this.#withState({ do: "sync" }, address) : this.#watched({ do: "sync" }, address));
       if (admission !== this.#admission) return;
@@ -450,14 +452,16 @@ export class Registration {
   }
 
   async #request(
-    value: object,
+    value: Record<string, unknown>,
     to = this.locator.address,
     from = this.#roster.self.id,
     sequence?: Sequence,
   ): Promise<Answer> {
     try {
       const signal = this.epoch === 0 ? this.#firstJoin?.signal : undefined;
-      const message = { from, to, value, relayOnly: true, deadline: requestDeadline, lazy: true, signal };
+      const repeatedOnNotice = value.do !== "leave" && value.do !== "remove";
+      const deadline = repeatedOnNotice && this.#port.node().notifies ? patientDeadline : requestDeadline;
+      const message = { from, to, value, relayOnly: true, deadline, lazy: true, signal };
       return (await (sequence ?? this.#port).request(message)).value ?? {};
     } catch (cause) {
       throw roomError(this.#room, cause as HyrouteError);
