@@ -23,6 +23,8 @@ func TestRepeatsOnASilentRelayBackOff(t *testing.T) {
 		}
 		p.dead[relayStub] = false
 		p.until(p.now + 8000)
-		p.delivered(2)
+		if len(p.got[1]) != 2 {
+			t.Errorf("%s: %d of 2 messages arrived", name, len(p.got[1]))
+		}
 	}
 }
