@@ -185,7 +185,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		}
 		// A lone relay that is late is probably overloaded. The retransmission timeout asks again, and the node says
 		// when the peer has replaced its socket.
-		if s.overdueOn(pt) {
+		if s.overdueOn(pt) || s.onlyWaitsOn(t, pt) {
 			continue
 		}
 		wanted = true
@@ -209,6 +209,14 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 // overdueOn reports whether pt is the session's lone relay, and has left a PING unanswered after a timeout.
 func (s *Session) overdueOn(pt *path) bool {
 	return s.rto != 0 && len(pt.pings) > 0 && s.use[0] == pt && s.usesLoneRelay()
+}
+
+// onlyWaitsOn reports whether the session has sent its few messages on a lone relay that answers late, and a PING is
+// unanswered. overdueOn misses that, because each late acknowledgement restarts the timeout.
+func (s *Session) onlyWaitsOn(t *Table, pt *path) bool {
+	const few = 16 // a steady flow needs the PINGs to measure its path
+	quiet := s.queue.len() == 0 && s.part == nil && s.outstanding.len() <= few
+	return quiet && len(pt.pings) > 0 && pt.srtt > t.numbers.MinRTO && s.usesLoneRelay()
 }
 
 // overdue reports whether any session is overdue on this path.
