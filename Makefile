@@ -338,7 +338,15 @@ slow-links: SEEDS = 1000
 slow-links: ## model-based test that a slow link loses nothing, SEEDS=1000 times in virtual time
 	go test -count=1 -timeout 60m ./node/internal/tests/slowlinktest -seeds $(SEEDS)
 
-.PHONY: capacity test-32bit erasure newest newest-tests audit audit-go audit-npm wasm-compare
+overload: SEEDS = 500
+overload: ## model-based test that a crowd recovers from overload and outages, SEEDS=500 times in virtual time
+	go test -count=1 -timeout 60m ./node/internal/tests/overloadtest -seeds $(SEEDS)
+
+failovers: KILLS = 10
+failovers: bin/hyroute ## kill a cluster's queue owner KILLS=10 times under 1,200 clients, which must all hear again
+	go test -count=1 -timeout 60m -v -run Failovers ./node/internal/tests/overloadtest -failovers $(KILLS)
+
+.PHONY: overload failovers capacity test-32bit erasure newest newest-tests audit audit-go audit-npm wasm-compare
 
 # The upgrade happens in a copy of go.mod, so the checkout stays as it is.
 newest: NEWEST_GO = $(shell go list -m -f '{{.Version}}' go@latest)

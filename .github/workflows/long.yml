@@ -22,6 +22,7 @@ jobs:
           - conservation secrets
           - documents
           - events slow-links
+          - overload failovers
           - pages soak
           - openapi package race release
           - interop MODE=memory
