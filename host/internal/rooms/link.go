@@ -36,6 +36,7 @@ type link struct {
 	log            *sendLog
 	sequence       layer.Sequence
 	unordered      unorderedRoute
+	rounds         rounds
 	id             string
 	sender, target uint64
 	greeted        bool
@@ -79,7 +80,7 @@ func (l *link) next(window, maxMessages int, limit uint64, now func() time.Time)
 	}
 	packet := roomwire.Packet{Sender: l.sender, Target: l.target, After: l.sent}
 	if !l.unsure {
-		packet.Batches, l.cursor = l.log.read(l.cursor, limit, l.target, maxMessages)
+		packet.Batches, l.cursor = l.rounds.read(l.log, l.cursor, limit, l.target, maxMessages)
 	}
 	if len(packet.Batches) == 0 && !due {
 		return nil
@@ -183,11 +184,13 @@ func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time
 		l.cursor = max(l.cursor, last)
 		l.sent = max(l.sent, last)
 		l.retryDelay = 0
+		l.rounds.acknowledge(last)
 		return 0
 	}
 	l.acknowledged = last
 	l.cursor = last
 	l.sent = last
+	l.rounds.rewind(last)
 	l.attempt++
 	return l.pause(longestRetry)
 }

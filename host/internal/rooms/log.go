@@ -149,9 +149,16 @@ func (l *sendLog) unorderedAfter(cursor, member uint64) (batches []roomwire.Batc
 	return batches
 }
 
+// packetBounds are the bytes and messages from which a packet takes no more batches. 0 means no bound.
+type packetBounds struct{ size, messages int }
+
+func (b packetBounds) reached(size, messages int) bool {
+	return b.size > 0 && size >= b.size || b.messages > 0 && messages >= b.messages
+}
+
 // read returns up to one packet of the batches after cursor and up to limit that are for member, or with 0 for anyone.
-// It adds no more batches once it has maxMessages messages, unless maxMessages is 0. next is the new cursor.
-func (l *sendLog) read(cursor, limit, member uint64, maxMessages int) (batches []roomwire.Batch, next uint64) {
+// next is the new cursor.
+func (l *sendLog) read(cursor, limit, member uint64, bounds packetBounds) (batches []roomwire.Batch, next uint64) {
 	wanted := func(b *ownBatch) bool { return b.Seq > cursor && (member == 0 || b.IsFor(member)) }
 	if cursor < l.dropped {
 		for _, b := range l.tombstones {
@@ -166,7 +173,7 @@ func (l *sendLog) read(cursor, limit, member uint64, maxMessages int) (batches [
 	messages := 0
 	for i := l.indexAfter(cursor); i < len(l.batches); i++ {
 		b := &l.batches[i]
-		if b.Seq > limit || size >= packetSize || maxMessages > 0 && messages >= maxMessages {
+		if b.Seq > limit || bounds.reached(size, messages) {
 			return batches, b.Seq - 1
 		}
 		if !wanted(b) {

@@ -53,13 +53,24 @@ func (e *Event) memberSlot() (slot memberSlot, supersedes bool) {
 
 // A Queue holds unread events. Senders never wait for a reader, so on overflow the queued messages are replaced by a
 // Gap. If that frees too little, all other events are dropped too.
+//
+// A latest value replaces its predecessor and goes to the end, to keep the sender's order. A slow reader would then
+// never reach some keys, so a value stays once the reader has taken a later event than the first that it replaced.
 type Queue struct {
-	events list.List // of *Event
+	events list.List // of *queuedEvent
 	latest map[memberSlot]*list.Element
 	bytes  int
+	pushed uint64 // the number of the last event
+	taken  uint64 // the number of the last event that was read
 }
 
-var spareEvents = sync.Pool{New: func() any { return new(Event) }}
+type queuedEvent struct {
+	Event
+	number uint64
+	since  uint64 // the number of the first event that this one has replaced, or else its own
+}
+
+var spareEvents = sync.Pool{New: func() any { return new(queuedEvent) }}
 
 func (q *Queue) push(e Event) {
 	if q.bytes > roomwire.MaxBacklog {
@@ -69,15 +80,24 @@ func (q *Queue) push(e Event) {
 		}
 		q.push(Event{Kind: Gap})
 	}
-	queued := spareEvents.Get().(*Event)
-	*queued = e
+	queued := spareEvents.Get().(*queuedEvent)
+	q.pushed++
+	*queued = queuedEvent{e, q.pushed, q.pushed}
 	element := q.events.PushBack(queued)
 	q.bytes += e.size()
 	if slot, supersedes := e.memberSlot(); supersedes {
 		if old := q.latest[slot]; old != nil {
-			q.remove(old)
+			q.replace(old, queued)
 		}
 		q.latest[slot] = element
+	}
+}
+
+// replace removes an older value, unless other events have overtaken its slot.
+func (q *Queue) replace(old *list.Element, successor *queuedEvent) {
+	if since := old.Value.(*queuedEvent).since; since > q.taken {
+		successor.since = since
+		q.remove(old)
 	}
 }
 
@@ -87,8 +107,9 @@ func (q *Queue) Pop() (Event, bool) {
 	if front == nil {
 		return Event{}, false
 	}
-	queued := front.Value.(*Event)
-	e := *queued
+	queued := front.Value.(*queuedEvent)
+	q.taken = queued.number
+	e := queued.Event
 	if e.Kind == Message {
 		q.bytes -= len(queued.Body)
 		e.Form, e.Body, queued.Body = roomwire.NextMessage(queued.Body)
@@ -101,19 +122,19 @@ func (q *Queue) Pop() (Event, bool) {
 }
 
 func (q *Queue) remove(element *list.Element) {
-	e := q.events.Remove(element).(*Event)
+	e := q.events.Remove(element).(*queuedEvent)
 	q.bytes -= e.size()
-	if slot, supersedes := e.memberSlot(); supersedes {
+	if slot, supersedes := e.memberSlot(); supersedes && q.latest[slot] == element {
 		delete(q.latest, slot)
 	}
-	*e = Event{}
+	*e = queuedEvent{}
 	spareEvents.Put(e)
 }
 
 func (q *Queue) discard(unwanted func(Kind) bool) {
 	for element := q.events.Front(); element != nil; {
 		next := element.Next()
-		if unwanted(element.Value.(*Event).Kind) {
+		if unwanted(element.Value.(*queuedEvent).Kind) {
 			q.remove(element)
 		}
 		element = next

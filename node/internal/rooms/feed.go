@@ -34,6 +34,7 @@ type feed struct {
 	socket     socketPath
 	key        feedKey
 	unordered  unorderedWindow
+	roundEnd   uint64 // the order of the last entry of the current round; see supersede
 	index      uint64 // of the next packet
 	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
 	probing    bool   // a packet is due even if it is empty
@@ -279,7 +280,7 @@ func (f *feed) fill(p *packet, via path) error {
 		p.records = append(p.records, m.sent.progress().Record())
 	}
 	p.size = size
-	p.entries = f.queue.take(queued)
+	p.entries = f.take(queued)
 	p.records = slices.Grow(p.records, listed+queued)
 	for _, other := range f.roster[:listed] {
 		p.records = append(p.records, other.introduction())

@@ -233,7 +233,7 @@ func (r *room) supersede(e *entry) {
 		return
 	}
 	for _, m := range r.recipients(e.batch.To) {
-		m.feed.queue.remove(old)
+		m.feed.supersede(old)
 	}
 	r.recovery.kept.remove(old)
 }

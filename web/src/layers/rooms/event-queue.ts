@@ -23,14 +23,21 @@ interface Messages {
   path: Path;
   reader: Reader;
 }
-type Item = { size: number; slot: string | undefined } & (
-  | Messages
-  | { name: Exclude<Name, "message">; event: unknown }
-);
+interface Place {
+  size: number;
+  slot: string | undefined;
+  number: number;
+  /** The number of the first item that this one has replaced. */
+  since?: number;
+}
+type Item = Place & (Messages | { name: Exclude<Name, "message">; event: unknown });
 
 /**
  * Passes a room's events to its handlers in order. Senders never wait for a handler, so if the queue overflows, its
  * messages are replaced by a `gap`.
+ *
+ * A latest value replaces its predecessor and goes to the end, to keep the sender's order. A slow handler would then
+ * never reach some keys, so a value stays once the handler has had a later message than the first that it replaced.
  */
 export class EventQueue {
   /** Called before each event other than `change`. */
@@ -45,6 +52,9 @@ export class EventQueue {
   // Present once a leave event has waited for a message handler.
   #lateHandler: Deferred<void> | undefined;
   #bytes = 0;
+  // The numbers of the last item, and of the last one that a message handler got.
+  #pushed = 0;
+  #taken = 0;
   #paused = true;
   #closed = false;
 
@@ -82,7 +92,7 @@ export class EventQueue {
   /** Queues an event. It replaces a queued one with the same `slot`. */
   push<N extends Exclude<Name, "message">>(name: N, event: RoomEvents[N], slot?: string): void {
     const state = JSON.stringify((event as Partial<Member> | undefined)?.state) ?? "";
-    this.#add({ name, event, slot, size: itemOverhead + utf8(state).length });
+    this.#add({ name, event, slot, number: ++this.#pushed, size: itemOverhead + utf8(state).length });
   }
 
   pushBatch(member: Member, batch: Batch, path: Path): void {
@@ -94,6 +104,7 @@ export class EventQueue {
       batch,
       path,
       slot,
+      number: ++this.#pushed,
       reader: new Reader(body),
       size: body.length + itemOverhead,
     });
@@ -122,19 +133,27 @@ export class EventQueue {
       if (this.#bytes > maxBacklog / 2) this.#discard(() => true);
       this.push("gap", { member: undefined });
     }
-    if (item.slot) {
-      this.#remove(this.#latest.get(item.slot));
-      this.#latest.set(item.slot, item);
-    }
+    if (item.slot) this.#replace(item.slot, item);
     this.#items.add(item);
     this.#bytes += item.size;
     this.#schedule();
   }
 
+  // Removes the slot's older item, unless other messages have overtaken the slot.
+  #replace(slot: string, successor: Item): void {
+    const old = this.#latest.get(slot);
+    this.#latest.set(slot, successor);
+    if (!old) return;
+    const since = old.since ?? old.number;
+    if (since <= this.#taken) return;
+    successor.since = since;
+    this.#remove(old);
+  }
+
   #remove(item: Item | undefined): void {
     if (!item || !(this.#items.delete(item) || this.#unread.delete(item))) return;
     this.#bytes -= item.size;
-    if (item.slot) this.#latest.delete(item.slot);
+    if (item.slot && this.#latest.get(item.slot) === item) this.#latest.delete(item.slot);
   }
 
   #discard(unwanted: (item: Item) => boolean): void {
@@ -154,6 +173,7 @@ export class EventQueue {
         if (items !== source()) break;
         if (item.name === "message") {
           while (item.reader.more && this.#reading && items.has(item)) {
+            this.#taken = item.number;
             const pending = this.#deliver(item);
             if (pending) await Promise.all(pending);
           }
@@ -183,7 +203,7 @@ export class EventQueue {
 
   // A later message handler gets one gap in their place.
   #skip(messages: Item[]): void {
-    const gap: Item = { name: "gap", event: { member: undefined }, slot: "skipped", size: 0 };
+    const gap: Item = { name: "gap", event: { member: undefined }, slot: "skipped", number: 0, size: 0 };
     for (const item of [...messages, this.#latest.get("skipped")]) this.#remove(item);
     this.#latest.set("skipped", gap);
     this.#unread.add(gap);

@@ -2,6 +2,7 @@ import type { HyrouteError } from "../../base/errors.ts";
 import type { Port } from "../port.ts";
 import { sharedBytes } from "../sequence.ts";
 import type { SendLog } from "./log.ts";
+import { Rounds } from "./rounds.ts";
 import type { OwnBatch } from "./secret.ts";
 import { type RouteOptions, UnorderedRoute } from "./unordered-route.ts";
 import { type Answer, encodePacket, unorderedTarget } from "./wire.ts";
@@ -35,6 +36,7 @@ export class Link {
   readonly unordered: UnorderedRoute;
   readonly #options: LinkOptions;
   readonly #log: SendLog;
+  readonly #rounds: Rounds;
   #cursor = 0;
   #sent = 0;
   #packets = 0;
@@ -56,6 +58,7 @@ export class Link {
   constructor(options: LinkOptions) {
     this.#options = options;
     this.#log = options.log;
+    this.#rounds = new Rounds(options.log, options.ends.target);
     this.unordered = new UnorderedRoute(options);
   }
 
@@ -131,7 +134,7 @@ export class Link {
       !(this.#oneWay && this.#request) && // a one-way packet could overtake it
       this.#bytes < maxBytes
     ) {
-      const { batches, cursor } = this.#log.read(this.#cursor, limit, this.#options.ends.target, maxMessages);
+      const { batches, cursor } = this.#rounds.read(this.#cursor, limit, maxMessages);
       const after = this.#sent;
       this.#cursor = cursor;
       if (batches.length === 0) return;
@@ -194,12 +197,14 @@ export class Link {
     this.acknowledged = Math.max(this.acknowledged, last);
     this.#cursor = Math.max(this.#cursor, last);
     this.#sent = Math.max(this.#sent, last);
+    this.#rounds.acknowledge(last);
     this.#retryDelay = firstRetry;
   }
 
   #rewind(last: number): void {
     this.#attempt++;
     this.acknowledged = this.#cursor = this.#sent = last;
+    this.#rounds.rewind(last);
     this.#pause(longestRetry);
   }
 

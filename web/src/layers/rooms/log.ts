@@ -4,7 +4,7 @@ import { type Batch, BodyWriter, isFor, maxBacklog, slotOf } from "./wire.ts";
 
 // The node cannot split a batch, and writes one of this size straight to the socket of any member.
 const batchSize = 6000;
-const packetSize = 200_000;
+export const packetSize = 200_000;
 const batchOverhead = 256;
 // A larger value keeps its order, because its copies would delay others.
 const maxUnordered = 16 << 10;
@@ -22,6 +22,12 @@ type Head = Pick<OwnBatch, "view" | "to" | "key" | "counts" | "unordered">;
 
 /** For whom a message is, and how it is delivered. */
 export type Delivery = Pick<Head, "to" | "key" | "unordered">;
+
+/** The batches for a packet, and the last one that was examined. */
+export interface Reading {
+  batches: OwnBatch[];
+  cursor: number;
+}
 
 /** A member's own batches, kept until all recipients have them so that any route can resend them. */
 export class SendLog {
@@ -64,6 +70,10 @@ export class SendLog {
     return !this.#open && this.#batches.length === 0;
   }
 
+  get hasKeys(): boolean {
+    return this.#latest.size > 0;
+  }
+
   /** Messages that some recipient may lack. */
   get messages(): number {
     return this.#batches.reduce((sum, batch) => sum + batch.messages, this.#open?.messages ?? 0);
@@ -103,14 +113,14 @@ export class SendLog {
   }
 
   /** One packet's worth of the batches after `cursor` and up to `limit` that are for a member, or with 0 for anyone. */
-  read(cursor: number, limit: number, member: number, maxMessages: number): { batches: OwnBatch[]; cursor: number } {
+  read(cursor: number, limit: number, member: number, maxMessages: number, maxSize: number = packetSize): Reading {
     const wanted = (batch: Batch): boolean => batch.seq > cursor && (member === 0 || isFor(batch, member));
     this.#seal();
     const tombstones = cursor < this.dropped ? [...this.tombstones.values()].filter(wanted) : [];
     const batches = tombstones.sort((a, b) => a.seq - b.seq).map((batch) => this.#encrypted(batch));
     for (let i = this.#indexAfter(cursor), size = 0, messages = 0; i < this.#batches.length; i++) {
       const batch = this.#batches[i]!;
-      if (batch.seq > limit || size >= packetSize || messages >= maxMessages) return { batches, cursor: batch.seq - 1 };
+      if (batch.seq > limit || size >= maxSize || messages >= maxMessages) return { batches, cursor: batch.seq - 1 };
       if (!wanted(batch)) continue;
       batches.push(batch);
       size += sizeOf(batch);
@@ -185,18 +195,23 @@ export class SendLog {
   }
 
   #indexAfter(seq: number): number {
-    let [low, high] = [0, this.#batches.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#batches[middle]!.seq > seq) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return indexAfter(this.#batches, seq);
   }
+}
+
+/** The index of the first batch after the one with this number. */
+export function indexAfter(batches: Batch[], seq: number): number {
+  let [low, high] = [0, batches.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (batches[middle]!.seq > seq) high = middle;
+    else low = middle + 1;
+  }
+  return low;
 }
 
 const noBytes = new Uint8Array();
 
-function sizeOf(batch: Batch): number {
+export function sizeOf(batch: Batch): number {
   return batch.body.length + batchOverhead;
 }
