@@ -8,14 +8,19 @@ import (
 	"github.com/hyroute/hyroute/node/internal/heapof"
 )
 
-// urgentShare is how many shares a sender gets while it has an urgent item.
-const urgentShare = 8
+// All urgent items draw on one budget, so that any number of them leaves a sender three quarters of an equal share.
+const (
+	urgentShare  = 8        // how many shares a sender gets while it has an urgent item
+	urgentBudget = 64 << 10 // bytes that urgent senders may get beyond their shares in a row
+	refillRatio  = 4        // of so many bytes that leave, one returns to the budget
+)
 
 // A Queue holds items of type T in senders with keys of type K. The zero value is empty.
 type Queue[K comparable, T any] struct {
 	senders map[K]*sender[K, T]         // those with items
 	turns   heapof.Items[*sender[K, T]] // the same senders
 	length  int
+	spent   int    // of urgentBudget
 	clock   uint64 // the finish of the last item that left
 }
 
@@ -33,10 +38,11 @@ type entry[T any] struct {
 	item T
 }
 
-// firstCost returns what the first entry adds to the clock.
-func (s *sender[K, T]) firstCost() uint64 {
+// chargeFirst returns what a sender's first entry adds to the clock, and takes any discount from the budget.
+func (q *Queue[K, T]) chargeFirst(s *sender[K, T]) uint64 {
 	size := s.entries[0].size
-	if s.urgent > 0 {
+	if s.urgent > 0 && q.spent < urgentBudget {
+		q.spent += size - size/urgentShare
 		size /= urgentShare
 	}
 	return uint64(max(size, 1))
@@ -71,7 +77,7 @@ func (q *Queue[K, T]) Push(key K, size int, item T) {
 	s.bytes += size
 	q.length++
 	if len(s.entries) == 1 {
-		s.finish = q.clock + s.firstCost()
+		s.finish = q.clock + q.chargeFirst(s)
 		heap.Push(&q.turns, s)
 	}
 }
@@ -79,9 +85,13 @@ func (q *Queue[K, T]) Push(key K, size int, item T) {
 // Hurry makes the last item of a sender urgent. That item cannot pass the earlier ones, so they all leave sooner.
 func (q *Queue[K, T]) Hurry(key K) {
 	s := q.senders[key]
+	wasUrgent := s.urgent > 0
 	s.urgent = len(s.entries)
-	s.finish = min(s.finish, q.clock+s.firstCost())
-	heap.Fix(&q.turns, s.index)
+	if !wasUrgent {
+		cost := q.chargeFirst(s)
+		s.finish = min(s.finish, q.clock+cost)
+		heap.Fix(&q.turns, s.index)
+	}
 }
 
 // Pop removes and returns the next item. The queue must not be empty.
@@ -94,6 +104,10 @@ func (q *Queue[K, T]) Pop() T {
 	s.urgent = max(s.urgent-1, 0)
 	q.clock = s.finish
 	q.length--
+	q.spent = max(q.spent-first.size/refillRatio, 0)
+	if len(q.turns) == 1 {
+		q.spent = 0 // nobody was passed
+	}
 	switch {
 	case q.length == 0:
 		*q = Queue[K, T]{} // an idle connection keeps no memory
@@ -101,7 +115,7 @@ func (q *Queue[K, T]) Pop() T {
 		heap.Pop(&q.turns)
 		delete(q.senders, s.key)
 	default:
-		s.finish += s.firstCost()
+		s.finish += q.chargeFirst(s)
 		heap.Fix(&q.turns, 0)
 	}
 	return first.item
