@@ -102,9 +102,9 @@ func saturated(ctx context.Context, st *stage, load string) error {
 	return errors.Join(err, uncounted)
 }
 
-// leastShare is what 0.5.0, which kept 32 KiB in flight on any link, moved beside the four connections, in bytes per
-// second. A short run has only about a dozen messages, so it just reports its share.
-const leastShare = 12_600
+// leastShare is the rate of the slowest supported link, in bytes per second. A short run has only about a dozen
+// messages, so it just reports its share.
+const leastShare = 8000
 
 // checkShares wants each flow to have had its share of the line.
 func checkShares(ctx context.Context, flows []*flow, duration time.Duration) (err error) {

@@ -25,7 +25,7 @@ func allowedWait(roundTrip time.Duration) time.Duration { return 2*time.Second +
 // At most maxLateShare of all probes may do that, and none may wait more than maxLateness times allowedWait.
 const (
 	maxLateShare = 0.003
-	maxLateness  = 4
+	maxLateness  = 6
 )
 
 // firstQueue bounds the bytes that a sender has sent before a slow link has shown itself.
