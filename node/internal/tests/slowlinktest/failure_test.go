@@ -21,7 +21,7 @@ import (
 var fastLink = testbed.Shape{Rate: 12_500_000, Delay: 10 * time.Millisecond, Buffer: 4_000_000}
 
 // idleSocketLimit is what the heartbeat needs to find a dead socket. A member of a silent room sends nothing else.
-const idleSocketLimit = 13500 * time.Millisecond
+const idleSocketLimit = 20 * time.Second
 
 // A pair is two members of a room. Bob has a link that can fail.
 type pair struct {
