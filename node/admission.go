@@ -34,7 +34,10 @@ func newAdmission(catchUp func(limit time.Duration)) *admission {
 }
 
 // awaitUpgrade waits for the turn of a WebSocket upgrade, and reports false if ctx ends first.
-func (a *admission) awaitUpgrade(ctx context.Context) bool { return a.await(ctx, &a.upgrades) }
+func (a *admission) awaitUpgrade(ctx context.Context) bool {
+	runtime.Gosched() // a spare socket must not overtake the probe on the old one
+	return a.await(ctx, &a.upgrades)
+}
 
 // awaitLogin waits for the turn of a socket's first login.
 func (a *admission) awaitLogin() { a.await(context.Background(), &a.logins) }

@@ -153,6 +153,9 @@ func (l *link) watch() (stop func() *SilenceError) {
 		spare, dead := d.run(ctx)
 		if dead {
 			since := d.start.Add(d.silentSince())
+			if spare != nil {
+				n.abandoned.keep(l.socket.wire.detach())
+			}
 			n.keepSpare(spare)
 			l.socket.Close()
 			result <- &SilenceError{URL: l.socket.url, Since: since, For: time.Since(since)}
@@ -372,6 +375,7 @@ func (l *link) openAnswered(body []byte) {
 // loggedIn handles the login part of an accepted open or re-open.
 func (l *link) loggedIn(body []byte) {
 	n := l.node
+	n.abandoned.close()
 	var answer loginAnswer
 	if json.Unmarshal(body, &answer) != nil {
 		answer = loginAnswer{}

@@ -54,6 +54,7 @@ type Node struct {
 
 	emitting   sync.Mutex // serializes calls of the sink
 	encryption encryption
+	abandoned  abandonedSocket
 
 	// Only the goroutine of the current connection attempt writes these fields.
 	urls         []string      // in the order to try them
@@ -162,6 +163,7 @@ func (n *Node) Close() {
 	}
 	go func() {
 		n.running.Wait()
+		n.abandoned.close()
 		n.cancel()
 		close(n.done)
 	}()

@@ -3,6 +3,7 @@ package stubs
 import (
 	"context"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,12 +104,13 @@ func (p *probe) awaitVerdict(ctx context.Context) (dead bool) {
 			p.dialAt = min(p.dialAt, d.now()+p.sparePause())
 		case <-time.After(tick - d.now()):
 			p.paused = p.paused || d.now() > tick+redialPause
+			busy := p.lastChanceEnd != 0 && p.processIsBusy()
 			switch {
 			case d.readingFrom.Load() == notReading:
 				return false
 			case d.now() < p.due():
 			// In a busy process, the reader or this goroutine may be running late.
-			case p.lastChanceEnd == 0, d.unread(), len(d.answers) > 0:
+			case p.lastChanceEnd == 0, busy, d.unread(), len(d.answers) > 0:
 				p.lastChanceEnd = d.now() + lastChance
 			default:
 				if d.silentSince() < shortLife { // every new socket on this network may stall for this long
@@ -120,6 +122,15 @@ func (p *probe) awaitVerdict(ctx context.Context) (dead bool) {
 			return false
 		}
 	}
+}
+
+// processIsBusy lets the goroutines run that are ready, and reports whether that took long. Timers overtake those
+// goroutines, among which may be the probe's writer and its answer's reader. It excuses at most giveUpOnHang.
+func (p *probe) processIsBusy() bool {
+	before := p.watchdog.now()
+	runtime.Gosched()
+	after := p.watchdog.now()
+	return after-before > redialPause && after < p.began+giveUpOnHang
 }
 
 // due returns the time of the verdict.
@@ -170,8 +181,9 @@ func (p *probe) openSpare(ctx context.Context, limit time.Duration) {
 		case <-ctx.Done():
 			return
 		}
-		if p.watchdog.unread() {
-			continue // the node has answered, and this process is busy
+		busy := p.processIsBusy()
+		if busy || p.watchdog.unread() || ctx.Err() != nil {
+			continue // the delay is probably in this process
 		}
 		began := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, limit)

@@ -21,6 +21,7 @@ type wire struct {
 	in       io.Reader // reads from Conn
 	watchdog atomic.Pointer[watchdog]
 	out      *netwrite.Batcher
+	detached atomic.Bool
 }
 
 func newWire(conn net.Conn) *wire {
@@ -38,7 +39,27 @@ func (w *wire) Read(b []byte) (int, error) {
 
 // Write implements net.Conn. It fails if a write to the connection takes longer than writeLimit.
 func (w *wire) Write(b []byte) (int, error) {
+	if w.detached.Load() {
+		return 0, net.ErrClosed
+	}
 	w.out.Lock()
 	defer w.out.Unlock()
 	return w.out.Put(b)
+}
+
+// Close implements net.Conn. After detach, it leaves the connection open.
+func (w *wire) Close() error {
+	if w.detached.Load() {
+		return nil
+	}
+	return w.Conn.Close()
+}
+
+// detach ends all reads and writes without telling the node, and returns the connection for the caller to close.
+func (w *wire) detach() io.Closer {
+	w.detached.Store(true)
+	if err := w.Conn.SetDeadline(time.Unix(1, 0)); err != nil {
+		w.Conn.Close()
+	}
+	return w.Conn
 }

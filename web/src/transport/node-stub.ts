@@ -282,7 +282,7 @@ export class NodeStub {
     link.out.stop();
     this.relay?.detach();
     link.socket.onmessage = link.socket.onclose = null;
-    link.socket.close();
+    this.monitor.abandon(link.socket);
   }
 
   #accept(state: Acceptance): void {
@@ -449,6 +449,7 @@ export class NodeStub {
   }
 
   #admitted(link: Link, json: Json, resumed: boolean): void {
+    this.monitor.closeAbandoned();
     applyIceServers(json, this.#options);
     this.login.opened(json, (token) => {
       link.refreshId = link.nextId++;

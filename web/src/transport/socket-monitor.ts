@@ -1,9 +1,12 @@
+import type { Timer } from "../base/async.ts";
 import type { Bytes } from "../base/bytes.ts";
 import type { Json } from "../base/json.ts";
 import { meterTime } from "./meter.ts";
 import { SocketProgress } from "./socket-progress.ts";
 import { SpareSocket } from "./spare-socket.ts";
 import { transferTime, Watchdog } from "./watchdog.ts";
+
+const keepAbandoned = 15_000; // as long as an attempt to connect may take
 
 export interface MonitorHooks {
   /** Returns the text of a probe. */
@@ -21,6 +24,8 @@ export class SocketMonitor {
   progress: SocketProgress;
   readonly #hooks: MonitorHooks;
   #spare: SpareSocket | undefined;
+  #abandoned: WebSocket | undefined;
+  #abandonedTimer: Timer | undefined;
   #nonce = "";
 
   constructor(hooks: MonitorHooks) {
@@ -59,6 +64,27 @@ export class SocketMonitor {
   close(): void {
     this.watchdog.stop();
     this.#spare?.close();
+    this.closeAbandoned();
+  }
+
+  /**
+   * Closes a socket that is no longer used. If a spare replaces it, that waits for the spare's login. Had the watchdog
+   * been wrong, the node would otherwise see a disconnect, and start a grace period.
+   */
+  abandon(socket: WebSocket): void {
+    if (!this.#spare?.ready) {
+      socket.close();
+      return;
+    }
+    this.closeAbandoned();
+    this.#abandoned = socket;
+    this.#abandonedTimer = setTimeout(() => this.closeAbandoned(), keepAbandoned);
+  }
+
+  closeAbandoned(): void {
+    clearTimeout(this.#abandonedTimer);
+    this.#abandoned?.close();
+    this.#abandoned = undefined;
   }
 
   /** Notes a message from the node, of which only a binary one has `bytes`. Returns true if it was a mark. */
