@@ -175,3 +175,22 @@ func TestTooManyClients(t *testing.T) {
 	w.until("there is room", func() bool { return len(w.node.sockets.list()) == 1 })
 	w.enter()
 }
+
+// The WebSocket library would close the socket after a ping has waited 5 s for another write.
+func TestPingMayWaitBehindAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldOn(t, new(memnet.Network), openLate)
+		conn := rawUpgrade(t, w)
+		synctest.Wait()
+		c := w.node.sockets.list()[0].(*client)
+		c.out.claim() // as a writer does that is busy with a slow link
+		time.Sleep(pingEvery + 3*pingLimit)
+		released := time.Now()
+		go c.socket.write()
+		_, err := io.ReadAll(conn)
+		check(t, err)
+		if took := time.Since(released); took != pingLimit {
+			t.Errorf("closed %v after the ping was written", took)
+		}
+	})
+}

@@ -109,3 +109,26 @@ func TestOneAddressLeavesSocketsToOthers(t *testing.T) {
 		flood.expectClosed(t, pendingGrace, 100+SpareSockets-defaultPendingLogins)
 	})
 }
+
+func TestAcceptedSocketsTakeAtMostHalfOfAll(t *testing.T) {
+	limits := destinations.Limits{PendingLogins: 10, Connections: 100}
+	a := New(rulesFor(destinations.JWT{Secret: secret}, limits), Options{})
+	caller := &crowd{auth: a, host: "192.0.2.1"}
+	accept := func() (released bool) {
+		remote := caller.connect(1)[0]
+		a.Pending(remote).Accept()
+		return a.Pending(remote) == nil
+	}
+	half := (limits.Connections + SpareSockets) / 2
+	for i := range half + 1 {
+		released := accept()
+		if released != (i < half) {
+			t.Fatalf("socket %d was released: %v", i, released)
+		}
+	}
+	caller.sockets[0].Done()
+	released := accept()
+	if !released || caller.closed.Load() > 0 {
+		t.Errorf("a closed socket made room: %v; %d were reset", released, caller.closed.Load())
+	}
+}

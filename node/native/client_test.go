@@ -151,6 +151,33 @@ func TestAConsumerOnASlowLinkKeepsItsMessages(t *testing.T) {
 	}
 }
 
+// laggingNode is a runtime whose node is overloaded until the given time.
+type laggingNode struct {
+	post
+	until time.Time
+}
+
+func (l laggingNode) GraceExtension(since time.Time) time.Duration {
+	return min(time.Since(since), l.until.Sub(since))
+}
+
+func TestGraceBeginsWhenTheNodeHasCaughtUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const overload = 22 * time.Second
+		s, p := withPost(t)
+		s.Runtime = laggingNode{p, time.Now().Add(overload)}
+		consume(t, s, me, "mine", "", "q", 1)
+		send(t, s, "q", "1")
+		expect(t, p.taken(), "mine 1")
+		s.Present(me, false)
+		consume(t, s, other, "other", "", "q", 1)
+		time.Sleep(overload + absenceGrace - time.Millisecond)
+		expect(t, p.taken())
+		time.Sleep(time.Millisecond)
+		expect(t, p.taken(), "other 1 again")
+	})
+}
+
 // Another life of a program knows nothing of what the former one had, and must not settle it, nor get it for something
 // else.
 func TestAnotherLife(t *testing.T) {

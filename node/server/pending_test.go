@@ -1,8 +1,10 @@
 package server
 
 import (
+	"bufio"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/netip"
 	"regexp"
@@ -73,4 +75,34 @@ func TestPendingSocketsCountByTheAddressBehindAProxy(t *testing.T) {
 		n.dial(STOMP, "", false) // from the proxy itself
 	}
 	n.loginEverywhere(token("alice", nil))
+}
+
+func TestWaitingReadsAreNoPendingLogins(t *testing.T) {
+	t.Parallel()
+	cluster := externalNATS(t)
+	withAPI := func(c *Config) { c.API = true }
+	owner := start(t, onePending, cluster, withAPI)
+	forwarder := start(t, onePending, cluster, withAPI)
+	rights := fields{"rights": []fields{{"pattern": "#", "send": true, "consume": true, "createAddress": true}}}
+	headers := " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token("backend", rights) + "\r\n"
+
+	var calls []net.Conn
+	for _, n := range []*testNode{owner, forwarder} {
+		for range 20 {
+			conn := n.dial(HTTP, "", false)
+			pending := func() bool { return n.services.Auth.Pending(conn.LocalAddr().String()) != nil }
+			eventually(t, "the socket is pending", pending)
+			fmt.Fprint(conn, "GET /api/v1/logs/inbox?wait=300000", headers, "\r\n")
+			eventually(t, "the socket is released", func() bool { return !pending() })
+			calls = append(calls, conn)
+		}
+		contains(t, n.get(HTTP, "/healthz"), "200 OK")
+	}
+	writer := forwarder.dial(HTTP, "", false)
+	fmt.Fprint(writer, "POST /api/v1/logs/inbox", headers, "Content-Type: text/plain\r\nContent-Length: 4\r\n\r\nnews")
+	contains(t, must(http.ReadResponse(bufio.NewReader(writer), nil)).Status, "200")
+	for _, conn := range calls {
+		response := must(http.ReadResponse(bufio.NewReader(conn), nil))
+		contains(t, string(must(io.ReadAll(response.Body))), "news")
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -50,6 +51,26 @@ func TestAPauseOfTheServiceDoesNotCountAgainstAnAbsentMember(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEndlessLagKeepsAnAbsentMemberForOneMoreMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, b, _ := newWatchedPair()
+		var stuck lag.Watch
+		stuck.Mark()
+		s.options.GraceExtension = stuck.Extension
+		s.locked(b.disconnected)
+		s.runFor(lag.MaxExtension + defaultGrace - time.Second)
+		s.locked(func() {
+			if b.removed {
+				t.Error("removed too soon")
+			}
+		})
+		s.runFor(time.Second)
+		if !b.removed {
+			t.Error("not removed")
+		}
+	})
 }
 
 func TestRecoveryWaitsWhileMembersOfOtherRoomsReturn(t *testing.T) {
