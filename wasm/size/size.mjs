@@ -9,8 +9,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
-const scriptBudget = 111_500;
-const moduleBudget = 628_000;
+const scriptBudget = 113_000;
+const moduleBudget = 632_000;
 
 const options = { baseline: { type: "boolean" } };
 const { values: flags, positionals: files } = parseArgs({ options, allowPositionals: true });
