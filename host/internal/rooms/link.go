@@ -57,6 +57,7 @@ type link struct {
 	unsure     bool // a member has not taken a large packet; an empty one asks what it has, until it answers
 	attempt    int
 	paused     bool
+	failed     bool // the last packet that finished got no answer
 	retryDelay time.Duration
 }
 
@@ -162,8 +163,12 @@ func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time
 	large := l.bytes > layer.SharedBytes && l.target != 0
 	t.count(-1)
 	if t.attempt != l.attempt {
+		if answered {
+			t.finishLate(answer)
+		}
 		return 0
 	}
+	l.failed = !answered
 	l.unsure = !answered && (l.unsure || large)
 	if answered {
 		l.path = answer.Path
@@ -190,10 +195,24 @@ func (t *Transmission) Finish(answer roomwire.Answer, answered bool) (pause time
 	l.acknowledged = last
 	l.cursor = last
 	l.sent = last
-	l.rounds.rewind(last)
 	l.attempt++
 	return l.pause(longestRetry)
 }
 
+// finishLate applies an answer that the failure of a later packet has overtaken, as each has its own goroutine. The
+// link would otherwise begin its round again, and send the first keys more often than the others.
+func (t *Transmission) finishLate(answer roomwire.Answer) {
+	l := t.link
+	if l.paused && l.failed && t.attempt+1 == l.attempt {
+		l.acknowledged = max(l.acknowledged, min(answer.Last, l.log.last))
+		l.cursor = l.acknowledged
+		l.sent = l.acknowledged
+	}
+}
+
 // Resume ends the pause that Finish asked for.
-func (t *Transmission) Resume() { t.link.paused = false }
+func (t *Transmission) Resume() {
+	l := t.link
+	l.paused = false
+	l.rounds.rewind(l.sent)
+}

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -21,5 +22,25 @@ func TestBacklogForOneMemberDoesNotRefuseOthers(t *testing.T) {
 	}
 	if !add(0) || p.log.dropped != 0 {
 		t.Errorf("want a broadcast accepted and no batch dropped, got %d dropped", p.log.dropped)
+	}
+}
+
+func TestARoundGoesOnIfARefusalOvertakesAnAnswer(t *testing.T) {
+	p := &newState(Member{}, 16, nil).Publisher
+	l := &link{log: &p.log, greeted: true}
+	next := func() *Transmission { return l.next(minWindow, 1, p.log.last, time.Now) }
+	update := func() {
+		p.Add(Head{Key: "a"}, message.Bytes, nil)
+		p.Add(Head{Key: "b"}, message.Bytes, nil)
+	}
+	update()
+	accepted := next()
+	refused := next()
+	refused.Finish(roomwire.Answer{}, false)
+	accepted.Finish(roomwire.Answer{Last: accepted.sent}, true)
+	update()
+	refused.Resume()
+	if got := next().sent; got != refused.sent {
+		t.Errorf("the link goes on with batch %d, want %d", got, refused.sent)
 	}
 }
