@@ -8,11 +8,11 @@ import (
 	"github.com/hyroute/hyroute/node/internal/heapof"
 )
 
-// All urgent items draw on one budget, so that any number of them leaves a sender three quarters of an equal share.
+// All urgent items draw on one budget, so that any number of them leaves a sender two thirds of an equal share.
 const (
 	urgentShare  = 8        // how many shares a sender gets while it has an urgent item
 	urgentBudget = 64 << 10 // bytes that urgent senders may get beyond their shares in a row
-	refillRatio  = 4        // of so many bytes that leave, one returns to the budget
+	refillRatio  = 3        // of so many bytes that leave, one returns to the budget
 )
 
 // A Queue holds items of type T in senders with keys of type K. The zero value is empty.

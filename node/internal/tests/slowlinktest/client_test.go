@@ -26,7 +26,8 @@ type client struct {
 	quiet  *host.Room // only for probes
 	logs   map[int]*host.RoomLog
 
-	probing atomic.Bool // a request to the node is in flight
+	measuredFast bool        // see endWarmUp
+	probing      atomic.Bool // a request to the node is in flight
 
 	mu      sync.Mutex
 	cutAt   time.Time // when the story broke the socket
@@ -63,6 +64,7 @@ func (c *client) shapeLink(factor int) {
 // endWarmUp allows for what the set-up has shown of the unlimited link: 16 times the bytes of a burst of 12 KiB or more.
 func (c *client) endWarmUp() {
 	if wire := c.wireBytes(); max(wire.up, wire.down) >= 12<<10 {
+		c.measuredFast = true
 		c.drained = traffic{16 * wire.up, 16 * wire.down}
 	}
 }

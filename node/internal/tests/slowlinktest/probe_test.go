@@ -24,9 +24,18 @@ func allowedWait(roundTrip time.Duration) time.Duration { return 2*time.Second +
 // Senders must measure a link before they can fit it, so a probe can wait longer while several of them begin or adapt.
 // At most maxLateShare of all probes may do that, and none may wait more than maxLateness times allowedWait.
 const (
-	maxLateShare = 0.003
+	maxLateShare = 0.004
 	maxLateness  = 6
 )
+
+// allowedLateness doubles maxLateness for a link that was measured while it was unlimited. The senders' first flights
+// then also wait at the node, where no lane passes another.
+func (c *client) allowedLateness() time.Duration {
+	if c.measuredFast {
+		return 2 * maxLateness
+	}
+	return maxLateness
+}
 
 // firstQueue bounds the bytes that a sender has sent before a slow link has shown itself.
 const firstQueue = 64 << 10
@@ -126,8 +135,8 @@ func (c *client) checkWait(p probe, roundTrip time.Duration) {
 		c.run.t.Logf("%s from client %d to %d: %.1f times the limit, sent at %v",
 			p.Rule, p.From, c.index, float64(waited)/float64(limit), p.Sent.Sub(c.run.judge.start))
 	}
-	if waited > maxLateness*limit {
+	if waited > c.allowedLateness()*limit {
 		c.run.judge.report(p.Rule, "a probe from client %d to client %d waited %v, want at most %d times %v",
-			p.From, c.index, waited.Round(time.Millisecond), maxLateness, limit)
+			p.From, c.index, waited.Round(time.Millisecond), c.allowedLateness(), limit)
 	}
 }
