@@ -86,11 +86,12 @@ func linkLost(url string, c stubs.Changed) linkState {
 func (r *Runtime) setLink(domain string, state linkState) {
 	was := r.links.get(domain).open
 	r.links.set(domain, state)
+	wasOpening := false // the node may have served requests on a connection that never opened
 	if domain == r.domain && (state.open || state.err != nil) {
-		r.layers.port.opening.Store(false)
+		wasOpening = r.layers.port.opening.Swap(false)
 	}
 	switch {
-	case domain != r.domain || state.open == was:
+	case domain != r.domain || state.open == was && !wasOpening:
 	case state.open:
 		r.layers.port.changed(layer.Up)
 	default:
