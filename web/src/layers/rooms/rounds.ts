@@ -1,3 +1,4 @@
+// host/internal/rooms/rounds.go has the same steps.
 import { indexAfter, packetSize, type Reading, type SendLog, sizeOf } from "./log.ts";
 import type { OwnBatch } from "./secret.ts";
 
@@ -7,7 +8,6 @@ type Round = OwnBatch[];
 /**
  * Lets a link finish a backlog with latest values as it was when the link began it. A replacement goes to the end of
  * the log, to keep the sender's order, so a link that is always behind would never reach some keys.
- * host/internal/rooms/rounds.go has the same steps.
  */
 export class Rounds {
   readonly #log: SendLog;
