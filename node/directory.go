@@ -63,6 +63,13 @@ func (a *attachment) connected() bool  { return a != nil && a.Connected }
 // upgradedAt returns the latest time at which the socket of an announcement can have been upgraded.
 func (a *attachment) upgradedAt() time.Time { return time.Now().Add(-a.SocketAge) }
 
+// hasOlderSocket reports whether the announced socket seems to have been upgraded before c's. The time of arrival
+// misses that if the announcement was delayed, and the stamp if the other node's clock is ahead.
+func (a *attachment) hasOlderSocket(c *client) bool {
+	byStamp := time.UnixMicro(int64(a.Stamp)).Add(-a.SocketAge)
+	return a.upgradedAt().Before(c.upgradedAt) || byStamp.Before(c.upgradedAt)
+}
+
 func (a *attachment) newerThan(stamp, node uint64) bool {
 	return cmp.Or(cmp.Compare(a.Stamp, stamp), cmp.Compare(a.peer.ID(), node)) > 0
 }
@@ -183,7 +190,7 @@ func (d *directory) displace(r *route, by *attachment) *session {
 		// A client does not reconnect after closeReplaced, so that code needs certainty. After a partition the stamps
 		// may be misordered, and between two nodes' own runtimes the lease decides. An older socket can have the higher
 		// stamp if its login was late, and its node had not heard of this one.
-		if by.peer.Synced() && !by.Internal && !by.upgradedAt().Before(c.upgradedAt) {
+		if by.peer.Synced() && !by.Internal && !by.hasOlderSocket(c) {
 			c.socket.closeWith(closeReplaced, reasonReplaced)
 		} else {
 			c.socket.closeWith(websocket.StatusTryAgainLater, "this runtime is also open on another node")

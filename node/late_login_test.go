@@ -3,6 +3,7 @@ package node
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 )
@@ -55,4 +56,15 @@ func TestLateLoginThatAnotherNodeAcceptedDoesNotEndTheClient(t *testing.T) {
 	a.node.directory.runtimes.Set(current.url, late)
 	current.expectClose(websocket.StatusTryAgainLater)
 	current.again().open(current.key)
+}
+
+func TestDelayedAnnouncementStillShowsAnOlderSocket(t *testing.T) {
+	local := &client{upgradedAt: time.Now().Add(-time.Minute)}
+	login := local.upgradedAt.Add(2 * time.Second)
+	for age, want := range map[time.Duration]bool{time.Second: false, 3 * time.Second: true} {
+		a := attachment{announcement: announcement{Stamp: uint64(login.UnixMicro()), SocketAge: age}}
+		if got := a.hasOlderSocket(local); got != want {
+			t.Errorf("a socket of %v counts as older: %v", age, got)
+		}
+	}
 }
