@@ -36,6 +36,7 @@ func TestIdleMembersCauseNoFrames(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		before := s.gauge("relay_frames_total")
+		time.Sleep(time.Minute) // a client probes five or six times before the node's pings keep ahead of it
 		bare.Passed.Store(0)
 		busy.Passed.Store(0)
 		time.Sleep(5 * time.Minute)
