@@ -75,6 +75,9 @@ func (s keyStory) play(t *testing.T) {
 	sent := make(chan []uint64)
 	go func() { sent <- s.write(ctx, t, sender, round/time.Duration(s.overload)) }()
 	time.Sleep(keyRounds * round / 2) // the first windows take all values
+	if s.bottleneck == atUplink && s.unordered {
+		time.Sleep(2 * keyRounds * round) // they drain slowly beside early copies
+	}
 	checkShares(t, updates, s.keys, keyRounds*round)
 	stop()
 	last := <-sent
