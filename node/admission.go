@@ -23,14 +23,30 @@ type admission struct {
 	catchUp func(limit time.Duration) // waits until the node has done the work that is queued now
 
 	mu               sync.Mutex
-	left             int       // turns of this round; 0 while any waiter is queued
-	logins, upgrades list.List // of chan struct{}, which is closed at the waiter's turn
-	running          bool      // runRounds is active
+	logins, upgrades turnQueue
+	running          bool // runRounds is active
+}
+
+// A turnQueue has the turns of one kind.
+type turnQueue struct {
+	left    int       // in this round; 0 while any waiter is queued
+	waiters list.List // of chan struct{}, which is closed at the waiter's turn
+}
+
+// refill gives the turns of a new round to those that wait.
+func (q *turnQueue) refill(turns int) {
+	q.left = turns
+	for q.left > 0 && q.waiters.Len() > 0 {
+		turn := q.waiters.Remove(q.waiters.Front()).(chan struct{})
+		close(turn)
+		q.left--
+	}
 }
 
 func newAdmission(catchUp func(limit time.Duration)) *admission {
-	turns := turnsPerCore * max(runtime.GOMAXPROCS(0), 2)
-	return &admission{turns: turns, left: turns, catchUp: catchUp}
+	a := &admission{turns: turnsPerCore * max(runtime.GOMAXPROCS(0), 2), catchUp: catchUp}
+	a.beginRound()
+	return a
 }
 
 // awaitUpgrade waits for the turn of a WebSocket upgrade, and reports false if ctx ends first.
@@ -42,15 +58,15 @@ func (a *admission) awaitUpgrade(ctx context.Context) bool {
 // awaitLogin waits for the turn of a socket's first login.
 func (a *admission) awaitLogin() { a.await(context.Background(), &a.logins) }
 
-func (a *admission) await(ctx context.Context, queue *list.List) bool {
+func (a *admission) await(ctx context.Context, queue *turnQueue) bool {
 	a.mu.Lock()
-	if a.left > 0 {
-		a.left--
+	if queue.left > 0 {
+		queue.left--
 		a.mu.Unlock()
 		return true
 	}
 	turn := make(chan struct{})
-	place := queue.PushBack(turn)
+	place := queue.waiters.PushBack(turn)
 	if !a.running {
 		a.running = true
 		go a.runRounds()
@@ -63,7 +79,7 @@ func (a *admission) await(ctx context.Context, queue *list.List) bool {
 	case <-ctx.Done():
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		queue.Remove(place)
+		queue.waiters.Remove(place)
 		return false
 	}
 }
@@ -80,14 +96,8 @@ func (a *admission) runRounds() {
 func (a *admission) beginRound() (more bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.left = a.turns
-	for _, queue := range []*list.List{&a.logins, &a.upgrades} {
-		for a.left > 0 && queue.Len() > 0 {
-			turn := queue.Remove(queue.Front()).(chan struct{})
-			close(turn)
-			a.left--
-		}
-	}
-	a.running = a.logins.Len()+a.upgrades.Len() > 0
+	a.logins.refill(a.turns)
+	a.upgrades.refill(a.logins.left) // so that a prompt login need not wait a second time
+	a.running = a.logins.waiters.Len()+a.upgrades.waiters.Len() > 0
 	return a.running
 }

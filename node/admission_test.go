@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -35,13 +36,13 @@ func TestLoginsGoBeforeUpgradesAsTheNodeCatchesUp(t *testing.T) {
 		upgrade(impatient, 3)
 		upgrade(t.Context(), 2)
 		giveUp()
-		for range a.turns {
+		for range 2 * a.turns {
 			go func() {
 				a.awaitLogin()
 				logins.Add(1)
 			}()
 		}
-		for round, want := range [][2]int{{1, 0}, {1, 1}, {2, 1}, {3, 1}} {
+		for round, want := range [][2]int{{1, 1}, {1, 2}, {2, 2}, {3, 2}} {
 			if round > 0 {
 				caughtUp <- struct{}{}
 			}
@@ -49,6 +50,30 @@ func TestLoginsGoBeforeUpgradesAsTheNodeCatchesUp(t *testing.T) {
 			if int(upgrades.Load()) != want[0]*a.turns || int(logins.Load()) != want[1]*a.turns {
 				t.Errorf("round %d: %d upgrades and %d logins, want %v rounds", round, upgrades.Load(), logins.Load(), want)
 			}
+		}
+	})
+}
+
+// A released page has one deadline for both steps, and the wait for its upgrade may have used most of it.
+func TestPromptLoginDoesNotWaitAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAdmission(time.Sleep)
+		began := time.Now()
+		var crowd sync.WaitGroup
+		for range 10 * a.turns {
+			crowd.Go(func() {
+				a.awaitUpgrade(t.Context())
+				time.Sleep(100 * time.Millisecond)
+				sent := time.Now()
+				a.awaitLogin()
+				if waited := time.Since(sent); waited > 0 {
+					t.Errorf("a login waited for %v", waited)
+				}
+			})
+		}
+		crowd.Wait()
+		if took := time.Since(began); took > 10*longestRound {
+			t.Errorf("ten rounds took %v", took)
 		}
 	})
 }

@@ -343,6 +343,7 @@ export class NodeStub {
       return this.#over(link, "failed", "unsupported-node");
     }
     link.nonce = nonce;
+    link.deadline = performance.now() + attemptTime; // a busy node may have taken most of it for the upgrade
     link.features = readFeatures(json, link.socket.supervised);
     link.questions.setEntries(entries);
     this.monitor.progress.marks = !!link.features.marks;
