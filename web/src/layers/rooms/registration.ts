@@ -460,7 +460,8 @@ export class Registration {
     try {
       const signal = this.epoch === 0 ? this.#firstJoin?.signal : undefined;
       const repeatedOnNotice = value.do !== "leave" && value.do !== "remove";
-      const deadline = repeatedOnNotice && this.#port.node().notifies ? patientDeadline : requestDeadline;
+      const { connected, notifies } = this.#port.node();
+      const deadline = repeatedOnNotice && connected && notifies ? patientDeadline : requestDeadline;
       const message = { from, to, value, relayOnly: true, deadline, lazy: true, signal };
       return (await (sequence ?? this.#port).request(message)).value ?? {};
     } catch (cause) {
