@@ -28,3 +28,20 @@ func TestRepeatsOnASilentRelayBackOff(t *testing.T) {
 		}
 	}
 }
+
+// Two ends that wait for each other would otherwise double the PINGs that an overloaded one must handle.
+func TestAPingIsReturnedOnlyOnARelayThatWasPrompt(t *testing.T) {
+	for delay, want := range map[uint64]bool{40: true, 2000: false} {
+		p := newPair(t)
+		p.delay[relayStub] = delay
+		p.post(0, 1, 100)
+		p.until(p.now + 20_000)
+		p.dead[relayStub] = true
+		p.post(0, 2, 100)
+		p.until(p.now + 10_000)
+		table := p.sides[0]
+		if got := table.peers[p.urls[1]].relays[0].mayHaveLostNotice(table); got != want {
+			t.Errorf("after a delay of %d ms: %v", delay, got)
+		}
+	}
+}

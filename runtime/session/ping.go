@@ -216,11 +216,24 @@ func (s *Session) overdueOn(pt *path) bool {
 func (s *Session) onlyWaitsOn(t *Table, pt *path) bool {
 	const few = 16 // a steady flow needs the PINGs to measure its path
 	quiet := s.queue.len() == 0 && s.part == nil && s.outstanding.len() <= few
-	return quiet && len(pt.pings) > 0 && pt.srtt > t.numbers.MinRTO && s.usesLoneRelay()
+	return quiet && pt.answersLate(t) && s.usesLoneRelay()
 }
 
-// overdue reports whether any session is overdue on this path.
-func (pt *path) overdue() bool {
+// answersLate reports whether a PING is unanswered, on a path that has recently needed more than MinRTO for one.
+func (pt *path) answersLate(t *Table) bool {
+	if len(pt.pings) == 0 {
+		return false
+	}
+	waited := pt.pings[len(pt.pings)-1].at - pt.pings[0].at
+	return max(pt.srtt, waited) > t.numbers.MinRTO
+}
+
+// mayHaveLostNotice reports whether a session is overdue on a relay that used to answer promptly. A server gets every
+// notice of its node.
+func (pt *path) mayHaveLostNotice(t *Table) bool {
+	if pt.relay == nil || pt.relay.inProcess || pt.srtt > t.numbers.MinRTO {
+		return false
+	}
 	for _, s := range pt.peer.active() {
 		if s.overdueOn(pt) {
 			return true

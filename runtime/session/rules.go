@@ -78,7 +78,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		}
 		answer := bareFrame{pong: h.Ping, pad: pad}
 		// A peer that has replaced its socket sends a PING. Asking back finds the loss even without the node's notice.
-		if h.Pong == 0 && pt.overdue() {
+		if h.Pong == 0 && pt.mayHaveLostNotice(t) {
 			answer.ping = pt.newPing(t, false)
 		}
 		s.transmitBare(t, pt, answer)
