@@ -3,6 +3,7 @@ package host
 import (
 	"testing"
 
+	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -31,4 +32,9 @@ func Prefetched(t *testing.T, r *Runtime, c *Consumer, count int) {
 // StartMemoryNode starts a node without queues or rooms, and returns a function that connects a runtime to it.
 func StartMemoryNode(t *testing.T) func(*testing.T, Options) *Runtime {
 	return startMemoryNode(t).connect
+}
+
+// Recheck acts as a notice of the node that its services may have lost state.
+func Recheck(r *Runtime) {
+	r.inbox.put(task(func(*loop) { r.layers.port.changed(layer.Recheck) }))
 }

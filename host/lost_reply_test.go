@@ -12,6 +12,15 @@ import (
 
 // A node that crashes between receiving a send and answering it leaves the session with nothing to retransmit.
 func TestQueueSendIsRepeatedWhenItsReplyIsLost(t *testing.T) {
+	t.Run("with a notice", func(t *testing.T) {
+		checkLostReply(t, host.Recheck, 2502*time.Millisecond) // a probe after 2 s and two round trips, and a pause
+	})
+	t.Run("without one", func(t *testing.T) {
+		checkLostReply(t, func(*host.Runtime) {}, 15502*time.Millisecond) // the wait for an answer, and a pause
+	})
+}
+
+func checkLostReply(t *testing.T, afterLoss func(*host.Runtime), want time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		connect := host.StartMemoryNode(t)
 		service, requests := connect(t, host.Options{Name: "destinations"}), make(chan []byte, 100)
@@ -21,9 +30,13 @@ func TestQueueSendIsRepeatedWhenItsReplyIsLost(t *testing.T) {
 			}
 		})
 		host.Check(t, service.Registered(t.Context()))
+		client := connect(t, host.Options{})
+		host.Check(t, client.Ready(t.Context()))
+		synctest.Wait() // a connection that opens after the send would count as a notice
 		start := time.Now()
-		send(t, connect(t, host.Options{}), "job")
-		host.WantElapsed(t, start, 2502*time.Millisecond) // a probe after 2 s and two round trips, and a pause
+		time.AfterFunc(time.Second, func() { afterLoss(client) })
+		send(t, client, "job")
+		host.WantElapsed(t, start, want)
 		for first := <-requests; len(requests) > 0; {
 			if bytes.Equal(<-requests, first) {
 				return
