@@ -5,10 +5,11 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { brotliDecompressSync } from "node:zlib";
 import webpack from "webpack";
+import { long } from "../../internal/testbed/tier.mjs";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { esbuild, site } from "./site.mjs";
-import { exchanged, install, pack, root, run, slow, start, tools } from "./workspace.mjs";
+import { exchanged, install, pack, root, run, start, tools } from "./workspace.mjs";
 
 const project = await install("app", await pack());
 const chromium = await browser();
@@ -68,7 +69,7 @@ test("the package has the module in brotli", () => {
   assert.ok(brotliDecompressSync(readFileSync(`${module}.br`)).equals(readFileSync(module)));
 });
 
-test("webpack", slow, async (t) => {
+test("webpack", long, async (t) => {
   const path = join(project, "out-webpack");
   const config = { mode: "production", context: project, entry: "./main.js", output: { path }, performance: false };
   const stats = await promisify(webpack)(config);

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
+import { long } from "../../internal/testbed/tier.mjs";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
-import { folder, pack, packServer, root, run, slow, start } from "./workspace.mjs";
+import { folder, pack, packServer, root, run, start } from "./workspace.mjs";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -36,7 +37,7 @@ async function edit(page, text, next) {
   await page.keyboard.press("Enter");
 }
 
-test("the chat example", { ...slow, timeout: 600_000 }, async (t) => {
+test("the chat example", { ...long, timeout: 600_000 }, async (t) => {
   const project = folder("chat");
   const filter = (path) => !["node_modules", "data", "package-lock.json"].includes(basename(path));
   cpSync(join(root, "examples/chat"), project, { recursive: true, filter });

@@ -5,8 +5,9 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { long } from "../../internal/testbed/tier.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
-import { folder, pack, root, run, slow, start } from "./workspace.mjs";
+import { folder, pack, root, run, start } from "./workspace.mjs";
 
 const hyroute = process.env.HYROUTE ?? join(root, "bin/hyroute");
 const read = (path) => readFileSync(join(root, path), "utf8");
@@ -48,7 +49,7 @@ const exampleClient = `
   console.log(await counted, await response.json());
   await me.close();`;
 
-test("wrangler dev", { ...slow, timeout: 600_000 }, async (t) => {
+test("wrangler dev", { ...long, timeout: 600_000 }, async (t) => {
   const project = folder("cloudflare");
   writeFileSync(join(project, "package.json"), read("examples/cloudflare/package.json"));
   await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", await pack()]);

@@ -3,14 +3,15 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
+import { long } from "../../internal/testbed/tier.mjs";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
-import { folder, pack, packServer, root, run, slow, start } from "./workspace.mjs";
+import { folder, pack, packServer, root, run, start } from "./workspace.mjs";
 
 /** @type {(page: import("playwright-core").Page, selector: string, hasText: string | RegExp) => Promise<void>} */
 const shows = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 
-test("the editor example", { ...slow, timeout: 600_000 }, async (t) => {
+test("the editor example", { ...long, timeout: 600_000 }, async (t) => {
   const project = folder("editor");
   const filter = (path) => !["node_modules", ".venv", "data", "package-lock.json"].includes(basename(path));
   cpSync(join(root, "examples/editor"), project, { recursive: true, filter });

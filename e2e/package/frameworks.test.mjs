@@ -4,83 +4,72 @@ import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:f
 import { createServer } from "node:http";
 import { extname, join } from "node:path";
 import { after, describe, test } from "node:test";
+import { long } from "../../internal/testbed/tier.mjs";
 import { browser, browserWithExtension } from "../../web/test/real/chromium.mjs";
 import { collect, open } from "../../web/test/real/clients.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { esbuild, site } from "./site.mjs";
-import {
-  folder,
-  install,
-  installLocked,
-  pack,
-  recipe,
-  root,
-  run,
-  slow,
-  start,
-  workspace,
-  writeFiles,
-} from "./workspace.mjs";
+import { folder, install, installLocked, pack, recipe, root, run, start, workspace, writeFiles } from "./workspace.mjs";
 
 const source = join(root, "e2e/package/frameworks");
 const manual = readFileSync(join(root, "docs/frameworks.md"), "utf8");
 const types = { ".html": "text/html", ".js": "text/javascript", ".wasm": "application/wasm" };
 
-// The frameworks are installed once, and found in the parent of each project.
-const [withTarball] = await Promise.all([
-  pack().then((tarball) => install("installed", tarball)),
-  installLocked(source),
-]);
-symlinkSync(join(source, "node_modules"), join(workspace, "node_modules"));
+describe("frameworks", { ...long, concurrency: 2, timeout: 900_000 }, async () => {
+  // The frameworks are installed once, and found in the parent of each project.
+  const [withTarball] = await Promise.all([
+    pack().then((tarball) => install("installed", tarball)),
+    installLocked(source),
+  ]);
+  symlinkSync(join(source, "node_modules"), join(workspace, "node_modules"));
 
-// A direct connection must not depend on multicast DNS.
-const chromium = await browser(["--disable-features=WebRtcHideLocalIpsWithMdns"]);
-const node = await startNode(await freePort());
-after(() => Promise.all([chromium.close(), node.stop()]));
+  // A direct connection must not depend on multicast DNS.
+  const chromium = await browser(["--disable-features=WebRtcHideLocalIpsWithMdns"]);
+  const node = await startNode(await freePort());
+  after(() => Promise.all([chromium.close(), node.stop()]));
 
-/** Makes a project of a folder here, with hyroute installed. */
-function project(name, template = name) {
-  const path = folder(name);
-  cpSync(join(source, template), path, { recursive: true });
-  cpSync(join(withTarball, "node_modules"), join(path, "node_modules"), { recursive: true });
-  writeFileSync(join(path, "package.json"), JSON.stringify({ private: true, type: "module" }));
-  return path;
-}
+  /** Makes a project of a folder here, with hyroute installed. */
+  function project(name, template = name) {
+    const path = folder(name);
+    cpSync(join(source, template), path, { recursive: true });
+    cpSync(join(withTarball, "node_modules"), join(path, "node_modules"), { recursive: true });
+    writeFileSync(join(path, "package.json"), JSON.stringify({ private: true, type: "module" }));
+    return path;
+  }
 
-const tool = (name) => join(source, "node_modules/.bin", name);
+  const tool = (name) => join(source, "node_modules/.bin", name);
 
-/** Serves a folder from the disk, so that a deployment can remove its files. */
-async function deploy(t, directory) {
-  const server = createServer((request, response) => {
-    const { pathname } = new URL(request.url, "http://localhost");
-    try {
-      const body = readFileSync(join(directory, pathname));
-      response.writeHead(200, { "content-type": types[extname(pathname)], "cache-control": "no-store" }).end(body);
-    } catch {
-      response.writeHead(404).end();
-    }
-  });
-  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
-  t.after(() => server.close().closeAllConnections());
-  return `http://localhost:${server.address().port}/index.html?node=${node.url}`;
-}
+  /** Serves a folder from the disk, so that a deployment can remove its files. */
+  async function deploy(t, directory) {
+    const server = createServer((request, response) => {
+      const { pathname } = new URL(request.url, "http://localhost");
+      try {
+        const body = readFileSync(join(directory, pathname));
+        response.writeHead(200, { "content-type": types[extname(pathname)], "cache-control": "no-store" }).end(body);
+      } catch {
+        response.writeHead(404).end();
+      }
+    });
+    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+    t.after(() => server.close().closeAllConnections());
+    return `http://localhost:${server.address().port}/index.html?node=${node.url}`;
+  }
 
-async function visit(t, url) {
-  const page = await chromium.newPage();
-  const faults = [];
-  page.on("pageerror", (error) => faults.push(String(error)));
-  t.after(() => page.close().then(() => assert.deepEqual(faults, [])));
-  page.setDefaultTimeout(90_000);
-  await page.goto(url);
-  return Object.assign(page, {
-    line: (text) => page.getByText(text, { exact: true }).first(),
-    shows: (text) => page.line(text).waitFor(),
-    press: (name) => page.getByRole("button", { name }).click(),
-  });
-}
+  async function visit(t, url) {
+    const page = await chromium.newPage();
+    const faults = [];
+    page.on("pageerror", (error) => faults.push(String(error)));
+    t.after(() => page.close().then(() => assert.deepEqual(faults, [])));
+    page.setDefaultTimeout(90_000);
+    await page.goto(url);
+    return Object.assign(page, {
+      line: (text) => page.getByText(text, { exact: true }).first(),
+      shows: (text) => page.line(text).waitFor(),
+      press: (name) => page.getByRole("button", { name }).click(),
+    });
+  }
 
-describe("frameworks", { concurrency: 2, timeout: 600_000 }, () => {
-  test("a Vue page and an Angular page talk, go direct, and outlast a deployment", slow, async (t) => {
+  test("a Vue page and an Angular page talk, go direct, and outlast a deployment", async (t) => {
     const projects = [project("vue"), project("angular")];
     const [asset] = /\{ "glob".*\}/.exec(manual);
     assert.ok(readFileSync(join(projects[1], "angular.json"), "utf8").includes(asset));
@@ -156,7 +145,7 @@ describe("frameworks", { concurrency: 2, timeout: 600_000 }, () => {
     assert.equal(await page.evaluate(send), "closed");
   });
 
-  test("a named runtime outlasts hot reloads of its module", slow, async (t) => {
+  test("a named runtime outlasts hot reloads of its module", async (t) => {
     const path = project("hot-reload", "vue");
     const runtime = (version) => `${recipe("## Hot reload", node.url)}export const version = ${version};`;
     const main = `import { me, version } from "./runtime.js";

@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { long } from "../../internal/testbed/tier.mjs";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { follow, projectWith, secret } from "./guides.mjs";
 import { esbuild, site } from "./site.mjs";
-import { run, slow, start } from "./workspace.mjs";
+import { run, start } from "./workspace.mjs";
 
 const react = ["react@19.3.1", "react-dom@19.3.1"];
 const tiptap = ["core", "starter-kit", "extension-collaboration", "extension-collaboration-caret", "static-renderer"];
@@ -29,7 +30,7 @@ const lexicalMain = `
 /** @type {(page: import("playwright-core").Page, selector: string, hasText: string | RegExp) => Promise<void>} */
 const shows = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 
-describe("the guides' pages", { ...slow, timeout: 1_200_000 }, () => {
+describe("the guides' pages", { ...long, timeout: 1_200_000 }, () => {
   let chromium;
   before(async () => {
     chromium = await browser();

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { Program } from "../../internal/testbed/launcher.mjs";
+import { long } from "../../internal/testbed/tier.mjs";
 import { until } from "../../internal/testbed/until.mjs";
 import { follow, projectWith, secret, tokenOfPage, writeExamples } from "./guides.mjs";
-import { run, runtimes, slow, start } from "./workspace.mjs";
+import { run, runtimes, start } from "./workspace.mjs";
 
 const packages = ["@y/websocket-server@0.1.1", "jose@6", "y-protocols@1.0.7", "y-websocket@3.1.0", "yjs@13.6.33"];
 
@@ -32,7 +33,7 @@ function logsOf(folder) {
   });
 }
 
-describe("guides", { ...slow, timeout: 900_000 }, () => {
+describe("guides", { ...long, timeout: 900_000 }, () => {
   let project;
   let lib;
   const load = (file) => import(`${pathToFileURL(join(project, file))}?${Math.random()}`);

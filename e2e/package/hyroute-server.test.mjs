@@ -4,11 +4,12 @@ import { readFileSync, symlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 import { Program } from "../../internal/testbed/launcher.mjs";
+import { long } from "../../internal/testbed/tier.mjs";
 import { launchOptions } from "../../web/test/real/chromium.mjs";
 import { serve } from "../../web/test/real/serve.mjs";
 import { writeExamples } from "./guides.mjs";
 import { startRegistry } from "./registry.mjs";
-import { folder, install, pack, packServer, root, run, slow, tools, writeFiles } from "./workspace.mjs";
+import { folder, install, pack, packServer, root, run, tools, writeFiles } from "./workspace.mjs";
 
 const binaryPackage = `hyroute-server-${process.platform}-${process.arch}`;
 // No test may download the other platform's package, so any file can stand for its binary.
@@ -37,7 +38,7 @@ async function installAndRun(t, installer, packages) {
 const downloads = (requests) => requests.filter((path) => path.endsWith(".tgz")).map((path) => path.split("/")[1]);
 
 for (const [name, installer] of Object.entries(installers)) {
-  const options = name === "npm" ? {} : slow;
+  const options = name === "npm" ? {} : long;
 
   test(`${name} gets only this platform's binary from a registry`, options, async (t) => {
     const requests = await installAndRun(t, installer, ["hyroute-server"]);
@@ -49,7 +50,7 @@ for (const [name, installer] of Object.entries(installers)) {
   });
 }
 
-test("npm prefers the files of make dist to packages of the same names in a registry", slow, async (t) => {
+test("npm prefers the files of make dist to packages of the same names in a registry", long, async (t) => {
   const requests = await installAndRun(t, installers.npm, await packServer());
   assert.deepEqual(downloads(requests), []);
 });

@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { folder, root, run, slow } from "./workspace.mjs";
+import { long } from "../../internal/testbed/tier.mjs";
+import { folder, root, run } from "./workspace.mjs";
 
-test("the examples of the hooks work with React 18", slow, async () => {
+test("the examples of the hooks work with React 18", long, async () => {
   const project = folder("react-18");
   writeFileSync(join(project, "package.json"), "{}");
   await run(project, [

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
 import webpack from "webpack";
+import { long } from "../../internal/testbed/tier.mjs";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import {
@@ -19,7 +20,6 @@ import {
   recipe,
   root,
   run,
-  slow,
   start,
   tools,
   writeFiles,
@@ -85,7 +85,7 @@ test("the script for pages in a CommonJS file says what to do", async () => {
   assert.match(await execute(file), /^module: .*this script has no URL.*connect\(url, \{ module \}\)/);
 });
 
-test("Vite, with the package bundled", slow, async () => {
+test("Vite, with the package bundled", long, async () => {
   const config = { ssr: { noExternal: true }, build: { ssr: "server.js", outDir: folder("vite") } };
   writeFiles(project, { "vite.config.js": `export default ${JSON.stringify(config)};` });
   await run(project, [process.execPath, join(tools, "vite8/bin/vite.js"), "build"]);
@@ -93,7 +93,7 @@ test("Vite, with the package bundled", slow, async () => {
   assert.equal(await execute(join(folder("vite"), "server.js")), exchanged);
 });
 
-test("webpack, without its assets", slow, async () => {
+test("webpack, without its assets", long, async () => {
   const path = folder("webpack");
   const config = { mode: "production", target: "node", context: project, entry: "./server.js", output: { path } };
   const stats = await promisify(webpack)(config);
@@ -146,7 +146,7 @@ for (const [
     main,
   },
 ] of Object.entries(frameworks)) {
-  test(`${name}: a server route of the production build reaches its page`, slow, async (t) => {
+  test(`${name}: a server route of the production build reaches its page`, long, async (t) => {
     const installed = join(root, "e2e/package/servers");
     await installLocked(installed);
     const parent = folder(`${name} source`);

@@ -4,8 +4,9 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { long } from "../../internal/testbed/tier.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
-import { exchanged, folder, freshRepository, install, pack, root, run, slow, start } from "./workspace.mjs";
+import { exchanged, folder, freshRepository, install, pack, root, run, start } from "./workspace.mjs";
 
 const repository = await freshRepository("source");
 const fromTarball = await install("from tarball", await pack());
@@ -19,7 +20,7 @@ async function exchangeThrough(t, hyroute, project) {
   return { prints, address };
 }
 
-test("npm install from a git URL", slow, async (t) => {
+test("npm install from a git URL", long, async (t) => {
   const project = await install("from git", "--omit=dev", `git+${pathToFileURL(repository)}`);
   const files = (project) => readdirSync(join(project, "node_modules/hyroute/dist"), { recursive: true }).sort();
   assert.deepEqual(files(project), files(fromTarball));
@@ -34,7 +35,7 @@ test("go install gives a node that says it has no demo page", async (t) => {
 });
 
 for (const [name, env] of Object.entries({ "the installed Go": {}, "Go 1.27": { GOTOOLCHAIN: "go1.27.3" } })) {
-  test(`make dist with ${name}`, slow, async (t) => {
+  test(`make dist with ${name}`, long, async (t) => {
     await run(repository, ["make", "clean"]);
     await run(repository, ["make", "dist"], env);
     const dist = join(repository, "dist");

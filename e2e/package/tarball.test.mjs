@@ -41,7 +41,7 @@ function withLibraries(name) {
   return join(project, name);
 }
 
-// web/test/unit/types.test.ts has the same programs for TypeScript 7.
+// web/test/real/types.test.ts has the same programs for TypeScript 7.
 test("typed messages work in TypeScript 5 as the manual says", async () => {
   const page = readFileSync(join(root, "docs/typescript.md"), "utf8");
   const examples = codeBlocks("manual", page.replaceAll("localhost:8080", `localhost:${node.port}`));

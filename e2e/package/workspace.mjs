@@ -16,10 +16,10 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { hyroute, Program } from "../../internal/testbed/launcher.mjs";
+import { isLong } from "../../internal/testbed/tier.mjs";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const tools = join(root, "e2e/package/node_modules");
-export const slow = { skip: process.env.SHORT ? "SHORT is set" : false };
 
 /** What app/exchange.js reports when everything arrived. */
 export const exchanged = "reply: hello, bytes: 1,2,3, map: 7, queue: job";
@@ -69,7 +69,7 @@ export async function pack() {
  */
 export async function packServer(others = []) {
   const destination = mkdtempSync(join(workspace, "server-"));
-  const binary = process.env.SHORT ? writeLauncher() : hyroute;
+  const binary = isLong ? hyroute : writeLauncher();
   const platform = (await run(root, ["go", "env", "GOOS", "GOARCH"])).replace("\n", "/");
   await run(root, [process.execPath, "web/server/pack.mjs", destination, `${platform}=${binary}`, ...others]);
   const tarballs = readdirSync(destination).filter((name) => name.endsWith(".tgz"));

@@ -1,5 +1,6 @@
 // One interface to five AMQP clients. Each runs in a driver program with one connection, which reads a JSON command
 // per line and answers {value} or {error, kind}. `kind` is the AMQP error condition, or the JMS exception.
+import { isLong } from "../../internal/testbed/tier.mjs";
 import { java, path, python, run, start } from "./programs.mjs";
 
 const commands = {
@@ -16,8 +17,8 @@ const commands = {
 
 /** @typedef {{capability?: string, dynamic?: boolean, mode?: "copy" | "move"}} Terminus */
 
-// javax is an older release of the same client as jakarta. A short run tests it only with Joram's suite.
-const usualNames = Object.keys(commands).filter((name) => name !== "javax" || !process.env.SHORT);
+// javax is an older release of the same client as jakarta. Below the long tier, only Joram's suite tests it.
+const usualNames = Object.keys(commands).filter((name) => name !== "javax" || isLong);
 
 /** The clients to test. CLIENTS=rhea,proton selects some. */
 export const clientNames = process.env.CLIENTS?.split(",") ?? usualNames;

@@ -4,12 +4,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { long } from "../../internal/testbed/tier.mjs";
 import { freeAddress, java, run, start, startAmqpNode } from "./programs.mjs";
 
 const scenarios = "Messages Queues Acknowledgements Transactions Subscriptions Selectors Connections Differences".split(
   " ",
 );
-const slow = { skip: process.env.SHORT ? "SHORT is set" : false };
 
 /**
  * Runs JUnit tests, and returns how many passed. Any failure throws.
@@ -42,12 +42,12 @@ describe("JMS", { concurrency: true }, () => {
   });
 
   for (const api of ["jakarta", "javax"]) {
-    it(`${api}.jms scenarios on hyroute`, api === "javax" ? slow : {}, async (t) => {
+    it(`${api}.jms scenarios on hyroute`, api === "javax" ? long : {}, async (t) => {
       await junit(t, java(api, await urlOfNewNode(t), "Runner", "Settings", ...scenarios));
     });
   }
 
-  it("jakarta.jms scenarios on Artemis", slow, async (t) => {
+  it("jakarta.jms scenarios on Artemis", long, async (t) => {
     const at = await freeAddress();
     const cwd = mkdtempSync(join(tmpdir(), "hyroute-artemis-"));
     const artemis = start(java("artemis", "Artemis", at), { cwd });

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { WebSocket } from "ws";
+import { needsLinux } from "../../../internal/testbed/tier.mjs";
 import { fingerprint } from "../../dist/hyroute.js";
 import { fileStore } from "../../dist/node.js";
 import { root } from "../corpus.mjs";
@@ -174,8 +175,8 @@ async function chromiumPage(t, host) {
 }
 
 for (const [name, start] of Object.entries(browsers)) {
-  const skip = name === "WebKitGTK" && process.platform !== "linux";
-  test(`${name} encrypts, also what it sends while it is unloaded`, { skip }, async (t) => {
+  const options = name === "WebKitGTK" ? needsLinux() : {};
+  test(`${name} encrypts, also what it sends while it is unloaded`, options, async (t) => {
     const server = await serve(files());
     t.after(() => server.close());
     const [page, host] = await start(t);

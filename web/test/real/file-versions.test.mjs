@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { root } from "../corpus.mjs";
 import { generator } from "../page-faults/random.js";
 import { browser } from "./chromium.mjs";
@@ -19,7 +20,7 @@ import { sharedNode } from "./clients.mjs";
 import { serve } from "./serve.mjs";
 import { files } from "./stage.mjs";
 
-const { SEEDS = 9, RELEASE = root } = process.env;
+const { RELEASE = root } = process.env;
 const command = join(RELEASE, "bin/hyroute");
 const dist = join(RELEASE, "web/dist");
 const { connect } = await import(join(dist, "hyroute-node.js"));
@@ -222,7 +223,7 @@ const receivers = {
   },
 };
 
-for (let seed = 0; seed < SEEDS; seed++) {
+for (const seed of seeds(9, 0)) {
   const { pick } = generator(`versions ${seed}`);
   const sender = Object.keys(senders)[seed % 3];
   const receiver = Object.keys(receivers)[Math.floor(seed / 3) % 3];

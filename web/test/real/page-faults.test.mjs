@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { root } from "../corpus.mjs";
 import { contentOf } from "../page-faults/file.js";
 import { generator } from "../page-faults/random.js";
@@ -16,7 +17,7 @@ import { serve } from "./serve.mjs";
 // Seeds take turns in this list. One costs Firefox three times as much.
 const browsers = "chromium,chromium,chromium,firefox";
 const defaultSeeds = 12;
-const { SEEDS = defaultSeeds, FIRST_SEED = 1, BROWSERS = browsers, DIST = `${root}web/dist` } = process.env;
+const { BROWSERS = browsers, DIST = `${root}web/dist` } = process.env;
 const atOnce = 12;
 const library = readFiles(DIST);
 const node = sharedNode();
@@ -124,15 +125,15 @@ test("pages keep their promises while their server and storage fail", { concurre
   const hosts = {};
   for (const name of names) hosts[name] ??= await openHost(t, name);
   const totals = { succeeded: 0, serverFaults: 0, storageFaults: 0, fileFaults: 0 };
-  const seeds = Array.from({ length: Number(SEEDS) }, (_, i) => Number(FIRST_SEED) + i).map((seed) =>
+  const runs = seeds(defaultSeeds).map((seed) =>
     t.test(`seed ${seed} in ${names[seed % names.length]}`, async (t) => {
       const counts = await runSeed(t, hosts[names[seed % names.length]], seed);
       for (const kind in totals) totals[kind] += counts[kind];
     }),
   );
-  await Promise.all(seeds);
+  await Promise.all(runs);
   t.diagnostic(JSON.stringify(totals));
   assert.ok(totals.succeeded > 0);
-  if (seeds.length < defaultSeeds) return; // a few seeds may plan no fault of some kind
+  if (runs.length < defaultSeeds) return; // a few seeds may plan no fault of some kind
   for (const kind of ["serverFaults", "storageFaults", "fileFaults"]) assert.ok(totals[kind] > 0, `no ${kind} struck`);
 });

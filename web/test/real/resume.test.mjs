@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startRouter } from "../../../internal/testbed/router.mjs";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { fileSource, saveFile } from "../../dist/node.js";
 import { generator } from "../page-faults/random.js";
 import { collect, open, sharedNode } from "./clients.mjs";
 
-const { SEEDS = 8 } = process.env;
 const node = sharedNode();
 const block = 262_144;
 const content = randomBytes(20 * block + 77);
@@ -92,7 +92,7 @@ function reusable(part, bytes) {
   return bytes.length;
 }
 
-for (let seed = 1; seed <= SEEDS; seed++) {
+for (const seed of seeds(8)) {
   test(`seed ${seed}: through cuts, changes and damage, exactly the equal blocks are skipped`, async (t) => {
     const { pick } = generator(`resume ${seed}`);
     const below = (limit) => Math.floor((limit * pick([...Array(997).keys()])) / 997);

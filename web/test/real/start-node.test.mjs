@@ -11,6 +11,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { hyroute, Program } from "../../../internal/testbed/launcher.mjs";
+import { needsLinux } from "../../../internal/testbed/tier.mjs";
 import { until } from "../../../internal/testbed/until.mjs";
 import { startNode } from "../../server/dist/index.js";
 
@@ -109,7 +110,7 @@ function countProcesses(folder) {
   return readdirSync("/proc").filter(runsInFolder).length;
 }
 
-const linux = { skip: process.platform !== "linux" };
+const linux = needsLinux();
 
 /**
  * Runs test files that each start a node, never stop it, and live until `disconnect`.

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import { needsLinux } from "../../../internal/testbed/tier.mjs";
 import { connect } from "../../dist/hyroute.js";
 import { freePort, startNode } from "./message-node.mjs";
 import { serve } from "./serve.mjs";
 import { files } from "./stage.mjs";
 import { webkit } from "./webkit.mjs";
 
-describe("WebKitGTK", { skip: process.platform !== "linux" }, () => {
+describe("WebKitGTK", needsLinux(), () => {
   let page, node, server;
   before(async () => {
     page = await webkit();

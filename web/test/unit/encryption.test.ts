@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTask } from "node:timers/promises";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { type Bytes, fromUtf8, hex, utf8 } from "../../src/base/bytes.ts";
 import { fingerprint } from "../../src/base/fingerprint.ts";
 import { nameEnvelope } from "../../src/base/frame.ts";
@@ -138,7 +139,7 @@ function mockClocks(t: TestContext): (ms: number) => void {
   return (ms) => t.mock.timers.tick(ms);
 }
 
-for (let seed = 1; seed <= 6; seed++) {
+for (const seed of seeds(6)) {
   test(`no nonce repeats, nothing is read, forged or reordered, and traffic recovers (seed ${seed})`, async (t) => {
     let state = seed;
     const below = (limit: number): number => {

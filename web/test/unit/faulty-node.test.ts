@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exceptions, Thrower } from "../../../internal/testbed/thrower.mjs";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import type { HyrouteError } from "../../src/base/errors.ts";
 import type { RoomLog, RoomLogItem } from "../../src/layers/rooms/stored/types.ts";
 import type { Room } from "../../src/layers/rooms/types.ts";
 import { encodeEntry, FaultyNode, type FeedItem, type Page, Random } from "../layers/faulty-node.ts";
 
-const seeds = Number(process.env.SEEDS ?? 60);
 const steps = 60;
 
 /** What one sender has sent, numbered from 1, and how far the receiver is. */
@@ -38,7 +38,7 @@ class Sequence {
 
 function eachSeed(name: string, run: (random: Random, honest: boolean) => Promise<void>): void {
   test(name, async () => {
-    for (let seed = 1; seed <= seeds; seed++)
+    for (const seed of seeds(60))
       await run(new Random(seed), seed % 4 === 0).catch((cause) => {
         throw new Error(`seed ${seed}: ${cause.message}`, { cause });
       });

@@ -6,13 +6,13 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, type TestContext, test } from "node:test";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { fileStore } from "../../src/node/index.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "hyroute-file-store-"));
 after(() => rmSync(scratch, { recursive: true }));
 const newDirectory = () => mkdtempSync(join(scratch, "store-"));
 const keys = ["a", "b", "c"];
-const seeds = [1, 2, 3];
 
 type Contents = (string | undefined)[];
 
@@ -78,7 +78,7 @@ async function assertRefused(log: Log, file: Buffer, message: RegExp): Promise<v
   assert.deepEqual(readFileSync(join(log.directory, "records")), file);
 }
 
-for (const seed of seeds) {
+for (const seed of seeds(3)) {
   test(`a torn last write leaves all that was committed (seed ${seed})`, async () => {
     const log = await generate(seed);
     const { end: start } = log.commits.at(-2)!;

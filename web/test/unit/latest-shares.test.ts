@@ -1,6 +1,7 @@
 // Many keys behind a bottleneck. node/internal/tests/slowlinktest/keys_test.go has the model for Go and the node.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { utf8 } from "../../src/base/bytes.ts";
 import { formText } from "../../src/base/value.ts";
 import { EventQueue } from "../../src/layers/rooms/event-queue.ts";
@@ -78,5 +79,5 @@ async function play(bottleneck: Bottleneck, random: Random): Promise<void> {
 
 for (const bottleneck of ["rate limit", "link", "handler"] as const)
   test(`behind a slow ${bottleneck}, each key gets half of an equal share, in order`, async () => {
-    for (let seed = 1; seed <= 8; seed++) await play(bottleneck, new Random(seed));
+    for (const seed of seeds(8)) await play(bottleneck, new Random(seed));
   });

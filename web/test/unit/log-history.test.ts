@@ -2,10 +2,9 @@
 // and all or a gap. host/internal/rooms/log_history_test.go is the same in Go.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import type { RoomLog, RoomLogItem } from "../../src/layers/rooms/stored/types.ts";
 import { FaultyNode, Random, type StoredEntry } from "../layers/faulty-node.ts";
-
-const seeds = Number(process.env.SEEDS ?? 40);
 
 /** Returns the IDs of the entries that remain. They end with one of each writer, which alone could go unnoticed. */
 async function fillAndErase(node: FaultyNode, logs: RoomLog[], random: Random): Promise<string[]> {
@@ -47,7 +46,7 @@ async function pageBack(log: RoomLog, random: Random): Promise<RoomLogItem[]> {
 
 for (const honest of [true, false])
   test(`pages and erasures, from ${honest ? "an honest" : "a faulty"} node`, async () => {
-    for (let seed = 1; seed <= seeds; seed++) {
+    for (const seed of seeds(40)) {
       const random = new Random(seed);
       const node = new FaultyNode();
       node.log.history = (all) => all;

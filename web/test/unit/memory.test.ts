@@ -20,7 +20,7 @@ test("no two contents that are needed share bytes, and memory is used again", ()
     // The oldest one goes first, but for some; now and then all of them go.
     while (needed.length > (random(100) === 0 ? 0 : 20)) {
       const [gone] = needed.splice(random(10) === 0 ? random(needed.length) : 0, 1);
-      assert.ok(gone!.mine.every((byte) => byte === gone!.mark));
+      assert.ok(Buffer.alloc(gone!.mine.length, gone!.mark).equals(gone!.mine));
       memory.release(gone!.memory);
     }
   }

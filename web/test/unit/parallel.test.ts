@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import type { Bytes } from "../../src/base/bytes.ts";
 import { checkConnectionsPerPeer, ParallelLimits } from "../../src/transport/parallel/limits.ts";
 import { isPiece, largeFrame, Reassembly } from "../../src/transport/parallel/pieces.ts";
@@ -27,7 +28,7 @@ test("the number of connections is the one that Go chooses", () => {
 });
 
 test("every frame arrives whole, whichever connections are slow, die silently or are closed", () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of seeds(40)) {
     let state = seed;
     const below = (n: number) => {
       state = (state * 48_271) % 2_147_483_647;

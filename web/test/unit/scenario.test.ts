@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { needs } from "../../../internal/testbed/tier.mjs";
 import { compile } from "../../src/core/module.ts";
 import { corpus, root } from "../corpus.mjs";
 import { play, playAll } from "../scenario.ts";
 
 const file = `${root}bin/hyroute.wasm`;
 
-test("a scenario that expects something else fails, whatever is changed", { skip: !existsSync(file) && "bin/hyroute.wasm is not built" }, async () => {
+test("a scenario that expects something else fails, whatever is changed", needs("bin/hyroute.wasm", existsSync(file)), async () => {
   const module = await compile(readFileSync(file));
   const [scenario] = corpus();
   assert.ok(scenario);

@@ -2,6 +2,7 @@
 // the same model.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { hex } from "../../src/base/bytes.ts";
 import { datagramTag, encodeDatagrams, readPacket } from "../../src/layers/rooms/wire.ts";
 import { idle } from "../layers/fake-port.ts";
@@ -68,7 +69,7 @@ async function run(random) {
 }
 
 test("values of a key come in order and once, and the last one arrives", async () => {
-  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 30); seed++)
+  for (const seed of seeds(30))
     await run(new Random(seed)).catch((cause) => {
       throw new Error(`seed ${seed}: ${cause.message}`, { cause });
     });

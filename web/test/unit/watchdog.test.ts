@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { watchNetworkChanges } from "../../src/transport/network-changes.ts";
 import { Watchdog } from "../../src/transport/watchdog.ts";
 
@@ -94,7 +95,7 @@ test("watchdog: an announcement counts for one message, and may come by the spar
 });
 
 test("watchdog: however late timers fire, a slow socket is kept and a dead one is found", (t) => {
-  for (let seed = 1; seed <= 150; seed++) {
+  for (const seed of seeds(150)) {
     let state = seed;
     const below = (limit: number) => {
       state = (state * 48_271) % 2_147_483_647;

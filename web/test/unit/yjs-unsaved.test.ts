@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as Y from "yjs";
+import { seeds } from "../../../internal/testbed/tier.mjs";
 import { Changes } from "../../src/adapters/yjs/changes.ts";
 import { encodeEntries, historyOf } from "../../src/adapters/yjs/log-entries.ts";
 import { isCounted, type Pending, Unsaved } from "../../src/adapters/yjs/unsaved.ts";
@@ -53,7 +54,7 @@ function edit(doc: Y.Doc, random: (below: number) => number): void {
 }
 
 test("a change counts as saved only when the log has it and all that it builds on, and saving ends", () => {
-  for (let seed = 1; seed <= 25; seed++) {
+  for (const seed of seeds(25)) {
     let state = seed * 7919;
     const random = (below: number): number => {
       state = (state * 48271) % 2147483647;
