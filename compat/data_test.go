@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -23,17 +24,39 @@ type dataSample struct {
 	Files  map[string][]byte
 }
 
-// age returns how long ago NATS created one of the sample's streams.
-func (s dataSample) age(t *testing.T) time.Duration {
+// created returns when NATS created one of the sample's streams.
+func (s dataSample) created(t *testing.T) time.Time {
 	for name, content := range s.Files {
 		if filepath.Base(name) == "meta.inf" {
 			var stream struct{ Created time.Time }
 			check(t, json.Unmarshal(content, &stream))
-			return time.Since(stream.Created)
+			return stream.Created
 		}
 	}
 	t.Fatal("the sample has no stream")
-	return 0
+	return time.Time{}
+}
+
+// unpack writes the sample to a new folder.
+func (s dataSample) unpack(t *testing.T) string {
+	folder := fstest.MapFS{}
+	for name, content := range s.Files {
+		folder[name] = &fstest.MapFile{Data: content}
+	}
+	dir := t.TempDir()
+	check(t, os.CopyFS(dir, folder))
+	return dir
+}
+
+// hideAge makes the sample in a folder an hour old on any date. It records the rest of the time as a step of the
+// system clock, which a node does not count (docs/internals/clocks.md).
+func (s dataSample) hideAge(t *testing.T, dir string) {
+	from := s.created(t).Add(time.Hour)
+	step := map[string]any{"from": from, "by": max(time.Since(from), time.Second)}
+	history, err := json.Marshal(map[string]any{"steps": []any{step}, "last": time.Now()})
+	check(t, err)
+	text := fmt.Appendf(nil, `{"history":%s,"checksum":%d}`, history, crc32.ChecksumIEEE(history))
+	check(t, os.WriteFile(filepath.Join(dir, "hyroute.clock"), text, 0o600))
 }
 
 // talk writes to a new connection, and reads until the wanted texts have come in order.
@@ -82,7 +105,12 @@ func recordData(t *testing.T, b testbed.Build) dataSample {
 }
 
 func TestDataFolder(t *testing.T) {
-	eachRelease(t, second, func(t *testing.T, release, _ testbed.Build) { openData(t, recordData(t, release)) })
+	eachRelease(t, second, func(t *testing.T, release, _ testbed.Build) {
+		sample := recordData(t, release)
+		for _, dir := range sample.folders(t) {
+			checkData(t, dir, sample)
+		}
+	})
 }
 
 // TestDataSamples opens the recorded folders, which also cover formats that no release in compat/releases writes.
@@ -92,6 +120,7 @@ func TestDataSamples(t *testing.T) {
 		text, err := json.MarshalIndent(recordData(t, testbed.Current()), "", "  ")
 		check(t, err)
 		check(t, os.WriteFile("testdata/data-"+*record+".json", append(text, '\n'), 0o644))
+		return
 	}
 	files, _ := filepath.Glob("testdata/data-*.json")
 	if len(files) == 0 {
@@ -100,25 +129,34 @@ func TestDataSamples(t *testing.T) {
 	for _, file := range files {
 		var sample dataSample
 		check(t, json.Unmarshal([]byte(read(t, file)), &sample))
-		t.Run(filepath.Base(file), func(t *testing.T) { openData(t, sample) })
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			for _, dir := range sample.folders(t) {
+				sample.hideAge(t, dir)
+				checkData(t, dir, sample)
+			}
+			checkDowntimeCounts(t, sample)
+		})
 	}
 }
 
-// openData checks the folder itself, and one to which it was moved before any new node had opened it.
-func openData(t *testing.T, sample dataSample) {
-	dir, folder := t.TempDir(), fstest.MapFS{}
-	for name, content := range sample.Files {
-		folder[name] = &fstest.MapFile{Data: content}
-	}
-	check(t, os.CopyFS(dir, folder))
+// folders returns the sample's folder, and one to which it was moved before any new node had opened it.
+func (s dataSample) folders(t *testing.T) []string {
+	dir := s.unpack(t)
 	archive, moved := filepath.Join(t.TempDir(), "archive"), t.TempDir()
 	for _, args := range [][]string{{"export", "--data", dir, archive}, {"import", "--data", moved, archive}} {
 		if output, err := testbed.Current().Hyroute(args...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", args[0], err, output)
 		}
 	}
-	checkData(t, dir, sample)
-	checkData(t, moved, sample)
+	return []string{dir, moved}
+}
+
+// checkDowntimeCounts opens the sample as it was recorded, with a limit that its MQTT session has outlived.
+func checkDowntimeCounts(t *testing.T, sample dataSample) {
+	config := filepath.Join(t.TempDir(), "node.yaml")
+	check(t, os.WriteFile(config, []byte("limits: {sessionExpiry: 1s}"), 0o600))
+	n := startNode(t, testbed.Current(), "--data", sample.unpack(t), "--config", config)
+	n.talk("MQTT", mqttResume, "\x20\x02\x00\x00")
 }
 
 func checkData(t *testing.T, dir string, sample dataSample) {
@@ -128,13 +166,6 @@ func checkData(t *testing.T, dir string, sample dataSample) {
 	}
 	n.talk("STOMP", stompConnect+"SUBSCRIBE\nid:1\ndestination:/queue/jobs\n\n\x00", "urgent", "region:eu", "ordinary")
 	n.talk("STOMP", stompConnect+stompDurable, "headline")
-	// An offline session lasts a week, downtime included. TestDataFolder has a new one of each release.
-	const sessionLife = 7 * 24 * time.Hour
-	switch age := sample.age(t); {
-	case age < sessionLife-time.Hour:
-		n.talk("MQTT", mqttResume, "\x20\x02\x01\x00", "headline")
-	case age > sessionLife+time.Hour:
-		n.talk("MQTT", mqttResume, "\x20\x02\x00\x00")
-	}
+	n.talk("MQTT", mqttResume, "\x20\x02\x01\x00", "headline")
 	n.talk("MQTT", mqttClean+mqttNews, "headline")
 }
