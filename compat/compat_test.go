@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -37,6 +38,7 @@ const (
 
 func start(t *testing.T) {
 	t.Helper()
+	tier.Integration(t)
 	if len(releases) == 0 {
 		t.Skip("run with `make compat`")
 	}
@@ -58,17 +60,17 @@ func eachRelease(t *testing.T, since string, test releaseTest) {
 	}
 }
 
-// sampleReleases is eachRelease for a slow test. A short run takes only the latest release.
+// sampleReleases is eachRelease for a slow test. The integration tier takes only the latest release.
 func sampleReleases(t *testing.T, since string, test releaseTest) {
 	eachRelease(t, since, shortRunWith(test))
 }
 
-// shortRunWith limits a test in a short run to the latest release and the named ones.
+// shortRunWith limits a test in the integration tier to the latest release and the named ones.
 func shortRunWith(test releaseTest, names ...string) releaseTest {
 	return func(t *testing.T, release, current testbed.Build) {
 		latest := releases[len(releases)-1]
-		if testing.Short() && release.Name != latest.Name && !slices.Contains(names, release.Name) {
-			t.Skip("runs without -short")
+		if release.Name != latest.Name && !slices.Contains(names, release.Name) {
+			tier.Long(t)
 		}
 		test(t, release, current)
 	}

@@ -13,13 +13,15 @@ import (
 
 	"github.com/hyroute/hyroute/e2e/chromium"
 	"github.com/hyroute/hyroute/e2e/driver/drivertest"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func newPage(t *testing.T) *chromium.Page {
 	t.Helper()
+	tier.Integration(t)
 	path, err := chromium.Find()
 	if err != nil {
-		t.Skip(err)
+		tier.Unsupported(t, "%v", err)
 	}
 	browser, err := chromium.Start(exec.CommandContext(t.Context(), path))
 	if err != nil {

@@ -16,11 +16,18 @@ import (
 
 	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
-// The test binary is three programs: the one that go test starts, the same in the sandbox, and an echo server at an end.
-const echoMark = "HYROUTE_LAN_ECHO"
+// With these variables, the test binary is an echo server at an end, or starts itself in a sandbox.
+const (
+	echoMark   = "HYROUTE_LAN_ECHO"
+	launchMark = "HYROUTE_LAN_LAUNCH"
+)
+
+// noNamespaces is the exit code of launch on a system that refuses the sandbox.
+const noNamespaces = 77
 
 func TestMain(m *testing.M) {
 	switch {
@@ -32,23 +39,40 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
-		os.Exit(m.Run())
+	case os.Getenv(launchMark) != "":
+		os.Exit(launch())
 	}
-	for _, tool := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			fmt.Println("left out: ", err)
-			os.Exit(0)
-		}
-	}
+	os.Exit(m.Run())
+}
+
+func launch() int {
 	code, err := lan.RunInside()
-	if errors.Is(err, os.ErrPermission) {
-		fmt.Println("left out: ", err)
-		os.Exit(0)
-	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	}
-	os.Exit(code)
+	if errors.Is(err, os.ErrPermission) {
+		return noNamespaces
+	}
+	return code
+}
+
+// runInSandbox runs the calling test again, in a sandbox.
+func runInSandbox(t *testing.T) {
+	for _, tool := range []string{"ip", "nft"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			tier.Unsupported(t, "%v", err)
+		}
+	}
+	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$",
+		fmt.Sprint("-test.timeout=", 2*timeouts.Long))
+	command.Env = append(os.Environ(), launchMark+"=1")
+	output, err := command.CombinedOutput()
+	if command.ProcessState.ExitCode() == noNamespaces {
+		tier.Unsupported(t, "%s", output)
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
 }
 
 // echo answers datagrams and streams at an address.
@@ -87,6 +111,11 @@ func echo(address string) error {
 }
 
 func TestFaults(t *testing.T) {
+	tier.Integration(t)
+	if !lan.Inside() {
+		runInSandbox(t)
+		return
+	}
 	l, err := lan.New("a", "b")
 	if err != nil {
 		t.Fatal(err)

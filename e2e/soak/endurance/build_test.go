@@ -111,7 +111,8 @@ func buildWith(t *testing.T, folder string, bounds []bound) []string {
 	moduleOverlay := all.overlayFlag(folder)
 	all.countSteps()
 	program := filepath.Join(folder, "endurance")
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", all.overlayFlag(folder), "-o", program)
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w",
+		all.overlayFlag(folder), "-o", program)
 	output, err := build.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, output)

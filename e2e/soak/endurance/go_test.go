@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
 )
@@ -65,7 +66,7 @@ func (s site) bounds() []bound {
 	switch {
 	case s.fullSize:
 		return nil
-	case s.virtual() && *long:
+	case s.virtual() && tier.IsLong():
 		return smallCaches
 	}
 	return slices.Concat(smallCaches, shortRetention)
@@ -76,7 +77,7 @@ func (s site) retention() time.Duration {
 	switch {
 	case !s.virtual():
 		return shortWait
-	case *long:
+	case tier.IsLong():
 		return longestRetention
 	}
 	return time.Hour
@@ -88,7 +89,7 @@ func (s site) pause() time.Duration {
 	if !s.virtual() {
 		return 50 * time.Millisecond // or callers that are still connected would fill the small cache of sessions
 	}
-	if *long && !s.fullSize {
+	if tier.IsLong() && !s.fullSize {
 		return 2 * time.Hour / time.Duration(s.rounds())
 	}
 	return 0
@@ -98,16 +99,14 @@ func (s site) rounds() int {
 	switch {
 	case *firstRounds > 0:
 		return *firstRounds
-	case *long:
+	case tier.IsLong():
 		return s.long
 	}
 	return s.short
 }
 
 func TestGo(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes minutes")
-	}
+	tier.Integration(t)
 	if *siteName != "" {
 		runSite(t, *siteName)
 		return
@@ -140,7 +139,7 @@ func TestGo(t *testing.T) {
 func (s site) runInChild(t *testing.T, command []string) {
 	child := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	child.Args = append(child.Args, "-test.run=^TestGo$", "-test.v", "-site="+s.name, "-feature="+*featureName,
-		fmt.Sprint("-long=", *long), fmt.Sprint("-rounds=", *firstRounds))
+		fmt.Sprint("-rounds=", *firstRounds))
 	if deadline, ok := t.Deadline(); ok {
 		child.Args = append(child.Args, fmt.Sprint("-test.timeout=", time.Until(deadline)*9/10))
 	}
@@ -196,7 +195,7 @@ func (s site) endure(t *testing.T, module []byte) {
 	if old.exceeds(young) {
 		t.Error("the memory or the number of goroutines has grown")
 	}
-	if t.Failed() || *long || *firstRounds > 0 {
+	if t.Failed() || tier.IsLong() || *firstRounds > 0 {
 		t.Logf("what grew most:\n%s", old.growthSince(young))
 	}
 	w.checkWork(t, costs)
