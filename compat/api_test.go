@@ -13,14 +13,46 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed"
 )
 
-func TestGoAPI(t *testing.T) { eachRelease(t, first, testGoAPI) }
+const apidiffVersion = "v0.0.0-20261211212107-2c960c75c82f"
 
-func testGoAPI(t *testing.T, release, current testbed.Build) {
-	const module = "github.com/hyroute/hyroute"
-	apidiff, exported := current.Path("bin/apidiff"), filepath.Join(t.TempDir(), "release.api")
-	// -trimpath shares the build cache with `make build`.
-	run(t, release.Root, "env", "GOFLAGS=-trimpath", apidiff, "-m", "-w", exported, module)
-	changes := run(t, current.Root, "env", "GOFLAGS=-trimpath", apidiff, "-m", "-incompatible", exported, module)
+// cached returns the path of a file that is kept with a release. If the file is missing, create writes it under
+// another path, so that no run sees a part of it.
+func cached(t *testing.T, release testbed.Build, name string, create func(path string)) string {
+	folder := release.Path("bin/apidiff-" + apidiffVersion)
+	path := filepath.Join(folder, name)
+	if _, err := os.Stat(path); err == nil {
+		return path
+	}
+	check(t, os.MkdirAll(folder, 0o755))
+	scratch, err := os.MkdirTemp(folder, "")
+	check(t, err)
+	defer os.RemoveAll(scratch)
+	create(filepath.Join(scratch, name))
+	check(t, os.Rename(filepath.Join(scratch, name), path))
+	return path
+}
+
+func TestGoAPI(t *testing.T) {
+	start(t)
+	apidiff := cached(t, releases[0], "apidiff", func(path string) {
+		run(t, ".", "env", "GOFLAGS=-trimpath", "GOBIN="+filepath.Dir(path),
+			"go", "install", "golang.org/x/exp/cmd/apidiff@"+apidiffVersion)
+	})
+	export := func(t *testing.T, b testbed.Build, path string) {
+		// -trimpath shares the build cache with `make build`.
+		run(t, b.Root, "env", "GOFLAGS=-trimpath", apidiff, "-m", "-w", path, "github.com/hyroute/hyroute")
+	}
+	current := filepath.Join(t.TempDir(), "current.api")
+	export(t, testbed.Current(), current)
+	for _, release := range releases {
+		t.Run(release.Name, func(t *testing.T) {
+			released := cached(t, release, "release.api", func(path string) { export(t, release, path) })
+			checkGoChanges(t, run(t, ".", apidiff, "-m", "-incompatible", released, current))
+		})
+	}
+}
+
+func checkGoChanges(t *testing.T, changes string) {
 	// The ABI version exists to change. A program and its module are replaced together.
 	changes = regexp.MustCompile(`(?m)^- \./wasm/door\.Version: value changed .*\n`).ReplaceAllString(changes, "")
 	// No program can import an internal package, so its folder may change under a signature that names it.

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/e2e/cluster"
@@ -19,7 +21,7 @@ const (
 	// cutTime leaves room for two elections in NATS.
 	cutTime       = 20 * time.Second
 	natsServer    = "bin/nats-server"
-	fourthRelease = "bin/release/9cddb86/bin/hyroute" // the last that knows nothing of broken links
+	fourthRelease = "0.4.0" // the last that knows nothing of broken links
 )
 
 // A linkCut is one run of the links case.
@@ -27,7 +29,8 @@ type linkCut struct {
 	config cluster.Config
 	// drops are pairs of sender and receiver. The queue owner is machine 0, unless some run an earlier release.
 	drops [][2]int
-	flaps int // times that the link returns and fails again
+	old   []int // the machines that run fourthRelease
+	flaps int   // times that the link returns and fails again
 }
 
 func bothWays(a, b int) [][2]int { return [][2]int{{a, b}, {b, a}} }
@@ -53,10 +56,9 @@ func init() {
 	external.Size, pinned.Size = 5, 5
 	add("five-external", linkCut{config: external, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
 	add("five-pinned", linkCut{config: pinned, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
-	mixed := [][cluster.MaxSize]string{{1: fourthRelease}, {2: fourthRelease}, {1: fourthRelease, 2: fourthRelease}}
-	for i, old := range mixed {
+	for i, old := range [][]int{{1}, {2}, {1, 2}} {
 		name := []string{"mixed-old-end", "mixed-old-middle", "mixed-two-old"}[i]
-		add(name, linkCut{config: cluster.Config{Releases: old}, drops: bothWays(0, 1)})
+		add(name, linkCut{old: old, drops: bothWays(0, 1)})
 	}
 }
 
@@ -68,6 +70,12 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	}
 	defer os.RemoveAll(dir)
 	c.config.Hyroute, c.config.Dir, c.config.Log = t.settings.hyroute, dir, &t.nodeLog
+	for _, i := range c.old {
+		c.config.Releases[i], err = releasedCommand(ctx, fourthRelease)
+		if err != nil {
+			return err
+		}
+	}
 	machines, err := cluster.NewMachines(t.network, c.config)
 	if err != nil {
 		return err
@@ -83,7 +91,7 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(c.config.Releases[:], fourthRelease) {
+	if len(c.old) == 0 {
 		i := slices.Index(machines, owner)
 		machines[0], machines[i] = owner, machines[0]
 	}
@@ -110,6 +118,15 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	appended, lost := rooms.Finish(ctx)
 	t.seen["appended"] = appended
 	return errors.Join(err, lost, clients.Finish(ctx), judgeCluster(t, clients.Log))
+}
+
+// releasedCommand returns the path of a release's binary. The sandbox has no network with which to build it.
+func releasedCommand(ctx context.Context, version string) (string, error) {
+	folder, err := exec.CommandContext(ctx, "compat/release", version).Output()
+	if err != nil {
+		return "", fmt.Errorf("run `compat/release %s` first: %w", version, err)
+	}
+	return strings.TrimSpace(string(folder)) + "/bin/hyroute", nil
 }
 
 // startMachines returns when all pass /readyz.

@@ -83,6 +83,9 @@ func (b Build) Compile(program string, dirs ...string) (string, error) {
 			replace[b.Path(name)] = Current().Path(name)
 		}
 	}
+	if err := os.MkdirAll(filepath.Dir(binary), 0o755); err != nil {
+		return "", err
+	}
 	overlay := fmt.Sprint(binary, ".", os.Getpid(), ".json")
 	text, _ := json.Marshal(map[string]any{"Replace": replace})
 	if err := os.WriteFile(overlay, text, 0o600); err != nil {
