@@ -63,7 +63,7 @@ func (b Build) CompilePeer() (string, error) {
 }
 
 // Compile builds a program of this checkout against the build's packages, and returns its path. The directories hold
-// the program and then the packages that it needs. An overlay keeps the build's tree unchanged.
+// the program and then the packages that it needs. An overlay keeps the build's sources unchanged.
 func (b Build) Compile(program string, dirs ...string) (string, error) {
 	compiledMu.Lock()
 	defer compiledMu.Unlock()
@@ -99,10 +99,18 @@ func (b Build) Compile(program string, dirs ...string) (string, error) {
 	if _, err := os.Stat(b.Path("host/stream_save.go")); err != nil {
 		tags += "noresume"
 	}
+	// A release keeps the last binary for other checkouts. The go command replaces it unless its build ID is current,
+	// so a stale binary or a failed link only costs time.
+	kept := b.Path("bin/testbed-" + filepath.Base(binary))
+	os.Link(kept, binary)
 	command := exec.Command("go", "build", "-C", b.Root, "-trimpath", "-buildvcs=false", "-ldflags=-w", "-tags", tags,
 		"-overlay", overlay, "-o", binary, "./"+program)
 	if output, err := command.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("compile %s for %s: %w\n%s", program, b.Name, err, output)
+	}
+	if b != Current() {
+		os.Remove(kept)
+		os.Link(binary, kept)
 	}
 	compiled[binary] = true
 	return binary, nil
