@@ -15,7 +15,7 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"backlog", "stomp", backlogCase})
+	standaloneCases = append(standaloneCases, standaloneCase{"backlog", "stomp", busy, backlogCase})
 }
 
 const (

@@ -14,7 +14,7 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"disk-full", "native", diskFull})
+	standaloneCases = append(standaloneCases, standaloneCase{"disk-full", "native", busy, diskFull})
 }
 
 const smallDisk = 48 << 20

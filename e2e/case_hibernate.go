@@ -15,7 +15,8 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"edge-hibernate", edgeChrome.String(), edgeHibernate})
+	standaloneCases = append(standaloneCases,
+		standaloneCase{"edge-hibernate", edgeChrome.String(), busy, edgeHibernate})
 }
 
 const (

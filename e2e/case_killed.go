@@ -20,7 +20,7 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"node-killed", "all-protocols", nodeKilled})
+	standaloneCases = append(standaloneCases, standaloneCase{"node-killed", "all-protocols", busy, nodeKilled})
 }
 
 const (

@@ -23,7 +23,7 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"kubernetes", "native", runKubernetes})
+	standaloneCases = append(standaloneCases, standaloneCase{"kubernetes", "native", waiting, runKubernetes})
 }
 
 // runKubernetes runs the image as deploy/kubernetes says, from a cold start through a rolling restart under traffic.

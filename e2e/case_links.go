@@ -36,8 +36,9 @@ type linkCut struct {
 func bothWays(a, b int) [][2]int { return [][2]int{{a, b}, {b, a}} }
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"links", "embedded-0-1", linkCut{drops: bothWays(0, 1)}.run})
-	add := func(name string, c linkCut) { sweeps = append(sweeps, standaloneCase{"links", name, c.run}) }
+	standaloneCases = append(standaloneCases,
+		standaloneCase{"links", "embedded-0-1", busy, linkCut{drops: bothWays(0, 1)}.run})
+	add := func(name string, c linkCut) { sweeps = append(sweeps, standaloneCase{"links", name, busy, c.run}) }
 	external, pinned := cluster.Config{NATSServer: natsServer}, cluster.Config{NATSServer: natsServer, Pinned: true}
 	for i, config := range []cluster.Config{{}, external} {
 		kind := []string{"embedded", "external"}[i]

@@ -16,7 +16,7 @@ import (
 
 func init() {
 	ends := "chromium-firefox-webkit-workerd-native"
-	standaloneCases = append(standaloneCases, standaloneCase{"private", ends, privateFromTheNode})
+	standaloneCases = append(standaloneCases, standaloneCase{"private", ends, busy, privateFromTheNode})
 }
 
 const (

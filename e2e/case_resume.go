@@ -9,8 +9,9 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"resume", "chromium-firefox", resumeBetween(chrome, fox)})
-	furtherCases = append(furtherCases, standaloneCase{"resume", "firefox-chromium", resumeBetween(fox, chrome)})
+	standaloneCases = append(standaloneCases,
+		standaloneCase{"resume", "chromium-firefox", busy, resumeBetween(chrome, fox)})
+	furtherCases = append(furtherCases, standaloneCase{"resume", "firefox-chromium", busy, resumeBetween(fox, chrome)})
 }
 
 // resumePage runs page/resume.js.

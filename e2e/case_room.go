@@ -14,7 +14,7 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"room", "chromium-firefox-native", roomUnderFaults})
+	standaloneCases = append(standaloneCases, standaloneCase{"room", "chromium-firefox-native", busy, roomUnderFaults})
 }
 
 const (

@@ -15,10 +15,11 @@ import (
 
 func init() {
 	const name, secret = "stored-room", "the secret of the stored-room case"
-	standaloneCases = append(standaloneCases, standaloneCase{name, "chromium-secret", storedRoom(newSingleNode, secret)})
+	standaloneCases = append(standaloneCases,
+		standaloneCase{name, "chromium-secret", busy, storedRoom(newSingleNode, secret)})
 	furtherCases = append(furtherCases,
-		standaloneCase{name, "chromium-plain", storedRoom(newSingleNode, "")},
-		standaloneCase{name, "chromium-cluster", storedRoom(newThreeNodes, "")})
+		standaloneCase{name, "chromium-plain", busy, storedRoom(newSingleNode, "")},
+		standaloneCase{name, "chromium-cluster", busy, storedRoom(newThreeNodes, "")})
 }
 
 // A typist is a tab that runs page/typist.js.

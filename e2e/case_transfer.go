@@ -19,11 +19,11 @@ import (
 
 func init() {
 	standaloneCases = append(standaloneCases,
-		standaloneCase{"transfer", "chromium-chromium", toPage(transferTo)},
-		standaloneCase{"transfer", "chromium-command", toCommand(transferTo)},
-		standaloneCase{"transfer", "chromium-chromium-distant", toPage(transferWithKills)})
+		standaloneCase{"transfer", "chromium-chromium", busy, toPage(transferTo)},
+		standaloneCase{"transfer", "chromium-command", busy, toCommand(transferTo)},
+		standaloneCase{"transfer", "chromium-chromium-distant", busy, toPage(transferWithKills)})
 	furtherCases = append(furtherCases,
-		standaloneCase{"transfer", "chromium-command-distant", toCommand(transferWithKills)})
+		standaloneCase{"transfer", "chromium-command-distant", busy, toCommand(transferWithKills)})
 }
 
 // transferEnd is a page or the command.

@@ -14,52 +14,57 @@ import (
 
 // testCase is one thing that must be so, for each of its pairs.
 type testCase struct {
-	name  string
-	pairs []pair
-	short []pair                              // those of a short run that names no cases: each fault once, with the ends that it is hardest for
-	run   func(context.Context, *stage) error // an error: not ok
+	name   string
+	demand demand
+	pairs  []pair
+	short  []pair                              // those of a short run that names no cases: each fault once, with the ends that it is hardest for
+	run    func(context.Context, *stage) error // an error: not ok
 }
 
 var (
-	chromes    = pair{chrome, chrome}
-	mixed      = pair{chrome, program}
-	natives    = pair{program, program}
-	foxChrome  = pair{fox, chrome}
-	foxes      = pair{fox, fox}
-	foxNative  = pair{fox, program}
-	edgeChrome = pair{edge, chrome}
+	chromes      = pair{chrome, chrome}
+	mixed        = pair{chrome, program}
+	natives      = pair{program, program}
+	foxChrome    = pair{fox, chrome}
+	foxes        = pair{fox, fox}
+	foxNative    = pair{fox, program}
+	wazeroNative = pair{wazero, program}
+	edgeChrome   = pair{edge, chrome}
 )
 
 // every pair of makes that is to get along.
 var every = []pair{chromes, mixed, natives, foxChrome, foxes, foxNative}
 
 var cases = []testCase{
-	{"main-job", every, []pair{chromes}, mainJob}, // `make test` runs foxChrome
-	{"close", every, []pair{mixed}, closedConnection},
-	{"first-message", []pair{chromes, natives}, []pair{chromes}, firstMessage},
-	{"send-before-load", []pair{chromes}, []pair{chromes}, sendBeforeLoad},
-	{"page-closed", []pair{chromes, foxChrome, foxes}, []pair{foxChrome}, pageClosed},
-	{"page-left", []pair{chromes, foxChrome, foxes}, []pair{chromes}, pageLeft},
-	{"browser-killed", []pair{chromes, foxChrome}, []pair{chromes}, browserKilled},
-	{"evicted", []pair{edgeChrome}, []pair{edgeChrome}, evicted},
-	{"relay-only", []pair{{webkit, chrome}, {webkit, program}, {webkit, webkit}}, []pair{{webkit, chrome}}, relayOnly},
-	{"turn", []pair{chromes, natives, foxChrome}, []pair{chromes}, turnOnly},
-	{"hidden-tab", []pair{chromes}, []pair{chromes}, hiddenTab},
-	{"freeze", []pair{chromes}, []pair{chromes}, frozen},
-	{"udp", []pair{mixed, natives, foxNative}, []pair{natives}, vanishingUDP},
-	{"no-udp", []pair{mixed, natives}, []pair{natives}, neverUDP},
-	{"loss", []pair{natives}, []pair{natives}, loss},
-	{"large-lost", []pair{natives}, []pair{natives}, largeLost},
-	{"glare", every, []pair{chromes, natives}, glare},
-	{"node-restart", every, []pair{mixed}, nodeRestart},
-	{"reconnects", every, []pair{natives}, reconnects},
-	{"sizes", every, []pair{chromes}, sizes},
-	{"slow-reader", every, []pair{natives}, slowReader},
-	{"rules", []pair{chromes, mixed, foxChrome}, []pair{foxChrome}, ruled},
-	{"wait-in-vain", []pair{chromes, natives}, []pair{natives}, waitInVain},
-	{"late-listener", []pair{chromes, natives}, []pair{chromes}, lateListener},
-	{"burst", []pair{chromes, natives, foxChrome}, []pair{natives}, burst},
-	{"two-domains", []pair{chromes, natives}, []pair{natives}, twoDomains},
+	{"main-job", alone, []pair{chromes}, []pair{chromes}, mainJob}, // its short form measures the failover too
+	// `make test` runs foxChrome and wazeroNative.
+	{"main-job", waiting, []pair{mixed, natives, foxChrome, foxes, foxNative, wazeroNative}, nil, mainJob},
+	{"close", waiting, every, []pair{mixed}, closedConnection},
+	{"first-message", alone, []pair{chromes, natives}, []pair{chromes}, firstMessage},
+	{"send-before-load", busy, []pair{chromes}, []pair{chromes}, sendBeforeLoad},
+	{"page-closed", busy, []pair{chromes, foxChrome, foxes}, []pair{foxChrome}, pageClosed},
+	{"page-left", waiting, []pair{chromes, foxChrome, foxes}, []pair{chromes}, pageLeft},
+	{"browser-killed", busy, []pair{chromes, foxChrome}, []pair{chromes}, browserKilled},
+	{"evicted", busy, []pair{edgeChrome}, []pair{edgeChrome}, evicted},
+	{"relay-only", busy, []pair{{webkit, chrome}, {webkit, program}, {webkit, webkit}},
+		[]pair{{webkit, chrome}}, relayOnly},
+	{"turn", waiting, []pair{chromes, natives, foxChrome}, []pair{chromes}, turnOnly},
+	{"hidden-tab", alone, []pair{chromes}, []pair{chromes}, hiddenTab},
+	{"freeze", waiting, []pair{chromes}, []pair{chromes}, frozen},
+	{"udp", waiting, []pair{mixed, natives, foxNative}, []pair{natives}, vanishingUDP},
+	{"loss", waiting, []pair{natives}, []pair{natives}, loss},
+	{"large-lost", waiting, []pair{natives}, []pair{natives}, largeLost},
+	{"glare", busy, every, []pair{chromes, natives}, glare},
+	{"node-restart", waiting, every, []pair{mixed}, nodeRestart},
+	{"reconnects", waiting, every, []pair{natives}, reconnects},
+	{"sizes", busy, every, []pair{chromes}, sizes},
+	{"slow-reader", waiting, every, []pair{natives}, slowReader},
+	{"rules", busy, []pair{chromes, mixed, foxChrome}, []pair{foxChrome}, ruled},
+	{"wait-in-vain", waiting, []pair{chromes, natives}, []pair{natives}, waitInVain},
+	{"late-listener", busy, []pair{chromes, natives}, []pair{chromes}, lateListener},
+	{"burst", busy, []pair{chromes, natives, foxChrome}, []pair{natives}, burst},
+	{"two-domains", waiting, []pair{chromes, natives}, []pair{natives}, twoDomains},
+	{"no-udp", waiting, []pair{mixed, natives}, []pair{natives}, neverUDP},
 }
 
 // played are the pairs that a run plays.
@@ -259,7 +264,10 @@ func (st *stage) connect(ctx context.Context) error {
 
 // joining is how a side joins the node of this stage.
 func (st *stage) joining(s *side) joining {
-	j := joining{URL: st.url(), TURN: st.turn, OwnNet: st.settings.cell, Trace: st.settings.trace || st.trace}
+	j := joining{URL: st.url(), TURN: st.turn, OwnNet: st.routed, Trace: st.settings.trace || st.trace}
+	if s == st.a && st.pair.a == wazero {
+		j.Module = st.settings.module
+	}
 	if s.witness != nil {
 		j.Witness, j.Sudden, j.Keep = s.witness.life(), s.sudden, true
 	}

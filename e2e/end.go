@@ -143,6 +143,7 @@ type joining struct {
 
 	TURN    bool   `json:"turn,omitempty"`    // its peer connections go by TURN servers alone
 	OwnNet  bool   `json:"ownNet,omitempty"`  // a native peer leaves Options.PeerNet at its default
+	Module  string `json:"module,omitempty"`  // path of the core that a native peer runs under wazero
 	Keep    bool   `json:"keep,omitempty"`    // its session lives on when its page comes back
 	Witness string `json:"witness,omitempty"` // URL that is told each record; empty: the side keeps them itself
 	Sudden  bool   `json:"sudden,omitempty"`  // the witness is waited for

@@ -35,6 +35,7 @@ type line struct {
 	Load    float64 `json:"load"`
 	Seconds int     `json:"seconds"`
 	OK      bool    `json:"ok"`
+	Error   string  `json:"error,omitempty"`
 }
 
 type again struct {

@@ -3,28 +3,19 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
 	"slices"
-	"sync"
-	"syscall"
 
 	"github.com/hyroute/hyroute/e2e/lan"
 )
 
-// matrix is a case that runs across routers. Most of such a run is waiting, so its cells run side by side, each in a
-// process and a sandbox of its own.
+// matrix is a case that runs across routers. Most of such a run is waiting, so its cells run side by side.
 type matrix struct {
 	name   string
 	cells  []cell
 	short  []string // the cells of a short run that names no pairs
-	atOnce int
+	atOnce int      // in a full run
 }
 
 // cell produces one line of a matrix.
@@ -38,62 +29,21 @@ type cell struct {
 var matrices []matrix
 
 func (m matrix) jobs(s settings) (jobs []job) {
-	slots := make(chan struct{}, m.atOnce)
 	for _, c := range m.cells {
 		if s.short && s.pairs == "" && !slices.Contains(m.short, c.name) {
 			continue
 		}
-		run := func(ctx context.Context, network *lan.LAN) (line, error) {
-			l := line{Case: m.name, Pair: c.name}
-			if !s.cell {
-				return runElsewhere(ctx, l, true)
-			}
-			st := emptyStage(ctx, s, network)
+		run := func(ctx context.Context) (line, error) {
+			st := emptyStage(ctx, s, new(lan.LAN))
+			st.routed = true
 			st.pair = c.pair
 			err := c.run(ctx, st)
 			st.noteStatus()
-			return st.finish(l, err)
+			return st.finish(line{Case: m.name, Pair: c.name}, err)
 		}
-		jobs = append(jobs, job{name: m.name, pair: c.name, run: run, slots: slots})
+		jobs = append(jobs, job{name: m.name, pair: c.name, demand: waiting, atOnce: m.atOnce, run: run})
 	}
 	return jobs
-}
-
-// starting is held while a cell starts its ends. Many browsers that start at once time out, and disturb running cells.
-var starting sync.Mutex
-
-// runElsewhere fills a line by running this program again for that case and pair alone.
-func runElsewhere(ctx context.Context, l line, cell bool) (line, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return l, err
-	}
-	// Later flags override earlier ones.
-	arguments := append(slices.Clone(os.Args[1:]), fmt.Sprint("-cell=", cell), "-case", l.Case, "-pair", l.Pair)
-	command := exec.CommandContext(ctx, self, arguments...)
-	command.Cancel = func() error { return command.Process.Signal(syscall.SIGTERM) }
-	var explanation tail
-	command.Stderr = &explanation
-	stdout, err := command.StdoutPipe()
-	if err != nil {
-		return l, err
-	}
-	printed := bufio.NewReader(stdout)
-	starting.Lock()
-	if err = command.Start(); err == nil && cell {
-		printed.Peek(1) // the empty line of join, or the end of a cell that failed before it
-	}
-	starting.Unlock()
-	if err != nil {
-		return l, err
-	}
-	out, err := io.ReadAll(printed)
-	err = errors.Join(err, command.Wait())
-	fmt.Fprint(os.Stderr, explanation.String()) // in one piece, since other cells write too
-	if unreadable := json.Unmarshal(out, &l); unreadable != nil {
-		return l, errors.Join(err, fmt.Errorf("the cell printed no line: %w", unreadable))
-	}
-	return l, nil
 }
 
 // noteStatus adds what each end reported about its node to the notes.
@@ -122,7 +72,6 @@ func (st *stage) servePublicly(ctx context.Context, secure bool, arguments ...st
 func (st *stage) join(ctx context.Context, a, b *lan.Router) error {
 	ctx, stop := context.WithTimeout(ctx, 2*patience)
 	defer stop()
-	defer fmt.Println() // lets the next cell start
 	first, err := a.Host("a")
 	if err != nil {
 		return err

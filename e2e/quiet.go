@@ -39,6 +39,7 @@ func quiet(ctx context.Context) error {
 }
 
 // processorTime is what all processors together did since the start, in ticks: time at work, and time in all.
+// Work of low priority gives way to a case, so it counts as idle.
 func processorTime() (busy, all float64, err error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -49,8 +50,8 @@ func processorTime() (busy, all float64, err error) {
 	if _, err := fmt.Sscanf(line, "cpu %f %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &wait, &irq, &soft, &steal); err != nil {
 		return 0, 0, fmt.Errorf("/proc/stat: %w", err)
 	}
-	busy = user + nice + system + irq + soft + steal
-	return busy, busy + idle + wait, nil
+	busy = user + system + irq + soft + steal
+	return busy, busy + nice + idle + wait, nil
 }
 
 // load is the mean number of processes of the last minute that wanted a processor; 0 where the system does not say.

@@ -30,6 +30,7 @@ const (
 	chrome  kind = "chromium"
 	fox     kind = "firefox"
 	program kind = "native"
+	wazero  kind = "wazero"
 	nodeJS  kind = "nodejs"
 	edge    kind = "workerd"
 	webkit  kind = "webkit"
@@ -57,6 +58,7 @@ type stage struct {
 	records  []history.Record // of runtimes that are gone
 	first    int              // number of the next message, where a case sends more than one stream
 	trace    bool             // this case reads what the machines were told and answered
+	routed   bool             // the ends are behind routers
 	turn     bool             // ends keep to TURN
 }
 
@@ -86,11 +88,12 @@ func (st *stage) since() time.Duration { return time.Since(st.begun) }
 
 // enter starts both ends, at once. Where hold is given, no module reaches a before it is closed.
 func (st *stage) enter(ctx context.Context, hold <-chan struct{}) error {
+	defer endStartup()
 	start := func(name string, k kind, at *lan.End, hold <-chan struct{}) (*side, error) {
 		s := &side{name: name, news: newNews()}
 		var err error
 		switch k {
-		case program:
+		case program, wazero:
 			s.end, err = startNative(st.origin.trusted(at.Command(st.alive, st.settings.peer)), s.news)
 		case nodeJS:
 			s.end, err = startNodeJS(st.origin.trusted(at.Command(st.alive, "node")), st.settings.web, s.news)

@@ -10,9 +10,10 @@ import (
 
 // standaloneCase is a case that starts its own nodes and clients, and judges its own result.
 type standaloneCase struct {
-	name string
-	ends string // what takes part, printed as the line's pair
-	run  func(context.Context, *trial) error
+	name   string
+	ends   string // what takes part, printed as the line's pair
+	demand demand
+	run    func(context.Context, *trial) error
 }
 
 // standaloneCases, like cases, may be appended to by the init function of a case's file.
@@ -31,11 +32,16 @@ type trial struct {
 }
 
 // runStandalone runs a standalone case. The error says why the line is not ok.
-func runStandalone(ctx context.Context, s settings, network *lan.LAN, c standaloneCase) (line, error) {
+func runStandalone(ctx context.Context, s settings, c standaloneCase) (line, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	l := line{Case: c.name, Pair: c.ends}
+	endStartup() // these cases start programs throughout
+	network, err := lan.New("a", "b")
+	if err != nil {
+		return l, err
+	}
 	st := emptyStage(ctx, s, network)
-	err := c.run(ctx, &trial{st, &l})
+	err = c.run(ctx, &trial{st, &l})
 	return st.conclude(l, st.records, err)
 }

@@ -21,7 +21,7 @@ type workspaces []*side
 // startWorkspaces starts the node, a client behind the returned router, and three behind another. All lines are still
 // fast, so that the pages load. The caller closes the clients, also after an error.
 func (st *stage) startWorkspaces(ctx context.Context) (clients workspaces, slow *lan.Router, err error) {
-	defer fmt.Println() // lets the next cell start
+	defer endStartup()
 	internet, err := lan.NewInternet(false)
 	if err != nil {
 		return nil, nil, err
@@ -102,6 +102,7 @@ type workGroup struct {
 	proxy           *delay.Proxy
 	bytes           atomic.Int64
 
+	chat     workFlow  // the one that meets the reset
 	inFlight int64     // bytes, when the socket was reset
 	backAt   time.Time // when the client was connected again
 }
@@ -113,6 +114,11 @@ type workFlow struct {
 	Count   int    `json:"count"`
 	Size    int    `json:"size"`
 	PauseMs int    `json:"pauseMs"`
+}
+
+// has reports whether an event is about one of the flow's messages.
+func (f workFlow) has(e event) bool {
+	return e.Text == f.Flow && e.Count >= f.First && e.Count < f.First+f.Count
 }
 
 func (st *stage) newWorkGroup(name string, client, partner *side, store bool) (g *workGroup, err error) {

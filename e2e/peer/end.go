@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -95,6 +96,7 @@ type joining struct {
 	TURN   bool // its peer connections go by TURN servers alone
 	OwnNet bool // Options.PeerNet keeps its default
 
+	Module string            // path of the core to run under wazero; empty: the linked core
 	Name   string            // the last part of its address; empty: its key's
 	Policy string            // its rules
 	Domain string            // of the node; empty: as the node says
@@ -188,6 +190,13 @@ func (e *end) connect(ctx context.Context, j joining) (string, error) {
 	o := host.Options{
 		Name: j.Name, Domain: j.Domain, Nodes: j.Nodes, RelayOnly: j.TURN, Policy: j.Policy,
 		Listener: func(m *host.Message) { e.delivered(m, j.Tell) },
+	}
+	if j.Module != "" {
+		module, err := os.ReadFile(j.Module)
+		if err != nil {
+			return "", err
+		}
+		o.Module = module
 	}
 	if !j.OwnNet {
 		o.PeerNet = e.sockets
