@@ -81,7 +81,7 @@ func saturated(ctx context.Context, st *stage, load string) error {
 	err = sleep.For(ctx, duration)
 	up, down := slow.Usage()
 	if load == "shared" {
-		err = errors.Join(err, checkShares(ctx, flows, duration))
+		err = errors.Join(err, st.checkShares(ctx, flows, duration))
 	}
 	stopOthers()
 	for _, f := range flows {
@@ -102,21 +102,40 @@ func saturated(ctx context.Context, st *stage, load string) error {
 	return errors.Join(err, uncounted)
 }
 
-// leastShare is the rate of the slowest supported link, in bytes per second. A short run has only about a dozen
-// messages, so it just reports its share.
+// leastShare is the rate of the slowest supported link, in bytes per second.
 const leastShare = 8000
 
-// checkShares wants each flow to have had its share of the line.
-func checkShares(ctx context.Context, flows []*flow, duration time.Duration) (err error) {
-	for _, f := range flows {
-		got, unknown := f.to.progress(ctx)
-		share := got.Delivered * f.plan.Size / int(duration.Seconds())
-		f.stage.seen["bytesPerSecondFrom"+strings.ToUpper(f.from.name)] = share
-		if share < leastShare && !f.stage.settings.short {
-			err = errors.Join(err, unknown, fmt.Errorf("%s sent %d bytes a second only", f.from.name, share))
+// checkShares wants each flow to have had its share of the line in the period that has just ended. Random losses can
+// hold one TCP connection back for all of a short period, so a short run waits for one in which the flow has its share.
+func (st *stage) checkShares(ctx context.Context, flows []*flow, period time.Duration) error {
+	periods := 1
+	if st.settings.short {
+		periods = 6
+	}
+	delivered := make([]int, len(flows))
+	best := make([]int, len(flows))
+	for n := 1; ; n++ {
+		var starved error
+		for i, f := range flows {
+			got, err := f.to.progress(ctx)
+			if err != nil {
+				return err
+			}
+			best[i] = max(best[i], (got.Delivered-delivered[i])*f.plan.Size/int(period.Seconds()))
+			delivered[i] = got.Delivered
+			st.seen["bytesPerSecondFrom"+strings.ToUpper(f.from.name)] = best[i]
+			if best[i] < leastShare {
+				starved = errors.Join(starved, fmt.Errorf("%s sent %d bytes a second, want %d", f.from.name, best[i], leastShare))
+			}
+		}
+		st.seen["periods"] = n
+		if starved == nil || n == periods {
+			return starved
+		}
+		if err := sleep.For(ctx, period); err != nil {
+			return err
 		}
 	}
-	return err
 }
 
 // compete opens TCP connections from an end to the node's machine, which send both ways at full speed until ctx ends.

@@ -23,7 +23,10 @@ var allowedWait = 2*time.Second + 4*phoneLine.Delay
 // may wait once for those.
 var firstQueue = 3 * (64 << 10) * 8 * time.Second / time.Duration(phoneLine.Rate)
 
-const maxByteRatio = 1.2
+const (
+	maxByteRatio = 1.2
+	chatPauseMs  = 500
+)
 
 func init() {
 	m := matrix{name: "slow-link", short: []string{"native", "chromium"}, atOnce: 3}
@@ -62,7 +65,11 @@ func slowLink(ctx context.Context, st *stage, store bool) error {
 	defer fast.proxy.Close()
 	slowRouter.SetLine(phoneLine)
 	err = both(func() error { return slow.work(ctx, scale) }, func() error { return fast.work(ctx, scale) })
-	return errors.Join(err, slow.judge(), fast.judge(), st.compareBytes(slow, fast))
+	repeated := st.compareBytes(slow, fast)
+	if err == nil {
+		err = slow.chatBesideFiles(ctx)
+	}
+	return errors.Join(err, repeated, slow.judge(), fast.judge())
 }
 
 // work makes the client and its partner use all features at once, and waits until each has all messages.
@@ -71,20 +78,35 @@ func (g *workGroup) work(ctx context.Context, scale int) error {
 	if err := g.open(ctx, stored); err != nil {
 		return err
 	}
-	const chatPauseMs = 500
-	chat := workFlow{Flow: "chat", Count: 40 * scale, Size: 50, PauseMs: chatPauseMs}
+	g.chat = workFlow{Flow: "chat", Count: 40 * scale, Size: 50, PauseMs: chatPauseMs}
 	edits := workFlow{Flow: "document", First: stored.Count, Count: 10 * scale, Size: 50, PauseMs: 2 * chatPauseMs}
 	jobs := workFlow{Flow: "queue", Count: 10 * scale, Size: 5000}
 	download := workFlow{Flow: "file", Count: 1, Size: 90_000 * scale}
 	upload := workFlow{Flow: "file", Count: 1, Size: 60_000 * scale}
 	steps := []func() error{func() error { return g.reconnect(ctx, time.Duration(scale)*5*time.Second) }}
-	for _, f := range []workFlow{chat, edits, jobs, download} {
+	for _, f := range []workFlow{g.chat, edits, jobs, download} {
 		steps = append(steps, func() error { return g.transfer(ctx, g.partner, g.client, f) })
 	}
-	for _, f := range []workFlow{chat, edits, upload} {
+	for _, f := range []workFlow{g.chat, edits, upload} {
 		steps = append(steps, func() error { return g.transfer(ctx, g.client, g.partner, f) })
 	}
 	return together(steps...)
+}
+
+// chatBesideFiles fills the line again, now that the senders have measured it and no first queue excuses a wait. Each
+// file takes the line twice as long as any chat message may wait.
+func (g *workGroup) chatBesideFiles(ctx context.Context) error {
+	file := workFlow{Flow: "file", First: 1, Count: 1, Size: int(4*allowedWait.Seconds()) * phoneLine.Rate / 8}
+	chat := workFlow{Flow: "chat", First: g.chat.Count, Count: 20, Size: 50, PauseMs: chatPauseMs}
+	exchange := func(from, to *side) error {
+		return both(
+			func() error { return g.transfer(ctx, from, to, file) },
+			func() error { return g.transfer(ctx, from, to, chat) })
+	}
+	err := both(
+		func() error { return exchange(g.client, g.partner) },
+		func() error { return exchange(g.partner, g.client) })
+	return errors.Join(err, g.judgeChat(g.client, g.partner, chat, 0), g.judgeChat(g.partner, g.client, chat, 0))
 }
 
 // reconnect resets the client's socket after a while. The bytes in flight are those whose acknowledgement, a small
@@ -121,7 +143,9 @@ func (g *workGroup) judge() (err error) {
 	}
 	g.record(g.client, g.partner)
 	g.record(g.partner, g.client)
-	return errors.Join(err, g.judgeChat(g.client, g.partner), g.judgeChat(g.partner, g.client))
+	return errors.Join(err,
+		g.judgeChat(g.client, g.partner, g.chat, firstQueue),
+		g.judgeChat(g.partner, g.client, g.chat, firstQueue))
 }
 
 // record adds the messages of one direction to the history, with each flow as a lane. Every message must arrive.
@@ -143,18 +167,18 @@ func (g *workGroup) record(from, to *side) {
 }
 
 // judgeChat checks how long the chat messages of one direction waited, beyond the line's delay. A few may be late
-// while the senders measure the line.
-func (g *workGroup) judgeChat(from, to *side) error {
+// while the senders measure the line. Until the excused time after the reconnect, all may wait that much longer.
+func (g *workGroup) judgeChat(from, to *side, chat workFlow, excused time.Duration) error {
 	sentAt := map[int]time.Time{}
 	for _, e := range from.news.of("sent") {
-		if e.Text == "chat" {
+		if chat.has(e) {
 			sentAt[e.Count] = e.at
 		}
 	}
 	var longest, arrival time.Duration
 	late := 0
 	for _, e := range to.news.of("received") {
-		if e.Text != "chat" {
+		if !chat.has(e) {
 			continue
 		}
 		start := sentAt[e.Count]
@@ -162,8 +186,8 @@ func (g *workGroup) judgeChat(from, to *side) error {
 			start = g.backAt // a reconnect is no other traffic
 		}
 		waited := e.at.Sub(start) - phoneLine.Delay
-		if start.Before(g.backAt.Add(firstQueue)) {
-			waited -= firstQueue
+		if start.Before(g.backAt.Add(excused)) {
+			waited -= excused
 		}
 		if waited > allowedWait {
 			late++
@@ -173,7 +197,9 @@ func (g *workGroup) judgeChat(from, to *side) error {
 			arrival = e.at.Sub(g.stage.begun)
 		}
 	}
-	g.stage.seen[to.name+"ChatWaitMs"] = longest.Milliseconds()
+	figure := to.name + "ChatWaitMs"
+	other, _ := g.stage.seen[figure].(int64)
+	g.stage.seen[figure] = max(other, longest.Milliseconds())
 	if longest > 2*allowedWait || 10*late > len(sentAt) {
 		return fmt.Errorf("%d of %d chat messages to %s waited over %v, and one for %v until %v",
 			late, len(sentAt), to.name, allowedWait, longest, arrival)
