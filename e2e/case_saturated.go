@@ -18,6 +18,8 @@ import (
 // slowLine is a poor connection with a deep buffer.
 var slowLine = lan.Line{Delay: 40 * time.Millisecond, Loss: 0.02, Rate: 1_000_000, Buffer: 2 * time.Second}
 
+const fullSaturation = 10 * time.Minute
+
 func init() {
 	m := matrix{name: "saturated", short: []string{"native-shared"}, atOnce: 9}
 	for _, load := range []string{"upload", "download", "shared"} {
@@ -32,7 +34,7 @@ func init() {
 // saturated keeps a's line full for ten minutes, and wants a to keep its socket. The load is a's own upload or
 // download, or it is shared: a sends and receives while other connections fill the buffers in both directions.
 func saturated(ctx context.Context, st *stage, load string) error {
-	duration := 10 * time.Minute
+	duration := fullSaturation
 	if st.settings.short {
 		duration = 30 * time.Second
 	}
@@ -53,7 +55,7 @@ func saturated(ctx context.Context, st *stage, load string) error {
 	}
 	// The backlog is far more than the line holds, and the deadline lets all of it through.
 	const deadline = 5 * time.Minute
-	ctx, stop := context.WithTimeout(ctx, duration+deadline)
+	ctx, stop := context.WithTimeout(ctx, fullSaturation+deadline)
 	defer stop()
 	p := plan{Rate: 20, Size: 32 << 10, Most: 32, Deadline: int(deadline.Milliseconds())}
 	var flows []*flow
@@ -78,10 +80,11 @@ func saturated(ctx context.Context, st *stage, load string) error {
 	for _, f := range flows {
 		f.start(ctx)
 	}
+	begun := time.Now()
 	err = sleep.For(ctx, duration)
 	up, down := slow.Usage()
 	if load == "shared" {
-		err = errors.Join(err, st.checkShares(ctx, flows, duration))
+		err = errors.Join(err, awaitShares(ctx, flows, begun))
 	}
 	stopOthers()
 	for _, f := range flows {
@@ -105,37 +108,32 @@ func saturated(ctx context.Context, st *stage, load string) error {
 // leastShare is the rate of the slowest supported link, in bytes per second.
 const leastShare = 8000
 
-// checkShares wants each flow to have had its share of the line in the period that has just ended. Random losses can
-// hold one TCP connection back for all of a short period, so a short run waits for one in which the flow has its share.
-func (st *stage) checkShares(ctx context.Context, flows []*flow, period time.Duration) error {
-	periods := 1
-	if st.settings.short {
-		periods = 6
-	}
-	delivered := make([]int, len(flows))
-	best := make([]int, len(flows))
-	for n := 1; ; n++ {
-		var starved error
-		for i, f := range flows {
-			got, err := f.to.progress(ctx)
-			if err != nil {
-				return err
-			}
-			best[i] = max(best[i], (got.Delivered-delivered[i])*f.plan.Size/int(period.Seconds()))
-			delivered[i] = got.Delivered
-			st.seen["bytesPerSecondFrom"+strings.ToUpper(f.from.name)] = best[i]
-			if best[i] < leastShare {
-				starved = errors.Join(starved, fmt.Errorf("%s sent %d bytes a second, want %d", f.from.name, best[i], leastShare))
-			}
-		}
-		st.seen["periods"] = n
-		if starved == nil || n == periods {
+// awaitShares returns once each flow has had its share since the beginning. Random losses can hold a TCP connection
+// back for a minute, so a short run fails only when it has lasted as long as a full one.
+func awaitShares(ctx context.Context, flows []*flow, begun time.Time) error {
+	for {
+		elapsed := time.Since(begun)
+		starved := checkShares(ctx, flows, elapsed)
+		if starved == nil || elapsed >= fullSaturation {
 			return starved
 		}
-		if err := sleep.For(ctx, period); err != nil {
+		if err := sleep.For(ctx, time.Second); err != nil {
 			return err
 		}
 	}
+}
+
+// checkShares wants each flow to have had its share of the line.
+func checkShares(ctx context.Context, flows []*flow, duration time.Duration) (err error) {
+	for _, f := range flows {
+		got, unknown := f.to.progress(ctx)
+		share := got.Delivered * f.plan.Size / int(duration.Seconds())
+		f.stage.seen["bytesPerSecondFrom"+strings.ToUpper(f.from.name)] = share
+		if share < leastShare {
+			err = errors.Join(err, unknown, fmt.Errorf("%s sent %d bytes a second only", f.from.name, share))
+		}
+	}
+	return err
 }
 
 // compete opens TCP connections from an end to the node's machine, which send both ways at full speed until ctx ends.
