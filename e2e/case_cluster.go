@@ -16,7 +16,7 @@ import (
 )
 
 func init() {
-	standaloneCases = append(standaloneCases, standaloneCase{"cluster", "native", waiting, runCluster})
+	standaloneCases = append(standaloneCases, standaloneCase{"cluster", "native", busy, runCluster})
 }
 
 const (

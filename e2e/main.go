@@ -141,7 +141,7 @@ func choose(s settings) ([]job, error) {
 	for _, c := range cases {
 		for _, p := range c.played(s) {
 			run := func(ctx context.Context) (line, error) { return runPair(ctx, s, c, p) }
-			add(c.name, job{name: c.name, pair: p.String(), demand: c.demand, run: run})
+			add(c.name, job{name: c.name, pair: p.String(), demand: c.demand.with(p), run: run})
 		}
 	}
 	standalone := standaloneCases

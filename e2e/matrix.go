@@ -41,7 +41,7 @@ func (m matrix) jobs(s settings) (jobs []job) {
 			st.noteStatus()
 			return st.finish(line{Case: m.name, Pair: c.name}, err)
 		}
-		jobs = append(jobs, job{name: m.name, pair: c.name, demand: waiting, atOnce: m.atOnce, run: run})
+		jobs = append(jobs, job{name: m.name, pair: c.name, demand: waiting.with(c.pair), atOnce: m.atOnce, run: run})
 	}
 	return jobs
 }

@@ -11,12 +11,19 @@ import (
 type demand int
 
 const (
-	alone   demand = iota // it has limits of a few round trips, so no other case runs meanwhile
-	busy                  // it computes, or has limits of about a second, so only waiting cases run beside it
-	waiting               // it mostly waits, and its limits have over a second to spare
+	sensitive demand = iota // it fails if it gets them late, so only waiting jobs run beside it
+	busy                    // it can keep one of them busy, as a pair of browsers does
+	waiting                 // it needs little of them, unless it has a browser
 )
 
-const waitingAtOnce = 4
+// with returns the demand of one pair of a case.
+func (d demand) with(p pair) demand {
+	hasBrowser := slices.ContainsFunc([]kind{chrome, fox, webkit}, func(k kind) bool { return k == p.a || k == p.b })
+	if d == waiting && hasBrowser {
+		return busy
+	}
+	return d
+}
 
 // A pool starts its jobs in order, and runs so many at once.
 type pool struct {
@@ -34,8 +41,13 @@ func schedule(jobs []job, short bool) (batches []batch) {
 		for _, j := range jobs {
 			by[j.demand] = append(by[j.demand], j)
 		}
-		slices.Reverse(by[waiting]) // the longest are listed last
-		return []batch{{{1, by[alone]}}, {{1, by[busy]}, {waitingAtOnce, by[waiting]}}}
+		// The longest are listed last.
+		slices.Reverse(by[waiting])
+		slices.Reverse(by[busy])
+		return []batch{
+			{{atOnce: 1, jobs: by[sensitive]}, {atOnce: 3, jobs: by[waiting]}},
+			{{atOnce: 2, jobs: by[busy]}},
+		}
 	}
 	for i, j := range jobs {
 		if i == 0 || j.name != jobs[i-1].name {
