@@ -9,9 +9,9 @@ import { long } from "../../internal/testbed/tier.mjs";
 import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { esbuild, site } from "./site.mjs";
-import { exchanged, install, pack, root, run, start, tools } from "./workspace.mjs";
+import { exchanged, installTarball, root, run, start, tools } from "./workspace.mjs";
 
-const project = await install("app", await pack());
+const project = await installTarball("app");
 const chromium = await browser();
 const node = await startNode(await freePort());
 after(() => Promise.all([chromium.close(), node.stop()]));

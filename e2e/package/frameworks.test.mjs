@@ -9,7 +9,17 @@ import { browser, browserWithExtension } from "../../web/test/real/chromium.mjs"
 import { collect, open } from "../../web/test/real/clients.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { esbuild, site } from "./site.mjs";
-import { folder, install, installLocked, pack, recipe, root, run, start, workspace, writeFiles } from "./workspace.mjs";
+import {
+  folder,
+  installLocked,
+  installTarball,
+  recipe,
+  root,
+  run,
+  start,
+  workspace,
+  writeFiles,
+} from "./workspace.mjs";
 
 const source = join(root, "e2e/package/frameworks");
 const manual = readFileSync(join(root, "docs/frameworks.md"), "utf8");
@@ -17,10 +27,7 @@ const types = { ".html": "text/html", ".js": "text/javascript", ".wasm": "applic
 
 describe("frameworks", { ...long, concurrency: 2, timeout: 900_000 }, async () => {
   // The frameworks are installed once, and found in the parent of each project.
-  const [withTarball] = await Promise.all([
-    pack().then((tarball) => install("installed", tarball)),
-    installLocked(source),
-  ]);
+  const [withTarball] = await Promise.all([installTarball("installed"), installLocked(source)]);
   symlinkSync(join(source, "node_modules"), join(workspace, "node_modules"));
 
   // A direct connection must not depend on multicast DNS.

@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
-import { folder, install, pack, root, run, start } from "./workspace.mjs";
+import { folder, installTarball, root, run, start } from "./workspace.mjs";
 
-const project = await install("app", await pack());
+const project = await installTarball("app");
 
 /** Starts a node, and saves the README's first block in that language as a program that connects to it. */
 async function extract(t, readme, language, file) {
@@ -37,6 +37,6 @@ test("the Go example in README.md", async (t) => {
   await run(module, ["go", "mod", "init", "hello"]);
   await run(module, ["go", "mod", "edit", "-replace", `github.com/hyroute/hyroute=${root}`]);
   await run(module, ["go", "mod", "tidy"]);
-  await run(module, ["go", "build", "-trimpath"]);
+  await run(module, ["go", "build", "-trimpath", "-ldflags=-w"]);
   await greetEachOther(t, module, [join(module, "hello")]);
 });

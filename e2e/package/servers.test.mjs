@@ -14,9 +14,8 @@ import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import {
   exchanged,
   folder,
-  install,
   installLocked,
-  pack,
+  installTarball,
   recipe,
   root,
   run,
@@ -25,7 +24,7 @@ import {
   writeFiles,
 } from "./workspace.mjs";
 
-const project = await install("app", await pack());
+const project = await installTarball("app");
 const node = await startNode(await freePort());
 after(() => node.stop());
 
@@ -77,11 +76,12 @@ test("esbuild, as one ES module, through a proxy", async (t) => {
 });
 
 test("the script for pages in a CommonJS file says what to do", async () => {
-  const file = await esbuild(
-    "page.cjs",
-    "--format=cjs",
-    "--banner:js=globalThis.WebSocket = class extends EventTarget { close() {} };",
-  );
+  // `connect` waits until its first attempt is over, so this socket fails at once.
+  const socket = `class extends EventTarget {
+    timer = setTimeout(() => this.onclose?.({ code: 1006, reason: "" }));
+    close() {}
+  }`;
+  const file = await esbuild("page.cjs", "--format=cjs", `--banner:js=globalThis.WebSocket = ${socket};`);
   assert.match(await execute(file), /^module: .*this script has no URL.*connect\(url, \{ module \}\)/);
 });
 

@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { long } from "../../internal/testbed/tier.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
-import { exchanged, folder, freshRepository, install, pack, root, run, start } from "./workspace.mjs";
+import { exchanged, folder, freshRepository, install, installTarball, root, run, start } from "./workspace.mjs";
 
 const repository = await freshRepository("source");
-const fromTarball = await install("from tarball", await pack());
+const fromTarball = await installTarball("from tarball");
 
 /** Runs `hyroute serve` in an empty folder and exchanges messages through it from the project. */
 async function exchangeThrough(t, hyroute, project) {
@@ -28,8 +28,8 @@ test("npm install from a git URL", long, async (t) => {
 });
 
 test("go install gives a node that says it has no demo page", async (t) => {
-  // -trimpath lets this build share the checkout's build cache.
-  await run(repository, ["go", "install", "-trimpath", "./cmd/hyroute"], { GOBIN: folder("bin") });
+  // -trimpath lets this build share the checkout's build cache, and -w shortens linking.
+  await run(repository, ["go", "install", "-trimpath", "-ldflags=-w", "./cmd/hyroute"], { GOBIN: folder("bin") });
   const { prints } = await exchangeThrough(t, join(folder("bin"), "hyroute"), fromTarball);
   await prints(/demo page/i);
 });

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { assertMarkedErrors, codeBlocks, programs } from "../../web/test/types/compile.mjs";
-import { exchanged, install, pack, root, run, runtimes, tools } from "./workspace.mjs";
+import { exchanged, installTarball, pack, root, run, runtimes, tools } from "./workspace.mjs";
 
 const tarball = await pack();
-const project = await install("app", "--engine-strict", tarball);
+const project = await installTarball("app");
 const node = await startNode(await freePort());
 after(() => node.stop());
 

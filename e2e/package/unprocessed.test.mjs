@@ -8,10 +8,10 @@ import { browser } from "../../web/test/real/chromium.mjs";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { webkit } from "../../web/test/real/webkit.mjs";
 import { esbuild, site } from "./site.mjs";
-import { exchanged, freshRepository, install, pack, root, run, runtimes } from "./workspace.mjs";
+import { exchanged, freshRepository, installTarball, root, run, runtimes } from "./workspace.mjs";
 
 describe("the unprocessed module", long, async () => {
-  const project = await install("app", await pack());
+  const project = await installTarball("app");
   const module = join(project, "node_modules/hyroute/dist/hyroute.wasm");
   await run(root, ["go", "run", "./wasm/build", "-raw", module]);
   const bundle = await esbuild(project, "main.js");

@@ -58,9 +58,16 @@ export function folder(name) {
   return path;
 }
 
-/** Packs the built web package and returns the tarball's path. */
+// What prepare.mjs made for all test files. A file that runs without it packs and installs for itself.
+const prepared = process.env.PREPARED_PACKAGE;
+/** @type {Promise<string> | undefined} */
+let tarballName;
+
+/** Returns the path of the built web package's tarball. */
 export async function pack() {
-  return join(workspace, await run(join(root, "web"), ["npm", "pack", "--silent", "--pack-destination", workspace]));
+  if (prepared) return join(prepared, "hyroute.tgz");
+  tarballName ??= run(join(root, "web"), ["npm", "pack", "--silent", "--pack-destination", workspace]);
+  return join(workspace, await tarballName);
 }
 
 /**
@@ -89,6 +96,17 @@ export async function install(name, ...args) {
   cpSync(join(root, "e2e/package/app"), project, { recursive: true });
   writeFileSync(join(project, "package.json"), JSON.stringify({ name: "app", private: true, type: "module" }));
   await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...args]);
+  return project;
+}
+
+/**
+ * Makes a project from app/ in which only the tarball is installed.
+ * @param {string} name
+ */
+export async function installTarball(name) {
+  if (!prepared) return install(name, "--engine-strict", await pack());
+  const project = folder(name);
+  cpSync(join(prepared, "app"), project, { recursive: true, verbatimSymlinks: true });
   return project;
 }
 
